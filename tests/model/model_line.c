@@ -61,9 +61,9 @@ static bool entry_may(const struct sched *s, const struct entry *e, const struct
 {
     if (f)
         return e->limit_us <= f->limit_us;
-    enum fit_result answer = fit_query_result(s, e->shape->question);
+    enum fit_result answer = fit_query_result(s, e->group->query);
     return answer == FIT_UNKNOWN ||
-           (answer == FIT_SHORT_ONLY && e->limit_us <= e->shape->question->short_us);
+           (answer == FIT_SHORT_ONLY && e->limit_us <= e->group->query->short_us);
 }
 
 /* The first in line below this node of those that may be tried. */
@@ -84,8 +84,8 @@ static struct candidate first_of_shape(struct sched *s, const struct inventory *
     struct candidate c = { .entry = first_below(s, f, sh->root, NULL) };
     if (!c.entry || sh->limited == s->cycle)
         return (struct candidate){ .entry = NULL };
-    fit_query_refresh(s, inv, sh->question);
-    if (sh->meter_count && limit_counters_check(sh).meter)
+    fit_query_refresh(s, inv, sh->query);
+    if (sh->counter_count && limit_counters_check(sh).counter)
         return (struct candidate){ .entry = NULL };
     c.turn = priority_of(s, c.entry, now_us);
     return c;
@@ -95,8 +95,8 @@ static bool inside_before(const struct candidate *a, const struct candidate *b)
 {
     if (a->turn.tier != b->turn.tier)
         return a->turn.tier > b->turn.tier;
-    if (a->entry->shape->nice != b->entry->shape->nice)
-        return a->entry->shape->nice < b->entry->shape->nice;
+    if (a->entry->group->nice != b->entry->group->nice)
+        return a->entry->group->nice < b->entry->group->nice;
     if (a->entry->level != b->entry->level)
         return a->entry->level < b->entry->level;
     if (a->turn.points < b->turn.points || a->turn.points > b->turn.points)
@@ -115,7 +115,7 @@ static bool across_before(const struct candidate *a, const struct candidate *b, 
         return a->entry->order < b->entry->order;
     if (by_id)
         return a->entry->id < b->entry->id;
-    return a->entry->shape->leaf->index < b->entry->shape->leaf->index;
+    return a->entry->group->leaf->index < b->entry->group->leaf->index;
 }
 
 /* The best of a leaf; `f`: of those alone; NULL: of all that may be tried. */
@@ -124,9 +124,9 @@ static struct candidate first_of_leaf(struct sched *s, const struct inventory *i
                                       int64_t now_us)
 {
     struct candidate best = { .entry = NULL };
-    for (struct job_group *sh = l->shapes; sh; sh = sh->next) {
+    for (struct job_group *sh = l->groups; sh; sh = sh->next) {
         struct candidate c = { .entry = NULL };
-        if (!f || sh->question == f->question)
+        if (!f || sh->query == f->question)
             c = first_of_shape(s, inv, sh, f, now_us);
         if (c.entry && (!best.entry || inside_before(&c, &best)))
             best = c;
@@ -141,9 +141,9 @@ static struct candidate first_of_leaf(struct sched *s, const struct inventory *i
 static bool is_compared(const struct fairshare_leaf *l, const struct entry *mine)
 {
     bool nice = false;
-    for (const struct job_group *sh = l->shapes; sh; sh = sh->next)
+    for (const struct job_group *sh = l->groups; sh; sh = sh->next)
         nice = nice || sh->nice;
-    return (l->account->inside != ACCOUNT_POLICY_LAS && !nice) || !mine || mine->shape->leaf == l;
+    return (l->account->inside != ACCOUNT_POLICY_LAS && !nice) || !mine || mine->group->leaf == l;
 }
 
 /* Of all leaves; `f`: as above; `mine`: NULL, or see is_compared. */

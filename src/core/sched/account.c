@@ -1,3 +1,4 @@
+/* Accounts, their usage and the fair-share tree. */
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -7,7 +8,7 @@
 #include "core/job/charge.h"
 #include "core/sched/state.h"
 
-/* What each is due is another part now. */
+/* Invalidates everything derived from the weights. */
 static void tree_changed(struct sched *s)
 {
     s->tree_stale = true;
@@ -23,7 +24,7 @@ struct account *account_get(struct sched *s, const char *name)
     a->name = text_dup(name);
     a->index = (uint32_t)s->account_count;
     a->weight = 1;
-    limit_scope_init(&a->fence, SCOPE_ACCOUNT, name);
+    limit_scope_init(&a->limit_scope, SCOPE_ACCOUNT, name);
     ARRAY_ROOM(s->accounts, s->account_alloc, s->account_count + 1);
     s->accounts[s->account_count++] = a;
     map_put_name(&s->accounts_by_name, a->name, a);
@@ -44,12 +45,12 @@ void account_free(struct account *a)
 {
     drop_user_shares(a);
     map_done(&a->leaves);
-    limit_scope_done(&a->fence);
+    limit_scope_done(&a->limit_scope);
     free(a->name);
     free(a);
 }
 
-static double share_of(const struct account *a, const char *user)
+static double user_weight(const struct account *a, const char *user)
 {
     for (size_t i = 0; i < a->user_share_count; i++)
         if (strcmp(a->user_shares[i].user, user) == 0)
@@ -75,7 +76,7 @@ struct fairshare_leaf *fairshare_leaf_get(struct sched *s, struct account *a, ui
     l->uid = by_user ? uid : 0;
     l->user = by_user ? name_of(uid, user) : NULL;
     l->index = (uint32_t)s->leaf_count;
-    l->weight = by_user ? share_of(a, l->user) : 1;
+    l->weight = by_user ? user_weight(a, l->user) : 1;
     l->stamp_us = INT64_MIN;
     ARRAY_ROOM(s->leaves, s->leaf_alloc, s->leaf_count + 1);
     s->leaves[s->leaf_count++] = l;
@@ -86,9 +87,9 @@ struct fairshare_leaf *fairshare_leaf_get(struct sched *s, struct account *a, ui
 
 void fairshare_leaf_free(struct fairshare_leaf *l)
 {
-    for (struct job_group *sh = l->shapes, *next; sh; sh = next) {
+    for (struct job_group *sh = l->groups, *next; sh; sh = next) {
         next = sh->next;
-        free(sh->meters);
+        free(sh->counters);
         free(sh);
     }
     free(l->user);
@@ -107,7 +108,7 @@ void sched_set_account(struct sched *s, const struct sched_account_config *b)
         a->user_shares[a->user_share_count++] =
             (struct sched_user_weight){ .user = text_dup(b->users[i].user),
                                         .weight = b->users[i].weight };
-    limit_scope_set(&a->fence, b->limits, b->user_limits);
+    limit_scope_set(&a->limit_scope, b->limits, b->user_limits);
     tree_changed(s);
 }
 
@@ -119,13 +120,13 @@ void sched_set_weight(struct sched *s, const char *account, double weight)
 
 void sched_set_limits(struct sched *s, const struct limits *all, const struct limits *each_user)
 {
-    limit_scope_set(&s->fence, all, each_user);
+    limit_scope_set(&s->limit_scope, all, each_user);
 }
 
 /* ---- usage ----------------------------------------------------------------- */
 
-/* What a share of `ppm` adds up to in that time, each moment's part decayed to its end. */
-static double held(uint64_t ppm, int64_t elapsed_us, int64_t half_life_us)
+/* Returns the usage that an allocation of `ppm` accrues in that time, decayed to its end. */
+static double accrued_usage(uint64_t ppm, int64_t elapsed_us, int64_t half_life_us)
 {
     double share = (double)ppm / PPM;
     double elapsed = (double)elapsed_us;
@@ -144,7 +145,7 @@ void fairshare_leaf_settle(const struct sched *s, struct fairshare_leaf *l, int6
         return;
     l->used_gpu_us = charge_decay(l->used_gpu_us, elapsed, s->policy.half_life_us);
     if (l->running_ppm)
-        l->used_gpu_us += held(l->running_ppm, elapsed, s->policy.half_life_us);
+        l->used_gpu_us += accrued_usage(l->running_ppm, elapsed, s->policy.half_life_us);
     l->stamp_us = now_us;
 }
 
@@ -153,7 +154,8 @@ void fairshare_leaf_refund(const struct sched *s, struct fairshare_leaf *l, uint
 {
     if (l->stamp_us <= since_us)
         return;
-    double left = l->used_gpu_us - held(ppm, l->stamp_us - since_us, s->policy.half_life_us);
+    double left =
+        l->used_gpu_us - accrued_usage(ppm, l->stamp_us - since_us, s->policy.half_life_us);
     l->used_gpu_us = left > 0 ? left : 0;
 }
 
@@ -175,7 +177,7 @@ void sched_set_user_name(struct sched *s, uid_t uid, const char *user)
             continue;
         free(l->user);
         l->user = text_dup(user);
-        l->weight = share_of(a, user);
+        l->weight = user_weight(a, user);
         tree_changed(s);
     }
 }
@@ -216,7 +218,7 @@ static int by_depth(const void *a, const void *b)
     return x->index < y->index ? -1 : x->index > y->index;
 }
 
-static void plant(struct sched *s)
+static void rebuild_tree(struct sched *s)
 {
     size_t n = 0;
     ARRAY_ROOM(s->tree, s->tree_alloc, s->account_count + s->leaf_count + 1);
@@ -242,7 +244,7 @@ static void plant(struct sched *s)
 void fairshare_rank(struct sched *s, int64_t now_us)
 {
     if (s->tree_stale)
-        plant(s);
+        rebuild_tree(s);
     for (size_t i = 0; i < s->leaf_count; i++) {
         struct fairshare_leaf *l = s->leaves[i];
         fairshare_leaf_settle(s, l, now_us);
@@ -308,7 +310,8 @@ static struct sched_account leaf_facts(const struct sched *s, const struct fairs
     return f;
 }
 
-static void tell_below(struct sched *s, const struct account *top, sched_account_fn fn, void *arg)
+static void visit_subtree(struct sched *s, const struct account *top, sched_account_fn fn,
+                          void *arg)
 {
     for (size_t i = 0; i < s->leaf_count; i++)
         if (top && s->leaves[i]->account == top && s->leaves[i]->user) {
@@ -319,14 +322,14 @@ static void tell_below(struct sched *s, const struct account *top, sched_account
         if (s->accounts[i]->parent == top) {
             struct sched_account f = account_facts(s, s->accounts[i]);
             fn(&f, arg);
-            tell_below(s, s->accounts[i], fn, arg);
+            visit_subtree(s, s->accounts[i], fn, arg);
         }
 }
 
 void sched_each_account(struct sched *s, struct now now, sched_account_fn fn, void *arg)
 {
     fairshare_rank(s, now.boot_us);
-    tell_below(s, NULL, fn, arg);
+    visit_subtree(s, NULL, fn, arg);
 }
 
 void sched_each_account_own_usage(struct sched *s, struct now now, sched_account_fn fn, void *arg)

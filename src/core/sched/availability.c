@@ -1,15 +1,16 @@
+/* Availability of GPUs and slices, given the reservations. */
 #include "core/sched/reserved_capacity.h"
 
-struct looking {
+struct lookahead {
     struct sched *sched;
     const struct inventory *inv;
     int64_t limit_us, now_us;
 };
 
-/* What is promised to those who wait, and what administrators have, from then on. */
-static const struct reserved_capacity *kept_then(void *arg, int64_t at_boot_us)
+/* Returns the capacity that reservations and maintenance block for a start at that time. */
+static const struct reserved_capacity *reserved_at(void *arg, int64_t at_boot_us)
 {
-    const struct looking *l = arg;
+    const struct lookahead *l = arg;
     struct reserved_capacity *kept = reserved_capacity_scratch(l->sched, l->inv);
     struct reservation_window sp = { .from_us = at_boot_us,
                                      .until_us = later(at_boot_us, l->limit_us),
@@ -20,7 +21,7 @@ static const struct reserved_capacity *kept_then(void *arg, int64_t at_boot_us)
     return kept;
 }
 
-/* When what is kept is over. */
+/* Lists the end times of reservations and maintenance windows. */
 static size_t list_ends(const struct reservations *b, int64_t *ret)
 {
     size_t n = 0;
@@ -36,11 +37,11 @@ struct availability sched_availability(struct sched *s, const struct inventory *
                                        int64_t limit_us, struct now now)
 {
     const struct reservations *b = &s->timed_reservations;
-    struct looking l = {
+    struct lookahead l = {
         .sched = s, .inv = inv, .limit_us = limit_us ? limit_us : INT64_MAX, .now_us = now.boot_us
     };
     auto_free int64_t *ends = mem_new((b->count + b->closed_count + 1) * sizeof *ends);
-    struct place_lookahead ahead = { .kept = b->count || b->closed_count ? kept_then : NULL,
+    struct place_lookahead ahead = { .kept = b->count || b->closed_count ? reserved_at : NULL,
                                      .arg = &l,
                                      .also = ends };
     ahead.also_count = list_ends(b, ends);

@@ -4,10 +4,9 @@
 #include "core/sched/state.h"
 
 /*
- * Backfill on cards that are only counted. In every cycle the first jobs that
- * cannot start are planned anew, in the order of the line, each at the first
- * moment at which it fits between those before it; the others fill what is
- * left, as far as their limits let them.
+ * Backfill on GPUs that are modelled only as a count. Each cycle plans the first blocked jobs
+ * again, in priority order, each at the earliest time at which it fits between the earlier ones.
+ * Other jobs fill the gaps as far as their time limits allow.
  */
 
 static int64_t later(int64_t at_us, int64_t by_us)
@@ -15,7 +14,7 @@ static int64_t later(int64_t at_us, int64_t by_us)
     return by_us < INT64_MAX - at_us ? at_us + by_us : INT64_MAX;
 }
 
-/* How many are free then, if all end at their limits and start as planned. */
+/* Returns the GPUs free at that time, if jobs end at their limits and start as planned. */
 static int64_t free_at(const struct sched *s, const struct counted_gpus *b, int64_t at_us)
 {
     int64_t n = counted_gpus_free_at(b, at_us);
@@ -25,7 +24,7 @@ static int64_t free_at(const struct sched *s, const struct counted_gpus *b, int6
     return n;
 }
 
-/* The first start after `from_us` that is planned and would suffer; INT64_MAX: none. */
+/* Returns the first planned start after `from_us` that would be delayed; INT64_MAX: none. */
 static int64_t next_conflict_us(const struct sched *s, const struct counted_gpus *b, uint32_t gpus,
                                 int64_t from_us)
 {
@@ -47,7 +46,7 @@ int64_t counted_max_runtime_us(const struct sched *s, const struct counted_gpus 
     return at == INT64_MAX ? INT64_MAX : at - now_us;
 }
 
-/* Does it fit at that moment, for as long as it may take? */
+/* True if the job fits from that time for its whole time limit. */
 static bool fits_at(struct sched *s, const struct counted_gpus *b,
                     const struct counted_reservation *p, int64_t at_us)
 {
@@ -57,7 +56,7 @@ static bool fits_at(struct sched *s, const struct counted_gpus *b,
            node_fits_from(s, &p->need, NODE_VIEW_ALL, at_us, limit_us);
 }
 
-/* The first moment at which somebody ends who has of the machine what it needs. */
+/* Returns the first release of node resources at which the job fits. */
 static int64_t soonest_room_us(struct sched *s, const struct counted_gpus *b,
                                const struct counted_reservation *p, int64_t now_us)
 {
@@ -92,13 +91,13 @@ static int64_t soonest_us(struct sched *s, const struct counted_gpus *b,
 void counted_reserve(struct sched *s, const struct counted_gpus *b, const struct entry *e,
                      int64_t now_us)
 {
-    const struct fit_query *q = e->shape->question;
+    const struct fit_query *q = e->group->query;
     struct counted_reservation p = { .gpus = q->request.count, .need = node_need_min(s, q) };
     if (s->planned_count >= s->policy.reservations)
         return;
     p.until_us = e->limit_us;
     int64_t at = soonest_us(s, b, &p, now_us);
-    if (at == INT64_MAX) /* who holds them has no limit: nothing can be planned */
+    if (at == INT64_MAX) /* the holders have no time limit */
         return;
     ARRAY_ROOM(s->planned, s->planned_alloc, s->planned_count + 1);
     p.from_us = at;
@@ -115,7 +114,7 @@ void counted_clear(struct sched *s)
 
 void counted_claim(struct sched *s, const struct entry *e, int64_t now_us)
 {
-    uint64_t leaving = 0, gpus = e->shape->question->request.count;
+    uint64_t leaving = 0, gpus = e->group->query->request.count;
     for (size_t i = 0; i < s->leaf_count; i++)
         leaving += s->leaves[i]->leaving_ppm / PPM;
     if (s->claim_planned == s->cycle || leaving >= gpus)

@@ -1,3 +1,4 @@
+/* The scheduling cycle: the preemptor, then jobs with reservations, then the rest of the queue. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -29,39 +30,39 @@ void sched_cycle(struct sched *s, struct now now)
     s->begun = ++s->cycle;
     query_cache_clear(s);
     s->timed_reservations.stale = true;
-    s->holder_asked = false;
+    s->reservations_tried = false;
     s->passed_over = false;
     counted_clear(s);
     s->node.stale = true;
 }
 
-/* A booking went, so there may be room where there was none: all are asked again. */
-static void begin_anew(struct sched *s)
+/* A dropped reservation may have freed capacity, so all jobs are tried again. */
+static void restart_cycle(struct sched *s)
 {
     s->timed_reservations.dropped = false;
     s->cycle++;
     s->heap_stale = true;
-    s->holder_asked = false;
+    s->reservations_tried = false;
     query_cache_clear(s);
 }
 
 /*
- * Once more, since a booking went? That happens a few times. Should it ever go on and on, the rest
- * waits for the next cycle: a late start is better than a daemon that answers nobody.
+ * True if the cycle must restart because a reservation was dropped. A few restarts are normal. The
+ * bound defers the rest to the next cycle, because a late start is better than a daemon that hangs.
  */
-static bool goes_round(struct sched *s)
+static bool must_restart(struct sched *s)
 {
     return s->timed_reservations.dropped && ++s->rounds < ROUNDS_MAX;
 }
 
-/* ---- one question ------------------------------------------------------------ */
+/* ---- one query ---- */
 
-static enum place_verdict ask(struct sched *s, const struct inventory *inv, struct entry *e,
-                              size_t level, bool with_bans, struct now now,
-                              struct sched_decision *d)
+static enum place_verdict place_job(struct sched *s, const struct inventory *inv, struct entry *e,
+                                    size_t level, bool with_bans, struct now now,
+                                    struct sched_decision *d)
 {
     *d = (struct sched_decision){ .job_id = e->id };
-    return fit_query_place(s, inv, e->shape->question, e->shape, level, with_bans, now, d);
+    return fit_query_place(s, inv, e->group->query, e->group, level, with_bans, now, d);
 }
 
 static bool fits(struct sched *s, const struct inventory *inv, struct fit_query *q, size_t level,
@@ -74,23 +75,23 @@ static bool fits(struct sched *s, const struct inventory *inv, struct fit_query 
     return true;
 }
 
-/* How long the machine has what it needs there from now on; NULL: what it needs at least. */
-static int64_t room_us(struct sched *s, const struct inventory *inv, struct fit_query *q,
-                       const struct placement *p, struct node_view v, struct now now)
+/* Returns how long from now the node can meet the job's needs at `p` (NULL: its minimum needs). */
+static int64_t node_runtime_us(struct sched *s, const struct inventory *inv, struct fit_query *q,
+                               const struct placement *p, struct node_view v, struct now now)
 {
     fit_query_refresh(s, inv, q);
     struct node_need need = p ? node_need_for_placement(s, q, p) : node_need_min(s, q);
     return node_max_runtime_us(s, &need, v, now);
 }
 
-/* The longest limit below `level` with which the question has a place now; 0: none has. */
+/* Returns the longest time limit below `level` with which the query fits now, or 0. */
 static int64_t longest_us(struct sched *s, const struct inventory *inv, struct fit_query *q,
                           size_t level, bool with_bans, struct now now)
 {
     size_t low = 0, high = level;
     if (!level || !fits(s, inv, q, 0, with_bans, now))
         return 0;
-    while (high - low > 1) { /* what ends sooner is in nobody's way whom longer ones spare */
+    while (high - low > 1) { /* if a time limit fits, every shorter one does */
         size_t mid = low + (high - low) / 2;
         if (fits(s, inv, q, mid, with_bans, now))
             low = mid;
@@ -101,14 +102,15 @@ static int64_t longest_us(struct sched *s, const struct inventory *inv, struct f
 }
 
 /*
- * What its limit of `limit_us` and that level could not start with; shorter ones may. False: there
- * was room, but it would turn the mode of cards that are kept; so nobody else can tell from it.
+ * Records that the query cannot start with `limit_us`, and which shorter limits can. Returns false
+ * if there was room but using it would switch the MIG mode of reserved GPUs; that result does not
+ * carry over to other queries.
  */
-static bool answer(struct sched *s, const struct inventory *inv, struct fit_query *q, size_t level,
-                   int64_t limit_us, struct now now)
+static bool record_result(struct sched *s, const struct inventory *inv, struct fit_query *q,
+                          size_t level, int64_t limit_us, struct now now)
 {
-    int64_t room = room_us(s, inv, q, NULL, NODE_VIEW_ALL, now);
-    size_t end = level + (room < limit_us); /* then it was not the cards that said no */
+    int64_t room = node_runtime_us(s, inv, q, NULL, NODE_VIEW_ALL, now);
+    size_t end = level + (room < limit_us); /* then the GPUs were not the obstacle */
     int64_t most = longest_us(s, inv, q, end, true, now);
     if (s->reservation.entry) {
         int64_t least = longest_us(s, inv, q, level + 1, false, now);
@@ -123,7 +125,7 @@ static bool answer(struct sched *s, const struct inventory *inv, struct fit_quer
     return most < limit_us;
 }
 
-/* What was booked can start at once: its turn came before something ended for it. */
+/* True if the job's reservation starts immediately. */
 static bool is_due(const struct sched *s, const struct entry *e, struct now now)
 {
     size_t at = reservation_find(s, e);
@@ -131,53 +133,52 @@ static bool is_due(const struct sched *s, const struct entry *e, struct now now)
 }
 
 /*
- * Those in front of `e` that cannot start have theirs before it does: also the second of a
- * request, whom nobody has asked since the answer is known. Else it might be in their way.
+ * Gives reservations to the blocked jobs ahead of `e`, so that `e` cannot delay them. This includes
+ * further jobs of a query that were skipped because its result is known.
  */
-static void book_until(struct sched *s, const struct inventory *inv, const struct entry *e,
-                       struct now now)
+static void reserve_ahead_of(struct sched *s, const struct inventory *inv, const struct entry *e,
+                             struct now now)
 {
     struct entry *first;
     while (reservation_slot_available(s, NULL) &&
            (first = priority_first_unreserved(s, inv, NULL, now)) && first != e)
         if (!fit_query_reserve(s, inv, first, now))
-            first->shape->question->undated = s->cycle;
+            first->group->query->undated = s->cycle;
         else if (is_due(s, first, now))
-            s->timed_reservations.dropped = true; /* then all are asked again */
+            s->timed_reservations.dropped = true; /* restart the cycle */
 }
 
-/* A start is kept for the first of its request; not where a limit took it one in this cycle. */
-static void book(struct sched *s, const struct inventory *inv, struct entry *e, struct now now)
+/* Reserves for the first job of a query, unless a limit has blocked its group in this cycle. */
+static void reserve(struct sched *s, const struct inventory *inv, struct entry *e, struct now now)
 {
-    if (reservation_find(s, e) == SIZE_MAX && !e->shape->question->booked &&
-        e->shape->limited < s->begun && !soft_limit_exceeded(s, inv, e->shape, NULL))
-        (void)fit_query_reserve(s, inv, e,
-                                now); /* where none can be had, the next may have better luck */
+    if (reservation_find(s, e) == SIZE_MAX && !e->group->query->booked &&
+        e->group->limited < s->begun && !soft_limit_exceeded(s, inv, e->group, NULL))
+        (void)fit_query_reserve(s, inv, e, now); /* on failure, the next job may get one */
 }
 
-/* It does not fit, and others may be before it from here on. */
+/* Handles a job that does not fit. Later jobs may now pass it. */
 static void does_not_fit(struct sched *s, const struct inventory *inv, struct entry *e,
                          size_t level, enum place_verdict verdict, struct now now)
 {
-    struct fit_query *q = e->shape->question;
+    struct fit_query *q = e->group->query;
     if (verdict == PLACE_NEVER) {
         fit_query_set_result(s, q, FIT_NEVER, 0);
         query_cache_set_representative(s, inv, q);
         return;
     }
     s->passed_over = true;
-    bool lacks = answer(s, inv, q, level, e->limit_us, now);
-    book(s, inv, e, now);
+    bool lacks = record_result(s, inv, q, level, e->limit_us, now);
+    reserve(s, inv, e, now);
     if (lacks && !reservation_slot_available(s, NULL))
         query_cache_set_representative(s, inv, q);
 }
 
-/* Has the machine too little for it there? NULL: anywhere. Then its question has an answer. */
-static bool lacks_room(struct sched *s, const struct inventory *inv, struct entry *e,
-                       const struct placement *p, struct now now)
+/* True if node resources are short at `p` (NULL: anywhere). The query then has a result. */
+static bool lacks_node_resources(struct sched *s, const struct inventory *inv, struct entry *e,
+                                 const struct placement *p, struct now now)
 {
-    struct fit_query *q = e->shape->question;
-    int64_t most = room_us(s, inv, q, p, NODE_VIEW_ALL, now);
+    struct fit_query *q = e->group->query;
+    int64_t most = node_runtime_us(s, inv, q, p, NODE_VIEW_ALL, now);
     if (most >= e->limit_us)
         return false;
     struct node_need least = node_need_min(s, q);
@@ -188,34 +189,33 @@ static bool lacks_room(struct sched *s, const struct inventory *inv, struct entr
     s->passed_over = true;
     fit_query_set_result(s, q, most > 0 ? FIT_SHORT_ONLY : FIT_NOT_NOW, most);
     if (!inv->counted_gpus)
-        book(s, inv, e, now);
-    if (!p &&
-        !reservation_slot_available(s, NULL)) /* what a place gives may differ for another limit */
+        reserve(s, inv, e, now);
+    if (!p && !reservation_slot_available(s, NULL)) /* placements vary with the time limit */
         query_cache_set_representative(s, inv, q);
     return true;
 }
 
-/* Beside the cards that are kept there is no room; a short one may use them. */
-static bool try_kept(struct sched *s, const struct inventory *inv, struct entry *e, size_t level,
-                     struct now now, struct sched_decision *d)
+/* Lets a short job backfill the GPUs of the untimed reservation. */
+static bool try_untimed_backfill(struct sched *s, const struct inventory *inv, struct entry *e,
+                                 size_t level, struct now now, struct sched_decision *d)
 {
     if (!s->reservation.entry || e->limit_us > s->reservation.short_us ||
-        ask(s, inv, e, level, false, now, d) != PLACE_NOW)
+        place_job(s, inv, e, level, false, now, d) != PLACE_NOW)
         return false;
     s->passed_over = true;
     return true;
 }
 
-/* The same on counted cards, where what is kept is a number for a time. */
+/* try_start for counted GPUs, where a reservation is a number of GPUs for a period. */
 static bool try_counted(struct sched *s, const struct inventory *inv, struct entry *e,
                         struct now now, struct sched_decision *d)
 {
-    struct fit_query *q = e->shape->question;
-    enum place_verdict verdict = ask(s, inv, e, 0, false, now, d);
+    struct fit_query *q = e->group->query;
+    enum place_verdict verdict = place_job(s, inv, e, 0, false, now, d);
     int64_t most = INT64_MAX;
     if (verdict == PLACE_NOW && q->request.kind == REQUEST_GPUS)
         most = counted_max_runtime_us(s, inv->counted_gpus, q->request.count, now.boot_us);
-    int64_t room = room_us(s, inv, q, NULL, NODE_VIEW_ALL, now);
+    int64_t room = node_runtime_us(s, inv, q, NULL, NODE_VIEW_ALL, now);
     most = room < most ? room : most;
     if (verdict == PLACE_NOW && e->limit_us <= most)
         return true;
@@ -226,25 +226,27 @@ static bool try_counted(struct sched *s, const struct inventory *inv, struct ent
         return false;
     }
     s->passed_over = true;
-    if (!soft_limit_exceeded(s, inv, e->shape, NULL))
+    if (!soft_limit_exceeded(s, inv, e->group, NULL))
         counted_reserve(s, inv->counted_gpus, e, now.boot_us);
     fit_query_set_result(s, q, verdict == PLACE_NOW && most > 0 ? FIT_SHORT_ONLY : FIT_NOT_NOW,
                          most);
     return false;
 }
 
-/* True: starts as `d` says. False: its question has an answer now that keeps it waiting. */
+/*
+ * Returns true if the job starts as `d` describes. Otherwise its query now has a blocking result.
+ */
 static bool try_start(struct sched *s, const struct inventory *inv, struct entry *e, struct now now,
                       struct sched_decision *d)
 {
     if (inv->counted_gpus)
         return try_counted(s, inv, e, now, d);
-    if (lacks_room(s, inv, e, NULL, now))
+    if (lacks_node_resources(s, inv, e, NULL, now))
         return false;
     size_t level = reservation_level(s, inv, e->limit_us, now);
-    enum place_verdict verdict = ask(s, inv, e, level, true, now, d);
-    if (verdict == PLACE_NOW || try_kept(s, inv, e, level, now, d)) {
-        if (!lacks_room(s, inv, e, &d->place, now))
+    enum place_verdict verdict = place_job(s, inv, e, level, true, now, d);
+    if (verdict == PLACE_NOW || try_untimed_backfill(s, inv, e, level, now, d)) {
+        if (!lacks_node_resources(s, inv, e, &d->place, now))
             return true;
         sched_decision_done(d);
         return false;
@@ -253,101 +255,100 @@ static bool try_start(struct sched *s, const struct inventory *inv, struct entry
     return false;
 }
 
-/* ---- whose turn ------------------------------------------------------------ */
+/* ---- order of starts ---- */
 
-/* It fits, but there it would have too much: the shape is passed over until something changes. */
-static bool stopped(struct sched *s, struct entry *e, struct sched_decision *d)
+/* True if this placement would exceed a limit. The group is then skipped for this cycle. */
+static bool exceeds_limit(struct sched *s, struct entry *e, struct sched_decision *d)
 {
-    if (!e->shape->meter_count || !limit_counters_check_placement(e->shape, &d->place).meter)
+    if (!e->group->counter_count || !limit_counters_check_placement(e->group, &d->place).counter)
         return false;
-    e->shape->limited = s->cycle;
+    e->group->limited = s->cycle;
     sched_decision_done(d);
     return true;
 }
 
 /*
- * Who asks the same is served as well by what is kept. So the promise is kept
- * for the request, and whose turn it is by now takes it over: else every other
- * start would be decided by the shares as they were before it.
+ * The untimed reservation serves any job with the same query, so the one with the highest priority
+ * takes it over. Otherwise every second start would follow an outdated fair-share ranking.
  */
-static void pass_on(struct sched *s, const struct inventory *inv, struct now now)
+static void transfer_untimed(struct sched *s, const struct inventory *inv, struct now now)
 {
-    const struct fit_query *q = s->reservation.entry->shape->question;
+    const struct fit_query *q = s->reservation.entry->group->query;
     struct entry *e = priority_first_of_query(s, inv, q, INT64_MAX, now);
     if (e && reservation_find(s, e) == SIZE_MAX)
         s->reservation.entry = e;
 }
 
-/* Where it would fit but for a limit, or a limit stops it anywhere, nothing is kept for it. */
+/* True if a limit blocks the job, which then must not have a reservation. */
 static bool is_limited(struct sched *s, const struct inventory *inv, struct entry *e)
 {
-    fit_query_refresh(s, inv, e->shape->question);
-    return e->shape->meter_count &&
-           (limit_counters_check(e->shape).meter || soft_limit_exceeded(s, inv, e->shape, NULL));
+    fit_query_refresh(s, inv, e->group->query);
+    return e->group->counter_count &&
+           (limit_counters_check(e->group).counter || soft_limit_exceeded(s, inv, e->group, NULL));
 }
 
-/* Short enough for cards that are kept for one of whom nobody can say when he starts. */
+/* True if the job is short enough to backfill the untimed reservation. */
 static bool is_short(const struct sched *s, const struct entry *e)
 {
     return s->reservation.entry && e->limit_us <= s->reservation.short_us;
 }
 
-/* Where it may start beside the other bookings, or beside those before it. */
-static enum place_verdict ask_beside(struct sched *s, const struct inventory *inv, size_t at,
-                                     bool only_before, struct now now, struct sched_decision *d)
+/* Places the job of reservation `at`, respecting all other reservations or only earlier ones. */
+static enum place_verdict place_beside(struct sched *s, const struct inventory *inv, size_t at,
+                                       bool only_before, struct now now, struct sched_decision *d)
 {
     struct entry *e = s->timed_reservations.list[at].entry;
-    struct fit_query *q = e->shape->question;
+    struct fit_query *q = e->group->query;
     bool kept =
         !is_short(s, e) && untimed_reservation_applies(s, e, s->timed_reservations.list[at].serial);
     struct place_rules rules = untimed_reservation_rules(s, kept);
     struct node_view v = { .without = at, .first = only_before ? at : SIZE_MAX, .kept = kept };
     rules.kept = reserved_capacity_of_others(s, inv, at, only_before, now);
-    enum place_verdict verdict = balance_place(s, inv, e->shape, &rules, &d->place, &d->plan);
-    if (verdict != PLACE_NOW || room_us(s, inv, q, &d->place, v, now) >= e->limit_us)
+    enum place_verdict verdict = balance_place(s, inv, e->group, &rules, &d->place, &d->plan);
+    if (verdict != PLACE_NOW || node_runtime_us(s, inv, q, &d->place, v, now) >= e->limit_us)
         return verdict;
     sched_decision_done(d);
     return PLACE_LATER;
 }
 
-/* Where it is in nobody's way, else wherever those before it let it, who are pushed back then. */
-static enum place_verdict ask_booked(struct sched *s, const struct inventory *inv, size_t at,
-                                     struct now now, struct sched_decision *d)
+/* Prefers a placement that delays no reservation. Otherwise later reservations are pushed back. */
+static enum place_verdict place_reserved(struct sched *s, const struct inventory *inv, size_t at,
+                                         struct now now, struct sched_decision *d)
 {
     *d = (struct sched_decision){ .job_id = s->timed_reservations.list[at].entry->id };
-    enum place_verdict v = ask_beside(s, inv, at, false, now, d);
+    enum place_verdict v = place_beside(s, inv, at, false, now, d);
     bool last = at + 1 == s->timed_reservations.count;
-    return v != PLACE_LATER || last ? v : ask_beside(s, inv, at, true, now, d);
+    return v != PLACE_LATER || last ? v : place_beside(s, inv, at, true, now, d);
 }
 
-/* One that cannot start yet: what does its like do? */
-static void stays_booked(struct sched *s, const struct inventory *inv, size_t at, bool may_fit,
+/* Records a result for the query of a reserved job that cannot start yet. */
+static void keep_waiting(struct sched *s, const struct inventory *inv, size_t at, bool may_fit,
                          struct now now)
 {
     struct entry *e = s->timed_reservations.list[at].entry;
     s->passed_over = true;
     if (may_fit)
-        (void)answer(s, inv, e->shape->question, reservation_level(s, inv, e->limit_us, now),
-                     e->limit_us, now); /* who comes to the same is asked himself */
+        (void)record_result(s, inv, e->group->query, reservation_level(s, inv, e->limit_us, now),
+                            e->limit_us, now); /* equivalent queries are evaluated separately */
     else
-        fit_query_set_result(s, e->shape->question, FIT_NOT_NOW, 0);
+        fit_query_set_result(s, e->group->query, FIT_NOT_NOW, 0);
 }
 
-/* Who takes a booking that can start. */
-static struct entry *whose_turn(struct sched *s, const struct inventory *inv, size_t at,
-                                struct now now)
+/* Returns the job that gets a reservation that can start now. */
+static struct entry *transfer_to_first(struct sched *s, const struct inventory *inv, size_t at,
+                                       struct now now)
 {
     struct entry *e = s->timed_reservations.list[at].entry;
-    struct entry *first = priority_first_of_query(s, inv, e->shape->question, e->limit_us, now);
+    struct entry *first = priority_first_of_query(s, inv, e->group->query, e->limit_us, now);
     if (!first || first == e)
         return e;
     reservation_transfer(s, at, first);
     return first;
 }
 
-/* Could it go now, if nothing were kept for anybody? */
-static enum place_verdict ask_alone_with_room(struct sched *s, const struct inventory *inv,
-                                              struct fit_query *q)
+/* Tests whether it could start now if there were no reservations. */
+static enum place_verdict place_unreserved(struct sched *s, const struct inventory *inv,
+                                           struct fit_query *q)
 {
     enum place_verdict verdict = fit_query_place_unreserved(s, inv, q);
     struct node_need least = node_need_min(s, q);
@@ -356,31 +357,34 @@ static enum place_verdict ask_alone_with_room(struct sched *s, const struct inve
     return node_exceeds_capacity(s, &least) ? PLACE_NEVER : PLACE_LATER;
 }
 
-/* True: starts as `d` says; else it stays booked or, by a limit or for good, does not. */
-static bool booked_starts(struct sched *s, const struct inventory *inv, size_t at, struct now now,
-                          struct sched_decision *d)
+/*
+ * Returns true if the job starts as `d` describes. Otherwise it keeps its reservation, unless a
+ * limit blocks it or it can never fit.
+ */
+static bool try_reserved(struct sched *s, const struct inventory *inv, size_t at, struct now now,
+                         struct sched_decision *d)
 {
     struct entry *e = s->timed_reservations.list[at].entry;
-    struct fit_query *q = e->shape->question;
+    struct fit_query *q = e->group->query;
     if (e != s->claim && is_limited(s, inv, e)) {
         reservation_drop(s, at);
         return false;
     }
-    enum place_verdict verdict = ask_alone_with_room(s, inv, q);
+    enum place_verdict verdict = place_unreserved(s, inv, q);
     bool may_fit = verdict == PLACE_NOW;
     if (may_fit && s->timed_reservations.list[at].from_us > now.boot_us && !is_short(s, e))
-        verdict = PLACE_LATER; /* those in front of it are in the way */
+        verdict = PLACE_LATER; /* earlier reservations block it */
     else if (may_fit)
-        verdict = ask_booked(s, inv, at, now, d);
+        verdict = place_reserved(s, inv, at, now, d);
     if (verdict == PLACE_NOW) {
-        e = whose_turn(s, inv, at, now);
+        e = transfer_to_first(s, inv, at, now);
         d->job_id = e->id;
         at = reservation_find(s, e);
     }
-    if (verdict == PLACE_NOW && !stopped(s, e, d))
+    if (verdict == PLACE_NOW && !exceeds_limit(s, e, d))
         return true;
     if (verdict == PLACE_LATER) {
-        stays_booked(s, inv, at, may_fit, now);
+        keep_waiting(s, inv, at, may_fit, now);
         return false;
     }
     reservation_drop(s, at);
@@ -389,9 +393,9 @@ static bool booked_starts(struct sched *s, const struct inventory *inv, size_t a
     return false;
 }
 
-/* Those with a booking go first, each wherever it delays no other. */
-static bool bookings_start(struct sched *s, const struct inventory *inv, struct now now,
-                           struct sched_decision *ret)
+/* Jobs with a timed reservation go first, each where it delays no other. */
+static bool try_timed_reservations(struct sched *s, const struct inventory *inv, struct now now,
+                                   struct sched_decision *ret)
 {
     reservations_restore_suspended(s, inv, now);
     if (!s->timed_reservations.count)
@@ -403,69 +407,72 @@ static bool bookings_start(struct sched *s, const struct inventory *inv, struct 
         reservations_update(s, inv, now);
         for (size_t i = 0; i < s->timed_reservations.count;) {
             size_t count = s->timed_reservations.count;
-            if (booked_starts(s, inv, i, now, ret))
+            if (try_reserved(s, inv, i, now, ret))
                 return true;
             i += s->timed_reservations.count == count;
         }
-    } while (goes_round(s));
+    } while (must_restart(s));
     return false;
 }
 
-static enum place_verdict ask_holder(struct sched *s, const struct inventory *inv, struct entry *e,
-                                     size_t level, struct now now, struct sched_decision *d)
+static enum place_verdict place_untimed(struct sched *s, const struct inventory *inv,
+                                        struct entry *e, size_t level, struct now now,
+                                        struct sched_decision *d)
 {
     struct node_view v = { .without = SIZE_MAX, .first = SIZE_MAX };
-    enum place_verdict verdict = ask(s, inv, e, level, false, now, d);
+    enum place_verdict verdict = place_job(s, inv, e, level, false, now, d);
     if (verdict != PLACE_NOW ||
-        room_us(s, inv, e->shape->question, &d->place, v, now) >= e->limit_us)
+        node_runtime_us(s, inv, e->group->query, &d->place, v, now) >= e->limit_us)
         return verdict;
     sched_decision_done(d);
     return PLACE_LATER;
 }
 
-/* The one with cards kept goes next, and its cards are chosen anew. */
-static bool holder_starts(struct sched *s, const struct inventory *inv, struct now now,
-                          struct sched_decision *ret)
+/* Tries the job with the untimed reservation, and otherwise chooses its GPUs again. */
+static bool try_untimed_reservation(struct sched *s, const struct inventory *inv, struct now now,
+                                    struct sched_decision *ret)
 {
     if (!s->reservation.entry)
         return false;
-    pass_on(s, inv, now);
+    transfer_untimed(s, inv, now);
     struct entry *e = s->reservation.entry;
     size_t level = reservation_level(s, inv, e->limit_us, now);
     if (is_limited(s, inv, e)) {
         untimed_reservation_clear(s);
         return false;
     }
-    enum place_verdict verdict = ask_holder(s, inv, e, level, now, ret);
-    if (verdict == PLACE_NOW && !stopped(s, e, ret))
+    enum place_verdict verdict = place_untimed(s, inv, e, level, now, ret);
+    if (verdict == PLACE_NOW && !exceeds_limit(s, e, ret))
         return true;
     if (verdict != PLACE_LATER) {
         untimed_reservation_clear(s);
         if (verdict == PLACE_NEVER)
-            fit_query_set_result(s, e->shape->question, FIT_NEVER, 0);
+            fit_query_set_result(s, e->group->query, FIT_NEVER, 0);
         return false;
     }
     s->passed_over = true;
     if (!fit_query_reserve(s, inv, e, now))
-        untimed_reservation_suspend(
-            s); /* without cards to name it gives its place up, but not its turn */
-    (void)answer(s, inv, e->shape->question, reservation_level(s, inv, e->limit_us, now),
-                 e->limit_us, now);
+        untimed_reservation_suspend(s); /* no GPUs to reserve: keep only its position */
+    (void)record_result(s, inv, e->group->query, reservation_level(s, inv, e->limit_us, now),
+                        e->limit_us, now);
     return false;
 }
 
-static bool holders_start(struct sched *s, const struct inventory *inv, struct now now,
-                          struct sched_decision *ret)
+static bool try_reservations(struct sched *s, const struct inventory *inv, struct now now,
+                             struct sched_decision *ret)
 {
-    if (s->holder_asked || inv->counted_gpus)
+    if (s->reservations_tried || inv->counted_gpus)
         return false;
-    s->holder_asked = true;
+    s->reservations_tried = true;
     untimed_reservation_update_backfill(s, inv, now);
-    return bookings_start(s, inv, now, ret) || holder_starts(s, inv, now, ret);
+    return try_timed_reservations(s, inv, now, ret) || try_untimed_reservation(s, inv, now, ret);
 }
 
-/* What those leave who go for it is nobody else's; where it would not do any more, it is over. */
-static void claim_waits(struct sched *s, const struct inventory *inv, struct now now)
+/*
+ * Reserves the victims' resources for the preemptor, or cancels the claim if they no longer
+ * suffice.
+ */
+static void keep_claim(struct sched *s, const struct inventory *inv, struct now now)
 {
     struct placement place;
     struct entry *e = s->claim;
@@ -476,58 +483,58 @@ static void claim_waits(struct sched *s, const struct inventory *inv, struct now
     if (inv->counted_gpus)
         counted_claim(s, e, now.boot_us);
     else if (reservation_claim_preempted(s, e, &place, now))
-        begin_anew(s);
+        restart_cycle(s);
     placement_done(&place);
 }
 
-/* Room was made for it. */
-static bool claim_starts(struct sched *s, const struct inventory *inv, struct now now,
-                         struct sched_decision *ret)
+/* Tries to start the preemptor. */
+static bool try_preemptor(struct sched *s, const struct inventory *inv, struct now now,
+                          struct sched_decision *ret)
 {
     struct entry *e = s->claim;
     struct place_rules rules = untimed_reservation_rules(s, false);
     if (!e)
         return false;
-    fit_query_refresh(s, inv, e->shape->question);
+    fit_query_refresh(s, inv, e->group->query);
     rules.kept =
         inv->counted_gpus ? NULL : reserved_capacity_of_maintenance(s, inv, e->limit_us, now);
     *ret = (struct sched_decision){ .job_id = e->id };
-    if (place_request(inv, &e->shape->question->request, &rules, &ret->place, &ret->plan, NULL) ==
+    if (place_request(inv, &e->group->query->request, &rules, &ret->place, &ret->plan, NULL) ==
         PLACE_NOW) {
-        struct node_need need = node_need_for_placement(s, e->shape->question, &ret->place);
+        struct node_need need = node_need_for_placement(s, e->group->query, &ret->place);
         bool room = node_fits_now(s, &need);
-        if (room && !stopped(s, e, ret))
+        if (room && !exceeds_limit(s, e, ret))
             return true;
         if (!room)
             sched_decision_done(ret);
     }
-    claim_waits(s, inv, now);
+    keep_claim(s, inv, now);
     return false;
 }
 
-/* Whoever was tried has one by now, as far as they go; then the next in line. */
-static void book_more(struct sched *s, const struct inventory *inv, struct now now)
+/* Fills the remaining reservation slots in priority order. */
+static void reserve_more(struct sched *s, const struct inventory *inv, struct now now)
 {
     struct entry *e;
     while (s->timed_reservations.count + (s->reservation.entry != NULL) < s->policy.reservations &&
            (e = priority_first_unreserved(s, inv, NULL, now)))
         if (!fit_query_reserve(s, inv, e, now))
-            e->shape->question->undated = s->cycle;
+            e->group->query->undated = s->cycle;
 }
 
-/* The first in line that fits where no limit stops it. */
-static bool line_starts(struct sched *s, const struct inventory *inv, struct now now,
-                        struct sched_decision *ret)
+/* Finds the highest-priority job that fits and that no limit blocks. */
+static bool try_queue(struct sched *s, const struct inventory *inv, struct now now,
+                      struct sched_decision *ret)
 {
     for (struct entry *e; (e = priority_next(s, inv, now));) {
         if (s->passed_over && !inv->counted_gpus)
-            book_until(s, inv, e, now);
-        if (try_start(s, inv, e, now, ret) && !stopped(s, e, ret)) {
+            reserve_ahead_of(s, inv, e, now);
+        if (try_start(s, inv, e, now, ret) && !exceeds_limit(s, e, ret)) {
             ret->backfill = s->passed_over;
             return true;
         }
-        if (s->policy.strict && fit_query_result(s, e->shape->question) != FIT_NEVER &&
-            e->shape->limited != s->cycle)
+        if (s->policy.strict && fit_query_result(s, e->group->query) != FIT_NEVER &&
+            e->group->limited != s->cycle)
             s->line_count = 0;
     }
     return false;
@@ -540,25 +547,25 @@ int sched_next(struct sched *s, const struct inventory *inv, struct now now,
     s->rounds = 0;
     do {
         if (s->timed_reservations.dropped)
-            begin_anew(s);
-        s->timed_reservations.stale = true; /* something started, maybe */
+            restart_cycle(s);
+        s->timed_reservations.stale = true; /* a job may have started */
         node_refresh(s, inv);
         untimed_reservation_refresh(s, inv);
         short_job_reserve_refresh(s, inv, false);
         soft_limit_refresh(s, inv);
-        if (claim_starts(s, inv, now, &d) || holders_start(s, inv, now, &d)) {
+        if (try_preemptor(s, inv, now, &d) || try_reservations(s, inv, now, &d)) {
             *ret = d;
             return 1;
         }
         do {
-            if (line_starts(s, inv, now, &d)) {
+            if (try_queue(s, inv, now, &d)) {
                 *ret = d;
                 return 1;
             }
         } while (soft_limit_relax(s));
         if (!inv->counted_gpus)
-            book_more(s, inv, now);
-    } while (goes_round(s)); /* one was booked in front of others */
+            reserve_more(s, inv, now);
+    } while (must_restart(s)); /* a reservation was inserted ahead of others */
     return 0;
 }
 

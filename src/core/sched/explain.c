@@ -1,12 +1,13 @@
+/* Reasons why a job is pending. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "core/gpu/sharing.h"
 #include "core/sched/state.h"
 
-#define GPUS_TOLD 3 /* in one reason */
+#define LISTED_MAX 3 /* the most GPUs or jobs listed in one reason */
 
-/* Who of a card's holders keeps it longest; NULL: nobody has it. */
+/* Returns the holder that keeps the GPU longest, or NULL. */
 static const struct holder *last_holder(const struct inventory_gpu *c, uint32_t *ret_count)
 {
     const struct holder *last = NULL;
@@ -55,10 +56,10 @@ static void add_gpu(struct reason *r, const struct inventory_gpu *c, const struc
 static void add_gpus(struct reason *r, const struct inventory *inv, const struct request *asks,
                      const size_t *gpus, size_t n, bool kept, struct now now)
 {
-    for (size_t i = 0; i < n && i < GPUS_TOLD; i++)
+    for (size_t i = 0; i < n && i < LISTED_MAX; i++)
         add_gpu(r, &inv->gpus[gpus[i]], asks, kept, now);
-    if (n > GPUS_TOLD)
-        reason_add(r, &(struct reason_clause){ .code = REASON_MORE_GPUS, .count = n - GPUS_TOLD });
+    if (n > LISTED_MAX)
+        reason_add(r, &(struct reason_clause){ .code = REASON_MORE_GPUS, .count = n - LISTED_MAX });
 }
 
 static void list_gpus(const struct inventory *inv, const size_t *gpus, size_t n,
@@ -68,23 +69,23 @@ static void list_gpus(const struct inventory *inv, const size_t *gpus, size_t n,
         x->gpus[x->gpu_count++] = inv->gpus[gpus[i]].gpu.ordinal;
 }
 
-/* Is it a card of the queue that the request could be met on, by its board? */
-static bool matters(const struct inventory_gpu *c, const struct request *r)
+/* True if the GPU is in the queue pool and its model could serve the request. */
+static bool is_suitable(const struct inventory_gpu *c, const struct request *r)
 {
     struct request_fit fits[GPU_MODEL_PROFILES_MAX + 1];
     return c->pool == POOL_QUEUE && request_fits(r, &c->gpu.gpu_model, fits) > 0;
 }
 
-/* Cards of which nobody can say when they are free. */
-static size_t add_endless(struct reason *r, const struct inventory *inv, const struct request *asks,
-                          struct now now)
+/* Lists the GPUs whose holders have no time limit. */
+static size_t add_unlimited_holders(struct reason *r, const struct inventory *inv,
+                                    const struct request *asks, struct now now)
 {
     size_t told = 0;
-    for (size_t i = 0; i < inv->gpu_count && told < GPUS_TOLD; i++) {
+    for (size_t i = 0; i < inv->gpu_count && told < LISTED_MAX; i++) {
         const struct inventory_gpu *c = &inv->gpus[i];
         uint32_t count;
         const struct holder *h = last_holder(c, &count);
-        if (!h || h->until_boot_us || !matters(c, asks))
+        if (!h || h->until_boot_us || !is_suitable(c, asks))
             continue;
         add_gpu(r, c, asks, false, now);
         told++;
@@ -110,14 +111,14 @@ static struct reason_clause trouble_of(const struct inventory_gpu *c, enum gpu_c
     return clause;
 }
 
-/* Cards that take nothing now, or cannot change for it, each with its trouble. */
+/* Lists the GPUs that accept no jobs or cannot be reconfigured, each with the cause. */
 static size_t add_trouble(struct reason *r, const struct inventory *inv, const struct request *asks,
                           size_t told)
 {
-    for (size_t i = 0; i < inv->gpu_count && told < GPUS_TOLD; i++) {
+    for (size_t i = 0; i < inv->gpu_count && told < LISTED_MAX; i++) {
         const struct inventory_gpu *c = &inv->gpus[i];
         enum gpu_closed_reason why = inventory_gpu_closed(c);
-        if ((why == GPU_OPEN && !c->in_the_way[0]) || !matters(c, asks))
+        if ((why == GPU_OPEN && !c->in_the_way[0]) || !is_suitable(c, asks))
             continue;
         struct reason_clause clause = trouble_of(c, why);
         reason_add(r, &clause);
@@ -129,11 +130,11 @@ static size_t add_trouble(struct reason *r, const struct inventory *inv, const s
 /* GPUs whose MIG configuration the driver refuses to change: other jobs are not the only cause. */
 static void add_refusals(struct reason *r, const struct inventory *inv, const struct request *asks)
 {
-    for (size_t i = 0, named = 0; i < inv->gpu_count && named < GPUS_TOLD; i++) {
+    for (size_t i = 0, named = 0; i < inv->gpu_count && named < LISTED_MAX; i++) {
         const struct inventory_gpu *c = &inv->gpus[i];
         bool needs_change = c->gpu.mig_now || asks->kind == REQUEST_SLICES;
         if (!needs_change || !c->in_the_way[0] || !(c->reconfig_paused || c->mig_refused) ||
-            !matters(c, asks))
+            !is_suitable(c, asks))
             continue;
         struct reason_clause clause = trouble_of(c, GPU_OPEN);
         reason_add(r, &clause);
@@ -159,7 +160,7 @@ static int by_begin(const void *a, const void *b)
     return (*x)->entry->id < (*y)->entry->id ? -1 : (*x)->entry->id > (*y)->entry->id;
 }
 
-/* Is it on one of the cards that the job waits for? */
+/* True if the placement is on one of the GPUs that the job waits for. */
 static bool on_its_gpus(const struct placement *p, const struct sched_explanation *x)
 {
     for (size_t i = 0; i < p->count; i++)
@@ -181,8 +182,8 @@ static size_t list_before(const struct reservation *all, size_t count, const str
 }
 
 /*
- * Others with an earlier start on the same cards. Whoever is told none comes after all of them and
- * after others who are told none, so they are not counted.
+ * Lists the jobs with an earlier start on the same GPUs. A job without a start time also comes
+ * after unknown others, so no total is given for it.
  */
 static void add_jobs_before(struct reason *r, const struct sched *s, const struct reservation *b,
                             const struct sched_explanation *x)
@@ -192,16 +193,16 @@ static void add_jobs_before(struct reason *r, const struct sched *s, const struc
     n += list_before(s->estimates.list, s->estimates.count, b, x, list + n);
     if (n > 1)
         qsort(list, n, sizeof *list, by_begin);
-    for (size_t i = 0; i < n && i < GPUS_TOLD; i++)
-        reason_add(r,
-                   &(struct reason_clause){ .code = REASON_JOB_BEFORE,
-                                            .job = list[i]->entry->id,
-                                            .count = b && i + 1 == GPUS_TOLD ? n - GPUS_TOLD : 0 });
+    for (size_t i = 0; i < n && i < LISTED_MAX; i++)
+        reason_add(
+            r, &(struct reason_clause){ .code = REASON_JOB_BEFORE,
+                                        .job = list[i]->entry->id,
+                                        .count = b && i + 1 == LISTED_MAX ? n - LISTED_MAX : 0 });
 }
 
-/* Maintenance there until it begins. */
-static void add_service_before(struct reason *r, const struct sched *s, const struct reservation *b,
-                               struct now now)
+/* Lists the maintenance windows on those GPUs that end before the job starts. */
+static void add_maintenance_before(struct reason *r, const struct sched *s,
+                                   const struct reservation *b, struct now now)
 {
     for (size_t i = 0; i < s->timed_reservations.closed_count; i++) {
         const struct sched_maintenance *c = &s->timed_reservations.closed[i];
@@ -216,12 +217,12 @@ static void add_service_before(struct reason *r, const struct sched *s, const st
     }
 }
 
-/* `b`: the start that is kept for it, or told; NULL: none is. */
-static void tell_wait(struct sched *s, const struct inventory *inv, const struct entry *e,
-                      const size_t *gpus, size_t n, const struct reservation *b, struct now now,
-                      struct sched_explanation *x)
+/* `b` is the job's reservation or start estimate, or NULL. */
+static void explain_wait(struct sched *s, const struct inventory *inv, const struct entry *e,
+                         const size_t *gpus, size_t n, const struct reservation *b, struct now now,
+                         struct sched_explanation *x)
 {
-    const struct request *asks = &e->shape->question->request;
+    const struct request *asks = &e->group->query->request;
     struct reason *r = &x->reason;
     bool reserved = x->why == WHY_RESERVED;
     reason_add(r, &(struct reason_clause){ .code = reserved ? REASON_RESERVED : REASON_NO_ROOM,
@@ -233,13 +234,13 @@ static void tell_wait(struct sched *s, const struct inventory *inv, const struct
     if (b || !reserved)
         add_jobs_before(r, s, b, x);
     if (b)
-        add_service_before(r, s, b, now);
-    if (n == 0 && !add_trouble(r, inv, asks, add_endless(r, inv, asks, now)))
+        add_maintenance_before(r, s, b, now);
+    if (n == 0 && !add_trouble(r, inv, asks, add_unlimited_holders(r, inv, asks, now)))
         reason_add(r, &(struct reason_clause){ .code = REASON_NO_END });
 }
 
-/* Indices of the cards of its place, each once. */
-static size_t booked_gpus(const struct inventory *inv, const struct reservation *b, size_t *ret)
+/* Lists the inventory index of each GPU in the reservation once. */
+static size_t reserved_gpus(const struct inventory *inv, const struct reservation *b, size_t *ret)
 {
     size_t n = 0;
     for (size_t i = 0; i < inv->gpu_count; i++)
@@ -257,28 +258,30 @@ static void explain_no_room(struct sched *s, const struct inventory *inv, const 
     struct place_rules rules = untimed_reservation_rules(s, false);
     auto_free size_t *gpus = mem_new((inv->gpu_count + 1) * sizeof *gpus);
     int64_t when = INT64_MAX;
-    size_t n = place_soonest_gpus(inv, &e->shape->question->request, &rules, now, gpus, &when);
+    size_t n = place_soonest_gpus(inv, &e->group->query->request, &rules, now, gpus, &when);
     const struct reservation *told = start_estimate_find(s, e);
     x->why = WHY_NO_ROOM;
     x->earliest_boot_us = n ? when : 0;
     if (told)
-        n = booked_gpus(inv, told, gpus);
-    tell_wait(s, inv, e, gpus, n, told, now, x);
+        n = reserved_gpus(inv, told, gpus);
+    explain_wait(s, inv, e, gpus, n, told, now, x);
 }
 
-/* ALONE: as if nothing were kept. */
-#define ALONE SIZE_MAX
+/* The level that ignores all reservations. */
+#define LEVEL_UNRESERVED SIZE_MAX
 
-static enum place_verdict ask(struct sched *s, const struct inventory *inv, const struct entry *e,
-                              size_t level, bool with_bans, struct now now, struct reason *ret_why)
+static enum place_verdict try_place(struct sched *s, const struct inventory *inv,
+                                    const struct entry *e, size_t level, bool with_bans,
+                                    struct now now, struct reason *ret_why)
 {
     struct place_rules rules = untimed_reservation_rules(s, with_bans);
     struct placement place = { .items = NULL };
     struct plan plan = { .steps = NULL };
-    rules.kept =
-        level == ALONE || inv->counted_gpus ? NULL : reserved_capacity_at_level(s, inv, level, now);
+    rules.kept = level == LEVEL_UNRESERVED || inv->counted_gpus
+                     ? NULL
+                     : reserved_capacity_at_level(s, inv, level, now);
     enum place_verdict verdict =
-        place_request(inv, &e->shape->question->request, &rules, &place, &plan, ret_why);
+        place_request(inv, &e->group->query->request, &rules, &place, &plan, ret_why);
     if (verdict == PLACE_NOW) {
         placement_done(&place);
         plan_done(&plan);
@@ -286,24 +289,24 @@ static enum place_verdict ask(struct sched *s, const struct inventory *inv, cons
     return verdict;
 }
 
-/* The longest limit below that level with which it would go now; 0: with none. */
+/* Returns the longest time limit below that level with which the job could start now, or 0. */
 static int64_t longest_us(struct sched *s, const struct inventory *inv, const struct entry *e,
                           size_t level, struct now now)
 {
     while (level-- > 0)
-        if (ask(s, inv, e, level, true, now, NULL) == PLACE_NOW)
+        if (try_place(s, inv, e, level, true, now, NULL) == PLACE_NOW)
             return reservation_level_us(s, level, now);
     return 0;
 }
 
-/* The longest limit with which it would go now on cards that are kept for who has no time. */
+/* Returns the longest time limit with which it could backfill the untimed reservation now. */
 static int64_t longest_on_kept_us(struct sched *s, const struct inventory *inv,
                                   const struct entry *e, struct now now)
 {
     int64_t short_us = s->reservation.entry ? s->reservation.short_us : 0;
     size_t level = short_us ? reservation_level(s, inv, short_us, now) + 1 : 0;
     while (level-- > 0)
-        if (ask(s, inv, e, level, false, now, NULL) == PLACE_NOW) {
+        if (try_place(s, inv, e, level, false, now, NULL) == PLACE_NOW) {
             int64_t most = reservation_level_us(s, level, now);
             return most < short_us ? most : short_us;
         }
@@ -316,13 +319,13 @@ void explain_add_shorter_limit(struct reason *r, int64_t limit_us)
         reason_add(r, &(struct reason_clause){ .code = REASON_SHORTER, .length_us = limit_us });
 }
 
-/* Is there room on that card now for one of what it asks for? */
+/* True if one task of the job fits on that GPU now. */
 static bool has_room(const struct inventory *inv, size_t gpu, const struct entry *e)
 {
     struct placement place = { .items = NULL };
     struct plan plan = { .steps = NULL };
     struct place_rules rules = { .kept = NULL };
-    struct request one = e->shape->question->request;
+    struct request one = e->group->query->request;
     struct inventory alone = *inv;
     one.count = 1;
     alone.gpus = &inv->gpus[gpu];
@@ -334,14 +337,14 @@ static bool has_room(const struct inventory *inv, size_t gpu, const struct entry
     return true;
 }
 
-/* It would be there still when somebody else has a start, who holds the reservation. */
+/* The job fits now but would delay another job's reservation. */
 static void explain_draining(struct sched *s, const struct inventory *inv, const struct entry *e,
                              size_t level, struct now now, struct sched_explanation *x)
 {
     const struct untimed_reservation *res = &s->reservation;
     auto_free size_t *gpus = mem_new((inv->gpu_count + 1) * sizeof *gpus);
     size_t at = reservation_find_blocking(s, e->limit_us, true, now), n = res->count;
-    if (at == SIZE_MAX && !n) /* a card is kept in its mode before that */
+    if (at == SIZE_MAX && !n) /* a later reservation holds a GPU's MIG mode */
         at = reservation_find_blocking(s, INT64_MAX, true, now);
     const struct entry *holder = at == SIZE_MAX ? res->entry : s->timed_reservations.list[at].entry;
     x->why = WHY_DRAINING;
@@ -349,7 +352,7 @@ static void explain_draining(struct sched *s, const struct inventory *inv, const
     int64_t on_kept = longest_on_kept_us(s, inv, e, now);
     if (x->short_limit_us < on_kept)
         x->short_limit_us = on_kept;
-    if (!holder) { /* the random streams look for it: who asks must not end divvyd */
+    if (!holder) { /* not expected (the model tests check), but must not crash divvyd */
         reason_add(&x->reason, &(struct reason_clause){ .code = REASON_GPUS_RESERVED });
         return;
     }
@@ -357,24 +360,24 @@ static void explain_draining(struct sched *s, const struct inventory *inv, const
     if (at == SIZE_MAX)
         memcpy(gpus, res->gpus, n * sizeof *gpus);
     else
-        n = booked_gpus(inv, &s->timed_reservations.list[at], gpus);
+        n = reserved_gpus(inv, &s->timed_reservations.list[at], gpus);
     size_t fit = 0;
-    for (size_t i = 0; i < n && fit < GPUS_TOLD; i++)
+    for (size_t i = 0; i < n && fit < LISTED_MAX; i++)
         if (has_room(inv, gpus[i], e))
             gpus[fit++] = gpus[i];
     n = fit ? fit : n;
     reason_add(&x->reason,
                &(struct reason_clause){ .code = REASON_GPUS_RESERVED, .job = holder->id });
-    for (size_t i = 0; i < n && i < GPUS_TOLD; i++)
+    for (size_t i = 0; i < n && i < LISTED_MAX; i++)
         reason_add(&x->reason, &(struct reason_clause){ .code = REASON_GPU_FITS,
                                                         .gpu = inv->gpus[gpus[i]].gpu.ordinal });
     explain_add_shorter_limit(&x->reason, x->short_limit_us);
 }
 
-/* It would be there still when an administrator has the card. */
-static void tell_closed(struct sched *s, const struct inventory *inv, const struct entry *e,
-                        size_t level, const struct sched_maintenance *c, struct now now,
-                        struct sched_explanation *x)
+/* The job would run into a maintenance window. */
+static void explain_maintenance(struct sched *s, const struct inventory *inv, const struct entry *e,
+                                size_t level, const struct sched_maintenance *c, struct now now,
+                                struct sched_explanation *x)
 {
     x->short_limit_us = longest_us(s, inv, e, level, now);
     reason_add(&x->reason,
@@ -387,9 +390,11 @@ static void tell_closed(struct sched *s, const struct inventory *inv, const stru
     explain_add_shorter_limit(&x->reason, x->short_limit_us);
 }
 
-/* The first on that place that a start now would run into; NULL: none. */
-static const struct sched_maintenance *closed_on(const struct sched *s, const struct placement *p,
-                                                 int64_t until_us, struct now now)
+/*
+ * Returns the first maintenance window on the placement that a start now would run into, or NULL.
+ */
+static const struct sched_maintenance *
+maintenance_on(const struct sched *s, const struct placement *p, int64_t until_us, struct now now)
 {
     const struct sched_maintenance *first = NULL;
     for (size_t i = 0; i < s->timed_reservations.closed_count; i++) {
@@ -404,34 +409,35 @@ static const struct sched_maintenance *closed_on(const struct sched *s, const st
     return first;
 }
 
-/* Maintenance on the place that it would have now; NULL: it has none, or nothing is planned. */
-static const struct sched_maintenance *closed_in_the_way(struct sched *s,
-                                                         const struct inventory *inv,
-                                                         const struct entry *e, struct now now)
+/* Returns the maintenance window that blocks the job's current best placement, or NULL. */
+static const struct sched_maintenance *blocking_maintenance(struct sched *s,
+                                                            const struct inventory *inv,
+                                                            const struct entry *e, struct now now)
 {
     struct placement place = { .items = NULL };
     struct plan plan = { .steps = NULL };
     struct place_rules rules = untimed_reservation_rules(s, false);
     int64_t end = e->limit_us < INT64_MAX - now.boot_us ? now.boot_us + e->limit_us : INT64_MAX;
     if (inv->counted_gpus || !s->timed_reservations.closed_count ||
-        place_request(inv, &e->shape->question->request, &rules, &place, &plan, NULL) != PLACE_NOW)
+        place_request(inv, &e->group->query->request, &rules, &place, &plan, NULL) != PLACE_NOW)
         return NULL;
-    const struct sched_maintenance *c = closed_on(s, &place, end, now);
+    const struct sched_maintenance *c = maintenance_on(s, &place, end, now);
     placement_done(&place);
     plan_done(&plan);
     return c;
 }
 
-/* If nothing were kept for others. */
-static bool gpus_would_do(struct sched *s, const struct inventory *inv, const struct entry *e,
-                          struct now now)
+/* True if the GPUs would suffice without any reservations. */
+static bool gpus_suffice(struct sched *s, const struct inventory *inv, const struct entry *e,
+                         struct now now)
 {
-    return ask(s, inv, e, ALONE, false, now, NULL) == PLACE_NOW;
+    return try_place(s, inv, e, LEVEL_UNRESERVED, false, now, NULL) == PLACE_NOW;
 }
 
-/* It has a start of its own, and could go now if it were gone before those of others. */
-static void tell_sooner(struct sched *s, const struct inventory *inv, const struct entry *e,
-                        struct now now, struct sched_explanation *x)
+/* The job has a reservation, but could start now if it ended before the other reservations. */
+static void explain_shorter_limit(struct sched *s, const struct inventory *inv,
+                                  const struct entry *e, struct now now,
+                                  struct sched_explanation *x)
 {
     x->short_limit_us = longest_us(s, inv, e, reservation_level(s, inv, e->limit_us, now), now);
     explain_add_shorter_limit(&x->reason, x->short_limit_us);
@@ -443,33 +449,33 @@ static void explain_reserved(struct sched *s, const struct inventory *inv, const
     const struct untimed_reservation *res = &s->reservation;
     size_t at = reservation_find(s, e);
     x->why = WHY_RESERVED;
-    if (at == SIZE_MAX && gpus_would_do(s, inv, e, now) && explain_node_shortage(s, inv, e, now, x))
+    if (at == SIZE_MAX && gpus_suffice(s, inv, e, now) && explain_node_shortage(s, inv, e, now, x))
         return;
     if (at == SIZE_MAX) {
-        tell_wait(s, inv, e, res->gpus, res->count, NULL, now, x);
+        explain_wait(s, inv, e, res->gpus, res->count, NULL, now, x);
         return;
     }
     const struct reservation *b = &s->timed_reservations.list[at];
     auto_free size_t *gpus = mem_new((inv->gpu_count + 1) * sizeof *gpus);
-    size_t n = booked_gpus(inv, b, gpus);
+    size_t n = reserved_gpus(inv, b, gpus);
     x->expected_boot_us = b->from_us;
     x->earliest_boot_us = b->from_us;
     x->expected_placement = &b->place;
-    const struct sched_maintenance *closed = closed_in_the_way(s, inv, e, now);
-    bool fits = !closed && gpus_would_do(s, inv, e, now);
+    const struct sched_maintenance *closed = blocking_maintenance(s, inv, e, now);
+    bool fits = !closed && gpus_suffice(s, inv, e, now);
     if (closed)
-        tell_closed(s, inv, e, reservation_level(s, inv, e->limit_us, now), closed, now, x);
+        explain_maintenance(s, inv, e, reservation_level(s, inv, e->limit_us, now), closed, now, x);
     if (closed || (fits && explain_node_shortage(s, inv, e, now, x)))
         return;
-    tell_wait(s, inv, e, gpus, n, b, now, x);
+    explain_wait(s, inv, e, gpus, n, b, now, x);
     if (fits)
-        tell_sooner(s, inv, e, now, x);
+        explain_shorter_limit(s, inv, e, now, x);
 }
 
 static void explain_next(const struct entry *e, struct sched_explanation *x)
 {
     struct reason_clause c = { .code = REASON_NEXT,
-                               .request = e->shape->question->request,
+                               .request = e->group->query->request,
                                .count = x->ahead };
     text_fit(c.name, sizeof c.name, x->account);
     x->why = WHY_NEXT;
@@ -485,15 +491,14 @@ static void explain_held(const struct entry *e, struct now now, struct sched_exp
                                         .until_wall_us = reason_timestamp(e->held_until_us, now) });
 }
 
-/* True: it would have one, and `x` tells why it does not have it yet. */
+/* True if the job has a placement now. `x` then says why it has not started yet. */
 static bool has_place(struct sched *s, const struct inventory *inv, const struct entry *e,
                       size_t level, struct now now, struct sched_explanation *x)
 {
     struct sched_decision d;
     struct place_rules rules = untimed_reservation_rules(s, true);
     rules.kept = inv->counted_gpus ? NULL : reserved_capacity_at_level(s, inv, level, now);
-    if (place_request(inv, &e->shape->question->request, &rules, &d.place, &d.plan, NULL) !=
-        PLACE_NOW)
+    if (place_request(inv, &e->group->query->request, &rules, &d.place, &d.plan, NULL) != PLACE_NOW)
         return false;
     if (!explain_node(s, inv, e, &d.place, now, x))
         explain_next(e, x);
@@ -501,8 +506,8 @@ static bool has_place(struct sched *s, const struct inventory *inv, const struct
     return true;
 }
 
-static void tell_foreseen(const struct sched *s, const struct entry *e, struct now now,
-                          struct sched_explanation *x)
+static void add_estimate(const struct sched *s, const struct entry *e, struct now now,
+                         struct sched_explanation *x)
 {
     const struct reservation *b = start_estimate_find(s, e);
     bool waits = x->why == WHY_NO_ROOM || x->why == WHY_DRAINING || x->why == WHY_MAINTENANCE;
@@ -517,17 +522,17 @@ static void explain_pending(struct sched *s, const struct inventory *inv, const 
 {
     struct reason why;
     size_t level = reservation_level(s, inv, e->limit_us, now);
-    const struct sched_maintenance *closed = closed_in_the_way(s, inv, e, now);
-    if (gpus_would_do(s, inv, e, now) && explain_node(s, inv, e, NULL, now, x))
+    const struct sched_maintenance *closed = blocking_maintenance(s, inv, e, now);
+    if (gpus_suffice(s, inv, e, now) && explain_node(s, inv, e, NULL, now, x))
         return;
     if (has_place(s, inv, e, level, now, x))
         return;
-    enum place_verdict verdict = ask(s, inv, e, ALONE, false, now, &why);
+    enum place_verdict verdict = try_place(s, inv, e, LEVEL_UNRESERVED, false, now, &why);
     if (verdict == PLACE_NOW && (s->timed_reservations.count || s->reservation.entry) && !closed) {
         explain_draining(s, inv, e, level, now, x);
     } else if (verdict == PLACE_NOW && closed) {
         x->why = WHY_MAINTENANCE;
-        tell_closed(s, inv, e, level, closed, now, x);
+        explain_maintenance(s, inv, e, level, closed, now, x);
     } else if (verdict == PLACE_NEVER) {
         x->why = WHY_NEVER;
         x->reason = why;
@@ -536,14 +541,14 @@ static void explain_pending(struct sched *s, const struct inventory *inv, const 
     }
 }
 
-/* Jobs of the same leaf that go before it, whatever they ask for. */
+/* Counts the jobs of the same leaf that are ahead of it, whatever they request. */
 static uint32_t ahead_of(const struct entry *e)
 {
     uint32_t n = 0;
-    for (const struct job_group *sh = e->shape->leaf->shapes; sh; sh = sh->next)
-        if (job_group_compare(sh, e->shape) < 0)
+    for (const struct job_group *sh = e->group->leaf->groups; sh; sh = sh->next)
+        if (job_group_compare(sh, e->group) < 0)
             n += job_tree_size(sh->root);
-        else if (job_group_compare(sh, e->shape) == 0)
+        else if (job_group_compare(sh, e->group) == 0)
             n += job_tree_count_before(sh->root, e);
     return n;
 }
@@ -556,17 +561,17 @@ bool sched_goes_before(const struct sched *s, uint64_t a, uint64_t b, struct now
     return priority_before(s, x, y, now.boot_us);
 }
 
-static void find_turn(struct sched *s, const struct inventory *inv, const struct entry *e,
-                      struct now now, struct sched_explanation *x)
+static void add_priority(struct sched *s, const struct inventory *inv, const struct entry *e,
+                         struct now now, struct sched_explanation *x)
 {
-    const struct fairshare_leaf *l = e->shape->leaf;
+    const struct fairshare_leaf *l = e->group->leaf;
     s->gpus = inv->counted_gpus ? inv->counted_gpus->gpus : inv->gpu_count;
-    fit_query_refresh(s, inv, e->shape->question);
+    fit_query_refresh(s, inv, e->group->query);
     fairshare_rank(s, now.boot_us);
     struct job_priority t = priority_of(s, e, now.boot_us);
     x->account = l->account->name;
     x->user = l->user;
-    x->qos = e->shape->class->name;
+    x->qos = e->group->qos->name;
     x->inside = l->account->inside;
     x->rank = s->tree[l->node].rank;
     x->leaves = (uint32_t)s->leaf_count;
@@ -603,39 +608,43 @@ static void explain_limit(struct sched *s, const struct limit_excess *over, stru
         reason_add(&x->reason, &room);
 }
 
-static bool limited(struct sched *s, const struct inventory *inv, const struct entry *e,
-                    struct now now, struct sched_explanation *x)
+static bool explain_hard_limit(struct sched *s, const struct inventory *inv, const struct entry *e,
+                               struct now now, struct sched_explanation *x)
 {
     struct placement place = { .items = NULL };
     struct plan plan = { .steps = NULL };
     struct place_rules rules = untimed_reservation_rules(s, true);
-    struct limit_excess over = { .meter = NULL };
-    if (!e->shape->meter_count)
+    struct limit_excess over = { .counter = NULL };
+    if (!e->group->counter_count)
         return false;
     size_t level = reservation_level(s, inv, e->limit_us, now);
     rules.kept = inv->counted_gpus ? NULL : reserved_capacity_at_level(s, inv, level, now);
-    over = limit_counters_check(e->shape);
-    if (!over.meter && place_request(inv, &e->shape->question->request, &rules, &place, &plan,
-                                     NULL) == PLACE_NOW) {
-        over = limit_counters_check_placement(e->shape, &place);
+    over = limit_counters_check(e->group);
+    if (!over.counter &&
+        place_request(inv, &e->group->query->request, &rules, &place, &plan, NULL) == PLACE_NOW) {
+        over = limit_counters_check_placement(e->group, &place);
         placement_done(&place);
         plan_done(&plan);
     }
-    if (over.meter)
+    if (over.counter)
         explain_limit(s, &over, now, x);
-    if (over.meter && over.meter->fence->scope == SCOPE_LONG &&
-        ask(s, inv, e, level, true, now, NULL) == PLACE_NOW)
-        x->short_limit_us = over.meter->fence->over_us;
-    return over.meter;
+    if (over.counter && over.counter->limit_scope->scope == SCOPE_LONG &&
+        try_place(s, inv, e, level, true, now, NULL) == PLACE_NOW)
+        x->short_limit_us = over.counter->limit_scope->over_us;
+    return over.counter;
 }
 
-/* Others go first; but what none of them can use it gets with the next cycle. */
-static bool lent_out(struct sched *s, const struct inventory *inv, const struct entry *e,
-                     struct now now, struct sched_explanation *x)
+/*
+ * True if the soft limit defers the job. Capacity that no other job can use goes to it in the next
+ * cycle.
+ */
+static bool explain_soft_limit(struct sched *s, const struct inventory *inv, const struct entry *e,
+                               struct now now, struct sched_explanation *x)
 {
     struct limit_excess over;
-    if (!soft_limit_exceeded(s, inv, e->shape, &over) ||
-        ask(s, inv, e, reservation_level(s, inv, e->limit_us, now), true, now, NULL) == PLACE_NOW)
+    if (!soft_limit_exceeded(s, inv, e->group, &over) ||
+        try_place(s, inv, e, reservation_level(s, inv, e->limit_us, now), true, now, NULL) ==
+            PLACE_NOW)
         return false;
     explain_limit(s, &over, now, x);
     return true;
@@ -659,17 +668,17 @@ void sched_explain(struct sched *s, const struct inventory *inv, uint64_t id, st
     untimed_reservation_refresh(s, inv);
     short_job_reserve_refresh(s, inv, false);
     soft_limit_refresh(s, inv);
-    find_turn(s, inv, e, now, ret);
+    add_priority(s, inv, e, now, ret);
     ret->reserved_for = first_reserved(s);
     if (e->state == ENTRY_RUNNING)
         ret->why = WHY_RUNNING;
     else if (e->state == ENTRY_HELD)
         explain_held(e, now, ret);
-    else if (limited(s, inv, e, now, ret) || lent_out(s, inv, e, now, ret))
+    else if (explain_hard_limit(s, inv, e, now, ret) || explain_soft_limit(s, inv, e, now, ret))
         return;
     else if (s->reservation.entry == e || reservation_find(s, e) != SIZE_MAX)
         explain_reserved(s, inv, e, now, ret);
     else
         explain_pending(s, inv, e, now, ret);
-    tell_foreseen(s, e, now, ret);
+    add_estimate(s, e, now, ret);
 }

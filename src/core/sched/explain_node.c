@@ -1,28 +1,28 @@
-/* Reasons of those whom the machine's CPUs, memory or places keep waiting. */
+/* Reasons for jobs that wait for the node's CPUs, RAM or slots for jobs without a GPU. */
 #include <stdlib.h>
 
 #include "core/sched/state.h"
 
-enum lack_of { OF_MEMORY, OF_CPUS, OF_JOBS, PARTS };
+enum resource { OF_MEMORY, OF_CPUS, OF_JOBS, PARTS };
 
-struct lack {
-    enum lack_of of;
+struct shortage {
+    enum resource of;
     uint64_t has, used, asks;
 };
 
-static uint64_t amount(const struct sched *s, const struct lack *p, const struct node_need *n)
+static uint64_t amount(const struct sched *s, const struct shortage *p, const struct node_need *n)
 {
     struct sched_amount a = node_amount(s, n);
     return p->of == OF_MEMORY ? a.mem_bytes : p->of == OF_CPUS ? a.cpu_milli : a.jobs;
 }
 
-/* The first of them that is too small for it now; false: none. */
-static bool too_small(const struct sched *s, const struct node_need *n, struct lack *ret)
+/* Finds the first resource that is short now. Returns false if none is. */
+static bool find_shortage(const struct sched *s, const struct node_need *n, struct shortage *ret)
 {
     const struct sched_node *node = &s->policy.node;
     const uint64_t has[] = { node->mem_bytes, node->cpu_milli, node->jobs };
     for (int of = 0; of < PARTS; of++) {
-        struct lack p = { .of = (enum lack_of)of, .has = has[of] };
+        struct shortage p = { .of = (enum resource)of, .has = has[of] };
         p.used = amount(s, &p, &s->node.held);
         p.asks = amount(s, &p, n);
         *ret = p;
@@ -32,9 +32,9 @@ static bool too_small(const struct sched *s, const struct node_need *n, struct l
     return false;
 }
 
-/* ---- who has it ---------------------------------------------------------------- */
+/* ---- holders ---- */
 
-struct giver {
+struct release {
     int64_t at_us; /* INT64_MAX: no limit */
     uint64_t amount;
     const struct entry *entry;
@@ -42,24 +42,24 @@ struct giver {
 
 static int by_end(const void *a, const void *b)
 {
-    const struct giver *x = a;
-    const struct giver *y = b;
+    const struct release *x = a;
+    const struct release *y = b;
     if (x->at_us != y->at_us)
         return x->at_us < y->at_us ? -1 : 1;
     return x->entry->id < y->entry->id ? -1 : x->entry->id > y->entry->id;
 }
 
-/* The one with whose end there is room, if all keep their limits. */
-static struct giver last_giver(const struct sched *s, const struct lack *p)
+/* Returns the job whose end frees enough, if all jobs run to their time limits. */
+static struct release last_release(const struct sched *s, const struct shortage *p)
 {
-    struct giver last = { .entry = NULL };
-    auto_free struct giver *list = mem_new((s->running + 1) * sizeof *list);
+    struct release last = { .entry = NULL };
+    auto_free struct release *list = mem_new((s->running + 1) * sizeof *list);
     uint64_t used = p->used;
     size_t n = 0;
     for (const struct entry *e = s->runs; e; e = e->right) {
         uint64_t has = amount(s, p, &e->run->need);
         if (has)
-            list[n++] = (struct giver){ .at_us = entry_ends_us(e), .amount = has, .entry = e };
+            list[n++] = (struct release){ .at_us = entry_ends_us(e), .amount = has, .entry = e };
     }
     if (n > 1)
         qsort(list, n, sizeof *list, by_end);
@@ -70,11 +70,11 @@ static struct giver last_giver(const struct sched *s, const struct lack *p)
     return last;
 }
 
-/* In accounts that are one leaf, only the holds on cards know whose it is. */
+/* If the account is one leaf, only the GPU holders record the user. */
 static const char *user_of(const struct inventory *inv, const struct entry *e)
 {
-    if (e->shape->leaf->user)
-        return e->shape->leaf->user;
+    if (e->group->leaf->user)
+        return e->group->leaf->user;
     for (size_t i = 0; i < inv->gpu_count; i++) {
         const struct inventory_allocation *p;
         for (size_t k = 0; (p = inventory_allocation(&inv->gpus[i], k)); k++)
@@ -84,8 +84,8 @@ static const char *user_of(const struct inventory *inv, const struct entry *e)
     return "";
 }
 
-static void add_giver(struct reason *r, const struct inventory *inv, const struct giver *g,
-                      struct now now)
+static void add_release(struct reason *r, const struct inventory *inv, const struct release *g,
+                        struct now now)
 {
     bool leaves = g->at_us <= now.boot_us || g->entry->run->leaving;
     struct reason_clause c = { .code = REASON_JOB_HAS,
@@ -99,21 +99,22 @@ static void add_giver(struct reason *r, const struct inventory *inv, const struc
     reason_add(r, &c);
 }
 
-static void tell_too_small(const struct sched *s, const struct inventory *inv, const struct lack *p,
-                           struct now now, struct sched_explanation *x)
+static void add_shortage(const struct sched *s, const struct inventory *inv,
+                         const struct shortage *p, struct now now, struct sched_explanation *x)
 {
     static const enum reason_code codes[] = { REASON_MEMORY, REASON_CPUS, REASON_JOBS };
-    struct giver g = last_giver(s, p);
+    struct release g = last_release(s, p);
     reason_add(&x->reason,
                &(struct reason_clause){
                    .code = codes[p->of], .asks = p->asks, .used = p->used, .max = p->has });
     if (g.entry)
-        add_giver(&x->reason, inv, &g, now);
+        add_release(&x->reason, inv, &g, now);
     if (!x->earliest_boot_us && g.entry && g.at_us < INT64_MAX)
         x->earliest_boot_us = g.at_us > now.boot_us ? g.at_us : now.boot_us;
 }
 
-static void tell_over(const struct sched *s, const struct node_need *n, struct sched_explanation *x)
+static void add_exceeds_node(const struct sched *s, const struct node_need *n,
+                             struct sched_explanation *x)
 {
     struct sched_amount a = node_amount(s, n);
     const struct sched_node *node = &s->policy.node;
@@ -124,7 +125,7 @@ static void tell_over(const struct sched *s, const struct node_need *n, struct s
                                         .max = memory ? node->mem_bytes : node->cpu_milli });
 }
 
-/* Whose start would come too late if it began now. */
+/* Returns the job whose reservation a start now would delay. */
 static uint64_t in_the_way(const struct sched *s, int64_t limit_us, struct now now)
 {
     size_t at = reservation_find_blocking(s, limit_us, false, now);
@@ -133,8 +134,8 @@ static uint64_t in_the_way(const struct sched *s, int64_t limit_us, struct now n
     return e ? e->id : 0;
 }
 
-static void tell_kept(const struct sched *s, const struct entry *e, int64_t most_us, struct now now,
-                      struct sched_explanation *x)
+static void explain_reserved(const struct sched *s, const struct entry *e, int64_t most_us,
+                             struct now now, struct sched_explanation *x)
 {
     x->why = WHY_DRAINING;
     x->short_limit_us = most_us;
@@ -144,41 +145,42 @@ static void tell_kept(const struct sched *s, const struct entry *e, int64_t most
     explain_add_shorter_limit(&x->reason, most_us);
 }
 
-static bool tell_waits(const struct sched *s, const struct inventory *inv,
-                       const struct node_need *need, struct now now, struct sched_explanation *x)
+static bool explain_shortage(const struct sched *s, const struct inventory *inv,
+                             const struct node_need *need, struct now now,
+                             struct sched_explanation *x)
 {
-    struct lack p;
+    struct shortage p;
     struct node_need least = node_need_floor(s, need);
-    if (!too_small(s, &least, &p))
+    if (!find_shortage(s, &least, &p))
         return false;
-    tell_too_small(s, inv, &p, now, x);
+    add_shortage(s, inv, &p, now, x);
     return true;
 }
 
 bool explain_node_shortage(struct sched *s, const struct inventory *inv, const struct entry *e,
                            struct now now, struct sched_explanation *x)
 {
-    struct node_need least = node_need_min(s, e->shape->question);
-    return tell_waits(s, inv, &least, now, x);
+    struct node_need least = node_need_min(s, e->group->query);
+    return explain_shortage(s, inv, &least, now, x);
 }
 
 bool explain_node(struct sched *s, const struct inventory *inv, const struct entry *e,
                   const struct placement *place, struct now now, struct sched_explanation *x)
 {
-    const struct fit_query *q = e->shape->question;
+    const struct fit_query *q = e->group->query;
     struct node_need least = node_need_min(s, q);
     struct node_need need = place ? node_need_for_placement(s, q, place) : least;
     if (node_exceeds_capacity(s, &least)) {
         x->why = WHY_NEVER;
-        tell_over(s, &least, x);
+        add_exceeds_node(s, &least, x);
         return true;
     }
-    if (tell_waits(s, inv, &need, now, x)) {
+    if (explain_shortage(s, inv, &need, now, x)) {
         x->why = WHY_NO_ROOM;
         return true;
     }
     int64_t most = node_max_runtime_us(s, &need, NODE_VIEW_ALL, now);
     if (most < e->limit_us)
-        tell_kept(s, e, most, now, x);
+        explain_reserved(s, e, most, now, x);
     return most < e->limit_us;
 }

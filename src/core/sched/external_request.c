@@ -1,8 +1,9 @@
+/* Placement of requests from outside the queue, such as leases. */
 #include <string.h>
 
 #include "core/sched/state.h"
 
-/* What is kept for jobs, and beside it what the caller forbids. */
+/* Adds the caller's restrictions to the capacity that is reserved for jobs. */
 static void add_kept(struct reserved_capacity *to, const struct reserved_capacity *more)
 {
     to->whole |= more->whole;

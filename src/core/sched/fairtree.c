@@ -1,3 +1,4 @@
+/* The Fair Tree ranking. */
 #include "core/sched/fairtree.h"
 
 #include <assert.h>
@@ -7,9 +8,9 @@
 #include "base/cleanup.h"
 #include "base/text.h"
 
-#define MOVES_EACH 4 /* of each of those to sort; then it is quicker to sort from the start */
+#define MOVES_EACH 4 /* average moves per item before insertion sort yields to qsort */
 
-/* What siblings have together. */
+/* Totals over a set of siblings. */
 struct sums {
     double shares, usage;
 };
@@ -23,14 +24,14 @@ struct item {
 struct walk {
     struct fairtree_node *nodes;
     size_t count;
-    uint32_t *begin;    /* of a node's children in `children`; node + 1: their end */
-    uint32_t *children; /* all of them, the top's first */
+    uint32_t *begin;    /* per slot: offset of its children; the next slot's is their end */
+    uint32_t *children; /* all nodes, grouped by parent, the root's first */
     uint32_t leaves;
-    uint32_t met;  /* leaves that have a rank */
-    uint32_t rank; /* of the last one */
+    uint32_t met;  /* leaves ranked so far */
+    uint32_t rank; /* rank of the last one */
 };
 
-/* Slot 0 is the top's, slot i + 1 node i's. */
+/* Slot 0 is the root, and slot i + 1 is node i. */
 static size_t slot(uint32_t parent)
 {
     return parent == FAIRTREE_TOP ? 0 : (size_t)parent + 1;
@@ -49,7 +50,7 @@ static void sum_up(struct fairtree_node *nodes, size_t count)
             nodes[nodes[i].parent].usage += nodes[i].usage;
 }
 
-/* One product over another rather than a quotient of quotients: what is equal comes out equal. */
+/* A ratio of products rather than of ratios, so that equal levels compare equal. */
 static double level_of(const struct fairtree_node *n, const struct sums *all)
 {
     if (n->shares <= 0)
@@ -83,13 +84,13 @@ static void clear_ranks(struct fairtree_node *nodes, size_t count)
     }
 }
 
-/* What a caller left there; no more than there are nodes. */
+/* The rank from the previous call, or 0 if it is out of range. */
 static uint32_t old_rank(const struct walk *w, size_t i)
 {
     return w->nodes[i].rank <= w->count ? w->nodes[i].rank : 0;
 }
 
-/* All nodes by the rank that they had, those that had none first: `ret` has room for all. */
+/* Sorts the nodes by previous rank, unranked first. `ret` must hold all nodes. */
 static void by_old_rank(const struct walk *w, uint32_t *ret)
 {
     auto_free uint32_t *next = mem_new((w->count + 2) * sizeof *next);
@@ -101,7 +102,7 @@ static void by_old_rank(const struct walk *w, uint32_t *ret)
         ret[next[old_rank(w, i)]++] = (uint32_t)i;
 }
 
-/* Siblings stand as they went last time: little changes between two decisions. */
+/* Siblings are listed in their previous order, which changes little between calls. */
 static void list_children(struct walk *w)
 {
     auto_free uint32_t *nodes = mem_new((w->count + 1) * sizeof *nodes);
@@ -126,7 +127,10 @@ static int by_level(const void *a, const void *b)
     return x->node < y->node ? -1 : x->node > y->node;
 }
 
-/* In few steps where nearly all are in order; the order is total: any way comes to the same. */
+/*
+ * Insertion sort, for nearly sorted input. The order is total, so the qsort fallback agrees with
+ * it.
+ */
 static void sort_items(struct item *items, size_t n)
 {
     size_t moves = 0;
@@ -163,10 +167,10 @@ static void rank_leaf(struct walk *w, struct fairtree_node *n, bool tied)
     n->factor = (double)(w->leaves - w->rank + 1) / w->leaves;
 }
 
-/* Siblings of one level, or of several that came out equal; ends them. */
+/* Ranks a set of siblings, or the merged children of tied nodes. */
 static void rank_items(struct walk *w, struct item *items, size_t n, bool tied);
 
-/* Inner nodes from `at` on that are equal: their children, as if they were siblings. */
+/* Ranks the children of the tied inner nodes from `at` on as if they were siblings. */
 static size_t rank_inner(struct walk *w, const struct item *items, size_t at, size_t n, bool tied)
 {
     size_t end = at, below = 0;

@@ -1,18 +1,16 @@
 /*
- * fairtree.h - Fair Tree: in which order the leaves of a share tree go.
+ * fairtree.h - the Fair Tree algorithm, which ranks the leaves of a fair-share tree.
  *
- * Every node has shares and a usage. Among the children of one node a child
- * has S, its part of their shares, and U, its part of their usage; its level
- * fairness is S/U: above 1, it had less than its due. No shares: 0; no usage:
- * infinite. The tree is walked depth first, the greatest level fairness first,
- * and leaves are ranked in the order in which they are met. So an account that
- * had too much comes, with all below it, after one that had too little,
- * whatever its users did.
+ * Every node has shares and a usage. Among its siblings, a node has S, its fraction of their
+ * shares, and U, its fraction of their usage. Its level fairness is S/U; above 1, it has used less
+ * than its share. The value is 0 without shares and infinite without usage. The tree is traversed
+ * depth first, highest level fairness first, and leaves are ranked in the order in which they are
+ * reached. So all users of an overserved account come after those of an underserved one, whatever
+ * their own usage.
  *
- * Ties, as Slurm resolves them: leaves that are equal share a rank; a leaf
- * equal to an inner node goes before it, and the best leaf in that node gets
- * the same rank; inner nodes that are equal have their children ranked as if
- * they were siblings. After a tie as many ranks are left out as were shared.
+ * Ties are resolved as in Slurm. Equal leaves share a rank. A leaf that ties with an inner node
+ * goes before it, and the best leaf in that node gets the same rank. The children of tied inner
+ * nodes are ranked as if they were siblings. After a tie, as many ranks are skipped as were shared.
  *
  *     struct fairtree_node t[] = {
  *         { .parent = FAIRTREE_TOP, .shares = 2 },                    // account
@@ -21,8 +19,8 @@
  *     };
  *     fairtree_rank(t, 3);
  *
- * Source of the rules: slurm.schedmd.com/fair_tree.html; the unit test holds
- * the result against what a real Slurm printed.
+ * Source: slurm.schedmd.com/fair_tree.html. The unit test compares the result with the output of a
+ * real Slurm.
  */
 #ifndef DIVVY_CORE_SCHED_FAIRTREE_H
 #define DIVVY_CORE_SCHED_FAIRTREE_H
@@ -32,25 +30,24 @@
 #include <stdint.h>
 
 #define FAIRTREE_TOP UINT32_MAX
-#define FAIRTREE_DEPTH 32 /* levels at most: the caller sees to it */
+#define FAIRTREE_DEPTH 32 /* maximum depth; the caller enforces it */
 
 struct fairtree_node {
     uint32_t parent; /* index of a node before this one, or FAIRTREE_TOP */
     bool leaf;       /* is ranked; has no children */
-    double shares;   /* weight against its siblings, 0 or more */
-    double usage;    /* of a leaf: given, 0 or more; of others: the sum, filled in */
-    /* Filled in; ranks of before make the next call quicker, and begin as 0. */
-    double norm_shares; /* S: its part of its siblings' shares; 0 to 1 */
-    double norm_usage;  /* U: its part of their usage; 0 when they used nothing */
+    double shares;   /* weight relative to its siblings; 0 or more */
+    double usage;    /* leaves: input, 0 or more; inner nodes: output, the sum */
+    /* Outputs. Initialise `rank` to 0; ranks from an earlier call speed up the next one. */
+    double norm_shares; /* S: fraction of the siblings' shares; 0 to 1 */
+    double norm_usage;  /* U: fraction of their usage; 0 if they have none */
     double level;       /* level fairness S/U; INFINITY: nothing used */
-    uint32_t rank;      /* leaves: 1 goes first; others: the best of their leaves, 0: none */
-    double factor;      /* leaves: 1 for the first, then less, above 0 */
+    uint32_t rank;      /* 1 is best; inner nodes: that of their best leaf, or 0 */
+    double factor;      /* leaves: 1 for the best, decreasing but above 0 */
 };
 
 /*
- * Costs O(n log n), and little more than O(n) where the nodes still have the
- * ranks of a call before and few have changed; what was there does not matter
- * to the result. Allocates for the call alone.
+ * Takes O(n log n), or close to O(n) if the nodes keep their ranks from an earlier call and few
+ * have changed. Earlier ranks never affect the result. All memory is freed before it returns.
  */
 void fairtree_rank(struct fairtree_node *nodes, size_t count);
 

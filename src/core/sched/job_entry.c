@@ -1,3 +1,4 @@
+/* The treap of pending jobs, and the hash table of all jobs. */
 #include "core/sched/job_entry.h"
 
 #include <stdlib.h>
@@ -5,7 +6,7 @@
 
 #include "base/text.h"
 
-#define BLOCK 256 /* entries that are asked of malloc at a time */
+#define BLOCK 256 /* entries per allocation */
 
 static uint64_t mix(uint64_t x)
 {
@@ -50,7 +51,7 @@ static struct entry *update(struct entry *t)
     return t;
 }
 
-/* All before `e` to the left, the others to the right. */
+/* Splits the tree into the jobs before `e` and the rest. */
 static void split(struct entry *t, const struct entry *e, struct entry **left, struct entry **right)
 {
     if (!t) {
@@ -217,7 +218,7 @@ static void add_block(struct entries *t)
 
 struct entry *entries_add(struct entries *t, uint64_t id)
 {
-    if (t->count == 2 * t->bucket_count) /* two in a bucket are found as soon */
+    if (t->count == 2 * t->bucket_count) /* a load factor of 2 is fast enough */
         grow_buckets(t);
     if (!t->free)
         add_block(t);

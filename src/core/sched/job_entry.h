@@ -1,11 +1,10 @@
 /*
- * job_entry.h - inside sched/: one job, in as few bytes as will do, and the tree
- * that keeps a shape's pending jobs in line.
+ * job_entry.h - the compact record of one job, and the tree that orders a group's pending jobs.
+ * Private to core/sched.
  *
- * The tree is a treap: ordered by level, then by place in line, balanced by a
- * hash of the id, so that its form depends on nothing but its content. Every node knows
- * the shortest limit below it; "the first in line with a limit of at most X"
- * is one walk down.
+ * The tree is a treap. It is ordered by level and then by queue position, and balanced by a hash of
+ * the job ID, so its form depends only on its content. Each node stores the shortest time limit in
+ * its subtree, so one descent finds the first job with a limit of at most X.
  */
 #ifndef DIVVY_CORE_SCHED_JOB_ENTRY_H
 #define DIVVY_CORE_SCHED_JOB_ENTRY_H
@@ -19,52 +18,52 @@
 
 enum entry_state { ENTRY_PENDING = 0, ENTRY_HELD, ENTRY_RUNNING };
 
-/* What only a running job needs. */
+/* State that only a running job has. */
 struct running_job {
-    struct placement place; /* what it holds; empty: nothing */
-    uint64_t share_ppm;     /* of a card, as its account pays it */
-    uint64_t held_ppm;      /* dominant share of what it holds: its service */
+    struct placement place; /* empty: no GPU */
+    uint64_t share_ppm;     /* ppm of a GPU, as charged to its account */
+    uint64_t held_ppm;      /* dominant share of its placement; the rate of attained service */
     int64_t since_us;
-    struct node_need need;       /* of the machine */
+    struct node_need need;       /* node resources */
     struct sched_amount granted; /* upper bounds of its defaults in `need`; 0: none */
-    bool leaving;                /* told to go for another */
+    bool leaving;                /* is being stopped */
 };
 
 struct entry {
     uint64_t id;
     uint64_t order;
-    int64_t limit_us; /* INT64_MAX: without end */
-    struct job_group *shape;
-    struct entry *next;         /* same bucket of the table; or next free one */
-    struct entry *left, *right; /* pending: the tree; running: before and after in the list */
+    int64_t limit_us; /* INT64_MAX: unlimited */
+    struct job_group *group;
+    struct entry *next;         /* hash chain, or free list */
+    struct entry *left, *right; /* pending: children in the tree; running: list links */
     union {
-        int64_t shortest_us;     /* pending: the least limit at and below this node */
+        int64_t shortest_us;     /* pending: the shortest time limit in this subtree */
         int64_t held_until_us;   /* held */
         struct running_job *run; /* running: owned */
     };
-    int64_t submit_us;      /* its age counts from then */
-    double attained_gpu_us; /* service of the attempts that are over */
+    int64_t submit_us;      /* start of its age */
+    double attained_gpu_us; /* attained service of earlier attempts */
     union {
-        uint32_t size; /* pending: nodes at and below this one */
-        uint32_t slot; /* held: its place among them */
+        uint32_t size; /* pending: number of nodes in this subtree */
+        uint32_t slot; /* held: index in the heap of held jobs */
     };
-    uint16_t level; /* thresholds of attained service it has passed; 0 where it does not matter */
+    uint16_t level; /* thresholds of attained service passed; 0 without LAS */
     uint16_t state; /* enum entry_state */
 };
 
-/* The root after it; `e` is not in any tree before, or no more. */
+/* Both return the new root. `e` is in no tree before an insertion or after a removal. */
 struct entry *job_tree_insert(struct entry *root, struct entry *e);
 struct entry *job_tree_remove(struct entry *root, struct entry *e);
 
 struct entry *job_tree_first(struct entry *root); /* NULL: empty */
 /*
- * The first in line with a limit of at most this; NULL: there is none. It is
- * the answer for every limit from its own up to (without) `ret_until_us`.
+ * Returns the first job with a time limit of at most `limit_us`, or NULL. The result is the same
+ * for every limit from the job's own up to, but excluding, `ret_until_us`.
  */
 struct entry *job_tree_first_within(struct entry *root, int64_t limit_us, int64_t *ret_until_us);
-/* The one before which so many stand; NULL: there are no more. */
+/* Returns the job at this zero-based position, or NULL. */
 struct entry *job_tree_at(struct entry *root, uint32_t before);
-/* How many stand before this place in line. */
+/* Counts the jobs that precede `e`. */
 uint32_t job_tree_count_before(const struct entry *root, const struct entry *e);
 static inline uint32_t job_tree_size(const struct entry *root)
 {
@@ -72,10 +71,10 @@ static inline uint32_t job_tree_size(const struct entry *root)
 }
 
 bool entry_before(const struct entry *a, const struct entry *b);
-/* When a running one must have ended, by its limit; INT64_MAX: it has none. */
+/* Returns when a running job reaches its time limit; INT64_MAX if it has none. */
 int64_t entry_ends_us(const struct entry *e);
 
-/* All entries by id, and their memory. */
+/* A hash table of all entries by job ID. It owns their memory. */
 struct entries {
     struct entry **buckets;
     size_t bucket_count; /* a power of two, or 0 */
@@ -87,7 +86,7 @@ struct entries {
 
 void entries_done(struct entries *t);
 struct entry *entries_get(const struct entries *t, uint64_t id);
-struct entry *entries_add(struct entries *t, uint64_t id); /* zeroed but for the id */
+struct entry *entries_add(struct entries *t, uint64_t id); /* zeroed except for the ID */
 void entries_drop(struct entries *t, struct entry *e);
 size_t entries_bytes(const struct entries *t);
 

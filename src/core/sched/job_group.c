@@ -1,4 +1,4 @@
-/* Jobs that are alike: one account's, with the same question. */
+/* Job groups and the queries that they share; see state.h. */
 #include "core/sched/state.h"
 
 #include <stdlib.h>
@@ -6,13 +6,13 @@
 
 enum fit_result fit_query_result(const struct sched *s, struct fit_query *q)
 {
-    if (q->cycle == s->cycle && (!q->heard || q->heard == s->spoken))
+    if (q->cycle == s->cycle && (!q->copied_serial || q->copied_serial == s->representative_serial))
         return q->answer;
     const struct fit_query *other = query_cache_representative(s, q);
     if (!other)
         return FIT_UNKNOWN;
     q->cycle = s->cycle;
-    q->heard = s->spoken;
+    q->copied_serial = s->representative_serial;
     q->answer = other->answer;
     q->never = other->never;
     q->short_us = other->short_us;
@@ -24,7 +24,7 @@ void fit_query_set_result(struct sched *s, struct fit_query *q, enum fit_result 
 {
     query_cache_drop_representative(s, q);
     q->cycle = s->cycle;
-    q->heard = 0;
+    q->copied_serial = 0;
     q->answer = answer;
     q->short_us = short_us;
     s->heap_has_blocked = true;
@@ -33,24 +33,25 @@ void fit_query_set_result(struct sched *s, struct fit_query *q, enum fit_result 
     q->never = answer == FIT_NEVER;
 }
 
-static uint64_t question_hash(const struct request *r, const struct node_need *said)
+static uint64_t query_hash(const struct request *r, const struct node_need *requested)
 {
     const uint64_t odd = UINT64_C(0x9e3779b97f4a7c15);
-    return ((request_hash(r) * odd ^ said->cpu_milli) * odd ^ said->mem_bytes) * odd ^ said->jobs;
+    return ((request_hash(r) * odd ^ requested->cpu_milli) * odd ^ requested->mem_bytes) * odd ^
+           requested->jobs;
 }
 
-static void question_link(struct sched *s, struct fit_query *q, struct fit_query *same_hash)
+static void query_link(struct sched *s, struct fit_query *q, struct fit_query *same_hash)
 {
     q->same_hash = same_hash;
     map_put(&s->queries_by_hash, q->hash, q);
-    q->next = s->questions;
+    q->next = s->queries;
     if (q->next)
         q->next->before = q;
-    s->questions = q;
-    s->question_count++;
+    s->queries = q;
+    s->query_count++;
 }
 
-static void question_unlink(struct sched *s, struct fit_query *q)
+static void query_unlink(struct sched *s, struct fit_query *q)
 {
     struct fit_query *first = map_remove(&s->queries_by_hash, q->hash);
     struct fit_query **at = &first;
@@ -64,42 +65,43 @@ static void question_unlink(struct sched *s, struct fit_query *q)
     if (q->before)
         q->before->next = q->next;
     else
-        s->questions = q->next;
-    s->question_count--;
+        s->queries = q->next;
+    s->query_count--;
 }
 
-static struct fit_query *question_get(struct sched *s, const struct request *r,
-                                      const struct node_need *said)
+static struct fit_query *query_get(struct sched *s, const struct request *r,
+                                   const struct node_need *requested)
 {
-    uint64_t hash = question_hash(r, said);
+    uint64_t hash = query_hash(r, requested);
     struct fit_query *first = map_get(&s->queries_by_hash, hash);
     for (struct fit_query *q = first; q; q = q->same_hash)
-        if (request_same(&q->request, r) && node_needs_equal(&q->said, said))
+        if (request_same(&q->request, r) && node_needs_equal(&q->requested, requested))
             return q;
     struct fit_query *q = mem_new(sizeof *q);
     q->request = *r;
-    q->said = *said;
+    q->requested = *requested;
     q->hash = hash;
-    question_link(s, q, first);
+    query_link(s, q, first);
     return q;
 }
 
-static void question_drop(struct sched *s, struct fit_query *q)
+static void query_drop(struct sched *s, struct fit_query *q)
 {
-    if (--q->shapes > 0)
+    if (--q->groups > 0)
         return;
-    question_unlink(s, q);
+    query_unlink(s, q);
     query_cache_drop_representative(s, q);
     heap_done(&q->waiting);
     free(q);
 }
 
-/* Jobs of several users are told apart where limits tell them apart. */
+/* Jobs of different users are in different groups if per-user limits apply. */
 static bool job_group_same(const struct job_group *sh, const struct fit_query *q,
-                           const struct sched_qos *c, struct limit_counter **meters, uint32_t count)
+                           const struct sched_qos *c, struct limit_counter **counters,
+                           uint32_t count)
 {
-    return sh->question == q && sh->class == c && sh->meter_count == count &&
-           (!count || memcmp(sh->meters, meters, count * sizeof(struct limit_counter *)) == 0);
+    return sh->query == q && sh->qos == c && sh->counter_count == count &&
+           (!count || memcmp(sh->counters, counters, count * sizeof(struct limit_counter *)) == 0);
 }
 
 struct job_group *job_group_get(struct sched *s, struct fairshare_leaf *l,
@@ -107,41 +109,41 @@ struct job_group *job_group_get(struct sched *s, struct fairshare_leaf *l,
 {
     struct sched_qos *c = sched_qos_get(s, job->qos && *job->qos ? job->qos : QOS_DEFAULT);
     uint32_t count;
-    auto_free struct limit_counter **meters = limit_counters_find(s, l->account, c, job, &count);
-    struct node_need said = node_need_requested(s, job);
-    struct fit_query *q = question_get(s, &job->request, &said);
-    for (struct job_group *sh = q->shapes ? l->shapes : NULL; sh; sh = sh->next)
-        if (sh->nice == job->nice && job_group_same(sh, q, c, meters, count))
+    auto_free struct limit_counter **counters = limit_counters_find(s, l->account, c, job, &count);
+    struct node_need requested = node_need_requested(s, job);
+    struct fit_query *q = query_get(s, &job->request, &requested);
+    for (struct job_group *sh = q->groups ? l->groups : NULL; sh; sh = sh->next)
+        if (sh->nice == job->nice && job_group_same(sh, q, c, counters, count))
             return sh;
     struct job_group *sh = mem_new(sizeof *sh);
     sh->leaf = l;
     sh->nice = job->nice;
-    sh->class = c;
-    sh->meters = take_ptr(meters);
-    sh->meter_count = count;
-    sh->question = q;
-    q->shapes++;
-    sh->next = l->shapes;
-    l->shapes = sh;
+    sh->qos = c;
+    sh->counters = take_ptr(counters);
+    sh->counter_count = count;
+    sh->query = q;
+    q->groups++;
+    sh->next = l->groups;
+    l->groups = sh;
     return sh;
 }
 
 void job_group_drop(struct sched *s, struct job_group *sh)
 {
-    struct job_group **at = &sh->leaf->shapes;
+    struct job_group **at = &sh->leaf->groups;
     if (--sh->jobs > 0)
         return;
     while (*at != sh)
         at = &(*at)->next;
     *at = sh->next;
-    question_drop(s, sh->question);
-    free(sh->meters);
+    query_drop(s, sh->query);
+    free(sh->counters);
     free(sh);
 }
 
 int job_group_compare(const struct job_group *a, const struct job_group *b)
 {
-    uint32_t x = a->class->priority, y = b->class->priority;
+    uint32_t x = a->qos->priority, y = b->qos->priority;
     if (x != y)
         return x > y ? -1 : 1;
     return a->leaf != b->leaf || a->nice == b->nice ? 0 : a->nice < b->nice ? -1 : 1;
@@ -157,24 +159,23 @@ void job_group_overtake(struct sched *s, const struct entry *e)
     const struct entry *holder = s->reservation.entry;
     if (holder && priority_outranks(e, holder))
         untimed_reservation_suspend(s);
-    else if (holder && job_group_compare(e->shape, holder->shape) < 0) {
+    else if (holder && job_group_compare(e->group, holder->group) < 0) {
         untimed_reservation_clear(s);
-        s->timed_reservations.dropped =
-            true; /* who has a booking may start on what is left of its cards */
+        s->timed_reservations.dropped = true; /* timed reservations may now use its GPUs */
     }
     for (size_t i = s->timed_reservations.count; i-- > 0;) {
         const struct entry *other = s->timed_reservations.list[i].entry;
         if (priority_outranks(e, other))
             reservation_suspend(s, i);
-        else if (other != s->claim && job_group_compare(e->shape, other->shape) < 0)
-            reservation_drop(s, i); /* its owner puts it behind: it is promised another start */
+        else if (other != s->claim && job_group_compare(e->group, other->group) < 0)
+            reservation_drop(s, i); /* demoted by its own nice value; it gets a new reservation */
     }
 }
 
-/* Tells its question who waits now. */
-static void job_group_waits(struct job_group *sh)
+/* Updates the group's position in its query's heap. */
+static void update_waiting(struct job_group *sh)
 {
-    struct heap *waiting = &sh->question->waiting;
+    struct heap *waiting = &sh->query->waiting;
     sh->within = NULL;
     sh->shortest_us = sh->root ? sh->root->shortest_us : INT64_MAX;
     if (!sh->root)
@@ -191,12 +192,12 @@ static void set_first(struct job_group *sh, struct entry *e)
 
 void job_group_enqueue(struct entry *e)
 {
-    struct job_group *sh = e->shape;
+    struct job_group *sh = e->group;
     struct fairshare_leaf *l = sh->leaf;
     e->state = ENTRY_PENDING;
     e->left = e->right = NULL;
     sh->root = job_tree_insert(sh->root, e);
-    job_group_waits(sh);
+    update_waiting(sh);
     if (!sh->first || entry_before(e, sh->first))
         set_first(sh, e);
     if (!l->first || entry_before(e, l->first))
@@ -206,7 +207,7 @@ void job_group_enqueue(struct entry *e)
 static struct entry *find_first(const struct fairshare_leaf *l)
 {
     struct entry *first = NULL;
-    for (const struct job_group *sh = l->shapes; sh; sh = sh->next)
+    for (const struct job_group *sh = l->groups; sh; sh = sh->next)
         if (sh->first && (!first || entry_before(sh->first, first)))
             first = sh->first;
     return first;
@@ -214,9 +215,9 @@ static struct entry *find_first(const struct fairshare_leaf *l)
 
 void job_group_dequeue(struct entry *e)
 {
-    struct job_group *sh = e->shape;
+    struct job_group *sh = e->group;
     sh->root = job_tree_remove(sh->root, e);
-    job_group_waits(sh);
+    update_waiting(sh);
     if (sh->first == e)
         set_first(sh, job_tree_first(sh->root));
     if (sh->leaf->first == e)

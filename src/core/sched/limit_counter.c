@@ -1,3 +1,4 @@
+/* Usage counters for account, QOS and server limits. */
 #include "core/sched/limit_counter.h"
 
 #include <stdlib.h>
@@ -6,14 +7,14 @@
 #include "core/sched/long_jobs.h"
 #include "core/sched/state.h"
 
-/* ---- fences ---------------------------------------------------------------- */
+/* ---- scopes ---- */
 
 void limit_scope_init(struct limit_scope *f, enum reason_scope scope, const char *name)
 {
     *f = (struct limit_scope){
         .scope = scope, .name = text_dup(name), .all = LIMITS_NONE, .each_user = LIMITS_NONE
     };
-    f->meter = (struct limit_counter){ .limits = &f->all, .fence = f };
+    f->counter = (struct limit_counter){ .limits = &f->all, .limit_scope = f };
 }
 
 static void drop_users(struct limit_scope *f)
@@ -39,13 +40,13 @@ void limit_scope_set(struct limit_scope *f, const struct limits *all,
     f->each_user = each_user ? *each_user : (struct limits)LIMITS_NONE;
 }
 
-static struct limit_counter *user_meter(struct limit_scope *f, uid_t uid, const char *user)
+static struct limit_counter *user_counter(struct limit_scope *f, uid_t uid, const char *user)
 {
     struct limit_counter *m = map_get(&f->users, (uint64_t)uid + 1);
     if (m)
         return m;
     m = mem_new(sizeof *m);
-    *m = (struct limit_counter){ .limits = &f->each_user, .fence = f };
+    *m = (struct limit_counter){ .limits = &f->each_user, .limit_scope = f };
     m->user = user && *user ? text_dup(user) : text_fmt("%u", uid);
     map_put(&f->users, (uint64_t)uid + 1, m);
     return m;
@@ -60,7 +61,7 @@ void short_job_reserve_init(struct sched *s)
 static bool takes_jobs(const struct inventory_gpu *c, bool all)
 {
     enum gpu_closed_reason why = inventory_gpu_closed(c);
-    /* What is kept is a part of all cards: one that is closed for a while counts. */
+    /* The reserve is a fraction of all GPUs, so temporarily unavailable ones count. */
     return why != CLOSED_POOL && (all || (why != CLOSED_HEALTH && why != CLOSED_QUARANTINE));
 }
 
@@ -80,23 +81,23 @@ void short_job_reserve_refresh(struct sched *s, const struct inventory *inv, boo
 }
 
 struct found {
-    struct limit_counter **meters;
+    struct limit_counter **counters;
     uint32_t count;
     size_t alloc;
 };
 
 static void add(struct found *f, struct limit_counter *m)
 {
-    ARRAY_ROOM(f->meters, f->alloc, f->count + 1);
-    f->meters[f->count++] = m;
+    ARRAY_ROOM(f->counters, f->alloc, f->count + 1);
+    f->counters[f->count++] = m;
 }
 
 static void find_in(struct found *found, struct limit_scope *f, uid_t uid, const char *user)
 {
     if (limits_any(&f->all))
-        add(found, &f->meter);
+        add(found, &f->counter);
     if (limits_any(&f->each_user))
-        add(found, user_meter(f, uid, user));
+        add(found, user_counter(f, uid, user));
 }
 
 static bool is_long(const struct sched *s, const struct sched_job *job)
@@ -108,59 +109,59 @@ static bool is_long(const struct sched *s, const struct sched_job *job)
 struct limit_counter **limit_counters_find(struct sched *s, struct account *a, struct sched_qos *c,
                                            const struct sched_job *job, uint32_t *ret_count)
 {
-    struct found found = { .meters = NULL };
+    struct found found = { .counters = NULL };
     for (; a; a = a->parent)
-        find_in(&found, &a->fence, job->uid, job->user);
+        find_in(&found, &a->limit_scope, job->uid, job->user);
     if (c)
-        find_in(&found, &c->fence, job->uid, job->user);
-    find_in(&found, &s->fence, job->uid, job->user);
-    if (is_long(s, job)) /* these last: what else stops a job is told first */
-        add(&found, &s->keep.meter);
+        find_in(&found, &c->limit_scope, job->uid, job->user);
+    find_in(&found, &s->limit_scope, job->uid, job->user);
+    if (is_long(s, job)) /* last, so that other limits are reported first */
+        add(&found, &s->keep.counter);
     if (long_jobs_counts(s, &s->multiday_jobs, c, job))
-        add(&found, user_meter(&s->multiday_jobs, job->uid, job->user));
+        add(&found, user_counter(&s->multiday_jobs, job->uid, job->user));
     if (long_jobs_counts(s, &s->long_jobs, c, job))
-        add(&found, user_meter(&s->long_jobs, job->uid, job->user));
+        add(&found, user_counter(&s->long_jobs, job->uid, job->user));
     *ret_count = found.count;
-    return found.meters;
+    return found.counters;
 }
 
 bool limit_counters_are_per_user(const struct sched *s, const struct account *a,
                                  const struct sched_qos *c)
 {
-    bool by_user = limits_any(&s->fence.each_user) || limits_any(&c->fence.each_user);
+    bool by_user = limits_any(&s->limit_scope.each_user) || limits_any(&c->limit_scope.each_user);
     for (; a && !by_user; a = a->parent)
-        by_user = limits_any(&a->fence.each_user);
+        by_user = limits_any(&a->limit_scope.each_user);
     return by_user;
 }
 
-/* ---- what a job takes ------------------------------------------------------ */
+/* ---- a job's demand ---- */
 
-/* The least it will take, or, with a place, just what it takes. */
-struct take {
+/* The minimum demand of a request, or the exact demand of a placement. */
+struct demand {
     uint64_t compute_ppm, mem_ppm, gpus;
-    const struct request *request; /* NULL: `place` tells the slices */
+    const struct request *request; /* NULL: the slices are in `place` */
     const struct placement *place;
 };
 
-static struct take take_of_place(const struct placement *p)
+static struct demand demand_of_place(const struct placement *p)
 {
-    struct take t = { .compute_ppm = charge_compute_ppm(p),
-                      .mem_ppm = charge_mem_ppm(p),
-                      .place = p };
+    struct demand t = { .compute_ppm = charge_compute_ppm(p),
+                        .mem_ppm = charge_mem_ppm(p),
+                        .place = p };
     for (size_t i = 0; i < p->count; i++)
         t.gpus += p->items[i].kind == ALLOCATION_GPU;
     return t;
 }
 
-static struct take take_of_need(const struct fit_query *q)
+static struct demand demand_of_query(const struct fit_query *q)
 {
-    return (struct take){ .compute_ppm = q->need.compute_ppm,
-                          .mem_ppm = q->need.mem_ppm,
-                          .gpus = q->need.gpus,
-                          .request = &q->request };
+    return (struct demand){ .compute_ppm = q->need.compute_ppm,
+                            .mem_ppm = q->need.mem_ppm,
+                            .gpus = q->need.gpus,
+                            .request = &q->request };
 }
 
-static uint64_t slices_of(const struct take *t, const char *profile)
+static uint64_t slices_of(const struct demand *t, const char *profile)
 {
     uint64_t n = 0;
     if (t->request)
@@ -179,16 +180,17 @@ static bool over(struct limit_excess *x, const struct limit_counter *m, enum lim
 {
     if (max == LIMIT_NONE || asks == 0 || used + asks <= max)
         return false;
-    *x = (struct limit_excess){ .meter = m, .kind = kind, .used = used, .asks = asks, .max = max };
+    *x =
+        (struct limit_excess){ .counter = m, .kind = kind, .used = used, .asks = asks, .max = max };
     return true;
 }
 
-/* With `empty`, as if nothing else ran. */
-static bool check(const struct limit_counter *m, const struct take *t, bool empty,
+/* With `empty`, ignores the running jobs. */
+static bool check(const struct limit_counter *m, const struct demand *t, bool empty,
                   struct limit_excess *x)
 {
     const struct limits *l = m->limits;
-    if (m->fence->scope == SCOPE_LONG && m->user)
+    if (m->limit_scope->scope == SCOPE_LONG && m->user)
         return !empty && long_jobs_exceeded(m, t->compute_ppm, t->mem_ppm, x);
     if (over(x, m, LIMIT_RUNNING, empty ? 0 : m->running, 1, l->running) ||
         over(x, m, LIMIT_GPUS, empty ? 0 : m->gpus, t->gpus, l->gpus) ||
@@ -204,31 +206,31 @@ static bool check(const struct limit_counter *m, const struct take *t, bool empt
     return false;
 }
 
-static struct limit_excess check_all(const struct job_group *sh, const struct take *t, bool empty)
+static struct limit_excess check_all(const struct job_group *sh, const struct demand *t, bool empty)
 {
-    struct limit_excess x = { .meter = NULL };
-    for (uint32_t i = 0; i < sh->meter_count; i++)
-        if (check(sh->meters[i], t, empty, &x))
+    struct limit_excess x = { .counter = NULL };
+    for (uint32_t i = 0; i < sh->counter_count; i++)
+        if (check(sh->counters[i], t, empty, &x))
             break;
     return x;
 }
 
 struct limit_excess limit_counters_check(const struct job_group *sh)
 {
-    struct take t = take_of_need(sh->question);
+    struct demand t = demand_of_query(sh->query);
     return check_all(sh, &t, false);
 }
 
 struct limit_excess limit_counters_check_placement(const struct job_group *sh,
                                                    const struct placement *p)
 {
-    struct take t = take_of_place(p);
+    struct demand t = demand_of_place(p);
     return check_all(sh, &t, false);
 }
 
 struct limit_excess limit_counters_check_possible(const struct job_group *sh)
 {
-    struct take t = take_of_need(sh->question);
+    struct demand t = demand_of_query(sh->query);
     return check_all(sh, &t, true);
 }
 
@@ -237,7 +239,7 @@ static bool within(uint64_t asks, uint32_t jobs, uint64_t max)
     return max == LIMIT_NONE || asks * jobs <= max;
 }
 
-static bool allows(const struct limits *l, const struct take *t, uint32_t jobs)
+static bool allows(const struct limits *l, const struct demand *t, uint32_t jobs)
 {
     bool all = within(1, jobs, l->running) && within(t->gpus, jobs, l->gpus) &&
                within(t->compute_ppm, jobs, l->compute_ppm) && within(t->mem_ppm, jobs, l->mem_ppm);
@@ -248,9 +250,9 @@ static bool allows(const struct limits *l, const struct take *t, uint32_t jobs)
 
 bool limit_counters_allow_jobs(const struct job_group *sh, uint32_t jobs)
 {
-    struct take t = take_of_need(sh->question);
-    for (uint32_t i = 0; i < sh->meter_count; i++)
-        if (!allows(sh->meters[i]->limits, &t, jobs))
+    struct demand t = demand_of_query(sh->query);
+    for (uint32_t i = 0; i < sh->counter_count; i++)
+        if (!allows(sh->counters[i]->limits, &t, jobs))
             return false;
     return true;
 }
@@ -259,9 +261,9 @@ bool limit_counters_allow_jobs(const struct job_group *sh, uint32_t jobs)
 
 void limit_counters_charge(const struct job_group *sh, const struct placement *p)
 {
-    struct take t = take_of_place(p);
-    for (uint32_t i = 0; i < sh->meter_count; i++) {
-        struct limit_counter *m = sh->meters[i];
+    struct demand t = demand_of_place(p);
+    for (uint32_t i = 0; i < sh->counter_count; i++) {
+        struct limit_counter *m = sh->counters[i];
         m->running++;
         m->gpus += t.gpus;
         m->compute_ppm += t.compute_ppm;
@@ -273,9 +275,9 @@ void limit_counters_charge(const struct job_group *sh, const struct placement *p
 
 void limit_counters_release(const struct job_group *sh, const struct placement *p)
 {
-    struct take t = take_of_place(p);
-    for (uint32_t i = 0; i < sh->meter_count; i++) {
-        struct limit_counter *m = sh->meters[i];
+    struct demand t = demand_of_place(p);
+    for (uint32_t i = 0; i < sh->counter_count; i++) {
+        struct limit_counter *m = sh->counters[i];
         m->running--;
         m->gpus -= t.gpus;
         m->compute_ppm -= t.compute_ppm;
@@ -287,8 +289,8 @@ void limit_counters_release(const struct job_group *sh, const struct placement *
 
 void limit_counters_add_pending(const struct job_group *sh, int jobs)
 {
-    for (uint32_t i = 0; i < sh->meter_count; i++)
-        sh->meters[i]->pending += (uint64_t)jobs; /* wraps, as it should */
+    for (uint32_t i = 0; i < sh->counter_count; i++)
+        sh->counters[i]->pending += (uint64_t)jobs; /* a negative value wraps around, as intended */
 }
 
 static int64_t submit_each_us(const struct limits *l)
@@ -299,8 +301,8 @@ static int64_t submit_each_us(const struct limits *l)
 
 void limit_counters_add_submit(const struct job_group *sh, int64_t at_us)
 {
-    for (uint32_t i = 0; i < sh->meter_count; i++) {
-        struct limit_counter *m = sh->meters[i];
+    for (uint32_t i = 0; i < sh->counter_count; i++) {
+        struct limit_counter *m = sh->counters[i];
         if (m->limits->submits == LIMIT_NONE)
             continue;
         int64_t from = m->submits_until_us > at_us ? m->submits_until_us : at_us;
@@ -315,7 +317,7 @@ static bool refuse(const struct limit_counter *m, int64_t limit_us, uint32_t job
     if (over(x, m, LIMIT_PENDING, m->pending, jobs, l->pending))
         return true;
     if (l->time_us > 0 && (limit_us <= 0 || limit_us > l->time_us)) {
-        *x = (struct limit_excess){ .meter = m,
+        *x = (struct limit_excess){ .counter = m,
                                     .kind = LIMIT_TIME,
                                     .asks = (uint64_t)(limit_us > 0 ? limit_us : 0),
                                     .max = (uint64_t)l->time_us };
@@ -326,7 +328,7 @@ static bool refuse(const struct limit_counter *m, int64_t limit_us, uint32_t job
     if (l->submits == LIMIT_NONE || ahead + each <= each * (int64_t)l->submits)
         return false;
     *x = (struct limit_excess){
-        .meter = m, .kind = LIMIT_SUBMITS, .used = l->submits, .asks = 1, .max = l->submits
+        .counter = m, .kind = LIMIT_SUBMITS, .used = l->submits, .asks = 1, .max = l->submits
     };
     *ret_frees_us = now_us + ahead + each - each * (int64_t)l->submits;
     return true;
@@ -336,38 +338,38 @@ struct limit_excess limit_counters_check_submit(const struct job_group *sh, int6
                                                 uint32_t jobs, int64_t now_us,
                                                 int64_t *ret_frees_us)
 {
-    struct limit_excess x = { .meter = NULL };
+    struct limit_excess x = { .counter = NULL };
     *ret_frees_us = INT64_MAX;
-    for (uint32_t i = 0; i < sh->meter_count; i++)
-        if (refuse(sh->meters[i], limit_us, jobs, now_us, &x, ret_frees_us))
+    for (uint32_t i = 0; i < sh->counter_count; i++)
+        if (refuse(sh->counters[i], limit_us, jobs, now_us, &x, ret_frees_us))
             break;
     return x;
 }
 
-/* ---- telling --------------------------------------------------------------- */
+/* ---- explanations ---- */
 
-struct giver {
+struct release {
     int64_t ends_us;
     uint64_t job, amount;
 };
 
 static int by_end(const void *a, const void *b)
 {
-    const struct giver *x = a;
-    const struct giver *y = b;
+    const struct release *x = a;
+    const struct release *y = b;
     if (x->ends_us != y->ends_us)
         return x->ends_us < y->ends_us ? -1 : 1;
     return x->job < y->job ? -1 : x->job > y->job;
 }
 
-static uint64_t gives(const struct entry *e, const struct limit_excess *x)
+static uint64_t released_amount(const struct entry *e, const struct limit_excess *x)
 {
-    const struct job_group *sh = e->shape;
-    struct take t = take_of_place(&e->run->place);
+    const struct job_group *sh = e->group;
+    struct demand t = demand_of_place(&e->run->place);
     uint32_t i = 0;
-    while (i < sh->meter_count && sh->meters[i] != x->meter)
+    while (i < sh->counter_count && sh->counters[i] != x->counter)
         i++;
-    if (i == sh->meter_count)
+    if (i == sh->counter_count)
         return 0;
     switch (x->kind) {
     case LIMIT_COMPUTE:
@@ -377,7 +379,7 @@ static uint64_t gives(const struct entry *e, const struct limit_excess *x)
     case LIMIT_GPUS:
         return t.gpus;
     case LIMIT_SLICES:
-        return slices_of(&t, x->meter->limits->slices[x->slice].profile);
+        return slices_of(&t, x->counter->limits->slices[x->slice].profile);
     case LIMIT_RUNNING:
         return 1;
     default:
@@ -387,23 +389,23 @@ static uint64_t gives(const struct entry *e, const struct limit_excess *x)
 
 int64_t limit_excess_ends_us(const struct sched *s, const struct limit_excess *x, uint64_t *ret_job)
 {
-    auto_free struct giver *givers = mem_new((s->running + 1) * sizeof *givers);
+    auto_free struct release *releases = mem_new((s->running + 1) * sizeof *releases);
     size_t n = 0;
     for (const struct entry *e = s->runs; e; e = e->right) {
-        uint64_t amount = gives(e, x);
+        uint64_t amount = released_amount(e, x);
         if (amount)
-            givers[n++] =
-                (struct giver){ .ends_us = entry_ends_us(e), .job = e->id, .amount = amount };
+            releases[n++] =
+                (struct release){ .ends_us = entry_ends_us(e), .job = e->id, .amount = amount };
     }
-    qsort(givers, n, sizeof *givers, by_end);
+    qsort(releases, n, sizeof *releases, by_end);
     uint64_t used = x->used;
     uint64_t asks =
-        x->asks < x->max ? x->asks : x->max; /* more of it he may have with nothing else */
+        x->asks < x->max ? x->asks : x->max; /* a larger job may run when the user has no other */
     for (size_t i = 0; i < n; i++) {
-        used -= givers[i].amount < used ? givers[i].amount : used;
+        used -= releases[i].amount < used ? releases[i].amount : used;
         if (used + asks <= x->max) {
-            *ret_job = givers[i].job;
-            return givers[i].ends_us;
+            *ret_job = releases[i].job;
+            return releases[i].ends_us;
         }
     }
     *ret_job = 0;
@@ -412,11 +414,11 @@ int64_t limit_excess_ends_us(const struct sched *s, const struct limit_excess *x
 
 struct reason_clause limit_excess_clause(const struct limit_excess *x)
 {
-    const struct limit_counter *m = x->meter;
+    const struct limit_counter *m = x->counter;
     struct reason_clause c = { .limit = x->kind,
-                               .scope = m->fence->scope,
+                               .scope = m->limit_scope->scope,
                                .job = x->reserved_for,
-                               .length_us = m->fence->over_us,
+                               .length_us = m->limit_scope->over_us,
                                .asks = x->asks,
                                .used = x->used,
                                .max = x->max };
@@ -424,7 +426,7 @@ struct reason_clause limit_excess_clause(const struct limit_excess *x)
         c.length_us = m->limits->submits_per_us;
     if (x->kind == LIMIT_SLICES)
         text_fit(c.profile, sizeof c.profile, m->limits->slices[x->slice].profile);
-    text_fit(c.name, sizeof c.name, m->fence->name ? m->fence->name : "");
+    text_fit(c.name, sizeof c.name, m->limit_scope->name ? m->limit_scope->name : "");
     text_fit(c.user, sizeof c.user, m->user ? m->user : "");
     text_fit(c.rival, sizeof c.rival, x->waits ? x->waits : "");
     return c;

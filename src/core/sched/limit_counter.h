@@ -1,12 +1,11 @@
 /*
- * limit_counter.h - inside sched/: limits, and what counts against them.
+ * limit_counter.h - limits and the usage that counts against them. Private to core/sched.
  *
- * A fence is what an account, a class or the whole server has around it:
- * limits of all its jobs together, and limits of each user's jobs in it. A
- * meter counts what is used of one such set of limits. A shape knows the
- * meters of its jobs: its account's and those above it, its class's, the
- * server's; each once for all and once for its user, where anything is
- * limited at all. So a start is checked against a handful of numbers.
+ * A limit scope belongs to an account, a QOS or the server. It has limits on all its jobs together
+ * and limits on each user's jobs. A counter tracks the usage against one such set of limits. A job
+ * group lists the counters of its jobs: those of its account and the ancestors, its QOS and the
+ * server, each once for the total and once for the user, but only where a limit is set. So checking
+ * a start takes only a few comparisons.
  */
 #ifndef DIVVY_CORE_SCHED_LIMIT_COUNTER_H
 #define DIVVY_CORE_SCHED_LIMIT_COUNTER_H
@@ -23,78 +22,80 @@ struct sched_qos;
 struct sched_job;
 
 struct limit_counter {
-    const struct limits *limits; /* of the fence */
-    const struct limit_scope *fence;
-    char *user; /* owned; NULL: all of them */
+    const struct limits *limits; /* owned by the scope */
+    const struct limit_scope *limit_scope;
+    char *user; /* owned; NULL: all users */
     uint64_t compute_ppm, mem_ppm, gpus, running, pending;
     uint64_t slices[LIMIT_SLICES_MAX]; /* by index in limits->slices */
-    int64_t submits_until_us;          /* the allowance is used up to that time */
+    int64_t submits_until_us;          /* the submission rate allowance is used up to this time */
     uint64_t first_job, first_ppm;     /* long_jobs.h: the first pending job, and its size */
 };
 
 struct limit_scope {
     enum reason_scope scope;
-    char *name;      /* owned: of the account or class; NULL */
-    int64_t over_us; /* SCOPE_LONG: what may run longer than this */
+    char *name;      /* owned; of the account or QOS, else NULL */
+    int64_t over_us; /* SCOPE_LONG: applies to longer time limits */
     struct limits all, each_user;
-    struct limit_counter meter; /* of `all` */
-    struct map users;           /* uid + 1 -> meter of `each_user` */
+    struct limit_counter counter; /* for `all` */
+    struct map users;             /* uid + 1 -> counter for `each_user` */
 };
 
 void limit_scope_init(struct limit_scope *f, enum reason_scope scope, const char *name);
 void limit_scope_done(struct limit_scope *f);
-/* The fence around all that is neither short nor attached, as the policy has it. */
+/* Sets up the scope for all jobs that are neither short nor interactive, from the policy. */
 void short_job_reserve_init(struct sched *s);
-/* The cards of the queue there are; by `all`, those too that take nothing at the moment. */
+/* Counts the GPUs in the queue pool. `all` includes unhealthy and quarantined ones. */
 uint64_t limit_counters_gpu_total(const struct inventory *inv, bool all);
-/* Measures it by these. */
+/* Sizes that scope's limit from limit_counters_gpu_total. */
 void short_job_reserve_refresh(struct sched *s, const struct inventory *inv, bool all);
-/* Before anything counts against it. */
+/* Call it before any job counts against the scope. */
 void limit_scope_set(struct limit_scope *f, const struct limits *all,
                      const struct limits *each_user);
 
-/* What one thing takes of a meter, and how much may be. */
+/* A limit that would be exceeded: its current use, the demand and the maximum. */
 struct limit_excess {
-    const struct limit_counter *meter; /* NULL: nothing is exceeded */
+    const struct limit_counter *counter; /* NULL: nothing is exceeded */
     enum limit_kind kind;
     uint32_t slice; /* LIMIT_SLICES: index in limits->slices */
     uint64_t used, asks, max;
-    const char *waits;     /* it holds only while this user waits (soft_limit.h); NULL: always */
+    const char *waits; /* the limit applies only while this user waits (soft_limit.h); or NULL */
     uint64_t reserved_for; /* the rest of the limit is reserved for this job; 0: none */
 };
 
-/* The meters of a user's jobs; account and class may be NULL. The list is the caller's. */
+/* Returns the counters for a job; the account and QOS may be NULL. The caller frees the list. */
 struct limit_counter **limit_counters_find(struct sched *s, struct account *a, struct sched_qos *c,
                                            const struct sched_job *job, uint32_t *ret_count);
-/* Do any of these limits tell users apart? */
+/* True if any of these scopes has per-user limits. */
 bool limit_counters_are_per_user(const struct sched *s, const struct account *a,
                                  const struct sched_qos *c);
-/* Would a job of this shape go over a limit wherever it was placed? By its question's need. */
+/*
+ * Checks whether a job of this group exceeds a limit on every placement, using its minimum demand.
+ */
 struct limit_excess limit_counters_check(const struct job_group *sh);
-/* Would it, on this place? */
+/* Checks the demand of this placement. */
 struct limit_excess limit_counters_check_placement(const struct job_group *sh,
                                                    const struct placement *p);
-/* May so many of its jobs run at a time, if nothing else does? */
+/* True if this many of its jobs may run at once when nothing else runs. */
 bool limit_counters_allow_jobs(const struct job_group *sh, uint32_t jobs);
-/* Does it ask for more than it could ever have? */
+/* Checks whether the job exceeds a limit even when nothing else runs. */
 struct limit_excess limit_counters_check_possible(const struct job_group *sh);
 void limit_counters_charge(const struct job_group *sh, const struct placement *p);
 void limit_counters_release(const struct job_group *sh, const struct placement *p);
-/* A job more or less that waits. */
+/* Adjusts the number of pending jobs; `jobs` may be negative. */
 void limit_counters_add_pending(const struct job_group *sh, int jobs);
 void limit_counters_add_submit(const struct job_group *sh, int64_t at_us);
-/* What handing in one more job at that time, with that limit of wall time, would exceed. */
+/* Checks the submission limits for `jobs` more jobs with that time limit. */
 struct limit_excess limit_counters_check_submit(const struct job_group *sh, int64_t limit_us,
                                                 uint32_t jobs, int64_t now_us,
                                                 int64_t *ret_frees_us);
 
 /*
- * Which of the running jobs end in time to make room under that limit, by
- * their own limits. INT64_MAX: nobody can say.
+ * Returns when enough running jobs reach their time limits to make room under the limit, and the
+ * last of them in `ret_job`. INT64_MAX: unknown.
  */
 int64_t limit_excess_ends_us(const struct sched *s, const struct limit_excess *x,
                              uint64_t *ret_job);
-/* The limit, what is used of it and what is asked, as facts of a reason; without its code. */
+/* Returns the limit, its use and the demand as a reason clause. The caller sets the code. */
 struct reason_clause limit_excess_clause(const struct limit_excess *x);
 
 #endif

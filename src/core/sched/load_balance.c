@@ -1,3 +1,4 @@
+/* Load balancing between shared GPUs. */
 #include "core/sched/load_balance.h"
 
 #include "core/gpu/gpu_model_match.h"
@@ -30,7 +31,7 @@ static bool is_awaited(const struct sched *s, const struct inventory *inv,
 {
     for (size_t i = 0; i < p->count; i++) {
         const struct inventory_gpu *c = inventory_gpu(inv, p->items[i].ordinal);
-        for (const struct fit_query *q = s->questions; q; q = q->next)
+        for (const struct fit_query *q = s->queries; q; q = q->next)
             if (q != own && (q->waiting.count || q->booked) && !q->never &&
                 displaces(c, p->items[i].mem_bytes, &q->request))
                 return true;
@@ -42,7 +43,7 @@ enum place_verdict balance_place(const struct sched *s, const struct inventory *
                                  const struct job_group *sh, const struct place_rules *rules,
                                  struct placement *ret_place, struct plan *ret_plan)
 {
-    const struct fit_query *q = sh->question;
+    const struct fit_query *q = sh->query;
     enum place_verdict verdict = place_request(inv, &q->request, rules, ret_place, ret_plan, NULL);
     if (verdict != PLACE_NOW || !shares_busy_gpu(inv, ret_place))
         return verdict;

@@ -1,8 +1,9 @@
+/* The per-user limit on long jobs. */
 #include "core/sched/long_jobs.h"
 
 #include "core/sched/state.h"
 
-/* By jobs of the default class: a class that only urgent jobs preempt still locks others out. */
+/* By jobs of the default QOS: a QOS that only urgent jobs preempt still locks others out. */
 static bool is_preemptible(const struct sched *s, const struct sched_qos *c)
 {
     const struct sched_qos *ordinary = sched_qos_find(s, s->policy.long_jobs.default_qos);
@@ -41,7 +42,7 @@ bool long_jobs_exceeded(const struct limit_counter *m, uint64_t compute_ppm, uin
     bool reserved = asks < m->first_ppm && total + m->first_ppm > max;
     if (!asks || (!full && !reserved))
         return false;
-    *ret = (struct limit_excess){ .meter = m,
+    *ret = (struct limit_excess){ .counter = m,
                                   .kind = total > m->compute_ppm + compute_ppm ? LIMIT_MEMORY
                                                                                : LIMIT_COMPUTE,
                                   .used = used,
@@ -51,11 +52,11 @@ bool long_jobs_exceeded(const struct limit_counter *m, uint64_t compute_ppm, uin
     return true;
 }
 
-static struct limit_counter *meter_of(const struct limit_scope *f, const struct job_group *sh)
+static struct limit_counter *counter_of(const struct limit_scope *f, const struct job_group *sh)
 {
-    for (size_t i = 0; i < sh->meter_count; i++)
-        if (sh->meters[i]->fence == f)
-            return sh->meters[i];
+    for (size_t i = 0; i < sh->counter_count; i++)
+        if (sh->counters[i]->limit_scope == f)
+            return sh->counters[i];
     return NULL;
 }
 
@@ -65,18 +66,18 @@ static bool precedes(const struct job_group *a, const struct job_group *b)
     return order ? order < 0 : entry_before(a->first, b->first);
 }
 
-/* These are the last of a shape's meters, so limit_counters_check reports any other limit first. */
+/* These are a group's last counters, so limit_counters_check reports any other limit first. */
 static void consider(struct sched *s, const struct inventory *inv, const struct limit_scope *f,
                      const struct job_group *sh)
 {
-    struct limit_counter *m = meter_of(f, sh);
+    struct limit_counter *m = counter_of(f, sh);
     if (!m || !sh->first)
         return;
-    if (m->first_job && !precedes(sh, entries_get(&s->entries, m->first_job)->shape))
+    if (m->first_job && !precedes(sh, entries_get(&s->entries, m->first_job)->group))
         return;
-    fit_query_refresh(s, inv, sh->question);
-    const struct limit_counter *full = limit_counters_check(sh).meter;
-    if (!full || full == m || full->fence == &s->long_jobs)
+    fit_query_refresh(s, inv, sh->query);
+    const struct limit_counter *full = limit_counters_check(sh).counter;
+    if (!full || full == m || full->limit_scope == &s->long_jobs)
         m->first_job = sh->first->id;
 }
 
@@ -84,13 +85,13 @@ static void consider(struct sched *s, const struct inventory *inv, const struct 
 static void reserve(const struct sched *s, const struct inventory *inv, uint64_t gpus,
                     struct limit_counter *m)
 {
-    const struct fit_query *q = entries_get(&s->entries, m->first_job)->shape->question;
+    const struct fit_query *q = entries_get(&s->entries, m->first_job)->group->query;
     if (q->need.compute_ppm <= gpus * PPM &&
         (inv->counted_gpus || place_possible(inv, &q->request, NULL, NULL) != PLACE_NEVER))
         m->first_ppm = larger(q->need.compute_ppm, q->need.mem_ppm);
 }
 
-static void update_fence(struct sched *s, const struct inventory *inv, struct limit_scope *f,
+static void update_scope(struct sched *s, const struct inventory *inv, struct limit_scope *f,
                          uint64_t max)
 {
     struct limit_counter *m;
@@ -98,7 +99,7 @@ static void update_fence(struct sched *s, const struct inventory *inv, struct li
     for (size_t i = 0; (m = map_next(&f->users, &i));)
         m->first_job = m->first_ppm = 0;
     for (size_t i = 0; max != UINT64_MAX && i < s->leaf_count; i++)
-        for (const struct job_group *sh = s->leaves[i]->shapes; sh; sh = sh->next)
+        for (const struct job_group *sh = s->leaves[i]->groups; sh; sh = sh->next)
             consider(s, inv, f, sh);
     for (size_t i = 0; (m = map_next(&f->users, &i));)
         if (m->first_job)
@@ -111,15 +112,16 @@ void long_jobs_update(struct sched *s, const struct inventory *inv)
         return;
     s->soft_limit.long_jobs_current = true;
     uint64_t max = limit_counters_gpu_total(inv, false) * s->policy.long_jobs.per_user_ppm;
-    update_fence(s, inv, &s->multiday_jobs, max && max < PPM ? max : UINT64_MAX);
-    update_fence(s, inv, &s->long_jobs, larger(max, PPM));
+    update_scope(s, inv, &s->multiday_jobs, max && max < PPM ? max : UINT64_MAX);
+    update_scope(s, inv, &s->long_jobs, larger(max, PPM));
 }
 
 static bool runs_on(const struct sched *s, const struct limit_counter *m, uint32_t ordinal)
 {
     for (const struct entry *e = s->runs; e; e = e->right)
         for (size_t i = 0; i < e->run->place.count; i++)
-            if (e->run->place.items[i].ordinal == ordinal && meter_of(m->fence, e->shape) == m)
+            if (e->run->place.items[i].ordinal == ordinal &&
+                counter_of(m->limit_scope, e->group) == m)
                 return true;
     return false;
 }
@@ -127,7 +129,7 @@ static bool runs_on(const struct sched *s, const struct limit_counter *m, uint32
 void long_jobs_confine(const struct sched *s, const struct inventory *inv,
                        const struct job_group *sh, enum gpu_restriction *bans)
 {
-    const struct limit_counter *m = meter_of(&s->long_jobs, sh);
+    const struct limit_counter *m = counter_of(&s->long_jobs, sh);
     uint64_t used = 0;
     for (size_t i = 0; m && i < inv->gpu_count; i++)
         used += runs_on(s, m, inv->gpus[i].gpu.ordinal);

@@ -1,3 +1,4 @@
+/* Accounting of the node's CPUs and RAM, now and over the reservations. */
 #include "core/sched/node_resources.h"
 
 #include <errno.h>
@@ -7,11 +8,11 @@
 #include "core/gpu/unified_memory.h"
 #include "core/sched/state.h"
 
-/* More than any machine has; sums of these stay in their type. */
+/* Larger than any node, but small enough that sums do not overflow. */
 #define MOST_BYTES (UINT64_C(1) << 50)
 #define MOST_MILLI (UINT64_C(1) << 40)
 
-/* All that run now, past their limits or not. */
+/* Selects all running jobs, including those past their time limits. */
 #define NOW INT64_MIN
 
 void node_done(struct node *n)
@@ -65,12 +66,12 @@ struct node_need node_need_requested(const struct sched *s, const struct sched_j
     return n;
 }
 
-static bool by_part(uint64_t has, bool shares, uint64_t said)
+static bool uses_default(uint64_t has, bool shares, uint64_t requested)
 {
-    return has && shares && !said;
+    return has && shares && !requested;
 }
 
-/* GPU memory of all its tasks, where that comes out of the machine's. */
+/* The GPU memory of all tasks, if it is unified with the node's RAM. */
 static uint64_t unified_bytes(const struct sched *s, const struct request *r)
 {
     if (!s->node.unified_bytes || !s->policy.node.mem_bytes || r->kind != REQUEST_BY_SIZE)
@@ -81,11 +82,11 @@ static uint64_t unified_bytes(const struct sched *s, const struct request *r)
 struct node_need node_need_min(const struct sched *s, const struct fit_query *q)
 {
     const struct sched_node *has = &s->policy.node;
-    struct node_need n = q->said;
+    struct node_need n = q->requested;
     n.mem_bytes += unified_bytes(s, &q->request);
-    if (by_part(has->cpu_milli, has->cpu_shares, n.cpu_milli))
+    if (uses_default(has->cpu_milli, has->cpu_shares, n.cpu_milli))
         n.cpu_ppm = q->need.compute_ppm;
-    if (by_part(has->mem_bytes, has->mem_shares, n.mem_bytes))
+    if (uses_default(has->mem_bytes, has->mem_shares, n.mem_bytes))
         n.mem_ppm = q->need.mem_ppm;
     return n;
 }
@@ -94,10 +95,10 @@ struct node_need node_need_for_placement(const struct sched *s, const struct fit
                                          const struct placement *p)
 {
     const struct sched_node *has = &s->policy.node;
-    struct node_need n = q->said;
+    struct node_need n = q->requested;
     n.mem_bytes += unified_bytes(s, &q->request);
-    bool cpu = by_part(has->cpu_milli, has->cpu_shares, n.cpu_milli);
-    bool mem = by_part(has->mem_bytes, has->mem_shares, n.mem_bytes);
+    bool cpu = uses_default(has->cpu_milli, has->cpu_shares, n.cpu_milli);
+    bool mem = uses_default(has->mem_bytes, has->mem_shares, n.mem_bytes);
     for (size_t i = 0; p && i < p->count; i++) {
         n.cpu_ppm += cpu ? p->items[i].compute_ppm : 0;
         n.mem_ppm += mem ? p->items[i].mem_ppm : 0;
@@ -143,7 +144,7 @@ static uint64_t largest_ppm(const struct sched *s, uint64_t whole, uint64_t most
         return high;
     if (sched_node_fraction(whole, base + low, s->node.gpus) > most)
         return low;
-    while (high - low > 1) { /* a search rounds exactly as sched_node_fraction does */
+    while (high - low > 1) { /* searching reproduces the rounding of sched_node_fraction */
         uint64_t mid = low + (high - low) / 2;
         if (sched_node_fraction(whole, base + mid, s->node.gpus) <= most)
             low = mid;
@@ -179,7 +180,7 @@ static void recount(struct sched *s)
     s->node.held = (struct node_need){ .cpu_milli = 0 };
     for (const struct entry *e = s->runs; e; e = e->right) {
         struct running_job *r = e->run;
-        r->need = node_need_for_placement(s, e->shape->question, &r->place);
+        r->need = node_need_for_placement(s, e->group->query, &r->place);
         if (r->granted.cpu_milli)
             r->need.cpu_ppm =
                 largest_ppm(s, has->cpu_milli, r->granted.cpu_milli, 0, 0, r->need.cpu_ppm);
@@ -215,7 +216,7 @@ void sched_node_restore(struct sched *s, uint64_t id, struct sched_amount grante
     s->node.recount = true;
 }
 
-/* ---- room at a moment -------------------------------------------------------- */
+/* ---- capacity at one time ---- */
 
 static bool needs_cpu(const struct node_need *n)
 {
@@ -233,8 +234,8 @@ static bool needs_any(const struct node_need *n)
 }
 
 /*
- * Beside what is used already; what it needs nothing of may be used up. Parts alone fit in wherever
- * their cards do.
+ * True if `n` fits beside `used`. Resources that it does not need are ignored. Proportional
+ * defaults alone always fit if the GPUs do.
  */
 static bool fits(const struct sched *s, const struct node_need *n, const struct node_need *used)
 {
@@ -280,13 +281,13 @@ bool node_fits_without_leaving(const struct sched *s, const struct node_need *n)
     return fits(s, &least, &used);
 }
 
-static struct node_need kept_need(const struct sched *s)
+static struct node_need untimed_need(const struct sched *s)
 {
     const struct entry *e = s->reservation.entry;
-    return e ? node_need_min(s, e->shape->question) : (struct node_need){ .cpu_milli = 0 };
+    return e ? node_need_min(s, e->group->query) : (struct node_need){ .cpu_milli = 0 };
 }
 
-/* With everybody who is here or is to come at once: then nobody need look at times. */
+/* Fast path: if it fits beside all running and reserved jobs at once, times do not matter. */
 static bool fits_beside_all(const struct sched *s, const struct node_need *n)
 {
     struct node_need sum = s->node.held;
@@ -294,17 +295,17 @@ static bool fits_beside_all(const struct sched *s, const struct node_need *n)
         return true;
     node_add(&sum, &s->node.booked);
     if (s->reservation.entry) {
-        struct node_need kept = kept_need(s);
+        struct node_need kept = untimed_need(s);
         node_add(&sum, &kept);
     }
     return fits(s, n, &sum);
 }
 
-/* ---- those that run, as time goes on ----------------------------------------- */
+/* ---- running jobs over time ---- */
 
 void node_job_started(struct sched *s, const struct entry *e)
 {
-    struct node_need full = node_need_for_placement(s, e->shape->question, &e->run->place);
+    struct node_need full = node_need_for_placement(s, e->group->query, &e->run->place);
     e->run->need = node_need_shrink(s, &full, &s->node.held);
     if (!node_needs_equal(&full, &e->run->need))
         e->run->granted = node_amount(s, &e->run->need);
@@ -346,7 +347,7 @@ static void list_ends(struct sched *s)
         node_add(&n->ends[i - 1].still, &n->ends[i].still);
 }
 
-/* What those need that are still there after that moment. */
+/* Returns the needs of the jobs that still run after that time. */
 static struct node_need running_at(const struct sched *s, int64_t at_us)
 {
     const struct node *n = &s->node;
@@ -399,7 +400,7 @@ size_t node_release_times(const struct sched *s, size_t count, int64_t *ret)
     return n;
 }
 
-/* ---- beside those that are booked ---------------------------------------------- */
+/* ---- reservations ---- */
 
 struct slot {
     int64_t from_us, until_us;
@@ -411,7 +412,7 @@ static size_t slot_count(const struct sched *s)
     return s->timed_reservations.count + s->planned_count;
 }
 
-/* False: that one does not count. */
+/* Returns false if the view excludes this reservation. */
 static bool slot_at(const struct sched *s, const struct node_view *v, size_t i, struct slot *ret)
 {
     if (i == v->without || i >= v->first)
@@ -426,7 +427,7 @@ static bool slot_at(const struct sched *s, const struct node_view *v, size_t i, 
     return true;
 }
 
-/* `still_us`: those that run are those of that moment; NOW: all. */
+/* Counts the jobs that still run at `still_us` (NOW: all) and the reservations at `at_us`. */
 static struct node_need used_at(const struct sched *s, const struct node_view *v, int64_t still_us,
                                 int64_t at_us)
 {
@@ -436,13 +437,13 @@ static struct node_need used_at(const struct sched *s, const struct node_view *v
         if (slot_at(s, v, i, &slot) && slot.from_us <= at_us && at_us < slot.until_us)
             node_add(&used, slot.need);
     if (v->kept && s->reservation.entry) {
-        struct node_need kept = kept_need(s);
+        struct node_need kept = untimed_need(s);
         node_add(&used, &kept);
     }
     return used;
 }
 
-/* The first start after that moment for which it would leave too little; INT64_MAX: none. */
+/* Returns the first reserved start after `from_us` that it would block; INT64_MAX: none. */
 static int64_t next_conflict_us(const struct sched *s, const struct node_need *n,
                                 const struct node_view *v, int64_t from_us)
 {
@@ -458,7 +459,7 @@ static int64_t next_conflict_us(const struct sched *s, const struct node_need *n
     return first;
 }
 
-/* `beside_kept`: not only from the next start on, but now. */
+/* `beside_kept`: the untimed reservation counts now, not only from the next reserved start. */
 static int64_t most_us(const struct sched *s, const struct node_need *n, const struct node_view *v,
                        bool beside_kept, int64_t now_us)
 {
@@ -481,7 +482,7 @@ int64_t node_max_runtime_us(struct sched *s, const struct node_need *n, struct n
     int64_t most = most_us(s, &got, &v, true, now.boot_us);
     if (!v.kept || !s->reservation.entry)
         return most;
-    /* short ones may use what is kept for one of whom nobody knows */
+    /* Short jobs may backfill the untimed reservation. */
     int64_t shorter = most_us(s, &got, &v, false, now.boot_us);
     if (shorter > s->reservation.short_us)
         shorter = s->reservation.short_us;
@@ -502,7 +503,7 @@ bool node_fits_from(struct sched *s, const struct node_need *n, struct node_view
     return at == INT64_MAX || at - at_us >= limit_us;
 }
 
-/* ---- what others ask ------------------------------------------------------------ */
+/* ---- public interface ---- */
 
 struct sched_amount sched_node_used(struct sched *s, const struct inventory *inv)
 {
@@ -517,8 +518,8 @@ bool sched_node_needs(struct sched *s, const struct inventory *inv, uint64_t id,
     if (!e)
         return false;
     node_refresh(s, inv);
-    fit_query_refresh(s, inv, e->shape->question);
-    struct node_need least = node_need_min(s, e->shape->question);
+    fit_query_refresh(s, inv, e->group->query);
+    struct node_need least = node_need_min(s, e->group->query);
     *ret = node_amount(s, e->state == ENTRY_RUNNING ? &e->run->need : &least);
     return true;
 }
@@ -526,18 +527,18 @@ bool sched_node_needs(struct sched *s, const struct inventory *inv, uint64_t id,
 int sched_node_check(const struct sched *s, const struct sched_job *job, struct reason *ret_why)
 {
     const struct sched_node *node = &s->policy.node;
-    struct node_need said = node_need_requested(s, job);
+    struct node_need requested = node_need_requested(s, job);
     uint64_t gpu_bytes = unified_bytes(s, &job->request);
-    said.mem_bytes += gpu_bytes;
+    requested.mem_bytes += gpu_bytes;
     struct reason_clause c = { .code = REASON_MEMORY_ASKED,
                                .used = gpu_bytes,
                                .count = request_tasks(&job->request),
-                               .asks = said.mem_bytes,
+                               .asks = requested.mem_bytes,
                                .each = job->mem_bytes,
                                .max = node->mem_bytes };
-    if (said.mem_bytes <= node->mem_bytes) {
+    if (requested.mem_bytes <= node->mem_bytes) {
         c.code = REASON_CPUS_ASKED;
-        c.asks = said.cpu_milli;
+        c.asks = requested.cpu_milli;
         c.each = job->cpu_milli;
         c.max = node->cpu_milli;
     }

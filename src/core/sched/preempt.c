@@ -7,12 +7,13 @@
 #include "core/sched/state.h"
 
 /*
- * A job may go for another for three reasons: its class says so; both are of
- * one leaf that goes by attained service, and it had more; or its leaf has so
- * much that it keeps no less of its due, without it, than the other's leaf
- * then has. The last cannot go round: each time the larger share shrinks, and
- * the smaller does not overtake it. Nor can all three together: only a class
- * pushes out one that stands below it (same_tier).
+ * Selection of preemption candidates; sched.h has the rules.
+ *
+ * A job may be preempted for three reasons: the preemptor's QOS allows it; both are in one LAS leaf
+ * and it has more attained service; or its leaf, without it, still holds at least as much of its
+ * fair share as the preemptor's leaf then would. The last rule cannot cycle, because each
+ * preemption shrinks the larger holding and the smaller never overtakes it. Nor can the three rules
+ * cycle together, because only the QOS rule crosses tiers (same_tier).
  */
 
 void sched_preemption_done(struct sched_preemption *p)
@@ -21,17 +22,17 @@ void sched_preemption_done(struct sched_preemption *p)
     memset(p, 0, sizeof *p);
 }
 
-/* ---- attained service of those that run ------------------------------------ */
+/* ---- attained service of running jobs ---- */
 
-static bool by_service(const struct entry *e)
+static bool uses_las(const struct entry *e)
 {
-    return e->shape->leaf->account->inside == ACCOUNT_POLICY_LAS;
+    return e->group->leaf->account->inside == ACCOUNT_POLICY_LAS;
 }
 
 static uint16_t level_now(const struct sched *s, const struct entry *e, int64_t now_us)
 {
     uint16_t level = 0;
-    if (!by_service(e))
+    if (!uses_las(e))
         return 0;
     double had = e->attained_gpu_us;
     if (now_us > e->run->since_us)
@@ -41,10 +42,10 @@ static uint16_t level_now(const struct sched *s, const struct entry *e, int64_t 
     return level;
 }
 
-/* When it passes its next threshold; INT64_MAX: never. */
+/* Returns when the job passes its next threshold; INT64_MAX: never. */
 static int64_t crossing_us(const struct sched *s, const struct entry *e)
 {
-    if (!by_service(e) || e->level >= s->policy.las_count || !e->run->held_ppm)
+    if (!uses_las(e) || e->level >= s->policy.las_count || !e->run->held_ppm)
         return INT64_MAX;
     double left = ((double)s->policy.las_us[e->level] - e->attained_gpu_us) * PPM;
     return e->run->since_us + (int64_t)(left / (double)e->run->held_ppm) + 1;
@@ -65,7 +66,7 @@ void preempt_started(struct sched *s, struct entry *e)
 
 void preempt_ended(struct sched *s, struct entry *e)
 {
-    struct fairshare_leaf *l = e->shape->leaf;
+    struct fairshare_leaf *l = e->group->leaf;
     s->holdings_current = false;
     l->held_ppm -= e->run->held_ppm;
     if (e->run->leaving)
@@ -84,10 +85,10 @@ void preempt_update_levels(struct sched *s, int64_t now_us)
     }
 }
 
-/* ---- who may go for whom --------------------------------------------------- */
+/* ---- eligibility ---- */
 
-/* What a leaf holds of its due, where that is a part of all cards. */
-static double part_of(const struct fairshare_leaf *l, double ppm)
+/* Returns a holding of `ppm` relative to the leaf's fair fraction of all GPUs. */
+static double relative_holding(const struct fairshare_leaf *l, double ppm)
 {
     return l->due > 0 ? ppm / l->due : ppm > 0 ? INFINITY : 0;
 }
@@ -101,7 +102,7 @@ static double due_of(const struct sched *s, const struct fairshare_leaf *l)
     return due;
 }
 
-/* What those hold who are told to go is not the leaf's own any more. */
+/* The leaf's holding, without the jobs that are being stopped. */
 static double keeps_ppm(const struct fairshare_leaf *l)
 {
     return (double)(l->held_ppm - l->leaving_ppm);
@@ -109,65 +110,66 @@ static double keeps_ppm(const struct fairshare_leaf *l)
 
 static bool evens_out(const struct entry *e, double need_ppm, const struct entry *v)
 {
-    const struct fairshare_leaf *gains = e->shape->leaf, *loses = v->shape->leaf;
-    return part_of(gains, keeps_ppm(gains) + need_ppm) <=
-           part_of(loses, keeps_ppm(loses) - (double)v->run->held_ppm);
+    const struct fairshare_leaf *gains = e->group->leaf, *loses = v->group->leaf;
+    return relative_holding(gains, keeps_ppm(gains) + need_ppm) <=
+           relative_holding(loses, keeps_ppm(loses) - (double)v->run->held_ppm);
 }
 
-/* By what they have used, as Fair Tree has it: what is left over goes by the same order. */
+/* Compares Fair Tree ranks, the same order in which spare capacity is given out. */
 static bool ranks_before(const struct sched *s, const struct fairshare_leaf *a,
                          const struct fairshare_leaf *b)
 {
     return s->tree[a->node].rank < s->tree[b->node].rank;
 }
 
-static bool class_says(const struct entry *e, const struct entry *v)
+static bool qos_allows(const struct entry *e, const struct entry *v)
 {
-    const struct sched_qos *mine = e->shape->class, *its = v->shape->class;
+    const struct sched_qos *mine = e->group->qos, *its = v->group->qos;
     return its->preempt != PREEMPT_NEVER && mine->preempts >> its->index & 1;
 }
 
-/* Its class was said, and not how its jobs go. */
-static bool stays(const struct entry *v)
+/* True if its QOS is configured and not preemptible. */
+static bool is_protected(const struct entry *v)
 {
-    return v->shape->class->set && v->shape->class->preempt == PREEMPT_NEVER;
+    return v->group->qos->set && v->group->qos->preempt == PREEMPT_NEVER;
 }
 
-/* One without cards makes room only by what it has of the machine. */
-static bool gives_machine(const struct sched *s, const struct entry *e, const struct entry *v)
+/* A job without a GPU is a useful victim only if it holds node resources that `e` needs. */
+static bool frees_node_resources(const struct sched *s, const struct entry *e,
+                                 const struct entry *v)
 {
-    struct node_need least = node_need_min(s, e->shape->question);
+    struct node_need least = node_need_min(s, e->group->query);
     return node_needs_overlap(&v->run->need, &least);
 }
 
 /*
- * A class stands above those that it pushes out. If shares could take back what a class has taken,
- * jobs would go for each other in a circle.
+ * A QOS is higher than those that it preempts. If fair-share could take back what a QOS has taken,
+ * jobs would preempt each other in a cycle.
  */
 static bool same_tier(const struct sched_qos *a, const struct sched_qos *b)
 {
     return a->priority == b->priority && a->height == b->height;
 }
 
-static bool may_go(const struct sched *s, const struct entry *e, double need_ppm,
-                   const struct entry *v)
+static bool may_preempt(const struct sched *s, const struct entry *e, double need_ppm,
+                        const struct entry *v)
 {
     if (v->run->leaving)
         return false;
-    if (class_says(e, v))
-        return v->run->held_ppm || gives_machine(s, e, v);
-    if (!v->run->held_ppm || !same_tier(e->shape->class, v->shape->class) || stays(v))
+    if (qos_allows(e, v))
+        return v->run->held_ppm || frees_node_resources(s, e, v);
+    if (!v->run->held_ppm || !same_tier(e->group->qos, v->group->qos) || is_protected(v))
         return false;
-    if (v->shape->leaf == e->shape->leaf)
-        return s->policy.preempt_las && by_service(e) &&
+    if (v->group->leaf == e->group->leaf)
+        return s->policy.preempt_las && uses_las(e) &&
                (e->level != v->level ? e->level < v->level : entry_before(e, v));
-    return s->policy.preempt_shares && ranks_before(s, e->shape->leaf, v->shape->leaf) &&
+    return s->policy.preempt_shares && ranks_before(s, e->group->leaf, v->group->leaf) &&
            evens_out(e, need_ppm, v);
 }
 
-/* ---- what there is to be had ----------------------------------------------- */
+/* ---- upper bounds ---- */
 
-static void take_stock(struct sched *s)
+static void update_holdings(struct sched *s)
 {
     if (s->holdings_current)
         return;
@@ -176,30 +178,30 @@ static void take_stock(struct sched *s)
         memset(&s->leaves[i]->levels, 0, sizeof s->leaves[i]->levels);
         s->leaves[i]->due = due_of(s, s->leaves[i]);
     }
-    for (size_t i = 0; i < s->class_count; i++)
-        s->classes[i]->held_ppm = s->classes[i]->cardless = 0;
+    for (size_t i = 0; i < s->qos_count; i++)
+        s->qos_list[i]->held_ppm = s->qos_list[i]->gpuless_jobs = 0;
     for (const struct entry *e = s->runs; e; e = e->right) {
-        struct service_levels *l = &e->shape->leaf->levels;
+        struct service_levels *l = &e->group->leaf->levels;
         if (e->run->leaving)
             continue;
         l->ppm[e->level] += e->run->held_ppm;
         if (e->order > l->last_order[e->level])
             l->last_order[e->level] = e->order;
-        e->shape->class->held_ppm += e->run->held_ppm;
-        e->shape->class->cardless += !e->run->held_ppm;
+        e->group->qos->held_ppm += e->run->held_ppm;
+        e->group->qos->gpuless_jobs += !e->run->held_ppm;
     }
 }
 
-/* No more than this of cards can be had for `e`. */
+/* An upper bound on the GPU capacity that preemption can free for `e`. */
 static double most_ppm(const struct sched *s, const struct entry *e, double need_ppm)
 {
-    const struct fairshare_leaf *mine = e->shape->leaf;
+    const struct fairshare_leaf *mine = e->group->leaf;
     const struct service_levels *l = &mine->levels;
-    double sum = 0, after = part_of(mine, keeps_ppm(mine) + need_ppm);
-    for (size_t i = 0; i < s->class_count; i++)
-        if (e->shape->class->preempts >> i & 1)
-            sum += (double)s->classes[i]->held_ppm;
-    if (s->policy.preempt_las && by_service(e)) {
+    double sum = 0, after = relative_holding(mine, keeps_ppm(mine) + need_ppm);
+    for (size_t i = 0; i < s->qos_count; i++)
+        if (e->group->qos->preempts >> i & 1)
+            sum += (double)s->qos_list[i]->held_ppm;
+    if (s->policy.preempt_las && uses_las(e)) {
         sum += l->last_order[e->level] >= e->order ? (double)l->ppm[e->level] : 0;
         for (size_t i = e->level + 1u; i <= SCHED_LAS_MAX; i++)
             sum += (double)l->ppm[i];
@@ -212,12 +214,12 @@ static double most_ppm(const struct sched *s, const struct entry *e, double need
     return sum;
 }
 
-/* Are there some who could go for it only for what they have of the machine? */
-static bool may_push_cardless(const struct sched *s, const struct entry *e)
+/* True if `e` may preempt any running job without a GPU. */
+static bool may_preempt_gpuless(const struct sched *s, const struct entry *e)
 {
     bool any = false;
-    for (size_t i = 0; i < s->class_count; i++)
-        any = any || (e->shape->class->preempts >> i & 1 && s->classes[i]->cardless);
+    for (size_t i = 0; i < s->qos_count; i++)
+        any = any || (e->group->qos->preempts >> i & 1 && s->qos_list[i]->gpuless_jobs);
     return any;
 }
 
@@ -226,24 +228,24 @@ static double free_ppm(const struct inventory *inv)
     return inv->counted_gpus ? (double)inv->counted_gpus->free * PPM : 0;
 }
 
-/* ---- a choice -------------------------------------------------------------- */
+/* ---- candidates ---- */
 
-/* Who goes first: of the lower tier, who had most, who began last. */
-static int by_going(const void *x, const void *y)
+/* Victim order: lower tier, more attained service, later start. */
+static int by_victim_order(const void *x, const void *y)
 {
     const struct entry *a = *(struct entry *const *)x, *b = *(struct entry *const *)y;
-    if (a->shape->class->priority != b->shape->class->priority)
-        return a->shape->class->priority < b->shape->class->priority ? -1 : 1;
+    if (a->group->qos->priority != b->group->qos->priority)
+        return a->group->qos->priority < b->group->qos->priority ? -1 : 1;
     if (a->level != b->level)
         return a->level > b->level ? -1 : 1;
-    if (!by_service(a) && a->run->since_us != b->run->since_us)
+    if (!uses_las(a) && a->run->since_us != b->run->since_us)
         return a->run->since_us > b->run->since_us ? -1 : 1;
     if (a->order != b->order)
         return a->order > b->order ? -1 : 1;
     return a->id > b->id ? -1 : a->id < b->id;
 }
 
-/* victims_caps, and what it is made of. */
+/* A victims_caps and the arrays behind it. */
 struct caps {
     size_t *group;
     uint64_t *loses, *cap;
@@ -256,17 +258,17 @@ static void list_candidates(struct sched *s, const struct entry *e, double need_
 {
     c->count = 0;
     for (struct entry *v = s->runs; v; v = v->right)
-        if (may_go(s, e, need_ppm, v)) {
+        if (may_preempt(s, e, need_ppm, v)) {
             ARRAY_ROOM(c->list, c->alloc, c->count + 1);
             c->list[c->count++] = v;
         }
     if (c->count > 1)
-        qsort(c->list, c->count, sizeof *c->list, by_going);
+        qsort(c->list, c->count, sizeof *c->list, by_victim_order);
 }
 
 void preempt_mark_leaving(struct entry *v, bool leaving)
 {
-    struct fairshare_leaf *l = v->shape->leaf;
+    struct fairshare_leaf *l = v->group->leaf;
     v->run->leaving = leaving;
     if (leaving)
         l->leaving_ppm += v->run->held_ppm;
@@ -284,7 +286,7 @@ void sched_mark_leaving(struct sched *s, uint64_t id)
     s->node.stale = true;
 }
 
-/* ---- would it fit? ---------------------------------------------------------- */
+/* ---- fit tests ---- */
 
 static uint64_t leaving_ppm(const struct sched *s)
 {
@@ -298,24 +300,24 @@ uint64_t preempt_shortfall_ppm(const struct sched *s, const struct counted_gpus 
                                const struct entry *e)
 {
     uint64_t have = (uint64_t)b->free * PPM + leaving_ppm(s);
-    uint64_t need = (uint64_t)e->shape->question->request.count * PPM;
+    uint64_t need = (uint64_t)e->group->query->request.count * PPM;
     return need > have ? need - have : 0;
 }
 
-/* Would a limit stop it there (NULL: anywhere), when all are gone that are told to go? */
+/* True if a limit blocks `e` at `place` (NULL: anywhere) once the leaving jobs are gone. */
 static bool is_over(const struct sched *s, const struct entry *e, const struct placement *place)
 {
-    if (!e->shape->meter_count)
+    if (!e->group->counter_count)
         return false;
     for (const struct entry *v = s->runs; v; v = v->right)
         if (v->run->leaving)
-            limit_counters_release(v->shape, &v->run->place);
+            limit_counters_release(v->group, &v->run->place);
     struct limit_excess x =
-        place ? limit_counters_check_placement(e->shape, place) : limit_counters_check(e->shape);
+        place ? limit_counters_check_placement(e->group, place) : limit_counters_check(e->group);
     for (const struct entry *v = s->runs; v; v = v->right)
         if (v->run->leaving)
-            limit_counters_charge(v->shape, &v->run->place);
-    return x.meter;
+            limit_counters_charge(v->group, &v->run->place);
+    return x.counter;
 }
 
 void preempt_inventory_after(const struct sched *s, const struct inventory *inv, struct now now,
@@ -333,7 +335,7 @@ bool preempt_place(struct sched *s, const struct inventory *inv, const struct en
     struct placement place = { .items = NULL };
     struct plan plan;
     if (inv->counted_gpus) {
-        struct node_need least = node_need_min(s, e->shape->question);
+        struct node_need least = node_need_min(s, e->group->query);
         *ret = place;
         return !preempt_shortfall_ppm(s, inv->counted_gpus, e) &&
                node_fits_without_leaving(s, &least) && !is_over(s, e, NULL);
@@ -342,11 +344,10 @@ bool preempt_place(struct sched *s, const struct inventory *inv, const struct en
     struct place_rules rules = { .kept =
                                      reserved_capacity_of_maintenance(s, inv, e->limit_us, now) };
     preempt_inventory_after(s, inv, now, &copy);
-    if (place_request(&copy, &e->shape->question->request, &rules, &place, &plan, NULL) !=
-        PLACE_NOW)
+    if (place_request(&copy, &e->group->query->request, &rules, &place, &plan, NULL) != PLACE_NOW)
         return false;
     plan_done(&plan);
-    struct node_need need = node_need_for_placement(s, e->shape->question, &place);
+    struct node_need need = node_need_for_placement(s, e->group->query, &place);
     if (!node_fits_without_leaving(s, &need) || is_over(s, e, &place)) {
         placement_done(&place);
         return false;
@@ -365,26 +366,26 @@ static bool fits(struct sched *s, const struct inventory *inv, const struct entr
     return true;
 }
 
-/* ---- the fewest ------------------------------------------------------------- */
+/* ---- exact search ---- */
 
-/* The most of its cards that may go, so that it keeps no less of its due than `after`. */
+/* Returns the most that the leaf may lose while its relative holding stays at least `after`. */
 static uint64_t cap_of(const struct fairshare_leaf *l, double after)
 {
     double keeps = keeps_ppm(l);
     double cap = l->due > 0 ? floor(keeps - after * l->due) : keeps - 1;
-    if (cap + 1 <= keeps && part_of(l, keeps - cap - 1) >= after)
-        cap++; /* by rounding alone */
-    else if (cap >= 0 && part_of(l, keeps - cap) < after)
+    if (cap + 1 <= keeps && relative_holding(l, keeps - cap - 1) >= after)
+        cap++; /* corrects rounding */
+    else if (cap >= 0 && relative_holding(l, keeps - cap) < after)
         cap--;
     return cap > 0 ? (uint64_t)cap : 0;
 }
 
-/* Where a larger share goes for a smaller one, the two must not change places. */
+/* Fair-share preemption must not reverse the order of the two leaves' holdings. */
 static void list_caps(const struct sched *s, const struct entry *e, double need_ppm,
                       const struct choice *c, struct caps *ret)
 {
-    const struct fairshare_leaf *mine = e->shape->leaf;
-    double after = part_of(mine, keeps_ppm(mine) + need_ppm);
+    const struct fairshare_leaf *mine = e->group->leaf;
+    double after = relative_holding(mine, keeps_ppm(mine) + need_ppm);
     bool any = false;
     ret->group = mem_new((c->count + 1) * sizeof *ret->group);
     ret->loses = mem_new((c->count + 1) * sizeof *ret->loses);
@@ -392,9 +393,9 @@ static void list_caps(const struct sched *s, const struct entry *e, double need_
     ret->cap = mem_new((s->leaf_count + 1) * sizeof *ret->cap);
     for (size_t i = 0; i < c->count; i++) {
         const struct entry *v = c->list[i];
-        ret->group[i] = v->shape->leaf->index;
+        ret->group[i] = v->group->leaf->index;
         ret->loses[i] = v->run->held_ppm;
-        ret->under[i] = v->shape->leaf != mine && !class_says(e, v);
+        ret->under[i] = v->group->leaf != mine && !qos_allows(e, v);
         any = any || ret->under[i];
     }
     for (size_t i = 0; any && i < s->leaf_count; i++)
@@ -417,7 +418,7 @@ static void mark_all(const struct choice *c, bool leaving)
         preempt_mark_leaving(c->list[i], leaving);
 }
 
-/* Would it fit if all went that may? Most questions end here. */
+/* Tests whether it fits if all candidates are stopped. Most searches end here. */
 static bool all_are_enough(struct sched *s, const struct inventory *inv, const struct entry *e,
                            const struct choice *c, struct now now)
 {
@@ -427,9 +428,9 @@ static bool all_are_enough(struct sched *s, const struct inventory *inv, const s
     return enough;
 }
 
-/* ---- where that is too dear: none that can be left out ------------------------ */
+/* ---- greedy fallback ---- */
 
-/* Those without whom it fits as well stay; who would go last is asked first. */
+/* Spares every victim that is not needed, starting with the least preferred. */
 static void spare(struct sched *s, const struct inventory *inv, const struct entry *e,
                   struct choice *c, struct now now)
 {
@@ -452,7 +453,7 @@ static bool choose_in_order(struct sched *s, const struct inventory *inv, const 
     size_t n = 0;
     for (size_t i = 0; i < c->count; i++) {
         struct entry *v = c->list[i];
-        if (!may_go(s, e, need_ppm, v)) /* of its leaf enough have gone already */
+        if (!may_preempt(s, e, need_ppm, v)) /* its leaf has lost enough already */
             continue;
         preempt_mark_leaving(v, true);
         c->list[n++] = v;
@@ -481,31 +482,31 @@ static bool choose_fewest(struct sched *s, const struct inventory *inv, const st
     return answer == VICTIMS_FOUND;
 }
 
-/* True: those left in `c` go. */
+/* On success, `c` holds the victims. */
 static bool choose(struct sched *s, const struct inventory *inv, const struct entry *e,
                    double need_ppm, struct now now, struct choice *c)
 {
     list_candidates(s, e, need_ppm, c);
     return all_are_enough(s, inv, e, c, now) &&
-           !fits(s, inv, e, now) && /* else it need only wait for those who leave, or are first */
+           !fits(s, inv, e, now) && /* otherwise it only needs to wait */
            choose_fewest(s, inv, e, need_ppm, now, c);
 }
 
-/* ---- a question ------------------------------------------------------------ */
+/* ---- entry point ---- */
 
-/* Who waits and goes first, with what decides between them. */
+/* A possible preemptor and its priority. */
 struct waiting {
     struct entry *entry;
     struct job_priority turn;
 };
 
-static int by_turn(const void *x, const void *y)
+static int by_priority(const void *x, const void *y)
 {
     const struct waiting *a = x, *b = y;
-    int first = job_group_compare(a->entry->shape, b->entry->shape);
+    int first = job_group_compare(a->entry->group, b->entry->group);
     if (first)
         return first;
-    if (a->entry->shape->leaf == b->entry->shape->leaf && a->entry->level != b->entry->level)
+    if (a->entry->group->leaf == b->entry->group->leaf && a->entry->level != b->entry->level)
         return a->entry->level < b->entry->level ? -1 : 1;
     if (a->turn.points < b->turn.points || a->turn.points > b->turn.points)
         return a->turn.points > b->turn.points ? -1 : 1;
@@ -515,43 +516,42 @@ static int by_turn(const void *x, const void *y)
 static double need_ppm(const struct inventory *inv, const struct entry *e)
 {
     if (inv->counted_gpus)
-        return (double)e->shape->question->request.count * PPM;
-    return (double)e->shape->question->need.dominant_ppm;
+        return (double)e->group->query->request.count * PPM;
+    return (double)e->group->query->need.dominant_ppm;
 }
 
-/* The first in line of each shape for which enough could go, in the order of the line. */
+/* Lists, in priority order, the first job of each group for which enough could be preempted. */
 static size_t list_waiting(struct sched *s, const struct inventory *inv, struct now now,
                            struct waiting **ret)
 {
     size_t n = 0, alloc = 0;
-    take_stock(s);
+    update_holdings(s);
     for (size_t i = 0; i < s->leaf_count; i++)
-        for (struct job_group *sh = s->leaves[i]->shapes; sh; sh = sh->next) {
+        for (struct job_group *sh = s->leaves[i]->groups; sh; sh = sh->next) {
             struct entry *e = sh->first;
-            if (!e || fit_query_result(s, sh->question) == FIT_NEVER || sh->limited == s->cycle)
+            if (!e || fit_query_result(s, sh->query) == FIT_NEVER || sh->limited == s->cycle)
                 continue;
-            fit_query_refresh(s, inv,
-                              sh->question); /* nobody may have looked at it in this cycle */
+            fit_query_refresh(s, inv, sh->query); /* may be stale in this cycle */
             if (soft_limit_exceeded(s, inv, sh, NULL))
                 continue;
             double need = need_ppm(inv, e), most = most_ppm(s, e, need);
-            if ((most <= 0 && !may_push_cardless(s, e)) ||
+            if ((most <= 0 && !may_preempt_gpuless(s, e)) ||
                 (inv->counted_gpus && most + free_ppm(inv) < need))
                 continue;
             ARRAY_ROOM(*ret, alloc, n + 1);
             (*ret)[n++] = (struct waiting){ .entry = e, .turn = priority_of(s, e, now.boot_us) };
         }
     if (n > 1)
-        qsort(*ret, n, sizeof **ret, by_turn);
+        qsort(*ret, n, sizeof **ret, by_priority);
     return n;
 }
 
-static bool anybody_may(const struct sched *s)
+static bool preemption_enabled(const struct sched *s)
 {
-    bool classes = false;
-    for (size_t i = 0; i < s->class_count; i++)
-        classes = classes || s->classes[i]->preempts;
-    return classes || s->policy.preempt_las || s->policy.preempt_shares;
+    bool qos_list = false;
+    for (size_t i = 0; i < s->qos_count; i++)
+        qos_list = qos_list || s->qos_list[i]->preempts;
+    return qos_list || s->policy.preempt_las || s->policy.preempt_shares;
 }
 
 int sched_preempt(struct sched *s, const struct inventory *inv, struct now now,
@@ -560,7 +560,7 @@ int sched_preempt(struct sched *s, const struct inventory *inv, struct now now,
     struct choice c = { .list = NULL };
     auto_free struct waiting *waiting = NULL;
     int found = 0;
-    if (!s->pending || s->claim || !anybody_may(s))
+    if (!s->pending || s->claim || !preemption_enabled(s))
         return 0;
     priority_refresh(s, inv, now);
     size_t n = list_waiting(s, inv, now, &waiting);

@@ -1,4 +1,4 @@
-/* The cards and who is on them, as victim_search.h has it. */
+/* Translation of a preemption into the abstract problem of victim_search.h. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -7,17 +7,17 @@
 #include "core/plan/simulate.h"
 #include "core/sched/state.h"
 
-struct asking {
+struct preempt_search {
     struct sched *s;
     const struct inventory *inv;
     const struct entry *e;
     struct now now;
     const struct choice *c;
-    struct inventory copy; /* those are gone who are told to go */
+    struct inventory copy; /* without the leaving jobs */
     struct place_rules rules;
     struct reserved_capacity *kept;
     enum gpu_restriction *bans;
-    const struct gpu_model *kind; /* only such cards serve; NULL: all do */
+    const struct gpu_model *kind; /* use only this GPU type; NULL: any */
     struct victims_gpu *gpus;
     struct victims_sum sums[3];
     uint64_t *gives[3];
@@ -26,7 +26,7 @@ struct asking {
 
 static bool fits_without(void *arg, const size_t *chosen, size_t count)
 {
-    const struct asking *a = arg;
+    const struct preempt_search *a = arg;
     struct placement place;
     for (size_t i = 0; i < count; i++)
         preempt_mark_leaving(a->c->list[chosen[i]], true);
@@ -38,10 +38,10 @@ static bool fits_without(void *arg, const size_t *chosen, size_t count)
     return fits;
 }
 
-/* ---- cards ------------------------------------------------------------------- */
+/* ---- GPUs ---- */
 
-/* The slices of a card, and after them the card itself. */
-static void set_gone(const struct asking *a, const struct victims_gpu *on, struct holder *h,
+/* Marks the holder as gone or present, according to its bit in `gone`. */
+static void set_gone(const struct preempt_search *a, const struct victims_gpu *on, struct holder *h,
                      uint32_t gone)
 {
     for (size_t i = 0; i < on->count; i++)
@@ -51,9 +51,9 @@ static void set_gone(const struct asking *a, const struct victims_gpu *on, struc
 
 static uint32_t serves(void *arg, size_t gpu, uint32_t gone)
 {
-    struct asking *a = arg;
+    struct preempt_search *a = arg;
     struct inventory_gpu *c = &a->copy.gpus[gpu];
-    const struct request *r = &a->e->shape->question->request;
+    const struct request *r = &a->e->group->query->request;
     if (a->kind && strcmp(a->kind->name, c->gpu.gpu_model.name) != 0)
         return 0;
     struct inventory_allocation *p;
@@ -74,8 +74,9 @@ static bool is_on(struct inventory_gpu *c, uint64_t job_id)
     return false;
 }
 
-/* False: more than can be told apart are on it. */
-static bool list_on(const struct asking *a, struct inventory_gpu *c, struct victims_gpu *ret)
+/* Lists the candidates on the GPU. Returns false if there are too many for the exact search. */
+static bool list_on(const struct preempt_search *a, struct inventory_gpu *c,
+                    struct victims_gpu *ret)
 {
     for (size_t v = 0; v < a->c->count; v++) {
         if (!is_on(c, a->c->list[v]->id))
@@ -87,37 +88,37 @@ static bool list_on(const struct asking *a, struct inventory_gpu *c, struct vict
     struct inventory_allocation *p;
     for (size_t i = 0; (p = inventory_allocation(c, i)); i++)
         if (p->holder.kind == HOLDER_NOBODY)
-            p->holder.job_id = 0; /* of nobody who could come back */
+            p->holder.job_id = 0; /* so that set_gone cannot revive it */
     return true;
 }
 
-static bool begin_gpus(struct asking *a)
+static bool begin_gpus(struct preempt_search *a)
 {
     size_t n = a->inv->gpu_count;
     const struct reserved_capacity *kept =
         reserved_capacity_of_maintenance(a->s, a->inv, a->e->limit_us, a->now);
-    const struct request *r = &a->e->shape->question->request;
-    bool told = true;
+    const struct request *r = &a->e->group->query->request;
+    bool enumerable = true;
     preempt_inventory_after(a->s, a->inv, a->now, &a->copy);
     a->gpus = mem_new((n + 1) * sizeof *a->gpus);
     a->bans = mem_new((n + 1) * sizeof *a->bans);
     a->kept = kept && n ? mem_dup(kept, n * sizeof *kept) : NULL;
     a->rules = (struct place_rules){ .bans = a->bans, .kept = a->kept };
     for (size_t i = 0; i < n; i++) {
-        told = told && list_on(a, &a->copy.gpus[i], &a->gpus[i]);
+        enumerable = enumerable && list_on(a, &a->copy.gpus[i], &a->gpus[i]);
         a->bans[i] = RESTRICT_ALL;
     }
     a->problem.want = r->kind == REQUEST_NOTHING ? 0 : r->count;
     a->problem.gpus = a->gpus;
     a->problem.gpu_count = n;
     a->problem.serves = serves;
-    return told;
+    return enumerable;
 }
 
-/* ---- what adds up --------------------------------------------------------------- */
+/* ---- additive resources ---- */
 
-/* Another sum; the caller fills in what each gives. */
-static uint64_t *add_sum(struct asking *a, uint64_t need)
+/* Adds a sum. The caller fills in each candidate's contribution. */
+static uint64_t *add_sum(struct preempt_search *a, uint64_t need)
 {
     size_t at = a->problem.sum_count++;
     a->gives[at] = mem_new((a->c->count + 1) * sizeof *a->gives[at]);
@@ -126,19 +127,19 @@ static uint64_t *add_sum(struct asking *a, uint64_t need)
     return a->gives[at];
 }
 
-static void count_gpus(struct asking *a)
+static void count_gpus(struct preempt_search *a)
 {
     uint64_t *gives = add_sum(a, preempt_shortfall_ppm(a->s, a->inv->counted_gpus, a->e));
     for (size_t i = 0; i < a->c->count; i++)
         gives[i] = a->c->list[i]->run->held_ppm;
 }
 
-/* What they need of the machine; parts are rounded, so each may give a little more than it says. */
-static void count_machine(struct asking *a)
+/* Adds the node resources. Defaults are rounded, so each victim may free one unit more. */
+static void count_node_resources(struct preempt_search *a)
 {
     const struct sched_node *has = &a->s->policy.node;
     struct node_need used = node_without_leaving(a->s);
-    struct node_need least = node_need_min(a->s, a->e->shape->question);
+    struct node_need least = node_need_min(a->s, a->e->group->query);
     least = node_need_floor(a->s, &least);
     node_add(&used, &least);
     struct sched_amount sum = node_amount(a->s, &used), own = node_amount(a->s, &least);
@@ -160,7 +161,7 @@ static void count_machine(struct asking *a)
     }
 }
 
-static void end(struct asking *a)
+static void end(struct preempt_search *a)
 {
     free(a->kept);
     free(a->bans);
@@ -170,7 +171,7 @@ static void end(struct asking *a)
     inventory_done(&a->copy);
 }
 
-/* `a` is better than `b`, which is the best so far: fewer go, or who goes sooner. */
+/* True if `a` beats `b`, the best so far: fewer victims, or more preferred ones. */
 static bool goes_before(const size_t *a, size_t n, const size_t *b, size_t of_b)
 {
     if (!of_b || n != of_b)
@@ -181,12 +182,13 @@ static bool goes_before(const size_t *a, size_t n, const size_t *b, size_t of_b)
     return false;
 }
 
-/* Cards of one kind serve a job, so the parts that they serve add up for each kind alone. */
-static enum victims_result fewest_of_one_kind(struct asking *a, size_t *ret, size_t *ret_count)
+/* A job uses one GPU type, so each type is searched separately. */
+static enum victims_result fewest_of_one_type(struct preempt_search *a, size_t *ret,
+                                              size_t *ret_count)
 {
     auto_free const struct gpu_model **kinds = mem_new((a->inv->gpu_count + 1) * sizeof(*kinds));
     size_t n =
-        gpu_models_matching(a->inv, a->e->shape->question->request.gpu, kinds, a->inv->gpu_count);
+        gpu_models_matching(a->inv, a->e->group->query->request.gpu, kinds, a->inv->gpu_count);
     auto_free size_t *chosen = mem_new((a->c->count + 1) * sizeof *chosen);
     *ret_count = 0;
     for (size_t i = 0; i < n; i++) {
@@ -207,7 +209,7 @@ enum victims_result preempt_fewest(struct sched *s, const struct inventory *inv,
                                    const struct entry *e, const struct victims_caps *caps,
                                    struct now now, struct choice *c)
 {
-    struct asking a = { .s = s, .inv = inv, .e = e, .now = now, .c = c };
+    struct preempt_search a = { .s = s, .inv = inv, .e = e, .now = now, .c = c };
     auto_free size_t *chosen = mem_new((c->count + 1) * sizeof *chosen);
     size_t n = 0;
     a.problem.count = c->count;
@@ -216,17 +218,17 @@ enum victims_result preempt_fewest(struct sched *s, const struct inventory *inv,
     a.problem.arg = &a;
     if (inv->counted_gpus)
         count_gpus(&a);
-    count_machine(&a);
-    bool told = inv->counted_gpus || begin_gpus(&a);
+    count_node_resources(&a);
+    bool enumerable = inv->counted_gpus || begin_gpus(&a);
     enum victims_result answer = VICTIMS_TOO_COSTLY;
-    if (told && a.problem.want > 1 && !place_mixes_models(inv, &e->shape->question->request))
-        answer = fewest_of_one_kind(&a, chosen, &n);
-    else if (told)
+    if (enumerable && a.problem.want > 1 && !place_mixes_models(inv, &e->group->query->request))
+        answer = fewest_of_one_type(&a, chosen, &n);
+    else if (enumerable)
         answer = victims_fewest(&a.problem, chosen, &n);
     end(&a);
     if (answer != VICTIMS_FOUND)
         return answer;
-    /* who goes first has the lowest number, and is the last of them */
+    /* `chosen` is descending; restore the order of preference. */
     for (size_t i = 0; i < n; i++)
         c->list[i] = c->list[chosen[n - 1 - i]];
     c->count = n;

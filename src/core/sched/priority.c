@@ -4,13 +4,13 @@
 #include "core/sched/state.h"
 
 /*
- * A heap of leaves by their best candidates, or by what these could be at best
- * while nobody has looked. What was the best can only become worse while nothing
- * starts (questions close, none opens), so a leaf is looked at only when it
- * comes to the top. Who has nothing left that may be tried is not in the line:
- * each question knows who asks it, by limit, and so who is still to be heard
- * when jobs of a short limit alone may go; then only the shapes that ask are
- * looked at, not all of their leaves.
+ * Job priority, and the heap that yields the next job to try.
+ *
+ * The heap orders the fair-share leaves by their best candidate, or by an upper bound until they
+ * are examined. While no job starts, a leaf's best candidate can only get worse (queries become
+ * blocked, never unblocked), so a leaf is examined only when it reaches the top. Leaves with
+ * nothing left to try are omitted. Each query indexes its groups by time limit, so when only short
+ * jobs may start, only those groups are visited rather than their whole leaves.
  */
 
 static double age_of(const struct sched *s, const struct entry *e, int64_t now_us)
@@ -31,11 +31,11 @@ static double size_of(const struct sched *s, const struct fit_query *q)
 struct job_priority priority_of(const struct sched *s, const struct entry *e, int64_t now_us)
 {
     const struct sched_priority_weights *o = &s->policy.order;
-    const struct job_group *sh = e->shape;
-    struct job_priority t = { .tier = sh->class->priority,
+    const struct job_group *sh = e->group;
+    struct job_priority t = { .tier = sh->qos->priority,
                               .factor = s->tree[sh->leaf->node].factor,
                               .age = age_of(s, e, now_us),
-                              .size = size_of(s, sh->question) };
+                              .size = size_of(s, sh->query) };
     t.points = o->share * t.factor + o->age * t.age + o->size * t.size;
     return t;
 }
@@ -53,7 +53,7 @@ static double points_of(const struct sched *s, const struct job_group *sh, const
     if (weighs(o->age))
         points += o->age * age_of(s, e, now_us);
     if (weighs(o->size))
-        points += o->size * size_of(s, sh->question);
+        points += o->size * size_of(s, sh->query);
     return points;
 }
 
@@ -61,14 +61,14 @@ static struct entry *candidate_of(struct sched *s, const struct inventory *inv,
                                   struct job_group *sh)
 {
     struct entry *e = NULL;
-    fit_query_refresh(s, inv, sh->question);
-    switch (fit_query_result(s, sh->question)) {
+    fit_query_refresh(s, inv, sh->query);
+    switch (fit_query_result(s, sh->query)) {
     case FIT_UNKNOWN:
         e = sh->first;
         break;
     case FIT_SHORT_ONLY:
-        if (sh->shortest_us <= sh->question->short_us)
-            e = job_group_first_within(sh, sh->question->short_us);
+        if (sh->shortest_us <= sh->query->short_us)
+            e = job_group_first_within(sh, sh->query->short_us);
         break;
     case FIT_NOT_NOW:
     case FIT_NEVER:
@@ -76,26 +76,26 @@ static struct entry *candidate_of(struct sched *s, const struct inventory *inv,
     }
     if (!e || sh->limited == s->cycle || soft_limit_defers(s, inv, sh))
         return NULL;
-    return sh->meter_count && limit_counters_check(sh).meter ? NULL : e;
+    return sh->counter_count && limit_counters_check(sh).counter ? NULL : e;
 }
 
-static struct priority_key stand_of(struct sched *s, const struct inventory *inv,
-                                    struct job_group *sh, int64_t now_us)
+static struct priority_key key_of_group(struct sched *s, const struct inventory *inv,
+                                        struct job_group *sh, int64_t now_us)
 {
     struct priority_key st = { .entry = sh->first ? candidate_of(s, inv, sh) : NULL };
     if (!st.entry)
         return st;
-    st.tier = sh->class->priority;
+    st.tier = sh->qos->priority;
     st.level = sh->leaf->account->inside == ACCOUNT_POLICY_LAS ? st.entry->level : 0;
     st.order = st.entry == sh->first ? sh->first_order : st.entry->order;
     st.points = points_of(s, sh, st.entry, now_us);
     return st;
 }
 
-/* Inside a leaf: shape, attained service, points, place in line. */
+/* The order within a leaf: QOS and nice, attained service, points, queue position. */
 static bool before(const struct priority_key *a, const struct priority_key *b)
 {
-    int first = job_group_compare(a->entry->shape, b->entry->shape);
+    int first = job_group_compare(a->entry->group, b->entry->group);
     if (first)
         return first < 0;
     if (a->level != b->level)
@@ -105,8 +105,8 @@ static bool before(const struct priority_key *a, const struct priority_key *b)
     return a->order != b->order ? a->order < b->order : a->entry->id < b->entry->id;
 }
 
-/* Between leaves, whose service is not compared. */
-static bool turn_before(const struct priority_key *a, const struct priority_key *b)
+/* The order between leaves, which ignores attained service. */
+static bool before_across_leaves(const struct priority_key *a, const struct priority_key *b)
 {
     if (a->tier != b->tier)
         return a->tier > b->tier;
@@ -115,11 +115,11 @@ static bool turn_before(const struct priority_key *a, const struct priority_key 
     return a->order != b->order ? a->order < b->order : a->entry->id < b->entry->id;
 }
 
-static struct priority_key stand_now(const struct sched *s, struct entry *e, int64_t now_us)
+static struct priority_key key_of_job(const struct sched *s, struct entry *e, int64_t now_us)
 {
-    const struct job_group *sh = e->shape;
+    const struct job_group *sh = e->group;
     return (struct priority_key){ .entry = e,
-                                  .tier = sh->class->priority,
+                                  .tier = sh->qos->priority,
                                   .level = sh->leaf->account->inside == ACCOUNT_POLICY_LAS
                                                ? e->level
                                                : 0,
@@ -129,17 +129,17 @@ static struct priority_key stand_now(const struct sched *s, struct entry *e, int
 
 bool priority_before(const struct sched *s, struct entry *a, struct entry *b, int64_t now_us)
 {
-    struct priority_key x = stand_now(s, a, now_us), y = stand_now(s, b, now_us);
-    return a->shape->leaf == b->shape->leaf ? before(&x, &y) : turn_before(&x, &y);
+    struct priority_key x = key_of_job(s, a, now_us), y = key_of_job(s, b, now_us);
+    return a->group->leaf == b->group->leaf ? before(&x, &y) : before_across_leaves(&x, &y);
 }
 
-/* The best of a leaf now. */
+/* Returns the leaf's best candidate. */
 static struct priority_key first_of_leaf(struct sched *s, const struct inventory *inv,
                                          const struct fairshare_leaf *l, int64_t now_us)
 {
     struct priority_key best = { .entry = NULL };
-    for (struct job_group *sh = l->shapes; sh; sh = sh->next) {
-        struct priority_key st = stand_of(s, inv, sh, now_us);
+    for (struct job_group *sh = l->groups; sh; sh = sh->next) {
+        struct priority_key st = key_of_group(s, inv, sh, now_us);
         if (st.entry && (!best.entry || before(&st, &best)))
             best = st;
     }
@@ -149,25 +149,25 @@ static struct priority_key first_of_leaf(struct sched *s, const struct inventory
 static uint32_t top_tier(const struct sched *s)
 {
     uint32_t tier = 0;
-    for (size_t i = 0; i < s->class_count; i++)
-        if (s->classes[i]->priority > tier)
-            tier = s->classes[i]->priority;
+    for (size_t i = 0; i < s->qos_count; i++)
+        if (s->qos_list[i]->priority > tier)
+            tier = s->qos_list[i]->priority;
     return tier;
 }
 
 /*
- * The best that a candidate of this leaf could be, without looking at its shapes: most leaves
- * never come to the top, and their shapes are what a cycle would cost.
+ * An upper bound on the leaf's best candidate that does not read its groups. Most leaves never
+ * reach the top, and their groups would dominate the cost of a cycle.
  */
-static struct priority_key hope(const struct sched *s, const struct fairshare_leaf *l,
-                                uint32_t tier)
+static struct priority_key upper_bound(const struct sched *s, const struct fairshare_leaf *l,
+                                       uint32_t tier)
 {
     const struct sched_priority_weights *o = &s->policy.order;
     struct priority_key st = { .tier = tier };
     st.points = o->share * s->tree[l->node].factor + (o->age > 0 ? o->age : 0) +
                 (o->size > 0 ? o->size : 0);
     st.order =
-        l->account->inside == ACCOUNT_POLICY_LAS ? 0 : l->first->order; /* by service, not order */
+        l->account->inside == ACCOUNT_POLICY_LAS ? 0 : l->first->order; /* LAS may pick any job */
     return st;
 }
 
@@ -194,7 +194,7 @@ static void sink(struct sched *s, size_t at)
     s->line[at] = p;
 }
 
-/* Does the top go before all others? */
+/* True if the top still precedes all other leaves. */
 static bool is_first(const struct sched *s)
 {
     for (size_t child = 1; child <= 2 && child < s->line_count; child++)
@@ -219,7 +219,7 @@ void priority_refresh(struct sched *s, const struct inventory *inv, struct now n
     fairshare_rank(s, now.boot_us);
 }
 
-/* ---- the line -------------------------------------------------------------- */
+/* ---- the heap ---- */
 
 static void begin(struct sched *s)
 {
@@ -242,16 +242,16 @@ static void add_all(struct sched *s)
     uint32_t tier = top_tier(s);
     for (size_t i = 0; i < s->leaf_count; i++)
         if (s->leaves[i]->first)
-            add(s, s->leaves[i], hope(s, s->leaves[i], tier));
+            add(s, s->leaves[i], upper_bound(s, s->leaves[i], tier));
 }
 
-/* Its leaf stands there by the best of its shapes. */
-static void add_shape(struct sched *s, const struct inventory *inv, struct job_group *sh,
+/* Adds the group's leaf, keyed by its best group. */
+static void add_group(struct sched *s, const struct inventory *inv, struct job_group *sh,
                       struct now now)
 {
     struct fairshare_leaf *l = sh->leaf;
     priority_refresh(s, inv, now);
-    struct priority_key st = stand_of(s, inv, sh, now.boot_us);
+    struct priority_key st = key_of_group(s, inv, sh, now.boot_us);
     if (!st.entry)
         return;
     if (l->line != s->heap_serial)
@@ -260,10 +260,11 @@ static void add_shape(struct sched *s, const struct inventory *inv, struct job_g
         s->line[l->at].best = st;
 }
 
-/* Those with a job that may be tried still; `from`: that stand in that line; 0: any. */
-static void add_askers(struct sched *s, const struct inventory *inv, uint64_t from, struct now now)
+/* Adds the leaves with a job that can still be tried, from the heap with serial `from` (0: any). */
+static void add_candidates(struct sched *s, const struct inventory *inv, uint64_t from,
+                           struct now now)
 {
-    for (struct fit_query *q = s->questions; q; q = q->next) {
+    for (struct fit_query *q = s->queries; q; q = q->next) {
         enum fit_result answer = fit_query_result(s, q);
         int64_t most = answer == FIT_UNKNOWN ? INT64_MAX : q->short_us;
         if (answer > FIT_SHORT_ONLY)
@@ -271,15 +272,15 @@ static void add_askers(struct sched *s, const struct inventory *inv, uint64_t fr
         struct job_group *sh;
         for (size_t i = 0; (sh = heap_next_at_most(&q->waiting, most, &i));)
             if (!from || sh->leaf->line == from || sh->leaf->line == s->heap_serial)
-                add_shape(s, inv, sh, now);
+                add_group(s, inv, sh, now);
     }
 }
 
-/* Would add_askers cost more than to go through so many leaves? */
-static bool many_ask(const struct sched *s, size_t leaves)
+/* True if add_candidates would cost more than visiting this many leaves. */
+static bool many_candidates(const struct sched *s, size_t leaves)
 {
     size_t n = 0;
-    for (struct fit_query *q = s->questions; q && n <= leaves; q = q->next)
+    for (struct fit_query *q = s->queries; q && n <= leaves; q = q->next)
         n += fit_query_result(s, q) == FIT_UNKNOWN ? q->waiting.count : 0;
     return n > leaves;
 }
@@ -291,12 +292,12 @@ static void sort(struct sched *s)
 }
 
 /*
- * When most questions are answered, it holds a few or nobody, and who is nobody needs no rank;
- * but usage is settled in every cycle.
+ * Builds the heap. When most queries are blocked, it is small or empty, and an empty heap needs no
+ * ranking. Usage is still settled in every cycle.
  */
-static void make(struct sched *s, const struct inventory *inv, struct now now)
+static void build_heap(struct sched *s, const struct inventory *inv, struct now now)
 {
-    bool all = many_ask(s, s->leaf_count);
+    bool all = many_candidates(s, s->leaf_count);
     begin(s);
     s->heap_stale = false;
     if (all || s->heap_cycle != s->cycle)
@@ -305,34 +306,34 @@ static void make(struct sched *s, const struct inventory *inv, struct now now)
     if (all)
         add_all(s);
     else
-        add_askers(s, inv, 0, now);
+        add_candidates(s, inv, 0, now);
     sort(s);
 }
 
-/* Leaves out who has nothing left to try. */
+/* Removes the leaves that have nothing left to try. */
 static void narrow(struct sched *s, const struct inventory *inv, struct now now)
 {
     uint64_t from = s->heap_serial;
-    if (many_ask(s, s->line_count)) {
+    if (many_candidates(s, s->line_count)) {
         s->heap_has_blocked = false;
         return;
     }
     begin(s);
-    add_askers(s, inv, from, now);
+    add_candidates(s, inv, from, now);
     sort(s);
 }
 
-static void leave(struct sched *s)
+static void pop_leaf(struct sched *s)
 {
     s->line[0].leaf->line = 0;
     s->line[0] = s->line[--s->line_count];
 }
 
-/* Looking in vain costs what the answers that came are worth: so often, it is time to sift. */
-static void looked_in_vain(struct sched *s, const struct inventory *inv, struct now now)
+/* Narrows the heap once the misses have cost about as much as rebuilding it. */
+static void note_miss(struct sched *s, const struct inventory *inv, struct now now)
 {
     s->heap_misses++;
-    if (s->heap_has_blocked && s->heap_misses >= s->question_count + s->line_count / 8)
+    if (s->heap_has_blocked && s->heap_misses >= s->query_count + s->line_count / 8)
         narrow(s, inv, now);
     else if (s->line_count)
         sink(s, 0);
@@ -341,27 +342,27 @@ static void looked_in_vain(struct sched *s, const struct inventory *inv, struct 
 struct entry *priority_next(struct sched *s, const struct inventory *inv, struct now now)
 {
     if (s->heap_stale)
-        make(s, inv, now);
+        build_heap(s, inv, now);
     while (s->line_count) {
         struct fairshare_leaf *l = s->line[0].leaf;
         struct priority_key best = first_of_leaf(s, inv, l, now.boot_us);
         if (best.entry)
             s->line[0].best = best;
         else
-            leave(s);
+            pop_leaf(s);
         if (best.entry && is_first(s))
             return best.entry;
-        looked_in_vain(s, inv, now);
+        note_miss(s, inv, now);
     }
     return NULL;
 }
 
-static struct priority_key stand_at(const struct sched *s, struct entry *e, int64_t now_us)
+static struct priority_key key_at(const struct sched *s, struct entry *e, int64_t now_us)
 {
     return (struct priority_key){ .entry = e,
-                                  .tier = e->shape->class->priority,
+                                  .tier = e->group->qos->priority,
                                   .level = e->level,
-                                  .points = points_of(s, e->shape, e, now_us),
+                                  .points = points_of(s, e->group, e, now_us),
                                   .order = e->order };
 }
 
@@ -369,16 +370,16 @@ static bool is_stopped(struct sched *s, const struct inventory *inv, const struc
 {
     if (sh->limited == s->cycle)
         return true;
-    fit_query_refresh(s, inv, sh->question);
-    return sh->meter_count &&
-           (limit_counters_check(sh).meter || soft_limit_exceeded(s, inv, sh, NULL));
+    fit_query_refresh(s, inv, sh->query);
+    return sh->counter_count &&
+           (limit_counters_check(sh).counter || soft_limit_exceeded(s, inv, sh, NULL));
 }
 
-/* Those that are booked are among the first, most likely. */
-static struct entry *first_unbooked(struct sched *s, const struct inventory *inv,
-                                    struct job_group *sh)
+/* Jobs with a reservation are almost always among the first of their group. */
+static struct entry *first_unreserved(struct sched *s, const struct inventory *inv,
+                                      struct job_group *sh)
 {
-    struct fit_query *q = sh->question;
+    struct fit_query *q = sh->query;
     if (!sh->first || q->undated == s->cycle || fit_query_result(s, q) == FIT_NEVER ||
         sh->limited >= s->begun || is_stopped(s, inv, sh) ||
         (sh->booked && !limit_counters_allow_jobs(sh, sh->booked + 1)))
@@ -395,19 +396,19 @@ static struct entry *first_unbooked(struct sched *s, const struct inventory *inv
 
 bool priority_outranks(const struct entry *a, const struct entry *b)
 {
-    return a->shape->class->priority > b->shape->class->priority;
+    return a->group->qos->priority > b->group->qos->priority;
 }
 
-static struct priority_key unbooked_of_leaf(struct sched *s, const struct inventory *inv,
-                                            const struct fairshare_leaf *l,
-                                            const struct entry *than, int64_t now_us)
+static struct priority_key unreserved_of_leaf(struct sched *s, const struct inventory *inv,
+                                              const struct fairshare_leaf *l,
+                                              const struct entry *than, int64_t now_us)
 {
     struct priority_key best = { .entry = NULL };
-    for (struct job_group *sh = l->shapes; sh; sh = sh->next) {
-        struct entry *e = first_unbooked(s, inv, sh);
+    for (struct job_group *sh = l->groups; sh; sh = sh->next) {
+        struct entry *e = first_unreserved(s, inv, sh);
         if (e && than && !priority_outranks(e, than))
             e = NULL;
-        struct priority_key st = e ? stand_at(s, e, now_us) : best;
+        struct priority_key st = e ? key_at(s, e, now_us) : best;
         if (e && (!best.entry || before(&st, &best)))
             best = st;
     }
@@ -422,8 +423,8 @@ struct entry *priority_first_unreserved(struct sched *s, const struct inventory 
     for (size_t i = 0; i < s->leaf_count; i++) {
         if (!s->leaves[i]->first)
             continue;
-        struct priority_key st = unbooked_of_leaf(s, inv, s->leaves[i], than, now.boot_us);
-        if (st.entry && (!first.entry || turn_before(&st, &first)))
+        struct priority_key st = unreserved_of_leaf(s, inv, s->leaves[i], than, now.boot_us);
+        if (st.entry && (!first.entry || before_across_leaves(&st, &first)))
             first = st;
     }
     return first.entry;
@@ -435,7 +436,7 @@ struct priority_key *priority_heads(struct sched *s, const struct inventory *inv
     priority_refresh(s, inv, now);
     for (size_t i = 0; i < s->leaf_count; i++)
         if (s->leaves[i]->first)
-            heads[i] = unbooked_of_leaf(s, inv, s->leaves[i], NULL, now.boot_us);
+            heads[i] = unreserved_of_leaf(s, inv, s->leaves[i], NULL, now.boot_us);
     return heads;
 }
 
@@ -443,7 +444,7 @@ struct entry *priority_first_head(const struct sched *s, const struct priority_k
 {
     const struct priority_key *first = heads;
     for (size_t i = 1; i < s->leaf_count; i++)
-        if (heads[i].entry && (!first->entry || turn_before(&heads[i], first)))
+        if (heads[i].entry && (!first->entry || before_across_leaves(&heads[i], first)))
             first = &heads[i];
     return first->entry;
 }
@@ -451,17 +452,17 @@ struct entry *priority_first_head(const struct sched *s, const struct priority_k
 void priority_next_head(struct sched *s, const struct inventory *inv, struct priority_key *heads,
                         const struct entry *e, struct now now)
 {
-    const struct fairshare_leaf *l = e->shape->leaf;
-    heads[l->index] = unbooked_of_leaf(s, inv, l, NULL, now.boot_us);
+    const struct fairshare_leaf *l = e->group->leaf;
+    heads[l->index] = unreserved_of_leaf(s, inv, l, NULL, now.boot_us);
 }
 
-/* Whatever was answered: who has no longer limit than one that fits, fits. */
-static struct priority_key within_shape(struct sched *s, const struct inventory *inv,
+/* Ignores cached results: if a job fits, so does one with no longer a time limit. */
+static struct priority_key within_group(struct sched *s, const struct inventory *inv,
                                         struct job_group *sh, int64_t limit_us, int64_t now_us)
 {
     if (!sh->root || sh->shortest_us > limit_us || is_stopped(s, inv, sh))
         return (struct priority_key){ .entry = NULL };
-    return stand_at(s, job_group_first_within(sh, limit_us), now_us);
+    return key_at(s, job_group_first_within(sh, limit_us), now_us);
 }
 
 static struct priority_key within_leaf(struct sched *s, const struct inventory *inv,
@@ -469,10 +470,10 @@ static struct priority_key within_leaf(struct sched *s, const struct inventory *
                                        int64_t limit_us, int64_t now_us)
 {
     struct priority_key best = { .entry = NULL };
-    for (struct job_group *sh = l->shapes; sh; sh = sh->next) {
-        if (sh->question != q)
+    for (struct job_group *sh = l->groups; sh; sh = sh->next) {
+        if (sh->query != q)
             continue;
-        struct priority_key st = within_shape(s, inv, sh, limit_us, now_us);
+        struct priority_key st = within_group(s, inv, sh, limit_us, now_us);
         if (st.entry && (!best.entry || before(&st, &best)))
             best = st;
     }
@@ -488,8 +489,8 @@ struct entry *priority_first_of_query(struct sched *s, const struct inventory *i
     for (size_t i = 0; (sh = heap_next_at_most(&q->waiting, limit_us, &i));) {
         struct priority_key st = job_group_has_local_priority(sh)
                                      ? within_leaf(s, inv, sh->leaf, q, limit_us, now.boot_us)
-                                     : within_shape(s, inv, sh, limit_us, now.boot_us);
-        if (st.entry && (!first.entry || turn_before(&st, &first)))
+                                     : within_group(s, inv, sh, limit_us, now.boot_us);
+        if (st.entry && (!first.entry || before_across_leaves(&st, &first)))
             first = st;
     }
     return first.entry;

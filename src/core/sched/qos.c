@@ -1,3 +1,4 @@
+/* The scheduler's QOS table. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -5,9 +6,9 @@
 
 struct sched_qos *sched_qos_find(const struct sched *s, const char *name)
 {
-    for (size_t i = 0; i < s->class_count; i++)
-        if (strcmp(s->classes[i]->name, name) == 0)
-            return s->classes[i];
+    for (size_t i = 0; i < s->qos_count; i++)
+        if (strcmp(s->qos_list[i]->name, name) == 0)
+            return s->qos_list[i];
     return NULL;
 }
 
@@ -18,18 +19,18 @@ struct sched_qos *sched_qos_get(struct sched *s, const char *name)
         return c;
     c = mem_new(sizeof *c);
     *c = (struct sched_qos){ .name = text_dup(name),
-                             .index = (uint32_t)s->class_count,
+                             .index = (uint32_t)s->qos_count,
                              .charge = 1,
                              .preempt = PREEMPT_NEVER };
-    limit_scope_init(&c->fence, SCOPE_QOS, name);
-    ARRAY_ROOM(s->classes, s->class_alloc, s->class_count + 1);
-    s->classes[s->class_count++] = c;
+    limit_scope_init(&c->limit_scope, SCOPE_QOS, name);
+    ARRAY_ROOM(s->qos_list, s->qos_alloc, s->qos_count + 1);
+    s->qos_list[s->qos_count++] = c;
     return c;
 }
 
 void sched_qos_free(struct sched_qos *c)
 {
-    limit_scope_done(&c->fence);
+    limit_scope_done(&c->limit_scope);
     free(c->name);
     free(c);
 }
@@ -37,8 +38,8 @@ void sched_qos_free(struct sched_qos *c)
 static uint32_t height_of(const struct sched *s, const struct sched_qos *c)
 {
     uint32_t height = 0;
-    for (size_t i = 0; i < s->class_count; i++) {
-        const struct sched_qos *below = s->classes[i];
+    for (size_t i = 0; i < s->qos_count; i++) {
+        const struct sched_qos *below = s->qos_list[i];
         bool goes = c->preempts >> i & 1 && below->preempt != PREEMPT_NEVER;
         if (goes && below->height >= height)
             height = below->height + 1;
@@ -46,18 +47,18 @@ static uint32_t height_of(const struct sched *s, const struct sched_qos *c)
     return height;
 }
 
-/* As often as the longest chain may need; where classes go in a circle, it ends all the same. */
+/* The number of rounds covers the longest chain, and bounds the loop if QOS preempt in a cycle. */
 static void find_heights(struct sched *s)
 {
     bool changed = true;
-    for (size_t i = 0; i < s->class_count; i++)
-        s->classes[i]->height = 0;
-    for (size_t round = 0; changed && round < s->class_count; round++) {
+    for (size_t i = 0; i < s->qos_count; i++)
+        s->qos_list[i]->height = 0;
+    for (size_t round = 0; changed && round < s->qos_count; round++) {
         changed = false;
-        for (size_t i = 0; i < s->class_count; i++) {
-            uint32_t height = height_of(s, s->classes[i]);
-            changed = changed || height != s->classes[i]->height;
-            s->classes[i]->height = height;
+        for (size_t i = 0; i < s->qos_count; i++) {
+            uint32_t height = height_of(s, s->qos_list[i]);
+            changed = changed || height != s->qos_list[i]->height;
+            s->qos_list[i]->height = height;
         }
     }
 }
@@ -77,5 +78,5 @@ void sched_set_qos(struct sched *s, const struct qos *q)
         c->preempts |= other < QOS_MAX ? UINT64_C(1) << other : 0;
     }
     find_heights(s);
-    limit_scope_set(&c->fence, &q->limits, &q->user_limits);
+    limit_scope_set(&c->limit_scope, &q->limits, &q->user_limits);
 }

@@ -1,3 +1,4 @@
+/* Caching of placement results across equivalent requests. */
 #include "core/sched/state.h"
 
 #include <string.h>
@@ -13,8 +14,8 @@ static uint64_t mix(uint64_t h, uint64_t v)
     return h ^ (h >> 29);
 }
 
-/* Cards of one model stand for each other. */
-static bool told_before(const struct inventory *inv, size_t gpu)
+/* True if an earlier GPU has the same model. */
+static bool model_seen(const struct inventory *inv, size_t gpu)
 {
     const struct gpu_model *b = &inv->gpus[gpu].gpu.gpu_model;
     for (size_t i = 0; i < gpu; i++) {
@@ -37,8 +38,8 @@ static uint64_t gpu_models_key(const struct inventory *inv)
     return h ? h : 1;
 }
 
-/* There are few senses (profiles times counts), and users cannot choose their hashes. */
-static uint64_t find_sense(const struct inventory *inv, const struct request *r)
+/* There are few signatures (profiles × counts), and users cannot choose their hashes. */
+static uint64_t compute_signature(const struct inventory *inv, const struct request *r)
 {
     struct request_fit fits[GPU_MODEL_PROFILES_MAX + 1];
     uint64_t h =
@@ -46,8 +47,8 @@ static uint64_t find_sense(const struct inventory *inv, const struct request *r)
     for (size_t i = 0; i < inv->gpu_count; i++) {
         if (sharing_can_serve(&inv->gpus[i], r) ||
             gpu_model_is_unified(&inv->gpus[i].gpu.gpu_model))
-            h = mix(h, r->mem_bytes); /* its size matters, and not only profiles */
-        if (told_before(inv, i))
+            h = mix(h, r->mem_bytes); /* the size matters, not only the profiles */
+        if (model_seen(inv, i))
             continue;
         size_t n = request_fits(r, &inv->gpus[i].gpu.gpu_model, fits);
         h = mix(h, n);
@@ -66,7 +67,7 @@ static void least(uint64_t *n, uint64_t other)
         *n = other;
 }
 
-/* The least of each, over all ways on all boards: no place takes less. */
+/* The minimum of each resource over all fits on all models. No placement uses less. */
 static struct gpu_demand find_need(const struct inventory *inv, const struct request *r)
 {
     struct request_fit fits[GPU_MODEL_PROFILES_MAX + 1];
@@ -87,7 +88,7 @@ static struct gpu_demand find_need(const struct inventory *inv, const struct req
             least(&n.mem_ppm, share.mem_ppm);
             least(&n.dominant_ppm, share.mem_ppm);
         }
-        if (told_before(inv, i))
+        if (model_seen(inv, i))
             continue;
         for (size_t count = request_fits(r, b, fits), k = 0; k < count; k++) {
             const struct profile *p = fits[k].profile;
@@ -110,85 +111,89 @@ void fit_query_refresh(struct sched *s, const struct inventory *inv, struct fit_
         s->gpu_models = gpu_models_key(inv);
     if (q->gpu_models == s->gpu_models)
         return;
-    q->sense = find_sense(inv, &q->request);
+    q->signature = compute_signature(inv, &q->request);
     q->need = find_need(inv, &q->request);
     q->gpu_models = s->gpu_models;
 }
 
-static uint64_t sense_of(struct sched *s, const struct inventory *inv, struct fit_query *q)
+static uint64_t signature_of(struct sched *s, const struct inventory *inv, struct fit_query *q)
 {
     fit_query_refresh(s, inv, q);
-    return q->sense;
+    return q->signature;
 }
 
-static void forget_answers(struct sched *s)
+static void clear_results(struct sched *s)
 {
     s->heap_stale |=
-        s->representatives.count > 0; /* who left it for such an answer may try again */
+        s->representatives.count > 0; /* leaves dropped for a copied result may be tried again */
     map_done(&s->refused);
     map_done(&s->representatives);
-    s->spoken++;
+    s->representative_serial++;
 }
 
 void query_cache_clear(struct sched *s)
 {
-    forget_answers(s);
+    clear_results(s);
     s->gpu_models = 0;
 }
 
-/* ---- who speaks for whom ------------------------------------------------------ */
+/* ---- representatives ---- */
 
-/* Questions that come to the same, and say the same of the machine. */
-static uint64_t like(const struct fit_query *q)
+/* The key of queries with the same signature and the same node request. */
+static uint64_t equivalence_key(const struct fit_query *q)
 {
-    return mix(mix(mix(q->sense, q->said.cpu_milli), q->said.mem_bytes), q->said.jobs);
+    return mix(mix(mix(q->signature, q->requested.cpu_milli), q->requested.mem_bytes),
+               q->requested.jobs);
 }
 
 const struct fit_query *query_cache_representative(const struct sched *s, const struct fit_query *q)
 {
     if (!s->representatives.count || q->gpu_models != s->gpu_models)
         return NULL;
-    const struct fit_query *other = map_get(&s->representatives, like(q));
-    return other && other->sense == q->sense && node_needs_equal(&other->said, &q->said) ? other
-                                                                                         : NULL;
+    const struct fit_query *other = map_get(&s->representatives, equivalence_key(q));
+    return other && other->signature == q->signature &&
+                   node_needs_equal(&other->requested, &q->requested)
+               ? other
+               : NULL;
 }
 
 void query_cache_set_representative(struct sched *s, const struct inventory *inv,
                                     struct fit_query *q)
 {
     fit_query_refresh(s, inv, q);
-    map_put(&s->representatives, like(q), q);
-    s->spoken++;
+    map_put(&s->representatives, equivalence_key(q), q);
+    s->representative_serial++;
 }
 
 void query_cache_drop_representative(struct sched *s, const struct fit_query *q)
 {
-    if (map_get(&s->representatives, like(q)) != q)
+    if (map_get(&s->representatives, equivalence_key(q)) != q)
         return;
-    (void)map_remove(&s->representatives, like(q));
-    s->spoken++;
+    (void)map_remove(&s->representatives, equivalence_key(q));
+    s->representative_serial++;
 }
 
-/* ---- questions ------------------------------------------------------------------ */
+/* ---- placement ---- */
 
-/* What is remembered about a sense, by what was asked. */
+/* Distinguishes the cache entries of one signature. */
 enum asked { ASKED_ALONE = 1, ASKED_SOONEST, ASKED_UNRESERVED, ASKED_ALL };
 
-/* `starting`: the shape of the job that gets the place; NULL if only the verdict matters. */
-static enum place_verdict ask(struct sched *s, const struct inventory *inv, struct fit_query *q,
-                              const struct job_group *starting, const struct place_rules *rules,
-                              uint64_t key, struct placement *ret_place, struct plan *ret_plan)
+/* `starting`: the group of the job that gets the placement; NULL if only the verdict matters. */
+static enum place_verdict place_cached(struct sched *s, const struct inventory *inv,
+                                       struct fit_query *q, const struct job_group *starting,
+                                       const struct place_rules *rules, uint64_t key,
+                                       struct placement *ret_place, struct plan *ret_plan)
 {
     static const enum place_verdict verdicts[] = { PLACE_NOW, PLACE_LATER, PLACE_NEVER };
     const enum place_verdict *known = map_get(&s->refused, key);
     if (known)
         return *known;
-    /* no sentence: sched_explain asks again where somebody wants to read it */
+    /* No reason is built here; sched_explain does that on demand. */
     enum place_verdict verdict =
         starting ? balance_place(s, inv, starting, rules, ret_place, ret_plan)
                  : place_request(inv, &q->request, rules, ret_place, ret_plan, NULL);
     if (verdict != PLACE_NOW)
-        map_put(&s->refused, key, (void *)&verdicts[verdict]); /* only ever read */
+        map_put(&s->refused, key, (void *)&verdicts[verdict]); /* never written through */
     return verdict;
 }
 
@@ -199,8 +204,8 @@ enum place_verdict fit_query_place(struct sched *s, const struct inventory *inv,
 {
     struct place_rules rules = untimed_reservation_rules(s, with_bans);
     rules.kept = inv->counted_gpus ? NULL : reserved_capacity_at_level(s, inv, level, now);
-    uint64_t key = mix(sense_of(s, inv, q), rules.bans ? ASKED_UNRESERVED : ASKED_ALL);
-    return ask(s, inv, q, starting, &rules, mix(key, level), &ret->place, &ret->plan);
+    uint64_t key = mix(signature_of(s, inv, q), rules.bans ? ASKED_UNRESERVED : ASKED_ALL);
+    return place_cached(s, inv, q, starting, &rules, mix(key, level), &ret->place, &ret->plan);
 }
 
 enum place_verdict fit_query_place_unreserved(struct sched *s, const struct inventory *inv,
@@ -209,8 +214,8 @@ enum place_verdict fit_query_place_unreserved(struct sched *s, const struct inve
     struct place_rules rules = untimed_reservation_rules(s, false);
     struct placement place;
     struct plan plan;
-    enum place_verdict verdict =
-        ask(s, inv, q, NULL, &rules, mix(sense_of(s, inv, q), ASKED_ALONE), &place, &plan);
+    enum place_verdict verdict = place_cached(
+        s, inv, q, NULL, &rules, mix(signature_of(s, inv, q), ASKED_ALONE), &place, &plan);
     if (verdict == PLACE_NOW) {
         placement_done(&place);
         plan_done(&plan);
@@ -222,18 +227,18 @@ bool fit_query_reserve(struct sched *s, const struct inventory *inv, struct entr
                        struct now now)
 {
     static const bool no = false;
-    fit_query_refresh(s, inv, e->shape->question);
-    uint64_t key = mix(like(e->shape->question), ASKED_SOONEST);
+    fit_query_refresh(s, inv, e->group->query);
+    uint64_t key = mix(equivalence_key(e->group->query), ASKED_SOONEST);
     if (!reservation_slot_available(s, e) ||
         (s->reservation.entry != e && map_get(&s->refused, key)))
-        return false; /* who has cards keeps them, though there are none for his like */
+        return false; /* a cached failure does not apply to the untimed reservation's own job */
     if (reservation_create(s, inv, e, now) ||
         ((!s->reservation.entry || s->reservation.entry == e) &&
          untimed_reservation_create(s, inv, e, now))) {
-        forget_answers(s); /* with more that is kept, others */
+        clear_results(s); /* the new reservation changes them */
         return true;
     }
-    e->shape->question->undated = s->cycle;
-    map_put(&s->refused, key, (void *)&no); /* only that it is there counts */
+    e->group->query->undated = s->cycle;
+    map_put(&s->refused, key, (void *)&no); /* only its presence matters */
     return false;
 }

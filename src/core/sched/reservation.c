@@ -1,3 +1,4 @@
+/* Creation and maintenance of timed reservations. */
 #include "core/sched/reservation.h"
 
 #include <assert.h>
@@ -21,18 +22,18 @@ void reservations_done(struct reservations *b)
     free(b->scratch);
 }
 
-/* ---- booking ------------------------------------------------------------------ */
+/* ---- search ---- */
 
 struct ahead {
     struct sched *s;
     const struct inventory *inv;
     struct reservation_window span;
     int64_t limit_us;
-    const struct fit_query *question;
-    bool kept; /* what is kept for one of whom nobody can say when he starts counts */
+    const struct fit_query *query;
+    bool kept; /* the untimed reservation counts */
 };
 
-static const struct reserved_capacity *kept_ahead(void *arg, int64_t at_boot_us)
+static const struct reserved_capacity *reserved_ahead(void *arg, int64_t at_boot_us)
 {
     struct ahead *a = arg;
     struct reserved_capacity *kept = reserved_capacity_scratch(a->s, a->inv);
@@ -42,17 +43,17 @@ static const struct reserved_capacity *kept_ahead(void *arg, int64_t at_boot_us)
     return kept;
 }
 
-/* Has the machine what it needs then? */
+/* True if the node resources suffice at that time. */
 static bool room_ahead(void *arg, int64_t at_boot_us, const struct placement *p)
 {
     const struct ahead *a = arg;
     struct node_need need =
-        p ? node_need_for_placement(a->s, a->question, p) : node_need_min(a->s, a->question);
+        p ? node_need_for_placement(a->s, a->query, p) : node_need_min(a->s, a->query);
     struct node_view v = { .without = a->span.without, .first = a->span.first, .kept = a->kept };
     return node_fits_from(a->s, &need, v, at_boot_us, a->limit_us);
 }
 
-/* When the others are over, and what they keep with them. */
+/* Lists the end times of maintenance windows and of the first `first` reservations. */
 static size_t list_ends(const struct sched *s, size_t first, int64_t *ret)
 {
     size_t n = 0;
@@ -65,13 +66,13 @@ static size_t list_ends(const struct sched *s, size_t first, int64_t *ret)
     return n;
 }
 
-/* Where in the list one stands, or is to. */
-struct seat {
+/* The current or future position of a reservation in the list. */
+struct position {
     size_t at;
-    bool taken;  /* it has a booking there */
-    bool sooner; /* which would hold, so that only fresh room can make it sooner */
+    bool taken;  /* the job already has a reservation there */
+    bool sooner; /* it is still valid, so only freed capacity can improve it */
     uint64_t serial;
-    int64_t from_us; /* it has no start before that; 0: not known */
+    int64_t from_us; /* known lower bound of the start; 0: none */
 };
 
 static enum gpu_restriction *ban_old(const struct sched *s, const struct inventory *inv,
@@ -86,8 +87,8 @@ static enum gpu_restriction *ban_old(const struct sched *s, const struct invento
 }
 
 /*
- * The first start of which a part is on a card with fresh room: before that the request has none
- * either. Where it is of one part, that is its own.
+ * Finds the first start of one task on a GPU with freed capacity. That is a lower bound for the
+ * whole request, and exact for a single task.
  */
 static bool first_on_fresh(const struct sched *s, const struct inventory *inv,
                            const struct fit_query *q, const struct place_rules *rules,
@@ -102,12 +103,12 @@ static bool first_on_fresh(const struct sched *s, const struct inventory *inv,
     return place_earliest(inv, &one, &there, now, ahead, &ret->place, &ret->from_us);
 }
 
-static bool first_start(const struct sched *s, const struct inventory *inv, struct seat seat,
-                        const struct place_rules *rules, struct now now,
+static bool first_start(const struct sched *s, const struct inventory *inv,
+                        struct position position, const struct place_rules *rules, struct now now,
                         struct place_lookahead *ahead, struct reservation *ret)
 {
-    const struct fit_query *q = ret->entry->shape->question;
-    if (seat.sooner && q->request.kind != REQUEST_NOTHING) {
+    const struct fit_query *q = ret->entry->group->query;
+    if (position.sooner && q->request.kind != REQUEST_NOTHING) {
         if (!first_on_fresh(s, inv, q, rules, now, ahead, ret))
             return false;
         if (q->request.count == 1)
@@ -118,13 +119,14 @@ static bool first_start(const struct sched *s, const struct inventory *inv, stru
     return place_earliest(inv, &q->request, rules, now, ahead, &ret->place, &ret->from_us);
 }
 
-/* Beside those before it, or (`all`) beside everybody else. */
-static bool search(struct sched *s, const struct inventory *inv, struct entry *e, struct seat seat,
-                   bool all, int64_t before_us, struct now now, struct reservation *ret)
+/* Respects the earlier reservations, or with `all` every other one. */
+static bool search(struct sched *s, const struct inventory *inv, struct entry *e,
+                   struct position position, bool all, int64_t before_us, struct now now,
+                   struct reservation *ret)
 {
-    struct fit_query *q = e->shape->question;
-    struct ahead a = { .s = s, .inv = inv, .limit_us = e->limit_us, .question = q };
-    a.kept = untimed_reservation_applies(s, e, seat.serial);
+    struct fit_query *q = e->group->query;
+    struct ahead a = { .s = s, .inv = inv, .limit_us = e->limit_us, .query = q };
+    a.kept = untimed_reservation_applies(s, e, position.serial);
     struct place_rules rules = untimed_reservation_rules(s, a.kept);
     fit_query_refresh(s, inv, q);
     struct node_need least = node_need_min(s, q);
@@ -133,32 +135,35 @@ static bool search(struct sched *s, const struct inventory *inv, struct entry *e
         mem_new((s->timed_reservations.count + s->timed_reservations.closed_count + more + 1) *
                 sizeof *ends);
     struct place_lookahead ahead = {
-        .kept = kept_ahead, .room = room_ahead, .arg = &a, .also = ends
+        .kept = reserved_ahead, .room = room_ahead, .arg = &a, .also = ends
     };
-    a.span.without = seat.taken ? seat.at : SIZE_MAX;
-    a.span.first = all ? SIZE_MAX : seat.at;
+    a.span.without = position.taken ? position.at : SIZE_MAX;
+    a.span.first = all ? SIZE_MAX : position.at;
     ahead.also_count = list_ends(s, a.span.first, ends);
     ahead.also_count += node_release_times(s, more, ends + ahead.also_count);
-    ahead.from_us = seat.from_us;
+    ahead.from_us = position.from_us;
     ahead.before_us = before_us;
-    *ret = (struct reservation){ .entry = e, .serial = seat.serial };
-    if (!first_start(s, inv, seat, &rules, now, &ahead, ret))
+    *ret = (struct reservation){ .entry = e, .serial = position.serial };
+    if (!first_start(s, inv, position, &rules, now, &ahead, ret))
         return false;
     ret->need = node_need_for_placement(s, q, &ret->place);
     ret->until_us = later(ret->from_us, e->limit_us);
     return true;
 }
 
-/* The first start that those before it let it have; if there is a choice, in nobody else's way. */
-static bool find(struct sched *s, const struct inventory *inv, struct entry *e, struct seat seat,
-                 int64_t before_us, struct now now, struct reservation *ret)
+/*
+ * Finds the first start that earlier reservations allow, avoiding later ones if that costs no time.
+ */
+static bool find(struct sched *s, const struct inventory *inv, struct entry *e,
+                 struct position position, int64_t before_us, struct now now,
+                 struct reservation *ret)
 {
     struct reservation other;
-    if (!search(s, inv, e, seat, false, before_us, now, ret))
+    if (!search(s, inv, e, position, false, before_us, now, ret))
         return false;
-    seat.from_us = ret->from_us;
-    if (seat.at + seat.taken == s->timed_reservations.count ||
-        !search(s, inv, e, seat, true, later(ret->from_us, 1), now, &other))
+    position.from_us = ret->from_us;
+    if (position.at + position.taken == s->timed_reservations.count ||
+        !search(s, inv, e, position, true, later(ret->from_us, 1), now, &other))
         return true;
     struct reservation *worse = other.from_us <= ret->from_us ? ret : &other;
     placement_done(&worse->place);
@@ -175,15 +180,15 @@ static void insert(struct sched *s, size_t at, const struct reservation *b)
     all->list[at] = *b;
     all->count++;
     all->stale = true;
-    all->dropped |= at + 1 < all->count; /* those behind it may have to go back */
+    all->dropped |= at + 1 < all->count; /* later ones may have to move */
     node_add(&s->node.booked, &b->need);
-    b->entry->shape->question->booked++;
-    b->entry->shape->booked++;
+    b->entry->group->query->booked++;
+    b->entry->group->booked++;
 }
 
-/* ---- who is in front --------------------------------------------------------- */
+/* ---- order ---- */
 
-/* Its number among those that were promised a start; 0: it never was. */
+/* Returns the serial of the job's untimed or suspended reservation, or 0. */
 static uint64_t serial_of(const struct sched *s, const struct entry *e)
 {
     if (s->reservation.entry == e)
@@ -200,7 +205,7 @@ uint64_t reservation_serial(struct sched *s, const struct entry *e)
     return serial ? serial : ++s->timed_reservations.last_serial;
 }
 
-static size_t seat_of(const struct sched *s, const struct entry *e)
+static size_t position_of(const struct sched *s, const struct entry *e)
 {
     uint64_t serial = serial_of(s, e);
     size_t at = s->timed_reservations.count;
@@ -250,8 +255,8 @@ void reservations_restore_suspended(struct sched *s, const struct inventory *inv
         struct entry *e = b->lost[i].entry, *first;
         while ((first = priority_first_unreserved(s, inv, e, now)))
             if (!fit_query_reserve(s, inv, first, now))
-                first->shape->question->undated = s->cycle;
-        (void)fit_query_reserve(s, inv, e, now); /* else it waits on, and keeps its turn */
+                first->group->query->undated = s->cycle;
+        (void)fit_query_reserve(s, inv, e, now); /* on failure, it keeps its position */
         i += i < b->lost_count && b->lost[i].entry == e;
     }
 }
@@ -265,23 +270,23 @@ static bool is_full(const struct sched *s, const struct entry *e)
 
 bool reservation_slot_available(const struct sched *s, const struct entry *e)
 {
-    return !is_full(s, e) || (e && seat_of(s, e) < s->timed_reservations.count);
+    return !is_full(s, e) || (e && position_of(s, e) < s->timed_reservations.count);
 }
 
 bool reservation_create(struct sched *s, const struct inventory *inv, struct entry *e,
                         struct now now)
 {
     struct reservation b;
-    struct seat seat = { .at = seat_of(s, e), .serial = reservation_serial(s, e) };
+    struct position position = { .at = position_of(s, e), .serial = reservation_serial(s, e) };
     assert(reservation_find(s, e) == SIZE_MAX && reservation_slot_available(s, e));
-    if (!find(s, inv, e, seat, INT64_MAX, now, &b))
+    if (!find(s, inv, e, position, INT64_MAX, now, &b))
         return false;
     if (is_full(s, e))
         reservation_suspend(s, s->timed_reservations.count - 1);
     if (s->reservation.entry == e)
         untimed_reservation_clear(s);
     reservation_drop_position(s, e);
-    insert(s, seat.at, &b);
+    insert(s, position.at, &b);
     return true;
 }
 
@@ -289,17 +294,17 @@ bool reservation_push_tentative(struct sched *s, const struct inventory *inv, st
                                 struct now now)
 {
     struct reservation b;
-    struct seat seat = { .at = s->timed_reservations.count, .serial = UINT64_MAX };
-    if (!find(s, inv, e, seat, INT64_MAX, now, &b))
+    struct position position = { .at = s->timed_reservations.count, .serial = UINT64_MAX };
+    if (!find(s, inv, e, position, INT64_MAX, now, &b))
         return false;
-    insert(s, seat.at, &b);
+    insert(s, position.at, &b);
     return true;
 }
 
-static void take(struct sched *s, const struct reservation *b)
+static void uncount(struct sched *s, const struct reservation *b)
 {
-    b->entry->shape->question->booked--;
-    b->entry->shape->booked--;
+    b->entry->group->query->booked--;
+    b->entry->group->booked--;
     node_sub(&s->node.booked, &b->need);
     s->timed_reservations.stale = true;
 }
@@ -307,7 +312,7 @@ static void take(struct sched *s, const struct reservation *b)
 struct reservation reservation_pop_tentative(struct sched *s)
 {
     struct reservation b = s->timed_reservations.list[--s->timed_reservations.count];
-    take(s, &b);
+    uncount(s, &b);
     return b;
 }
 
@@ -340,7 +345,7 @@ bool reservation_claim_preempted(struct sched *s, struct entry *e, const struct 
         reservation_suspend(s, s->timed_reservations.count - 1);
     reservation_drop_position(s, e);
     b.until_us = later(now.boot_us, e->limit_us);
-    b.need = node_need_for_placement(s, e->shape->question, place);
+    b.need = node_need_for_placement(s, e->group->query, place);
     placement_copy(place, &b.place);
     insert(s, 0, &b);
     return true;
@@ -376,7 +381,7 @@ void reservation_drop(struct sched *s, size_t at)
 {
     struct reservations *b = &s->timed_reservations;
     reservation_note_freed(s, &b->list[at].place, b->list[at].until_us);
-    take(s, &b->list[at]);
+    uncount(s, &b->list[at]);
     placement_done(&b->list[at].place);
     b->count--;
     memmove(&b->list[at], &b->list[at + 1], (b->count - at) * sizeof *b->list);
@@ -397,7 +402,7 @@ void reservation_started(struct sched *s, const struct entry *e, const struct pl
 
 size_t reservation_find(const struct sched *s, const struct entry *e)
 {
-    for (size_t i = 0; e->shape->question->booked && i < s->timed_reservations.count; i++)
+    for (size_t i = 0; e->group->query->booked && i < s->timed_reservations.count; i++)
         if (s->timed_reservations.list[i].entry == e)
             return i;
     return SIZE_MAX;
@@ -406,7 +411,7 @@ size_t reservation_find(const struct sched *s, const struct entry *e)
 size_t reservation_find_by_query(const struct sched *s, const struct fit_query *q)
 {
     for (size_t i = 0; q->booked && i < s->timed_reservations.count; i++)
-        if (s->timed_reservations.list[i].entry->shape->question == q)
+        if (s->timed_reservations.list[i].entry->group->query == q)
             return i;
     return SIZE_MAX;
 }
@@ -418,10 +423,10 @@ void reservation_drop_of(struct sched *s, const struct entry *e)
         reservation_drop(s, at);
 }
 
-/* ---- as time goes on ------------------------------------------------------------ */
+/* ---- updates ---- */
 
-/* Do two that are booked want the same at the same time? */
-static bool booked_twice(const struct reservation *a, const struct reservation *b)
+/* True if two reservations need the same resources at the same time. */
+static bool conflicts(const struct reservation *a, const struct reservation *b)
 {
     if (!overlap(a->from_us, a->until_us, b->from_us, b->until_us))
         return false;
@@ -432,7 +437,7 @@ static bool booked_twice(const struct reservation *a, const struct reservation *
     return false;
 }
 
-static bool is_closed(const struct sched *s, const struct reservation *b, uint32_t ordinal)
+static bool in_maintenance(const struct sched *s, const struct reservation *b, uint32_t ordinal)
 {
     for (size_t i = 0; i < s->timed_reservations.closed_count; i++) {
         const struct sched_maintenance *c = &s->timed_reservations.closed[i];
@@ -442,12 +447,12 @@ static bool is_closed(const struct sched *s, const struct reservation *b, uint32
     return false;
 }
 
-/* Will it be free by then, as far as limits tell? */
+/* True if the allocation will be free by then, according to time limits. */
 static bool item_holds(const struct sched *s, const struct inventory_gpu *c,
                        const struct placement_item *item, int64_t from_us)
 {
     enum gpu_closed_reason why = inventory_gpu_closed(c);
-    bool open = why == GPU_OPEN || why == CLOSED_MODE; /* a reset will have come by then */
+    bool open = why == GPU_OPEN || why == CLOSED_MODE; /* the reset will be done by then */
     if (!open || holder_remains_after(s, &c->holder, from_us))
         return false;
     if (item->kind == ALLOCATION_SHARE && c->mode != MODE_SHARED)
@@ -466,9 +471,9 @@ static bool item_holds(const struct sched *s, const struct inventory_gpu *c,
     return true;
 }
 
-/* Is it still promised no more than it has, with all before it? */
-static bool promise_holds(const struct sched *s, const struct inventory_gpu *c, size_t at,
-                          const struct placement_item *item)
+/* True if the share still fits on the GPU, together with the earlier reservations. */
+static bool share_holds(const struct sched *s, const struct inventory_gpu *c, size_t at,
+                        const struct placement_item *item)
 {
     const struct reservation *b = &s->timed_reservations.list[at];
     struct reservation_window sp = {
@@ -479,7 +484,7 @@ static bool promise_holds(const struct sched *s, const struct inventory_gpu *c, 
                sharing_capacity_bytes(&c->gpu);
 }
 
-/* Will the machine have what it needs, beside those before it? */
+/* True if the node resources suffice, together with the earlier reservations. */
 static bool node_holds(struct sched *s, size_t at)
 {
     const struct reservation *b = &s->timed_reservations.list[at];
@@ -488,7 +493,7 @@ static bool node_holds(struct sched *s, size_t at)
     return node_fits_from(s, &b->need, v, b->from_us, b->entry->limit_us);
 }
 
-/* Are its cards kept by now for one in front of it, of whom nobody can say when he starts? */
+/* True if an earlier untimed reservation now has one of its GPUs. */
 static bool is_reserved(const struct sched *s, const struct reservation *b)
 {
     const struct untimed_reservation *res = &s->reservation;
@@ -507,28 +512,28 @@ static bool holds(struct sched *s, const struct inventory *inv, size_t at)
         return false;
     for (size_t i = 0; i < b->place.count; i++) {
         size_t gpu = gpu_index(inv, b->place.items[i].ordinal);
-        if (gpu == inv->gpu_count || is_closed(s, b, b->place.items[i].ordinal) ||
+        if (gpu == inv->gpu_count || in_maintenance(s, b, b->place.items[i].ordinal) ||
             !item_holds(s, &inv->gpus[gpu], &b->place.items[i], b->from_us) ||
-            !promise_holds(s, &inv->gpus[gpu], at, &b->place.items[i]))
+            !share_holds(s, &inv->gpus[gpu], at, &b->place.items[i]))
             return false;
     }
     for (size_t i = 0; i < at; i++)
-        if (booked_twice(&s->timed_reservations.list[i], b))
+        if (conflicts(&s->timed_reservations.list[i], b))
             return false;
     return node_holds(s, at);
 }
 
-static void give(struct sched *s, size_t at, struct entry *e)
+static void assign(struct sched *s, size_t at, struct entry *e)
 {
     struct reservation *b = &s->timed_reservations.list[at];
     int64_t until_us = later(b->from_us, e->limit_us);
     if (until_us < b->until_us)
-        reservation_note_freed(s, &b->place, b->until_us); /* the rest of it is for those behind */
-    b->entry->shape->booked--;
-    e->shape->booked++;
+        reservation_note_freed(s, &b->place, b->until_us); /* the rest is free for later ones */
+    b->entry->group->booked--;
+    e->group->booked++;
     b->entry = e;
     b->until_us = until_us;
-    b->anew = true;
+    b->transferred = true;
     s->timed_reservations.stale = true;
 }
 
@@ -537,12 +542,12 @@ void reservation_transfer(struct sched *s, size_t at, struct entry *e)
     struct entry *from = s->timed_reservations.list[at].entry;
     size_t other = reservation_find(s, e);
     reservation_drop_position(s, e);
-    give(s, at, e);
+    assign(s, at, e);
     if (other != SIZE_MAX)
-        give(s, other, from);
+        assign(s, other, from);
 }
 
-/* Who should have started and could not yet will take as long from now. */
+/* Moves an overdue reservation to the present, with its full duration. */
 static void slide(struct reservation *b, struct now now)
 {
     if (b->from_us >= now.boot_us)
@@ -557,15 +562,15 @@ static uint64_t mix(uint64_t h, uint64_t v)
     return h ^ (h >> 29);
 }
 
-/* Who runs is known from elsewhere. */
+/* Hashes only holders other than jobs, whose ends the scheduler sees directly. */
 static uint64_t hold_key(uint64_t h, const struct holder *hold)
 {
     bool elsewhere = hold->kind != HOLDER_NOBODY && hold->kind != HOLDER_JOB;
     return mix(mix(h, elsewhere), elsewhere ? (uint64_t)hold->until_boot_us : 0);
 }
 
-/* Another one: a card can be had that could not, maybe. */
-static uint64_t room_key(const struct inventory *inv)
+/* A digest of the GPU state. If it changes, new capacity may be available. */
+static uint64_t capacity_digest(const struct inventory *inv)
 {
     uint64_t h = 1;
     for (size_t i = 0; i < inv->gpu_count; i++) {
@@ -589,7 +594,7 @@ static uint64_t room_key(const struct inventory *inv)
     return h;
 }
 
-/* Only who would have had the room that is fresh, or begins while it is, can go sooner by it. */
+/* Returns the time before which freed capacity could give the reservation an earlier start. */
 static int64_t sooner_than(const struct sched *s, const struct reservation *b)
 {
     const struct freed_capacity *f = &s->timed_reservations.fresh;
@@ -599,47 +604,48 @@ static int64_t sooner_than(const struct sched *s, const struct reservation *b)
 }
 
 /*
- * Its first start, where that is another by now. It was the first one when it was looked for, so
- * only fresh room makes it sooner; and what has no room any more is later.
+ * Finds a new start if the old one has changed. It was the earliest when it was made, so only freed
+ * capacity can move it earlier, and one that no longer fits can only move later.
  */
 static bool find_again(struct sched *s, const struct inventory *inv, size_t at, struct now now,
                        struct reservation *ret)
 {
     const struct reservation *old = &s->timed_reservations.list[at];
-    struct seat seat = { .at = at, .taken = true, .sooner = true, .serial = old->serial };
+    struct position position = { .at = at, .taken = true, .sooner = true, .serial = old->serial };
     int64_t before_us = sooner_than(s, old);
-    if (!old->anew && before_us > now.boot_us &&
-        find(s, inv, old->entry, seat, before_us, now, ret))
+    if (!old->transferred && before_us > now.boot_us &&
+        find(s, inv, old->entry, position, before_us, now, ret))
         return true;
-    seat.sooner = false;
-    seat.from_us = old->anew ? 0 : old->from_us;
-    return (old->anew || !holds(s, inv, at)) && find(s, inv, old->entry, seat, INT64_MAX, now, ret);
+    position.sooner = false;
+    position.from_us = old->transferred ? 0 : old->from_us;
+    return (old->transferred || !holds(s, inv, at)) &&
+           find(s, inv, old->entry, position, INT64_MAX, now, ret);
 }
 
-/* False: it lost its start. */
-static bool tend(struct sched *s, const struct inventory *inv, size_t at, struct now now)
+/* Updates one reservation. Returns false if it was suspended. */
+static bool update_one(struct sched *s, const struct inventory *inv, size_t at, struct now now)
 {
     struct reservation b;
     slide(&s->timed_reservations.list[at], now);
     bool found = find_again(s, inv, at, now, &b);
     if (found)
         replace(s, at, &b);
-    else if (s->timed_reservations.list[at].anew || !holds(s, inv, at))
+    else if (s->timed_reservations.list[at].transferred || !holds(s, inv, at))
         reservation_suspend(s, at);
     else
         return true;
     return found;
 }
 
-/* In order, since each depends on those before it alone. */
+/* In list order, because each reservation depends only on earlier ones. */
 void reservations_update(struct sched *s, const struct inventory *inv, struct now now)
 {
     struct reservations *all = &s->timed_reservations;
-    uint64_t key = room_key(inv);
+    uint64_t key = capacity_digest(inv);
     if (key != all->room)
         reservation_note_freed(s, NULL, 0);
     for (size_t i = 0; i < all->count;)
-        i += tend(s, inv, i, now);
+        i += update_one(s, inv, i, now);
     all->fresh = (struct freed_capacity){ .gpus = 0 };
     all->room = key;
     all->stale = true;

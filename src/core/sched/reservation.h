@@ -1,28 +1,25 @@
 /*
- * reservation.h - inside sched/: starts that are kept for those who wait.
+ * reservation.h - timed reservations for pending jobs, and maintenance windows. Private to
+ * core/sched.
  *
- * A booking is a job, a place and a time. The first in line that do not fit get one,
- * as many as the policy says. They stand in a list, and
- * each has the first start that those before it let it have: who is behind it
- * might as well not be there. So whatever happens to one (a limit was not
- * kept, somebody left early, a card went away or came back, an administrator
- * takes cards for a while), those behind it are looked at after it, in order.
+ * A reservation is a job, a placement and a start time. The highest-priority jobs that do not fit
+ * get one, as many as the policy allows. Reservations form a list. Each has the earliest start that
+ * the ones before it allow, and ignores those after it. So when one changes (a job overran or ended
+ * early, a GPU left or returned, maintenance was planned), the later ones are updated after it, in
+ * order.
  *
- * Who was promised a start first stands before the others, and keeps that turn
- * while nobody can say when it starts (`lost`). Only who goes before it whatever
- * the shares are (priority_outranks) comes in before it. Nobody without a booking is
- * put where one would find him still there by his limit.
+ * Older reservations come first. A job keeps its position while its start time is unknown (`lost`).
+ * Only a job with a higher QOS priority (priority_outranks) is inserted ahead of it. A job without
+ * a reservation is never placed where its time limit would overlap one.
  *
- * Also here: the times at which an administrator has a card.
+ * What a start now would conflict with depends only on which reservations begin before its time
+ * limit ends. So time limits fall into a few levels, and a request is evaluated once per level.
+ * Level 0 has the shortest limits.
  *
- * What a start now would be in the way of depends on its limit, and only on
- * which bookings begin before that: so limits fall into few levels, and a
- * request is asked about once for each level. Level 0 are the shortest.
- *
- * A card whose MIG mode may be turned is left in the one that it has for a
- * booking that begins there in that mode within mode_hold_us, though somebody
- * would be gone by then: else it would be turned to and fro. Whoever has no
- * booking on it, or needs the other mode, keeps no card from being turned.
+ * A GPU whose MIG mode can be switched keeps its mode if a reservation that needs this mode begins
+ * there within mode_hold_us, even if another job would end in time. Otherwise the mode would flip
+ * back and forth. A job that has no reservation on the GPU, or needs the other mode, does not
+ * prevent a switch.
  */
 #ifndef DIVVY_CORE_SCHED_RESERVATION_H
 #define DIVVY_CORE_SCHED_RESERVATION_H
@@ -37,41 +34,41 @@ struct fit_query;
 struct reservation {
     struct entry *entry;
     struct placement place;    /* owned */
-    struct node_need need;     /* of the machine, on that place */
+    struct node_need need;     /* node resources on that placement */
     int64_t from_us, until_us; /* until: INT64_MAX without a limit */
-    uint64_t serial;           /* who was promised a start before has a lower one */
-    bool anew;                 /* it was another's: whether there is a sooner one is not known */
+    uint64_t serial;           /* lower for older reservations */
+    bool transferred;          /* transferred from another job; an earlier start may exist */
 };
 
-/* Was promised a start, and nobody can say now when that is; or it has to let others go first. */
+/* A job that keeps its position while its start is unknown or higher-priority jobs go first. */
 struct suspended_reservation {
     struct entry *entry;
     uint64_t serial;
 };
 
-/* Room that was taken and is not any more: so there may be sooner starts, on these cards. */
+/* Capacity that has been released, so that earlier starts may be possible on these GPUs. */
 struct freed_capacity {
-    uint64_t gpus;    /* bits: ordinals, modulo 64 */
-    int64_t until_us; /* and only for who begins before that */
+    uint64_t gpus;    /* bit mask of ordinals, modulo 64 */
+    int64_t until_us; /* only for starts before this time */
 };
 
 struct reservations {
-    struct reservation list[SCHED_RESERVATIONS_MAX]; /* who is in front is before the others */
+    struct reservation list[SCHED_RESERVATIONS_MAX]; /* in order of precedence */
     size_t count;
     struct sched_maintenance *closed; /* owned */
     size_t closed_count;
-    bool dropped; /* one went since answers were given: there may be room that was not seen */
-    struct freed_capacity fresh; /* since all were looked at */
-    uint64_t room;               /* the cards at that time: a digest */
+    bool dropped;                /* the list changed, so cached results may be stale */
+    struct freed_capacity fresh; /* since the last update */
+    uint64_t room;               /* digest of the GPU state at the last update */
     struct suspended_reservation lost[SCHED_RESERVATIONS_MAX]; /* by serial */
     size_t lost_count;
     uint64_t last_serial;
     /* Levels. */
     bool stale;
-    int64_t *steps; /* ascending, after now: whoever ends later than steps[k] has level k + 1 */
+    int64_t *steps; /* future times, ascending; a job that ends after steps[k] has level k + 1 */
     size_t step_count, step_alloc;
-    struct reserved_capacity *levels; /* gpu_count for each */
-    bool *made;                       /* this level is filled in */
+    struct reserved_capacity *levels; /* gpu_count entries per level */
+    bool *made;                       /* per level: computed */
     size_t level_alloc, made_alloc;
     struct reserved_capacity *scratch;
     size_t scratch_alloc;
@@ -79,74 +76,85 @@ struct reservations {
 
 void reservations_done(struct reservations *b);
 
-/* The level of a start now with that limit. */
+/* Returns the level of a job that starts now with that time limit. */
 size_t reservation_level(struct sched *s, const struct inventory *inv, int64_t limit_us,
                          struct now now);
-/* The longest limit of a level; INT64_MAX: the last level. */
+/* Returns the longest time limit in a level; INT64_MAX for the last level. */
 int64_t reservation_level_us(const struct sched *s, size_t level, struct now now);
-/* What is kept of each card from a start now; NULL: nothing. Valid until something changes. */
+/*
+ * Returns the reserved capacity of each GPU for a start now, or NULL. Valid until the next change.
+ */
 const struct reserved_capacity *reserved_capacity_at_level(struct sched *s,
                                                            const struct inventory *inv,
                                                            size_t level, struct now now);
-/* The same for who has booking `at`: what the others keep of it, or only those before it. */
+/*
+ * The same for the job of reservation `at`, counting all other reservations or only earlier ones.
+ */
 const struct reserved_capacity *reserved_capacity_of_others(struct sched *s,
                                                             const struct inventory *inv, size_t at,
                                                             bool only_before, struct now now);
 
-/* What an administrator has of it while a job of that limit, started now, would be there. */
+/* The same with only the maintenance windows, for a job with that time limit. */
 const struct reserved_capacity *reserved_capacity_of_maintenance(struct sched *s,
                                                                  const struct inventory *inv,
                                                                  int64_t limit_us, struct now now);
 
-/* May there be one more, for that job? NULL: for one that comes last. */
+/* True if `e` may get a reservation. NULL stands for a job that would come last. */
 bool reservation_slot_available(const struct sched *s, const struct entry *e);
 /*
- * The first moment and a place for it; false: nobody can say when. Asserted: it has none, and
- * there is room. Cards that were kept for it are not any more. Where there are as many as may be,
- * the last loses its own.
+ * Reserves the earliest start and placement. Returns false if the time is unknown. The job must
+ * have no timed reservation, and a slot must be available (asserted). Replaces the job's untimed
+ * reservation. If the list is full, its last entry is suspended.
  */
 bool reservation_create(struct sched *s, const struct inventory *inv, struct entry *e,
                         struct now now);
 /*
- * One behind all others, whatever the policy says; false: nobody can say when. And the last goes
- * again, as if it had never been there; its place is the caller's. Only for who looks ahead.
+ * For start estimates only. Push appends a reservation regardless of the policy's maximum, or
+ * returns false if the time is unknown. Pop removes the last one without side effects; the caller
+ * owns its placement.
  */
 bool reservation_push_tentative(struct sched *s, const struct inventory *inv, struct entry *e,
                                 struct now now);
 struct reservation reservation_pop_tentative(struct sched *s);
 /*
- * One for whom others are stopped: from now on, there, before all others, whom it pushes back. Who
- * is told to go does not count as being there. False: it has just that one.
+ * Gives a preemptor the first reservation, at `place` and from now, and pushes the others back.
+ * Jobs that are being stopped do not count as holders. Returns false if it already has exactly that
+ * one.
  */
 bool reservation_claim_preempted(struct sched *s, struct entry *e, const struct placement *place,
                                  struct now now);
 void reservation_drop(struct sched *s, size_t at);
-/* Somebody who would have had that place until then has it no more; NULL: any place, for ever. */
+/*
+ * Records that a placement expected to be held until `until_us` is free. NULL: everything,
+ * indefinitely.
+ */
 void reservation_note_freed(struct sched *s, const struct placement *place, int64_t until_us);
-/* Drops that of one that runs there from now on; nothing where it has none. */
+/* Drops the reservation, if any, of a job that has started at `place`. */
 void reservation_started(struct sched *s, const struct entry *e, const struct placement *place);
-/* As reservation_drop, but it keeps its turn. */
+/* Like reservation_drop, but the job keeps its position. */
 void reservation_suspend(struct sched *s, size_t at);
-/* That job keeps this turn; it has no turn any more, and was told no start. */
+/* Keep records the job's position. Drop forgets the position and the job's start estimate. */
 void reservation_keep_position(struct sched *s, struct entry *e, uint64_t serial);
 void reservation_drop_position(struct sched *s, const struct entry *e);
-/* Its turn among those that were promised a start; a new one, the last, where it has none. */
+/* Returns the job's serial, or a new one that comes last. */
 uint64_t reservation_serial(struct sched *s, const struct entry *e);
-/* Books those again that lost theirs, and before each of them who goes before it. */
+/* Restores suspended reservations, each after reserving for the jobs that outrank it. */
 void reservations_restore_suspended(struct sched *s, const struct inventory *inv, struct now now);
-void reservation_drop_of(struct sched *s, const struct entry *e); /* where it has one */
-/* Its booking; SIZE_MAX: it has none. */
+void reservation_drop_of(struct sched *s, const struct entry *e); /* if it has one */
+/* Returns the index of the job's reservation, or SIZE_MAX. */
 size_t reservation_find(const struct sched *s, const struct entry *e);
 size_t reservation_find_by_query(const struct sched *s, const struct fit_query *q);
 /*
- * Another that asks the same, with no longer limit, takes it over; and gives up its own in
- * exchange, where it has one. To be followed by reservations_update.
+ * Transfers reservation `at` to `e`, which has the same query and no longer a time limit. If `e`
+ * has a reservation, the two are swapped. Call reservations_update afterwards.
  */
 void reservation_transfer(struct sched *s, size_t at, struct entry *e);
-/* Brings all up to date: each has the first start there is for it beside those before it. */
+/* Gives each reservation the earliest start that the ones before it allow. */
 void reservations_update(struct sched *s, const struct inventory *inv, struct now now);
-/* Who is in the way of a start now with that limit first, of those that keep `cards` or of all;
- * SIZE_MAX: no booking. */
+/*
+ * Returns the earliest reservation that begins within that time limit from now, or SIZE_MAX. With
+ * `gpus`, only reservations that have GPUs count.
+ */
 size_t reservation_find_blocking(const struct sched *s, int64_t limit_us, bool gpus,
                                  struct now now);
 

@@ -1,3 +1,4 @@
+/* The capacity that reservations and maintenance block on each GPU. */
 #include "core/sched/reserved_capacity.h"
 
 #include <assert.h>
@@ -6,15 +7,15 @@
 
 #include "base/text.h"
 
-/* ---- what is kept ------------------------------------------------------------ */
+/* ---- slices ---- */
 
-static const struct reservation *counts(const struct sched *s, const struct reservation_window *sp,
-                                        size_t i)
+static const struct reservation *
+reservation_in_window(const struct sched *s, const struct reservation_window *sp, size_t i)
 {
     return i == sp->without || i >= sp->first ? NULL : &s->timed_reservations.list[i];
 }
 
-/* What of a card's slices is held at that moment; INT64_MIN: now, by whomever. */
+/* Returns the slices held at that time. INT64_MIN: now, including overdue holders. */
 static struct occupancy held_at(const struct inventory_gpu *c, int64_t at_us)
 {
     struct occupancy o = { .units = 0 };
@@ -42,13 +43,13 @@ static void add_item(struct occupancy *o, const struct gpu_model *b,
         occupancy_add_units(o, item->start, item->units);
 }
 
-/* Slices of the card that are held or booked at that moment. */
+/* Returns the slices that are held or reserved at that time. */
 static struct occupancy taken_at(const struct sched *s, const struct reservation_window *sp,
                                  const struct inventory_gpu *c, int64_t at_us)
 {
     struct occupancy o = held_at(c, at_us);
     for (size_t i = 0; i < s->timed_reservations.count; i++) {
-        const struct reservation *b = counts(s, sp, i);
+        const struct reservation *b = reservation_in_window(s, sp, i);
         if (!b || at_us < b->from_us || at_us >= b->until_us)
             continue;
         for (size_t k = 0; k < b->place.count; k++)
@@ -59,14 +60,14 @@ static struct occupancy taken_at(const struct sched *s, const struct reservation
     return o;
 }
 
-/* Sums are as great as they will be at any moment of the span, beyond what they are at its begin. */
-static void keep_sums(const struct sched *s, const struct reservation_window *sp,
-                      const struct inventory_gpu *c, struct reserved_capacity *kept)
+/* Reserves each counter's peak during the window, beyond its value at the start. */
+static void reserve_counters(const struct sched *s, const struct reservation_window *sp,
+                             const struct inventory_gpu *c, struct reserved_capacity *kept)
 {
     struct occupancy most = { .units = 0 };
     struct occupancy base = held_at(c, sp->now ? INT64_MIN : sp->from_us);
     for (size_t i = 0; i < s->timed_reservations.count; i++) {
-        const struct reservation *b = counts(s, sp, i);
+        const struct reservation *b = reservation_in_window(s, sp, i);
         if (!b || !overlap(sp->from_us, sp->until_us, b->from_us, b->until_us))
             continue;
         int64_t at = b->from_us > sp->from_us ? b->from_us : sp->from_us;
@@ -79,7 +80,7 @@ static void keep_sums(const struct sched *s, const struct reservation_window *sp
     kept->more.units = units;
 }
 
-/* ---- those who share a card -------------------------------------------------- */
+/* ---- GPU shares ---- */
 
 bool holder_remains_after(const struct sched *s, const struct holder *h, int64_t at_us)
 {
@@ -87,9 +88,9 @@ bool holder_remains_after(const struct sched *s, const struct holder *h, int64_t
     return holder_may_remain_at(h, at_us) && !(e && e->state == ENTRY_RUNNING && e->run->leaving);
 }
 
-/* Those who have it and those who are booked. */
-static uint64_t promised_at(const struct sched *s, const struct reservation_window *sp,
-                            const struct inventory_gpu *c, int64_t at_us)
+/* Returns the memory that is held or reserved at that time. */
+static uint64_t committed_at(const struct sched *s, const struct reservation_window *sp,
+                             const struct inventory_gpu *c, int64_t at_us)
 {
     bool all = sp->now && at_us == sp->from_us;
     uint64_t sum = all ? inventory_committed_bytes(c, INT64_MIN) : 0;
@@ -97,7 +98,7 @@ static uint64_t promised_at(const struct sched *s, const struct reservation_wind
         if (holder_remains_after(s, &c->shares[i].holder, at_us))
             sum += c->shares[i].mem_bytes + c->shares[i].excess_bytes;
     for (size_t i = 0; i < s->timed_reservations.count; i++) {
-        const struct reservation *b = counts(s, sp, i);
+        const struct reservation *b = reservation_in_window(s, sp, i);
         if (!b || at_us < b->from_us || at_us >= b->until_us)
             continue;
         for (size_t k = 0; k < b->place.count; k++)
@@ -108,39 +109,41 @@ static uint64_t promised_at(const struct sched *s, const struct reservation_wind
     return sum;
 }
 
-/* It rises only when one begins. */
+/* The total rises only when a reservation begins. */
 uint64_t reserved_capacity_shared_bytes(const struct sched *s, const struct inventory_gpu *c,
                                         const struct reservation_window *sp)
 {
-    uint64_t most = promised_at(s, sp, c, sp->from_us);
+    uint64_t most = committed_at(s, sp, c, sp->from_us);
     for (size_t i = 0; i < s->timed_reservations.count; i++) {
-        const struct reservation *b = counts(s, sp, i);
+        const struct reservation *b = reservation_in_window(s, sp, i);
         if (!b || b->from_us <= sp->from_us || b->from_us >= sp->until_us)
             continue;
-        uint64_t then = promised_at(s, sp, c, b->from_us);
+        uint64_t then = committed_at(s, sp, c, b->from_us);
         most = then > most ? then : most;
     }
     return most;
 }
 
-static void keep_promises(const struct sched *s, const struct reservation_window *sp,
-                          const struct inventory_gpu *c, struct reserved_capacity *kept)
+static void reserve_shared_bytes(const struct sched *s, const struct reservation_window *sp,
+                                 const struct inventory_gpu *c, struct reserved_capacity *kept)
 {
     uint64_t most = reserved_capacity_shared_bytes(s, c, sp);
     uint64_t there = inventory_committed_bytes(c, sp->now ? INT64_MIN : sp->from_us);
     kept->shared_bytes = most > there ? most - there : 0;
 }
 
-/* ---- modes and places -------------------------------------------------------- */
+/* ---- modes and placements ---- */
 
-/* The MIG mode that it has then: who was on it last needed it so. */
+/*
+ * Returns the expected MIG mode at the window's start, as left by the last reservation before it.
+ */
 static bool mig_at(const struct sched *s, const struct reservation_window *sp,
                    const struct inventory_gpu *c)
 {
     bool mig = c->gpu.mig_now;
     int64_t last_us = INT64_MIN;
     for (size_t i = 0; i < s->timed_reservations.count; i++) {
-        const struct reservation *b = counts(s, sp, i);
+        const struct reservation *b = reservation_in_window(s, sp, i);
         if (!b || b->until_us > sp->from_us || b->until_us < last_us)
             continue;
         for (size_t k = 0; k < b->place.count; k++)
@@ -152,7 +155,7 @@ static bool mig_at(const struct sched *s, const struct reservation_window *sp,
     return mig;
 }
 
-/* Does it begin so soon that the card stays in the mode that it has, and that this one needs? */
+/* True if the reservation needs the GPU's mode and begins soon enough to hold it. */
 static bool keeps_mode(const struct sched *s, const struct reservation_window *sp,
                        const struct reservation *b, const struct placement_item *item,
                        const struct inventory_gpu *c)
@@ -162,14 +165,14 @@ static bool keeps_mode(const struct sched *s, const struct reservation_window *s
            mig_at(s, sp, c) == (item->kind == ALLOCATION_SLICE);
 }
 
-static void keep_item(const struct sched *s, const struct reservation_window *sp,
-                      const struct reservation *b, const struct placement_item *item,
-                      const struct inventory_gpu *c, struct reserved_capacity *kept)
+static void reserve_item(const struct sched *s, const struct reservation_window *sp,
+                         const struct reservation *b, const struct placement_item *item,
+                         const struct inventory_gpu *c, struct reserved_capacity *kept)
 {
     bool here = overlap(sp->from_us, sp->until_us, b->from_us, b->until_us);
     bool mode = here || keeps_mode(s, sp, b, item, c);
     bool whole = item->kind == ALLOCATION_GPU;
-    if (item->kind == ALLOCATION_SHARE) { /* how much of it: keep_promises */
+    if (item->kind == ALLOCATION_SHARE) { /* reserve_shared_bytes adds the amount */
         kept->whole |= here;
         return;
     }
@@ -190,18 +193,18 @@ void reserved_capacity_compute(const struct sched *s, const struct inventory *in
             ret[at].whole = ret[at].slices = true;
     }
     for (size_t i = 0; i < s->timed_reservations.count; i++) {
-        const struct reservation *b = counts(s, sp, i);
+        const struct reservation *b = reservation_in_window(s, sp, i);
         for (size_t k = 0; b && k < b->place.count; k++) {
             size_t at = gpu_index(inv, b->place.items[k].ordinal);
             if (at < inv->gpu_count)
-                keep_item(s, sp, b, &b->place.items[k], &inv->gpus[at], &ret[at]);
+                reserve_item(s, sp, b, &b->place.items[k], &inv->gpus[at], &ret[at]);
         }
     }
     for (size_t i = 0; i < inv->gpu_count; i++) {
         if (ret[i].more.units)
-            keep_sums(s, sp, &inv->gpus[i], &ret[i]);
+            reserve_counters(s, sp, &inv->gpus[i], &ret[i]);
         else if (ret[i].whole && inv->gpus[i].mode == MODE_SHARED)
-            keep_promises(s, sp, &inv->gpus[i], &ret[i]);
+            reserve_shared_bytes(s, sp, &inv->gpus[i], &ret[i]);
     }
 }
 
@@ -279,7 +282,7 @@ static void list_steps(struct sched *s, struct now now)
     b->step_count = n;
 }
 
-static void look(struct sched *s, const struct inventory *inv, struct now now)
+static void refresh_levels(struct sched *s, const struct inventory *inv, struct now now)
 {
     struct reservations *b = &s->timed_reservations;
     if (!b->stale)
@@ -295,7 +298,7 @@ size_t reservation_level(struct sched *s, const struct inventory *inv, int64_t l
                          struct now now)
 {
     size_t level = 0;
-    look(s, inv, now);
+    refresh_levels(s, inv, now);
     while (level < s->timed_reservations.step_count &&
            s->timed_reservations.steps[level] < later(now.boot_us, limit_us))
         level++;
@@ -313,7 +316,7 @@ const struct reserved_capacity *reserved_capacity_at_level(struct sched *s,
                                                            size_t level, struct now now)
 {
     struct reservations *b = &s->timed_reservations;
-    look(s, inv, now);
+    refresh_levels(s, inv, now);
     if (!b->count && !b->closed_count)
         return NULL;
     assert(level <= b->step_count);

@@ -1,29 +1,29 @@
 /*
- * reserved_capacity.h - inside sched/: what bookings and maintenance keep of each card, for
- * a start at some moment and for as long as it lasts.
+ * reserved_capacity.h - the capacity that reservations and maintenance block on each GPU during a
+ * time window. Private to core/sched.
  */
 #ifndef DIVVY_CORE_SCHED_RESERVED_CAPACITY_H
 #define DIVVY_CORE_SCHED_RESERVED_CAPACITY_H
 
 #include "core/sched/state.h"
 
-/* Bookings that count, for a start that lasts from `from_us` to `until_us`. */
+/* The run time of a job, from `from_us` to `until_us`, and the reservations to count. */
 struct reservation_window {
     int64_t from_us, until_us;
-    size_t without; /* this booking does not */
-    size_t first;   /* only so many of the first do */
-    bool now;       /* it starts now, so whoever is there is there, past his limit or not */
+    size_t without; /* exclude this index */
+    size_t first;   /* count only indices below this */
+    bool now;       /* it starts now, so holders past their time limit still count */
 };
 
-/* What is kept of each card in that time; `ret` has room for all. */
+/* Computes the reserved capacity of each GPU during the window. `ret` has one entry per GPU. */
 void reserved_capacity_compute(const struct sched *s, const struct inventory *inv,
                                const struct reservation_window *sp, struct reserved_capacity *ret);
-/* As holder_may_remain_at, but for those who are told to go. */
+/* Like holder_may_remain_at, but false for jobs that are being stopped. */
 bool holder_remains_after(const struct sched *s, const struct holder *h, int64_t at_us);
-/* The most that those are promised together, at any moment of that time, who share the card. */
+/* Returns the peak memory that shares hold or reserve on the GPU during the window. */
 uint64_t reserved_capacity_shared_bytes(const struct sched *s, const struct inventory_gpu *c,
                                         const struct reservation_window *sp);
-/* Room for all cards, until the next call. */
+/* Returns a buffer with one entry per GPU, valid until the next call. */
 struct reserved_capacity *reserved_capacity_scratch(struct sched *s, const struct inventory *inv);
 
 static inline int64_t later(int64_t at_us, int64_t by_us)

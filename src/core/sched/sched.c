@@ -1,3 +1,4 @@
+/* Life cycle of the scheduler, and job state transitions. */
 #include "core/sched/sched.h"
 
 #include <assert.h>
@@ -15,10 +16,10 @@ struct sched *sched_new(const struct sched_policy *policy)
     struct sched *s = mem_new(sizeof *s);
     s->policy = *policy;
     s->crossing_us = INT64_MAX;
-    limit_scope_init(&s->fence, SCOPE_SERVER, NULL);
+    limit_scope_init(&s->limit_scope, SCOPE_SERVER, NULL);
     short_job_reserve_init(s);
     long_jobs_init(s);
-    (void)sched_qos_get(s, QOS_DEFAULT); /* the first */
+    (void)sched_qos_get(s, QOS_DEFAULT); /* must be the first */
     return s;
 }
 
@@ -38,13 +39,13 @@ void sched_free(struct sched *s)
         fairshare_leaf_free(s->leaves[i]);
     for (size_t i = 0; i < s->account_count; i++)
         account_free(s->accounts[i]);
-    for (size_t i = 0; i < s->class_count; i++)
-        sched_qos_free(s->classes[i]);
-    limit_scope_done(&s->fence);
+    for (size_t i = 0; i < s->qos_count; i++)
+        sched_qos_free(s->qos_list[i]);
+    limit_scope_done(&s->limit_scope);
     limit_scope_done(&s->keep);
     limit_scope_done(&s->long_jobs);
     limit_scope_done(&s->multiday_jobs);
-    for (struct fit_query *q = s->questions, *next; q; q = next) {
+    for (struct fit_query *q = s->queries, *next; q; q = next) {
         next = q->next;
         heap_done(&q->waiting);
         free(q);
@@ -57,7 +58,7 @@ void sched_free(struct sched *s)
     map_done(&s->representatives);
     free(s->accounts);
     free(s->leaves);
-    free(s->classes);
+    free(s->qos_list);
     free(s->tree);
     free(s->line);
     start_estimates_clear(s);
@@ -73,16 +74,16 @@ void sched_free(struct sched *s)
 void sched_set_policy(struct sched *s, const struct sched_policy *policy, struct now now)
 {
     for (size_t i = 0; i < s->leaf_count; i++)
-        fairshare_leaf_settle(s, s->leaves[i], now.boot_us); /* the past, by the old half-life */
+        fairshare_leaf_settle(s, s->leaves[i], now.boot_us); /* with the old half-life */
     struct sched_policy old = s->policy;
     s->policy = *policy;
-    s->policy.keep_ppm = old.keep_ppm; /* shapes know whether it concerns them */
+    s->policy.keep_ppm = old.keep_ppm; /* existing groups depend on these */
     s->policy.keep_for_us = old.keep_for_us;
     s->policy.long_jobs = old.long_jobs;
-    s->policy.node = old.node; /* questions know what is counted of them */
+    s->policy.node = old.node; /* existing queries depend on this */
 }
 
-/* ---- held ones --------------------------------------------------------------- */
+/* ---- held jobs ---- */
 
 static void held_put(struct sched *s, struct entry *e, int64_t until_us)
 {
@@ -97,13 +98,12 @@ static void held_take(struct sched *s, struct entry *e)
     heap_remove(&s->held, &e->slot);
 }
 
-/* Out of wherever it is pending. */
+/* Removes a pending or held job from its container and drops its reservation. */
 static void take_pending(struct sched *s, struct entry *e)
 {
     if (s->reservation.entry == e) {
         untimed_reservation_clear(s);
-        s->timed_reservations.dropped =
-            true; /* who has a booking may start on what is left of its cards */
+        s->timed_reservations.dropped = true; /* timed reservations may now use its GPUs */
     }
     reservation_drop_of(s, e);
     soft_limit_invalidate(s);
@@ -118,14 +118,14 @@ static void take_pending(struct sched *s, struct entry *e)
 
 /* ---- jobs ------------------------------------------------------------------ */
 
-static void put_in_line(struct sched *s, struct entry *e)
+static void enqueue(struct sched *s, struct entry *e)
 {
     job_group_overtake(s, e);
     job_group_enqueue(e);
     priority_invalidate(s);
 }
 
-/* ---- running ones ---------------------------------------------------------- */
+/* ---- running jobs ---- */
 
 static void run_put(struct sched *s, struct entry *e, struct running_job *r)
 {
@@ -167,7 +167,7 @@ double sched_attained_service(const struct sched *s, uint64_t id, int64_t now_us
 static uint16_t level_of(const struct sched *s, const struct entry *e)
 {
     uint16_t level = 0;
-    if (e->shape->leaf->account->inside == ACCOUNT_POLICY_LAS)
+    if (e->group->leaf->account->inside == ACCOUNT_POLICY_LAS)
         while (level < s->policy.las_count && e->attained_gpu_us >= (double)s->policy.las_us[level])
             level++;
     return level;
@@ -183,32 +183,32 @@ void sched_add(struct sched *s, const struct sched_job *job)
     e->limit_us = job->limit_us > 0 ? job->limit_us : INT64_MAX;
     e->submit_us = job->submit_us;
     e->attained_gpu_us = job->attained_gpu_us;
-    e->shape = job_group_get(s, l, job);
-    e->shape->jobs++;
+    e->group = job_group_get(s, l, job);
+    e->group->jobs++;
     e->level = level_of(s, e);
-    limit_counters_add_submit(e->shape, job->submit_us);
-    limit_counters_add_pending(e->shape, 1);
+    limit_counters_add_submit(e->group, job->submit_us);
+    limit_counters_add_pending(e->group, 1);
     l->pending++;
     s->pending++;
-    put_in_line(s, e);
+    enqueue(s, e);
 }
 
 static void forget(struct sched *s, struct entry *e)
 {
-    job_group_drop(s, e->shape);
+    job_group_drop(s, e->group);
     entries_drop(&s->entries, e);
 }
 
 static void stop_running(struct sched *s, struct entry *e, int64_t at_us)
 {
-    struct fairshare_leaf *l = e->shape->leaf;
+    struct fairshare_leaf *l = e->group->leaf;
     int64_t since_us = e->run->since_us;
     fairshare_leaf_settle(s, l, at_us);
     fairshare_leaf_refund(s, l, e->run->share_ppm, at_us > since_us ? at_us : since_us);
     reservation_note_freed(s, &e->run->place, entry_ends_us(e));
     e->attained_gpu_us = attained(e, at_us);
     preempt_ended(s, e);
-    limit_counters_release(e->shape, &e->run->place);
+    limit_counters_release(e->group, &e->run->place);
     node_job_ended(s, e);
     l->running_ppm -= e->run->share_ppm;
     l->running--;
@@ -220,8 +220,8 @@ static void stop_running(struct sched *s, struct entry *e, int64_t at_us)
 static void leave_pending(struct sched *s, struct entry *e)
 {
     take_pending(s, e);
-    limit_counters_add_pending(e->shape, -1);
-    e->shape->leaf->pending--;
+    limit_counters_add_pending(e->group, -1);
+    e->group->leaf->pending--;
     s->pending--;
 }
 
@@ -249,7 +249,7 @@ void sched_release(struct sched *s, uint64_t id)
     if (!e || e->state != ENTRY_HELD)
         return;
     held_take(s, e);
-    put_in_line(s, e);
+    enqueue(s, e);
 }
 
 void sched_start(struct sched *s, uint64_t id, const struct placement *place, uint64_t share_ppm,
@@ -257,7 +257,7 @@ void sched_start(struct sched *s, uint64_t id, const struct placement *place, ui
 {
     struct entry *e = entries_get(&s->entries, id);
     assert(e && e->state != ENTRY_RUNNING);
-    struct fairshare_leaf *l = e->shape->leaf;
+    struct fairshare_leaf *l = e->group->leaf;
     struct running_job *r = mem_new(sizeof *r);
     reservation_started(s, e, place);
     leave_pending(s, e);
@@ -265,11 +265,11 @@ void sched_start(struct sched *s, uint64_t id, const struct placement *place, ui
     if (place)
         placement_copy(place, &r->place);
     r->held_ppm = place ? charge_dominant_ppm(place) : share_ppm;
-    r->share_ppm = (uint64_t)((double)share_ppm * e->shape->class->charge + 0.5);
+    r->share_ppm = (uint64_t)((double)share_ppm * e->group->qos->charge + 0.5);
     r->since_us = since_us;
     run_put(s, e, r);
     node_job_started(s, e);
-    limit_counters_charge(e->shape, &r->place);
+    limit_counters_charge(e->group, &r->place);
     l->running_ppm += r->share_ppm;
     l->held_ppm += r->held_ppm;
     preempt_started(s, e);
@@ -294,10 +294,10 @@ void sched_requeue(struct sched *s, uint64_t id, int64_t at_us)
         return;
     stop_running(s, e, at_us);
     e->level = level_of(s, e);
-    limit_counters_add_pending(e->shape, 1);
-    e->shape->leaf->pending++;
+    limit_counters_add_pending(e->group, 1);
+    e->group->leaf->pending++;
     s->pending++;
-    put_in_line(s, e);
+    enqueue(s, e);
 }
 
 void sched_set_time_limit(struct sched *s, uint64_t id, int64_t limit_us)
@@ -320,7 +320,7 @@ size_t sched_running(const struct sched *s)
     return s->running;
 }
 
-/* ---- handing in ------------------------------------------------------------ */
+/* ---- admission ---- */
 
 static int refuse(const struct limit_excess *x, int64_t frees_us, struct now now,
                   struct reason *ret_why)
@@ -339,12 +339,13 @@ int sched_admit(struct sched *s, const struct inventory *inv, const struct sched
                 struct now now, struct reason *ret_why)
 {
     struct fit_query q = { .request = job->request };
-    struct job_group sh = { .question = &q };
+    struct job_group sh = { .query = &q };
     struct account *a = map_get_name(&s->accounts_by_name, job->account);
     struct sched_qos *c = sched_qos_find(s, job->qos && *job->qos ? job->qos : QOS_DEFAULT);
-    auto_free struct limit_counter **meters = limit_counters_find(s, a, c, job, &sh.meter_count);
+    auto_free struct limit_counter **counters =
+        limit_counters_find(s, a, c, job, &sh.counter_count);
     int64_t frees_us = INT64_MAX;
-    sh.meters = meters;
+    sh.counters = counters;
     node_refresh(s, inv);
     int r = sched_node_check(s, job, ret_why);
     if (r < 0)
@@ -353,9 +354,9 @@ int sched_admit(struct sched *s, const struct inventory *inv, const struct sched
     short_job_reserve_refresh(s, inv, true);
     struct limit_excess x = limit_counters_check_submit(
         &sh, job->limit_us, job->tasks ? job->tasks : 1, now.boot_us, &frees_us);
-    if (!x.meter)
+    if (!x.counter)
         x = limit_counters_check_possible(&sh);
-    return x.meter ? refuse(&x, frees_us, now, ret_why) : 0;
+    return x.counter ? refuse(&x, frees_us, now, ret_why) : 0;
 }
 
 size_t sched_bytes(const struct sched *s)
@@ -365,10 +366,10 @@ size_t sched_bytes(const struct sched *s)
         bytes += sizeof(struct account) + strlen(s->accounts[i]->name) + 1;
     for (size_t i = 0; i < s->leaf_count; i++) {
         bytes += sizeof(struct fairshare_leaf);
-        for (const struct job_group *sh = s->leaves[i]->shapes; sh; sh = sh->next)
-            bytes += sizeof *sh + sh->meter_count * sizeof(struct limit_counter *);
+        for (const struct job_group *sh = s->leaves[i]->groups; sh; sh = sh->next)
+            bytes += sizeof *sh + sh->counter_count * sizeof(struct limit_counter *);
     }
-    for (const struct fit_query *q = s->questions; q; q = q->next)
+    for (const struct fit_query *q = s->queries; q; q = q->next)
         bytes += sizeof *q + q->waiting.alloc * sizeof *q->waiting.items;
     bytes += s->queries_by_hash.alloc * sizeof *s->queries_by_hash.entries;
     bytes += s->tree_alloc * sizeof *s->tree + s->line_alloc * sizeof *s->line;

@@ -1,3 +1,4 @@
+/* The per-user soft limit. */
 #include "core/sched/soft_limit.h"
 
 #include "core/sched/long_jobs.h"
@@ -10,38 +11,38 @@ void soft_limit_invalidate(struct sched *s)
 
 void soft_limit_refresh(struct sched *s, const struct inventory *inv)
 {
-    uint64_t part = s->fence.each_user.compute_part_ppm;
+    uint64_t part = s->limit_scope.each_user.compute_part_ppm;
     uint64_t max = part * limit_counters_gpu_total(inv, false);
     if (part)
         s->soft_limit.max_ppm = max > PPM ? max : PPM;
     long_jobs_update(s, inv);
 }
 
-/* What counts of its user, on the whole server. */
+/* Returns the server-wide counter of the group's user. */
 static const struct limit_counter *of_user(const struct sched *s, const struct job_group *sh)
 {
     uint32_t i = 0;
-    while (i < sh->meter_count && sh->meters[i]->limits != &s->fence.each_user)
+    while (i < sh->counter_count && sh->counters[i]->limits != &s->limit_scope.each_user)
         i++;
-    return i < sh->meter_count ? sh->meters[i] : NULL;
+    return i < sh->counter_count ? sh->counters[i] : NULL;
 }
 
-/* By what it takes at least. */
+/* Judged by the job's minimum demand. */
 static bool is_over(const struct sched *s, const struct limit_counter *m,
                     const struct job_group *sh)
 {
-    uint64_t asks = sh->question->need.compute_ppm;
+    uint64_t asks = sh->query->need.compute_ppm;
     return m && asks && m->compute_ppm && m->compute_ppm + asks > s->soft_limit.max_ppm;
 }
 
-/* Does it wait for cards that it may have? One that no card here can serve does not. */
+/* True if the group waits for GPUs within its limits. Jobs that can never fit do not count. */
 static bool waits_within(struct sched *s, const struct inventory *inv, const struct job_group *sh,
                          const struct limit_counter *m)
 {
-    if (!sh->first || sh->question->never)
+    if (!sh->first || sh->query->never)
         return false;
-    fit_query_refresh(s, inv, sh->question);
-    return sh->question->need.compute_ppm && !is_over(s, m, sh) && !limit_counters_check(sh).meter;
+    fit_query_refresh(s, inv, sh->query);
+    return sh->query->need.compute_ppm && !is_over(s, m, sh) && !limit_counters_check(sh).counter;
 }
 
 static void find_waiting(struct sched *s, const struct inventory *inv)
@@ -50,7 +51,7 @@ static void find_waiting(struct sched *s, const struct inventory *inv)
     l->looked = true;
     l->waits[0] = l->waits[1] = NULL;
     for (size_t i = 0; i < s->leaf_count; i++)
-        for (const struct job_group *sh = s->leaves[i]->first ? s->leaves[i]->shapes : NULL; sh;
+        for (const struct job_group *sh = s->leaves[i]->first ? s->leaves[i]->groups : NULL; sh;
              sh = sh->next) {
             const struct limit_counter *m = of_user(s, sh);
             if (!m || m == l->waits[0] || !waits_within(s, inv, sh, m))
@@ -66,7 +67,7 @@ bool soft_limit_exceeded(struct sched *s, const struct inventory *inv, const str
 {
     if (!s->soft_limit.max_ppm)
         return false;
-    fit_query_refresh(s, inv, sh->question);
+    fit_query_refresh(s, inv, sh->query);
     const struct limit_counter *m = of_user(s, sh);
     if (!is_over(s, m, sh))
         return false;
@@ -74,10 +75,10 @@ bool soft_limit_exceeded(struct sched *s, const struct inventory *inv, const str
         find_waiting(s, inv);
     const struct limit_counter *waits = s->soft_limit.waits[s->soft_limit.waits[0] == m];
     if (waits && ret_over)
-        *ret_over = (struct limit_excess){ .meter = m,
+        *ret_over = (struct limit_excess){ .counter = m,
                                            .kind = LIMIT_COMPUTE,
                                            .used = m->compute_ppm,
-                                           .asks = sh->question->need.compute_ppm,
+                                           .asks = sh->query->need.compute_ppm,
                                            .max = s->soft_limit.max_ppm,
                                            .waits = waits->user };
     return waits;

@@ -1,18 +1,19 @@
 /*
- * soft_limit.h - inside sched/: what nobody else can use is lent.
+ * soft_limit.h - a per-user GPU limit that applies only while other users wait. Private to
+ * core/sched.
  *
- * Each user of the server may have a part of the cards, in percent
- * (compute_part_ppm of the limits of each user; one card at least). It counts only
- * while somebody else waits who is within his own part:
- *   - whoever would be over his part starts after all others that can start now, and
- *     only where that delays nobody who has a reservation;
- *   - he has no reservation meanwhile;
- *   - nobody is refused and nobody is stopped for it.
- * Who has nothing runs one job whatever it asks for, so no job waits for ever on its
- * size. Where all who wait are over their parts, the parts decide nothing.
+ * Each user may hold a percentage of the GPUs (compute_part_ppm in the per-user limits; at least
+ * one GPU). The limit applies only while another user who is within it has a pending job. Then:
+ * - a job that would exceed it starts after all other jobs that can start now, and only if it
+ *   delays no reservation;
+ * - such a job has no reservation of its own;
+ * - no job is rejected or stopped because of it.
  *
- * A cycle goes twice through the line: first without those who are over, and when
- * nobody else can start, with them (`open`).
+ * A user who holds nothing may run one job of any size, so no job waits forever because of its
+ * size. If all waiting users are over the limit, it has no effect.
+ *
+ * A cycle passes over the queue twice: first without the jobs that exceed the limit, and then, once
+ * no other job can start, with them (`open`).
  */
 #ifndef DIVVY_CORE_SCHED_SOFT_LIMIT_H
 #define DIVVY_CORE_SCHED_SOFT_LIMIT_H
@@ -20,23 +21,22 @@
 #include "core/sched/limit_counter.h"
 
 struct soft_limit {
-    uint64_t max_ppm; /* a user's part of the cards there are; 0: not limited so */
-    const struct limit_counter
-        *waits[2];          /* of two users with a job that waits within their parts */
-    bool looked;            /* `waits` is that of now */
-    bool long_jobs_current; /* long_jobs_update has run since the last change */
-    bool open;              /* nobody else can start now: they may */
+    uint64_t max_ppm;                     /* the limit, in ppm of one GPU; 0: none */
+    const struct limit_counter *waits[2]; /* up to two users with a pending job within the limit */
+    bool looked;                          /* `waits` is up to date */
+    bool long_jobs_current;               /* long_jobs_update has run since the last change */
+    bool open;                            /* second pass: jobs over the limit may start */
 };
 
-/* Somebody came, went, started or ended. */
+/* Call it when a job is added, removed, started or ended. */
 void soft_limit_invalidate(struct sched *s);
-/* Measures the part by the cards that take jobs; calls long_jobs_update. */
+/* Sizes the limit from the GPUs that accept jobs, and calls long_jobs_update. */
 void soft_limit_refresh(struct sched *s, const struct inventory *inv);
-/* Would one more job of this shape be over its user's part, while somebody else waits? */
+/* True if another job of this group would exceed its user's limit while another user waits. */
 bool soft_limit_exceeded(struct sched *s, const struct inventory *inv, const struct job_group *sh,
                          struct limit_excess *ret_over);
-/* The same, unless nobody else can start in this cycle. */
+/* The same, but false during the second pass. */
 bool soft_limit_defers(struct sched *s, const struct inventory *inv, const struct job_group *sh);
-/* All others were tried: true once in a cycle, where that lets anybody else try. */
+/* Begins the second pass. Returns false if it has already begun or does not apply. */
 bool soft_limit_relax(struct sched *s);
 #endif

@@ -1,3 +1,4 @@
+/* Start estimates for jobs without a reservation. */
 #include "core/sched/start_estimate.h"
 
 #include <string.h>
@@ -32,15 +33,15 @@ const struct reservation *start_estimate_find(const struct sched *s, const struc
     return NULL;
 }
 
-/* Books those behind the others; those of whom nobody can say when they start are passed over. */
-static void book_behind(struct sched *s, const struct inventory *inv, struct now now)
+/* Adds tentative reservations after the real ones, and skips jobs whose start time is unknown. */
+static void reserve_tentatively(struct sched *s, const struct inventory *inv, struct now now)
 {
     struct entry *e;
     auto_free struct priority_key *heads = priority_heads(s, inv, now);
     size_t asked = s->timed_reservations.count + (s->reservation.entry != NULL);
     for (; asked < SCHED_ESTIMATES_MAX && (e = priority_first_head(s, heads));
          priority_next_head(s, inv, heads, e, now)) {
-        struct fit_query *q = e->shape->question;
+        struct fit_query *q = e->group->query;
         if (q->undated == s->cycle)
             continue;
         if (!reservation_push_tentative(s, inv, e, now))
@@ -63,7 +64,7 @@ bool sched_estimate_starts(struct sched *s, const struct inventory *inv, struct 
     untimed_reservation_refresh(s, inv);
     short_job_reserve_refresh(s, inv, false);
     soft_limit_refresh(s, inv);
-    book_behind(s, inv, now);
+    reserve_tentatively(s, inv, now);
     f->count = s->timed_reservations.count - kept;
     for (size_t i = f->count; i > 0; i--)
         f->list[i - 1] = reservation_pop_tentative(s);

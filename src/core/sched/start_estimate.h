@@ -1,10 +1,10 @@
 /*
- * start_estimate.h - inside sched/: starts that are told and not kept.
+ * start_estimate.h - start times that are reported but not reserved. Private to core/sched.
  *
- * Every start that is kept costs the others something: cards are cleared for it, and whose turn
- * comes first by then has to wait. So by default one is kept. Those behind want to know theirs
- * all the same: where somebody asks, each gets the first start that those before it would let it
- * have, as if it were booked (reservation.h). That is written down, and then nothing is kept of it.
+ * Every reservation has a cost: GPUs drain for it, and jobs that gain priority in the meantime must
+ * wait. So by default there is only one. The jobs behind it get estimates on demand: each is given
+ * the earliest start that the jobs before it would allow, as if it had a reservation
+ * (reservation.h). The results are recorded, and the tentative reservations are removed.
  */
 #ifndef DIVVY_CORE_SCHED_START_ESTIMATE_H
 #define DIVVY_CORE_SCHED_START_ESTIMATE_H
@@ -12,15 +12,15 @@
 #include "core/sched/reservation.h"
 
 struct start_estimates {
-    struct reservation list[SCHED_ESTIMATES_MAX]; /* whose turn comes first is before the others */
+    struct reservation list[SCHED_ESTIMATES_MAX]; /* in priority order */
     size_t count;
-    uint64_t cycle; /* after which they were planned */
+    uint64_t cycle; /* the cycle after which they were computed */
 };
 
 void start_estimates_clear(struct sched *s);
-/* That job has a start by now that is kept, or does not wait any more. */
+/* Call it when the job gets a reservation or stops waiting. */
 void start_estimate_drop(struct sched *s, const struct entry *e);
-/* Its start; NULL: none is told. */
+/* Returns the job's estimate, or NULL. */
 const struct reservation *start_estimate_find(const struct sched *s, const struct entry *e);
 
 #endif

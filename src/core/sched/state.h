@@ -1,17 +1,17 @@
 /*
- * state.h - inside sched/: accounts, shapes, questions, and the state of a cycle.
+ * state.h - the scheduler's accounts, job groups, queries and per-cycle state. Private to
+ * core/sched.
  *
- * A question is a request as plan/ is asked: shared by all accounts, asked at
- * most twice a cycle when the answer is no. Requests that come to the same
- * profiles on these boards have the same answer: plan/ is asked for one of them
- * (`refused` remembers it), and once all starts that may be kept are, one that
- * was tried speaks for the others. So a thousand sizes are asked about and tried
- * as often as the profiles there are. What remains of their number is a glance
- * at each shape of whose turn it is; and while more starts may be kept, each
- * size is tried, since it may be the one to get one.
- * What a job says of CPUs and memory is part of its question, and no matter to plan/. A
- * shape is one account's jobs with the same question, as nice as each other. Both live as long
- * as a job refers to them.
+ * A query (struct fit_query) is a distinct request, shared by all accounts. It includes the
+ * requested CPUs and RAM, which core/plan ignores. A job group is the jobs of one fair-share leaf
+ * with the same query, QOS, limits and nice value. Both exist as long as a job refers to them.
+ *
+ * A query that does not fit is evaluated at most twice per cycle. Requests that resolve to the same
+ * profiles on the installed GPU models have the same signature and the same result, so core/plan is
+ * called for only one of them (`refused` caches the result). Once all reservation slots are taken,
+ * one query that was tried represents all equivalent ones. So a thousand different sizes cost about
+ * as many searches as there are profiles, plus a brief check of each group of the leaf that is
+ * next. While reservation slots remain, each size is tried, because it may get one.
  */
 #ifndef DIVVY_CORE_SCHED_STATE_H
 #define DIVVY_CORE_SCHED_STATE_H
@@ -29,91 +29,94 @@
 #include "core/sched/victim_search.h"
 
 enum fit_result {
-    FIT_UNKNOWN = 0, /* not asked since the cycle began, or it fitted */
-    FIT_SHORT_ONLY,  /* fits for a while only: limits up to short_us may try */
+    FIT_UNKNOWN = 0, /* not evaluated in this cycle, or it fitted */
+    FIT_SHORT_ONLY,  /* fits only briefly: time limits up to short_us may be tried */
     FIT_NOT_NOW,
     FIT_NEVER,
 };
 
-/* What the least demanding way to serve a request takes, on the boards there are. */
+/* The least that a request can consume on the installed GPU models. */
 struct gpu_demand {
-    uint64_t compute_ppm, mem_ppm, dominant_ppm; /* of one card, all its tasks together */
-    uint32_t gpus;                               /* whole ones */
+    uint64_t compute_ppm, mem_ppm, dominant_ppm; /* of one GPU, summed over all tasks */
+    uint32_t gpus;                               /* whole GPUs */
 };
 
 struct fit_query {
     struct request request;
-    struct node_need said; /* of the machine beside */
+    struct node_need requested; /* the node resources requested explicitly */
     uint64_t hash;
-    struct fit_query *same_hash;     /* the next with it */
-    struct fit_query *next, *before; /* all of them */
-    uint32_t shapes;                 /* that ask it */
-    struct heap waiting;             /* those of them with pending jobs, by their shortest limit */
-    uint32_t booked;                 /* of its jobs, those that have a booking */
-    uint64_t undated; /* the cycle in which nobody could say when one more would start */
-    uint64_t cycle;   /* in which `answer` was given */
+    struct fit_query *same_hash;     /* the next query with the same hash */
+    struct fit_query *next, *before; /* list of all queries */
+    uint32_t groups;                 /* number of groups that use it */
+    struct heap waiting;             /* its groups with pending jobs, by shortest time limit */
+    uint32_t booked;                 /* number of its jobs that have a reservation */
+    uint64_t undated; /* the cycle in which no start time was found for another job */
+    uint64_t cycle;   /* the cycle in which `answer` was set */
     enum fit_result answer;
-    bool never; /* no card here can serve it, by its last answer of any cycle */
+    bool never; /* the latest result, of any cycle, was FIT_NEVER */
     int64_t short_us;
-    uint64_t heard;      /* as s->spoken: `answer` is that of one who speaks for it; 0: its own */
-    uint64_t gpu_models; /* the boards for which `sense` was found out; 0: not yet */
-    uint64_t sense;      /* what it comes to on them: the same for "18G" and "18.5G" */
+    uint64_t copied_serial; /* s->representative_serial if `answer` was copied; else 0 */
+    uint64_t gpu_models;    /* hash of the GPU models that `signature` is for; 0: none yet */
+    uint64_t signature;     /* hash of the matching profiles: equal for "18G" and "18.5G" */
     struct gpu_demand need;
 };
 
-/* What a cycle looks at comes first: one line of the cache for most. */
+/* The fields that a cycle reads come first, so most groups cost one cache line. */
 struct job_group {
-    struct job_group *next; /* of the leaf */
-    struct fit_query *question;
-    struct sched_qos *class;
-    struct entry *first;  /* its first in line; NULL: nothing pending */
-    uint64_t first_order; /* its place */
-    int64_t shortest_us;  /* the least limit of those pending; INT64_MAX: none */
-    uint64_t limited;     /* the cycle in which a limit stopped it */
-    uint32_t slot;        /* in question->waiting */
-    uint32_t booked;      /* of its jobs, those that have a booking */
-    uint32_t meter_count;
+    struct job_group *next; /* the next group of the leaf */
+    struct fit_query *query;
+    struct sched_qos *qos;
+    struct entry *first;  /* its first pending job; NULL: none */
+    uint64_t first_order; /* the queue position of `first` */
+    int64_t shortest_us;  /* the shortest pending time limit; INT64_MAX: none */
+    uint64_t limited;     /* the cycle in which a limit blocked it */
+    uint32_t slot;        /* index in query->waiting */
+    uint32_t booked;      /* number of its jobs that have a reservation */
+    uint32_t counter_count;
     uint32_t nice; /* of all its jobs */
     struct fairshare_leaf *leaf;
-    struct limit_counter **meters; /* what its jobs count against: see limit_counter.h */
-    struct entry *root;            /* pending */
-    struct entry *within; /* the first in line for limits from its own up to… NULL: not known */
-    int64_t within_until_us; /* …this, without it */
-    int64_t within_us;       /* its own */
-    uint32_t jobs;           /* in any state */
+    struct limit_counter **counters; /* see limit_counter.h */
+    struct entry *root;              /* tree of pending jobs */
+    struct entry *within;            /* cached result of job_group_first_within; NULL: none */
+    int64_t within_until_us;         /* the cache is valid for limits below this */
+    int64_t within_us;               /* and at or above this */
+    uint32_t jobs;                   /* number of jobs in any state */
 };
 
-/* What runs of a leaf, by attained service: so that most questions end before a search. */
+/*
+ * A leaf's running jobs by level of attained service. This rules out most preemptions without a
+ * search.
+ */
 struct service_levels {
     uint64_t ppm[SCHED_LAS_MAX + 1];
-    uint64_t last_order[SCHED_LAS_MAX + 1]; /* the greatest place in line */
+    uint64_t last_order[SCHED_LAS_MAX + 1]; /* the highest queue position */
 };
 
-/* Who has a share of his own and jobs: a user in an account, or a whole account. */
+/* A leaf of the fair-share tree: a user in an account, or a whole account. */
 struct fairshare_leaf {
     struct account *account;
-    char *user; /* NULL: everybody in the account */
+    char *user; /* NULL: the whole account */
     uid_t uid;
-    uint32_t index; /* order of making, over all leaves */
-    uint32_t node;  /* in the share tree */
+    uint32_t index; /* creation order among all leaves */
+    uint32_t node;  /* index in the fair-share tree */
     double weight;
     double used_gpu_us; /* as of stamp_us */
     int64_t stamp_us;
-    uint64_t running_ppm;         /* as they are charged */
-    uint64_t held_ppm;            /* of cards, by its running jobs */
-    uint64_t leaving_ppm;         /* of it, by those that are told to go */
-    double due;                   /* its part of all cards; after take_stock (preempt.c) */
-    struct service_levels levels; /* after take_stock (preempt.c) */
-    uint32_t running, pending;    /* pending: held ones too */
-    struct job_group *shapes;
-    struct entry *first; /* first in line over its shapes; NULL: nothing pending that is not held */
-    uint64_t line;       /* the line that it stands in… */
-    size_t at;           /* …and where it came in */
+    uint64_t running_ppm; /* as charged */
+    uint64_t held_ppm;    /* GPU fractions held by its running jobs */
+    uint64_t leaving_ppm; /* the part held by jobs that are being stopped */
+    double due;           /* its fair fraction of all GPUs; set by update_holdings (preempt.c) */
+    struct service_levels levels; /* set by update_holdings (preempt.c) */
+    uint32_t running, pending;    /* `pending` includes held jobs */
+    struct job_group *groups;
+    struct entry *first; /* first over all its groups; NULL: no pending job that is not held */
+    uint64_t line;       /* heap_serial of the heap that contains it */
+    size_t at;           /* its index when it was added to that heap */
 };
 
-/* What decides of a job's turn, and no more: it is not read where its shape knows. */
+/* The sort key of a job, copied so that a comparison rarely reads the job itself. */
 struct priority_key {
-    struct entry *entry; /* NULL: nobody, or not looked for yet */
+    struct entry *entry; /* NULL: none, or not yet determined */
     uint32_t tier, level;
     double points;
     uint64_t order;
@@ -121,49 +124,48 @@ struct priority_key {
 
 struct priority_heap_item {
     struct fairshare_leaf *leaf;
-    struct priority_key
-        best; /* of its candidates when it was last looked at, or what they could be */
+    struct priority_key best; /* its best candidate when last examined, or an upper bound */
 };
 
 struct account {
     char *name;
     struct account *parent; /* NULL: top */
-    uint32_t index;         /* order of making */
+    uint32_t index;         /* creation order */
     uint32_t depth, node;
     enum sched_account_policy inside;
     double weight;
     struct sched_user_weight *user_shares; /* owned, with their names */
     size_t user_share_count;
     struct map leaves; /* by uid; one with key 0 where `inside` is not ACCOUNT_POLICY_USERS */
-    struct limit_scope fence;
+    struct limit_scope limit_scope;
 };
 
-/* A class of jobs; see core/job/qos.h. */
+/* A QOS; see core/job/qos.h. */
 struct sched_qos {
     char *name;
     uint32_t index, priority;
-    bool set; /* somebody said what it is */
+    bool set; /* configured by sched_set_qos */
     double charge;
-    uint64_t preempts;   /* bits: indices of classes whose running jobs it may push out */
-    uint32_t height;     /* above the highest of those whose jobs go for its own; 0: none do */
-    int preempt, signal; /* how its own jobs go: enum qos_preempt */
+    uint64_t preempts;   /* bit mask of the QOS indices whose jobs it may preempt */
+    uint32_t height;     /* 1 more than the highest QOS that it preempts; 0: none */
+    int preempt, signal; /* how its own jobs are preempted: enum qos_preempt */
     int64_t grace_us;
-    uint64_t held_ppm; /* after take_stock (preempt.c) */
-    uint64_t cardless; /* jobs that run without cards; as the last */
-    struct limit_scope fence;
+    uint64_t held_ppm;     /* set by update_holdings (preempt.c) */
+    uint64_t gpuless_jobs; /* running jobs without a GPU; set with held_ppm */
+    struct limit_scope limit_scope;
 };
 
-/* Cards that are kept for one of whom nobody can say when he starts; the others are bookings. */
+/* GPUs reserved for a job whose start time is unknown. There is at most one; see sched.h. */
 struct untimed_reservation {
-    struct entry *entry; /* NULL: nobody has one */
-    uint64_t serial;     /* its turn among those with a booking */
-    int64_t short_us;    /* limits up to this may still use the cards */
+    struct entry *entry; /* NULL: no untimed reservation */
+    uint64_t serial;     /* its position among the timed reservations */
+    int64_t short_us;    /* jobs with a time limit up to this may backfill the GPUs */
     size_t *gpus;        /* indices in the inventory of the cycle */
-    uint32_t *ordinals;  /* the same cards, by what stays the same */
+    uint32_t *ordinals;  /* the same GPUs by ordinal, which is stable */
     size_t count, alloc, ordinal_alloc;
 };
 
-/* Counted cards that are kept for a job that waits. */
+/* A reservation on counted GPUs. */
 struct counted_reservation {
     int64_t from_us, until_us;
     uint32_t gpus;
@@ -174,239 +176,257 @@ struct sched {
     struct sched_policy policy;
     struct entries entries;
     struct map accounts_by_name;
-    struct account **accounts; /* in order of making */
+    struct account **accounts; /* in creation order */
     size_t account_count, account_alloc;
-    struct fairshare_leaf **leaves; /* in order of making */
+    struct fairshare_leaf **leaves; /* in creation order */
     size_t leaf_count, leaf_alloc;
-    struct sched_qos **classes; /* the first is the one of jobs that name none */
-    size_t class_count, class_alloc;
-    struct limit_scope fence;         /* of the whole server */
-    struct limit_scope keep;          /* around all that is neither short nor attached */
+    struct sched_qos **qos_list; /* the first is the default QOS */
+    size_t qos_count, qos_alloc;
+    struct limit_scope limit_scope;   /* of the whole server */
+    struct limit_scope keep;          /* covers all jobs that are neither short nor interactive */
     struct limit_scope long_jobs;     /* see long_jobs.h */
     struct limit_scope multiday_jobs; /* see long_jobs.h */
     struct soft_limit soft_limit;
     struct fairtree_node *tree; /* accounts, parents first, then leaves */
     size_t tree_alloc;
-    bool tree_stale; /* somebody came, or got another weight or parent */
-    struct fit_query *questions;
-    size_t question_count;
-    struct map queries_by_hash; /* the first with each */
-    struct heap held;           /* by the time at which they are released */
-    struct entry *runs;         /* list of running ones */
+    bool tree_stale; /* a node was added, or its weight or parent changed */
+    struct fit_query *queries;
+    size_t query_count;
+    struct map queries_by_hash; /* the first query with each hash */
+    struct heap held;           /* by release time */
+    struct entry *runs;         /* list of running jobs */
     size_t pending, running;
 
-    uint64_t cycle;                  /* rises also where one begins anew… */
-    uint64_t begun;                  /* …since it was this */
-    unsigned int rounds;             /* how often one question went round */
-    struct priority_heap_item *line; /* of this cycle: a heap, whose turn it is first */
+    uint64_t cycle;                  /* also incremented when a cycle restarts */
+    uint64_t begun;                  /* the value of `cycle` at the last sched_cycle */
+    unsigned int rounds;             /* restarts within one sched_next */
+    struct priority_heap_item *line; /* heap of leaves, highest priority first */
     size_t line_count, line_alloc;
-    uint64_t heap_serial;  /* lines so far */
-    uint64_t heap_cycle;   /* in which one was made last */
-    bool heap_stale;       /* something started: the shares are others now */
-    bool rank_stale;       /* and the tree was not ranked since */
-    bool heap_has_blocked; /* answers came since it was made: it holds more than can be tried */
-    size_t heap_misses;    /* looks since then at leaves that were not first after all */
-    size_t gpus;           /* of the inventory of this cycle */
-    struct map refused;    /* of this cycle and reservation: what was not served, by sense */
-    struct map representatives; /* and whose answer does for all that come to the same */
-    uint64_t spoken;            /* counts how often that changed, from 1 */
-    uint64_t gpu_models;        /* of the inventory of this cycle; 0: not looked at yet */
-    bool holder_asked;          /* in this cycle; of those with a booking too */
-    bool passed_over;           /* somebody did not fit in this cycle */
+    uint64_t heap_serial;  /* number of heaps built so far */
+    uint64_t heap_cycle;   /* the cycle in which the last one was built */
+    bool heap_stale;       /* priorities have changed since it was built */
+    bool rank_stale;       /* the fair-share tree needs ranking */
+    bool heap_has_blocked; /* some of its leaves may have no candidate left */
+    size_t heap_misses;    /* leaves examined since then that were not first after all */
+    size_t gpus;           /* number of GPUs in this cycle's inventory */
+    struct map refused;    /* failed placements by signature; cleared when reservations change */
+    struct map representatives;     /* queries whose result applies to all equivalent ones */
+    uint64_t representative_serial; /* incremented when that map changes; from 1 */
+    uint64_t gpu_models;            /* hash of this cycle's GPU models; 0: not yet computed */
+    bool reservations_tried;        /* the jobs with reservations were tried in this cycle */
+    bool passed_over;               /* a job did not fit in this cycle */
     struct untimed_reservation reservation;
     struct reservations timed_reservations;
     struct start_estimates estimates;
     struct counted_reservation *planned; /* in this cycle (backfill_counted.c) */
     size_t planned_count, planned_alloc;
-    struct entry *claim;    /* others are stopped for it: it goes first; NULL: nobody */
-    uint64_t claim_planned; /* the cycle in which counted cards were kept for it last */
+    struct entry *claim;    /* the preemptor, which starts first; NULL: none */
+    uint64_t claim_planned; /* the last cycle in which counted GPUs were reserved for it */
     int64_t crossing_us;    /* no running job passes a threshold of service before this */
-    bool holdings_current;  /* what leaves and classes hold is that of now */
+    bool holdings_current;  /* the holdings of leaves and QOS are up to date */
     struct node node;
-    enum gpu_restriction *bans; /* reserved cards, for place/ */
+    enum gpu_restriction *bans; /* the GPUs of the untimed reservation, for core/plan */
     size_t ban_alloc;
 };
 
 /* ---- accounts, leaves, the tree (account.c) ---- */
 
-struct account *account_get(struct sched *s, const char *name); /* made when it is not there */
-/* The leaf that pays for this user's jobs in that account; made when it is not there. */
+struct account *account_get(struct sched *s, const char *name); /* creates it if missing */
+/* Returns the leaf that is charged for this user's jobs in the account. Creates it if missing. */
 struct fairshare_leaf *fairshare_leaf_get(struct sched *s, struct account *a, uid_t uid,
                                           const char *user);
 void fairshare_leaf_settle(const struct sched *s, struct fairshare_leaf *l, int64_t now_us);
-/* Gives back what it has paid for a share of `ppm` since then. */
+/* Refunds what was charged for an allocation of `ppm` after `since_us`. */
 void fairshare_leaf_refund(const struct sched *s, struct fairshare_leaf *l, uint64_t ppm,
                            int64_t since_us);
-/* Settles all, and ranks the tree by what they have used and what runs. */
+/* Settles all usage, and ranks the tree by usage and running jobs. */
 void fairshare_rank(struct sched *s, int64_t now_us);
 void account_free(struct account *a);
 void fairshare_leaf_free(struct fairshare_leaf *l);
 
-/* ---- classes (qos.c) ---- */
+/* ---- QOS (qos.c) ---- */
 
-struct sched_qos *sched_qos_get(struct sched *s, const char *name); /* made when it is not there */
+struct sched_qos *sched_qos_get(struct sched *s, const char *name); /* creates it if missing */
 struct sched_qos *sched_qos_find(const struct sched *s, const char *name); /* NULL: there is none */
 void sched_qos_free(struct sched_qos *c);
 
-/* ---- whose turn it is (priority.c) ---- */
+/* ---- priority (priority.c) ---- */
 
-/* What decides between jobs, in this order: tier, (level), points, order. */
+/* Jobs are compared by tier, (level,) points and queue position. */
 struct job_priority {
     uint32_t tier;
     double factor, age, size; /* 0 to 1 each */
     double points;            /* their sum, weighted */
 };
-/* Somebody came, went or started, or time passed: another line, and other ranks. */
+/* Marks the heap and the ranking as stale, after a job event or when time has passed. */
 void priority_invalidate(struct sched *s);
-/* Ranks the tree, unless that was done since the shares changed; counts the cards. */
+/* Ranks the tree and counts the GPUs, if the ranking is stale. */
 void priority_refresh(struct sched *s, const struct inventory *inv, struct now now);
-/* After priority_refresh or fairshare_rank, and fit_query_refresh for its question. */
+/* Requires priority_refresh or fairshare_rank, and fit_query_refresh for the job's query. */
 struct job_priority priority_of(const struct sched *s, const struct entry *e, int64_t now_us);
-/* By tier, attained service where they share, points, and place in line; as priority_of. */
+/*
+ * Compares by tier, attained service (within a leaf), points and position. Requirements as above.
+ */
 bool priority_before(const struct sched *s, struct entry *a, struct entry *b, int64_t now_us);
-/* The first in line of those that can still be tried in this cycle; NULL: none. */
+/* Returns the highest-priority job that can still be tried in this cycle, or NULL. */
 struct entry *priority_next(struct sched *s, const struct inventory *inv, struct now now);
-/* The first in line of those that ask the same, of that limit at most; NULL: none. */
+/* Returns the highest-priority job with this query and at most this time limit, or NULL. */
 struct entry *priority_first_of_query(struct sched *s, const struct inventory *inv,
                                       const struct fit_query *q, int64_t limit_us, struct now now);
 /*
- * The first in line of all that have no booking; NULL: there is none to be had. `than`: of those
- * that go before that one whatever the shares are; NULL: of all.
+ * Returns the highest-priority job that could get a reservation and has none, or NULL. If `than` is
+ * not NULL, only jobs that outrank it are considered.
  */
 struct entry *priority_first_unreserved(struct sched *s, const struct inventory *inv,
                                         const struct entry *than, struct now now);
-/* The same for several in a row: the first of each leaf, which the caller frees; … */
+/* The same as an iteration. Returns the first such job of each leaf; the caller frees the array. */
 struct priority_key *priority_heads(struct sched *s, const struct inventory *inv, struct now now);
-/* …the first of these, NULL: none; … */
+/* Returns the best of the heads, or NULL. */
 struct entry *priority_first_head(const struct sched *s, const struct priority_key *heads);
-/* …and that one has a booking by now, or can have none: the next of its leaf takes its place. */
+/* Replaces `e`, which now has a reservation or cannot get one, with the next job of its leaf. */
 void priority_next_head(struct sched *s, const struct inventory *inv, struct priority_key *heads,
                         const struct entry *e, struct now now);
-/* Does the class of `a` let it go before `b` whatever the shares are? */
+/* True if the QOS of `a` has a higher priority than that of `b`, which overrides fair-share. */
 bool priority_outranks(const struct entry *a, const struct entry *b);
 
-/* ---- jobs that are alike (job_group.c) ---- */
+/* ---- job groups (job_group.c) ---- */
 
-/* Of a job of that leaf; made when it is not there. To be dropped once for each job. */
+/* Returns the job's group, and creates it if missing. Call job_group_drop once per job. */
 struct job_group *job_group_get(struct sched *s, struct fairshare_leaf *l,
                                 const struct sched_job *job);
 void job_group_drop(struct sched *s, struct job_group *sh);
-/* Below 0: all jobs of `a` go before those of `b`, whatever the shares are; 0: neither do. */
+/*
+ * Negative if all jobs of `a` precede those of `b` regardless of fair-share; 0 if neither group
+ * does.
+ */
 int job_group_compare(const struct job_group *a, const struct job_group *b);
-/* May others of its leaf go before its jobs although their turn between leaves comes later? */
+/* True if the order within its leaf can differ from the order between leaves (nice or LAS). */
 bool job_group_has_local_priority(const struct job_group *sh);
-/* It comes into line: what is kept for those whom it goes before is given up. */
+/* Called when `e` is queued. Drops or suspends the reservations of the jobs that it precedes. */
 void job_group_overtake(struct sched *s, const struct entry *e);
 
-/* Its own, else that of one who speaks for it; then short_us is that one's too. */
+/* Returns the query's own result, or that of its representative (including short_us). */
 enum fit_result fit_query_result(const struct sched *s, struct fit_query *q);
 void fit_query_set_result(struct sched *s, struct fit_query *q, enum fit_result answer,
                           int64_t short_us);
 
-/* Pending and not held: in and out of its shape's tree. */
+/* Insert into and remove from the group's tree of pending jobs that are not held. */
 void job_group_enqueue(struct entry *e);
 void job_group_dequeue(struct entry *e);
-/* The first in line with a limit of at most this; there is one. Remembers it. */
+/* Returns the first job with at most this time limit, which must exist. The result is cached. */
 struct entry *job_group_first_within(struct job_group *sh, int64_t limit_us);
 
-/* ---- questions to plan/, each sense once (query_cache.c) ---- */
+/* ---- cached calls to core/plan (query_cache.c) ---- */
 
-void query_cache_clear(struct sched *s); /* a new cycle, or another reservation */
+void query_cache_clear(struct sched *s); /* for a new cycle or a changed reservation */
 /*
- * Its answer does for all that come to the same, until it gets another or query_cache_clear. To be said
- * where no more starts can be kept (reservation_slot_available): then to try one of them would change nothing.
+ * Makes the query's result apply to all equivalent queries, until the result changes or the cache
+ * is cleared. Call it only when no reservation slot is left (reservation_slot_available), because
+ * then trying the others would change nothing.
  */
 void query_cache_set_representative(struct sched *s, const struct inventory *inv,
                                     struct fit_query *q);
-/* It does no more. */
+/* Undoes query_cache_set_representative. */
 void query_cache_drop_representative(struct sched *s, const struct fit_query *q);
-/* Who speaks for it; NULL: nobody. */
+/* Returns the representative of the query, or NULL. */
 const struct fit_query *query_cache_representative(const struct sched *s,
                                                    const struct fit_query *q);
-/* Brings sense and need up to date with the boards of this inventory. */
+/* Updates `signature` and `need` for the GPU models in this inventory. */
 void fit_query_refresh(struct sched *s, const struct inventory *inv, struct fit_query *q);
-/* For a limit of that level (reservation.h), and with cards that are kept or without. */
+/*
+ * Places the query for a time limit of that level (reservation.h). `with_bans` excludes the GPUs of
+ * the untimed reservation.
+ */
 enum place_verdict fit_query_place(struct sched *s, const struct inventory *inv,
                                    struct fit_query *q, const struct job_group *starting,
                                    size_t level, bool with_bans, struct now now,
                                    struct sched_decision *ret);
-/* Whether it fits, as if there were no reservations. */
+/* Tests whether it fits when reservations are ignored. */
 enum place_verdict fit_query_place_unreserved(struct sched *s, const struct inventory *inv,
                                               struct fit_query *q);
-/* As reservation_create, else untimed_reservation_create, for who has just been told that it does not fit. */
+/* Tries reservation_create, then untimed_reservation_create, for a job that does not fit. */
 bool fit_query_reserve(struct sched *s, const struct inventory *inv, struct entry *e,
                        struct now now);
 
-/* ---- backfill on counted cards (backfill_counted.c) ---- */
+/* ---- backfill on counted GPUs (backfill_counted.c) ---- */
 
-/* How long so many may be used now, so that nothing planned starts later; 0: not at all. */
+/*
+ * Returns how long this many GPUs may be used from now without delaying a reservation; 0: not at
+ * all.
+ */
 int64_t counted_max_runtime_us(const struct sched *s, const struct counted_gpus *b, uint32_t gpus,
                                int64_t now_us);
-/* Plans the first start of one that cannot start now, while the policy allows more of them. */
+/* Reserves the earliest start for a job that cannot start now, if the policy allows another. */
 void counted_reserve(struct sched *s, const struct counted_gpus *b, const struct entry *e,
                      int64_t now_us);
-/* Keeps what it needs beside those who go for it, in this cycle. */
+/* Reserves, for this cycle, the GPUs that a preemptor needs in addition to those of its victims. */
 void counted_claim(struct sched *s, const struct entry *e, int64_t now_us);
-void counted_clear(struct sched *s); /* another cycle */
+void counted_clear(struct sched *s); /* for a new cycle */
 
 /* ---- reasons (explain.c, explain_node.c) ---- */
 
-/* With which time limit it could start now, where that is of use. */
+/* Adds the time limit with which the job could start now, if it is at least a minute. */
 void explain_add_shorter_limit(struct reason *r, int64_t limit_us);
-/* Says what of the machine is lacking now; false: nothing. */
+/* Explains which node resource is short now. Returns false if none is. */
 bool explain_node_shortage(struct sched *s, const struct inventory *inv, const struct entry *e,
                            struct now now, struct sched_explanation *x);
-/* The same, or for whom it is kept: the whole reason. On that place; NULL: anywhere. */
+/*
+ * Sets the whole reason if node resources are short or reserved for another job. `place` may be
+ * NULL.
+ */
 bool explain_node(struct sched *s, const struct inventory *inv, const struct entry *e,
                   const struct placement *place, struct now now, struct sched_explanation *x);
 
-/* ---- who goes for whom (preempt.c) ---- */
+/* ---- preemption (preempt.c) ---- */
 
-/* It runs from now on, or ran up to now. */
+/* Called when a job starts or ends. */
 void preempt_started(struct sched *s, struct entry *e);
 void preempt_ended(struct sched *s, struct entry *e);
-/* Running jobs get the level of attained service that they have reached. */
+/* Updates the level of attained service of each running job. */
 void preempt_update_levels(struct sched *s, int64_t now_us);
-/* It is told to go, or is not after all. */
+/* Marks a running job as being stopped ("leaving"), or clears the mark. */
 void preempt_mark_leaving(struct entry *v, bool leaving);
-/* The cards without those that are told to go; inventory_done ends it. */
+/* Copies the inventory without the leaving jobs. Free it with inventory_done. */
 void preempt_inventory_after(const struct sched *s, const struct inventory *inv, struct now now,
                              struct inventory *ret);
 /*
- * Would it fit with them gone, in no window that is closed and within all limits? And where; the
- * caller's.
+ * Tests whether the job fits once the leaving jobs are gone, outside maintenance and within all
+ * limits. On success, the caller owns `ret`.
  */
 bool preempt_place(struct sched *s, const struct inventory *inv, const struct entry *e,
                    struct now now, struct placement *ret);
-/* What it lacks of cards that are counted, with them gone. */
+/* Returns the counted GPUs (in ppm) that the job still lacks once the leaving jobs are gone. */
 uint64_t preempt_shortfall_ppm(const struct sched *s, const struct counted_gpus *b,
                                const struct entry *e);
 
-/* Those that may go for one that waits, in the order in which they should. */
+/* The preemption candidates for one pending job, in order of preference. */
 struct choice {
     struct entry **list;
     size_t count, alloc;
 };
-/* Leaves the fewest in `c` with which it fits; see victim_search.h. Changes nothing where none are found. */
+/*
+ * Reduces `c` to the fewest victims that let the job fit (victim_search.h). Leaves it unchanged on
+ * failure.
+ */
 enum victims_result preempt_fewest(struct sched *s, const struct inventory *inv,
                                    const struct entry *e, const struct victims_caps *caps,
                                    struct now now, struct choice *c);
 
-/* ---- reservations (untimed_reservation.c) ---- */
+/* ---- the untimed reservation (untimed_reservation.c) ---- */
 
 struct place_rules untimed_reservation_rules(const struct sched *s, bool with_bans);
-/* Keeps cards for `e`, of whom nobody can say when he starts; false: none can be named. */
+/* Reserves GPUs for `e`, whose start time is unknown. Returns false if none can be chosen. */
 bool untimed_reservation_create(struct sched *s, const struct inventory *inv, struct entry *e,
                                 struct now now);
-/* Who may use these cards meanwhile: those with a limit of at most short_us, which grows with time. */
+/* Updates short_us, the longest time limit that may backfill these GPUs. It grows with time. */
 void untimed_reservation_update_backfill(struct sched *s, const struct inventory *inv,
                                          struct now now);
 void untimed_reservation_clear(struct sched *s);
-/* The same, but whoever had it keeps his turn. */
+/* Like untimed_reservation_clear, but the job keeps its position among the reservations. */
 void untimed_reservation_suspend(struct sched *s);
-/* Does what is kept count for that job, whose turn is `serial`? */
+/* True if the untimed reservation restricts job `e`, whose position is `serial`. */
 bool untimed_reservation_applies(const struct sched *s, const struct entry *e, uint64_t serial);
-/* Finds the reserved cards again in an inventory that may have changed its order. */
+/* Locates the reserved GPUs in an inventory whose order may have changed. */
 void untimed_reservation_refresh(struct sched *s, const struct inventory *inv);
 
 #endif

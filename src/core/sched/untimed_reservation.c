@@ -1,16 +1,17 @@
+/* The reservation of whole GPUs for a job whose start time is unknown. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/text.h"
 #include "core/sched/state.h"
 
-/* Holders without a limit get one this far away: it orders cards and is never believed. */
+/* A fictitious time limit for holders without one. It only ranks GPUs and is never reported. */
 #define FAR_US (10 * 365 * CLOCK_DAY)
 
-/* While nobody knows when cards free, jobs of at most this may use what is idle on them. */
+/* The longest time limit that may backfill an untimed reservation. */
 #define SHORT_MAX_US CLOCK_HOUR
 
-/* An inventory of which the holds may be changed; everything else is borrowed. */
+/* A copy of an inventory whose holders may be modified. Everything else is borrowed. */
 struct shadow {
     struct inventory inv;
 };
@@ -82,7 +83,10 @@ void untimed_reservation_refresh(struct sched *s, const struct inventory *inv)
     res->count = n;
 }
 
-/* Holds without end become long ones: who has held longest is thought to hold longest yet. */
+/*
+ * Gives an unlimited job a distant end. The longer it has run, the longer it is expected to
+ * continue.
+ */
 static void bound_hold(struct holder *h, int64_t now_us)
 {
     if (h->kind == HOLDER_JOB && h->until_boot_us == 0)
@@ -98,7 +102,7 @@ static void bound_holds(struct shadow *sh, int64_t now_us)
     }
 }
 
-/* How long the longest of the holders without a limit has been on this card. */
+/* Returns the age of the oldest job without a time limit on this GPU. */
 static int64_t oldest_age(const struct inventory_gpu *c, int64_t now_us)
 {
     int64_t age = 0;
@@ -111,7 +115,7 @@ static int64_t oldest_age(const struct inventory_gpu *c, int64_t now_us)
     return age;
 }
 
-/* All cards but those that are reserved now. */
+/* Bans all GPUs except those that are reserved now. */
 static void ban_others(const struct sched *s, const struct inventory *inv,
                        enum gpu_restriction *bans)
 {
@@ -124,10 +128,10 @@ static void ban_others(const struct sched *s, const struct inventory *inv,
 }
 
 /*
- * Nobody can say when it would go. The cards that are kept already are kept
- * on while they would serve; else those whose holders are youngest.
+ * Chooses the GPUs to reserve: the current ones while they are still suitable, or else those with
+ * the youngest holders.
  */
-static size_t without_end(struct sched *s, const struct inventory *inv, const struct entry *e,
+static size_t choose_gpus(struct sched *s, const struct inventory *inv, const struct entry *e,
                           struct now now, size_t *gpus)
 {
     struct shadow sh;
@@ -140,17 +144,17 @@ static size_t without_end(struct sched *s, const struct inventory *inv, const st
         auto_free enum gpu_restriction *bans = mem_new((inv->gpu_count + 1) * sizeof *bans);
         ban_others(s, inv, bans);
         rules.bans = bans;
-        n = place_soonest_gpus(&sh.inv, &e->shape->question->request, &rules, now, gpus, &when);
+        n = place_soonest_gpus(&sh.inv, &e->group->query->request, &rules, now, gpus, &when);
     }
     rules.bans = NULL;
     if (n == 0)
-        n = place_soonest_gpus(&sh.inv, &e->shape->question->request, &rules, now, gpus, &when);
+        n = place_soonest_gpus(&sh.inv, &e->group->query->request, &rules, now, gpus, &when);
     shadow_done(&sh);
     return n;
 }
 
-static bool keeps_others(const struct untimed_reservation *res, const struct inventory *inv,
-                         const size_t *gpus, size_t n)
+static bool gpus_differ(const struct untimed_reservation *res, const struct inventory *inv,
+                        const size_t *gpus, size_t n)
 {
     bool others = res->count != n;
     for (size_t i = 0; !others && i < n; i++)
@@ -158,7 +162,7 @@ static bool keeps_others(const struct untimed_reservation *res, const struct inv
     return others;
 }
 
-static void keep_gpus(struct sched *s, const struct inventory *inv, const size_t *gpus, size_t n)
+static void reserve_gpus(struct sched *s, const struct inventory *inv, const size_t *gpus, size_t n)
 {
     struct untimed_reservation *res = &s->reservation;
     ARRAY_ROOM(res->gpus, res->alloc, n);
@@ -171,12 +175,12 @@ static void keep_gpus(struct sched *s, const struct inventory *inv, const size_t
 }
 
 /*
- * Is it the machine, of which those that run without a limit have too much? Who can never have
- * cards is not helped by more of it, and would lose at once what is kept for him.
+ * True if jobs without a time limit hold the node resources that `e` needs. False for a job that
+ * can never get its GPUs, since it would lose the reservation immediately.
  */
 static bool lacks_node(struct sched *s, const struct inventory *inv, const struct entry *e)
 {
-    struct fit_query *q = e->shape->question;
+    struct fit_query *q = e->group->query;
     if (fit_query_place_unreserved(s, inv, q) == PLACE_NEVER)
         return false;
     fit_query_refresh(s, inv, q);
@@ -184,7 +188,7 @@ static bool lacks_node(struct sched *s, const struct inventory *inv, const struc
     return node_blocked_indefinitely(s, &least);
 }
 
-/* Nobody whose end is not known is thought to stay for less than he has been there. */
+/* A job without a time limit is expected to run at least as long again as it has so far. */
 void untimed_reservation_update_backfill(struct sched *s, const struct inventory *inv,
                                          struct now now)
 {
@@ -207,17 +211,17 @@ bool untimed_reservation_create(struct sched *s, const struct inventory *inv, st
     struct place_rules rules = untimed_reservation_rules(s, false);
     auto_free size_t *gpus = mem_new((inv->gpu_count + 1) * sizeof *gpus);
     int64_t when;
-    size_t n = place_soonest_gpus(inv, &e->shape->question->request, &rules, now, gpus, &when);
-    n = n ? 0 : without_end(s, inv, e, now, gpus); /* where it can be told, a booking says it */
+    size_t n = place_soonest_gpus(inv, &e->group->query->request, &rules, now, gpus, &when);
+    n = n ? 0 : choose_gpus(s, inv, e, now, gpus); /* a known start time gets a timed reservation */
     if (n == 0 && !lacks_node(s, inv, e)) {
         if (res->entry == e)
             untimed_reservation_clear(s);
         return false;
     }
-    if (res->entry != e || keeps_others(res, inv, gpus, n))
+    if (res->entry != e || gpus_differ(res, inv, gpus, n))
         s->timed_reservations.dropped |=
-            s->timed_reservations.count > 0; /* those behind it may have to go back */
-    keep_gpus(s, inv, gpus, n);
+            s->timed_reservations.count > 0; /* later ones may have to move */
+    reserve_gpus(s, inv, gpus, n);
     res->serial = reservation_serial(s, e);
     res->entry = e;
     reservation_drop_position(s, e);
@@ -226,7 +230,7 @@ bool untimed_reservation_create(struct sched *s, const struct inventory *inv, st
     return true;
 }
 
-static struct sched_reservation booked_as(const struct reservation *b, bool told)
+static struct sched_reservation public_view(const struct reservation *b, bool told)
 {
     return (struct sched_reservation){
         .job_id = b->entry->id, .when_us = b->from_us, .place = &b->place, .told = told
@@ -237,7 +241,7 @@ bool sched_reservation(const struct sched *s, size_t i, struct sched_reservation
 {
     const struct untimed_reservation *res = &s->reservation;
     if (i < s->timed_reservations.count) {
-        *ret = booked_as(&s->timed_reservations.list[i], false);
+        *ret = public_view(&s->timed_reservations.list[i], false);
         return true;
     }
     i -= s->timed_reservations.count;
@@ -251,7 +255,7 @@ bool sched_reservation(const struct sched *s, size_t i, struct sched_reservation
     i -= res->entry != NULL;
     if (i >= s->estimates.count)
         return false;
-    *ret = booked_as(&s->estimates.list[i], true);
+    *ret = public_view(&s->estimates.list[i], true);
     return true;
 }
 

@@ -1,3 +1,4 @@
+/* Branch-and-bound search for the smallest set of preemption victims. */
 #include "core/sched/victim_search.h"
 
 #include <stdlib.h>
@@ -7,10 +8,10 @@
 #include "base/text.h"
 
 #define SUBSETS (1u << VICTIMS_PER_GPU_MAX)
-#define WEIGHT 720720u /* of one candidate; divided among the cards that it is on */
+#define WEIGHT 720720u /* of one candidate; divided among its GPUs */
 #define NEVER UINT64_MAX
 
-struct gift {
+struct contribution {
     uint64_t gives;
     size_t who;
 };
@@ -19,53 +20,54 @@ struct search {
     const struct victim_search *v;
     size_t *chosen; /* descending */
     size_t count;
-    bool *gone;       /* each candidate: is it among them? */
-    uint64_t *weight; /* each candidate's on one card: see least_cost */
-    uint64_t *loses;  /* each group's, of the chosen */
-    size_t *under;    /* each group's: how many of the chosen are under the cap */
-    uint16_t *memo;   /* each card and subset: 1 + tasks; 0: not asked */
-    uint64_t *costs;  /* of so many tasks, on the cards up to here; want + 1, as the next two */
+    bool *gone;       /* per candidate: chosen */
+    uint64_t *weight; /* per candidate: its weight on each of its GPUs; see least_cost */
+    uint64_t *loses;  /* per group: the loss from the chosen victims */
+    size_t *under;    /* per group: chosen victims that are subject to the cap */
+    uint16_t *memo;   /* per GPU and subset: 1 + tasks served; 0: unknown */
+    /* by number of tasks, on the GPUs so far; want + 1 entries, like the next two */
+    uint64_t *costs;
     uint64_t *merged;
-    uint64_t *here;      /* on one card */
-    struct gift **gifts; /* each sum's, of all candidates */
-    uint32_t questions, steps;
-    bool dear;
+    uint64_t *here;                      /* the same for one GPU */
+    struct contribution **contributions; /* per sum: the contributions of all candidates */
+    uint32_t queries, steps;
+    bool too_costly;
 };
 
 /* ---- sums --------------------------------------------------------------------- */
 
-/* Who gives most, first. */
-static int by_gift(const void *x, const void *y)
+/* Largest contribution first. */
+static int by_contribution(const void *x, const void *y)
 {
-    const struct gift *a = x, *b = y;
+    const struct contribution *a = x, *b = y;
     if (a->gives != b->gives)
         return a->gives > b->gives ? -1 : 1;
     return a->who < b->who ? -1 : a->who > b->who;
 }
 
-static struct gift *list_gifts(const uint64_t *gives, size_t count)
+static struct contribution *list_contributions(const uint64_t *gives, size_t count)
 {
-    struct gift *list = mem_new((count + 1) * sizeof *list);
+    struct contribution *list = mem_new((count + 1) * sizeof *list);
     for (size_t i = 0; i < count; i++)
-        list[i] = (struct gift){ gives[i], i };
+        list[i] = (struct contribution){ gives[i], i };
     if (count > 1)
-        qsort(list, count, sizeof *list, by_gift);
+        qsort(list, count, sizeof *list, by_contribution);
     return list;
 }
 
-/* What `more` of the first `prefix` give at most. */
+/* Returns the most that `more` of the first `prefix` candidates can contribute. */
 static uint64_t most_of(const struct search *s, size_t sum, size_t prefix, size_t more)
 {
     uint64_t most = 0;
     for (size_t i = 0; more && i < s->v->count; i++)
-        if (s->gifts[sum][i].who < prefix) {
-            most += s->gifts[sum][i].gives;
+        if (s->contributions[sum][i].who < prefix) {
+            most += s->contributions[sum][i].gives;
             more--;
         }
     return most;
 }
 
-static bool sums_can(const struct search *s, size_t prefix, size_t more)
+static bool sums_feasible(const struct search *s, size_t prefix, size_t more)
 {
     for (size_t i = 0; i < s->v->sum_count; i++) {
         const struct victims_sum *sum = &s->v->sums[i];
@@ -78,21 +80,21 @@ static bool sums_can(const struct search *s, size_t prefix, size_t more)
     return true;
 }
 
-/* ---- cards -------------------------------------------------------------------- */
+/* ---- GPUs ---- */
 
-static bool may_ask(struct search *s)
+static bool count_query(struct search *s)
 {
-    s->dear = s->dear || s->questions == VICTIMS_QUERIES_MAX;
-    s->questions += !s->dear;
-    return !s->dear;
+    s->too_costly = s->too_costly || s->queries == VICTIMS_QUERIES_MAX;
+    s->queries += !s->too_costly;
+    return !s->too_costly;
 }
 
 static uint32_t serves(struct search *s, size_t gpu, uint32_t subset)
 {
     uint16_t *known = &s->memo[gpu * SUBSETS + subset];
-    if (!*known && may_ask(s))
+    if (!*known && count_query(s))
         *known = (uint16_t)(1 + s->v->serves(s->v->arg, gpu, subset));
-    return *known ? *known - 1u : 0; /* given up: no matter what */
+    return *known ? *known - 1u : 0; /* the search is abandoned, so any value works */
 }
 
 static uint64_t weight_of(const struct search *s, const struct victims_gpu *c, uint32_t subset)
@@ -109,7 +111,10 @@ static void offer(uint64_t *least, uint64_t cost)
         *least = cost;
 }
 
-/* The least that it takes for the card to serve so many; of the first `prefix`, and `more` of them. */
+/*
+ * Computes the GPU's least cost for each number of tasks, with up to `more` of the first `prefix`
+ * candidates.
+ */
 static void list_costs(struct search *s, size_t gpu, size_t prefix, size_t more)
 {
     const struct victims_gpu *c = &s->v->gpus[gpu];
@@ -140,8 +145,8 @@ static void add_gpu(struct search *s)
 }
 
 /*
- * What the cards need at least, each for itself: who is on several of them pays a part on each,
- * so that all that he pays is never more than one.
+ * A lower bound on the victims needed, treating each GPU separately. A candidate on several GPUs
+ * costs a fraction on each, so its total never exceeds one.
  */
 static uint64_t least_cost(struct search *s, size_t prefix, size_t more)
 {
@@ -157,14 +162,14 @@ static uint64_t least_cost(struct search *s, size_t prefix, size_t more)
 
 /* ---- the search ----------------------------------------------------------------- */
 
-/* Not ruled out: with so many more of the first `prefix` it is enough. */
-static bool can(struct search *s, size_t prefix, size_t more)
+/* Returns false if `more` additional victims from the first `prefix` cannot suffice. */
+static bool is_feasible(struct search *s, size_t prefix, size_t more)
 {
-    s->dear = s->dear || s->steps == VICTIMS_STEPS_MAX;
-    if (s->dear)
+    s->too_costly = s->too_costly || s->steps == VICTIMS_STEPS_MAX;
+    if (s->too_costly)
         return false;
     s->steps++;
-    if (!sums_can(s, prefix, more))
+    if (!sums_feasible(s, prefix, more))
         return false;
     return !s->v->want || least_cost(s, prefix, more) <= (uint64_t)more * WEIGHT;
 }
@@ -195,13 +200,15 @@ static void take_back(struct search *s)
     }
 }
 
-/* The shortest beginning of the list that `more` could come from; `prefix` is one. */
+/*
+ * Returns the shortest prefix from which `more` victims could suffice, given that `prefix` could.
+ */
 static size_t shortest(struct search *s, size_t prefix, size_t more)
 {
     size_t low = more, high = prefix;
     while (low < high) {
         size_t mid = low + (high - low) / 2;
-        if (can(s, mid, more))
+        if (is_feasible(s, mid, more))
             high = mid;
         else
             low = mid + 1;
@@ -209,21 +216,21 @@ static size_t shortest(struct search *s, size_t prefix, size_t more)
     return high;
 }
 
-static bool is_it(struct search *s)
+static bool is_solution(struct search *s)
 {
-    if (!can(s, 0, 0))
+    if (!is_feasible(s, 0, 0))
         return false;
-    return !s->v->fits || (may_ask(s) && s->v->fits(s->v->arg, s->chosen, s->count));
+    return !s->v->fits || (count_query(s) && s->v->fits(s->v->arg, s->chosen, s->count));
 }
 
 /* NOLINTNEXTLINE(misc-no-recursion): one level for each that goes */
 static bool search(struct search *s, size_t prefix, size_t more)
 {
     if (!more)
-        return is_it(s);
-    if (!can(s, prefix, more))
+        return is_solution(s);
+    if (!is_feasible(s, prefix, more))
         return false;
-    for (size_t last = shortest(s, prefix, more) - 1; last < prefix && !s->dear; last++) {
+    for (size_t last = shortest(s, prefix, more) - 1; last < prefix && !s->too_costly; last++) {
         if (!add(s, last))
             continue;
         if (search(s, last, more - 1))
@@ -239,9 +246,9 @@ static bool begin(struct search *s)
     size_t n = v->count + 1;
     s->gone = mem_new(n * sizeof *s->gone);
     s->weight = mem_new(n * sizeof *s->weight);
-    s->gifts = mem_new((v->sum_count + 1) * sizeof *s->gifts);
+    s->contributions = mem_new((v->sum_count + 1) * sizeof *s->contributions);
     for (size_t i = 0; i < v->sum_count; i++)
-        s->gifts[i] = list_gifts(v->sums[i].gives, v->count);
+        s->contributions[i] = list_contributions(v->sums[i].gives, v->count);
     s->loses = mem_new((v->caps.group_count + 1) * sizeof *s->loses);
     s->under = mem_new((v->caps.group_count + 1) * sizeof *s->under);
     s->memo = mem_new((v->gpu_count * SUBSETS + 1) * sizeof *s->memo);
@@ -261,8 +268,8 @@ static void end(struct search *s)
     free(s->gone);
     free(s->weight);
     for (size_t i = 0; i < s->v->sum_count; i++)
-        free(s->gifts[i]);
-    free(s->gifts);
+        free(s->contributions[i]);
+    free(s->contributions);
     free(s->loses);
     free(s->under);
     free(s->memo);
@@ -276,10 +283,10 @@ enum victims_result victims_fewest(const struct victim_search *v, size_t *ret, s
     struct search s = { .v = v, .chosen = ret };
     bool found = false;
     bool any = begin(&s);
-    for (size_t k = 1; any && !found && !s.dear && k <= v->count; k++)
+    for (size_t k = 1; any && !found && !s.too_costly && k <= v->count; k++)
         found = search(&s, v->count, k);
     end(&s);
     if (found)
         *ret_count = s.count;
-    return found ? VICTIMS_FOUND : s.dear ? VICTIMS_TOO_COSTLY : VICTIMS_NONE;
+    return found ? VICTIMS_FOUND : s.too_costly ? VICTIMS_TOO_COSTLY : VICTIMS_NONE;
 }
