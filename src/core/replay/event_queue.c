@@ -1,3 +1,4 @@
+/* Min-heap of replay events. */
 #include "core/replay/event_queue.h"
 
 #include <assert.h>

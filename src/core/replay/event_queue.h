@@ -1,8 +1,7 @@
 /*
- * event_queue.h - inside replay/: what happens next on the virtual clock.
+ * event_queue.h - future events on the virtual clock. Private to core/replay.
  *
- * A binary heap of moments; of equal ones the lower job comes first, so that
- * the order depends on nothing else.
+ * A binary min-heap ordered by time. Ties go to the lower job index, so the order is deterministic.
  */
 #ifndef DIVVY_CORE_REPLAY_EVENT_QUEUE_H
 #define DIVVY_CORE_REPLAY_EVENT_QUEUE_H
@@ -14,7 +13,7 @@
 struct replay_event {
     int64_t at_us;
     size_t job;
-    uint64_t attempt; /* of the job; an older one's moment means nothing any more */
+    uint64_t attempt; /* the event is stale if the job has a later attempt */
 };
 
 struct event_queue {
@@ -24,7 +23,7 @@ struct event_queue {
 
 void event_queue_done(struct event_queue *h);
 void event_queue_push(struct event_queue *h, struct replay_event m);
-/* The first; the heap must not be empty. */
+/* Removes and returns the earliest event. The queue must not be empty. */
 struct replay_event event_queue_pop(struct event_queue *h);
 
 #endif

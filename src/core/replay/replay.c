@@ -1,3 +1,4 @@
+/* Discrete-event simulation of a job trace. */
 #include "core/replay/replay.h"
 
 #include <assert.h>
@@ -10,15 +11,15 @@
 #include "core/plan/simulate.h"
 #include "core/replay/event_queue.h"
 
-/* Boot time 0 means "not known" in an inventory; the virtual machine is a day old at the start. */
+/* In an inventory, boot time 0 means unknown, so the simulated server starts one day after boot. */
 #define BOOT_US CLOCK_DAY
 
-/* A job while it is in the queue or runs. */
+/* The state of a pending or running job. */
 struct running {
-    int64_t left_us; /* of its work */
+    int64_t left_us; /* remaining run time */
     int64_t since_us;
     uint64_t attempt;
-    int64_t told_us; /* when it was to start, as it was told first; 0: it was not */
+    int64_t estimate_us; /* first start estimate; 0: none */
 };
 
 struct world {
@@ -29,7 +30,7 @@ struct world {
     struct inventory inv;
     struct running *running; /* one per job of the trace */
     struct event_queue ends;
-    size_t next; /* job to be submitted */
+    size_t next; /* index of the next job to submit */
     int64_t origin_us;
     struct now now;
 };
@@ -53,7 +54,7 @@ static const char *account_of(const struct world *w, size_t job)
     return w->policy->pooled ? "all" : w->trace->accounts.words[w->trace->jobs[job].account];
 }
 
-/* As it would be asked of these cards: the trace may be of a server that had others. */
+/* Adapts the request to the simulated GPUs; the trace may come from a server with other types. */
 static struct request request_of(const struct world *w, size_t job)
 {
     const struct gpu_model *any;
@@ -106,8 +107,8 @@ static void start(struct world *w, const struct sched_decision *d)
     r->share_ppm = charge_dominant_ppm(&d->place);
     r->compute_ppm = charge_compute_ppm(&d->place);
     r->mem_ppm = charge_mem_ppm(&d->place);
-    if (r->start_us < 0 && run->told_us)
-        estimate_accuracy_add(&w->result->told, w->now.boot_us - run->told_us);
+    if (r->start_us < 0 && run->estimate_us)
+        estimate_accuracy_add(&w->result->told, w->now.boot_us - run->estimate_us);
     if (r->start_us < 0)
         r->start_us = w->now.wall_us;
     r->cut_short = limit && limit < run->left_us;
@@ -143,11 +144,11 @@ static bool outdated(const struct world *w, const struct replay_event *m)
 static int64_t next_end_us(struct world *w)
 {
     while (w->ends.count && outdated(w, &w->ends.items[0]))
-        (void)event_queue_pop(&w->ends); /* of an attempt that was preempted */
+        (void)event_queue_pop(&w->ends); /* the attempt was preempted */
     return w->ends.count ? w->ends.items[0].at_us : INT64_MAX;
 }
 
-static int64_t next_moment_us(struct world *w)
+static int64_t next_event_us(struct world *w)
 {
     int64_t at = next_end_us(w);
     if (w->next < w->trace->count) {
@@ -158,7 +159,7 @@ static int64_t next_moment_us(struct world *w)
     return wake < at && wake > w->now.boot_us ? wake : at;
 }
 
-static void happen(struct world *w, int64_t at_us)
+static void advance_to(struct world *w, int64_t at_us)
 {
     w->now.boot_us = at_us;
     w->now.wall_us = at_us - BOOT_US + w->origin_us;
@@ -171,19 +172,19 @@ static void happen(struct world *w, int64_t at_us)
         submit(w, w->next);
 }
 
-/* Who waits and is told a start; the first counts. */
-static void tell_starts(struct world *w)
+/* Records the first start estimate of each pending job. */
+static void record_estimates(struct world *w)
 {
     struct sched_reservation r;
     (void)sched_estimate_starts(w->queue, &w->inv, w->now);
     for (size_t i = 0; sched_reservation(w->queue, i, &r); i++) {
         struct running *run = &w->running[r.job_id - 1];
-        if (!run->told_us && r.when_us != INT64_MAX)
-            run->told_us = r.when_us;
+        if (!run->estimate_us && r.when_us != INT64_MAX)
+            run->estimate_us = r.when_us;
     }
 }
 
-static void starts(struct world *w)
+static void start_jobs(struct world *w)
 {
     struct sched_decision d;
     w->result->cycles++;
@@ -193,11 +194,11 @@ static void starts(struct world *w)
         sched_decision_done(&d);
     }
     if (w->policy->tells)
-        tell_starts(w);
+        record_estimates(w);
 }
 
-/* Stopped at once; it goes back to its place in line. */
-static void stop(struct world *w, size_t job)
+/* Preempts the job immediately. It keeps its position in the queue. */
+static void preempt(struct world *w, size_t job)
 {
     struct running *run = &w->running[job];
     int64_t ran = w->now.boot_us - run->since_us;
@@ -214,12 +215,12 @@ static void stop(struct world *w, size_t job)
 static void cycle(struct world *w)
 {
     struct sched_preemption p;
-    starts(w);
+    start_jobs(w);
     while (sched_preempt(w->queue, &w->inv, w->now, &p) > 0) {
         for (size_t i = 0; i < p.count; i++)
-            stop(w, (size_t)p.victims[i] - 1);
+            preempt(w, (size_t)p.victims[i] - 1);
         sched_preemption_done(&p);
-        starts(w);
+        start_jobs(w);
     }
 }
 
@@ -282,8 +283,8 @@ void replay_run(const struct trace *t, const struct inventory *inv, const struct
     for (size_t i = 0; i < t->count; i++)
         ret->jobs[i].start_us = ret->jobs[i].end_us = -1;
     world_init(&w, t, inv, p, ret);
-    for (int64_t at; (at = next_moment_us(&w)) < INT64_MAX;) {
-        happen(&w, at);
+    for (int64_t at; (at = next_event_us(&w)) < INT64_MAX;) {
+        advance_to(&w, at);
         cycle(&w);
     }
     for (size_t i = 0; i < t->count; i++) /* still queued, on an empty server */

@@ -1,3 +1,4 @@
+/* Statistics of a replayed schedule. */
 #include "core/replay/stats.h"
 
 #include <stdlib.h>
@@ -18,7 +19,7 @@ double replay_slowdown(int64_t completion_us, int64_t run_us)
     return x > 1 ? x : 1;
 }
 
-/* All values of one kind, to be sorted. */
+/* The values of one metric, sorted for quantiles. */
 struct sample {
     double *list;
     size_t count;
@@ -38,7 +39,7 @@ static double mean(const struct sample *s)
     return s->count ? sum / (double)s->count : 0;
 }
 
-/* The value that `part` of them do not exceed; sorted. */
+/* Returns the value that the fraction `part` of the sample does not exceed. `s` must be sorted. */
 static double quantile(const struct sample *s, double part)
 {
     if (!s->count)
@@ -86,8 +87,8 @@ static void add_to_account(struct replay_account *a, double wait_s, double compl
     a->gpu_hours += gpu_hours;
 }
 
-static void take_job(const struct trace_job *t, const struct replay_job *r, struct samples *s,
-                     struct replay_stats *f)
+static void add_job(const struct trace_job *t, const struct replay_job *r, struct samples *s,
+                    struct replay_stats *f)
 {
     double wait = (double)(r->start_us - t->submit_us) / 1e6;
     double completion = (double)(r->end_us - t->submit_us) / 1e6;
@@ -114,7 +115,7 @@ static void find_worst(struct replay_stats *f, size_t least_jobs)
     }
 }
 
-static void settle_accounts(struct replay_stats *f)
+static void summarize_accounts(struct replay_stats *f)
 {
     double sum = 0, squares = 0;
     size_t n = 0;
@@ -135,7 +136,7 @@ static void settle_accounts(struct replay_stats *f)
         find_worst(f, 1);
 }
 
-static void settle(struct samples *s, struct replay_stats *f)
+static void summarize(struct samples *s, struct replay_stats *f)
 {
     f->wait_mean_s = mean(&s->wait);
     f->completion_mean_s = mean(&s->completion);
@@ -170,7 +171,7 @@ void replay_stats_compute(const struct trace *t, const struct replay_result *r,
     for (size_t i = 0; i < t->count; i++) {
         if (r->jobs[i].end_us < 0)
             continue;
-        take_job(&t->jobs[i], &r->jobs[i], &s, ret);
+        add_job(&t->jobs[i], &r->jobs[i], &s, ret);
         last = r->jobs[i].end_us > last ? r->jobs[i].end_us : last;
     }
     ret->jobs = s.wait.count;
@@ -178,7 +179,7 @@ void replay_stats_compute(const struct trace *t, const struct replay_result *r,
     double room = ret->span_s * r->gpus;
     ret->compute = room > 0 ? ret->compute / room : 0;
     ret->mem = room > 0 ? ret->mem / room : 0;
-    settle(&s, ret);
-    settle_accounts(ret);
+    summarize(&s, ret);
+    summarize_accounts(ret);
     samples_done(&s);
 }

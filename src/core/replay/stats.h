@@ -1,19 +1,17 @@
 /*
- * stats.h - what a schedule was like, in numbers that can be compared.
+ * stats.h - statistics for comparing replayed schedules.
  *
- *   wait        from submission to the first start
- *   completion  from submission to the end
- *   slowdown    completion over the time it ran, that at least 600 s, and no
- *               less than 1 (bounded slowdown): a job of a second that waits
- *               a minute is no disaster
- *   allocated   what was held of all compute and memory from the first
- *               submission to the last end
- *   fairness    by account, of the mean slowdowns of its jobs: the worst (of
- *               accounts with 10 jobs or more, while there are any), and
- *               Jain's index (Σx)² / (n Σx²) of what each account got, x being
- *               1 / slowdown: 1 is all alike, 1/n is one has all
+ *     wait        time from submission to the first start
+ *     completion  time from submission to the end
+ *     slowdown    bounded slowdown: completion / max(run time, 600 s), and at least 1, so that
+ *                 a one-second job that waits a minute does not dominate the mean
+ *     allocated   the fraction of all compute and memory that was allocated between the first
+ *                 submission and the last end
+ *     fairness    from each account's mean slowdown: the worst one (among accounts with at
+ *                 least 10 jobs, if there are any), and Jain's index (Σx)² / (n Σx²) with
+ *                 x = 1 / slowdown, which is 1 if all are equal and 1/n if one gets everything
  *
- * Jobs that can never start are in none of them.
+ * Jobs that can never start are excluded.
  */
 #ifndef DIVVY_CORE_REPLAY_STATS_H
 #define DIVVY_CORE_REPLAY_STATS_H
@@ -22,7 +20,7 @@
 
 #define SLOWDOWN_MIN_RUN_US (600 * CLOCK_SECOND)
 
-/* The mean of fewer jobs is luck: such an account is never called the worst. */
+/* The mean of fewer jobs is too noisy to rank an account as the worst. */
 #define REPLAY_STATS_JOBS_MIN 10
 
 struct replay_account {
@@ -38,13 +36,13 @@ struct replay_stats {
     double wait_mean_s, wait_p50_s, wait_p95_s, wait_max_s;
     double completion_mean_s, completion_p50_s, completion_p95_s;
     double slowdown_mean, slowdown_p95;
-    double compute, mem;   /* allocated parts, 0 to 1 */
-    double worst_slowdown; /* of an account */
-    const char *worst;     /* its name, borrowed from the trace; NULL: no jobs */
+    double compute, mem;   /* allocated fractions, 0 to 1 */
+    double worst_slowdown; /* highest mean slowdown of an account */
+    const char *worst;     /* that account, borrowed from the trace; NULL: no jobs */
     double jain;           /* 0 to 1 */
     double span_s;         /* first submission to last end */
     uint64_t recuts, preemptions;
-    uint64_t told, late;             /* starts that were told, and those that came later */
+    uint64_t told, late; /* jobs with a start estimate, and those that started after it */
     struct replay_account *accounts; /* in the order of the trace's names */
     size_t account_count;
 };
@@ -58,7 +56,7 @@ void replay_stats_done(struct replay_stats *f);
 void replay_stats_compute(const struct trace *t, const struct replay_result *r,
                           struct replay_stats *ret);
 
-/* Bounded slowdown of one job that was done after this long. */
+/* Returns the bounded slowdown of one job. */
 double replay_slowdown(int64_t completion_us, int64_t run_us);
 
 #endif

@@ -1,3 +1,4 @@
+/* Trace format detection, and parsing of times and durations. */
 #include "core/replay/trace.h"
 
 #include <ctype.h>
@@ -11,7 +12,7 @@
 #include "base/text.h"
 #include "base/parse/text_file.h"
 
-#define YEARS_MAX ((double)100 * 366 * 86400) /* seconds, and far from what µs overflow at */
+#define YEARS_MAX ((double)100 * 366 * 86400) /* in seconds; cannot overflow in µs */
 
 static void names_done(struct trace_names *n)
 {
@@ -54,9 +55,9 @@ void trace_add(struct trace *t, const struct trace_job *job)
     t->count++;
 }
 
-/* ---- words ----------------------------------------------------------------- */
+/* ---- values ---- */
 
-/* Negative: no number. */
+/* Returns a negative value if `word` is not a number. */
 static double number(const char *word)
 {
     char *end;
@@ -85,7 +86,7 @@ int trace_check_seconds(const char *file, unsigned line, const char *word, struc
                    file, line, word);
 }
 
-/* 2026-10-01, 2026/10/01 or 01.10.2026; 10/01/2026 is another day for each half of the world. */
+/* 2026-10-01, 2026/10/01 or 01.10.2026. The form 10/01/2026 is rejected as ambiguous. */
 static const char *read_date(const char *word, struct tm *tm)
 {
     size_t first = strspn(word, "0123456789");
@@ -94,7 +95,7 @@ static const char *read_date(const char *word, struct tm *tm)
     return first && word[first] == '.' ? strptime(word, "%d.%m.%Y", tm) : NULL;
 }
 
-/* "Z", "+01:00" or "-0530"; false: something else. */
+/* Parses "Z", "+01:00" or "-0530". Returns false for anything else. */
 static bool read_zone(const char *word, int64_t *ret_us)
 {
     int hours = 0, minutes = 0, used = 0;
@@ -148,9 +149,9 @@ bool trace_parse_duration(const char *word, int64_t *ret_us)
     return seconds(word, ret_us) || text_parse_duration(word, "", ret_us, NULL) >= 0;
 }
 
-/* ---- forms ----------------------------------------------------------------- */
+/* ---- formats ---- */
 
-/* Begins with a number, and with blanks between words: no line of names does. */
+/* The plain format starts with a number and is separated by whitespace, unlike any header line. */
 static bool is_plain(const char *first)
 {
     size_t number = strspn(first, "0123456789.");
@@ -159,12 +160,13 @@ static bool is_plain(const char *first)
            (!first[between] || first[between] == '\n');
 }
 
-static int read_form(const char *file, const char *text, size_t len, struct trace *t, struct err *e)
+static int read_any_format(const char *file, const char *text, size_t len, struct trace *t,
+                           struct err *e)
 {
     const char *first = text + strspn(text, " \t\r\n");
     if (*first == '{' || *first == '[')
         return trace_read_history(file, text, len, t, e);
-    auto_free char *copy = text_dup(text); /* the others cut it into words */
+    auto_free char *copy = text_dup(text); /* these readers split it in place */
     if (is_plain(first))
         return trace_read_plain(file, copy, t, e);
     return trace_read_table(file, copy, t, e);
@@ -186,17 +188,16 @@ int trace_parse(const char *file, const char *text, size_t len, struct trace *re
         return err_set(e, -EINVAL,
                        "%s:%u: not UTF-8 text; save it as UTF-8 (in a spreadsheet: CSV UTF-8)",
                        file, invalid);
-    int r = read_form(file, text, len, &t, e);
+    int r = read_any_format(file, text, len, &t, e);
     if (r < 0)
         return r;
     if (!t.count && t.left_out)
-        return err_set(e, -EINVAL, "%s: none of its %zu jobs ran on a card; nothing to replay",
-                       file, t.left_out);
+        return err_set(e, -EINVAL, "%s: none of its %zu jobs ran on a GPU; nothing to replay", file,
+                       t.left_out);
     if (!t.count)
         return err_set(e, -EINVAL,
-                       "%s: no job in it; a trace is JSON, CSV with names in its first "
-                       "line, what sacct -P prints, or lines of submit time, duration, cards and "
-                       "account",
+                       "%s: no jobs found; a trace is JSON, CSV with a header line, the output of "
+                       "sacct -P, or lines of submit time, duration, GPUs and account",
                        file);
     qsort(t.jobs, t.count, sizeof *t.jobs, by_submit);
     *ret = t;
@@ -204,9 +205,9 @@ int trace_parse(const char *file, const char *text, size_t len, struct trace *re
     return 0;
 }
 
-/* ---- guesses --------------------------------------------------------------- */
+/* ---- synthetic time limits ---- */
 
-static uint64_t roll(uint64_t *state)
+static uint64_t splitmix64(uint64_t *state)
 {
     uint64_t x = *state += UINT64_C(0x9e3779b97f4a7c15);
     x = (x ^ (x >> 30)) * UINT64_C(0xbf58476d1ce4e5b9);
@@ -217,7 +218,7 @@ static uint64_t roll(uint64_t *state)
 void trace_guess_limits(struct trace *t, double most, uint64_t seed)
 {
     for (size_t i = 0; i < t->count; i++) {
-        double u = 1 + (most - 1) * ((double)(roll(&seed) >> 11) / 9007199254740992.0);
+        double u = 1 + (most - 1) * ((double)(splitmix64(&seed) >> 11) / 9007199254740992.0);
         t->jobs[i].limit_us = (int64_t)((double)t->jobs[i].run_us * u) + 1;
     }
 }

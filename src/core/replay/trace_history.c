@@ -1,3 +1,4 @@
+/* Reader for traces in Divvy's JSON format. */
 #include <errno.h>
 #include <string.h>
 
@@ -41,7 +42,7 @@ static int add_list(json_t *list, const char *file, struct trace *t, struct err 
     return r;
 }
 
-/* A list, {"jobs": […]}, or one job of a line. */
+/* Accepts an array, {"jobs": […]} or a single job. */
 static int add_value(json_t *j, const char *file, unsigned line, struct trace *t, struct err *e)
 {
     json_t *jobs = json_is_array(j) ? j : json_object_get(j, "jobs");

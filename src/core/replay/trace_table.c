@@ -1,3 +1,4 @@
+/* Readers for traces in the CSV, sacct and plain formats. */
 #include <ctype.h>
 #include <errno.h>
 #include <math.h>
@@ -84,27 +85,27 @@ static const struct {
 struct table {
     const char *file;
     unsigned line;
-    char between;
-    bool slurm;                 /* sacct wrote it: times are those of the clock on the wall */
+    char separator;
+    bool slurm;                 /* written by sacct, so times are local */
     int column_of[COLUMNS_MAX]; /* enum column, or -1 */
     bool has[COLUMNS];
-    const char *cells[COLUMNS]; /* of this line; "" where there is none */
-    double first, last;         /* of what stands under `submitted`, as numbers */
+    const char *cells[COLUMNS]; /* of the current line; "" if absent */
+    double first, last;         /* numeric range of the `submitted` column */
     bool fractions;
     const char *last_id; /* of the last row that was a job; NULL: none */
 };
 
-/* The next line, ended with NUL; NULL: no more. A quoted cell may go over lines. */
-static char *next_line(char **at, char between, unsigned *line, bool *ret_unclosed)
+/* Returns the next line, NUL-terminated, or NULL at the end. A quoted cell may span lines. */
+static char *next_line(char **at, char separator, unsigned *line, bool *ret_unclosed)
 {
     char *begin = *at;
     bool quoted = false, may_open = true; /* a quote inside an unquoted cell is text: 27" */
     if (!*begin)
         return NULL;
     for (char *p = begin;; p++) {
-        bool quote = *p == '"' && between != '|' && (quoted || may_open);
+        bool quote = *p == '"' && separator != '|' && (quoted || may_open);
         quoted = quoted != quote;
-        may_open = quote || *p == between || (may_open && (*p == ' ' || *p == '\t'));
+        may_open = quote || *p == separator || (may_open && (*p == ' ' || *p == '\t'));
         if (*p == '\n')
             ++*line;
         if (*p == '\0' || (*p == '\n' && !quoted)) {
@@ -118,16 +119,16 @@ static char *next_line(char **at, char between, unsigned *line, bool *ret_unclos
     }
 }
 
-/* The next cell, unquoted and without blanks around it, in place; NULL: no more in this line. */
-static char *next_cell(char **at, char between)
+/* Unquotes and trims the next cell in place. Returns NULL at the end of the line. */
+static char *next_cell(char **at, char separator)
 {
     char *begin = *at, *to = begin, *p = begin;
     if (!begin)
         return NULL;
-    while (*p == ' ' || (*p == '\t' && between != '\t'))
+    while (*p == ' ' || (*p == '\t' && separator != '\t'))
         p++;
-    bool quoted = between != '|' && *p == '"';
-    for (p += quoted; *p && (quoted || *p != between); p++) {
+    bool quoted = separator != '|' && *p == '"';
+    for (p += quoted; *p && (quoted || *p != separator); p++) {
         if (quoted && *p == '"' && *++p != '"') {
             quoted = false;
             p--;
@@ -136,7 +137,7 @@ static char *next_cell(char **at, char between)
         *to++ = *p;
     }
     *at = *p ? p + 1 : NULL;
-    while (to > begin && (to[-1] == ' ' || to[-1] == '\t')) /* nobody sees them in a table */
+    while (to > begin && (to[-1] == ' ' || to[-1] == '\t')) /* invisible in a spreadsheet */
         to--;
     *to = '\0';
     return begin;
@@ -168,16 +169,15 @@ static bool has_request(const struct table *t)
            t->has[COL_TRES] || t->has[COL_GRES];
 }
 
-/* Without a column that is known each job would ask for one card, whatever stands there. */
-static int check_asked(const struct table *t, const char *gpu_column, struct err *e)
+/* Rejects an unknown GPU column; ignoring it would silently give every job one GPU. */
+static int check_gpu_column(const struct table *t, const char *gpu_column, struct err *e)
 {
     if (!gpu_column || has_request(t))
         return 0;
-    return err_set(
-        e, -EINVAL,
-        "%s:%u: column '%.40s' is not known; call it gpus where it is a number of cards, "
-        "slice, gpu_mem or gpu_compute",
-        t->file, t->line, gpu_column);
+    return err_set(e, -EINVAL,
+                   "%s:%u: column '%.40s' is not known; name it gpus (a number of GPUs), slice, "
+                   "gpu_mem or gpu_compute",
+                   t->file, t->line, gpu_column);
 }
 
 static bool may_count_gpus(const char *column)
@@ -189,15 +189,15 @@ static bool may_count_gpus(const char *column)
     return strcasestr(column, "gpu") || strcasestr(column, "card");
 }
 
-static int read_names(struct table *t, char *line, struct err *e)
+static int read_header(struct table *t, char *line, struct err *e)
 {
     size_t n = 0;
     const char *gpu_column = NULL;
-    if (!strchr(line, t->between) && strstr(line, " Submit "))
+    if (!strchr(line, t->separator) && strstr(line, " Submit "))
         return err_set(e, -EINVAL,
                        "%s:%u: the columns are aligned with spaces; export them with sacct -P",
                        t->file, t->line);
-    for (char *cell; (cell = next_cell(&line, t->between)); n++) {
+    for (char *cell; (cell = next_cell(&line, t->separator)); n++) {
         if (n == COLUMNS_MAX)
             return err_set(e, -EINVAL, "%s:%u: more than %d columns", t->file, t->line,
                            COLUMNS_MAX);
@@ -208,7 +208,7 @@ static int read_names(struct table *t, char *line, struct err *e)
         else if (may_count_gpus(cell))
             gpu_column = cell;
     }
-    t->slurm = t->between == '|' || t->has[COL_TRES];
+    t->slurm = t->separator == '|' || t->has[COL_TRES];
     for (; n < COLUMNS_MAX; n++)
         t->column_of[n] = -1;
     if (!t->has[COL_SUBMIT])
@@ -217,7 +217,7 @@ static int read_names(struct table *t, char *line, struct err *e)
     if (!t->has[COL_RUN] && !(t->has[COL_START] && t->has[COL_END]))
         return err_set(e, -EINVAL, "%s:%u: neither a column 'run' nor 'started' and 'ended'",
                        t->file, t->line);
-    return check_asked(t, gpu_column, e);
+    return check_gpu_column(t, gpu_column, e);
 }
 
 static void read_cells(struct table *t, char *line)
@@ -225,7 +225,7 @@ static void read_cells(struct table *t, char *line)
     size_t n = 0;
     for (size_t i = 0; i < COLUMNS; i++)
         t->cells[i] = "";
-    for (char *cell; (cell = next_cell(&line, t->between)); n++)
+    for (char *cell; (cell = next_cell(&line, t->separator)); n++)
         if (n < COLUMNS_MAX && t->column_of[n] >= 0 && !t->cells[t->column_of[n]][0])
             t->cells[t->column_of[n]] = cell;
 }
@@ -244,27 +244,27 @@ static int bad_time(const struct table *t, const char *what, const char *word, c
     return r < 0 ? r : bad(t, what, word, wanted, e);
 }
 
-static bool not_told(const char *word)
+static bool is_absent(const char *word)
 {
     return !word[0] || strcmp(word, "Unknown") == 0 || strcmp(word, "None") == 0 ||
            strcmp(word, "-") == 0;
 }
 
-/* ---- what was asked -------------------------------------------------------- */
+/* ---- requests ---- */
 
-/* "40" is 40 bytes, and nobody had so few. */
+/* Rejects sizes below 1 MiB: "40" almost certainly lacks its unit. */
 static int read_size(const struct table *t, const char *what, const char *word, uint64_t *ret,
                      struct err *e)
 {
     if (word[0] && text_parse_size(word, what, ret, NULL) < 0)
         return bad(t, what, word, "size", e);
     if (word[0] && *ret && *ret < UINT64_C(1) << 20)
-        return err_set(e, -EINVAL, "%s:%u: %s: %.40s what? Write the unit, as in 40G", t->file,
-                       t->line, what, word);
+        return err_set(e, -EINVAL, "%s:%u: %s: %.40s needs a unit, as in 40G", t->file, t->line,
+                       what, word);
     return 0;
 }
 
-static int read_machine(const struct table *t, struct trace_job *job, struct err *e)
+static int read_cpus_and_memory(const struct table *t, struct trace_job *job, struct err *e)
 {
     const char *memory = t->cells[COL_MEMORY], *cpus = t->cells[COL_CPUS];
     uint64_t milli = 0;
@@ -318,7 +318,7 @@ static int read_request(const struct table *t, struct request *r, struct err *e)
     return 0;
 }
 
-/* ---- a line ---------------------------------------------------------------- */
+/* ---- rows ---- */
 
 static void note_number(struct table *t, const char *submitted)
 {
@@ -328,7 +328,7 @@ static void note_number(struct table *t, const char *submitted)
     t->last = n > t->last ? n : t->last;
 }
 
-/* In the night when summer ends an hour comes twice, and sacct does not say which one it means. */
+/* When daylight saving time ends, an hour repeats, and sacct does not say which one it means. */
 static bool clock_went_back(const struct table *t, int64_t elapsed_us, int64_t between_us)
 {
     int64_t off_us = elapsed_us - between_us;
@@ -342,27 +342,27 @@ static int read_times(struct table *t, struct trace_job *job, struct err *e)
     if (!trace_parse_time(t->cells[COL_SUBMIT], t->slurm, &job->submit_us))
         return bad_time(t, "submitted", t->cells[COL_SUBMIT], A_TIME, e);
     note_number(t, t->cells[COL_SUBMIT]);
-    if (!not_told(start) && !trace_parse_time(start, t->slurm, &start_us))
+    if (!is_absent(start) && !trace_parse_time(start, t->slurm, &start_us))
         return bad_time(t, "started", start, A_TIME, e);
-    if (!not_told(end) && !trace_parse_time(end, t->slurm, &end_us))
+    if (!is_absent(end) && !trace_parse_time(end, t->slurm, &end_us))
         return bad_time(t, "ended", end, A_TIME, e);
-    job->wait_us = not_told(start) || start_us < job->submit_us ? -1 : start_us - job->submit_us;
+    job->wait_us = is_absent(start) || start_us < job->submit_us ? -1 : start_us - job->submit_us;
     if (run[0] && !trace_parse_duration(run, &job->run_us))
         return bad_time(t, "run", run, "duration", e);
-    if (!not_told(start) && !not_told(end) && !clock_went_back(t, job->run_us, end_us - start_us))
+    if (!is_absent(start) && !is_absent(end) && !clock_went_back(t, job->run_us, end_us - start_us))
         job->run_us = end_us - start_us;
-    if (not_told(start) && t->has[COL_START])
+    if (is_absent(start) && t->has[COL_START])
         job->run_us = 0; /* cancelled before it ever ran */
     return 0;
 }
 
-/* Where cells end with semicolons, 3.600 is most likely 3600, and elsewhere it is 3.6. */
+/* In a semicolon-separated file, 3.600 probably means 3600; elsewhere it means 3.6. */
 static int check_point(const struct table *t, const char *what, const char *word, struct err *e)
 {
     size_t whole = strspn(word, "0123456789");
     bool grouped = whole && whole <= 3 && word[whole] == '.' &&
                    strspn(word + whole + 1, "0123456789") == 3 && !word[whole + 4];
-    if (t->between != ';' || !grouped)
+    if (t->separator != ';' || !grouped)
         return 0;
     return err_set(e, -EINVAL,
                    "%s:%u: %s %s may be %.*s%s or %.*s and a fraction; write it without "
@@ -381,7 +381,7 @@ static int read_limit(const struct table *t, struct trace_job *job, struct err *
         return r;
     if (!trace_parse_duration(t->cells[COL_LIMIT], &job->limit_us))
         return bad_time(t, "limit", t->cells[COL_LIMIT], "duration", e);
-    /* Or a word, or a number that stands for no limit. */
+    /* A value that does not parse, such as UNLIMITED, means no limit. */
     if (text_parse_u64(t->cells[COL_LIMIT_MINUTES], 0, TEXT_DURATION_MAX_US / CLOCK_MINUTE, "limit",
                        &minutes, NULL) == 0)
         job->limit_us = (int64_t)minutes * CLOCK_MINUTE;
@@ -445,7 +445,7 @@ static int read_job(struct table *t, struct trace *trace, struct err *e)
     t->last_id = t->cells[COL_ID];
     int r = read_request(t, &job.request, e);
     if (r >= 0)
-        r = read_machine(t, &job, e);
+        r = read_cpus_and_memory(t, &job, e);
     if (r >= 0)
         r = read_times(t, &job, e);
     if (r >= 0)
@@ -455,8 +455,8 @@ static int read_job(struct table *t, struct trace *trace, struct err *e)
     if (r < 0)
         return r;
     if (job.request.kind == REQUEST_NOTHING)
-        job.run_us = 0;                            /* takes no card: left out */
-    job.id = strtoull(t->cells[COL_ID], NULL, 10); /* 0 where it is no number: its place */
+        job.run_us = 0;                            /* no GPU: skip the job */
+    job.id = strtoull(t->cells[COL_ID], NULL, 10); /* 0 if not a number: use the position */
     job.user = trace_intern_name(&trace->users, user[0] ? user : "-");
     job.account = trace_intern_name(&trace->accounts, account[0] ? account : user[0] ? user : "-");
     if (t->cells[COL_QOS][0])
@@ -477,9 +477,9 @@ static int check_repeated_header(const struct table *t, struct err *e)
 }
 
 /* Spreadsheets keep a row that was emptied: ",,,". */
-static bool is_empty(const char *line, char between)
+static bool is_empty(const char *line, char separator)
 {
-    const char none[] = { ' ', '\t', '\r', between, '\0' };
+    const char none[] = { ' ', '\t', '\r', separator, '\0' };
     return !line[strspn(line, none)];
 }
 
@@ -492,46 +492,46 @@ static bool resembles_spreadsheet_dates(const struct table *t)
     return t->fractions && t->first >= 36526 && t->last <= 73050 && t->last - t->first <= 3600;
 }
 
-/* Bars with sacct, else what the language of a spreadsheet says: there is most of it. */
-static char find_between(const char *line)
+/* Guesses the separator, which depends on the locale, as the most frequent candidate. */
+static char find_separator(const char *line)
 {
-    char between = ',';
+    char separator = ',';
     size_t most = 0;
     for (const char *c = ",|;\t"; *c; c++) {
         size_t n = 0;
         for (const char *p = line; *p && *p != '\n'; p++)
             n += *p == *c;
         if (n > most)
-            between = *c;
+            separator = *c;
         most = n > most ? n : most;
     }
-    return between;
+    return separator;
 }
 
-static bool names_submit(const char *line, char between)
+static bool names_submit(const char *line, char separator)
 {
     auto_free char *copy = text_dup(line);
     copy[strcspn(copy, "\r")] = '\0';
     char *at = copy;
-    for (char *cell; (cell = next_cell(&at, between));)
+    for (char *cell; (cell = next_cell(&at, separator));)
         if (column_named(cell) == COL_SUBMIT)
             return true;
     return false;
 }
 
-/* Above the names there may be a title, and what spreadsheets say to themselves ("sep=;"). */
-static char *find_names(char *text, struct table *t)
+/* Finds the header line. A title or a spreadsheet directive ("sep=;") may precede it. */
+static char *find_header(char *text, struct table *t)
 {
     char *found = NULL;
     unsigned line = 1, above = 0;
     for (char *at = text, *end; *at && above < 10; at = end + (*end != '\0'), line++) {
         end = strchrnul(at, '\n');
-        char kept = *end, between = find_between(at);
+        char kept = *end, separator = find_separator(at);
         *end = '\0';
-        bool told = names_submit(at, between), empty = is_empty(at, between);
+        bool told = names_submit(at, separator), empty = is_empty(at, separator);
         *end = kept;
         if (told || (!found && !empty)) {
-            t->between = between;
+            t->separator = separator;
             t->line = line;
             found = at;
         }
@@ -545,20 +545,20 @@ static char *find_names(char *text, struct table *t)
 int trace_read_table(const char *file, char *text, struct trace *t, struct err *e)
 {
     auto_free struct table *table = mem_new(sizeof *table);
-    *table = (struct table){ .file = file, .line = 1, .between = ',', .first = HUGE_VAL };
-    text = find_names(text, table);
+    *table = (struct table){ .file = file, .line = 1, .separator = ',', .first = HUGE_VAL };
+    text = find_header(text, table);
     unsigned next = table->line;
     bool unclosed = false;
-    char *line = text ? next_line(&text, table->between, &next, &unclosed) : NULL;
+    char *line = text ? next_line(&text, table->separator, &next, &unclosed) : NULL;
     if (unclosed)
         return fail_unclosed(file, table->line, e);
-    int r = line ? read_names(table, line, e) : 0;
+    int r = line ? read_header(table, line, e) : 0;
     for (table->line = next;
-         line && r >= 0 && (line = next_line(&text, table->between, &next, &unclosed));
+         line && r >= 0 && (line = next_line(&text, table->separator, &next, &unclosed));
          table->line = next) {
         if (unclosed)
             return fail_unclosed(file, table->line, e);
-        if (is_empty(line, table->between))
+        if (is_empty(line, table->separator))
             continue;
         read_cells(table, line);
         /* Concatenated exports repeat the header. */
@@ -572,7 +572,7 @@ int trace_read_table(const char *file, char *text, struct trace *t, struct err *
     return r < 0 ? r : 0;
 }
 
-/* ---- without names --------------------------------------------------------- */
+/* ---- plain format ---- */
 
 static int read_numbers(const char *file, unsigned number, char *line, struct trace *t,
                         struct err *e)
@@ -592,8 +592,8 @@ static int read_numbers(const char *file, unsigned number, char *line, struct tr
         !trace_parse_duration(words[1], &job.run_us) ||
         text_parse_u64(words[2], 0, UINT32_MAX, "cards", &gpus, NULL) < 0)
         return err_set(e, -EINVAL,
-                       "%s:%u: not three numbers and an account: submit time and duration in "
-                       "seconds, cards, account",
+                       "%s:%u: expected three numbers and an account: submit time and duration in "
+                       "seconds, GPUs, account",
                        file, number);
     job.request = (struct request){ .kind = REQUEST_GPUS, .count = (uint32_t)gpus };
     job.account = trace_intern_name(&t->accounts, words[3]);

@@ -1,4 +1,4 @@
-/* What Slurm says that a job had: "billing=8,cpu=8,gres/gpu:a100=2,gres/gpu=2,mem=64G". */
+/* Parser for Slurm TRES strings: "billing=8,cpu=8,gres/gpu:a100=2,gres/gpu=2,mem=64G". */
 #include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,7 +12,10 @@
 
 #define GPU_PLUGIN_ID "7696487" /* some Slurm databases have it in place of "gpu" */
 
-/* "a100", "2g.20gb", "a100_mig_2g.20gb": false when it says no more than gpu. */
+/*
+ * Parses a GRES type such as "a100", "2g.20gb" or "a100_mig_2g.20gb". Returns false if it is
+ * unusable.
+ */
 static bool read_type(const char *type, struct request *r)
 {
     const char *end = type + strlen(type), *profile = gres_type_profile(type, end);
@@ -22,7 +25,7 @@ static bool read_type(const char *type, struct request *r)
         return false;
     if (profile == end)
         one.kind = REQUEST_GPUS;
-    (void)snprintf(one.gpu, sizeof one.gpu, "%.*s", (int)(gpu - type), type); /* or it is cut */
+    (void)snprintf(one.gpu, sizeof one.gpu, "%.*s", (int)(gpu - type), type); /* may truncate */
     if ((size_t)(gpu - type) >= sizeof one.gpu ||
         gpu_model_patterns_check(one.gpu, "card", NULL) < 0)
         one.gpu[0] = '\0';

@@ -241,7 +241,7 @@ static void a_column_of_gpus_by_another_name_is_not_passed_over(void **state)
     read_trace("MIG profile,gpus,submitted,run\n2g.20gb,1,0,60\n", &slices);
     assert_string_equal(slices.jobs[0].request.profile, "2g.20gb");
     refused("gpus asked,submitted,run\n4,0,60\n",
-            "t:1: column 'gpus asked' is not known; call it gpus where it is a number of cards, "
+            "t:1: column 'gpus asked' is not known; name it gpus (a number of GPUs), "
             "slice, gpu_mem or gpu_compute");
 }
 
@@ -273,12 +273,14 @@ static void history_is_lines_a_list_or_an_answer(void **state)
 static void what_cannot_be_read_is_refused_with_its_line(void **state)
 {
     (void)state;
-    refused("1 2 3\n",
-            "t:1: not three numbers and an account: submit time and duration in seconds, cards, "
-            "account");
-    refused("0 60 1 nlp\n0 60 nlp 1\n",
-            "t:2: not three numbers and an account: submit time and duration in seconds, cards, "
-            "account");
+    refused(
+        "1 2 3\n",
+        "t:1: expected three numbers and an account: submit time and duration in seconds, GPUs, "
+        "account");
+    refused(
+        "0 60 1 nlp\n0 60 nlp 1\n",
+        "t:2: expected three numbers and an account: submit time and duration in seconds, GPUs, "
+        "account");
     refused("0 60 1 nlp\n3200000000 60 1 nlp\n",
             "t:2: 3200000000 seconds are more than 100 years, and no trace may span more; are they "
             "milliseconds?");
@@ -290,11 +292,10 @@ static void what_cannot_be_read_is_refused_with_its_line(void **state)
     refused("submitted,run\n1,2\n\nsoon,3\n",
             "t:4: submitted 'soon' is not a time; write it like 2026-11-30 16:40:00");
     refused("submitted,run,gpus\n1,2,many\n", "t:2: gpus 'many' is not a number");
-    refused("submitted,run,gpus\n1,2,0\n",
-            "t: none of its 1 jobs ran on a card; nothing to replay");
+    refused("submitted,run,gpus\n1,2,0\n", "t: none of its 1 jobs ran on a GPU; nothing to replay");
     refused("{\"jobs\": [{\"id\": 1}]}\n", "t: job 1 of the list: job: field 'state' is missing");
-    refused("", "t: no job in it; a trace is JSON, CSV with names in its first line, what sacct -P "
-                "prints, or lines of submit time, duration, cards and account");
+    refused("", "t: no jobs found; a trace is JSON, CSV with a header line, the output of sacct "
+                "-P, or lines of submit time, duration, GPUs and account");
 }
 
 static void guessed_limits_lie_above_what_ran(void **state)
@@ -340,9 +341,9 @@ static void numbers_that_may_mean_something_else_are_asked_about(void **state)
 {
     (void)state;
     refused("gpu_mem,submitted,run\n40,2026-10-01 08:00,3600\n",
-            "t:2: gpu_mem: 40 what? Write the unit, as in 40G");
+            "t:2: gpu_mem: 40 needs a unit, as in 40G");
     refused("memory,submitted,run\n64,2026-10-01 08:00,3600\n",
-            "t:2: memory: 64 what? Write the unit, as in 40G");
+            "t:2: memory: 64 needs a unit, as in 40G");
     refused("gpus;submitted;run\n1;2026-10-01 08:00;3.600\n",
             "t:2: run 3.600 may be 3600 or 3 and a fraction; write it without a point");
     AUTO(trace) struct trace seconds = TRACE_INIT;
