@@ -9,11 +9,11 @@
 #include "base/text.h"
 #include "base/parse/json_fields.h"
 
-static const char *const state_words[] = { "going", "going back", "done", "rolled back", "stuck" };
+static const char *const state_names[] = { "going", "going back", "done", "rolled back", "stuck" };
 
 const char *apply_state_name(enum apply_state s)
 {
-    return state_words[s];
+    return state_names[s];
 }
 
 void apply_init(struct apply *a, const struct plan *p)
@@ -30,8 +30,8 @@ void apply_done(struct apply *a)
     plan_done(&a->aside);
 }
 
-/* The step of the list that the machine is at; NULL when it is over. */
-static struct mig_step *present(struct apply *a)
+/* The current step of the plan or the rollback; NULL when finished. */
+static struct mig_step *current_step(struct apply *a)
 {
     if (a->state == APPLY_RUNNING)
         return &a->plan.steps[a->at];
@@ -44,7 +44,7 @@ const struct mig_step *apply_next(const struct apply *a)
 {
     if (a->state != APPLY_RUNNING && a->state != APPLY_ROLLING_BACK)
         return NULL;
-    return a->reset_next ? &a->reset : present((struct apply *)a);
+    return a->reset_next ? &a->reset : current_step((struct apply *)a);
 }
 
 void apply_begin(struct apply *a)
@@ -79,13 +79,13 @@ bool apply_touches(const struct apply *a, const char *gpu_uuid)
     return false;
 }
 
-static void end_back(struct apply *a)
+static void finish_rollback_if_done(struct apply *a)
 {
     if (a->back_at == a->back.count)
         a->state = a->stuck[0] ? APPLY_STUCK : APPLY_ROLLED_BACK;
 }
 
-static bool was_set_aside(const struct apply *a, const struct mig_step *s)
+static bool was_deferred(const struct apply *a, const struct mig_step *s)
 {
     for (size_t i = 0; i < a->aside.count; i++)
         if (a->aside.steps[i].kind == s->kind &&
@@ -94,28 +94,28 @@ static bool was_set_aside(const struct apply *a, const struct mig_step *s)
     return false;
 }
 
-/* Undoes the first `count` steps, the last of them first. */
-static void turn_back(struct apply *a, size_t count)
+/* Starts a rollback of the first `count` steps, in reverse order. */
+static void start_rollback(struct apply *a, size_t count)
 {
     for (size_t i = count; i > 0; i--) {
         const struct mig_step *s = &a->plan.steps[i - 1];
         struct mig_step reverse[MIG_STEP_REVERSE_MAX];
         bool stored =
-            (a->reset_next && i - 1 == a->at) || (mig_step_changes_mode(s) && was_set_aside(a, s));
+            (a->reset_next && i - 1 == a->at) || (mig_step_changes_mode(s) && was_deferred(a, s));
         size_t n = mig_step_reverse(s, stored, reverse);
         for (size_t k = 0; k < n; k++)
             plan_add_step(&a->back, &reverse[k]);
     }
     a->state = APPLY_ROLLING_BACK;
     a->reset_next = false;
-    end_back(a);
+    finish_rollback_if_done(a);
 }
 
 static void fail(struct apply *a, int code, const char *text)
 {
     AUTO(text) struct text what = TEXT_INIT;
     const struct mig_step *s = apply_next(a);
-    /* What is stored and waits for its reset, or may have been done, has to be undone as well. */
+    /* Also undo the failed step if its mode is already pending, or if it may have taken effect. */
     bool this_one = a->reset_next || code == -EIO;
     mig_step_add_text(&what, s);
     a->code = code;
@@ -124,11 +124,11 @@ static void fail(struct apply *a, int code, const char *text)
         (void)snprintf(a->failure, sizeof a->failure, "%.*s", ERR_TEXT_MAX - 1, text);
     else
         (void)snprintf(a->failure, sizeof a->failure, "cannot %s: %s", what.buf, strerror(-code));
-    turn_back(a, a->at + this_one);
+    start_rollback(a, a->at + this_one);
 }
 
-/* One could not be undone: what lies under it on that card cannot either; other cards can. */
-static void get_stuck(struct apply *a, int code, const char *text)
+/* A rollback step failed. Drop the remaining ones for that GPU and continue with other GPUs. */
+static void record_rollback_failure(struct apply *a, int code, const char *text)
 {
     AUTO(text) struct text all = TEXT_INIT;
     struct mig_step failed = a->back.steps[a->back_at];
@@ -149,12 +149,12 @@ static void get_stuck(struct apply *a, int code, const char *text)
             a->back.steps[keep++] = a->back.steps[i];
     a->back.count = keep;
     a->reset_next = false;
-    end_back(a);
+    finish_rollback_if_done(a);
 }
 
 static void step_done(struct apply *a, const struct mig_step *done)
 {
-    struct mig_step *s = present(a);
+    struct mig_step *s = current_step(a);
     if (done && !a->reset_next)
         *s = *done;
     a->reset_next = false;
@@ -164,7 +164,7 @@ static void step_done(struct apply *a, const struct mig_step *done)
         return;
     }
     a->back_at++;
-    end_back(a);
+    finish_rollback_if_done(a);
 }
 
 static bool destroys(const struct mig_step *s)
@@ -172,16 +172,15 @@ static bool destroys(const struct mig_step *s)
     return s->kind == STEP_GI_DESTROY || s->kind == STEP_CI_DESTROY;
 }
 
-/* The card was started anew since the step was planned, or somebody else did it: it is done. */
+/* The instance was already destroyed, by a GPU reset or another program. */
 static bool gone_already(const struct mig_step *s, int code)
 {
     return destroys(s) && code == -ENOENT;
 }
 
 /*
- * Things are already as this undoing step would make them, or what it would make was
- * taken away by others: by a card that was started anew (MIG is off, the GPU instance
- * gone), and what an earlier step could not undo is not come to.
+ * Returns true if a failed rollback step can be ignored: its result already holds, or it no longer
+ * applies because a reset disabled MIG or removed the GPU instance.
  */
 static bool undone_already(const struct apply *a, const struct mig_step *s, int code)
 {
@@ -195,21 +194,21 @@ static bool undone_already(const struct apply *a, const struct mig_step *s, int 
            (code == -EEXIST || code == -ENXIO);
 }
 
-static void want_reset(struct apply *a, const struct mig_step *done)
+static void schedule_reset(struct apply *a, const struct mig_step *done)
 {
-    struct mig_step *s = present(a);
+    struct mig_step *s = current_step(a);
     if (done)
         *s = *done;
     a->reset = *s;
     a->reset.kind = STEP_RESET;
-    a->reset.was_pending = s->kind == STEP_MIG_ON; /* before the reset: what it makes current */
+    a->reset.was_pending = s->kind == STEP_MIG_ON; /* the mode that the reset will activate */
     a->reset_next = true;
 }
 
-/* The present mode step is stored; it and what follows on its card is for later. */
-static void set_aside(struct apply *a, const struct mig_step *done, const char *text)
+/* Defers the current mode step, now pending, and all later steps on its GPU until a reboot. */
+static void defer_gpu(struct apply *a, const struct mig_step *done, const char *text)
 {
-    struct mig_step *s = present(a);
+    struct mig_step *s = current_step(a);
     size_t keep = a->at + 1;
     if (done && !a->reset_next)
         *s = *done;
@@ -228,7 +227,7 @@ static void set_aside(struct apply *a, const struct mig_step *done, const char *
         a->state = APPLY_DONE;
 }
 
-static bool goes_aside(const struct apply *a, const struct mig_step *s, int code)
+static bool should_defer(const struct apply *a, const struct mig_step *s, int code)
 {
     if (a->state != APPLY_RUNNING)
         return false;
@@ -247,14 +246,14 @@ void apply_result(struct apply *a, int code, const struct mig_step *done, const 
         step_done(a, done);
     else if (gone_already(s, code) || undone_already(a, s, code))
         step_done(a, NULL);
-    else if (goes_aside(a, s, code))
-        set_aside(a, done, text);
+    else if (should_defer(a, s, code))
+        defer_gpu(a, done, text);
     else if (code == -EAGAIN && mig_step_changes_mode(s))
-        want_reset(a, done);
+        schedule_reset(a, done);
     else if (a->state == APPLY_RUNNING)
         fail(a, code, text);
     else
-        get_stuck(a, code, text);
+        record_rollback_failure(a, code, text);
 }
 
 void apply_cancel(struct apply *a, const char *why)
@@ -263,7 +262,7 @@ void apply_cancel(struct apply *a, const char *why)
         return;
     a->code = -ECANCELED;
     (void)snprintf(a->failure, sizeof a->failure, "%s", why);
-    turn_back(a, a->at + a->reset_next);
+    start_rollback(a, a->at + a->reset_next);
 }
 
 int apply_run(struct apply *a, struct driver *d, struct journal *j, struct err *e)

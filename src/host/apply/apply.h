@@ -1,41 +1,35 @@
 /*
- * apply.h - carry out a plan, or leave things as they were.
+ * apply.h - state machine that executes a MIG reconfiguration plan, with rollback.
  *
- * struct apply is a plan on its way: a state machine that says which step is
- * next and is told what came of it. It does nothing itself. When a step fails
- * it walks back, undoing what was done in reverse order, and ends as APPLY_ROLLING_BACK
- * to where things were; only when that fails too is it APPLY_STUCK.
+ * struct apply yields the next step and consumes its result; it performs no I/O. When a step fails,
+ * it yields steps that undo the completed ones in reverse order and ends in APPLY_ROLLED_BACK, or
+ * in APPLY_STUCK if the rollback fails too.
  *
  *     apply_init(&a, &plan);
  *     while ((s = apply_next(&a))) {
  *         store_commit(about to do s);            // journal before
  *         apply_begin(&a);
- *         code = driver_step(d, s, &done, &err);  // or by the `act` child
+ *         code = driver_step(d, s, &done, &err);  // or in the `act` child
  *         apply_result(&a, code, &done, err.text);
- *         store_commit(what came of it);          // journal after
+ *         store_commit(the result);               // journal after
  *     }
  *
- * Durability is the caller's: either keep apply_to_json(&a) in a transaction at
- * both commits (the daemon), or use the file journal (host/apply/journal.h). After a
- * crash: apply_from_json, then apply_recover with a fresh snapshot, then go on
- * with the same loop: starting and recovering are one path.
+ * The caller provides durability: it either saves apply_to_json(&a) at both commits, as the daemon
+ * does, or uses host/apply/journal.h. After a crash, call apply_from_json, then apply_recover with
+ * a fresh snapshot, and continue with the same loop.
  *
- * A reboot or a reload of the driver takes all instances away, and on some cards
- * MIG with them, in the middle of a plan too. So an instance to be destroyed that is
- * gone already is a step done. Undoing asks only that things are as before: one to
- * be made again that is there counts as undone, and so does one that cannot be there
- * any more, since MIG is off or the GPU instance around it was taken away. A step that
- * failed with -EIO (the driver said one thing and did another) is undone too, as if
- * it had been done. Of a MIG mode both are undone, the current one and the one that
- * is stored for the next reset: a card that waited for another mode before waits for
- * it again, and what was only stored is never made current by an undo.
+ * A reboot or driver reload can happen during a plan. It destroys all instances and, on some GPUs,
+ * disables MIG. Destroying a missing instance therefore succeeds. In a rollback, recreating an
+ * instance also succeeds if it exists, or if it cannot exist because MIG is off or its GPU instance
+ * is gone. A step that failed with -EIO (the driver's result did not match its effect) is undone as
+ * if it had succeeded. A rollback restores both the current and the pending MIG mode, and never
+ * activates a mode that was only pending.
  *
- * A mode change that stays pending (-EAGAIN) is no failure: the machine puts a
- * STEP_RESET of that card next, by itself. Where no reset works (-ENOTSUP: a
- * virtual machine), or none is wanted now, the rest of that card's steps can be
- * set aside (`resets`) for after a reboot, and the other cards go on:
- * host/apply/pending_reboot.h keeps what was set aside. Before it hands out a mode or reset
- * step whoever else holds NVML must let go of it (driver_child_request_release).
+ * A mode change that stays pending (-EAGAIN) is not a failure: a STEP_RESET of that GPU is
+ * inserted. If resets are unsupported (-ENOTSUP, in a virtual machine) or unwanted, `resets` can
+ * defer the GPU's remaining steps until a reboot while other GPUs continue; see
+ * host/apply/pending_reboot.h. Other NVML clients must release the driver before a mode or reset
+ * step (driver_child_request_release).
  */
 #ifndef DIVVY_HOST_APPLY_APPLY_H
 #define DIVVY_HOST_APPLY_APPLY_H
@@ -44,88 +38,85 @@
 #include "core/plan/plan.h"
 
 enum apply_state {
-    APPLY_RUNNING = 0,  /* apply_next has a step towards the wanted layout */
-    APPLY_ROLLING_BACK, /* one failed: apply_next has steps that undo */
+    APPLY_RUNNING = 0,  /* apply_next returns steps of the plan */
+    APPLY_ROLLING_BACK, /* a step failed; apply_next returns rollback steps */
     APPLY_DONE,         /* all done */
-    APPLY_ROLLED_BACK,  /* one failed; the earlier layout is there again */
-    APPLY_STUCK,        /* one failed, and not everything could be undone: `stuck` says what */
+    APPLY_ROLLED_BACK,  /* a step failed and the previous layout was restored */
+    APPLY_STUCK,        /* a step failed and so did the rollback; see `stuck` */
 };
 
-/* What to do with a mode that waits for a reset. */
+/* How to handle a MIG mode change that needs a GPU reset. */
 enum apply_reset_policy {
-    APPLY_RESET_REQUIRED = 0, /* reset; that none works is a failure like any other */
-    APPLY_RESET_OR_DEFER,     /* reset; where none works, the card is set aside */
-    APPLY_RESET_NEVER,        /* somebody else does it later: the card is set aside */
+    APPLY_RESET_REQUIRED = 0, /* reset; fail if resets are unsupported */
+    APPLY_RESET_OR_DEFER,     /* reset; defer the GPU if resets are unsupported */
+    APPLY_RESET_NEVER,        /* defer the GPU; it is reset later by other means */
 };
 
 struct apply {
     enum apply_state state;
-    enum apply_reset_policy resets; /* set between apply_init and the journal */
-    struct plan plan; /* what was asked; steps before `at` are done, with gi, ci and uuid */
-    size_t at;        /* of plan, while going: the next one */
-    struct plan back; /* what undoes it, first to be done first */
+    enum apply_reset_policy resets; /* set after apply_init, before journaling */
+    struct plan plan;               /* steps before `at` are complete and have gi, ci and uuid */
+    size_t at;                      /* index of the next step in `plan` */
+    struct plan back;               /* rollback steps, in execution order */
     size_t back_at;
-    bool under_way;             /* the present step was begun and nothing came of it yet */
-    struct mig_step reset;      /* while reset_next */
-    bool reset_next;            /* the present mode step is stored and waits for its reset */
-    int code;                   /* of the step that failed; 0 */
-    bool reset_failed;          /* that step was the reset that a mode waits for */
-    char failure[ERR_TEXT_MAX]; /* which step, and why */
+    bool under_way;             /* the current step has begun and has no result yet */
+    struct mig_step reset;      /* valid while reset_next */
+    bool reset_next;            /* the current mode step is pending and needs a reset */
+    int code;                   /* error code of the failed step, or 0 */
+    bool reset_failed;          /* the failed step was an inserted reset */
+    char failure[ERR_TEXT_MAX]; /* which step failed, and why */
     char stuck[ERR_TEXT_MAX];   /* what could not be undone, and why */
-    struct plan aside;          /* of each card that was set aside: its mode step, which is stored,
-                    and the steps that follow it */
-    char reboot[ERR_TEXT_MAX];  /* why, of the last of them; "" for none */
+    struct plan aside;          /* for each deferred GPU: its pending mode step and later steps */
+    char reboot[ERR_TEXT_MAX];  /* why the last of them was deferred, or "" */
 };
 
 /* Copies the plan. An empty plan is APPLY_DONE at once. */
 void apply_init(struct apply *a, const struct plan *p);
 void apply_done(struct apply *a);
 
-/* The step to carry out now; NULL when it is over (see `state`). Valid until the next call. */
+/* Returns the next step, valid until the next call, or NULL when finished (see `state`). */
 const struct mig_step *apply_next(const struct apply *a);
 
-/* The step of apply_next is about to be carried out. */
+/* Marks the step from apply_next as in progress. */
 void apply_begin(struct apply *a);
 
 /*
- * What came of the step of apply_next: driver_step's code, the step as done
- * (may be NULL on failure), and the words of a failure (may be NULL).
+ * Records the result of the step from apply_next: driver_step's return code, the completed step
+ * (may be NULL on failure) and the error message (may be NULL).
  */
 void apply_result(struct apply *a, int code, const struct mig_step *done, const char *text);
 
 /*
- * Stops here and walks back, as if the next step had failed with -ECANCELED:
- * for a job that was cancelled while its slices are cut. No step may be under
- * way. Nothing when it is already over or going back.
+ * Starts a rollback as if the next step had failed with -ECANCELED, for example when a job is
+ * cancelled while its slices are being created. No step may be in progress. Does nothing if already
+ * finished or rolling back.
  */
 void apply_cancel(struct apply *a, const char *why);
 
-/* Does the present or a later step need every other NVML client of this card to be gone? */
+/* Returns true if all other NVML clients must release the GPU before this step. */
 bool apply_needs_release(const struct mig_step *s);
 
-/* Is any step of it still to be done that needs that? */
+/* Returns true if apply_needs_release holds for any remaining step. */
 bool apply_will_need_release(const struct apply *a);
 
-/* Is any step of it still to be done on this card? */
+/* Returns true if any remaining step affects this GPU. */
 bool apply_touches(const struct apply *a, const char *gpu_uuid);
 
 /*
- * After a crash, or when an answer was lost: was the step that is under way
- * done? Looks at the hardware and feeds apply_result; afterwards no step is
- * under way. Does nothing when none was. -ENODEV when the card is not in the
- * snapshot or not answering, -ESTALE when the hardware is neither as before
- * the step nor as after it (somebody else cut the card): then it is fed as a
- * failure, and what was done by this plan alone is undone.
+ * Resolves the step in progress, if any, after a crash or a lost response: infers its outcome from
+ * the snapshot and calls apply_result. -ENODEV: the GPU is missing or not responding. -ESTALE: its
+ * state matches neither before nor after the step, so another program repartitioned it; the step
+ * counts as failed and only this plan's changes are rolled back.
  */
 int apply_recover(struct apply *a, const struct snapshot *now, struct err *e);
 
 /*
- * Was this step done, to judge by the card now? 1 (and `ret_done` filled), 0
- * when things are as before it, -ESTALE when neither.
+ * Infers from the GPU's state whether a step took effect. Returns 1 and fills `ret_done` if it did,
+ * 0 if the state is as before the step, and -ESTALE otherwise.
  */
 int apply_step_happened(const struct mig_step *s, const struct gpu *now, struct mig_step *ret_done);
 
-/* New reference; all of it but nothing that points elsewhere. */
+/* Serializes the complete state. Returns a new reference. */
 json_t *apply_to_json(const struct apply *a);
 int apply_from_json(json_t *j, struct apply *ret, struct err *e);
 
@@ -135,20 +126,19 @@ const char *apply_state_name(enum apply_state s);
 struct journal;
 
 /*
- * All of it at once, through a driver in this process, for use without a
- * daemon: each step journaled before and after (`j` may be NULL). 0 when done;
- * the failed step's code with `failure` when rolled back; -ENOTRECOVERABLE
- * with `stuck` when stuck. Blocks.
+ * Runs the whole plan with an in-process driver, for use without a daemon. Journals each step
+ * before and after (`j` may be NULL). Blocks. Returns 0 on success, the failed step's code after a
+ * rollback (see `failure`), or -ENOTRECOVERABLE if the rollback failed (see `stuck`).
  */
 int apply_run(struct apply *a, struct driver *d, struct journal *j, struct err *e);
 
 /*
- * Called when a step towards the wanted layout was journaled as begun, before it is carried out.
- * A negative code is as if the step itself had failed so.
+ * Called for each forward step after it is journaled and before it is executed. A negative result
+ * fails the step with that code.
  */
 typedef int (*apply_before_fn)(const struct apply *a, const struct mig_step *s, void *arg,
                                struct err *e);
-/* The same with such a function; NULL: none. */
+/* Like apply_run, with a `before` callback (may be NULL). */
 int apply_run_with(struct apply *a, struct driver *d, struct journal *j, apply_before_fn before,
                    void *arg, struct err *e);
 

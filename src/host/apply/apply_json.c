@@ -31,7 +31,7 @@ static enum apply_state read_state(struct fields *f)
         if (strcmp(word, apply_state_name((enum apply_state)s)) == 0)
             return (enum apply_state)s;
     if (word)
-        fields_fail(f, "'%s' is not a state of a change", word);
+        fields_fail(f, "'%s' is not a reconfiguration state", word);
     return APPLY_STUCK;
 }
 
@@ -47,11 +47,11 @@ static int read_plans(struct apply *a, json_t *plan, json_t *back, json_t *aside
         code = mig_step_from_json(reset, &a->reset, e);
     a->reset_next = reset != NULL;
     if (code == 0 && a->state == APPLY_STUCK && !a->stuck[0])
-        code = err_set(e, -EINVAL, "a change that is stuck and does not say on what");
+        code = err_set(e, -EINVAL, "the reconfiguration is stuck, but no cause is recorded");
     bool out = (a->state == APPLY_RUNNING && a->at >= a->plan.count) ||
                (a->state == APPLY_ROLLING_BACK && a->back_at >= a->back.count);
     if (code == 0 && out)
-        code = err_set(e, -EINVAL, "a change that is beyond its last step");
+        code = err_set(e, -EINVAL, "the reconfiguration's position is past its last step");
     return code;
 }
 

@@ -20,7 +20,7 @@ static int held_by_another(int fd, const char *gpu_uuid, struct err *e)
     ssize_t n = pread(fd, who, sizeof who - 1, 0);
     if (n > 0)
         who[strcspn(who, "\n")] = '\0';
-    if (text_starts(who, "divvyd") && text_is_printable(who)) /* keeps it for its jobs */
+    if (text_starts(who, "divvyd") && text_is_printable(who)) /* a daemon holds it permanently */
         return err_set(
             e, -EBUSY,
             "%s belongs to another %s; stop that one, or put the card into pool off there",
@@ -29,7 +29,7 @@ static int held_by_another(int fd, const char *gpu_uuid, struct err *e)
                    n > 0 && text_is_printable(who) ? who : "another process");
 }
 
-static int no_way(const char *path, struct err *e)
+static int lock_error(const char *path, struct err *e)
 {
     if (errno == EACCES || errno == EPERM || errno == EROFS)
         return err_set(e, -EACCES,
@@ -57,14 +57,14 @@ int gpu_lock_take(struct gpu_lock *l, const char *driver_root, const char *gpu_u
     int code = file_mkdirs(dir, 0755, NULL);
     if (code < 0) {
         errno = -code;
-        return no_way(dir, e);
+        return lock_error(dir, e);
     }
     auto_free char *path = text_fmt("%s/%s", dir, gpu_uuid);
     auto_close int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
     if (fd < 0)
-        return no_way(dir, e);
+        return lock_error(dir, e);
     if (flock(fd, LOCK_EX | LOCK_NB) < 0)
-        return errno == EWOULDBLOCK ? held_by_another(fd, gpu_uuid, e) : no_way(dir, e);
+        return errno == EWOULDBLOCK ? held_by_another(fd, gpu_uuid, e) : lock_error(dir, e);
     code = write_owner(fd, who, e);
     if (code == 0)
         l->fd = take_fd(fd);
@@ -80,6 +80,6 @@ bool gpu_lock_is_lost(const struct gpu_lock *l)
 void gpu_lock_done(struct gpu_lock *l)
 {
     if (l->fd >= 0)
-        (void)close(l->fd); /* lets go of the lock */
+        (void)close(l->fd); /* releases the lock */
     l->fd = -1;
 }

@@ -14,7 +14,7 @@
 
 #define JOURNAL_NAME "apply.journal"
 #define JOURNAL_MAX (16u << 20)
-#define LINE_MAX_MORE 256u /* of a line, beside its step and text */
+#define LINE_OVERHEAD 256u /* bytes per line in addition to its step and text */
 
 struct journal {
     int dir;
@@ -36,18 +36,17 @@ static int append(struct journal *j, json_t *take_line, struct err *e)
 }
 
 /*
- * Takes the room on disk of all lines that may come: of each step there and back what is begun and
- * what came of it. A disk that fills up meanwhile does not leave a card half done then. Where the
- * file system cannot say, it is tried without.
+ * Preallocates space for the begin and result records of every step and its rollback, so that a
+ * full disk cannot leave a GPU half configured. Skipped if the file system lacks fallocate.
  */
 static int reserve(const struct journal *j, size_t steps, size_t plan_bytes, struct err *e)
 {
-    size_t texts = 2 * (steps + 1) * (ERR_TEXT_MAX + LINE_MAX_MORE);
+    size_t texts = 2 * (steps + 1) * (ERR_TEXT_MAX + LINE_OVERHEAD);
     off_t room = (off_t)(6 * plan_bytes + 2 * texts);
     if (fallocate(j->fd, FALLOC_FL_KEEP_SIZE, 0, room) == 0 || errno == EOPNOTSUPP ||
         errno == ENOSYS)
         return 0;
-    return err_sys(e, "cannot take the room of " JOURNAL_NAME);
+    return err_sys(e, "cannot reserve disk space for " JOURNAL_NAME);
 }
 
 static struct journal *new_journal(int take_dir, int take_file)
@@ -72,7 +71,7 @@ static int write_plan(struct journal *j, const struct apply *a, struct err *e)
     int code = append(j, line, e);
     off_t len = code == 0 ? lseek(j->fd, 0, SEEK_END) : 0;
     if (len < 0)
-        return err_sys(e, "cannot look at " JOURNAL_NAME);
+        return err_sys(e, "cannot get the size of " JOURNAL_NAME);
     return code == 0 ? reserve(j, a->plan.count, (size_t)len, e) : code;
 }
 
@@ -89,7 +88,7 @@ int journal_create(const char *dir, const struct apply *a, struct journal **ret,
                        " exists: an earlier change was interrupted and must be finished first",
                        dir);
     if (fd < 0)
-        return err_sys(e, "cannot make %s/" JOURNAL_NAME, dir);
+        return err_sys(e, "cannot create %s/" JOURNAL_NAME, dir);
     struct journal *j = new_journal(take_fd(dirfd), take_fd(fd));
     int code = write_plan(j, a, e);
     if (code == 0)
@@ -99,7 +98,7 @@ int journal_create(const char *dir, const struct apply *a, struct journal **ret,
         *ret = j;
         return 0;
     }
-    (void)unlinkat(j->dir, JOURNAL_NAME, 0); /* nothing was begun yet */
+    (void)unlinkat(j->dir, JOURNAL_NAME, 0); /* no step has begun */
     journal_close(j);
     return err_wrap(e, code, "nothing was changed: %s", dir);
 }
@@ -121,7 +120,7 @@ int journal_result(struct journal *j, int code, const struct mig_step *done, con
     return append(j, line, e);
 }
 
-static int play_result(json_t *line, struct apply *a, struct err *e)
+static int replay_result(json_t *line, struct apply *a, struct err *e)
 {
     struct fields f;
     struct mig_step done;
@@ -137,7 +136,7 @@ static int play_result(json_t *line, struct apply *a, struct err *e)
     return code;
 }
 
-static int play_plan(json_t *line, struct apply *a, struct err *e)
+static int replay_plan(json_t *line, struct apply *a, struct err *e)
 {
     struct fields f;
     AUTO(plan) struct plan p = PLAN_INIT;
@@ -156,25 +155,26 @@ static int play_plan(json_t *line, struct apply *a, struct err *e)
     return 0;
 }
 
-/* One line into the machine; the first must be the plan. */
-static int play(json_t *line, struct apply *a, bool *begun, struct err *e)
+/* Replays one record. The first must be the plan. */
+static int replay_line(json_t *line, struct apply *a, bool *begun, struct err *e)
 {
     if (!*begun) {
-        int code = play_plan(line, a, e);
+        int code = replay_plan(line, a, e);
         *begun = code == 0;
         return code;
     }
     if (!apply_next(a))
-        return err_set(e, -EINVAL, "it goes on after the last step");
+        return err_set(e, -EINVAL, "it has records after the last step");
     if (json_object_get(line, "begin")) {
         apply_begin(a);
         return 0;
     }
-    return play_result(line, a, e);
+    return replay_result(line, a, e);
 }
 
-/* A line that was cut short by a crash has no newline and was acted on by nobody. */
-static int play_all(const char *data, struct apply *a, bool *begun, size_t *ret_good, struct err *e)
+/* Ignores a last line without a newline: it was truncated by a crash and never acted on. */
+static int replay_all(const char *data, struct apply *a, bool *begun, size_t *ret_good,
+                      struct err *e)
 {
     const char *at = data;
     const char *end;
@@ -183,7 +183,7 @@ static int play_all(const char *data, struct apply *a, bool *begun, size_t *ret_
         auto_json json_t *line = NULL;
         code = json_parse(at, (size_t)(end - at), JOURNAL_NAME, &line, e);
         if (code == 0)
-            code = play(line, a, begun, e);
+            code = replay_line(line, a, begun, e);
         if (code < 0)
             return err_wrap(e, -EINVAL, JOURNAL_NAME ", line %zu", n);
         at = end + 1;
@@ -203,9 +203,9 @@ int journal_resume(const char *dir, struct apply *ret_apply, struct journal **re
         return dirfd;
     int code = file_read(dirfd, JOURNAL_NAME, JOURNAL_MAX, &data, &len, e);
     if (code == 0)
-        code = play_all(data, &a, &begun, &good, e);
+        code = replay_all(data, &a, &begun, &good, e);
     if (code == 0 && !begun) {
-        (void)unlinkat(dirfd, JOURNAL_NAME, 0); /* died before its first line: nothing was begun */
+        (void)unlinkat(dirfd, JOURNAL_NAME, 0); /* empty journal: no step had begun */
         code = err_set(e, -ENOENT, "no change was interrupted");
     }
     auto_close int fd =

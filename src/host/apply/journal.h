@@ -1,13 +1,14 @@
 /*
- * journal.h - a file that knows how far an apply got.
+ * journal.h - crash recovery log for MIG reconfiguration without a daemon.
  *
- * For changes without a daemon: one JSON object a line, appended and synced,
- * the plan first, then each step before it is begun and what came of it. After
- * a crash the lines are played through the same state machine. A last line
- * that was cut short is as if it had not been written. The file is removed
- * when the apply is over. divvyd finishes a journal that it finds.
+ * The file has one JSON object per line, each appended and synced: first the plan, then a record
+ * before and after every step. Recovery replays them through the state machine of apply.h and
+ * ignores a truncated last line. The file is removed when the reconfiguration ends. divvyd
+ * completes any journal that it finds.
  *
- *     journal_open(dir, &j, e); journal_plan(j, &a, e); … apply_run(&a, d, j, e)
+ *     journal_create(dir, &a, &j, e);
+ *     apply_run(&a, d, j, e);
+ *     journal_finish(j, e);
  */
 #ifndef DIVVY_HOST_APPLY_JOURNAL_H
 #define DIVVY_HOST_APPLY_JOURNAL_H
@@ -17,28 +18,27 @@
 struct journal;
 
 /*
- * Creates DIR/apply.journal, readable by its owner, and takes the room on disk
- * that its lines will need, to the end or back, so that a full disk is found
- * out before the first step. -EEXIST: an earlier one waits to be finished. On
- * failure nothing of it is left.
+ * Creates DIR/apply.journal (mode 0600) and preallocates space for the plan and its rollback, so
+ * that a full disk is detected before the first step. -EEXIST: an unfinished journal exists. Leaves
+ * nothing behind on failure.
  */
 int journal_create(const char *dir, const struct apply *a, struct journal **ret, struct err *e);
 
 /*
- * Opens the one that is there and plays it into `ret_apply` (the caller's, to
- * be ended by apply_done), ready for apply_recover. -ENOENT: none. -EINVAL: not
- * readable; the text names the file, which is left for a person to look at.
+ * Replays an existing journal into `ret_apply`, ready for apply_recover; release it with
+ * apply_done. -ENOENT: there is none. -EINVAL: it is malformed; the message names the file, which
+ * is kept for inspection.
  */
 int journal_resume(const char *dir, struct apply *ret_apply, struct journal **ret, struct err *e);
 
-/* Durable when they return 0. */
+/* Append a record. It is on disk when they return 0. */
 int journal_begin(struct journal *j, const struct mig_step *s, struct err *e);
 int journal_result(struct journal *j, int code, const struct mig_step *done, const char *text,
                    struct err *e);
 
-/* Over: removes the file. Frees `j`, also on failure. */
+/* Removes the file. Frees `j`, even on failure. */
 int journal_finish(struct journal *j, struct err *e);
-/* Keeps the file for the next start. NULL is fine. */
+/* Frees `j` (may be NULL) and keeps the file for recovery. */
 void journal_close(struct journal *j);
 
 #endif

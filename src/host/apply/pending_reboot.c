@@ -20,7 +20,7 @@ void reboot_done(struct reboot *r)
     plan_done(&r->steps);
 }
 
-static int read_it(const char *data, size_t len, struct reboot *ret, struct err *e)
+static int parse_reboot(const char *data, size_t len, struct reboot *ret, struct err *e)
 {
     struct fields f;
     auto_json json_t *j = NULL;
@@ -43,7 +43,7 @@ int reboot_load(const char *dir, struct reboot *ret, struct err *e)
     if (access(path, F_OK) < 0 && errno == ENOENT)
         return 0;
     int code = file_read(AT_FDCWD, path, REBOOT_BYTES_MAX, &data, &len, e);
-    if (code == 0 && read_it(data, len, ret, e) < 0)
+    if (code == 0 && parse_reboot(data, len, ret, e) < 0)
         code = err_wrap(e, -EINVAL, "%s", path);
     return code;
 }

@@ -1,19 +1,15 @@
 /*
- * pending_reboot.h - cards whose MIG mode waits for a reboot, and what is to be done on
- * them after it.
+ * pending_reboot.h - MIG reconfiguration steps deferred until the next reboot.
  *
- * Where no reset works (a virtual machine's card), a new MIG mode is stored by
- * the driver and becomes current with the next boot. What an apply has set
- * aside (struct apply) is kept in DIR/reboot.json: for each card its mode step
- * and the steps that follow. Whoever comes next, in this boot or after it, finds
- * it there: he need not ask for the reboot again, must not set the mode again,
- * and goes on with the rest once the mode is current. The mode is never turned
- * back for it.
+ * Where a GPU cannot be reset, as in a virtual machine, a new MIG mode stays pending until the next
+ * boot. DIR/reboot.json keeps the deferred steps of struct apply: for each GPU, the mode step and
+ * those after it. A later command or daemon thus knows not to request the reboot or set the mode
+ * again, and runs the remaining steps once the mode is active. The pending mode is never reverted.
  *
  *     reboot_load(dir, &r, e);
- *     switch (reboot_check(&r, card)) …
- *     reboot_remaining_steps(&r, card->uuid, &plan);   // after the boot: what is left to do
- *     reboot_drop(&r, card->uuid); reboot_save(dir, &r, e);
+ *     switch (reboot_check(&r, gpu)) …
+ *     reboot_remaining_steps(&r, gpu->uuid, &plan);   // after the reboot
+ *     reboot_drop(&r, gpu->uuid); reboot_save(dir, &r, e);
  */
 #ifndef DIVVY_HOST_APPLY_PENDING_REBOOT_H
 #define DIVVY_HOST_APPLY_PENDING_REBOOT_H
@@ -21,16 +17,16 @@
 #include "host/apply/apply.h"
 #include "core/plan/layout.h"
 
-/* What became of a card that waits. */
+/* The state of a GPU's deferred mode change. */
 enum reboot_state {
-    REBOOT_NONE = 0, /* it is not among them */
-    REBOOT_PENDING,  /* the mode is stored, and not current */
-    REBOOT_DONE,     /* it is current: go on */
-    REBOOT_LOST,     /* neither: somebody has turned it back, or the boot forgot it */
+    REBOOT_NONE = 0, /* the GPU has no deferred steps */
+    REBOOT_PENDING,  /* the mode is still pending */
+    REBOOT_DONE,     /* the mode is active: run the remaining steps */
+    REBOOT_LOST,     /* the pending mode was reverted, or lost in the reboot */
 };
 
 struct reboot {
-    struct plan steps; /* as struct apply sets them aside */
+    struct plan steps; /* copied from apply.aside */
 };
 
 #define REBOOT_INIT                                                                                \
@@ -40,25 +36,25 @@ struct reboot {
 
 void reboot_done(struct reboot *r);
 
-/* No file: empty. -EINVAL names the file, which is left for a person to look at. */
+/* A missing file yields an empty list. -EINVAL: it is malformed, and is kept for inspection. */
 int reboot_load(const char *dir, struct reboot *ret, struct err *e);
-/* Durable when it returns 0. An empty one removes the file. */
+/* On disk when it returns 0. An empty list removes the file. */
 int reboot_save(const char *dir, const struct reboot *r, struct err *e);
 
-/* Takes in what was set aside; of a card that is there already the newer counts. */
+/* Adds deferred steps, replacing any earlier ones for the same GPUs. */
 void reboot_add(struct reboot *r, const struct plan *aside);
-/* Forgets a card. */
+/* Removes a GPU's steps. */
 void reboot_drop(struct reboot *r, const char *gpu_uuid);
 
 enum reboot_state reboot_check(const struct reboot *r, const struct gpu *now);
 
 /*
- * Does this change only ask for the mode that is stored already and waits? Then it becomes
- * LAYOUT_NEEDS_REBOOT with `why`; its steps stay.
+ * If the change requests the mode that is already pending, sets its verdict to LAYOUT_NEEDS_REBOOT,
+ * fills `why` and returns true. Its steps are kept.
  */
 bool reboot_mark_change(const struct reboot *r, const struct gpu *now, struct layout_change *ch);
 
-/* Adds the steps of this card that follow its mode step to `ret`. */
+/* Appends the steps that follow this GPU's mode step to `ret`. */
 void reboot_remaining_steps(const struct reboot *r, const char *gpu_uuid, struct plan *ret);
 
 #endif

@@ -13,7 +13,7 @@ static const struct slice *instance(const struct mig_step *s, const struct gpu *
     return NULL;
 }
 
-static bool others_there(const struct mig_step *s, const struct gpu *c)
+static bool placement_is_occupied(const struct mig_step *s, const struct gpu *c)
 {
     for (size_t i = 0; i < c->slice_count; i++) {
         const struct slice *o = &c->slices[i];
@@ -39,7 +39,7 @@ static int gi_created(const struct mig_step *s, const struct gpu *c, struct mig_
 {
     const struct slice *o = instance(s, c);
     if (!o)
-        return others_there(s, c) ? -ESTALE : 0;
+        return placement_is_occupied(s, c) ? -ESTALE : 0;
     *ret_done = *s;
     ret_done->gi = o->gi;
     return 1;
@@ -76,7 +76,7 @@ static int mode_is(const struct mig_step *s, const struct gpu *c, bool on,
     return 1;
 }
 
-static int is_stored(const struct mig_step *s, const struct gpu *c, struct mig_step *ret_done)
+static int mode_is_pending(const struct mig_step *s, const struct gpu *c, struct mig_step *ret_done)
 {
     if (c->mig_pending != s->was_pending)
         return 0;
@@ -92,10 +92,10 @@ int apply_step_happened(const struct mig_step *s, const struct gpu *now, struct 
     case STEP_MIG_OFF:
         return mode_is(s, now, false, ret_done);
     case STEP_MIG_STORE:
-        return is_stored(s, now, ret_done);
+        return mode_is_pending(s, now, ret_done);
     case STEP_RESET:
         if (now->slice_count)
-            return 0; /* none outlives a reset */
+            return 0; /* a reset destroys all slices */
         return mode_is(s, now, now->mig_pending, ret_done);
     case STEP_CI_DESTROY:
         return destroyed(s, compute_instance(s, now), ret_done);
@@ -135,7 +135,7 @@ int apply_recover(struct apply *a, const struct snapshot *now, struct err *e)
     else if (waits_for_reset(s, c))
         apply_result(a, -EAGAIN, NULL, NULL);
     else if (happened == 0)
-        a->under_way = false; /* as before it: apply_next gives it once more */
+        a->under_way = false; /* no effect: apply_next returns the step again */
     else {
         struct err stale = ERR_INIT;
         (void)err_set(&stale, happened,

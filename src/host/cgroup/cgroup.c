@@ -17,7 +17,7 @@
 #define REMOVE_TRIES 200
 #define REMOVE_WAIT_NS 5000000
 
-/* The last one is for memory of cards; the driver keeps to it where the kernel has it. */
+/* dmem limits GPU memory, on kernels and drivers that support it. */
 static const char *const controllers[] = { "memory", "cpu", "cpuset", "pids", "dmem" };
 
 void cgroup_done(struct cgroup *c)
@@ -36,7 +36,7 @@ static bool has_word(const char *text, const char *word)
     return false;
 }
 
-/* What cannot be enabled is found out, and told, by cgroup_limit. */
+/* Errors are ignored here; cgroup_limit reports which limits are not enforced. */
 static void enable_controllers(const char *dir)
 {
     auto_free char *there = cgroupfs_read(dir, "cgroup.controllers");
@@ -48,7 +48,7 @@ static void enable_controllers(const char *dir)
     }
 }
 
-/* In every directory from the mount down to and with `path`. */
+/* Enables the controllers in every directory from the mount down to `path`, inclusive. */
 static void enable_down_to(const char *mount, const char *path)
 {
     auto_free char *p = text_dup(path);
@@ -63,8 +63,8 @@ static void enable_down_to(const char *mount, const char *path)
     }
 }
 
-/* Cuts the last part off a path, if it is that one. */
-static void drop_tail(char *path, const char *tail)
+/* Removes the suffix `tail` from `path`, if present. */
+static void strip_suffix(char *path, const char *tail)
 {
     size_t len = strlen(path);
     size_t cut = strlen(tail);
@@ -84,7 +84,7 @@ static char *own_path(void)
             *next++ = '\0';
         if (!text_starts(line, "0::"))
             continue;
-        drop_tail(line, "/.control"); /* where systemd runs a unit's ExecStopPost */
+        strip_suffix(line, "/.control"); /* where systemd runs a unit's ExecStopPost */
         return text_dup(line + 3);
     }
     return NULL;
@@ -101,7 +101,7 @@ static int check_names(const char *root, const char *name, struct err *e)
     return 0;
 }
 
-/* Where the tree is, or would be, in each hierarchy. */
+/* Computes the tree's path in each hierarchy, whether or not it exists. */
 static int locate(const struct cgroup_host *h, const char *root, const char *name,
                   struct cgroup *ret, struct err *e)
 {
@@ -137,8 +137,8 @@ static int make_tasks(const struct cgroup *c, enum cgroup_hierarchy h, struct er
 }
 
 /*
- * Linux 6.16 compares the kill count of the cgroup that a child is cloned into
- * with its parent's: a tree is never used again after a kill.
+ * Never reuse a killed cgroup: Linux 6.16 kills a child cloned into a cgroup whose kill count
+ * differs from that of its parent's cgroup.
  */
 static int remove_old(const struct cgroup *c, struct err *e)
 {
@@ -148,8 +148,9 @@ static int remove_old(const struct cgroup *c, struct err *e)
         return 0;
     int r = cgroup_remove(c, e);
     for (int tries = 0; r == -EBUSY && tries < REMOVE_TRIES; tries++) {
-        (void)cgroup_kill(c, NULL); /* it is seen by the next try */
-        (void)nanosleep(&(struct timespec){ .tv_nsec = REMOVE_WAIT_NS }, NULL); /* short is fine */
+        (void)cgroup_kill(c, NULL); /* the next try detects a failure */
+        /* may be interrupted */
+        (void)nanosleep(&(struct timespec){ .tv_nsec = REMOVE_WAIT_NS }, NULL);
         r = cgroup_remove(c, e);
     }
     return r;
@@ -161,7 +162,7 @@ static int make_tree(const struct cgroup_host *h, const struct cgroup *c, struct
     auto_free char *payload = cgroupfs_payload_path(c, tracking);
     int r = cgroupfs_mkdirs(payload, e);
     if (r == 0 && c->self)
-        r = cgroup_enter_supervisor(c, e); /* processes and controllers exclude each other */
+        r = cgroup_enter_supervisor(c, e); /* v2's "no internal processes" rule */
     if (r == 0 && c->kind == CGROUP_V2)
         enable_down_to(c->self ? c->paths[CGROUP_UNIFIED] : h->mounts[CGROUP_UNIFIED], payload);
     return r < 0 ? r : make_tasks(c, tracking, e);
@@ -174,13 +175,13 @@ int cgroup_create(const struct cgroup_host *h, const char *root, const char *nam
     int r = locate(h, root, name, &c, e);
     if (r < 0)
         return r;
-    c.tasks = tasks; /* as in the attempt that was killed half way */
+    c.tasks = tasks; /* a leftover tree has the same number of tasks */
     r = remove_old(&c, e);
     if (r < 0)
         return r;
     r = make_tree(h, &c, e);
     if (r < 0) {
-        (void)cgroup_remove(&c, NULL); /* the first error is the one to tell */
+        (void)cgroup_remove(&c, NULL); /* keep the first error */
         return r;
     }
     *ret = c;
@@ -216,7 +217,7 @@ char *cgroup_find_root(const struct cgroup *c, const char *root)
         return text_dup(root);
     auto_free char *own = own_path();
     if (own)
-        drop_tail(own, "/supervisor"); /* where cgroup_create moved us */
+        strip_suffix(own, "/supervisor"); /* where cgroup_create moved us */
     return text_fmt(SELF_AT "%s", own ? own : "");
 }
 
@@ -255,7 +256,7 @@ struct each_name {
     void *user;
 };
 
-static int tell_name(const char *path, void *user)
+static int report_name(const char *path, void *user)
 {
     const struct each_name *to = user;
     to->each(to->user, strrchr(path, '/') + 1);
@@ -270,14 +271,14 @@ void cgroup_root_each(const struct cgroup_host *h, const char *root, cgroup_name
     if (!held)
         return;
     *strrchr(held, '/') = '\0';
-    (void)cgroupfs_each_child(held, tell_name, &to); /* not there: none */
+    (void)cgroupfs_each_child(held, report_name, &to); /* a missing root has no children */
 }
 
 void cgroup_root_release(const struct cgroup_host *h, const char *root)
 {
     AUTO(cgroup) struct cgroup held = CGROUP_INIT;
     if (root[0] == '/' && locate(h, root, "held", &held, NULL) == 0)
-        (void)cgroup_remove(&held, NULL); /* empty; who cannot remove it did not make it */
+        (void)cgroup_remove(&held, NULL); /* fails only if another user created it */
 }
 
 int cgroup_enter_supervisor(const struct cgroup *c, struct err *e)
@@ -323,14 +324,14 @@ int cgroup_procs_fds(const struct cgroup *c, unsigned task, bool with_unified,
             continue;
         auto_free char *dir = cgroupfs_task_path(c, (enum cgroup_hierarchy)h, task);
         /*
-         * By cgroup.procs the kernel moves all threads, and waits out a grace period of
-         * RCU first: 10 ms and more. A process of one thread needs neither.
+         * Writing to cgroup.procs moves all threads and first waits for an RCU grace period, 10 ms
+         * or more. A single-threaded process can use "tasks" instead.
          */
         const char *file = h == CGROUP_UNIFIED ? "cgroup.procs" : "tasks";
         auto_free char *path = text_fmt("%s/%s", dir, file);
         int fd = open(path, O_WRONLY | O_CLOEXEC);
         if (fd < 0 && errno == ENOENT)
-            continue; /* nothing to limit there: the directory was never made */
+            continue; /* not created, because this controller has no limit to apply */
         if (fd < 0) {
             int r = err_sys(e, "cannot open %s", path);
             while (count > 0)
@@ -342,17 +343,17 @@ int cgroup_procs_fds(const struct cgroup *c, unsigned task, bool with_unified,
     return count;
 }
 
-/* The root goes with its last attempt, so that a Divvy that was tried leaves nothing. */
+/* Removes the root with its last attempt, so that a trial of Divvy leaves nothing behind. */
 static void remove_root(const struct cgroup *c, enum cgroup_hierarchy h)
 {
     const char *slash = strrchr(c->paths[h], '/');
     auto_free char *root = text_fmt("%.*s", (int)(slash - c->paths[h]), c->paths[h]);
-    (void)rmdir(root); /* others are in it, or it is the mount: then it stays */
+    (void)rmdir(root); /* fails if it is still in use or is the mount point */
 }
 
 struct others {
-    const char *unified; /* the mount that is not one of them */
-    const char *name;    /* of the tree below a mount */
+    const char *unified; /* the mount to skip */
+    const char *name;    /* path of the tree relative to a mount */
 };
 
 static int remove_other(const char *mount, void *user)
@@ -364,7 +365,7 @@ static int remove_other(const char *mount, void *user)
     auto_free char *payload = text_fmt("%s/payload", tree);
     if (access(payload, F_OK) == 0 && cgroupfs_remove(payload) == 0 && rmdir(tree) == 0) {
         *strrchr(tree, '/') = '\0';
-        (void)rmdir(tree); /* others are in it: then it stays */
+        (void)rmdir(tree); /* fails if it is still in use */
     }
     return 0;
 }
@@ -372,15 +373,15 @@ static int remove_other(const char *mount, void *user)
 void cgroup_remove_others(const struct cgroup_host *h, const struct cgroup *c)
 {
     if (c->kind != CGROUP_HYBRID)
-        return; /* v2 has one hierarchy, and nothing is put below a task with v1 alone */
+        return; /* v2 has one hierarchy, and pure v1 nests nothing under a task */
     struct others o = { .unified = h->mounts[CGROUP_UNIFIED],
                         .name = c->paths[CGROUP_UNIFIED] + strlen(h->mounts[CGROUP_UNIFIED]) };
     auto_free char *around =
         text_fmt("%.*s", (int)(strrchr(o.unified, '/') - o.unified), o.unified);
-    (void)cgroupfs_each_child(around, remove_other, &o); /* what cannot be listed stays */
+    (void)cgroupfs_each_child(around, remove_other, &o); /* best effort */
 }
 
-/* What we made is known by name; only what a job made besides has to be looked for. */
+/* Removes the task cgroups by name; only cgroups that the job created need a directory scan. */
 static int remove_tasks(const struct cgroup *c, enum cgroup_hierarchy h)
 {
     for (unsigned i = 0; i < c->tasks; i++) {
@@ -397,7 +398,7 @@ static int remove_in(const struct cgroup *c, enum cgroup_hierarchy h, struct err
     auto_free char *payload = cgroupfs_payload_path(c, h);
     int r = remove_tasks(c, h);
     if (r == 0 && (c->alike || h == cgroupfs_tracking_hierarchy(c)))
-        (void)rmdir(payload); /* what keeps it is told by cgroupfs_remove */
+        (void)rmdir(payload); /* cgroupfs_remove reports any error */
     if (r == 0)
         r = cgroupfs_remove(c->self ? payload : c->paths[h]);
     if (r < 0)
@@ -407,7 +408,7 @@ static int remove_in(const struct cgroup *c, enum cgroup_hierarchy h, struct err
     return 0;
 }
 
-/* By the tracking hierarchy a tree is found again: it is the last to go. */
+/* The tracking hierarchy is removed last, because cgroup_open finds the tree through it. */
 int cgroup_remove(const struct cgroup *c, struct err *e)
 {
     int r = 0;

@@ -1,26 +1,25 @@
 /*
- * cgroup.h - the process tree of one attempt: kept together, limited, killed.
+ * cgroup.h - cgroups that track, limit and kill the processes of one attempt.
  *
- * Three kinds of host: `v2` (unified), `v1`, and `hybrid`, where the v1
- * controllers limit and a unified mount without controllers tracks and kills.
- * Where nothing can be used, `none`, and cgroup_host.reason says why: then a
- * tree is known by the mark in its environment alone (env_tracking.h).
+ * A host is `v2` (unified), `v1`, or `hybrid`, where v1 controllers apply limits and a unified
+ * mount without controllers tracks and kills. If cgroups are unusable it is `none`,
+ * cgroup_host.reason says why, and processes are tracked by an environment variable
+ * (env_tracking.h).
  *
- * The tree of an attempt, below a configured root in every hierarchy used:
+ * An attempt's tree, under a configured root in each hierarchy used:
  *
- *     ROOT/ID.ATTEMPT/payload/task-N     one task: its limits and its gate
- *     ROOT/ID.ATTEMPT.task-N             its limits in a v1 hierarchy that does not track it
+ *     ROOT/ID.ATTEMPT/payload/task-N     one task, with its limits and device filter
+ *     ROOT/ID.ATTEMPT.task-N             its limits, in a v1 hierarchy that does not track it
  *     ROOT/ID.ATTEMPT/supervisor         divvy-supervise itself, with "self" only
  *
- * ROOT is a path below the hierarchy's mount ("/divvy"), or "self": the cgroup
- * that the caller is in, which a service manager delegated; then ID.ATTEMPT is
- * left out, and the caller moves to supervisor/, since a v2 cgroup has either
- * processes or controllers for its children. Elsewhere it stays where it is: a
- * move costs about 10 ms on an idle machine (the kernel waits for readers),
- * being born in a cgroup costs nothing. v1 hierarchies are only used for what
- * is asked of them, and entered by a thread, which is cheap. Invariant: a limit
- * counts as enforced only after the kernel took it; what has no controller is
- * reported, never claimed.
+ * ROOT is a path under the hierarchy's mount ("/divvy"), or "self": the caller's own cgroup,
+ * delegated by a service manager. With "self", ID.ATTEMPT is omitted and the caller moves to
+ * supervisor/, because a v2 cgroup cannot both contain processes and enable controllers for its
+ * children. Otherwise the caller stays put: moving a process takes about 10 ms on an idle machine
+ * (an RCU grace period), while cloning into a cgroup is free. v1 hierarchies are used only for
+ * requested limits, and are entered per thread, which is cheap.
+ *
+ * Invariant: a limit is reported as enforced only after the kernel has accepted it.
  *
  *     struct cgroup_host host;
  *     cgroup_host_detect(NULL, NULL, &host);
@@ -56,59 +55,58 @@ enum cgroup_hierarchy {
 
 struct cgroup_host {
     enum cgroup_kind kind;
-    char *mounts[CGROUP_HIERARCHIES]; /* NULL: not there */
-    char reason[256];                 /* why it is CGROUP_NONE; "" otherwise */
+    char *mounts[CGROUP_HIERARCHIES]; /* NULL: not mounted */
+    char reason[256];                 /* why kind is CGROUP_NONE; otherwise "" */
 };
 
-/* The file system magic of a path, as statfs(2) tells it; negative errno. For tests. */
+/* Gets a path's statfs(2) magic number, or returns a negative errno. Replaced in tests. */
 typedef int (*cgroup_magic_fn)(const char *path, uint64_t *ret_magic);
 
 /*
- * Looks at `mount` (NULL: /sys/fs/cgroup), by statfs through `magic` (NULL:
- * the real one). Cannot fail: what is not usable is CGROUP_NONE with a reason.
+ * Detects the cgroup setup at `mount` (NULL: /sys/fs/cgroup) using `magic` (NULL: statfs). Never
+ * fails: an unusable setup yields CGROUP_NONE with a reason.
  */
 void cgroup_host_detect(const char *mount, cgroup_magic_fn magic, struct cgroup_host *ret);
 void cgroup_host_done(struct cgroup_host *h);
 const char *cgroup_kind_name(enum cgroup_kind k); /* "v2", "hybrid", "v1", "none" */
 
 /*
- * The root that belongs to a Divvy at `divvy_root`: "/divvy" for "/", else
- * "/divvy-" and a hash of the path, so that several never meet. Caller frees.
+ * Returns the cgroup root for the instance at `divvy_root`: "/divvy" for "/", otherwise "/divvy-"
+ * and a hash of the path, so that instances do not collide. The caller frees.
  */
 char *cgroup_root_for(const char *divvy_root);
 
 /*
- * Can trees be made below `root`? 0, or -EACCES, -EROFS, … with the reason.
- * Leaves nothing.
+ * Tests whether cgroups can be created under `root`. Returns 0, or an error such as -EACCES or
+ * -EROFS. Leaves nothing behind.
  */
 int cgroup_root_check(const struct cgroup_host *h, const char *root, struct err *e);
 
 /*
- * Keeps `root` in being while no attempt is in it, by an empty cgroup `held` in
- * each hierarchy, so that an attempt on an idle machine need not make and remove it. release
- * takes that away, and `root` too when nothing else is in it. Both may be
- * called at any time, also by another process than the one that held it.
- * Nothing is lost when holding fails, and "self" needs none.
+ * cgroup_root_hold creates an empty cgroup `held` in each hierarchy, so that `root` is not created
+ * and removed for every attempt on an idle machine. cgroup_root_release removes `held`, and `root`
+ * if it is then empty. Any process may call either at any time. This is only an optimization, so
+ * errors are ignored; it does not apply to "self".
  */
 void cgroup_root_hold(const struct cgroup_host *h, const char *root);
 void cgroup_root_release(const struct cgroup_host *h, const char *root);
 
-/* Each cgroup below it in the unified hierarchy, by its name: "41.1", "held". */
+/* Reports the name of each cgroup under `root` in the unified hierarchy: "41.1", "held". */
 typedef void (*cgroup_name_fn)(void *user, const char *name);
 void cgroup_root_each(const struct cgroup_host *h, const char *root, cgroup_name_fn each,
                       void *user);
 
-/* The path of `held` in the unified hierarchy, for who wants to try something; NULL: none. */
+/* Returns the path of `held` in the unified hierarchy, for feature probes, or NULL. */
 char *cgroup_root_hold_path(const struct cgroup_host *h, const char *root);
 
 struct cgroup {
     enum cgroup_kind kind;
-    char *paths[CGROUP_HIERARCHIES]; /* of the attempt in each hierarchy used, else NULL */
+    char *paths[CGROUP_HIERARCHIES]; /* the attempt's path in each hierarchy; NULL if unused */
     unsigned tasks;
-    bool self; /* the paths are a delegated cgroup, not ours to remove */
+    bool self; /* the paths are a delegated cgroup, which must not be removed */
     /*
-     * Every hierarchy has payload/task-N, for a program that puts processes below
-     * a task in all of them by one name (dockerd). Set before the first limit.
+     * Use payload/task-N in every hierarchy, for a program such as dockerd that takes one parent
+     * cgroup name for all of them. Set this before the first cgroup_limit.
      */
     bool alike;
 };
@@ -119,30 +117,29 @@ struct cgroup {
     }
 
 /*
- * Makes the tree. One that is there, of a supervisor that died before it
- * started anything, is killed and removed first (a second at most, else
- * -EBUSY): a cgroup that was killed once may kill what is born in it later.
- * On failure nothing of what it made is left, and `ret` is untouched. With
- * CGROUP_NONE: -ENOTSUP with the host's reason.
+ * Creates the tree. A tree left by a supervisor that died before starting the job is killed and
+ * removed first (-EBUSY after one second), because a killed cgroup may also kill processes cloned
+ * into it later. On failure nothing is left and `ret` is unchanged. -ENOTSUP, with the host's
+ * reason, on CGROUP_NONE.
  */
 int cgroup_create(const struct cgroup_host *h, const char *root, const char *name, unsigned tasks,
                   struct cgroup *ret, struct err *e);
 
-/* One that somebody made. -ENOENT: there is none in any hierarchy (it cannot hold processes). */
+/* Opens an existing tree. -ENOENT: it exists in no hierarchy, so it has no processes. */
 int cgroup_open(const struct cgroup_host *h, const char *root, const char *name, struct cgroup *ret,
                 struct err *e);
-void cgroup_done(struct cgroup *c); /* memory only */
+void cgroup_done(struct cgroup *c); /* frees memory only */
 
-/* What cgroup_open needs as `root` to find it again: `root`, with "self" made absolute. Caller frees. */
+/* Returns the `root` for a later cgroup_open, with "self" made absolute. The caller frees. */
 char *cgroup_find_root(const struct cgroup *c, const char *root);
 
 /* 0, "" or NULL: no limit. */
 struct cgroup_limits {
-    uint64_t mem_bytes; /* swap off, the task dies as one where the kernel can */
-    uint32_t cpu_milli; /* 1000: the time of one CPU */
+    uint64_t mem_bytes; /* no swap; an OOM kills the whole task, if the kernel supports it */
+    uint32_t cpu_milli; /* 1000 = one CPU */
     uint32_t pids;
     const char *cpus; /* "0-7,16" */
-    const char *mems; /* NULL with cpus: what the parent has */
+    const char *mems; /* NULL with cpus: inherit the parent's NUMA nodes */
 };
 
 enum cgroup_enforced {
@@ -153,9 +150,9 @@ enum cgroup_enforced {
 };
 
 /*
- * Sets what can be set for task N. Returns enum cgroup_enforced bits of what
- * was asked for and is held now. Negative only when a controller that is there
- * refused a value (-EINVAL: no such CPU); then the text says which.
+ * Applies the limits that the host supports to a task. Returns the enum cgroup_enforced bits of
+ * those now enforced. Fails only if an available controller rejects a value (-EINVAL: no such CPU);
+ * the message names it.
  */
 int cgroup_limit(const struct cgroup *c, unsigned task, const struct cgroup_limits *limits,
                  struct err *e);
@@ -163,68 +160,69 @@ int cgroup_limit(const struct cgroup *c, unsigned task, const struct cgroup_limi
 /* Moves the calling process to supervisor/ in all hierarchies. */
 int cgroup_enter_supervisor(const struct cgroup *c, struct err *e);
 
-/* Directory of task N in the unified hierarchy, for CLONE_INTO_CGROUP and bpf; -ENOTSUP on v1. */
+/* Opens the task's unified cgroup directory, for CLONE_INTO_CGROUP and BPF. -ENOTSUP on v1. */
 int cgroup_task_fd(const struct cgroup *c, unsigned task, int *ret_fd, struct err *e);
 
 /*
- * Descriptors of files of task N to which a child of one thread writes "0" to enter:
- * of all hierarchies, or only those that CLONE_INTO_CGROUP does not cover.
- * Close-on-exec; the caller closes. Returns how many.
+ * Opens the files to which a single-threaded child writes "0" to join the task's cgroups. Without
+ * `with_unified`, omits the hierarchy that CLONE_INTO_CGROUP covers. Returns the number of
+ * descriptors, which are close-on-exec. The caller closes them.
  */
 int cgroup_procs_fds(const struct cgroup *c, unsigned task, bool with_unified,
                      int ret_fds[CGROUP_HIERARCHIES], struct err *e);
 
-/* Path of task N below the mount of the hierarchy that tracks it: "/divvy/41.1/payload/task-0". Caller frees. */
+/*
+ * Returns the task's path within the tracking hierarchy, such as "/divvy/41.1/payload/task-0". The
+ * caller frees.
+ */
 char *cgroup_task_name(const struct cgroup_host *h, const struct cgroup *c, unsigned task);
 
-/* Its whole path in the unified hierarchy, "/sys/fs/cgroup/…"; NULL on v1. Caller frees. */
+/* Returns the task's absolute path in the unified hierarchy, or NULL on v1. The caller frees. */
 char *cgroup_task_path(const struct cgroup *c, unsigned task);
 
-/* Any process in payload/? 1, 0, or negative. */
+/* Returns 1 if payload/ contains a process, 0 if not, or a negative errno. */
 int cgroup_populated(const struct cgroup *c, struct err *e);
 
-/* Descriptor that becomes POLLPRI when that changes; -ENOTSUP on v1 (poll by time). */
+/* Opens a descriptor that raises POLLPRI when that changes. -ENOTSUP on v1: use a timer. */
 int cgroup_events_fd(const struct cgroup *c, int *ret_fd, struct err *e);
 
 /*
- * Sends SIGKILL to everything in payload/: cgroup.kill, or a loop over its
- * processes where the kernel has none. Does not wait: see cgroup_populated.
+ * Sends SIGKILL to every process in payload/, using cgroup.kill if the kernel has it. Does not
+ * wait; see cgroup_populated.
  */
 int cgroup_kill(const struct cgroup *c, struct err *e);
-/* Sends `sig` to every process of task N (CGROUP_EVERY_TASK: of all). */
+/* Sends `sig` to every process of a task, or of all tasks with CGROUP_EVERY_TASK. */
 #define CGROUP_EVERY_TASK UINT32_MAX
 int cgroup_signal(const struct cgroup *c, unsigned task, int sig, struct err *e);
-/* Calls `each` for every process of task N, or of all: for who does not send the same to all. */
+/* Calls `each` for every process of a task, or of all tasks with CGROUP_EVERY_TASK. */
 typedef void (*cgroup_pid_fn)(void *user, pid_t pid);
 int cgroup_each_pid(const struct cgroup *c, unsigned task, cgroup_pid_fn each, void *user,
                     struct err *e);
 
 /*
- * Descriptor that is readable when a task of the tree has reached its memory
- * limit: on v1 the kernel kills one process of it, and the caller the others
- * (where cgroup_usage says oom_kills; that may be moments later). -ENOTSUP
- * where no task has a v1 limit: v2 kills the group by itself. Caller closes.
+ * Opens a descriptor that becomes readable when a task reaches its v1 memory limit. The kernel then
+ * kills one process; the caller must kill the rest once cgroup_usage shows oom_kills, which may lag
+ * slightly. -ENOTSUP if no task has a v1 limit; v2 kills the whole group itself. The caller closes.
  */
 int cgroup_oom_fd(const struct cgroup *c, int *ret_fd, struct err *e);
 
-/* What a task used so far. */
+/* A task's resource usage so far. */
 struct cgroup_usage {
-    uint64_t mem_peak_bytes; /* 0: not known */
-    int64_t cpu_us;          /* 0: not known */
+    uint64_t mem_peak_bytes; /* 0: unknown */
+    int64_t cpu_us;          /* 0: unknown */
     uint64_t oom_kills;      /* processes killed by the task's own memory limit */
 };
 void cgroup_usage(const struct cgroup *c, unsigned task, struct cgroup_usage *ret);
 
 /*
- * Removes what somebody else made of the tree in the hierarchies that we use
- * nothing of: a container's runtime enters all of them. Never fails; what is
- * busy stays.
+ * Removes copies of the tree from hierarchies that Divvy does not use; container runtimes create
+ * them in every hierarchy. Never fails; busy cgroups are kept.
  */
 void cgroup_remove_others(const struct cgroup_host *h, const struct cgroup *c);
 
 /*
- * Removes the tree, and `root` with the last one in it unless it is held. -EBUSY while something
- * is in it. What is not there is no error.
+ * Removes the tree, and also `root` if it is then empty and not held. -EBUSY: processes remain. A
+ * missing tree is not an error.
  */
 int cgroup_remove(const struct cgroup *c, struct err *e);
 

@@ -38,7 +38,7 @@ static bool read_number(const char *text, uint64_t *ret)
     errno = 0;
     uint64_t n = strtoull(text, &end, 10);
     if (end == text || errno != 0)
-        return false; /* "max", or nothing */
+        return false; /* "max", or empty */
     *ret = n;
     return true;
 }
@@ -65,30 +65,30 @@ char *cgroupfs_payload_path(const struct cgroup *c, enum cgroup_hierarchy h)
     return text_fmt("%s/payload", c->paths[h]);
 }
 
-/* 0 also when it is there. Negative errno. */
-static int make_one(const char *path)
+/* Returns 0, also if it exists, or a negative errno. */
+static int make_dir(const char *path)
 {
     return mkdir(path, 0755) == 0 || errno == EEXIST ? 0 : -errno;
 }
 
-/* An attempt's own directory is missing at most: what is above it stays. */
+/* Fast path: usually only the attempt's own directory is missing. */
 static int make_with_parent(const char *path)
 {
     const char *slash = strrchr(path, '/');
     auto_free char *parent = text_fmt("%.*s", (int)(slash - path), path);
-    int r = make_one(parent);
-    return r < 0 ? r : make_one(path);
+    int r = make_dir(parent);
+    return r < 0 ? r : make_dir(path);
 }
 
 int cgroupfs_mkdirs(const char *path, struct err *e)
 {
-    int r = make_one(path);
+    int r = make_dir(path);
     if (r == -ENOENT)
         r = make_with_parent(path);
     if (r < 0 && r != -ENOENT)
         return err_set(e, r, "cannot create %s: %s", path, strerror(-r));
     for (int tries = 0; r == -ENOENT && tries < MKDIR_TRIES; tries++)
-        r = file_mkdirs(path, 0755, e); /* another attempt's end may remove the root meanwhile */
+        r = file_mkdirs(path, 0755, e); /* another attempt may remove the root concurrently */
     return r;
 }
 
@@ -106,7 +106,7 @@ char *cgroupfs_task_path(const struct cgroup *c, enum cgroup_hierarchy h, unsign
 {
     if (c->alike || h == cgroupfs_tracking_hierarchy(c))
         return text_fmt("%s/payload/task-%u", c->paths[h], task);
-    /* A v1 hierarchy that only limits needs nothing around its tasks: each level costs. */
+    /* A v1 hierarchy used only for limits gets a flat layout, since each level takes time. */
     return text_fmt("%s.task-%u", c->paths[h], task);
 }
 
@@ -125,7 +125,7 @@ static int each_pid_here(const char *dir, cgroupfs_pid_fn each, void *user)
             break;
         while (*next == '\n')
             next++;
-        if (pid <= 0) /* 0: lives in a pid namespace that we cannot see into */
+        if (pid <= 0) /* 0: the process is in another PID namespace */
             continue;
         each(user, (pid_t)pid);
         count++;
@@ -185,7 +185,7 @@ int cgroupfs_remove(const char *dir)
 {
     if (rmdir(dir) == 0 || errno == ENOENT)
         return 0;
-    int r = cgroupfs_each_child(dir, remove_one, NULL); /* a job may have made cgroups of its own */
+    int r = cgroupfs_each_child(dir, remove_one, NULL); /* a job may have created child cgroups */
     if (r < 0)
         return r == -ENOENT ? 0 : r;
     return rmdir(dir) == 0 || errno == ENOENT ? 0 : -errno;

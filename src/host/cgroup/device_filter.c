@@ -18,14 +18,14 @@
 #define MINOR_LIMIT 0xfffffu
 #define FILE_BYTES_MAX (256u << 10)
 
-static const char *const isolation_words[] = { "none", "v1", "bpf" };
+static const char *const isolation_names[] = { "none", "v1", "bpf" };
 
 const char *isolation_name(enum isolation i)
 {
-    return isolation_words[i];
+    return isolation_names[i];
 }
 
-static bool is_everybodys(uint32_t major)
+static bool is_standard_major(uint32_t major)
 {
     return major <= 10 || major == 29 || (major >= 128 && major <= 143) || major == 204;
 }
@@ -35,7 +35,7 @@ int device_filter_deny_major(struct device_filter *g, uint32_t major, struct err
     for (size_t i = 0; i < g->major_count; i++)
         if (g->majors[i] == major)
             return 0;
-    if (major > MAJOR_LIMIT || is_everybodys(major))
+    if (major > MAJOR_LIMIT || is_standard_major(major))
         return err_set(e, -EINVAL, "device major %" PRIu32 " is not a GPU driver's and stays open",
                        major);
     if (g->major_count == DEVICE_FILTER_MAJORS_MAX)
@@ -92,8 +92,8 @@ int device_filter_grant_path(struct device_filter *g, const char *path, struct e
     return device_filter_grant(g, major(st.st_rdev), minor(st.st_rdev), e);
 }
 
-/* A number at the beginning of *p, which moves behind it. */
-static bool take_number(const char **p, uint32_t *ret)
+/* Parses a number at *p and advances *p past it. */
+static bool parse_number(const char **p, uint32_t *ret)
 {
     char *end = NULL;
     errno = 0;
@@ -105,14 +105,14 @@ static bool take_number(const char **p, uint32_t *ret)
     return true;
 }
 
-/* A line "195 nvidia-frontend": the number, when the name is NVIDIA's. */
-static bool is_nvidias(const char *line, uint32_t *ret_major)
+/* Parses a line such as "195 nvidia-frontend". Returns true if the driver is NVIDIA's. */
+static bool parse_nvidia_major(const char *line, uint32_t *ret_major)
 {
-    return take_number(&line, ret_major) && text_starts(line + strspn(line, " "), "nvidia");
+    return parse_number(&line, ret_major) && text_starts(line + strspn(line, " "), "nvidia");
 }
 
-/* Lines "195 nvidia-frontend" between "Character devices:" and "Block devices:". */
-static int close_listed(struct device_filter *g, const char *text, struct err *e)
+/* Denies the NVIDIA majors in the "Character devices:" section of /proc/devices. */
+static int deny_nvidia_majors(struct device_filter *g, const char *text, struct err *e)
 {
     bool character = false;
     for (const char *line = text; line && *line;) {
@@ -121,7 +121,7 @@ static int close_listed(struct device_filter *g, const char *text, struct err *e
             character = true;
         else if (text_starts(line, "Block devices:"))
             character = false;
-        else if (character && is_nvidias(line, &number)) {
+        else if (character && parse_nvidia_major(line, &number)) {
             int r = device_filter_deny_major(g, number, e);
             if (r < 0)
                 return r;
@@ -142,15 +142,15 @@ static char *read_at(int dir, const char *directory, const char *name)
 /* "226:128" */
 static bool read_device(const char *text, uint32_t *ret_major, uint32_t *ret_minor)
 {
-    return take_number(&text, ret_major) && *text++ == ':' && take_number(&text, ret_minor);
+    return parse_number(&text, ret_major) && *text++ == ':' && parse_number(&text, ret_minor);
 }
 
-static int close_drm(struct device_filter *g, const char *driver_root, struct err *e)
+static int deny_drm_nodes(struct device_filter *g, const char *driver_root, struct err *e)
 {
     auto_free char *path = file_under(driver_root, "/sys/class/drm");
     auto_dir DIR *d = opendir(path);
     if (!d)
-        return 0; /* no display driver, no nodes */
+        return 0; /* no DRM driver is loaded */
     for (struct dirent *entry; (entry = readdir(d));) {
         auto_free char *vendor = read_at(dirfd(d), entry->d_name, "device/vendor");
         auto_free char *numbers = read_at(dirfd(d), entry->d_name, "dev");
@@ -171,11 +171,11 @@ int device_filter_deny_driver(struct device_filter *g, const char *driver_root, 
     auto_free char *text = NULL;
     int r = file_read(AT_FDCWD, path, FILE_BYTES_MAX, &text, NULL, e);
     if (r == 0)
-        r = close_listed(g, text, e);
+        r = deny_nvidia_majors(g, text, e);
     if (r < 0)
         return err_wrap(e, r, "%s", path);
     r = device_filter_deny_major(g, NVIDIA_MAJOR, e);
-    return r < 0 ? r : close_drm(g, driver_root, e);
+    return r < 0 ? r : deny_drm_nodes(g, driver_root, e);
 }
 
 bool device_filter_allows(const struct device_filter *g, uint32_t major, uint32_t minor, bool make)

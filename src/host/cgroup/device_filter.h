@@ -1,24 +1,22 @@
 /*
- * device_filter.h - which NVIDIA device nodes a task may open.
+ * device_filter.h - cgroup filter that limits a task to its own NVIDIA device nodes.
  *
- * "NVIDIA majors closed but for what was granted, everything else untouched":
- * a card that is plugged in later is closed, and infiniband, fuse, kvm and
- * terminals go on working. mknod on the closed majors is refused, too.
+ * The policy denies all NVIDIA majors except the granted devices, and leaves other devices alone. A
+ * GPU that is added later is thus denied, while InfiniBand, FUSE, KVM and terminals keep working.
+ * mknod is always denied on the NVIDIA majors.
  *
- * With a unified mount (v2 and hybrid hosts) it is a BPF_PROG_TYPE_CGROUP_DEVICE
- * program of our own, loaded by bpf(2) and attached with BPF_F_ALLOW_MULTI: it
- * can only take away what others allow, and it goes with its cgroup. Else the
- * v1 devices controller. A refused open gives EPERM; descriptors that are open
- * stay open.
+ * With a unified mount (v2 and hybrid hosts) the filter is a BPF_PROG_TYPE_CGROUP_DEVICE program,
+ * attached with BPF_F_ALLOW_MULTI: it can only restrict access further, and is removed with its
+ * cgroup. Otherwise the v1 devices controller is used. A denied open fails with EPERM; descriptors
+ * that are already open are unaffected.
  *
- *     AUTO(gate) struct device_filter g = DEVICE_FILTER_INIT;
+ *     struct device_filter g = DEVICE_FILTER_INIT;
  *     device_filter_deny_driver(&g, driver_root, e);     // majors from its /proc/devices
- *     device_filter_grant(&g, 195, 255, e);               // nvidiactl
+ *     device_filter_grant(&g, 195, 255, e);              // nvidiactl
  *     enum isolation got = device_filter_attach(&g, &cgroup, task, e);
  *
- * The generator is apart from the loader: a unit test runs the program in a
- * small interpreter, without privileges. Facts: reference for the context and
- * the access bits is linux/bpf.h, struct bpf_cgroup_dev_ctx.
+ * Program generation is separate from loading, so that an unprivileged unit test can interpret the
+ * program. For the context and access bits, see struct bpf_cgroup_dev_ctx in linux/bpf.h.
  */
 #ifndef DIVVY_HOST_CGROUP_DEVICE_FILTER_H
 #define DIVVY_HOST_CGROUP_DEVICE_FILTER_H
@@ -36,19 +34,21 @@ const char *isolation_name(enum isolation i); /* "none", "v1", "bpf" */
 
 #define DEVICE_FILTER_MAJORS_MAX 16
 #define DEVICE_FILTER_NODES_MAX 256  /* ranges of consecutive minors */
-#define DEVICE_FILTER_GRANTS_MAX 512 /* the same */
+#define DEVICE_FILTER_GRANTS_MAX 512 /* also ranges */
 
 struct device_filter_range {
     uint32_t major, minor, last; /* minors from `minor` to `last` */
 };
 
 struct device_filter {
-    uint32_t majors[DEVICE_FILTER_MAJORS_MAX]; /* closed */
+    uint32_t majors[DEVICE_FILTER_MAJORS_MAX]; /* denied */
     size_t major_count;
     struct device_filter_range
-        nodes[DEVICE_FILTER_NODES_MAX]; /* closed one by one: their majors are shared */
+        /* denied individually, because other drivers use the same major */
+        nodes[DEVICE_FILTER_NODES_MAX];
     size_t node_count;
-    struct device_filter_range grants[DEVICE_FILTER_GRANTS_MAX]; /* open for reading and writing */
+    /* allowed for reading and writing */
+    struct device_filter_range grants[DEVICE_FILTER_GRANTS_MAX];
     size_t grant_count;
 };
 
@@ -58,51 +58,52 @@ struct device_filter {
     }
 
 /*
- * Closes every character major whose name in `driver_root`/proc/devices begins
- * with "nvidia" (caps, uvm, nvswitch and imex channels have dynamic ones), 195,
- * which is NVIDIA's by registration, and the DRM nodes of NVIDIA's cards, as
- * `driver_root`/sys/class/drm tells. -ENOENT without /proc/devices.
+ * Denies every character major in `driver_root`/proc/devices whose name starts with "nvidia" (caps,
+ * uvm, nvswitch and IMEX channels have dynamic majors), NVIDIA's registered major 195, and the DRM
+ * nodes of NVIDIA GPUs in `driver_root`/sys/class/drm. -ENOENT: /proc/devices is missing.
  */
 int device_filter_deny_driver(struct device_filter *g, const char *driver_root, struct err *e);
 /*
- * -EINVAL for majors that every process needs (memory, terminals, input):
- * closing them would break the task, not guard a card. Twice is once.
+ * Denies a major; duplicates are ignored. -EINVAL for majors that every process needs (memory,
+ * terminals, input), since denying them would only break the task.
  */
 int device_filter_deny_major(struct device_filter *g, uint32_t major, struct err *e);
 int device_filter_deny_node(struct device_filter *g, uint32_t major, uint32_t minor, struct err *e);
 
-/* Opens one device; its major need not be closed. -E2BIG beyond DEVICE_FILTER_GRANTS_MAX. */
+/* Allows one device, whether or not it is denied. -E2BIG beyond DEVICE_FILTER_GRANTS_MAX. */
 int device_filter_grant(struct device_filter *g, uint32_t major, uint32_t minor, struct err *e);
-/* The same by node, its st_rdev. -ENODEV when the path is no character device. */
+/* Allows the device at `path`. -ENODEV: it is not a character device. */
 int device_filter_grant_path(struct device_filter *g, const char *path, struct err *e);
 
-/* May it be opened (or, `make`, be made by mknod)? The policy in C, what the program must equal. */
+/*
+ * Returns true if the device may be opened or, with `make`, created by mknod. This is the reference
+ * implementation that the BPF program must match.
+ */
 bool device_filter_allows(const struct device_filter *g, uint32_t major, uint32_t minor, bool make);
 
-/* The program. Caller frees. */
+/* Generates the BPF program. The caller frees. */
 struct bpf_insn *device_filter_program(const struct device_filter *g, size_t *ret_count);
 
 /*
- * Puts the gate on task N of the tree; one that is there stays and both must
- * allow. Returns the isolation that holds now: ISOLATION_BPF, ISOLATION_V1, or
- * ISOLATION_NONE with the reason in `e`, and then nothing is attached. With v1
- * the task must also enter its devices cgroup (cgroup_procs_fds knows).
+ * Attaches the filter to a task's cgroup, in addition to any existing filter. Returns
+ * ISOLATION_BPF, ISOLATION_V1, or ISOLATION_NONE with the reason in `e` and nothing attached. With
+ * v1 the task must also join its devices cgroup, which cgroup_procs_fds includes.
  */
 enum isolation device_filter_attach(const struct device_filter *g, const struct cgroup *c,
                                     unsigned task, struct err *e);
 
 /*
- * The same for a cgroup that somebody else made: the last folder whose name begins with `stem`
- * ("step_") on the way to a process, whose /proc/PID/cgroup is `proc_cgroup`. What that somebody
- * closed there stays closed. -ENOENT: there is no such folder.
+ * Like device_filter_attach, for a cgroup created by another program, such as Slurm. The target is
+ * the last component that starts with `stem` ("step_") in `proc_cgroup`, the text of a process's
+ * /proc/PID/cgroup. Devices that are already denied stay denied. -ENOENT: no such cgroup.
  */
 enum isolation device_filter_attach_to(const struct device_filter *g, const struct cgroup_host *h,
                                        const char *proc_cgroup, const char *stem, struct err *e);
-/* Its path in the unified hierarchy, or in that of devices; NULL: none. Caller frees. */
+/* Returns that cgroup's path in the unified or devices hierarchy, or NULL. The caller frees. */
 char *device_filter_find_cgroup(const struct cgroup_host *h, const char *proc_cgroup,
                                 const char *stem, bool unified);
 
-/* What device_filter_attach would give on this host, tried on a cgroup of its own that is removed. */
+/* Determines the isolation available on this host by attaching a filter to a temporary cgroup. */
 enum isolation device_filter_probe(const struct cgroup_host *h, const char *root, struct err *e);
 
 #endif

@@ -13,7 +13,7 @@
 #include "base/text.h"
 #include "host/cgroup/cgroupfs.h"
 
-#define V1_MAJORS 512 /* CHRDEV_MAJOR_MAX of the kernel: nothing registers above */
+#define V1_MAJORS 512 /* the kernel's CHRDEV_MAJOR_MAX */
 #define V1_MINORS 256
 
 static int bpf(enum bpf_cmd cmd, union bpf_attr *attr)
@@ -21,7 +21,7 @@ static int bpf(enum bpf_cmd cmd, union bpf_attr *attr)
     return (int)syscall(SYS_bpf, cmd, attr, sizeof *attr);
 }
 
-/* No log buffer: one that is too small makes a good program fail. */
+/* Passes no log buffer, because one that is too small makes a valid program fail to load. */
 static int load_program(const struct device_filter *g, int *ret_fd, struct err *e)
 {
     size_t count;
@@ -57,7 +57,7 @@ static int attach_bpf(const struct device_filter *g, int target, struct err *e)
     return 0;
 }
 
-static bool has_closed_node(const struct device_filter *g, uint32_t major)
+static bool has_denied_node(const struct device_filter *g, uint32_t major)
 {
     for (size_t i = 0; i < g->node_count; i++)
         if (g->nodes[i].major == major)
@@ -65,7 +65,8 @@ static bool has_closed_node(const struct device_filter *g, uint32_t major)
     return false;
 }
 
-static int rule(int fd, const char *format_major, uint32_t major, int minor, const char *access)
+static int write_rule(int fd, const char *format_major, uint32_t major, int minor,
+                      const char *access)
 {
     auto_free char *text =
         minor < 0 ? text_fmt("%s%" PRIu32 ":* %s", format_major, major, access)
@@ -74,20 +75,20 @@ static int rule(int fd, const char *format_major, uint32_t major, int minor, con
 }
 
 /*
- * The v1 controller cannot close a major and open one of its minors, so it is
- * the other way round: nothing, then everything but the closed. What a parent
- * does not allow is refused to us and was closed before.
+ * The v1 controller cannot deny a major and allow one of its minors. So the caller denies
+ * everything, and this allows all but the denied devices. Errors are ignored: they concern devices
+ * that a parent cgroup already denies.
  */
-static void open_others(const struct device_filter *g, int allow)
+static void allow_other_devices(const struct device_filter *g, int allow)
 {
     (void)!write(allow, "b *:* rwm", strlen("b *:* rwm"));
     for (uint32_t major = 0; major < V1_MAJORS; major++) {
-        if (has_closed_node(g, major)) {
+        if (has_denied_node(g, major)) {
             for (int minor = 0; minor < V1_MINORS; minor++)
                 if (device_filter_allows(g, major, (uint32_t)minor, true))
-                    (void)rule(allow, "c ", major, minor, "rwm");
+                    (void)write_rule(allow, "c ", major, minor, "rwm");
         } else if (device_filter_allows(g, major, UINT32_MAX, true)) {
-            (void)rule(allow, "c ", major, -1, "rwm");
+            (void)write_rule(allow, "c ", major, -1, "rwm");
         }
     }
 }
@@ -101,14 +102,14 @@ static int attach_v1(const struct device_filter *g, const char *dir, struct err 
     int r = cgroupfs_write(dir, "devices.deny", "a");
     if (r < 0)
         return err_set(e, r, "cannot close devices in %s: %s", dir, strerror(-r));
-    open_others(g, allow);
+    allow_other_devices(g, allow);
     for (size_t i = 0; r == 0 && i < g->grant_count; i++)
         for (uint32_t minor = g->grants[i].minor; r == 0 && minor <= g->grants[i].last; minor++)
-            r = rule(allow, "c ", g->grants[i].major, (int)minor, "rw");
+            r = write_rule(allow, "c ", g->grants[i].major, (int)minor, "rw");
     return r < 0 ? err_set(e, r, "cannot open a granted device in %s: %s", dir, strerror(-r)) : 0;
 }
 
-/* ---- on a task of ours ---- */
+/* ---- Divvy's own tasks ---- */
 
 static int attach_to_task(const struct device_filter *g, const struct cgroup *c, unsigned task,
                           struct err *e)
@@ -129,7 +130,7 @@ static int attach_to_task_v1(const struct device_filter *g, const struct cgroup 
         return r;
     r = attach_v1(g, dir, e);
     if (r < 0)
-        (void)cgroupfs_remove(dir); /* nobody is in it yet */
+        (void)cgroupfs_remove(dir); /* it has no processes yet */
     return r;
 }
 
@@ -162,13 +163,13 @@ enum isolation device_filter_probe(const struct cgroup_host *h, const char *root
     if (device_filter_deny_major(&g, 195, e) < 0 || cgroup_create(h, root, name, 1, &c, e) < 0)
         return ISOLATION_NONE;
     enum isolation got = device_filter_attach(&g, &c, 0, e);
-    (void)cgroup_remove(&c, NULL); /* empty; a later probe uses another name */
+    (void)cgroup_remove(&c, NULL); /* it is empty, and the name is not reused */
     return got;
 }
 
-/* ---- on somebody else's cgroup ---- */
+/* ---- cgroups of other programs ---- */
 
-/* "0::/a/b" or "7:cpu,devices:/a/b": the path, where the line is the hierarchy's. */
+/* Returns the path in "0::/a/b" or "7:cpu,devices:/a/b"; NULL for a line of another hierarchy. */
 static const char *path_in(const char *line, bool unified)
 {
     const char *names = strchr(line, ':');
@@ -180,8 +181,8 @@ static const char *path_in(const char *line, bool unified)
     return (unified ? len == 0 : devices != NULL) ? path + 1 : NULL;
 }
 
-/* Up to the end of its last folder that begins with `stem`; NULL: there is none. */
-static char *cut_behind(const char *path, size_t len, const char *stem)
+/* Truncates `path` after the last component that starts with `stem`. NULL: there is none. */
+static char *truncate_after(const char *path, size_t len, const char *stem)
 {
     for (size_t at = len; at > 0; at--)
         if (path[at - 1] == '/' && strncmp(path + at, stem, strlen(stem)) == 0) {
@@ -201,7 +202,7 @@ char *device_filter_find_cgroup(const struct cgroup_host *h, const char *proc_cg
         size_t len = strcspn(line, "\n");
         auto_free char *one = text_fmt("%.*s", (int)len, line);
         const char *path = path_in(one, unified);
-        auto_free char *group = path ? cut_behind(path, strlen(path), stem) : NULL;
+        auto_free char *group = path ? truncate_after(path, strlen(path), stem) : NULL;
         if (group)
             return text_fmt("%s%s", mount, group);
         line += len + (line[len] == '\n');
@@ -231,7 +232,7 @@ static int narrow_v1(const struct device_filter *g, const char *dir, struct err 
     for (const struct device_filter_range *n = g->nodes; n < g->nodes + g->node_count; n++)
         for (uint32_t minor = n->minor; r == 0 && minor <= n->last; minor++)
             if (!device_filter_allows(g, n->major, minor, false))
-                r = rule(deny, "c ", n->major, (int)minor, "rwm");
+                r = write_rule(deny, "c ", n->major, (int)minor, "rwm");
     return r < 0 ? err_set(e, r, "cannot deny devices in %s: %s", dir, strerror(-r)) : 0;
 }
 

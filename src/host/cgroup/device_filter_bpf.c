@@ -5,15 +5,16 @@
 #include "base/text.h"
 
 /*
- * r1 context, then: r0 verdict, r2 access, r3 type, r4 major, r5 minor.
+ * Generates the device filter's BPF program. Registers: r1 context, r0 verdict, r2 access, r3 type,
+ * r4 major, r5 minor.
  *
- *         not a character device: allow
- *         each closed major:      if r4 == M goto closed
- *         each closed node:       if r4 == M and r5 in its range goto closed
- * allow:  r0 = 1; exit
- * closed: if access has MKNOD goto deny
- *         each grant:             if r4 == M and r5 in its range goto allow
- * deny:   r0 = 0; exit
+ *             not a character device: goto allow
+ *             each denied major:      if r4 == M goto listed
+ *             each denied node:       if r4 == M and r5 in its range goto listed
+ *     allow:  r0 = 1; exit
+ *     listed: if access has MKNOD goto deny
+ *             each grant:             if r4 == M and r5 in its range goto allow
+ *     deny:   r0 = 0; exit
  */
 struct program {
     struct bpf_insn *insns;
@@ -40,13 +41,13 @@ static size_t jump_equal(struct program *p, uint8_t reg, uint32_t value)
     return emit(p, BPF_JMP | BPF_JEQ | BPF_K, reg, 0, 0, (int32_t)value);
 }
 
-/* Makes the jump at `from` land at `to`. */
-static void land(struct program *p, size_t from, size_t to)
+/* Sets the target of the jump at `from` to `to`. */
+static void patch_jump(struct program *p, size_t from, size_t to)
 {
     p->insns[from].off = (int16_t)((ptrdiff_t)to - (ptrdiff_t)from - 1);
 }
 
-static void give(struct program *p, int verdict)
+static void emit_return(struct program *p, int verdict)
 {
     emit(p, BPF_ALU64 | BPF_MOV | BPF_K, BPF_REG_0, 0, 0, verdict);
     emit(p, BPF_JMP | BPF_EXIT, 0, 0, 0, 0);
@@ -63,11 +64,11 @@ static size_t jump_node(struct program *p, const struct device_filter_range *d)
 {
     size_t other = emit(p, BPF_JMP | BPF_JNE | BPF_K, BPF_REG_4, 0, 0, (int32_t)d->major);
     size_t same = d->minor == d->last ? jump_equal(p, BPF_REG_5, d->minor) : jump_range(p, d);
-    land(p, other, p->count);
+    patch_jump(p, other, p->count);
     return same;
 }
 
-static size_t begin(struct program *p)
+static size_t emit_prologue(struct program *p)
 {
     load(p, BPF_REG_2, offsetof(struct bpf_cgroup_dev_ctx, access_type));
     load(p, BPF_REG_4, offsetof(struct bpf_cgroup_dev_ctx, major));
@@ -78,20 +79,21 @@ static size_t begin(struct program *p)
     return emit(p, BPF_JMP | BPF_JNE | BPF_K, BPF_REG_3, 0, 0, BPF_DEVCG_DEV_CHAR);
 }
 
-/* What no jump reaches is left out: the verifier refuses a program that has such a place. */
-static void add_closed(struct program *p, const struct device_filter *g)
+/* Emits no unreachable instructions, because the verifier rejects them. */
+static void emit_grant_checks(struct program *p, const struct device_filter *g)
 {
     emit(p, BPF_ALU64 | BPF_AND | BPF_K, BPF_REG_2, 0, 0, BPF_DEVCG_ACC_MKNOD);
     size_t making = emit(p, BPF_JMP | BPF_JNE | BPF_K, BPF_REG_2, 0, 0, 0);
     size_t granted[DEVICE_FILTER_GRANTS_MAX];
     for (size_t i = 0; i < g->grant_count; i++)
         granted[i] = jump_node(p, &g->grants[i]);
-    land(p, making, p->count);
-    give(p, 0);
-    for (size_t i = 0; i < g->grant_count; i++) /* forward: no loop for the verifier to doubt */
-        land(p, granted[i], p->count);
+    patch_jump(p, making, p->count);
+    emit_return(p, 0);
+    /* jump forward; a backward jump looks like a loop */
+    for (size_t i = 0; i < g->grant_count; i++)
+        patch_jump(p, granted[i], p->count);
     if (g->grant_count > 0)
-        give(p, 1);
+        emit_return(p, 1);
 }
 
 struct bpf_insn *device_filter_program(const struct device_filter *g, size_t *ret_count)
@@ -99,17 +101,17 @@ struct bpf_insn *device_filter_program(const struct device_filter *g, size_t *re
     struct program p = { .insns = NULL };
     size_t to_closed[DEVICE_FILTER_MAJORS_MAX + DEVICE_FILTER_NODES_MAX];
     size_t closed_count = 0;
-    size_t not_char = begin(&p);
+    size_t not_char = emit_prologue(&p);
     for (size_t i = 0; i < g->major_count; i++)
         to_closed[closed_count++] = jump_equal(&p, BPF_REG_4, g->majors[i]);
     for (size_t i = 0; i < g->node_count; i++)
         to_closed[closed_count++] = jump_node(&p, &g->nodes[i]);
-    land(&p, not_char, p.count);
-    give(&p, 1);
+    patch_jump(&p, not_char, p.count);
+    emit_return(&p, 1);
     for (size_t i = 0; i < closed_count; i++)
-        land(&p, to_closed[i], p.count);
+        patch_jump(&p, to_closed[i], p.count);
     if (closed_count > 0)
-        add_closed(&p, g);
+        emit_grant_checks(&p, g);
     *ret_count = p.count;
     return p.insns;
 }

@@ -27,7 +27,7 @@ static bool is_marked(int proc, const char *pid, const char *attempt, const char
     auto_free char *bytes = NULL;
     size_t len = 0;
     if (file_read(proc, path, ENVIRON_BYTES_MAX, &bytes, &len, NULL) < 0)
-        return false; /* gone, or not ours to look at */
+        return false; /* it exited, or is not readable */
     return has_entry(bytes, len, attempt) && has_entry(bytes, len, root);
 }
 
@@ -46,7 +46,7 @@ int env_tracking_signal(const char *root, const char *attempt, int sig, struct e
             !is_marked(dirfd(proc), entry->d_name, attempt_entry, root_entry))
             continue;
         if (sig)
-            (void)kill((pid_t)pid, sig); /* it may be gone meanwhile: then all is well */
+            (void)kill((pid_t)pid, sig); /* it may have exited already */
         count++;
     }
     return count;

@@ -13,11 +13,11 @@
 
 #define DEFAULT_MOUNT "/sys/fs/cgroup"
 
-static const char *const kind_words[] = { "none", "v1", "hybrid", "v2" };
+static const char *const kind_names[] = { "none", "v1", "hybrid", "v2" };
 
 const char *cgroup_kind_name(enum cgroup_kind k)
 {
-    return kind_words[k];
+    return kind_names[k];
 }
 
 static int real_magic(const char *path, uint64_t *ret_magic)
@@ -29,18 +29,18 @@ static int real_magic(const char *path, uint64_t *ret_magic)
     return 0;
 }
 
-static bool is_a(cgroup_magic_fn magic, const char *path, uint64_t wanted)
+static bool has_magic(cgroup_magic_fn magic, const char *path, uint64_t wanted)
 {
     uint64_t found = 0;
     return magic(path, &found) == 0 && found == wanted;
 }
 
-/* The v1 mount of a controller goes by its name, or together with another ("cpu,cpuacct"). */
+/* A v1 controller is mounted under its own name or a combined one ("cpu,cpuacct"). */
 static char *find_v1(const char *mount, cgroup_magic_fn magic, const char *const *names)
 {
     for (; *names; names++) {
         auto_free char *path = text_fmt("%s/%s", mount, *names);
-        if (is_a(magic, path, CGROUP_SUPER_MAGIC))
+        if (has_magic(magic, path, CGROUP_SUPER_MAGIC))
             return take_ptr(path);
     }
     return NULL;
@@ -57,7 +57,7 @@ void cgroup_host_detect(const char *mount, cgroup_magic_fn magic, struct cgroup_
     mount = mount ? mount : DEFAULT_MOUNT;
     magic = magic ? magic : real_magic;
     *ret = (struct cgroup_host){ .kind = CGROUP_NONE };
-    if (is_a(magic, mount, CGROUP2_SUPER_MAGIC)) {
+    if (has_magic(magic, mount, CGROUP2_SUPER_MAGIC)) {
         ret->kind = CGROUP_V2;
         ret->mounts[CGROUP_UNIFIED] = text_dup(mount);
         return;
@@ -66,13 +66,13 @@ void cgroup_host_detect(const char *mount, cgroup_magic_fn magic, struct cgroup_
         if ((ret->mounts[h] = find_v1(mount, magic, v1_names[h])))
             ret->kind = CGROUP_V1;
     auto_free char *unified = text_fmt("%s/unified", mount);
-    if (is_a(magic, unified, CGROUP2_SUPER_MAGIC)) {
+    if (has_magic(magic, unified, CGROUP2_SUPER_MAGIC)) {
         ret->kind = CGROUP_HYBRID;
         ret->mounts[CGROUP_UNIFIED] = take_ptr(unified);
     }
     if (ret->kind == CGROUP_NONE)
         (void)snprintf(ret->reason, sizeof ret->reason, "no cgroup file system is mounted at %s",
-                       mount); /* cut when the path is very long */
+                       mount); /* may be truncated */
 }
 
 void cgroup_host_done(struct cgroup_host *h)

@@ -12,10 +12,10 @@
 #define CPU_PERIOD_US 100000u
 
 /*
- * One value. Returns 1 when the kernel took it, 0 where there is no such
- * controller or it is not ours to set, negative when it refused the value.
+ * Writes one limit. Returns 1 if the kernel accepted it, 0 if the controller is missing or not
+ * writable, and a negative errno if the value was rejected.
  */
-static int set(const char *dir, const char *name, const char *value, struct err *e)
+static int write_limit(const char *dir, const char *name, const char *value, struct err *e)
 {
     int r = cgroupfs_write(dir, name, value);
     if (r == 0)
@@ -28,21 +28,21 @@ static int set(const char *dir, const char *name, const char *value, struct err 
 static int set_u64(const char *dir, const char *name, uint64_t n, struct err *e)
 {
     auto_free char *value = text_fmt("%" PRIu64, n);
-    return set(dir, name, value, e);
+    return write_limit(dir, name, value, e);
 }
 
 static uint64_t quota_us(uint32_t cpu_milli)
 {
     uint64_t us = (uint64_t)cpu_milli * CPU_PERIOD_US / 1000;
-    return us < 1000 ? 1000 : us; /* the kernel's least */
+    return us < 1000 ? 1000 : us; /* the kernel's minimum */
 }
 
 static int memory_v2(const char *dir, const struct cgroup_limits *l, struct err *e)
 {
     int r = set_u64(dir, "memory.max", l->mem_bytes, e);
     if (r > 0) {
-        (void)cgroupfs_write(dir, "memory.swap.max", "0");  /* not there without swap */
-        (void)cgroupfs_write(dir, "memory.oom.group", "1"); /* not there before 4.19 */
+        (void)cgroupfs_write(dir, "memory.swap.max", "0");  /* absent without swap */
+        (void)cgroupfs_write(dir, "memory.oom.group", "1"); /* absent before Linux 4.19 */
     }
     return r;
 }
@@ -52,17 +52,17 @@ static int memory_v1(const char *dir, const struct cgroup_limits *l, struct err 
     int r = set_u64(dir, "memory.limit_in_bytes", l->mem_bytes, e);
     if (r > 0)
         (void)set_u64(dir, "memory.memsw.limit_in_bytes", l->mem_bytes,
-                      NULL); /* without swap: none */
+                      NULL); /* absent without swap */
     return r;
 }
 
 static int cpu_v2(const char *dir, const struct cgroup_limits *l, struct err *e)
 {
     auto_free char *value = text_fmt("%" PRIu64 " %u", quota_us(l->cpu_milli), CPU_PERIOD_US);
-    return set(dir, "cpu.max", value, e);
+    return write_limit(dir, "cpu.max", value, e);
 }
 
-/* Each write of either goes through all processors, and the period is ours from the beginning. */
+/* Each write visits every CPU, so skip the period if it is already correct, as it is by default. */
 static int cpu_v1(const char *dir, const struct cgroup_limits *l, struct err *e)
 {
     uint64_t period_us = 0;
@@ -74,8 +74,8 @@ static int cpu_v1(const char *dir, const struct cgroup_limits *l, struct err *e)
 
 static int cpuset_any(const char *dir, const struct cgroup_limits *l, struct err *e)
 {
-    int r = l->mems && l->mems[0] ? set(dir, "cpuset.mems", l->mems, e) : 1;
-    return r > 0 ? set(dir, "cpuset.cpus", l->cpus, e) : r;
+    int r = l->mems && l->mems[0] ? write_limit(dir, "cpuset.mems", l->mems, e) : 1;
+    return r > 0 ? write_limit(dir, "cpuset.cpus", l->cpus, e) : r;
 }
 
 static int pids_any(const char *dir, const struct cgroup_limits *l, struct err *e)
@@ -83,7 +83,7 @@ static int pids_any(const char *dir, const struct cgroup_limits *l, struct err *
     return set_u64(dir, "pids.max", l->pids, e);
 }
 
-/* A v1 cpuset takes no process while it is empty, and it begins empty: filled from above. */
+/* A new v1 cpuset is empty and cannot be joined, so copy each level's values from its parent. */
 static void inherit_cpuset(const char *mount_end, char *path)
 {
     static const char *const names[] = { "cpuset.cpus", "cpuset.mems" };
@@ -98,7 +98,8 @@ static void inherit_cpuset(const char *mount_end, char *path)
             *last = '/';
             auto_free char *here = cgroupfs_read(path, names[i]);
             if (above && here && (here[0] == '\n' || !here[0]))
-                (void)cgroupfs_write(path, names[i], above); /* the entry tells when it failed */
+                /* a failure shows when the task joins */
+                (void)cgroupfs_write(path, names[i], above);
         }
         if (slash)
             *slash = '/';
@@ -106,7 +107,7 @@ static void inherit_cpuset(const char *mount_end, char *path)
     }
 }
 
-/* The v1 directory of a controller is made when it is first needed. */
+/* Returns the task's directory in a v1 hierarchy, creating it on first use. */
 static char *v1_task_dir(const struct cgroup *c, enum cgroup_hierarchy h, unsigned task)
 {
     auto_free char *dir = cgroupfs_task_path(c, h, task);
@@ -159,7 +160,7 @@ int cgroup_limit(const struct cgroup *c, unsigned task, const struct cgroup_limi
     return enforced;
 }
 
-/* Tells eventfd `fd` of the memory events of one task; -ENOENT when it has no limit. */
+/* Registers eventfd `fd` for a task's OOM events. -ENOENT: the task has no memory limit. */
 static int watch_oom(const struct cgroup *c, unsigned task, int fd)
 {
     auto_free char *dir = cgroupfs_task_path(c, CGROUP_MEMORY, task);
@@ -189,11 +190,11 @@ int cgroup_oom_fd(const struct cgroup *c, int *ret_fd, struct err *e)
 
 static void usage_v2(const char *dir, struct cgroup_usage *ret)
 {
-    (void)cgroupfs_read_u64(dir, "memory.peak", &ret->mem_peak_bytes); /* stays 0: not known */
+    (void)cgroupfs_read_u64(dir, "memory.peak", &ret->mem_peak_bytes); /* stays 0 if unknown */
     (void)cgroupfs_read_key(dir, "memory.events", "oom_kill", &ret->oom_kills);
 }
 
-/* v1 counts a kill where the victim was, not where the limit is. */
+/* v1 counts an OOM kill in the victim's cgroup, not in the one with the limit. */
 static int add_kills(const char *dir, void *user)
 {
     uint64_t *sum = user, kills = 0;
@@ -222,6 +223,7 @@ void cgroup_usage(const struct cgroup *c, unsigned task, struct cgroup_usage *re
         auto_free char *dir = cgroupfs_task_path(c, CGROUP_MEMORY, task);
         usage_v1(dir, ret);
         if (c->alike)
-            (void)cgroupfs_each_child(dir, add_kills, &ret->oom_kills); /* none below: as it is */
+            /* there may be no children */
+            (void)cgroupfs_each_child(dir, add_kills, &ret->oom_kills);
     }
 }

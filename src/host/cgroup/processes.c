@@ -17,7 +17,7 @@ static void ignore_pid(void *user, pid_t pid)
 
 static void signal_pid(void *user, pid_t pid)
 {
-    (void)kill(pid, *(int *)user); /* it may be gone meanwhile: then all is well */
+    (void)kill(pid, *(int *)user); /* it may have exited already */
 }
 
 int cgroup_populated(const struct cgroup *c, struct err *e)

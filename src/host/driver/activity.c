@@ -1,11 +1,9 @@
 /*
- * What GPU instances did between two looks (GPM, Hopper and later), and cards where that
- * is asked.
+ * Activity metrics of GPU instances and, optionally, whole GPUs (GPM, Hopper and later).
  *
- * Of each instance one sample is kept. The next look that is far enough from it
- * gives the activity in between, and its sample takes the other's place. An id
- * is used again at once after a re-cut, so a sample counts only for the very
- * same instance: that is told by the UUIDs of what is in it.
+ * One sample is kept per instance. The next poll that is late enough yields the activity in
+ * between, and replaces the sample. Instance IDs are reused immediately after repartitioning, so a
+ * sample is also keyed by the slice's UUID.
  */
 #include <math.h>
 #include <stdlib.h>
@@ -14,24 +12,24 @@
 #include "base/text.h"
 #include "host/driver/state.h"
 
-#define WINDOW_MIN_US CLOCK_SECOND /* the header wants 100 ms; shorter is noise */
+#define WINDOW_MIN_US CLOCK_SECOND /* nvml.h requires 100 ms; short windows are noisy */
 #define WINDOW_MAX_US (10 * CLOCK_MINUTE)
 
 struct activity {
-    char gpu[GPU_UUID_SIZE], slice[GPU_UUID_SIZE]; /* "": the card */
-    uint32_t gi;                                   /* NOT_AN_INSTANCE: the card */
-    nvmlGpmSample_t sample;                        /* owned; NULL: none was to be had */
+    char gpu[GPU_UUID_SIZE], slice[GPU_UUID_SIZE]; /* slice is "" for a whole GPU */
+    uint32_t gi;                                   /* NOT_AN_INSTANCE for a whole GPU */
+    nvmlGpmSample_t sample;                        /* owned; NULL: sampling failed */
     int64_t taken_boot_us;
     bool known, seen;
-    struct telemetry meters; /* while `known`, with TELEMETRY_GRAPHICS_PPM */
-    int64_t since_boot_us;   /* of them */
+    struct telemetry meters; /* valid if `known`; has TELEMETRY_GRAPHICS_PPM */
+    int64_t since_boot_us;   /* start of the window of `meters` */
 };
 
 static const struct {
     unsigned int metric;
     enum telemetry_kind meter;
-    double unit, max; /* of the metric's 1; of the meter */
-} asked[] = {
+    double unit, max; /* scale factor, and upper bound of the scaled value */
+} gpm_metrics[] = {
     { NVML_GPM_METRIC_GRAPHICS_UTIL, TELEMETRY_GRAPHICS_PPM, 1e4, 1e6 },
     { NVML_GPM_METRIC_SM_UTIL, TELEMETRY_SM_PPM, 1e4, 1e6 },
     { NVML_GPM_METRIC_SM_OCCUPANCY, TELEMETRY_OCCUPANCY_PPM, 1e4, 1e6 },
@@ -43,10 +41,10 @@ static const struct {
     { NVML_GPM_METRIC_PCIE_TX_PER_SEC, TELEMETRY_PCIE_SENT_BYTES, 1 << 20, 1e15 },
     { NVML_GPM_METRIC_PCIE_RX_PER_SEC, TELEMETRY_PCIE_RECEIVED_BYTES, 1 << 20, 1e15 },
 };
-#define ASKED (sizeof asked / sizeof *asked)
+#define GPM_METRIC_COUNT (sizeof gpm_metrics / sizeof *gpm_metrics)
 
-/* A library that lacks one of them has none of it. */
-static bool has_all(const struct library *lib)
+/* GPM is used only if the library has all of these functions. */
+static bool has_gpm_functions(const struct library *lib)
 {
     return lib->nvmlGpmQueryDeviceSupport && lib->nvmlGpmSampleAlloc && lib->nvmlGpmSampleFree &&
            lib->nvmlGpmMigSampleGet && lib->nvmlGpmMetricsGet;
@@ -56,7 +54,8 @@ static bool supports(const struct library *lib, nvmlDevice_t dev, struct cached_
 {
     nvmlGpmSupport_t s = { .version = NVML_GPM_SUPPORT_VERSION };
     if (k->gpm == GPM_NOT_ASKED)
-        k->gpm = has_all(lib) && lib->nvmlGpmQueryDeviceSupport(dev, &s) == NVML_SUCCESS &&
+        k->gpm = has_gpm_functions(lib) &&
+                         lib->nvmlGpmQueryDeviceSupport(dev, &s) == NVML_SUCCESS &&
                          s.isSupportedDevice
                      ? GPM_THERE
                      : GPM_NONE;
@@ -66,11 +65,11 @@ static bool supports(const struct library *lib, nvmlDevice_t dev, struct cached_
 static void drop_sample(const struct driver *d, nvmlGpmSample_t *s)
 {
     if (*s)
-        (void)d->lib.nvmlGpmSampleFree(*s); /* it is ours, and not used again */
+        (void)d->lib.nvmlGpmSampleFree(*s); /* nothing to do on failure */
     *s = NULL;
 }
 
-static void drop(struct driver *d, size_t i)
+static void drop_activity(struct driver *d, size_t i)
 {
     drop_sample(d, &d->activities[i].sample);
     d->activities[i] = d->activities[--d->activity_count];
@@ -79,12 +78,12 @@ static void drop(struct driver *d, size_t i)
 void driver_drop_activity(struct driver *d)
 {
     while (d->activity_count)
-        drop(d, d->activity_count - 1);
+        drop_activity(d, d->activity_count - 1);
     free(d->activities);
     d->activities = NULL;
     d->activity_alloc = 0;
     for (size_t i = 0; i < d->known_count; i++)
-        d->known[i].gpm = GPM_NOT_ASKED; /* another library may have it */
+        d->known[i].gpm = GPM_NOT_ASKED; /* the next library may support it */
 }
 
 static struct activity *find(struct driver *d, const struct gpu *c, uint32_t gi, const char *slice)
@@ -102,27 +101,28 @@ static struct activity *find(struct driver *d, const struct gpu *c, uint32_t gi,
     return a;
 }
 
-/* A metric may fail alone, and what comes may be no number. */
-static bool between(const struct library *lib, nvmlGpmSample_t first, nvmlGpmSample_t second,
-                    struct telemetry *ret)
+/* Computes the metrics between two samples. Each may fail separately, or be NaN. */
+static bool compute_metrics(const struct library *lib, nvmlGpmSample_t first,
+                            nvmlGpmSample_t second, struct telemetry *ret)
 {
     uint64_t busy;
     /* NVIDIA extends the array without a new version number: NVML 13.5 has 477 entries. */
     auto_free nvmlGpmMetricsGet_t *get = mem_new(4 * sizeof *get);
     get->version = NVML_GPM_METRICS_GET_VERSION;
-    get->numMetrics = ASKED;
+    get->numMetrics = GPM_METRIC_COUNT;
     get->sample1 = first;
     get->sample2 = second;
-    for (size_t i = 0; i < ASKED; i++)
-        get->metrics[i].metricId = asked[i].metric;
+    for (size_t i = 0; i < GPM_METRIC_COUNT; i++)
+        get->metrics[i].metricId = gpm_metrics[i].metric;
     *ret = (struct telemetry){ .known = 0 };
     if (lib->nvmlGpmMetricsGet(get) != NVML_SUCCESS)
         return false;
-    for (size_t i = 0; i < ASKED; i++) {
-        double value = get->metrics[i].value * asked[i].unit;
+    for (size_t i = 0; i < GPM_METRIC_COUNT; i++) {
+        double value = get->metrics[i].value * gpm_metrics[i].unit;
         if (get->metrics[i].nvmlReturn == NVML_SUCCESS && isfinite(value) && value >= 0)
-            telemetry_set(ret, asked[i].meter,
-                          (uint64_t)(value > asked[i].max ? asked[i].max : value + 0.5));
+            telemetry_set(
+                ret, gpm_metrics[i].meter,
+                (uint64_t)(value > gpm_metrics[i].max ? gpm_metrics[i].max : value + 0.5));
     }
     return telemetry_get(ret, TELEMETRY_GRAPHICS_PPM, &busy);
 }
@@ -137,33 +137,33 @@ static nvmlGpmSample_t take_sample(const struct driver *d, nvmlDevice_t dev, uin
                      : d->lib.nvmlGpmSampleGet ? d->lib.nvmlGpmSampleGet(dev, s)
                                                : NVML_ERROR_FUNCTION_NOT_FOUND;
     if (r == NVML_ERROR_NOT_SUPPORTED)
-        k->gpm = GPM_NONE; /* whatever it said of the card */
+        k->gpm = GPM_NONE; /* despite the earlier support query */
     if (r != NVML_SUCCESS)
         drop_sample(d, &s);
     return s;
 }
 
-static void look(struct driver *d, nvmlDevice_t dev, struct cached_gpu *k, struct activity *a,
-                 int64_t now_us)
+static void update_activity(struct driver *d, nvmlDevice_t dev, struct cached_gpu *k,
+                            struct activity *a, int64_t now_us)
 {
     int64_t window_us = now_us - a->taken_boot_us;
     if (a->sample && window_us < WINDOW_MIN_US)
-        return; /* what is known of it still holds */
+        return; /* keep the previous values */
     nvmlGpmSample_t s = take_sample(d, dev, a->gi, k);
-    a->known =
-        s && a->sample && window_us <= WINDOW_MAX_US && between(&d->lib, a->sample, s, &a->meters);
+    a->known = s && a->sample && window_us <= WINDOW_MAX_US &&
+               compute_metrics(&d->lib, a->sample, s, &a->meters);
     a->since_boot_us = a->taken_boot_us;
     drop_sample(d, &a->sample);
     a->sample = s;
     a->taken_boot_us = now_us;
 }
 
-/* Of instances that are gone. */
+/* Drops the samples of instances that no longer exist. */
 static void forget_unseen(struct driver *d, const struct gpu *c)
 {
     for (size_t i = d->activity_count; i > 0; i--)
         if (!d->activities[i - 1].seen && strcmp(d->activities[i - 1].gpu, c->uuid) == 0)
-            drop(d, i - 1);
+            drop_activity(d, i - 1);
 }
 
 static void add_slice(struct driver *d, nvmlDevice_t dev, struct cached_gpu *k, const struct gpu *c,
@@ -171,7 +171,7 @@ static void add_slice(struct driver *d, nvmlDevice_t dev, struct cached_gpu *k, 
 {
     struct activity *a = find(d, c, s->gi, s->uuid);
     a->seen = true;
-    look(d, dev, k, a, now_boot_us);
+    update_activity(d, dev, k, a, now_boot_us);
     s->load_known = a->known;
     s->load_percent =
         a->known ? (uint32_t)((a->meters.values[TELEMETRY_GRAPHICS_PPM] + 5000) / 10000) : 0;
@@ -189,12 +189,14 @@ void driver_add_activity(struct driver *d, nvmlDevice_t dev, struct cached_gpu *
         d->activities[i].seen = false;
     for (size_t i = 0; i < c->slice_count && supports(&d->lib, dev, k); i++)
         if (c->slices[i].full && c->slices[i].uuid[0])
-            /* of several in one instance nobody can tell whose it was */
+            /*
+             * only for a compute instance that fills its GPU instance; others cannot be told apart
+             */
             add_slice(d, dev, k, c, &c->slices[i], now_boot_us);
     if (!c->mig_now && d->gpu_activity && supports(&d->lib, dev, k)) {
         struct activity *a = find(d, c, NOT_AN_INSTANCE, "");
         a->seen = true;
-        look(d, dev, k, a, now_boot_us);
+        update_activity(d, dev, k, a, now_boot_us);
         if (a->known)
             telemetry_merge(&c->meters, &a->meters);
     }

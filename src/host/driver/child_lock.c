@@ -7,9 +7,9 @@
 #include "base/cleanup.h"
 #include "host/driver/ipc/child.h"
 
-#define LOOK_MS 2
+#define POLL_MS 2
 
-static int alive_open(const char *path, struct err *e)
+static int open_lock_file(const char *path, struct err *e)
 {
     int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
     return fd < 0 ? err_sys(e, "cannot open %s", path) : fd;
@@ -17,7 +17,7 @@ static int alive_open(const char *path, struct err *e)
 
 int driver_child_lock(const char *path, struct err *e)
 {
-    int fd = alive_open(path, e);
+    int fd = open_lock_file(path, e);
     if (fd < 0)
         return fd;
     if (flock(fd, LOCK_SH) == 0)
@@ -29,7 +29,7 @@ int driver_child_lock(const char *path, struct err *e)
 
 int driver_child_wait_unlocked(const char *path, int timeout_ms, struct err *e)
 {
-    auto_close int fd = alive_open(path, e);
+    auto_close int fd = open_lock_file(path, e);
     if (fd < 0)
         return fd;
     while (flock(fd, LOCK_EX | LOCK_NB) < 0) {
@@ -37,10 +37,10 @@ int driver_child_wait_unlocked(const char *path, int timeout_ms, struct err *e)
             return err_sys(e, "cannot lock %s", path);
         if (timeout_ms <= 0)
             return err_set(e, -EBUSY,
-                           "the process with which an earlier divvyd cut cards is still there: "
-                           "it hangs in a driver call");
-        (void)poll(NULL, 0, LOOK_MS); /* a pause */
-        timeout_ms -= LOOK_MS;
+                           "a worker process of an earlier divvyd is still running: it hangs in a "
+                           "driver call");
+        (void)poll(NULL, 0, POLL_MS); /* sleep */
+        timeout_ms -= POLL_MS;
     }
     return 0;
 }

@@ -1,13 +1,13 @@
 /*
- * device_node.h - the driver's device nodes, made where they are missing.
+ * device_node.h - creates missing NVIDIA device nodes.
  *
- * The kernel module makes none: the setuid program nvidia-modprobe does, when
- * a library of the driver first needs one. A job without new privileges cannot
- * have that done for it, so who starts jobs sees to it before. Which nodes those
- * are says host/grant/grant.h; owner and mode of the cards' nodes come from
- * DRIVER_ROOT/proc/driver/nvidia/params (DeviceFileUID, DeviceFileGID,
- * DeviceFileMode; root's and 0666 where it is not there). A capability is root's
- * and 0444, which is what the driver writes into each `access` file of an instance.
+ * The kernel module creates no nodes; the driver's libraries run the setuid program nvidia-modprobe
+ * when they first need one. That fails in a job with no_new_privs, so Divvy creates the nodes
+ * beforehand. host/grant/grant.h lists them.
+ *
+ * The owner and mode of GPU nodes come from DRIVER_ROOT/proc/driver/nvidia/params (DeviceFileUID,
+ * DeviceFileGID, DeviceFileMode; by default root and 0666). Capability nodes are root's with mode
+ * 0444, as the driver specifies in each instance's `access` file.
  *
  *     r = driver_node_make(driver_root, &grant.nodes[i], e);
  */
@@ -18,10 +18,9 @@
 #include "host/grant/grant.h"
 
 /*
- * Makes the node below `driver_root`. 1: it was made; 0: something of that name
- * was there, whatever it is. It appears whole: nobody sees it without its mode.
- * -EPERM, -EACCES …: it cannot be made here. Nothing is left on failure, but for
- * the folder that it would be in.
+ * Creates the node under `driver_root`, atomically with its owner and mode. Returns 1 if it was
+ * created, 0 if a file of any type already has that name, or an error such as -EPERM or -EACCES. A
+ * failure leaves at most the parent directory.
  */
 int driver_node_make(const char *driver_root, const struct grant_node *node, struct err *e);
 

@@ -14,37 +14,37 @@ static const char *setting(const char *given, const char *variable)
     return value && value[0] ? value : NULL;
 }
 
-static char **copy_words(char *const *words)
+static char **copy_argv(char *const *args)
 {
     size_t n = 0;
-    while (words[n])
+    while (args[n])
         n++;
     char **copy = mem_new((n + 1) * sizeof *copy);
     for (size_t i = 0; i < n; i++)
-        copy[i] = text_dup(words[i]);
+        copy[i] = text_dup(args[i]);
     return copy;
 }
 
-static char **split_words(const char *line)
+static char **split_command(const char *line)
 {
     auto_free char *copy = text_dup(line);
-    char **words = NULL;
+    char **args = NULL;
     char *rest = NULL;
     for (char *w = strtok_r(copy, " ", &rest); w; w = strtok_r(NULL, " ", &rest))
-        strv_add(&words, w);
-    return words;
+        strv_add(&args, w);
+    return args;
 }
 
-static char **reset_words(const struct driver_options *o)
+static char **reset_command(const struct driver_options *o)
 {
     const char *line = getenv("DIVVY_RESET_COMMAND");
     static const char *const standard[] = { "nvidia-smi", "--gpu-reset", "-i", "{uuid}", NULL };
-    char **words = NULL;
+    char **args = NULL;
     if (o && o->reset_argv && o->reset_argv[0])
-        return copy_words(o->reset_argv);
+        return copy_argv(o->reset_argv);
     if (line)
-        words = split_words(line);
-    return words ? words : copy_words((char *const *)standard);
+        args = split_command(line);
+    return args ? args : copy_argv((char *const *)standard);
 }
 
 int driver_open(const struct driver_options *options, struct driver **ret, struct err *e)
@@ -55,7 +55,7 @@ int driver_open(const struct driver_options *options, struct driver **ret, struc
     const char *root = setting(o->driver_root, "DIVVY_DRIVER_ROOT");
     d->nvml = text_dup(setting(o->nvml, "DIVVY_NVML"));
     d->driver_root = text_dup(root ? root : "/");
-    d->reset_argv = reset_words(o);
+    d->reset_argv = reset_command(o);
     d->no_activity = o->no_activity;
     d->gpu_activity = o->gpu_activity;
     d->gpu_model = o->gpu_model;
@@ -91,12 +91,12 @@ int driver_ensure_open(struct driver *d, struct err *e)
     char version[sizeof d->version] = "";
     if (d->unloaded) {
         driver_release(d);
-        forget_gpu_models(d); /* another machine's, for all we know */
+        forget_gpu_models(d); /* the GPUs may have changed */
     }
     int code = d->lib.so ? 0 : start_library(d, e);
     if (code < 0)
         return code;
-    /* Another driver since it was let go may tell other names and memory sizes. */
+    /* A different driver version may report other names and memory sizes. */
     (void)d->lib.nvmlSystemGetDriverVersion(version, sizeof version);
     if (strcmp(version, d->version) != 0)
         forget_gpu_models(d);

@@ -1,16 +1,14 @@
 /*
- * driver.h - the one door to the NVIDIA driver.
+ * driver.h - Divvy's only interface to the NVIDIA driver (NVML).
  *
- * Nothing else in Divvy calls NVML. The library is opened at run time
- * (libnvidia-ml.so.1), every function is looked up by its exact suffixed name,
- * and what an older or newer driver lacks is got around by the presence of
- * symbols and by older structure tags, never by a version string. Geometry,
- * names and placements are asked of the driver; nothing is computed from names.
+ * libnvidia-ml.so.1 is loaded at run time, and each function is looked up by its exact versioned
+ * name. Differences between drivers are detected from missing symbols and structure versions, never
+ * from the version string. MIG profiles, names and placements come from the driver and are not
+ * derived from names.
  *
- * Calls may hang for ever when the hardware does. divvyd therefore makes them
- * in child processes (host/driver/ipc/child.h) and never itself; a command without a
- * daemon calls them directly. `at` tells, before the first call on each card,
- * which card the following calls belong to.
+ * A call can hang forever on faulty hardware. divvyd therefore calls the driver only in child
+ * processes (host/driver/ipc/child.h); commands without a daemon call it directly. The `at`
+ * callback reports which GPU the following calls concern.
  *
  *     AUTO_PTR(driver_close) struct driver *d = NULL;
  *     if (driver_open(NULL, &d, e) < 0)
@@ -18,10 +16,9 @@
  *     AUTO(snapshot) struct snapshot s = SNAPSHOT_INIT;
  *     driver_snapshot(d, NULL, 0, &s, e);
  *
- * Invariants: a card that is lost, hidden or skipped never hides another one.
- * driver_step carries out exactly one step and reads back what came of it.
- * No handle of a slice is kept over a call. A struct driver belongs to one
- * thread, but for driver_wait_event, which may run in another.
+ * Invariants: a lost, hidden or skipped GPU never affects the others. driver_step executes exactly
+ * one step and verifies the result. Slice handles are not kept between calls. A struct driver
+ * belongs to one thread, except that driver_wait_event may run in another.
  */
 #ifndef DIVVY_HOST_DRIVER_DRIVER_H
 #define DIVVY_HOST_DRIVER_DRIVER_H
@@ -32,18 +29,18 @@
 struct driver;
 
 /*
- * Geometry of a board where the driver does not tell it (before R550 while MIG
- * is off): fill `ret` and return true. `name` is what NVML calls the card,
- * `pci_device_id` is device << 16 | vendor. Only the profiles and the number
- * of units and slices are taken from it.
+ * Supplies a GPU model's MIG geometry when the driver does not report it (before R550, while MIG is
+ * off). Fill `ret` and return true if the model is known. `name` is NVML's name for the GPU, and
+ * `pci_device_id` is device << 16 | vendor. Only the profiles and the totals of units, slices and
+ * media engines are used.
  */
 typedef bool (*driver_gpu_model_fn)(const char *name, uint32_t pci_device_id, struct gpu_model *ret,
                                     void *arg);
 
 /*
- * Called before the calls on each card: its bus id ("index:3" before that is
- * known), and NULL after the last one. For whoever must know which card a call
- * that never returns belongs to. Must not call into the driver.
+ * Called before the NVML calls for each GPU with its bus ID or UUID ("index:3" until that is
+ * known), and with NULL after the last. This identifies the GPU if a call hangs. Must not call the
+ * driver.
  */
 typedef void (*driver_progress_fn)(const char *gpu, void *arg);
 
@@ -54,110 +51,108 @@ typedef void (*driver_progress_fn)(const char *gpu, void *arg);
 
 struct driver_options {
     const char *nvml;        /* path of the library; NULL: DIVVY_NVML, else "libnvidia-ml.so.1" */
-    const char *driver_root; /* where /proc and /sys stand; NULL: DIVVY_DRIVER_ROOT, else "/" */
+    const char *driver_root; /* prefix of /proc and /sys; NULL: DIVVY_DRIVER_ROOT, else "/" */
     /*
-     * Command that resets a card, NULL-terminated; "{uuid}" and "{bus}" in an
-     * argument are replaced. NULL: the words of DIVVY_RESET_COMMAND, else
-     * nvidia-smi --gpu-reset -i {uuid}. NVML is let go while it runs.
+     * The command that resets a GPU, NULL-terminated; "{uuid}" and "{bus}" are substituted. NULL:
+     * DIVVY_RESET_COMMAND, else nvidia-smi --gpu-reset -i {uuid}. NVML is released while it runs.
      */
     char *const *reset_argv;
-    bool no_activity;  /* what slices do is not asked: it takes a card's profiling counters */
-    bool gpu_activity; /* but what cards do that have none is asked, too */
+    bool no_activity;  /* do not sample slice activity, which occupies the profiling counters */
+    bool gpu_activity; /* also sample the activity of non-MIG GPUs */
     driver_gpu_model_fn gpu_model;
     void *gpu_model_arg;
     driver_progress_fn at;
     void *at_arg;
 };
 
-/* A card to leave alone: one name that is set and agrees is enough. */
+/* A GPU that must not be queried. It matches if any non-empty identifier does. */
 struct driver_skip {
-    char uuid[GPU_UUID_SIZE];     /* "": not known */
-    char bus_id[GPU_BUS_ID_SIZE]; /* "": not known */
-    int64_t index;                /* NVML's; looked at only where both others are "" */
+    char uuid[GPU_UUID_SIZE];     /* "": unknown */
+    char bus_id[GPU_BUS_ID_SIZE]; /* "": unknown */
+    int64_t index;                /* NVML's index; used only if both others are "" */
 };
 
 /*
- * Opens the library and starts NVML. Blocks. `options` may be NULL; its
- * strings are copied, functions and arguments borrowed until driver_close.
- *   -ENOENT      no library ("no NVIDIA driver here: libnvidia-ml.so.1 was not found; …")
- *   -ELIBBAD     a library that is not NVML, or a stub: the text names what it lacks
- *   -ENODEV      the kernel module is not loaded
- *   -EPROTO      library and kernel module are of different versions
- *   -EACCES      the caller may not open the driver's devices
- *   -EIO         anything else, with NVML's own words
+ * Loads the library and initializes NVML. Blocks. `options` may be NULL; its strings are copied,
+ * and its callbacks and their arguments are borrowed until driver_close.
+ *
+ *   -ENOENT   the library was not found
+ *   -ELIBBAD  the library is a stub or not NVML; the message names what is missing
+ *   -ENODEV   the kernel module is not loaded
+ *   -EPROTO   the library and the kernel module have different versions
+ *   -EACCES   the caller may not open the driver's devices
+ *   -EIO      any other error, with NVML's message
  */
 int driver_open(const struct driver_options *options, struct driver **ret, struct err *e);
 
 /*
- * Lets go of NVML and unloads the library, so that nothing here holds a card,
- * and keeps what is known of boards. The next call that needs it opens it again.
+ * Shuts down NVML and unloads the library, so that this process has no GPU open. Cached GPU models
+ * are kept. The next call that needs the library reloads it.
  */
 void driver_release(struct driver *d);
 
-/* As driver_release, and frees `d`. NULL is fine. */
+/* Like driver_release, and frees `d`, which may be NULL. */
 void driver_close(struct driver *d);
 DEFINE_AUTO_PTR(struct driver, driver_close);
 
 /*
- * Everything about every card, sorted and numbered in PCI order. Geometry is
- * asked once per card and MIG mode and kept; the rest is asked each time. What
- * one card does not tell is absent from it; a skipped card is GPU_UNRESPONSIVE
- * with the identity that the skip (or an earlier snapshot) knows.
- * Fails only when no card can be counted. The caller ends `ret`.
+ * Reads the state of all GPUs, sorted and numbered in PCI order. MIG geometry is cached per GPU and
+ * MIG mode; everything else is queried each time. Values that a GPU does not report are marked
+ * unknown. A skipped GPU is GPU_UNRESPONSIVE, with the identity from `skip` or an earlier snapshot.
+ * Fails only if the GPUs cannot be counted. Release `ret` with snapshot_done.
  */
 int driver_snapshot(struct driver *d, const struct driver_skip *skip, size_t skip_count,
                     struct snapshot *ret, struct err *e);
 
 /*
- * Carries out one step. On success `ret_done` is the step with gi, ci and uuid
- * filled in (it may be `s` itself). The result is read back: what claims to be
- * done and is not is -EIO. A create that came out wrong is destroyed again.
- * Finding things as the step wants them already is an error (-EEXIST for a
- * create, -ENOENT for a destroy): somebody else was there, or the card was started
- * anew.
- *   -EBUSY   in use: by processes, or (GI destroy) by a compute instance. A
- *            mode change waits about a second for others to let go first.
- *   -ENOSPC  no room for it
- *   -EACCES  this needs root, or access to the mig/config capability
- *   -ENODEV  the card is lost, or not there
- *   -ENOENT  CI_CREATE: there is no GPU instance to make it in
- *   -ESTALE  another GPU instance is at that place by now
- *   -ENXIO   an instance is to be made, and MIG is off
- *   -ENOTSUP the card cannot do that (no MIG, unknown profile). RESET: no reset
- *            works here, as in a virtual machine; a reboot does what it would do
- *   -EAGAIN  MIG_ON, MIG_OFF: stored, and needs a STEP_RESET to become current.
- *            `ret_done` is filled. Others: the driver wants a reset first.
- *   -EIO     the driver claims what is not so, or answers something unknown:
- *            look again before going on
- * Except after -EIO and a mode's -EAGAIN, failure means that nothing changed.
+ * Executes one MIG reconfiguration step. On success `ret_done` (which may be `s`) is the step with
+ * gi, ci and uuid filled in. The result is verified, and a wrongly created instance is destroyed
+ * again. It is an error if the step is not needed (-EEXIST for a create, -ENOENT for a destroy),
+ * since another program or a reset must have changed the GPU.
+ *
+ *   -EBUSY   in use by processes or (GI destroy) by a compute instance. A mode
+ *            change first waits about a second for other clients to close the GPU
+ *   -ENOSPC  not enough free resources
+ *   -EACCES  requires root, or access to the mig/config capability
+ *   -ENODEV  the GPU is lost or missing
+ *   -ENOENT  CI_CREATE: the GPU instance does not exist
+ *   -ESTALE  a different GPU instance now has that placement
+ *   -ENXIO   cannot create an instance because MIG is off
+ *   -ENOTSUP no MIG support, or unknown profile. RESET: resets do not work here,
+ *            as in a virtual machine, and a reboot is needed instead
+ *   -EAGAIN  MIG_ON, MIG_OFF: the mode is pending until a STEP_RESET, and `ret_done`
+ *            is filled. Other steps: the driver requires a reset first
+ *   -EIO     verification failed, or an unknown error: take a new snapshot
+ *
+ * A failure changes nothing, except for -EIO and a mode change's -EAGAIN.
  */
 int driver_step(struct driver *d, const struct mig_step *s, struct mig_step *ret_done,
                 struct err *e);
 
-/* Settings of a card as they shall be again. */
+/* GPU settings to restore. */
 struct driver_restore {
     char uuid[GPU_UUID_SIZE];
-    unsigned int known; /* which of `settings` count: KNOWN_COMPUTE_MODE, KNOWN_APP_CLOCKS */
+    unsigned int known; /* valid fields of `settings`: KNOWN_COMPUTE_MODE, KNOWN_APP_CLOCKS */
     struct gpu_settings settings;
-    bool unlock; /* lift locked clocks, too: nobody can be asked whether there are any */
+    bool unlock; /* also unlock the clocks; NVML cannot report whether they are locked */
 };
 
 /*
- * Sets what differs, and reads it back. -EACCES: this needs root. -ENOTSUP,
- * -ENODEV, -EIO as driver_step; some of it may have been done then.
+ * Applies the settings that differ and verifies them. -EACCES: requires root. -ENOTSUP, -ENODEV,
+ * -EIO: as for driver_step. A failure may leave some settings applied.
  */
 int driver_restore(struct driver *d, const struct driver_restore *what, struct err *e);
 
 /*
- * The driver's own limit (from 615 on): so much of the card's memory, in bytes, may the processes
- * of a cgroup have together; 0: as much as there is. `cgroup` is its whole path. Read back: 0
- * says that it holds. -ENOTSUP: this driver or this card has no such limits; -EACCES: needs root;
- * -EIO and others: it was refused, as below what is in use there.
+ * Sets the driver's limit (R615 and later) on the GPU memory of all processes in `cgroup`, an
+ * absolute path; `bytes` 0 means unlimited. Returns 0 only after verifying the limit. -ENOTSUP: not
+ * supported by this driver or GPU. -EACCES: requires root. -EIO and others: rejected, for example
+ * because more is already in use.
  */
 int driver_limit_memory(struct driver *d, const char *uuid, const char *cgroup, uint64_t bytes,
                         struct err *e);
 
-/* Takes such limits away on all cards: before the cgroup goes, since later nobody can. */
+/* Removes a cgroup's limits on all GPUs. This is only possible while the cgroup exists. */
 int driver_unlimit_memory(struct driver *d, const char *cgroup, struct err *e);
 
 enum event_severity {
@@ -167,25 +162,24 @@ enum event_severity {
 };
 
 struct driver_event {
-    char uuid[GPU_UUID_SIZE]; /* "" where it could not be told */
+    char uuid[GPU_UUID_SIZE]; /* "" if unknown */
     char bus_id[GPU_BUS_ID_SIZE];
     uint64_t xid;    /* an XID error; 0: the MIG configuration changed */
-    uint32_t gi, ci; /* NOT_AN_INSTANCE: the whole card */
-    pid_t pid;       /* that the kernel's log names; 0: none */
+    uint32_t gi, ci; /* NOT_AN_INSTANCE: the whole GPU */
+    pid_t pid;       /* from the kernel log; 0: unknown */
     enum event_severity severity;
     bool nvswitch; /* `xid` is an SXid, and `bus_id` the address of an NVSwitch */
 };
 
 /*
- * Waits for an XID error or a change of the MIG configuration: 1 and `ret`
- * filled, or 0 after `timeout_ms`. -ENOTSUP when no card here has events. The
- * first call, and the first after a failure, subscribes to all cards that are
- * not skipped by `skip`.
+ * Waits for an XID error or a MIG configuration change. Returns 1 and fills `ret`, or 0 after
+ * `timeout_ms`. -ENOTSUP: no GPU supports events. The first call, and the first after a failure,
+ * subscribes to all GPUs not in `skip`.
  */
 int driver_wait_event(struct driver *d, const struct driver_skip *skip, size_t skip_count,
                       int timeout_ms, struct driver_event *ret, struct err *e);
 
-/* Would driver_wait_event tell of this card's errors? -1: nothing has subscribed yet. */
+/* Returns 1 if driver_wait_event covers this GPU, 0 if not, and -1 before any subscription. */
 int driver_is_subscribed(const struct driver *d, const char *bus_id);
 
 #endif

@@ -16,8 +16,8 @@ static bool same(const struct driver_event *a, const struct driver_event *b)
            agree(a->ci, b->ci, NOT_AN_INSTANCE) && agree(a->severity, b->severity, EVENT_UNRATED);
 }
 
-/* What one source did not know of it, the other may. */
-static void complete(struct driver_event *ev, const struct driver_event *more)
+/* Fills the unknown fields of `ev` from another report of the same fault. */
+static void merge_event(struct driver_event *ev, const struct driver_event *more)
 {
     if (ev->severity == EVENT_UNRATED)
         ev->severity = more->severity;
@@ -40,7 +40,7 @@ void event_dedup_add(struct event_dedup *r, const struct driver_event *ev)
 {
     for (size_t i = 0; ev->xid && i < r->count; i++)
         if (same(&r->waiting[i], ev)) {
-            complete(&r->waiting[i], ev);
+            merge_event(&r->waiting[i], ev);
             return;
         }
     r->waiting[r->count++] = *ev;

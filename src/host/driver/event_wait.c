@@ -5,7 +5,7 @@
 #include "base/text.h"
 #include "host/driver/state.h"
 
-#define WANTED (nvmlEventTypeXidCriticalError | nvmlEventMigConfigChange)
+#define EVENT_TYPES (nvmlEventTypeXidCriticalError | nvmlEventMigConfigChange)
 
 static void watch_gpu(struct driver *d, nvmlDevice_t dev, const char *bus_id)
 {
@@ -36,9 +36,9 @@ static bool subscribe_gpu(struct driver *d, unsigned int index, const struct dri
         return false;
     driver_report_progress(d, pci.busId);
     if (d->lib.nvmlDeviceGetSupportedEventTypes(dev, &supported) != NVML_SUCCESS ||
-        !(supported & WANTED))
+        !(supported & EVENT_TYPES))
         return false;
-    if (d->lib.nvmlDeviceRegisterEvents(dev, supported & WANTED, d->events) != NVML_SUCCESS)
+    if (d->lib.nvmlDeviceRegisterEvents(dev, supported & EVENT_TYPES, d->events) != NVML_SUCCESS)
         return false;
     watch_gpu(d, dev, pci.busId);
     return true;
@@ -88,7 +88,7 @@ static void fill_event(const struct driver *d, const nvmlEventData_t *data, bool
 void driver_unsubscribe(struct driver *d)
 {
     if (d->events && d->lib.nvmlEventSetFree)
-        (void)d->lib.nvmlEventSetFree(d->events); /* what is left of it goes with the library */
+        (void)d->lib.nvmlEventSetFree(d->events); /* any remainder is freed with the library */
     d->events = NULL;
     d->events_none = false;
 }
@@ -113,7 +113,7 @@ int driver_wait_event(struct driver *d, const struct driver_skip *skip, size_t s
     if (!d->events && !d->events_none)
         subscribe(d, skip, skip_count);
     if (d->events_none)
-        return err_set(e, -ENOTSUP, "no card here reports events");
+        return err_set(e, -ENOTSUP, "no GPU supports NVML events");
     bool v2 = d->lib.nvmlEventSetWait_v2 != NULL;
     unsigned int wait = timeout_ms > 0 ? (unsigned int)timeout_ms : 0;
     nvmlReturn_t r = v2 ? d->lib.nvmlEventSetWait_v2(d->events, &data, wait)
@@ -124,7 +124,7 @@ int driver_wait_event(struct driver *d, const struct driver_skip *skip, size_t s
         fill_event(d, &data, v2, ret);
         return 1;
     }
-    /* As when a card falls off the bus: the next call subscribes to those that are left. */
+    /* A GPU may have fallen off the bus. The next call subscribes to the remaining ones. */
     driver_unsubscribe(d);
     return err_set(e, library_errno(r), "waiting for events of the driver: %s",
                    library_error_text(&d->lib, r));

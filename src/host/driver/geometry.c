@@ -7,12 +7,12 @@
 #include "host/driver/recording/record.h"
 #include "host/driver/state.h"
 
-#define INDEX_MAX 64 /* profile indexes asked for; libraries know 10 to 18 */
+#define INDEX_MAX 64 /* profile indexes to query; libraries have 10 to 18 */
 #define PLACEMENTS_MAX 64
 #define MIB (UINT64_C(1) << 20)
 
-/* What every version of the profile structures tells. */
-struct told {
+/* The fields common to all versions of NVML's profile structures. */
+struct profile_info {
     unsigned int id, slices, instances, sms;
     unsigned int copy_engines, decoders, encoders, jpegs, ofas;
     unsigned long long mem_mib;
@@ -56,15 +56,15 @@ static const char *suffix_of(unsigned int index)
     }
 }
 
-/* Drivers before 525 tell no name; their own nvidia-smi writes it in this way. */
-static void name_by_size(struct told *t, unsigned int index)
+/* Drivers before 525 report no name. Build it the way their nvidia-smi does. */
+static void name_by_size(struct profile_info *t, unsigned int index)
 {
     (void)snprintf(t->name, sizeof t->name, "%ug.%llugb%s", t->slices, (t->mem_mib + 1023) / 1024,
                    suffix_of(index));
 }
 
-static nvmlReturn_t ask_profile(const struct library *lib, nvmlDevice_t dev, unsigned int index,
-                                struct told *ret)
+static nvmlReturn_t query_profile(const struct library *lib, nvmlDevice_t dev, unsigned int index,
+                                  struct profile_info *ret)
 {
     nvmlGpuInstanceProfileInfo_v3_t v3 = { .version =
                                                NVML_TAG(nvmlGpuInstanceProfileInfo_v3_t, 3) };
@@ -97,8 +97,8 @@ static nvmlReturn_t ask_profile(const struct library *lib, nvmlDevice_t dev, uns
     return r;
 }
 
-static unsigned int ask_placements(const struct library *lib, nvmlDevice_t dev, unsigned int id,
-                                   nvmlGpuInstancePlacement_t list[PLACEMENTS_MAX])
+static unsigned int query_placements(const struct library *lib, nvmlDevice_t dev, unsigned int id,
+                                     nvmlGpuInstancePlacement_t list[PLACEMENTS_MAX])
 {
     unsigned int n = PLACEMENTS_MAX;
     nvmlReturn_t r = NVML_ERROR_FUNCTION_NOT_FOUND;
@@ -121,10 +121,10 @@ static void add_start(struct profile *p, uint32_t start)
 }
 
 static bool fill_profile(const struct library *lib, nvmlDevice_t dev, unsigned int index,
-                         const struct told *t, struct profile *ret)
+                         const struct profile_info *t, struct profile *ret)
 {
-    nvmlGpuInstancePlacement_t places[PLACEMENTS_MAX] = { { .start = 0 } };
-    unsigned int n = ask_placements(lib, dev, t->id, places);
+    nvmlGpuInstancePlacement_t placements[PLACEMENTS_MAX] = { { .start = 0 } };
+    unsigned int n = query_placements(lib, dev, t->id, placements);
     struct profile p = { .id = t->id,
                          .index = index,
                          .slices = t->slices,
@@ -139,10 +139,11 @@ static bool fill_profile(const struct library *lib, nvmlDevice_t dev, unsigned i
     const char *name = text_starts(t->name, "MIG ") ? t->name + 4 : t->name;
     (void)snprintf(p.name, sizeof p.name, "%.31s", name);
     for (unsigned int i = 0; i < n; i++) {
-        if (places[i].size == 0 || places[i].start + places[i].size > GPU_MODEL_UNITS_MAX)
+        if (placements[i].size == 0 ||
+            placements[i].start + placements[i].size > GPU_MODEL_UNITS_MAX)
             continue;
-        p.units = places[i].size;
-        add_start(&p, places[i].start);
+        p.units = placements[i].size;
+        add_start(&p, placements[i].start);
     }
     *ret = p;
     return p.start_count > 0;
@@ -154,7 +155,7 @@ static void grow(uint32_t *most, uint32_t n)
         *most = n;
 }
 
-/* The card's own totals are those of the profile that has all of it. */
+/* The GPU's totals are the maxima over its profiles. */
 static void add_totals(struct gpu_model *b, const struct profile *p)
 {
     grow(&b->units, p->starts[p->start_count - 1] + p->units);
@@ -165,13 +166,13 @@ static void add_totals(struct gpu_model *b, const struct profile *p)
     grow(&b->ofas, p->ofas);
 }
 
-static void ask_profiles(struct driver *d, nvmlDevice_t dev, struct gpu_model *b)
+static void query_profiles(struct driver *d, nvmlDevice_t dev, struct gpu_model *b)
 {
     for (unsigned int i = 0; i < INDEX_MAX && b->profile_count < GPU_MODEL_PROFILES_MAX; i++) {
-        struct told t = { .id = 0 };
-        nvmlReturn_t r = ask_profile(&d->lib, dev, i, &t);
+        struct profile_info t = { .id = 0 };
+        nvmlReturn_t r = query_profile(&d->lib, dev, i, &t);
         if (library_try_older(r))
-            return; /* beyond what this library knows */
+            return; /* past the last index that this library knows */
         struct profile *p = &b->profiles[b->profile_count];
         if (r != NVML_SUCCESS || !fill_profile(&d->lib, dev, i, &t, p))
             continue;
@@ -202,7 +203,7 @@ static enum mig_activation activation(const struct library *lib, nvmlDevice_t de
     return resetless ? MIG_IMMEDIATE : MIG_BY_RESET;
 }
 
-/* What the driver does not tell in this mode: it told in the other, or the caller knows it. */
+/* If the driver lists no profiles in this MIG mode, use those of the other mode or the callback. */
 static void borrow_profiles(struct driver *d, const struct cached_gpu *k, struct gpu_model *b)
 {
     auto_free struct gpu_model *other = mem_new(sizeof *other);
@@ -222,7 +223,8 @@ static void borrow_profiles(struct driver *d, const struct cached_gpu *k, struct
     b->ofas = other->ofas;
 }
 
-static void ask_capability(const struct library *lib, nvmlDevice_t dev, struct gpu_model *b)
+static void query_compute_capability(const struct library *lib, nvmlDevice_t dev,
+                                     struct gpu_model *b)
 {
     int major, minor;
     if (lib->nvmlDeviceGetCudaComputeCapability &&
@@ -232,7 +234,7 @@ static void ask_capability(const struct library *lib, nvmlDevice_t dev, struct g
     }
 }
 
-/* Only a board file that is generated from the recording needs these results. */
+/* Only a GPU model file that is generated from the recording needs these results. */
 static void query_for_recording(const struct library *lib, nvmlDevice_t dev)
 {
     unsigned int unused;
@@ -251,11 +253,11 @@ const struct gpu_model *driver_gpu_model(struct driver *d, nvmlDevice_t dev, str
     memcpy(b->name, k->name, sizeof b->name);
     b->pci_device_id = k->pci_device_id;
     b->activation = activation(&d->lib, dev);
-    ask_capability(&d->lib, dev, b);
+    query_compute_capability(&d->lib, dev, b);
     if (record_active())
         query_for_recording(&d->lib, dev);
     if (b->activation != MIG_NONE) {
-        ask_profiles(d, dev, b);
+        query_profiles(d, dev, b);
         if (!b->profile_count)
             borrow_profiles(d, k, b);
     }
@@ -265,8 +267,8 @@ const struct gpu_model *driver_gpu_model(struct driver *d, nvmlDevice_t dev, str
     return b;
 }
 
-static nvmlReturn_t ask_ci_profile(const struct library *lib, nvmlGpuInstance_t gi,
-                                   unsigned int index, struct told *ret)
+static nvmlReturn_t query_ci_profile(const struct library *lib, nvmlGpuInstance_t gi,
+                                     unsigned int index, struct profile_info *ret)
 {
     nvmlComputeInstanceProfileInfo_v2_t v2 = { .version = NVML_TAG(
                                                    nvmlComputeInstanceProfileInfo_v2_t, 2) };
@@ -276,10 +278,10 @@ static nvmlReturn_t ask_ci_profile(const struct library *lib, nvmlGpuInstance_t 
         r = lib->nvmlGpuInstanceGetComputeInstanceProfileInfoV(
             gi, index, NVML_COMPUTE_INSTANCE_ENGINE_PROFILE_SHARED, &v2);
     if (r == NVML_SUCCESS) {
-        *ret = (struct told){ .id = v2.id,
-                              .slices = v2.sliceCount,
-                              .instances = v2.instanceCount,
-                              .sms = v2.multiprocessorCount };
+        *ret = (struct profile_info){ .id = v2.id,
+                                      .slices = v2.sliceCount,
+                                      .instances = v2.instanceCount,
+                                      .sms = v2.multiprocessorCount };
         memcpy(ret->name, v2.name, sizeof ret->name);
         return r;
     }
@@ -288,20 +290,20 @@ static nvmlReturn_t ask_ci_profile(const struct library *lib, nvmlGpuInstance_t 
     r = lib->nvmlGpuInstanceGetComputeInstanceProfileInfo(
         gi, index, NVML_COMPUTE_INSTANCE_ENGINE_PROFILE_SHARED, &v1);
     if (r == NVML_SUCCESS)
-        *ret = (struct told){ .id = v1.id,
-                              .slices = v1.sliceCount,
-                              .instances = v1.instanceCount,
-                              .sms = v1.multiprocessorCount };
+        *ret = (struct profile_info){ .id = v1.id,
+                                      .slices = v1.sliceCount,
+                                      .instances = v1.instanceCount,
+                                      .sms = v1.multiprocessorCount };
     return r;
 }
 
-static void name_part(char name[PROFILE_NAME_SIZE], unsigned int slices, const char *whole)
+static void name_partial_ci(char name[PROFILE_NAME_SIZE], unsigned int slices, const char *whole)
 {
     auto_free char *s = text_fmt("%uc.%s", slices, whole);
     (void)snprintf(name, PROFILE_NAME_SIZE, "%.31s", s);
 }
 
-static void add_ci(struct profile *p, unsigned int index, const struct told *t)
+static void add_ci(struct profile *p, unsigned int index, const struct profile_info *t)
 {
     struct ci_profile *ci = &p->cis[p->ci_count++];
     const char *name = text_starts(t->name, "MIG ") ? t->name + 4 : t->name;
@@ -313,15 +315,15 @@ static void add_ci(struct profile *p, unsigned int index, const struct told *t)
     else if (t->slices == p->slices)
         memcpy(ci->name, p->name, sizeof ci->name);
     else
-        name_part(ci->name, t->slices, p->name);
+        name_partial_ci(ci->name, t->slices, p->name);
 }
 
 static void list_cis(const struct library *lib, nvmlGpuInstance_t gi, struct profile *p)
 {
     p->ci_count = 0;
     for (unsigned int index = 0; index < INDEX_MAX && p->ci_count < PROFILE_CI_MAX; index++) {
-        struct told t = { .id = 0 };
-        nvmlReturn_t r = ask_ci_profile(lib, gi, index, &t);
+        struct profile_info t = { .id = 0 };
+        nvmlReturn_t r = query_ci_profile(lib, gi, index, &t);
         if (r == NVML_SUCCESS)
             add_ci(p, index, &t);
         else if (library_try_older(r) && index >= NVML_COMPUTE_INSTANCE_PROFILE_1_SLICE_REV1)

@@ -16,7 +16,7 @@
 
 #define ENVIRON_BYTES_MAX (4u << 20)
 #define SMALL_BYTES_MAX (1u << 20)
-#define MARK "DIVVY_ATTEMPT="
+#define ATTEMPT_VARIABLE "DIVVY_ATTEMPT="
 
 static const struct opener_service services[] = {
     { "nv-hostengine", "DCGM", "systemctl stop nvidia-dcgm" },
@@ -32,10 +32,10 @@ static const struct opener_service services[] = {
     { "kubelet", "the Kubernetes node agent", "systemctl stop kubelet" },
 };
 
-/* What a device node is, wherever it is mounted. */
+/* The identity of a device node, independent of its path. */
 struct node {
-    dev_t rdev; /* of a device */
-    dev_t dev;  /* and of anything else that stands in for one */
+    dev_t rdev; /* for a character device */
+    dev_t dev;  /* with `ino`, for any other file type */
     ino_t ino;
     bool device;
     char name[40];
@@ -54,7 +54,7 @@ void openers_done(struct openers *h)
 
 /* ---- nodes ---- */
 
-/* `path` is below the driver's root. */
+/* `path` is relative to the driver root. */
 static void add_node(struct nodes *n, const char *driver_root, const char *path)
 {
     struct stat st;
@@ -76,7 +76,7 @@ static void find_nodes(struct nodes *n, const char *driver_root, const struct gp
     struct allocation gpu = allocation_of_gpu(c);
     if (device_numbers_read(driver_root, &numbers, NULL) < 0)
         return;
-    /* The users of an instance have the whole card's node open, too; so have those of others. */
+    /* The GPU's own node is open in the users of every instance, so it cannot identify one. */
     if (gi == NOT_AN_INSTANCE)
         (void)grant_allocation(&numbers, c, &gpu, &g, NULL);
     grant_capabilities(&numbers, c, gi, &g);
@@ -102,21 +102,21 @@ static void read_comm(int proc, pid_t pid, char *name, size_t size)
     auto_free char *path = text_fmt("%d/comm", (int)pid);
     auto_free char *data = NULL;
     if (file_read(proc, path, SMALL_BYTES_MAX, &data, NULL, NULL) < 0)
-        return; /* gone */
+        return; /* it exited */
     data[strcspn(data, "\n")] = '\0';
     (void)snprintf(name, size, "%s", data);
 }
 
-static void read_mark(int proc, pid_t pid, char *job, size_t size)
+static void read_attempt_id(int proc, pid_t pid, char *job, size_t size)
 {
     auto_free char *path = text_fmt("%d/environ", (int)pid);
     auto_free char *bytes = NULL;
     size_t len = 0;
     if (file_read(proc, path, ENVIRON_BYTES_MAX, &bytes, &len, NULL) < 0)
-        return; /* gone, or not ours to look at */
+        return; /* it exited, or is not readable */
     for (size_t at = 0; at < len; at += strlen(bytes + at) + 1)
-        if (text_starts(bytes + at, MARK)) {
-            (void)snprintf(job, size, "%s", bytes + at + strlen(MARK));
+        if (text_starts(bytes + at, ATTEMPT_VARIABLE)) {
+            (void)snprintf(job, size, "%s", bytes + at + strlen(ATTEMPT_VARIABLE));
             return;
         }
 }
@@ -126,7 +126,7 @@ void opener_attempt_id(pid_t pid, char *ret, size_t size)
     auto_close int proc = open("/proc", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     ret[0] = '\0';
     if (proc >= 0)
-        read_mark(proc, pid, ret, size);
+        read_attempt_id(proc, pid, ret, size);
 }
 
 const struct opener_service *opener_service_of(const char *name)
@@ -137,7 +137,7 @@ const struct opener_service *opener_service_of(const char *name)
     return NULL;
 }
 
-static struct opener *add_holder(struct openers *h, int proc, pid_t pid)
+static struct opener *add_opener(struct openers *h, int proc, pid_t pid)
 {
     struct stat st;
     for (size_t i = 0; i < h->count; i++)
@@ -150,13 +150,15 @@ static struct opener *add_holder(struct openers *h, int proc, pid_t pid)
     if (proc >= 0 && fstatat(proc, path, &st, 0) == 0)
         new->uid = st.st_uid;
     read_comm(proc, pid, new->name, sizeof new->name);
-    read_mark(proc, pid, new->job, sizeof new->job);
+    read_attempt_id(proc, pid, new->job, sizeof new->job);
     new->service = opener_service_of(new->name);
     return new;
 }
 
-/* The node of the card that the process has open; NULL: none. Sets *ret_hidden where it may not
- * look. */
+/*
+ * Returns one of the nodes that the process has open, or NULL. Sets *ret_hidden if permission is
+ * denied.
+ */
 static const struct node *open_node(const struct nodes *n, int proc, pid_t pid, bool *ret_hidden)
 {
     auto_free char *path = text_fmt("%d/fd", (int)pid);
@@ -169,13 +171,13 @@ static const struct node *open_node(const struct nodes *n, int proc, pid_t pid, 
         char target[512];
         struct stat st;
         ssize_t len = readlinkat(dirfd, entry->d_name, target, sizeof target - 1);
-        /* The folder of another's files may be opened by root, what they are may not be read. */
+        /* Root may be able to list another user's descriptors but not to read the links. */
         if (len < 0 && (errno == EACCES || errno == EPERM))
             *ret_hidden = true;
         if (len <= 0)
             continue;
         target[len] = '\0';
-        /* Only these are asked what they are: a file of a dead server would never answer. */
+        /* Stat only likely matches: a file on a dead network server would block forever. */
         if (!strstr(target, "nvidia") || fstatat(dirfd, entry->d_name, &st, 0) < 0)
             continue;
         const struct node *node = same_node(n, &st);
@@ -185,8 +187,11 @@ static const struct node *open_node(const struct nodes *n, int proc, pid_t pid, 
     return NULL;
 }
 
-/* divvyd and its children, divvyd-watch and others, let go; a stranger of that name is no such. */
-static bool is_ours(int proc, pid_t pid)
+/*
+ * Matches this process, and divvyd and its children, which release the GPU on request. The name
+ * alone is not trusted.
+ */
+static bool is_divvy_process(int proc, pid_t pid)
 {
     char name[64] = "";
     struct stat st;
@@ -206,10 +211,10 @@ static void add_openers(struct openers *h, const struct nodes *n, DIR *proc)
         if (text_parse_u64(entry->d_name, 1, INT32_MAX, "pid", &pid, NULL) < 0)
             continue;
         const struct node *node = open_node(n, dirfd(proc), (pid_t)pid, &hidden);
-        h->hidden += hidden && pid != 1; /* that one starts others, and opens no card */
-        if (!node || is_ours(dirfd(proc), (pid_t)pid))
+        h->hidden += hidden && pid != 1; /* init does not use GPUs */
+        if (!node || is_divvy_process(dirfd(proc), (pid_t)pid))
             continue;
-        struct opener *holder = add_holder(h, dirfd(proc), (pid_t)pid);
+        struct opener *holder = add_opener(h, dirfd(proc), (pid_t)pid);
         memcpy(holder->node, node->name, sizeof holder->node);
     }
 }
@@ -220,14 +225,14 @@ static void add_listed(struct openers *h, const struct gpu *c, uint32_t gi, int 
         const struct gpu_process *p = &c->processes[i];
         if ((gi != NOT_AN_INSTANCE && p->gi != gi) || p->pid == getpid())
             continue;
-        struct opener *holder = add_holder(h, proc, p->pid);
+        struct opener *holder = add_opener(h, proc, p->pid);
         holder->listed = true;
         if (!holder->name[0])
             (void)snprintf(holder->name, sizeof holder->name, "%.63s", p->name);
     }
 }
 
-static bool drm_drives(const char *driver_root)
+static bool drm_modeset_active(const char *driver_root)
 {
     auto_free char *modules_path = file_under(driver_root, "/proc/modules");
     auto_free char *modeset_path =
@@ -265,7 +270,7 @@ void openers_find(const char *driver_root, const struct gpu *c, uint32_t gi, str
     if (proc && n.count)
         add_openers(ret, &n, proc);
     free(n.list);
-    ret->drm = gi == NOT_AN_INSTANCE && drm_drives(root);
+    ret->drm = gi == NOT_AN_INSTANCE && drm_modeset_active(root);
     if (ret->count)
         qsort(ret->list, ret->count, sizeof *ret->list, by_pid);
 }
@@ -281,8 +286,8 @@ bool openers_pid_has_open(const char *driver_root, const struct gpu *c, uint32_t
     return has;
 }
 
-/* Root is kept from nothing but by a missing capability; who is hidden then may be anybody. */
-static bool blind(const struct openers *h)
+/* If processes are hidden from root, it lacks a capability and any of them may hold the GPU. */
+static bool lacks_ptrace(const struct openers *h)
 {
     return h->hidden && geteuid() == 0;
 }
@@ -297,10 +302,10 @@ const struct opener *openers_first_blocking(const struct openers *h)
 
 bool openers_block(const struct openers *h)
 {
-    return blind(h) || openers_first_blocking(h);
+    return lacks_ptrace(h) || openers_first_blocking(h);
 }
 
-/* ---- for people ---- */
+/* ---- formatting ---- */
 
 void opener_format(struct text *t, const struct opener *h, opener_user_fn user, void *arg)
 {
@@ -327,7 +332,7 @@ void openers_format_notes(struct text *t, const struct openers *h)
                   "card; stop the display ('systemctl stop display-manager') and unload it "
                   "('rmmod nvidia_drm')",
                   t->len ? "; " : "");
-    if (blind(h))
+    if (lacks_ptrace(h))
         text_addf(t,
                   "%s%zu process%s may have the card open and cannot be checked; that needs the "
                   "capability CAP_SYS_PTRACE",
@@ -342,7 +347,7 @@ void openers_format_summary(struct text *t, const struct openers *h, opener_user
         opener_format(t, &h->list[i], user, arg);
     }
     openers_format_notes(t, h);
-    if (h->hidden && !blind(h))
+    if (h->hidden && !lacks_ptrace(h))
         text_addf(t, "%s%zu process%s of others cannot be looked into; root sees %s",
                   t->len ? "; " : "", h->hidden, h->hidden == 1 ? "" : "es",
                   h->hidden == 1 ? "it" : "them");
@@ -363,7 +368,7 @@ json_t *openers_json(const struct openers *h, opener_user_fn user, void *arg)
         json_put_text(j, "node", o->node[0] ? o->node : NULL);
         json_put_text(j, "service", o->service ? o->service->name : NULL);
         json_put_text(j, "stop", o->service ? o->service->stop : NULL);
-        (void)json_array_append_new(list, j); /* out of memory: a short list */
+        (void)json_array_append_new(list, j); /* out of memory truncates the list */
     }
     json_put(all, "processes", list);
     json_put_u64(all, "hidden", h->hidden);

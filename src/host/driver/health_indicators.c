@@ -1,4 +1,4 @@
-/* What a card says of its own health. Older drivers lack some of it, and cards with slices do not tell all. */
+/* Reads a GPU's health indicators. Some are missing on older drivers or in MIG mode. */
 #include "host/driver/state.h"
 
 /* Version 2 of nvmlGpuFabricInfoV_t is version 3 without its last field. */
@@ -41,15 +41,15 @@ static void read_recovery(const struct library *lib, nvmlDevice_t dev, struct gp
     c->known |= KNOWN_RECOVERY;
 }
 
-/* The function was renamed in R535; the older name is there for longer. */
+/* The function was renamed in R535; older drivers have only the old name. */
 static void read_slowdown(const struct library *lib, nvmlDevice_t dev, struct gpu *c)
 {
     unsigned long long why;
-    nvmlReturn_t (*ask)(nvmlDevice_t, unsigned long long *) =
+    nvmlReturn_t (*query)(nvmlDevice_t, unsigned long long *) =
         lib->nvmlDeviceGetCurrentClocksEventReasons
             ? lib->nvmlDeviceGetCurrentClocksEventReasons
             : lib->nvmlDeviceGetCurrentClocksThrottleReasons;
-    if (!ask || ask(dev, &why) != NVML_SUCCESS)
+    if (!query || query(dev, &why) != NVML_SUCCESS)
         return;
     c->indicators.slowdown = why;
     c->known |= KNOWN_SLOWDOWN;

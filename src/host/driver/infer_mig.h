@@ -3,7 +3,7 @@
  *
  * Without MIG privileges the driver reports a device's name and size, but not its placement.
  * Addresses need one, so each GPU instance gets a valid placement that overlaps no other. It may
- * differ from the real one: never plan a change from it (card.slices_fixed).
+ * differ from the real one: never plan a change from it (gpu.slices_fixed).
  */
 #ifndef DIVVY_HOST_DRIVER_INFER_MIG_H
 #define DIVVY_HOST_DRIVER_INFER_MIG_H

@@ -9,21 +9,20 @@
 #include "base/file.h"
 #include "host/driver/kernel_log_parse.h"
 
-/* Makes room for a whole record, and reads some. False: there is nothing new. */
+/* Reads more data, with space for at least one record. Returns false if there is none. */
 static bool fill(struct kernel_log *k)
 {
     ssize_t n;
     if (k->len > KERNEL_LOG_RECORD)
-        k->len = 0; /* no line is so long */
+        k->len = 0; /* discard an overlong line */
     do
         n = read(k->fd, k->buf + k->len, sizeof k->buf - k->len);
-    while (n < 0 &&
-           (errno == EINTR || errno == EPIPE)); /* EPIPE: some were overwritten meanwhile */
+    while (n < 0 && (errno == EINTR || errno == EPIPE)); /* EPIPE: records were overwritten */
     k->len += n > 0 ? (size_t)n : 0;
     return n > 0;
 }
 
-/* The next whole line, moved out of the buffer; false: there is none now. */
+/* Moves the next complete line out of the buffer. Returns false if there is none yet. */
 static bool take_line(struct kernel_log *k, char line[sizeof k->buf])
 {
     char *end;
@@ -38,7 +37,7 @@ static bool take_line(struct kernel_log *k, char line[sizeof k->buf])
     return true;
 }
 
-/* Another file may stand in its place, as when a simulated machine is made anew. */
+/* The file can be replaced, as when a simulated machine is recreated. */
 static bool is_replaced(const struct kernel_log *k)
 {
     struct stat st;
@@ -52,18 +51,18 @@ bool kernel_log_next(struct kernel_log *k, struct driver_event *ret)
         uint64_t number;
         if (!kernel_line_sequence(line, &number))
             continue;
-        k->there = number + 1;
+        k->seen = number + 1;
         if (number < k->read)
             continue;
         k->read = number + 1;
         if (kernel_line_fault(line, ret))
             return true;
     }
-    if (k->read > 1 && k->there < k->read) /* a simulated machine was made anew, and counts anew */
-        k->read = k->there ? k->there : 1;
+    if (k->read > 1 && k->seen < k->read) /* a recreated simulator restarted the sequence */
+        k->read = k->seen ? k->seen : 1;
     if (k->fd >= 0 && is_replaced(k)) {
         kernel_log_close(k);
-        k->read = 0; /* the other one has numbers of its own */
+        k->read = 0; /* the new file has its own sequence */
     }
     return false;
 }
@@ -73,7 +72,7 @@ int kernel_log_open(struct kernel_log *k, const char *driver_root, uint64_t read
     auto_free char *path = file_under(driver_root, "/dev/kmsg");
     struct driver_event old;
     k->len = 0;
-    k->there = 0;
+    k->seen = 0;
     k->fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
     if (k->fd < 0)
         return err_sys(e, "cannot read the kernel's log (%s)", path);
@@ -88,6 +87,6 @@ int kernel_log_open(struct kernel_log *k, const char *driver_root, uint64_t read
 void kernel_log_close(struct kernel_log *k)
 {
     if (k->fd >= 0)
-        (void)close(k->fd); /* it was only read */
+        (void)close(k->fd); /* read-only */
     k->fd = -1;
 }

@@ -1,32 +1,32 @@
 /*
- * kernel_log.h - the kernel's log (/dev/kmsg below the driver's root) as a source of faults.
+ * kernel_log.h - reads GPU faults from the kernel log, DRIVER_ROOT/dev/kmsg.
  *
- * NVML forgets events that nobody waited for in time, and a card that hangs sends none; what the
- * kernel logged is still there. Reading never blocks.
+ * NVML drops events that are not collected in time, and a hung GPU sends none, but the kernel log
+ * keeps them. Reading never blocks.
  */
 #ifndef DIVVY_HOST_DRIVER_KERNEL_LOG_H
 #define DIVVY_HOST_DRIVER_KERNEL_LOG_H
 
 #include "host/driver/driver.h"
 
-#define KERNEL_LOG_RECORD 8192u /* no record is longer */
+#define KERNEL_LOG_RECORD 8192u /* maximum record size */
 
 struct kernel_log {
-    int fd;         /* -1: not open */
-    uint64_t read;  /* records up to this number were read, counted from 1; 0: none yet */
-    uint64_t there; /* the same of those that are there, read before or not */
-    char buf[2 * KERNEL_LOG_RECORD + 1]; /* a record and the beginning of another */
+    int fd;                              /* -1: not open */
+    uint64_t read;                       /* last sequence number processed, plus 1; 0: none yet */
+    uint64_t seen;                       /* last sequence number seen in the file, plus 1 */
+    char buf[2 * KERNEL_LOG_RECORD + 1]; /* a record and the start of the next */
     size_t len;
 };
 
 /*
- * Goes on behind record `read`; 0: only with records that come from now on. A failure (-ENOENT,
- * -EPERM, …) leaves it closed: there is nothing to be read then.
+ * Opens the log and resumes after position `read`; 0 skips all existing records. On failure
+ * (-ENOENT, -EPERM, …) it stays closed and yields no faults.
  */
 int kernel_log_open(struct kernel_log *k, const char *driver_root, uint64_t read, struct err *e);
 void kernel_log_close(struct kernel_log *k);
 
-/* The next fault; false: none now. */
+/* Reads the next fault. Returns false if there is none yet. */
 bool kernel_log_next(struct kernel_log *k, struct driver_event *ret);
 
 #endif

@@ -8,9 +8,9 @@
 
 #define XID_OFF_THE_BUS 79u
 #define XID_MAX 1000000u
-#define BY_PROGRAMS 8u /* levels from here on are of lines that a program wrote there */
+#define USER_SPACE_LEVEL 8u /* higher levels mark records written from user space */
 
-static bool take(const char **s, const char *word)
+static bool consume(const char **s, const char *word)
 {
     size_t len = strlen(word);
     bool is = strncmp(*s, word, len) == 0;
@@ -18,7 +18,7 @@ static bool take(const char **s, const char *word)
     return is;
 }
 
-static bool take_number(const char **s, int base, uint64_t max, uint64_t *ret)
+static bool parse_number(const char **s, int base, uint64_t max, uint64_t *ret)
 {
     const char *digits = base == 16 ? "0123456789abcdefABCDEF" : "0123456789";
     size_t len = strspn(*s, digits);
@@ -32,32 +32,33 @@ static bool take_number(const char **s, int base, uint64_t max, uint64_t *ret)
     return true;
 }
 
-/* "4,1203,": level and number. */
-static bool take_head(const char **s, uint64_t *ret_level, uint64_t *ret_number)
+/* Parses the level and sequence number: "4,1203,". */
+static bool parse_header(const char **s, uint64_t *ret_level, uint64_t *ret_number)
 {
-    return take_number(s, 10, UINT32_MAX, ret_level) && take(s, ",") &&
-           take_number(s, 10, INT64_MAX - 1, ret_number) && take(s, ",");
+    return parse_number(s, 10, UINT32_MAX, ret_level) && consume(s, ",") &&
+           parse_number(s, 10, INT64_MAX - 1, ret_number) && consume(s, ",");
 }
 
-/* "0000:18:00", and ".0" or nothing behind it. */
-static bool take_address(const char **s, char ret[GPU_BUS_ID_SIZE])
+/* Parses a PCI address: "0000:18:00", optionally followed by ".0". */
+static bool parse_address(const char **s, char ret[GPU_BUS_ID_SIZE])
 {
     uint64_t domain, bus, device, function;
-    if (!take_number(s, 16, UINT32_MAX, &domain) || !take(s, ":") ||
-        !take_number(s, 16, 0xff, &bus) || !take(s, ":") || !take_number(s, 16, 0x1f, &device) ||
-        (take(s, ".") && !take_number(s, 16, 7, &function)))
+    if (!parse_number(s, 16, UINT32_MAX, &domain) || !consume(s, ":") ||
+        !parse_number(s, 16, 0xff, &bus) || !consume(s, ":") ||
+        !parse_number(s, 16, 0x1f, &device) ||
+        (consume(s, ".") && !parse_number(s, 16, 7, &function)))
         return false;
     (void)snprintf(ret, GPU_BUS_ID_SIZE, "%08" PRIX64 ":%02" PRIX64 ":%02" PRIX64 ".0", domain, bus,
                    device); /* 16 bytes */
     return true;
 }
 
-static bool take_instance(const char **s, const char *word, uint32_t *ret)
+static bool parse_instance(const char **s, const char *word, uint32_t *ret)
 {
     uint64_t n;
-    if (!take(s, word))
-        return true; /* the whole card, or all of the GPU instance */
-    if (!take_number(s, 10, 1000, &n))
+    if (!consume(s, word))
+        return true; /* the whole GPU, or the whole GPU instance */
+    if (!parse_number(s, 10, 1000, &n))
         return false;
     *ret = (uint32_t)n;
     return true;
@@ -66,10 +67,10 @@ static bool take_instance(const char **s, const char *word, uint32_t *ret)
 static pid_t read_pid(const char *s)
 {
     uint64_t pid;
-    if (!take(&s, ", pid="))
+    if (!consume(&s, ", pid="))
         return 0;
-    (void)take(&s, "'"); /* there or not */
-    return take_number(&s, 10, INT32_MAX, &pid) ? (pid_t)pid : 0;
+    (void)consume(&s, "'"); /* optional */
+    return parse_number(&s, 10, INT32_MAX, &pid) ? (pid_t)pid : 0;
 }
 
 enum event_severity kernel_line_severity(const char *text)
@@ -78,9 +79,9 @@ enum event_severity kernel_line_severity(const char *text)
     /* The last word counts: a process name, which its user chooses, comes before it. */
     for (const char *s = text; (s = strchr(s, ' '));) {
         s++;
-        if (take(&s, "Nonfatal") || take(&s, "Non-fatal"))
+        if (consume(&s, "Nonfatal") || consume(&s, "Non-fatal"))
             severity = EVENT_NONFATAL;
-        else if (take(&s, "Fatal"))
+        else if (consume(&s, "Fatal"))
             severity = EVENT_ERROR;
     }
     return severity;
@@ -89,12 +90,12 @@ enum event_severity kernel_line_severity(const char *text)
 /* "(PCI:0000:01:00 GPU-I:05 GPU-CI:00): 94, pid=7194, …" */
 static bool read_xid(const char *s, struct driver_event *ev)
 {
-    if (!take(&s, "("))
+    if (!consume(&s, "("))
         return false;
-    (void)take(&s, "PCI:"); /* there or not */
-    if (!take_address(&s, ev->bus_id) || !take_instance(&s, " GPU-I:", &ev->gi) ||
-        !take_instance(&s, " GPU-CI:", &ev->ci) || !take(&s, "): ") ||
-        !take_number(&s, 10, XID_MAX, &ev->xid) || !ev->xid)
+    (void)consume(&s, "PCI:"); /* optional */
+    if (!parse_address(&s, ev->bus_id) || !parse_instance(&s, " GPU-I:", &ev->gi) ||
+        !parse_instance(&s, " GPU-CI:", &ev->ci) || !consume(&s, "): ") ||
+        !parse_number(&s, 10, XID_MAX, &ev->xid) || !ev->xid)
         return false;
     ev->pid = read_pid(s);
     if (kernel_line_severity(s) == EVENT_NONFATAL)
@@ -107,20 +108,20 @@ static bool read_sxid(const char *s, struct driver_event *ev)
 {
     uint64_t index;
     ev->nvswitch = true;
-    return take_number(&s, 10, UINT32_MAX, &index) && take(&s, ": SXid ") &&
+    return parse_number(&s, 10, UINT32_MAX, &index) && consume(&s, ": SXid ") &&
            kernel_line_severity(s) != EVENT_UNRATED && read_xid(s, ev);
 }
 
 static bool read_lost(const char *s, struct driver_event *ev)
 {
     ev->xid = XID_OFF_THE_BUS;
-    return take_address(&s, ev->bus_id) && take(&s, ": GPU has fallen off the bus");
+    return parse_address(&s, ev->bus_id) && consume(&s, ": GPU has fallen off the bus");
 }
 
 bool kernel_line_sequence(const char *line, uint64_t *ret)
 {
     uint64_t level;
-    return take_head(&line, &level, ret);
+    return parse_header(&line, &level, ret);
 }
 
 bool kernel_line_fault(const char *line, struct driver_event *ret)
@@ -130,15 +131,15 @@ bool kernel_line_fault(const char *line, struct driver_event *ret)
                                .severity = EVENT_ERROR };
     uint64_t level, number;
     const char *s = line;
-    if (!take_head(&s, &level, &number) || level >= BY_PROGRAMS)
+    if (!parse_header(&s, &level, &number) || level >= USER_SPACE_LEVEL)
         return false;
     s += strcspn(s, ";");
     bool is = false;
-    if (take(&s, ";NVRM: Xid "))
+    if (consume(&s, ";NVRM: Xid "))
         is = read_xid(s, &ev);
-    else if (take(&s, ";NVRM: GPU "))
+    else if (consume(&s, ";NVRM: GPU "))
         is = read_lost(s, &ev);
-    else if (take(&s, ";nvidia-nvswitch"))
+    else if (consume(&s, ";nvidia-nvswitch"))
         is = read_sxid(s, &ev);
     if (is)
         *ret = ev;

@@ -15,8 +15,8 @@ static int failed(const struct library *lib, nvmlReturn_t code, struct err *e)
                    library_error_text(lib, code));
 }
 
-static nvmlReturn_t set(const struct library *lib, nvmlDevice_t dev, const char *cgroup,
-                        uint64_t bytes)
+static nvmlReturn_t set_limit(const struct library *lib, nvmlDevice_t dev, const char *cgroup,
+                              uint64_t bytes)
 {
     nvmlSetMemoryLimits_v1_t want = { .nameSpace = cgroup,
                                       .softLimit = bytes,
@@ -25,9 +25,9 @@ static nvmlReturn_t set(const struct library *lib, nvmlDevice_t dev, const char 
                                              : NVML_ERROR_FUNCTION_NOT_FOUND;
 }
 
-/* Without a limit it says that there are none, or has that of a cgroup above. */
-static int check(const struct library *lib, nvmlDevice_t dev, const char *cgroup, uint64_t bytes,
-                 struct err *e)
+/* Verifies a limit. A removal cannot be verified, since the driver may report a parent's limit. */
+static int verify_limit(const struct library *lib, nvmlDevice_t dev, const char *cgroup,
+                        uint64_t bytes, struct err *e)
 {
     nvmlGetMemoryLimits_v1_t is = { .nameSpace = cgroup };
     if (!bytes)
@@ -50,8 +50,8 @@ int driver_limit_memory(struct driver *d, const char *uuid, const char *cgroup, 
         return code;
     nvmlReturn_t r = d->lib.nvmlDeviceGetHandleByUUID(uuid, &dev);
     if (r == NVML_SUCCESS)
-        r = set(&d->lib, dev, cgroup, bytes);
-    return r == NVML_SUCCESS ? check(&d->lib, dev, cgroup, bytes, e) : failed(&d->lib, r, e);
+        r = set_limit(&d->lib, dev, cgroup, bytes);
+    return r == NVML_SUCCESS ? verify_limit(&d->lib, dev, cgroup, bytes, e) : failed(&d->lib, r, e);
 }
 
 int driver_unlimit_memory(struct driver *d, const char *cgroup, struct err *e)
@@ -59,23 +59,23 @@ int driver_unlimit_memory(struct driver *d, const char *cgroup, struct err *e)
     unsigned int count = 0;
     int code = driver_ensure_open(d, e);
     if (code == 0 && d->lib.nvmlDeviceGetCount_v2(&count) != NVML_SUCCESS)
-        code = err_set(e, -EIO, "the driver does not say how many cards there are");
+        code = err_set(e, -EIO, "the driver cannot count the GPUs");
     for (unsigned int i = 0; code == 0 && i < count; i++) {
         nvmlDevice_t dev;
         nvmlReturn_t r = d->lib.nvmlDeviceGetHandleByIndex_v2(i, &dev);
         if (r == NVML_SUCCESS)
-            r = set(&d->lib, dev, cgroup, 0);
-        if (r != NVML_SUCCESS && r != NVML_ERROR_NOT_SUPPORTED && /* it never had any */
+            r = set_limit(&d->lib, dev, cgroup, 0);
+        if (r != NVML_SUCCESS && r != NVML_ERROR_NOT_SUPPORTED && /* no limits to remove */
             r != NVML_ERROR_FUNCTION_NOT_FOUND)
             code = failed(&d->lib, r, e);
     }
     return code;
 }
 
-/* ---- by lines ---- */
+/* ---- line protocol ---- */
 
 /* "UUID BYTES CGROUP" */
-static int carry_out(struct driver *d, char *line, struct err *e)
+static int apply_line(struct driver *d, char *line, struct err *e)
 {
     char *uuid = line;
     char *bytes = strchr(line, ' ');
@@ -87,7 +87,7 @@ static int carry_out(struct driver *d, char *line, struct err *e)
     if (text_parse_u64(bytes, 0, UINT64_MAX, "a limit", &n, e) < 0)
         return e->code;
     if (!n && access(cgroup, F_OK) < 0)
-        return 0; /* gone, and nothing can be taken back */
+        return 0; /* the cgroup no longer exists */
     return strcmp(uuid, MEMORY_LIMIT_EVERY_GPU) == 0 ? driver_unlimit_memory(d, cgroup, e)
                                                      : driver_limit_memory(d, uuid, cgroup, n, e);
 }
@@ -102,8 +102,8 @@ int memory_limit_apply_lines(const struct driver_options *options, const char *l
         next = strchr(line, '\n');
         if (next)
             *next++ = '\0';
-        int r = carry_out(d, line, &why);
-        if (r < 0 && code == 0) /* the first; the others are carried out all the same */
+        int r = apply_line(d, line, &why);
+        if (r < 0 && code == 0) /* keep the first error, and continue */
             code = err_set(e, r, "%s", why.text);
     }
     return code;

@@ -1,15 +1,15 @@
 /*
- * memory_limit.h - driver_limit_memory for those who must not load the driver's library: the
- * supervisor, whose job's life hangs on it, and divvyd's loop.
+ * memory_limit.h - sets the driver's GPU memory limits from a helper process.
  *
- * They run `divvyd … --child memory:LINES`, a line for each limit:
+ * The supervisor and divvyd's event loop must not load NVML, because a hang would stall them. They
+ * run `divvyd … --child memory:LINES` instead, with one line per limit:
  *
- *     UUID BYTES CGROUP       so much of that card for that cgroup, and read back; 0: no limit
- *     * 0 CGROUP              no limit on any card
+ *     UUID BYTES CGROUP       set and verify the cgroup's limit on that GPU; 0: unlimited
+ *     * 0 CGROUP              remove its limits on all GPUs
  *
- * It ends with 0 when all of them hold, with MEMORY_LIMIT_NONE where the driver has no such
- * limits, else with 1 and a line why; one that fails keeps no other from being carried out. Supervisors of
- * earlier versions ask today's divvyd: the form of a line stays.
+ * The exit status is 0 if all limits were set, MEMORY_LIMIT_NONE if the driver does not support
+ * them, and otherwise 1 with a one-line message. A failed line does not stop the others. The format
+ * must stay stable, because supervisors of older releases run the current divvyd.
  */
 #ifndef DIVVY_HOST_DRIVER_MEMORY_LIMIT_H
 #define DIVVY_HOST_DRIVER_MEMORY_LIMIT_H
@@ -20,7 +20,7 @@
 #define MEMORY_LIMIT_EVERY_GPU "*"
 #define MEMORY_LIMIT_NONE 3
 
-/* What that program does. Codes as driver_open and driver_limit_memory. */
+/* The body of that helper. Returns the errors of driver_open and driver_limit_memory. */
 int memory_limit_apply_lines(const struct driver_options *options, const char *lines,
                              struct err *e);
 

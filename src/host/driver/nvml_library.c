@@ -17,8 +17,8 @@
 
 const char *library_error_text(const struct library *lib, nvmlReturn_t code)
 {
-    const char *words = lib->nvmlErrorString ? lib->nvmlErrorString(code) : NULL;
-    return words ? words : "unknown error";
+    const char *text = lib->nvmlErrorString ? lib->nvmlErrorString(code) : NULL;
+    return text ? text : "unknown error";
 }
 
 int library_errno(nvmlReturn_t code)
@@ -53,7 +53,7 @@ bool library_try_older(nvmlReturn_t code)
            code == NVML_ERROR_ARGUMENT_VERSION_MISMATCH;
 }
 
-/* The name of a function that must be there and is not; NULL: all there. */
+/* Looks up all functions. Returns the name of a missing required one, or NULL. */
 static const char *resolve(struct library *lib)
 {
     const char *missing = NULL;
@@ -70,7 +70,7 @@ static const char *resolve(struct library *lib)
     return missing;
 }
 
-/* What the loaded kernel module says of its version, for people; "" where there is none. */
+/* Returns the loaded kernel module's version line, for messages, or "". */
 static char *kernel_version(const char *driver_root)
 {
     auto_free char *path = file_under(driver_root, "/proc/driver/nvidia/version");
@@ -138,8 +138,8 @@ static int start_failed(struct library *lib, nvmlReturn_t code, const char *driv
     }
 }
 
-/* Of a driver that is not installed here, but in a folder: the node's, seen from a container. */
-static void *load_below(const char *driver_root)
+/* Loads the library from under the driver root, such as the node's driver seen from a container. */
+static void *load_from_root(const char *driver_root)
 {
     static const char *const dirs[] = { "/usr/lib/x86_64-linux-gnu",
                                         "/usr/lib/x86_64-linux-gnu/nvidia/current", /* Debian */
@@ -163,7 +163,7 @@ static int load(struct library *lib, const char *path, const char *driver_root, 
         return 0;
     auto_free char *why = text_dup(dlerror());
     if (!path && strcmp(driver_root, "/") != 0)
-        lib->so = load_below(driver_root);
+        lib->so = load_from_root(driver_root);
     if (lib->so)
         return 0;
     bool missing = why && strstr(why, "No such file");
@@ -212,7 +212,7 @@ int library_open(struct library *lib, const char *path, const char *driver_root,
     if (started != NVML_SUCCESS)
         code = start_failed(&fresh, started, driver_root, e);
     if (code < 0)
-        (void)dlclose(fresh.so); /* never started: nothing to lose */
+        (void)dlclose(fresh.so); /* NVML was not initialized */
     else
         *lib = fresh;
     return code;
@@ -222,7 +222,7 @@ void library_close(struct library *lib)
 {
     if (!lib->so)
         return;
-    (void)lib->nvmlShutdown(); /* whatever it says, the library is unloaded next */
+    (void)lib->nvmlShutdown(); /* it is unloaded regardless */
     (void)dlclose(lib->so);
     *lib = (struct library){ .so = NULL };
 }

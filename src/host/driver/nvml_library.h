@@ -1,9 +1,10 @@
 /*
- * nvml_library.h - libnvidia-ml.so.1 as a table of functions.
+ * nvml_library.h - table of NVML function pointers, loaded from libnvidia-ml.so.1.
  *
- * Each pointer carries the exact suffixed name of the library's symbol and is
- * NULL where the library lacks it; LIBRARY_REQUIRED must be there. The
- * unsuffixed name of a function that has suffixes is the version-1 ABI.
+ * Each pointer has the exact name of its symbol, including the version suffix, and is NULL if the
+ * library lacks it. Those in LIBRARY_REQUIRED must exist. A name without a suffix is the version 1
+ * ABI.
+ *
  * List parameter types without names: host/driver/recording/record.c generates wrappers from them.
  */
 #ifndef DIVVY_HOST_DRIVER_NVML_LIBRARY_H
@@ -140,20 +141,20 @@ struct library {
 #undef U
 #undef ULL
 
-/* Opens the library at `path` (NULL: "libnvidia-ml.so.1") and starts NVML. Codes: driver_open's. */
+/* Loads `path` (NULL: "libnvidia-ml.so.1") and initializes NVML. Errors: see driver_open. */
 int library_open(struct library *lib, const char *path, const char *driver_root, struct err *e);
 void library_close(struct library *lib);
 
 /* True if the path of the open library now names another file, as after a driver upgrade. */
 bool library_replaced(const struct library *lib);
 
-/* NVML's words for a code, never NULL. */
+/* Returns NVML's message for a code; never NULL. */
 const char *library_error_text(const struct library *lib, nvmlReturn_t code);
 
-/* The negative errno that stands for it; -EIO for those that nobody tells apart. */
+/* Maps an NVML code to a negative errno; -EIO by default. */
 int library_errno(nvmlReturn_t code);
 
-/* A structure's tag, or the whole function, is not known to this library: try the older one. */
+/* Returns true if the code means that the function or structure version is unsupported. */
 bool library_try_older(nvmlReturn_t code);
 
 #endif

@@ -13,20 +13,20 @@
 
 typedef nvmlReturn_t (*list_fn)(nvmlDevice_t, unsigned int *, void *);
 
-/* The three ABIs of one list, newest last; NULL where the library has none. */
+/* The three ABI versions of one process list function; NULL if missing. */
 struct lists {
     list_fn v1, v2, v3;
     bool graphics;
 };
 
-/* How the records of the chosen function lie in memory. */
+/* A list function and the layout of its records. */
 struct records {
     list_fn list;
     size_t size;
     bool has_instances;
 };
 
-/* Name, owner and start: what makes a pid one process. Gone or hidden: left as not readable. */
+/* Reads the name, owner and start time. They stay unknown if the process exited or is hidden. */
 static void look_up(struct gpu_process *p)
 {
     char path[64];
@@ -66,28 +66,28 @@ static void add_record(struct gpu *c, const unsigned char *at, const struct reco
     p->pid = (pid_t)info.pid;
     p->gi = info.gpuInstanceId;
     p->ci = info.computeInstanceId;
-    p->mem_bytes = info.usedGpuMemory; /* all ones when not told, on both sides */
+    p->mem_bytes = info.usedGpuMemory; /* UINT64_MAX means unknown in both */
     p->graphics = graphics;
     look_up(p);
 }
 
-/* Processes appear between asking how many there are and listing them: ask again with room. */
+/* Retries with a larger buffer, since processes can start between calls. */
 static bool add_records(nvmlDevice_t dev, struct records rec, bool graphics, struct gpu *c)
 {
     if (!rec.list)
         return false;
-    unsigned int room = 32;
-    for (int tries = 0; tries < 8 && room <= PROCESSES_MAX; tries++) {
-        unsigned int n = room;
-        auto_free unsigned char *list = mem_new((size_t)room * sizeof(nvmlProcessDetail_v1_t));
+    unsigned int capacity = 32;
+    for (int tries = 0; tries < 8 && capacity <= PROCESSES_MAX; tries++) {
+        unsigned int n = capacity;
+        auto_free unsigned char *list = mem_new((size_t)capacity * sizeof(nvmlProcessDetail_v1_t));
         nvmlReturn_t r = rec.list(dev, &n, list);
         if (r == NVML_ERROR_INSUFFICIENT_SIZE) {
-            room = (n > room ? n : room) + 32;
+            capacity = (n > capacity ? n : capacity) + 32;
             continue;
         }
         if (r != NVML_SUCCESS)
             return false;
-        for (unsigned int i = 0; i < n && i < room; i++)
+        for (unsigned int i = 0; i < n && i < capacity; i++)
             add_record(c, list + (size_t)i * rec.size, &rec, graphics);
         return true;
     }
@@ -95,8 +95,8 @@ static bool add_records(nvmlDevice_t dev, struct records rec, bool graphics, str
 }
 
 /*
- * The v2 and v3 functions give the same records, so v2 is preferred: v3 of some 535 drivers writes
- * 32 bytes a record. Those are told by the presence of one function and the absence of another.
+ * Prefers v2, which returns the same records as v3: on some 535 drivers v3 writes 32 bytes per
+ * record. Those drivers are recognized by the presence of one function and the absence of another.
  * A library may export a version without implementing it, so each is tried in turn.
  */
 static bool add_list(const struct library *lib, nvmlDevice_t dev, const struct lists *l,
@@ -127,11 +127,11 @@ bool driver_add_processes(struct driver *d, nvmlDevice_t dev, struct gpu *c)
     const struct lists mps = { lib->nvmlDeviceGetMPSComputeRunningProcesses,
                                lib->nvmlDeviceGetMPSComputeRunningProcesses_v2,
                                lib->nvmlDeviceGetMPSComputeRunningProcesses_v3, false };
-    bool told = add_list(lib, dev, &compute, c);
+    bool listed = add_list(lib, dev, &compute, c);
     if (!add_list(lib, dev, &graphics, c) && !c->mig_now)
         c->mem_unattributed = true;
     (void)add_list(lib, dev, &mps, c);
     processes_verify(c);
     processes_add_load(lib, dev, c);
-    return told;
+    return listed;
 }

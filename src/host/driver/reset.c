@@ -9,8 +9,8 @@
 #define OUTPUT_MAX 400 /* of the command's output, for the message */
 #define LIMIT_US (5 * CLOCK_MINUTE)
 
-/* The word with {uuid} and {bus} filled in. */
-static char *fill(const char *word, const char *uuid, const char *bus_id)
+/* Substitutes {uuid} and {bus} in an argument. */
+static char *expand_argument(const char *word, const char *uuid, const char *bus_id)
 {
     struct text t = TEXT_INIT;
     while (*word) {
@@ -27,8 +27,8 @@ static char *fill(const char *word, const char *uuid, const char *bus_id)
     return text_take(&t);
 }
 
-/* What it said, in one line: callers look in it for why. */
-static void add_said(struct text *t, const struct subprocess_result *end)
+/* Appends the command's output as one line. Callers search it for the cause. */
+static void add_output(struct text *t, const struct subprocess_result *end)
 {
     size_t len = strlen(end->said);
     while (len && strchr(" \r\n", end->said[len - 1]))
@@ -45,7 +45,7 @@ int driver_run_reset(struct driver *d, const char *uuid, const char *bus_id, str
     AUTO(subprocess_result) struct subprocess_result end = SUBPROCESS_RESULT_INIT;
     AUTO(text) struct text why = TEXT_INIT;
     for (size_t i = 0; d->reset_argv[i]; i++) {
-        auto_free char *word = fill(d->reset_argv[i], uuid, bus_id);
+        auto_free char *word = expand_argument(d->reset_argv[i], uuid, bus_id);
         strv_add(&argv, word);
     }
     struct subprocess run = { .argv = argv, .limit_us = LIMIT_US, .keep_bytes = OUTPUT_MAX };
@@ -55,7 +55,7 @@ int driver_run_reset(struct driver *d, const char *uuid, const char *bus_id, str
         return err_wrap(e, code, "the reset command");
     if (subprocess_check_result(&end, "", NULL) == 0)
         return 0;
-    add_said(&why, &end);
+    add_output(&why, &end);
     return err_set(e, -EBUSY, "the reset command %s for %s: %s",
                    end.late ? "did not end in time" : "failed", uuid, why.buf);
 }

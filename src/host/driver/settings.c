@@ -5,7 +5,7 @@
 void driver_read_settings(const struct library *lib, nvmlDevice_t dev, struct gpu *c)
 {
     struct gpu_settings s = { .compute_mode = 0 };
-    /* With MIG on each slice has a mode of its own, which only the default and one other can be. */
+    /* In MIG mode each slice has its own compute mode, with only two possible values. */
     if (!c->mig_now && lib->nvmlDeviceGetComputeMode &&
         lib->nvmlDeviceGetComputeMode(dev, &s.compute_mode) == NVML_SUCCESS)
         c->known |= KNOWN_COMPUTE_MODE;
@@ -58,20 +58,20 @@ static int restore_clocks(const struct library *lib, nvmlDevice_t dev, const str
     return 0;
 }
 
-/* Nobody tells whether clocks are locked; lifting what is not there is no error. */
+/* NVML cannot report whether clocks are locked, but unlocking unlocked clocks is harmless. */
 static int unlock_clocks(const struct library *lib, nvmlDevice_t dev, struct err *e)
 {
-    nvmlReturn_t (*const lift[])(nvmlDevice_t) = { lib->nvmlDeviceResetGpuLockedClocks,
-                                                   lib->nvmlDeviceResetMemoryLockedClocks };
-    for (size_t i = 0; i < sizeof lift / sizeof *lift; i++) {
-        nvmlReturn_t r = lift[i] ? lift[i](dev) : NVML_ERROR_NOT_SUPPORTED;
+    nvmlReturn_t (*const unlock_fns[])(nvmlDevice_t) = { lib->nvmlDeviceResetGpuLockedClocks,
+                                                         lib->nvmlDeviceResetMemoryLockedClocks };
+    for (size_t i = 0; i < sizeof unlock_fns / sizeof *unlock_fns; i++) {
+        nvmlReturn_t r = unlock_fns[i] ? unlock_fns[i](dev) : NVML_ERROR_NOT_SUPPORTED;
         if (r != NVML_SUCCESS && !driver_call_was_refused(r)) /* if refused, so was locking them */
             return failed(lib, r, "locked clocks of it cannot be lifted", e);
     }
     return 0;
 }
 
-static int reach(struct driver *d, const char *uuid, nvmlDevice_t *ret, struct err *e)
+static int get_handle(struct driver *d, const char *uuid, nvmlDevice_t *ret, struct err *e)
 {
     int code = driver_ensure_open(d, e);
     if (code < 0)
@@ -85,9 +85,9 @@ int driver_restore(struct driver *d, const struct driver_restore *what, struct e
 {
     nvmlDevice_t dev;
     const struct library *lib = &d->lib;
-    int code = reach(d, what->uuid, &dev, e);
+    int code = get_handle(d, what->uuid, &dev, e);
     if (code < 0 && d->unloaded)
-        code = reach(d, what->uuid, &dev, e); /* the driver that is there now, or none */
+        code = get_handle(d, what->uuid, &dev, e); /* retry with a reloaded driver */
     if (code == 0 && what->known & KNOWN_COMPUTE_MODE)
         code = restore_mode(lib, dev, what->settings.compute_mode, e);
     if (code == 0 && what->known & KNOWN_APP_CLOCKS)

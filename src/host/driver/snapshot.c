@@ -11,8 +11,8 @@
 #include "host/driver/state.h"
 #include "host/driver/unified_memory.h"
 
-/* A code that says something of the whole card, however it came. True when the card is as good as gone. */
-static bool note(struct gpu *c, nvmlReturn_t code)
+/* Updates the GPU's health from the result of any call. Returns true if the GPU is lost. */
+static bool update_health(struct gpu *c, nvmlReturn_t code)
 {
     if (code == NVML_ERROR_GPU_IS_LOST || code == NVML_ERROR_GPU_NOT_FOUND) {
         c->health = GPU_LOST;
@@ -30,7 +30,7 @@ static bool note(struct gpu *c, nvmlReturn_t code)
     return false;
 }
 
-static void copy_known(struct gpu *c, const struct cached_gpu *k)
+static void copy_cached(struct gpu *c, const struct cached_gpu *k)
 {
     memcpy(c->uuid, k->uuid, sizeof c->uuid);
     memcpy(c->bus_id, k->bus_id, sizeof c->bus_id);
@@ -78,7 +78,7 @@ static bool read_information(const struct driver *d, const char *bus_id, const c
     return true;
 }
 
-/* Without its minor number, the device filter would close a GPU to its own job. */
+/* Without its minor number, the device filter would deny a GPU to its own job. */
 static uint32_t read_minor(const struct driver *d, nvmlDevice_t dev, const char *bus_id)
 {
     char text[16];
@@ -245,8 +245,8 @@ static void read_gpu(struct driver *d, nvmlDevice_t dev, struct cached_gpu *k, s
 {
     c->minor = read_minor(d, dev, c->bus_id);
     nvmlReturn_t r = read_mode(d, dev, c);
-    if (r != NVML_SUCCESS && note(c, r)) {
-        copy_known(c, k);
+    if (r != NVML_SUCCESS && update_health(c, r)) {
+        copy_cached(c, k);
         return;
     }
     c->gpu_model = *driver_gpu_model(d, dev, k, c->mig_now);
@@ -265,9 +265,9 @@ static void read_gpu(struct driver *d, nvmlDevice_t dev, struct cached_gpu *k, s
     if (c->mig_now) {
         r = driver_add_slices(d, dev, k, c);
         c->known |= r == NVML_SUCCESS ? KNOWN_SLICES : 0u;
-        c->gpu_model = *k->gpu_models[1]; /* it may have learnt compute instances */
+        c->gpu_model = *k->gpu_models[1]; /* may now include compute instance profiles */
         c->gpu_model.mem_bytes = c->mem_total_bytes;
-        (void)note(c, r);
+        (void)update_health(c, r);
     }
     driver_add_activity(d, dev, k, c, clock_now().boot_us);
     if (c->health != GPU_LOST && driver_add_processes(d, dev, c))
@@ -285,16 +285,16 @@ static void skip_gpu(struct driver *d, struct gpu *c, const struct driver_skip *
             memcpy(c->uuid, skip[i].uuid, sizeof c->uuid);
     const struct cached_gpu *k = driver_cache_find(d, c->bus_id[0] ? c->bus_id : NULL, c->index);
     if (k)
-        copy_known(c, k);
+        copy_cached(c, k);
 }
 
-/* No handle, or none that answers: what is left to say. */
+/* Sets the health and cached identity of a GPU that cannot be opened or identified. */
 static void fail_gpu(struct driver *d, struct gpu *c, nvmlReturn_t code)
 {
     const struct cached_gpu *k = driver_cache_find(d, c->bus_id[0] ? c->bus_id : NULL, c->index);
     if (k)
-        copy_known(c, k);
-    if (note(c, driver_note_result(d, code)))
+        copy_cached(c, k);
+    if (update_health(c, driver_note_result(d, code)))
         return;
     if (code == NVML_ERROR_NO_PERMISSION) {
         c->health = GPU_HIDDEN;
@@ -345,8 +345,8 @@ static void add_gpu(struct driver *d, unsigned int index, const struct driver_sk
         read_gpu(d, dev, k, c);
 }
 
-static int look(struct driver *d, const struct driver_skip *skip, size_t skip_count,
-                struct snapshot *ret, struct err *e)
+static int take_snapshot(struct driver *d, const struct driver_skip *skip, size_t skip_count,
+                         struct snapshot *ret, struct err *e)
 {
     unsigned int count = 0;
     int code = driver_ensure_open(d, e);
@@ -378,10 +378,10 @@ static int look(struct driver *d, const struct driver_skip *skip, size_t skip_co
 int driver_snapshot(struct driver *d, const struct driver_skip *skip, size_t skip_count,
                     struct snapshot *ret, struct err *e)
 {
-    int code = look(d, skip, skip_count, ret, e);
+    int code = take_snapshot(d, skip, skip_count, ret, e);
     if (code < 0 || !d->unloaded)
         return code;
     snapshot_done(ret);
     *ret = (struct snapshot)SNAPSHOT_INIT;
-    return look(d, skip, skip_count, ret, e); /* the driver that is there now, or none */
+    return take_snapshot(d, skip, skip_count, ret, e); /* retry with a reloaded driver */
 }

@@ -103,11 +103,12 @@ static void refresh_counters(const struct library *lib, nvmlDevice_t dev,
     *last = now;
 }
 
-static void read_engine(nvmlReturn_t (*ask)(nvmlDevice_t, unsigned int *, unsigned int *),
+static void read_engine(nvmlReturn_t (*get_utilization)(nvmlDevice_t, unsigned int *,
+                                                        unsigned int *),
                         nvmlDevice_t dev, enum telemetry_kind meter, struct telemetry *m)
 {
     unsigned int percent, period_us;
-    if (ask && ask(dev, &percent, &period_us) == NVML_SUCCESS)
+    if (get_utilization && get_utilization(dev, &percent, &period_us) == NVML_SUCCESS)
         telemetry_set(m, meter, percent);
 }
 
@@ -121,7 +122,7 @@ void driver_read_telemetry(const struct library *lib, nvmlDevice_t dev, struct c
     refresh_counters(lib, dev, last);
     telemetry_merge(m, &last->meters);
     if (c->mig_now)
-        return; /* nobody tells then how busy the engines are */
+        return; /* engine utilization is not available in MIG mode */
     read_engine(lib->nvmlDeviceGetEncoderUtilization, dev, TELEMETRY_ENCODER_PERCENT, m);
     read_engine(lib->nvmlDeviceGetDecoderUtilization, dev, TELEMETRY_DECODER_PERCENT, m);
 }

@@ -3,7 +3,7 @@
 #include "base/text.h"
 #include "host/driver/state.h"
 
-#define LINKS_MAX 36u /* of a card; libraries refuse the first that is too many */
+#define LINKS_MAX 36u /* per GPU; the library rejects indexes beyond its own limit */
 #define REMOTE_IS_SWITCH 2u
 
 static void count_link(struct cached_gpu *k, const char *bus_id)
@@ -20,8 +20,8 @@ static void count_link(struct cached_gpu *k, const char *bus_id)
     l->links = 1;
 }
 
-static void ask_link(const struct library *lib, nvmlDevice_t dev, unsigned int link,
-                     struct cached_gpu *k)
+static void query_link(const struct library *lib, nvmlDevice_t dev, unsigned int link,
+                       struct cached_gpu *k)
 {
     nvmlPciInfo_t remote = { .domain = 0 };
     unsigned int type = 0;
@@ -36,7 +36,7 @@ static void ask_link(const struct library *lib, nvmlDevice_t dev, unsigned int l
 void driver_query_nvlinks(struct driver *d, nvmlDevice_t dev, struct cached_gpu *k, bool mig_on)
 {
     const struct library *lib = &d->lib;
-    /* What was seen with MIG off holds for the card; MIG only turns the links off. */
+    /* Links seen with MIG off stay valid; MIG mode only disables them. */
     if (k->links_asked[0] || k->links_asked[mig_on])
         return;
     k->links_asked[mig_on] = true;
@@ -49,7 +49,7 @@ void driver_query_nvlinks(struct driver *d, nvmlDevice_t dev, struct cached_gpu 
         if (lib->nvmlDeviceGetNvLinkState(dev, link, &active) != NVML_SUCCESS)
             return;
         if (active)
-            ask_link(lib, dev, link, k);
+            query_link(lib, dev, link, k);
     }
 }
 
@@ -62,7 +62,7 @@ static uint32_t links_between(const struct cached_gpu *a, const struct cached_gp
     return shared;
 }
 
-static uint32_t ask_path(struct driver *d, const struct gpu *a, const struct gpu *b)
+static uint32_t query_path(struct driver *d, const struct gpu *a, const struct gpu *b)
 {
     nvmlDevice_t one, two;
     unsigned int level = GPU_PATH_FARTHEST;
@@ -85,7 +85,7 @@ static uint32_t path_between(struct driver *d, const struct gpu *a, const struct
     struct pcie_path *p = &d->paths[d->path_count++];
     memcpy(p->a, a->bus_id, sizeof p->a);
     memcpy(p->b, b->bus_id, sizeof p->b);
-    p->path = ask_path(d, a, b);
+    p->path = query_path(d, a, b);
     return p->path;
 }
 

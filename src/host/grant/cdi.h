@@ -1,24 +1,21 @@
 /*
- * cdi.h - cards and slices as a CDI specification: what a container runtime
- * (podman, docker, containerd, CRI-O) has to put into a container for each.
+ * cdi.h - Container Device Interface (CDI) specification for GPUs and slices.
  *
- * The Container Device Interface gives devices the name VENDOR/CLASS=NAME.
- * Ours are of the kind divvy/gpu, so that they never collide with those that
- * NVIDIA's own toolkit writes for nvidia.com/gpu; each is there by its address,
- * by its UUID and by the name that this toolkit gives it ("1", "0:2"), and "all"
- * is everything. CDI allows neither '/' nor '@' nor '+' in a name:
- * gpu0/2g.20gb@4 is called gpu0:2g.20gb:4, and 1g.10gb+me 1g.10gb.me.
+ * The specification lists what a container runtime (podman, docker, containerd, CRI-O) must add to
+ * a container for each device. Devices are named VENDOR/CLASS=NAME. Divvy uses the kind divvy/gpu,
+ * to avoid collisions with the NVIDIA toolkit's nvidia.com/gpu. Each device is listed by address,
+ * by UUID and by the toolkit's name ("1", "0:2"); "all" selects every device. CDI forbids '/', '@'
+ * and '+' in names, so gpu0/2g.20gb@4 becomes gpu0:2g.20gb:4, and 1g.10gb+me becomes 1g.10gb.me.
  *
- * Invariants. Version 0.5.0, the least that has what is used here, so that old
- * runtimes read it. A card with MIG on is never there as a whole, a slice never
- * without both its capability nodes; what cannot be described whole is left
- * out. Numbers of nodes are written down, so that nothing depends on the /dev
- * of whoever reads it. A specification gives no right: it names nodes, and who
- * may open them is decided elsewhere (docs/user/containers.md).
+ * Invariants. The version is 0.5.0, the oldest with the features used, so that old runtimes can
+ * read it. A GPU in MIG mode is never listed whole, nor a slice without both capability nodes; a
+ * device that cannot be fully described is omitted. Device numbers are explicit, so the reader's
+ * /dev does not matter. A specification only names nodes and grants no access to them
+ * (docs/user/containers.md).
  *
  *     AUTO(cdi_facts) struct cdi_facts f = CDI_FACTS_INIT;
  *     cdi_facts_read("/", inv.driver_version, &f, e);
- *     json_t *j = cdi_spec(&inv, &f, CDI_KIND);      // NULL: nothing to describe
+ *     json_t *j = cdi_spec(&inv, &f, CDI_KIND);      // NULL: no devices
  *
  * cdi_spec is pure; cdi_facts_read reads files.
  */
@@ -41,18 +38,18 @@
 #define CDI_MULTIARCH "/usr/lib/x86_64-linux-gnu"
 #endif
 
-/* A file of the driver that containers need; both paths below the driver's root. */
+/* A driver file that containers need. Both paths are relative to the driver root. */
 struct cdi_file {
-    char *path; /* under which name: "/usr/lib/x86_64-linux-gnu/libcuda.so.1" */
-    char *real; /* what that is, with all links followed */
+    char *path; /* in the container: "/usr/lib/x86_64-linux-gnu/libcuda.so.1" */
+    char *real; /* the source file, with symlinks resolved */
 };
 
-/* What the driver's installation says, beside the cards. */
+/* Properties of the driver installation. */
 struct cdi_facts {
     char *driver_root; /* as container runtimes see it */
     struct device_numbers numbers;
     struct graphics_nodes graphics;
-    bool modeset; /* /dev/nvidia-modeset is there */
+    bool modeset; /* /dev/nvidia-modeset exists */
     char *hook;   /* updates the linker cache: NVIDIA's hook, else CDI_OWN_HOOK, else NULL */
     struct cdi_file *files;
     size_t file_count, file_alloc;
@@ -65,11 +62,10 @@ struct cdi_facts {
 void cdi_facts_done(struct cdi_facts *f);
 
 /*
- * Reads them below `driver_root`. Files are those of that very driver version
- * ("" finds none). -ENODEV: no NVIDIA driver is loaded there. `ret` is filled
- * only on success. Where container runtimes see the driver's root elsewhere, because divvyd
- * runs in a container itself, the environment's DIVVY_CDI_ROOT says where.
- * Each library is listed in both CDI_MULTIARCH and /usr/lib64, so that any image finds it.
+ * Inspects the installation under `driver_root`. Only libraries of exactly `driver_version` are
+ * found ("" finds none). Each is listed in both CDI_MULTIARCH and /usr/lib64, so that any image
+ * finds it. If divvyd itself runs in a container, DIVVY_CDI_ROOT gives the driver root as container
+ * runtimes see it. -ENODEV: no NVIDIA driver is loaded. `ret` is filled only on success.
  */
 int cdi_facts_read(const char *driver_root, const char *driver_version, struct cdi_facts *ret,
                    struct err *e);
@@ -81,13 +77,15 @@ int cdi_facts_read(const char *driver_root, const char *driver_version, struct c
 void cdi_facts_fingerprint(const char *driver_root, struct text *t);
 
 /*
- * The specification of all healthy cards with MIG off and all slices of those
- * with MIG on. NULL when that is none: CDI has no empty specification. Caller
- * decrefs.
+ * Builds the specification for all healthy non-MIG GPUs and all slices. Returns a new reference, or
+ * NULL if there are no devices, because CDI forbids an empty specification.
  */
 json_t *cdi_spec(const struct inventory *inv, const struct cdi_facts *f, const char *kind);
 
-/* VENDOR/CLASS: letters, digits, '_', '-' and '.', from a letter to a letter or digit. -EINVAL. */
+/*
+ * Validates VENDOR/CLASS. Each part consists of letters, digits, '_', '-' and (VENDOR only) '.',
+ * starts with a letter and ends with a letter or digit. Otherwise -EINVAL.
+ */
 int cdi_check_kind(const char *kind, struct err *e);
 
 #endif

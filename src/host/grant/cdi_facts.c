@@ -41,8 +41,8 @@ void cdi_facts_done(struct cdi_facts *f)
 
 /* ---- the driver's files ---- */
 
-/* With all links followed, and "/" being the driver's root; NULL: that cannot be known. */
-static char *follow_below(const char *driver_root, const char *path)
+/* Resolves symlinks with the driver root as "/". Returns NULL on failure. */
+static char *resolve_in_root(const char *driver_root, const char *path)
 {
     struct open_how how = { .flags = O_PATH | O_CLOEXEC, .resolve = RESOLVE_IN_ROOT };
     char real[PATH_MAX];
@@ -55,11 +55,11 @@ static char *follow_below(const char *driver_root, const char *path)
     return len > 0 ? text_fmt("%.*s", (int)len, real) : NULL;
 }
 
-/* With all links followed, without the driver's root; NULL: not below it, or not there. */
-static char *real_below(const char *driver_root, const char *path)
+/* Returns the resolved path relative to the driver root; NULL if it is missing or outside it. */
+static char *relative_realpath(const char *driver_root, const char *path)
 {
     auto_free char *host = file_under(driver_root, path);
-    auto_free char *below = follow_below(driver_root, path);
+    auto_free char *below = resolve_in_root(driver_root, path);
     auto_free char *real = below ? take_ptr(below) : realpath(host, NULL); /* before Linux 5.6 */
     auto_free char *root = realpath(driver_root, NULL);
     if (!real || !root)
@@ -82,26 +82,26 @@ static bool ends_with(const char *s, const char *end)
     return len >= more && strcmp(s + len - more, end) == 0;
 }
 
-/* A library of this driver, or a link to one: its version stands in the file's name. */
-static void take_library(struct cdi_facts *f, const char *dir, const char *name, const char *end)
+/* Adds a library, or a symlink to one, if its file name ends in the driver version. */
+static void add_library(struct cdi_facts *f, const char *dir, const char *name, const char *end)
 {
     if (!text_starts(name, "lib") || !strstr(name, ".so"))
         return;
     auto_free char *path = text_fmt("%s/%s", dir, name);
-    auto_free char *real = real_below(f->driver_root, path);
+    auto_free char *real = relative_realpath(f->driver_root, path);
     if (real && ends_with(real, end))
         add_file(f, path, take_ptr(real));
 }
 
-static void take_dir(struct cdi_facts *f, const char *dir, const char *end)
+static void scan_library_dir(struct cdi_facts *f, const char *dir, const char *end)
 {
     struct stat st;
     auto_free char *host = file_under(f->driver_root, dir);
     if (lstat(host, &st) < 0 || !S_ISDIR(st.st_mode))
-        return; /* a link leads to one of the others */
+        return; /* a symlink points to another directory in the list */
     auto_dir DIR *d = opendir(host);
     for (struct dirent *entry; d && (entry = readdir(d));)
-        take_library(f, dir, entry->d_name, end);
+        add_library(f, dir, entry->d_name, end);
 }
 
 static int by_path(const void *a, const void *b)
@@ -133,17 +133,17 @@ static void find_files(struct cdi_facts *f, const char *driver_version)
         return;
     auto_free char *end = text_fmt(".so.%s", driver_version);
     for (size_t i = 0; i < sizeof dirs / sizeof *dirs; i++)
-        take_dir(f, dirs[i], end);
+        scan_library_dir(f, dirs[i], end);
     if (!f->file_count)
         return; /* a program without its libraries is of no use */
     mirror_libraries(f, CDI_MULTIARCH);
     mirror_libraries(f, "/usr/lib64");
     for (size_t i = 0; i < sizeof programs / sizeof *programs; i++) {
-        char *real = real_below(f->driver_root, programs[i]);
+        char *real = relative_realpath(f->driver_root, programs[i]);
         if (real)
             add_file(f, programs[i], real);
     }
-    /* Folders are read in any order; what is written must not depend on it. */
+    /* Sort, so that the output does not depend on readdir order. */
     qsort(f->files, f->file_count, sizeof *f->files, by_path);
 }
 
@@ -168,12 +168,12 @@ static char *node_root(const char *driver_root)
 static bool is_program(const char *root, const char *path)
 {
     struct stat st;
-    auto_free char *real = path && path[0] == '/' ? real_below(root, path) : NULL;
+    auto_free char *real = path && path[0] == '/' ? relative_realpath(root, path) : NULL;
     auto_free char *here = real ? file_under(root, real) : NULL;
     return here && stat(here, &st) == 0 && S_ISREG(st.st_mode) && access(here, X_OK) == 0;
 }
 
-/* The runtime executes it on the node, and fails every container if it is not there. */
+/* The runtime executes the hook on the node; if it is missing, every container fails. */
 static char *find_hook(const char *driver_root)
 {
     auto_free char *root = node_root(driver_root);
@@ -194,7 +194,7 @@ static char *find_hook(const char *driver_root)
     return NULL;
 }
 
-/* ---- all ---- */
+/* ---- public interface ---- */
 
 static void add_change_time(struct text *t, const char *root, const char *directory)
 {

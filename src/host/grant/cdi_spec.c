@@ -15,7 +15,7 @@
 
 /* ---- kinds ---- */
 
-static bool is_part(const char *s, size_t len)
+static bool is_kind_component(const char *s, size_t len)
 {
     if (!len || !isalpha((unsigned char)s[0]) || !isalnum((unsigned char)s[len - 1]))
         return false;
@@ -29,11 +29,11 @@ int cdi_check_kind(const char *kind, struct err *e)
 {
     const char *slash = strchr(kind, '/');
     /* A class with a dot needs CDI 0.6.0. */
-    if (slash && is_part(kind, (size_t)(slash - kind)) && is_part(slash + 1, strlen(slash + 1)) &&
-        !strchr(slash + 1, '.'))
+    if (slash && is_kind_component(kind, (size_t)(slash - kind)) &&
+        is_kind_component(slash + 1, strlen(slash + 1)) && !strchr(slash + 1, '.'))
         return 0;
     return err_set(e, -EINVAL,
-                   "'%.64s' is not a kind of device; it is VENDOR/CLASS, as in " CDI_KIND
+                   "'%.64s' is not a CDI device kind; use VENDOR/CLASS, such as " CDI_KIND
                    " or nvidia.com/gpu",
                    kind);
 }
@@ -76,8 +76,8 @@ static void add_device(json_t *devices, const char *name, json_t *nodes)
     json_add(devices, j);
 }
 
-/* As NVIDIA's toolkit calls them: "1", and "0:2" for the third slice by the number of its instance. */
-static char *nvidias_name(const struct gpu *c, const struct allocation *p)
+/* The NVIDIA toolkit's name: "1" for gpu1, "0:2" for gpu0's third slice by instance ID. */
+static char *nvidia_name(const struct gpu *c, const struct allocation *p)
 {
     unsigned before = 0;
     if (p->kind == ALLOCATION_GPU)
@@ -90,25 +90,25 @@ static char *nvidias_name(const struct gpu *c, const struct allocation *p)
 }
 
 /*
- * By address, by UUID and by NVIDIA's name; not at all where the driver does not list all that it
- * takes. `all` gets its nodes, too.
+ * Lists an allocation by address, UUID and NVIDIA name, and adds its nodes to `all`. Skips it if
+ * the driver does not list every node it needs.
  */
-static void add_part(json_t *devices, const struct cdi_facts *f, const struct gpu *c,
-                     const struct allocation *p, struct grant *all)
+static void add_allocation(json_t *devices, const struct cdi_facts *f, const struct gpu *c,
+                           const struct allocation *p, struct grant *all)
 {
     AUTO(grant) struct grant g = GRANT_INIT;
     AUTO(text) struct text name = TEXT_INIT;
-    auto_free char *number = nvidias_name(c, p);
+    auto_free char *number = nvidia_name(c, p);
     if (grant_allocation(&f->numbers, c, p, &g, NULL) < 0)
         return;
-    (void)grant_allocation(&f->numbers, c, p, all, NULL); /* as above */
+    (void)grant_allocation(&f->numbers, c, p, all, NULL); /* succeeded above */
     grant_drm(&f->graphics, c, p, &g);
     grant_drm(&f->graphics, c, p, all);
     auto_json json_t *nodes = nodes_to_json(f, &g);
     grant_cdi_name(&name, p);
     add_device(devices, name.buf, nodes);
     add_device(devices, number, nodes);
-    /* Drivers before 470 name slices MIG-GPU-…/3/0, which is no name for CDI. */
+    /* Drivers before 470 name slices MIG-GPU-…/3/0, which is not a valid CDI name. */
     if (p->uuid[0] && !strchr(p->uuid, '/'))
         add_device(devices, p->uuid, nodes);
 }
@@ -120,17 +120,17 @@ static void add_gpu(json_t *devices, const struct cdi_facts *f, const struct gpu
         return;
     if (!c->mig_now) {
         struct allocation whole = allocation_of_gpu(c);
-        add_part(devices, f, c, &whole, all);
+        add_allocation(devices, f, c, &whole, all);
         return;
     }
     for (size_t i = 0; i < c->slice_count; i++) {
         struct allocation slice = allocation_of_slice(c, &c->slices[i], 0);
         if (slice.uuid[0])
-            add_part(devices, f, c, &slice, all);
+            add_allocation(devices, f, c, &slice, all);
     }
 }
 
-/* ---- what every container gets ---- */
+/* ---- edits common to all containers ---- */
 
 static json_t *control_nodes(const struct cdi_facts *f)
 {
@@ -211,7 +211,7 @@ static json_t *cache_hook(const struct cdi_facts *f)
 static json_t *common_edits(const struct cdi_facts *f)
 {
     json_t *j = json_object();
-    /* NVIDIA's older hook would add devices of its own choice; this keeps it away. */
+    /* Stop NVIDIA's legacy hook from adding devices of its own choice. */
     json_put(j, "env", json_pack("[s]", "NVIDIA_VISIBLE_DEVICES=void"));
     json_put(j, "deviceNodes", control_nodes(f));
     if (f->file_count)

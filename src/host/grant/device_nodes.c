@@ -1,4 +1,4 @@
-/* Which device nodes a part is. */
+/* Maps an allocation to its device nodes. */
 #include "host/grant/grant.h"
 
 #include <errno.h>
@@ -23,7 +23,7 @@ void grant_add_node(struct grant *g, const char *path, uint32_t major, uint32_t 
 {
     for (size_t i = 0; i < g->count; i++)
         if (g->nodes[i].major == major && g->nodes[i].minor == minor)
-            return; /* two slices of one card */
+            return; /* e.g. two slices of one GPU */
     ARRAY_ROOM(g->nodes, g->alloc, g->count + 1);
     struct grant_node *node = &g->nodes[g->count++];
     *node = (struct grant_node){ .major = major, .minor = minor, .mode = mode };
@@ -42,8 +42,8 @@ static void add_capability(struct grant *g, const struct device_numbers *n, uint
     grant_add_node(g, path, n->caps_major, minor, CAPABILITY_MODE);
 }
 
-/* The number at the end of a line "gpu0/gi3/ci0/access 31"; what has none is not a capability. */
-static bool line_number(const char *line, uint32_t *ret)
+/* Parses the minor number from a line such as "gpu0/gi3/ci0/access 31". */
+static bool parse_minor(const char *line, uint32_t *ret)
 {
     char *end = NULL;
     const char *space = line + strcspn(line, " \n");
@@ -53,7 +53,7 @@ static bool line_number(const char *line, uint32_t *ret)
     return end != space;
 }
 
-/* Moves `*line` behind the next that begins with `prefix` and reads its number; false: no more. */
+/* Parses the next line that starts with `prefix` and advances `*line`. False: none is left. */
 static bool next_capability(const char **line, const char *prefix, uint32_t *ret)
 {
     size_t len = strlen(prefix);
@@ -61,7 +61,7 @@ static bool next_capability(const char **line, const char *prefix, uint32_t *ret
         const char *at = *line;
         const char *end = strchr(at, '\n');
         *line = end ? end + 1 : NULL;
-        if (strncmp(at, prefix, len) == 0 && line_number(at, ret))
+        if (strncmp(at, prefix, len) == 0 && parse_minor(at, ret))
             return true;
     }
     return false;
@@ -76,9 +76,10 @@ static int find_capability(const struct device_numbers *n, const char *name, uin
     return err_set(e, -ENODEV, "the driver lists no capability %s", name);
 }
 
-/* Of the GPU instance and of the compute instance. */
-static int find_both(const struct device_numbers *n, const struct gpu *c,
-                     const struct allocation *p, uint32_t ret_minors[2], struct err *e)
+/* Finds the capability minors of a slice's GPU instance and compute instance. */
+static int find_slice_capabilities(const struct device_numbers *n, const struct gpu *c,
+                                   const struct allocation *p, uint32_t ret_minors[2],
+                                   struct err *e)
 {
     auto_free char *gi = text_fmt("gpu%u/gi%u/access", c->minor, p->gi);
     auto_free char *ci = text_fmt("gpu%u/gi%u/ci%u/access", c->minor, p->gi, p->ci);
@@ -97,7 +98,7 @@ int grant_allocation(const struct device_numbers *n, const struct gpu *c,
     bool slice = p->kind == ALLOCATION_SLICE;
     if (!n->nvidia_major || c->minor == UINT32_MAX)
         return err_set(e, -ENODEV, "the driver lists no device node for gpu%u", c->ordinal);
-    int r = slice ? find_both(n, c, p, capabilities, e) : 0;
+    int r = slice ? find_slice_capabilities(n, c, p, capabilities, e) : 0;
     if (r < 0)
         return r;
     add_gpu(g, n, c);

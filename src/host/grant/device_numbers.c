@@ -1,4 +1,4 @@
-/* The driver's numbers, from its /proc. */
+/* Reads the driver's device numbers from /proc. */
 #include "host/grant/grant.h"
 
 #include <errno.h>
@@ -13,7 +13,7 @@
 #include "base/file.h"
 
 #define DEVICES_MAX (1024 * 1024)
-#define FS_NODES_MAX 16u /* as many as nvidia-fs makes */
+#define FS_NODES_MAX 16u /* the number that nvidia-fs creates */
 #define IMEX_CHANNEL "/dev/nvidia-caps-imex-channels/channel0"
 #define CAPABILITIES_MAX (4 * 1024 * 1024)
 
@@ -23,8 +23,8 @@ void device_numbers_done(struct device_numbers *n)
     *n = (struct device_numbers)DEVICE_NUMBERS_INIT;
 }
 
-/* A line "195 nvidia-frontend" */
-static void take_major(struct device_numbers *n, const char *line)
+/* Parses a line such as "195 nvidia-frontend". */
+static void parse_major(struct device_numbers *n, const char *line)
 {
     uint32_t major = 0;
     char name[64] = "";
@@ -42,19 +42,19 @@ static void take_major(struct device_numbers *n, const char *line)
         n->imex_major = major;
 }
 
-static bool is_there(const char *driver_root, const char *node)
+static bool node_exists(const char *driver_root, const char *node)
 {
     auto_free char *path = file_under(driver_root, node);
     return access(path, F_OK) == 0;
 }
 
-/* Not every machine uses them, and a container cannot be given a node that is missing. */
-static void find_nodes(const char *driver_root, struct device_numbers *n)
+/* These nodes are optional, and a missing node cannot be passed to a container. */
+static void find_optional_nodes(const char *driver_root, struct device_numbers *n)
 {
-    n->imex = n->imex_major && is_there(driver_root, IMEX_CHANNEL);
+    n->imex = n->imex_major && node_exists(driver_root, IMEX_CHANNEL);
     for (bool more = n->fs_major; more && n->fs_count < FS_NODES_MAX; n->fs_count += more) {
         auto_free char *node = text_fmt("/dev/nvidia-fs%" PRIu32, n->fs_count);
-        more = is_there(driver_root, node);
+        more = node_exists(driver_root, node);
     }
 }
 
@@ -69,7 +69,7 @@ static int read_majors(const char *driver_root, struct device_numbers *n, struct
     for (char *line = strtok_r(devices, "\n", &save); line; line = strtok_r(NULL, "\n", &save)) {
         if (text_starts(line, "Block"))
             break;
-        take_major(n, line);
+        parse_major(n, line);
     }
     if (!n->nvidia_major)
         return err_set(e, -ENODEV, "%s lists no nvidia device: no NVIDIA driver is loaded", path);
@@ -90,7 +90,7 @@ int device_numbers_read(const char *driver_root, struct device_numbers *ret, str
     int r = read_majors(driver_root, &n, e);
     if (r == 0)
         r = read_capabilities(driver_root, &n, e);
-    find_nodes(driver_root, &n);
+    find_optional_nodes(driver_root, &n);
     if (r == 0)
         *ret = n;
     return r;

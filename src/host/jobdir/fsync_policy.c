@@ -18,7 +18,7 @@ bool mount_is_ext4(const char *mountinfo, dev_t device)
 {
     for (const char *line = mountinfo; *line;) {
         const char *end = strchrnul(line, '\n');
-        const char *type = strstr(line, " - "); /* after a number of fields that varies */
+        const char *type = strstr(line, " - "); /* follows a variable number of fields */
         unsigned major_, minor_;
         if (isdigit((unsigned char)*line) && sscanf(line, "%*u %*u %u:%u", &major_, &minor_) == 2 &&
             makedev(major_, minor_) == device)
@@ -28,7 +28,7 @@ bool mount_is_ext4(const char *mountinfo, dev_t device)
     return false;
 }
 
-/* The mounts are asked only where the number leaves it open. */
+/* Reads the mount table only when the magic number is ambiguous. */
 bool fsync_covers_parent_dirs(int fd)
 {
     struct statfs fs;

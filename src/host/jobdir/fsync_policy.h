@@ -1,13 +1,12 @@
 /*
- * fsync_policy.h - inside jobdir/: whether the sync of a new file brings its name along.
+ * fsync_policy.h - whether fsync of a new file also persists its path. Internal to jobdir.
  *
- * ext4, with a journal and without, and XFS bring a file to the disk together
- * with its name and those of the folders above it that are as new. There each
- * sync more is a flush of the disk's cache more, and finds nothing to write.
- * No other file system is taken to do so; where it cannot be told, neither.
+ * On ext4 (with or without a journal) and XFS, syncing a new file also persists its directory entry
+ * and any new parent directories. Syncing those too would only add disk cache flushes. Other or
+ * unidentified file systems are not assumed to do this.
  *
- * ext2 has ext4's magic number in statfs(2) and does nothing of the kind, so
- * what such a file system is comes from the list of mounts.
+ * ext2 lacks this behaviour but has ext4's magic number in statfs(2), so the type is then read from
+ * the mount table.
  */
 #ifndef DIVVY_HOST_JOBDIR_FSYNC_POLICY_H
 #define DIVVY_HOST_JOBDIR_FSYNC_POLICY_H
@@ -15,10 +14,10 @@
 #include <stdbool.h>
 #include <sys/types.h>
 
-/* Is it enough to sync this file, which was made and named a moment ago? */
+/* Returns true if syncing this newly created and renamed file also persists its path. */
 bool fsync_covers_parent_dirs(int fd);
 
-/* Is that device ext4's, in the words of /proc/self/mountinfo (proc(5))? Not there: false. */
+/* Returns true if `mountinfo` (the text of /proc/self/mountinfo) lists `device` as ext4. */
 bool mount_is_ext4(const char *mountinfo, dev_t device);
 
 #endif

@@ -22,24 +22,24 @@
 
 #define FILE_BYTES_MAX (4u << 20)
 #define TEMPORARY ".new-"
-#define GONE TEMPORARY "gone-"
+#define TRASH_PREFIX TEMPORARY "gone-"
 #define SPEC "spec.json"
 #define NOTE "note"
-#define SIGNAL "signal-" /* and the time, so that names are in order */
+#define SIGNAL "signal-" /* followed by a timestamp, so that names sort by age */
 
-static const char *const stop_words[] = { "none",    "cancel", "preempt",
+static const char *const stop_names[] = { "none",    "cancel", "preempt",
                                           "timeout", "memory", "outside" };
-static const char *const state_words[] = { "new", "starting", "started, supervised",
+static const char *const state_names[] = { "new", "starting", "started, supervised",
                                            "started, supervisor gone", "ended" };
 
 const char *jobdir_stop_name(enum jobdir_stop reason)
 {
-    return stop_words[reason];
+    return stop_names[reason];
 }
 
 const char *jobdir_state_name(enum jobdir_state s)
 {
-    return state_words[s];
+    return state_names[s];
 }
 
 char *jobdir_path(const char *jobs, uint64_t job_id, uint32_t attempt)
@@ -58,7 +58,7 @@ bool jobdir_parse_name(const char *name, uint64_t *ret_job_id, uint32_t *ret_att
         text_parse_u64(dot + 1, 1, UINT32_MAX, "attempt", &attempt, NULL) < 0)
         return false;
     auto_free char *again = text_fmt("%" PRIu64 ".%" PRIu64, id, attempt);
-    if (!text_same(again, name)) /* "041.1" is another name, not another spelling */
+    if (!text_same(again, name)) /* reject non-canonical names such as "041.1" */
         return false;
     *ret_job_id = id;
     *ret_attempt = (uint32_t)attempt;
@@ -85,8 +85,8 @@ static int write_spare(int dir, const char *name, const char *temporary, const c
 }
 
 /*
- * Temporary file, then rename; the descriptor comes back so that syncing can
- * be left to the end, when one journal commit covers all of it.
+ * Writes a temporary file and renames it. Returns the descriptor so that the caller can sync last,
+ * when one journal commit covers everything.
  */
 static int publish(int dir, const char *name, json_t *take_json, int *ret_fd, struct err *e)
 {
@@ -106,7 +106,7 @@ static int publish(int dir, const char *name, json_t *take_json, int *ret_fd, st
     if (r == 0 && renameat(dir, temporary, dir, name) < 0)
         r = err_sys(e, "cannot rename to %s", name);
     if (r < 0) {
-        (void)unlinkat(dir, temporary, 0); /* the first error is the one to tell */
+        (void)unlinkat(dir, temporary, 0); /* keep the first error */
         return r;
     }
     if (ret_fd)
@@ -114,12 +114,12 @@ static int publish(int dir, const char *name, json_t *take_json, int *ret_fd, st
     return 0;
 }
 
-static bool has(int dir, const char *name)
+static bool file_exists_at(int dir, const char *name)
 {
     return faccessat(dir, name, F_OK, AT_SYMLINK_NOFOLLOW) == 0;
 }
 
-/* `entry`: the folder's own, in jobs/. */
+/* Syncs the directory and, with `entry`, its entry in jobs/. */
 static int sync_names(int dir, bool entry, struct err *e)
 {
     auto_close int jobs = entry ? openat(dir, "..", O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
@@ -139,8 +139,8 @@ static int publish_synced(int dir, const char *name, json_t *take_json, bool ent
     return fsync_covers_parent_dirs(fd) ? 0 : sync_names(dir, entry, e);
 }
 
-static int fill_new(int parent, const char *temporary, const struct jobdir_spec *spec,
-                    struct err *e)
+static int populate_new_dir(int parent, const char *temporary, const struct jobdir_spec *spec,
+                            struct err *e)
 {
     if (mkdirat(parent, temporary, 0700) < 0 && errno != EEXIST)
         return err_sys(e, "cannot create the folder");
@@ -165,12 +165,12 @@ int jobdir_create(const char *jobs, const struct jobdir_spec *spec, struct err *
     auto_free char *path = jobdir_path(jobs, spec->job_id, spec->attempt);
     const char *name = path + strlen(jobs) + 1;
     auto_free char *temporary = text_fmt(TEMPORARY "%s", name);
-    r = fill_new(parent, temporary, spec, e);
+    r = populate_new_dir(parent, temporary, spec, e);
     KILLPOINT(FOLDER_FILLED);
     if (r == 0 && renameat2(parent, temporary, parent, name, RENAME_NOREPLACE) < 0)
         r = err_sys(e, "cannot rename the new folder");
     if (r < 0) {
-        (void)file_remove_tree(parent, temporary, NULL); /* jobdir_scan reports what stays */
+        (void)file_remove_tree(parent, temporary, NULL); /* jobdir_scan reports any leftover */
         return err_wrap(e, r, "%s", path);
     }
     return 0;
@@ -187,9 +187,8 @@ int jobdir_open(const char *jobs, uint64_t job_id, uint32_t attempt, int *ret_di
 }
 
 /*
- * An open-file lock can be asked for without taking it, so a look never makes
- * a claim fail; and read-only, so that a look is no IN_CLOSE_WRITE for those
- * who wait for the supervisor's end.
+ * F_OFD_GETLK tests the lock without taking it, so this never makes jobdir_claim fail. The file is
+ * opened read-only because watchers take IN_CLOSE_WRITE to mean that the supervisor exited.
  */
 static int lock_is_held(int dir, struct err *e)
 {
@@ -204,24 +203,26 @@ static int lock_is_held(int dir, struct err *e)
 
 int jobdir_state(int dir, struct err *e)
 {
-    /* The lock is asked between two looks at the files: whatever a supervisor
-     * did meanwhile, it did in the order lock, started, exit, unlock. */
-    if (has(dir, "exit"))
+    /*
+     * Check the files both before and after the lock, because a supervisor may be making progress.
+     * Its order is always: lock, `started`, `exit`, unlock.
+     */
+    if (file_exists_at(dir, "exit"))
         return JOBDIR_ENDED;
-    bool started = has(dir, "started");
+    bool started = file_exists_at(dir, "started");
     int held = lock_is_held(dir, e);
     if (held < 0)
         return held;
     if (held)
         return started ? JOBDIR_STARTED_ALIVE : JOBDIR_STARTING;
-    if (has(dir, "exit"))
+    if (file_exists_at(dir, "exit"))
         return JOBDIR_ENDED;
-    return has(dir, "started") ? JOBDIR_STARTED_DEAD : JOBDIR_NEW;
+    return file_exists_at(dir, "started") ? JOBDIR_STARTED_DEAD : JOBDIR_NEW;
 }
 
 int jobdir_claim(int dir, int *ret_lock, struct err *e)
 {
-    /* One that a power cut took away is found to be empty, and told as such. */
+    /* O_CREAT: a spec.json lost in a power failure is then reported as empty. */
     auto_close int fd = openat(dir, SPEC, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
     if (fd < 0)
         return err_sys(e, "cannot open " SPEC);
@@ -230,7 +231,7 @@ int jobdir_claim(int dir, int *ret_lock, struct err *e)
         return errno == EAGAIN || errno == EACCES
                    ? err_set(e, -EBUSY, "another supervisor has this attempt")
                    : err_sys(e, "cannot lock");
-    if (has(dir, "started") || has(dir, "exit"))
+    if (file_exists_at(dir, "started") || file_exists_at(dir, "exit"))
         return err_set(e, -EALREADY, "this attempt has started before; it is never started again");
     *ret_lock = take_fd(fd);
     return 0;
@@ -270,7 +271,7 @@ int jobdir_read_exit(int dir, struct jobdir_exit *ret, struct err *e)
     return r < 0 ? r : jobdir_exit_from_json(j, ret, e);
 }
 
-/* Half a notice, or a senseless one, is none. */
+/* An incomplete or invalid notice is treated as absent. */
 static void read_notice(json_t *j, struct jobdir_notice *ret)
 {
     json_int_t signal = json_integer_value(json_object_get(j, "signal"));
@@ -293,7 +294,7 @@ enum jobdir_stop jobdir_read_stop(int dir, struct jobdir_notice *ret)
         return JOBDIR_STOP_NONE;
     const char *word = r == 0 ? json_string_value(json_object_get(j, "reason")) : NULL;
     for (int i = JOBDIR_STOP_CANCEL; word && i <= JOBDIR_STOP_MEMORY; i++)
-        if (strcmp(word, stop_words[i]) == 0)
+        if (strcmp(word, stop_names[i]) == 0)
             return (enum jobdir_stop)i;
     return JOBDIR_STOP_CANCEL;
 }
@@ -314,7 +315,7 @@ int jobdir_stop(int dir, enum jobdir_stop reason, const struct jobdir_notice *n,
 {
     json_t *j = json_object();
     json_put_u64(j, "v", JOBDIR_VERSION);
-    json_put_text(j, "reason", stop_words[reason]);
+    json_put_text(j, "reason", stop_names[reason]);
     if (n && n->signal) {
         json_put_u64(j, "signal", (uint64_t)n->signal);
         json_put_i64(j, "grace_us", n->grace_us);
@@ -335,12 +336,12 @@ int jobdir_write_note(int dir, const char *text, struct err *e)
 
 bool jobdir_has_note(int dir)
 {
-    return has(dir, NOTE);
+    return file_exists_at(dir, NOTE);
 }
 
 void jobdir_drop_note(int dir)
 {
-    (void)unlinkat(dir, NOTE, 0); /* it may have none */
+    (void)unlinkat(dir, NOTE, 0); /* there may be no note */
 }
 
 char *jobdir_read_note(int dir, int64_t *last_us)
@@ -379,7 +380,7 @@ int jobdir_write_signal(int dir, const struct job_signal *s, struct err *e)
 {
     int64_t at_us = clock_now().boot_us;
     auto_free char *name = text_fmt(SIGNAL "%020" PRId64, at_us);
-    while (has(dir, name)) {
+    while (file_exists_at(dir, name)) {
         free(name);
         name = text_fmt(SIGNAL "%020" PRId64, ++at_us);
     }
@@ -395,7 +396,7 @@ static char *oldest_signal(int dir)
     auto_close int fd = openat(dir, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     auto_dir DIR *d = fd < 0 ? NULL : fdopendir(fd);
     if (d)
-        (void)take_fd(fd); /* it is the list's now */
+        (void)take_fd(fd); /* closed with the stream */
     for (struct dirent *entry; d && (entry = readdir(d));)
         if (text_starts(entry->d_name, SIGNAL) && (!found || strcmp(entry->d_name, found) < 0)) {
             free(found);
@@ -414,7 +415,7 @@ bool jobdir_take_signal(int dir, struct job_signal *ret)
             return false;
         int r = read_json(dir, name, &j, NULL);
         if (unlinkat(dir, name, 0) < 0)
-            return false; /* else it would be sent for ever */
+            return false; /* otherwise it would be sent repeatedly */
         if (r < 0)
             continue;
         fields_open(&f, j, "signal", NULL);
@@ -433,9 +434,9 @@ int jobdir_move_to_trash(const char *jobs, uint64_t job_id, uint32_t attempt, ch
         return r;
     auto_free char *path = jobdir_path(jobs, job_id, attempt);
     const char *name = path + strlen(jobs) + 1;
-    auto_free char *gone = text_fmt(GONE "%s", name);
+    auto_free char *gone = text_fmt(TRASH_PREFIX "%s", name);
     r = renameat(parent, name, parent, gone);
-    if (r < 0 && (errno == ENOTEMPTY || errno == EEXIST)) { /* one that was made anew */
+    if (r < 0 && (errno == ENOTEMPTY || errno == EEXIST)) { /* the attempt was recreated */
         r = file_remove_tree(parent, gone, e);
         if (r < 0)
             return r;
@@ -450,8 +451,8 @@ int jobdir_move_to_trash(const char *jobs, uint64_t job_id, uint32_t attempt, ch
 
 bool jobdir_parse_trash_name(const char *name, uint64_t *ret_job_id, uint32_t *ret_attempt)
 {
-    return text_starts(name, GONE) &&
-           jobdir_parse_name(name + strlen(GONE), ret_job_id, ret_attempt);
+    return text_starts(name, TRASH_PREFIX) &&
+           jobdir_parse_name(name + strlen(TRASH_PREFIX), ret_job_id, ret_attempt);
 }
 
 int jobdir_remove(const char *jobs, uint64_t job_id, uint32_t attempt, struct err *e)
@@ -468,7 +469,7 @@ int jobdir_remove_leftover(const char *jobs, const char *name, struct err *e)
 {
     auto_close int parent = -1;
     if (!text_starts(name, TEMPORARY) || strchr(name, '/'))
-        return err_set(e, -EINVAL, "%s/%s is not an attempt's folder", jobs, name);
+        return err_set(e, -EINVAL, "%s/%s is not a leftover job directory", jobs, name);
     int r = open_jobs(jobs, &parent, e);
     return r < 0 ? r : file_remove_tree(parent, name, e);
 }

@@ -18,7 +18,7 @@ enum spare_kind {
     SPARE_MESSAGE, /* note, limit, signal-N */
 };
 
-/* Creates the files that are missing for so many attempts, as far as there is space. */
+/* Creates any missing spare files for `attempts` attempts, as far as disk space allows. */
 void spare_files_fill(const char *jobs, size_t attempts);
 
 /* Moves one to `name` in the job directory `dir` and opens it for writing. -1: none is left. */

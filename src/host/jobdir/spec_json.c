@@ -10,7 +10,7 @@
 
 #define PATH_BYTES 4096
 #define LIST_BYTES 4096
-#define LIMITER_WORDS_MAX 32
+#define LIMITER_ARGS_MAX 32
 
 struct jobdir_task *jobdir_spec_add_task(struct jobdir_spec *s)
 {
@@ -251,14 +251,14 @@ static void read_scalars(struct fields *f, struct jobdir_spec *s)
     s->prolog = text_dup(fields_text(f, "prolog", FIELD_OPTIONAL, PATH_BYTES));
     s->epilog = text_dup(fields_text(f, "epilog", FIELD_OPTIONAL, PATH_BYTES));
     s->hook_limit_us = fields_i64(f, "hook_limit_us", FIELD_OPTIONAL, 0, CLOCK_DAY, CLOCK_MINUTE);
-    s->limiter = fields_strv(f, "limiter", FIELD_OPTIONAL, LIMITER_WORDS_MAX, LIST_BYTES);
+    s->limiter = fields_strv(f, "limiter", FIELD_OPTIONAL, LIMITER_ARGS_MAX, LIST_BYTES);
     s->pam = text_dup(fields_text(f, "pam", FIELD_OPTIONAL, 64));
     s->remove_shm = fields_bool(f, "remove_shm", false);
     s->device_filter = fields_bool(f, "gate", false);
     s->new_privileges = fields_bool(f, "new_privileges", false);
 }
 
-static void fill_absent(struct jobdir_spec *s)
+static void set_defaults(struct jobdir_spec *s)
 {
     if (!s->root)
         s->root = text_dup("/");
@@ -268,7 +268,7 @@ static void fill_absent(struct jobdir_spec *s)
         s->cgroup_root = text_dup("");
 }
 
-static int read_parts(struct fields *f, struct jobdir_spec *s, struct err *e)
+static int read_nested_fields(struct fields *f, struct jobdir_spec *s, struct err *e)
 {
     json_t *groups = fields_array(f, "groups", FIELD_OPTIONAL, JOBDIR_GROUPS_MAX);
     json_t *job = fields_object(f, "job", FIELD_REQUIRED);
@@ -301,10 +301,10 @@ int jobdir_spec_from_json(json_t *j, struct jobdir_spec *ret, struct err *e)
     AUTO(jobdir_spec) struct jobdir_spec s = { .job_id = 0 };
     fields_open(&f, j, "spec", e);
     read_scalars(&f, &s);
-    r = read_parts(&f, &s, e);
+    r = read_nested_fields(&f, &s, e);
     if (r < 0)
         return r;
-    fill_absent(&s);
+    set_defaults(&s);
     *ret = s;
     s = (struct jobdir_spec){ .job_id = 0 };
     return 0;

@@ -95,7 +95,7 @@ static int started_task_from_json(json_t *j, struct jobdir_started *s, struct er
     return r < 0 ? r : process_from_json(process, &t->process, e);
 }
 
-static void read_words(struct fields *f, struct jobdir_started *s)
+static void read_scalars(struct fields *f, struct jobdir_started *s)
 {
     fields_copy(f, "boot_id", FIELD_OPTIONAL, s->boot_id, sizeof s->boot_id);
     s->boot_us = fields_i64(f, "boot_us", FIELD_REQUIRED, 0, INT64_MAX, 0);
@@ -118,7 +118,7 @@ int jobdir_started_from_json(json_t *j, struct jobdir_started *ret, struct err *
     struct fields f;
     AUTO(jobdir_started) struct jobdir_started s = JOBDIR_STARTED_INIT;
     fields_open(&f, j, "started", e);
-    read_words(&f, &s);
+    read_scalars(&f, &s);
     json_t *supervisor = fields_object(&f, "supervisor", FIELD_REQUIRED);
     json_t *tasks = fields_array(&f, "tasks", FIELD_REQUIRED, REQUEST_TASKS_MAX);
     r = fields_close(&f, FIELDS_LENIENT);

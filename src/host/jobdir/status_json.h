@@ -1,5 +1,5 @@
 /*
- * status_json.h - `started` and `exit`: to JSON and back. Inside jobdir.
+ * status_json.h - JSON encoding of the files `started` and `exit`. Internal to jobdir.
  */
 #ifndef DIVVY_HOST_JOBDIR_STATUS_JSON_H
 #define DIVVY_HOST_JOBDIR_STATUS_JSON_H

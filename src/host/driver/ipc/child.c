@@ -19,10 +19,10 @@
 #include "host/driver/ipc/message_json.h"
 #include "core/proto/gpu_json.h"
 
-#define PAUSE_US (30 * CLOCK_SECOND) /* a parent that forgets to ask again is not left blind */
-#define EVENT_TICK_MS 200            /* events are looked for this often while watching */
+#define PAUSE_US (30 * CLOCK_SECOND) /* watching resumes even if the parent sends nothing */
+#define EVENT_TICK_MS 200            /* event polling interval */
 
-/* The board last sent for a card, so that it is not sent again. */
+/* The model last sent for a GPU, so that it is not sent again. */
 struct sent_gpu_model {
     char uuid[GPU_UUID_SIZE];
     struct gpu_model gpu_model;
@@ -38,34 +38,34 @@ struct server {
     uint64_t watch_seq;
     struct driver_skip *watch_skip;
     size_t watch_skip_count;
-    int64_t next_boot_us; /* of the next snapshot while watching */
-    bool paused; /* NVML was let go on request: no snapshot of its own until the next request */
+    int64_t next_boot_us; /* time of the next periodic snapshot */
+    bool paused;          /* NVML was released; no periodic snapshots until the next request */
     bool events_none;
-    bool subscribe_again; /* other cards are to be skipped, or one has come back */
-    size_t well;          /* cards that answered last */
+    bool subscribe_again; /* the skip list changed, or a GPU recovered */
+    size_t healthy;       /* healthy GPUs in the last snapshot */
     struct kernel_log log;
-    char log_trouble[ERR_TEXT_MAX]; /* why it is not read; "": it is */
+    char log_trouble[ERR_TEXT_MAX]; /* why the log cannot be read, or "" */
     struct event_dedup reports;
-    bool gone; /* the parent */
+    bool gone; /* the parent has closed the socket */
 };
 
-static const char *const kind_words[] = { "watch", "act" };
+static const char *const kind_names[] = { "watch", "act" };
 
 const char *driver_child_kind_name(enum driver_child_kind k)
 {
-    return kind_words[k];
+    return kind_names[k];
 }
 
 int driver_child_parse(const char *word, enum driver_child_kind *ret, struct err *e)
 {
-    int i = STRING_TABLE_FIND(word, kind_words);
+    int i = STRING_TABLE_FIND(word, kind_names);
     if (i < 0)
-        return err_set(e, -EINVAL, "'%.32s' is not a child of divvyd; it is watch or act", word);
+        return err_set(e, -EINVAL, "unknown divvyd child '%.32s'; expected watch or act", word);
     *ret = (enum driver_child_kind)i;
     return 0;
 }
 
-static void say(struct server *s, json_t *take_message)
+static void send_message(struct server *s, json_t *take_message)
 {
     if (message_send(s->sock, take_message, 0, NULL) < 0)
         s->gone = true;
@@ -87,12 +87,12 @@ static json_t *result(const char *word, uint64_t seq, int code, const struct err
     return j;
 }
 
-static void say_at(const char *gpu, void *arg)
+static void send_progress(const char *gpu, void *arg)
 {
     json_t *j = message("at", 0);
     json_put_text(j, "card", gpu);
     json_put_i64(j, "since", clock_now().boot_us);
-    say(arg, j);
+    send_message(arg, j);
 }
 
 static int need_driver(struct server *s, struct err *e)
@@ -100,13 +100,13 @@ static int need_driver(struct server *s, struct err *e)
     return s->d ? 0 : driver_open(&s->options, &s->d, e);
 }
 
-/* True when the parent has this very board already; else it is noted as sent. */
+/* Returns true if the parent already has this model. Otherwise records it as sent. */
 static bool gpu_model_is_known(struct server *s, const struct gpu *c)
 {
     for (size_t i = 0; i < s->sent_count; i++) {
         if (strcmp(s->sent[i].uuid, c->uuid) != 0)
             continue;
-        /* Both were copied whole from zeroed memory, padding and all; else it is sent again. */
+        /* Both are copies of zeroed memory, so padding matches; a mismatch only costs a resend. */
         bool same = memcmp((const char *)&s->sent[i].gpu_model, (const char *)&c->gpu_model,
                            sizeof c->gpu_model) == 0;
         s->sent[i].gpu_model = c->gpu_model;
@@ -119,7 +119,7 @@ static bool gpu_model_is_known(struct server *s, const struct gpu *c)
     return false;
 }
 
-static void say_gpu(struct server *s, uint64_t seq, struct gpu *c)
+static void send_gpu(struct server *s, uint64_t seq, struct gpu *c)
 {
     json_t *j = message("card", seq);
     bool same = c->uuid[0] && gpu_model_is_known(s, c);
@@ -127,31 +127,31 @@ static void say_gpu(struct server *s, uint64_t seq, struct gpu *c)
         c->gpu_model.profile_count = 0;
     json_put(j, "card", gpu_to_json(c));
     json_put_bool(j, "same_board", same);
-    say(s, j);
+    send_message(s, j);
 }
 
-/* Somebody has to tell of its errors: the driver, or the kernel's log. */
-static void note_reports(const struct server *s, struct gpu *c)
+/* Flags a GPU whose faults neither NVML events nor the kernel log would report. */
+static void check_fault_reporting(const struct server *s, struct gpu *c)
 {
-    bool asked = s->d && s->every_ms && !s->subscribe_again;
-    int heard = asked ? driver_is_subscribed(s->d, c->bus_id) : -1;
-    if (c->health != GPU_OK || (heard < 0 && s->log.fd < 0))
+    bool watching = s->d && s->every_ms && !s->subscribe_again;
+    int subscribed = watching ? driver_is_subscribed(s->d, c->bus_id) : -1;
+    if (c->health != GPU_OK || (subscribed < 0 && s->log.fd < 0))
         return;
-    c->indicators.unreported = heard <= 0 && s->log.fd < 0;
+    c->indicators.unreported = subscribed <= 0 && s->log.fd < 0;
     c->known |= KNOWN_REPORTS;
 }
 
-/* The driver reports the errors of those that were there when it was asked to. */
-static void note_return(struct server *s, const struct snapshot *snap)
+/* A subscription covers only the GPUs available at the time, so renew it when one recovers. */
+static void check_recovered_gpus(struct server *s, const struct snapshot *snap)
 {
-    size_t well = 0;
+    size_t healthy = 0;
     for (size_t i = 0; i < snap->gpu_count; i++)
-        well += snap->gpus[i].health == GPU_OK;
-    s->subscribe_again = s->subscribe_again || well > s->well;
-    s->well = well;
+        healthy += snap->gpus[i].health == GPU_OK;
+    s->subscribe_again = s->subscribe_again || healthy > s->healthy;
+    s->healthy = healthy;
 }
 
-static void say_snapshot(struct server *s, uint64_t seq, const struct driver_skip *skip, size_t n)
+static void send_snapshot(struct server *s, uint64_t seq, const struct driver_skip *skip, size_t n)
 {
     struct err e = ERR_INIT;
     AUTO(snapshot) struct snapshot snap = SNAPSHOT_INIT;
@@ -162,11 +162,11 @@ static void say_snapshot(struct server *s, uint64_t seq, const struct driver_ski
     int code = need_driver(s, &e);
     if (code == 0)
         code = driver_snapshot(s->d, skip, n, &snap, &e);
-    say(s, message("begin", seq));
-    note_return(s, &snap);
+    send_message(s, message("begin", seq));
+    check_recovered_gpus(s, &snap);
     for (size_t i = 0; i < snap.gpu_count && !s->gone; i++) {
-        note_reports(s, &snap.gpus[i]);
-        say_gpu(s, seq, &snap.gpus[i]);
+        check_fault_reporting(s, &snap.gpus[i]);
+        send_gpu(s, seq, &snap.gpus[i]);
     }
     KILLPOINT(WATCH_TOLD);
     json_t *j = result("snapshot", seq, code, &e);
@@ -177,7 +177,7 @@ static void say_snapshot(struct server *s, uint64_t seq, const struct driver_ski
     json_put_text(j, "nvml_version", snap.nvml_version);
     json_put_u64(j, "logged", s->log.read);
     json_put_text(j, "log_trouble", s->log_trouble);
-    say(s, j);
+    send_message(s, j);
 }
 
 static void do_step(struct server *s, uint64_t seq, json_t *step_json)
@@ -193,7 +193,7 @@ static void do_step(struct server *s, uint64_t seq, json_t *step_json)
     KILLPOINT(ACT_DONE);
     json_t *j = result("step", seq, code, &e);
     json_put(j, "step", mig_step_to_json(&step));
-    say(s, j);
+    send_message(s, j);
 }
 
 static void do_restore(struct server *s, uint64_t seq, json_t *what_json)
@@ -207,7 +207,7 @@ static void do_restore(struct server *s, uint64_t seq, json_t *what_json)
         code = driver_restore(s->d, &what, &e);
     json_t *j = result("restored", seq, code, &e);
     json_put(j, "restore", restore_to_json(&what));
-    say(s, j);
+    send_message(s, j);
 }
 
 static void do_release(struct server *s, uint64_t seq)
@@ -217,7 +217,7 @@ static void do_release(struct server *s, uint64_t seq)
     s->events_none = false;
     s->paused = true;
     s->next_boot_us = clock_now().boot_us + PAUSE_US;
-    say(s, message("released", seq));
+    send_message(s, message("released", seq));
 }
 
 /* Takes `take_skip`. */
@@ -258,7 +258,7 @@ static int serve_request(struct server *s, json_t *request, struct err *e)
     if (s->log.fd < 0 && logged)
         s->log.read = logged;
     if (strcmp(word, "snapshot") == 0)
-        say_snapshot(s, seq, skip, skip_count);
+        send_snapshot(s, seq, skip, skip_count);
     else if (strcmp(word, "step") == 0)
         do_step(s, seq, step);
     else if (strcmp(word, "restore") == 0)
@@ -272,19 +272,20 @@ static int serve_request(struct server *s, json_t *request, struct err *e)
     return 0;
 }
 
-/* Absent, or closed to this user: then there is only what the driver reports. */
+/* If the log is missing or unreadable, only NVML events are used. */
 static void open_log(struct server *s)
 {
     struct err e = ERR_INIT;
     if (!s->d)
         return;
     if (s->log.fd < 0)
-        (void)kernel_log_open(&s->log, s->d->driver_root, s->log.read, &e); /* e has it */
+        /* the error is in `e` */
+        (void)kernel_log_open(&s->log, s->d->driver_root, s->log.read, &e);
     memcpy(s->log_trouble, e.text, sizeof s->log_trouble);
 }
 
-/* A line of the log is there before the event that is about the same, so the log is read last. */
-static void collect(struct server *s)
+/* Reads the kernel log last, because its line for a fault precedes NVML's event. */
+static void collect_events(struct server *s)
 {
     struct driver_event ev;
     int n = 1;
@@ -300,27 +301,27 @@ static void collect(struct server *s)
             driver_event_set_uuid(s->d, &ev);
         event_dedup_add(&s->reports, &ev);
     }
-    if (s->log.read != before) { /* another child goes on behind it */
+    if (s->log.read != before) { /* so that a replacement child can resume here */
         json_t *j = message("logged", 0);
         json_put_u64(j, "logged", s->log.read);
-        say(s, j);
+        send_message(s, j);
     }
 }
 
-static void say_events(struct server *s)
+static void send_events(struct server *s)
 {
     struct driver_event ev;
     if (s->d && s->subscribe_again) {
         if (s->d->events)
-            collect(s); /* what came before is not lost */
+            collect_events(s); /* drain pending events first */
         driver_unsubscribe(s->d);
         s->subscribe_again = false;
     }
-    collect(s);
+    collect_events(s);
     while (!s->gone && event_dedup_next(&s->reports, clock_now().boot_us, &ev)) {
         json_t *j = message("event", s->watch_seq);
         event_put(j, &ev);
-        say(s, j);
+        send_message(s, j);
     }
 }
 
@@ -331,8 +332,8 @@ static int wait_ms(const struct server *s)
     int64_t ms = (s->next_boot_us - clock_now().boot_us + 999) / 1000;
     if (ms < 0)
         ms = 0;
-    bool deaf = s->events_none && s->log.fd < 0;
-    return s->paused || deaf || ms < EVENT_TICK_MS ? (int)ms : EVENT_TICK_MS;
+    bool no_event_source = s->events_none && s->log.fd < 0;
+    return s->paused || no_event_source || ms < EVENT_TICK_MS ? (int)ms : EVENT_TICK_MS;
 }
 
 static void watch(struct server *s)
@@ -344,14 +345,14 @@ static void watch(struct server *s)
         return;
     if (now >= s->next_boot_us) {
         s->next_boot_us = now + (int64_t)s->every_ms * 1000;
-        s->events_none = false; /* a failure to wait is tried again as often as this */
-        say_snapshot(s, s->watch_seq, s->watch_skip, s->watch_skip_count);
+        s->events_none = false; /* retry a failed subscription at this interval */
+        send_snapshot(s, s->watch_seq, s->watch_skip, s->watch_skip_count);
         open_log(s);
     }
-    say_events(s);
+    send_events(s);
 }
 
-/* 0 as long as the parent is there. */
+/* Runs one loop iteration. Returns 0 while the parent is connected. */
 static int serve_one(struct server *s)
 {
     struct pollfd p = { .fd = s->sock, .events = POLLIN };
@@ -363,13 +364,13 @@ static int serve_one(struct server *s)
         if (n < 0)
             return n;
         if (n > 0 && serve_request(s, request, NULL) < 0)
-            return -EPROTO; /* same program on both sides: only a bug gets here */
+            return -EPROTO; /* both ends are the same program, so this is a bug */
     }
     watch(s);
     return s->gone ? -EPIPE : 0;
 }
 
-/* Everything but the standard streams, the socket, and what is above it to be kept (-1: nothing). */
+/* Closes all descriptors except 0 to 2, `sock` and `keep` (above `sock`, or -1). */
 static void close_others(int sock, int keep)
 {
     fds_close(3, sock - 1);
@@ -385,12 +386,12 @@ int driver_child_main(enum driver_child_kind kind, int sock, const struct driver
     int code = 0;
     s->sock = sock;
     s->log.fd = -1;
-    (void)prctl(PR_SET_PDEATHSIG, SIGKILL); /* beside the end of the socket */
+    (void)prctl(PR_SET_PDEATHSIG, SIGKILL); /* in addition to exiting on EOF */
     (void)prctl(PR_SET_NAME, kind == DRIVER_CHILD_WATCH ? "divvyd-watch" : "divvyd-act");
     close_others(sock, alive);
     if (options)
         s->options = *options;
-    s->options.at = say_at;
+    s->options.at = send_progress;
     s->options.at_arg = s;
     while (code == 0)
         code = serve_one(s);

@@ -1,13 +1,12 @@
 /*
- * child.h - the driver behind a process boundary.
+ * child.h - runs the driver module in a child process.
  *
- * A driver call can hang in the kernel for ever. divvyd makes them in two
- * children: `watch` takes snapshots and waits for events, `act` carries out
- * steps. Each is divvyd's own program started again (`divvyd --child watch`),
- * with one socket as descriptor 3 and nothing else of the parent's: no lock,
- * no listening socket. A child dies with its parent.
+ * A driver call can hang in the kernel forever, so divvyd uses two children: `watch` takes
+ * snapshots and waits for events, and `act` executes steps. Each is a new instance of divvyd's
+ * executable (`divvyd --child watch`) with a socket as descriptor 3. It inherits no lock or
+ * listening socket, and dies with its parent.
  *
- * The parent asks, and goes on; answers come through the descriptor:
+ * Requests are asynchronous, and replies arrive on the socket:
  *
  *     driver_child_start(argv, &c, e);
  *     sd_event_add_io(event, NULL, driver_child_fd(c), EPOLLIN, on_child, …);
@@ -19,25 +18,22 @@
  *             struct driver_reply r;
  *             int n = driver_child_read(c, &r, e);
  *             if (n <= 0)
- *                 break;              // 0: no more now; -EPIPE: the child is gone
+ *                 break;              // 0: no more for now; -EPIPE: the child exited
  *             switch (r.kind) …
  *             driver_reply_done(&r);
  *         }
  *     }
  *
- * A child does one thing after the other, in the order asked. Before the calls
- * on each card it says so: driver_child_current_gpu tells which card it is at, and since
- * when. When that is too long ago, the card is unresponsive: driver_child_abandon,
- * start another, and put that card on the skip list of every later snapshot.
+ * A child handles requests one at a time, in order, and announces each GPU before querying it.
+ * driver_child_current_gpu returns that GPU and the start time. If it takes too long, the GPU is
+ * unresponsive: call driver_child_abandon, start a new child, and skip that GPU in later snapshots.
  *
- * NVML is opened by the first request that needs it and kept; ask_release lets
- * go of it (before a reset, a mode change of an Ampere card, a driver upgrade)
- * until the next request: a child that was watching pauses until then, too, but
- * 30 s at most. It has let go when DRIVER_REPLY_RELEASED arrives, not before.
- * So: release, wait for the answer, carry out the step, ask for a snapshot.
+ * NVML is opened on first use and stays open. Before a reset, an Ampere mode change or a driver
+ * upgrade, call driver_child_request_release and wait for DRIVER_REPLY_RELEASED; then execute the
+ * step and request a snapshot. A watching child pauses until the next request, for at most 30 s.
  *
- * The messages are JSON in SOCK_SEQPACKET, see host/driver/ipc/message.h. Both ends are
- * always the same version: a daemon starts its own program.
+ * Messages are JSON over SOCK_SEQPACKET (host/driver/ipc/message.h). Both ends always have the same
+ * version, because the daemon runs its own executable.
  */
 #ifndef DIVVY_HOST_DRIVER_IPC_CHILD_H
 #define DIVVY_HOST_DRIVER_IPC_CHILD_H
@@ -48,33 +44,29 @@
 
 enum driver_child_kind { DRIVER_CHILD_WATCH = 0, DRIVER_CHILD_ACT };
 
-/* "watch", "act": the word after --child. */
+/* "watch" or "act": the argument of --child. */
 const char *driver_child_kind_name(enum driver_child_kind k);
 int driver_child_parse(const char *word, enum driver_child_kind *ret, struct err *e);
 
 /*
- * The child's whole life: serves `sock` until the other end closes. Returns the
- * exit status. `options` as for driver_open; its `at` is set here. Closes
- * every other descriptor above 2 first.
- *
- * `alive` (-1: none) is a descriptor of driver_child_lock that it keeps.
+ * The child's main loop: serves `sock` until the parent closes it, and returns the exit status.
+ * `options` are those of driver_open, with `at` overridden. First closes all descriptors above 2
+ * except `sock` and `alive`, which comes from driver_child_lock or is -1.
  */
 int driver_child_main(enum driver_child_kind kind, int sock, const struct driver_options *options,
                       int alive);
 
 /*
- * A child outlives its parent by moments, or for as long as a driver call
- * hangs, and may still change a card then. One that carries out steps therefore
- * holds a file locked, shared, as long as it lives. Returns the descriptor,
- * which keeps the lock.
+ * Takes a shared lock on `path` and returns the descriptor that holds it. A child that executes
+ * steps holds this lock for life, because it can outlive its parent, briefly or while a driver call
+ * hangs, and still change a GPU.
  */
 int driver_child_lock(const char *path, struct err *e);
 
 /*
- * Waits until nobody holds that file: what the driver shows from
- * then on is not changed any more by somebody's last breath. -EBUSY: somebody is
- * still there after `timeout_ms`. Blocks; a few milliseconds where the parent
- * has just been killed, none at all otherwise.
+ * Blocks until no child holds the lock, so that none from an earlier daemon can still change a GPU.
+ * This takes a few milliseconds if that daemon was just killed, and no time otherwise. -EBUSY:
+ * still locked after `timeout_ms`.
  */
 int driver_child_wait_unlocked(const char *path, int timeout_ms, struct err *e);
 
@@ -82,14 +74,14 @@ int driver_child_wait_unlocked(const char *path, int timeout_ms, struct err *e);
 struct driver_child;
 
 /*
- * Starts argv[0] (a path) with argv, and the socket as DRIVER_CHILD_FD: it is to call
- * driver_child_main. stdin and stdout are /dev/null, stderr is shared.
+ * Starts argv[0] (a path), which must call driver_child_main, with the socket as DRIVER_CHILD_FD.
+ * stdin and stdout are /dev/null; stderr is inherited.
  */
 int driver_child_start(char *const argv[], struct driver_child **ret, struct err *e);
 
 /*
- * How far the child has read the kernel's log, and why it does not ("": it does); as of the last
- * snapshot or event. The next one goes on there: say so before it is asked to watch.
+ * The child's position in the kernel log, as of its last snapshot or event, and why it cannot read
+ * the log ("" if it can). Pass the position to a replacement child before it starts watching.
  */
 uint64_t driver_child_log_position(const struct driver_child *c, const char **ret_trouble);
 void driver_child_set_log_position(struct driver_child *c, uint64_t logged);
@@ -98,9 +90,9 @@ int driver_child_fd(const struct driver_child *c); /* readable: call driver_chil
 pid_t driver_child_pid(const struct driver_child *c);
 
 /*
- * Requests. They do not block: -EAGAIN when the child does not read (treat it
- * as unresponsive), -EPIPE when it is gone. `ret_seq` (may be NULL) is the
- * number that the answer carries. Any kind of child answers any of them.
+ * Requests. They never block: -EAGAIN means that the child is not reading (treat it as
+ * unresponsive), and -EPIPE that it exited. `ret_seq` (may be NULL) receives the sequence number of
+ * the reply. Both kinds of child accept every request.
  */
 int driver_child_request_snapshot(struct driver_child *c, const struct driver_skip *skip,
                                   size_t skip_count, uint64_t *ret_seq, struct err *e);
@@ -110,16 +102,16 @@ int driver_child_request_restore(struct driver_child *c, const struct driver_res
                                  uint64_t *ret_seq, struct err *e);
 int driver_child_request_release(struct driver_child *c, uint64_t *ret_seq, struct err *e);
 /*
- * Snapshots without being asked, every `every_ms` (0: stop), and events as they
- * come. Skips as given. Their seq is this request's.
+ * Requests a snapshot every `every_ms` (0: stop) and events as they occur, omitting the GPUs in
+ * `skip`. The replies carry this request's sequence number.
  */
 int driver_child_request_watch(struct driver_child *c, int every_ms, const struct driver_skip *skip,
                                size_t skip_count, uint64_t *ret_seq, struct err *e);
 
 enum driver_reply_kind {
     DRIVER_REPLY_SNAPSHOT = 0, /* code 0: `snapshot` is set */
-    DRIVER_REPLY_STEP,         /* code as driver_step; `step` is the step, done where code is 0 */
-    DRIVER_REPLY_RESTORED,     /* code as driver_restore; `restore` is what was asked */
+    DRIVER_REPLY_STEP,         /* code from driver_step; `step` is completed if it is 0 */
+    DRIVER_REPLY_RESTORED,     /* code from driver_restore; `restore` echoes the request */
     DRIVER_REPLY_RELEASED,
     DRIVER_REPLY_EVENT, /* `event` */
 };
@@ -128,7 +120,7 @@ struct driver_reply {
     enum driver_reply_kind kind;
     uint64_t seq;
     int code;       /* 0, or what driver_open, driver_snapshot or driver_step returned */
-    struct err err; /* its words */
+    struct err err; /* the error message */
     struct snapshot snapshot;
     struct mig_step step;
     struct driver_restore restore;
@@ -138,16 +130,16 @@ struct driver_reply {
 void driver_reply_done(struct driver_reply *r);
 
 /*
- * The next answer: 1 and `ret` filled (the caller calls driver_reply_done), 0
- * when there is none yet, -EPIPE when the child is gone, -EPROTO when it sends
- * nonsense (abandon it). Never blocks.
+ * Reads the next reply without blocking. Returns 1 and fills `ret` (release it with
+ * driver_reply_done), 0 if there is none yet, -EPIPE if the child exited, or -EPROTO for a
+ * malformed message (abandon the child).
  */
 int driver_child_read(struct driver_child *c, struct driver_reply *ret, struct err *e);
 
 /*
- * The card that the child is calling the driver about, or NULL when it is not
- * in a card's calls. `uuid` may be "" and `index` -1. As of the messages read:
- * call driver_child_read first. `ret_since_boot_us` (may be NULL): since when.
+ * Returns the GPU that the child is querying, or NULL; its `uuid` may be "" and its `index` -1.
+ * `ret_since_boot_us` (may be NULL) receives the start time. Call driver_child_read first to bring
+ * this up to date.
  */
 const struct driver_skip *driver_child_current_gpu(const struct driver_child *c,
                                                    int64_t *ret_since_boot_us);
@@ -155,20 +147,19 @@ const struct driver_skip *driver_child_current_gpu(const struct driver_child *c,
 /* Whether it is initializing NVML, which may take DRIVER_START_US. */
 bool driver_child_starting(const struct driver_child *c);
 
-/* CLOCK_BOOTTIME µs of the oldest open request, or of later progress on it; 0: it is idle. */
+/* CLOCK_BOOTTIME µs of the oldest pending request or its latest progress; 0 if idle. */
 int64_t driver_child_busy_since(const struct driver_child *c);
 
 /*
- * Ends the child without waiting for it: closes the socket and kills it. A
- * process that hangs in the kernel dies when the call returns; its pid, which
- * the caller must reap some time (waitpid), is returned, or 0 when it is gone
- * already. NULL is fine. Frees `c`.
+ * Closes the socket, kills the child without waiting, and frees `c` (may be NULL). A child that
+ * hangs in the kernel dies only when its call returns. Returns the PID, which the caller must reap
+ * later, or 0 if it was already reaped.
  */
 pid_t driver_child_abandon(struct driver_child *c);
 
 /*
- * Ends the child in order: closes the socket, waits up to `timeout_ms` for it
- * to let go of NVML and exit, then as driver_child_abandon.
+ * Closes the socket and waits up to `timeout_ms` for the child to release NVML and exit. Then acts
+ * like driver_child_abandon.
  */
 pid_t driver_child_stop(struct driver_child *c, int timeout_ms);
 

@@ -34,8 +34,8 @@ struct driver_child {
     int64_t at_since_boot_us;
     uint64_t logged;
     char log_trouble[ERR_TEXT_MAX];
-    struct snapshot coming; /* cards of the snapshot that is being sent */
-    struct gpu *last;       /* cards as last seen, for their boards and names */
+    struct snapshot incoming; /* the snapshot being received */
+    struct gpu *last;         /* identity and model of each GPU, as last received */
     size_t last_count, last_alloc;
 };
 
@@ -86,11 +86,11 @@ static json_t *request(const char *word)
     return j;
 }
 
-/* `answered` tells whether an answer with this seq will come. */
-static int ask(struct driver_child *c, json_t *take_request, bool answered, uint64_t *ret_seq,
-               struct err *e)
+/* Sends a request. `expects_reply`: track it until the reply with its seq arrives. */
+static int send_request(struct driver_child *c, json_t *take_request, bool expects_reply,
+                        uint64_t *ret_seq, struct err *e)
 {
-    if (answered && c->open_count == OPEN_MAX_REQUESTS) {
+    if (expects_reply && c->open_count == OPEN_MAX_REQUESTS) {
         json_decref(take_request);
         return err_set(e, -EAGAIN, "the driver's process has too many requests already");
     }
@@ -98,7 +98,7 @@ static int ask(struct driver_child *c, json_t *take_request, bool answered, uint
     int code = message_send(c->sock, take_request, MSG_DONTWAIT, e);
     if (code < 0)
         return code;
-    if (answered)
+    if (expects_reply)
         c->open[c->open_count++] =
             (struct open_request){ .seq = c->seq, .sent_boot_us = clock_now().boot_us };
     if (ret_seq)
@@ -111,7 +111,7 @@ int driver_child_request_snapshot(struct driver_child *c, const struct driver_sk
 {
     json_t *j = request("snapshot");
     json_put(j, "skip", skips_to_json(skip, skip_count));
-    return ask(c, j, true, ret_seq, e);
+    return send_request(c, j, true, ret_seq, e);
 }
 
 int driver_child_request_step(struct driver_child *c, const struct mig_step *s, uint64_t *ret_seq,
@@ -119,7 +119,7 @@ int driver_child_request_step(struct driver_child *c, const struct mig_step *s, 
 {
     json_t *j = request("step");
     json_put(j, "step", mig_step_to_json(s));
-    return ask(c, j, true, ret_seq, e);
+    return send_request(c, j, true, ret_seq, e);
 }
 
 int driver_child_request_restore(struct driver_child *c, const struct driver_restore *what,
@@ -127,12 +127,12 @@ int driver_child_request_restore(struct driver_child *c, const struct driver_res
 {
     json_t *j = request("restore");
     json_put(j, "restore", restore_to_json(what));
-    return ask(c, j, true, ret_seq, e);
+    return send_request(c, j, true, ret_seq, e);
 }
 
 int driver_child_request_release(struct driver_child *c, uint64_t *ret_seq, struct err *e)
 {
-    return ask(c, request("release"), true, ret_seq, e);
+    return send_request(c, request("release"), true, ret_seq, e);
 }
 
 int driver_child_request_watch(struct driver_child *c, int every_ms, const struct driver_skip *skip,
@@ -142,7 +142,7 @@ int driver_child_request_watch(struct driver_child *c, int every_ms, const struc
     json_put_i64(j, "every_ms", every_ms);
     json_put_u64(j, "logged", c->logged);
     json_put(j, "skip", skips_to_json(skip, skip_count));
-    return ask(c, j, false, ret_seq, e);
+    return send_request(c, j, false, ret_seq, e);
 }
 
 void driver_reply_done(struct driver_reply *r)
@@ -150,7 +150,7 @@ void driver_reply_done(struct driver_reply *r)
     snapshot_done(&r->snapshot);
 }
 
-static void answered(struct driver_child *c, uint64_t seq)
+static void complete_request(struct driver_child *c, uint64_t seq)
 {
     for (size_t i = 0; i < c->open_count; i++) {
         if (c->open[i].seq != seq)
@@ -177,8 +177,8 @@ static struct gpu *last_by_bus(struct driver_child *c, const char *bus_id)
     return NULL;
 }
 
-/* Keeps board and names; the lists are not needed again. */
-static void remember(struct driver_child *c, const struct gpu *gpu)
+/* Caches a GPU's identity and model, without its slices and processes. */
+static void cache_gpu(struct driver_child *c, const struct gpu *gpu)
 {
     struct gpu *l = last_by_uuid(c, gpu->uuid);
     if (!gpu->uuid[0])
@@ -207,8 +207,8 @@ static int on_gpu(struct driver_child *c, json_t *j, struct err *e)
     const struct gpu *l = same ? last_by_uuid(c, gpu.uuid) : NULL;
     if (l)
         gpu.gpu_model = l->gpu_model;
-    remember(c, &gpu);
-    *snapshot_add_gpu(&c->coming) = gpu;
+    cache_gpu(c, &gpu);
+    *snapshot_add_gpu(&c->incoming) = gpu;
     return 0;
 }
 
@@ -262,7 +262,7 @@ static int on_logged(struct driver_child *c, json_t *j, struct err *e)
 static int on_snapshot(struct driver_child *c, json_t *j, struct driver_reply *ret, struct err *e)
 {
     struct fields f;
-    struct snapshot *s = &c->coming;
+    struct snapshot *s = &c->incoming;
     fields_open(&f, j, "snapshot message", e);
     read_result(&f, ret);
     s->taken.boot_us = fields_i64(&f, "taken_boot_us", FIELD_OPTIONAL, 0, INT64_MAX, 0);
@@ -307,7 +307,7 @@ static int on_restored(json_t *j, struct driver_reply *ret, struct err *e)
     return code < 0 ? code : 1;
 }
 
-/* 1: `ret` is an answer for the caller; 0: it was for us. */
+/* Returns 1 if `ret` is a reply for the caller, 0 if the message was internal. */
 static int on_message(struct driver_child *c, json_t *j, struct driver_reply *ret, struct err *e)
 {
     const char *word = json_string_value(json_object_get(j, "say"));
@@ -319,10 +319,10 @@ static int on_message(struct driver_child *c, json_t *j, struct driver_reply *re
     if (text_same(word, "logged"))
         return on_logged(c, j, e);
     if (text_same(word, "begin")) {
-        snapshot_done(&c->coming);
+        snapshot_done(&c->incoming);
         return 0;
     }
-    answered(c, ret->seq);
+    complete_request(c, ret->seq);
     if (text_same(word, "snapshot"))
         return on_snapshot(c, j, ret, e);
     if (text_same(word, "step"))
@@ -385,8 +385,8 @@ bool driver_child_starting(const struct driver_child *c)
 static void free_child(struct driver_child *c)
 {
     if (c->sock >= 0)
-        (void)close(c->sock); /* nothing is lost with it */
-    snapshot_done(&c->coming);
+        (void)close(c->sock); /* nothing is buffered */
+    snapshot_done(&c->incoming);
     free(c->last);
     free(c);
 }
@@ -397,7 +397,7 @@ pid_t driver_child_abandon(struct driver_child *c)
         return 0;
     pid_t pid = c->pid;
     free_child(c);
-    (void)kill(pid, SIGKILL); /* it is ours and not reaped, so the pid is still its own */
+    (void)kill(pid, SIGKILL); /* not yet reaped, so the PID cannot have been reused */
     return waitpid(pid, NULL, WNOHANG) == 0 ? pid : 0;
 }
 
@@ -410,7 +410,7 @@ pid_t driver_child_stop(struct driver_child *c, int timeout_ms)
     c->sock = -1;
     if (pidfd >= 0) {
         struct pollfd p = { .fd = pidfd, .events = POLLIN };
-        (void)poll(&p, 1, timeout_ms); /* late or interrupted: it is killed */
+        (void)poll(&p, 1, timeout_ms); /* it is killed after a timeout or interruption */
         (void)close(pidfd);
     }
     return driver_child_abandon(c);

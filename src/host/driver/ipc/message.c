@@ -58,7 +58,7 @@ int message_send(int sock, json_t *take_message, int flags, struct err *e)
     auto_free char *data = json_dumps(take_message, JSON_COMPACT);
     json_decref(take_message);
     if (!data)
-        abort(); /* out of memory: as in base/text.h; texts are valid UTF-8 by json_put_text */
+        abort(); /* out of memory (see base/text.h); json_put_text ensures valid UTF-8 */
     size_t len = strlen(data);
     return len <= MESSAGE_INLINE ? send_packet(sock, data, len, -1, flags, e)
                                  : send_by_memory(sock, data, len, flags, e);

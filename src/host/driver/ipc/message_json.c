@@ -22,7 +22,7 @@ int skips_from_json(json_t *j, struct driver_skip **ret, size_t *ret_count, stru
 {
     size_t n = json_array_size(j);
     if (n > WIRE_SKIPS_MAX)
-        return err_set(e, -EPROTO, "more than %u cards to skip", WIRE_SKIPS_MAX);
+        return err_set(e, -EPROTO, "more than %u GPUs to skip", WIRE_SKIPS_MAX);
     auto_free struct driver_skip *list = mem_new((n + 1) * sizeof *list);
     for (size_t i = 0; i < n; i++) {
         struct fields f;

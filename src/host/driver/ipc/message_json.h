@@ -1,6 +1,6 @@
 /*
- * message_json.h - how skips, events and snapshots are written into messages. Both
- * sides of host/driver/ipc/child.h include it; nobody else.
+ * message_json.h - JSON encoding of skip lists, events and restore requests, used only by the two
+ * ends of host/driver/ipc/child.h.
  */
 #ifndef DIVVY_HOST_DRIVER_IPC_MESSAGE_JSON_H
 #define DIVVY_HOST_DRIVER_IPC_MESSAGE_JSON_H

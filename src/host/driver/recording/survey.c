@@ -17,7 +17,7 @@
 #define PROBE_WAIT_MS 60000
 #define REPORT_BYTES_MAX (1u << 20)
 
-struct surveying {
+struct survey_state {
     struct driver *d;
     const struct survey *s;
     struct survey_result result;
@@ -25,20 +25,20 @@ struct surveying {
     const struct gpu *gpu; /* in `snapshot` */
 };
 
-static void surveying_done(struct surveying *w)
+static void survey_state_done(struct survey_state *w)
 {
     record_line(json_pack("{s:s}", "phase", ""));
     snapshot_done(&w->snapshot);
 }
 
-static void begin_phase(const struct surveying *w, const char *action, const char *object)
+static void begin_phase(const struct survey_state *w, const char *action, const char *object)
 {
     auto_free char *name = text_fmt("gpu%u %s %s", w->s->index, action, object);
     record_line(json_pack("{s:s}", "phase", name));
 }
 
 /* A snapshot of this GPU alone: another one may hang. On failure the previous one stays. */
-static int refresh(struct surveying *w, struct err *e)
+static int refresh(struct survey_state *w, struct err *e)
 {
     auto_free struct driver_skip *others = mem_new(DRIVER_GPUS_MAX * sizeof *others);
     struct snapshot now = SNAPSHOT_INIT;
@@ -58,7 +58,7 @@ static int refresh(struct surveying *w, struct err *e)
     return r < 0 ? r : err_set(e, -ENODEV, "the driver no longer lists gpu%u", w->s->ordinal);
 }
 
-static void note_refusal(struct surveying *w, const struct err *why)
+static void note_refusal(struct survey_state *w, const struct err *why)
 {
     if (!w->result.refusal.code)
         w->result.refusal = *why;
@@ -125,7 +125,7 @@ static json_t *describe_probe(json_t *report, pid_t pid, const struct gpu *c)
     return seen;
 }
 
-static void run_probe(struct surveying *w, const char *uuid)
+static void run_probe(struct survey_state *w, const char *uuid)
 {
     struct err why = ERR_INIT;
     auto_close int fd = -1;
@@ -159,7 +159,7 @@ static void run_probe(struct surveying *w, const char *uuid)
  * Setting the current compute mode again changes nothing. Only a caller that may not even do that
  * also tries to unlock the clocks: otherwise it would undo an administrator's setting.
  */
-static void try_settings(const struct surveying *w)
+static void try_settings(const struct survey_state *w)
 {
     const struct library *lib = &w->d->lib;
     nvmlDevice_t dev;
@@ -175,7 +175,7 @@ static void try_settings(const struct surveying *w)
         (void)lib->nvmlDeviceResetMemoryLockedClocks(dev);
 }
 
-static bool try_step(struct surveying *w, struct mig_step *s, enum mig_step_kind kind)
+static bool try_step(struct survey_state *w, struct mig_step *s, enum mig_step_kind kind)
 {
     struct err why = ERR_INIT;
     s->kind = kind;
@@ -185,7 +185,7 @@ static bool try_step(struct surveying *w, struct mig_step *s, enum mig_step_kind
     return r == 0;
 }
 
-static int try_profile(struct surveying *w, const struct profile *p, struct err *e)
+static int try_profile(struct survey_state *w, const struct profile *p, struct err *e)
 {
     struct mig_step s;
     mig_step_init(&s, STEP_GI_CREATE, w->gpu);
@@ -208,7 +208,7 @@ static int try_profile(struct surveying *w, const struct profile *p, struct err 
     return r < 0 ? r : driver_step(w->d, &s, &s, e);
 }
 
-static int try_profiles(struct surveying *w, struct err *e)
+static int try_profiles(struct survey_state *w, struct err *e)
 {
     begin_phase(w, "list", "profiles");
     int r = refresh(w, e);
@@ -218,7 +218,7 @@ static int try_profiles(struct surveying *w, struct err *e)
     return r;
 }
 
-static int try_with_mig_enabled(struct surveying *w, struct err *e)
+static int try_with_mig_enabled(struct survey_state *w, struct err *e)
 {
     struct mig_step s;
     mig_step_init(&s, STEP_MIG_ON, w->gpu);
@@ -248,7 +248,7 @@ const char *survey_obstacle(const struct gpu *c)
 
 int survey_run(struct driver *d, const struct survey *s, struct survey_result *ret, struct err *e)
 {
-    AUTO(surveying) struct surveying w = { .d = d, .s = s, .snapshot = SNAPSHOT_INIT };
+    AUTO(survey_state) struct survey_state w = { .d = d, .s = s, .snapshot = SNAPSHOT_INIT };
     begin_phase(&w, "use", "GPU");
     int r = refresh(&w, e);
     if (r < 0 || !w.gpu)
