@@ -18,9 +18,9 @@
 
 #define RELAY_BYTES 8192
 #define DRAIN_MS 1000
-enum { FD_LISTENER, FD_GUEST, FD_CLIENT, FD_MASTER };
+enum { FD_LISTENER, FD_PENDING, FD_CLIENT, FD_MASTER };
 
-#define END_OF_FILE 4 /* what a terminal takes for the end of input: ^D */
+#define END_OF_FILE 4 /* ^D, a terminal's end-of-input character */
 
 struct packet {
     struct attach_header head;
@@ -30,19 +30,19 @@ struct packet {
 static void close_fd(int *fd)
 {
     if (*fd >= 0)
-        (void)close(take_fd_from(fd)); /* sockets and terminals: nothing to lose */
+        (void)close(take_fd_from(fd)); /* sockets and terminals: no data is lost */
 }
 
-/* Under a name that nobody knows, until it is the user's and listens. */
-static int bind_hidden(int sock, int dir, const char *hidden, const char *path, struct err *e)
+/* Binds to a temporary name; the socket is renamed once it is the user's and is listening. */
+static int bind_temporary(int sock, int dir, const char *hidden, const char *path, struct err *e)
 {
     struct sockaddr_un a = { .sun_family = AF_UNIX };
-    /* Through the folder's descriptor, since a socket's path may have 107 bytes only. */
+    /* Go through the directory's descriptor, since a socket path is limited to 107 bytes. */
     auto_free char *at = text_fmt("/proc/self/fd/%d/%s", dir, hidden);
     if (strlen(at) >= sizeof a.sun_path)
         return err_set(e, -ENAMETOOLONG, "the name of the attach socket %s is too long", path);
     memcpy(a.sun_path, at, strlen(at) + 1);
-    (void)unlinkat(dir, hidden, 0); /* of a supervisor that died before it started anything */
+    (void)unlinkat(dir, hidden, 0); /* left by a supervisor that died early */
     mode_t mask = umask(0177);
     int r = bind(sock, (struct sockaddr *)&a, sizeof a);
     (void)umask(mask);
@@ -62,7 +62,7 @@ static int open_listener(struct attach *a, gid_t gid, struct err *e)
     a->listener = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (a->listener < 0)
         return err_sys(e, "cannot make the attach socket");
-    int r = bind_hidden(a->listener, dir, hidden, a->path, e);
+    int r = bind_temporary(a->listener, dir, hidden, a->path, e);
     if (r < 0)
         return r;
     if (geteuid() == 0 && fchownat(dir, hidden, a->uid, gid, AT_SYMLINK_NOFOLLOW) < 0)
@@ -115,7 +115,7 @@ void attach_fds(const struct attach *a, struct pollfd ret[ATTACH_FDS])
     struct pollfd *client = &ret[FD_CLIENT];
     struct pollfd *master = &ret[FD_MASTER];
     ret[FD_LISTENER] = (struct pollfd){ .fd = a->listener, .events = POLLIN };
-    ret[FD_GUEST] = (struct pollfd){ .fd = a->guest, .events = POLLIN };
+    ret[FD_PENDING] = (struct pollfd){ .fd = a->pending_fd, .events = POLLIN };
     *client = (struct pollfd){ .fd = a->client };
     *master = (struct pollfd){ .fd = a->master };
     if (a->to_pty_len == 0)
@@ -124,10 +124,10 @@ void attach_fds(const struct attach *a, struct pollfd ret[ATTACH_FDS])
         master->events |= POLLOUT;
     if (a->to_client_len > 0)
         client->events |= POLLOUT;
-    else if (a->slave < 0) /* before the tasks have it there is nothing, and after only HUP */
+    else if (a->slave < 0) /* read the pty only once the tasks own the slave */
         master->events |= POLLIN;
     if (!master->events)
-        master->fd = -1; /* or a terminal that hung up wakes us for ever */
+        master->fd = -1; /* otherwise POLLHUP would cause a busy loop */
 }
 
 static int send_packet(int sock, enum attach_type type, const void *body, size_t len)
@@ -139,13 +139,13 @@ static int send_packet(int sock, enum attach_type type, const void *body, size_t
     return sendmsg(sock, &msg, MSG_NOSIGNAL) < 0 ? -errno : 0;
 }
 
-/* What it said unheard is taken first: else closing resets, and it never reads why. */
+/* Sends an error and closes. Drains input first, or the close would reset the connection. */
 static void refuse(int sock, bool later, const char *text)
 {
     char bytes[64];
     if (later)
-        (void)send_packet(sock, ATTACH_BUSY, NULL, 0);         /* it may have gone */
-    (void)send_packet(sock, ATTACH_ERROR, text, strlen(text)); /* it may have gone */
+        (void)send_packet(sock, ATTACH_BUSY, NULL, 0);         /* it may have disconnected */
+    (void)send_packet(sock, ATTACH_ERROR, text, strlen(text)); /* it may have disconnected */
     (void)shutdown(sock, SHUT_RD);
     while (recv(sock, bytes, sizeof bytes, MSG_DONTWAIT) > 0)
         continue;
@@ -158,19 +158,19 @@ static void accept_client(struct attach *a)
     struct ucred peer = { .uid = (uid_t)-1 };
     socklen_t len = sizeof peer;
     if (sock < 0)
-        return; /* gone again */
+        return; /* it has already disconnected */
     if (getsockopt(sock, SOL_SOCKET, SO_PEERCRED, &peer, &len) < 0 ||
         (peer.uid != a->uid && peer.uid != 0)) {
         refuse(sock, false, "this job belongs to another user");
         return;
     }
-    if (a->guest >= 0) {
+    if (a->pending_fd >= 0) {
         refuse(sock, true, "another client is attaching to this job right now; try again");
         return;
     }
-    a->guest = sock;
+    a->pending_fd = sock;
     a->pending_pid = peer.pid;
-    a->asked_len = 0;
+    a->exec_strings_len = 0;
 }
 
 static void close_streams(int streams[3])
@@ -179,7 +179,7 @@ static void close_streams(int streams[3])
         close_fd(&streams[i]);
 }
 
-/* Takes passed descriptors; more than three, or (NULL) at a time when none are due, are closed. */
+/* Stores up to three passed descriptors, and closes the rest; all if `streams` is NULL. */
 static void take_descriptors(int streams[3], struct msghdr *msg)
 {
     for (struct cmsghdr *c = CMSG_FIRSTHDR(msg); c; c = CMSG_NXTHDR(msg, c)) {
@@ -192,7 +192,7 @@ static void take_descriptors(int streams[3], struct msghdr *msg)
             if (i < 3 && streams && streams[i] < 0)
                 streams[i] = fds[i];
             else
-                (void)close(fds[i]); /* not asked for */
+                (void)close(fds[i]); /* unexpected */
         }
     }
 }
@@ -201,7 +201,7 @@ static void set_window(struct attach *a, uint32_t rows, uint32_t columns)
 {
     struct winsize size = { .ws_row = (unsigned short)rows, .ws_col = (unsigned short)columns };
     if (a->master >= 0 && rows > 0 && columns > 0 && rows <= UINT16_MAX && columns <= UINT16_MAX)
-        (void)ioctl(a->master, TIOCSWINSZ, &size); /* a wrong size is no reason to end a job */
+        (void)ioctl(a->master, TIOCSWINSZ, &size); /* best effort */
 }
 
 static enum attach_event drop_client(struct attach *a)
@@ -211,39 +211,40 @@ static enum attach_event drop_client(struct attach *a)
     return ATTACH_LOST;
 }
 
-static enum attach_event drop_guest(struct attach *a)
+static enum attach_event drop_pending(struct attach *a)
 {
-    close_fd(&a->guest);
+    close_fd(&a->pending_fd);
     close_streams(a->pending_streams);
     return ATTACH_NOTHING;
 }
 
-static enum attach_event refuse_guest(struct attach *a, const char *why)
+static enum attach_event refuse_pending(struct attach *a, const char *why)
 {
-    refuse(take_fd_from(&a->guest), false, why);
-    return drop_guest(a);
+    refuse(take_fd_from(&a->pending_fd), false, why);
+    return drop_pending(a);
 }
 
-static bool three(const int streams[3])
+static bool has_all_streams(const int streams[3])
 {
     return streams[0] >= 0 && streams[1] >= 0 && streams[2] >= 0;
 }
 
 static const char other_version[] = "this job uses another version of the attach protocol; use the "
                                     "divvy of the same version as its divvyd";
-static const char no_streams[] = "the three standard streams are missing";
+static const char no_streams[] = "the client did not pass its stdin, stdout and stderr";
 
-static const char *why_no_client(const struct attach *a, const struct attach_hello *hello)
+static const char *check_hello(const struct attach *a, const struct attach_hello *hello)
 {
     if (hello->version != ATTACH_VERSION)
         return other_version;
     if (a->no_client)
-        return "this job writes to a file; divvy logs shows it, divvy attach enters the job";
+        return "this job writes to a file; use divvy logs to read it, or divvy attach to enter the "
+               "job";
     if (a->client >= 0)
         return "another client is attached to this job";
     if (!(hello->flags & ATTACH_PTY) != !a->pty)
         return a->pty ? "this job has a terminal; attach from one" : "this job has no terminal";
-    return a->pty || three(a->pending_streams) ? NULL : no_streams;
+    return a->pty || has_all_streams(a->pending_streams) ? NULL : no_streams;
 }
 
 static int welcome(int sock)
@@ -252,13 +253,13 @@ static int welcome(int sock)
     return send_packet(sock, ATTACH_WELCOME, &body, sizeof body);
 }
 
-static enum attach_event greet(struct attach *a, const struct attach_hello *hello)
+static enum attach_event handle_hello(struct attach *a, const struct attach_hello *hello)
 {
-    const char *fault = why_no_client(a, hello);
+    const char *fault = check_hello(a, hello);
     if (fault)
-        return refuse_guest(a, fault);
+        return refuse_pending(a, fault);
     set_window(a, hello->rows, hello->columns);
-    a->client = take_fd_from(&a->guest);
+    a->client = take_fd_from(&a->pending_fd);
     for (int i = 0; i < 3; i++) {
         close_fd(&a->streams[i]);
         a->streams[i] = take_fd_from(&a->pending_streams[i]);
@@ -266,46 +267,46 @@ static enum attach_event greet(struct attach *a, const struct attach_hello *hell
     return welcome(a->client) < 0 ? drop_client(a) : ATTACH_CONNECTED;
 }
 
-/* -E2BIG: more than anything that can be run. */
-static int add_asked(struct attach *a, const char *bytes, size_t len)
+/* Appends to the exec request. -E2BIG: it exceeds ATTACH_STRINGS_MAX. */
+static int append_request(struct attach *a, const char *bytes, size_t len)
 {
-    if (len > ATTACH_STRINGS_MAX - a->asked_len)
+    if (len > ATTACH_STRINGS_MAX - a->exec_strings_len)
         return -E2BIG;
-    ARRAY_ROOM(a->asked, a->asked_alloc, a->asked_len + len + 1);
-    memcpy(a->asked + a->asked_len, bytes, len);
-    a->asked_len += len;
-    a->asked[a->asked_len] = '\0'; /* the last string may lack its NUL */
+    ARRAY_ROOM(a->exec_strings, a->exec_strings_alloc, a->exec_strings_len + len + 1);
+    memcpy(a->exec_strings + a->exec_strings_len, bytes, len);
+    a->exec_strings_len += len;
+    a->exec_strings[a->exec_strings_len] = '\0'; /* the last string may lack its NUL */
     return 0;
 }
 
-static const char too_much[] = "the command and its environment are too long";
+static const char too_long[] = "the command and its environment are too long";
 
 static enum attach_event enter(struct attach *a, const char *body, size_t len)
 {
     memcpy(&a->enter, body, sizeof a->enter);
     if (a->enter.version != ATTACH_VERSION)
-        return refuse_guest(a, other_version);
-    if (!(a->enter.flags & ATTACH_PTY) && !three(a->pending_streams))
-        return refuse_guest(a, no_streams);
-    if (add_asked(a, body + sizeof a->enter, len - sizeof a->enter) < 0)
-        return refuse_guest(a, too_much);
+        return refuse_pending(a, other_version);
+    if (!(a->enter.flags & ATTACH_PTY) && !has_all_streams(a->pending_streams))
+        return refuse_pending(a, no_streams);
+    if (append_request(a, body + sizeof a->enter, len - sizeof a->enter) < 0)
+        return refuse_pending(a, too_long);
     return ATTACH_EXEC_REQUESTED;
 }
 
-static enum attach_event handle_guest(struct attach *a, const struct packet *p, size_t len)
+static enum attach_event handle_pending(struct attach *a, const struct packet *p, size_t len)
 {
     if (p->head.type == ATTACH_HELLO && len >= sizeof(struct attach_hello)) {
         struct attach_hello hello;
         memcpy(&hello, p->body, sizeof hello);
-        return greet(a, &hello);
+        return handle_hello(a, &hello);
     }
     if (p->head.type == ATTACH_MORE)
-        return add_asked(a, p->body, len) < 0 ? refuse_guest(a, too_much) : ATTACH_NOTHING;
+        return append_request(a, p->body, len) < 0 ? refuse_pending(a, too_long) : ATTACH_NOTHING;
     if (p->head.type == ATTACH_ENTER && len >= sizeof a->enter)
         return enter(a, p->body, len);
     if (p->head.type == ATTACH_STEP_NUMBER)
         return ATTACH_STEP_ID_REQUESTED;
-    return drop_guest(a);
+    return drop_pending(a);
 }
 
 static enum attach_event handle(struct attach *a, const struct packet *p, size_t len)
@@ -321,16 +322,16 @@ static enum attach_event handle(struct attach *a, const struct packet *p, size_t
         const struct attach_window *window = body;
         set_window(a, window->rows, window->columns);
     } else if (p->head.type == ATTACH_SIGNAL && len >= sizeof(struct attach_signal)) {
-        const struct attach_signal *asked = body;
-        if (asked->signal >= 1 && asked->signal < (uint32_t)SIGRTMIN) {
-            a->signal = (int)asked->signal;
+        const struct attach_signal *requested = body;
+        if (requested->signal >= 1 && requested->signal < (uint32_t)SIGRTMIN) {
+            a->signal = (int)requested->signal;
             return ATTACH_SIGNAL_REQUESTED;
         }
     }
     return ATTACH_NOTHING;
 }
 
-/* Length of the body; -EAGAIN: nothing came; -EPIPE: it left, or said nonsense. */
+/* Returns the body's length; -EAGAIN if there is no packet; -EPIPE on EOF or a malformed one. */
 static ssize_t receive(int sock, struct packet *p, int streams[3])
 {
     struct iovec iov = { .iov_base = p, .iov_len = sizeof *p };
@@ -351,13 +352,13 @@ static ssize_t receive(int sock, struct packet *p, int streams[3])
     return n - (ssize_t)sizeof p->head;
 }
 
-static enum attach_event read_guest(struct attach *a)
+static enum attach_event read_pending(struct attach *a)
 {
     struct packet p;
-    ssize_t n = receive(a->guest, &p, a->pending_streams);
+    ssize_t n = receive(a->pending_fd, &p, a->pending_streams);
     if (n == -EAGAIN)
         return ATTACH_NOTHING;
-    return n < 0 ? drop_guest(a) : handle_guest(a, &p, (size_t)n);
+    return n < 0 ? drop_pending(a) : handle_pending(a, &p, (size_t)n);
 }
 
 static enum attach_event read_client(struct attach *a)
@@ -375,12 +376,12 @@ static void write_master(struct attach *a)
     if (n < 0 && (errno == EAGAIN || errno == EINTR))
         return;
     if (n < 0)
-        n = (ssize_t)a->to_pty_len; /* nobody reads any more */
+        n = (ssize_t)a->to_pty_len; /* no reader is left; discard it */
     a->to_pty_len -= (size_t)n;
     memmove(a->to_pty, a->to_pty + n, a->to_pty_len);
 }
 
-/* False when nothing came. Without a client what the job says is read and forgotten. */
+/* Returns false if there was no data. Without a client, the job's output is discarded. */
 static bool read_master(struct attach *a)
 {
     ssize_t n = read(a->master, a->to_client, RELAY_BYTES);
@@ -405,24 +406,25 @@ static enum attach_event write_client(struct attach *a)
 
 enum attach_event attach_ready(struct attach *a, const struct pollfd fds[ATTACH_FDS])
 {
-    const short come = POLLIN | POLLHUP | POLLERR;
+    const short readable = POLLIN | POLLHUP | POLLERR;
     if (fds[FD_MASTER].fd >= 0 && fds[FD_MASTER].fd == a->master) {
         if (fds[FD_MASTER].revents & POLLOUT)
             write_master(a);
-        if (a->to_client_len == 0 && (fds[FD_MASTER].revents & come))
-            (void)read_master(a); /* told by to_client_len */
+        if (a->to_client_len == 0 && (fds[FD_MASTER].revents & readable))
+            (void)read_master(a); /* to_client_len has the result */
     }
     enum attach_event ev = ATTACH_NOTHING;
     if (fds[FD_CLIENT].fd >= 0 && fds[FD_CLIENT].fd == a->client) {
         if (a->to_client_len > 0)
             ev = write_client(a);
-        if (ev == ATTACH_NOTHING && (fds[FD_CLIENT].revents & come))
+        if (ev == ATTACH_NOTHING && (fds[FD_CLIENT].revents & readable))
             ev = read_client(a);
     }
     if (fds[FD_LISTENER].fd >= 0 && (fds[FD_LISTENER].revents & POLLIN))
         accept_client(a);
-    else if (ev == ATTACH_NOTHING && fds[FD_GUEST].fd >= 0 && (fds[FD_GUEST].revents & come))
-        ev = read_guest(a);
+    else if (ev == ATTACH_NOTHING && fds[FD_PENDING].fd >= 0 &&
+             (fds[FD_PENDING].revents & readable))
+        ev = read_pending(a);
     return ev;
 }
 
@@ -438,7 +440,7 @@ void attach_close_task_streams(struct attach *a)
     close_streams(a->streams);
 }
 
-/* The next string, or "" behind the last one. */
+/* Returns the next string, or "" after the last. */
 static const char *next_string(const char **p, const char *end)
 {
     const char *found = *p;
@@ -454,14 +456,14 @@ static void read_step(const char *p, const char *end, struct attach_exec_request
     ret->step = true;
     ret->cwd = text_dup(next_string(&p, end));
     (void)text_parse_u64(next_string(&p, end), 1, JOB_ARGS_MAX, "arguments", &count,
-                         NULL); /* 0: none, seen by who called */
+                         NULL); /* on error argv stays empty, which the caller rejects */
     for (; count && p < end; count--)
         strv_add(&ret->argv, next_string(&p, end));
     while (p < end)
         strv_add(&ret->env, next_string(&p, end));
 }
 
-/* What is no such word asks for nothing. */
+/* Parses "ALL:FROM:COUNT". Anything else requests no GPUs. */
 static void read_gpus(const char *words, struct attach_gpus *ret)
 {
     struct attach_gpus c = { .all = 0 };
@@ -472,17 +474,19 @@ static void read_gpus(const char *words, struct attach_gpus *ret)
         *ret = c;
 }
 
-/* Strings with a NUL each: TERM, then the arguments, or what makes a step. */
-static int read_visit(const struct attach *from, unsigned tasks, struct attach_exec_request *ret)
+/* Parses NUL-terminated strings: TERM and the arguments, or the fields of a step. */
+static int parse_exec_request(const struct attach *from, unsigned tasks,
+                              struct attach_exec_request *ret)
 {
-    const char *p = from->asked ? from->asked : "";
-    const char *end = p + from->asked_len;
+    const char *p = from->exec_strings ? from->exec_strings : "";
+    const char *end = p + from->exec_strings_len;
     const char *term = next_string(&p, end);
-    *ret = (struct attach_exec_request){ .task = from->enter.task,
-                                         .alone = from->enter.flags & ATTACH_EXCLUSIVE,
-                                         .here = from->enter.flags & ATTACH_EXACT_TASK,
-                                         .goes_on = from->enter.flags & ATTACH_STEP_CONTINUES,
-                                         .pid = from->pending_pid };
+    *ret =
+        (struct attach_exec_request){ .task = from->enter.task,
+                                      .exclusive = from->enter.flags & ATTACH_EXCLUSIVE,
+                                      .exact_task = from->enter.flags & ATTACH_EXACT_TASK,
+                                      .step_continues = from->enter.flags & ATTACH_STEP_CONTINUES,
+                                      .pid = from->pending_pid };
     if (from->enter.flags & ATTACH_STEP) {
         read_gpus(term, &ret->gpus);
         read_step(p, end, ret);
@@ -503,15 +507,15 @@ void attach_exec_request_done(struct attach_exec_request *v)
 }
 
 int attach_take_exec_request(struct attach *from, gid_t gid, unsigned tasks, struct attach *ret,
-                             struct attach_exec_request *ret_visit)
+                             struct attach_exec_request *ret_request)
 {
     struct err e = ERR_INIT;
     bool pty = from->enter.flags & ATTACH_PTY;
     init(ret, from->uid, pty);
-    ret->client = take_fd_from(&from->guest);
+    ret->client = take_fd_from(&from->pending_fd);
     for (int i = 0; i < 3; i++)
         ret->streams[i] = take_fd_from(&from->pending_streams[i]);
-    int r = read_visit(from, tasks, ret_visit);
+    int r = parse_exec_request(from, tasks, ret_request);
     if (r < 0)
         err_set(&e, r, "there is no command, or the job has no task %u", from->enter.task);
     else if (pty)
@@ -520,38 +524,39 @@ int attach_take_exec_request(struct attach *from, gid_t gid, unsigned tasks, str
         set_window(ret, from->enter.rows, from->enter.columns);
         return 0;
     }
-    attach_exec_request_done(ret_visit);
+    attach_exec_request_done(ret_request);
     attach_refuse(ret, e.text);
     return r;
 }
 
-int attach_welcome(struct attach *visitor)
+int attach_welcome(struct attach *exec)
 {
-    return welcome(visitor->client);
+    return welcome(exec->client);
 }
 
 void attach_send_step_id(struct attach *a, uint32_t number)
 {
     struct attach_step_number body = { .number = number };
-    (void)send_packet(a->guest, ATTACH_STEP_NUMBER, &body, sizeof body); /* it may have gone */
-    (void)drop_guest(a);                                                 /* nothing comes of it */
+    /* it may have disconnected */
+    (void)send_packet(a->pending_fd, ATTACH_STEP_NUMBER, &body, sizeof body);
+    (void)drop_pending(a); /* always ATTACH_NOTHING */
 }
 
 void attach_refuse_pending(struct attach *a, const char *why)
 {
-    (void)refuse_guest(a, why); /* nothing comes of it */
+    (void)refuse_pending(a, why); /* always ATTACH_NOTHING */
 }
 
-void attach_refuse(struct attach *visitor, const char *why)
+void attach_refuse(struct attach *exec, const char *why)
 {
-    refuse(take_fd_from(&visitor->client), false, why);
-    attach_done(visitor);
+    refuse(take_fd_from(&exec->client), false, why);
+    attach_done(exec);
 }
 
-void attach_refuse_retryable(struct attach *visitor, const char *why)
+void attach_refuse_retryable(struct attach *exec, const char *why)
 {
-    refuse(take_fd_from(&visitor->client), true, why);
-    attach_done(visitor);
+    refuse(take_fd_from(&exec->client), true, why);
+    attach_done(exec);
 }
 
 static bool wait_writable(int fd)
@@ -563,7 +568,8 @@ static bool wait_writable(int fd)
 void attach_note(const struct attach *a, const char *text)
 {
     if (a->client >= 0 && wait_writable(a->client))
-        (void)send_packet(a->client, ATTACH_NOTE, text, strlen(text)); /* it may have gone */
+        /* it may have disconnected */
+        (void)send_packet(a->client, ATTACH_NOTE, text, strlen(text));
 }
 
 static bool send_all_now(struct attach *a)
@@ -571,7 +577,7 @@ static bool send_all_now(struct attach *a)
     while (a->client >= 0 && a->to_client_len > 0) {
         if (!wait_writable(a->client))
             return false;
-        (void)write_client(a); /* a client that is lost now misses only the end */
+        (void)write_client(a); /* a lost client ends the loop */
     }
     return a->client >= 0;
 }
@@ -579,14 +585,14 @@ static bool send_all_now(struct attach *a)
 void attach_end(struct attach *a, const struct job_exit *x)
 {
     close_fd(&a->slave);
-    bool there = send_all_now(a);
-    while (there && a->master >= 0 && read_master(a))
-        there = send_all_now(a);
-    if (there && wait_writable(a->client)) {
+    bool connected = send_all_now(a);
+    while (connected && a->master >= 0 && read_master(a))
+        connected = send_all_now(a);
+    if (connected && wait_writable(a->client)) {
         auto_json json_t *j = exit_to_json(x);
         auto_free char *text = json_dumps(j, JSON_COMPACT);
         if (text)
-            (void)send_packet(a->client, ATTACH_EXIT, text, strlen(text)); /* last word */
+            (void)send_packet(a->client, ATTACH_EXIT, text, strlen(text)); /* best effort */
     }
     attach_done(a);
 }
@@ -596,12 +602,12 @@ void attach_done(struct attach *a)
     close_fd(&a->client);
     close_fd(&a->master);
     close_fd(&a->slave);
-    close_fd(&a->guest);
+    close_fd(&a->pending_fd);
     close_streams(a->streams);
     close_streams(a->pending_streams);
-    free(a->asked);
+    free(a->exec_strings);
     if (a->listener >= 0 && a->path)
-        (void)unlink(a->path); /* the daemon clears what stays */
+        (void)unlink(a->path); /* the daemon removes any leftover */
     close_fd(&a->listener);
     free(a->path);
     free(a->to_pty);

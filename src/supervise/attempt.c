@@ -21,42 +21,42 @@
 #include "supervise/signal_delivery.h"
 
 #define CLIENT_QUIT_US (5 * CLOCK_SECOND)
-#define OOM_LOOK_US (CLOCK_SECOND / 100) /* between the kernel's word and its deed */
+#define OOM_CHECK_US (CLOCK_SECOND / 100) /* from the OOM event to the kernel's kill */
 #define CANNOT_KILL_US CLOCK_MINUTE
-#define WRITE_AGAIN_S 1
-/* Most jobs that are shorter are never visited, and need no socket. */
-#define DOOR_US (CLOCK_SECOND / 2)
-#define SETTLE_US (CLOCK_SECOND / 2) /* for a container's runtime to put its things away */
+#define WRITE_RETRY_S 1
+/* Delays creating a batch job's attach socket, since very short jobs rarely need it. */
+#define LISTEN_DELAY_US (CLOCK_SECOND / 2)
+#define SETTLE_US (CLOCK_SECOND / 2) /* time for a container runtime to clean up */
 
 static int64_t boot_us(void)
 {
     return clock_now().boot_us;
 }
 
-static void set_trouble(struct attempt *a, enum exit_kind kind, const char *text)
+static void set_failure(struct attempt *a, enum exit_kind kind, const char *text)
 {
-    a->trouble_kind = kind;
-    (void)snprintf(a->trouble, sizeof a->trouble, "%s", text); /* cut when too long */
+    a->failure_kind = kind;
+    (void)snprintf(a->failure, sizeof a->failure, "%s", text); /* may be truncated */
 }
 
-/* ---- ending ------------------------------------------------------------- */
+/* ---- termination ------------------------------------------------------- */
 
-static void tasks_over(struct attempt *a)
+static void on_last_task_exit(struct attempt *a)
 {
     if (a->stage == STAGE_TERMINATING && termination_spares_orphans(&a->ending)) {
         shell_guard_tasks_ended(&a->shell_guard, &a->tree);
-        job_execs_end(&a->execs); /* nothing of the job's own: a shell there would not hear TERM */
+        job_execs_end(&a->execs); /* not part of the job, and its shell would ignore SIGTERM */
         return;
     }
     bool settle = a->spec->job.container.image && !a->ending.killed_us && tree_populated(&a->tree);
-    a->ending.due_us = boot_us() + (settle ? SETTLE_US : 0); /* look and kill at once */
+    a->ending.due_us = boot_us() + (settle ? SETTLE_US : 0); /* then kill what is left */
     a->stage = STAGE_CLEANUP;
 }
 
-/* Nothing of the user's has run: the held children end when they are let go. */
-static void drop_held(struct attempt *a, enum exit_kind kind, const char *text)
+/* Aborts before any user code has run. The held children exit when their socket closes. */
+static void abort_held_tasks(struct attempt *a, enum exit_kind kind, const char *text)
 {
-    set_trouble(a, kind, text);
+    set_failure(a, kind, text);
     for (size_t i = 0; i < a->spec->task_count; i++)
         payload_drop(&a->tasks[i].process);
     a->stage = STAGE_TERMINATING;
@@ -66,10 +66,10 @@ static void drop_held(struct attempt *a, enum exit_kind kind, const char *text)
 void attempt_terminate(struct attempt *a, enum jobdir_stop why, int first_signal)
 {
     if (a->stage > STAGE_RUNNING)
-        return; /* the first reason counts */
+        return; /* keep the first reason */
     a->stop = why;
     if (a->stage == STAGE_HELD) {
-        drop_held(a, EXIT_NONE, "");
+        abort_held_tasks(a, EXIT_NONE, "");
         return;
     }
     a->stage = STAGE_TERMINATING;
@@ -95,27 +95,27 @@ void attempt_stop(struct attempt *a, enum jobdir_stop why, const struct jobdir_n
 }
 
 /*
- * docker's clients are beside the tree. One that has nothing running yet would
- * go on to start it, one whose container was killed long ago hangs. What the
- * daemon makes of it all the same is removed by container_remove.
+ * Kills the docker clients, which run outside the cgroup. A client whose container has not started
+ * would still start it, and one whose container was killed long ago is hung. container_remove
+ * removes anything that dockerd creates regardless.
  */
-static void end_clients(struct attempt *a, int sig, int64_t now_us)
+static void kill_docker_clients(struct attempt *a, int sig, int64_t now_us)
 {
-    bool unborn = sig == SIGTERM && !tree_populated(&a->tree);
+    bool not_started = sig == SIGTERM && !tree_populated(&a->tree);
     bool late = a->ending.killed_us && now_us - a->ending.killed_us >= CLIENT_QUIT_US;
-    if (!job_container_is_docker(&a->spec->job.container) || !(unborn || late))
+    if (!job_container_is_docker(&a->spec->job.container) || !(not_started || late))
         return;
     for (size_t i = 0; i < a->spec->task_count; i++)
         if (a->tasks[i].running)
-            (void)kill(a->tasks[i].process.pid, SIGKILL); /* it may have ended */
+            (void)kill(a->tasks[i].process.pid, SIGKILL); /* it may have exited */
 }
 
-static void send_next(struct attempt *a, int64_t now_us)
+static void send_next_signal(struct attempt *a, int64_t now_us)
 {
     bool notice = a->ending.notice.signal;
     int sig = termination_next_signal(&a->ending, now_us, limit_at(a));
     if (!notice)
-        end_clients(a, sig, now_us);
+        kill_docker_clients(a, sig, now_us);
     a->shell_guard.contained = a->spec->job.container.image;
     a->shell_guard.terminal = a->spec->job.pty && a->tasks[0].running ? a->tasks[0].process.pid : 0;
     if (sig == SIGKILL)
@@ -126,20 +126,20 @@ static void send_next(struct attempt *a, int64_t now_us)
 
 static void give_up(struct attempt *a)
 {
-    set_trouble(a, EXIT_LOST, "a process of it could not be killed for 60 seconds");
+    set_failure(a, EXIT_LOST, "a process of it could not be killed for 60 seconds");
     log_line(LOG_ERROR, "job %" PRIu64 ".%" PRIu32 ": %s", a->spec->job_id, a->spec->attempt,
-             a->trouble);
+             a->failure);
     a->stage = STAGE_DONE;
 }
 
-static void clear(struct attempt *a, int64_t now_us)
+static void kill_remaining(struct attempt *a, int64_t now_us)
 {
     if (!tree_populated(&a->tree)) {
         a->stage = STAGE_DONE;
         return;
     }
     termination_begin(&a->ending, SIGKILL, now_us);
-    send_next(a, now_us);
+    send_next_signal(a, now_us);
     attempt_reap(a);
     if (!tree_populated(&a->tree))
         a->stage = STAGE_DONE;
@@ -155,7 +155,7 @@ static int64_t limit_at(const struct attempt *a)
     return at;
 }
 
-/* The signal comes once more where it was too early. */
+/* The warning signal is sent again if the new limit makes the earlier one premature. */
 void attempt_set_limit(struct attempt *a, int64_t limit_us)
 {
     if (a->limit_us == limit_us)
@@ -166,7 +166,7 @@ void attempt_set_limit(struct attempt *a, int64_t limit_us)
         a->warned && (!limit_at(a) || limit_at(a) - a->spec->job.warning.before_us <= boot_us());
 }
 
-/* When the signal before the limit is due; 0: there is none, or it was sent. */
+/* When the time limit warning signal is due; 0: there is none, or it was sent. */
 static int64_t warning_at(const struct attempt *a)
 {
     int64_t limit = limit_at(a);
@@ -220,17 +220,17 @@ static int64_t sooner(int64_t a_us, int64_t b_us)
 
 int64_t attempt_deadline(const struct attempt *a)
 {
-    return sooner(sooner(sooner(stage_deadline(a), warning_at(a)), a->shell_guard.look_us),
+    return sooner(sooner(sooner(stage_deadline(a), warning_at(a)), a->shell_guard.poll_us),
                   sooner(sooner(a->oom_us, a->listen_at_us), reminder_at(a)));
 }
 
 void attempt_oom(struct attempt *a)
 {
-    a->oom_us = boot_us() + OOM_LOOK_US;
+    a->oom_us = boot_us() + OOM_CHECK_US;
 }
 
-/* A task whose memory limit killed a part of it dies whole. */
-static void look_for_oom(struct attempt *a)
+/* Kills the rest of each task in which the OOM killer has killed a process. */
+static void check_oom(struct attempt *a)
 {
     a->oom_us = 0;
     for (unsigned i = 0; i < a->spec->task_count; i++) {
@@ -239,18 +239,19 @@ static void look_for_oom(struct attempt *a)
         uint64_t kills = used ? tree_usage(&a->tree, i, &ignored) : 0;
         if (!kills)
             continue;
-        a->tasks[i].oom_kills = kills; /* docker's daemon removes the cgroup that counted them */
+        /* saved, because dockerd removes the cgroup with the counter */
+        a->tasks[i].oom_kills = kills;
         tree_kill_task(&a->tree, i);
     }
 }
 
-static void open_door(struct attempt *a)
+static void open_attach_socket(struct attempt *a)
 {
     const struct jobdir_spec *s = a->spec;
     struct err e = ERR_INIT;
     a->listen_at_us = 0;
     if (attach_listen(&a->attach, s->attach_socket, s->uid, s->gid, false, &e) < 0)
-        log_line(LOG_WARN, "nobody can attach: %s", e.text);
+        log_line(LOG_WARN, "clients cannot attach to this job: %s", e.text);
     a->attach.no_client = true;
 }
 
@@ -259,49 +260,51 @@ void attempt_exec(struct attempt *a)
     if (a->stage == STAGE_RUNNING)
         job_execs_start(&a->execs, a->spec, &a->tree.cgroup, &a->attach);
     else
-        attach_refuse_pending(&a->attach, a->stage == STAGE_HELD
-                                              ? "the job has not begun yet: it waits for its client"
-                                              : "the job is ending");
+        attach_refuse_pending(&a->attach,
+                              a->stage == STAGE_HELD
+                                  ? "the job has not started yet: it is waiting for its client"
+                                  : "the job is ending");
 }
 
-/* What dies of it leaves the others until then to act on it. */
-static void tell(struct attempt *a, const struct job_signal *s, int64_t until_us)
+/* If a task dies of this signal, its other processes have until `until_us` to handle it. */
+static void deliver_signal(struct attempt *a, const struct job_signal *s, int64_t until_us)
 {
     auto_free pid_t *shells = mem_new(a->spec->task_count * sizeof *shells);
-    struct signal_targets party = { .tree = &a->tree,
-                                    .execs = &a->execs,
-                                    .shells = shells,
-                                    .contained = a->spec->job.container.image };
+    struct signal_targets targets = { .tree = &a->tree,
+                                      .execs = &a->execs,
+                                      .shells = shells,
+                                      .contained = a->spec->job.container.image };
     for (size_t i = 0; i < a->spec->task_count; i++)
         if (a->tasks[i].running)
-            shells[party.count++] = a->tasks[i].process.pid;
+            shells[targets.count++] = a->tasks[i].process.pid;
     if (s->signal != SIGKILL)
         a->passed = (struct forwarded_signal){ s->signal, until_us };
-    signal_deliver(s, &party);
+    signal_deliver(s, &targets);
 }
 
-/* The signal that it wants before its time limit. */
+/* Sends the time limit warning signal (--signal). */
 static void warn(struct attempt *a)
 {
     const struct job_warn_signal *w = &a->spec->job.warning;
     a->warned = true;
-    tell(a, &(struct job_signal){ .signal = w->signal, .to = w->to, .step = JOB_SIGNAL_NO_STEP },
-         limit_at(a));
+    deliver_signal(
+        a, &(struct job_signal){ .signal = w->signal, .to = w->to, .step = JOB_SIGNAL_NO_STEP },
+        limit_at(a));
 }
 
 void attempt_signal(struct attempt *a, const struct job_signal *s)
 {
     if (a->stage == STAGE_RUNNING)
-        tell(a, s, boot_us() + a->spec->kill_grace_us);
+        deliver_signal(a, s, boot_us() + a->spec->kill_grace_us);
 }
 
 void attempt_tick(struct attempt *a, int64_t now_us)
 {
     if (a->listen_at_us && now_us >= a->listen_at_us)
-        open_door(a);
+        open_attach_socket(a);
     if (a->oom_us && now_us >= a->oom_us)
-        look_for_oom(a);
-    if (a->shell_guard.look_us && now_us >= a->shell_guard.look_us)
+        check_oom(a);
+    if (a->shell_guard.poll_us && now_us >= a->shell_guard.poll_us)
         shell_guard_poll(&a->shell_guard, &a->tree, now_us);
     if (reminder_at(a) && now_us >= reminder_at(a))
         remind(a, now_us);
@@ -312,15 +315,15 @@ void attempt_tick(struct attempt *a, int64_t now_us)
     if (at == 0 || now_us < at)
         return;
     if (a->stage == STAGE_HELD)
-        drop_held(a, EXIT_NOT_STARTED, "no client came to attach; divvy run was gone");
+        abort_held_tasks(a, EXIT_NOT_STARTED, "no client came to attach; divvy run was gone");
     else if (a->stage == STAGE_RUNNING)
         attempt_terminate(a, JOBDIR_STOP_TIMEOUT, SIGTERM);
     else if (a->ending.killed_us && now_us - a->ending.killed_us >= CANNOT_KILL_US)
         give_up(a);
     else if (a->stage == STAGE_CLEANUP || (a->running == 0 && a->ending.signal == SIGKILL))
-        clear(a, now_us);
+        kill_remaining(a, now_us);
     else
-        send_next(a, now_us);
+        send_next_signal(a, now_us);
 }
 
 /* ---- the tasks ---------------------------------------------------------- */
@@ -331,7 +334,7 @@ static int64_t used_us(const struct rusage *u)
            u->ru_stime.tv_usec;
 }
 
-static bool is_elsewhere(void *user, pid_t pid)
+static bool is_outside_task_groups(void *user, pid_t pid)
 {
     const struct attempt *a = user;
     for (size_t i = 0; i < a->spec->task_count; i++)
@@ -340,15 +343,15 @@ static bool is_elsewhere(void *user, pid_t pid)
     return true;
 }
 
-/* A client's signals reach the tasks' own groups: TERM is for the others, too. */
-static void go_on_as_told(struct attempt *a)
+/* A client's signals reach only the tasks' process groups, so send SIGTERM to the others too. */
+static void continue_termination(struct attempt *a)
 {
     a->stage = STAGE_TERMINATING;
     if (a->passed.signal == SIGTERM)
-        tree_signal_some(&a->tree, SIGTERM, is_elsewhere, a);
+        tree_signal_some(&a->tree, SIGTERM, is_outside_task_groups, a);
 }
 
-/* What outlives the tasks is not asked a second time: its time is cut short. */
+/* If only orphans are left, another terminating signal ends their grace period. */
 void attempt_forward_signal(struct attempt *a, int sig)
 {
     int64_t now_us = boot_us();
@@ -359,7 +362,7 @@ void attempt_forward_signal(struct attempt *a, int sig)
     }
     for (size_t i = 0; i < a->spec->task_count && a->stage >= STAGE_RUNNING; i++)
         if (a->tasks[i].running)
-            (void)kill(-a->tasks[i].process.pid, sig); /* it may have ended */
+            (void)kill(-a->tasks[i].process.pid, sig); /* it may have exited */
     a->passed = (struct forwarded_signal){ sig, now_us + a->spec->kill_grace_us };
 }
 
@@ -384,9 +387,9 @@ static void task_ended(struct attempt *a, unsigned i, int status, const struct r
          ends_others = exit_status_is_failure(&t->exit) && !a->spec->job.keep_going;
     if (a->stage == STAGE_RUNNING && (last || ends_others) &&
         termination_after_forwarded_signal(&a->ending, &a->passed, status))
-        go_on_as_told(a);
+        continue_termination(a);
     if (last)
-        tasks_over(a);
+        on_last_task_exit(a);
     else if (ends_others)
         attempt_terminate(a, JOBDIR_STOP_NONE, SIGTERM);
 }
@@ -407,7 +410,7 @@ void attempt_reap(struct attempt *a)
     }
 }
 
-/* With srun the first task alone has a process from the beginning: the others get theirs from it. */
+/* The number of tasks to spawn. With srun only the first is spawned; srun starts the others. */
 static unsigned own_tasks(const struct jobdir_spec *s)
 {
     return s->job.srun_tasks ? 1 : (unsigned)s->task_count;
@@ -415,7 +418,7 @@ static unsigned own_tasks(const struct jobdir_spec *s)
 
 void attempt_release(struct attempt *a)
 {
-    int nothing = open("/dev/null", O_RDONLY | O_CLOEXEC);
+    int dev_null = open("/dev/null", O_RDONLY | O_CLOEXEC);
     a->stage = STAGE_RUNNING;
     for (unsigned i = 0; own_tasks(a->spec) > 1 && i < own_tasks(a->spec); i++)
         payload_await(&a->tasks[i].process);
@@ -425,17 +428,17 @@ void attempt_release(struct attempt *a)
         if (attached)
             attach_streams(&a->attach, streams);
         if (i > 0)
-            streams[0] = nothing; /* one input cannot be read by several */
+            streams[0] = dev_null; /* only task 0 gets stdin */
         struct err e = ERR_INIT;
         if (payload_release(&a->tasks[i].process, attached ? streams : NULL,
                             i == 0 && a->attach.pty, &e) < 0)
-            log_line(LOG_WARN, "task %u: %s", i, e.text); /* it is dead already: reaped as such */
+            log_line(LOG_WARN, "task %u: %s", i, e.text); /* it already died and will be reaped */
     }
-    if (nothing >= 0)
-        (void)close(nothing); /* the tasks have it */
+    if (dev_null >= 0)
+        (void)close(dev_null); /* the tasks have their copies */
     attach_close_task_streams(&a->attach);
     if (a->spec->attach_socket && !a->spec->job.attached && !a->attach.path)
-        a->listen_at_us = boot_us() + DOOR_US;
+        a->listen_at_us = boot_us() + LISTEN_DELAY_US;
     KILLPOINT(SUPERVISE_LETGO);
 }
 
@@ -459,11 +462,11 @@ static int spawn_tasks(struct attempt *a, struct err *e)
                                      .start_ticks = jobdir_start_ticks(t->process.pid) };
     }
     for (size_t i = own_tasks(a->spec); i < a->spec->task_count; i++)
-        a->started.tasks[i].process = a->started.tasks[0].process; /* its script is all there is */
+        a->started.tasks[i].process = a->started.tasks[0].process; /* only the script is running */
     return 0;
 }
 
-/* ---- beginning and end -------------------------------------------------- */
+/* ---- start and finish -------------------------------------------------- */
 
 static void fill_started(struct attempt *a)
 {
@@ -483,7 +486,7 @@ static int listen_early(struct attempt *a, struct err *e)
 {
     const struct jobdir_spec *s = a->spec;
     if (!s->job.attached && s->job.srun_tasks && s->attach_socket) {
-        open_door(a);
+        open_attach_socket(a);
         return 0;
     }
     if (!s->job.attached)
@@ -502,11 +505,11 @@ static int run_prolog(struct attempt *a, struct err *e)
     if (r == -ECANCELED)
         a->stop = jobdir_read_stop(a->dir, NULL);
     else if (r < 0)
-        (void)snprintf(a->prolog, sizeof a->prolog, "%s", e->text); /* cut when too long */
+        (void)snprintf(a->prolog, sizeof a->prolog, "%s", e->text); /* may be truncated */
     return r;
 }
 
-/* Nothing of the job lives, and its end is not told yet. */
+/* Runs after all processes have exited and before `exit` is written. */
 static void run_epilog(const struct attempt *a, struct jobdir_exit *x)
 {
     struct err e = ERR_INIT;
@@ -514,11 +517,11 @@ static void run_epilog(const struct attempt *a, struct jobdir_exit *x)
     memcpy(x->prolog, a->prolog, sizeof x->prolog);
     if (!h.program || hook_run(&h, a->spec, &e) == 0)
         return;
-    (void)snprintf(x->epilog, sizeof x->epilog, "%s", e.text); /* cut when too long */
+    (void)snprintf(x->epilog, sizeof x->epilog, "%s", e.text); /* may be truncated */
     log_line(LOG_ERROR, "%s", e.text);
 }
 
-/* Without cgroups what opens it could not be told from what the job leaves behind. */
+/* Requires cgroups: otherwise the PAM helper would look like a leftover process of the job. */
 static int open_session(struct attempt *a, struct err *e)
 {
     if (a->spec->pam && a->tree.cgroup.kind == CGROUP_NONE)
@@ -553,7 +556,7 @@ static int begin(struct attempt *a, struct err *e)
     if (r < 0)
         return r;
     KILLPOINT(SUPERVISE_HELD);
-    /* Without its client nothing is let go, and that does not outlive the machine. */
+    /* An attached job needs no sync: it waits for its client, which a reboot would end. */
     r = jobdir_write_started(a->dir, &a->started, !s->job.attached, e);
     KILLPOINT(SUPERVISE_STARTED);
     if (r == 0 && !s->job.attached)
@@ -568,38 +571,39 @@ static void fill_exit(struct attempt *a, struct jobdir_exit *x)
     x->task_count = a->spec->task_count;
     for (unsigned i = 0; i < a->spec->task_count; i++) {
         struct attempt_task *t = &a->tasks[i];
-        (void)tree_usage(&a->tree, i, &t->exit); /* once more: what outlived the task counts */
+        (void)tree_usage(&a->tree, i, &t->exit); /* again, to include processes that outlived it */
         t->exit.task = (int)i;
-        if (a->trouble_kind == EXIT_NOT_STARTED || a->trouble_kind == EXIT_CANCELLED)
-            t->exit.kind = a->trouble_kind;
+        if (a->failure_kind == EXIT_NOT_STARTED || a->failure_kind == EXIT_CANCELLED)
+            t->exit.kind = a->failure_kind;
         else if (t->running)
             t->exit.kind = EXIT_LOST;
-        else if (i >= own_tasks(a->spec)) /* whatever srun ran there, its own end told of */
+        else if (i >= own_tasks(a->spec)) /* srun reported the status of its steps */
             t->exit.kind = EXIT_CODE;
         x->tasks[i] = t->exit;
     }
     exit_status_of_job(x->tasks, x->task_count, a->first_failed, a->stop, &x->job);
-    if (a->trouble_kind != EXIT_NONE) {
-        x->job.kind = a->trouble_kind;
+    if (a->failure_kind != EXIT_NONE) {
+        x->job.kind = a->failure_kind;
         x->job.value = 0;
-        (void)snprintf(x->job.text, sizeof x->job.text, "%s", a->trouble); /* cut when too long */
+        (void)snprintf(x->job.text, sizeof x->job.text, "%s", a->failure); /* may be truncated */
     }
     x->later = a->later;
     x->job.ended_boot_us = now.boot_us;
     x->job.ended_wall_us = now.wall_us;
 }
 
-/* A disk that is full now need not stay so, and this file is all that tells how it ended. */
+/* Retries forever: a full disk may recover, and this file is the only record of the result. */
 static int write_exit(struct attempt *a, const struct jobdir_exit *x, bool ran, struct err *e)
 {
-    bool first = !ran || a->spec->job.attached; /* else `started` is on it */
-    for (bool told = false;; told = true) {
+    bool first = !ran || a->spec->job.attached; /* otherwise `started` synced the directory */
+    for (bool logged = false;; logged = true) {
         int r = jobdir_write_exit(a->dir, x, first, e);
         if (r == 0 || !ran || r == -ENOENT)
             return r;
-        if (!told)
-            log_line(LOG_ERROR, "%s; trying again every %d s", e->text, WRITE_AGAIN_S);
-        (void)nanosleep(&(struct timespec){ .tv_sec = WRITE_AGAIN_S }, NULL); /* short is fine */
+        if (!logged)
+            log_line(LOG_ERROR, "%s; trying again every %d s", e->text, WRITE_RETRY_S);
+        /* may be interrupted */
+        (void)nanosleep(&(struct timespec){ .tv_sec = WRITE_RETRY_S }, NULL);
     }
 }
 
@@ -608,11 +612,11 @@ static void remove_leftovers(const struct attempt *a)
     struct shm_cleanup l = {
         .shm = "/dev/shm", .proc = "/proc", .uid = a->spec->uid, .since_wall_us = a->started.wall_us
     };
-    if (!a->spec->remove_shm || l.uid == 0 || l.uid == geteuid() || a->trouble_kind == EXIT_LOST)
+    if (!a->spec->remove_shm || l.uid == 0 || l.uid == geteuid() || a->failure_kind == EXIT_LOST)
         return;
     unsigned n = shm_cleanup_run(&l);
     if (n)
-        log_line(LOG_NOTE, "removed %u pieces of shared memory that were left", n);
+        log_line(LOG_NOTE, "removed %u leftover shared memory objects", n);
 }
 
 static int finish(struct attempt *a, bool ran, struct err *e)
@@ -620,7 +624,7 @@ static int finish(struct attempt *a, bool ran, struct err *e)
     struct jobdir_exit x = { .tasks = NULL };
     fill_exit(a, &x);
     KILLPOINT(SUPERVISE_OVER);
-    if (ran && a->spec->job.container.image && a->trouble_kind != EXIT_LOST)
+    if (ran && a->spec->job.container.image && a->failure_kind != EXIT_LOST)
         container_remove(a->spec, &a->tree);
     if (a->gpus_limited)
         a->tree.kept = gpu_memory_limits_clear(a->spec, &a->tree.cgroup) < 0;
@@ -634,14 +638,14 @@ static int finish(struct attempt *a, bool ran, struct err *e)
     if (a->attach.path)
         attach_end(&a->attach, &x.job);
     jobdir_exit_done(&x);
-    tree_close(&a->tree); /* the next one on that slice does not wait for it */
+    tree_close(&a->tree); /* last, so that the next job does not wait for it */
     return r;
 }
 
-/* Something could not be had before `started`: whatever is held ends unused. */
+/* Handles a failure before `started`: kills and reaps the held tasks. */
 static void abandon(struct attempt *a, const struct err *e)
 {
-    drop_held(a, a->stop == JOBDIR_STOP_NONE ? EXIT_NOT_STARTED : EXIT_CANCELLED, e->text);
+    abort_held_tasks(a, a->stop == JOBDIR_STOP_NONE ? EXIT_NOT_STARTED : EXIT_CANCELLED, e->text);
     tree_signal(&a->tree, SIGKILL);
     while (a->running > 0 && wait4(-1, NULL, 0, NULL) > 0)
         a->running--;

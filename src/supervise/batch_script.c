@@ -9,13 +9,13 @@
 #include "base/strv.h"
 
 #define BLANK " \t"
-#define HEAD_MAX 255 /* of a first line, which is all that the kernel reads of it */
+#define SHEBANG_MAX 255 /* the kernel's limit for a "#!" line */
 
-/* "#!/usr/bin/env -S bash -e": "/usr/bin/env" and "-S bash -e". False: the kernel runs no such. */
-static bool read_head(const char *text, char **ret_program, char **ret_argument)
+/* Splits "#!/usr/bin/env -S bash -e" into "/usr/bin/env" and "-S bash -e". False if invalid. */
+static bool parse_shebang(const char *text, char **ret_program, char **ret_argument)
 {
     size_t len = strcspn(text, "\n");
-    if (!text_starts(text, "#!") || len > HEAD_MAX)
+    if (!text_starts(text, "#!") || len > SHEBANG_MAX)
         return false;
     const char *end = text + len;
     const char *program = text + 2 + strspn(text + 2, BLANK);
@@ -35,7 +35,7 @@ static bool is_shell(const char *word, size_t len)
     return len >= 2 && memcmp(word + len - 2, "sh", 2) == 0;
 }
 
-/* Any word of the first line: env has the shell behind its options. */
+/* Checks every word of the first line, since the shell may follow env and its options. */
 static bool names_shell(const char *text)
 {
     const char *end = text + strcspn(text, "\n");
@@ -49,15 +49,15 @@ static bool names_shell(const char *text)
     return false;
 }
 
-static bool has_any(const char *text, const char *const words[], size_t count)
+static bool has_any(const char *text, const char *const list[], size_t count)
 {
     for (size_t i = 0; i < count; i++)
-        if (strstr(text, words[i]))
+        if (strstr(text, list[i]))
             return true;
     return false;
 }
 
-#define HAS_ANY(text, words) has_any(text, words, sizeof(words) / sizeof *(words))
+#define HAS_ANY(text, list) has_any(text, list, sizeof(list) / sizeof *(list))
 
 enum script_path_need script_classify(const char *text)
 {
@@ -65,13 +65,13 @@ enum script_path_need script_classify(const char *text)
     static const char *const dirs[] = { "dirname", "realpath",    "readlink", "${0%",
                                         "${0:",    "BASH_SOURCE", ".sh.file", "%x" };
     if (!names_shell(text))
-        return SCRIPT_NEEDS_DIR; /* Python and others look there for modules without being told */
+        return SCRIPT_NEEDS_DIR; /* Python and others implicitly load modules from there */
     if (!HAS_ANY(text, names))
         return SCRIPT_NEEDS_NO_PATH;
     return HAS_ANY(text, dirs) ? SCRIPT_NEEDS_DIR : SCRIPT_NEEDS_NAME;
 }
 
-static char *own_path(const struct job_spec *job)
+static char *script_path(const struct job_spec *job)
 {
     const char *name = job->argv[0];
     while (text_starts(name, "./"))
@@ -81,11 +81,11 @@ static char *own_path(const struct job_spec *job)
     return text_fmt("%s/%s", job->submit_dir ? job->submit_dir : job->cwd, name);
 }
 
-static bool has_text(const char *path, const char *text)
+static bool file_equals(const char *path, const char *text)
 {
     struct stat st;
     size_t len = strlen(text), at = 0;
-    /* A pipe of that name would block. */
+    /* O_NONBLOCK, in case it is now a FIFO. */
     auto_close int fd = open(path, O_RDONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
     if (fd < 0 || fstat(fd, &st) < 0 || !S_ISREG(st.st_mode) || (size_t)st.st_size != len)
         return false;
@@ -105,23 +105,23 @@ char **script_file_argv(const struct job_spec *job, char **ret_warning)
     auto_free char *argument = NULL;
     enum script_path_need needs = script_classify(job->script);
     *ret_warning = NULL;
-    if (needs == SCRIPT_NEEDS_NO_PATH || !read_head(job->script, &program, &argument))
+    if (needs == SCRIPT_NEEDS_NO_PATH || !parse_shebang(job->script, &program, &argument))
         return NULL;
-    auto_free char *path = own_path(job);
-    if (!has_text(path, job->script)) {
+    auto_free char *path = script_path(job);
+    if (!file_equals(path, job->script)) {
         if (needs == SCRIPT_NEEDS_DIR)
             *ret_warning =
-                text_fmt("%s was changed or removed after it was submitted. The submitted text "
-                         "runs, and cannot find by its own name what lies beside the file.",
+                text_fmt("%s was changed or removed after it was submitted. Running the submitted "
+                         "copy, which cannot find files relative to its own path.",
                          path);
         return NULL;
     }
-    char **words = NULL;
-    strv_add(&words, program);
+    char **list = NULL;
+    strv_add(&list, program);
     if (argument)
-        strv_add(&words, argument);
-    strv_add(&words, path);
+        strv_add(&list, argument);
+    strv_add(&list, path);
     for (char **a = job->argv + 1; *a; a++)
-        strv_add(&words, *a);
-    return words;
+        strv_add(&list, *a);
+    return list;
 }

@@ -1,16 +1,15 @@
 /*
- * batch_script.h - under which name a submitted script runs.
+ * batch_script.h - decides whether a batch script runs from its file or from the submitted copy.
  *
- * A script's text goes along with its job and runs from memory, so that the
- * file may be edited meanwhile. But a script that looks for what lies beside it
- * (`cd "$(dirname "$0")"`, Python's imports) has to run from its file. It does,
- * as long as the file still has that text. Shells read on while they run, and an
- * edited file would confuse them: a shell script runs from its file only when it
- * asks for its own name.
+ * A script's text is submitted with the job and normally runs from memory, so the file may be
+ * edited in the meantime. A script that looks for neighbouring files (`cd "$(dirname "$0")"`,
+ * Python imports) needs its real path, and runs from the file if that is unchanged. Shells read
+ * their script incrementally, which makes later edits dangerous, so a shell script runs from its
+ * file only if it refers to its own name.
  *
- *     char **words = script_file_argv(&spec->job, &warning);
- *     if (words)
- *         execve(words[0], words, env);
+ *     char **argv = script_file_argv(&spec->job, &warning);
+ *     if (argv)
+ *         execve(argv[0], argv, env);
  */
 #ifndef DIVVY_SUPERVISE_BATCH_SCRIPT_H
 #define DIVVY_SUPERVISE_BATCH_SCRIPT_H
@@ -18,20 +17,19 @@
 #include "core/job/job.h"
 
 enum script_path_need {
-    SCRIPT_NEEDS_NO_PATH = 0, /* it does not ask where it lies */
+    SCRIPT_NEEDS_NO_PATH = 0, /* it does not use its own path */
     SCRIPT_NEEDS_NAME,        /* a shell script that uses its own name, as in `echo "usage: $0"` */
-    SCRIPT_NEEDS_DIR,         /* it may look for its folder */
+    SCRIPT_NEEDS_DIR,         /* it may look for files in its directory */
 };
 
-/* What a text that begins with "#!" needs. Pure. */
+/* Classifies a script that starts with "#!". Pure. */
 enum script_path_need script_classify(const char *text);
 
 /*
- * The command that runs the job's script from its file: the interpreter and its
- * one argument, as the kernel reads them, the file's whole path, and the job's
- * arguments. NULL: the text in memory is to be run; then *ret_warning, where it
- * is not NULL, says what will be missed. The caller frees both. To be asked as
- * the job's user: reads the file.
+ * Returns the command that runs the job's script from its file: the interpreter and its optional
+ * argument, as the kernel parses them, the absolute path, and the job's arguments. Returns NULL if
+ * the submitted copy should run; `*ret_warning` is then a warning for the user, or NULL. The caller
+ * frees both. Reads the file, so call it as the job's user.
  */
 char **script_file_argv(const struct job_spec *job, char **ret_warning);
 

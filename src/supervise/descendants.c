@@ -41,7 +41,7 @@ static bool is_below(const struct family *f, pid_t parent, pid_t top)
     return false;
 }
 
-/* Pids are in no order of birth, so the walk is repeated until it finds no more. */
+/* PIDs are not in creation order, so repeat until no more descendants are found. */
 static void mark(struct family *f, pid_t top)
 {
     for (bool more = true; more;) {

@@ -1,8 +1,8 @@
 /*
- * descendants.h - the processes below this one, by their parents.
+ * descendants.h - lists the descendants of a process, from the parent PIDs in /proc.
  *
- * A subreaper's descendants stay its descendants, whatever they fork: that is
- * how a tree is known where there is no cgroup.
+ * Orphans are reparented to a subreaper, so they remain its descendants. This is how a job's
+ * processes are tracked without cgroups.
  */
 #ifndef DIVVY_SUPERVISE_DESCENDANTS_H
 #define DIVVY_SUPERVISE_DESCENDANTS_H
@@ -11,7 +11,7 @@
 
 #include "base/err.h"
 
-/* Calls `each` for all of them. Returns how many. One that forks meanwhile may be missed. */
+/* Calls `each` for every descendant and returns their number. May miss a concurrent fork. */
 typedef void (*descendants_fn)(void *user, pid_t pid);
 int descendants_each(pid_t top, descendants_fn each, void *user, struct err *e);
 

@@ -9,7 +9,7 @@ static void set(struct job_exit *x, enum exit_kind kind, int value, const char *
 {
     x->kind = kind;
     x->value = value;
-    (void)snprintf(x->text, sizeof x->text, "%s", text); /* ours, and short */
+    (void)snprintf(x->text, sizeof x->text, "%s", text); /* the constants below fit */
 }
 
 static void set_stopped(struct job_exit *x, enum jobdir_stop stopped, int signal)

@@ -11,11 +11,11 @@
 #include "base/subprocess.h"
 #include "base/strv.h"
 
-/* It loads the driver, which takes seconds where that sleeps; one that hangs is not waited for. */
+/* Timeout for the helper. Loading an idle driver can take several seconds. */
 #define LIMIT_US (20 * CLOCK_SECOND)
-#define SAID_BYTES 1024
+#define OUTPUT_BYTES 1024
 
-/* "UUID BYTES CGROUP" for each card of a task; all 0 to clear them. */
+/* Appends "UUID BYTES CGROUP" for each shared GPU of a task; BYTES is 0 with `clear`. */
 static void add_lines(struct text *t, const struct jobdir_limits *l, const char *cgroup, bool clear)
 {
     for (size_t i = 0; l->gpus && l->gpus[i]; i++) {
@@ -38,18 +38,17 @@ static int run_limiter(const struct jobdir_spec *s, const char *lines, struct er
 {
     AUTO(subprocess_result) struct subprocess_result end = SUBPROCESS_RESULT_INIT;
     auto_free char *what = text_fmt("memory:%s", lines);
-    char **words = NULL;
+    char **args = NULL;
     for (size_t i = 0; s->limiter[i]; i++)
-        strv_add(&words, s->limiter[i]);
-    strv_add(&words, "--child");
-    strv_add(&words, what);
+        strv_add(&args, s->limiter[i]);
+    strv_add(&args, "--child");
+    strv_add(&args, what);
     struct subprocess r = {
-        .argv = words, .limit_us = LIMIT_US, .keep_bytes = SAID_BYTES, .tied = true, .swept = true
+        .argv = args, .limit_us = LIMIT_US, .keep_bytes = OUTPUT_BYTES, .tied = true, .swept = true
     };
     int code = subprocess_run(&r, &end, e);
-    strv_free(words);
-    return code < 0 ? code
-                    : subprocess_check_result(&end, "the program that limits memory of cards", e);
+    strv_free(args);
+    return code < 0 ? code : subprocess_check_result(&end, "the GPU memory limit helper", e);
 }
 
 static int limit(const struct jobdir_spec *s, const struct cgroup *c, bool clear, struct err *e)
@@ -80,7 +79,7 @@ bool gpu_memory_limits_set(const struct jobdir_spec *s, const struct cgroup *c,
     if (!are_wanted(s) || c->kind == CGROUP_NONE)
         return false;
     int r = limit(s, c, false, &e);
-    if (r < 0) /* whoever watches the card does it without */
+    if (r < 0) /* divvyd enforces the limit instead */
         log_line(LOG_WARN, "%s", e.text);
     for (size_t i = 0; i < s->task_count; i++)
         ret->tasks[i].gpus_enforced = r == 0 && s->tasks[i].limits.gpus;
@@ -96,5 +95,5 @@ void gpu_memory_limits_clear_old(const struct jobdir_spec *s)
     auto_free char *name = text_fmt("%" PRIu64 ".%" PRIu32, s->job_id, s->attempt);
     cgroup_host_detect(NULL, NULL, &host);
     if (cgroup_open(&host, s->cgroup_root, name, &c, NULL) == 0 && c.tasks)
-        (void)gpu_memory_limits_clear(s, &c); /* it is told, and goes on without */
+        (void)gpu_memory_limits_clear(s, &c); /* it logs any failure */
 }

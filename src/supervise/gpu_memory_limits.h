@@ -1,12 +1,12 @@
 /*
- * gpu_memory_limits.h - the driver holds a task to its part of a card that others share.
+ * gpu_memory_limits.h - driver-enforced memory limits for tasks on shared GPUs.
  *
- * Drivers from 615 on limit how much of a card's memory the processes of a cgroup have. The
- * limit is set before the first process is there, and taken away before the cgroup goes: later
- * nobody could, and the card would miss that memory until the machine is rebooted.
+ * Drivers from R615 can limit the GPU memory of a cgroup. The limit is set before the first process
+ * starts and removed before the cgroup is. After that it could not be removed, and the memory would
+ * be unavailable until a reboot.
  *
- * The driver's library is never loaded here, where it could hang: the `limiter` of the spec is
- * run for it, which is divvyd (host/driver/memory_limit.h).
+ * The supervisor never loads NVML, which could hang. It runs the spec's `limiter`, which is divvyd
+ * (host/driver/memory_limit.h).
  */
 #ifndef DIVVY_SUPERVISE_GPU_MEMORY_LIMITS_H
 #define DIVVY_SUPERVISE_GPU_MEMORY_LIMITS_H
@@ -15,16 +15,16 @@
 #include "host/jobdir/jobdir.h"
 
 /*
- * Of the cgroup that a supervisor left which was killed, and that is about to be removed: by the
- * next one, if it had not written `started`, or by the service manager with the job's unit.
+ * Clears the limits of a cgroup left by a killed supervisor. Call it before that cgroup is removed,
+ * whether by the next supervisor or by the service manager with the job's unit.
  */
 void gpu_memory_limits_clear_old(const struct jobdir_spec *s);
 
-/* Sets what the tasks want of it. True: they may be there, and have to be cleared. */
+/* Sets the tasks' limits. Returns true if any may now be set and must be cleared later. */
 bool gpu_memory_limits_set(const struct jobdir_spec *s, const struct cgroup *c,
                            struct jobdir_started *ret);
 
-/* Nothing of the job lives. Negative, and said: some may be left, and the cgroup has to stay. */
+/* Clears them after all processes have exited. On failure, which is logged, keep the cgroup. */
 int gpu_memory_limits_clear(const struct jobdir_spec *s, const struct cgroup *c);
 
 #endif

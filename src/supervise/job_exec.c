@@ -10,7 +10,7 @@
 #include "base/strv.h"
 #include "supervise/exit_status.h"
 
-static struct job_exec *free_place(struct job_execs *v)
+static struct job_exec *find_free_slot(struct job_execs *v)
 {
     for (size_t i = 0; i < v->count; i++)
         if (v->all[i].process.pid == 0)
@@ -29,19 +29,19 @@ static unsigned steps_in(const struct job_execs *v, unsigned task)
     return n;
 }
 
-/* The task that it wishes, or the next one with fewer steps. */
-static unsigned choose_task(const struct job_execs *v, unsigned wish, unsigned tasks)
+/* Chooses the task with the fewest steps, searching from the preferred one. */
+static unsigned choose_task(const struct job_execs *v, unsigned preferred, unsigned tasks)
 {
-    unsigned best = wish;
+    unsigned best = preferred;
     for (unsigned i = 1; i < tasks; i++) {
-        unsigned task = (wish + i) % tasks;
+        unsigned task = (preferred + i) % tasks;
         if (steps_in(v, task) < steps_in(v, best))
             best = task;
     }
     return best;
 }
 
-static bool lives(pid_t pid)
+static bool is_alive(pid_t pid)
 {
     return kill(pid, 0) == 0 || errno == EPERM;
 }
@@ -55,7 +55,7 @@ static const char *variable(char *const *env, const char *name)
     return NULL;
 }
 
-static uint32_t count_words(const char *words)
+static uint32_t count_items(const char *words)
 {
     uint32_t n = words && *words ? 1 : 0;
     for (const char *p = words; p && *p; p++)
@@ -64,38 +64,41 @@ static uint32_t count_words(const char *words)
 }
 
 /*
- * Where its step is to have cards of its own. Only a job with one task has several in one place.
- * -EAGAIN, -EINVAL.
+ * Allocates GPUs to the step if it requests some. This applies only to single-task jobs, where one
+ * task holds several GPUs. -EAGAIN, -EINVAL.
  */
-static int take_gpus(struct job_execs *v, const struct jobdir_spec *spec,
-                     const struct attach_exec_request *visit, struct err *e)
+static int allocate_step_gpus(struct job_execs *v, const struct jobdir_spec *spec,
+                              const struct attach_exec_request *request, struct err *e)
 {
-    if (!visit->gpus.all || visit->here || spec->task_count != 1)
+    if (!request->gpus.all || request->exact_task || spec->task_count != 1)
         return 0;
-    uint32_t there = count_words(variable(spec->tasks[0].env, "NVIDIA_VISIBLE_DEVICES"));
-    return steps_allocate_gpus(&v->steps, steps_of(&v->steps, visit->pid), visit->gpus.all, there,
-                               !visit->alone, e);
+    uint32_t available = count_items(variable(spec->tasks[0].env, "NVIDIA_VISIBLE_DEVICES"));
+    return steps_allocate_gpus(&v->steps, steps_of(&v->steps, request->pid), request->gpus.all,
+                               available, !request->exclusive, e);
 }
 
-/* NULL: it may begin now. Two half-begun steps could wait for each other for ever. */
+/*
+ * Returns why the process must wait, or NULL. Steps start one at a time, since two partly started
+ * ones could deadlock.
+ */
 static const char *why_not_yet(struct job_execs *v, const struct jobdir_spec *spec,
-                               struct attach_exec_request *visit)
+                               struct attach_exec_request *request)
 {
     unsigned tasks = (unsigned)spec->task_count;
-    if (visit->here) /* who started it may be waiting for it */
+    if (request->exact_task) /* its parent step may be waiting for it */
         return NULL;
-    if (v->beginning && v->beginning != visit->pid && lives(v->beginning))
+    if (v->beginning && v->beginning != request->pid && is_alive(v->beginning))
         return "another step of this job is starting right now";
-    visit->task = choose_task(v, visit->task, tasks);
-    if (visit->alone && tasks > 1 && steps_in(v, visit->task) > 0) {
-        v->beginning = visit->goes_on ? visit->pid : 0;
+    request->task = choose_task(v, request->task, tasks);
+    if (request->exclusive && tasks > 1 && steps_in(v, request->task) > 0) {
+        v->beginning = request->step_continues ? request->pid : 0;
         return "every slice of this job already has a running step";
     }
-    v->beginning = visit->goes_on ? visit->pid : 0;
+    v->beginning = request->step_continues ? request->pid : 0;
     return NULL;
 }
 
-/* The terminal is the visitor's, so is what it can do. */
+/* Replaces TERM with the client's, since the command uses the client's terminal. */
 static char **with_term(char *const *env, const char *term)
 {
     char **all = NULL;
@@ -115,7 +118,9 @@ static void add(char ***env, const char *name, const char *value)
     strv_add(env, entry);
 }
 
-/* What names its cards one by one, and by which name the step is told of it. */
+/*
+ * Narrows the job's GPU lists to the step's GPUs. Each pair is the job's and the step's variable.
+ */
 static void add_gpus(char *const *env, const struct job_step *own, const struct attach_gpus *c,
                      char ***ret)
 {
@@ -131,20 +136,20 @@ static void add_gpus(char *const *env, const struct job_step *own, const struct 
     }
 }
 
-/* Which slice or cards it has: what else the job was told of Slurm is for srun to say anew. */
-static char **step_env(const struct jobdir_spec *spec, const struct attach_exec_request *visit,
+/* The step's device variables and ID. srun sets the other SLURM_ variables itself. */
+static char **step_env(const struct jobdir_spec *spec, const struct attach_exec_request *request,
                        const struct job_step *own)
 {
     char **all = NULL;
-    char *const *env = spec->tasks[visit->task].env;
+    char *const *env = spec->tasks[request->task].env;
     const char *gpus = variable(env, "SLURM_JOB_GPUS");
     auto_free char *number = text_fmt("%" PRIu32, own->number);
     for (size_t i = 0; spec->task_count > 1 && env && env[i]; i++)
         if (!text_starts(env[i], "SLURM_") && !text_starts(env[i], "PATH="))
             strv_add(&all, env[i]);
-    if (own->gpu_count && !visit->here)
-        add_gpus(env, own, &visit->gpus, &all);
-    else if (gpus && !visit->here)
+    if (own->gpu_count && !request->exact_task)
+        add_gpus(env, own, &request->gpus, &all);
+    else if (gpus && !request->exact_task)
         add(&all, "SLURM_STEP_GPUS", gpus);
     add(&all, "SLURM_STEP_ID", number);
     add(&all, "SLURM_STEPID", number);
@@ -152,38 +157,38 @@ static char **step_env(const struct jobdir_spec *spec, const struct attach_exec_
 }
 
 static struct jobdir_task *tasks_of_step(const struct jobdir_spec *spec,
-                                         const struct attach_exec_request *visit,
+                                         const struct attach_exec_request *request,
                                          const struct job_step *own)
 {
     struct jobdir_task *tasks = mem_new(spec->task_count * sizeof *tasks);
     memcpy(tasks, spec->tasks, spec->task_count * sizeof *tasks);
-    tasks[visit->task].env = step_env(spec, visit, own);
+    tasks[request->task].env = step_env(spec, request, own);
     return tasks;
 }
 
-/* The job's spec with another command; what is not replaced is borrowed. */
+/* Spawns the command with a shallow copy of the job's spec. */
 static int start(struct job_exec *w, const struct jobdir_spec *spec, const struct session *session,
-                 const struct cgroup *cgroup, const struct attach_exec_request *visit,
+                 const struct cgroup *cgroup, const struct attach_exec_request *request,
                  const struct job_step *own_step, struct err *e)
 {
     struct jobdir_spec own = *spec;
     struct payload p = {
-        .spec = &own, .task = visit->task, .session = session, .cgroup = cgroup, .inside = true
+        .spec = &own, .task = request->task, .session = session, .cgroup = cgroup, .inside = true
     };
     int streams[3];
-    own.job.argv = visit->argv;
-    own.job.env = visit->step ? strv_copy(visit->env) : with_term(spec->job.env, visit->term);
-    if (visit->step) {
-        own.job.cwd = visit->cwd;
-        own.tasks = tasks_of_step(spec, visit, own_step);
+    own.job.argv = request->argv;
+    own.job.env = request->step ? strv_copy(request->env) : with_term(spec->job.env, request->term);
+    if (request->step) {
+        own.job.cwd = request->cwd;
+        own.tasks = tasks_of_step(spec, request, own_step);
     }
     own.job.script = NULL;
     own.job.pty = w->attach.pty;
-    own.job.attached = true; /* streams come with the release */
+    own.job.attached = true; /* payload_release passes the streams */
     int r = payload_spawn(&p, &w->process, e);
     strv_free(own.job.env);
-    if (visit->step) {
-        strv_free(own.tasks[visit->task].env);
+    if (request->step) {
+        strv_free(own.tasks[request->task].env);
         free(own.tasks);
     }
     if (r < 0)
@@ -198,20 +203,21 @@ void job_execs_start(struct job_execs *v, const struct jobdir_spec *spec,
                      const struct cgroup *cgroup, struct attach *from)
 {
     struct err e = ERR_INIT;
-    struct attach_exec_request visit;
+    struct attach_exec_request request;
     struct attach attach;
     struct job_step *own = NULL;
     const char *later = NULL;
     int r = 0;
-    if (attach_take_exec_request(from, spec->gid, (unsigned)spec->task_count, &attach, &visit) < 0)
+    if (attach_take_exec_request(from, spec->gid, (unsigned)spec->task_count, &attach, &request) <
+        0)
         return;
-    if (visit.step)
-        r = take_gpus(v, spec, &visit, &e);
-    if (visit.step)
-        later = r == -EAGAIN ? e.text : r < 0 ? NULL : why_not_yet(v, spec, &visit);
-    struct job_exec *w = later || r < 0 ? NULL : free_place(v);
-    if (visit.step && w)
-        own = steps_of(&v->steps, visit.pid);
+    if (request.step)
+        r = allocate_step_gpus(v, spec, &request, &e);
+    if (request.step)
+        later = r == -EAGAIN ? e.text : r < 0 ? NULL : why_not_yet(v, spec, &request);
+    struct job_exec *w = later || r < 0 ? NULL : find_free_slot(v);
+    if (request.step && w)
+        own = steps_of(&v->steps, request.pid);
     if (r < 0 && !later) {
         attach_refuse(&attach, e.text);
     } else if (later) {
@@ -221,22 +227,22 @@ void job_execs_start(struct job_execs *v, const struct jobdir_spec *spec,
     } else {
         *w = (struct job_exec){ .attach = attach,
                                 .process = PAYLOAD_PROCESS_INIT,
-                                .step = visit.step,
-                                .task = visit.task,
+                                .step = request.step,
+                                .task = request.task,
                                 .number = own ? own->number : 0,
-                                .srun = visit.step ? visit.pid : 0 };
-        if (start(w, spec, v->session, cgroup, &visit, own, &e) < 0) {
+                                .srun = request.step ? request.pid : 0 };
+        if (start(w, spec, v->session, cgroup, &request, own, &e) < 0) {
             log_line(LOG_WARN, "a command could not be run inside the job: %s", e.text);
             attach_refuse(&w->attach, e.text);
             payload_drop(&w->process);
-            w->process.pid = 0; /* one that was made ends by itself */
+            w->process.pid = 0; /* a spawned child exits by itself */
         } else {
             if (own)
                 own->processes++;
-            (void)attach_welcome(&w->attach); /* who left meanwhile is found to be gone */
+            (void)attach_welcome(&w->attach); /* a disconnect is noticed later */
         }
     }
-    attach_exec_request_done(&visit);
+    attach_exec_request_done(&request);
 }
 
 size_t job_execs_fds(const struct job_execs *v, struct pollfd ret[JOB_EXECS_FDS])
@@ -258,9 +264,9 @@ void job_execs_ready(struct job_execs *v, const struct pollfd *fds)
             continue;
         enum attach_event ev = attach_ready(&w->attach, &fds[i * ATTACH_FDS]);
         if (ev == ATTACH_SIGNAL_REQUESTED)
-            (void)kill(-w->process.pid, w->attach.signal); /* it may have ended */
+            (void)kill(-w->process.pid, w->attach.signal); /* it may have exited */
         else if (ev == ATTACH_LOST)
-            (void)kill(-w->process.pid, SIGHUP); /* what goes on all the same ends with the job */
+            (void)kill(-w->process.pid, SIGHUP); /* survivors are killed with the job */
     }
 }
 
@@ -286,14 +292,14 @@ void job_execs_signal_steps(const struct job_execs *v, int sig)
 {
     for (size_t i = 0; i < v->count; i++)
         if (v->all[i].process.pid && v->all[i].step)
-            (void)kill(-v->all[i].process.pid, sig); /* it may have ended */
+            (void)kill(-v->all[i].process.pid, sig); /* it may have exited */
 }
 
 void job_execs_end(const struct job_execs *v)
 {
     for (size_t i = 0; i < v->count; i++)
         if (v->all[i].process.pid && !v->all[i].step)
-            (void)kill(-v->all[i].process.pid, SIGKILL); /* it may have ended */
+            (void)kill(-v->all[i].process.pid, SIGKILL); /* it may have exited */
 }
 
 void job_execs_done(struct job_execs *v)

@@ -1,15 +1,13 @@
 /*
- * job_exec.h - commands that somebody runs inside a job while it runs.
+ * job_exec.h - runs additional commands inside a running job, for `divvy attach` and srun.
  *
- * `divvy attach` asks through the job's socket; each visitor is one more
- * process in the cgroup of a task: under its gate and its limits, with its
- * environment, as its user. It has streams or a terminal of its own. Its end
- * does not touch the job; the end of the job kills it with all the rest.
+ * Requests arrive on the job's attach socket. Each command runs in a task's cgroup, with that
+ * task's device filter, limits, environment and user, and has its own streams or terminal. Its exit
+ * does not affect the job, but it is killed when the job ends.
  *
- * `srun` comes by the same door, a visitor for each process of a step: with a
- * folder and an environment of its own, each in the task that has the fewest
- * steps, so that it has a slice for itself while there is one. In a job with
- * whole cards it may ask for some of them (job_steps.h).
+ * srun sends one request for each process of a step, with its own working directory and
+ * environment. Each goes to the task with the fewest steps, so it has a slice to itself while one
+ * is free. In a job with whole GPUs, a step may request some of them (job_steps.h).
  *
  *     job_execs_start(&v, spec, &cgroup, &listening);  // after ATTACH_EXEC_REQUESTED
  *     … poll job_execs_fds; job_execs_ready(&v, fds) …
@@ -28,39 +26,39 @@
 
 struct job_exec {
     struct attach attach;
-    struct payload_process process; /* pid 0: this place is free */
+    struct payload_process process; /* pid 0: this slot is free */
     bool step;
-    unsigned task;   /* of a step */
-    uint32_t number; /* the same: 0 for the first of the job */
-    pid_t srun;      /* the same: who started it */
+    unsigned task;   /* for a step: the task that it runs in */
+    uint32_t number; /* step ID, from 0 */
+    pid_t srun;      /* the srun that started the step */
 };
 
 struct job_execs {
     const struct session *session; /* of the job; borrowed */
     struct job_exec *all;
     size_t count, alloc; /* at most JOB_EXECS_MAX */
-    pid_t beginning;     /* of whose step some processes have begun and others not; 0: none */
+    pid_t beginning;     /* the srun whose step is partly started; 0: none */
     struct steps steps;
 };
 
-/* Lets the guest of `from` in, or tells him why not. `spec` and `cgroup` are the job's. */
+/* Starts the command pending on `from`, or rejects it. `spec` and `cgroup` are the job's. */
 void job_execs_start(struct job_execs *v, const struct jobdir_spec *spec,
                      const struct cgroup *cgroup, struct attach *from);
 
-/* Returns how many it filled, which job_execs_ready takes back; they may be -1. */
+/* Fills in the descriptors to poll for job_execs_ready and returns their number; some may be -1. */
 size_t job_execs_fds(const struct job_execs *v, struct pollfd ret[JOB_EXECS_FDS]);
 void job_execs_ready(struct job_execs *v, const struct pollfd *fds);
 
-/* True when `pid` was a visitor's: whoever attached is told how it ended. */
+/* If `pid` is one of these commands, sends its exit status to the client and returns true. */
 bool job_execs_reaped(struct job_execs *v, pid_t pid, int status);
 
 /* Signals the processes of all steps. srun does not forward what the supervisor sends it. */
 void job_execs_signal_steps(const struct job_execs *v, int sig);
 
-/* The tasks have ended: kills what `divvy attach` runs. Steps of srun are the job's own, and go on. */
+/* Kills the `divvy attach` commands once the tasks have exited. srun steps keep running. */
 void job_execs_end(const struct job_execs *v);
 
-/* Lets go of all that are left; their processes are not ours to kill. */
+/* Releases all remaining entries, without killing their processes. */
 void job_execs_done(struct job_execs *v);
 
 #endif

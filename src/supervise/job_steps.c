@@ -54,41 +54,42 @@ void steps_process_exited(struct steps *s, pid_t srun)
         own->processes--;
 }
 
-/* How many steps have each card. */
-static uint32_t *count_uses(const struct steps *s, uint32_t there)
+/* Counts the steps that use each GPU. */
+static uint32_t *count_uses(const struct steps *s, uint32_t available)
 {
-    uint32_t *uses = mem_new((there + 1) * sizeof *uses);
+    uint32_t *uses = mem_new((available + 1) * sizeof *uses);
     for (size_t i = 0; i < s->count; i++)
         for (uint32_t k = 0; k < s->all[i].gpu_count; k++)
             uses[s->all[i].gpus[k]]++;
     return uses;
 }
 
-static uint32_t count_of(const uint32_t *uses, uint32_t there, uint32_t most)
+static uint32_t count_of(const uint32_t *uses, uint32_t available, uint32_t most)
 {
     uint32_t n = 0;
-    for (uint32_t i = 0; i < there; i++)
+    for (uint32_t i = 0; i < available; i++)
         n += uses[i] <= most;
     return n;
 }
 
-int steps_allocate_gpus(struct steps *s, struct job_step *own, uint32_t want, uint32_t there,
+int steps_allocate_gpus(struct steps *s, struct job_step *own, uint32_t want, uint32_t available,
                         bool overlap, struct err *e)
 {
     if (own->gpu_count)
         return 0;
-    if (!want || want > there)
+    if (!want || want > available)
         return err_set(e, -EINVAL, "this step asks for %" PRIu32 " GPUs, and the job has %" PRIu32,
-                       want, there);
-    auto_free uint32_t *uses = count_uses(s, there);
-    if (!overlap && count_of(uses, there, 0) < want)
-        return err_set(e, -EAGAIN, "other steps of this job have its GPUs; --overlap shares them");
-    uint32_t most = 0; /* uses of a card that it may have */
-    while (count_of(uses, there, most) < want)
+                       want, available);
+    auto_free uint32_t *uses = count_uses(s, available);
+    if (!overlap && count_of(uses, available, 0) < want)
+        return err_set(e, -EAGAIN,
+                       "other steps of this job are using its GPUs; --overlap shares them");
+    uint32_t most = 0; /* highest use count among the GPUs chosen */
+    while (count_of(uses, available, most) < want)
         most++;
-    uint32_t spare = count_of(uses, there, most) - want; /* of those that are used as much */
+    uint32_t spare = count_of(uses, available, most) - want; /* surplus GPUs with that count */
     own->gpus = mem_new(want * sizeof *own->gpus);
-    for (uint32_t i = there; i-- > 0;) {
+    for (uint32_t i = available; i-- > 0;) {
         if (uses[i] > most)
             continue;
         if (spare && uses[i] == most)
@@ -99,11 +100,11 @@ int steps_allocate_gpus(struct steps *s, struct job_step *own, uint32_t want, ui
     return 0;
 }
 
-char *steps_select_gpus(const char *words, const struct job_step *own, const struct attach_gpus *c)
+char *steps_select_gpus(const char *list, const struct job_step *own, const struct attach_gpus *c)
 {
     AUTO(text) struct text t = TEXT_INIT;
     for (uint32_t i = c->from; i < own->gpu_count && i - c->from < c->count; i++) {
-        const char *word = words;
+        const char *word = list;
         for (uint32_t k = own->gpus[i]; k && *word; k--) {
             word = strchrnul(word, ',');
             word += *word == ',';

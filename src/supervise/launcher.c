@@ -18,14 +18,14 @@
 #define NAME_LAUNCHER "divvy-launcher"
 #define NAME_SUPERVISOR "divvy-supervise"
 
-/* What each child would have to find out for itself. */
-static void learn(void)
+/* Initializes cached values once, instead of in every child. */
+static void warm_caches(void)
 {
     (void)clock_boot_id();
     json_object_seed(0);
 }
 
-/* People look for a job's supervisor by its command line. The words lie one after the other. */
+/* Puts the job directory's name in the command line, for ps. The argv strings are contiguous. */
 static void retitle(char **argv, const char *name)
 {
     char *end = argv[2] + strlen(argv[2]);
@@ -35,7 +35,7 @@ static void retitle(char **argv, const char *name)
     (void)prctl(PR_SET_NAME, NAME_SUPERVISOR);
 }
 
-/* 1: a name, as long as a folder's may be. 0: nobody is there any more. */
+/* Receives a job directory name. Returns 1, or 0 once divvyd has closed the socket. */
 static int next_name(char *ret, size_t size)
 {
     for (;;) {
@@ -51,23 +51,23 @@ static int next_name(char *ret, size_t size)
 
 int launcher_run(char **argv, char *ret_name, size_t size, struct err *e)
 {
-    auto_close int nothing = open("/dev/null", O_RDONLY | O_CLOEXEC);
-    if (nothing < 0)
+    auto_close int dev_null = open("/dev/null", O_RDONLY | O_CLOEXEC);
+    if (dev_null < 0)
         return err_sys(e, "cannot open /dev/null");
     (void)prctl(PR_SET_NAME, NAME_LAUNCHER);
     (void)signal(SIGCHLD, SIG_IGN); /* the kernel reaps them */
-    learn();
+    warm_caches();
     while (next_name(ret_name, size)) {
         KILLPOINT(LAUNCHER_ASKED);
         pid_t pid = fork();
         if (pid == 0) {
-            (void)dup2(nothing, STDIN_FILENO); /* divvyd learns at once when the launcher dies */
+            (void)dup2(dev_null, STDIN_FILENO); /* so that divvyd notices the launcher's death */
             (void)signal(SIGCHLD, SIG_DFL);
             retitle(argv, ret_name);
             return 1;
         }
-        if (pid < 0) /* divvyd looks at the folder again, and asks again */
-            log_line(LOG_ERROR, "%s: cannot make a process: %s", ret_name, strerror(errno));
+        if (pid < 0) /* divvyd checks the directory and retries */
+            log_line(LOG_ERROR, "%s: cannot fork: %s", ret_name, strerror(errno));
         KILLPOINT(LAUNCHER_FORKED);
     }
     return 0;

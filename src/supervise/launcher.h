@@ -1,16 +1,13 @@
 /*
- * launcher.h - one process that makes a supervisor of each attempt by fork.
+ * launcher.h - fork server that starts a supervisor for each attempt.
  *
- * To exec a program costs more than all that its first milliseconds do, and
- * it costs that again for each of a thousand short jobs. divvyd runs one
- * launcher, `divvy-supervise --launcher JOBS`, and asks it for each attempt by
- * the name of its folder, one packet each, on standard input. Nothing is
- * answered: the job folder tells, as it does of a supervisor that was exec'd. No
- * program is started, so base/subprocess.h has no part in it.
+ * An exec costs more than the rest of a supervisor's startup, which matters for thousands of short
+ * jobs. divvyd therefore runs one `divvy-supervise --launcher JOBS` and sends it each job
+ * directory's name as a packet on stdin. There is no reply: the job directory shows the outcome, as
+ * for any supervisor. No program is executed, so base/subprocess.h is not used.
  *
- * It holds nothing that matters. Killed at any instruction it leaves behind
- * supervisors that live on, and folders without one, for which divvyd asks the
- * next launcher once more. When divvyd ends, so does it.
+ * The launcher has no state. If it is killed, its supervisors keep running, and divvyd sends the
+ * attempts that have none to the next launcher. It exits when divvyd does.
  */
 #ifndef DIVVY_SUPERVISE_LAUNCHER_H
 #define DIVVY_SUPERVISE_LAUNCHER_H
@@ -20,10 +17,9 @@
 #include "base/err.h"
 
 /*
- * Serves standard input. Returns more than once: 1 in each child, with the
- * folder's name and the command line changed to it, and everything else as
- * after an exec by divvyd; 0 in the launcher, when nobody can ask any more.
- * `argv` is main's own.
+ * Serves requests on stdin. Like fork, it returns more than once. Each child returns 1, with the
+ * directory's name in `ret_name` and in its command line, and otherwise in the state of a newly
+ * executed supervisor. The launcher returns 0 at EOF. `argv` must be that of main.
  */
 int launcher_run(char **argv, char *ret_name, size_t size, struct err *e);
 

@@ -19,11 +19,11 @@ enum {
     FD_TREE,
     FD_OOM,
     FD_ATTACH,
-    FD_VISITS = FD_ATTACH + ATTACH_FDS,
-    FD_COUNT = FD_VISITS + JOB_EXECS_FDS
+    FD_EXECS = FD_ATTACH + ATTACH_FDS,
+    FD_COUNT = FD_EXECS + JOB_EXECS_FDS
 };
 
-#define LOOK_MS 1000 /* so often for `stop`, where the kernel does not tell (no CONFIG_DNOTIFY) */
+#define POLL_MS 1000 /* directory polling interval without CONFIG_DNOTIFY */
 
 void loop_signals(sigset_t *ret)
 {
@@ -43,9 +43,8 @@ static int open_signals(struct err *e)
 }
 
 /*
- * SIGIO for every change. Not inotify: a user has 128 of its instances
- * (fs.inotify.max_user_instances), all supervisors are root, and the 129th job
- * could not start.
+ * Requests SIGIO for each change, using dnotify. inotify allows only 128 instances per user
+ * (fs.inotify.max_user_instances), and all supervisors run as root.
  */
 static bool watch_dir(int dir)
 {
@@ -76,8 +75,7 @@ static void arm(const struct loop *l, int64_t at_us)
 {
     struct itimerspec t = { .it_value = { .tv_sec = at_us / CLOCK_SECOND,
                                           .tv_nsec = at_us % CLOCK_SECOND * 1000 } };
-    (void)timerfd_settime(l->timer, TFD_TIMER_ABSTIME, &t,
-                          NULL); /* 0 disarms; the values are ours */
+    (void)timerfd_settime(l->timer, TFD_TIMER_ABSTIME, &t, NULL); /* 0 disarms; cannot fail */
 }
 
 static void drain(int fd)
@@ -87,7 +85,7 @@ static void drain(int fd)
         continue;
 }
 
-static void tell_note(struct attempt *a)
+static void deliver_note(struct attempt *a)
 {
     auto_free char *text = jobdir_read_note(a->dir, &a->noted_us);
     if (text && a->spec->job.attached)
@@ -96,14 +94,14 @@ static void tell_note(struct attempt *a)
         output_note_add(a->spec, text);
 }
 
-/* Once: then it is ending. Who is attached is told by his client. */
-static void tell_end(const struct attempt *a, const char *text)
+/* Writes the stop's note to the output, only once. An attached client prints it itself. */
+static void deliver_stop_note(const struct attempt *a, const char *text)
 {
     if (a->stage == STAGE_RUNNING && text[0] && !a->spec->job.attached)
         output_note_add(a->spec, text);
 }
 
-static void look_at_dir(struct attempt *a)
+static void check_job_dir(struct attempt *a)
 {
     struct jobdir_notice notice;
     struct job_signal s;
@@ -112,34 +110,34 @@ static void look_at_dir(struct attempt *a)
         attempt_set_limit(a, limit_us);
     while (jobdir_take_signal(a->dir, &s))
         attempt_signal(a, &s);
-    tell_note(a);
+    deliver_note(a);
     enum jobdir_stop why = jobdir_read_stop(a->dir, &notice);
     if (why == JOBDIR_STOP_NONE)
         return;
-    tell_end(a, notice.note);
+    deliver_stop_note(a, notice.note);
     attempt_stop(a, why, &notice);
 }
 
-static void take_signals(struct attempt *a, int fd)
+static void handle_signals(struct attempt *a, int fd)
 {
     static const struct jobdir_notice at_once = { .signal = 0 };
     struct signalfd_siginfo info;
     while (read(fd, &info, sizeof info) == (ssize_t)sizeof info)
         if (info.ssi_signo == SIGIO)
-            look_at_dir(a);
+            check_job_dir(a);
         else if (info.ssi_signo != SIGCHLD)
             attempt_stop(a, JOBDIR_STOP_EXTERNAL, &at_once);
     attempt_reap(a);
 }
 
-static void take_attach(struct attempt *a, const struct pollfd *fds)
+static void handle_attach(struct attempt *a, const struct pollfd *fds)
 {
     enum attach_event ev = attach_ready(&a->attach, fds);
     if (ev == ATTACH_CONNECTED && a->stage == STAGE_HELD)
         attempt_release(a);
     else if (ev == ATTACH_CONNECTED)
         attach_close_task_streams(
-            &a->attach); /* somebody who came later sees a terminal, not new streams */
+            &a->attach); /* a later client gets the pty; its streams are not used */
     else if (ev == ATTACH_EXEC_REQUESTED)
         attempt_exec(a);
     else if (ev == ATTACH_STEP_ID_REQUESTED)
@@ -152,7 +150,7 @@ static void take_attach(struct attempt *a, const struct pollfd *fds)
         job_execs_signal_steps(&a->execs, a->attach.signal);
 }
 
-/* How many there are. */
+/* Returns the number of descriptors. */
 static size_t fill_fds(const struct attempt *a, const struct loop *l, struct pollfd *fds)
 {
     fds[FD_SIGNALS] = (struct pollfd){ .fd = l->signals, .events = POLLIN };
@@ -161,51 +159,51 @@ static size_t fill_fds(const struct attempt *a, const struct loop *l, struct pol
         (struct pollfd){ .fd = a->running == 0 ? a->tree.events : -1, .events = POLLPRI };
     fds[FD_OOM] = (struct pollfd){ .fd = a->tree.oom, .events = POLLIN };
     attach_fds(&a->attach, &fds[FD_ATTACH]);
-    return FD_VISITS + job_execs_fds(&a->execs, &fds[FD_VISITS]);
+    return FD_EXECS + job_execs_fds(&a->execs, &fds[FD_EXECS]);
 }
 
-/* When the tasks have ended, each death may have been the last. */
-static void look_if_empty(struct attempt *a)
+/* After the tasks have exited, checks whether the last process is gone. */
+static void check_empty(struct attempt *a)
 {
-    bool settling = a->spec->job.container.image != NULL; /* it may be over without a KILL */
-    bool looks = a->stage == STAGE_TERMINATING ||
-                 (a->stage == STAGE_CLEANUP && (a->ending.killed_us || settling));
-    if (looks && a->running == 0 && !tree_populated(&a->tree))
+    bool settling = a->spec->job.container.image != NULL; /* may finish without SIGKILL */
+    bool terminating = a->stage == STAGE_TERMINATING ||
+                       (a->stage == STAGE_CLEANUP && (a->ending.killed_us || settling));
+    if (terminating && a->running == 0 && !tree_populated(&a->tree))
         a->stage = STAGE_DONE;
 }
 
-static void turn(struct attempt *a, const struct loop *l, const struct pollfd *fds)
+static void run_iteration(struct attempt *a, const struct loop *l, const struct pollfd *fds)
 {
     if (fds[FD_SIGNALS].revents) {
-        take_signals(a, l->signals);
-        look_if_empty(a);
+        handle_signals(a, l->signals);
+        check_empty(a);
     }
     if (!l->watched)
-        look_at_dir(a);
+        check_job_dir(a);
     if (fds[FD_TIMER].revents)
         drain(l->timer);
     if (fds[FD_TREE].revents) {
         tree_rearm(&a->tree);
-        look_if_empty(a);
+        check_empty(a);
     }
     if (fds[FD_OOM].revents) {
         drain(a->tree.oom);
         attempt_oom(a);
     }
-    job_execs_ready(&a->execs, &fds[FD_VISITS]);
-    take_attach(a, &fds[FD_ATTACH]);
+    job_execs_ready(&a->execs, &fds[FD_EXECS]);
+    handle_attach(a, &fds[FD_ATTACH]);
     if (a->stage != STAGE_DONE)
         attempt_tick(a, clock_now().boot_us);
 }
 
 void loop_run(const struct loop *l, struct attempt *a)
 {
-    look_at_dir(a); /* asked before we watched */
+    check_job_dir(a); /* requests may predate the watch */
     while (a->stage != STAGE_DONE) {
         struct pollfd fds[FD_COUNT];
         arm(l, attempt_deadline(a));
         size_t count = fill_fds(a, l, fds);
-        if (poll(fds, count, l->watched ? -1 : LOOK_MS) >= 0)
-            turn(a, l, fds);
+        if (poll(fds, count, l->watched ? -1 : POLL_MS) >= 0)
+            run_iteration(a, l, fds);
     }
 }

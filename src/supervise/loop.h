@@ -1,6 +1,8 @@
 /*
- * loop.h - what the supervisor waits for: signals, the folder (`stop`, signal-N), time,
- * the tree getting empty, and the attached client. One thread, one poll.
+ * loop.h - the supervisor's single-threaded poll loop.
+ *
+ * It waits for signals, job directory changes (`stop`, signal-N), timers, the exit of the last
+ * process, and attached clients.
  */
 #ifndef DIVVY_SUPERVISE_LOOP_H
 #define DIVVY_SUPERVISE_LOOP_H
@@ -11,7 +13,7 @@
 
 struct loop {
     int signals, timer;
-    bool watched; /* the kernel tells of `stop` */
+    bool watched; /* dnotify works; otherwise the directory is polled */
 };
 
 #define LOOP_INIT                                                                                  \
@@ -19,11 +21,11 @@ struct loop {
         .signals = -1, .timer = -1                                                                 \
     }
 
-/* What it waits for by signals; the caller blocks them before loop_open. */
+/* Returns the signals that the loop handles. Block them before loop_open. */
 void loop_signals(sigset_t *ret);
-/* Before anything is started: afterwards nothing of it can fail. */
+/* Call this before starting any task; the loop cannot fail afterwards. */
 int loop_open(struct loop *l, int dir, struct err *e);
-/* Turns until STAGE_DONE. */
+/* Runs until STAGE_DONE. */
 void loop_run(const struct loop *l, struct attempt *a);
 void loop_done(struct loop *l);
 

@@ -1,16 +1,17 @@
 /*
- * divvy-supervise DIR: the parent of one attempt.
+ * divvy-supervise DIR: the parent process of one attempt.
  *
- * DIR is the attempt's folder (jobdir.h). Started by divvyd, or by the service
- * manager; never by hand. `--launcher JOBS`: launcher.h. Ends
- * with 0 when `exit` was written, 3 and without a word when another supervisor
- * has, or had, this attempt, 1 for any other failure.
+ * DIR is the job directory (host/jobdir/jobdir.h). divvyd or the service manager starts this
+ * program. It exits with 0 once `exit` is written, silently with 3 if another supervisor has or had
+ * the attempt, and with 1 on any other failure.
  *
- * `--clear DIR`: removes the containers that docker's daemon made for an attempt
- * whose supervisor died. Says "cleared" when nothing of them is left, or comes.
+ * `--launcher JOBS`: see launcher.h.
  *
- * `--unlimit DIR`: takes away what limits memory of cards, if the supervisor of that
- * attempt died. The service manager runs it before it removes the unit's cgroups.
+ * `--clear DIR`: removes the Docker containers of an attempt whose supervisor died. Prints
+ * "cleared" once none is left or can still appear.
+ *
+ * `--unlimit DIR`: removes the GPU memory limits of an attempt whose supervisor died. The service
+ * manager runs this before it removes the unit's cgroups.
  */
 #include <fcntl.h>
 #include <limits.h>
@@ -35,9 +36,8 @@
 #define EXIT_TAKEN 3
 
 static const char usage[] =
-    "Usage: divvy-supervise DIR\n"
-    "Runs the attempt that the folder DIR describes, as its user, and writes there how it ended.\n"
-    "divvyd starts it; do not run it by hand.\n";
+    "Usage: divvy-supervise DIR\nRuns the attempt in the job directory DIR as its user, and "
+    "records the result there.\ndivvyd starts it; do not run it by hand.\n";
 
 static void block_signals(void)
 {
@@ -45,34 +45,34 @@ static void block_signals(void)
     loop_signals(&set);
     (void)sigprocmask(SIG_BLOCK, &set, NULL);
     (void)signal(SIGPIPE, SIG_IGN);
-    (void)signal(SIGHUP, SIG_IGN); /* the daemon's terminal is not ours */
+    (void)signal(SIGHUP, SIG_IGN); /* ignore the daemon's terminal */
 }
 
-/* The last to be chosen when memory is out: it alone knows how its job ends. */
+/* Avoids the OOM killer, since only the supervisor can record the job's result. */
 static void protect_from_oom(void)
 {
     auto_close int fd = open("/proc/self/oom_score_adj", O_WRONLY | O_CLOEXEC);
     if (fd >= 0)
-        (void)!write(fd, "-900", 4); /* only root may */
+        (void)!write(fd, "-900", 4); /* requires root */
 }
 
-/* Our own words go beside the job's files; the caller's descriptors are let go. */
-static void settle(int dir)
+/* Detaches from the caller and logs to the job directory. */
+static void detach(int dir)
 {
-    auto_close int nothing = open("/dev/null", O_RDWR | O_CLOEXEC);
-    for (int fd = 0; nothing >= 0 && fd <= 2; fd++)
-        (void)dup2(nothing, fd);
+    auto_close int dev_null = open("/dev/null", O_RDWR | O_CLOEXEC);
+    for (int fd = 0; dev_null >= 0 && fd <= 2; fd++)
+        (void)dup2(dev_null, fd);
     log_to_file(dir, "supervise.log");
-    (void)setsid(); /* fails when we lead a session already */
+    (void)setsid(); /* fails if already a session leader */
     (void)chdir("/");
     (void)umask(022);
     (void)prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0);
-    (void)prctl(PR_SET_DUMPABLE, 0, 0, 0, 0); /* the environment of a job is in our memory */
+    (void)prctl(PR_SET_DUMPABLE, 0, 0, 0, 0); /* the job's environment is in memory */
     protect_from_oom();
     block_signals();
 }
 
-/* Stopped before it began: it ends without having started. */
+/* Writes `exit` for an attempt that was stopped before it started. */
 static int end_unstarted(int dir, enum jobdir_stop why, struct err *e)
 {
     struct now now = clock_now();
@@ -103,7 +103,7 @@ static int supervise(int dir, struct err *e)
     if (r < 0)
         return r;
     KILLPOINT(SUPERVISE_LOCKED);
-    settle(dir);
+    detach(dir);
     AUTO(jobdir_spec) struct jobdir_spec spec = { .job_id = 0 };
     struct err why = ERR_INIT;
     enum jobdir_stop stop = jobdir_read_stop(dir, NULL);
@@ -121,7 +121,7 @@ static int run(int at, const char *path)
     int r = dir < 0 ? err_sys(&e, "cannot open %s", path) : supervise(dir, &e);
     if (r == 0)
         return 0;
-    bool taken = r == -EBUSY || r == -EALREADY; /* as it should be, and nothing to tell */
+    bool taken = r == -EBUSY || r == -EALREADY; /* expected, so not an error */
     log_line(taken ? LOG_TRACE : LOG_ERROR, "%s: %s", path, e.text);
     return taken ? EXIT_TAKEN : 1;
 }
@@ -130,7 +130,7 @@ static int launch(char **argv)
 {
     auto_close int jobs = open(argv[2], O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     struct err e = ERR_INIT;
-    char name[32]; /* of a folder */
+    char name[32]; /* of a job directory */
     int r = jobs < 0 ? err_sys(&e, "cannot open %s", argv[2])
                      : launcher_run(argv, name, sizeof name, &e);
     if (r < 0)
@@ -138,7 +138,7 @@ static int launch(char **argv)
     return r > 0 ? run(jobs, name) : r < 0;
 }
 
-/* Without the folder's words, or docker's, there is nobody who could be asked. */
+/* Without a readable spec or the docker client, nothing can be done, so it reports "cleared". */
 static int clear(const char *path)
 {
     struct err e = ERR_INIT;
@@ -155,7 +155,7 @@ static int clear(const char *path)
     return printf("cleared\n") < 0;
 }
 
-/* Mostly the attempt has ended in order, and its folder may be gone. */
+/* Usually the attempt ended normally, and its directory may be gone. */
 static int unlimit(const char *path)
 {
     AUTO(jobdir_spec) struct jobdir_spec spec = { .job_id = 0 };
@@ -180,9 +180,9 @@ int main(int argc, char **argv)
         return unlimit(argv[2]);
     bool launcher = argc == 3 && strcmp(argv[1], "--launcher") == 0;
     if (!launcher && (argc != 2 || argv[1][0] == '-')) {
-        (void)fputs(usage, stderr); /* nowhere else to say it */
+        (void)fputs(usage, stderr); /* cannot report a failure */
         return 2;
     }
-    fds_close(3, INT_MAX); /* what a caller left open is not ours to keep */
+    fds_close(3, INT_MAX); /* close inherited descriptors */
     return launcher ? launch(argv) : run(AT_FDCWD, argv[1]);
 }

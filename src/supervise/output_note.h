@@ -1,8 +1,8 @@
 /*
- * output_note.h - a line of Divvy's own in the output of a job: "divvy: this job has ...".
+ * output_note.h - appends a message from Divvy to a job's output: "divvy: this job has ...".
  *
- * A process that has become the job's user writes it. It is not started by base/subprocess.h, since it
- * runs no program.
+ * A forked child writes it as the job's user. It executes no program, so base/subprocess.h is not
+ * used.
  */
 #ifndef DIVVY_SUPERVISE_OUTPUT_NOTE_H
 #define DIVVY_SUPERVISE_OUTPUT_NOTE_H
@@ -10,8 +10,8 @@
 #include "host/jobdir/jobdir.h"
 
 /*
- * Adds it to the file that has the errors of task 0, by a process that has become the user.
- * Waits for that, at most 2 s: a file system may hang. Nothing for jobs without such a file.
+ * Appends the line to task 0's stderr file, if it has one. Waits at most 2 s, because the file
+ * system may hang.
  */
 void output_note_add(const struct jobdir_spec *s, const char *text);
 

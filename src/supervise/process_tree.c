@@ -11,11 +11,10 @@
 #include "host/cgroup/device_filter.h"
 #include "supervise/descendants.h"
 
-#define FILL(field, ...)                                                                           \
-    (void)snprintf(field, sizeof field, __VA_ARGS__) /* a reason that is too long is cut */
+#define FILL(field, ...) (void)snprintf(field, sizeof field, __VA_ARGS__) /* may be truncated */
 
-static void tell_limits(const struct jobdir_limits *l, int enforced,
-                        struct jobdir_started_task *ret)
+static void record_limits(const struct jobdir_limits *l, int enforced,
+                          struct jobdir_started_task *ret)
 {
     ret->memory_enforced = enforced & CGROUP_ENFORCES_MEMORY;
     ret->cpu_enforced = enforced & CGROUP_ENFORCES_CPU;
@@ -41,22 +40,21 @@ static int set_limits(const struct jobdir_spec *s, struct tree *t, struct jobdir
         int enforced = cgroup_limit(&t->cgroup, i, &limits, e);
         if (enforced < 0)
             return enforced;
-        tell_limits(l, enforced, &ret->tasks[i]);
+        record_limits(l, enforced, &ret->tasks[i]);
     }
     return 0;
 }
 
-static int make_device_filter(const struct jobdir_task *task, const struct device_filter *closed,
+static int make_device_filter(const struct jobdir_task *task, const struct device_filter *denied,
                               struct device_filter *ret, struct err *e)
 {
-    *ret = *closed;
+    *ret = *denied;
     int r = 0;
     for (size_t i = 0; r == 0 && i < task->device_count; i++)
         r = device_filter_grant(ret, task->devices[i].major, task->devices[i].minor, e);
     return r;
 }
 
-/* The weakest of the tasks' gates is what the job has. */
 /* Without the filter that the daemon expected, index 0 would be another job's GPU. */
 static void bind_by_uuid(struct jobdir_task *t)
 {
@@ -71,17 +69,17 @@ static void bind_by_uuid(struct jobdir_task *t)
         }
 }
 
-static int close_gates(const struct jobdir_spec *s, struct tree *t, struct jobdir_started *ret,
-                       struct err *e)
+static int attach_device_filters(const struct jobdir_spec *s, struct tree *t,
+                                 struct jobdir_started *ret, struct err *e)
 {
-    struct device_filter closed = DEVICE_FILTER_INIT;
+    struct device_filter denied = DEVICE_FILTER_INIT;
     struct err why = ERR_INIT;
-    int r = s->device_filter ? device_filter_deny_driver(&closed, s->driver_root, &why)
+    int r = s->device_filter ? device_filter_deny_driver(&denied, s->driver_root, &why)
                              : err_set(&why, -ENOTSUP, "not asked for");
     enum isolation weakest = r < 0 ? ISOLATION_NONE : ISOLATION_BPF;
     for (unsigned i = 0; weakest != ISOLATION_NONE && i < s->task_count; i++) {
         struct device_filter g;
-        r = make_device_filter(&s->tasks[i], &closed, &g, e);
+        r = make_device_filter(&s->tasks[i], &denied, &g, e);
         if (r < 0)
             return err_wrap(e, r, "the gate of task %u", i);
         enum isolation got = device_filter_attach(&g, &t->cgroup, i, &why);
@@ -123,13 +121,13 @@ int tree_open(const struct jobdir_spec *s, struct tree *t, struct jobdir_started
     if (r == 0 && cgroup_oom_fd(&t->cgroup, &t->oom, NULL) < 0)
         t->oom = -1;
     if (r == 0)
-        r = close_gates(s, t, ret, e);
+        r = attach_device_filters(s, t, ret, e);
     if (r < 0)
         tree_close(t);
     return r;
 }
 
-struct sending {
+struct signal_request {
     int sig;
     tree_choose_fn chosen;
     void *user;
@@ -137,15 +135,15 @@ struct sending {
 
 static void send_one(void *user, pid_t pid)
 {
-    const struct sending *s = user;
+    const struct signal_request *s = user;
     if (!s->chosen || s->chosen(s->user, pid))
-        (void)kill(pid, s->sig); /* it may be gone meanwhile: then all is well */
+        (void)kill(pid, s->sig); /* it may have exited already */
 }
 
 void tree_signal_some(const struct tree *t, int sig, tree_choose_fn chosen, void *user)
 {
-    struct sending s = { .sig = sig, .chosen = chosen, .user = user };
-    /* What fails here is seen by tree_populated, which is asked until it says no. */
+    struct signal_request s = { .sig = sig, .chosen = chosen, .user = user };
+    /* Errors are ignored: callers repeat until tree_populated returns false. */
     if (t->cgroup.kind == CGROUP_NONE)
         (void)descendants_each(getpid(), send_one, &s, NULL);
     else
@@ -162,13 +160,13 @@ void tree_signal(const struct tree *t, int sig)
 
 void tree_kill_task(const struct tree *t, unsigned task)
 {
-    (void)cgroup_signal(&t->cgroup, task, SIGKILL, NULL); /* what it misses is cleared at the end */
+    (void)cgroup_signal(&t->cgroup, task, SIGKILL, NULL); /* survivors are killed at the end */
 }
 
 bool tree_populated(const struct tree *t)
 {
     if (t->cgroup.kind != CGROUP_NONE)
-        return cgroup_populated(&t->cgroup, NULL) != 0; /* cannot be told: not empty */
+        return cgroup_populated(&t->cgroup, NULL) != 0; /* an error counts as populated */
     siginfo_t info;
     return waitid(P_ALL, 0, &info, WEXITED | WNOHANG | WNOWAIT) == 0;
 }
@@ -176,7 +174,7 @@ bool tree_populated(const struct tree *t)
 void tree_rearm(const struct tree *t)
 {
     char bytes[256];
-    (void)!pread(t->events, bytes, sizeof bytes, 0); /* the reading is what counts */
+    (void)!pread(t->events, bytes, sizeof bytes, 0); /* the read itself rearms it */
 }
 
 uint64_t tree_usage(const struct tree *t, unsigned task, struct job_exit *ret)

@@ -1,9 +1,9 @@
 /*
- * process_tree.h - the processes of one attempt, however this host can hold them.
+ * process_tree.h - tracks and signals an attempt's processes, with or without cgroups.
  *
- * With cgroups: one for each task with its limits and its gate. Without: the
- * descendants of this process, which must be a subreaper. What could not be
- * had is written down, with the reason, in the struct jobdir_started.
+ * With cgroups, each task has its own, with limits and a device filter. Without them, the tree is
+ * the set of this process's descendants, so it must be a subreaper. struct jobdir_started records
+ * which features are unavailable, and why.
  */
 #ifndef DIVVY_SUPERVISE_PROCESS_TREE_H
 #define DIVVY_SUPERVISE_PROCESS_TREE_H
@@ -12,10 +12,10 @@
 #include "host/jobdir/jobdir.h"
 
 struct tree {
-    struct cgroup cgroup; /* kind CGROUP_NONE: by descent */
-    int events;           /* POLLPRI when the tree gets empty; -1: look by time */
-    int oom;              /* POLLIN when a memory limit is reached; -1: the kernel sees to it */
-    bool kept;            /* the cgroups are still needed: the daemon removes them */
+    struct cgroup cgroup; /* kind CGROUP_NONE: tracked as descendants */
+    int events;           /* POLLPRI when the tree becomes empty; -1: poll instead */
+    int oom;              /* POLLIN when a memory limit is reached; -1: the kernel handles it */
+    bool kept;            /* do not remove the cgroups; the daemon will */
 };
 
 #define TREE_INIT                                                                                  \
@@ -24,27 +24,27 @@ struct tree {
     }
 
 /*
- * Makes the cgroups, sets limits, closes the gates, and fills the tracking,
- * isolation and enforced fields of `ret` (its tasks must be there). Negative
- * only for a limit that the kernel refuses, or a gate that cannot be made of
- * the spec: then nothing is left.
+ * Creates the cgroups, sets limits, attaches device filters, and fills in the tracking, isolation
+ * and enforcement fields of `ret`, whose tasks must be allocated. The job's isolation is that of
+ * its weakest task. Fails only if the kernel rejects a limit or the spec yields an invalid filter;
+ * nothing is left then.
  */
 int tree_open(const struct jobdir_spec *s, struct tree *t, struct jobdir_started *ret,
               struct err *e);
 
 void tree_signal(const struct tree *t, int sig);
-/* To those for which `chosen` says so. */
+/* Signals the processes for which `chosen` returns true. */
 typedef bool (*tree_choose_fn)(void *user, pid_t pid);
 void tree_signal_some(const struct tree *t, int sig, tree_choose_fn chosen, void *user);
-/* The task alone; only with a cgroup. */
+/* Kills one task's processes. Requires cgroups. */
 void tree_kill_task(const struct tree *t, unsigned task);
-/* Is anything left? Reaped or not. */
+/* Returns true if any process is left. Without cgroups that includes zombies. */
 bool tree_populated(const struct tree *t);
-/* Takes note of an event on `events`, so that the next one is told. */
+/* Acknowledges an event on `events`, so that the next one is reported. */
 void tree_rearm(const struct tree *t);
-/* Peak memory, CPU time (kept when not known) and OOM kills of a task. */
+/* Sets a task's peak memory and CPU time in `ret`, where known. Returns its OOM kill count. */
 uint64_t tree_usage(const struct tree *t, unsigned task, struct job_exit *ret);
-/* Removes the cgroups when they are empty, and not `kept`. */
+/* Removes the cgroups if they are empty and not `kept`. */
 void tree_close(struct tree *t);
 
 #endif

@@ -10,8 +10,8 @@
 #include "base/secure_path.h"
 #include "base/strv.h"
 
-#define LOOK_MS 100 /* between two looks for a stop */
-#define SAID_BYTES 2048
+#define POLL_MS 100 /* interval between checks for `stop` */
+#define OUTPUT_BYTES 2048
 
 static void put(char ***env, const char *name, const char *value)
 {
@@ -28,7 +28,7 @@ static const char *value_of(char *const *env, const char *name)
     return NULL;
 }
 
-/* What the tasks are told of it, joined: a hook is for all of them. */
+/* Sets a variable to the comma-separated values of all tasks. */
 static void put_joined(char ***env, const struct jobdir_spec *s, const char *name)
 {
     AUTO(text) struct text all = TEXT_INIT;
@@ -59,12 +59,12 @@ static char **environment(const struct hook *h, const struct jobdir_spec *s)
     return env;
 }
 
-/* Waits for its end, and brings it about when the attempt is told to stop. */
+/* Waits for the hook to exit, and kills it if the attempt is stopped. */
 static int wait_for(const struct hook *h, int fd, struct subprocess_result *ret, struct err *e)
 {
     struct pollfd p = { .fd = fd, .events = POLLIN };
     bool stopped = false;
-    while (!stopped && poll(&p, 1, h->dir >= 0 ? LOOK_MS : -1) <= 0)
+    while (!stopped && poll(&p, 1, h->dir >= 0 ? POLL_MS : -1) <= 0)
         stopped = h->dir >= 0 && jobdir_read_stop(h->dir, NULL) != JOBDIR_STOP_NONE;
     if (stopped)
         subprocess_stop(fd);
@@ -81,11 +81,11 @@ int hook_run(const struct hook *h, const struct jobdir_spec *spec, struct err *e
     if (r < 0)
         return err_wrap(e, r, "the %s is not run", h->name);
     char **env = environment(h, spec);
-    char *const words[] = { (char *)(uintptr_t)h->program, NULL };
-    struct subprocess run = { .argv = words,
+    char *const args[] = { (char *)(uintptr_t)h->program, NULL };
+    struct subprocess run = { .argv = args,
                               .env = env,
                               .limit_us = spec->hook_limit_us,
-                              .keep_bytes = SAID_BYTES,
+                              .keep_bytes = OUTPUT_BYTES,
                               .tied = true,
                               .swept = true };
     r = subprocess_start(&run, &fd, e);

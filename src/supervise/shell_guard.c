@@ -9,7 +9,7 @@
 #include "base/cleanup.h"
 #include "supervise/signal_delivery.h"
 
-#define LOOK_US (CLOCK_SECOND / 10) /* nobody tells when they are alone */
+#define POLL_US (CLOCK_SECOND / 10) /* there is no event for the other processes exiting */
 #define STOP_TRIES 50
 #define STOP_WAIT_NS 1000000
 
@@ -30,7 +30,7 @@ enum container_role container_role(const char *status)
         return CONTAINER_ROLE_OUTSIDE;
     if (inner != 1)
         return CONTAINER_ROLE_INSIDE;
-    (void)sscanf(status, "Name: %31s", name); /* none: "" */
+    (void)sscanf(status, "Name: %31s", name); /* stays "" on failure */
     for (size_t i = 0; i < sizeof inits / sizeof *inits; i++)
         if (strcmp(name, inits[i]) == 0)
             return CONTAINER_ROLE_INIT;
@@ -43,8 +43,8 @@ static enum container_role role_of(pid_t pid)
     return status ? container_role(status) : CONTAINER_ROLE_OUTSIDE;
 }
 
-/* A container ends with its first process, or with what its init has started. */
-static bool keeps_container(pid_t pid)
+/* A container ends when its PID 1 exits, or the child of its init. */
+static bool is_container_main(pid_t pid)
 {
     enum container_role role = role_of(pid);
     return role == CONTAINER_ROLE_FIRST ||
@@ -60,7 +60,7 @@ static bool is_held(const struct shell_guard *k, pid_t pid)
     return false;
 }
 
-/* A signal that comes before it has stopped would end it all the same. */
+/* Stops a shell and waits until it has stopped; an earlier signal would still kill it. */
 static void hold(struct shell_guard *k, pid_t pid, int sig)
 {
     if (is_held(k, pid) || !signal_skips_process(pid, sig) || kill(pid, SIGSTOP) < 0)
@@ -72,25 +72,26 @@ static void hold(struct shell_guard *k, pid_t pid, int sig)
             k->held[k->count++] = pid;
             return;
         }
-        (void)nanosleep(&(struct timespec){ .tv_nsec = STOP_WAIT_NS }, NULL); /* short is fine */
+        /* may be interrupted */
+        (void)nanosleep(&(struct timespec){ .tv_nsec = STOP_WAIT_NS }, NULL);
     }
-    (void)kill(pid, SIGCONT); /* it has ended, or hangs in the kernel */
+    (void)kill(pid, SIGCONT); /* it exited, or is blocked in the kernel */
 }
 
 struct walk {
     struct shell_guard *k;
     int sig;
-    bool inside; /* something of a container runs */
+    bool inside; /* a container is running */
     bool others;
 };
 
-static bool hears(void *user, pid_t pid)
+static bool receives_signal(void *user, pid_t pid)
 {
     const struct walk *w = user;
     return !w->inside || role_of(pid) >= CONTAINER_ROLE_FIRST;
 }
 
-static bool look_inside(void *user, pid_t pid)
+static bool detect_container(void *user, pid_t pid)
 {
     struct walk *w = user;
     w->inside = w->inside || role_of(pid) >= CONTAINER_ROLE_FIRST;
@@ -100,7 +101,7 @@ static bool look_inside(void *user, pid_t pid)
 static bool hold_container(void *user, pid_t pid)
 {
     struct walk *w = user;
-    if (keeps_container(pid))
+    if (is_container_main(pid))
         hold(w->k, pid, w->sig);
     return false;
 }
@@ -108,10 +109,10 @@ static bool hold_container(void *user, pid_t pid)
 static bool is_free(void *user, pid_t pid)
 {
     const struct walk *w = user;
-    return !is_held(w->k, pid) && hears(user, pid);
+    return !is_held(w->k, pid) && receives_signal(user, pid);
 }
 
-/* What has ended is listed until a shell, which is stopped, has asked for it. */
+/* Ignores zombies, which remain as long as their parent shell is stopped. */
 static bool note_others(void *user, pid_t pid)
 {
     struct walk *w = user;
@@ -123,23 +124,23 @@ void shell_guard_signal(struct shell_guard *k, const struct tree *t, int sig, in
 {
     struct walk w = { .k = k, .sig = sig };
     if (k->contained)
-        tree_signal_some(t, 0, look_inside, &w);
+        tree_signal_some(t, 0, detect_container, &w);
     if (w.inside)
         tree_signal_some(t, 0, hold_container, &w);
-    else if (k->terminal && sig != SIGHUP) /* that one says that the terminal is gone */
+    else if (k->terminal && sig != SIGHUP) /* SIGHUP means that the terminal is gone */
         hold(k, k->terminal, sig);
-    k->look_us = k->count ? now_us + LOOK_US : 0;
-    k->passed_by = w.inside;
-    tree_signal_some(t, sig, hears, &w);
-    tree_signal_some(t, SIGCONT, is_free, &w); /* what is stopped could not hear it */
+    k->poll_us = k->count ? now_us + POLL_US : 0;
+    k->runtime_skipped = w.inside;
+    tree_signal_some(t, sig, receives_signal, &w);
+    tree_signal_some(t, SIGCONT, is_free, &w); /* stopped processes cannot handle the signal */
 }
 
 void shell_guard_tasks_ended(const struct shell_guard *k, const struct tree *t)
 {
     struct walk w = { .inside = false };
-    if (k->passed_by)
-        tree_signal_some(t, 0, look_inside, &w);
-    if (k->passed_by && !w.inside)
+    if (k->runtime_skipped)
+        tree_signal_some(t, 0, detect_container, &w);
+    if (k->runtime_skipped && !w.inside)
         tree_signal(t, SIGTERM);
 }
 
@@ -147,7 +148,7 @@ void shell_guard_poll(struct shell_guard *k, const struct tree *t, int64_t now_u
 {
     struct walk w = { .k = k, .inside = k->contained };
     tree_signal_some(t, 0, note_others, &w);
-    k->look_us = w.others ? now_us + LOOK_US : 0;
+    k->poll_us = w.others ? now_us + POLL_US : 0;
     for (size_t i = 0; i < k->count && !w.others; i++)
-        (void)kill(k->held[i], SIGCONT); /* it may have ended */
+        (void)kill(k->held[i], SIGCONT); /* it may have exited */
 }

@@ -1,14 +1,13 @@
 /*
- * shell_guard.h - shells whose end would take their programs along.
+ * shell_guard.h - keeps a wrapper shell alive while its children handle a signal.
  *
- * A shell without a trap dies of TERM at once. Where it leads the session of a
- * terminal, the kernel then hangs up what runs there; where it is a container's
- * main process, the container ends. Either way the program below it dies in the
- * middle of its checkpoint. So such a shell is stopped before the signal comes,
- * and let go, to die of it, when nothing else lives.
+ * A shell without a trap dies of SIGTERM immediately. If it leads a terminal's session, the kernel
+ * then sends SIGHUP to its children; if it is a container's main process, the container ends.
+ * Either would kill a program in the middle of its checkpoint. Such a shell is therefore stopped
+ * before the signal is sent, and resumed, to die of it, once no other process is left.
  *
- * In a container only what is inside hears signals: the runtime and its init pass
- * on what they get, and a program would be told several times.
+ * In a container job, only the processes inside the container are signalled. The runtime and its
+ * init forward signals, which would deliver them more than once.
  *
  *     struct shell_guard k = { .contained = true };
  *     shell_guard_signal(&k, &tree, SIGTERM, now_us);
@@ -20,30 +19,30 @@
 #include "supervise/process_tree.h"
 
 struct shell_guard {
-    pid_t terminal; /* the process that leads one; 0: none */
+    pid_t terminal; /* session leader of the job's terminal; 0: none */
     bool contained; /* the job runs in containers */
-    pid_t *held;    /* stopped */
+    pid_t *held;    /* the stopped shells */
     size_t count, alloc;
-    bool passed_by;  /* a runtime was not told, since there is a container */
-    int64_t look_us; /* when to look again whether they are alone; 0: not */
+    bool runtime_skipped; /* the container runtime was not signalled */
+    int64_t poll_us;      /* time of the next shell_guard_poll; 0: none */
 };
 
 void shell_guard_done(struct shell_guard *k);
 
-/* Sends `sig`, not KILL, to all that are to hear it, and wakes what was stopped by others. */
+/* Sends `sig` (not SIGKILL) as described above, and resumes any other stopped process. */
 void shell_guard_signal(struct shell_guard *k, const struct tree *t, int sig, int64_t now_us);
-/* The tasks have ended: so may what their runtimes left, if no container goes on. */
+/* Once the tasks have exited and no container runs, terminates what their runtimes left. */
 void shell_guard_tasks_ended(const struct shell_guard *k, const struct tree *t);
-/* Lets them go if they are alone. */
+/* Resumes the stopped shells if no other process is left. */
 void shell_guard_poll(struct shell_guard *k, const struct tree *t, int64_t now_us);
 
 enum container_role {
-    CONTAINER_ROLE_OUTSIDE, /* of any container: its runtime */
-    CONTAINER_ROLE_INIT,    /* what a runtime starts first, to pass signals on */
-    CONTAINER_ROLE_FIRST,   /* a container's first process, and no such thing */
+    CONTAINER_ROLE_OUTSIDE, /* not in a container, such as the runtime */
+    CONTAINER_ROLE_INIT,    /* a minimal init that forwards signals */
+    CONTAINER_ROLE_FIRST,   /* a container's PID 1 that is not such an init */
     CONTAINER_ROLE_INSIDE,
 };
-/* By a process' /proc/PID/status. Pure. */
+/* Classifies a process from the text of /proc/PID/status. Pure. */
 enum container_role container_role(const char *status);
 
 #endif

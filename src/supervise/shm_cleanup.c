@@ -19,7 +19,7 @@
 #define STATUS_BYTES 65536u
 #define SEGMENTS_BYTES (16u << 20)
 
-/* Chosen first, and removed only when nobody is there: what comes meanwhile is not among them. */
+/* Candidates are listed before the check for processes, so newer objects are never removed. */
 struct found {
     char **names;
     ino_t *inodes;
@@ -37,14 +37,14 @@ static void found_done(struct found *f)
     free(f->segments);
 }
 
-static bool is_ours(const struct shm_cleanup *l, const struct statx *s)
+static bool is_leftover(const struct shm_cleanup *l, const struct statx *s)
 {
     int64_t born_us = s->stx_btime.tv_sec * CLOCK_SECOND + s->stx_btime.tv_nsec / 1000;
     return s->stx_uid == l->uid && s->stx_mask & STATX_BTIME && born_us >= l->since_wall_us &&
            (S_ISREG(s->stx_mode) || S_ISDIR(s->stx_mode));
 }
 
-static int look(int dir, const char *name, struct statx *ret)
+static int stat_entry(int dir, const char *name, struct statx *ret)
 {
     return statx(dir, name, AT_SYMLINK_NOFOLLOW, STATX_BASIC_STATS | STATX_BTIME, ret);
 }
@@ -55,8 +55,8 @@ static void find_files(const struct shm_cleanup *l, struct found *f)
     for (struct dirent *entry; d && (entry = readdir(d));) {
         struct statx s;
         if (text_starts(entry->d_name, "libpod_") || text_same(entry->d_name, ".") ||
-            text_same(entry->d_name, "..") || look(dirfd(d), entry->d_name, &s) < 0 ||
-            !is_ours(l, &s))
+            text_same(entry->d_name, "..") || stat_entry(dirfd(d), entry->d_name, &s) < 0 ||
+            !is_leftover(l, &s))
             continue;
         ARRAY_ROOM(f->names, f->alloc, f->count + 1);
         ARRAY_ROOM(f->inodes, f->inode_alloc, f->count + 1);
@@ -80,7 +80,7 @@ static void find_segments(const struct shm_cleanup *l, struct found *f)
         if (sscanf(line, "%*d %d %*o %*u %*d %*d %" SCNu64 " %u %*u %u %*u %*d %*d %" SCNd64, &id,
                    &attached, &uid, &cuid, &changed_s) != 5)
             continue;
-        /* In whole seconds: what is of the one in which the attempt began counts as its own. */
+        /* ctime has whole seconds; the second in which the attempt began is included. */
         if (uid != l->uid || cuid != l->uid || attached ||
             (changed_s + 1) * CLOCK_SECOND <= l->since_wall_us)
             continue;
@@ -89,20 +89,21 @@ static void find_segments(const struct shm_cleanup *l, struct found *f)
     }
 }
 
-static bool is_of(const char *status, uid_t uid)
+static bool belongs_to_uid(const char *status, uid_t uid)
 {
     const char *line = strstr(status, "\nUid:");
     unsigned real, effective, saved;
     return !line ||
-           sscanf(line, "\nUid: %u %u %u", &real, &effective, &saved) != 3 || /* not to be told */
-           real == uid || effective == uid || saved == uid;
+           /* unknown: assume it is */
+           sscanf(line, "\nUid: %u %u %u", &real, &effective, &saved) != 3 || real == uid ||
+           effective == uid || saved == uid;
 }
 
 static bool has_process(const struct shm_cleanup *l)
 {
     auto_dir DIR *d = opendir(l->proc);
     if (!d)
-        return true; /* cannot be told */
+        return true; /* unknown: assume there is one */
     for (struct dirent *entry; (entry = readdir(d));) {
         if (entry->d_name[0] < '1' || entry->d_name[0] > '9')
             continue;
@@ -110,14 +111,14 @@ static bool has_process(const struct shm_cleanup *l)
         auto_free char *status = NULL;
         int r = file_read(AT_FDCWD, path, STATUS_BYTES, &status, NULL, NULL);
         if (r == -ENOENT || r == -ESRCH)
-            continue; /* gone meanwhile */
-        if (r < 0 || is_of(status, l->uid))
+            continue; /* it has exited */
+        if (r < 0 || belongs_to_uid(status, l->uid))
             return true;
     }
     return false;
 }
 
-/* Never along a link: the folder is held by its descriptor, and a name is only unlinked. */
+/* Never follows symlinks: directories are opened with O_NOFOLLOW, and names only unlinked. */
 static bool remove_tree(int dir, const char *name, int depth)
 {
     if (unlinkat(dir, name, 0) == 0)
@@ -133,7 +134,7 @@ static bool remove_tree(int dir, const char *name, int depth)
     }
     for (struct dirent *entry; depth < DEPTH_MAX && (entry = readdir(d));)
         if (!text_same(entry->d_name, ".") && !text_same(entry->d_name, ".."))
-            (void)remove_tree(dirfd(d), entry->d_name, depth + 1); /* the rmdir tells */
+            (void)remove_tree(dirfd(d), entry->d_name, depth + 1); /* rmdir reports a failure */
     return unlinkat(dir, name, AT_REMOVEDIR) == 0;
 }
 
@@ -143,7 +144,8 @@ static unsigned remove_found(const struct shm_cleanup *l, const struct found *f)
     auto_close int dir = open(l->shm, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     for (size_t i = 0; dir >= 0 && i < f->count; i++) {
         struct statx s;
-        if (look(dir, f->names[i], &s) == 0 && is_ours(l, &s) && s.stx_ino == f->inodes[i])
+        if (stat_entry(dir, f->names[i], &s) == 0 && is_leftover(l, &s) &&
+            s.stx_ino == f->inodes[i])
             removed += remove_tree(dir, f->names[i], 0);
     }
     for (size_t i = 0; i < f->segment_count; i++)

@@ -1,15 +1,13 @@
 /*
- * shm_cleanup.h - shared memory that an attempt left behind.
+ * shm_cleanup.h - removes shared memory that an attempt left behind.
  *
- * A file in /dev/shm and a System V segment outlive the processes that used
- * them, and take memory from whoever comes next. They go with the attempt,
- * where nobody can miss them: only when their user has no process on the
- * machine any more (another job of his, a login), and only what was made since
- * the attempt began. A file whose time of birth the kernel does not tell stays,
- * and so do the locks of podman, which belong to containers that may come back.
+ * Files in /dev/shm and System V segments outlive their processes and take memory from later jobs.
+ * They are removed only if they were created after the attempt started and their owner has no
+ * process left on the machine, such as another job or a login. Files without a birth time are kept,
+ * and so are podman's locks, whose containers may be restarted.
  *
  *     struct shm_cleanup l = { .shm = "/dev/shm", .proc = "/proc", .uid = 1001,
- *                           .since_wall_us = started.wall_us };
+ *                              .since_wall_us = started.wall_us };
  *     n = shm_cleanup_run(&l);
  */
 #ifndef DIVVY_SUPERVISE_SHM_CLEANUP_H
@@ -19,15 +17,14 @@
 #include <sys/types.h>
 
 struct shm_cleanup {
-    const char *shm, *proc; /* where they stand; others only in tests */
+    const char *shm, *proc; /* paths; differ only in tests */
     uid_t uid;
     int64_t since_wall_us;
 };
 
 /*
- * Looks for what was left and removes it: how many files, folders and segments
- * that were. 0 when there was none, or a process of the user lives. What cannot
- * be removed is left.
+ * Removes the leftovers, and returns the number of files, directories and segments removed. Returns
+ * 0 if the user still has a process. Errors are ignored.
  */
 unsigned shm_cleanup_run(const struct shm_cleanup *l);
 

@@ -16,7 +16,7 @@
 
 #define STATUS_BYTES 65536u
 #define COMMAND_BYTES (1u << 20)
-#define DEPTH_MAX 32 /* shells in shells, and processes up to the script's */
+#define DEPTH_MAX 32 /* limit for nested shells and for parent chains */
 
 static const char *base_name(const char *path)
 {
@@ -24,7 +24,7 @@ static const char *base_name(const char *path)
     return slash ? slash + 1 : path;
 }
 
-bool signal_skips_shell(const char *program, const char *words, const char *status, int sig)
+bool signal_skips_shell(const char *program, const char *cmdline, const char *status, int sig)
 {
     static const char *const shells[] = { "sh",   "bash", "dash", "zsh", "ksh",
                                           "mksh", "ash",  "fish", "csh", "tcsh" };
@@ -33,8 +33,8 @@ bool signal_skips_shell(const char *program, const char *words, const char *stat
     const char *line = strstr(status, "\nSigCgt:");
     if (!line || sscanf(line, "\nSigCgt: %" SCNx64, &caught) != 1 || caught >> (sig - 1) & 1)
         return false;
-    if (strcmp(name, "busybox") == 0) /* everything in one, by the name that it is called by */
-        name = base_name(words);
+    if (strcmp(name, "busybox") == 0) /* a multi-call binary: use argv[0] */
+        name = base_name(cmdline);
     for (size_t i = 0; i < sizeof shells / sizeof *shells; i++)
         if (strcmp(name, shells[i]) == 0)
             return true;
@@ -51,12 +51,12 @@ static char *read_proc(pid_t pid, const char *name, size_t max, size_t *ret_len)
 bool signal_skips_process(pid_t pid, int sig)
 {
     auto_free char *link = text_fmt("/proc/%d/exe", (int)pid);
-    auto_free char *words = read_proc(pid, "cmdline", COMMAND_BYTES, NULL);
+    auto_free char *cmdline = read_proc(pid, "cmdline", COMMAND_BYTES, NULL);
     auto_free char *status = read_proc(pid, "status", STATUS_BYTES, NULL);
     char program[4096];
     ssize_t n = readlink(link, program, sizeof program - 1);
     program[n > 0 ? n : 0] = '\0';
-    return words && status && signal_skips_shell(program, words, status, sig);
+    return cmdline && status && signal_skips_shell(program, cmdline, status, sig);
 }
 
 char *signal_target_read_status(pid_t pid)
@@ -80,56 +80,56 @@ bool signal_target_has_exited(pid_t pid)
 
 /* ---- steps ---- */
 
-/* The first that listens, on the way down from a step's first process. */
-static void tell_step(pid_t pid, int sig, int depth)
+/* Signals a step's process or, if that is a shell without a handler, its children recursively. */
+static void signal_step_process(pid_t pid, int sig, int depth)
 {
     auto_free char *name = text_fmt("task/%d/children", (int)pid);
     auto_free char *children = depth < DEPTH_MAX && signal_skips_process(pid, sig)
                                    ? read_proc(pid, name, STATUS_BYTES, NULL)
                                    : NULL;
     if (!children || !children[strspn(children, " \n")]) {
-        (void)kill(pid, sig); /* it may be gone meanwhile: then all is well */
+        (void)kill(pid, sig); /* it may have exited already */
         return;
     }
     char *next = children;
     for (long child = strtol(next, &next, 10); child > 0; child = strtol(next, &next, 10))
-        tell_step((pid_t)child, sig, depth + 1);
+        signal_step_process((pid_t)child, sig, depth + 1);
 }
 
-static unsigned tell_steps(const struct job_execs *v, int sig)
+static unsigned signal_steps(const struct job_execs *v, int sig)
 {
     unsigned steps = 0;
     for (size_t i = 0; i < v->count; i++)
         if (v->all[i].process.pid && v->all[i].step) {
-            tell_step(v->all[i].process.pid, sig, 0);
+            signal_step_process(v->all[i].process.pid, sig, 0);
             steps++;
         }
     return steps;
 }
 
-/* All that it started, as a client of that step would send it. */
-static void tell_one_step(const struct job_execs *v, int64_t number, int sig)
+/* Signals the process groups of one step, as its client would. */
+static void signal_step_by_id(const struct job_execs *v, int64_t number, int sig)
 {
     for (size_t i = 0; i < v->count; i++)
         if (v->all[i].process.pid && v->all[i].step && v->all[i].number == number)
-            (void)kill(-v->all[i].process.pid, sig); /* it may have ended */
+            (void)kill(-v->all[i].process.pid, sig); /* it may have exited */
 }
 
 /* ---- a script without steps ---- */
 
 struct script {
-    const struct signal_targets *party;
+    const struct signal_targets *targets;
     int signal;
 };
 
-/* In a container the runtime is between us and the shell, which is known by what it runs. */
+/* In a container the runtime starts the script's shell, so find it by its command line. */
 static bool runs_script(pid_t pid)
 {
     auto_free char *by_number = text_fmt("/proc/self/fd/%d", CONTAINER_SCRIPT_FD);
     size_t len = 0;
-    auto_free char *words = read_proc(pid, "cmdline", COMMAND_BYTES, &len);
-    for (size_t at = 0; words && at < len; at += strlen(words + at) + 1)
-        if (strcmp(words + at, by_number) == 0 || strcmp(words + at, DOCKER_SCRIPT) == 0)
+    auto_free char *cmdline = read_proc(pid, "cmdline", COMMAND_BYTES, &len);
+    for (size_t at = 0; cmdline && at < len; at += strlen(cmdline + at) + 1)
+        if (strcmp(cmdline + at, by_number) == 0 || strcmp(cmdline + at, DOCKER_SCRIPT) == 0)
             return true;
     return false;
 }
@@ -148,15 +148,15 @@ static bool is_below_script(pid_t pid)
 static bool is_program(void *user, pid_t pid)
 {
     const struct script *s = user;
-    for (size_t i = 0; i < s->party->count; i++)
-        if (pid == s->party->shells[i])
+    for (size_t i = 0; i < s->targets->count; i++)
+        if (pid == s->targets->shells[i])
             return false;
     if (signal_skips_process(pid, s->signal))
         return false;
-    return !s->party->contained || (!runs_script(pid) && is_below_script(pid));
+    return !s->targets->contained || (!runs_script(pid) && is_below_script(pid));
 }
 
-static bool is_no_deaf_shell(void *user, pid_t pid)
+static bool is_not_skipped_shell(void *user, pid_t pid)
 {
     const struct script *s = user;
     return !signal_skips_process(pid, s->signal);
@@ -164,17 +164,17 @@ static bool is_no_deaf_shell(void *user, pid_t pid)
 
 void signal_deliver(const struct job_signal *s, const struct signal_targets *p)
 {
-    struct script script = { .party = p, .signal = s->signal };
+    struct script script = { .targets = p, .signal = s->signal };
     if (s->step != JOB_SIGNAL_NO_STEP) {
-        tell_one_step(p->execs, s->step, s->signal);
+        signal_step_by_id(p->execs, s->step, s->signal);
         return;
     }
     if (s->to == SIGNAL_TARGET_ALL && s->spares_shells)
-        tree_signal_some(p->tree, s->signal, is_no_deaf_shell, &script);
+        tree_signal_some(p->tree, s->signal, is_not_skipped_shell, &script);
     else if (s->to == SIGNAL_TARGET_ALL)
         tree_signal(p->tree, s->signal);
     for (size_t i = 0; i < p->count && s->to == SIGNAL_TARGET_SHELL; i++)
-        (void)kill(p->shells[i], s->signal); /* it may have ended */
-    if (s->to == SIGNAL_TARGET_PROGRAMS && !tell_steps(p->execs, s->signal))
+        (void)kill(p->shells[i], s->signal); /* it may have exited */
+    if (s->to == SIGNAL_TARGET_PROGRAMS && !signal_steps(p->execs, s->signal))
         tree_signal_some(p->tree, s->signal, is_program, &script);
 }

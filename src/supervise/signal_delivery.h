@@ -1,12 +1,12 @@
 /*
- * signal_delivery.h - who in a job gets a signal: the one before its time limit, or one that is sent to it.
+ * signal_delivery.h - selects the processes that receive a requested or time limit warning signal.
  *
- * A shell that has no trap for a signal dies of it, and nobody is left to go on
- * after the program that saves its work. So a signal for a script's programs
- * goes past shells to what they run. Where srun runs steps, it is for the first
- * process of each, as Slurm has it: what that starts is its own to tell.
+ * A shell without a trap dies of the signal, and the rest of its script would never run. A signal
+ * for a script's programs therefore skips such shells and goes to their children. If srun steps are
+ * running, it goes to the first process of each, as in Slurm; that process must forward it to its
+ * own children.
  *
- *     signal_deliver(&signal, &party);
+ *     signal_deliver(&signal, &targets);
  */
 #ifndef DIVVY_SUPERVISE_SIGNAL_DELIVERY_H
 #define DIVVY_SUPERVISE_SIGNAL_DELIVERY_H
@@ -14,7 +14,7 @@
 #include "supervise/process_tree.h"
 #include "supervise/job_exec.h"
 
-/* Whom there is in the job. */
+/* The processes of the job. */
 struct signal_targets {
     const struct tree *tree;
     const struct job_execs *execs;
@@ -24,20 +24,19 @@ struct signal_targets {
 };
 void signal_deliver(const struct job_signal *s, const struct signal_targets *p);
 
-/* Is it such a shell? */
+/* Applies signal_skips_shell to a running process. */
 bool signal_skips_process(pid_t pid, int sig);
-/* /proc/PID/status, which the caller frees, and what it says. NULL, 0: it is gone. */
+/* Read /proc/PID/status (the caller frees) and the parent PID. NULL or 0 if it has exited. */
 char *signal_target_read_status(pid_t pid);
 pid_t signal_target_parent(pid_t pid);
-/* Is it gone, or only waited for by its parent? */
+/* Returns true if the process is gone or a zombie. */
 bool signal_target_has_exited(pid_t pid);
 
 /*
- * Would a process do nothing with `sig` but die, and take the way on with it? A
- * shell that does not catch it. `program` is what it runs ("/usr/bin/bash": its
- * name tells a script's), `words` how it was called, `status` its /proc/PID/status.
- * Pure.
+ * Returns true if the process is a shell with no handler for `sig`. `program` is its executable
+ * ("/usr/bin/bash"; the process name would be the script's), `cmdline` its command line, and
+ * `status` the text of /proc/PID/status. Pure.
  */
-bool signal_skips_shell(const char *program, const char *words, const char *status, int sig);
+bool signal_skips_shell(const char *program, const char *cmdline, const char *status, int sig);
 
 #endif

@@ -21,11 +21,11 @@
 #include "supervise/container/docker.h"
 #include "supervise/batch_script.h"
 
-static _Noreturn void give_up(const struct child *c, int value, const char *text)
+static _Noreturn void fail_before_exec(const struct child *c, int value, const char *text)
 {
     struct child_report report = { .value = value };
-    (void)snprintf(report.text, sizeof report.text, "%s", text); /* cut when too long */
-    (void)!write(c->told, &report, sizeof report); /* nobody listens: nobody is left to tell */
+    (void)snprintf(report.text, sizeof report.text, "%s", text); /* may be truncated */
+    (void)!write(c->error_pipe, &report, sizeof report); /* fails only if the supervisor is gone */
     _exit(126);
 }
 
@@ -35,15 +35,15 @@ static int by_number(const void *a, const void *b)
 }
 
 /*
- * The rest is the supervisor's. Its lock above all: held here, a supervisor
- * that died would seem to live until this child has seen that it died.
+ * Closes the supervisor's descriptors, especially its lock. Otherwise a dead supervisor would
+ * appear alive until this child exits.
  */
 static void close_others(const struct child *c)
 {
     int keep[3 + CHILD_PROCS_MAX];
     size_t count = 0;
     keep[count++] = c->go;
-    keep[count++] = c->told;
+    keep[count++] = c->error_pipe;
     if (c->script >= 0)
         keep[count++] = c->script;
     for (int i = 0; i < c->procs_count; i++)
@@ -70,7 +70,7 @@ static void reset_signals(void)
     sigset_t none;
     sigemptyset(&none);
     for (int sig = 1; sig < NSIG; sig++)
-        (void)signal(sig, SIG_DFL); /* KILL and STOP say no, rightly */
+        (void)signal(sig, SIG_DFL); /* fails harmlessly for SIGKILL and SIGSTOP */
     (void)sigprocmask(SIG_SETMASK, &none, NULL);
 }
 
@@ -78,13 +78,13 @@ static void reset_oom_score(void)
 {
     auto_close int fd = open("/proc/self/oom_score_adj", O_WRONLY | O_CLOEXEC);
     if (fd >= 0)
-        (void)!write(fd, "0", 1); /* without privileges it never was anything else */
+        (void)!write(fd, "0", 1); /* fails only if it was never lowered */
 }
 
 /*
- * Who has CAP_SYS_ADMIN has every MIG capability, and who has CAP_MKNOD or may
- * load modules or programs needs no gate: root's own jobs go without, too. A rootless
- * runtime's newuidmap, a setuid program, needs the first of them since Debian 13.
+ * CAP_SYS_ADMIN grants every MIG capability, and mknod or loading modules or BPF programs would
+ * bypass the device filter, so even root's jobs lose these. With `runtime`, CAP_SYS_ADMIN stays in
+ * the bounding set: a rootless runtime's setuid newuidmap needs it since Debian 13.
  */
 static int drop_capabilities(bool runtime, struct err *e)
 {
@@ -131,11 +131,13 @@ static int become_user(const struct jobdir_spec *s, bool runtime, struct err *e)
     return 0;
 }
 
-/* A rootless runtime needs newuidmap, a setuid program; what it starts goes without. */
-static int shut_doors(const struct child *c, struct err *e)
+/*
+ * A rootless runtime needs the setuid newuidmap, so it sets no_new_privs for the container itself.
+ */
+static int restrict_exec(const struct child *c, struct err *e)
 {
     const struct jobdir_spec *s = c->spec;
-    if (!s->new_privileges && !c->words && prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) < 0)
+    if (!s->new_privileges && !c->runtime_argv && prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) < 0)
         return err_sys(e, "cannot set no_new_privs");
     fds_close_on_exec(3);
     return 0;
@@ -149,8 +151,8 @@ static int enter_dir(const struct jobdir_spec *s, struct err *e)
 }
 
 /*
- * "runs/%j/log": nobody can make that folder before the job has its number, and programs that
- * make it then are slower than a job that starts at once.
+ * Creates the output's directory. With a pattern like "runs/%j/log", the user cannot create it
+ * before the job has an ID, and the job may start before they can.
  */
 static bool make_dir(const char *path)
 {
@@ -162,29 +164,32 @@ static bool make_dir(const char *path)
     return file_mkdirs(dir, 0755, NULL) == 0;
 }
 
-/* As the user: never another's file by a link, never a device that blocks. */
+/* Runs as the user. Does not follow a symlink or block on a device. */
 static int open_output(const struct child *c, const char *output, int *ret_fd, struct err *e)
 {
     const struct jobdir_spec *s = c->spec;
     auto_free char *named = job_output_path(output, s->job_id, c->task);
     const char *path = named ? named : "/dev/null";
-    /* What an earlier job of that number left is not this job's; an earlier attempt's is. All
-       tasks open it before any of them runs (payload_await). */
-    int anew = s->attempt == 1 && !s->job.append ? O_TRUNC : 0;
+    /*
+     * Truncate output from an earlier job with this ID, but keep that of earlier attempts. All
+     * tasks open the file before any runs (payload_await).
+     */
+    int truncate_flag = s->attempt == 1 && !s->job.append ? O_TRUNC : 0;
     int flags = O_WRONLY | O_CREAT | O_APPEND | O_NOFOLLOW | O_NOCTTY | O_NONBLOCK | O_CLOEXEC;
-    int fd = open(path, flags | anew, 0666);
+    int fd = open(path, flags | truncate_flag, 0666);
     if (fd < 0 && errno == ENOENT && make_dir(path))
-        fd = open(path, flags | anew, 0666);
+        fd = open(path, flags | truncate_flag, 0666);
     if (fd < 0 && errno == ELOOP)
         return err_set(e, -ELOOP, "the output %s is a symbolic link; name the file itself", path);
     if (fd < 0)
         return err_sys(e, "cannot open the output %s", path);
-    (void)fcntl(fd, F_SETFL, O_APPEND); /* blocking again; a pipe with no reader was refused */
+    /* clears O_NONBLOCK; a FIFO without a reader failed above */
+    (void)fcntl(fd, F_SETFL, O_APPEND);
     *ret_fd = fd;
     return 0;
 }
 
-static int use(int in, int out, int error, struct err *e)
+static int dup_streams(int in, int out, int error, struct err *e)
 {
     const int from[3] = { in, out, error };
     for (int i = 0; i < 3; i++)
@@ -193,7 +198,7 @@ static int use(int in, int out, int error, struct err *e)
     return 0;
 }
 
-static int use_file(const struct child *c, struct err *e)
+static int redirect_to_files(const struct child *c, struct err *e)
 {
     const struct job_spec *job = &c->spec->job;
     auto_close int out = -1;
@@ -204,10 +209,10 @@ static int use_file(const struct child *c, struct err *e)
     int r = open_output(c, job->output, &out, e);
     if (r == 0 && job->error)
         r = open_output(c, job->error, &error, e);
-    return r < 0 ? r : use(in, out, job->error ? error : out, e);
+    return r < 0 ? r : dup_streams(in, out, job->error ? error : out, e);
 }
 
-/* For a while, to open the user's files with his rights; `real` stays root. */
+/* Temporarily switches the effective IDs, to open the user's files. The real UID stays root. */
 static int act_as_user(const struct jobdir_spec *s, struct err *e)
 {
     int r = set_groups(s, e);
@@ -220,13 +225,12 @@ static int act_as_root(struct err *e)
 {
     if (seteuid(0) < 0 || setegid(0) < 0 || setgroups(0, NULL) < 0)
         return err_sys(e, "cannot act as root again");
-    (void)prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0,
-                0); /* after the last change of ids, which clears it */
+    (void)prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0); /* after the last ID change, which clears it */
     return 0;
 }
 
-/* To ask the daemon it has to be root by number, and nothing more: what it writes is the user's. */
-static int drop_everything(struct err *e)
+/* The docker client needs UID 0 to reach dockerd, but no capabilities. */
+static int drop_all_capabilities(struct err *e)
 {
     for (unsigned long cap = 0; cap <= CAP_LAST_CAP; cap++)
         if (prctl(PR_CAPBSET_DROP, cap, 0, 0, 0) < 0 && errno != EINVAL)
@@ -236,12 +240,12 @@ static int drop_everything(struct err *e)
     return 0;
 }
 
-/* docker's client asks for a container as root; files and folders are the user's to open. */
-static int prepare_client(const struct child *c, struct err *e)
+/* The docker client runs as root, but files and directories are opened as the user. */
+static int prepare_docker_client(const struct child *c, struct err *e)
 {
     const struct jobdir_spec *s = c->spec;
     reset_signals();
-    (void)setsid(); /* as below */
+    (void)setsid(); /* cannot fail in a new child */
     (void)umask(022);
     int r = act_as_user(s, e);
     if (r == 0)
@@ -249,13 +253,13 @@ static int prepare_client(const struct child *c, struct err *e)
     if (r == 0)
         r = docker_reachable(c->reach, e);
     if (r == 0 && !s->job.attached)
-        r = use_file(c, e);
+        r = redirect_to_files(c, e);
     if (r == 0)
         r = act_as_root(e);
     if (r == 0)
-        r = drop_everything(e);
+        r = drop_all_capabilities(e);
     if (r == 0)
-        r = shut_doors(c, e);
+        r = restrict_exec(c, e);
     if (r == 0 && chdir("/") < 0)
         r = err_sys(e, "cannot enter /");
     return r;
@@ -265,7 +269,7 @@ static int prepare(const struct child *c, struct err *e)
 {
     const struct jobdir_spec *s = c->spec;
     if (c->client)
-        return prepare_client(c, e);
+        return prepare_docker_client(c, e);
     int r = enter_cgroups(c, e);
     if (r < 0)
         return r;
@@ -275,13 +279,13 @@ static int prepare(const struct child *c, struct err *e)
     reset_oom_score();
     r = c->session ? session_enter(c->session, e) : 0;
     if (r == 0)
-        r = become_user(s, c->words && s->uid != 0, e);
+        r = become_user(s, c->runtime_argv && s->uid != 0, e);
     if (r == 0)
-        r = shut_doors(c, e);
+        r = restrict_exec(c, e);
     if (r == 0)
         r = enter_dir(s, e);
     if (r == 0 && !s->job.attached)
-        r = use_file(c, e);
+        r = redirect_to_files(c, e);
     return r;
 }
 
@@ -310,10 +314,10 @@ static int wait_for_go(int go, char *ret_byte, int streams[3])
 }
 
 /*
- * execvp says EACCES when a folder of PATH is closed to the user, even where
- * the program is in none of them; people know that as "not found".
+ * execvp returns EACCES if a PATH directory is inaccessible, even when the program does not exist.
+ * Report that as "not found".
  */
-static int why_not_run(const char *name, int code)
+static int exec_errno(const char *name, int code)
 {
     const char *path = getenv("PATH");
     if (code != EACCES || strchr(name, '/') || !path)
@@ -328,14 +332,14 @@ static int why_not_run(const char *name, int code)
     return ENOENT;
 }
 
-/* Where the runtime hands a script on; what else had that number moves. */
+/* Moves the script to CONTAINER_SCRIPT_FD, relocating the error pipe if it is there. */
 static void pass_script(struct child *c)
 {
     if (c->script < 0 || c->script == CONTAINER_SCRIPT_FD)
         return;
-    if (c->told == CONTAINER_SCRIPT_FD)
-        c->told = fcntl(c->told, F_DUPFD_CLOEXEC, CONTAINER_SCRIPT_FD + 1);
-    (void)dup2(c->script, CONTAINER_SCRIPT_FD); /* without it the script is not found: seen */
+    if (c->error_pipe == CONTAINER_SCRIPT_FD)
+        c->error_pipe = fcntl(c->error_pipe, F_DUPFD_CLOEXEC, CONTAINER_SCRIPT_FD + 1);
+    (void)dup2(c->script, CONTAINER_SCRIPT_FD); /* on failure the script is not found */
 }
 
 static _Noreturn void run_runtime(struct child c)
@@ -344,33 +348,33 @@ static _Noreturn void run_runtime(struct child c)
     pass_script(&c);
     if (c.script == CONTAINER_SCRIPT_FD)
         (void)fcntl(c.script, F_SETFD, 0);
-    (void)execve(c.words[0], c.words, c.env);
+    (void)execve(c.runtime_argv[0], c.runtime_argv, c.env);
     int code = errno;
-    err_sys(&e, "cannot run %.150s", c.words[0]);
-    give_up(&c, code == ENOENT ? 127 : 126, e.text);
+    err_sys(&e, "cannot run %.150s", c.runtime_argv[0]);
+    fail_before_exec(&c, code == ENOENT ? 127 : 126, e.text);
 }
 
-/* From its file, where it has to be; comes back when the text in memory is to run. */
+/* Executes the script from its file if needed. Returns if the submitted copy should run. */
 static void run_in_place(const struct child *c)
 {
     char *warning;
-    char **words = script_file_argv(&c->spec->job, &warning);
-    if (words)
-        (void)execve(words[0], words, c->env); /* the text fails in the same way, and tells why */
+    char **argv = script_file_argv(&c->spec->job, &warning);
+    if (argv)
+        (void)execve(argv[0], argv, c->env); /* on failure the copy runs and reports the error */
     if (warning)
         (void)dprintf(STDERR_FILENO, "divvy: %s\n", warning);
 }
 
 static _Noreturn void run_program(const struct child *c)
 {
-    if (c->words)
+    if (c->runtime_argv)
         run_runtime(*c);
     if (c->script >= 0)
         run_in_place(c);
     char path[64];
     char *const *argv = c->spec->job.argv;
     const char *name = argv[0];
-    environ = c->env; /* execvp looks along the PATH that the job brought */
+    environ = c->env; /* so that execvp searches the job's PATH */
     if (c->script >= 0) {
         (void)snprintf(path, sizeof path, "/proc/self/fd/%d", c->script);
         (void)fcntl(c->script, F_SETFD, 0); /* its interpreter opens it by that path */
@@ -378,9 +382,9 @@ static _Noreturn void run_program(const struct child *c)
     }
     execvp(name, argv);
     struct err e = ERR_INIT;
-    int code = errno = why_not_run(name, errno);
+    int code = errno = exec_errno(name, errno);
     err_sys(&e, "cannot run %.150s", argv[0]);
-    give_up(c, code == ENOENT ? 127 : 126, e.text);
+    fail_before_exec(c, code == ENOENT ? 127 : 126, e.text);
 }
 
 void child_run(const struct child *c)
@@ -388,27 +392,27 @@ void child_run(const struct child *c)
     struct err e = ERR_INIT;
     int streams[3];
     char byte = CHILD_STARTED;
-    (void)send(c->go, &byte, 1, MSG_NOSIGNAL); /* a supervisor that is gone is seen below */
+    (void)send(c->go, &byte, 1, MSG_NOSIGNAL); /* wait_for_go detects a dead supervisor */
     close_others(c);
     if (prepare(c, &e) < 0)
-        give_up(c, 126, e.text);
+        fail_before_exec(c, 126, e.text);
     byte = CHILD_READY;
     if (c->reports_ready)
-        (void)send(c->go, &byte, 1, MSG_NOSIGNAL); /* the same */
+        (void)send(c->go, &byte, 1, MSG_NOSIGNAL); /* likewise */
     int got = wait_for_go(c->go, &byte, streams);
     if (got < 0)
-        _exit(126); /* the supervisor died or was told to stop: nothing was run */
-    if (got == 3 && use(streams[0], streams[1], streams[2], &e) < 0)
-        give_up(c, 126, e.text);
+        _exit(126); /* the supervisor died or was stopped; nothing ran */
+    if (got == 3 && dup_streams(streams[0], streams[1], streams[2], &e) < 0)
+        fail_before_exec(c, 126, e.text);
     if (byte == CHILD_GO_TERMINAL)
-        (void)ioctl(0, TIOCSCTTY, 0); /* without it only Ctrl-C is missing */
+        (void)ioctl(0, TIOCSCTTY, 0); /* on failure only Ctrl-C is lost */
     run_program(c);
 }
 
-/* ---- a line of Divvy's own ---- */
+/* ---- notes in the job's output ---- */
 
-/* A progress bar, or a prompt: what comes next would stand beside it. */
-static bool ends_in_a_line(int fd, const char *path)
+/* Returns true if the file ends without a newline, as after a progress bar or prompt. */
+static bool ends_mid_line(int fd, const char *path)
 {
     struct stat st;
     char last = '\n';
@@ -418,7 +422,7 @@ static bool ends_in_a_line(int fd, const char *path)
     return in >= 0 && pread(in, &last, 1, st.st_size - 1) == 1 && last != '\n';
 }
 
-/* A file that the user has removed is not made again. */
+/* Does not recreate a file that the user has removed. */
 static int add_line(const struct jobdir_spec *s, const char *text, struct err *e)
 {
     const char *output = s->job.error ? s->job.error : s->job.output;
@@ -429,7 +433,7 @@ static int add_line(const struct jobdir_spec *s, const char *text, struct err *e
         open(path, O_WRONLY | O_APPEND | O_NOFOLLOW | O_NOCTTY | O_NONBLOCK | O_CLOEXEC);
     if (fd < 0)
         return err_sys(e, "cannot open the output %s", path);
-    auto_free char *line = text_fmt("%sdivvy: %s\n", ends_in_a_line(fd, path) ? "\n" : "", text);
+    auto_free char *line = text_fmt("%sdivvy: %s\n", ends_mid_line(fd, path) ? "\n" : "", text);
     return file_write_all(fd, line, strlen(line), e);
 }
 
@@ -437,7 +441,7 @@ void child_write_note(const struct jobdir_spec *s, int last, const char *text)
 {
     struct err e = ERR_INIT;
     (void)dup2(last, 3);
-    fds_close(4, INT_MAX); /* the supervisor's lock above all */
+    fds_close(4, INT_MAX); /* especially the supervisor's lock */
     int r = become_user(s, false, &e);
     if (r == 0)
         r = enter_dir(s, &e);

@@ -1,13 +1,13 @@
 /*
- * task_child.h - the child's side of task_spawn.h: from fork to exec, in order.
+ * task_child.h - the child's side of task_spawn.h: the setup between fork and exec.
  */
 #ifndef DIVVY_SUPERVISE_TASK_CHILD_H
 #define DIVVY_SUPERVISE_TASK_CHILD_H
 
 #include "supervise/pam/session.h"
 
-#define CHILD_STARTED 'b' /* the child's first word on `go` */
-#define CHILD_READY 'r'   /* the second of one that `reports_ready`: its output is open */
+#define CHILD_STARTED 'b' /* the child's first message on `go` */
+#define CHILD_READY 'r'   /* its second, with `reports_ready`: the output is open */
 #define CHILD_GO 'g'
 #define CHILD_GO_TERMINAL 't'
 #define CHILD_PROCS_MAX 16
@@ -17,17 +17,17 @@ struct child {
     unsigned task;
     const struct session *session; /* NULL: none */
     char **env;
-    int script;         /* memory file to exec instead of argv[0], or for the words; -1: none */
-    char **words;       /* of a container's runtime, whose path is the first; NULL: job.argv */
-    bool reports_ready; /* the supervisor waits for that; unread, it would break the connection */
-    bool client;        /* root runs the words, beside the job, for its user: docker.h */
-    char **reach;       /* what the user has to be able to reach then */
-    int go, told;       /* the child's ends */
-    const int *procs;   /* cgroup.procs files to write "0" to */
+    int script; /* memfd to execute instead of argv[0], or to pass to the runtime; -1: none */
+    char **runtime_argv; /* argv of the container runtime, with an absolute path; NULL: job.argv */
+    bool reports_ready;  /* send CHILD_READY; only if it is read, or the close would reset */
+    bool client;         /* it is the docker client, run as root outside the job (docker.h) */
+    char **reach;        /* with `client`: paths that the user must be able to access */
+    int go, error_pipe;  /* child's ends of the release socket and the error pipe */
+    const int *procs;    /* cgroup.procs files to write "0" to */
     int procs_count;
 };
 
-/* Written to `told` when it cannot exec; less than PIPE_BUF, so whole or not at all. */
+/* Written to the error pipe if exec fails. Smaller than PIPE_BUF, so the write is atomic. */
 struct child_report {
     int value; /* 127: no such program; 126: anything else */
     char text[240];
@@ -35,7 +35,7 @@ struct child_report {
 
 _Noreturn void child_run(const struct child *c);
 
-/* Of output_note.h: adds the line as the job's user, and ends; `last` is closed by that, and not before. */
+/* For output_note.h: appends the line as the job's user and exits. `last` stays open until then. */
 _Noreturn void child_write_note(const struct jobdir_spec *s, int last, const char *text);
 
 #endif

@@ -20,7 +20,7 @@
 #include "supervise/container/container.h"
 #include "supervise/container/docker.h"
 
-/* As fork, with the child born in the cgroup. -ENOSYS and others: the kernel cannot. */
+/* Like fork, but the child starts in the cgroup. Fails with -ENOSYS or similar on old kernels. */
 static pid_t fork_into(int cgroup)
 {
     struct clone_args args = { .flags = CLONE_INTO_CGROUP,
@@ -45,14 +45,14 @@ static int memory_file(const char *name, const char *text, mode_t mode, int *ret
     if (r == 0 && fchmod(fd, mode) < 0)
         r = err_sys(e, "cannot set the mode of a file in memory");
     if (r < 0) {
-        (void)close(fd); /* only memory */
+        (void)close(fd); /* nothing to flush */
         return r;
     }
     *ret_fd = fd;
     return 0;
 }
 
-/* Scripts come as text; a memory file gives the kernel something to exec. */
+/* Puts the script's text in a memfd, so that it can be executed. */
 static int script_file(const struct job_spec *job, int *ret_fd, struct err *e)
 {
     if (!job->script || job_container_is_docker(&job->container))
@@ -78,7 +78,9 @@ static void put(char **env, size_t *count, char *take_entry)
     env[(*count)++] = take_entry;
 }
 
-/* Does it name the folder of a login that is over, or of somebody else's? What uses it would fail. */
+/*
+ * Returns true if the variable refers to a /run/user directory that is gone or is another user's.
+ */
 static bool is_stale(const struct jobdir_spec *s, const char *variable)
 {
     static const char *const names[] = { "XDG_RUNTIME_DIR=",
@@ -98,11 +100,11 @@ static bool is_stale(const struct jobdir_spec *s, const char *variable)
     return false;
 }
 
-/* Whoever submits from cron or a container may have no USER; scripts have it in their paths. */
+/* A submission from cron or a container may lack USER, which scripts often use in paths. */
 static size_t add_defaults(const struct jobdir_spec *s, char **env)
 {
     size_t count = 0;
-    env[count++] = text_dup("PYTHONUNBUFFERED=1"); /* so that a file shows what was printed */
+    env[count++] = text_dup("PYTHONUNBUFFERED=1"); /* so that output files are up to date */
     if (s->user) {
         env[count++] = text_fmt("USER=%s", s->user);
         env[count++] = text_fmt("LOGNAME=%s", s->user);
@@ -127,7 +129,7 @@ char **payload_environment(const struct jobdir_spec *s, unsigned task)
         if (is_default(env, defaults, s->job.env[i]))
             put(env, &count, text_dup(s->job.env[i]));
         else if (!is_stale(s, s->job.env[i]))
-            env[count++] = text_dup(s->job.env[i]); /* copied as it is: its order is the user's */
+            env[count++] = text_dup(s->job.env[i]); /* keep the user's order */
     for (size_t i = 0; own && own[i]; i++)
         put(env, &count, text_dup(own[i]));
     put(env, &count, text_fmt("DIVVY_ATTEMPT=%" PRIu64 ".%" PRIu32, s->job_id, s->attempt));
@@ -135,11 +137,11 @@ char **payload_environment(const struct jobdir_spec *s, unsigned task)
     return env;
 }
 
-static int open_channels(int go[2], int told[2], struct err *e)
+static int open_channels(int go[2], int error_pipe[2], struct err *e)
 {
     if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, go) < 0)
         return err_sys(e, "cannot make a socket pair");
-    if (pipe2(told, O_CLOEXEC | O_NONBLOCK) < 0) {
+    if (pipe2(error_pipe, O_CLOEXEC | O_NONBLOCK) < 0) {
         int r = err_sys(e, "cannot make a pipe");
         (void)close(go[0]); /* nothing was sent */
         (void)close(go[1]);
@@ -151,13 +153,13 @@ static int open_channels(int go[2], int told[2], struct err *e)
 
 struct plan {
     const struct payload *p;
-    int into; /* directory to be born in, or -1 */
+    int into; /* cgroup directory for CLONE_INTO_CGROUP, or -1 */
     int script;
-    int go[2], told[2];
+    int go[2], error_pipe[2];
     char **env;
-    char **words; /* of a container's runtime; NULL: none */
-    bool client;  /* they are docker's, for root to run beside the job */
-    char **reach; /* what they have mounted and the user has to reach */
+    char **runtime_argv; /* argv of the container runtime; NULL: none */
+    bool client;         /* that is the docker client, run as root outside the job */
+    char **reach;        /* mount sources that the user must be able to access */
 };
 
 _Static_assert(CHILD_PROCS_MAX >= CGROUP_HIERARCHIES, "a child keeps one descriptor of each");
@@ -177,25 +179,25 @@ static pid_t start_child(const struct plan *plan, bool into, struct err *e)
                                .session = plan->p->session,
                                .env = plan->env,
                                .script = plan->script,
-                               .words = plan->words,
+                               .runtime_argv = plan->runtime_argv,
                                .reports_ready = plan->p->together,
                                .client = plan->client,
                                .reach = plan->reach,
                                .go = plan->go[1],
-                               .told = plan->told[1],
+                               .error_pipe = plan->error_pipe[1],
                                .procs = procs,
                                .procs_count = count };
         child_run(&child);
     }
     for (int i = 0; i < count; i++)
-        (void)close(procs[i]); /* the child has written to its own copies */
+        (void)close(procs[i]); /* the child has its own copies */
     if (pid < 0)
         err_set(e, (int)pid, "cannot make a process: %s", strerror(-(int)pid));
     return pid;
 }
 
-/* A word of the child; none when it ended before that. */
-static bool has_said(int go)
+/* Waits for one byte from the child. Returns false if it exited first. */
+static bool receive_byte(int go)
 {
     char byte;
     ssize_t n;
@@ -207,18 +209,20 @@ static bool has_said(int go)
 
 static int try_spawn(struct plan *plan, bool into, struct payload_process *ret, struct err *e)
 {
-    int r = open_channels(plan->go, plan->told, e);
+    int r = open_channels(plan->go, plan->error_pipe, e);
     if (r < 0)
         return r;
     pid_t pid = start_child(plan, into, e);
     (void)close(plan->go[1]); /* the child's ends */
-    (void)close(plan->told[1]);
-    if (pid > 0 && has_said(plan->go[0])) {
-        *ret = (struct payload_process){ .pid = pid, .go = plan->go[0], .told = plan->told[0] };
+    (void)close(plan->error_pipe[1]);
+    if (pid > 0 && receive_byte(plan->go[0])) {
+        *ret = (struct payload_process){ .pid = pid,
+                                         .go = plan->go[0],
+                                         .error_pipe = plan->error_pipe[0] };
         return 0;
     }
-    (void)close(plan->go[0]); /* there is nobody at the other end */
-    (void)close(plan->told[0]);
+    (void)close(plan->go[0]); /* there is no child */
+    (void)close(plan->error_pipe[0]);
     if (pid < 0)
         return (int)pid;
     (void)waitpid(pid, NULL, 0);
@@ -226,9 +230,8 @@ static int try_spawn(struct plan *plan, bool into, struct payload_process *ret, 
 }
 
 /*
- * Born in its cgroup where that works. It does not on old kernels; and Linux
- * since 6.16 kills what is cloned into another cgroup when the supervisor's own
- * was killed by cgroup.kill at any time before.
+ * Tries CLONE_INTO_CGROUP, then a plain fork. Old kernels lack the former, and since Linux 6.16 the
+ * child is killed if the supervisor's own cgroup was ever the target of cgroup.kill.
  */
 static int spawn(struct plan *plan, struct payload_process *ret, struct err *e)
 {
@@ -237,7 +240,7 @@ static int spawn(struct plan *plan, struct payload_process *ret, struct err *e)
     return try_spawn(plan, false, ret, e);
 }
 
-/* A file that docker's daemon can mount: the job folder is root's alone. */
+/* Writes the script for dockerd to mount. Only root can modify the job directory. */
 static int docker_script(const struct payload *p, struct docker_host *d, struct err *e)
 {
     const char *script = p->spec->job.script;
@@ -255,8 +258,8 @@ static int docker_script(const struct payload *p, struct docker_host *d, struct 
     return 0;
 }
 
-/* Its variables go in by a file: the client's own environment is nothing of the user's. */
-static int take_variables(struct plan *plan, int *ret_fd, struct err *e)
+/* Passes the job's variables in a file, so that none is in the docker client's own environment. */
+static int prepare_docker_env(struct plan *plan, int *ret_fd, struct err *e)
 {
     const struct payload *p = plan->p;
     AUTO(text) struct text text = TEXT_INIT;
@@ -268,7 +271,7 @@ static int take_variables(struct plan *plan, int *ret_fd, struct err *e)
     return r;
 }
 
-static int take_docker(struct plan *plan, int *ret_fd, struct err *e)
+static int prepare_docker(struct plan *plan, int *ret_fd, struct err *e)
 {
     const struct payload *p = plan->p;
     AUTO(container_host) struct container_host h = CONTAINER_HOST_INIT;
@@ -276,20 +279,20 @@ static int take_docker(struct plan *plan, int *ret_fd, struct err *e)
     plan->client = true;
     int r = container_find_runtime(&p->spec->job.container, &h, e);
     if (r == 0 && p->inside) {
-        plan->words = docker_exec_argv(p->spec, p->task, h.program);
+        plan->runtime_argv = docker_exec_argv(p->spec, p->task, h.program);
     } else if (r == 0) {
         r = docker_probe(p->spec, p->cgroup, p->task, &d, e);
         if (r == 0)
             r = docker_script(p, &d, e);
         if (r == 0)
-            r = docker_run_argv(p->spec, p->task, &d, h.program, &plan->words, e);
+            r = docker_run_argv(p->spec, p->task, &d, h.program, &plan->runtime_argv, e);
         plan->reach = take_ptr(d.reach);
     }
-    return r < 0 ? r : take_variables(plan, ret_fd, e);
+    return r < 0 ? r : prepare_docker_env(plan, ret_fd, e);
 }
 
-/* Words and environment of the container's runtime, where there is one. */
-static int take_runtime(struct plan *plan, struct err *e)
+/* Builds the argv and environment of the container runtime, if the job has an image. */
+static int prepare_runtime(struct plan *plan, struct err *e)
 {
     const struct payload *p = plan->p;
     AUTO(container_host) struct container_host found = CONTAINER_HOST_INIT;
@@ -298,16 +301,16 @@ static int take_runtime(struct plan *plan, struct err *e)
     if (!p->spec->job.container.image)
         return 0;
     if (h) {
-        plan->words = strv_copy(p->spec->job.argv);
+        plan->runtime_argv = strv_copy(p->spec->job.argv);
     } else {
         h = &found;
         r = container_find_runtime(&p->spec->job.container, &found, e);
         if (r == 0 && p->inside)
-            plan->words = container_exec_argv(p->spec, p->task, h);
+            plan->runtime_argv = container_exec_argv(p->spec, p->task, h);
         else if (r == 0)
-            r = container_run_argv(p->spec, p->task, h, &plan->words, e);
+            r = container_run_argv(p->spec, p->task, h, &plan->runtime_argv, e);
     }
-    if (r == 0 && plan->words)
+    if (r == 0 && plan->runtime_argv)
         plan->env = container_environment(plan->env, p->spec, p->task, h);
     return r;
 }
@@ -328,27 +331,27 @@ int payload_spawn(const struct payload *p, struct payload_process *ret, struct e
     if (p->session)
         session_add_env(p->session, &plan.env);
     if (job_container_is_docker(&p->spec->job.container)) {
-        r = take_docker(&plan, &script, e);
+        r = prepare_docker(&plan, &script, e);
         plan.script = script;
     } else {
-        r = take_runtime(&plan, e);
+        r = prepare_runtime(&plan, e);
     }
     if (r == 0)
         r = spawn(&plan, ret, e);
     strv_free(plan.env);
-    strv_free(plan.words);
+    strv_free(plan.runtime_argv);
     strv_free(plan.reach);
     return r;
 }
 
-/* A file system that hangs would keep the others, and whoever wants to stop them, for ever. */
+/* Bounds the wait, since a hung file system would block the other tasks and stop requests. */
 #define AWAIT_MS 30000
 
 void payload_await(const struct payload_process *c)
 {
     struct pollfd p = { .fd = c->go, .events = POLLIN };
     if (poll(&p, 1, AWAIT_MS) > 0)
-        (void)has_said(c->go); /* why it failed is in its report */
+        (void)receive_byte(c->go); /* a failure is in its error report */
 }
 
 int payload_release(struct payload_process *c, const int streams[3], bool terminal, struct err *e)
@@ -378,14 +381,14 @@ int payload_release(struct payload_process *c, const int streams[3], bool termin
 void payload_drop(struct payload_process *c)
 {
     if (c->go >= 0)
-        (void)close(take_fd(c->go)); /* what was sent stays readable at the other end */
+        (void)close(take_fd(c->go)); /* the child can still read what was sent */
 }
 
 bool payload_report(struct payload_process *c, struct job_exit *ret)
 {
     struct child_report report;
-    auto_close int told = take_fd(c->told);
-    if (told < 0 || read(told, &report, sizeof report) != (ssize_t)sizeof report)
+    auto_close int error_pipe = take_fd(c->error_pipe);
+    if (error_pipe < 0 || read(error_pipe, &report, sizeof report) != (ssize_t)sizeof report)
         return false;
     ret->kind = EXIT_NOT_STARTED;
     ret->value = report.value;

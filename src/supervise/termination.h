@@ -1,10 +1,10 @@
 /*
- * termination.h - the signals that end an attempt, in their order and time. Pure.
+ * termination.h - the sequence and timing of the signals that terminate an attempt. Pure.
  *
- * First what gives time: a notice and its grace, or HUP and two seconds. Then
- * TERM, and after `kill_grace_us` KILL, which is sent again and again. The
- * order is for every process of the attempt: a shell dies of TERM at once, and
- * the program that it ran is still saving its work.
+ * First comes an optional warning: a notice signal with its grace period, or SIGHUP and two
+ * seconds. Then SIGTERM, and after `kill_grace_us` SIGKILL, repeatedly. The sequence applies to
+ * every process of the attempt, not only its tasks: a shell dies of SIGTERM immediately while its
+ * child may still be saving its work.
  *
  *     struct termination n = { .kill_grace_us = spec->kill_grace_us };
  *     termination_begin(&n, SIGTERM, now_us);
@@ -18,41 +18,39 @@
 #include "host/jobdir/jobdir.h"
 
 struct termination {
-    int64_t kill_grace_us;       /* between TERM and KILL */
-    struct jobdir_notice notice; /* comes before `signal`; signal 0: none, or it was sent */
-    int signal;                  /* the next one; 0: it is not ending */
+    int64_t kill_grace_us;       /* between SIGTERM and SIGKILL */
+    struct jobdir_notice notice; /* precedes `signal`; its signal is 0 if absent or sent */
+    int signal;                  /* the next signal; 0: not terminating */
     int64_t due_us;              /* when to send it, CLOCK_BOOTTIME; 0: nothing is due */
-    bool in_grace;               /* the notice is given, and TERM still to come */
-    int64_t killed_us;           /* when KILL was first sent; 0: not yet */
+    bool in_grace;               /* the notice was sent, but SIGTERM not yet */
+    int64_t killed_us;           /* when SIGKILL was first sent; 0: not yet */
 };
 
-/* `first` is due now: HUP, TERM, KILL, or the notice that was set before. */
+/* Makes `first` (SIGHUP, SIGTERM or SIGKILL) due at `now_us`. A notice, if set, precedes it. */
 void termination_begin(struct termination *n, int first, int64_t now_us);
 
 /*
- * The signal that is due, for the caller to send, and sets when which one
- * follows. A notice's grace goes no further than `limit_us`, the attempt's time
- * limit (0: none).
+ * Returns the signal to send now and schedules the next. A notice's grace period ends no later than
+ * `limit_us`, the time at which the attempt's limit expires (0: none).
  */
 int termination_next_signal(struct termination *n, int64_t now_us, int64_t limit_us);
 
 /*
- * Every task has ended by now. Does what they left keep its time? It does when
- * it was told to end and KILL is still to come; after an ordinary end it goes
- * at once.
+ * Returns true if processes that outlive the tasks keep their grace period: termination has begun
+ * and SIGKILL has not been sent. After a normal exit they are killed immediately.
  */
 bool termination_spares_orphans(const struct termination *n);
 
-/* A signal that the tasks were sent while they ran, not to end them: --signal's, or a client's. */
+/* A signal sent to running tasks outside termination: by --signal or by a client. */
 struct forwarded_signal {
     int signal;       /* 0: none */
-    int64_t until_us; /* the time that it gives */
+    int64_t until_us; /* end of the time allowed for handling it */
 };
 
 /*
- * A task died of that signal (`status` as waitpid gives it), as a shell does that
- * has no trap for it. True: what else got it has until `until_us` to act on it, and
- * the order goes on from there. False: it ended of something else; nothing is changed.
+ * Checks whether a task (`status` from waitpid) died of that signal, as a shell without a trap
+ * does. If so, returns true and starts the sequence at `until_us`, so that the other processes have
+ * time to handle it. Otherwise changes nothing.
  */
 bool termination_after_forwarded_signal(struct termination *n, const struct forwarded_signal *p,
                                         int status);

@@ -19,9 +19,9 @@
 #define USUAL_PATH "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 #define CLEAR_WAIT_S 20
 #define EMPTY_WAIT_US (2 * CLOCK_SECOND)
-#define CLEAR_TRIES 3 /* podman's first try on what was killed brings its record up to date */
+#define CLEAR_TRIES 3 /* after a kill, podman's first try only updates its state */
 
-/* ---- what there is ---- */
+/* ---- finding the runtime ---- */
 
 void container_host_done(struct container_host *h)
 {
@@ -36,8 +36,8 @@ static const char *own_path(void)
     return path && path[0] ? path : USUAL_PATH;
 }
 
-/* crun refuses hosts with a unified hierarchy beside others; runc takes them. */
-static void look_at_cgroups(struct container_host *h)
+/* crun rejects hybrid cgroup hosts, so use runc there. */
+static void choose_oci_runtime(struct container_host *h)
 {
     struct cgroup_host host;
     cgroup_host_detect(NULL, NULL, &host);
@@ -68,23 +68,23 @@ int container_find_runtime(const struct job_container *c, struct container_host 
                        "there is neither podman nor apptainer on this machine to run the container "
                        "with");
     if (strcmp(h.runtime, "podman") == 0) {
-        look_at_cgroups(&h);
+        choose_oci_runtime(&h);
         h.init = access(INIT_PROGRAM, X_OK) == 0;
     }
     *ret = h;
     return 0;
 }
 
-/* ---- words ---- */
+/* ---- command lines ---- */
 
-static void add(char ***words, char *take_word)
+static void add(char ***cmd, char *take_arg)
 {
-    auto_free char *word = take_word;
-    strv_add(words, word);
+    auto_free char *word = take_arg;
+    strv_add(cmd, word);
 }
 
-/* Did the user say this himself? "--network" also as "--network=none". */
-static bool said(const struct jobdir_spec *s, const char *option)
+/* Returns true if the user passed this option, as "--network" or "--network=none". */
+static bool user_passed(const struct jobdir_spec *s, const char *option)
 {
     size_t len = strlen(option);
     for (char **a = s->job.container.args; a && *a; a++)
@@ -114,7 +114,7 @@ const char *container_strip_driver_root(const char *driver_root, const char *pat
     return strncmp(path, driver_root, len) == 0 && path[len] == '/' ? path + len : path;
 }
 
-static int add_devices(const struct jobdir_spec *s, unsigned task, char ***words, struct err *e)
+static int add_devices(const struct jobdir_spec *s, unsigned task, char ***cmd, struct err *e)
 {
     const struct jobdir_task *t = &s->tasks[task];
     for (size_t i = 0; i < t->device_count; i++) {
@@ -122,23 +122,23 @@ static int add_devices(const struct jobdir_spec *s, unsigned task, char ***words
         int r = check_colon(path, "the device node", e);
         if (r < 0)
             return r;
-        add(words,
+        add(cmd,
             text_fmt("--device=%s:%s:rw", path, container_strip_driver_root(s->driver_root, path)));
     }
     for (char **b = t->device_count ? s->binds : NULL; b && *b; b++)
-        add(words, text_fmt("--volume=%s:ro", *b));
+        add(cmd, text_fmt("--volume=%s:ro", *b));
     return 0;
 }
 
-static int add_dir(const struct jobdir_spec *s, char ***words, struct err *e)
+static int add_dir(const struct jobdir_spec *s, char ***cmd, struct err *e)
 {
     const char *cwd = s->job.cwd;
     int r = check_colon(cwd, "the working directory", e);
     if (r < 0)
         return r;
     if (strcmp(cwd, "/") != 0)
-        add(words, text_fmt("--volume=%s:%s", cwd, cwd));
-    add(words, text_fmt("--workdir=%s", cwd));
+        add(cmd, text_fmt("--volume=%s:%s", cwd, cwd));
+    add(cmd, text_fmt("--workdir=%s", cwd));
     return 0;
 }
 
@@ -156,79 +156,80 @@ void container_each_env_name(const struct jobdir_spec *s, unsigned task, contain
         each(user, *name, strlen(*name));
 }
 
-static void add_env_word(void *user, const char *name, size_t len)
+static void add_env_option(void *user, const char *name, size_t len)
 {
     add(user, text_fmt("--env=%.*s", (int)len, name));
 }
 
-static void add_how(const struct jobdir_spec *s, const struct container_host *h, char ***words)
+static void add_run_options(const struct jobdir_spec *s, const struct container_host *h,
+                            char ***cmd)
 {
     if (h->unified)
-        strv_add(words, "--cgroups=disabled");
+        strv_add(cmd, "--cgroups=disabled");
     if (!s->new_privileges)
-        strv_add(words, "--security-opt=no-new-privileges");
-    if (h->init && !said(s, "--init"))
-        strv_add(words, "--init");
-    if (!said(s, "--network") && !said(s, "--net"))
-        strv_add(words, "--network=host");
-    if (!said(s, "--group-add")) /* crun's own word for keep-groups, which old podmans lack */
-        strv_add(words, "--annotation=run.oci.keep_original_groups=1");
-    if (!said(s, "--stop-timeout"))
-        strv_add(words, "--stop-timeout=0"); /* for rm: its own --time came with podman 4 */
-    if (!said(s, "--shm-size") && !said(s, "--ipc"))
-        strv_add(words, "--shm-size=0"); /* as much as the job's memory limit leaves */
+        strv_add(cmd, "--security-opt=no-new-privileges");
+    if (h->init && !user_passed(s, "--init"))
+        strv_add(cmd, "--init");
+    if (!user_passed(s, "--network") && !user_passed(s, "--net"))
+        strv_add(cmd, "--network=host");
+    if (!user_passed(s, "--group-add")) /* crun's form of keep-groups, which old podman lacks */
+        strv_add(cmd, "--annotation=run.oci.keep_original_groups=1");
+    if (!user_passed(s, "--stop-timeout"))
+        strv_add(cmd, "--stop-timeout=0"); /* for rm, which has --time only since podman 4 */
+    if (!user_passed(s, "--shm-size") && !user_passed(s, "--ipc"))
+        strv_add(cmd, "--shm-size=0"); /* bounded only by the job's memory limit */
     if (s->job.attached)
-        strv_add(words, "--interactive");
+        strv_add(cmd, "--interactive");
     if (s->job.attached && s->job.pty)
-        strv_add(words, "--tty");
+        strv_add(cmd, "--tty");
     if (s->job.script)
-        strv_add(words, "--preserve-fds=1");
+        strv_add(cmd, "--preserve-fds=1");
 }
 
-static void add_podman(const struct container_host *h, char ***words)
+static void add_podman(const struct container_host *h, char ***cmd)
 {
-    strv_add(words, h->program);
-    strv_add(words, "--remote=false");
-    strv_add(words, "--cgroup-manager=cgroupfs");
+    strv_add(cmd, h->program);
+    strv_add(cmd, "--remote=false");
+    strv_add(cmd, "--cgroup-manager=cgroupfs");
     if (h->oci)
-        add(words, text_fmt("--runtime=%s", h->oci));
+        add(cmd, text_fmt("--runtime=%s", h->oci));
 }
 
-static int podman_words(const struct jobdir_spec *s, unsigned task, const struct container_host *h,
-                        char ***words, struct err *e)
+static int podman_args(const struct jobdir_spec *s, unsigned task, const struct container_host *h,
+                       char ***cmd, struct err *e)
 {
     auto_free char *name = container_name(s, task);
-    add_podman(h, words);
-    strv_add(words, "run");
-    strv_add(words, "--rm");
-    add(words, text_fmt("--name=%s", name));
-    strv_add(words, "--log-driver=none"); /* the output is the job's own file, or its client */
-    strv_add(words, "--no-healthcheck");
-    strv_add(words, "--security-opt=label=disable"); /* SELinux would close the nodes */
-    add_how(s, h, words);
-    int r = add_dir(s, words, e);
+    add_podman(h, cmd);
+    strv_add(cmd, "run");
+    strv_add(cmd, "--rm");
+    add(cmd, text_fmt("--name=%s", name));
+    strv_add(cmd, "--log-driver=none"); /* output goes to the job's file or client */
+    strv_add(cmd, "--no-healthcheck");
+    strv_add(cmd, "--security-opt=label=disable"); /* SELinux would deny the device nodes */
+    add_run_options(s, h, cmd);
+    int r = add_dir(s, cmd, e);
     if (r == 0)
-        r = add_devices(s, task, words, e);
-    container_each_env_name(s, task, add_env_word, words);
-    /* The devices are there already; NVIDIA's older hook is not to look for them. */
-    strv_add(words, "--env=NVIDIA_VISIBLE_DEVICES=void");
+        r = add_devices(s, task, cmd, e);
+    container_each_env_name(s, task, add_env_option, cmd);
+    /* The devices are already added; disable NVIDIA's legacy hook. */
+    strv_add(cmd, "--env=NVIDIA_VISIBLE_DEVICES=void");
     return r;
 }
 
-static int apptainer_words(const struct jobdir_spec *s, unsigned task,
-                           const struct container_host *h, char ***words, struct err *e)
+static int apptainer_args(const struct jobdir_spec *s, unsigned task,
+                          const struct container_host *h, char ***cmd, struct err *e)
 {
     int r = check_colon(s->job.cwd, "the working directory", e);
-    strv_add(words, h->program);
-    strv_add(words, "exec");
-    strv_add(words, "--cleanenv");
-    if (!said(s, "--userns"))
-        strv_add(words, "--userns"); /* installed setuid it would want rights that no job has */
+    strv_add(cmd, h->program);
+    strv_add(cmd, "exec");
+    strv_add(cmd, "--cleanenv");
+    if (!user_passed(s, "--userns"))
+        strv_add(cmd, "--userns"); /* a setuid installation would need new privileges */
     if (s->tasks[task].device_count)
-        strv_add(words, "--nv"); /* it knows the driver's files; nodes are the gate's business */
+        strv_add(cmd, "--nv"); /* adds the driver's files; the device filter limits the nodes */
     if (strcmp(s->job.cwd, "/") != 0)
-        add(words, text_fmt("--bind=%s", s->job.cwd));
-    add(words, text_fmt("--pwd=%s", s->job.cwd));
+        add(cmd, text_fmt("--bind=%s", s->job.cwd));
+    add(cmd, text_fmt("--pwd=%s", s->job.cwd));
     return r;
 }
 
@@ -236,56 +237,56 @@ int container_run_argv(const struct jobdir_spec *s, unsigned task, const struct 
                        char ***ret, struct err *e)
 {
     const struct job_container *c = &s->job.container;
-    char **words = NULL;
-    int r = text_same(h->runtime, "podman") ? podman_words(s, task, h, &words, e)
-                                            : apptainer_words(s, task, h, &words, e);
+    char **cmd = NULL;
+    int r = text_same(h->runtime, "podman") ? podman_args(s, task, h, &cmd, e)
+                                            : apptainer_args(s, task, h, &cmd, e);
     if (r < 0) {
-        strv_free(words);
+        strv_free(cmd);
         return r;
     }
     for (char **a = c->args; a && *a; a++)
-        strv_add(&words, *a);
-    strv_add(&words, c->image);
+        strv_add(&cmd, *a);
+    strv_add(&cmd, c->image);
     if (s->job.script)
-        add(&words, text_fmt("/proc/self/fd/%d", CONTAINER_SCRIPT_FD));
+        add(&cmd, text_fmt("/proc/self/fd/%d", CONTAINER_SCRIPT_FD));
     for (char **a = s->job.argv + (s->job.script ? 1 : 0); *a; a++)
-        strv_add(&words, *a);
-    *ret = words;
+        strv_add(&cmd, *a);
+    *ret = cmd;
     return 0;
 }
 
 char **container_exec_argv(const struct jobdir_spec *s, unsigned task,
                            const struct container_host *h)
 {
-    char **words = NULL;
+    char **cmd = NULL;
     if (!text_same(h->runtime, "podman"))
-        return NULL; /* apptainer's tasks are processes of the host's like any other */
-    add_podman(h, &words);
-    strv_add(&words, "exec");
-    strv_add(&words, "--interactive");
+        return NULL; /* apptainer's processes are ordinary host processes */
+    add_podman(h, &cmd);
+    strv_add(&cmd, "exec");
+    strv_add(&cmd, "--interactive");
     if (s->job.pty) {
-        strv_add(&words, "--tty");
-        strv_add(&words, "--env=TERM");
+        strv_add(&cmd, "--tty");
+        strv_add(&cmd, "--env=TERM");
     }
-    add(&words, text_fmt("--workdir=%s", s->job.cwd));
-    add(&words, container_name(s, task));
+    add(&cmd, text_fmt("--workdir=%s", s->job.cwd));
+    add(&cmd, container_name(s, task));
     for (char **a = s->job.argv; *a; a++)
-        strv_add(&words, *a);
-    return words;
+        strv_add(&cmd, *a);
+    return cmd;
 }
 
 char **container_remove_argv(const struct jobdir_spec *s, unsigned task,
                              const struct container_host *h)
 {
-    char **words = NULL;
+    char **cmd = NULL;
     if (!text_same(h->runtime, "podman"))
         return NULL; /* apptainer keeps no record of what it runs */
-    add_podman(h, &words);
-    strv_add(&words, "rm");
-    strv_add(&words, "--force");
-    strv_add(&words, "--ignore");
-    add(&words, container_name(s, task));
-    return words;
+    add_podman(h, &cmd);
+    strv_add(&cmd, "rm");
+    strv_add(&cmd, "--force");
+    strv_add(&cmd, "--ignore");
+    add(&cmd, container_name(s, task));
+    return cmd;
 }
 
 /* ---- the runtime's own environment ---- */
@@ -298,9 +299,9 @@ static const char *value_of(char *const *env, const char *name, size_t len)
     return NULL;
 }
 
-static bool leads_elsewhere(const char *variable)
+static bool is_unsafe_for_runtime(const char *variable)
 {
-    /* A service of podman's, and sockets that are not this job's. */
+    /* A remote podman service, and systemd sockets that belong to another process. */
     static const char *const names[] = { "CONTAINER_HOST=", "CONTAINER_CONNECTION=",
                                          "NOTIFY_SOCKET=", "LISTEN_FDS=", "LISTEN_PID=" };
     for (size_t i = 0; i < sizeof names / sizeof *names; i++)
@@ -322,19 +323,19 @@ char **container_environment(char **take_env, const struct jobdir_spec *s, unsig
 {
     char **env = NULL;
     for (char **v = take_env; v && *v; v++)
-        if (!leads_elsewhere(*v))
+        if (!is_unsafe_for_runtime(*v))
             strv_add(&env, *v);
     strv_free(take_env);
-    if (!value_of(env, "PATH", 4)) /* its helpers (newuidmap, conmon) are looked for there */
+    if (!value_of(env, "PATH", 4)) /* needed to find newuidmap and conmon */
         strv_add(&env, "PATH=" USUAL_PATH);
     if (strcmp(h->runtime, "apptainer") == 0)
         container_each_env_name(s, task, add_prefixed, &env);
     return env;
 }
 
-/* ---- clearing ---- */
+/* ---- removal ---- */
 
-/* Its status; -ETIMEDOUT when it has not ended in time. */
+/* Returns the wait status, or -ETIMEDOUT. */
 static int wait_for(pid_t pid)
 {
     int64_t end_us = clock_now().boot_us + CLEAR_WAIT_S * CLOCK_SECOND;
@@ -350,21 +351,21 @@ static int wait_for(pid_t pid)
             return -ETIMEDOUT;
         struct timespec wait = { .tv_sec = left_us / CLOCK_SECOND,
                                  .tv_nsec = left_us % CLOCK_SECOND * 1000 };
-        (void)sigtimedwait(&child, NULL, &wait); /* whatever it was: look */
+        (void)sigtimedwait(&child, NULL, &wait); /* check again either way */
     }
 }
 
-static int clear_task(const struct jobdir_spec *s, unsigned task, const struct tree *t,
-                      const struct container_host *h, struct err *e)
+static int remove_task_container(const struct jobdir_spec *s, unsigned task, const struct tree *t,
+                                 const struct container_host *h, struct err *e)
 {
-    char **words = container_remove_argv(s, task, h);
+    char **cmd = container_remove_argv(s, task, h);
     struct payload_process process = PAYLOAD_PROCESS_INIT;
     struct job_exit ignored;
-    if (!words)
+    if (!cmd)
         return 0;
-    /* The same user in the same cgroup, but nothing of the job's streams or folder. */
+    /* Same user and cgroup as the task, but without its streams or working directory. */
     struct jobdir_spec quiet = *s;
-    quiet.job.argv = words;
+    quiet.job.argv = cmd;
     quiet.job.script = quiet.job.output = NULL;
     quiet.job.cwd = (char *)"/";
     quiet.job.attached = false;
@@ -372,7 +373,7 @@ static int clear_task(const struct jobdir_spec *s, unsigned task, const struct t
     int r = payload_spawn(&p, &process, e);
     if (r == 0)
         r = payload_release(&process, NULL, false, e);
-    strv_free(words);
+    strv_free(cmd);
     if (r < 0)
         return r;
     int status = wait_for(process.pid);
@@ -381,15 +382,15 @@ static int clear_task(const struct jobdir_spec *s, unsigned task, const struct t
         (void)waitpid(process.pid, NULL, 0);
         r = err_set(e, -ETIMEDOUT, "it took longer than %d s", CLEAR_WAIT_S);
     } else if (status > 0) {
-        r = err_set(e, -EAGAIN, "%s rm ended with %d", h->runtime,
+        r = err_set(e, -EAGAIN, "%s rm exited with %d", h->runtime,
                     WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status));
     }
-    (void)payload_report(&process, &ignored); /* closes */
+    (void)payload_report(&process, &ignored); /* closes the error pipe */
     return r;
 }
 
-/* podman leaves a process behind that holds its user namespace. */
-static void empty(const struct tree *t)
+/* Kills remaining processes: podman leaves one behind to hold its user namespace. */
+static void kill_remaining(const struct tree *t)
 {
     int64_t end_us = clock_now().boot_us + EMPTY_WAIT_US;
     sigset_t child;
@@ -408,19 +409,18 @@ void container_remove(const struct jobdir_spec *s, const struct tree *t)
     struct err e = ERR_INIT;
     AUTO(container_host) struct container_host h = CONTAINER_HOST_INIT;
     if (container_find_runtime(&s->job.container, &h, &e) < 0)
-        return; /* then none was started */
+        return; /* so no container was started */
     if (job_container_is_docker(&s->job.container)) {
-        (void)docker_remove(s, h.program); /* it has logged what stays */
-        empty(t);
+        (void)docker_remove(s, h.program); /* it logs any failure */
+        kill_remaining(t);
         return;
     }
     for (unsigned i = 0; i < s->task_count; i++) {
         int r = -EAGAIN;
         for (int k = 0; r == -EAGAIN && k < CLEAR_TRIES; k++)
-            r = clear_task(s, i, t, &h, &e);
+            r = remove_task_container(s, i, t, &h, &e);
         if (r < 0)
-            log_line(LOG_WARN, "what is left of the container of task %u was not removed: %s", i,
-                     e.text);
+            log_line(LOG_WARN, "cannot remove the container of task %u: %s", i, e.text);
     }
-    empty(t);
+    kill_remaining(t);
 }

@@ -1,19 +1,16 @@
 /*
- * container.h - a task inside a container: the words that start it, and those
- * that clear it away.
+ * container.h - command lines that run and remove a task's podman or apptainer container.
  *
- * The runtime is a process of the job's like any other: it is started as the
- * user, in the task's cgroup, behind its gate, and everything it starts stays
- * there. podman makes no cgroups of its own (--cgroups=disabled where the host
- * is unified; elsewhere a rootless one cannot). The image's own environment
- * holds but for the task's variables and those that the job names; the working
- * directory is mounted under its own name; of the devices the container has
- * the granted ones alone.
+ * The runtime is an ordinary process of the job: it runs as the user, in the task's cgroup and
+ * under its device filter, and so do all its children. podman creates no cgroups
+ * (--cgroups=disabled on v2 hosts; elsewhere rootless podman cannot). The container gets the
+ * image's environment, plus the task's variables and those that the job names. The working
+ * directory is mounted at the same path, and only the granted devices are added.
  *
- * docker's containers are made by its daemon, not by the user: see docker.h.
+ * Docker containers are created by dockerd instead of the user; see docker.h.
  *
- * A container is also a record in the user's storage, which outlives processes
- * that were killed: container_remove removes it when nothing of the job lives.
+ * A container also has a record in the user's storage, which survives a kill. container_remove
+ * deletes it after the job's processes have exited.
  *
  *     AUTO(container_host) struct container_host h = CONTAINER_HOST_INIT;
  *     container_find_runtime(&s->job.container, &h, e);
@@ -28,15 +25,15 @@
 #include "host/jobdir/jobdir.h"
 #include "supervise/process_tree.h"
 
-#define CONTAINER_SCRIPT_FD 3 /* where a script is handed in */
+#define CONTAINER_SCRIPT_FD 3 /* descriptor that passes a script into the container */
 
-/* What there is on this machine to start one with. */
+/* The container runtime found on this host. */
 struct container_host {
     const char *runtime; /* "podman", "apptainer" or "docker" */
     char *program;       /* its path */
-    char *oci;           /* podman: what it is to start containers with; NULL: its own choice */
-    bool unified;        /* cgroup v2 alone */
-    bool init;           /* podman: it has catatonit, which passes signals on */
+    char *oci;           /* podman: path of the OCI runtime; NULL: its default */
+    bool unified;        /* the host has only cgroup v2 */
+    bool init;           /* podman: catatonit is installed, to forward signals */
 };
 
 #define CONTAINER_HOST_INIT                                                                        \
@@ -46,50 +43,49 @@ struct container_host {
 void container_host_done(struct container_host *h);
 
 /*
- * The runtime that was asked for, or the first that is there, along the
- * supervisor's own PATH: never the user's. -ENOENT with a sentence.
+ * Finds the requested runtime, or the first available one, in the supervisor's PATH, never the
+ * user's. -ENOENT: there is none.
  */
 int container_find_runtime(const struct job_container *c, struct container_host *ret,
                            struct err *e);
 
 /*
- * Calls for every variable that goes in, each once. The values stay off the
- * command line, which is for everybody to read.
+ * Calls `each` with the name of every variable passed into the container. Values are kept off the
+ * command line, which all users can read.
  */
 typedef void (*container_name_fn)(void *user, const char *name, size_t len);
 void container_each_env_name(const struct jobdir_spec *s, unsigned task, container_name_fn each,
                              void *user);
 
-/* "/dev/nvidia0", wherever the driver's root stands. */
+/* Returns `path` without the driver root: "/dev/nvidia0". */
 const char *container_strip_driver_root(const char *driver_root, const char *path);
 
 /*
- * The command line of a task, not docker's. Pure. -EINVAL: something has a name that the
- * runtime cannot take. *ret is strv_free's.
+ * Builds a task's command line (not for Docker). Pure. -EINVAL: the runtime cannot accept one of
+ * the paths. Release `*ret` with strv_free.
  */
 int container_run_argv(const struct jobdir_spec *s, unsigned task, const struct container_host *h,
                        char ***ret, struct err *e);
 
 /*
- * The command line that runs job.argv inside the container of a task that
- * runs. NULL: the runtime has no such thing; what it runs is seen from the
- * host as well. Pure.
+ * Builds the command line that runs job.argv in a running task's container. Returns NULL if the
+ * runtime has no exec because its processes are ordinary host processes. Pure.
  */
 char **container_exec_argv(const struct jobdir_spec *s, unsigned task,
                            const struct container_host *h);
 
-/* The command line that removes what is left of it, not docker's; NULL: nothing ever is. Pure. */
+/* Builds the command line that removes the container (not for Docker); NULL if unneeded. Pure. */
 char **container_remove_argv(const struct jobdir_spec *s, unsigned task,
                              const struct container_host *h);
 
-/* What the runtime itself gets: `take_env`, less what would lead it elsewhere. Pure. */
+/* Returns the runtime's environment: `take_env` without variables that would redirect it. Pure. */
 char **container_environment(char **take_env, const struct jobdir_spec *s, unsigned task,
                              const struct container_host *h);
 
 /*
- * Removes what is left of all tasks, as the user in their cgroups (docker's: as
- * root), and kills whatever that left. Blocks for 20 s at most, with SIGCHLD
- * blocked; what could not be removed is logged.
+ * Removes the containers of all tasks, as the user in each task's cgroup (Docker: as root), then
+ * kills any remaining process. Each command may block for 20 s. SIGCHLD must be blocked. Failures
+ * are logged.
  */
 void container_remove(const struct jobdir_spec *s, const struct tree *t);
 

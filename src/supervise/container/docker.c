@@ -16,9 +16,9 @@
 #include "base/parse/json_fields.h"
 #include "supervise/container/container.h"
 
-#define ASK_US (20 * CLOCK_SECOND)
+#define CLIENT_TIMEOUT_US (20 * CLOCK_SECOND)
 #define VOLUME "--volume="
-#define SAID_MAX 200 /* of the client's words, in a sentence of ours */
+#define QUOTE_MAX 200 /* bytes of the client's output to quote in a message */
 
 void docker_host_done(struct docker_host *d)
 {
@@ -29,15 +29,15 @@ void docker_host_done(struct docker_host *d)
     *d = (struct docker_host)DOCKER_HOST_INIT;
 }
 
-static void add(char ***words, char *take_word)
+static void add(char ***cmd, char *take_arg)
 {
-    auto_free char *word = take_word;
-    strv_add(words, word);
+    auto_free char *word = take_arg;
+    strv_add(cmd, word);
 }
 
-/* ---- what the daemon says of itself ---- */
+/* ---- docker info ---- */
 
-static const char *word_of(const json_t *j, const char *key)
+static const char *string_field(const json_t *j, const char *key)
 {
     const char *word = json_string_value(json_object_get(j, key));
     return word ? word : "";
@@ -54,13 +54,13 @@ static bool lists(const json_t *list, const char *word)
 int docker_parse_info(const struct jobdir_spec *s, const char *info, struct docker_host *ret,
                       struct err *e)
 {
-    const char *begin = strchr(info, '{'); /* warnings come before it, or after */
+    const char *begin = strchr(info, '{'); /* warnings may surround the JSON */
     auto_json json_t *j = json_loads(begin ? begin : "{}", JSON_DISABLE_EOF_CHECK, NULL);
-    const char *driver = word_of(j, "CgroupDriver");
+    const char *driver = string_field(j, "CgroupDriver");
     const char *why = json_string_value(json_array_get(json_object_get(j, "ServerErrors"), 0));
-    if (!word_of(j, "ServerVersion")[0])
+    if (!string_field(j, "ServerVersion")[0])
         return err_set(e, -EIO, "docker's daemon does not answer at %.100s%s%.*s", s->docker.socket,
-                       why ? ": " : "", SAID_MAX, why ? why : "");
+                       why ? ": " : "", QUOTE_MAX, why ? why : "");
     if (strcmp(driver, "cgroupfs") != 0)
         return err_set(e, -ENOTSUP,
                        "docker's daemon uses the cgroup driver %.32s here, which can put no "
@@ -72,34 +72,34 @@ int docker_parse_info(const struct jobdir_spec *s, const char *info, struct dock
                        "docker's daemon at %.100s is not root, and can put no container below a "
                        "job",
                        s->docker.socket);
-    /* Its version is "N/A" where the program is missing, and "" where a distribution built it. */
-    const char *version = word_of(json_object_get(j, "InitCommit"), "ID");
-    ret->init = strcmp(version, "N/A") != 0 && (version[0] || word_of(j, "InitBinary")[0]);
+    /* The version is "N/A" if docker-init is missing, and "" in some distribution builds. */
+    const char *version = string_field(json_object_get(j, "InitCommit"), "ID");
+    ret->init = strcmp(version, "N/A") != 0 && (version[0] || string_field(j, "InitBinary")[0]);
     ret->cdi = s->docker.cdi && lists(json_object_get(j, "CDISpecDirs"), s->docker.cdi);
     return 0;
 }
 
-/* 0 when it has ended, in whatever way. */
-static int call(const struct jobdir_spec *s, char *const *words, struct subprocess_result *ret,
-                struct err *e)
+/* Runs the docker client. Returns 0 if it exited in time, whatever its status. */
+static int run_client(const struct jobdir_spec *s, char *const *cmd, struct subprocess_result *ret,
+                      struct err *e)
 {
     char **env = docker_environment(s);
-    struct subprocess run = { .argv = words,
+    struct subprocess run = { .argv = cmd,
                               .env = env,
-                              .limit_us = ASK_US,
+                              .limit_us = CLIENT_TIMEOUT_US,
                               .keep_bytes = SUBPROCESS_OUTPUT_MAX,
                               .tied = true };
     int r = subprocess_run(&run, ret, e);
     strv_free(env);
-    return r == 0 && ret->late ? subprocess_check_result(ret, words[0], e) : r;
+    return r == 0 && ret->late ? subprocess_check_result(ret, cmd[0], e) : r;
 }
 
-static int ask(const struct jobdir_spec *s, const char *program, struct docker_host *ret,
-               struct err *e)
+static int query_info(const struct jobdir_spec *s, const char *program, struct docker_host *ret,
+                      struct err *e)
 {
-    const char *const words[] = { program, "info", "--format", "{{json .}}", NULL };
+    const char *const cmd[] = { program, "info", "--format", "{{json .}}", NULL };
     AUTO(subprocess_result) struct subprocess_result end = SUBPROCESS_RESULT_INIT;
-    int r = call(s, (char *const *)(uintptr_t)words, &end, e);
+    int r = run_client(s, (char *const *)(uintptr_t)cmd, &end, e);
     return r < 0 ? err_wrap(e, r, "docker's daemon") : docker_parse_info(s, end.said, ret, e);
 }
 
@@ -110,7 +110,7 @@ static char *find_parent(const struct cgroup *c, unsigned task)
     return cgroup_task_name(&host, c, task);
 }
 
-/* ---- what may be mounted ---- */
+/* ---- mounts ---- */
 
 static int cannot_mount(const char *path, struct err *e)
 {
@@ -118,8 +118,8 @@ static int cannot_mount(const char *path, struct err *e)
                    path);
 }
 
-/* Nobody else can exchange what is in this directory. */
-static bool is_roots(const char *dir)
+/* Returns true if only root can replace the entries of this directory. */
+static bool is_root_controlled(const char *dir)
 {
     struct stat st;
     return lstat(dir, &st) == 0 && S_ISDIR(st.st_mode) && st.st_uid == 0 && !(st.st_mode & 022);
@@ -137,8 +137,8 @@ int docker_safe_mount_source(const char *path, char **ret, struct err *e)
                        real);
     for (char *slash = strchr(real + 1, '/'); slash; slash = strchr(slash + 1, '/')) {
         *slash = '\0';
-        if (!is_roots(real))
-            break; /* from here on others can exchange what is there */
+        if (!is_root_controlled(real))
+            break; /* other users can replace anything below */
         *slash = '/';
     }
     *ret = take_ptr(real);
@@ -172,10 +172,12 @@ static int add_dir(const struct jobdir_spec *s, struct docker_host *d, struct er
     return r;
 }
 
-/* "/data:/set:ro": the whole of it has to be root's to exchange. */
+/*
+ * Adds a volume such as "/data:/set:ro". Only root may be able to replace any part of its source.
+ */
 static int add_volume(const char *volume, struct docker_host *d, struct err *e)
 {
-    const char *colon = strchr(volume, ':'); /* core/job/container.h has seen to its form */
+    const char *colon = strchr(volume, ':'); /* validated by core/job/container.h */
     auto_free char *from = text_fmt("%.*s", (int)(colon - volume), volume);
     auto_free char *to = text_fmt("%.*s", (int)strcspn(colon + 1, ":"), colon + 1);
     auto_free char *source = NULL;
@@ -218,7 +220,7 @@ int docker_probe(const struct jobdir_spec *s, const struct cgroup *c, unsigned t
                        "docker's to its job");
     int r = container_find_runtime(&s->job.container, &h, e);
     if (r == 0)
-        r = ask(s, h.program, &d, e);
+        r = query_info(s, h.program, &d, e);
     if (r == 0)
         r = find_mounts(s, &d, e);
     if (r < 0)
@@ -229,9 +231,9 @@ int docker_probe(const struct jobdir_spec *s, const struct cgroup *c, unsigned t
     return 0;
 }
 
-/* ---- words ---- */
+/* ---- command lines ---- */
 
-/* Several Divvys can share one daemon: "divvy-41.1-0", another's "divvy-3f0c…-41.1-0". */
+/* Instances can share one dockerd: "divvy-41.1-0", or "divvy-3f0c…-41.1-0" for a private one. */
 static char *container_name(const struct jobdir_spec *s, unsigned task)
 {
     auto_free char *root = cgroup_root_for(s->root);
@@ -246,17 +248,16 @@ static bool said(const struct jobdir_spec *s, const char *option)
     return false;
 }
 
-/* Who it is inside, and what it cannot become there. */
-static void add_user(const struct jobdir_spec *s, char ***words)
+/* Sets the container's user and drops its privileges. */
+static void add_user(const struct jobdir_spec *s, char ***cmd)
 {
-    add(words, text_fmt("--user=%u:%u", (unsigned)s->uid, (unsigned)s->gid));
+    add(cmd, text_fmt("--user=%u:%u", (unsigned)s->uid, (unsigned)s->gid));
     for (size_t i = 0; s->groups && i < s->group_count; i++)
-        add(words, text_fmt("--group-add=%u", (unsigned)s->groups[i]));
-    strv_add(words,
-             "--userns=host"); /* a daemon that renumbers users would make it somebody else */
-    strv_add(words, "--cap-drop=ALL");
-    strv_add(words, "--security-opt=no-new-privileges");
-    strv_add(words, "--security-opt=label=disable"); /* SELinux would close nodes and folders */
+        add(cmd, text_fmt("--group-add=%u", (unsigned)s->groups[i]));
+    strv_add(cmd, "--userns=host"); /* userns-remap would change the UID */
+    strv_add(cmd, "--cap-drop=ALL");
+    strv_add(cmd, "--security-opt=no-new-privileges");
+    strv_add(cmd, "--security-opt=label=disable"); /* SELinux would deny nodes and mounts */
 }
 
 static uint64_t shared_memory(const struct jobdir_spec *s, unsigned task)
@@ -266,69 +267,69 @@ static uint64_t shared_memory(const struct jobdir_spec *s, unsigned task)
     return limit ? limit : (uint64_t)pages / 2 * (uint64_t)page;
 }
 
-static void add_how(const struct jobdir_spec *s, unsigned task, const struct docker_host *d,
-                    char ***words)
+static void add_run_options(const struct jobdir_spec *s, unsigned task, const struct docker_host *d,
+                            char ***cmd)
 {
-    add(words, text_fmt("--cgroup-parent=%s", d->parent));
-    strv_add(words, "--log-driver=none"); /* the output is the job's own file, or its client */
-    strv_add(words, "--no-healthcheck");
-    add(words, text_fmt("--pull=%s", s->docker.pull ? "missing" : "never"));
+    add(cmd, text_fmt("--cgroup-parent=%s", d->parent));
+    strv_add(cmd, "--log-driver=none"); /* output goes to the job's file or client */
+    strv_add(cmd, "--no-healthcheck");
+    add(cmd, text_fmt("--pull=%s", s->docker.pull ? "missing" : "never"));
     if (d->init)
-        strv_add(words, "--init");
+        strv_add(cmd, "--init");
     if (!said(s, "--network="))
-        strv_add(words, "--network=host");
-    if (!said(s, "--shm-size=")) /* the job's memory limit counts it */
-        add(words, text_fmt("--shm-size=%" PRIu64, shared_memory(s, task)));
+        strv_add(cmd, "--network=host");
+    if (!said(s, "--shm-size=")) /* it counts against the job's memory limit */
+        add(cmd, text_fmt("--shm-size=%" PRIu64, shared_memory(s, task)));
     if (!said(s, "--workdir="))
-        add(words, text_fmt("--workdir=%s", s->job.cwd));
+        add(cmd, text_fmt("--workdir=%s", s->job.cwd));
     if (s->job.attached)
-        strv_add(words, "--interactive");
+        strv_add(cmd, "--interactive");
     if (s->job.attached && s->job.pty)
-        strv_add(words, "--tty");
+        strv_add(cmd, "--tty");
 }
 
-/* A gate lets nobody make nodes, so the machine's own are mounted and only allowed. */
-static void add_nodes(const struct jobdir_spec *s, unsigned task, char ***words)
+/* The device filter forbids mknod, so bind-mount the host's nodes and allow them by rule. */
+static void add_nodes(const struct jobdir_spec *s, unsigned task, char ***cmd)
 {
     const struct jobdir_task *t = &s->tasks[task];
     for (size_t i = 0; i < t->device_count; i++) {
         const struct jobdir_device *n = &t->devices[i];
-        add(words, text_fmt("--mount=type=bind,src=%s,dst=%s", n->path,
-                            container_strip_driver_root(s->driver_root, n->path)));
-        add(words, text_fmt("--device-cgroup-rule=c %u:%u rw", n->major, n->minor));
+        add(cmd, text_fmt("--mount=type=bind,src=%s,dst=%s", n->path,
+                          container_strip_driver_root(s->driver_root, n->path)));
+        add(cmd, text_fmt("--device-cgroup-rule=c %u:%u rw", n->major, n->minor));
     }
     for (char **b = t->device_count ? s->binds : NULL; b && *b; b++)
-        add(words, text_fmt("--mount=type=bind,src=%.*s,dst=%s,readonly", (int)strcspn(*b, ":"), *b,
-                            strchr(*b, ':') + 1));
+        add(cmd, text_fmt("--mount=type=bind,src=%.*s,dst=%s,readonly", (int)strcspn(*b, ":"), *b,
+                          strchr(*b, ':') + 1));
 }
 
 static void add_devices(const struct jobdir_spec *s, unsigned task, const struct docker_host *d,
-                        char ***words)
+                        char ***cmd)
 {
     char **cdi = d->cdi ? s->tasks[task].cdi : NULL;
     for (char **name = cdi; name && *name; name++)
-        add(words, text_fmt("--device=%s", *name));
+        add(cmd, text_fmt("--device=%s", *name));
     if (!cdi)
-        add_nodes(s, task, words);
-    /* The devices are there already; NVIDIA's older hook is not to look for them. */
-    strv_add(words, "--env=NVIDIA_VISIBLE_DEVICES=void");
+        add_nodes(s, task, cmd);
+    /* The devices are already added; disable NVIDIA's legacy hook. */
+    strv_add(cmd, "--env=NVIDIA_VISIBLE_DEVICES=void");
 }
 
-static void add_job(const struct jobdir_spec *s, const struct docker_host *d, char ***words)
+static void add_job(const struct jobdir_spec *s, const struct docker_host *d, char ***cmd)
 {
     for (char **m = d->mounts; m && *m; m++)
-        strv_add(words, *m);
+        strv_add(cmd, *m);
     if (d->script)
-        add(words, text_fmt("--mount=type=bind,src=%s,dst=" DOCKER_SCRIPT ",readonly", d->script));
-    add(words, text_fmt("--env-file=/proc/self/fd/%d", CONTAINER_SCRIPT_FD));
+        add(cmd, text_fmt("--mount=type=bind,src=%s,dst=" DOCKER_SCRIPT ",readonly", d->script));
+    add(cmd, text_fmt("--env-file=/proc/self/fd/%d", CONTAINER_SCRIPT_FD));
     for (char **a = s->job.container.args; a && *a; a++)
         if (!text_starts(*a, VOLUME))
-            strv_add(words, *a);
-    strv_add(words, s->job.container.image);
+            strv_add(cmd, *a);
+    strv_add(cmd, s->job.container.image);
     if (d->script)
-        strv_add(words, DOCKER_SCRIPT);
+        strv_add(cmd, DOCKER_SCRIPT);
     for (char **a = s->job.argv + (d->script ? 1 : 0); *a; a++)
-        strv_add(words, *a);
+        strv_add(cmd, *a);
 }
 
 static int check_paths(const struct jobdir_spec *s, unsigned task, struct err *e)
@@ -344,48 +345,48 @@ static int check_paths(const struct jobdir_spec *s, unsigned task, struct err *e
 int docker_run_argv(const struct jobdir_spec *s, unsigned task, const struct docker_host *d,
                     const char *program, char ***ret, struct err *e)
 {
-    char **words = NULL;
+    char **cmd = NULL;
     auto_free char *name = container_name(s, task);
     int r = check_paths(s, task, e);
     if (r < 0)
         return r;
-    strv_add(&words, program);
-    strv_add(&words, "run");
-    strv_add(&words, "--rm");
-    add(&words, text_fmt("--name=%s", name));
-    add_user(s, &words);
-    add_how(s, task, d, &words);
-    add_devices(s, task, d, &words);
-    add_job(s, d, &words);
-    *ret = words;
+    strv_add(&cmd, program);
+    strv_add(&cmd, "run");
+    strv_add(&cmd, "--rm");
+    add(&cmd, text_fmt("--name=%s", name));
+    add_user(s, &cmd);
+    add_run_options(s, task, d, &cmd);
+    add_devices(s, task, d, &cmd);
+    add_job(s, d, &cmd);
+    *ret = cmd;
     return 0;
 }
 
 char **docker_exec_argv(const struct jobdir_spec *s, unsigned task, const char *program)
 {
-    char **words = NULL;
-    strv_add(&words, program);
-    strv_add(&words, "exec");
-    strv_add(&words, "--interactive");
+    char **cmd = NULL;
+    strv_add(&cmd, program);
+    strv_add(&cmd, "exec");
+    strv_add(&cmd, "--interactive");
     if (s->job.pty)
-        strv_add(&words, "--tty");
-    add(&words, text_fmt("--user=%u:%u", (unsigned)s->uid, (unsigned)s->gid));
-    add(&words, text_fmt("--workdir=%s", s->job.cwd));
-    add(&words, text_fmt("--env-file=/proc/self/fd/%d", CONTAINER_SCRIPT_FD));
-    add(&words, container_name(s, task));
+        strv_add(&cmd, "--tty");
+    add(&cmd, text_fmt("--user=%u:%u", (unsigned)s->uid, (unsigned)s->gid));
+    add(&cmd, text_fmt("--workdir=%s", s->job.cwd));
+    add(&cmd, text_fmt("--env-file=/proc/self/fd/%d", CONTAINER_SCRIPT_FD));
+    add(&cmd, container_name(s, task));
     for (char **a = s->job.argv; *a; a++)
-        strv_add(&words, *a);
-    return words;
+        strv_add(&cmd, *a);
+    return cmd;
 }
 
 char **docker_remove_argv(const struct jobdir_spec *s, unsigned task, const char *program)
 {
-    char **words = NULL;
-    strv_add(&words, program);
-    strv_add(&words, "rm");
-    strv_add(&words, "--force");
-    add(&words, container_name(s, task));
-    return words;
+    char **cmd = NULL;
+    strv_add(&cmd, program);
+    strv_add(&cmd, "rm");
+    strv_add(&cmd, "--force");
+    add(&cmd, container_name(s, task));
+    return cmd;
 }
 
 char **docker_environment(const struct jobdir_spec *s)
@@ -394,7 +395,8 @@ char **docker_environment(const struct jobdir_spec *s)
     strv_add(&env, "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin");
     strv_add(&env, "HOME=/");
     strv_add(&env, "LC_ALL=C.UTF-8");
-    strv_add(&env, "DOCKER_CONFIG=/var/empty/divvy"); /* not root's own, with its passwords */
+    /* not root's, which has registry credentials */
+    strv_add(&env, "DOCKER_CONFIG=/var/empty/divvy");
     add(&env, text_fmt("DOCKER_HOST=unix://%s", s->docker.socket ? s->docker.socket : ""));
     return env;
 }
@@ -435,18 +437,18 @@ int docker_env_file(const struct jobdir_spec *s, unsigned task, char *const *env
     return f.code;
 }
 
-/* ---- the end ---- */
+/* ---- removal ---- */
 
-static int clear_task(const struct jobdir_spec *s, unsigned task, const char *program)
+static int remove_task_container(const struct jobdir_spec *s, unsigned task, const char *program)
 {
     struct err e = ERR_INIT;
     AUTO(subprocess_result) struct subprocess_result end = SUBPROCESS_RESULT_INIT;
-    char **words = docker_remove_argv(s, task, program);
-    int r = call(s, words, &end, &e);
+    char **cmd = docker_remove_argv(s, task, program);
+    int r = run_client(s, cmd, &end, &e);
     if (r < 0 || (end.status && !strstr(end.said, "No such container")))
-        log_line(LOG_WARN, "the container of task %u was not removed: %s%.*s", task, e.text,
-                 SAID_MAX, r == 0 ? end.said : "");
-    strv_free(words);
+        log_line(LOG_WARN, "cannot remove the container of task %u: %s%.*s", task, e.text,
+                 QUOTE_MAX, r == 0 ? end.said : "");
+    strv_free(cmd);
     return r;
 }
 
@@ -454,7 +456,7 @@ int docker_remove(const struct jobdir_spec *s, const char *program)
 {
     int worst = 0;
     for (unsigned i = 0; i < s->task_count; i++) {
-        int r = clear_task(s, i, program);
+        int r = remove_task_container(s, i, program);
         worst = r < 0 ? r : worst;
     }
     return worst;

@@ -1,28 +1,25 @@
 /*
- * docker.h - a task in a container that docker's daemon makes.
+ * docker.h - runs a task in a Docker container.
  *
- * The daemon is root, and whoever may ask it is root by another name. So the
- * user asks nothing: docker's command line runs as root beside the supervisor,
- * with words that are ours but for those that core/job/container.h lets through,
- * in an environment that is ours alone. The container is born below the task's
- * cgroup (--cgroup-parent), so that the gate, the limits and the end of the job
- * hold it; inside it the user is himself (--user), without capabilities and
- * without new privileges.
+ * Access to dockerd is equivalent to root, so the user never gets it. The docker client runs as
+ * root outside the job's cgroup, with a fixed environment and only those user options that
+ * core/job/container.h allows. The container is created under the task's cgroup (--cgroup-parent),
+ * so the device filter, the limits and job termination apply to it. Inside, it runs as the user
+ * (--user), without capabilities or new privileges.
  *
- * What is mounted is named to the daemon by path, and it follows the path as
- * root, later than we looked. So only what nobody but root can exchange is
- * named: docker_safe_mount_source gives that part of a path. What lies below is reached
- * by the user himself, inside, with his own rights.
+ * dockerd resolves mount paths as root, some time after they are checked here. Only paths that no
+ * other user can replace are therefore mounted; docker_safe_mount_source finds that prefix. The
+ * user reaches anything below it from inside the container, with their own permissions.
  *
  *     docker_probe(s, &tree->cgroup, task, &d, e);
- *     docker_run_argv(s, task, &d, "/usr/bin/docker", &words, e);
- *     … as root: execve(words[0], words, docker_environment(s)), with
- *       what docker_env_file gave as descriptor CONTAINER_SCRIPT_FD …
+ *     docker_run_argv(s, task, &d, "/usr/bin/docker", &argv, e);
+ *     … as root: execve(argv[0], argv, docker_environment(s)), with
+ *       the text from docker_env_file on descriptor CONTAINER_SCRIPT_FD …
  *     docker_remove(s, program);
  *
- * The client dies with its supervisor; what it had asked for may come true all
- * the same. So docker_remove is called before the cgroup goes, by the supervisor
- * or, after its death, by `divvy-supervise --clear`, which divvyd calls.
+ * The client dies with its supervisor, but dockerd may still complete its request. docker_remove
+ * must therefore run before the cgroup is removed: in the supervisor or, if that died, in
+ * `divvy-supervise --clear`, which divvyd runs.
  */
 #ifndef DIVVY_SUPERVISE_CONTAINER_DOCKER_H
 #define DIVVY_SUPERVISE_CONTAINER_DOCKER_H
@@ -32,16 +29,16 @@
 #include "host/jobdir/jobdir.h"
 #include "host/cgroup/cgroup.h"
 
-#define DOCKER_SCRIPT "/divvy-script" /* a job's script, inside */
+#define DOCKER_SCRIPT "/divvy-script" /* path of the job's script in the container */
 
-/* What the daemon can do, and where the container goes. */
+/* dockerd's features, and the container's cgroup and mounts. */
 struct docker_host {
-    char *parent;  /* cgroup of the task, below each mount */
-    char *script;  /* the job's script as a file that only root can exchange; NULL: there is none */
-    char **mounts; /* words for what the job wants to have mounted */
-    char **reach;  /* what these mount: the user has to be able to go there */
-    bool init;     /* it has a small init, which passes signals on */
-    bool cdi;      /* it reads the CDI specification that divvyd keeps */
+    char *parent;  /* the task's cgroup, relative to each mount */
+    char *script;  /* host path of the job's script, in a root-only directory; NULL: none */
+    char **mounts; /* --mount options for the job's directories */
+    char **reach;  /* their sources, which the user must be able to access */
+    bool init;     /* docker-init is available, to forward signals */
+    bool cdi;      /* dockerd reads divvyd's CDI specification */
 };
 
 #define DOCKER_HOST_INIT                                                                           \
@@ -50,45 +47,46 @@ struct docker_host {
     }
 void docker_host_done(struct docker_host *d);
 
-/* Asks the daemon, for 20 s at most. -ENOTSUP or -EIO with what would have to be otherwise. */
+/* Queries dockerd (20 s timeout) and resolves the mounts. -ENOTSUP, -EIO: dockerd is unusable. */
 int docker_probe(const struct jobdir_spec *s, const struct cgroup *c, unsigned task,
                  struct docker_host *ret, struct err *e);
 
-/* The same from its answer, JSON as `docker info` gives it. Pure. `ret` gets init and cdi. */
+/* Parses the JSON of `docker info`, with the same errors. Sets ret->init and ret->cdi. Pure. */
 int docker_parse_info(const struct jobdir_spec *s, const char *info, struct docker_host *ret,
                       struct err *e);
 
 /*
- * The longest beginning of `path`, with all links followed, of which nobody but
- * root can exchange any part: "/home/a" for "/home/a/train", "/tmp" for
- * "/tmp/x". It looks as root: whether the user may go there is asked as the user
- * (docker_reachable). -EINVAL for what a mount cannot name.
+ * Returns the longest prefix of `path`, with symlinks resolved, in which only root can replace a
+ * component: "/home/a" for "/home/a/train", "/tmp" for "/tmp/x". Runs as root; docker_reachable
+ * checks the user's access. -EINVAL: --mount cannot express the path.
  */
 int docker_safe_mount_source(const char *path, char **ret, struct err *e);
 
-/* Can the caller go to all of these? Called as the user. -EACCES with its name. */
+/*
+ * Checks that the caller can access all these paths. Call it as the user. -EACCES names the path.
+ */
 int docker_reachable(char *const *reach, struct err *e);
 
-/* The command lines; none has a value of a variable in it. Pure. *ret is strv_free's. */
+/* Build the command lines, which never contain variable values. Pure. Release with strv_free. */
 int docker_run_argv(const struct jobdir_spec *s, unsigned task, const struct docker_host *d,
                     const char *program, char ***ret, struct err *e);
 char **docker_exec_argv(const struct jobdir_spec *s, unsigned task, const char *program);
 char **docker_remove_argv(const struct jobdir_spec *s, unsigned task, const char *program);
 
-/* Of the client: nothing of the user's. */
+/* Returns the docker client's environment, which has nothing from the user. */
 char **docker_environment(const struct jobdir_spec *s);
 
 /*
- * The variables that go in, as docker's --env-file takes them, with their values
- * of `env`. -EINVAL: one has a line break, for which that file has no word.
+ * Formats the container's variables for --env-file, with values from `env`. -EINVAL: a value
+ * contains a line break, which that format cannot express.
  */
 int docker_env_file(const struct jobdir_spec *s, unsigned task, char *const *env, struct text *ret,
                     struct err *e);
 
 /*
- * Ends and removes the containers of all tasks. Blocks, for 20 s at most with
- * each; what could not be removed is logged. -ETIMEDOUT: the daemon hangs, and
- * may yet do what it was asked for. One that is not there does nothing more.
+ * Kills and removes the containers of all tasks, blocking up to 20 s for each. Failures are logged.
+ * -ETIMEDOUT: dockerd hangs and may still complete earlier requests. A dockerd that is not running
+ * is not an error, since it cannot.
  */
 int docker_remove(const struct jobdir_spec *s, const char *program);
 

@@ -1,7 +1,6 @@
 /*
- * divvy-session SERVICE USER [DIR]: opens a PAM session, tells what it brought,
- * and closes it when its standard input ends. divvy-supervise starts it; see
- * supervise/pam/session.h. DIR: where the service's file lies, instead of /etc/pam.d.
+ * divvy-session SERVICE USER [DIR]: opens a PAM session, prints its settings as JSON, and closes it
+ * at EOF on stdin. divvy-supervise starts it; see supervise/pam/session.h. DIR replaces /etc/pam.d.
  */
 #include <errno.h>
 #include <pwd.h>
@@ -16,9 +15,9 @@
 #include "base/strv.h"
 #include "supervise/pam/session.h"
 
-/* The last thing that a module said; people want to read it. */
-static char said[256];
-static const char *user; /* whose session it is */
+/* The last message from a PAM module, for error reports. */
+static char last_message[256];
+static const char *user; /* the session's user */
 
 static int converse(int count, const struct pam_message **messages, struct pam_response **ret,
                     void *unused)
@@ -31,30 +30,31 @@ static int converse(int count, const struct pam_message **messages, struct pam_r
         if (messages[i]->msg_style != PAM_ERROR_MSG && messages[i]->msg_style != PAM_TEXT_INFO) {
             free(*ret);
             *ret = NULL;
-            return PAM_CONV_ERR; /* nobody is there to answer */
+            return PAM_CONV_ERR; /* prompts cannot be answered */
         }
-        (void)snprintf(said, sizeof said, "%s", messages[i]->msg); /* cut when too long */
+        (void)snprintf(last_message, sizeof last_message, "%s",
+                       messages[i]->msg); /* may be truncated */
     }
     return PAM_SUCCESS;
 }
 
-static void tell(json_t *take_message)
+static void send_result(json_t *take_message)
 {
     char *text = json_dumps(take_message, JSON_COMPACT);
     if (text)
-        (void)!write(1, text, strlen(text)); /* nobody listens: it is closed at once */
+        (void)!write(1, text, strlen(text)); /* on failure stdin is closed too */
     free(text);
     json_decref(take_message);
-    (void)close(1); /* it ends the message; nothing more is said */
+    (void)close(1); /* EOF ends the message */
 }
 
-/* What a module says that could not ask; one that found nobody may not have been answered either. */
-static bool is_away(int code)
+/* Returns true if a backend was unreachable. USER_UNKNOWN can also mean a name service failure. */
+static bool is_transient(int code)
 {
-    char room[65536];
+    char buffer[65536];
     struct passwd pw, *found;
     if (code == PAM_USER_UNKNOWN) {
-        int error = getpwnam_r(user, &pw, room, sizeof room, &found);
+        int error = getpwnam_r(user, &pw, buffer, sizeof buffer, &found);
         return error && error != ERANGE;
     }
     return code == PAM_AUTHINFO_UNAVAIL || code == PAM_CRED_UNAVAIL || code == PAM_TRY_AGAIN;
@@ -63,15 +63,15 @@ static bool is_away(int code)
 static int fail(pam_handle_t *h, int code, const char *what)
 {
     json_t *j = json_object();
-    auto_free char *words =
-        text_fmt("%s: %s%s%s", what, pam_strerror(h, code), said[0] ? ": " : "", said);
-    json_put_text(j, "trouble", words);
-    json_put(j, "away", json_boolean(is_away(code)));
-    tell(j);
+    auto_free char *message = text_fmt("%s: %s%s%s", what, pam_strerror(h, code),
+                                       last_message[0] ? ": " : "", last_message);
+    json_put_text(j, "trouble", message);
+    json_put(j, "away", json_boolean(is_transient(code)));
+    send_result(j);
     return 1;
 }
 
-static void tell_session(pam_handle_t *h)
+static void send_session(pam_handle_t *h)
 {
     struct session s = SESSION_INIT;
     for (int i = 0; i < RLIM_NLIMITS; i++)
@@ -79,7 +79,7 @@ static void tell_session(pam_handle_t *h)
     s.umask = umask(022);
     s.nice = getpriority(PRIO_PROCESS, 0);
     s.env = pam_getenvlist(h);
-    tell(session_to_json(&s));
+    send_result(session_to_json(&s));
     strv_free(s.env);
 }
 
@@ -89,11 +89,11 @@ static int serve(pam_handle_t *h)
     int code = pam_acct_mgmt(h, PAM_SILENT);
     if (code != PAM_SUCCESS)
         return fail(h, code, "the account may not be used");
-    /* Nobody was authenticated, so modules may have nothing to set: that is no reason to refuse. */
+    /* Without authentication, modules may have no credentials to set, so a failure is not fatal. */
     bool set = pam_setcred(h, PAM_ESTABLISH_CRED | PAM_SILENT) == PAM_SUCCESS;
     code = pam_open_session(h, PAM_SILENT);
     if (code == PAM_SUCCESS) {
-        tell_session(h);
+        send_session(h);
         while (read(0, &byte, 1) > 0 || errno == EINTR)
             errno = 0;
         code = pam_close_session(h, PAM_SILENT);
@@ -101,7 +101,7 @@ static int serve(pam_handle_t *h)
         (void)fail(h, code, "the session could not be opened");
     }
     if (set)
-        (void)pam_setcred(h, PAM_DELETE_CRED | PAM_SILENT); /* they go with this process at last */
+        (void)pam_setcred(h, PAM_DELETE_CRED | PAM_SILENT); /* they end with this process anyway */
     return code == PAM_SUCCESS ? 0 : 1;
 }
 
@@ -112,7 +112,7 @@ int main(int argc, char **argv)
     if (argc < 3 || argc > 4) {
         (void)fputs("Usage: divvy-session SERVICE USER [DIR]\n"
                     "divvy-supervise starts it; do not run it by hand.\n",
-                    stderr); /* nowhere else to say it */
+                    stderr); /* cannot report a failure */
         return 2;
     }
     user = argv[2];
@@ -120,6 +120,6 @@ int main(int argc, char **argv)
                          : pam_start(argv[1], argv[2], &conv, &h);
     int status = code == PAM_SUCCESS ? serve(h) : fail(h, code, "PAM does not start");
     if (h)
-        (void)pam_end(h, code); /* it ends, whatever it says */
+        (void)pam_end(h, code); /* exiting regardless */
     return status;
 }

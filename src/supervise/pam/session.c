@@ -20,8 +20,8 @@
 
 #define PROGRAM "divvy-session"
 #define WAIT_US (30 * CLOCK_SECOND)
-#define DIES_MS 2000 /* after KILL, unless it hangs in the kernel */
-#define LOOK_MS 100  /* between two looks for a stop */
+#define KILL_WAIT_MS 2000 /* wait after SIGKILL; it may hang in the kernel */
+#define POLL_MS 100       /* interval between checks for `stop` */
 #define ENTRIES_MAX 1024
 #define UNLIMITED (-1)
 
@@ -83,9 +83,9 @@ int session_from_json(json_t *j, struct session *ret, struct err *e)
     return 0;
 }
 
-/* ---- the program -------------------------------------------------------- */
+/* ---- the helper process ------------------------------------------------ */
 
-static char *beside(const char *name)
+static char *sibling_program(const char *name)
 {
     char self[4096];
     ssize_t n = readlink("/proc/self/exe", self, sizeof self - 1);
@@ -94,28 +94,29 @@ static char *beside(const char *name)
     return slash ? text_fmt("%.*s/%s", (int)(slash - self), self, name) : text_dup(name);
 }
 
-static _Noreturn void child(const char *program, const struct jobdir_spec *spec, int hold, int say)
+static _Noreturn void child(const char *program, const struct jobdir_spec *spec, int hold,
+                            int reply_fd)
 {
     sigset_t none;
     auto_free char *below = file_under(spec->root, "/etc/pam.d");
     char *const argv[] = { (char *)(uintptr_t)program, spec->pam, spec->user,
                            text_same(spec->root, "/") ? NULL : below, NULL };
     char *const env[] = { "PATH=/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL=C.UTF-8", NULL };
-    (void)setsid(); /* a new child leads no group: cannot fail */
+    (void)setsid(); /* cannot fail in a new child */
     for (int sig = 1; sig < NSIG; sig++)
-        (void)signal(sig, SIG_DFL); /* KILL and STOP say no, rightly */
-    (void)signal(SIGTERM, SIG_IGN); /* told to the supervisor; the end of `hold` is what counts */
+        (void)signal(sig, SIG_DFL); /* fails harmlessly for SIGKILL and SIGSTOP */
+    (void)signal(SIGTERM, SIG_IGN); /* meant for the supervisor; exit on EOF instead */
     sigemptyset(&none);
     (void)sigprocmask(SIG_SETMASK, &none, NULL);
-    if (dup2(hold, 0) < 0 || dup2(say, 1) < 0)
+    if (dup2(hold, 0) < 0 || dup2(reply_fd, 1) < 0)
         _exit(126);
-    fds_close_on_exec(3); /* all are so already */
+    fds_close_on_exec(3); /* a precaution */
     (void)execve(program, argv, env);
     _exit(127);
 }
 
-/* All that it says, until it closes its end. */
-static int listen_to(int from, int dir, struct text *said, struct err *e)
+/* Reads the helper's output until EOF. */
+static int read_reply(int from, int dir, struct text *reply, struct err *e)
 {
     int64_t until_us = clock_now().boot_us + WAIT_US;
     for (;;) {
@@ -123,70 +124,70 @@ static int listen_to(int from, int dir, struct text *said, struct err *e)
         struct pollfd p = { .fd = from, .events = POLLIN };
         if (clock_now().boot_us >= until_us)
             return err_set(e, -EAGAIN, "it did not come about in 30 s");
-        if (said->len > SESSION_MESSAGE_MAX)
+        if (reply->len > SESSION_MESSAGE_MAX)
             return err_set(e, -EFBIG, "%s says too much", PROGRAM);
-        if (poll(&p, 1, LOOK_MS) <= 0) {
+        if (poll(&p, 1, POLL_MS) <= 0) {
             if (jobdir_read_stop(dir, NULL) != JOBDIR_STOP_NONE)
                 return err_set(e, -ECANCELED, "told to stop before it came about");
             continue;
         }
         ssize_t n = read(from, bytes, sizeof bytes);
         if (n > 0)
-            text_addn(said, bytes, (size_t)n);
+            text_addn(reply, bytes, (size_t)n);
         else if (n == 0 || errno != EINTR)
             return 0;
     }
 }
 
-static int understand(const struct text *said, struct session *s, struct err *e)
+static int parse_reply(const struct text *reply, struct session *s, struct err *e)
 {
     auto_json json_t *j = NULL;
-    if (!said->len)
+    if (!reply->len)
         return err_set(e, -EIO, "%s ended without a word", PROGRAM);
-    int r = json_parse(said->buf, said->len, PROGRAM, &j, e);
+    int r = json_parse(reply->buf, reply->len, PROGRAM, &j, e);
     const char *trouble = r == 0 ? json_string_value(json_object_get(j, "trouble")) : NULL;
-    bool away = json_is_true(json_object_get(j, "away"));
+    bool transient = json_is_true(json_object_get(j, "away"));
     if (trouble)
-        return err_set(e, away ? -EAGAIN : -EPERM, "%s", trouble);
+        return err_set(e, transient ? -EAGAIN : -EPERM, "%s", trouble);
     return r < 0 ? r : session_from_json(j, s, e);
 }
 
 static int start(struct session *s, const char *program, const struct jobdir_spec *spec,
-                 int *ret_said, struct err *e)
+                 int *ret_reply_fd, struct err *e)
 {
-    int hold[2], say[2];
+    int hold[2], reply_fd[2];
     if (pipe2(hold, O_CLOEXEC) < 0)
         return err_sys(e, "cannot make a pipe");
     auto_close int theirs = hold[0];
     s->hold = hold[1];
-    if (pipe2(say, O_CLOEXEC) < 0)
+    if (pipe2(reply_fd, O_CLOEXEC) < 0)
         return err_sys(e, "cannot make a pipe");
-    auto_close int speaks = say[1];
-    *ret_said = say[0];
+    auto_close int reply_write_fd = reply_fd[1];
+    *ret_reply_fd = reply_fd[0];
     s->pid = fork();
     if (s->pid == 0)
-        child(program, spec, theirs, speaks);
+        child(program, spec, theirs, reply_write_fd);
     return s->pid < 0 ? err_sys(e, "cannot make a process") : 0;
 }
 
 int session_open(struct session *s, const struct jobdir_spec *spec, int dir, struct err *e)
 {
-    AUTO(text) struct text said = TEXT_INIT;
+    AUTO(text) struct text reply = TEXT_INIT;
     auto_close int from = -1;
     if (!spec->pam)
         return 0;
-    auto_free char *program = beside(PROGRAM);
+    auto_free char *program = sibling_program(PROGRAM);
     if (access(program, X_OK) < 0)
         return err_set(e, -ENOENT, "divvy.yaml says pam: on, and there is no %s", program);
     int r = start(s, program, spec, &from, e);
     if (r == 0)
-        r = listen_to(from, dir, &said, e);
+        r = read_reply(from, dir, &reply, e);
     if (r == 0)
-        r = understand(&said, s, e);
+        r = parse_reply(&reply, s, e);
     if (r == 0)
         return 0;
     if (s->pid > 0 && (r == -EAGAIN || r == -ECANCELED))
-        (void)kill(-s->pid, SIGKILL); /* there is nothing yet that it could close */
+        (void)kill(-s->pid, SIGKILL); /* no session is open yet */
     session_close(s);
     return err_wrap(e, r, "no PAM session for %s", spec->user ? spec->user : "the user");
 }
@@ -203,7 +204,7 @@ int session_enter(const struct session *s, struct err *e)
     return 0;
 }
 
-static bool has(char *const *env, const char *entry)
+static bool has_variable(char *const *env, const char *entry)
 {
     size_t len = strcspn(entry, "=") + 1;
     for (size_t i = 0; env && env[i]; i++)
@@ -215,11 +216,11 @@ static bool has(char *const *env, const char *entry)
 void session_add_env(const struct session *s, char ***env)
 {
     for (size_t i = 0; s->env && s->env[i]; i++)
-        if (!has(*env, s->env[i]))
+        if (!has_variable(*env, s->env[i]))
             strv_add(env, s->env[i]);
 }
 
-/* One that hangs in a module is killed: its session is then as closed as it can be. */
+/* Waits for the helper, and kills it if it hangs in a module. */
 static void wait_for(pid_t pid)
 {
     int status;
@@ -228,8 +229,8 @@ static void wait_for(pid_t pid)
     if (waitpid(pid, &status, WNOHANG) != 0)
         return;
     if (fd < 0 || poll(&p, 1, (int)(WAIT_US / 1000)) != 1) {
-        (void)kill(pid, SIGKILL); /* a child that is not reaped */
-        (void)poll(&p, 1, DIES_MS);
+        (void)kill(pid, SIGKILL); /* not yet reaped, so the PID is valid */
+        (void)poll(&p, 1, KILL_WAIT_MS);
     }
     (void)waitpid(pid, &status, WNOHANG);
 }
@@ -237,7 +238,7 @@ static void wait_for(pid_t pid)
 void session_close(struct session *s)
 {
     if (s->hold >= 0)
-        (void)close(take_fd(s->hold)); /* that it closes is the message */
+        (void)close(take_fd(s->hold)); /* EOF makes it close the session */
     if (s->pid > 0)
         wait_for(s->pid);
     strv_free(s->env);
