@@ -83,7 +83,7 @@ int store_backup(const char *dir, int64_t wall_us, struct err *e)
     auto_close int fd = open(backups, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0 || flock(fd, LOCK_EX) < 0)
         return err_sys(e, "cannot lock %s", backups);
-    (void)unlink(partial); /* of a backup that was killed */
+    (void)unlink(partial); /* left by an interrupted backup */
     r = store_open_reader(dir, &s, e);
     if (r == 0)
         r = check_space(s, backups, e);

@@ -27,7 +27,7 @@ int64_t store_backup_wall_us(const char *dir);
 /* True if store_open found a daily copy, or a database that lacks IDs that were issued. */
 bool store_was_restored(const struct store *s);
 
-/* ---- inside store/ ---- */
+/* ---- internal to store ---- */
 
 /* -EILSEQ. The message names the newest backup and its age, or says that there is none. */
 int backup_fail_damaged(const char *path, const char *how, struct err *e);

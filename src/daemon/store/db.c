@@ -8,35 +8,35 @@
 #include "base/text.h"
 #include "daemon/store/backup.h"
 
-static bool no_room(int system_errno)
+static bool is_disk_full(int system_errno)
 {
     return system_errno == ENOSPC || system_errno == EDQUOT || system_errno == EFBIG;
 }
 
-static int fail_by_system(sqlite3 *db, const char *path, struct err *e)
+static int io_error(sqlite3 *db, const char *path, struct err *e)
 {
     int code = sqlite3_system_errno(db);
-    if (no_room(code))
+    if (is_disk_full(code))
         return err_set(e, -ENOSPC, "no room left for %s; nothing of this change was kept", path);
     return err_set(e, -EIO, "cannot read or write %s: %s; nothing of this change was kept", path,
                    code ? strerror(code) : sqlite3_errmsg(db));
 }
 
-/* The file may be whole: SQLite 3.34 says that much of STRICT tables, which came with 3.37. */
-static bool speaks_newer_sql(const char *said)
+/* The file may be intact: SQLite 3.34 reports these errors for STRICT tables (added in 3.37). */
+static bool is_newer_schema_error(const char *message)
 {
-    return text_starts(said, "malformed database schema") &&
-           (strstr(said, "syntax error") || strstr(said, "unknown table option"));
+    return text_starts(message, "malformed database schema") &&
+           (strstr(message, "syntax error") || strstr(message, "unknown table option"));
 }
 
-static int fail_by_content(const char *said, const char *path, struct err *e)
+static int corruption_error(const char *message, const char *path, struct err *e)
 {
-    if (speaks_newer_sql(said))
+    if (is_newer_schema_error(message))
         return err_set(e, -EPROTO,
-                       "%s was made with a newer SQLite than the %s of this system (%s); update "
-                       "SQLite, or move the file away to start with an empty store",
-                       path, sqlite3_libversion(), said);
-    return backup_fail_damaged(path, said, e);
+                       "%s was created with a newer SQLite than this system's %s (%s); update "
+                       "SQLite, or move the file away to start with an empty database",
+                       path, sqlite3_libversion(), message);
+    return backup_fail_damaged(path, message, e);
 }
 
 int db_failed(sqlite3 *db, const char *path, int rc, struct err *e)
@@ -45,10 +45,10 @@ int db_failed(sqlite3 *db, const char *path, int rc, struct err *e)
     case SQLITE_FULL:
         return err_set(e, -ENOSPC, "no room left for %s; nothing of this change was kept", path);
     case SQLITE_IOERR:
-        return fail_by_system(db, path, e);
+        return io_error(db, path, e);
     case SQLITE_CORRUPT:
     case SQLITE_NOTADB:
-        return fail_by_content(sqlite3_errmsg(db), path, e);
+        return corruption_error(sqlite3_errmsg(db), path, e);
     case SQLITE_CANTOPEN:
     case SQLITE_PERM:
     case SQLITE_READONLY:
@@ -84,7 +84,7 @@ int db_number(sqlite3 *db, const char *path, const char *sql, int64_t *ret, stru
     if (rc == SQLITE_ROW)
         *ret = sqlite3_column_int64(statement, 0);
     int code = rc == SQLITE_ROW ? 0 : db_failed(db, path, rc, e);
-    (void)sqlite3_finalize(statement); /* repeats the failure that was seen */
+    (void)sqlite3_finalize(statement); /* its error was handled above */
     return code;
 }
 
@@ -99,7 +99,7 @@ void query_open(struct query *q, struct store *s, const char *sql)
     *q = (struct query){ .s = s, .statement = map_get(&s->statements, key) };
     if (q->statement && !sqlite3_stmt_busy(q->statement))
         return;
-    q->own = q->statement != NULL; /* a callback walks what is being walked: a second one */
+    q->own = q->statement != NULL; /* the cached statement is in use by a caller */
     prepare(q, sql, q->own ? 0 : SQLITE_PREPARE_PERSISTENT);
     if (q->statement && !q->own)
         map_put(&s->statements, key, q->statement);
@@ -113,7 +113,7 @@ void query_open_once(struct query *q, struct store *s, const char *sql)
 
 void query_done(struct query *q)
 {
-    /* both repeat a failure that query_next or query_write has told */
+    /* Their errors were already returned by query_next or query_write. */
     if (q->own)
         (void)sqlite3_finalize(q->statement);
     else if (q->statement) {
@@ -123,7 +123,7 @@ void query_done(struct query *q)
     q->statement = NULL;
 }
 
-static void keep(struct query *q, int rc)
+static void keep_first_error(struct query *q, int rc)
 {
     if (q->rc == SQLITE_OK)
         q->rc = rc;
@@ -131,7 +131,7 @@ static void keep(struct query *q, int rc)
 
 void query_bind_int(struct query *q, int64_t n)
 {
-    keep(q, sqlite3_bind_int64(q->statement, ++q->bound, n));
+    keep_first_error(q, sqlite3_bind_int64(q->statement, ++q->bound, n));
 }
 
 void query_bind_u64(struct query *q, uint64_t n)
@@ -141,17 +141,17 @@ void query_bind_u64(struct query *q, uint64_t n)
 
 void query_bind_real(struct query *q, double x)
 {
-    keep(q, sqlite3_bind_double(q->statement, ++q->bound, x));
+    keep_first_error(q, sqlite3_bind_double(q->statement, ++q->bound, x));
 }
 
 void query_bind_text(struct query *q, const char *text)
 {
-    keep(q, sqlite3_bind_text(q->statement, ++q->bound, text, -1, SQLITE_STATIC));
+    keep_first_error(q, sqlite3_bind_text(q->statement, ++q->bound, text, -1, SQLITE_STATIC));
 }
 
 void query_bind_blob(struct query *q, const void *data, size_t len)
 {
-    keep(q, sqlite3_bind_blob64(q->statement, ++q->bound, data, len, SQLITE_STATIC));
+    keep_first_error(q, sqlite3_bind_blob64(q->statement, ++q->bound, data, len, SQLITE_STATIC));
 }
 
 int query_next(struct query *q, struct err *e)
@@ -163,12 +163,12 @@ int query_next(struct query *q, struct err *e)
     return rc == SQLITE_DONE ? 0 : db_failed(q->s->db, q->s->path, rc, e);
 }
 
-/* After FULL or IOERR SQLite may have rolled back by itself, or not: make it so. */
-static int give_up(struct store *s, int rc, struct err *e)
+/* Aborts the transaction. After FULL or IOERR, SQLite may or may not have rolled it back. */
+static int abort_transaction(struct store *s, int rc, struct err *e)
 {
     int code = db_failed(s->db, s->path, rc, &s->abort_error);
     if (!sqlite3_get_autocommit(s->db))
-        (void)sqlite3_exec(s->db, "ROLLBACK", NULL, NULL, NULL); /* nothing better is left */
+        (void)sqlite3_exec(s->db, "ROLLBACK", NULL, NULL, NULL); /* best effort */
     s->tx = TX_ABORTED;
     return err_set(e, code, "%s", s->abort_error.text);
 }
@@ -184,8 +184,8 @@ int query_write(struct query *q, struct err *e)
         return rc == SQLITE_DONE ? sqlite3_changes(s->db) : 1;
     if ((rc & 0xff) == SQLITE_CONSTRAINT || rc == SQLITE_TOOBIG)
         return db_failed(s->db, s->path, rc, e);
-    (void)sqlite3_reset(q->statement); /* it must not be running while all is rolled back */
-    return give_up(s, rc, e);
+    (void)sqlite3_reset(q->statement); /* it must not be active during the rollback */
+    return abort_transaction(s, rc, e);
 }
 
 int query_write_one(struct query *q, struct err *e, const char *what)
@@ -238,6 +238,6 @@ char *db_json(json_t *take_json)
     char *text = json_dumps(take_json, JSON_COMPACT);
     json_decref(take_json);
     if (!text)
-        abort(); /* out of memory: as in base/text.h */
+        abort(); /* out of memory; see base/text.h */
     return text;
 }

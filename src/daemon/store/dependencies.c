@@ -63,7 +63,7 @@ int store_array_indices(struct store *s, uint64_t id, char **ret, struct err *e)
     return r < 0 ? r : 0;
 }
 
-#define FACTS                                                                                      \
+#define SELECT_COUNTS                                                                              \
     "SELECT count(*), sum(state IN ('pending', 'preparing', 'starting') AND begun IS NULL),"       \
     " sum(ended_wall_us IS NULL), sum(ended_wall_us IS NOT NULL AND state <> 'completed'),"        \
     " sum(ended_wall_us IS NOT NULL AND begun IS NULL), max(coalesce(begun, ended_wall_us, 0))"    \
@@ -75,9 +75,9 @@ int store_depend_counts(struct store *s, const struct depend *d, struct depend_c
 {
     AUTO(query) struct query q;
     if (d->index >= 0)
-        query_open(&q, s, FACTS " WHERE array_id = ? AND array_index = ?");
+        query_open(&q, s, SELECT_COUNTS " WHERE array_id = ? AND array_index = ?");
     else
-        query_open(&q, s, FACTS " WHERE (id = ?1 AND array_id IS NOT id) OR array_id = ?1");
+        query_open(&q, s, SELECT_COUNTS " WHERE (id = ?1 AND array_id IS NOT id) OR array_id = ?1");
     query_bind_u64(&q, d->id);
     if (d->index >= 0)
         query_bind_int(&q, d->index);

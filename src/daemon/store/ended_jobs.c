@@ -9,7 +9,7 @@
 #include "daemon/store/job_rows.h"
 #include "daemon/store/migrate.h"
 
-#define READER_PATIENCE_MS 5000 /* a checkpoint of the writer's, at most */
+#define READER_TIMEOUT_MS 5000 /* long enough for the writer's checkpoint */
 
 static int check_version(struct store *s, struct err *e)
 {
@@ -31,8 +31,8 @@ int store_open_reader(const char *dir, struct store **ret, struct err *e)
         s->path, &s->db, SQLITE_OPEN_READONLY | SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_NOFOLLOW, NULL);
     if (rc != SQLITE_OK)
         return db_failed(s->db, s->path, rc, e);
-    (void)sqlite3_extended_result_codes(s->db, 1);         /* cannot fail on an open handle */
-    (void)sqlite3_busy_timeout(s->db, READER_PATIENCE_MS); /* nor this */
+    (void)sqlite3_extended_result_codes(s->db, 1);        /* cannot fail on an open handle */
+    (void)sqlite3_busy_timeout(s->db, READER_TIMEOUT_MS); /* likewise */
     int r = db_run(s->db, s->path, "PRAGMA trusted_schema = OFF; PRAGMA cache_size = -4096;", e);
     if (r == 0)
         r = check_version(s, e);
@@ -41,7 +41,7 @@ int store_open_reader(const char *dir, struct store **ret, struct err *e)
     return r;
 }
 
-/* Conditions are left out where they do not matter, so that an index is used where they do. */
+/* Omits unused conditions so that SQLite can choose an index for the others. */
 static void add_conditions(struct text *sql, const struct ended_jobs_query *q)
 {
     text_add(sql, " WHERE j.ended_wall_us IS NOT NULL");
@@ -108,7 +108,7 @@ int store_submitted_spec_json(struct store *s, uint64_t id, json_t **ret, struct
     if (r > 0)
         r = json_parse(text, strlen(text), "job", ret, e);
     if (r == 0)
-        (void)json_object_del(*ret, "script"); /* both are long, and a job may have none */
+        (void)json_object_del(*ret, "script"); /* both are large, and either may be absent */
     if (r == 0)
         (void)json_object_del(*ret, "env");
     return r;

@@ -1,23 +1,23 @@
 /*
- * ended_jobs.h - jobs that ended, looked through by a reader of its own.
+ * ended_jobs.h - read-only queries over ended jobs, for use in a separate process.
  *
- * There may be millions, and a question about one user's may have to look at
- * all of them. So the process that writes never asks: another one opens the
- * same file for reading only, takes as long as it needs, and holds up nobody.
+ * There can be millions of ended jobs, and a query may have to scan them all. The writing process
+ * therefore never runs these queries. Another process opens the database read-only, which does not
+ * block the writer.
  *
  *     store_open_reader("/var/lib/divvy", &s, e);
  *     store_ended_jobs_floor(s, &q, 10000, &floor, e);   // the newest 10,000 are above it
  *     q.after_id = floor > after ? floor : after;
  *     store_each_ended_job(s, &q, add, page, e);
  *
- * A reader sees what was committed when its question began.
+ * A query sees the data that was committed when it began.
  */
 #ifndef DIVVY_DAEMON_STORE_ENDED_JOBS_H
 #define DIVVY_DAEMON_STORE_ENDED_JOBS_H
 
 #include "daemon/store/jobs.h"
 
-/* Which jobs that ended. Zeroed but for `states` means all. */
+/* A filter for ended jobs. Zeroed fields match any job. */
 struct ended_jobs_query {
     bool by_uid;
     uid_t uid;
@@ -28,27 +28,27 @@ struct ended_jobs_query {
 };
 
 /*
- * Opens the store that another process has open. Only functions that read may
- * be called with it, from store_close on as with any other. -EACCES where there
- * is none, -EPROTO when it is of another version.
+ * Opens a database that another process has open for writing. Only read functions may be used with
+ * the handle; release it with store_close. -EACCES: it is missing or unreadable. -EPROTO: it has a
+ * different schema version.
  */
 int store_open_reader(const char *dir, struct store **ret, struct err *e);
 
-/* The id below which all matching jobs are older than the newest `count`; 0: there are no more. */
+/* Returns the ID above which the newest `count` matching jobs lie; 0 if there are no older ones. */
 int store_ended_jobs_floor(struct store *s, const struct ended_jobs_query *q, uint32_t count,
                            uint64_t *ret, struct err *e);
 
-/* By ascending id. */
+/* Iterates in ascending ID order. */
 int store_each_ended_job(struct store *s, const struct ended_jobs_query *q, store_job_fn fn,
                          void *arg, struct err *e);
 
 /*
- * What was submitted as job `id`, or as the array that begins with it: JSON without script
- * and environment, the caller's. -ENOENT.
+ * Returns the spec of job `id`, or of the array that starts with it, as JSON without the script and
+ * environment. The caller decrefs. -ENOENT: no such job.
  */
 int store_submitted_spec_json(struct store *s, uint64_t id, json_t **ret, struct err *e);
 
-/* Reads the whole file. -EILSEQ: it is damaged, and how. */
+/* Checks the integrity of the whole file. -EILSEQ: it is damaged. */
 int store_check(struct store *s, struct err *e);
 
 #endif

@@ -1,6 +1,7 @@
 /*
- * environment.h - the environments of jobs: each content is kept once, however many
- * jobs have it. One that no job uses any more goes with the job that was its last.
+ * environment.h - deduplicated storage of job environments.
+ *
+ * Identical environments share one row, which is deleted with the last job that uses it.
  */
 #ifndef DIVVY_DAEMON_STORE_ENVIRONMENT_H
 #define DIVVY_DAEMON_STORE_ENVIRONMENT_H
@@ -8,12 +9,12 @@
 #include "base/strv.h"
 #include "daemon/store/store.h"
 
-/* The row of that content, made where there is none. `env` is NULL-terminated. */
+/* Returns the ID of the row for `env` (NULL-terminated), inserting it if needed. */
 int environment_intern(struct store *s, char *const *env, int64_t *ret_id, struct err *e);
 
 /*
- * What a row holds, NULL-terminated; ended by strv_free. What stands after the last
- * zero byte is no entry: every entry ends with one.
+ * Splits a row's NUL-terminated entries into a NULL-terminated array; release it with strv_free.
+ * Bytes after the last NUL are ignored.
  */
 char **environment_split(const char *data, size_t len);
 

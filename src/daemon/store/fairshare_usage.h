@@ -1,9 +1,9 @@
 /*
- * fairshare_usage.h - what accounts and their users have used, decayed up to a stamp.
+ * fairshare_usage.h - stored fair-share usage of accounts and users.
  *
- * Usage is card·µs (one whole card for one microsecond is 1), decayed by the
- * half-life up to the stamp. Between two times of one boot the boot clock
- * says how long to decay; over a reboot the wall clock does, never backwards.
+ * Usage is in GPU·µs (one whole GPU for one microsecond), decayed by the half-life up to the row's
+ * timestamp. Further decay is measured on the boot clock within one boot, and on the wall clock,
+ * never negative, across a reboot.
  */
 #ifndef DIVVY_DAEMON_STORE_FAIRSHARE_USAGE_H
 #define DIVVY_DAEMON_STORE_FAIRSHARE_USAGE_H
@@ -12,7 +12,7 @@
 
 #include "daemon/store/store.h"
 
-#define USAGE_OF_ALL ((uid_t)-1) /* the account's own sum, not one user's */
+#define USAGE_OF_ALL ((uid_t)-1) /* the total of the account */
 
 struct usage_row {
     const char *account; /* borrowed for the callback */
@@ -24,14 +24,14 @@ struct usage_row {
 
 typedef int (*store_usage_fn)(const struct usage_row *row, void *arg);
 
-/* Replaces. `used_card_us` is finite and not negative. */
+/* Inserts or replaces a row. `used_gpu_us` must be finite and non-negative. */
 int store_set_usage(struct store *s, const char *account, uid_t uid, double used_gpu_us,
                     struct now stamp, struct err *e);
 int store_each_usage(struct store *s, store_usage_fn fn, void *arg, struct err *e);
 
 /*
- * Time from the row's stamp to now, µs, at least 0: by the boot clock when
- * `boot_id` is the row's, else by the wall clock.
+ * Returns the µs since the row's timestamp, at least 0. Uses the boot clock if `boot_id` matches
+ * the row, otherwise the wall clock.
  */
 int64_t usage_age_us(const struct usage_row *row, struct now now, const char *boot_id);
 

@@ -13,7 +13,7 @@ static int64_t instance(uint32_t id)
     return id == NOT_AN_INSTANCE ? -1 : (int64_t)id;
 }
 
-static int forget_oldest(struct store *s, uint64_t newest, struct err *e)
+static int prune_oldest(struct store *s, uint64_t newest, struct err *e)
 {
     if (newest <= STORE_FAULTS_KEPT)
         return 0;
@@ -40,7 +40,7 @@ int store_add_fault(struct store *s, struct fault_row *row, struct err *e)
         return r;
     row->seq = (uint64_t)sqlite3_last_insert_rowid(s->db);
     r = store_update_fault(s, row, e);
-    return r < 0 ? r : forget_oldest(s, row->seq, e);
+    return r < 0 ? r : prune_oldest(s, row->seq, e);
 }
 
 int store_update_fault(struct store *s, const struct fault_row *row, struct err *e)

@@ -21,7 +21,7 @@ static int read_gpu(struct store *s, struct query *q, struct gpu_row *c, struct 
     if (r == 0)
         r = gpu_mode_parse(query_text(q), &c->mode, e);
     if (r < 0)
-        return err_wrap(e, -EILSEQ, "the store's row of card %s", c->uuid);
+        return err_wrap(e, -EILSEQ, "the database row of GPU %s", c->uuid);
     query_copy(q, c->quarantine, sizeof c->quarantine);
     c->settings.compute_mode = (uint32_t)query_int(q);
     c->settings.app_sm_mhz = (uint32_t)query_int(q);
@@ -59,7 +59,7 @@ int store_record_gpu(struct store *s, const struct gpu *gpu, enum gpu_pool pool,
                      struct now now, struct gpu_row *ret, struct err *e)
 {
     if (!gpu->uuid[0])
-        return err_set(e, -EINVAL, "the card at %s has no UUID and cannot be managed", gpu->bus_id);
+        return err_set(e, -EINVAL, "the GPU at %s has no UUID and cannot be managed", gpu->bus_id);
     int r = upsert_gpu(s, gpu, pool, mode, now, e);
     if (r < 0 || !ret)
         return r;
@@ -70,7 +70,7 @@ int store_record_gpu(struct store *s, const struct gpu *gpu, enum gpu_pool pool,
     struct gpu_row row;
     if (r > 0)
         r = read_gpu(s, &q, &row, e);
-    row.layout = NULL; /* it ends with the query */
+    row.layout = NULL; /* it is only valid during the query */
     if (r == 0)
         *ret = row;
     return r;
@@ -83,7 +83,7 @@ static int set_gpu(struct store *s, const char *sql, const char *uuid, const cha
     query_open(&q, s, sql);
     query_bind_text(&q, value);
     query_bind_text(&q, uuid);
-    return query_write_one(&q, e, "such card");
+    return query_write_one(&q, e, "such GPU");
 }
 
 int store_set_gpu_pool(struct store *s, const char *uuid, enum gpu_pool pool, struct err *e)
@@ -113,7 +113,7 @@ int store_set_gpu_settings(struct store *s, const char *uuid, const struct gpu_s
     query_bind_int(&q, settings->app_mem_mhz);
     query_bind_int(&q, known);
     query_bind_text(&q, uuid);
-    return query_write_one(&q, e, "such card");
+    return query_write_one(&q, e, "such GPU");
 }
 
 int store_set_gpu_mig_needs_reboot(struct store *s, const char *uuid, struct err *e)
@@ -144,7 +144,7 @@ int store_each_gpu(struct store *s, store_gpu_fn fn, void *arg, struct err *e)
 
 /* ---- slices ---------------------------------------------------------------- */
 
-/* Not an instance is -1 in the store, whatever number stands for it here. */
+/* NOT_AN_INSTANCE is stored as -1, independent of its value in C. */
 static int64_t instance_to_store(uint32_t id)
 {
     return id == NOT_AN_INSTANCE ? -1 : (int64_t)id;
@@ -184,7 +184,7 @@ int store_add_slice(struct store *s, const struct slice_row *row, struct now now
     bind_slice(&q, row, now);
     int r = query_write(&q, e);
     if (r == -EEXIST)
-        return err_set(e, r, "the store has a living slice with GI %u, CI %d on card %s already",
+        return err_set(e, r, "the database already has a slice with GI %u, CI %d on GPU %s",
                        row->gi, (int)instance_to_store(row->ci), row->gpu_uuid);
     if (r < 0)
         return r;
@@ -200,7 +200,7 @@ int store_end_slice(struct store *s, uint64_t generation, struct now now, struct
                " WHERE generation = ? AND gone_wall_us IS NULL");
     query_bind_int(&q, now.wall_us);
     query_bind_u64(&q, generation);
-    return query_write_one(&q, e, "such living slice");
+    return query_write_one(&q, e, "such active slice");
 }
 
 static void read_slice(struct query *q, struct slice_row *row)

@@ -1,6 +1,6 @@
 /*
- * job_rows.h - inside store/: reading jobs with their last attempt, for whoever
- * has conditions of his own; and what of their facts has no column.
+ * job_rows.h - building blocks for queries that read jobs with their last attempt, and the encoding
+ * of the JSON column `facts`. Internal to store.
  *
  *     text_addf(&sql, "%s WHERE j.uid = ? ORDER BY j.id", job_rows_select);
  */
@@ -13,15 +13,16 @@
 /* "SELECT … FROM jobs j LEFT JOIN …": the columns that job_rows_walk reads. */
 extern const char job_rows_select[];
 
-/* Hands each row of `q` to `fn`, until that returns anything but 0. */
+/* Calls `fn` for each row of `q` until it returns non-zero. */
 int job_rows_walk(struct query *q, store_job_fn fn, void *arg, struct err *e);
 
-/* " AND j.state IN ('failed', …)" */
+/* Appends " AND j.state IN ('failed', …)". */
 void job_rows_add_states(struct text *sql, uint32_t states);
 
 /*
- * A column `facts`: those without a column of their own, and the reason that is kept (`why`, as
- * reason_to_json has it, or NULL); "" is none. The caller frees the text, and decrefs what is read.
+ * Encode and decode the column `facts`. It holds the job attributes that have no column of their
+ * own, and the structured reason `why` (from reason_to_json, or NULL); "" if there are none. The
+ * caller frees the text and decrefs `*ret_why`.
  */
 char *job_rows_attrs(const struct job_attrs *f, json_t *why);
 int job_rows_read_attrs(const char *text, struct job_attrs *ret, json_t **ret_why, struct err *e);

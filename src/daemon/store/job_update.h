@@ -1,17 +1,20 @@
 /*
- * job_update.h - what was submitted is changed before it runs, or its time limit while it does.
+ * job_update.h - changes to a pending job, or to the time limit of a running one.
  */
 #ifndef DIVVY_DAEMON_STORE_JOB_UPDATE_H
 #define DIVVY_DAEMON_STORE_JOB_UPDATE_H
 
 #include "daemon/store/jobs.h"
 
-/* What the row of f->id has of what people ask for; `why` as in store_set_why. -ENOENT. */
+/*
+ * Updates the requested attributes of job f->id. `tells`: enum job_notify_flags. `why`: as in
+ * store_set_why. -ENOENT: no such job.
+ */
 int store_set_attrs(struct store *s, const struct job_attrs *f, int tells, json_t *why,
                     struct err *e);
-/* The rest of it, without the environment; of an array, by its first task. -ENOENT. */
+/* Replaces the spec, except for the environment. For an array, pass its first task. -ENOENT. */
 int store_set_spec(struct store *s, uint64_t id, const struct job_spec *spec, struct err *e);
-/* What it waits for beside its turn, which may have been nothing before. */
+/* Inserts or replaces the job's dependency and array specification. */
 int store_set_dependencies(struct store *s, uint64_t id, const struct job_spec *spec,
                            struct err *e);
 

@@ -14,7 +14,7 @@
 #include "daemon/store/environment.h"
 #include "daemon/store/dependencies.h"
 
-/* ---- JSON and words in columns -------------------------------------------- */
+/* ---- JSON and enum columns ------------------------------------------------- */
 
 static json_t *parse(const char *text, const char *what, struct err *e)
 {
@@ -43,14 +43,14 @@ static const char *state_or_null(enum job_state state)
 
 /* ---- submitting ------------------------------------------------------------ */
 
-/* One row of jobs: of a job, or of one task of an array. */
+/* One row of `jobs`: a job or an array task. */
 struct insert {
     const struct job_submitter *who;
     const struct job_spec *spec;
     const char *request, *facts;
     struct now now;
-    uint64_t array_id; /* 0: none, or the first task, whose id is not known before */
-    int64_t index;     /* -1: no array */
+    uint64_t array_id; /* 0: not an array, or its first task, which has no ID yet */
+    int64_t index;     /* -1: not an array */
 };
 
 static int insert_job(struct store *s, const struct insert *in, uint64_t *ret_id, struct err *e)
@@ -114,7 +114,7 @@ static int insert_spec(struct store *s, uint64_t id, const struct job_submitter 
     return r < 0 ? r : 0;
 }
 
-/* The first task's id is the array's, and is known only now. */
+/* Inserts an array's tasks. The array's ID is that of its first task. */
 static int insert_tasks(struct store *s, struct insert *in, uint64_t *ret_id, struct err *e)
 {
     AUTO(job_array) struct job_array a = { .indices = NULL };
@@ -189,7 +189,7 @@ int store_reserve_job_ids(struct store *s, uint64_t id, struct err *e)
     int r = raise_sequence(s, id, e);
     if (r != 0)
         return r < 0 ? r : 0;
-    AUTO(query) struct query q; /* no job was ever taken */
+    AUTO(query) struct query q; /* no job was ever submitted */
     query_open(&q, s, "INSERT INTO sqlite_sequence (name, seq) VALUES ('jobs', ?)");
     query_bind_u64(&q, id);
     r = query_write(&q, e);
@@ -403,7 +403,7 @@ int store_end_attempt(struct store *s, uint64_t id, uint32_t attempt, enum job_s
     " LEFT JOIN attempts a ON a.job_id = j.id AND a.attempt = j.attempt"                           \
     " LEFT JOIN boots b ON b.id = a.boot"
 
-static int read_place(const char *text, struct placement *ret, struct err *e)
+static int read_placement(const char *text, struct placement *ret, struct err *e)
 {
     auto_json json_t *json = parse(text, "place", e);
     return json ? placement_from_json(json, ret, e) : -EILSEQ;
@@ -417,7 +417,7 @@ static int read_exit(const char *text, struct job_exit *ret, struct err *e)
     return json ? exit_from_json(json, ret, e) : -EILSEQ;
 }
 
-/* On success the place is the caller's. */
+/* On success the caller owns a->place. */
 static int read_attempt(struct query *q, uint64_t id, struct attempt_row *a, struct err *e)
 {
     *a = (struct attempt_row){ .job_id = id, .attempt = (uint32_t)query_int(q) };
@@ -445,7 +445,7 @@ static int read_attempt(struct query *q, uint64_t id, struct attempt_row *a, str
     a->samples.busy_gpu_us = query_real(q);
     a->fault.boot_us = query_int(q);
     a->fault.xid = query_u64(q);
-    if (r == 0 && read_place(place, &a->place, e) < 0)
+    if (r == 0 && read_placement(place, &a->place, e) < 0)
         r = damaged(e, id);
     return r;
 }
@@ -473,7 +473,7 @@ int job_rows_read_attrs(const char *text, struct job_attrs *ret, json_t **ret_wh
     return r;
 }
 
-/* On success the last attempt's place is the caller's; `why` is in any case. */
+/* The caller owns j->why and, on success, j->last.place. */
 static int read_job(struct query *q, struct job_row *j, struct err *e)
 {
     *j = (struct job_row){ .id = query_u64(q) };
@@ -550,7 +550,7 @@ void job_rows_add_states(struct text *sql, uint32_t states)
     text_add(sql, ")");
 }
 
-/* Conditions are left out where they do not matter, so that an index is used where they do. */
+/* Omits unused conditions so that SQLite can choose an index for the others. */
 static void add_conditions(struct text *sql, const struct job_query *q)
 {
     if (q->id)

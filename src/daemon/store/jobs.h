@@ -1,20 +1,18 @@
 /*
- * jobs.h - jobs, what was submitted, and every attempt to run them.
+ * jobs.h - stored jobs, their specs and their attempts.
  *
  *     struct job_submitter who = { .uid = 1001, .user = "alice", … };
  *     store_add_job(s, &who, &spec, now, &id, e);
- *     …its turn…
+ *     … once the job is scheduled:
  *     store_add_attempt(s, id, 1, &place, now, e);
  *     store_set_state(s, id, JOB_PREPARING, JOB_PENDING, "", now, e);
  *
- * Ids start at 1, rise, and are never used again, pruned or not. A job's
- * spec, with its command, lies apart from the row that changes with every
- * state; its environment is kept once per content, however many jobs use it.
- * States are stored as words: the order of the enum may change. An array is
- * entered as all its tasks, with consecutive ids; its spec lies once, at the
- * first, and is found from each.
+ * Job IDs start at 1, increase, and are never reused, even after pruning. The spec, which includes
+ * the command, is stored apart from the frequently updated job row, and environments are
+ * deduplicated. States are stored by name, so the enum may be reordered. An array has one row per
+ * task, with consecutive IDs; all tasks share the spec of the first.
  *
- * The store does not judge transitions: job_next_state does, before.
+ * State transitions are not validated here; callers use job_next_state.
  */
 #ifndef DIVVY_DAEMON_STORE_JOBS_H
 #define DIVVY_DAEMON_STORE_JOBS_H
@@ -24,96 +22,98 @@
 
 #define STORE_GROUPS_MAX 65536
 
-/* Who submits; the rest of a job is in its spec. Borrowed for the call. */
+/* The submitter of a job. Borrowed for the call. */
 struct job_submitter {
     uid_t uid;
     gid_t gid;
-    const char *user;    /* name at that time, "1001" when it has none */
-    const gid_t *groups; /* supplementary ones, as the kernel told */
+    const char *user;    /* user name at submission, or the UID as text */
+    const gid_t *groups; /* supplementary groups, from the kernel */
     size_t group_count;
-    const char *reason; /* why it waits; "" or NULL: nothing said yet */
-    uint64_t id;        /* 0: the next one; else that of a recovered job, which is no array */
+    const char *reason; /* why the job is pending; may be "" or NULL */
+    uint64_t id;        /* 0: assign the next ID; else the ID of a recovered non-array job */
 };
 
-/* What was seen of an attempt on its cards so far. */
+/* GPU usage measured for an attempt so far. */
 struct attempt_samples {
-    uint64_t mem_peak_bytes;       /* 0: nothing */
-    uint64_t load_sum, load_count; /* percents, and how many they are */
-    int64_t sampled_boot_us;       /* the sums below are of the time until then; 0: never */
+    uint64_t mem_peak_bytes;       /* 0: none measured */
+    uint64_t load_sum, load_count; /* sum of utilization samples in percent, and their count */
+    int64_t sampled_boot_us;       /* time of the last sample; 0: none */
     double seen_gpu_us, idle_gpu_us, measured_gpu_us, busy_gpu_us; /* core/proto/usage_ledger.h */
 };
 
-/* The last time that something it held had a fault which was not its own doing. */
+/* The last fault on the attempt's GPUs or slices that the job did not cause. */
 struct attempt_fault {
     int64_t boot_us; /* 0: never */
     uint64_t xid;
 };
 
-/* One start of a job. Times are 0 until they come. */
+/* One run of a job. Timestamps are 0 until the event occurs. */
 struct attempt_row {
     uint64_t job_id;
     uint32_t attempt;           /* from 1; 0 in a job_row: never started */
     struct placement place;     /* borrowed by callbacks */
-    char boot_id[BOOT_ID_SIZE]; /* of the boot times below */
+    char boot_id[BOOT_ID_SIZE]; /* the boot that the boot_us fields refer to */
     int64_t placed_boot_us, placed_wall_us;
-    int64_t started_boot_us, started_wall_us; /* `started` was seen */
-    int64_t ended_boot_us, ended_wall_us;     /* cleared */
-    enum job_state
-        outcome;          /* final state it earned; JOB_PENDING while it lives, or was sent back */
-    struct job_exit exit; /* kind EXIT_NONE until it is known */
+    int64_t started_boot_us, started_wall_us; /* from the supervisor's `started` file */
+    int64_t ended_boot_us, ended_wall_us;     /* set once no process is left */
+    enum job_state outcome; /* final state; JOB_PENDING if still active or returned to the queue */
+    struct job_exit exit;   /* kind EXIT_NONE until it is known */
     struct attempt_samples samples;
     struct attempt_fault fault;
-    uint64_t charge_ppm_us; /* what it cost; 0 until it ended */
+    uint64_t charge_ppm_us; /* fair-share charge; 0 until it has ended */
 };
 
 /* A job without its spec. Strings borrowed for the callback. */
 struct job_row {
     JOB_ATTRS;
-    enum job_state verdict;   /* while ENDING: what it will become; else JOB_PENDING (none) */
-    const char *reason;       /* why it waits, or why it ended so; "" */
-    json_t *why;              /* the same as reason_to_json has it; NULL: only words are known */
-    int64_t ended_wall_us;    /* 0: not */
-    int64_t expected_wall_us; /* its start as it was announced; 0: it was not */
+    enum job_state verdict;   /* the final state of an ENDING job; otherwise JOB_PENDING */
+    const char *reason;       /* why it is pending or why it ended; may be "" */
+    json_t *why;              /* the same, from reason_to_json; NULL: only the text is known */
+    int64_t ended_wall_us;    /* 0: not ended */
+    int64_t expected_wall_us; /* the announced start estimate; 0: none */
     int tells;                /* bits of enum job_notify_flags */
-    bool requeue;             /* while ENDING: to be started again */
-    uint64_t charged_ppm_us;  /* what its attempts that are over cost, together */
+    bool requeue;             /* an ENDING job is to be requeued */
+    uint64_t charged_ppm_us;  /* total charge of its finished attempts */
     struct attempt_row last;  /* the latest attempt; last.attempt 0: there was none */
 };
 
 typedef int (*store_job_fn)(const struct job_row *row, void *arg);
 typedef int (*store_attempt_fn)(const struct attempt_row *row, void *arg);
 
-/* `spec` passed job_spec_check. JOB_PENDING; gives the new id, of an array the first task's. */
+/*
+ * Inserts a pending job and returns its ID; for an array, the ID of the first task. `spec` must
+ * have passed job_spec_check.
+ */
 int store_add_job(struct store *s, const struct job_submitter *who, const struct job_spec *spec,
                   struct now now, uint64_t *ret_id, struct err *e);
 
-/* From here on new jobs get numbers above `id`. */
+/* Ensures that future job IDs are greater than `id`. */
 int store_reserve_job_ids(struct store *s, uint64_t id, struct err *e);
 
 /*
- * `verdict` JOB_PENDING: none. An ended state sets ended_wall_us to now's.
- * `reason` NULL keeps the one that is there. -ENOENT.
+ * Sets a job's state; a final state also sets ended_wall_us. `verdict` is JOB_PENDING for none. A
+ * NULL `reason` keeps the current one. -ENOENT: no such job.
  */
 int store_set_state(struct store *s, uint64_t id, enum job_state state, enum job_state verdict,
                     const char *reason, struct now now, struct err *e);
 int store_set_hold(struct store *s, uint64_t id, enum job_hold hold, struct err *e);
-/* Is it to be started again once it has ended? */
+/* Sets whether the job is requeued when its attempt ends. */
 int store_set_requeue(struct store *s, uint64_t id, bool requeue, struct err *e);
-/* What `reason` says (of the job f->id), as reason_to_json has it; NULL: nothing. -ENOENT. */
+/* Stores the structured reason of job f->id (from reason_to_json, or NULL). -ENOENT. */
 int store_set_why(struct store *s, const struct job_attrs *f, json_t *why, struct err *e);
-/* Only the reason shown; cheap, but one write per job: for the few that are looked at. */
+/* Sets only the reason text. Each call is a write, so avoid calling it for every pending job. */
 int store_set_reason(struct store *s, uint64_t id, const char *reason, struct err *e);
 
 /*
- * An attempt begins: `attempt` is the last one's number + 1 (-EINVAL
- * otherwise, -ENOENT without the job). Its placed times are `now`.
+ * Inserts an attempt, placed at `now`. -EINVAL: `attempt` is not the previous number plus 1.
+ * -ENOENT: no such job.
  */
 int store_add_attempt(struct store *s, uint64_t id, uint32_t attempt, const struct placement *place,
                       struct now now, struct err *e);
-/* The place once it is cut: gi, ci, uuid and generation are known now. */
+/* Updates the placement once its slices exist and have a gi, ci, uuid and generation. */
 int store_set_placement(struct store *s, uint64_t id, uint32_t attempt,
                         const struct placement *place, struct err *e);
-/* `at`: when the supervisor wrote that it started. */
+/* `at` is the start time that the supervisor recorded. */
 int store_attempt_started(struct store *s, uint64_t id, uint32_t attempt, struct now at,
                           struct err *e);
 int store_set_samples(struct store *s, uint64_t id, uint32_t attempt,
@@ -121,35 +121,34 @@ int store_set_samples(struct store *s, uint64_t id, uint32_t attempt,
 int store_set_fault(struct store *s, uint64_t id, uint32_t attempt,
                     const struct attempt_fault *fault, struct err *e);
 /*
- * The attempt is over and its tree empty. `outcome` is the final state it
- * earned, or JOB_PENDING for one whose slices could not be cut. `exit` may be
- * NULL (it never started). `at` its end.
+ * Records that the attempt ended at `at` and has no processes left. `outcome` is its final state,
+ * or JOB_PENDING if its slices could not be created. `exit` is NULL if it never started.
  */
 int store_end_attempt(struct store *s, uint64_t id, uint32_t attempt, enum job_state outcome,
                       const struct job_exit *exit, uint64_t charge_ppm_us, struct now at,
                       struct err *e);
 
-/* All jobs that have not ended, by id: what a starting daemon needs, in one pass. */
+/* Iterates over all unfinished jobs by ID, for daemon startup. */
 int store_each_live_job(struct store *s, store_job_fn fn, void *arg, struct err *e);
 
-/* What to list. Zeroed means everything, newest first. */
+/* A filter for store_each_job, which lists newest first. Zeroed fields match any job. */
 struct job_query {
-    uint64_t id;        /* this one alone; 0: any */
-    uint64_t before_id; /* the next page: smaller ids than this; 0: from the newest */
+    uint64_t id;        /* only this job; 0: any */
+    uint64_t before_id; /* for paging: only smaller IDs; 0: any */
     bool by_uid;
     uid_t uid;
     const char *account;         /* NULL: any */
     uint32_t states;             /* bits 1u << enum job_state; 0: any */
-    int64_t ended_since_wall_us; /* live ones, and those that ended since; 0: any */
+    int64_t ended_since_wall_us; /* unfinished jobs and those that ended since; 0: any */
     uint32_t limit;              /* rows; 0 means 1000 */
 };
 int store_each_job(struct store *s, const struct job_query *q, store_job_fn fn, void *arg,
                    struct err *e);
 
-/* Attempts of one job, oldest first. None is no error. */
+/* Iterates over a job's attempts, oldest first. Having none is not an error. */
 int store_each_attempt(struct store *s, uint64_t id, store_attempt_fn fn, void *arg, struct err *e);
 
-/* Everything that was submitted, environment included; the caller ends it. -ENOENT. */
+/* Reads the full spec, with the environment; release it with job_spec_done. -ENOENT. */
 int store_job_spec(struct store *s, uint64_t id, struct job_spec *ret, struct err *e);
 /* The submitter's supplementary groups; the caller frees. -ENOENT. */
 int store_job_groups(struct store *s, uint64_t id, gid_t **ret, size_t *ret_count, struct err *e);

@@ -6,21 +6,22 @@
 
 #include "daemon/store/db.h"
 
-static const char *const words[] = { "planned", "sent", "done", "failed", "undone" };
+static const char *const state_names[] = { "planned", "sent", "done", "failed", "undone" };
 
 const char *journal_state_name(enum journal_state st)
 {
-    return words[st];
+    return state_names[st];
 }
 
-static int read_word(const char *word, enum journal_state *ret, uint64_t plan_id, struct err *e)
+static int parse_state(const char *word, enum journal_state *ret, uint64_t plan_id, struct err *e)
 {
-    for (size_t i = 0; i < sizeof words / sizeof *words; i++)
-        if (strcmp(word, words[i]) == 0) {
+    for (size_t i = 0; i < sizeof state_names / sizeof *state_names; i++)
+        if (strcmp(word, state_names[i]) == 0) {
             *ret = (enum journal_state)i;
             return 0;
         }
-    return err_set(e, -EILSEQ, "the store's plan %" PRIu64 " has a step in the state '%.32s'",
+    return err_set(e, -EILSEQ,
+                   "plan %" PRIu64 " in the database has a step in the unknown state '%.32s'",
                    plan_id, word);
 }
 
@@ -47,7 +48,7 @@ static int insert_step(struct store *s, uint64_t plan_id, size_t seq, const char
     query_open(&q, s, "INSERT INTO journal (plan_id, seq, state, step) VALUES (?, ?, ?, ?)");
     query_bind_u64(&q, plan_id);
     query_bind_u64(&q, seq);
-    query_bind_text(&q, words[JOURNAL_PLANNED]);
+    query_bind_text(&q, state_names[JOURNAL_PLANNED]);
     query_bind_text(&q, step);
     int r = query_write(&q, e);
     return r < 0 ? r : 0;
@@ -76,7 +77,7 @@ int store_set_step(struct store *s, uint64_t plan_id, uint32_t seq, enum journal
     query_open(&q, s,
                "UPDATE journal SET state = ?, step = coalesce(?, step),"
                " note = coalesce(?, note) WHERE plan_id = ? AND seq = ?");
-    query_bind_text(&q, words[state]);
+    query_bind_text(&q, state_names[state]);
     query_bind_text(&q, step);
     query_bind_text(&q, note);
     query_bind_u64(&q, plan_id);
@@ -101,7 +102,7 @@ static int read_row(struct query *q, struct journal_row *row, struct err *e)
     row->who = query_text(q);
     row->made_wall_us = query_int(q);
     row->seq = (uint32_t)query_int(q);
-    int r = read_word(query_text(q), &row->state, row->plan_id, e);
+    int r = parse_state(query_text(q), &row->state, row->plan_id, e);
     row->step = query_text(q);
     row->note = query_text(q);
     return r;

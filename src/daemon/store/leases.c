@@ -15,7 +15,7 @@ int store_add_lease(struct store *s, struct lease *l, struct err *e)
     if (r < 0)
         return r;
     l->id = (uint64_t)sqlite3_last_insert_rowid(s->db);
-    return store_set_lease(s, l, e); /* it has its number in it */
+    return store_set_lease(s, l, e); /* the JSON includes the ID */
 }
 
 int store_set_lease(struct store *s, const struct lease *l, struct err *e)
@@ -44,7 +44,7 @@ int store_drop_lease(struct store *s, uint64_t id, struct err *e)
 static int read_lease(const char *text, struct lease *ret, struct err *e)
 {
     auto_json json_t *json = NULL;
-    int r = json_parse(text, strlen(text), "a lease in the store", &json, e);
+    int r = json_parse(text, strlen(text), "a lease in the database", &json, e);
     return r < 0 ? r : lease_from_json(json, ret, e);
 }
 

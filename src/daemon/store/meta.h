@@ -1,8 +1,8 @@
 /*
- * meta.h - small facts of the store that are JSON: what a room keeps in one piece.
+ * meta.h - JSON values in the key-value table `meta`, where modules keep small pieces of state.
  *
  *     auto_json json_t *j = NULL;
- *     int r = store_meta_json(d->store, "layout_order", "the store's layout order", &j, e);
+ *     int r = store_meta_json(d->store, "layout_order", "the stored layout request", &j, e);
  *     if (r < 0 || !j)
  *         return r;
  */
@@ -13,7 +13,10 @@
 
 #include "daemon/store/store.h"
 
-/* NULL: there is none. `what` names it in an error. The caller decrefs. -EINVAL: damaged. */
+/*
+ * Reads and parses a value; `*ret` is NULL if the key is absent. `what` names it in error messages.
+ * The caller decrefs. -EINVAL: invalid JSON.
+ */
 int store_meta_json(struct store *s, const char *key, const char *what, json_t **ret,
                     struct err *e);
 

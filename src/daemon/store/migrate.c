@@ -17,9 +17,9 @@
 #include "daemon/store/db.h"
 
 /*
- * A column, NOT NULL, that refuses a value of another type. STRICT tables do that, but
- * SQLite 3.34 (RHEL 9, Debian 11) has none: so each looks for itself. An INTEGER PRIMARY
- * KEY need not. Stores whose tables are STRICT stay as they are.
+ * A NOT NULL column with a type check. This emulates STRICT tables, which SQLite 3.34 (RHEL 9,
+ * Debian 11) lacks. An INTEGER PRIMARY KEY needs no check. Existing databases with STRICT tables
+ * are left as they are.
  */
 #define TYPED(column, type, word)                                                                  \
     " " column " " type " NOT NULL CHECK (typeof(" column ") = '" word "')"
@@ -27,15 +27,14 @@
 #define REAL(column) TYPED(column, "REAL", "real")
 #define TEXT(column) TYPED(column, "TEXT", "text")
 #define BLOB(column) TYPED(column, "BLOB", "blob")
-/* The same, or NULL. */
+/* Nullable variants. */
 #define MAYBE_INTEGER(column)                                                                      \
     " " column " INTEGER CHECK (typeof(" column ") IN ('integer', 'null'))"
 #define MAYBE_TEXT(column) " " column " TEXT CHECK (typeof(" column ") IN ('text', 'null'))"
 
 /*
- * Times are µs. "boot" refers to the boot that a boot time belongs to. Job,
- * plan and generation numbers are never used again (AUTOINCREMENT). Words of
- * the model, not its enum allocatable, are stored.
+ * Times are in µs. A "boot" column identifies the boot that boot-clock times refer to. Job IDs,
+ * plan IDs and generations are never reused (AUTOINCREMENT). Enums are stored by name.
  */
 /* clang-format off */
 static const char version_1[] =
@@ -78,16 +77,16 @@ static const char version_1[] =
     INTEGER("ci_slices") ","
     TEXT("uuid") ","
     INTEGER("adopted") ","
-    INTEGER("job_id") "," /* 0: none; the job may be forgotten */
+    INTEGER("job_id") "," /* 0: none; the job may have been pruned */
     INTEGER("made_wall_us") ","
-    MAYBE_INTEGER("gone_wall_us") ");" /* NULL: it is there */
+    MAYBE_INTEGER("gone_wall_us") ");" /* NULL: it still exists */
     "CREATE UNIQUE INDEX slices_alive ON slices (card_uuid, gi, ci) WHERE gone_wall_us IS NULL;"
     "CREATE INDEX slices_gone ON slices (gone_wall_us) WHERE gone_wall_us IS NOT NULL;"
 
     "CREATE TABLE environments ("
     " id INTEGER PRIMARY KEY,"
-    INTEGER("hash") "," /* only to find it; the content decides */
-    BLOB("content") ");" /* NAME=value, each ended by a zero byte */
+    INTEGER("hash") "," /* for lookup only; not unique */
+    BLOB("content") ");" /* NUL-terminated NAME=value entries */
     "CREATE INDEX environments_hash ON environments (hash);"
 
     "CREATE TABLE jobs ("
@@ -100,7 +99,7 @@ static const char version_1[] =
     TEXT("name") ","
     TEXT("request") ","
     INTEGER("limit_us") ","
-    INTEGER("mem_bytes") " DEFAULT 0," /* as asked for, for each task; 0: not */
+    INTEGER("mem_bytes") " DEFAULT 0," /* requested, per task; 0: none */
     INTEGER("cpu_milli") " DEFAULT 0,"
     TEXT("state") ","
     MAYBE_TEXT("verdict") ","
@@ -113,11 +112,11 @@ static const char version_1[] =
     TEXT("hold") " DEFAULT '',"
     INTEGER("tells") " DEFAULT 0," /* bits of enum job_notify_flags */
     INTEGER("attached") " DEFAULT 0," /* 1: a `divvy run` */
-    INTEGER("expected_wall_us") " DEFAULT 0," /* its start as it was announced; 0: not */
-    INTEGER("requeue") " DEFAULT 0," /* 1: it is ending to be started again */
-    MAYBE_INTEGER("array_id") "," /* of its first task; NULL: no array */
+    INTEGER("expected_wall_us") " DEFAULT 0," /* announced start estimate; 0: none */
+    INTEGER("requeue") " DEFAULT 0," /* 1: requeue when the attempt ends */
+    MAYBE_INTEGER("array_id") "," /* ID of the first task; NULL: not an array */
     MAYBE_INTEGER("array_index") ","
-    MAYBE_INTEGER("ended_wall_us") "," /* NULL: it lives */
+    MAYBE_INTEGER("ended_wall_us") "," /* NULL: not ended */
     INTEGER("attempt") " DEFAULT 0);" /* the latest; 0: none */
     "CREATE INDEX jobs_live ON jobs (id) WHERE ended_wall_us IS NULL;"
     "CREATE INDEX jobs_ended ON jobs (ended_wall_us) WHERE ended_wall_us IS NOT NULL;"
@@ -125,7 +124,7 @@ static const char version_1[] =
     "CREATE INDEX jobs_array ON jobs (array_id, array_index) WHERE array_id IS NOT NULL;"
     "CREATE INDEX jobs_array_end ON jobs (array_id, ended_wall_us) WHERE array_id IS NOT NULL;"
 
-    "CREATE TABLE promises (" /* how far announced starts were off: see core/job/estimate_accuracy.h */
+    "CREATE TABLE promises (" /* start estimate errors; see core/job/estimate_accuracy.h */
     " size INTEGER PRIMARY KEY,"
     INTEGER("jobs") ","
     INTEGER("late") ","
@@ -133,14 +132,14 @@ static const char version_1[] =
 
     "CREATE TABLE waits ("
     " job_id INTEGER PRIMARY KEY REFERENCES jobs (id) ON DELETE CASCADE,"
-    TEXT("array") "," /* its indices; '': no array */
-    TEXT("depend") "," /* what is not met yet; '' */
+    TEXT("array") "," /* array indices; '': not an array */
+    TEXT("depend") "," /* the unmet part, or '' */
     INTEGER("keep_invalid") ");"
 
-    "CREATE TABLE specs (" /* of an array, at its first task */
+    "CREATE TABLE specs (" /* an array has one, at its first task */
     " job_id INTEGER PRIMARY KEY REFERENCES jobs (id) ON DELETE CASCADE,"
     TEXT("spec") "," /* JSON without the environment */
-    TEXT("groups") "," /* supplementary ones: \"4 27 100\" */
+    TEXT("groups") "," /* supplementary groups: "4 27 100" */
     MAYBE_INTEGER("environment") " REFERENCES environments (id));" /* NULL: none was given */
     "CREATE INDEX specs_environment ON specs (environment);"
     "CREATE TRIGGER specs_gone AFTER DELETE ON specs"
@@ -158,7 +157,7 @@ static const char version_1[] =
     INTEGER("started_wall_us") " DEFAULT 0,"
     INTEGER("ended_boot_us") " DEFAULT 0," /* 0 also when it ended in another boot */
     INTEGER("ended_wall_us") " DEFAULT 0,"
-    INTEGER("gpu_mem_peak_bytes") " DEFAULT 0," /* seen so far; in the exit when it ended */
+    INTEGER("gpu_mem_peak_bytes") " DEFAULT 0," /* so far; the final value is in `exit` */
     INTEGER("gpu_load_sum") " DEFAULT 0,"
     INTEGER("gpu_load_count") " DEFAULT 0,"
     MAYBE_TEXT("outcome") ","
@@ -176,7 +175,7 @@ static const char version_1[] =
 
     "CREATE TABLE plans ("
     " id INTEGER PRIMARY KEY AUTOINCREMENT,"
-    MAYBE_INTEGER("job_id") " REFERENCES jobs (id) ON DELETE CASCADE," /* NULL: somebody's layout */
+    MAYBE_INTEGER("job_id") " REFERENCES jobs (id) ON DELETE CASCADE," /* NULL: a layout change */
     INTEGER("attempt") ","
     TEXT("who") ","
     INTEGER("made_wall_us") ","
@@ -201,10 +200,10 @@ static const char version_1[] =
     INTEGER("stamp_wall_us") ","
     " PRIMARY KEY (account, uid)) WITHOUT ROWID;"
 
-  /* Sums are card·µs; what they mean stands in core/proto/usage_ledger.h. */
+  /* Sums are in GPU·µs and are defined in core/proto/usage_ledger.h. */
     "CREATE TABLE history ("
     " seq INTEGER PRIMARY KEY AUTOINCREMENT,"
-    INTEGER("job_id") "," /* the job may be forgotten */
+    INTEGER("job_id") "," /* the job may have been pruned */
     INTEGER("attempt") ","
     INTEGER("uid") ","
     TEXT("user") ","
@@ -221,7 +220,7 @@ static const char version_1[] =
     INTEGER("started_wall_us") ","
     INTEGER("ended_wall_us") ","
     TEXT("outcome") ","
-    INTEGER("preempted_by") "," /* the job that it made room for; 0: it did not */
+    INTEGER("preempted_by") "," /* the preempting job; 0: none */
     INTEGER("parts") ","
     REAL("asked") ","
     REAL("held") ","
@@ -250,15 +249,16 @@ static const char version_1[] =
     REAL("busy") ","
     " PRIMARY KEY (day, user, account, profile, card));";
 /*
- * What else the queue must know of a job: JSON, by KEPT in core/job/job_fields.c, and so
- * later facts need no migration. And what was seen of an attempt on its cards.
+ * Adds the JSON column `facts` for further job attributes (see core/job/job_fields.c), so that new
+ * ones need no migration. Also adds GPU usage samples of attempts, and leases.
  */
 static const char version_2[] =
-    "ALTER TABLE jobs ADD COLUMN" TEXT("facts") " DEFAULT '';" /* '': none of these */
+    "ALTER TABLE jobs ADD COLUMN" TEXT("facts") " DEFAULT '';" /* '': none */
     "ALTER TABLE history ADD COLUMN" TEXT("facts") " DEFAULT '';"
 
-    "ALTER TABLE attempts ADD COLUMN" INTEGER("looked_boot_us") " DEFAULT 0;" /* seen till then */
-    "ALTER TABLE attempts ADD COLUMN" REAL("seen") " DEFAULT 0.0;" /* sums are card·µs */
+    /* time of the last sample */
+    "ALTER TABLE attempts ADD COLUMN" INTEGER("looked_boot_us") " DEFAULT 0;"
+    "ALTER TABLE attempts ADD COLUMN" REAL("seen") " DEFAULT 0.0;" /* sums are in GPU·µs */
     "ALTER TABLE attempts ADD COLUMN" REAL("idle") " DEFAULT 0.0;"
     "ALTER TABLE attempts ADD COLUMN" REAL("measured") " DEFAULT 0.0;"
     "ALTER TABLE attempts ADD COLUMN" REAL("busy") " DEFAULT 0.0;"
@@ -271,10 +271,10 @@ static const char version_2[] =
     TEXT("lease") ");"; /* JSON */
 
 static const char version_3[] =
-  /* What programs used that nobody started with Divvy. */
+  /* Usage by unmanaged processes. */
     "ALTER TABLE ledger ADD COLUMN" REAL("outside") " DEFAULT 0.0;"
 
-  /* What happened to cards and slices. gi and ci: -1 is the whole card. */
+  /* Faults of GPUs and slices. gi and ci are -1 for the whole GPU. */
     "CREATE TABLE faults ("
     " seq INTEGER PRIMARY KEY AUTOINCREMENT,"
     TEXT("card_uuid") ","
@@ -284,13 +284,13 @@ static const char version_3[] =
     INTEGER("number") ","
     INTEGER("pid") " DEFAULT 0,"
     INTEGER("wall_us") ","
-    INTEGER("lasts") "," /* until it is over */
+    INTEGER("lasts") "," /* persistent until cleared */
     INTEGER("generation") " DEFAULT 0,"
     INTEGER("job_id") " DEFAULT 0,"
     INTEGER("uid") " DEFAULT -1,"
     TEXT("user") " DEFAULT '',"
     INTEGER("over_wall_us") " DEFAULT 0,"
-    TEXT("over") " DEFAULT '');" /* what ended it */
+    TEXT("over") " DEFAULT '');" /* what cleared it */
     "CREATE INDEX faults_card ON faults (card_uuid, seq);";
 /* clang-format on */
 
@@ -306,7 +306,8 @@ static int check_owner(sqlite3 *db, const char *path, int64_t version, struct er
     if (r < 0 || application == STORE_APPLICATION_ID || (tables == 0 && version == 0))
         return r;
     return err_set(e, -EPROTO,
-                   "%s is another program's database; move it away, or name another folder", path);
+                   "%s is another program's database; move it away, or choose another directory",
+                   path);
 }
 
 int migrate_check_content(sqlite3 *db, const char *path, struct err *e)
@@ -320,7 +321,7 @@ int migrate_check_content(sqlite3 *db, const char *path, struct err *e)
         code = db_failed(db, path, rc, e);
     else if (strcmp((const char *)sqlite3_column_text(statement, 0), "ok") != 0)
         code = backup_fail_damaged(path, (const char *)sqlite3_column_text(statement, 0), e);
-    (void)sqlite3_finalize(statement); /* repeats the failure that was seen */
+    (void)sqlite3_finalize(statement); /* its error was handled above */
     return code;
 }
 
@@ -332,9 +333,9 @@ int migrate_check(sqlite3 *db, const char *path, int count, struct err *e)
         r = check_owner(db, path, version, e);
     if (r == 0 && version > count)
         r = err_set(e, -EPROTO,
-                    "%s was written by a newer Divvy (store version %" PRId64
-                    ", this one knows %d); install that one again, or restore the copy from "
-                    "before the upgrade, backup/divvy.db.*, if there is one",
+                    "%s was written by a newer Divvy (schema version %" PRId64
+                    "; this one supports up to %d); reinstall that version, or restore the "
+                    "pre-upgrade backup, backup/divvy.db.*, if there is one",
                     path, version, count);
     return r;
 }
@@ -349,7 +350,7 @@ static int is_backup(const struct dirent *d)
     return text_starts(d->d_name, "divvy.db.");
 }
 
-/* Names end in the time they were made, so the oldest come first. */
+/* The names contain a timestamp, so the oldest sort first. */
 static void drop_old_backups(const char *directory)
 {
     struct dirent **found = NULL;
@@ -357,7 +358,7 @@ static void drop_old_backups(const char *directory)
     for (int i = 0; i < n; i++) {
         auto_free char *path = text_fmt("%s/%s", directory, found[i]->d_name);
         if (i < n - STORE_BACKUPS_KEPT)
-            (void)unlink(path); /* one backup too many harms nobody */
+            (void)unlink(path); /* an extra backup is harmless */
         free(found[i]);
     }
     free(found);
@@ -381,7 +382,7 @@ static int back_up(sqlite3 *db, const char *dir, const char *path, int64_t versi
         text_fmt("%s/divvy.db.%" PRId64 ".v%" PRId64, directory, clock_now().wall_us, version);
     auto_free char *sql = text_fmt("VACUUM INTO '%s'", target);
     mode_t mask = umask(0077);
-    r = strchr(target, '\'') ? err_set(e, -EINVAL, "the folder %s has a quote in its name", dir)
+    r = strchr(target, '\'') ? err_set(e, -EINVAL, "the directory %s has a quote in its name", dir)
                              : db_run(db, path, sql, e);
     (void)umask(mask); /* cannot fail */
     if (r == 0)
@@ -389,8 +390,8 @@ static int back_up(sqlite3 *db, const char *dir, const char *path, int64_t versi
     if (r == 0)
         r = sync_path(directory, e);
     if (r < 0) {
-        (void)unlink(target); /* half a backup is none */
-        return err_wrap(e, r, "no backup before the change to the new store version");
+        (void)unlink(target); /* remove the partial copy */
+        return err_wrap(e, r, "cannot back up the database before migrating it");
     }
     drop_old_backups(directory);
     return 0;
@@ -409,8 +410,8 @@ static int migrate_one(sqlite3 *db, const char *path, const char *sql, int versi
         r = db_run(db, path, "COMMIT", e);
     if (r < 0) {
         if (!sqlite3_get_autocommit(db))
-            (void)sqlite3_exec(db, "ROLLBACK", NULL, NULL, NULL); /* the first failure is told */
-        return err_wrap(e, r, "cannot bring the store to version %d", version);
+            (void)sqlite3_exec(db, "ROLLBACK", NULL, NULL, NULL); /* keep the first error */
+        return err_wrap(e, r, "cannot migrate the database to version %d", version);
     }
     return 0;
 }

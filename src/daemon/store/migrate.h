@@ -1,9 +1,9 @@
 /*
- * migrate.h - inside store/: bringing a store to the version of this program.
+ * migrate.h - database schema migrations. Internal to store.
  *
- * Version N is what the first N migrations made. They are only ever appended
- * to; what stands in a release is never edited. Each runs in one transaction
- * together with its version number, after a backup of the whole file.
+ * Schema version N is the result of the first N migrations. Migrations are only appended; a
+ * released one is never edited. The file is backed up first, and each migration commits together
+ * with its version number.
  */
 #ifndef DIVVY_DAEMON_STORE_MIGRATE_H
 #define DIVVY_DAEMON_STORE_MIGRATE_H
@@ -16,21 +16,22 @@
 #define STORE_BACKUPS_KEPT 3
 
 extern const char *const store_migrations[];
-extern const int store_version; /* how many there are */
+extern const int store_version; /* the number of migrations */
 
 /*
- * `dir` is where the store lies, `path` its file for messages. An empty
- * database gets all migrations and no backup. -EPROTO: newer than `count`, or
- * some other program's. On failure the database is as before, at the version
- * that it reached.
+ * Applies the missing migrations. `dir` is the database's directory, and `path` its file, for
+ * messages. An empty database is not backed up. On failure the database stays at the last version
+ * that it reached. Call migrate_check first.
  */
 int migrate(sqlite3 *db, const char *dir, const char *path, const char *const *migrations,
             int count, struct err *e);
 
-/* Is this an (empty or older or present) store of ours? Changes nothing. -EPROTO. */
+/* Read-only check. -EPROTO: the database is newer than `count` or belongs to another program. */
 int migrate_check(sqlite3 *db, const char *path, int count, struct err *e);
 
-/* Reads the whole file, about a second for each 50 MB that the disk has to bring. -EILSEQ. */
+/*
+ * Checks the integrity of the whole file, about a second per 50 MB if uncached. -EILSEQ: damaged.
+ */
 int migrate_check_content(sqlite3 *db, const char *path, struct err *e);
 
 #endif

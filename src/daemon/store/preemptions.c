@@ -35,7 +35,7 @@ int store_read_preempted(struct store *s, uint64_t id, uint32_t attempt, struct 
         row.times++;
         row.wall_us = query_int(&q);
         row.by = query_u64(&q);
-        (void)snprintf(row.user, sizeof row.user, "%s", query_text(&q)); /* names are no longer */
+        (void)snprintf(row.user, sizeof row.user, "%s", query_text(&q)); /* user names fit */
     }
     if (r == 0)
         *ret = row;

@@ -1,9 +1,9 @@
 /*
- * preemptions.h - attempts that were stopped so that other jobs could start.
+ * preemptions.h - stored record of preempted attempts.
  *
- * Invariant. A row is written in the transaction that stops its attempt, once
- * for each attempt, and goes with its job. The user of the job that it made
- * room for is kept as well: that job may be forgotten earlier.
+ * Invariant: each preempted attempt has one row, written in the transaction that stops it and
+ * deleted with its job. The row also names the preempting job's user, because that job may be
+ * pruned first.
  */
 #ifndef DIVVY_DAEMON_STORE_PREEMPTIONS_H
 #define DIVVY_DAEMON_STORE_PREEMPTIONS_H
@@ -12,15 +12,15 @@
 
 struct preempted_row {
     uint32_t times;
-    int64_t wall_us; /* of the last */
-    uint64_t by;     /* the job that it made room for; 0: none was found */
-    char user[33];   /* whose that was */
+    int64_t wall_us; /* of the last preemption */
+    uint64_t by;     /* the preempting job; 0: none */
+    char user[33];   /* its owner */
 };
 
-/* Told again for the same attempt, it stays what it was. */
+/* Records a preemption. Does nothing if the attempt already has one. */
 int store_add_preempted(struct store *s, uint64_t id, uint32_t attempt, uint64_t by,
                         const char *user, int64_t wall_us, struct err *e);
-/* All attempts of a job, or with `attempt` above 0 that one. times 0: none. */
+/* Summarizes the preemptions of one attempt, or of all if `attempt` is 0. `times` is 0 if none. */
 int store_read_preempted(struct store *s, uint64_t id, uint32_t attempt, struct preempted_row *ret,
                          struct err *e);
 

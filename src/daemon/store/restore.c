@@ -9,7 +9,7 @@
 #include "base/text.h"
 #include "daemon/store/db.h"
 
-/* In divvy.lock, after the line of store.c. Overwritten in place, which needs no free space. */
+/* Offset in divvy.lock, after the marker of store.c. Overwritten in place, which needs no space. */
 #define RECORD_OFFSET 64
 
 static const char *const tables[STORE_SEQUENCES] = { "jobs", "leases", "slices" };

@@ -1,8 +1,8 @@
 /*
- * start_estimates.h - what was said of starts, and how it came.
+ * start_estimates.h - announced start estimates and statistics on their accuracy.
  *
- * Invariant. A job has at most one expected start that was said and not yet
- * kept; the sums are those of core/job/estimate_accuracy.h.
+ * Invariant: a job has at most one outstanding estimate. The statistics are defined in
+ * core/job/estimate_accuracy.h.
  */
 #ifndef DIVVY_DAEMON_STORE_START_ESTIMATES_H
 #define DIVVY_DAEMON_STORE_START_ESTIMATES_H
@@ -10,9 +10,9 @@
 #include "core/job/estimate_accuracy.h"
 #include "daemon/store/store.h"
 
-/* The first start that was announced for a job; 0 takes it back. -ENOENT. */
+/* Stores the first estimate announced for a job; 0 clears it. -ENOENT: no such job. */
 int store_set_start_estimate(struct store *s, uint64_t id, int64_t wall_us, struct err *e);
-/* A job began so much later than was said; below 0: earlier. */
+/* Records that a job started `off_us` later than estimated (negative: earlier). */
 int store_add_estimate_error(struct store *s, int64_t off_us, struct err *e);
 int store_read_estimate_accuracy(struct store *s, struct estimate_accuracy *ret, struct err *e);
 

@@ -16,14 +16,14 @@
 #include "daemon/store/disk_reserve.h"
 
 /*
- * After a crash the WAL is read again, and then a program that only looks (a
- * backup, sqlite3 by hand) is in the way for a moment.
+ * WAL recovery after a crash can be blocked briefly by a reader, such as a backup or the sqlite3
+ * shell.
  */
-#define OPEN_PATIENCE_MS 5000
+#define OPEN_TIMEOUT_MS 5000
 #define SMALLEST_DATABASE 512      /* one page of the smallest size */
-#define CHECKED_AT_OPEN (16 << 20) /* bytes; read within half a second from a slow disk */
+#define CHECKED_AT_OPEN (16 << 20) /* bytes; at most half a second on a slow disk */
 
-/* A POSIX lock: the kernel tells who has it, and children do not inherit it. */
+/* Uses a POSIX lock, because the kernel reports its holder and children do not inherit it. */
 static int take_lock(struct store *s, const char *dir, struct err *e)
 {
     auto_free char *path = text_fmt("%s/divvy.lock", dir);
@@ -45,8 +45,8 @@ static int take_lock(struct store *s, const char *dir, struct err *e)
         (int)want.l_pid, dir);
 }
 
-/* Made here and not by SQLite, so that nobody else may ever read it. */
-static int make_file(const char *path, struct err *e)
+/* Creates the file before SQLite does, so that it has mode 0600 from the start. */
+static int create_file(const char *path, struct err *e)
 {
     auto_close int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
     return fd < 0 ? err_sys(e, "cannot open %s", path) : 0;
@@ -75,7 +75,7 @@ static int open_database(struct store *s, struct err *e)
     return 0;
 }
 
-/* While it is only looked at, closing it must not write the WAL into it. */
+/* Turned off until the database is validated, so that closing a rejected one does not modify it. */
 static void checkpoint_on_close(struct store *s, int on)
 {
     (void)sqlite3_db_config(s->db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, !on, NULL);
@@ -126,24 +126,24 @@ static int add_boot(struct store *s, struct err *e)
     return store_commit(s, e);
 }
 
-/* ---- is it the store that was here? ---- */
+/* ---- detecting a truncated database ---- */
 
 /*
- * SQLite takes a file that was cut to nothing for a new database, and every job
- * would be gone without a word. So the file of the lock says that a store was made here.
+ * SQLite treats an empty file as a new database, which would silently lose all jobs. This marker in
+ * the lock file records that a database existed.
  */
 static const char made[] = "divvy.db was made here\n";
 
-static bool was_made(const struct store *s)
+static bool has_created_marker(const struct store *s)
 {
     char said[sizeof made] = "";
     return pread(s->lock_fd, said, sizeof said - 1, 0) > 0 && strcmp(said, made) == 0;
 }
 
-static int note_made(const struct store *s, struct err *e)
+static int write_created_marker(const struct store *s, struct err *e)
 {
     ssize_t len = (ssize_t)strlen(made);
-    if (was_made(s))
+    if (has_created_marker(s))
         return 0;
     if (pwrite(s->lock_fd, made, (size_t)len, 0) != len || fsync(s->lock_fd) < 0)
         return err_sys(e, "cannot write %.*s.lock", (int)strlen(s->path) - 3, s->path);
@@ -153,28 +153,28 @@ static int note_made(const struct store *s, struct err *e)
 static int check_not_emptied(const struct store *s, struct err *e)
 {
     struct stat st;
-    if (!was_made(s) || stat(s->path, &st) < 0 || st.st_size >= SMALLEST_DATABASE)
+    if (!has_created_marker(s) || stat(s->path, &st) < 0 || st.st_size >= SMALLEST_DATABASE)
         return 0;
-    return backup_fail_damaged(s->path, "there is nothing left in it", e);
+    return backup_fail_damaged(s->path, "the file is empty", e);
 }
 
-/* ---- is it whole? ---- */
+/* ---- integrity check ---- */
 
-static char *suspicion(const struct store *s)
+static char *suspect_marker_path(const struct store *s)
 {
     return text_fmt("%.*s.suspect", (int)strlen(s->path) - 3, s->path);
 }
 
-/* A large one is read through while it is in use, unless that has found something before. */
+/* A large database is checked later, in the background, unless it was marked suspect. */
 static int check_content(struct store *s, struct err *e)
 {
     struct stat st;
-    auto_free char *mark = suspicion(s);
+    auto_free char *mark = suspect_marker_path(s);
     bool suspect = access(mark, F_OK) == 0;
     s->unchecked = !suspect && stat(s->path, &st) == 0 && st.st_size > CHECKED_AT_OPEN;
     int r = s->unchecked ? 0 : migrate_check_content(s->db, s->path, e);
     if (r == 0 && suspect)
-        (void)unlink(mark); /* another check at the next start harms nobody */
+        (void)unlink(mark); /* on failure it is just checked again */
     return r;
 }
 
@@ -185,7 +185,7 @@ bool store_is_unchecked(const struct store *s)
 
 int store_mark_suspect(struct store *s, struct err *e)
 {
-    auto_free char *mark = suspicion(s);
+    auto_free char *mark = suspect_marker_path(s);
     auto_close int fd = open(mark, O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
     return fd < 0 || fsync(fd) < 0 ? err_sys(e, "cannot write %s", mark) : 0;
 }
@@ -196,12 +196,12 @@ static int open_all(struct store *s, const char *dir, struct err *e)
     if (r == 0)
         r = check_not_emptied(s, e);
     if (r == 0)
-        r = make_file(s->path, e);
+        r = create_file(s->path, e);
     if (r == 0)
         r = open_database(s, e);
     if (r < 0)
         return r;
-    (void)sqlite3_busy_timeout(s->db, OPEN_PATIENCE_MS); /* cannot fail on an open handle */
+    (void)sqlite3_busy_timeout(s->db, OPEN_TIMEOUT_MS); /* cannot fail on an open handle */
     checkpoint_on_close(s, 0);
     r = migrate_check(s->db, s->path, store_version, e);
     if (r == 0)
@@ -219,8 +219,8 @@ static int open_all(struct store *s, const char *dir, struct err *e)
     if (r == 0)
         r = add_boot(s, e);
     if (r >= 0)
-        r = note_made(s, e);
-    (void)sqlite3_busy_timeout(s->db, 0); /* the loop never waits */
+        r = write_created_marker(s, e);
+    (void)sqlite3_busy_timeout(s->db, 0); /* the event loop must not block */
     return r < 0 ? r : 0;
 }
 
@@ -251,9 +251,9 @@ void store_close(struct store *s)
     reserve_before_close(s);
     void *statement;
     for (size_t i = 0; (statement = map_next(&s->statements, &i));)
-        (void)sqlite3_finalize(statement); /* repeats failures that were told */
+        (void)sqlite3_finalize(statement); /* its errors were already reported */
     map_done(&s->statements);
-    (void)sqlite3_close(s->db); /* what was committed is on the disk */
+    (void)sqlite3_close(s->db); /* committed data is already on disk */
     cleanup_close(&s->lock_fd);
     free(s->dir);
     free(s->path);
@@ -277,7 +277,7 @@ int store_commit(struct store *s, struct err *e)
     }
     int r = db_run(s->db, s->path, "COMMIT", e);
     if (r < 0 && !sqlite3_get_autocommit(s->db))
-        (void)sqlite3_exec(s->db, "ROLLBACK", NULL, NULL, NULL); /* the first failure is told */
+        (void)sqlite3_exec(s->db, "ROLLBACK", NULL, NULL, NULL); /* keep the first error */
     s->tx = TX_NONE;
     if (r < 0)
         return r;
@@ -289,7 +289,8 @@ int store_commit(struct store *s, struct err *e)
 void store_rollback(struct store *s)
 {
     if (s->tx == TX_OPEN)
-        (void)sqlite3_exec(s->db, "ROLLBACK", NULL, NULL, NULL); /* it is gone in any case */
+        /* the changes are discarded either way */
+        (void)sqlite3_exec(s->db, "ROLLBACK", NULL, NULL, NULL);
     s->tx = TX_NONE;
 }
 

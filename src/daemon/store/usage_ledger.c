@@ -8,7 +8,7 @@
 #include "core/job/job_json.h"
 #include "daemon/store/job_rows.h"
 
-static void bind_held(struct query *q, const struct usage_totals *h)
+static void bind_totals(struct query *q, const struct usage_totals *h)
 {
     query_bind_u64(q, h->parts);
     query_bind_real(q, h->asked);
@@ -21,7 +21,7 @@ static void bind_held(struct query *q, const struct usage_totals *h)
     query_bind_real(q, h->busy);
 }
 
-static void read_held(struct query *q, struct usage_totals *ret)
+static void read_totals(struct query *q, struct usage_totals *ret)
 {
     ret->parts = query_u64(q);
     ret->asked = query_real(q);
@@ -68,7 +68,7 @@ int store_add_history(struct store *s, const struct history_row *row, struct err
     query_bind_int(&q, row->ended_wall_us);
     query_bind_text(&q, job_state_name(row->outcome));
     query_bind_u64(&q, row->preempted_by);
-    bind_held(&q, &row->held);
+    bind_totals(&q, &row->held);
     query_bind_text(&q, facts);
     int r = query_write(&q, e);
     return r < 0 ? r : 0;
@@ -93,13 +93,13 @@ static int read_row(struct query *q, struct history_row *row, struct err *e)
     row->name = query_text(q);
     int r = read_json(query_text(q), "a request", &request, e);
     if (r == 0)
-        r = read_json(query_text(q), "a place", &place, e);
+        r = read_json(query_text(q), "a placement", &place, e);
     if (r == 0)
         r = request_from_json(request, &row->request, e);
     if (r == 0)
         r = placement_from_json(place, &row->place, e);
     if (r < 0)
-        return err_wrap(e, -EILSEQ, "the store's history of job %" PRIu64, row->id);
+        return err_wrap(e, -EILSEQ, "the stored history of job %" PRIu64, row->id);
     row->limit_us = query_int(q);
     row->attached = query_int(q) != 0;
     row->mem_bytes = query_u64(q);
@@ -108,16 +108,15 @@ static int read_row(struct query *q, struct history_row *row, struct err *e)
     row->started_wall_us = query_int(q);
     row->ended_wall_us = query_int(q);
     if (job_state_parse(query_text(q), &row->outcome) < 0)
-        row->outcome = JOB_LOST; /* a later version's word */
+        row->outcome = JOB_LOST; /* a state name from a newer version */
     row->preempted_by = query_u64(q);
-    read_held(q, &row->held);
+    read_totals(q, &row->held);
     return job_rows_read_attrs(query_text(q), &row->facts, &row->why, e);
 }
 
 /*
- * The first attempt that ended in the time that is asked for. From there on the
- * rows are read in their own order: by the index of their ends each page would sort
- * all that follow.
+ * Finds the first attempt that ended in the requested period. Later rows are then read in `seq`
+ * order; using the index on the end time would sort all remaining rows for each page.
  */
 static int first_seq(struct store *s, const struct history_query *hq, uint64_t *ret, struct err *e)
 {
@@ -192,7 +191,7 @@ int store_add_ledger_usage(struct store *s, const struct ledger_key *where,
     query_bind_text(&q, where->account);
     query_bind_text(&q, where->profile);
     query_bind_text(&q, where->gpu);
-    bind_held(&q, h);
+    bind_totals(&q, h);
     query_bind_real(&q, h->outside);
     int r = query_write(&q, e);
     return r < 0 ? r : 0;
@@ -219,7 +218,7 @@ int store_read_ledger(struct store *s, struct ledger *l, struct err *e)
     while ((r = query_next(&q, e)) > 0) {
         struct usage_totals h;
         auto_free char *key = text_dup(query_text(&q));
-        read_held(&q, &h);
+        read_totals(&q, &h);
         h.outside = query_real(&q);
         ledger_add_usage(l, key, &h);
     }
@@ -228,7 +227,7 @@ int store_read_ledger(struct store *s, struct ledger *l, struct err *e)
 
 int store_prune_ledger(struct store *s, int32_t before_day, uint32_t max, struct err *e)
 {
-    /* A row written after the oldest one that stays may be misdated by a clock that was behind. */
+    /* Keep rows inserted after the oldest retained row: a slow clock may have misdated them. */
     static const char *const old[] = {
         "DELETE FROM history WHERE seq IN (SELECT seq FROM history WHERE ended_wall_us < ?1"
         " AND coalesce(seq < (SELECT seq FROM history WHERE ended_wall_us >= ?1"

@@ -1,11 +1,10 @@
 /*
- * usage_ledger.h - attempts that ended, and what was handed out on each day; kept
- * long after the jobs themselves are forgotten.
+ * usage_ledger.h - accounting records: attempt history and daily usage totals. They are kept long
+ * after the jobs are pruned.
  *
- * Both are written in the transaction that ends the attempt, so a day's sum is
- * the sum of the attempts that the history shows, whatever is killed. A day
- * has one row per user, account, profile and card: a year of a busy server is
- * some ten thousand rows, and a question about a month reads a few hundred.
+ * Both are written in the transaction that ends an attempt, so the totals match the history even
+ * after a crash. A day has one row per user, account, profile and GPU: a busy server produces tens
+ * of thousands of rows a year, and a monthly report reads a few hundred.
  */
 #ifndef DIVVY_DAEMON_STORE_USAGE_LEDGER_H
 #define DIVVY_DAEMON_STORE_USAGE_LEDGER_H
@@ -20,10 +19,10 @@ struct history_row {
     uint32_t attempt;
     struct placement place;
     int64_t started_wall_us, ended_wall_us;
-    enum job_state outcome; /* JOB_PENDING: went back to the queue */
-    uint64_t preempted_by;  /* the job that it made room for; 0: it did not */
+    enum job_state outcome; /* JOB_PENDING: returned to the queue */
+    uint64_t preempted_by;  /* the preempting job; 0: none */
     struct usage_totals held;
-    json_t *why; /* why it ended so, as reason_to_json has it; NULL: not known */
+    json_t *why; /* why it ended, from reason_to_json; NULL: unknown */
 };
 
 typedef int (*store_history_fn)(const struct history_row *row, void *arg);
@@ -33,15 +32,15 @@ int store_add_history(struct store *s, const struct history_row *row, struct err
 struct history_query {
     int64_t from_wall_us, to_wall_us; /* ended in [from, to) */
     const char *user, *account;       /* NULL: any */
-    uint64_t after;                   /* the next page: greater `seq` than this; 0: the first */
+    uint64_t after;                   /* for paging: only greater `seq`; 0: first page */
     uint32_t limit;
 };
 
-/* In the order in which they ended. `*ret_seq` is the last row's, for the next page. */
+/* Iterates in the order in which attempts ended. `*ret_seq` is the `after` of the next page. */
 int store_each_history(struct store *s, const struct history_query *q, store_history_fn fn,
                        void *arg, uint64_t *ret_seq, struct err *e);
 
-/* What one place of a day is about. */
+/* The key of a daily usage row. */
 struct ledger_key {
     int32_t day;
     const char *user, *account, *profile, *gpu; /* "2g.20gb" or "whole"; "gpu0" */
@@ -53,7 +52,7 @@ int store_add_ledger_usage(struct store *s, const struct ledger_key *where,
 /* Adds the days [l->from_day, l->to_day) to `l`, by l->by. */
 int store_read_ledger(struct store *s, struct ledger *l, struct err *e);
 
-/* Forgets history and days before this one, at most `max` rows of each. The number of rows. */
+/* Deletes up to `max` history rows and `max` daily rows before that day. Returns the count. */
 int store_prune_ledger(struct store *s, int32_t before_day, uint32_t max, struct err *e);
 
 /* When the newest attempt of the history ended (wall clock); 0: unknown. */

@@ -125,7 +125,7 @@ static void a_store_from_the_future_is_refused(void **state)
     assert_int_equal(store_open(directory, BOOT_A, &s, &err), -EPROTO);
     assert_null(s);
     assert_non_null(strstr(err.text, "newer Divvy"));
-    assert_non_null(strstr(err.text, "store version 99"));
+    assert_non_null(strstr(err.text, "schema version 99"));
     assert_non_null(strstr(err.text, "backup/"));
     sqlite3 *db = open_db();
     assert_int_equal(number(db, "PRAGMA user_version"), 99);
