@@ -11,9 +11,9 @@
 #define CONNECTIONS_MAX 1024u
 #define PER_UID_MAX 128u
 #define HALF_REQUEST_S 10u
-#define CONNECTION_MEMORY (16u * 1024u) /* headers and a piece of the body */
-#define BODY_SWALLOWED                                                                             \
-    (8u * 1024u * 1024u) /* read, so that who sends first and reads then sees the refusal */
+#define CONNECTION_MEMORY (16u * 1024u) /* headers and one chunk of the body */
+#define BODY_DISCARD_MAX                                                                           \
+    (8u * 1024u * 1024u) /* discarded, so that a client that is still sending gets the error */
 #define TOO_LARGE "the request is larger than 1 MiB"
 #define ROUNDS_MAX 8
 #define IDLE_US                                                                                    \
@@ -37,7 +37,7 @@ static void count_connection(struct api *api, uid_t uid, int change)
     if (n)
         map_put(&api->per_uid, uid, (void *)(uintptr_t)n);
     else
-        (void)map_remove(&api->per_uid, uid); /* the last one of this user went */
+        (void)map_remove(&api->per_uid, uid); /* the user's last connection closed */
     api->connections += (unsigned)change;
 }
 
@@ -51,7 +51,7 @@ static void connection_changed(void *ctx, struct MHD_Connection *mhd, void **con
             MHD_get_connection_info(mhd, MHD_CONNECTION_INFO_CONNECTION_FD);
         c = mem_new(sizeof *c);
         *c = (struct api_connection){ .api = ctx, .fd = info->connect_fd };
-        /* It was asked and judged at accept; should the kernel not tell now, it is nobody. */
+        /* Already checked at accept. If it fails now, treat the caller as an unprivileged user. */
         if (api_caller_read(c->fd, &c->caller, NULL) < 0 ||
             api_caller_authorize(&c->caller, &c->api->cfg, c->api->own_uid, NULL) < 0)
             c->caller = (struct api_caller){ .uid = (uid_t)-1, .gid = (gid_t)-1 };
@@ -68,29 +68,30 @@ static void connection_changed(void *ctx, struct MHD_Connection *mhd, void **con
     *context = NULL;
 }
 
-/* A short answer to somebody who does not get in. Never waits. */
-static void turn_away(int fd, int err_code, const char *message)
+/* Sends a short error response to a rejected client, without blocking. */
+static void send_rejection(int fd, int err_code, const char *message)
 {
     auto_json json_t *j = problem_json(problem_code(err_code), message);
     auto_free char *body = json_dumps(j, JSON_COMPACT);
     if (!body)
         return;
-    auto_free char *answer =
+    auto_free char *response_body =
         text_fmt("HTTP/1.1 %u Refused\r\nContent-Type: application/json\r\nContent-Length: %zu\r\n"
                  "Connection: close\r\n\r\n%s",
                  problem_status(err_code), strlen(body), body);
-    (void)send(fd, answer, strlen(answer), MSG_DONTWAIT | MSG_NOSIGNAL); /* best effort */
+    (void)send(fd, response_body, strlen(response_body),
+               MSG_DONTWAIT | MSG_NOSIGNAL); /* best effort */
 }
 
-static int check_room(const struct api *api, const struct api_caller *c, struct err *e)
+static int check_connection_limits(const struct api *api, const struct api_caller *c, struct err *e)
 {
     if (api->connections >= api->cfg.connections_max)
         return err_set(e, -EAGAIN,
-                       "divvyd has %u connections open, the most it takes; try again in a moment",
+                       "divvyd has reached its limit of %u open connections; try again in a moment",
                        api->connections);
     if (!c->is_operator && uid_connections(api, c->uid) >= api->cfg.per_uid_max)
         return err_set(e, -EAGAIN,
-                       "you have %u connections to divvyd open, the most that one user can have",
+                       "you have reached the limit of %u open connections to divvyd per user",
                        api->cfg.per_uid_max);
     return 0;
 }
@@ -105,11 +106,11 @@ static void admit(struct api *api, int take_fd_)
     if (r == 0)
         r = api_caller_authorize(&c, &api->cfg, api->own_uid, &e);
     if (r == 0)
-        r = check_room(api, &c, &e);
+        r = check_connection_limits(api, &c, &e);
     uid_t uid = c.uid;
     api_caller_done(&c);
     if (r < 0) {
-        turn_away(fd, e.code, e.text);
+        send_rejection(fd, e.code, e.text);
         return;
     }
     count_connection(api, uid, 1);
@@ -118,14 +119,14 @@ static void admit(struct api *api, int take_fd_)
         count_connection(api, uid, -1);
 }
 
-/* Out of descriptors: one is kept so that somebody who waits is told, and the loop does not spin. */
+/* Out of descriptors: use the spare one to reject a waiting client, so the loop does not spin. */
 static bool refuse_one(struct api *api)
 {
-    (void)close(api->reserve_fd); /* /dev/null: nothing to lose */
+    (void)close(api->reserve_fd); /* /dev/null */
     int fd = accept4(api->cfg.listen_fd, NULL, NULL, SOCK_CLOEXEC);
     if (fd >= 0) {
-        turn_away(fd, -EAGAIN, "divvyd has too many files open; try again in a moment");
-        (void)close(fd); /* nothing was promised on it */
+        send_rejection(fd, -EAGAIN, "divvyd has too many files open; try again in a moment");
+        (void)close(fd); /* the response is best effort */
     }
     api->reserve_fd = open("/dev/null", O_RDONLY | O_CLOEXEC);
     return fd >= 0;
@@ -138,7 +139,7 @@ static void accept_all(struct api *api)
         if (fd >= 0)
             admit(api, fd);
         else if (errno == EMFILE || errno == ENFILE)
-            (void)refuse_one(api); /* whether or not one was there, the loop ends */
+            (void)refuse_one(api); /* the loop is bounded either way */
         else if (errno != EINTR && errno != ECONNABORTED)
             return;
     }
@@ -159,9 +160,10 @@ static struct api_request *request_new(struct api *api, struct MHD_Connection *m
 static void request_suspend(struct api_request *req)
 {
     struct api *api = req->api;
-    /* Whoever hangs up while waiting should not keep a place; libmicrohttpd does not look now. */
+    /* Watch for a hang-up, because libmicrohttpd ignores suspended connections. */
     struct epoll_event ev = { .events = EPOLLRDHUP | EPOLLONESHOT, .data.ptr = req };
-    (void)epoll_ctl(api->epoll_fd, EPOLL_CTL_ADD, req->from->fd, &ev); /* else: until it is over */
+    /* on failure, no hang-up is noticed */
+    (void)epoll_ctl(api->epoll_fd, EPOLL_CTL_ADD, req->from->fd, &ev);
     req->suspended = true;
     req->next = api->suspended;
     if (req->next)
@@ -170,19 +172,19 @@ static void request_suspend(struct api_request *req)
     MHD_suspend_connection(req->mhd);
 }
 
-static enum MHD_Result send_answer(struct api_request *req)
+static enum MHD_Result send_response(struct api_request *req)
 {
     if (req->shared) {
         connection_set_phase(req->from, PHASE_SENDING_RESPONSE);
         return list_cache_send(req);
     }
     list_cache_note_private_response(req);
-    struct MHD_Response *response =
-        MHD_create_response_from_buffer(req->answer_len, req->answer, MHD_RESPMEM_MUST_FREE);
+    struct MHD_Response *response = MHD_create_response_from_buffer(
+        req->response_body_len, req->response_body, MHD_RESPMEM_MUST_FREE);
     if (!response)
         return MHD_NO;
-    req->answer = NULL; /* the response has it */
-    connection_add_buffered(req->from, req->answer_len);
+    req->response_body = NULL; /* now owned by the response */
+    connection_add_buffered(req->from, req->response_body_len);
     connection_set_phase(req->from, PHASE_SENDING_RESPONSE);
     (void)MHD_add_response_header(response, "Content-Type",
                                   req->content_type ? req->content_type : "application/json");
@@ -195,40 +197,43 @@ static enum MHD_Result send_answer(struct api_request *req)
     return r;
 }
 
-static bool announces_too_much(struct MHD_Connection *mhd)
+static bool content_length_too_large(struct MHD_Connection *mhd)
 {
     const char *length = MHD_lookup_connection_value(mhd, MHD_HEADER_KIND, "Content-Length");
     uint64_t n = 0;
-    return length && (text_parse_u64(length, 0, BODY_SWALLOWED, "Content-Length", &n, NULL) < 0);
+    return length && (text_parse_u64(length, 0, BODY_DISCARD_MAX, "Content-Length", &n, NULL) < 0);
 }
 
 static enum MHD_Result check_header(void *ctx, enum MHD_ValueKind kind, const char *name,
                                     const char *value)
 {
     struct api_request *req = ctx;
-    (void)kind; /* asked for headers alone */
-    return csrf_check_header(name, value, &req->foreign) < 0 ? MHD_NO : MHD_YES;
+    (void)kind; /* always a header */
+    return csrf_check_header(name, value, &req->csrf_error) < 0 ? MHD_NO : MHD_YES;
 }
 
-/* The one answer that does not wait for the end, which may never come; libmicrohttpd has none. */
-static enum MHD_Result pass_over(struct api_request *req, size_t size)
+/*
+ * Rejects an oversized body and discards the rest. The error is written directly, because
+ * libmicrohttpd responds only after the whole body, which may never end.
+ */
+static enum MHD_Result discard_body(struct api_request *req, size_t size)
 {
-    if (!req->passed_over)
-        turn_away(req->from->fd, -E2BIG, TOO_LARGE);
-    req->passed_over += size;
-    return req->passed_over < BODY_SWALLOWED ? MHD_YES : MHD_NO;
+    if (!req->discarded_bytes)
+        send_rejection(req->from->fd, -E2BIG, TOO_LARGE);
+    req->discarded_bytes += size;
+    return req->discarded_bytes < BODY_DISCARD_MAX ? MHD_YES : MHD_NO;
 }
 
-static enum MHD_Result take_piece(struct api_request *req, const char *data, size_t *ret_left)
+static enum MHD_Result read_body_chunk(struct api_request *req, const char *data, size_t *ret_left)
 {
     size_t size = *ret_left;
     *ret_left = 0;
-    if (req->foreign.code)
+    if (req->csrf_error.code)
         return MHD_YES;
-    if (req->passed_over || req->body.len + size > API_BODY_MAX)
-        return pass_over(req, size);
-    if (req->no_room || !connection_may_buffer(req->from, size)) {
-        req->no_room = true;
+    if (req->discarded_bytes || req->body.len + size > API_BODY_MAX)
+        return discard_body(req, size);
+    if (req->over_buffer_limit || !connection_may_buffer(req->from, size)) {
+        req->over_buffer_limit = true;
         return MHD_YES;
     }
     text_addn(&req->body, data, size);
@@ -236,19 +241,19 @@ static enum MHD_Result take_piece(struct api_request *req, const char *data, siz
     return MHD_YES;
 }
 
-/* What was not read to the end is answered all the same. */
+/* Responds to a request that was rejected while it was being read. */
 static void refuse_early(struct api_request *req)
 {
-    if (req->foreign.code)
-        request_reply_error(req, &req->foreign);
+    if (req->csrf_error.code)
+        request_reply_error(req, &req->csrf_error);
     else if (req->too_large)
         request_reply_problem(req, 413, "too_large", TOO_LARGE);
-    else if (req->no_room)
+    else if (req->over_buffer_limit)
         request_reply_problem(req, 429, "limit",
-                              "too many requests at once; wait for the answers, then try again");
+                              "too many requests at once; wait for the responses, then try again");
 }
 
-static bool is_let_in(const struct api_request *req)
+static bool is_admitted(const struct api_request *req)
 {
     const struct api_config *c = &req->api->cfg;
     return !c->ops->admit_caller || c->ops->admit_caller(c->ctx, &req->from->caller);
@@ -256,11 +261,11 @@ static bool is_let_in(const struct api_request *req)
 
 static void route(struct api_request *req, const char *method, const char *url)
 {
-    req->awaits_admission = strcmp(method, "GET") != 0 && !is_let_in(req);
+    req->awaits_admission = strcmp(method, "GET") != 0 && !is_admitted(req);
     if (req->awaits_admission)
         return;
     req->routed = true;
-    /* Who is an operator may have become known since he connected. Strangers were turned away. */
+    /* Operator status may have changed since the connection was authorized. */
     (void)api_caller_authorize(&req->from->caller, &req->api->cfg, req->api->own_uid, NULL);
     request_route(req, method, url);
 }
@@ -275,16 +280,17 @@ static enum MHD_Result on_request(void *ctx, struct MHD_Connection *mhd, const c
         *context = req = request_new(ctx, mhd);
         if (!req->from)
             return MHD_NO;
-        (void)MHD_get_connection_values(mhd, MHD_HEADER_KIND, check_header, req); /* into foreign */
-        req->too_large = announces_too_much(mhd);
-        req->no_room = !connection_may_buffer(req->from, 1);
+        /* sets req->foreign */
+        (void)MHD_get_connection_values(mhd, MHD_HEADER_KIND, check_header, req);
+        req->too_large = content_length_too_large(mhd);
+        req->over_buffer_limit = !connection_may_buffer(req->from, 1);
         if (!req->too_large)
             return MHD_YES;
     }
     if (*size)
-        return take_piece(req, data, size);
-    if (req->passed_over)
-        return MHD_NO; /* it has its answer, which says that the connection ends */
+        return read_body_chunk(req, data, size);
+    if (req->discarded_bytes)
+        return MHD_NO; /* the error was sent, with "Connection: close" */
     if (!req->status)
         refuse_early(req);
     if (!req->routed && !req->status) {
@@ -292,15 +298,15 @@ static enum MHD_Result on_request(void *ctx, struct MHD_Connection *mhd, const c
         route(req, method, url);
     }
     if (req->status)
-        return send_answer(req);
+        return send_response(req);
     request_suspend(req);
     return MHD_YES;
 }
 
-static void request_over(void *ctx, struct MHD_Connection *mhd, void **context,
-                         enum MHD_RequestTerminationCode why)
+static void request_completed(void *ctx, struct MHD_Connection *mhd, void **context,
+                              enum MHD_RequestTerminationCode why)
 {
-    (void)mhd, (void)why; /* sent or not: nothing is left to do about it */
+    (void)mhd, (void)why; /* cleanup is the same either way */
     struct api *api = ctx;
     struct api_request *req = *context;
     *context = NULL;
@@ -313,15 +319,15 @@ static void request_over(void *ctx, struct MHD_Connection *mhd, void **context,
     req->mhd = NULL;
     if (api->closing)
         req->api = NULL;
-    if (req->owed)
-        return; /* freed by the answer that is still to come */
+    if (req->deferred)
+        return; /* freed when the daemon responds */
     text_done(&req->body);
-    free(req->answer);
+    free(req->response_body);
     list_cache_release(req);
     free(req);
 }
 
-/* ---- the room ---- */
+/* ---- life cycle ---- */
 
 static int watch(struct api *api, int fd, void *what, struct err *e)
 {
@@ -335,7 +341,7 @@ static int start_http(struct api *api, struct err *e)
 {
     unsigned flags = MHD_USE_EPOLL | MHD_USE_NO_LISTEN_SOCKET | MHD_ALLOW_SUSPEND_RESUME;
     api->mhd = MHD_start_daemon(
-        flags, 0, NULL, NULL, on_request, api, MHD_OPTION_NOTIFY_COMPLETED, request_over, api,
+        flags, 0, NULL, NULL, on_request, api, MHD_OPTION_NOTIFY_COMPLETED, request_completed, api,
         MHD_OPTION_NOTIFY_CONNECTION, connection_changed, api, MHD_OPTION_CONNECTION_LIMIT,
         api->cfg.connections_max, MHD_OPTION_CONNECTION_TIMEOUT, api->cfg.half_request_s,
         MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)CONNECTION_MEMORY, MHD_OPTION_END);
@@ -358,18 +364,18 @@ int api_open(const struct api_config *cfg, struct api **ret, struct err *e)
     *api = (struct api){ .cfg = *cfg,
                          .own_uid = geteuid(),
                          .per_uid = MAP_INIT,
-                         .held_by = MAP_INIT,
-                         .told = MAP_INIT };
+                         .buffered_by_uid = MAP_INIT,
+                         .last_response = MAP_INIT };
     set_defaults(&api->cfg);
     api->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
     api->reserve_fd = open("/dev/null", O_RDONLY | O_CLOEXEC);
-    int r = api->epoll_fd < 0 ? err_sys(e, "cannot make an epoll descriptor") : 0;
+    int r = api->epoll_fd < 0 ? err_sys(e, "cannot create an epoll descriptor") : 0;
     if (r == 0)
         r = watch(api, cfg->listen_fd, NULL, e);
     if (r == 0)
         r = start_http(api, e);
     if (r < 0) {
-        api->cfg.listen_fd = -1; /* stays the caller's */
+        api->cfg.listen_fd = -1; /* the caller keeps it */
         api_close(api);
         return r;
     }
@@ -388,7 +394,7 @@ void api_close(struct api *api)
         MHD_stop_daemon(api->mhd);
     list_cache_done(api);
     map_done(&api->per_uid);
-    map_done(&api->held_by);
+    map_done(&api->buffered_by_uid);
     if (api->epoll_fd >= 0)
         (void)close(api->epoll_fd); /* holds no data */
     if (api->reserve_fd >= 0)
@@ -405,29 +411,30 @@ int api_fd(const struct api *api)
 
 bool api_has_pending_responses(const struct api *api)
 {
-    return api->owed > 0;
+    return api->deferred > 0;
 }
 
 bool api_drain(struct api *api)
 {
-    (void)epoll_ctl(api->epoll_fd, EPOLL_CTL_DEL, api->cfg.listen_fd, NULL); /* or done before */
+    /* may be removed already */
+    (void)epoll_ctl(api->epoll_fd, EPOLL_CTL_DEL, api->cfg.listen_fd, NULL);
     int64_t now_us = api_now(api).boot_us;
     size_t idle = 0;
     api->draining = true;
     for (const struct api_request *req = api->suspended; req; req = req->next)
         idle += req->waits;
     for (const struct api_connection *c = api->open; c; c = c->next)
-        idle +=
-            c->phase == PHASE_READING_REQUEST && !c->held && now_us - c->since_boot_us > IDLE_US;
-    return idle >= api->connections && !api->owed;
+        idle += c->phase == PHASE_READING_REQUEST && !c->buffered &&
+                now_us - c->since_boot_us > IDLE_US;
+    return idle >= api->connections && !api->deferred;
 }
 
-/* Somebody who waited has left: a long poll ends, a commit that is under way does not. */
+/* A waiting client disconnected. This ends a long poll, but not a pending commit. */
 static void hung_up(struct api_request *req)
 {
     req->hung_up = true;
     if (req->waits || req->awaits_admission)
-        request_reply_problem(req, 503, "unavailable", "nobody listens");
+        request_reply_problem(req, 503, "unavailable", "the client has disconnected");
 }
 
 void api_recheck_callers(struct api *api)
@@ -435,11 +442,11 @@ void api_recheck_callers(struct api *api)
     struct api_request *next;
     for (struct api_request *req = api->suspended; req; req = next) {
         next = req->next;
-        if (!req->awaits_admission || !is_let_in(req))
+        if (!req->awaits_admission || !is_admitted(req))
             continue;
         req->awaits_admission = req->suspended = false;
         request_unlink(req);
-        MHD_resume_connection(req->mhd); /* on_request goes on where it was */
+        MHD_resume_connection(req->mhd); /* on_request continues */
     }
 }
 
@@ -449,18 +456,18 @@ void api_set_operators(struct api *api, bool there, gid_t gid)
     api->cfg.operators_gid = gid;
 }
 
-static void look_at_waits(struct api *api)
+static void check_long_polls(struct api *api)
 {
     struct now now = api_now(api);
     struct api_request *next;
     for (struct api_request *req = api->suspended; req; req = next) {
         next = req->next;
-        if (req->waits && (req->look || now.boot_us >= req->deadline_boot_us))
+        if (req->waits && (req->needs_check || now.boot_us >= req->deadline_boot_us))
             long_poll_check(req, now);
     }
 }
 
-/* libmicrohttpd keeps a list of its own of what is ready, which its descriptor does not tell. */
+/* libmicrohttpd has an internal ready list that its epoll descriptor does not reflect. */
 static bool http_is_busy(const struct api *api)
 {
     MHD_UNSIGNED_LONG_LONG ms = 1;
@@ -477,11 +484,11 @@ void api_run(struct api *api)
         else if (events[i].data.ptr != api)
             hung_up(events[i].data.ptr);
     }
-    look_at_waits(api);
+    check_long_polls(api);
     connections_close_slow(api, api_now(api));
     int rounds = 0;
     do
-        (void)MHD_run(api->mhd); /* its failures are those of single connections */
+        (void)MHD_run(api->mhd); /* failures affect only single connections */
     while (http_is_busy(api) && ++rounds < ROUNDS_MAX);
 }
 
@@ -499,7 +506,7 @@ int64_t api_timeout_us(const struct api *api, struct now now)
         if (!req->waits)
             continue;
         int64_t left = req->deadline_boot_us - now.boot_us;
-        us = sooner(us, req->look || left < 0 ? 0 : left);
+        us = sooner(us, req->needs_check || left < 0 ? 0 : left);
     }
     return us;
 }

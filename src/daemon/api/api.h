@@ -1,43 +1,37 @@
 /*
- * api.h - the HTTP interface of divvyd, on a unix socket.
+ * api.h - divvyd's HTTP API, on a Unix socket.
  *
- * This room speaks HTTP and JSON, knows who is calling (from the kernel, never
- * from the message), decides who may do what, reads bodies strictly, and words
- * the answers. What the answers say comes from the daemon through `struct
- * api_ops`. docs/openapi.yaml describes the interface; routes.c holds the
+ * This module handles HTTP and JSON, identifies callers (through the kernel, never from the
+ * request), checks permissions, parses bodies strictly and formats responses. The daemon supplies
+ * the data through struct api_ops. docs/openapi.yaml specifies the API, and routes.c has the route
  * table.
  *
- * The daemon owns the loop. It watches one descriptor and one deadline:
+ * The daemon owns the event loop and watches one descriptor and one timeout:
  *
  *     int fd = api_listen("/run/divvy/divvyd.sock", 0666, e);
  *     struct api_config cfg = { .listen_fd = fd, .ops = &ops, .ctx = d, … };
  *     struct api *api;
  *     api_open(&cfg, &api, e);
  *     watch(api_fd(api), EPOLLIN);
- *     on every turn:  api_run(api); …commit…; api_answer_…(); api_run(api) if anything was answered
- *     sleep at most:  api_timeout_us(api, now)
+ *     each iteration:  api_run(api); …commit…; api_respond_…(); api_run(api) to send them
+ *     sleep at most:   api_timeout_us(api, now)
  *
- * Reading ops (job, jobs, inventory, daemon, why) fill views at once. Writing
- * ops (submit, act, set_gpu) get a `struct api_request` and answer when the
- * transaction of that turn is on disk, with exactly one api_answer_…() each:
- * in the op itself or any time later. A client that has left meanwhile makes
- * no difference: the call is still owed, and is then silent.
+ * Read operations (job, jobs, inventory, daemon, why) return their result directly. Write
+ * operations (submit, act, set_gpu, …) receive a struct api_request and must call exactly one
+ * api_respond_…() function once their transaction is committed, either inside the operation or
+ * later. The call is required even if the client has disconnected; it then sends nothing.
  *
- * Where the daemon has to find out first who somebody is, `admit_caller` says no, and the
- * request waits until api_recheck_callers finds it let in.
+ * If the daemon must first look up a caller, `admit_caller` returns false and the request waits for
+ * api_recheck_callers.
  *
- * Long polls (`GET /v1/jobs/ID/wait`, `GET /v1/events`) are kept here: the daemon calls
- * api_job_changed whenever a job's state changed, api_notify_events when there are new
- * events, and nothing more.
+ * Long polls (`GET /v1/jobs/ID/wait`, `GET /v1/events`) are handled here. The daemon only calls
+ * api_job_changed when a job changes state, and api_notify_events when there are new events.
  *
- * Whoever connects costs little: so many connections in all and by user, a
- * request is whole within seconds or dropped, an answer taken within a minute,
- * and the requests and answers that are under way hold 64 MiB at most, 16 MiB
- * of one user.
+ * Clients' resource use is bounded. Connections are limited in total and per user. A request must
+ * arrive within seconds and a response be read within a minute. Buffers are limited to 64 MiB in
+ * total and 16 MiB per user. Concurrent requests for a long list share one response (list_cache.c).
  *
- * A long list is made once for all who ask for it at the same time (list_cache.c).
- *
- * All calls come from one thread. Nothing here blocks.
+ * All functions must be called from one thread. None blocks.
  */
 #ifndef DIVVY_DAEMON_API_API_H
 #define DIVVY_DAEMON_API_API_H
@@ -54,11 +48,11 @@
 #include "core/proto/fairshare_report.h"
 #include "core/job/api_views.h"
 
-#define API_BODY_MAX (1024u * 1024u) /* of a request; arguments and environment fit four times */
-#define API_WAIT_MAX_US (60 * CLOCK_SECOND) /* one long poll; clients ask again */
+#define API_BODY_MAX (1024u * 1024u)        /* four times the size of arguments and environment */
+#define API_WAIT_MAX_US (60 * CLOCK_SECOND) /* per long poll; clients then retry */
 #define API_CALLER_GROUPS_MAX 1024
 
-/* The process at the other end, as the kernel says (SO_PEERCRED, SO_PEERGROUPS). */
+/* The client process, as reported by the kernel (SO_PEERCRED, SO_PEERGROUPS). */
 struct api_caller {
     uid_t uid;
     gid_t gid;
@@ -66,104 +60,106 @@ struct api_caller {
     gid_t *groups; /* supplementary */
     size_t group_count;
     bool is_operator; /* root, the daemon's own user, or in the operators' group */
-};                    /* what ops are handed is valid during that call alone */
+};                    /* valid only during the operation that receives it */
 
 struct api;
-struct api_request; /* one that waits for its answer */
-struct api_jobs;    /* a list that is being written */
+struct api_request; /* a request that awaits its response */
+struct api_jobs;    /* a job list under construction */
 
-/* A job, or with `indices` tasks of the array that begins with it. */
+/* A job, or selected tasks of the array that starts with it. */
 struct api_tasks {
     uint64_t id;
-    const char *indices; /* NULL: the job, or all of the array */
+    const char *indices; /* NULL: the job, or the whole array */
 };
 #define API_TASKS_MAX 1000u
 
-/* {"id", "code", "message"} at the end of a list. */
+/* Appends {"id", "code", "message"} to the array `failed`. */
 void api_add_failure(json_t *failed, uint64_t id, const struct err *e);
 
 struct api_ops {
     /*
-     * Is it known who this is? Asked before each request that may change something,
-     * and again whenever api_recheck_callers is called; until it says true the request
-     * waits, and nobody else does. NULL: always.
+     * Returns true once the daemon has looked up this caller. Called before each request other than
+     * GET, and again from api_recheck_callers. Only that request waits meanwhile. NULL admits
+     * everyone.
      */
     bool (*admit_caller)(void *ctx, const struct api_caller *who);
 
     /*
-     * Queue a job. The spec is the daemon's from here on (job_spec_done). It has
-     * passed job_spec_check, but for `account`, which is NULL when none was
-     * named: the daemon fills in the user's own, or refuses. Answer:
-     * api_respond_submitted, or api_respond_error.
+     * Queues a job. The daemon takes the spec (job_spec_done). It has passed job_spec_check, except
+     * that `account` may be NULL; the daemon then uses the user's default or rejects the job.
+     * Respond with api_respond_submitted or api_respond_error.
      */
     void (*submit)(void *ctx, struct api_request *req, const struct api_caller *who,
                    struct job_spec *take_spec);
     /*
-     * Queue 1 to JOB_BATCH_MAX jobs in one transaction. The list and its specs are
-     * the daemon's from here on; each has passed what `submit`'s has. Answer:
-     * api_respond_json with {"ids", "notes", "cards", "refused"} (docs/openapi.yaml).
+     * Queues 1 to JOB_BATCH_MAX jobs in one transaction. The daemon takes the array and its specs,
+     * which are validated as for `submit`. Respond with api_respond_json: {"ids", "notes", "cards",
+     * "refused"} (docs/openapi.yaml).
      */
     void (*submit_many)(void *ctx, struct api_request *req, const struct api_caller *who,
                         struct job_spec *take_specs, size_t count);
 
     /*
-     * Cancel, hold, release or requeue a job that exists and is `who`'s, or
-     * anybody's for an operator; ended jobs come here, too (say -EALREADY).
-     * `indices` (as in core/job/array.h; borrowed): tasks of the array that begins
-     * with this job; NULL: the job, or all of that array. Answer: api_respond_ok
-     * (it is told to end, say, it need not be over), or api_respond_error.
+     * Cancels, holds, releases or requeues a job. The job exists, and `who` is its owner or an
+     * operator. It may have ended (respond with -EALREADY). `indices` (core/job/array.h; borrowed)
+     * selects tasks of the array that starts with this job; NULL means the job or the whole array.
+     * Respond with api_respond_ok, without waiting for a cancelled job to exit, or
+     * api_respond_error.
      */
     void (*act)(void *ctx, struct api_request *req, const struct api_caller *who, uint64_t id,
                 enum job_action what, const char *indices);
 
     /*
-     * The same for many, in their order and in one transaction, so that nothing starts in
-     * between. `who` may do that to each. `take_failed`: those that were refused before.
-     * Answer: api_respond_json with {"done", "failed"} (docs/openapi.yaml).
+     * Like `act` for several jobs, in order and in one transaction, so that none starts in between.
+     * `who` is authorized for all `items`; `take_failed` lists the jobs that were already rejected.
+     * Respond with api_respond_json: {"done", "failed"} (docs/openapi.yaml).
      */
     void (*act_many)(void *ctx, struct api_request *req, const struct api_caller *who,
                      const struct api_tasks *items, size_t count, enum job_action what,
                      json_t *take_failed);
 
-    /* Sends what runs of it a signal. As `act` otherwise. */
+    /* Signals the job's processes. Otherwise like `act`. */
     void (*signal)(void *ctx, struct api_request *req, const struct api_caller *who, uint64_t id,
                    const struct job_signal *s, const char *indices);
 
     /*
-     * Changes a job that exists, as `act`. `take_change` (core/proto/job_change.h) is the daemon's
-     * from here on. Answer: api_respond_ok or api_respond_error.
+     * Modifies a job; preconditions as for `act`. The daemon takes `take_change`
+     * (core/proto/job_change.h). Respond with api_respond_ok or api_respond_error.
      */
     void (*change)(void *ctx, struct api_request *req, const struct api_caller *who, uint64_t id,
                    json_t *take_change);
-    /* Submits a job of the caller's own once more, with that change, which may be empty. As `submit`. */
+    /*
+     * Resubmits one of the caller's jobs with a change, which may be empty. Respond as for
+     * `submit`.
+     */
     void (*again)(void *ctx, struct api_request *req, const struct api_caller *who, uint64_t id,
                   json_t *take_change);
 
     /*
-     * Pool or mode of a card, or both: -1 leaves it, else enum gpu_pool, enum
-     * gpu_mode. `who` is an operator. Answer: api_respond_ok or api_respond_error.
+     * Sets a GPU's pool (enum gpu_pool), mode (enum gpu_mode) or both; -1 means unchanged. `who` is
+     * an operator. Respond with api_respond_ok or api_respond_error.
      */
     void (*set_gpu)(void *ctx, struct api_request *req, const struct api_caller *who,
                     uint32_t ordinal, int pool, int mode);
 
     /*
-     * Change layouts. The order is the daemon's from here on (layout_request_done).
-     * `who` is an operator. Answer: api_respond_json with the change as it is then
-     * (it may go on for long), or api_respond_error.
+     * Starts a layout change. The daemon takes the request (layout_request_done). `who` is an
+     * operator. Respond with api_respond_json and the change's current status, without waiting for
+     * it to finish, or with api_respond_error.
      */
     void (*change_layout)(void *ctx, struct api_request *req, const struct api_caller *who,
                           struct layout_request *take_order);
-    /* Calls the open change off. Answer: api_respond_ok or api_respond_error. */
+    /* Cancels the current layout change. Respond with api_respond_ok or api_respond_error. */
     void (*stop_layout)(void *ctx, struct api_request *req, const struct api_caller *who);
     /*
-     * Begin or end maintenance. `who` is an operator. Answer: api_respond_json with
-     * how it stands then, or api_respond_error.
+     * Begins or ends maintenance. `who` is an operator. Respond with api_respond_json and the new
+     * status, or with api_respond_error.
      */
     void (*change_maintenance)(void *ctx, struct api_request *req, const struct api_caller *who,
                                const struct maintenance_request *o);
     /* New reference; never NULL. */
     json_t *(*maintenance)(void *ctx);
-    /* Cards are well, or are to be out. `who` is an operator. Answer: api_respond_json, or an error. */
+    /* Marks GPUs healthy or unhealthy. `who` is an operator. Respond with JSON or an error. */
     void (*change_health)(void *ctx, struct api_request *req, const struct api_caller *who,
                           const struct health_request *o);
     /* New reference; never NULL. */
@@ -171,73 +167,76 @@ struct api_ops {
     /* Starts a reload of the configuration. 1: started; 0: the file is unchanged. */
     int (*reload)(void *ctx, struct err *e);
 
-    /* A lease (core/proto/lease.h). Answer: api_respond_json with it when its slice is there, or an error. */
+    /*
+     * Creates a lease (core/proto/lease.h). Respond with its JSON once its slices exist, or with an
+     * error.
+     */
     void (*make_lease)(void *ctx, struct api_request *req, const struct api_caller *who,
                        const struct lease_request *o);
-    /* Answer: api_respond_ok or api_respond_error. */
+    /* Respond with api_respond_ok or api_respond_error. */
     void (*end_lease)(void *ctx, struct api_request *req, const struct api_caller *who,
                       uint64_t id);
-    /* All; one, or -ENOENT; what its holder is told and may open. New references. */
+    /* All leases; one lease (or -ENOENT); a lease's environment and devices. New references. */
     json_t *(*leases)(void *ctx);
     int (*lease)(void *ctx, uint64_t id, json_t **ret, struct err *e);
     int (*grant)(void *ctx, const struct api_caller *who, uint64_t id, json_t **ret, struct err *e);
-    /* The caller's own step is kept to the parts of that job. New reference. */
+    /* Restricts the caller's Slurm step to the devices leased to its job. New reference. */
     int (*confine)(void *ctx, const struct api_caller *who, const struct lease_step *step,
                    json_t **ret, struct err *e);
-    /* As end_lease. */
+    /* Like end_lease, but identifies the lease by its key. */
     void (*return_lease)(void *ctx, struct api_request *req, const struct api_caller *who,
                          const struct lease_key *key);
 
-    /* Parts that another scheduler may give out at any moment; takes what the offer owns. */
+    /* Registers allocations that another scheduler may assign at any time. Takes the offer. */
     void (*offer)(void *ctx, struct api_request *req, const struct api_caller *who,
                   struct offer *take);
 
-    /* The last change, and what each card is to keep. New reference; never NULL. */
+    /* The last layout change and each GPU's requested layout. New reference; never NULL. */
     json_t *(*layout)(void *ctx);
 
-    /* -ENOENT where there is no such job. Strings must live until the next turn. */
+    /* -ENOENT: no such job. The strings must stay valid until the next loop iteration. */
     int (*job)(void *ctx, uint64_t id, struct job_view *ret, struct err *e);
 
     /*
-     * Jobs that have not ended: calls api_jobs_add for each that matches, by
-     * ascending id, until it returns false.
+     * Lists unfinished jobs: calls api_jobs_add for each match, by ascending ID, until it returns
+     * false.
      */
     int (*jobs)(void *ctx, const struct job_filter *filter, struct api_jobs *out, struct err *e);
     /*
-     * The same where the filter names states of jobs that ended, of which there may be millions,
-     * or wants details, which the store has. Answer: api_respond_jobs or api_respond_error.
+     * Like `jobs`, but asynchronous, for filters that need the database: ended jobs, of which there
+     * may be millions, or details. Respond with api_respond_jobs or api_respond_error.
      */
     void (*ended_jobs)(void *ctx, struct api_request *req, const struct job_filter *filter);
 
-    /* The cards as they are now; borrowed until the next turn. Never NULL on 0. */
+    /* The current inventory, borrowed until the next loop iteration. Never NULL on success. */
     int (*inventory)(void *ctx, const struct inventory **ret, struct err *e);
     /*
-     * The same after a look at the driver that began later than this. Answer:
-     * api_respond_json with it; where no look succeeds within seconds, with the last one.
+     * Responds with the inventory (api_respond_json) after a new poll of the driver, or with the
+     * last known one if no poll succeeds within seconds.
      */
     void (*look)(void *ctx, struct api_request *req);
 
     void (*daemon)(void *ctx, struct daemon_view *ret);
 
-    /* Attempts that ended, in that order. Answer: api_respond_jobs or api_respond_error. */
+    /* Lists ended attempts in order. Respond with api_respond_jobs or api_respond_error. */
     void (*history)(void *ctx, struct api_request *req, const struct history_filter *filter);
 
-    /* Fills in the lines of a ledger whose `by` and days are set; ended by the caller. */
+    /* Fills in the lines of a ledger whose `by` and days are set. The caller releases it. */
     int (*usage)(void *ctx, struct ledger *ret, struct err *e);
-    /* The share tree; ended by the caller (fairshare_report_done). */
+    /* The fair-share tree. The caller releases it with fairshare_report_done. */
     void (*shares)(void *ctx, struct fairshare_report *ret);
 
     /*
-     * What happened after the event of that number, as JSON text: 1 and `ret`, which is the
-     * room's then. 0: nothing yet, and the request waits; with `over` its time is over, and it is
-     * told even that, unless a moment more is needed.
+     * Gets the events after sequence number `after`. Returns 1 with JSON text in `ret`, which the
+     * API frees, or 0 to keep waiting. `over` means that the poll has timed out: return an empty
+     * list, unless the result is just about to be ready.
      */
     int (*events)(void *ctx, uint64_t after, bool over, char **ret, size_t *ret_len, struct err *e);
 
-    /* Adds what Prometheus is told, in its text format; `dcgm`: in dcgm-exporter's names, too. */
+    /* Appends metrics in Prometheus text format; with `dcgm`, also under dcgm-exporter's names. */
     void (*metrics)(void *ctx, bool dcgm, struct text *page);
 
-    /* Ended by the caller (why_view_done). -ENOENT. */
+    /* The caller releases it with why_view_done. -ENOENT: no such job. */
     int (*why)(void *ctx, uint64_t id, struct why_view *ret, struct err *e);
 };
 
@@ -245,34 +244,34 @@ struct api_config {
     int listen_fd; /* a listening unix stream socket; the api closes it */
     const struct api_ops *ops;
     void *ctx;
-    bool has_operators; /* operators_gid is a group */
+    bool has_operators; /* operators_gid is valid */
     gid_t operators_gid;
-    bool private_root;         /* own uid (and root) only; everybody who gets in is operator */
+    bool private_root;         /* only the daemon's UID and root may connect, both as operators */
     unsigned connections_max;  /* 0: 1024 */
     unsigned per_uid_max;      /* 0: 128; operators have no such cap */
-    unsigned half_request_s;   /* a request that is not whole after so long is dropped; 0: 10 */
+    unsigned half_request_s;   /* time limit for receiving a request; 0: 10 */
     struct now (*clock)(void); /* NULL: clock_now */
 };
 
 /*
- * Makes the socket, ready to accept, non-blocking and close-on-exec. A socket
- * file that is left over from before is replaced; the caller holds the lock of
- * its root, so nobody answers there. -ENAMETOOLONG above 107 bytes of path.
+ * Creates a listening socket, non-blocking and close-on-exec, and returns it. Replaces a stale
+ * socket file; the caller holds the instance's lock, so no daemon is listening there.
+ * -ENAMETOOLONG: the path exceeds 107 bytes.
  */
 int api_listen(const char *path, mode_t mode, struct err *e);
 
-/* On failure listen_fd is left open and nothing was made. */
+/* On failure listen_fd is left open. */
 int api_open(const struct api_config *cfg, struct api **ret, struct err *e);
-/* Drops all connections. Requests still owed an answer stay valid; answering them is silent. */
+/* Closes all connections. Requests that await a response stay valid; responding sends nothing. */
 void api_close(struct api *api);
 
 /* One descriptor that becomes readable whenever api_run has something to do. */
 int api_fd(const struct api *api);
-/* Accepts, reads, calls ops, writes, answers long polls whose time is over. */
+/* Accepts connections, reads requests, calls operations, sends responses and expires long polls. */
 void api_run(struct api *api);
-/* Microseconds until api_run must be called even without the descriptor; -1: never. */
+/* Returns the µs until api_run must be called even if api_fd is not readable; -1: no timeout. */
 int64_t api_timeout_us(const struct api *api, struct now now);
-/* Requests that are owed an answer: true while a turn has something to commit for. */
+/* Returns true while the daemon has yet to respond to any request. */
 bool api_has_pending_responses(const struct api *api);
 /*
  * Stops accepting connections for good; new clients wait in the socket's backlog. True once only
@@ -280,24 +279,24 @@ bool api_has_pending_responses(const struct api *api);
  */
 bool api_drain(struct api *api);
 
-/* A job's state changed: long polls on it are looked at in the next api_run. */
+/* Reports a job state change. Long polls on the job are checked in the next api_run. */
 void api_job_changed(struct api *api, uint64_t id);
 
-/* There are new events: whoever waits for some is looked at in the next api_run. */
+/* Reports new events. Long polls for events are checked in the next api_run. */
 void api_notify_events(struct api *api);
 
-/* Requests whose callers are let in meanwhile go on in the next api_run. */
+/* Calls admit_caller again for waiting requests. Admitted ones continue in the next api_run. */
 void api_recheck_callers(struct api *api);
-/* Members of this group are operators from their next request on; `there` false: there is none. */
+/* Sets the operators' group, effective from each client's next request. `there` false: no group. */
 void api_set_operators(struct api *api, bool there, gid_t gid);
 
-/* ---- answers: exactly one for each request that an op was given ---- */
+/* ---- responses: exactly one for each request passed to an operation ---- */
 
-/* Will nobody read its answer? It is owed all the same. */
+/* Returns true if the client is gone. A response is still required. */
 bool api_client_disconnected(const struct api_request *req);
 
-/* `note`: something the submitter should know ("you get a 1g.10gb slice …"); NULL: nothing. */
-/* `take_gpus`: names of the kinds of card that it may run on; NULL: nothing to choose from. */
+/* `note`: a message for the submitter ("you get a 1g.10gb slice …"), or NULL. */
+/* `take_gpus`: the GPU types that the job may run on; NULL if there is no choice. */
 void api_respond_submitted(struct api_request *req, uint64_t id, json_t *take_gpus,
                            const char *note);
 void api_respond_ok(struct api_request *req, const char *note);
@@ -311,23 +310,25 @@ void api_respond_error(struct api_request *req, const struct err *e);
 
 /* ---- lists ---- */
 
-/* A page of at most `limit` jobs. Ended by api_jobs_free or api_respond_jobs. */
+/* Starts a page of at most `limit` jobs. Release it with api_jobs_free or api_respond_jobs. */
 struct api_jobs *api_jobs_new(uint32_t limit);
 void api_jobs_free(struct api_jobs *out); /* NULL is fine */
 DEFINE_AUTO_PTR(struct api_jobs, api_jobs_free);
 
-/* False: the page is full, stop. `last` is the largest id that `v` tells of. */
+/* Adds a job. Returns false if the page is full. `last` is the highest job ID that `v` covers. */
 bool api_jobs_add(struct api_jobs *out, const struct job_view *v, enum job_visibility whom,
                   uint64_t last);
-/* The same with a job that is JSON already; `number` is its place in the list, for the next page. */
+/* Adds a job that is already JSON text. `number` is its paging cursor. */
 bool api_jobs_add_text(struct api_jobs *out, const char *json, uint64_t number);
-/* There is another page, though this one took all that it was told: of those above number `after`,
- * or of what was told last. */
+/*
+ * Announces another page although this one is not full. It starts after `after` or the last job
+ * added, whichever is greater.
+ */
 void api_jobs_more(struct api_jobs *out, uint64_t after);
-/* Older ones match as well, and are not in this list nor on its next pages. */
+/* Notes that older jobs also match but are omitted from all pages. */
 void api_jobs_older(struct api_jobs *out);
 
-/* {"jobs": […], "next": …}, and "older": true where that was said. */
+/* Responds with {"jobs": […], "next": …}, plus "older": true after api_jobs_older. */
 void api_respond_jobs(struct api_request *req, struct api_jobs *take_out);
 
 #endif

@@ -14,7 +14,7 @@ static int read_groups(int fd, struct api_caller *c, struct err *e)
         r = getsockopt(fd, SOL_SOCKET, SO_PEERGROUPS, groups, &bytes);
     }
     if (r < 0)
-        return err_sys(e, "cannot ask the kernel for the groups of the caller");
+        return err_sys(e, "cannot get the client's groups from the kernel");
     c->group_count = bytes / sizeof(gid_t);
     c->groups = take_ptr(groups);
     return 0;
@@ -25,7 +25,7 @@ int api_caller_read(int fd, struct api_caller *ret, struct err *e)
     struct ucred cred;
     socklen_t bytes = sizeof cred;
     if (getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &cred, &bytes) < 0)
-        return err_sys(e, "cannot ask the kernel who is calling");
+        return err_sys(e, "cannot get the client's credentials from the kernel");
     struct api_caller c = { .uid = cred.uid, .gid = cred.gid, .pid = cred.pid };
     int r = read_groups(fd, &c, e);
     if (r == 0)
@@ -50,11 +50,11 @@ static bool in_group(const struct api_caller *c, gid_t gid)
 int api_caller_authorize(struct api_caller *c, const struct api_config *cfg, uid_t daemon_uid,
                          struct err *e)
 {
-    bool master = c->uid == 0 || c->uid == daemon_uid;
-    if (cfg->private_root && !master)
+    bool is_owner_or_root = c->uid == 0 || c->uid == daemon_uid;
+    if (cfg->private_root && !is_owner_or_root)
         return err_set(e, -EACCES,
                        "this is the private Divvy of user %u; to start your own: divvyd --root DIR",
                        (unsigned)daemon_uid);
-    c->is_operator = master || (cfg->has_operators && in_group(c, cfg->operators_gid));
+    c->is_operator = is_owner_or_root || (cfg->has_operators && in_group(c, cfg->operators_gid));
     return 0;
 }

@@ -8,13 +8,13 @@
 #define SEC_FETCH "sec-fetch-"
 #define LOOPBACK "127.0.0.1"
 
-/* A relay may hand on blanks before the colon as part of the name. */
+/* Compares `len` bytes, since a proxy may leave spaces before the colon in the header name. */
 static bool is_named(const char *name, size_t len, const char *word)
 {
     return len == strlen(word) && strncasecmp(name, word, len) == 0;
 }
 
-/* With a port or without, and nothing else behind it. */
+/* Matches 127.0.0.1 with an optional port, and nothing else. */
 static bool is_loopback(const char *host)
 {
     if (strncmp(host, LOOPBACK, strlen(LOOPBACK)) != 0)

@@ -1,18 +1,18 @@
-/* Pages of jobs, written as they are told. */
+/* Builds pages of job lists incrementally. */
 #include <inttypes.h>
 
 #include "daemon/api/request.h"
 
 struct api_jobs {
-    struct text text; /* the list so far, without its end */
+    struct text text; /* the JSON so far, without its closing brackets */
     uint32_t count, limit;
     uint64_t last;
     bool full, older;
 };
 
 /*
- * Of a page with commands, which are long where somebody means it: each task of an array tells its
- * own. With what the archive adds it has to fit into what one user may be given (connection_limits.c).
+ * Size limit of a page that includes commands, which can be long and repeat for each array task.
+ * Together with the ended jobs, a page must fit the per-user limit in connection_limits.c.
  */
 #define COMMANDS_BYTES (4u << 20)
 
@@ -46,7 +46,7 @@ bool api_jobs_add_text(struct api_jobs *out, const char *json, uint64_t number)
 bool api_jobs_add(struct api_jobs *out, const struct job_view *v, enum job_visibility whom,
                   uint64_t last)
 {
-    if (out->count == out->limit) /* spares the work */
+    if (out->count == out->limit) /* skip serializing it */
         return api_jobs_add_text(out, "", last);
     if (whom == JOB_VIEW_PRIVATE && out->text.len > COMMANDS_BYTES) {
         out->full = true;
@@ -54,7 +54,7 @@ bool api_jobs_add(struct api_jobs *out, const struct job_view *v, enum job_visib
     }
     auto_json json_t *j = job_view_to_json(v, whom);
     auto_free char *text = json_dumps(j, JSON_COMPACT);
-    return !text || api_jobs_add_text(out, text, last); /* else it is not representable */
+    return !text || api_jobs_add_text(out, text, last); /* skip a job that cannot be serialized */
 }
 
 void api_jobs_more(struct api_jobs *out, uint64_t after)

@@ -1,19 +1,21 @@
 /*
- * Lists that many ask for at once. To write one of 2,000 jobs takes 20 ms and 2 MB:
- * 200 people who look at the queue together would stop everybody for seconds.
- * So one is given to others as well for ten times as long as it took, a
- * second at most, and writing lists never takes more than a tenth of the time.
- * Nobody sees the past by it: who was told anything since then (that his job is
- * in the queue, that another has ended) gets a list of his own.
+ * Short-lived cache of list responses.
+ *
+ * Serializing 2,000 jobs takes 20 ms and 2 MB, so 200 simultaneous queue listings would stall the
+ * daemon for seconds. A list is therefore reused for ten times as long as it took to build, up to
+ * one second, which limits list building to a tenth of the daemon's time.
+ *
+ * Users never see stale data: a user who received any other response after the list was started,
+ * such as a submission confirmation, gets a new list.
  */
 #include <string.h>
 
 #include "daemon/api/request.h"
 
 #define LISTS_MAX 16u
-#define GOOD_FOR 10
-#define GOOD_MAX_US CLOCK_SECOND
-#define PIECE 65536u
+#define TTL_FACTOR 10
+#define TTL_MAX_US CLOCK_SECOND
+#define CHUNK_BYTES 65536u
 
 struct list_cache_entry {
     struct list_cache_entry *next;
@@ -23,11 +25,11 @@ struct list_cache_entry {
     char *text;
     size_t len;
     int64_t begun_us, until_us;
-    unsigned users; /* the list of the api, and requests that are to get it */
+    unsigned users; /* references: the cache, and requests that will send it */
     struct MHD_Response *response;
 };
 
-static ssize_t read_piece(void *cls, uint64_t pos, char *buf, size_t max)
+static ssize_t read_chunk(void *cls, uint64_t pos, char *buf, size_t max)
 {
     const struct list_cache_entry *s = cls;
     size_t left = pos < s->len ? s->len - (size_t)pos : 0;
@@ -36,30 +38,30 @@ static ssize_t read_piece(void *cls, uint64_t pos, char *buf, size_t max)
     return n ? (ssize_t)n : MHD_CONTENT_READER_END_OF_STREAM;
 }
 
-/* Nobody is given it any more, and its last reader is done. */
-static void let_go(void *cls)
+/* Called when the entry has left the cache and its last reader is done. */
+static void free_entry(void *cls)
 {
     struct list_cache_entry *s = cls;
-    s->api->held -= s->len;
+    s->api->buffered -= s->len;
     free(s->key);
     free(s->text);
     free(s);
 }
 
-/* The connections that read it keep the response, and so all of it, until they are done. */
-static void unuse(struct list_cache_entry *s)
+/* Connections that are still sending hold their own reference to the MHD response. */
+static void unref_entry(struct list_cache_entry *s)
 {
     if (--s->users == 0)
         MHD_destroy_response(s->response);
 }
 
-static bool is_news_to(const struct api *api, uid_t uid, const struct list_cache_entry *s)
+static bool is_fresh_for(const struct api *api, uid_t uid, const struct list_cache_entry *s)
 {
-    int64_t told_us = (int64_t)(intptr_t)map_get(&api->told, uid);
-    return told_us <= s->begun_us;
+    int64_t last_response_us = (int64_t)(intptr_t)map_get(&api->last_response, uid);
+    return last_response_us <= s->begun_us;
 }
 
-static void forget_old(struct api *api, int64_t now_us)
+static void expire_entries(struct api *api, int64_t now_us)
 {
     size_t count = 0;
     for (struct list_cache_entry **at = &api->shared; *at;) {
@@ -69,7 +71,7 @@ static void forget_old(struct api *api, int64_t now_us)
             continue;
         }
         *at = s->next;
-        unuse(s);
+        unref_entry(s);
     }
 }
 
@@ -89,17 +91,17 @@ void list_cache_release(struct api_request *req)
 {
     free(take_ptr(req->list_key));
     if (req->shared)
-        unuse(take_ptr(req->shared));
+        unref_entry(take_ptr(req->shared));
 }
 
 bool list_cache_reply(struct api_request *req, const void *key, size_t len)
 {
     struct api *api = req->api;
     int64_t now_us = api_now(api).boot_us;
-    forget_old(api, now_us);
+    expire_entries(api, now_us);
     for (struct list_cache_entry *s = api->shared; s; s = s->next)
         if (s->key_len == len && memcmp(s->key, key, len) == 0 &&
-            is_news_to(api, req->from->caller.uid, s)) {
+            is_fresh_for(api, req->from->caller.uid, s)) {
             reply(req, s);
             return true;
         }
@@ -117,7 +119,7 @@ void list_cache_add(struct api_request *req, char *take_text, size_t len)
     if (!req->mhd || req->status)
         return;
     int64_t now_us = api_now(api).boot_us;
-    int64_t good_us = (now_us - req->list_begun_us) * GOOD_FOR;
+    int64_t ttl_us = (now_us - req->list_begun_us) * TTL_FACTOR;
     struct list_cache_entry *s = mem_new(sizeof *s);
     *s = (struct list_cache_entry){ .api = api,
                                     .users = 1,
@@ -125,13 +127,13 @@ void list_cache_add(struct api_request *req, char *take_text, size_t len)
                                     .len = len,
                                     .begun_us = req->list_begun_us,
                                     .until_us =
-                                        now_us + (good_us < GOOD_MAX_US ? good_us : GOOD_MAX_US) };
+                                        now_us + (ttl_us < TTL_MAX_US ? ttl_us : TTL_MAX_US) };
     s->key = take_ptr(req->list_key);
     s->key_len = req->list_key_len;
-    api->held += len;
-    s->response = MHD_create_response_from_callback(len, PIECE, read_piece, s, let_go);
+    api->buffered += len;
+    s->response = MHD_create_response_from_callback(len, CHUNK_BYTES, read_chunk, s, free_entry);
     if (!s->response)
-        abort(); /* out of memory: as in base/text.h */
+        abort(); /* out of memory; see base/text.h */
     (void)MHD_add_response_header(s->response, "Content-Type", "application/json");
     s->next = api->shared;
     api->shared = s;
@@ -141,12 +143,12 @@ void list_cache_add(struct api_request *req, char *take_text, size_t len)
 void list_cache_note_private_response(struct api_request *req)
 {
     int64_t now_us = api_now(req->api).boot_us;
-    if (now_us) /* 0 is no value for a map, and long ago */
-        map_put(&req->api->told, req->from->caller.uid, (void *)(intptr_t)now_us);
+    if (now_us) /* the map cannot store 0, which is also its default */
+        map_put(&req->api->last_response, req->from->caller.uid, (void *)(intptr_t)now_us);
 }
 
 void list_cache_done(struct api *api)
 {
-    forget_old(api, INT64_MAX);
-    map_done(&api->told);
+    expire_entries(api, INT64_MAX);
+    map_done(&api->last_response);
 }

@@ -7,31 +7,31 @@
 #include <sys/stat.h>
 #include <sys/un.h>
 
-/* Removes what an earlier daemon left, and nothing but a socket. */
+/* Removes a stale socket, but no other type of file. */
 static int clear_path(const char *path, struct err *e)
 {
     struct stat st;
     if (lstat(path, &st) < 0)
-        return errno == ENOENT ? 0 : err_sys(e, "cannot look at %s", path);
+        return errno == ENOENT ? 0 : err_sys(e, "cannot stat %s", path);
     if (!S_ISSOCK(st.st_mode))
-        return err_set(e, -EEXIST,
-                       "%s is not a socket; move it away, because divvyd makes its socket there",
-                       path);
+        return err_set(
+            e, -EEXIST,
+            "%s is not a socket; move it away so that divvyd can create its socket there", path);
     return unlink(path) < 0 ? err_sys(e, "cannot replace %s", path) : 0;
 }
 
-/* The socket comes to its place only when it has its mode and answers. */
+/* Binds to a temporary name, so the socket appears only once it has its mode and is listening. */
 int api_listen(const char *path, mode_t mode, struct err *e)
 {
     struct sockaddr_un addr = { .sun_family = AF_UNIX };
     size_t len = strlen(path);
     if (len >= sizeof addr.sun_path)
-        return err_set(e, -ENAMETOOLONG,
-                       "the socket's path has %zu bytes and at most %zu work; choose a shorter "
-                       "root: %s",
-                       len, sizeof addr.sun_path - 1, path);
+        return err_set(
+            e, -ENAMETOOLONG,
+            "the socket path is %zu bytes long, but the limit is %zu; choose a shorter root: %s",
+            len, sizeof addr.sun_path - 1, path);
     memcpy(addr.sun_path, path, len + 1);
-    addr.sun_path[len - 1] = '~'; /* beside it, and no longer */
+    addr.sun_path[len - 1] = '~'; /* same directory and length */
     int r = clear_path(path, e);
     if (r == 0)
         r = clear_path(addr.sun_path, e);
@@ -39,9 +39,9 @@ int api_listen(const char *path, mode_t mode, struct err *e)
         return r;
     auto_close int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     if (fd < 0)
-        return err_sys(e, "cannot make a socket");
+        return err_sys(e, "cannot create a socket");
     if (bind(fd, (const struct sockaddr *)&addr, sizeof addr) < 0)
-        return err_sys(e, "cannot make the socket %s", path);
+        return err_sys(e, "cannot create the socket %s", path);
     if (chmod(addr.sun_path, mode) < 0 || listen(fd, SOMAXCONN) < 0 ||
         rename(addr.sun_path, path) < 0)
         return err_sys(e, "cannot listen at %s", path);

@@ -10,7 +10,7 @@ static bool reached(const struct job_view *v, enum api_until until)
     return v->state >= from[until];
 }
 
-static void look_at_events(struct api_request *req, struct now now)
+static void check_events(struct api_request *req, struct now now)
 {
     const struct api_config *c = &req->api->cfg;
     struct err e = ERR_INIT;
@@ -29,9 +29,9 @@ void long_poll_check(struct api_request *req, struct now now)
     struct api *api = req->api;
     struct job_view v = { .id = 0 };
     struct err e = ERR_INIT;
-    req->look = false;
-    if (req->listens) {
-        look_at_events(req, now);
+    req->needs_check = false;
+    if (req->polls_events) {
+        check_events(req, now);
         return;
     }
     if (api->cfg.ops->job(api->cfg.ctx, req->id, &v, &e) < 0) {
@@ -47,12 +47,12 @@ void long_poll_check(struct api_request *req, struct now now)
 void api_job_changed(struct api *api, uint64_t id)
 {
     for (struct api_request *r = api->suspended; r; r = r->next)
-        if (r->waits && !r->listens && r->id == id)
-            r->look = true;
+        if (r->waits && !r->polls_events && r->id == id)
+            r->needs_check = true;
 }
 
 void api_notify_events(struct api *api)
 {
     for (struct api_request *r = api->suspended; r; r = r->next)
-        r->look = r->look || (r->waits && r->listens);
+        r->needs_check = r->needs_check || (r->waits && r->polls_events);
 }

@@ -1,10 +1,9 @@
 /*
- * request.h - one request on its way through the room. Not for the daemon.
+ * request.h - state of connections and requests. Internal to the API module.
  *
- * A request belongs to its connection until that ends, and to the daemon while
- * an op owes it an answer; it is freed when neither holds it any more. While
- * it waits, its connection is suspended in libmicrohttpd; request_reply fills
- * the answer in and resumes it.
+ * A request is referenced by its connection and, while an operation has yet to respond, by the
+ * daemon. It is freed when both have released it. While it waits, its connection is suspended in
+ * libmicrohttpd; request_reply sets the response and resumes the connection.
  */
 #ifndef DIVVY_DAEMON_API_REQUEST_H
 #define DIVVY_DAEMON_API_REQUEST_H
@@ -16,9 +15,9 @@
 #include "base/map.h"
 
 enum api_phase {
-    PHASE_READING_REQUEST,  /* its next request is not whole yet */
-    PHASE_PROCESSING,       /* for us */
-    PHASE_SENDING_RESPONSE, /* its answer */
+    PHASE_READING_REQUEST,  /* waiting for a complete request */
+    PHASE_PROCESSING,       /* waiting for the daemon */
+    PHASE_SENDING_RESPONSE, /* waiting for the client to read */
 };
 
 struct api_connection {
@@ -26,39 +25,39 @@ struct api_connection {
     int fd;
     struct api_caller caller;
     enum api_phase phase;
-    int64_t since_boot_us;              /* in this phase */
-    size_t held;                        /* bytes of its request and its answer */
-    struct api_connection *prev, *next; /* all open ones of the api */
+    int64_t since_boot_us;              /* when this phase began */
+    size_t buffered;                    /* buffered bytes of its request and response */
+    struct api_connection *prev, *next; /* list of open connections */
 };
 
 struct api_request {
     struct api *api;
-    struct MHD_Connection *mhd;  /* NULL: the client has left */
+    struct MHD_Connection *mhd;  /* NULL: the client has disconnected */
     struct api_connection *from; /* valid while mhd is */
     struct text body;
-    struct err foreign; /* code 0, or why nobody but a web page sends such headers */
-    bool too_large;     /* as announced */
-    size_t passed_over; /* bytes of a body that was refused while it came */
-    bool no_room;       /* too much is under way already */
+    struct err csrf_error;  /* error from csrf_check_header; code 0 if none */
+    bool too_large;         /* according to Content-Length */
+    size_t discarded_bytes; /* discarded bytes of an oversized body */
+    bool over_buffer_limit; /* the buffer limit was reached */
     bool routed;
     bool suspended;
-    bool hung_up;             /* the client, while it waited */
-    bool awaits_admission;    /* its caller is not let in yet */
-    bool owed;                /* an op has it and will answer */
-    unsigned status;          /* 0: no answer yet */
-    const char *allow;        /* with 405: what would work */
+    bool hung_up;             /* the client disconnected while suspended */
+    bool awaits_admission;    /* admit_caller has not accepted it yet */
+    bool deferred;            /* an operation has yet to respond */
+    unsigned status;          /* HTTP status; 0: no response yet */
+    const char *allow;        /* the Allow header of a 405 response */
     const char *content_type; /* NULL: JSON */
-    char *answer;
-    size_t answer_len;
-    struct list_cache_entry *shared; /* in place of `answer` */
-    void *list_key;                  /* what it asks for, while that may be shared; owned */
+    char *response_body;
+    size_t response_body_len;
+    struct list_cache_entry *shared; /* cached response, used instead of `answer` */
+    void *list_key;                  /* cache key of the requested list; owned */
     size_t list_key_len;
     int64_t list_begun_us;
-    uint64_t id; /* {id} or {gpu} of the path; of one that listens, the last event it knows */
+    uint64_t id; /* {id} or {gpu} in the path; for events, the last one the client has */
     /* Long poll, while `waits`. */
     bool waits;
-    bool listens; /* to events, not to a job */
-    bool look;    /* there may be something to say */
+    bool polls_events; /* waits for events instead of a job */
+    bool needs_check;  /* check it in the next api_run */
     enum api_until until;
     int64_t deadline_boot_us;
     struct api_request *prev, *next; /* all suspended requests of the api */
@@ -67,32 +66,33 @@ struct api_request {
 struct api {
     struct api_config cfg;
     struct MHD_Daemon *mhd;
-    int epoll_fd;   /* listen_fd, MHD's epoll, and who is suspended (for hang-ups) */
-    int reserve_fd; /* let go to refuse properly when descriptors are out */
+    int epoll_fd;   /* listen_fd, MHD's epoll, and suspended connections (for hang-ups) */
+    int reserve_fd; /* spare descriptor, for rejecting clients after EMFILE */
     uid_t own_uid;
     struct map per_uid; /* uid -> number of connections, as a pointer value */
     unsigned connections;
     struct api_connection *open;
-    struct map held_by;              /* uid -> bytes of requests and answers, as a pointer value */
-    size_t held;                     /* of all */
-    int64_t look_boot_us;            /* slow ones are looked for again then */
-    struct list_cache_entry *shared; /* lists that others may be given, too */
-    struct map told; /* uid -> boot µs of the last answer that was his alone, as a pointer value */
+    struct map buffered_by_uid;      /* uid -> buffered bytes, as a pointer value */
+    size_t buffered;                 /* total buffered bytes */
+    int64_t check_boot_us;           /* time of the next check for slow connections */
+    struct list_cache_entry *shared; /* cached lists */
+    struct map
+        last_response; /* uid -> boot µs of the user's last uncached response, as a pointer value */
     struct api_request *suspended;
-    size_t owed;
+    size_t deferred;
     bool draining, closing;
 };
 
-/* Fills in the answer (JSON, taken) and resumes the connection if it was suspended. */
+/* Sets the response, taking the JSON, and resumes the connection if it is suspended. */
 void request_reply(struct api_request *req, unsigned status, json_t *take_json);
-/* The same with text that is JSON already. */
+/* Like request_reply, with a body that is already serialized. */
 void request_reply_text(struct api_request *req, unsigned status, char *take_text, size_t len);
 void request_reply_error(struct api_request *req, const struct err *e);
-/* With a status of HTTP's own (404 for a path, 405, 413). */
+/* Sends an error with an explicit HTTP status, such as 404, 405 or 413. */
 void request_reply_problem(struct api_request *req, unsigned status, const char *code,
                            const char *message);
 
-/* The page as it is; what `out` holds is gone afterwards, and api_jobs_free is still to come. */
+/* Sends the page. Consumes the contents of `out`; the caller still calls api_jobs_free. */
 void jobs_reply(struct api_request *req, struct api_jobs *out);
 
 /* {"error":{"code":…,"message":…}} */
@@ -100,53 +100,52 @@ json_t *problem_json(const char *code, const char *message);
 unsigned problem_status(int err_code);
 const char *problem_code(int err_code);
 
-/* Finds the route and calls its handler. Afterwards it has an answer, is owed one, or waits. */
+/* Dispatches to the route's handler. The request is then complete, with the daemon, or polling. */
 void request_route(struct api_request *req, const char *method, const char *url);
 
-/* May this caller see what only owner and operators get to see? */
+/* Returns true if the caller is the job's owner or an operator. */
 bool caller_owns(const struct api_caller *c, const struct job_view *v);
 
-/* Off the list of the suspended, and no longer watched for a hang-up. */
+/* Removes the request from the suspended list and stops watching for a hang-up. */
 void request_unlink(struct api_request *req);
 
-/* Answers a long poll if there is something to say or its time is over. */
+/* Responds to a long poll if its condition is met or it has timed out. */
 void long_poll_check(struct api_request *req, struct now now);
 struct now api_now(const struct api *api);
 
 /* ---- list_cache.c ---- */
 
 /*
- * Answers with a list that was just made for the same `key`, if there is one that is no
- * older than what this caller was told last. Else false, and the list that is made
- * is to be given to list_cache_add.
+ * Responds with the cached list for `key`, if it is no older than the caller's last response.
+ * Otherwise returns false; build the list and pass it to list_cache_add.
  */
 bool list_cache_reply(struct api_request *req, const void *key, size_t len);
 void list_cache_add(struct api_request *req, char *take_text, size_t len);
-/* Queues the answer that list_cache_reply or list_cache_add gave. */
+/* Queues the response set by list_cache_reply or list_cache_add. */
 enum MHD_Result list_cache_send(struct api_request *req);
-/* The request is over. */
+/* Releases the request's cache key and entry. */
 void list_cache_release(struct api_request *req);
-/* The caller got an answer that was his alone. */
+/* Records that the caller got an uncached response, which makes older lists stale for them. */
 void list_cache_note_private_response(struct api_request *req);
 void list_cache_done(struct api *api);
 
 /* ---- connection_limits.c ---- */
 #define API_BUFFERED_MAX (64u * 1024u * 1024u)
 #define API_BUFFERED_BY_UID_MAX (16u * 1024u * 1024u) /* operators have no such cap */
-#define API_BUFFERED_SMALL (64u * 1024u)              /* so much everybody may hold at any time */
+#define API_BUFFERED_SMALL (64u * 1024u)              /* always allowed per user */
 
 void connection_track(struct api *api, struct api_connection *c);
 void connection_untrack(struct api_connection *c);
-/* Its time starts anew. */
+/* Also restarts the connection's timeout. */
 void connection_set_phase(struct api_connection *c, enum api_phase phase);
-/* May this connection hold so many bytes more? */
+/* Returns true if the connection may buffer `more` additional bytes. */
 bool connection_may_buffer(const struct api_connection *c, size_t more);
 void connection_add_buffered(struct api_connection *c, size_t more);
-/* All that it holds. */
+/* Releases all of the connection's buffer accounting. */
 void connection_release_buffered(struct api_connection *c);
-/* Closes connections that are too slow with their request, or with taking the answer. */
+/* Closes connections that are too slow in sending the request or reading the response. */
 void connections_close_slow(struct api *api, struct now now);
-/* When that is due again; -1: nobody is connected. */
+/* Returns the µs until connections_close_slow is due; -1 if there are no connections. */
 int64_t connections_timeout_us(const struct api *api, struct now now);
 
 #endif

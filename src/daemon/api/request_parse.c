@@ -6,7 +6,7 @@
 #include "base/strv.h"
 #include "core/job/array.h"
 
-/* The daemon fills in the account; everything else is checked as if it had. */
+/* Validates with a placeholder account, since the daemon fills in a missing one. */
 static int check_submit(const struct job_spec *spec, struct err *e)
 {
     struct job_spec whole = *spec;
@@ -31,7 +31,7 @@ int api_read_submit(const char *body, size_t len, struct job_spec *ret, struct e
     return 0;
 }
 
-static int read_one_of_many(json_t *json, char *const *env, struct job_spec *ret, struct err *e)
+static int read_batch_job(json_t *json, char *const *env, struct job_spec *ret, struct err *e)
 {
     int r = job_spec_from_json(json, ret, e);
     if (r < 0)
@@ -41,15 +41,15 @@ static int read_one_of_many(json_t *json, char *const *env, struct job_spec *ret
     return check_submit(ret, e);
 }
 
-static int read_many(json_t *jobs, char *const *env, struct job_spec **ret, size_t *ret_count,
-                     struct err *e)
+static int read_batch(json_t *jobs, char *const *env, struct job_spec **ret, size_t *ret_count,
+                      struct err *e)
 {
     size_t n = json_array_size(jobs);
     struct job_spec *specs = mem_new((n + 1) * sizeof *specs);
     size_t i = 0;
     int r = n ? 0 : err_set(e, -EINVAL, "jobs: the list is empty");
     for (; r == 0 && i < n; i++)
-        if ((r = read_one_of_many(json_array_get(jobs, i), env, &specs[i], e)) < 0)
+        if ((r = read_batch_job(json_array_get(jobs, i), env, &specs[i], e)) < 0)
             err_wrap(e, r, "jobs[%zu]", i);
     if (r == 0) {
         *ret = specs;
@@ -75,7 +75,7 @@ int api_read_submit_many(const char *body, size_t len, struct job_spec **ret, si
     json_t *jobs = fields_array(&f, "jobs", FIELD_REQUIRED, JOB_BATCH_MAX);
     r = fields_close(&f, FIELDS_STRICT);
     if (r == 0)
-        r = read_many(jobs, env, ret, ret_count, e);
+        r = read_batch(jobs, env, ret, ret_count, e);
     strv_free(env);
     return r;
 }
@@ -111,14 +111,14 @@ int api_read_set_gpu(const char *body, size_t len, int *ret_pool, int *ret_mode,
     struct fields f;
     int pool = -1;
     int mode = -1;
-    fields_open(&f, json, "card", e);
+    fields_open(&f, json, "GPU", e);
     read_pool(&f, &pool);
     read_mode(&f, &mode);
     r = fields_close(&f, FIELDS_STRICT);
     if (r < 0)
         return r;
     if (pool < 0 && mode < 0)
-        return err_set(e, -EINVAL, "card: nothing to change; write 'pool', 'mode' or both");
+        return err_set(e, -EINVAL, "GPU: nothing to change; set 'pool', 'mode' or both");
     *ret_pool = pool;
     *ret_mode = mode;
     return 0;
@@ -246,7 +246,7 @@ int api_read_lease(const char *body, size_t len, struct lease_request *ret, stru
         return r;
     char *const words[] = { ret->ref, ret->user, ret->name, ret->reason };
     for (size_t i = 0; i < sizeof words / sizeof *words; i++)
-        text_make_printable(words[i]); /* others are shown them */
+        text_make_printable(words[i]); /* they are shown to other users */
     return 0;
 }
 
@@ -257,7 +257,7 @@ int api_read_lease_key(const char *body, size_t len, struct lease_key *ret, stru
     if (r == 0)
         r = lease_key_from_json(json, ret, e);
     if (r == 0)
-        text_make_printable(ret->ref); /* as in the lease */
+        text_make_printable(ret->ref); /* to match the stored lease */
     return r;
 }
 
@@ -268,7 +268,7 @@ int api_read_lease_step(const char *body, size_t len, struct lease_step *ret, st
     if (r == 0)
         r = lease_step_from_json(json, ret, e);
     if (r == 0)
-        text_make_printable(ret->key.ref); /* as in the lease */
+        text_make_printable(ret->key.ref); /* to match the stored lease */
     return r;
 }
 
@@ -292,7 +292,7 @@ int api_read_empty_body(const char *body, size_t len, struct err *e)
     return fields_close(&f, FIELDS_STRICT);
 }
 
-/* One reader for each parameter of a route; the table is all there is to know about it. */
+/* Each route describes its query parameters with a table of parsers. */
 typedef int (*parameter_fn)(const char *value, void *ret, struct err *e);
 struct parameter {
     const char *key;
@@ -309,7 +309,7 @@ static int read_parameter(const struct parameter *table, const struct api_parame
             return err_set(e, -EINVAL, "parameter '%s' has no value", t->key);
         return t->read(p->value, ret, e);
     }
-    return err_set(e, -EINVAL, "there is no parameter '%.64s' here", p->key);
+    return err_set(e, -EINVAL, "unknown parameter '%.64s'", p->key);
 }
 
 static int read_parameters(const struct parameter *table, const struct api_parameter *p, size_t n,
@@ -363,7 +363,7 @@ static int filter_after(const char *value, void *ret, struct err *e)
     return text_parse_u64(value, 0, INT64_MAX, "after", &((struct job_filter *)ret)->after, e);
 }
 
-static int read_either(const char *value, const char *what, bool *ret, struct err *e)
+static int read_bool(const char *value, const char *what, bool *ret, struct err *e)
 {
     *ret = strcmp(value, "true") == 0;
     if (!*ret && strcmp(value, "false") != 0)
@@ -373,12 +373,12 @@ static int read_either(const char *value, const char *what, bool *ret, struct er
 
 static int filter_fold(const char *value, void *ret, struct err *e)
 {
-    return read_either(value, "fold", &((struct job_filter *)ret)->fold, e);
+    return read_bool(value, "fold", &((struct job_filter *)ret)->fold, e);
 }
 
 static int filter_details(const char *value, void *ret, struct err *e)
 {
-    return read_either(value, "details", &((struct job_filter *)ret)->details, e);
+    return read_bool(value, "details", &((struct job_filter *)ret)->details, e);
 }
 
 static int filter_limit(const char *value, void *ret, struct err *e)
@@ -525,7 +525,7 @@ int api_read_usage(const struct api_parameter *p, size_t n, struct ledger *ret, 
     if (!l.to_day)
         l.to_day = day_next(l.from_day);
     if (l.to_day <= l.from_day)
-        return err_set(e, -EINVAL, "to must be a later day than from");
+        return err_set(e, -EINVAL, "'to' must be a later day than 'from'");
     *ret = l;
     return 0;
 }
@@ -576,7 +576,7 @@ int api_read_wait(const struct api_parameter *p, size_t n, enum api_until *ret_u
     return 0;
 }
 
-static int listen_after(const char *value, void *ret, struct err *e)
+static int events_after(const char *value, void *ret, struct err *e)
 {
     return text_parse_u64(value, 0, INT64_MAX, "after", &((struct wait_parameters *)ret)->after, e);
 }
@@ -585,7 +585,7 @@ int api_read_events(const struct api_parameter *p, size_t n, uint64_t *ret_after
                     int64_t *ret_timeout_us, struct err *e)
 {
     static const struct parameter table[] = {
-        { "after", listen_after },
+        { "after", events_after },
         { "timeout_ms", wait_timeout },
         { NULL, NULL },
     };

@@ -3,7 +3,7 @@
 #include <errno.h>
 #include <string.h>
 
-/* What each failure is called over HTTP. */
+/* HTTP status and error code for each errno. */
 static const struct problem {
     int err_code;
     unsigned status;
@@ -77,8 +77,8 @@ void request_reply_text(struct api_request *req, unsigned status, char *take_tex
     if (!req->mhd || req->status)
         return;
     req->status = status;
-    req->answer = take_ptr(text);
-    req->answer_len = len;
+    req->response_body = take_ptr(text);
+    req->response_body_len = len;
     req->waits = false;
     if (!req->suspended)
         return;
@@ -110,16 +110,16 @@ void request_reply_problem(struct api_request *req, unsigned status, const char 
     request_reply(req, status, problem_json(code, message));
 }
 
-/* The daemon lets go of it: if the client has left, nobody else will free it. */
-static void settle(struct api_request *req)
+/* Drops the daemon's reference, and frees the request if the client has disconnected. */
+static void release_request(struct api_request *req)
 {
-    req->owed = false;
+    req->deferred = false;
     if (req->api)
-        req->api->owed--;
+        req->api->deferred--;
     if (req->mhd)
         return;
     text_done(&req->body);
-    free(req->answer);
+    free(req->response_body);
     list_cache_release(req);
     free(req);
 }
@@ -132,7 +132,7 @@ void api_respond_submitted(struct api_request *req, uint64_t id, json_t *take_gp
     json_put_text(j, "note", note);
     json_put(j, "cards", take_gpus ? take_gpus : json_array());
     request_reply(req, 201, j);
-    settle(req);
+    release_request(req);
 }
 
 void api_respond_ok(struct api_request *req, const char *note)
@@ -140,24 +140,24 @@ void api_respond_ok(struct api_request *req, const char *note)
     json_t *j = json_object();
     json_put_text(j, "note", note);
     request_reply(req, 200, j);
-    settle(req);
+    release_request(req);
 }
 
 void api_respond_json(struct api_request *req, json_t *take_json)
 {
     request_reply(req, 200, take_json);
-    settle(req);
+    release_request(req);
 }
 
 void api_respond_jobs(struct api_request *req, struct api_jobs *take_out)
 {
     jobs_reply(req, take_out);
     api_jobs_free(take_out);
-    settle(req);
+    release_request(req);
 }
 
 void api_respond_error(struct api_request *req, const struct err *e)
 {
     request_reply_error(req, e);
-    settle(req);
+    release_request(req);
 }

@@ -7,7 +7,7 @@
 #include "core/metrics/prometheus.h"
 #include "core/proto/gpu_json.h"
 
-/* What a route's handler gets beside the request. */
+/* The arguments of a route handler. */
 struct route_call {
     struct api_request *req;
     const struct api_caller *who;
@@ -21,8 +21,8 @@ struct route_call {
 typedef int (*handler_fn)(struct route_call *c, struct err *e);
 
 enum may {
-    ANYBODY,  /* who may talk to the daemon at all */
-    OWNER,    /* whose job it is, and operators */
+    ANYBODY,  /* anyone who may connect */
+    OWNER,    /* the job's owner, and operators */
     OPERATOR, /* root, the daemon's own user, the operators' group */
 };
 
@@ -30,7 +30,7 @@ struct route {
     const char *method;
     const char *path; /* "{}" stands for a number */
     enum may may;
-    bool parameters; /* its handler reads them; else there must be none */
+    bool parameters; /* the handler parses query parameters; otherwise none are allowed */
     handler_fn handler;
 };
 
@@ -41,7 +41,7 @@ bool caller_owns(const struct api_caller *c, const struct job_view *v)
 
 static int get_status(struct route_call *c, struct err *e)
 {
-    (void)e; /* cannot fail: the daemon knows itself */
+    (void)e; /* cannot fail */
     struct daemon_view v = { .version = NULL };
     c->ops->daemon(c->ctx, &v);
     request_reply(c->req, 200, daemon_view_to_json(&v));
@@ -72,11 +72,11 @@ static int get_metrics(struct route_call *c, struct err *e)
     return 0;
 }
 
-/* From here on the daemon owes the answer. */
-static void owe(struct api_request *req)
+/* Hands the request to the daemon, which must respond to it. */
+static void defer_response(struct api_request *req)
 {
-    req->owed = true;
-    req->api->owed++;
+    req->deferred = true;
+    req->api->deferred++;
 }
 
 static int get_inventory(struct route_call *c, struct err *e)
@@ -85,7 +85,7 @@ static int get_inventory(struct route_call *c, struct err *e)
     bool fresh = false;
     int r = api_read_inventory(c->parameters, c->parameter_count, &fresh, e);
     if (r == 0 && fresh) {
-        owe(c->req);
+        defer_response(c->req);
         c->ops->look(c->ctx, c->req);
         return 0;
     }
@@ -105,62 +105,62 @@ static int patch_gpu(struct route_call *c, struct err *e)
     int r = api_read_set_gpu(c->req->body.buf, c->req->body.len, &pool, &mode, e);
     if (r < 0)
         return r;
-    owe(c->req);
+    defer_response(c->req);
     c->ops->set_gpu(c->ctx, c->req, c->who, (uint32_t)c->req->id, pool, mode);
     return 0;
 }
 
 static int get_layout(struct route_call *c, struct err *e)
 {
-    (void)e; /* cannot fail: it is what the daemon remembers */
+    (void)e; /* cannot fail */
     request_reply(c->req, 200, c->ops->layout(c->ctx));
     return 0;
 }
 
 static int post_layout(struct route_call *c, struct err *e)
 {
-    struct layout_request order = LAYOUT_REQUEST_INIT;
-    int r = api_read_layout(c->req->body.buf, c->req->body.len, &order, e);
+    struct layout_request request = LAYOUT_REQUEST_INIT;
+    int r = api_read_layout(c->req->body.buf, c->req->body.len, &request, e);
     if (r < 0)
         return r;
-    owe(c->req);
-    c->ops->change_layout(c->ctx, c->req, c->who, &order);
+    defer_response(c->req);
+    c->ops->change_layout(c->ctx, c->req, c->who, &request);
     return 0;
 }
 
 static int get_maintenance(struct route_call *c, struct err *e)
 {
-    (void)e; /* cannot fail: it is what the daemon remembers */
+    (void)e; /* cannot fail */
     request_reply(c->req, 200, c->ops->maintenance(c->ctx));
     return 0;
 }
 
 static int post_maintenance(struct route_call *c, struct err *e)
 {
-    struct maintenance_request order;
-    int r = api_read_maintenance(c->req->body.buf, c->req->body.len, &order, e);
+    struct maintenance_request request;
+    int r = api_read_maintenance(c->req->body.buf, c->req->body.len, &request, e);
     if (r < 0)
         return r;
-    owe(c->req);
-    c->ops->change_maintenance(c->ctx, c->req, c->who, &order);
+    defer_response(c->req);
+    c->ops->change_maintenance(c->ctx, c->req, c->who, &request);
     return 0;
 }
 
 static int get_health(struct route_call *c, struct err *e)
 {
-    (void)e; /* cannot fail: it is what the daemon remembers */
+    (void)e; /* cannot fail */
     request_reply(c->req, 200, c->ops->health(c->ctx));
     return 0;
 }
 
 static int post_health(struct route_call *c, struct err *e)
 {
-    struct health_request order;
-    int r = api_read_health(c->req->body.buf, c->req->body.len, &order, e);
+    struct health_request request;
+    int r = api_read_health(c->req->body.buf, c->req->body.len, &request, e);
     if (r < 0)
         return r;
-    owe(c->req);
-    c->ops->change_health(c->ctx, c->req, c->who, &order);
+    defer_response(c->req);
+    c->ops->change_health(c->ctx, c->req, c->who, &request);
     return 0;
 }
 
@@ -177,7 +177,7 @@ static int post_reload(struct route_call *c, struct err *e)
 
 static int get_leases(struct route_call *c, struct err *e)
 {
-    (void)e; /* cannot fail: it is what the daemon remembers */
+    (void)e; /* cannot fail */
     request_reply(c->req, 200, c->ops->leases(c->ctx));
     return 0;
 }
@@ -202,12 +202,12 @@ static int get_grant(struct route_call *c, struct err *e)
 
 static int post_lease(struct route_call *c, struct err *e)
 {
-    struct lease_request order;
-    int r = api_read_lease(c->req->body.buf, c->req->body.len, &order, e);
+    struct lease_request request;
+    int r = api_read_lease(c->req->body.buf, c->req->body.len, &request, e);
     if (r < 0)
         return r;
-    owe(c->req);
-    c->ops->make_lease(c->ctx, c->req, c->who, &order);
+    defer_response(c->req);
+    c->ops->make_lease(c->ctx, c->req, c->who, &request);
     return 0;
 }
 
@@ -229,7 +229,7 @@ static int post_return(struct route_call *c, struct err *e)
     int r = api_read_lease_key(c->req->body.buf, c->req->body.len, &key, e);
     if (r < 0)
         return r;
-    owe(c->req);
+    defer_response(c->req);
     c->ops->return_lease(c->ctx, c->req, c->who, &key);
     return 0;
 }
@@ -240,7 +240,7 @@ static int post_offer(struct route_call *c, struct err *e)
     int r = api_read_offer(c->req->body.buf, c->req->body.len, &offer, e);
     if (r < 0)
         return r;
-    owe(c->req);
+    defer_response(c->req);
     c->ops->offer(c->ctx, c->req, c->who, &offer);
     return 0;
 }
@@ -250,7 +250,7 @@ static int delete_lease(struct route_call *c, struct err *e)
     int r = api_read_empty_body(c->req->body.buf, c->req->body.len, e);
     if (r < 0)
         return r;
-    owe(c->req);
+    defer_response(c->req);
     c->ops->end_lease(c->ctx, c->req, c->who, c->req->id);
     return 0;
 }
@@ -260,7 +260,7 @@ static int stop_layout(struct route_call *c, struct err *e)
     int r = api_read_empty_body(c->req->body.buf, c->req->body.len, e);
     if (r < 0)
         return r;
-    owe(c->req);
+    defer_response(c->req);
     c->ops->stop_layout(c->ctx, c->req, c->who);
     return 0;
 }
@@ -271,7 +271,7 @@ static int post_job(struct route_call *c, struct err *e)
     int r = api_read_submit(c->req->body.buf, c->req->body.len, &spec, e);
     if (r < 0)
         return r;
-    owe(c->req);
+    defer_response(c->req);
     c->ops->submit(c->ctx, c->req, c->who, &spec);
     return 0;
 }
@@ -283,7 +283,7 @@ static int post_batch(struct route_call *c, struct err *e)
     int r = api_read_submit_many(c->req->body.buf, c->req->body.len, &specs, &count, e);
     if (r < 0)
         return r;
-    owe(c->req);
+    defer_response(c->req);
     c->ops->submit_many(c->ctx, c->req, c->who, specs, count);
     return 0;
 }
@@ -292,14 +292,14 @@ static int list_jobs(struct route_call *c, struct err *e)
 {
     struct job_filter filter;
     int r = api_read_filter(c->parameters, c->parameter_count, &filter, e);
-    if (r == 0 && filter.details) { /* so such a list is shared with nobody who may see less */
+    if (r == 0 && filter.details) { /* part of the cache key, so private details are never shared */
         filter.sees_all = c->who->is_operator;
         filter.viewer = filter.sees_all ? 0 : c->who->uid;
     }
     if (r < 0 || list_cache_reply(c->req, &filter, sizeof filter))
         return r;
     if (filter.details || filter.states & JOB_STATES_ENDED) {
-        owe(c->req);
+        defer_response(c->req);
         c->ops->ended_jobs(c->ctx, c->req, &filter);
         return 0;
     }
@@ -316,7 +316,7 @@ static int list_history(struct route_call *c, struct err *e)
     int r = api_read_history(c->parameters, c->parameter_count, &filter, e);
     if (r < 0 || list_cache_reply(c->req, &filter, sizeof filter))
         return r;
-    owe(c->req);
+    defer_response(c->req);
     c->ops->history(c->ctx, c->req, &filter);
     return 0;
 }
@@ -366,7 +366,7 @@ static int get_events(struct route_call *c, struct err *e)
         return r;
     struct now now = api_now(req->api);
     req->deadline_boot_us = now.boot_us + timeout_us;
-    req->waits = req->listens = true;
+    req->waits = req->polls_events = true;
     long_poll_check(req, now);
     return 0;
 }
@@ -392,7 +392,7 @@ static int act(struct route_call *c, enum job_action what, struct err *e)
         return r;
     if (hold)
         what = JOB_ACTION_REQUEUE_HOLD;
-    owe(c->req);
+    defer_response(c->req);
     c->ops->act(c->ctx, c->req, c->who, c->req->id, what, indices);
     return 0;
 }
@@ -424,7 +424,7 @@ static int signal_job(struct route_call *c, struct err *e)
     int r = api_read_signal(c->req->body.buf, c->req->body.len, &s, &indices, e);
     if (r < 0)
         return r;
-    owe(c->req);
+    defer_response(c->req);
     c->ops->signal(c->ctx, c->req, c->who, c->req->id, &s, indices);
     return 0;
 }
@@ -435,13 +435,13 @@ static int change_job(struct route_call *c, struct err *e)
     int r = api_read_object(c->req->body.buf, c->req->body.len, &change, e);
     if (r < 0)
         return r;
-    owe(c->req);
+    defer_response(c->req);
     c->ops->change(c->ctx, c->req, c->who, c->req->id, change);
     return 0;
 }
 
-/* It would run as whoever asks, so that can only be its owner. */
-static int again_job(struct route_call *c, struct err *e)
+/* The new job runs as the caller, so only the owner may resubmit, not even operators. */
+static int resubmit_job(struct route_call *c, struct err *e)
 {
     struct job_view v = { .id = 0 };
     json_t *change = NULL;
@@ -453,14 +453,14 @@ static int again_job(struct route_call *c, struct err *e)
         r = api_read_object(c->req->body.buf, c->req->body.len, &change, e);
     if (r < 0)
         return r;
-    owe(c->req);
+    defer_response(c->req);
     c->ops->again(c->ctx, c->req, c->who, c->req->id, change);
     return 0;
 }
 
 static int may_act(const struct route_call *c, uint64_t id, struct err *e);
 
-/* Whoever may not end one of them is told so of that one, and the others end. */
+/* Jobs that the caller may not cancel are reported as failed; the others are cancelled. */
 static int cancel_jobs(struct route_call *c, struct err *e)
 {
     auto_json json_t *body = NULL;
@@ -477,7 +477,7 @@ static int cancel_jobs(struct route_call *c, struct err *e)
         else
             items[allowed++] = items[i];
     }
-    owe(c->req);
+    defer_response(c->req);
     c->ops->act_many(c->ctx, c->req, c->who, items, allowed, JOB_ACTION_CANCEL, failed);
     return 0;
 }
@@ -512,7 +512,7 @@ static const struct route routes[] = {
     { "POST", "/v1/batch", ANYBODY, false, post_batch },
     { "PATCH", "/v1/jobs/{}", OWNER, false, change_job },
     { "GET", "/v1/jobs/{}", ANYBODY, false, get_job },
-    { "POST", "/v1/jobs/{}/again", ANYBODY, false, again_job },
+    { "POST", "/v1/jobs/{}/again", ANYBODY, false, resubmit_job },
     { "GET", "/v1/jobs/{}/wait", ANYBODY, true, wait_job },
     { "GET", "/v1/jobs/{}/why", ANYBODY, false, why_job },
     { "POST", "/v1/cancel", ANYBODY, false, cancel_jobs },
@@ -523,8 +523,8 @@ static const struct route routes[] = {
     { "POST", "/v1/jobs/{}/signal", OWNER, false, signal_job },
 };
 
-/* Digits at *s into *ret, moving on behind them. False: none, or too many. */
-static bool eat_number(const char **s, uint64_t *ret)
+/* Parses up to 18 digits at *s and advances *s. Returns false if there are none. */
+static bool parse_id(const char **s, uint64_t *ret)
 {
     uint64_t n = 0;
     const char *p = *s;
@@ -541,7 +541,7 @@ static bool path_matches(const char *pattern, const char *url, uint64_t *ret_id)
 {
     while (*pattern) {
         if (pattern[0] == '{') {
-            if (!eat_number(&url, ret_id))
+            if (!parse_id(&url, ret_id))
                 return false;
             pattern += 2;
         } else if (*pattern++ != *url++) {
@@ -551,10 +551,10 @@ static bool path_matches(const char *pattern, const char *url, uint64_t *ret_id)
     return *url == '\0';
 }
 
-static enum MHD_Result collect(void *ctx, enum MHD_ValueKind kind, const char *key,
-                               const char *value)
+static enum MHD_Result collect_parameter(void *ctx, enum MHD_ValueKind kind, const char *key,
+                                         const char *value)
 {
-    (void)kind; /* asked for the parameters alone */
+    (void)kind; /* always a query parameter */
     struct route_call *c = ctx;
     if (c->parameter_count == API_PARAMETERS_MAX) {
         c->too_many_parameters = true;
@@ -564,7 +564,7 @@ static enum MHD_Result collect(void *ctx, enum MHD_ValueKind kind, const char *k
     return MHD_YES;
 }
 
-/* Its owner, and operators. */
+/* Allows the job's owner and operators. */
 static int may_act(const struct route_call *c, uint64_t id, struct err *e)
 {
     struct job_view v = { .id = 0 };
@@ -582,8 +582,8 @@ static int may(const struct route *route, const struct route_call *c, struct err
         return 0;
     if (route->may == OPERATOR)
         return err_set(e, -EPERM,
-                       "only operators may change cards: root, and members of the group under "
-                       "operators: in divvy.yaml");
+                       "only operators may change GPUs: root, and members of the group set by "
+                       "'operators:' in divvy.yaml");
     return may_act(c, c->req->id, e);
 }
 
@@ -593,7 +593,7 @@ static void call_route(const struct route *route, struct api_request *req)
         .req = req, .who = &req->from->caller, .ops = req->api->cfg.ops, .ctx = req->api->cfg.ctx
     };
     struct err e = ERR_INIT;
-    MHD_get_connection_values(req->mhd, MHD_GET_ARGUMENT_KIND, collect, &c);
+    MHD_get_connection_values(req->mhd, MHD_GET_ARGUMENT_KIND, collect_parameter, &c);
     int r = 0;
     if (c.too_many_parameters)
         r = err_set(&e, -EINVAL, "there are more than %d parameters", API_PARAMETERS_MAX);
@@ -609,7 +609,7 @@ static void call_route(const struct route *route, struct api_request *req)
 
 static void refuse_method(struct api_request *req, const char *method, const char *allow)
 {
-    auto_free char *message = text_fmt("%.16s does not work here; use %s", method, allow);
+    auto_free char *message = text_fmt("method %.16s is not allowed here; use %s", method, allow);
     req->allow = allow;
     request_reply_problem(req, 405, "method", message);
 }

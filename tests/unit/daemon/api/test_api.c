@@ -376,7 +376,7 @@ static void test_refusals_have_words(void **state)
     assert_int_equal(ask(d, "GET", "/v2/jobs", "", body), 404);
     assert_int_equal(ask(d, "DELETE", "/v1/jobs/7", "", body), 405);
     assert_int_equal(ask(d, "GET", "/v1/jobs?stat=all", "", body), 400);
-    assert_non_null(strstr(body, "there is no parameter 'stat' here"));
+    assert_non_null(strstr(body, "unknown parameter 'stat'"));
     assert_int_equal(ask(d, "GET", "/v1/status?a=b", "", body), 400);
     assert_int_equal(ask(d, "POST", "/v1/jobs", "{\"name\":", body), 400);
     assert_int_equal(ask(d, "POST", "/v1/jobs",
@@ -589,7 +589,7 @@ static void test_what_is_under_way_has_a_bound(void **state)
     assert_int_equal(send(held[79], " ", 1, MSG_NOSIGNAL), 1);
     turn(d);
     assert_int_equal(hear(held[79], said), 429);
-    assert_non_null(strstr(said, "wait for the answers"));
+    assert_non_null(strstr(said, "wait for the responses"));
     for (size_t i = 0; i < 80; i++)
         (void)close(held[i]);
     turn(d);

@@ -10,7 +10,7 @@
 static void a_small_request_has_room_whatever_others_hold(void **state)
 {
     (void)state;
-    struct api api = { .held = 0 };
+    struct api api = { .buffered = 0 };
     struct api_connection greedy = { .api = &api, .caller = { .uid = 1001 } };
     struct api_connection others = { .api = &api, .caller = { .uid = 1002, .is_operator = true } };
     struct api_connection small = { .api = &api, .caller = { .uid = 1003 } };
@@ -25,8 +25,8 @@ static void a_small_request_has_room_whatever_others_hold(void **state)
     connection_release_buffered(&small);
     connection_release_buffered(&others);
     connection_release_buffered(&greedy);
-    assert_int_equal(api.held, 0);
-    map_done(&api.held_by);
+    assert_int_equal(api.buffered, 0);
+    map_done(&api.buffered_by_uid);
 }
 
 int main(void)
