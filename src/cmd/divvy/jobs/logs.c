@@ -1,3 +1,4 @@
+/* `divvy logs`: prints or follows the output file of a job. */
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -9,10 +10,10 @@
 #include "client/render/job_format.h"
 #include "core/job/array.h"
 
-#define LOOK_US (200 * 1000)  /* how late a line may be shown with -f */
-#define QUIET_US CLOCK_SECOND /* who waits no longer is told nothing */
-#define SILENT_LOOKS 10       /* then -f says that nothing was written */
-#define PIECE 65536
+#define POLL_US (200 * 1000)  /* maximum delay of new output with -f */
+#define QUIET_US CLOCK_SECOND /* shorter waits are not reported */
+#define SILENT_POLLS 10       /* polls before -f reports that the output is empty */
+#define BUFFER_BYTES 65536
 
 struct logs_call {
     struct job_ids jobs;
@@ -22,14 +23,14 @@ struct logs_call {
     uint64_t task;
 };
 
-static const char doc[] = "Shows what a job has written so far.\vUnless it completed, a line on "
-                          "standard error says how it ended. The file is opened with your own "
-                          "rights. A job started with divvy run has no output file.";
+static const char doc[] = "Prints the output of a job.\vIf the job ended without completing, a "
+                          "line on standard error says why. The file is opened with your own "
+                          "permissions. A job started with divvy run has no output file.";
 
 static const struct argp_option options[] = {
     { "follow", 'f', NULL, 0, "keep printing until the job has ended", 1 },
     { "lines", 'n', "N", 0, "only the last N lines", 1 },
-    { "task", 'T', "N", 0, "the output of this task, where each has its own file (%t)", 1 },
+    { "task", 'T', "N", 0, "the output of task N, if each task has its own file (%t)", 1 },
     { 0 },
 };
 
@@ -53,7 +54,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
         job_ids_parse_arg(&c->jobs, arg);
         c->number_alone = !strchr(arg, '_');
         if (c->jobs.count > 1)
-            subcommand_reject_args("one job at a time");
+            subcommand_reject_args("logs takes only one job ID");
         return 0;
     case ARGP_KEY_NO_ARGS:
         subcommand_reject_args("which job? divvy logs 41");
@@ -63,10 +64,10 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     }
 }
 
-/* Copies what has come since; 1 when something had. */
+/* Copies new data to stdout. Returns 1 if there was any. */
 static int copy_new(int fd, struct err *e)
 {
-    char buf[PIECE];
+    char buf[BUFFER_BYTES];
     int any = 0;
     for (;;) {
         ssize_t n = read(fd, buf, sizeof buf);
@@ -82,23 +83,23 @@ static int copy_new(int fd, struct err *e)
     }
 }
 
-/* Moves to where the last `lines` lines begin, from the end backwards. */
+/* Seeks to the start of the last `lines` lines, scanning backwards. */
 static int seek_lines(int fd, uint64_t lines, struct err *e)
 {
-    char buf[PIECE];
+    char buf[BUFFER_BYTES];
     off_t at = lseek(fd, 0, SEEK_END);
     uint64_t seen = 0;
     if (at < 0)
         return errno == ESPIPE ? 0 : err_sys(e, "cannot find the end of the output");
     off_t end = at;
     while (at > 0) {
-        size_t n = at < PIECE ? (size_t)at : PIECE;
+        size_t n = at < BUFFER_BYTES ? (size_t)at : BUFFER_BYTES;
         ssize_t got = pread(fd, buf, n, at - (off_t)n);
         if (got < 0)
             return err_sys(e, "cannot read the output");
         for (size_t i = (size_t)got; i-- > 0;) {
             off_t here = at - (off_t)n + (off_t)i;
-            /* A newline at the very end ends the last line and begins none. */
+            /* A final newline does not start another line. */
             if (buf[i] != '\n' || here + 1 == end)
                 continue;
             if (++seen == lines)
@@ -128,7 +129,7 @@ static int open_output(const struct job_view *v, uint32_t task, struct err *e)
     auto_free char *of_array =
         job_array_output(v->output, v->array_id ? v->array_id : v->id, v->array_index);
     auto_free char *path = job_output_path(of_array, v->id, task);
-    /* Before its first attempt the file is an earlier job's. */
+    /* Before the first attempt, an existing file belongs to an earlier job. */
     int fd = v->attempt ? open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK) : -1;
     if (fd >= 0)
         return fd;
@@ -151,7 +152,13 @@ static int open_output(const struct job_view *v, uint32_t task, struct err *e)
                    end.len ? "; " : "", end.buf);
 }
 
-static void tell(void (*add)(struct text *, const struct job_view *), const struct job_view *v)
+/* `result` is from open_output. A job counts as running before its supervisor creates the file. */
+static bool output_may_appear(int result, const struct job_view *v)
+{
+    return (result == -ENOENT || result == -EAGAIN) && !job_state_ended(v->state);
+}
+
+static void report(void (*add)(struct text *, const struct job_view *), const struct job_view *v)
 {
     AUTO(text) struct text t = TEXT_INIT;
     add(&t, v);
@@ -159,7 +166,7 @@ static void tell(void (*add)(struct text *, const struct job_view *), const stru
         subcommand_note("%s", t.buf);
 }
 
-/* Until it has started; then its file is there. */
+/* Waits until the job has started and its output file exists, or the job has ended. */
 static int wait_for_file(struct client *c, uint64_t id, uint32_t task, struct err *e)
 {
     int64_t limit_us = QUIET_US;
@@ -168,15 +175,16 @@ static int wait_for_file(struct client *c, uint64_t id, uint32_t task, struct er
         int fd = client_wait(c, id, CLIENT_UNTIL_STARTED, limit_us, &v, e);
         bool waits = fd == 0 && v.state == JOB_PENDING;
         if (waits && limit_us > 0)
-            tell(job_format_pending, &v);
-        if (fd == 0)
+            report(job_format_pending, &v);
+        bool found = fd == 0;
+        if (found)
             fd = open_output(&v, task, e);
-        bool again = (fd == -ENOENT || fd == -EAGAIN) && !job_state_ended(v.state);
+        bool again = found && output_may_appear(fd, &v);
         job_view_done(&v);
         limit_us = waits ? -1 : limit_us;
         if (!again)
             return fd;
-        usleep(LOOK_US);
+        usleep(POLL_US);
     }
 }
 
@@ -186,8 +194,8 @@ static bool is_empty(int fd)
     return fstat(fd, &st) == 0 && S_ISREG(st.st_mode) && st.st_size == 0;
 }
 
-/* Of a job whose file is empty, so that nobody takes that for a fault of ours. */
-static void add_silence(struct text *t, const struct job_view *v)
+/* Explains an empty file, which could otherwise look like a failure of this command. */
+static void add_empty_notice(struct text *t, const struct job_view *v)
 {
     if (v->state == JOB_RUNNING)
         text_addf(t, "#%" PRIu64 " is running and has written nothing yet", v->id);
@@ -197,36 +205,36 @@ static void add_silence(struct text *t, const struct job_view *v)
 
 static int follow(struct client *c, uint64_t id, int fd, struct err *e)
 {
-    for (unsigned looks = 1;; looks++) {
+    for (unsigned polls = 1;; polls++) {
         struct job_view v = { .id = 0 };
         int r = copy_new(fd, e);
         if (r >= 0)
-            r = client_wait(c, id, CLIENT_UNTIL_ENDED, LOOK_US, &v, e);
+            r = client_wait(c, id, CLIENT_UNTIL_ENDED, POLL_US, &v, e);
         if (r < 0)
             return r;
         bool ended = job_state_ended(v.state);
-        if (!ended && looks == SILENT_LOOKS && is_empty(fd))
-            tell(add_silence, &v);
+        if (!ended && polls == SILENT_POLLS && is_empty(fd))
+            report(add_empty_notice, &v);
         job_view_done(&v);
         if (ended)
             return copy_new(fd, e);
     }
 }
 
-/* What the file does not say: that there will be no more, and why. */
-static void tell_end(struct client *c, uint64_t id, int fd)
+/* Reports how the job ended, which the file does not show. */
+static void report_end(struct client *c, uint64_t id, int fd)
 {
     struct job_view v = { .id = 0 };
     if (client_job(c, id, &v, NULL) < 0)
-        return; /* what it wrote was shown */
-    tell(job_format_end, &v);
+        return; /* the output was already printed */
+    report(job_format_end, &v);
     if (is_empty(fd))
-        tell(add_silence, &v);
+        report(add_empty_notice, &v);
     job_view_done(&v);
 }
 
-/* The number of an array is that of its first job, too. */
-static void tell_array(const struct job_view *v)
+/* The ID of an array is also the ID of its first task. */
+static void report_array(const struct job_view *v)
 {
     AUTO(text) struct text first = TEXT_INIT;
     job_view_add_id(&first, v);
@@ -245,10 +253,11 @@ static int show(struct client *c, const struct logs_call *call, struct err *e)
     if (r < 0)
         return r;
     if (v.id == v.array_id && call->number_alone)
-        tell_array(&v);
+        report_array(&v);
     auto_close int fd = open_output(&v, task, e);
+    bool may_appear = output_may_appear(fd, &v);
     job_view_done(&v);
-    if (fd == -EAGAIN && call->follow)
+    if (may_appear && call->follow)
         fd = wait_for_file(c, id, task, e);
     if (fd < 0)
         return fd;
@@ -256,7 +265,7 @@ static int show(struct client *c, const struct logs_call *call, struct err *e)
     if (r == 0)
         r = call->follow ? follow(c, id, fd, e) : copy_new(fd, e);
     if (r >= 0)
-        tell_end(c, id, fd);
+        report_end(c, id, fd);
     return r < 0 ? r : 0;
 }
 
