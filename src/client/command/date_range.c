@@ -1,9 +1,10 @@
+/* Parses --month, --from and --to. */
 #include "client/command/date_range.h"
 
 #include "client/command/subcommand.h"
 #include "core/proto/usage_ledger.h"
 
-static void must(int r, const struct err *e)
+static void reject_on_error(int r, const struct err *e)
 {
     if (r < 0)
         subcommand_reject_args("%s", e->text);
@@ -16,13 +17,13 @@ bool date_range_parse(int key, const char *arg, struct date_range *p)
         return false;
     *(key == 'm' ? &p->by_month : &p->by_day) = true;
     if (p->by_month && p->by_day)
-        subcommand_reject_args("--month says all; leave --from and --to out");
+        subcommand_reject_args("--month cannot be combined with --from or --to");
     if (key == 'm')
-        must(month_parse(arg, &p->from_day, &p->to_day, &e), &e);
+        reject_on_error(month_parse(arg, &p->from_day, &p->to_day, &e), &e);
     if (key == 'f')
-        must(day_parse(arg, "--from", &p->from_day, &e), &e);
+        reject_on_error(day_parse(arg, "--from", &p->from_day, &e), &e);
     if (key == 't') {
-        must(day_parse(arg, "--to", &p->to_day, &e), &e);
+        reject_on_error(day_parse(arg, "--to", &p->to_day, &e), &e);
         p->to_day = day_next(p->to_day);
     }
     return true;

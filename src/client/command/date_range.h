@@ -1,8 +1,8 @@
 /*
- * date_range.h - the days that a question about the past is about.
+ * date_range.h - the --month, --from and --to options of reports.
  *
- *     static const struct argp_option options[] = { …, DATE_RANGE_OPTIONS, { 0 } };
- *     …in the parser:  if (date_range_parse(key, arg, &c->period)) return 0;
+ *   static const struct argp_option options[] = { …, DATE_RANGE_OPTIONS, { 0 } };
+ *   …in the parser:  if (date_range_parse(key, arg, &c->period)) return 0;
  */
 #ifndef DIVVY_CLIENT_COMMAND_DATE_RANGE_H
 #define DIVVY_CLIENT_COMMAND_DATE_RANGE_H
@@ -12,7 +12,7 @@
 #include <stdint.h>
 
 struct date_range {
-    int32_t from_day, to_day; /* 20261130; `to` is not in it; 0: not given */
+    int32_t from_day, to_day; /* as in 20261130; to_day is exclusive; 0: not given */
     bool by_month, by_day;
 };
 
@@ -25,10 +25,13 @@ struct date_range {
     }
 /* clang-format on */
 
-/* True when the key was one of these. Ends with subcommand_reject_args on what is no day, or a contradiction. */
+/*
+ * Returns true if `key` is one of these options. Exits through subcommand_reject_args on an invalid
+ * date or conflicting options.
+ */
 bool date_range_parse(int key, const char *arg, struct date_range *p);
 
-/* Fills in what was not given. False: the last day is before the first. */
+/* Fills in the bounds that were not given. Returns false if the range is empty. */
 bool date_range_apply_defaults(struct date_range *p, int32_t from_day, int32_t to_day);
 
 #endif

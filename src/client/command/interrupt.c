@@ -1,3 +1,4 @@
+/* Records termination signals for deferred handling. */
 #include "client/command/interrupt.h"
 
 #include <stddef.h>
@@ -11,7 +12,7 @@ static void on_signal(int sig)
     interrupted = sig;
 }
 
-static void handle(void (*handler)(int))
+static void set_handler(void (*handler)(int))
 {
     static const int signals[] = { SIGINT, SIGTERM, SIGHUP, SIGQUIT };
     struct sigaction action = { .sa_handler = handler };
@@ -22,10 +23,10 @@ static void handle(void (*handler)(int))
 
 void interrupt_catch(void)
 {
-    handle(on_signal);
+    set_handler(on_signal);
 }
 
 void interrupt_restore_default(void)
 {
-    handle(SIG_DFL);
+    set_handler(SIG_DFL);
 }

@@ -1,24 +1,28 @@
 /*
- * interrupt.h - Ctrl-C is noted, so that a verb puts back what it changed before it ends.
+ * interrupt.h - deferred Ctrl-C handling, so that a subcommand can undo its changes before it
+ * exits.
  *
- *     interrupt_catch();
- *     while (!interrupted && work is left)   a request or a sleep ends with EINTR when one comes
- *         do some;
- *     put everything back;
- *     return interrupted ? 128 + interrupted : STATUS_OK;
+ *   interrupt_catch();
+ *   while (!interrupted && work is left)   a signal makes a request or sleep fail with EINTR
+ *       do some work;
+ *   undo the changes;
+ *   return interrupted ? 128 + interrupted : STATUS_OK;
  */
 #ifndef DIVVY_CLIENT_COMMAND_INTERRUPT_H
 #define DIVVY_CLIENT_COMMAND_INTERRUPT_H
 
 #include <signal.h>
 
-/* The signal that came last; 0: none did. */
+/* The last signal received; 0: none. */
 extern volatile sig_atomic_t interrupted;
 
-/* From here on SIGINT, SIGTERM, SIGHUP and SIGQUIT are noted in `interrupted`, unless ignored. */
+/*
+ * Starts recording SIGINT, SIGTERM, SIGHUP and SIGQUIT in `interrupted`. Ignored signals stay
+ * ignored.
+ */
 void interrupt_catch(void);
 
-/* From here on they end the program, as they usually do. */
+/* Restores the default action of those signals. */
 void interrupt_restore_default(void);
 
 #endif

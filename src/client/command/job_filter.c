@@ -1,3 +1,4 @@
+/* Parses the options that select jobs, and converts them to request filters. */
 #include "client/command/job_filter.h"
 
 #include <errno.h>
@@ -37,13 +38,13 @@ int filter_add_states(const char *words, uint32_t *states, struct err *e)
             return unknown_state(w, e);
         named |= state_bit(w);
     }
-    if (!named) /* none at all would be every one of them */
+    if (!named) /* an empty set would match every state */
         return unknown_state(words, e);
     *states |= named;
     return 0;
 }
 
-static bool take_option(int key, const char *arg, struct filter *f)
+static bool parse_option(int key, const char *arg, struct filter *f)
 {
     struct err e = ERR_INIT;
     switch (key) {
@@ -68,16 +69,16 @@ static bool take_option(int key, const char *arg, struct filter *f)
 
 bool filter_parse(int key, const char *arg, struct filter *f)
 {
-    if (!take_option(key, arg, f))
+    if (!parse_option(key, arg, f))
         return false;
     if (f->mine && f->user[0])
-        subcommand_reject_args("--mine and --user each say whose; leave one out");
+        subcommand_reject_args("--mine cannot be combined with --user");
     return true;
 }
 
 static void copy_name(char *ret, size_t size, const char *name)
 {
-    size_t len = strnlen(name, size - 1); /* no name that was parsed is longer */
+    size_t len = strnlen(name, size - 1); /* parsed names always fit */
     memcpy(ret, name, len);
     ret[len] = '\0';
 }

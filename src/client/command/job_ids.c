@@ -1,3 +1,4 @@
+/* Parses job ID arguments and applies a subcommand to each job. */
 #include "client/command/job_ids.h"
 
 #include <errno.h>
@@ -20,7 +21,7 @@ void job_ids_add(struct job_ids *l, uint64_t id)
     l->items[l->count++] = (struct job_id_arg){ .id = id };
 }
 
-/* "7" or "[3-9,12]", or with the limit that divvy queue shows: "[8-95%4]". */
+/* Accepts "7", "[3-9,12]", or "[8-95%4]" with the throttle that divvy queue shows. */
 static char *read_indices(const char *words)
 {
     AUTO(job_array) struct job_array a = { .indices = NULL };
@@ -45,15 +46,14 @@ void job_ids_parse_arg(struct job_ids *l, const char *word)
     if (under)
         indices = read_indices(under);
     if (text_parse_u64(digits, 1, INT64_MAX, "job", &id, NULL) < 0 || (under && !indices))
-        subcommand_reject_args(
-            "'%.64s' is not a job number; 'divvy queue' lists them, as in 41, or 41_7 and "
-            "41_[3-9] for tasks of an array",
-            word);
+        subcommand_reject_args("'%.64s' is not a job ID; write 41, or 41_7 and 41_[3-9] for array "
+                               "tasks ('divvy queue' lists them)",
+                               word);
     job_ids_add(l, id);
     l->items[l->count - 1].indices = indices;
 }
 
-/* Adds the tasks that `id` names to `ret`. */
+/* Adds the array tasks selected by `id` to `ret`. */
 static int add_tasks(const struct job_id_arg *id, const struct job_view *v, struct job_ids *ret,
                      struct err *e)
 {
@@ -165,7 +165,7 @@ int job_ids_run_action(struct session *s, int argc, char **argv, const char *sub
     if (c && s->json) {
         auto_json json_t *j = json_object();
         json_put(j, "jobs", json_incref(done));
-        (void)subcommand_print_json(j); /* the status tells of failures */
+        (void)subcommand_print_json(j); /* the exit status reports the jobs' failures */
     }
     return status;
 }

@@ -1,6 +1,8 @@
 /*
- * job_ids.h - verbs whose arguments are jobs: "41", "#41", "41_7" and "41_[3-9]" for
- * tasks of an array, several of them.
+ * job_ids.h - job ID arguments of subcommands.
+ *
+ * A job is written as "41" or "#41", and array tasks as "41_7" or "41_[3-9]". A subcommand may take
+ * several.
  */
 #ifndef DIVVY_CLIENT_COMMAND_JOB_IDS_H
 #define DIVVY_CLIENT_COMMAND_JOB_IDS_H
@@ -9,43 +11,46 @@
 
 struct job_id_arg {
     uint64_t id;
-    char *indices; /* of tasks, as in core/job/array.h; NULL: the job, or the whole array */
-    bool by_index; /* after job_ids_resolve: it was written as a task, as in 41_0 */
+    char *indices; /* task indices, as in core/job/array.h; NULL: the job or the whole array */
+    bool by_index; /* set by job_ids_resolve: the argument named a task, as in 41_0 */
 };
 
 struct job_ids {
     struct job_id_arg *items;
     size_t count, alloc;
-    const char *subcommand; /* job_ids_for_each's */
+    const char *subcommand; /* its name, for usage errors */
 };
 
 void job_ids_done(struct job_ids *l);
 
-/* For a verb's parser, on ARGP_KEY_ARG: appends; what is no job ends in subcommand_reject_args. */
+/*
+ * Appends an argument; call it on ARGP_KEY_ARG. Exits through subcommand_reject_args if `word` is
+ * not a job ID.
+ */
 void job_ids_parse_arg(struct job_ids *l, const char *word);
 void job_ids_add(struct job_ids *l, uint64_t id);
 
 /*
- * Asks the daemon which jobs the tasks are: afterwards no item has indices.
- * With `whole`, the number of an array becomes all its tasks. Prints what is wrong.
+ * Queries divvyd to replace task indices with job IDs; afterwards no item has indices. With
+ * `whole`, the ID of an array expands to all its tasks. Prints errors and returns an exit status.
  */
 int job_ids_resolve(const struct session *s, struct client *c, bool whole, struct job_ids *l);
 
-/* What a verb does about one job: adds to `ret` or prints JSON. Gives the exit status. */
+/* Handles one job: appends its output to `ret`, or prints JSON. Returns an exit status. */
 typedef int (*job_ids_fn)(const struct session *s, struct client *c, const struct job_id_arg *id,
                           struct text *ret);
 
 /*
- * All of a verb that only takes jobs: reads them, calls `fn` for each, prints.
- * Without any it asks "which job? divvy VERB 41". The first failure's status.
+ * Implements a subcommand whose only arguments are job IDs: parses them, calls `fn` for each and
+ * prints the output. At least one ID is required. Returns the status of the first failure.
  */
 int job_ids_for_each(struct session *s, int argc, char **argv, const char *subcommand,
                      const char *doc, job_ids_fn fn);
 
-/* The same for a verb that the daemon carries out, on arrays at once. */
+/* Like job_ids_for_each, for an action that divvyd performs. An array takes a single request. */
 int job_ids_run_action(struct session *s, int argc, char **argv, const char *subcommand,
                        const char *doc, enum job_action what);
-/* One of them. `jobs` (may be NULL) gets its number, when it was done. */
+/* Requests the action for one argument. On success, appends its ID to `jobs` (may be NULL). */
 int job_ids_send_action(const struct session *s, struct client *c, const struct job_id_arg *id,
                         enum job_action what, json_t *jobs);
 

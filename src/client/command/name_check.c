@@ -1,3 +1,4 @@
+/* Detects misspelled user and account names. */
 #include "client/command/name_check.h"
 
 #include <errno.h>
@@ -9,9 +10,12 @@
 #include "client/command/subcommand.h"
 #include "base/parse/suggest.h"
 
-#define TOLD_MAX 8 /* names in a sentence */
+#define LISTED_MAX 8 /* names listed in one message */
 
-/* Names of the tree's accounts or users, each once. Borrowed; the list is the caller's. */
+/*
+ * Returns the distinct user or account names in the tree. The caller frees the list; the names are
+ * borrowed.
+ */
 static const char **collect(const struct fairshare_report *tree, bool users, size_t *ret_count)
 {
     const char **names = mem_new((tree->count + 1) * sizeof *names);
@@ -29,10 +33,10 @@ static const char **collect(const struct fairshare_report *tree, bool users, siz
     return names;
 }
 
-static bool is_user_here(const char *name)
+static bool is_local_user(const char *name)
 {
     char *end = NULL;
-    (void)strtoul(name, &end, 10); /* a user without a name goes by his number */
+    (void)strtoul(name, &end, 10); /* a user without a name is identified by UID */
     return *end == '\0' || getpwnam(name);
 }
 
@@ -43,9 +47,9 @@ static int refuse(const char *what, const char *given, const char **names, size_
     const char *near = suggest_name(given, names, count);
     if (near)
         text_addf(&t, "; did you mean %s?", near);
-    for (size_t i = 0; !near && i < count && i < TOLD_MAX; i++)
+    for (size_t i = 0; !near && i < count && i < LISTED_MAX; i++)
         text_addf(&t, "%s%s", i ? ", " : "; there are ", names[i]);
-    if (!near && count > TOLD_MAX)
+    if (!near && count > LISTED_MAX)
         text_add(&t, " and others (divvy shares)");
     return err_set(e, -ENOENT, "there is no %s '%.64s' here%s", what, given, t.buf);
 }
@@ -53,7 +57,8 @@ static int refuse(const char *what, const char *given, const char **names, size_
 static int check(const struct fairshare_report *tree, bool users, const char *given, struct err *e)
 {
     size_t count = 0;
-    if (!given[0] || is_user_here(given)) /* an account of his own comes with his first job */
+    if (!given[0] ||
+        is_local_user(given)) /* a user's own account is created with their first job */
         return 0;
     auto_free const char **names = collect(tree, users, &count);
     for (size_t i = 0; i < count; i++)

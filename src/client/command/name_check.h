@@ -1,5 +1,5 @@
 /*
- * name_check.h - was a user or account named that there is?
+ * name_check.h - detection of misspelled user and account names.
  */
 #ifndef DIVVY_CLIENT_COMMAND_NAME_CHECK_H
 #define DIVVY_CLIENT_COMMAND_NAME_CHECK_H
@@ -7,9 +7,9 @@
 #include "core/proto/fairshare_report.h"
 
 /*
- * For a list that came out empty: a name that stands in no share tree, and
- * which no user of this machine has, is a slip. Either may be "". -ENOENT and a
- * sentence with the nearest name, or those there are.
+ * Call this when a filtered list is empty. A name that is neither in the fair-share tree nor a
+ * local user is probably a typo. Either name may be "". Returns -ENOENT with a message that
+ * suggests the closest name or lists the known ones.
  */
 int name_check_user_account(const struct fairshare_report *tree, const char *user,
                             const char *account, struct err *e);

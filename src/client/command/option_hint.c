@@ -1,3 +1,4 @@
+/* Suggests Divvy's equivalents for options of other tools. */
 #include "client/command/option_hint.h"
 
 #include <stdbool.h>
@@ -7,25 +8,25 @@
 #include "base/parse/shell_quote.h"
 #include "slurm/options/sbatch.h"
 
-#define NO_PRIORITY "shares decide the order; --qos CLASS chooses another class"
-#define TERMINAL "divvy run gives a terminal anyway"
-#define NO_CHOICE "Divvy chooses the card; --card names a kind"
+#define NO_PRIORITY "fair-share sets the order; --qos selects another QOS"
+#define TERMINAL "divvy run already allocates a terminal"
+#define NO_CHOICE "Divvy chooses the GPU; --card selects a GPU type"
 
-static const struct habit {
+static const struct foreign_option {
     const char *name;
     char letter;
-    bool value;       /* it takes one */
-    const char *ours; /* what stands before the value here; NULL: it is left out */
-    const char *why;  /* NULL: it speaks for itself */
-} habits[] = {
+    bool value;       /* takes a value */
+    const char *ours; /* Divvy's replacement, up to the value; NULL: drop the option */
+    const char *why;  /* NULL: needs no explanation */
+} foreign_options[] = {
     { "partition", 'p', true, NULL, "there are no partitions here" },
-    { "nodes", 'N', true, NULL, "this is one machine" },
-    { "exclusive", 0, false, NULL, "whole cards (--gpus) are never shared" },
+    { "nodes", 'N', true, NULL, "Divvy manages a single node" },
+    { "exclusive", 0, false, NULL, "whole GPUs (--gpus) are never shared" },
     { "priority", 0, true, NULL, NO_PRIORITY },
     { "interactive", 'i', false, NULL, TERMINAL },
     { "tty", 0, false, NULL, TERMINAL },
     { "pty", 0, false, NULL, TERMINAL },
-    { "rm", 0, false, NULL, "nothing is left behind" },
+    { "rm", 0, false, NULL, "containers are always removed" },
     { "detach", 0, false, NULL, "divvy submit returns at once" },
     { "memory", 'm', true, "--mem=", NULL },
     { "volume", 'v', true, "--container-arg=--volume=", NULL },
@@ -50,11 +51,11 @@ static const struct habit {
     { "stderr", 0, true, "--error=", NULL },
 };
 
-static const struct habit *find_habit(const char *word)
+static const struct foreign_option *find_foreign_option(const char *word)
 {
     size_t len = word[1] == '-' ? strcspn(word + 2, "=") : 0;
-    for (size_t i = 0; i < sizeof habits / sizeof *habits; i++) {
-        const struct habit *h = &habits[i];
+    for (size_t i = 0; i < sizeof foreign_options / sizeof *foreign_options; i++) {
+        const struct foreign_option *h = &foreign_options[i];
         if (len ? strlen(h->name) == len && strncmp(h->name, word + 2, len) == 0
                 : h->letter && h->letter == word[1])
             return h;
@@ -62,7 +63,7 @@ static const struct habit *find_habit(const char *word)
     return NULL;
 }
 
-/* The line with `instead` (may be NULL) in place of `used` words. */
+/* Returns the command line with `used` arguments at `at` replaced by `instead` (may be NULL). */
 static char *line_with(char *const *words, size_t at, size_t used, const char *instead)
 {
     AUTO(text) struct text t = TEXT_INIT;
@@ -75,14 +76,17 @@ static char *line_with(char *const *words, size_t at, size_t used, const char *i
     return text_take(&t);
 }
 
-/* docker's -it: a group of letters that all ask for a terminal. */
+/* Matches docker's -it: a group of short options that only request a terminal. */
 static bool asks_for_terminal(const char *word)
 {
     return word[1] != '-' && strchr(word, 'i') && !word[1 + strspn(word + 1, "it")];
 }
 
-/* *ret_used: how many words it took. What stands here instead, or NULL. Caller frees. */
-static char *translate(const struct habit *h, char *const *words, size_t *ret_used)
+/*
+ * Returns Divvy's replacement (caller frees), or NULL. *ret_used is the number of arguments
+ * consumed.
+ */
+static char *translate(const struct foreign_option *h, char *const *words, size_t *ret_used)
 {
     const char *equals = strchr(words[0], '=');
     bool glued = words[0][1] != '-' && words[0][2];
@@ -109,7 +113,7 @@ static char *renamed(const char *word, const char *near)
 char *hint_for_option(char *const *words, size_t at, const char *near)
 {
     const char *word = words[at];
-    const struct habit *h = find_habit(word);
+    const struct foreign_option *h = find_foreign_option(word);
     size_t used = 1;
     auto_free char *ours = NULL;
     const char *why = h ? h->why : NULL;
@@ -119,7 +123,7 @@ char *hint_for_option(char *const *words, size_t at, const char *near)
         ours = translate(h, words + at, &used);
     } else {
         used = sbatch_translate_option(words + at, &ours);
-        why = used && !ours ? "Divvy has nothing like it" : NULL;
+        why = used && !ours ? "Divvy has no equivalent" : NULL;
     }
     if (!used && !near)
         return NULL;

@@ -1,13 +1,13 @@
 /*
- * option_hint.h - what to type instead of an option that there is not.
+ * option_hint.h - corrections for unknown options of `divvy submit` and `divvy run`.
  *
- * For the lines of `divvy submit` and `divvy run`, into which people type what sbatch, srun and
- * docker take. The hint is the whole line, corrected:
+ * Users often type options of sbatch, srun or docker. The hint contains the whole corrected command
+ * line:
  *
- *     submit --gres=gpu:1 -p long x.sh   ->  "divvy submit --gpus=1 -p long x.sh"
- *     run -it --gpus 1 bash              ->  "divvy run --gpus 1 bash", for a terminal is given anyway
+ *   submit --gres=gpu:1 -p long x.sh   ->  "divvy submit --gpus=1 -p long x.sh"
+ *   run -it --gpus 1 bash              ->  "divvy run --gpus 1 bash" (a terminal is the default)
  *
- * Pure.
+ * No I/O.
  */
 #ifndef DIVVY_CLIENT_COMMAND_OPTION_HINT_H
 #define DIVVY_CLIENT_COMMAND_OPTION_HINT_H
@@ -15,9 +15,9 @@
 #include <stddef.h>
 
 /*
- * A sentence for the option words[at], which begins with "-"; words[0] is the verb, the last is
- * NULL. `near`: the name of the option that is spelled nearest, or NULL. NULL when nothing is
- * known. Caller frees.
+ * Returns an error message for the unknown option words[at], or NULL if there is no hint. words[0]
+ * is the subcommand, and the list ends with NULL. `near` is the option with the closest spelling,
+ * or NULL. Caller frees.
  */
 char *hint_for_option(char *const *words, size_t at, const char *near);
 

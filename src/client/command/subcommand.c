@@ -1,3 +1,4 @@
+/* Option parsing, error reporting and output shared by all subcommands. */
 #include "client/command/subcommand.h"
 
 #include <errno.h>
@@ -13,7 +14,7 @@
 
 const char *subcommand_message_prefix = "divvy";
 
-/* Long sentences are broken to the width of a terminal, and go on below their first word. */
+/* Wraps long messages to the terminal width, with a hanging indent. */
 static void print_error(const char *words)
 {
     AUTO(text) struct text out = TEXT_INIT;
@@ -26,8 +27,9 @@ static void print_error(const char *words)
     table_cell(&t, subcommand_message_prefix);
     table_cell(&t, words);
     table_draw(&t, &s, &out);
-    out.buf[strlen(subcommand_message_prefix)] = ':'; /* the first column of the gap */
-    (void)fputs(out.buf, stderr);                     /* nowhere else to say it */
+    /* overwrites the first space after the prefix */
+    out.buf[strlen(subcommand_message_prefix)] = ':';
+    (void)fputs(out.buf, stderr); /* a failure cannot be reported */
 }
 
 static int failure_status(int code)
@@ -106,16 +108,16 @@ int subcommand_print_json(json_t *j)
 #define KEY_USAGE 0x1003
 
 static const struct argp_option common_options[] = {
-    { NULL, 0, NULL, 0, "Everywhere:", 90 },
-    { "root", KEY_ROOT, "DIR", 0, "the folder of a private Divvy (also: DIVVY_ROOT)", 90 },
+    { NULL, 0, NULL, 0, "Common options:", 90 },
+    { "root", KEY_ROOT, "DIR", 0, "use the private instance in DIR (or set DIVVY_ROOT)", 90 },
     { "json", KEY_JSON, NULL, 0, "print JSON, with more details", 90 },
-    { "help", 'h', NULL, 0, "this text", 90 },
+    { "help", 'h', NULL, 0, "show this help", 90 },
     { NULL, '?', NULL, OPTION_ALIAS | OPTION_HIDDEN, NULL, 90 },
-    { "usage", KEY_USAGE, NULL, 0, "only the options, in short", 90 },
+    { "usage", KEY_USAGE, NULL, 0, "show a short usage summary", 90 },
     { 0 },
 };
 
-/* One parse: the verb's own parser and what it shares with all. */
+/* The state of one argp_parse call: the subcommand's parser and the common options. */
 struct parse {
     struct session *session;
     const struct argp *argp;
@@ -124,11 +126,12 @@ struct parse {
     argp_parser_t parser;
 };
 
-static const struct parse *current; /* for subcommand_reject_args, which has argp's state alone */
+static const struct parse *current; /* for subcommand_reject_args, which takes no context */
 
 static void help(const struct parse *p, unsigned flags)
 {
-    (void)setenv("ARGP_HELP_FMT", "no-dup-args-note", 0); /* a sentence that helps nobody */
+    /* suppresses argp's note on mandatory arguments */
+    (void)setenv("ARGP_HELP_FMT", "no-dup-args-note", 0);
     argp_help(p->argp, stdout, flags, (char *)p->name);
     exit(fflush(stdout) == 0 ? STATUS_OK : STATUS_REFUSED);
 }
@@ -159,7 +162,7 @@ static const struct argp common_argp = {
     common_options, parse_common, NULL, NULL, NULL, NULL, NULL
 };
 
-/* The option that a word begins with, in the verb's table or the common one. */
+/* Returns the option in `table` that `word` names, or NULL. */
 static const struct argp_option *find_option(const struct argp_option *table, const char *word)
 {
     size_t len = strcspn(word + 2, "=");
@@ -170,7 +173,7 @@ static const struct argp_option *find_option(const struct argp_option *table, co
     return NULL;
 }
 
-/* What was meant; NULL: nothing is near. Letters only of sbatch. */
+/* Returns the closest long option, or NULL. Short options are only matched against sbatch's. */
 static const char *nearest_option(const struct argp_option *own, const char *word)
 {
     const char *names[96];
@@ -198,7 +201,7 @@ static const struct argp_option *find_any(const struct parse *p, const char *wor
     return o ? o : find_option(common_options, word);
 }
 
-/* Is there a letter in this group ("-it") that is no option? */
+/* Returns true if a group of short options ("-it") contains an unknown one. */
 static bool has_unknown_letter(const struct parse *p, const char *word)
 {
     if (word[0] != '-' || word[1] == '-')
@@ -206,12 +209,15 @@ static bool has_unknown_letter(const struct parse *p, const char *word)
     for (const char *c = word + 1; *c; c++) {
         const struct argp_option *o = find_any(p, (char[]){ '-', *c, '\0' });
         if (!o || o->arg)
-            return !o; /* the rest is its value */
+            return !o; /* the rest is the option's value */
     }
     return false;
 }
 
-/* Within a group of letters argp's `next` is still that word; after other words it is beyond. */
+/*
+ * Returns the index of the rejected argument. argp's `next` is already past it, except inside a
+ * group of short options.
+ */
 static int stopped_at(const struct parse *p, const struct argp_state *state)
 {
     int next = state->next;
@@ -221,7 +227,7 @@ static int stopped_at(const struct parse *p, const struct argp_state *state)
     return within && !before ? next : next - 1;
 }
 
-/* What was wrong with the word at which argp stopped, words[at]. */
+/* Reports why argp rejected words[at], and returns the exit status. */
 static int explain(const struct parse *p, char *const *words, int at)
 {
     const struct session *s = p->session;
@@ -235,7 +241,7 @@ static int explain(const struct parse *p, char *const *words, int at)
                                       o->arg ? "needs a value" : "takes no value");
     if (strcmp(word, "--host") == 0 || text_starts(word, "--host="))
         return subcommand_usage_error(
-            s, "--host stands before the verb, as in 'divvy --host gpu01 gpus'");
+            s, "--host must precede the subcommand, as in 'divvy --host gpu01 gpus'");
     const char *near = nearest_option(p->argp->options, word);
     bool submits = strcmp(s->subcommand, "submit") == 0 || strcmp(s->subcommand, "run") == 0;
     auto_free char *hint = submits ? hint_for_option(words, (size_t)at, near) : NULL;
@@ -248,7 +254,7 @@ static int explain(const struct parse *p, char *const *words, int at)
                                   p->name);
 }
 
-/* argp hands one input to one parser; the verb's own gets the verb's. */
+/* Calls the subcommand's parser with its own input in state->input. */
 static error_t parse_subcommand(int key, char *arg, struct argp_state *state)
 {
     struct parse *p = state->input;
@@ -278,7 +284,7 @@ void subcommand_parse(struct session *s, const struct subcommand_syntax *words, 
     unsigned flags = words->flags | ARGP_NO_ERRS | ARGP_NO_HELP;
     int at = 0;
     current = &p;
-    /* Its own messages and help would be in another tone, and know no nearest option. */
+    /* Replace argp's errors and help: they differ in style and cannot suggest an option. */
     error_t r = argp_parse(&argp, argc, argv, flags, &at, &p);
     if (r == 0 && at > 0 && at < argc)
         exit(explain(&p, argv, at));
@@ -298,10 +304,10 @@ void subcommand_reject_args(const char *fmt, ...)
 
 void subcommand_parse_name(char *ret, size_t size, const char *name)
 {
-    if (!*name) /* would stand for everybody's */
+    if (!*name) /* an empty name would match everything */
         subcommand_reject_args("the name is empty");
     if (strlen(name) >= size)
-        subcommand_reject_args("'%.32s…' is too long for a name; at most %zu bytes work", name,
+        subcommand_reject_args("the name '%.32s…' is too long; the maximum is %zu bytes", name,
                                size - 1);
     memcpy(ret, name, strlen(name) + 1);
 }

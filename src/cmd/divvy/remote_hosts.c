@@ -1,3 +1,4 @@
+/* Runs a subcommand on several servers in parallel, over ssh. */
 #include "cmd/divvy/remote_hosts.h"
 
 #include <errno.h>
@@ -10,17 +11,17 @@
 #include "base/file.h"
 #include "base/subprocess.h"
 
-#define ANSWER_US CLOCK_MINUTE /* ssh gives up earlier on a server that is not there */
-#define LOOK_MS 20             /* between looks whether a process that said all has ended */
-#define COMPLAINT_MAX 4096u
+#define TIMEOUT_US CLOCK_MINUTE /* ssh times out sooner on an unreachable server */
+#define EXIT_POLL_MS 20         /* between exit checks, once a process has closed its stdout */
+#define STDERR_MAX 4096u
 #define PLAIN "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789+,-./:@_="
 
 struct host {
     char *name;
-    pid_t pid; /* of its ssh; 0: ended, or never began */
+    pid_t pid; /* of its ssh; 0: exited or never started */
     int out, err;
-    struct text said, complained;
-    int status; /* as the verb has it; 255: ssh's own failure */
+    struct text output, errors;
+    int status; /* exit status of the remote divvy; 255: ssh failed */
     struct err failure;
 };
 
@@ -34,8 +35,8 @@ int hosts_quote_arg(struct text *t, const char *word, struct err *e)
 {
     if (!text_is_printable(word) || strpbrk(word, "'\\!"))
         return err_set(e, -EINVAL,
-                       "'%.64s' has a character that does not pass through every server's shell; "
-                       "log in there to ask with it",
+                       "'%.64s' has a character that is not safe in every remote shell; log in to "
+                       "the server to use it",
                        word);
     bool plain = word[0] && word[0] != '=' && !word[strspn(word, PLAIN)];
     text_addf(t, plain ? "%s" : "'%s'", word);
@@ -46,8 +47,8 @@ static void hosts_done(struct hosts *h)
 {
     for (size_t i = 0; i < h->count; i++) {
         free(h->list[i].name);
-        text_done(&h->list[i].said);
-        text_done(&h->list[i].complained);
+        text_done(&h->list[i].output);
+        text_done(&h->list[i].errors);
     }
     free(h->list);
 }
@@ -65,16 +66,14 @@ static int add_host(struct hosts *h, const char *name, struct err *e)
     if (!name[0] || name[0] == '-' || name[strspn(name, PLAIN "%[]")])
         return err_set(
             e, -EINVAL,
-            "--host: '%.64s' is not a server; write names as ssh takes them, with commas "
-            "between them",
-            name);
+            "--host: '%.64s' is not a server name; give ssh host names, separated by commas", name);
     if (has(h, name))
         return 0;
     if (h->count == HOSTS_MAX)
         return err_set(e, -EINVAL, "--host: at most %u servers at once", HOSTS_MAX);
     ARRAY_ROOM(h->list, h->alloc, h->count + 1);
     h->list[h->count++] = (struct host){
-        .name = text_dup(name), .out = -1, .err = -1, .said = TEXT_INIT, .complained = TEXT_INIT
+        .name = text_dup(name), .out = -1, .err = -1, .output = TEXT_INIT, .errors = TEXT_INIT
     };
     return 0;
 }
@@ -93,7 +92,7 @@ static int read_names(struct hosts *h, const char *names, struct err *e)
     return r;
 }
 
-/* What the other server's shell gets. --json stands in front once, wherever it was. */
+/* Builds the remote shell command. If `json` is set, --json precedes the subcommand. */
 static int add_command(const struct session *s, int argc, char **argv, bool json, struct text *t,
                        struct err *e)
 {
@@ -115,7 +114,7 @@ static int start(struct host *h, char *ssh, char *command, struct err *e)
 {
     int out[2], err[2];
     char *argv[] = { ssh,
-                     (char *)"-oBatchMode=yes", /* all at once: nobody could tell whose question */
+                     (char *)"-oBatchMode=yes", /* parallel prompts would be ambiguous */
                      (char *)"-oConnectTimeout=10",
                      (char *)"-oServerAliveInterval=10",
                      (char *)"-T",
@@ -124,16 +123,16 @@ static int start(struct host *h, char *ssh, char *command, struct err *e)
                      command,
                      NULL };
     if (pipe2(out, O_CLOEXEC | O_NONBLOCK) < 0)
-        return err_sys(e, "cannot make a pipe");
+        return err_sys(e, "cannot create a pipe");
     auto_close int out_read = out[0];
     auto_close int out_write = out[1];
     if (pipe2(err, O_CLOEXEC | O_NONBLOCK) < 0)
-        return err_sys(e, "cannot make a pipe");
+        return err_sys(e, "cannot create a pipe");
     auto_close int err_read = err[0];
     auto_close int err_write = err[1];
-    /* Only our ends may be asked without waiting: ssh is to wait for us. */
+    /* Only the read ends are non-blocking: ssh must block when a pipe is full. */
     if (fcntl(out_write, F_SETFL, 0) < 0 || fcntl(err_write, F_SETFL, 0) < 0)
-        return err_sys(e, "cannot use a pipe");
+        return err_sys(e, "cannot configure a pipe");
     int r = subprocess_spawn(argv, NULL, (int[]){ -1, out_write, err_write }, 3, &h->pid, e);
     if (r < 0)
         return r;
@@ -142,8 +141,8 @@ static int start(struct host *h, char *ssh, char *command, struct err *e)
     return 0;
 }
 
-/* Reads what is there. False when there is no more to come. */
-static bool take(int *fd, struct text *t, size_t max)
+/* Reads the available data. Returns false at end of file or on an error. */
+static bool read_available(int *fd, struct text *t, size_t max)
 {
     char buf[65536];
     ssize_t n;
@@ -152,68 +151,68 @@ static bool take(int *fd, struct text *t, size_t max)
             continue;
         if (n < 0)
             return errno == EAGAIN;
-        if (t->len + (size_t)n <= max) /* of more, the beginning tells enough */
+        if (t->len + (size_t)n <= max) /* excess output is dropped */
             text_addn(t, buf, (size_t)n);
     }
     return false;
 }
 
-static void hang_up(int *fd)
+static void close_pipe(int *fd)
 {
     if (*fd >= 0)
-        (void)close(*fd); /* read to its end, or not wanted */
+        (void)close(*fd); /* read-only, so no data is lost */
     *fd = -1;
 }
 
-/* Its process has ended, and with it what it could say. */
+/* Collects the exit status and the remaining output of an ssh that has exited. */
 static void finish(struct host *h, int wait_status)
 {
     h->pid = 0;
     h->status = WIFEXITED(wait_status) ? WEXITSTATUS(wait_status) : 255;
-    (void)take(&h->out, &h->said, CLIENT_RESPONSE_MAX); /* nothing comes after this */
-    (void)take(&h->err, &h->complained, COMPLAINT_MAX);
-    hang_up(&h->out);
-    hang_up(&h->err);
+    (void)read_available(&h->out, &h->output, CLIENT_RESPONSE_MAX); /* final read */
+    (void)read_available(&h->err, &h->errors, STDERR_MAX);
+    close_pipe(&h->out);
+    close_pipe(&h->err);
 }
 
-static void give_up(struct host *h)
+static void time_out(struct host *h)
 {
-    (void)kill(h->pid, SIGKILL); /* it is ours, and not reaped yet */
+    (void)kill(h->pid, SIGKILL); /* an unreaped child, so the PID is valid */
     (void)waitpid(h->pid, NULL, 0);
     finish(h, 255 << 8);
     h->status = STATUS_NO_DAEMON;
     (void)err_set(&h->failure, -EHOSTDOWN, "no answer within a minute");
 }
 
-/* Standard error may stay open: a connection that ssh keeps for later calls has it. */
-static void look(struct host *h, int64_t until_us)
+/* Does not wait for stderr to close: a persistent ssh master connection may hold it open. */
+static void poll_host(struct host *h, int64_t until_us)
 {
     int status = 0;
-    if (h->out >= 0 && !take(&h->out, &h->said, CLIENT_RESPONSE_MAX))
-        hang_up(&h->out);
-    if (h->err >= 0 && !take(&h->err, &h->complained, COMPLAINT_MAX))
-        hang_up(&h->err);
+    if (h->out >= 0 && !read_available(&h->out, &h->output, CLIENT_RESPONSE_MAX))
+        close_pipe(&h->out);
+    if (h->err >= 0 && !read_available(&h->err, &h->errors, STDERR_MAX))
+        close_pipe(&h->err);
     if (waitpid(h->pid, &status, WNOHANG) == h->pid)
         finish(h, status);
     else if (clock_now().boot_us >= until_us)
-        give_up(h);
+        time_out(h);
 }
 
 static void wait_all(struct hosts *h)
 {
-    int64_t until_us = clock_now().boot_us + ANSWER_US;
+    int64_t until_us = clock_now().boot_us + TIMEOUT_US;
     for (;;) {
         struct pollfd fds[2 * HOSTS_MAX];
         nfds_t n = 0;
-        bool mute = false;
+        bool output_closed = false;
         size_t running = 0;
         for (size_t i = 0; i < h->count; i++) {
             struct host *o = &h->list[i];
             if (!o->pid)
                 continue;
-            look(o, until_us);
+            poll_host(o, until_us);
             running += o->pid != 0;
-            mute = mute || (o->pid && o->out < 0);
+            output_closed = output_closed || (o->pid && o->out < 0);
             if (o->pid && o->out >= 0)
                 fds[n++] = (struct pollfd){ .fd = o->out, .events = POLLIN };
             if (o->pid && o->err >= 0)
@@ -221,34 +220,35 @@ static void wait_all(struct hosts *h)
         }
         if (!running)
             return;
-        (void)poll(fds, n, mute ? LOOK_MS : 500); /* all are looked at, whoever it was */
+        (void)poll(fds, n,
+                   output_closed ? EXIT_POLL_MS : 500); /* the next iteration checks every host */
     }
 }
 
-/* The last line that it wrote: ssh's own reason, or that of the other divvy. */
-static void last_line(struct text *complained, char *ret, size_t size)
+/* Returns the last line of stderr: the error of ssh or of the remote divvy. */
+static void last_line(struct text *errors, char *ret, size_t size)
 {
-    size_t len = complained->len;
-    while (len && strchr("\r\n", complained->buf[len - 1]))
+    size_t len = errors->len;
+    while (len && strchr("\r\n", errors->buf[len - 1]))
         len--;
     size_t from = len;
-    while (from && complained->buf[from - 1] != '\n')
+    while (from && errors->buf[from - 1] != '\n')
         from--;
-    auto_free char *line = text_fmt("%.*s", (int)(len - from), complained->buf + from);
+    auto_free char *line = text_fmt("%.*s", (int)(len - from), errors->buf + from);
     text_fit(ret, size, text_starts(line, "divvy: ") ? line + strlen("divvy: ") : line);
 }
 
-static void judge(struct host *h)
+static void record_failure(struct host *h)
 {
     char reason[512];
     if (!h->status || h->failure.code)
         return;
-    last_line(&h->complained, reason, sizeof reason);
-    bool reached = h->status != 255; /* ssh's own word for what is its failure */
+    last_line(&h->errors, reason, sizeof reason);
+    bool reached = h->status != 255; /* ssh exits with 255 on its own errors */
     (void)err_set(&h->failure, reached ? -EREMOTEIO : -EHOSTDOWN, "%s",
                   reason[0] ? reason
-                  : reached ? "divvy failed there"
-                            : "ssh does not reach it");
+                  : reached ? "divvy failed on that server"
+                            : "ssh cannot connect");
     h->status = reached ? h->status : STATUS_NO_DAEMON;
 }
 
@@ -268,7 +268,7 @@ static int print_json(struct hosts *h)
         struct host *o = &h->list[i];
         json_t *one = NULL;
         if (!o->failure.code &&
-            json_parse(o->said.buf, o->said.len, "its answer", &one, &o->failure) < 0)
+            json_parse(o->output.buf, o->output.len, "its answer", &one, &o->failure) < 0)
             o->status = STATUS_REFUSED;
         json_put(all, o->name, one ? one : failure_json(&o->failure));
     }
@@ -277,7 +277,7 @@ static int print_json(struct hosts *h)
 
 static void note_lines(const struct host *h)
 {
-    for (const char *line = h->complained.buf; *line;) {
+    for (const char *line = h->errors.buf; *line;) {
         size_t len = strcspn(line, "\r\n");
         const char *from = text_starts(line, "divvy: ") ? line + strlen("divvy: ") : line;
         if (len)
@@ -286,7 +286,7 @@ static void note_lines(const struct host *h)
     }
 }
 
-static int print_parts(const struct session *s, const struct hosts *h)
+static int print_outputs(const struct session *s, const struct hosts *h)
 {
     int status = STATUS_OK;
     bool any = false;
@@ -300,7 +300,7 @@ static int print_parts(const struct session *s, const struct hosts *h)
         text_add(&t, any ? "\n" : "");
         screen_add(&s->screen, &t, COLOUR_BOLD, o->name);
         text_add(&t, "\n");
-        text_addn(&t, o->said.buf, o->said.len);
+        text_addn(&t, o->output.buf, o->output.len);
         status = subcommand_print(&t);
         note_lines(o);
         any = true;
@@ -313,7 +313,7 @@ static bool only_reads(const char *subcommand)
     return strcmp(subcommand, "gpus") == 0 || strcmp(subcommand, "queue") == 0;
 }
 
-/* Wherever it stands, and as short as it may be written. */
+/* Finds --json at any position, including its abbreviations. */
 static bool asks_for_json(int argc, char **argv)
 {
     for (int i = 1; i < argc; i++)
@@ -336,14 +336,14 @@ int hosts_run(const struct session *s, int argc, char **argv)
         return subcommand_usage_error(s, "%s", e.text);
     auto_free char *ssh = file_find_program(path ? path : "/usr/bin:/bin", "ssh");
     if (!ssh)
-        return subcommand_usage_error(s, "--host needs ssh, and it is not installed here");
+        return subcommand_usage_error(s, "--host needs ssh, which is not installed");
     for (size_t i = 0; i < h.count; i++)
         if (start(&h.list[i], ssh, command.buf, &h.list[i].failure) < 0)
             h.list[i].status = STATUS_REFUSED;
     wait_all(&h);
     for (size_t i = 0; i < h.count; i++)
-        judge(&h.list[i]);
-    int status = h.json ? print_json(&h) : print_parts(s, &h);
+        record_failure(&h.list[i]);
+    int status = h.json ? print_json(&h) : print_outputs(s, &h);
     for (size_t i = 0; status == STATUS_OK && i < h.count; i++)
         status = h.list[i].status;
     return status;

@@ -1,9 +1,9 @@
 /*
- * remote_hosts.h - the same question to several servers: divvy --host gpu01,gpu02 gpus.
+ * remote_hosts.h - queries to several servers: divvy --host gpu01,gpu02 gpus.
  *
- * Each is asked by ssh, as the user who calls and with his keys, and runs its own
- * `divvy`. All are asked at once; what they say is printed in the order in which they
- * were named. One that does not answer costs a line, and the others nothing.
+ * Each server runs its own `divvy` over ssh, with the calling user's identity and keys. The servers
+ * are queried in parallel, and their output is printed in command-line order. An unreachable server
+ * produces one error line and does not affect the others.
  */
 #ifndef DIVVY_CMD_DIVVY_REMOTE_HOSTS_H
 #define DIVVY_CMD_DIVVY_REMOTE_HOSTS_H
@@ -13,14 +13,14 @@
 #define HOSTS_MAX 64u
 
 /*
- * Asks s->hosts; argv[0] is the verb, which must be one that only reads. With --json prints one
- * object by host. STATUS_OK, or the status of the first that failed.
+ * Runs the subcommand argv[0], which must be read-only, on s->hosts. With --json, prints one object
+ * keyed by host. Returns STATUS_OK, or the status of the first host that failed.
  */
 int hosts_run(const struct session *s, int argc, char **argv);
 
 /*
- * Appends `word` so that whatever shell the other server has takes it as it is. -EINVAL for what
- * shells read in different ways: a quote, a backslash, an exclamation mark, a control character.
+ * Appends `word`, quoted for any remote shell. -EINVAL for characters that shells treat
+ * differently: a single quote, a backslash, an exclamation mark or a control character.
  */
 int hosts_quote_arg(struct text *t, const char *word, struct err *e);
 

@@ -1,3 +1,4 @@
+/* The table of subcommands, and suggestions for unknown ones. */
 #include "client/command/subcommand.h"
 
 #include <string.h>
@@ -6,49 +7,71 @@
 #include "base/parse/suggest.h"
 
 const struct subcommand subcommands[] = {
-    { "submit", subcommand_submit, "put a command or a script into the queue" },
-    { "run", subcommand_run, "run a command on a GPU in this terminal" },
-    { "queue", subcommand_queue, "running and waiting jobs, and why they wait" },
-    { "show", subcommand_show, "all about one job" },
-    { "attach", subcommand_attach, "open a shell or run a command inside a running job" },
-    { "logs", subcommand_logs, "the output of a job" },
-    { "why", subcommand_why, "why a job waits, and what would start it sooner" },
-    { "usage", subcommand_usage, "GPU time by user or account, and how much of it was idle" },
-    { "history", subcommand_history, "jobs of the past, as a table or CSV" },
-    { "shares", subcommand_shares,
-      "shares of accounts and users, what they used, and who goes first" },
-    { "wait", subcommand_wait, "wait for jobs to end, and exit with their status" },
-    { "cancel", subcommand_cancel, "stop jobs, or remove them from the queue" },
-    { "replay", subcommand_replay, "try another policy or other cards on past jobs" },
-    { "hold", subcommand_hold, "keep waiting jobs from starting" },
-    { "release", subcommand_release, "let held jobs start" },
-    { "requeue", subcommand_requeue, "stop running jobs and put them back into the queue" },
-    { "change", subcommand_change, "change waiting jobs, or how long running ones may take" },
-    { "signal", subcommand_signal, "send running jobs a signal" },
-    { "gpus", subcommand_gpus, "the cards, their slices, and who has them" },
-    { "profiles", subcommand_profiles, "how a card can be cut" },
-    { "layout", subcommand_layout,
-      "give the cards a layout from a file: check, plan, apply, export" },
-    { "mig-parted", subcommand_mig_parted, "the same commands as nvidia-mig-parted" },
-    { "health", subcommand_health,
-      "how cards and slices are, and why; put one back, or take it out" },
-    { "maintenance", subcommand_maintenance,
-      "give cards to the administrator, and take them back" },
-    { "lease", subcommand_lease, "give a card or a slice to somebody outside the queue" },
-    { "slice", subcommand_slice, "make or destroy one slice, and touch nothing else" },
-    { "cdi", subcommand_cdi, "cards and slices for container runtimes (CDI)" },
-    { "pool", subcommand_pool, "who may give out a card: queue, slurm, kubernetes or off" },
-    { "mode", subcommand_mode, "what a card may become: whole, slices, auto or shared" },
-    { "status", subcommand_status, "the daemon, the driver and the queue in a few lines" },
-    { "doctor", subcommand_doctor, "what is wrong with the GPUs here, why, and the next command" },
-    { "slurm", subcommand_slurm, "what is wrong with Slurm's files on this node" },
-    { "kubernetes", subcommand_kubernetes, "what keeps pods of this node from its cards" },
-    { "verify", subcommand_verify, "prove that jobs get exactly their GPU, and nobody else's" },
-    { "setup", subcommand_setup, "make this machine ready: group, folders, units, divvy.yaml" },
-    { "reload", subcommand_reload, "apply a changed divvy.yaml; jobs keep running" },
-    { "version", subcommand_version, "the version of this command" },
-    { "help", subcommand_help, "this list, or the options of a verb" },
-    { NULL, NULL, NULL },
+    { "gpus", subcommand_gpus, SUBCOMMANDS_BASIC, "show GPUs, slices and their holders" },
+    { "submit", subcommand_submit, SUBCOMMANDS_BASIC,
+      "submit a command or a script as a batch job" },
+    { "run", subcommand_run, SUBCOMMANDS_BASIC, "run a command on a GPU in this terminal" },
+    { "queue", subcommand_queue, SUBCOMMANDS_BASIC, "list running and waiting jobs" },
+    { "logs", subcommand_logs, SUBCOMMANDS_BASIC, "print the output of a job" },
+    { "cancel", subcommand_cancel, SUBCOMMANDS_BASIC, "cancel running or waiting jobs" },
+
+    { "show", subcommand_show, SUBCOMMANDS_JOBS, "show the details of a job" },
+    { "why", subcommand_why, SUBCOMMANDS_JOBS,
+      "explain why a job is waiting, and what would start it sooner" },
+    { "wait", subcommand_wait, SUBCOMMANDS_JOBS,
+      "wait for jobs to end, and exit with their status" },
+    { "attach", subcommand_attach, SUBCOMMANDS_JOBS,
+      "run a shell or a command inside a running job" },
+    { "change", subcommand_change, SUBCOMMANDS_JOBS,
+      "modify waiting jobs, or the time limit of running jobs" },
+    { "hold", subcommand_hold, SUBCOMMANDS_JOBS, "prevent waiting jobs from starting" },
+    { "release", subcommand_release, SUBCOMMANDS_JOBS, "release held jobs" },
+    { "requeue", subcommand_requeue, SUBCOMMANDS_JOBS,
+      "stop running jobs and return them to the queue" },
+    { "signal", subcommand_signal, SUBCOMMANDS_JOBS, "send a signal to running jobs" },
+
+    { "history", subcommand_history, SUBCOMMANDS_REPORTS, "list finished jobs, as a table or CSV" },
+    { "usage", subcommand_usage, SUBCOMMANDS_REPORTS,
+      "report allocated and idle GPU time by user or account" },
+    { "shares", subcommand_shares, SUBCOMMANDS_REPORTS, "show the fair-share tree" },
+    { "replay", subcommand_replay, SUBCOMMANDS_REPORTS,
+      "simulate other policies or GPUs on past jobs" },
+
+    { "pool", subcommand_pool, SUBCOMMANDS_GPUS,
+      "assign GPUs to a scheduler: queue, slurm, kubernetes or off" },
+    { "mode", subcommand_mode, SUBCOMMANDS_GPUS,
+      "set how GPUs may be divided: whole, slices, auto or shared" },
+    { "profiles", subcommand_profiles, SUBCOMMANDS_GPUS, "list the MIG profiles of a GPU" },
+    { "layout", subcommand_layout, SUBCOMMANDS_GPUS,
+      "check, plan, apply or export a MIG layout file" },
+    { "slice", subcommand_slice, SUBCOMMANDS_GPUS, "create or destroy one slice" },
+    { "lease", subcommand_lease, SUBCOMMANDS_GPUS, "allocate a GPU or slice outside the queue" },
+    { "health", subcommand_health, SUBCOMMANDS_GPUS,
+      "show or override the health of GPUs and slices" },
+    { "maintenance", subcommand_maintenance, SUBCOMMANDS_GPUS,
+      "drain GPUs for maintenance, and return them to service" },
+
+    { "setup", subcommand_setup, SUBCOMMANDS_ADMIN,
+      "create the group, directories, units and divvy.yaml" },
+    { "status", subcommand_status, SUBCOMMANDS_ADMIN,
+      "summarize the state of the daemon, the driver and the queue" },
+    { "reload", subcommand_reload, SUBCOMMANDS_ADMIN, "reload divvy.yaml; jobs keep running" },
+    { "doctor", subcommand_doctor, SUBCOMMANDS_ADMIN, "diagnose GPU and driver problems" },
+    { "verify", subcommand_verify, SUBCOMMANDS_ADMIN, "test GPU allocation and isolation" },
+
+    { "slurm", subcommand_slurm, SUBCOMMANDS_INTEGRATION,
+      "check the Slurm configuration of this node" },
+    { "kubernetes", subcommand_kubernetes, SUBCOMMANDS_INTEGRATION,
+      "diagnose GPU problems on a Kubernetes node" },
+    { "cdi", subcommand_cdi, SUBCOMMANDS_INTEGRATION,
+      "generate a CDI specification for container runtimes" },
+    { "mig-parted", subcommand_mig_parted, SUBCOMMANDS_INTEGRATION,
+      "run nvidia-mig-parted commands" },
+
+    { "help", subcommand_help, SUBCOMMANDS_HELP, "show this list, or the options of a subcommand" },
+    { "version", subcommand_version, SUBCOMMANDS_HELP, "print the version" },
+
+    { .name = NULL },
 };
 
 subcommand_fn subcommand_find(const char *name)
@@ -59,10 +82,10 @@ subcommand_fn subcommand_find(const char *name)
     return NULL;
 }
 
-/* Words that users of other systems and of the shell bring along. */
+/* Command names that users know from other systems or from the shell. */
 static const struct {
     const char *word, *subcommand;
-} habits[] = {
+} synonyms[] = {
     /* Slurm */
     { "sbatch", "submit" },
     { "srun", "run" },
@@ -105,7 +128,7 @@ static const struct {
     { "nvidia-smi", "gpus" },
     { "nodes", "gpus" },
     { "node", "gpus" },
-    /* what comes to mind */
+    /* common guesses */
     { "add", "submit" },
     { "start", "submit" },
     { "alloc", "run" },
@@ -119,7 +142,7 @@ static const struct {
     { "abort", "cancel" },
     { "drop", "cancel" },
     { "end", "cancel" },
-    { "dequeue", "cancel" }, /* all but requeue, which would start it again */
+    { "dequeue", "cancel" }, /* closest in spelling to requeue, which would restart the job */
     { "enqueue", "submit" },
     { "push", "submit" },
     { "batch", "submit" },
@@ -148,10 +171,9 @@ static const struct {
     { "cost", "usage" },
 };
 
-#define CHANGE                                                                                     \
-    "to change a job that waits: divvy change ID --time 4h; divvy change --help lists what else"
+#define CHANGE "to modify a waiting job: divvy change ID --time 4h; see 'divvy change --help'"
 
-/* What no verb does alone. */
+/* Guesses that need an explanation instead of a subcommand name. */
 static const struct {
     const char *word, *advice;
 } advices[] = {
@@ -160,15 +182,14 @@ static const struct {
     { "alter", CHANGE },
     { "edit", CHANGE },
     { "set", CHANGE },
-    { "scontrol", "divvy show ID has the details of a job, and divvy gpus those of the cards" },
+    { "scontrol", "divvy show ID shows a job, and divvy gpus shows the GPUs" },
     { "nice", "to start a job after your others: divvy submit --nice 10 -- COMMAND" },
-    { "priority", "shares decide the order; --qos CLASS of divvy submit chooses another class" },
-    { "reserve",
-      "to start a job later: divvy submit --begin 22:00 -- COMMAND; operators keep cards "
-      "free with divvy maintenance plan" },
+    { "priority", "fair-share sets the order; divvy submit --qos selects another QOS" },
+    { "reserve", "to start a job later: divvy submit --begin 22:00 -- COMMAND; operators reserve "
+                 "GPUs with divvy maintenance plan" },
     { "watch", "to keep watching: watch divvy queue" },
-    { "drain", "operators take cards out with divvy maintenance begin" },
-    { "cordon", "operators take cards out with divvy maintenance begin" },
+    { "drain", "operators drain GPUs with divvy maintenance begin" },
+    { "cordon", "operators drain GPUs with divvy maintenance begin" },
 };
 
 const char *subcommand_advice(const char *name)
@@ -179,8 +200,8 @@ const char *subcommand_advice(const char *name)
     return NULL;
 }
 
-/* A guess leads to these only from a word that is all but theirs: they end or change something. */
-static bool does_harm(const char *subcommand)
+/* These subcommands stop or change something, so they are suggested only for an obvious typo. */
+static bool is_destructive(const char *subcommand)
 {
     static const char *const names[] = { "cancel",      "release", "requeue", "hold",
                                          "maintenance", "lease",   "slice",   "layout",
@@ -198,11 +219,11 @@ const char *subcommand_suggest(const char *name, bool of_job)
     size_t n = 0;
     if (of_job && strcmp(name, "info") == 0)
         return "show";
-    for (size_t i = 0; i < sizeof habits / sizeof *habits; i++)
-        if (strcmp(habits[i].word, name) == 0)
-            return habits[i].subcommand;
+    for (size_t i = 0; i < sizeof synonyms / sizeof *synonyms; i++)
+        if (strcmp(synonyms[i].word, name) == 0)
+            return synonyms[i].subcommand;
     for (const struct subcommand *v = subcommands; v->name; v++)
-        if (!does_harm(v->name) || suggest_is_typo(name, v->name))
+        if (!is_destructive(v->name) || suggest_is_typo(name, v->name))
             names[n++] = v->name;
     return suggest_name(name, names, n);
 }

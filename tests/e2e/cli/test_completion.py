@@ -17,7 +17,7 @@ def tab(divvy):
 
 def test_verbs_options_and_jobs(divvy, tab):
     assert tab("can") == ["cancel"] and {"submit", "change", "--host"} < set(tab(""))
-    assert tab("submit", "--gpu-c") == ["--gpu-compute"]
+    assert tab("slu") == ["slurm"] and tab("submit", "--gpu-c") == ["--gpu-compute"]
     assert tab("--root", "/tmp", "lay") == ["layout"]
     jobs = [str(divvy.submit("--hold", "--", "true")) for _ in range(2)]
     assert tab("change", "") == tab("show", "") == jobs
