@@ -1,3 +1,4 @@
+/* Formats the findings of `divvy doctor` and related checks. */
 #include "client/render/doctor_view.h"
 
 #include <string.h>
@@ -8,7 +9,7 @@
 #define WIDTH 80u
 #define WIDTH_MAX 100u /* longer lines are hard to read */
 
-/* Broken at blanks; `at` columns of the first line are taken, the next ones begin with `indent`. */
+/* Wraps at spaces. The first line starts at column `at`, the others at `indent`. */
 static void add_wrapped(struct text *t, const char *words, size_t width, size_t at, size_t indent)
 {
     for (bool first = true; *words; first = false) {
@@ -62,7 +63,7 @@ void doctor_draw(const struct findings *f, char *const *unseen, const struct scr
     if (!f->count)
         text_add(ret, "nothing found\n");
     if (unseen && unseen[0])
-        text_add(ret, "\nnot looked at:\n");
+        text_add(ret, "\nnot checked:\n");
     for (size_t i = 0; unseen && unseen[i]; i++) {
         text_add(ret, "  ");
         add_wrapped(ret, unseen[i], width, 2, 4);

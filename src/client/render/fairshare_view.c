@@ -1,3 +1,4 @@
+/* Formats the fair-share tree as a table. */
 #include "client/render/fairshare_view.h"
 
 #include <inttypes.h>
@@ -7,7 +8,7 @@
 #include "base/clock.h"
 #include "client/render/table.h"
 
-static void cell_who(struct table *t, const struct fairshare_row *r)
+static void cell_name(struct table *t, const struct fairshare_row *r)
 {
     AUTO(text) struct text name = TEXT_INIT;
     for (uint32_t i = 0; i < r->depth; i++)
@@ -20,7 +21,7 @@ static void cell_who(struct table *t, const struct fairshare_row *r)
 
 static void draw_row(struct table *t, const struct fairshare_row *r)
 {
-    cell_who(t, r);
+    cell_name(t, r);
     table_cellf(t, "%g", r->weight);
     table_cellf(t, "%.1f%%", 100 * r->share);
     table_cellf(t, "%.2f", r->used_gpu_us / (double)CLOCK_HOUR);
@@ -43,7 +44,7 @@ void fairshare_draw(const struct fairshare_report *v, const struct screen *s, st
                                           "LEVEL",  "RANK",  "RUNNING", "WAITING" };
     AUTO(table) struct table t = TABLE_INIT;
     if (!v->count) {
-        text_add(ret, "Nobody has used anything yet, and divvy.yaml names no accounts.\n");
+        text_add(ret, "No usage is recorded yet, and divvy.yaml defines no accounts.\n");
         return;
     }
     table_column(&t, "ACCOUNT / USER", TABLE_TRUNCATE);

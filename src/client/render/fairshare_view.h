@@ -1,4 +1,6 @@
-/* fairshare_view.h - the share tree as a table. */
+/*
+ * fairshare_view.h - the fair-share tree as a table.
+ */
 #ifndef DIVVY_CLIENT_RENDER_FAIRSHARE_VIEW_H
 #define DIVVY_CLIENT_RENDER_FAIRSHARE_VIEW_H
 

@@ -1,3 +1,4 @@
+/* Formats the GPU inventory as a diagram for terminals, or as plain columns. */
 #include "client/render/holder_format.h"
 
 #include <inttypes.h>
@@ -10,9 +11,9 @@
 #include "core/messages/share_usage.h"
 
 #define INDENT 5u
-#define PICTURE_WIDE 72u
+#define DIAGRAM_WIDTH 72u
 
-/* The signs of a picture. */
+/* The line-drawing characters of a diagram. */
 struct pen {
     const char *left, *right, *line, *dot;
 };
@@ -24,11 +25,11 @@ static struct pen pen_of(const struct screen *s)
     return (struct pen){ "|", "|", "-", "." };
 }
 
-/* A card that is being drawn. */
+/* The state for drawing one GPU. */
 struct drawing {
     const struct inventory *inv;
     const struct inventory_gpu *c;
-    const struct gpus_view_options *look;
+    const struct gpus_view_options *options;
     struct pen pen;
     size_t unit_wide;
     struct text *ret;
@@ -52,13 +53,13 @@ static void cell_number(struct table *t, const struct gpu *c, unsigned bit, uint
         table_cell(t, "n/a");
 }
 
-/* Without a daemon nobody knows who may hand a card out. */
+/* Pools are unknown without divvyd. */
 static const char *pool_word(const struct inventory_gpu *c)
 {
     return c->owners_known ? gpu_pool_name(c->pool) : "n/a";
 }
 
-/* Or it was, and somebody still has a share. */
+/* Also true after a mode change, while shares remain. */
 static bool is_shared(const struct inventory_gpu *c)
 {
     return !c->gpu.mig_now && (c->mode == MODE_SHARED || c->share_count);
@@ -67,17 +68,17 @@ static bool is_shared(const struct inventory_gpu *c)
 const char *gpus_sharing_text(const struct inventory_gpu *c)
 {
     if (c->gpu.health == GPU_LOST)
-        return "n/a"; /* nobody can ask it */
+        return "n/a"; /* it cannot be queried */
     return c->gpu.mig_now ? "slices" : is_shared(c) ? "shared" : "whole";
 }
 
-/* What the driver says; where that is nothing, what Divvy holds against it. */
+/* The driver's health status if it reports a problem, else Divvy's own. */
 static const char *health_word(const struct inventory_gpu *c)
 {
     if (c->gpu.health != GPU_OK)
         return gpu_health_name(c->gpu.health);
     if (c->quarantined && health_accepts_jobs(c->health.state))
-        return "quarantined"; /* for another reason */
+        return "quarantined"; /* for a reason other than health */
     return health_state_name(c->health.state);
 }
 
@@ -96,7 +97,7 @@ static void add_gpu_row(struct table *t, const struct inventory_gpu *c)
     AUTO(text) struct text mem = TEXT_INIT;
     const char *name = gpu_model_short_name(&c->gpu.gpu_model);
     table_cellf(t, "%u", c->gpu.ordinal);
-    table_cell(t, name[0] ? name : "unknown card");
+    table_cell(t, name[0] ? name : "unknown model");
     table_cell(t, pool_word(c));
     table_cell(t, gpus_sharing_text(c));
     add_gib(&mem, (c->gpu.known & KNOWN_MEMORY) != 0, c->gpu.mem_used_bytes,
@@ -112,7 +113,7 @@ static void head_lines(const struct inventory *inv, const struct screen *s, stru
 {
     AUTO(table) struct table t = TABLE_INIT;
     table_column(&t, "GPU", 0);
-    table_column(&t, "CARD", TABLE_TRUNCATE);
+    table_column(&t, "MODEL", TABLE_TRUNCATE);
     table_column(&t, "POOL", 0);
     table_column(&t, "SHARING", 0);
     table_column(&t, "MEMORY", TABLE_RIGHT);
@@ -131,13 +132,13 @@ static void add_line(const struct drawing *d, enum colour colour, const char *wo
     t.untitled = true;
     table_column(&t, "", 0);
     table_column(&t, "", TABLE_WRAP);
-    table_cell(&t, "   "); /* with the gap: INDENT */
+    table_cell(&t, "   "); /* INDENT, including the column gap */
     table_cell(&t, words);
     table_set_colour(&t, colour);
-    table_draw(&t, d->look->screen, d->ret);
+    table_draw(&t, d->options->screen, d->ret);
 }
 
-/* ---- the picture ---- */
+/* ---- the diagram ---- */
 
 static void add_ruler(const struct drawing *d)
 {
@@ -148,7 +149,7 @@ static void add_ruler(const struct drawing *d)
         text_addf(&line, "%u", u);
     }
     text_add_repeated(d->ret, " ", INDENT);
-    screen_add(d->look->screen, d->ret, COLOUR_DIM, line.buf);
+    screen_add(d->options->screen, d->ret, COLOUR_DIM, line.buf);
     text_add(d->ret, "\n");
 }
 
@@ -168,7 +169,7 @@ static void add_box(const struct drawing *d, size_t units, const char *label, co
     text_add(d->ret, d->pen.right);
 }
 
-/* The first slice in list order of each GPU instance stands for it. */
+/* Each GPU instance is represented by its first slice in the list. */
 static bool begins_instance(const struct gpu *c, size_t i)
 {
     for (size_t k = 0; k < i; k++)
@@ -185,7 +186,7 @@ static size_t instance_slices(const struct gpu *c, uint32_t gi)
     return n;
 }
 
-/* The slice whose instance covers a memory unit; slice_count: none. */
+/* Returns the slice whose GPU instance covers a memory unit, or slice_count if none does. */
 static size_t slice_at(const struct gpu *c, uint32_t unit)
 {
     for (size_t i = 0; i < c->slice_count; i++)
@@ -212,7 +213,7 @@ static void label_instance(struct text *t, const struct gpu *c, size_t i)
         text_add(t, ", in part");
 }
 
-/* Free units in a row from `unit` on. */
+/* Counts the consecutive free units from `unit`. */
 static uint32_t free_run(const struct gpu *c, uint32_t unit)
 {
     uint32_t n = 0;
@@ -243,7 +244,7 @@ static void add_boxes(const struct drawing *d)
     text_add(d->ret, "\n");
 }
 
-/* The line of holders below the boxes. Sets bits of slices that need a line of their own. */
+/* Draws the holders below the boxes. Sets needs_line for slices whose holder does not fit. */
 static void add_holders(const struct drawing *d, bool *needs_line)
 {
     const struct gpu *c = &d->c->gpu;
@@ -261,7 +262,7 @@ static void add_holders(const struct drawing *d, bool *needs_line)
         bool several = instance_slices(c, c->slices[i].gi) > 1;
         if (several)
             text_add(&line, "see below");
-        else if (!holder_format_to_width(&line, d->inv, d->c, &d->c->slices[i].holder, d->look,
+        else if (!holder_format_to_width(&line, d->inv, d->c, &d->c->slices[i].holder, d->options,
                                          wide - (wide > 12 ? 3 : 2)))
             needs_line[i] = d->c->slices[i].holder.kind != HOLDER_NOBODY;
         u = c->slices[i].start + c->slices[i].units;
@@ -273,29 +274,29 @@ static void add_holders(const struct drawing *d, bool *needs_line)
     text_add(d->ret, "\n");
 }
 
-/* With the details it takes two lines: a UUID leaves no room for who has it. */
+/* With details this takes two lines, because the UUID leaves no room for the holder. */
 static void add_slice_line(const struct drawing *d, size_t i)
 {
     const struct slice *s = &d->c->gpu.slices[i];
     AUTO(text) struct text line = TEXT_INIT;
     address_add_text(&line, &d->c->gpu, s);
     text_add(&line, "  ");
-    if (d->look->details) {
+    if (d->options->details) {
         text_addf(&line, "%s  ", s->uuid[0] ? s->uuid : "no UUID");
         add_gib(&line, s->mem_known, s->mem_used_bytes, s->mem_total_bytes);
         if (s->load_known)
             text_addf(&line, "  busy %u%%", s->load_percent);
         add_line(d, COLOUR_NONE, line.buf);
         if (d->c->slices[i].holder.kind == HOLDER_NOBODY)
-            return; /* the picture says that it is idle */
+            return; /* the diagram already shows it as idle */
         text_clear(&line);
         text_add(&line, "  ");
     }
-    gpus_add_holder(&line, d->inv, d->c, &d->c->slices[i].holder, d->look);
+    gpus_add_holder(&line, d->inv, d->c, &d->c->slices[i].holder, d->options);
     add_line(d, COLOUR_NONE, line.buf);
 }
 
-static void add_picture(const struct drawing *d)
+static void add_diagram(const struct drawing *d)
 {
     const struct gpu *c = &d->c->gpu;
     auto_free bool *needs_line = mem_new((c->slice_count + 1) * sizeof *needs_line);
@@ -303,13 +304,13 @@ static void add_picture(const struct drawing *d)
     add_boxes(d);
     add_holders(d, needs_line);
     for (size_t i = 0; i < c->slice_count; i++)
-        if (needs_line[i] || d->look->details || instance_slices(c, c->slices[i].gi) > 1)
+        if (needs_line[i] || d->options->details || instance_slices(c, c->slices[i].gi) > 1)
             add_slice_line(d, i);
 }
 
-/* ---- the lines below a card ---- */
+/* ---- the lines below a GPU ---- */
 
-static bool shown_by_hold(const struct inventory_gpu *c, const struct gpu_process *p)
+static bool shown_as_holder(const struct inventory_gpu *c, const struct gpu_process *p)
 {
     const struct inventory_allocation *part;
     for (size_t i = 0; (part = inventory_allocation(c, i)); i++)
@@ -318,7 +319,10 @@ static bool shown_by_hold(const struct inventory_gpu *c, const struct gpu_proces
     return false;
 }
 
-/* Whose it is was decided; or it is where a job or a lease is, and taken for theirs. */
+/*
+ * Returns true if the process belongs to a job or lease. One of unknown ownership is attributed to
+ * the holder of its allocation.
+ */
 static bool is_known(const struct inventory_gpu *c, const struct gpu_process *p)
 {
     if (p->ownership != OWNERSHIP_UNKNOWN)
@@ -332,17 +336,17 @@ static bool is_known(const struct inventory_gpu *c, const struct gpu_process *p)
     return false;
 }
 
-/* Processes that no box and no line told of. */
+/* Lists the processes that are not already shown as holders. */
 static void add_processes(const struct drawing *d)
 {
     for (size_t i = 0; i < d->c->gpu.process_count; i++) {
         const struct gpu_process *p = &d->c->gpu.processes[i];
-        if (shown_by_hold(d->c, p) || is_known(d->c, p))
+        if (shown_as_holder(d->c, p) || is_known(d->c, p))
             continue;
         AUTO(text) struct text line = TEXT_INIT;
         struct holder h = { .kind = d->c->owners_known ? HOLDER_UNMANAGED : HOLDER_UNKNOWN,
                             .pid = p->pid };
-        gpus_add_holder(&line, d->inv, d->c, &h, d->look);
+        gpus_add_holder(&line, d->inv, d->c, &h, d->options);
         add_line(d, COLOUR_WAIT, line.buf);
     }
 }
@@ -350,9 +354,9 @@ static void add_processes(const struct drawing *d)
 static void add_whole(const struct drawing *d)
 {
     AUTO(text) struct text line = TEXT_INIT;
-    gpus_add_holder(&line, d->inv, d->c, &d->c->holder, d->look);
+    gpus_add_holder(&line, d->inv, d->c, &d->c->holder, d->options);
     if (!d->c->gpu.mig_capable)
-        text_add(&line, " (no MIG on this card)");
+        text_add(&line, " (no MIG on this GPU)");
     add_line(d, COLOUR_NONE, line.buf);
 }
 
@@ -364,7 +368,7 @@ static void add_size_of(struct text *t, uint64_t bytes, uint64_t of_bytes)
 }
 
 /* "shared, cooperative: 14.0 GiB of 23.2 GiB promised" */
-static void add_promises(struct text *t, const struct inventory_gpu *c)
+static void add_share_totals(struct text *t, const struct inventory_gpu *c)
 {
     uint64_t promised = inventory_share_limits_bytes(c, INT64_MIN);
     text_addf(t, "%s: ", sharing_mode_text(c->share_limits_enforced));
@@ -385,7 +389,7 @@ static void add_shares(const struct drawing *d)
         add_whole(d);
         return;
     }
-    add_promises(&line, d->c);
+    add_share_totals(&line, d->c);
     add_line(d, COLOUR_NONE, line.buf);
     for (size_t i = 0; i < d->c->share_count; i++) {
         const struct inventory_share *s = &d->c->shares[i];
@@ -396,7 +400,7 @@ static void add_shares(const struct drawing *d)
         else
             text_add_size(&line, s->mem_bytes);
         text_add(&line, "  ");
-        gpus_add_holder(&line, d->inv, d->c, &s->holder, d->look);
+        gpus_add_holder(&line, d->inv, d->c, &s->holder, d->options);
         add_line(d, COLOUR_NONE, line.buf);
     }
 }
@@ -422,7 +426,7 @@ static void add_windows(const struct drawing *d)
     }
 }
 
-/* Has one begun, so that the card takes nobody? */
+/* Returns the maintenance window in progress, or NULL. */
 static const struct maintenance_window *window_now(const struct inventory *inv,
                                                    const struct inventory_gpu *c)
 {
@@ -430,13 +434,13 @@ static const struct maintenance_window *window_now(const struct inventory *inv,
     return begun ? &c->planned[0] : NULL;
 }
 
-static void add_in_the_way(struct text *t, const struct inventory_gpu *c)
+static void add_blocker(struct text *t, const struct inventory_gpu *c)
 {
     auto_free char *words = text_sanitize_for_terminal(c->in_the_way);
     text_addf(t, "%s cannot be changed now: %s", c->mig_mode_blocked ? "MIG" : "its slices", words);
 }
 
-/* Of a card that works on, and of slices that do not. */
+/* Shows health warnings of a usable GPU, and its unhealthy slices. */
 static void add_health(const struct drawing *d)
 {
     const struct inventory_gpu *c = d->c;
@@ -452,7 +456,7 @@ static void add_health(const struct drawing *d)
     }
 }
 
-static void add_trouble(const struct drawing *d)
+static void add_problems(const struct drawing *d)
 {
     const struct gpu *c = &d->c->gpu;
     if (c->health != GPU_OK) {
@@ -476,16 +480,16 @@ static void add_trouble(const struct drawing *d)
     if (c->mig_now != c->mig_pending) {
         AUTO(text) struct text line = TEXT_INIT;
         text_addf(&line, "MIG turns %s with the next %s", c->mig_pending ? "on" : "off",
-                  d->c->mig_needs_reboot ? "reboot of this machine" : "reset of this card");
+                  d->c->mig_needs_reboot ? "reboot of this machine" : "reset of this GPU");
         add_line(d, COLOUR_WAIT, line.buf);
     } else if (d->c->mig_needs_reboot) {
-        add_line(d, COLOUR_WAIT, "MIG can be turned here only with a reboot of this machine");
+        add_line(d, COLOUR_WAIT, "changing the MIG mode needs a reboot of this machine");
     }
     if (c->slices_fixed)
         add_line(d, COLOUR_DIM, "slice placements are inferred: the driver does not report them");
     if (d->c->in_the_way[0]) {
         AUTO(text) struct text line = TEXT_INIT;
-        add_in_the_way(&line, d->c);
+        add_blocker(&line, d->c);
         add_line(d, COLOUR_WAIT, line.buf);
     }
 }
@@ -502,14 +506,14 @@ static void add_identity(const struct drawing *d)
 static void add_below(const struct drawing *d)
 {
     const struct gpu *c = &d->c->gpu;
-    if (d->look->details)
+    if (d->options->details)
         add_identity(d);
-    add_trouble(d);
+    add_problems(d);
     add_windows(d);
     if (c->health != GPU_OK && !c->slice_count && d->c->holder.kind == HOLDER_NOBODY)
         return;
     if (c->mig_now && (c->known & KNOWN_SLICES || c->slice_count) && c->gpu_model.units)
-        add_picture(d);
+        add_diagram(d);
     else if (c->mig_now)
         add_line(d, COLOUR_WAIT, "its slices cannot be listed");
     else if (is_shared(d->c))
@@ -519,11 +523,11 @@ static void add_below(const struct drawing *d)
     add_processes(d);
 }
 
-static void draw_pictures(const struct inventory *inv, const struct gpus_view_options *look,
+static void draw_diagrams(const struct inventory *inv, const struct gpus_view_options *options,
                           struct text *ret)
 {
     AUTO(text) struct text heads = TEXT_INIT;
-    head_lines(inv, look->screen, &heads);
+    head_lines(inv, options->screen, &heads);
     const char *line = heads.buf;
     for (size_t i = 0; i <= inv->gpu_count; i++) {
         size_t len = strcspn(line, "\n") + 1;
@@ -531,11 +535,11 @@ static void draw_pictures(const struct inventory *inv, const struct gpus_view_op
         line += len;
         if (!i)
             continue;
-        struct drawing d = { inv, &inv->gpus[i - 1], look, pen_of(look->screen), 0, ret };
+        struct drawing d = { inv, &inv->gpus[i - 1], options, pen_of(options->screen), 0, ret };
         uint32_t units = d.c->gpu.gpu_model.units ? d.c->gpu.gpu_model.units : 1;
-        size_t wide = look->screen->width < PICTURE_WIDE + INDENT + 1
-                          ? look->screen->width - INDENT - 1
-                          : PICTURE_WIDE;
+        size_t wide = options->screen->width < DIAGRAM_WIDTH + INDENT + 1
+                          ? options->screen->width - INDENT - 1
+                          : DIAGRAM_WIDTH;
         d.unit_wide = wide / units > 3 ? wide / units : 3;
         add_below(&d);
     }
@@ -551,7 +555,7 @@ static void cell_mib(struct table *t, bool known, uint64_t bytes)
         table_cell(t, "n/a");
 }
 
-/* One word: a script splits at spaces. */
+/* Replaces spaces, because scripts split columns at them. */
 static void cell_word(struct table *t, const char *s)
 {
     auto_free char *word = text_dup(s[0] ? s : "-");
@@ -564,21 +568,21 @@ static void cell_word(struct table *t, const char *s)
 /* Appends the unmanaged processes on a slice (NULL: on the GPU itself) that no row names. */
 static void add_unmanaged(struct text *t, const struct inventory *inv,
                           const struct inventory_gpu *c, const struct slice *s,
-                          const struct gpus_view_options *look)
+                          const struct gpus_view_options *options)
 {
     for (size_t i = 0; i < c->gpu.process_count; i++) {
         const struct gpu_process *p = &c->gpu.processes[i];
-        if (p->ownership != OWNERSHIP_UNMANAGED || shown_by_hold(c, p) ||
+        if (p->ownership != OWNERSHIP_UNMANAGED || shown_as_holder(c, p) ||
             gpu_slice(&c->gpu, p->gi, p->ci) != s)
             continue;
         text_add(t, "; ");
         gpus_add_holder(t, inv, c, &(struct holder){ .kind = HOLDER_UNMANAGED, .pid = p->pid },
-                        look);
+                        options);
     }
 }
 
 static void cells_of_gpu(struct table *t, const struct inventory *inv,
-                         const struct inventory_gpu *c, const struct gpus_view_options *look)
+                         const struct inventory_gpu *c, const struct gpus_view_options *options)
 {
     AUTO(text) struct text holder = TEXT_INIT;
     bool mem = (c->gpu.known & KNOWN_MEMORY) != 0;
@@ -606,20 +610,20 @@ static void cells_of_gpu(struct table *t, const struct inventory *inv,
     else if (c->gpu.mig_now)
         text_add(&holder, "-");
     else if (is_shared(c) && c->holder.kind == HOLDER_NOBODY)
-        add_promises(&holder, c);
+        add_share_totals(&holder, c);
     else
-        gpus_add_holder(&holder, inv, c, &c->holder, look);
-    add_unmanaged(&holder, inv, c, NULL, look);
+        gpus_add_holder(&holder, inv, c, &c->holder, options);
+    add_unmanaged(&holder, inv, c, NULL, options);
     if (c->in_the_way[0]) {
         text_add(&holder, "; ");
-        add_in_the_way(&holder, c);
+        add_blocker(&holder, c);
     }
     table_cell(t, holder.buf);
 }
 
 static void cells_of_slice(struct table *t, const struct inventory *inv,
                            const struct inventory_gpu *c, size_t i,
-                           const struct gpus_view_options *look)
+                           const struct gpus_view_options *options)
 {
     const struct slice *s = &c->gpu.slices[i];
     AUTO(text) struct text address = TEXT_INIT;
@@ -627,8 +631,8 @@ static void cells_of_slice(struct table *t, const struct inventory *inv,
     AUTO(text) struct text holder = TEXT_INIT;
     address_add_text(&address, &c->gpu, s);
     slice_add_profile(&profile, &c->gpu, s);
-    gpus_add_holder(&holder, inv, c, &c->slices[i].holder, look);
-    add_unmanaged(&holder, inv, c, s, look);
+    gpus_add_holder(&holder, inv, c, &c->slices[i].holder, options);
+    add_unmanaged(&holder, inv, c, s, options);
     table_cell(t, address.buf);
     cell_word(t, profile.buf);
     table_cell(t, pool_word(c));
@@ -646,16 +650,16 @@ static void cells_of_slice(struct table *t, const struct inventory *inv,
     table_cell(t, holder.buf);
 }
 
-/* One of those who share it. */
+/* The row of one GPU share. */
 static void cells_of_share(struct table *t, const struct inventory *inv,
                            const struct inventory_gpu *c, const struct inventory_share *s,
-                           const struct gpus_view_options *look)
+                           const struct gpus_view_options *options)
 {
     AUTO(text) struct text address = TEXT_INIT;
     AUTO(text) struct text holder = TEXT_INIT;
     struct allocation part = allocation_of_share(&c->gpu, s->mem_bytes);
     allocation_add_text(&address, &part);
-    gpus_add_holder(&holder, inv, c, &s->holder, look);
+    gpus_add_holder(&holder, inv, c, &s->holder, options);
     table_cell(t, address.buf);
     cell_word(t, part.profile);
     table_cell(t, pool_word(c));
@@ -668,7 +672,7 @@ static void cells_of_share(struct table *t, const struct inventory *inv,
     table_cell(t, holder.buf);
 }
 
-static void draw_columns(const struct inventory *inv, const struct gpus_view_options *look,
+static void draw_columns(const struct inventory *inv, const struct gpus_view_options *options,
                          struct text *ret)
 {
     static const char *const titles[] = { "ADDRESS",  "WHAT",      "POOL", "SHARING",
@@ -678,21 +682,22 @@ static void draw_columns(const struct inventory *inv, const struct gpus_view_opt
     for (size_t i = 0; i < sizeof titles / sizeof *titles; i++)
         table_column(&t, titles[i], i >= 4 && i <= 8 ? TABLE_RIGHT : 0);
     for (size_t i = 0; i < inv->gpu_count; i++) {
-        cells_of_gpu(&t, inv, &inv->gpus[i], look);
+        cells_of_gpu(&t, inv, &inv->gpus[i], options);
         for (size_t k = 0; k < inv->gpus[i].gpu.slice_count; k++)
-            cells_of_slice(&t, inv, &inv->gpus[i], k, look);
+            cells_of_slice(&t, inv, &inv->gpus[i], k, options);
         for (size_t k = 0; k < inv->gpus[i].share_count; k++)
-            cells_of_share(&t, inv, &inv->gpus[i], &inv->gpus[i].shares[k], look);
+            cells_of_share(&t, inv, &inv->gpus[i], &inv->gpus[i].shares[k], options);
     }
-    table_draw(&t, look->screen, ret);
+    table_draw(&t, options->screen, ret);
 }
 
-void gpus_draw(const struct inventory *inv, const struct gpus_view_options *look, struct text *ret)
+void gpus_draw(const struct inventory *inv, const struct gpus_view_options *options,
+               struct text *ret)
 {
     if (!inv->gpu_count)
-        text_add(ret, "There is no NVIDIA card here.\n");
-    else if (look->screen->tty)
-        draw_pictures(inv, look, ret);
+        text_add(ret, "No NVIDIA GPU was found.\n");
+    else if (options->screen->tty)
+        draw_diagrams(inv, options, ret);
     else
-        draw_columns(inv, look, ret);
+        draw_columns(inv, options, ret);
 }

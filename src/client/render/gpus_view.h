@@ -1,10 +1,10 @@
 /*
- * gpus_view.h - the cards as a picture, or as columns. Pure.
+ * gpus_view.h - the output of `divvy gpus`. No I/O.
  *
- * On a terminal each card is a line, and below it its slices, drawn to scale
- * at their true place among the card's memory units, with their holders.
- * Elsewhere each card and each slice is one row of columns. What is not known
- * is "n/a"; a card in trouble says why and never hides the others.
+ * On a terminal, each GPU has one line. Below it, its slices are drawn to scale at their positions
+ * among the GPU's memory units, with their holders. Other output has one row of columns per GPU,
+ * slice and share. Unknown values are "n/a". A faulty GPU shows the reason and does not prevent the
+ * others from being listed.
  */
 #ifndef DIVVY_CLIENT_RENDER_GPUS_VIEW_H
 #define DIVVY_CLIENT_RENDER_GPUS_VIEW_H
@@ -14,18 +14,20 @@
 
 struct gpus_view_options {
     const struct screen *screen;
-    bool details; /* UUIDs, bus ids and memory of each slice as well */
-    /* Name of a user, borrowed until the next call; NULL: unknown, shown as a number. */
+    bool details; /* also show UUIDs, bus IDs and the memory of each slice */
+    /* Returns a user name, valid until the next call, or NULL to show the UID. */
     const char *(*user_name)(uid_t uid, void *arg);
     void *user_arg;
 };
 
 void gpus_draw(const struct inventory *inv, const struct gpus_view_options *look, struct text *ret);
 
-/* "whole" or "slices" as it is now; "n/a" for a card that is lost. */
+/* Returns the current state: "whole", "slices" or "shared"; "n/a" for a lost GPU. */
 const char *gpus_sharing_text(const struct inventory_gpu *c);
 
-/* Who has it: "#41 alice serve 2h13m", "idle", "pid 8121 python3 (dave) is not a Divvy job". */
+/*
+ * Appends a holder: "#41 alice serve 2h13m", "idle", "pid 8121 python3 (dave) is not a Divvy job".
+ */
 void gpus_add_holder(struct text *t, const struct inventory *inv, const struct inventory_gpu *c,
                      const struct holder *h, const struct gpus_view_options *look);
 

@@ -1,4 +1,4 @@
-/* Who has a card or a slice, in as many words as there is room for. */
+/* Describes the holder of a GPU or slice in as much detail as fits. */
 #include "client/render/holder_format.h"
 
 #include <inttypes.h>
@@ -16,14 +16,15 @@ static const struct gpu_process *find_process(const struct inventory_gpu *c, pid
 }
 
 static void add_process(struct text *t, const struct gpu_process *p, pid_t pid,
-                        const struct gpus_view_options *look)
+                        const struct gpus_view_options *options)
 {
     text_addf(t, "pid %d", (int)pid);
     if (!p)
         return;
     auto_free char *name = text_sanitize_for_terminal(p->name);
-    const char *user =
-        p->uid != (uid_t)-1 && look->user_name ? look->user_name(p->uid, look->user_arg) : NULL;
+    const char *user = p->uid != (uid_t)-1 && options->user_name
+                           ? options->user_name(p->uid, options->user_arg)
+                           : NULL;
     if (name[0])
         text_addf(t, " %s", name);
     if (user)
@@ -33,22 +34,22 @@ static void add_process(struct text *t, const struct gpu_process *p, pid_t pid,
 }
 
 static void add_job(struct text *t, const struct inventory *inv, const struct holder *h,
-                    enum holder_detail words)
+                    enum holder_detail detail)
 {
     text_addf(t, "%s%" PRIu64, h->kind == HOLDER_JOB ? "#" : "lease ", h->job_id);
-    if (words <= HOLDER_DETAIL_USER && h->user[0])
+    if (detail <= HOLDER_DETAIL_USER && h->user[0])
         text_addf(t, " %s", h->user);
-    if (words == HOLDER_DETAIL_FULL && h->name[0])
+    if (detail == HOLDER_DETAIL_FULL && h->name[0])
         text_addf(t, " %s", h->name);
-    if (words <= HOLDER_DETAIL_TIME && h->since_boot_us) {
+    if (detail <= HOLDER_DETAIL_TIME && h->since_boot_us) {
         text_add(t, " ");
         screen_add_elapsed(t, h->since_boot_us, inv->now.boot_us);
     }
 }
 
 void holder_format(struct text *t, const struct inventory *inv, const struct inventory_gpu *c,
-                   const struct holder *h, const struct gpus_view_options *look,
-                   enum holder_detail words)
+                   const struct holder *h, const struct gpus_view_options *options,
+                   enum holder_detail detail)
 {
     const struct gpu_process *p;
     switch (h->kind) {
@@ -60,18 +61,18 @@ void holder_format(struct text *t, const struct inventory *inv, const struct inv
         break;
     case HOLDER_JOB:
     case HOLDER_LEASE:
-        add_job(t, inv, h, words);
+        add_job(t, inv, h, detail);
         break;
     case HOLDER_UNMANAGED:
     case HOLDER_UNKNOWN:
         p = find_process(c, h->pid);
-        if (words == HOLDER_DETAIL_MINIMAL)
+        if (detail == HOLDER_DETAIL_MINIMAL)
             text_add(t, "in use");
         else
-            add_process(t, words == HOLDER_DETAIL_FULL ? p : NULL, h->pid, look);
-        if (words == HOLDER_DETAIL_FULL && p && p->job_id)
+            add_process(t, detail == HOLDER_DETAIL_FULL ? p : NULL, h->pid, options);
+        if (detail == HOLDER_DETAIL_FULL && p && p->job_id)
             text_addf(t, " was started by #%" PRIu64, p->job_id);
-        else if (words == HOLDER_DETAIL_FULL)
+        else if (detail == HOLDER_DETAIL_FULL)
             text_add(t, h->kind == HOLDER_UNMANAGED ? " is not a Divvy job" : ", owner unknown");
         break;
     }
@@ -79,22 +80,22 @@ void holder_format(struct text *t, const struct inventory *inv, const struct inv
 
 bool holder_format_to_width(struct text *t, const struct inventory *inv,
                             const struct inventory_gpu *c, const struct holder *h,
-                            const struct gpus_view_options *look, size_t wide)
+                            const struct gpus_view_options *options, size_t wide)
 {
-    for (int words = HOLDER_DETAIL_FULL; words <= HOLDER_DETAIL_MINIMAL; words++) {
+    for (int detail = HOLDER_DETAIL_FULL; detail <= HOLDER_DETAIL_MINIMAL; detail++) {
         AUTO(text) struct text try = TEXT_INIT;
-        holder_format(&try, inv, c, h, look, (enum holder_detail)words);
+        holder_format(&try, inv, c, h, options, (enum holder_detail)detail);
         if (!try.len || text_display_width(try.buf) > wide)
             continue;
         text_add(t, try.buf);
         bool foreign = h->kind == HOLDER_UNMANAGED || h->kind == HOLDER_UNKNOWN;
-        return foreign ? words == HOLDER_DETAIL_FULL : words <= HOLDER_DETAIL_USER;
+        return foreign ? detail == HOLDER_DETAIL_FULL : detail <= HOLDER_DETAIL_USER;
     }
     return false;
 }
 
 void gpus_add_holder(struct text *t, const struct inventory *inv, const struct inventory_gpu *c,
-                     const struct holder *h, const struct gpus_view_options *look)
+                     const struct holder *h, const struct gpus_view_options *options)
 {
-    holder_format(t, inv, c, h, look, HOLDER_DETAIL_FULL);
+    holder_format(t, inv, c, h, options, HOLDER_DETAIL_FULL);
 }

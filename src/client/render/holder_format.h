@@ -1,12 +1,12 @@
 /*
- * holder_format.h - the words for who has a card or a slice. Inside gpus_draw.
+ * holder_format.h - text for the holder of a GPU or slice. Internal to gpus_view.c.
  */
 #ifndef DIVVY_CLIENT_RENDER_HOLDER_FORMAT_H
 #define DIVVY_CLIENT_RENDER_HOLDER_FORMAT_H
 
 #include "client/render/gpus_view.h"
 
-/* From most words to fewest. */
+/* From most to least detailed. */
 enum holder_detail {
     HOLDER_DETAIL_FULL = 0, /* #57 bob train-7b 41m   pid 8121 python3 (dave) is not a Divvy job */
     HOLDER_DETAIL_TIME,     /* #57 bob 41m */
@@ -19,8 +19,8 @@ void holder_format(struct text *t, const struct inventory *inv, const struct inv
                    enum holder_detail words);
 
 /*
- * The most words that take at most `wide` columns; nothing when none do. False
- * when the reader cannot tell from them whose it is.
+ * Appends the most detailed form that fits in `wide` columns, or nothing if none fits. Returns
+ * false if the result does not identify the owner.
  */
 bool holder_format_to_width(struct text *t, const struct inventory *inv,
                             const struct inventory_gpu *c, const struct holder *h,

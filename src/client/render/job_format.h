@@ -1,11 +1,11 @@
 /*
- * job_format.h - what is said of one job in a sentence, on standard error.
+ * job_format.h - one-sentence status messages for a job.
  *
- *     #93 waits: gpu1 until 14:50 (#10 root)
- *     #86 was ended by its time limit of 2s
- *     #41_7 is running on gpu0/2g.20gb@4
+ *   #93 waits: gpu1 until 14:50 (#10 root)
+ *   #86 reached its time limit of 2s
+ *   #41_7 is running on gpu0/2g.20gb@4
  *
- * Pure.
+ * No I/O.
  */
 #ifndef DIVVY_CLIENT_RENDER_JOB_FORMAT_H
 #define DIVVY_CLIENT_RENDER_JOB_FORMAT_H
@@ -13,24 +13,24 @@
 #include "base/text.h"
 #include "core/job/api_views.h"
 
-/* Appends why it has not started. */
+/* Appends why the job has not started. */
 void job_format_pending(struct text *t, const struct job_view *v);
 
-/* Appends how it ended; nothing where it completed, or has not ended. */
+/* Appends how the job ended; nothing if it completed or has not ended. */
 void job_format_end(struct text *t, const struct job_view *v);
 
-/* Appends what it does, and where; of one that has ended, how. */
+/* Appends the job's state and placement, or how it ended. */
 void job_format_status(struct text *t, const struct job_view *v);
 
-/* Appends "has 3.1 GiB of 4.0 GiB" of a card that it shares; false: that is not known. */
+/* Appends "has 3.1 GiB of 4.0 GiB" for a job on a shared GPU. Returns false if that is unknown. */
 bool job_format_share_usage(struct text *t, const struct job_view *v);
 
-/* Appends that it has no GPU, and how to ask for one. */
+/* Appends a notice that the job has no GPU, and how to request one. */
 void job_format_no_gpu_hint(struct text *t, uint64_t id);
 
 /*
- * Does a command, or a script's text (NULL: none), look as if it wanted a GPU? python and
- * what starts its programs do; -c and the like are looked through, arguments are not.
+ * Guesses whether a command or script (may be NULL) needs a GPU: true if it runs Python or a known
+ * GPU program. Looks inside `sh -c` and wrappers, but ignores ordinary arguments.
  */
 bool job_seems_to_need_gpu(char *const *argv, const char *script);
 

@@ -1,3 +1,4 @@
+/* Derives a default job name from the command. */
 #include "client/render/job_name.h"
 
 #include <string.h>
@@ -17,7 +18,7 @@ static bool is_python(const char *name)
     return text_starts(name, "python") && !name[6 + strspn(name + 6, "0123456789.")];
 }
 
-/* Programs whose first script says more than they do. */
+/* Interpreters and launchers, whose script is a better name than their own. */
 static bool runs_scripts(const char *name)
 {
     static const char *const names[] = { "sh",      "bash",     "zsh",       "env",

@@ -1,9 +1,9 @@
 /*
- * job_name.h - what a job is called when nobody says, and how the queue tells a sweep apart.
+ * job_name.h - default job names, and names with arguments that distinguish the jobs of a sweep.
  *
- *     python3 -u train.py --lr 0.1  ->  "train.py"; for its owner "train.py --lr 0.1"
+ *   python3 -u train.py --lr 0.1  ->  "train.py"; shown to its owner as "train.py --lr 0.1"
  *
- * Pure.
+ * No I/O.
  */
 #ifndef DIVVY_CLIENT_RENDER_JOB_NAME_H
 #define DIVVY_CLIENT_RENDER_JOB_NAME_H
@@ -11,15 +11,15 @@
 #include "base/text.h"
 
 /*
- * The script's or module's name where the command is an interpreter or a launcher with one,
- * else the program's; "job" where that cannot be a name. Caller frees.
+ * Returns the name of the script or module that an interpreter or launcher runs, else the program's
+ * name, or "job" if that is not a valid name. Caller frees.
  */
 char *job_name_of(char *const *command);
 
-/* Which word of the command that is; 0: the program itself. */
+/* Returns the index of the argument that job_name_of uses; 0: the program itself. */
 size_t job_name_arg_index(char *const *command);
 
-/* Appends the name, and the arguments where it is the one that the command gives. */
+/* Appends `name`, followed by the command's arguments if it is the default name. */
 void job_name_add_with_args(struct text *t, const char *name, char *const *command);
 
 #endif

@@ -1,3 +1,4 @@
+/* Formats the MIG profiles of a GPU model. */
 #include "client/render/profiles_view.h"
 
 #include <string.h>
@@ -12,7 +13,7 @@ uint32_t profiles_count_available(const struct inventory_gpu *c, const struct pr
     struct inventory_gpu one = *c;
     struct inventory inv = { .gpus = &one, .gpu_count = 1 };
     if (!c->owners_known) {
-        one.pool = POOL_QUEUE; /* who may hand it out, nobody says */
+        one.pool = POOL_QUEUE; /* without divvyd, assume that it is available */
         one.mode = MODE_AUTO;
     }
     size_t index = (size_t)(p - c->gpu.gpu_model.profiles);
@@ -75,7 +76,7 @@ void profiles_draw(const struct gpu_model *b, const struct inventory_gpu *const 
 {
     AUTO(table) struct table t = TABLE_INIT;
     if (!b->profile_count) {
-        text_add(ret, "no MIG on this card\n");
+        text_add(ret, "no MIG on this GPU\n");
         return;
     }
     table_column(&t, "ID", TABLE_RIGHT);

@@ -1,5 +1,5 @@
 /*
- * profiles_view.h - how a board can be cut, as a table. Pure.
+ * profiles_view.h - the MIG profiles of a GPU model as a table. No I/O.
  */
 #ifndef DIVVY_CLIENT_RENDER_PROFILES_VIEW_H
 #define DIVVY_CLIENT_RENDER_PROFILES_VIEW_H
@@ -7,17 +7,18 @@
 #include "client/render/screen.h"
 #include "core/gpu/inventory.h"
 
-/* `cards`: those of this board, for the column of what is free now; count 0: no such column. */
+/*
+ * `gpus` are the GPUs of this model, for the FREE column. With `count` 0, that column is omitted.
+ */
 void profiles_draw(const struct gpu_model *b, const struct inventory_gpu *const *gpus, size_t count,
                    const struct screen *s, struct text *ret);
 
 /*
- * How many slices of a profile, which is one of the card's own board, jobs
- * could be given on it now: beside what somebody has, with all of the card's
- * engines counted, and with idle slices gone where Divvy made them. Of cards
- * that jobs may not cut, only the idle slices that are there. 0 on a card of
- * another pool than the queue's, or that takes nothing now. Without a daemon
- * nobody knows pools: then what the card has room for.
+ * Returns how many slices of profile `p`, which must belong to this GPU's model, could be allocated
+ * now. It accounts for current holders and the GPU's engines, and assumes that idle slices created
+ * by Divvy can be destroyed. On a GPU that the scheduler may not partition, only existing idle
+ * slices count. Returns 0 for a GPU that is outside the queue's pool or accepts no jobs. Without
+ * divvyd, pools are unknown and only free capacity counts.
  */
 uint32_t profiles_count_available(const struct inventory_gpu *c, const struct profile *p);
 

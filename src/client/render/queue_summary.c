@@ -1,3 +1,4 @@
+/* Totals of the queue by account or user. */
 #include "client/render/queue_summary.h"
 
 #include <stdio.h>

@@ -1,5 +1,5 @@
 /*
- * queue_summary.h - the queue added up by account or by user. Pure.
+ * queue_summary.h - totals of the queue by account or user (`divvy queue --by`). No I/O.
  */
 #ifndef DIVVY_CLIENT_RENDER_QUEUE_SUMMARY_H
 #define DIVVY_CLIENT_RENDER_QUEUE_SUMMARY_H
@@ -9,14 +9,14 @@
 
 struct queue_summary_row {
     char *key;
-    uint32_t running, waiting, ended; /* running: all that hold something */
-    uint64_t compute_ppm, mem_ppm;    /* of one card, held now */
-    int64_t next_start_wall_us;       /* the earliest that is expected; 0: none is known */
+    uint32_t running, waiting, ended; /* running: all jobs with an allocation */
+    uint64_t compute_ppm, mem_ppm;    /* currently allocated, in millionths of a GPU */
+    int64_t next_start_wall_us;       /* earliest start estimate; 0: unknown */
 };
 
 struct queue_summary {
     bool by_user;                    /* else by account */
-    struct queue_summary_row *items; /* by name */
+    struct queue_summary_row *items; /* sorted by key */
     size_t count, alloc;
 };
 

@@ -1,5 +1,5 @@
 /*
- * queue_view.h - jobs as a table, and one job in full. Pure.
+ * queue_view.h - the job table of `divvy queue` and the details of `divvy show`. No I/O.
  */
 #ifndef DIVVY_CLIENT_RENDER_QUEUE_VIEW_H
 #define DIVVY_CLIENT_RENDER_QUEUE_VIEW_H
@@ -8,8 +8,8 @@
 #include "core/job/api_views.h"
 
 /*
- * Jobs as they come, page by page: of each only the words of its row are kept. Drawn
- * are first those that run, then those that wait, then those that have ended.
+ * A job table that is filled page by page and stores only the text of each row. It lists running
+ * jobs first, then pending jobs, then finished jobs.
  */
 struct queue_table {
     struct table parts[3];
@@ -17,14 +17,14 @@ struct queue_table {
 
 void queue_table_init(struct queue_table *q);
 void queue_table_done(struct queue_table *q);
-/* Where the job's argv is known, its arguments stand behind its name. */
+/* If the job's argv is known, its arguments follow its name. */
 void queue_table_add(struct queue_table *q, const struct job_view *v, int64_t now_wall_us);
 void queue_table_draw(struct queue_table *q, const struct screen *s, struct text *ret);
 
 void job_draw(const struct job_view *v, int64_t now_wall_us, const struct screen *s,
               struct text *ret);
 
-/* "exit 3", "killed by signal 9 (Killed)", "time limit" …; "" while it has not ended. */
+/* Appends "exit 3", "killed by signal 9 (Killed)" and so on; nothing if the job has not ended. */
 void job_add_end(struct text *t, const struct job_view *v);
 
 #endif

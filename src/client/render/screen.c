@@ -1,3 +1,4 @@
+/* Detects terminal capabilities, and formats colour and times. */
 #include "client/render/screen.h"
 
 #include <langinfo.h>

@@ -1,9 +1,9 @@
 /*
- * screen.h - where output goes, and what may be done there.
+ * screen.h - capabilities of the output device.
  *
- * A terminal gets drawings, colour and lines of its width; anything else gets
- * plain columns that a script can split. Colour only adds to what the text
- * says; NO_COLOR and TERM=dumb switch it off.
+ * A terminal gets diagrams, colour and lines wrapped to its width. Other output gets plain columns
+ * that a script can split. Colour never carries information of its own; NO_COLOR and TERM=dumb
+ * disable it.
  */
 #ifndef DIVVY_CLIENT_RENDER_SCREEN_H
 #define DIVVY_CLIENT_RENDER_SCREEN_H
@@ -18,20 +18,20 @@ struct screen {
     unsigned width; /* columns; 0 without a terminal */
 };
 
-/* Columns of the terminal at `fd`, COLUMNS before all; 0: it is none. */
+/* Returns the width of the terminal at `fd`, which COLUMNS overrides; 0: not a terminal. */
 unsigned screen_width(int fd);
 
-/* Standard output as it is. Needs setlocale(LC_CTYPE, ""). */
+/* Detects the capabilities of stdout. Needs setlocale(LC_CTYPE, ""). */
 struct screen screen_of_stdout(void);
 
 enum colour { COLOUR_NONE = 0, COLOUR_GOOD, COLOUR_WAIT, COLOUR_BAD, COLOUR_DIM, COLOUR_BOLD };
 
-/* Appends s, in colour where the screen has it. */
+/* Appends `words`, in colour if the screen supports it. */
 void screen_add(const struct screen *s, struct text *t, enum colour c, const char *words);
 
-/* "16:40" today, "Mon 16:40" within a week, "2026-11-30 16:40" else: local time. */
+/* Appends local time: "16:40" today, "Mon 16:40" within a week, else "2026-11-30 16:40". */
 void screen_add_timestamp(struct text *t, int64_t wall_us, int64_t now_wall_us);
-/* Since then, "2h13m"; "-" for 0. Never negative. */
+/* Appends the time since `from_us`, as in "2h13m", or "-" if that is 0. Never negative. */
 void screen_add_elapsed(struct text *t, int64_t from_us, int64_t now_us);
 
 #endif

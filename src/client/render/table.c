@@ -1,3 +1,4 @@
+/* Lays out text tables, and quotes CSV cells. */
 #include "client/render/table.h"
 
 #include <stdarg.h>
@@ -7,8 +8,8 @@
 
 #include "base/cleanup.h"
 
-#define GAP 2u     /* columns between columns */
-#define CUT_MIN 6u /* no cell is cut shorter */
+#define GAP 2u          /* spaces between columns */
+#define TRUNCATE_MIN 6u /* minimum width of a truncated cell */
 #define WRAP_MIN 16u
 #define BELOW_INDENT 4u
 
@@ -21,7 +22,7 @@ void table_done(struct table *t)
 void table_column(struct table *t, const char *title, unsigned flags)
 {
     if (t->column_count == TABLE_COLUMNS_MAX)
-        abort(); /* our own bug: tables are written by hand */
+        abort(); /* a programming error: columns are fixed in the source */
     t->titles[t->column_count] = title;
     t->flags[t->column_count++] = flags;
 }
@@ -79,13 +80,13 @@ static size_t total(const struct table *t, const size_t widths[TABLE_COLUMNS_MAX
     return sum;
 }
 
-static void cut(const struct table *t, unsigned flag, size_t width,
-                size_t widths[TABLE_COLUMNS_MAX])
+static void narrow_columns(const struct table *t, unsigned flag, size_t width,
+                           size_t widths[TABLE_COLUMNS_MAX])
 {
     while (total(t, widths) > width) {
         size_t widest = TABLE_COLUMNS_MAX;
         for (size_t c = 0; c < t->column_count; c++)
-            if (t->flags[c] & flag && widths[c] > CUT_MIN &&
+            if (t->flags[c] & flag && widths[c] > TRUNCATE_MIN &&
                 (widest == TABLE_COLUMNS_MAX || widths[c] > widths[widest]))
                 widest = c;
         if (widest == TABLE_COLUMNS_MAX)
@@ -94,7 +95,7 @@ static void cut(const struct table *t, unsigned flag, size_t width,
     }
 }
 
-/* Takes columns away where that hurts least: wrapped text first, then the widest cut column. */
+/* Fits the table into `width`: first wraps the last column, then truncates the widest ones. */
 static void shrink(const struct table *t, size_t width, size_t widths[TABLE_COLUMNS_MAX])
 {
     size_t last = t->column_count - 1;
@@ -104,8 +105,8 @@ static void shrink(const struct table *t, size_t width, size_t widths[TABLE_COLU
         size_t wrapped = width > rest + WRAP_MIN ? width - rest : WRAP_MIN;
         widths[last] = wrapped < widths[last] ? wrapped : widths[last];
     }
-    cut(t, TABLE_TRUNCATE, width, widths);
-    cut(t, TABLE_TRUNCATE_LAST, width, widths);
+    narrow_columns(t, TABLE_TRUNCATE, width, widths);
+    narrow_columns(t, TABLE_TRUNCATE_LAST, width, widths);
 }
 
 /* Bytes of `s` that fit in `wide` columns when it is broken at a space; at least one word. */
@@ -139,14 +140,14 @@ static void add_wrapped(struct text *ret, const char *s, size_t indent, size_t w
     }
 }
 
-/* One row on its way into the text. */
+/* The state for drawing one row. */
 struct row {
     const struct table *table;
     const struct screen *screen;
     const size_t *widths;
     bool wraps;
     struct text *ret;
-    const char *above, *below; /* where the rows beside it begin; NULL: none */
+    const char *above, *below; /* first cells of the adjacent rows; NULL: none */
 };
 
 static void add_below(const struct row *r, const char *words, struct text *ret)
@@ -160,7 +161,7 @@ static void add_below(const struct row *r, const char *words, struct text *ret)
                 width > BELOW_INDENT + WRAP_MIN ? width - BELOW_INDENT : WRAP_MIN);
 }
 
-/* Where the first word begins in which it differs from the same cell of another row; 0: nowhere. */
+/* Returns the offset of the first word that differs from the same cell of another row, or 0. */
 static size_t differs_at(const char *cell, const char *other_row, size_t c)
 {
     size_t at = 0, i = 0;
@@ -173,7 +174,7 @@ static size_t differs_at(const char *cell, const char *other_row, size_t c)
     return cell[i] && at > strcspn(cell, " ") + 1 ? at : 0;
 }
 
-static void add_cut(const struct row *r, size_t c, const char *cell, struct text *ret)
+static void add_truncated(const struct row *r, size_t c, const char *cell, struct text *ret)
 {
     AUTO(text) struct text t = TEXT_INIT;
     size_t from = 0;
@@ -203,7 +204,7 @@ static void add_cell(const struct row *r, size_t c, const char *cell, enum colou
     else if (last && t->flags[c] & TABLE_WRAP && r->wraps)
         add_wrapped(&words, cell, indent, r->widths[c]);
     else if (t->flags[c] & (TABLE_TRUNCATE | TABLE_TRUNCATE_LAST))
-        add_cut(r, c, cell, &words);
+        add_truncated(r, c, cell, &words);
     else
         text_add(&words, cell);
     screen_add(r->screen, r->ret, colour, words.buf);
@@ -216,7 +217,7 @@ static void add_cell(const struct row *r, size_t c, const char *cell, enum colou
     text_add_repeated(r->ret, " ", GAP);
 }
 
-/* A row whose last cells are empty ends with its last letter. */
+/* Trims the trailing spaces of empty cells. */
 static void end_row(struct text *ret)
 {
     while (ret->len && ret->buf[ret->len - 1] == ' ')
@@ -234,7 +235,7 @@ static void add_titles(const struct row *r)
     end_row(r->ret);
 }
 
-/* `count`: cells that are left. Where the next row begins. */
+/* `count` is the number of remaining cells. Returns the first cell of the next row. */
 static const char *add_row(const struct row *r, const char *cell, size_t count)
 {
     size_t indent = 0;
@@ -248,7 +249,7 @@ static const char *add_row(const struct row *r, const char *cell, size_t count)
     return cell;
 }
 
-/* NULL: `cell` begins the last one, or the next one is not finished. */
+/* Returns NULL if `cell` starts the last row or the next row is incomplete. */
 static const char *row_after(const struct table *t, const char *cell, size_t count)
 {
     if (count < 2 * t->column_count)

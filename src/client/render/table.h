@@ -1,19 +1,19 @@
 /*
- * table.h - columns that line up, whatever alphabet the cells are in.
+ * table.h - aligned text tables, with support for wide Unicode characters.
  *
- *     AUTO(table) struct table t = TABLE_INIT;
- *     table_column(&t, "ID", 0);
- *     table_column(&t, "NAME", TABLE_TRUNCATE);
- *     table_column(&t, "WHERE / WHY", TABLE_WRAP);
- *     table_cell(&t, "41"), table_cell(&t, "train"), table_cell(&t, "gpu0/2g.20gb@0");
- *     table_draw(&t, &screen, &text);
+ *   AUTO(table) struct table t = TABLE_INIT;
+ *   table_column(&t, "ID", 0);
+ *   table_column(&t, "NAME", TABLE_TRUNCATE);
+ *   table_column(&t, "WHERE / WHY", TABLE_WRAP);
+ *   table_cell(&t, "41"), table_cell(&t, "train"), table_cell(&t, "gpu0/2g.20gb@0");
+ *   table_draw(&t, &screen, &text);
  *
- * On a terminal what does not fit is cut ("…") in TABLE_TRUNCATE columns, then
- * wrapped at spaces in a TABLE_WRAP column, which must be the last; a cell of a
- * TABLE_BELOW column, also the last, stands in lines of its own below the row
- * where the row has no room for it. A TABLE_ELIDE_COMMON column is cut so that rows below each other
- * differ: "train.py…0.1", "train.py…0.2". Elsewhere every row is one line. Cells are copied;
- * control characters and broken UTF-8 become "?", so that no name can draw on the terminal.
+ * On a terminal, the column flags decide how a table is fitted to the width: by truncating with
+ * "…", by wrapping at spaces, or by moving a cell below its row. TABLE_ELIDE_COMMON keeps adjacent
+ * rows distinguishable: "train.py…0.1", "train.py…0.2". Without a terminal, every row is one line.
+ *
+ * Cells are copied. Control characters and invalid UTF-8 become "?", so that a job name cannot
+ * inject escape sequences.
  */
 #ifndef DIVVY_CLIENT_RENDER_TABLE_H
 #define DIVVY_CLIENT_RENDER_TABLE_H
@@ -23,23 +23,23 @@
 #define TABLE_COLUMNS_MAX 16u
 
 enum table_flags {
-    TABLE_RIGHT = 1 << 0,         /* numbers */
-    TABLE_TRUNCATE = 1 << 1,      /* may be shortened, down to 6 */
-    TABLE_WRAP = 1 << 2,          /* may go on in the next line; last column only */
-    TABLE_TRUNCATE_LAST = 1 << 3, /* as TABLE_TRUNCATE, where that is not enough */
-    TABLE_BELOW = 1 << 4,         /* may stand below the row; last column only */
-    TABLE_ELIDE_COMMON = 1 << 5,  /* with TABLE_TRUNCATE: leaves out what the next rows have, too */
+    TABLE_RIGHT = 1 << 0,         /* right-aligned, for numbers */
+    TABLE_TRUNCATE = 1 << 1,      /* may be truncated, to a minimum of 6 columns */
+    TABLE_WRAP = 1 << 2,          /* may wrap; last column only */
+    TABLE_TRUNCATE_LAST = 1 << 3, /* truncated only if TABLE_TRUNCATE is not enough */
+    TABLE_BELOW = 1 << 4,         /* may move below the row; last column only */
+    TABLE_ELIDE_COMMON = 1 << 5,  /* with TABLE_TRUNCATE: omits text shared with adjacent rows */
 };
 
 struct table {
     const char *titles[TABLE_COLUMNS_MAX]; /* borrowed */
     unsigned flags[TABLE_COLUMNS_MAX];
     size_t column_count;
-    struct text cells; /* row by row: of each a byte for its colour, its words, a NUL */
+    struct text cells; /* row by row; each cell is a colour byte, its text and a NUL */
     size_t cell_count;
-    size_t last;                     /* where in `cells` the last one begins */
-    bool untitled;                   /* no line of titles */
-    size_t least[TABLE_COLUMNS_MAX]; /* columns are at least so wide */
+    size_t last;                     /* offset of the last cell in `cells` */
+    bool untitled;                   /* omit the header row */
+    size_t least[TABLE_COLUMNS_MAX]; /* minimum column widths */
 };
 
 #define TABLE_INIT                                                                                 \
@@ -56,17 +56,20 @@ void table_cellf(struct table *t, const char *fmt, ...) __attribute__((format(pr
 /* Appends titles and rows; an unfinished last row is filled with empty cells. */
 void table_draw(const struct table *t, const struct screen *s, struct text *ret);
 
-/* After table_draw: forgets the rows. What is drawn next goes on below them, without titles. */
+/*
+ * After table_draw: clears the rows and keeps the widths, so that the next page continues the
+ * table.
+ */
 void table_next_page(struct table *t);
 
-/* Makes the columns of tables that stand below each other equally wide. */
+/* Gives several tables the same column widths. */
 void table_align(struct table *tables, size_t count);
 
-/* How many columns of a terminal `s` takes: wide East Asian signs 2, marks 0. */
+/* Returns the terminal columns of `s`: 2 for East Asian wide characters, 0 for combining marks. */
 size_t text_display_width(const char *s);
-/* Appends s, cut with "…" to at most `wide` columns. */
+/* Appends s, truncated with "…" to at most `wide` columns. */
 void text_add_truncated(struct text *t, const char *s, size_t wide);
-/* Appends n times `s`. */
+/* Appends `s` n times. */
 void text_add_repeated(struct text *t, const char *s, size_t n);
 /*
  * Appends s (NULL: nothing) as a CSV text cell, quoted if necessary. Text that a spreadsheet would
@@ -75,7 +78,7 @@ void text_add_repeated(struct text *t, const char *s, size_t n);
 void csv_add(struct text *t, const char *s);
 /* The same, always quoted; s must not be NULL. */
 void csv_add_quoted(struct text *t, const char *s);
-/* Copy in which control characters and broken UTF-8 are "?". Caller frees. */
+/* Returns a copy with control characters and invalid UTF-8 replaced by "?". Caller frees. */
 char *text_sanitize_for_terminal(const char *s);
 
 #endif

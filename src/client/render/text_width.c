@@ -1,4 +1,4 @@
-/* How wide text is on a terminal. Own ranges: wcwidth depends on the locale of the moment. */
+/* Display width of text. Uses its own ranges, because wcwidth depends on the current locale. */
 #include "client/render/table.h"
 
 #include <string.h>
@@ -21,7 +21,7 @@ static size_t code_wide(uint32_t code)
     return 1;
 }
 
-/* Length of the sequence at p and its code; 0: broken, or a control character. */
+/* Decodes one UTF-8 sequence and returns its length; 0: invalid, or a control character. */
 static size_t decode(const unsigned char *p, uint32_t *ret_code)
 {
     static const uint32_t least[] = { 0, 0x20, 0x80, 0x800, 0x10000 };

@@ -1,3 +1,4 @@
+/* Typed wrappers for the requests of divvyd's HTTP API. */
 #include "client/rpc/connect.h"
 
 #include <errno.h>
@@ -9,30 +10,30 @@
 
 #include "client/rpc/reason_format.h"
 
-#define ASK_MS (CLIENT_TIMEOUT_S * 1000)
+#define TIMEOUT_MS (CLIENT_TIMEOUT_S * 1000)
 #define PAGE 2000u
-#define POLL_US (50 * CLOCK_SECOND) /* one long poll; divvyd allows 60 s */
-#define AWAY_US (10 * CLOCK_MINUTE) /* a daemon that is being upgraded comes back */
+#define POLL_US (50 * CLOCK_SECOND)      /* one long poll; divvyd allows 60 s */
+#define RECONNECT_US (10 * CLOCK_MINUTE) /* long enough for an upgrade of divvyd */
 
 int client_get(struct client *c, const char *path, json_t **ret, struct err *e)
 {
-    return client_request(c, "GET", path, NULL, ASK_MS, ret, e);
+    return client_request(c, "GET", path, NULL, TIMEOUT_MS, ret, e);
 }
 
 int client_post(struct client *c, const char *path, json_t *body, json_t **ret, struct err *e)
 {
-    return client_request(c, "POST", path, body, ASK_MS, ret, e);
+    return client_request(c, "POST", path, body, TIMEOUT_MS, ret, e);
 }
 
 int client_delete(struct client *c, const char *path, struct err *e)
 {
-    auto_json json_t *answer = NULL;
-    return client_request(c, "DELETE", path, NULL, ASK_MS, &answer, e);
+    auto_json json_t *response = NULL;
+    return client_request(c, "DELETE", path, NULL, TIMEOUT_MS, &response, e);
 }
 
-static char *take_note(json_t *answer)
+static char *copy_note(json_t *response)
 {
-    return text_dup(json_string_value(json_object_get(answer, "note")));
+    return text_dup(json_string_value(json_object_get(response, "note")));
 }
 
 void client_submitted_done(struct client_submitted *s)
@@ -45,16 +46,16 @@ void client_submitted_done(struct client_submitted *s)
 static int submit(struct client *c, const char *path, json_t *body, struct client_submitted *ret,
                   struct err *e)
 {
-    auto_json json_t *answer = NULL;
-    int r = client_request(c, "POST", path, body, ASK_MS, &answer, e);
+    auto_json json_t *response = NULL;
+    int r = client_request(c, "POST", path, body, TIMEOUT_MS, &response, e);
     if (r < 0)
         return r;
-    json_int_t id = json_integer_value(json_object_get(answer, "id"));
+    json_int_t id = json_integer_value(json_object_get(response, "id"));
     if (id <= 0)
-        return err_set(e, -EREMOTEIO, "divvyd accepted the job but returned no job number");
+        return err_set(e, -EREMOTEIO, "divvyd accepted the job but returned no job ID");
     *ret = (struct client_submitted){ .id = (uint64_t)id,
-                                      .note = take_note(answer),
-                                      .gpus = json_incref(json_object_get(answer, "cards")) };
+                                      .note = copy_note(response),
+                                      .gpus = json_incref(json_object_get(response, "cards")) };
     return 0;
 }
 
@@ -82,14 +83,14 @@ static bool same_env(char *const *a, char *const *b)
     return !a[i] && !b[i];
 }
 
-/* An environment that they share goes along once. */
+/* An environment shared by several jobs is sent only once. */
 static json_t *many_to_json(const struct job_spec *specs, size_t count)
 {
     json_t *body = json_object();
     json_t *jobs = json_array();
     for (size_t i = 0; i < count; i++) {
         bool own = !same_env(specs[i].env, specs[0].env);
-        (void)json_array_append_new(jobs, job_spec_to_json(&specs[i], own)); /* or no memory */
+        (void)json_array_append_new(jobs, job_spec_to_json(&specs[i], own)); /* fails only on OOM */
     }
     json_put(body, "jobs", jobs);
     if (specs[0].env)
@@ -97,7 +98,7 @@ static json_t *many_to_json(const struct job_spec *specs, size_t count)
     return body;
 }
 
-/* What the daemon said of the first that it refused. */
+/* Converts divvyd's error for the first refused job. */
 static int read_refusal(json_t *refused, struct err *e)
 {
     json_int_t code = json_integer_value(json_object_get(refused, "code"));
@@ -118,25 +119,25 @@ int client_submit_many(struct client *c, const struct job_spec *specs, size_t co
                        struct client_batch *ret, struct err *e)
 {
     auto_json json_t *body = many_to_json(specs, count);
-    auto_json json_t *answer = NULL;
+    auto_json json_t *response = NULL;
     *ret = (struct client_batch){ .refused = count };
-    int r = client_request(c, "POST", "/v1/batch", body, ASK_MS, &answer, e);
+    int r = client_request(c, "POST", "/v1/batch", body, TIMEOUT_MS, &response, e);
     if (r < 0)
         return r;
-    json_t *refused = json_object_get(answer, "refused");
-    size_t n = json_array_size(json_object_get(answer, "ids"));
+    json_t *refused = json_object_get(response, "refused");
+    size_t n = json_array_size(json_object_get(response, "ids"));
     if (n > count || (n < count && !json_is_object(refused)))
         return err_set(e, -EREMOTEIO, "divvyd answered for %zu jobs, but %zu were sent", n, count);
-    ret->ids = json_incref(json_object_get(answer, "ids"));
-    ret->notes = json_incref(json_object_get(answer, "notes"));
-    ret->gpus = json_incref(json_object_get(answer, "cards"));
+    ret->ids = json_incref(json_object_get(response, "ids"));
+    ret->notes = json_incref(json_object_get(response, "notes"));
+    ret->gpus = json_incref(json_object_get(response, "cards"));
     json_int_t at = json_integer_value(json_object_get(refused, "index"));
     if (n < count && at >= 0 && (size_t)at < count)
         ret->refused = (size_t)at;
     return n < count ? read_refusal(refused, e) : 0;
 }
 
-/* Everything but letters, digits and a few harmless signs as %XX. */
+/* Percent-encodes everything except unreserved URL characters. */
 static void add_escaped(struct text *t, const char *s)
 {
     for (; *s; s++) {
@@ -194,18 +195,18 @@ static int read_page(json_t *page, struct job_list *l, struct err *e)
 {
     json_t *jobs = json_object_get(page, "jobs");
     if (!json_is_array(jobs))
-        return err_set(e, -EREMOTEIO, "divvyd's answer has no list of jobs");
+        return err_set(e, -EREMOTEIO, "divvyd's response has no list of jobs");
     l->older = json_is_true(json_object_get(page, "older"));
     l->jobs = mem_new(json_array_size(jobs) * sizeof *l->jobs);
     for (; l->count < json_array_size(jobs); l->count++) {
         if (job_view_from_json(json_array_get(jobs, l->count), &l->jobs[l->count], e) < 0)
-            return err_wrap(e, -EREMOTEIO, "divvyd's answer");
+            return err_wrap(e, -EREMOTEIO, "divvyd's response");
         client_format_job_reason(&l->jobs[l->count]);
     }
     return 0;
 }
 
-/* The number that the next page begins after; false: there is none. */
+/* Sets the cursor for the next page. Returns false on the last page. */
 static bool read_next(json_t *page, uint64_t *after)
 {
     json_t *next = json_object_get(page, "next");
@@ -234,16 +235,16 @@ int client_jobs(struct client *c, struct job_filter *f, struct job_list *ret, st
 int client_usage(struct client *c, struct ledger *ret, struct err *e)
 {
     char from[11], to[11];
-    auto_json json_t *answer = NULL;
+    auto_json json_t *response = NULL;
     day_text(ret->from_day, from);
     day_text(ret->to_day, to);
     auto_free char *path =
         text_fmt("/v1/usage?by=%s&from=%s&to=%s", ledger_by_name(ret->by), from, to);
-    int r = client_get(c, path, &answer, e);
+    int r = client_get(c, path, &response, e);
     if (r < 0)
         return r;
-    if (ledger_from_json(answer, ret, e) < 0)
-        return err_wrap(e, -EREMOTEIO, "divvyd's answer");
+    if (ledger_from_json(response, ret, e) < 0)
+        return err_wrap(e, -EREMOTEIO, "divvyd's response");
     return 0;
 }
 
@@ -272,15 +273,15 @@ int client_history(struct client *c, struct history_filter *f, json_t **ret, str
         return r;
     json_t *jobs = json_object_get(page, "jobs");
     if (!json_is_array(jobs))
-        return err_set(e, -EREMOTEIO, "divvyd's answer has no list of jobs");
+        return err_set(e, -EREMOTEIO, "divvyd's response has no list of jobs");
     *ret = json_incref(jobs);
     return read_next(page, &f->after);
 }
 
-static int read_job(json_t *answer, struct job_view *ret, struct err *e)
+static int read_job(json_t *response, struct job_view *ret, struct err *e)
 {
-    if (job_view_from_json(answer, ret, e) < 0)
-        return err_wrap(e, -EREMOTEIO, "divvyd's answer");
+    if (job_view_from_json(response, ret, e) < 0)
+        return err_wrap(e, -EREMOTEIO, "divvyd's response");
     client_format_job_reason(ret);
     return 0;
 }
@@ -288,9 +289,9 @@ static int read_job(json_t *answer, struct job_view *ret, struct err *e)
 int client_job(struct client *c, uint64_t id, struct job_view *ret, struct err *e)
 {
     auto_free char *path = text_fmt("/v1/jobs/%" PRIu64, id);
-    auto_json json_t *answer = NULL;
-    int r = client_get(c, path, &answer, e);
-    return r < 0 ? r : read_job(answer, ret, e);
+    auto_json json_t *response = NULL;
+    int r = client_get(c, path, &response, e);
+    return r < 0 ? r : read_job(response, ret, e);
 }
 
 static int act(struct client *c, uint64_t id, const char *subcommand, json_t *take_body,
@@ -298,12 +299,12 @@ static int act(struct client *c, uint64_t id, const char *subcommand, json_t *ta
 {
     auto_free char *path = text_fmt("/v1/jobs/%" PRIu64 "/%s", id, subcommand);
     auto_json json_t *body = take_body;
-    auto_json json_t *answer = NULL;
+    auto_json json_t *response = NULL;
     if (indices)
         json_put_text(body, "indices", indices);
-    int r = client_request(c, "POST", path, body, ASK_MS, &answer, e);
+    int r = client_request(c, "POST", path, body, TIMEOUT_MS, &response, e);
     if (r == 0)
-        *ret_note = take_note(answer);
+        *ret_note = copy_note(response);
     return r;
 }
 
@@ -326,10 +327,10 @@ int client_job_action(struct client *c, uint64_t id, enum job_action what, const
 int client_change(struct client *c, uint64_t id, json_t *change, char **ret_note, struct err *e)
 {
     auto_free char *path = text_fmt("/v1/jobs/%" PRIu64, id);
-    auto_json json_t *answer = NULL;
-    int r = client_request(c, "PATCH", path, change, ASK_MS, &answer, e);
+    auto_json json_t *response = NULL;
+    int r = client_request(c, "PATCH", path, change, TIMEOUT_MS, &response, e);
     if (r == 0)
-        *ret_note = take_note(answer);
+        *ret_note = copy_note(response);
     return r;
 }
 
@@ -356,30 +357,30 @@ static int poll_job(struct client *c, uint64_t id, enum client_until until, int6
 {
     auto_free char *path = text_fmt("/v1/jobs/%" PRIu64 "/wait?until=%s&timeout_ms=%" PRId64, id,
                                     until_words[until], for_us / 1000);
-    auto_json json_t *answer = NULL;
-    int r = client_request(c, "GET", path, NULL, (int)(for_us / 1000) + ASK_MS, &answer, e);
-    return r < 0 ? r : read_job(answer, ret, e);
+    auto_json json_t *response = NULL;
+    int r = client_request(c, "GET", path, NULL, (int)(for_us / 1000) + TIMEOUT_MS, &response, e);
+    return r < 0 ? r : read_job(response, ret, e);
 }
 
-/* Jobs outlive the daemon, and so does waiting for them. */
-static bool may_come_back(int code, int64_t since_us, int64_t now_us)
+/* Jobs survive a restart of divvyd, so waiting for them must too. */
+static bool should_retry(int code, int64_t since_us, int64_t now_us)
 {
-    return (code == -EHOSTDOWN || code == -EREMOTEIO) && now_us - since_us < AWAY_US;
+    return (code == -EHOSTDOWN || code == -EREMOTEIO) && now_us - since_us < RECONNECT_US;
 }
 
 static void pause_shortly(void)
 {
     struct timespec pause = { .tv_nsec = 200 * 1000 * 1000 };
-    (void)nanosleep(&pause, NULL); /* shorter is as good */
+    (void)nanosleep(&pause, NULL); /* an early wakeup is harmless */
 }
 
 int client_job_with_retry(struct client *c, uint64_t id, struct job_view *ret, struct err *e)
 {
-    int64_t seen_us = clock_now().boot_us; /* client_open found it */
+    int64_t seen_us = clock_now().boot_us; /* client_open reached divvyd */
     int r;
     while ((r = client_job(c, id, ret, e)) < 0 &&
-           !client_is_connected(c) && /* else it did answer */
-           may_come_back(r, seen_us, clock_now().boot_us))
+           !client_is_connected(c) && /* still connected: divvyd returned the error */
+           should_retry(r, seen_us, clock_now().boot_us))
         pause_shortly();
     return r;
 }
@@ -388,8 +389,7 @@ int client_wait(struct client *c, uint64_t id, enum client_until until, int64_t 
                 struct job_view *ret, struct err *e)
 {
     int64_t end_us = timeout_us < 0 ? INT64_MAX : clock_now().boot_us + timeout_us;
-    int64_t seen_us =
-        clock_now().boot_us; /* when the daemon was last there: client_open found it */
+    int64_t seen_us = clock_now().boot_us; /* last contact with divvyd; at first, client_open */
     for (;;) {
         struct job_view v = { .id = 0 };
         struct err inner = ERR_INIT;
@@ -404,7 +404,7 @@ int client_wait(struct client *c, uint64_t id, enum client_until until, int64_t 
         job_view_done(&v);
         if (r == 0) {
             seen_us = now_us;
-        } else if (now_us >= end_us || !may_come_back(r, seen_us, now_us)) {
+        } else if (now_us >= end_us || !should_retry(r, seen_us, now_us)) {
             return err_set(e, r, "%s", inner.text);
         } else {
             pause_shortly();
@@ -414,10 +414,10 @@ int client_wait(struct client *c, uint64_t id, enum client_until until, int64_t 
 
 static int get_inventory(struct client *c, const char *path, struct inventory *ret, struct err *e)
 {
-    auto_json json_t *answer = NULL;
-    int r = client_get(c, path, &answer, e);
-    if (r == 0 && inventory_from_json(answer, ret, e) < 0)
-        r = err_wrap(e, -EREMOTEIO, "divvyd's answer");
+    auto_json json_t *response = NULL;
+    int r = client_get(c, path, &response, e);
+    if (r == 0 && inventory_from_json(response, ret, e) < 0)
+        r = err_wrap(e, -EREMOTEIO, "divvyd's response");
     return r;
 }
 
@@ -436,42 +436,42 @@ int client_set_gpu(struct client *c, uint32_t ordinal, const char *pool, const c
 {
     auto_free char *path = text_fmt("/v1/cards/%u", ordinal);
     auto_json json_t *body = json_object();
-    auto_json json_t *answer = NULL;
+    auto_json json_t *response = NULL;
     if (pool)
         json_put_text(body, "pool", pool);
     if (mode)
         json_put_text(body, "mode", mode);
-    int r = client_request(c, "PATCH", path, body, ASK_MS, &answer, e);
+    int r = client_request(c, "PATCH", path, body, TIMEOUT_MS, &response, e);
     if (r == 0)
-        *ret_note = take_note(answer);
+        *ret_note = copy_note(response);
     return r;
 }
 
 int client_daemon_status(struct client *c, struct daemon_view *ret, struct err *e)
 {
-    auto_json json_t *answer = NULL;
-    int r = client_get(c, "/v1/status", &answer, e);
-    if (r == 0 && daemon_view_from_json(answer, ret, e) < 0)
-        r = err_wrap(e, -EREMOTEIO, "divvyd's answer");
+    auto_json json_t *response = NULL;
+    int r = client_get(c, "/v1/status", &response, e);
+    if (r == 0 && daemon_view_from_json(response, ret, e) < 0)
+        r = err_wrap(e, -EREMOTEIO, "divvyd's response");
     return r;
 }
 
 int client_fairshare(struct client *c, struct fairshare_report *ret, struct err *e)
 {
-    auto_json json_t *answer = NULL;
-    int r = client_get(c, "/v1/shares", &answer, e);
-    if (r == 0 && fairshare_report_from_json(answer, ret, e) < 0)
-        r = err_wrap(e, -EREMOTEIO, "divvyd's answer");
+    auto_json json_t *response = NULL;
+    int r = client_get(c, "/v1/shares", &response, e);
+    if (r == 0 && fairshare_report_from_json(response, ret, e) < 0)
+        r = err_wrap(e, -EREMOTEIO, "divvyd's response");
     return r;
 }
 
 int client_why(struct client *c, uint64_t id, struct why_view *ret, struct err *e)
 {
     auto_free char *path = text_fmt("/v1/jobs/%" PRIu64 "/why", id);
-    auto_json json_t *answer = NULL;
-    int r = client_get(c, path, &answer, e);
-    if (r == 0 && why_view_from_json(answer, ret, e) < 0)
-        r = err_wrap(e, -EREMOTEIO, "divvyd's answer");
+    auto_json json_t *response = NULL;
+    int r = client_get(c, path, &response, e);
+    if (r == 0 && why_view_from_json(response, ret, e) < 0)
+        r = err_wrap(e, -EREMOTEIO, "divvyd's response");
     if (r == 0)
         client_format_why_reason(ret);
     return r;

@@ -1,3 +1,4 @@
+/* The connection to divvyd: connecting, sending a request and reading its response. */
 #include "client/rpc/connect.h"
 
 #include <errno.h>
@@ -14,9 +15,9 @@
 #include "base/paths.h"
 #include "client/rpc/http.h"
 
-/* divvyd lets go of idle connections after 10 s; one that may be gone is not used to change things. */
+/* divvyd closes idle connections after 10 s. Reconnect before a request that cannot be retried. */
 #define STALE_US (3 * CLOCK_SECOND)
-#define DIAL_AGAIN_NS 20000000
+#define RETRY_NS 20000000
 
 struct client {
     char *root;
@@ -48,10 +49,10 @@ int client_open(const char *root, struct client **ret, struct err *e)
 
 int client_open_until(const char *root, int64_t until_boot_us, struct client **ret, struct err *e)
 {
-    const struct timespec pause = { .tv_nsec = DIAL_AGAIN_NS };
+    const struct timespec pause = { .tv_nsec = RETRY_NS };
     int r;
     while ((r = client_open(root, ret, e)) == -EHOSTDOWN && clock_now().boot_us < until_boot_us)
-        (void)nanosleep(&pause, NULL); /* shorter is as good */
+        (void)nanosleep(&pause, NULL); /* an early wakeup is harmless */
     return r;
 }
 
@@ -60,10 +61,10 @@ bool client_is_connected(const struct client *c)
     return c->fd >= 0;
 }
 
-static void hang_up(struct client *c)
+static void disconnect(struct client *c)
 {
     if (c->fd >= 0)
-        (void)close(c->fd); /* nothing is on its way */
+        (void)close(c->fd); /* no data is pending */
     c->fd = -1;
 }
 
@@ -71,13 +72,13 @@ void client_close(struct client *c)
 {
     if (!c)
         return;
-    hang_up(c);
+    disconnect(c);
     free(c->root);
     free(c->path);
     free(c);
 }
 
-/* The folder that the README proposes: a second terminal often lacks the variable alone. */
+/* Finds a private instance in the README's directory: a second terminal often lacks DIVVY_ROOT. */
 static char *private_root(void)
 {
     const char *home = getenv("HOME");
@@ -86,7 +87,7 @@ static char *private_root(void)
     return home && access(socket, F_OK) == 0 ? take_ptr(root) : NULL;
 }
 
-static int not_there(const struct client *c, struct err *e)
+static int no_daemon_error(const struct client *c, struct err *e)
 {
     if (!text_same(c->root, "/"))
         return err_set(e, -EHOSTDOWN,
@@ -94,13 +95,14 @@ static int not_there(const struct client *c, struct err *e)
                        c->root);
     auto_free char *own = private_root();
     if (own)
-        return err_set(e, -EHOSTDOWN,
-                       "divvyd does not answer at %s; for your private Divvy: export DIVVY_ROOT=%s",
-                       c->path, own);
+        return err_set(
+            e, -EHOSTDOWN,
+            "divvyd does not answer at %s; for your private instance: export DIVVY_ROOT=%s",
+            c->path, own);
     bool systemd = access("/run/systemd/system", F_OK) == 0;
     return err_set(e, -EHOSTDOWN,
-                   "divvyd does not answer at %s: start it with '%s'; if you use a private Divvy, "
-                   "set DIVVY_ROOT to its folder",
+                   "divvyd does not answer at %s: start it with '%s'; for a private instance, set "
+                   "DIVVY_ROOT to its directory",
                    c->path, systemd ? "systemctl start divvyd" : "sudo divvyd");
 }
 
@@ -111,20 +113,20 @@ int client_dial(struct client *c, struct err *e)
         return 0;
     if (strlen(c->path) >= sizeof addr.sun_path)
         return err_set(e, -EHOSTDOWN,
-                       "the path of divvyd's socket has %zu bytes and at most %zu work; choose a "
-                       "shorter root than %.200s",
+                       "the path of divvyd's socket has %zu bytes, but the maximum is %zu; choose "
+                       "a shorter root than %.200s",
                        strlen(c->path), sizeof addr.sun_path - 1, c->root);
     memcpy(addr.sun_path, c->path, strlen(c->path) + 1);
     auto_close int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
     if (fd < 0)
-        return err_set(e, -EREMOTEIO, "cannot make a socket: %s", strerror(errno));
-    /* Of a daemon that accepts nobody any more, the queue is full some time. */
-    const struct timeval patience = { .tv_sec = CLIENT_TIMEOUT_S };
-    (void)setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof patience); /* or for ever */
+        return err_set(e, -EREMOTEIO, "cannot create a socket: %s", strerror(errno));
+    /* If divvyd stops accepting, its listen backlog fills up and connect blocks. */
+    const struct timeval timeout = { .tv_sec = CLIENT_TIMEOUT_S };
+    (void)setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof timeout); /* best effort */
     if (connect(fd, (const struct sockaddr *)&addr, sizeof addr) < 0) {
         if (errno == EACCES || errno == EPERM)
             return err_set(e, -EACCES, "you may not open %s; its owner can use it", c->path);
-        return not_there(c, e);
+        return no_daemon_error(c, e);
     }
     c->fd = take_fd(fd);
     return 0;
@@ -142,12 +144,12 @@ static int wait_readable(const struct client *c, int64_t until_us, struct err *e
         return err_set(
             e, -EREMOTEIO,
             "divvyd accepted the request but did not answer in time; check it with 'divvy status'");
-    return errno == EINTR ? err_set(e, -EINTR, "interrupted while divvyd was asked")
+    return errno == EINTR ? err_set(e, -EINTR, "interrupted while waiting for divvyd")
                           : err_set(e, -EREMOTEIO, "cannot wait for divvyd: %s", strerror(errno));
 }
 
-/* -EPIPE: the connection was closed before anything of an answer came. */
-static int read_answer(struct client *c, int64_t until_us, struct http_response *a, struct err *e)
+/* -EPIPE: the connection was closed before the first byte of the response. */
+static int read_response(struct client *c, int64_t until_us, struct http_response *a, struct err *e)
 {
     char buf[65536];
     bool began = false;
@@ -181,7 +183,7 @@ static int send_request(struct client *c, const char *request)
     return 0;
 }
 
-/* One try on the connection there is. -EPIPE: it was closed, and nothing was answered. */
+/* One attempt. -EPIPE: the connection was closed without a response. */
 static int exchange(struct client *c, const char *request, int timeout_ms, struct http_response *a,
                     struct err *e)
 {
@@ -189,16 +191,16 @@ static int exchange(struct client *c, const char *request, int timeout_ms, struc
     int r = client_dial(c, e);
     if (r < 0)
         return r;
-    /* Who is turned away gets the reason before the connection closes: read it all the same. */
+    /* divvyd may send a refusal and close early, so read the response even if sending fails. */
     (void)send_request(c, request);
-    r = read_answer(c, until_us, a, e);
+    r = read_response(c, until_us, a, e);
     c->used_boot_us = clock_now().boot_us;
     if (r < 0 || a->head.closes)
-        hang_up(c);
+        disconnect(c);
     return r;
 }
 
-/* What the daemon refused, in its own words, with a code of ours. */
+/* Converts an error response to an errno code, keeping divvyd's message. */
 static int refused(unsigned status, json_t *json, struct err *e)
 {
     json_t *error = json_object_get(json, "error");
@@ -212,10 +214,10 @@ static int refused(unsigned status, json_t *json, struct err *e)
     return err_set(e, code, "%s", message);
 }
 
-static int take_answer(const struct http_response *a, json_t **ret, struct err *e)
+static int parse_response(const struct http_response *a, json_t **ret, struct err *e)
 {
     auto_json json_t *json = NULL;
-    int r = json_parse(a->body.buf, a->body.len, "divvyd's answer", &json, e);
+    int r = json_parse(a->body.buf, a->body.len, "divvyd's response", &json, e);
     if (a->head.status >= 300)
         return refused(a->head.status, json, e);
     if (r < 0)
@@ -225,9 +227,9 @@ static int take_answer(const struct http_response *a, json_t **ret, struct err *
     return 0;
 }
 
-/* The request goes out, and whatever comes back is in `a`. */
-static int ask(struct client *c, const char *method, const char *path, const char *body,
-               int timeout_ms, struct http_response *a, struct err *e)
+/* Sends a request and stores the response in `a`, whatever its status. */
+static int perform_request(struct client *c, const char *method, const char *path, const char *body,
+                           int timeout_ms, struct http_response *a, struct err *e)
 {
     auto_free char *request = NULL;
     if (http_format_request(method, path, body, true, &request) < 0)
@@ -235,7 +237,7 @@ static int ask(struct client *c, const char *method, const char *path, const cha
     bool reading = text_same(method, "GET");
     bool reused = c->fd >= 0 && c->used_boot_us;
     if (reused && !reading && clock_now().boot_us - c->used_boot_us > STALE_US)
-        hang_up(c);
+        disconnect(c);
     int r = exchange(c, request, timeout_ms, a, e);
     if (r == -EPIPE && reading && reused)
         r = exchange(c, request, timeout_ms, a, e);
@@ -253,17 +255,17 @@ int client_request(struct client *c, const char *method, const char *path, json_
     if (body && !text)
         return err_set(e, -EINVAL,
                        "the request has text that is not UTF-8; divvyd takes only UTF-8");
-    int r = ask(c, method, path, text, timeout_ms, &a, e);
-    return r < 0 ? r : take_answer(&a, ret, e);
+    int r = perform_request(c, method, path, text, timeout_ms, &a, e);
+    return r < 0 ? r : parse_response(&a, ret, e);
 }
 
 int client_get_text(struct client *c, const char *path, int timeout_ms, struct text *ret,
                     struct err *e)
 {
     AUTO(http_response) struct http_response a = HTTP_RESPONSE_INIT(CLIENT_RESPONSE_MAX);
-    int r = ask(c, "GET", path, NULL, timeout_ms, &a, e);
+    int r = perform_request(c, "GET", path, NULL, timeout_ms, &a, e);
     if (r == 0 && a.head.status >= 300)
-        return take_answer(&a, NULL, e);
+        return parse_response(&a, NULL, e);
     if (r == 0)
         text_addn(ret, a.body.buf, a.body.len);
     return r;

@@ -1,5 +1,5 @@
 /*
- * connect.h - one request to the daemon and its answer. Inside client.
+ * connect.h - a single request to divvyd. Internal to client/rpc.
  */
 #ifndef DIVVY_CLIENT_RPC_CONNECT_H
 #define DIVVY_CLIENT_RPC_CONNECT_H
@@ -7,9 +7,9 @@
 #include "client/rpc/client.h"
 
 /*
- * Sends `body` (may be NULL; borrowed) and reads the answer: 0 with the JSON
- * of a status below 300 (`ret` may be NULL), or the daemon's refusal with its
- * code and words. At most timeout_ms. Errors as client.h lists them.
+ * Sends `body` (borrowed; may be NULL) and waits at most timeout_ms for the response. For an HTTP
+ * status below 300, returns 0 with the JSON in `ret` (may be NULL). Otherwise returns divvyd's
+ * error. client.h lists the codes.
  */
 int client_request(struct client *c, const char *method, const char *path, json_t *body,
                    int timeout_ms, json_t **ret, struct err *e);
@@ -17,7 +17,7 @@ int client_request(struct client *c, const char *method, const char *path, json_
 /* Connects if there is no connection. -EHOSTDOWN, -EACCES. */
 int client_dial(struct client *c, struct err *e);
 
-/* Is there a connection? Not after a client_request that got no answer. */
+/* Returns true if the connection is open. It is closed after a request that got no response. */
 bool client_is_connected(const struct client *c);
 
 #endif

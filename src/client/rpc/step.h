@@ -1,14 +1,14 @@
 /*
- * step.h - the client's end of a step: processes of `srun` inside a job.
+ * step.h - client side of a job step: the processes that `srun` starts inside a job.
  *
- * Each process is a connection of its own to the job's supervisor, which
- * starts it in the task of a slice; its streams are handed over, and what
- * comes back is how it ended. A connection that closes hangs its process up.
+ * Each process has its own connection to the job's supervisor, which starts it in one of the job's
+ * tasks. The client passes the standard streams and receives the exit status. Closing the
+ * connection hangs up the process.
  *
- *     step_start(path, &ask, &sock, e);      // -EAGAIN: not now
- *     … poll sock; step_read_exit(sock, &end, e) until it is 1 …
+ *   step_start(path, &request, &sock, e);      // -EAGAIN: retry later
+ *   … poll sock; step_read_exit(sock, &end, e) until it returns 1 …
  *
- * The wire format stands in core/proto/attach_protocol.h.
+ * core/proto/attach_protocol.h defines the wire format.
  */
 #ifndef DIVVY_CLIENT_RPC_STEP_H
 #define DIVVY_CLIENT_RPC_STEP_H
@@ -20,32 +20,36 @@
 
 /* All borrowed. */
 struct step_request {
-    unsigned task;      /* where it would like to be */
-    bool here;          /* and nowhere else: it shares what its caller has */
-    bool alone;         /* only where no step is yet */
+    unsigned task;      /* preferred task */
+    bool here;          /* use only that task, sharing the caller's resources */
+    bool alone;         /* use only a task that has no step yet */
     bool goes_on;       /* more processes of this step follow */
     const char *cwd;    /* absolute */
     char *const *argv;  /* at least one */
-    char *const *env;   /* whole */
-    const int *streams; /* three */
+    char *const *env;   /* the complete environment */
+    const int *streams; /* stdin, stdout and stderr */
     struct attach_gpus gpus;
 };
 
-/* Which number the caller's next step has. 0 where the supervisor does not tell. May block. */
+/* Returns the ID for the caller's next step, or 0 if the supervisor reports none. May block. */
 uint32_t step_next_id(const char *path);
 
 /*
- * Connects, asks, and waits for the answer. -EAGAIN: it may work later, with
- * the reason; -E2BIG; -EPROTO: refused, with the reason; -EPIPE. Caller closes.
+ * Connects, requests the process and waits for the response. -EAGAIN: busy, retry later. -EPROTO:
+ * refused. Both set the reason in `e`. Also -E2BIG and -EPIPE. Caller closes *ret_sock.
  */
 int step_start(const char *path, const struct step_request *ask, int *ret_sock, struct err *e);
 
-/* When `sock` is readable: 1 with its end in `ret`; 0: go on; -EPIPE: the job ends. */
+/*
+ * Call when `sock` is readable. 1: exited, see `ret`; 0: still running; -EPIPE: the job is ending.
+ */
 int step_read_exit(int sock, struct job_exit *ret, struct err *e);
 
 void step_signal(int sock, int signal);
 
-/* Who started it; 0: not known. What it sends, it has sent to the step, too. */
+/*
+ * Returns the supervisor's PID, or 0 if unknown. A signal from that PID was also sent to the step.
+ */
 pid_t step_supervisor_pid(int sock);
 
 #endif

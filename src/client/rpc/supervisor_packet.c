@@ -1,3 +1,4 @@
+/* Sends and parses packets of the supervisor's socket. */
 #include "client/rpc/supervisor_packet.h"
 
 #include <errno.h>
@@ -33,6 +34,6 @@ int packet_send(int sock, enum attach_type type, const void *body, size_t len, c
 int packet_parse_exit(const char *text, size_t len, struct job_exit *ret, struct err *e)
 {
     auto_json json_t *j = NULL;
-    int r = json_parse(text, len, "the end of the job", &j, e);
+    int r = json_parse(text, len, "the job's exit status", &j, e);
     return r < 0 ? r : exit_from_json(j, ret, e);
 }

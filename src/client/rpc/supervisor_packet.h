@@ -1,8 +1,8 @@
 /*
- * supervisor_packet.h - one message to or from a job's supervisor. Inside client.
+ * supervisor_packet.h - one message to or from a job's supervisor. Internal to client/rpc.
  *
- * The wire format stands in core/proto/attach_protocol.h; what is said in which order
- * is told by those who say it (attach.h).
+ * core/proto/attach_protocol.h defines the wire format. attach.h and step.h implement the message
+ * sequences.
  */
 #ifndef DIVVY_CLIENT_RPC_SUPERVISOR_PACKET_H
 #define DIVVY_CLIENT_RPC_SUPERVISOR_PACKET_H
@@ -15,11 +15,11 @@ struct packet {
     char body[ATTACH_BODY_MAX];
 };
 
-/* `streams`: three descriptors to pass along (borrowed), or NULL. Negative errno, as sendmsg. */
+/* `streams`: three descriptors to pass (borrowed), or NULL. Returns sendmsg's errno, negated. */
 int packet_send(int sock, enum attach_type type, const void *body, size_t len,
                 const int streams[3]);
 
-/* The body of an ATTACH_EXIT. -EINVAL. */
+/* Parses the body of an ATTACH_EXIT packet. -EINVAL. */
 int packet_parse_exit(const char *text, size_t len, struct job_exit *ret, struct err *e);
 
 #endif

@@ -1,3 +1,4 @@
+/* `divvy attach`: runs a shell or a command inside a running job. */
 #include <errno.h>
 #include <inttypes.h>
 #include <pwd.h>
@@ -24,14 +25,15 @@ struct attach_call {
 };
 
 static const char doc[] =
-    "Opens a shell inside your running job, or runs a command there.\vIt has the job's GPU, "
-    "environment, folder and limits. When the job ends, it is stopped; the job runs on when you "
-    "leave it. The exit status is the command's, or 125 when Divvy itself fails.\n\n"
+    "Opens a shell inside your running job, or runs a command there.\vThe command has the job's "
+    "GPUs, environment, directory and limits. It is stopped when the job ends; the job keeps "
+    "running when the command exits. The exit status is the command's, or 125 if Divvy itself "
+    "fails.\n\n"
     "  divvy attach 41                         a shell\n"
     "  divvy attach 41 -- py-spy dump --pid 8121";
 
 static const struct argp_option options[] = {
-    { "task", 't', "N", 0, "the task to enter, where the job has several (default: 0)", 1 },
+    { "task", 't', "N", 0, "the task to enter, if the job has several (default: 0)", 1 },
     { "no-pty", KEY_NO_PTY, NULL, 0, "do not give the command a terminal", 1 },
     { 0 },
 };
@@ -80,8 +82,8 @@ static const char *own_shell(void)
     return p && p->pw_shell && p->pw_shell[0] ? p->pw_shell : "/bin/sh";
 }
 
-/* What is no running job is said before anything is tried. */
-static int check(const struct session *s, const struct job_view *v)
+/* Rejects a job that is not running, before connecting to its supervisor. */
+static int check_running(const struct session *s, const struct job_view *v)
 {
     struct err e = ERR_INIT;
     if (v->state == JOB_RUNNING || v->state == JOB_STARTING)
@@ -97,14 +99,14 @@ static int check(const struct session *s, const struct job_view *v)
     return subcommand_fail(s, &e);
 }
 
-/* Whatever is in a job is killed when it ends: then that is said, and not only the status. */
-static void tell_ended(struct client *c, uint64_t id)
+/* The command is killed when the job ends. Report that cause, not just the signal. */
+static void report_job_end(struct client *c, uint64_t id)
 {
     struct job_view v = { .id = 0 };
     if (client_wait(c, id, CLIENT_UNTIL_ENDED, CLOCK_SECOND, &v, NULL) == 0 &&
         job_state_ended(v.state)) {
         if (isatty(STDERR_FILENO) == 1)
-            (void)fputs("\n", stderr); /* there is a shell's prompt */
+            (void)fputs("\n", stderr); /* the cursor is after a shell prompt */
         subcommand_note(ENDED, id);
     }
     job_view_done(&v);
@@ -132,7 +134,7 @@ static int enter(const struct session *s, struct client *c, const struct attach_
     if (end.kind == EXIT_NOT_STARTED)
         subcommand_note("%s", end.text);
     else if (end.kind == EXIT_SIGNAL)
-        tell_ended(c, v->id);
+        report_job_end(c, v->id);
     return job_exit_status(&end);
 }
 
@@ -155,7 +157,7 @@ int subcommand_attach(struct session *s, int argc, char **argv)
     if (c && status == STATUS_OK && client_job(c, call.jobs.items[0].id, &v, &e) < 0)
         status = subcommand_fail(s, &e);
     else if (c && status == STATUS_OK)
-        status = check(s, &v);
+        status = check_running(s, &v);
     if (c && status == STATUS_OK)
         status = enter(s, c, &call, &v);
     job_view_done(&v);

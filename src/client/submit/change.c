@@ -1,3 +1,4 @@
+/* `divvy change`: converts job options to a change request. */
 #include "client/submit/change.h"
 
 #include <errno.h>
@@ -11,7 +12,7 @@
 #include "core/job/array.h"
 #include "core/job/job_json.h"
 
-/* What can be changed, and where it is in what divvyd is told. */
+/* The options that can be changed, and their JSON keys in the request. */
 static const struct {
     const char *option;
     const char *keys[3];
@@ -26,7 +27,7 @@ static const struct {
     { "exact", { "request", "together" }, false },
     { "or-7g", { "request", "together" }, false },
     { "card", { "card" }, true },
-    { "array", { NULL }, false }, /* only %4 of it: see change_array */
+    { "array", { NULL }, false }, /* only the throttle (%4): see change_array */
     { "dependency", { "dependency" }, true },
     { "keep-invalid", { "keep_invalid" }, false },
     { "begin", { "begin_wall_us" }, true },
@@ -73,8 +74,7 @@ static int change_limit(const char *words, int64_t limit_us, int64_t *ret_us, st
     if (r < 0)
         return r;
     if (!limit_us)
-        return err_set(e, -EINVAL, "the job has no time limit that could be changed by %.32s",
-                       words);
+        return err_set(e, -EINVAL, "the job has no time limit to adjust by %.32s", words);
     if (words[0] == '-' && by_us >= limit_us)
         return err_set(e, -EINVAL, "--time %.32s would leave no time", words);
     *ret_us = limit_us + (words[0] == '-' ? -by_us : by_us);
@@ -86,15 +86,14 @@ static int change_array(const char *words, json_t *change, struct err *e)
 {
     uint64_t most = 0;
     if (words[0] != '%')
-        return err_set(
-            e, -EINVAL,
-            "--array: the tasks of an array stay as they are; how many may run at a time "
-            "can be changed: --array %%4, or %%0 for all");
+        return err_set(e, -EINVAL,
+                       "--array: the tasks cannot be changed, only how many run at a time: --array "
+                       "%%4, or %%0 for all");
     json_put_text(change, "array", words);
     return text_parse_u64(words + 1, 0, JOB_ARRAY_TASKS_MAX, "--array", &most, e);
 }
 
-/* All that was said, as of a job that runs nothing in particular. */
+/* Parses the options by building a job with a dummy command. */
 static int read_options(const struct job_options *o, json_t **ret, struct err *e)
 {
     AUTO(job_spec) struct job_spec spec = { .name = NULL };
@@ -112,7 +111,7 @@ static int read_options(const struct job_options *o, json_t **ret, struct err *e
 
 int change_from_options(const struct job_options *o, int64_t limit_us, json_t **ret, struct err *e)
 {
-    struct job_options said = *o; /* its words are borrowed, and none is ended here */
+    struct job_options remaining = *o; /* shallow copy; must not be freed */
     const struct job_option_value *v;
     const char *name;
     int64_t new_limit_us = 0;
@@ -123,7 +122,7 @@ int change_from_options(const struct job_options *o, int64_t limit_us, json_t **
         size_t at = find(name);
         if (v == &o->values[OPT_ARRAY]) {
             r = change_array(v->words, change, e);
-            said.values[OPT_ARRAY].words = NULL;
+            remaining.values[OPT_ARRAY].words = NULL;
             continue;
         }
         if (at == ROWS)
@@ -135,13 +134,14 @@ int change_from_options(const struct job_options *o, int64_t limit_us, json_t **
         if (relative)
             r = change_limit(v->words, limit_us, &new_limit_us, e);
         if (none[at] || relative)
-            said.values[v - o->values].words = NULL;
+            remaining.values[v - o->values].words = NULL;
     }
-    if (said.values[OPT_GPU].words && !job_options_request_gpu(&said))
-        said.values[OPT_GPUS].words = "1"; /* or whatever the job asks for, which stays */
+    if (remaining.values[OPT_GPU].words && !job_options_request_gpu(&remaining))
+        /* placeholder for validation; the job's request is unchanged */
+        remaining.values[OPT_GPUS].words = "1";
     auto_json json_t *spec = NULL;
     if (r == 0)
-        r = read_options(&said, &spec, e);
+        r = read_options(&remaining, &spec, e);
     for (size_t at = 0; r == 0 && at < ROWS; at++)
         for (size_t k = 0; given[at] && k < 3 && table[at].keys[k]; k++) {
             json_t *value = none[at] ? NULL : json_object_get(spec, table[at].keys[k]);
@@ -154,7 +154,7 @@ int change_from_options(const struct job_options *o, int64_t limit_us, json_t **
     return r;
 }
 
-/* ---- the verb ---- */
+/* ---- the subcommand ---- */
 
 struct change_call {
     struct job_ids jobs;
@@ -162,11 +162,11 @@ struct change_call {
 };
 
 static const char doc[] =
-    "Changes waiting jobs as if they had been submitted with these options; they keep their place "
-    "in the queue.\vFor a running job, you can change only --time: operators can give it more, its "
-    "owner can take some away. --time +1h and -30m count from the present limit, and none takes "
-    "away a limit, a dependency and so on. The number of an array means all of its tasks that "
-    "wait.\n\n"
+    "Changes waiting jobs as if they had been submitted with these options; they keep their "
+    "position in the queue.\vFor a running job, you can change only --time: operators can extend "
+    "it, and the owner can shorten it. --time +1h and -30m are relative to the current limit. The "
+    "value none removes a limit, a dependency or a similar setting. The ID of an array means all "
+    "its waiting tasks.\n\n"
     "  divvy change 41 --time 4h --slice 2g.20gb\n"
     "  divvy change 41 42 --dependency none";
 
@@ -183,11 +183,11 @@ static error_t parse(int key, char *arg, struct argp_state *state)
         subcommand_reject_args("which job? divvy change 41 --time 4h");
     if (key == ARGP_KEY_END && !job_options_next_given(&c->options, &i, &name))
         subcommand_reject_args(
-            "what is to be changed? For instance --time 4h; divvy change --help lists it");
+            "nothing to change; give an option such as --time 4h (see 'divvy change --help')");
     return key == ARGP_KEY_ARG || key == ARGP_KEY_END ? 0 : ARGP_ERR_UNKNOWN;
 }
 
-/* Those of a new job that are in the table; headings stay. */
+/* Returns the submit options that can be changed, with their group headings. */
 static const struct argp_option *options(void)
 {
     static struct argp_option list[64];
@@ -197,7 +197,7 @@ static const struct argp_option *options(void)
             list[n++] = *o;
             if (text_same(o->name, "array")) {
                 list[n - 1].arg = "%N";
-                list[n - 1].doc = "so many tasks of an array may run at a time; %0: all";
+                list[n - 1].doc = "run at most N tasks of an array at a time; %0: no limit";
             }
         }
     return list;
@@ -251,7 +251,7 @@ int subcommand_change(struct session *s, int argc, char **argv)
         status = status == STATUS_OK ? one : status;
     }
     if (c && s->json)
-        (void)subcommand_print_json(answer); /* the status tells of failures */
+        (void)subcommand_print_json(answer); /* the exit status reports the jobs' failures */
     job_options_done(&call.options);
     job_ids_done(&call.jobs);
     return status;

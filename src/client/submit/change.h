@@ -1,9 +1,9 @@
 /*
- * change.h - options of a job that is there already, as the change that divvyd is asked for.
+ * change.h - conversion of job options to a request that modifies an existing job.
  *
- *     job_option_set(&o, key, "4h") …
- *     change_from_options(&o, view.limit_us, &change, e);     // {"limit_us": 14400000000}
- *     client_change(c, 41, change, &note, e);
+ *   job_option_set(&o, key, "4h") …
+ *   change_from_options(&o, view.limit_us, &change, e);     // {"limit_us": 14400000000}
+ *   client_change(c, 41, change, &note, e);
  */
 #ifndef DIVVY_CLIENT_SUBMIT_CHANGE_H
 #define DIVVY_CLIENT_SUBMIT_CHANGE_H
@@ -12,12 +12,13 @@
 
 #include "client/submit/job_options.h"
 
-/* Does the time limit begin with + or -, and is the present one needed? */
+/* Returns true if --time starts with + or -, so that the job's current limit is needed. */
 bool change_is_relative(const struct job_options *o);
 
 /*
- * `limit_us`: its time limit now. "none" as a value takes away what can be nothing. -EINVAL: an
- * option that cannot be changed, or its value. *ret is the caller's; it is empty without options.
+ * `limit_us` is the job's current time limit. The value "none" clears an optional setting. -EINVAL:
+ * an option cannot be changed or has an invalid value. Caller decrefs *ret, which is empty if no
+ * option was given.
  */
 int change_from_options(const struct job_options *o, int64_t limit_us, json_t **ret, struct err *e);
 

@@ -1,3 +1,4 @@
+/* Checks that a job's command can run, and suggests a corrected command line. */
 #include "client/submit/command_check.h"
 
 #include <dirent.h>
@@ -16,7 +17,7 @@
 #include "base/parse/suggest.h"
 
 #define PATH_OF_LIBC "/bin:/usr/bin" /* where execvp looks without a PATH */
-#define NEAR_MAX 1000u               /* files of a folder among which a slip is looked for */
+#define NEAR_MAX 1000u               /* files per directory searched for a similar name */
 
 static const char *variable(char *const *env, const char *name)
 {
@@ -27,12 +28,12 @@ static const char *variable(char *const *env, const char *name)
     return NULL;
 }
 
-static char *below(const char *cwd, const char *path)
+static char *resolve_path(const char *cwd, const char *path)
 {
     return path[0] == '/' ? text_dup(path) : text_fmt("%s/%s", cwd, path);
 }
 
-/* The job's PATH; its relative folders (an empty one is ".") begin where the job does. */
+/* Returns the job's PATH, with relative and empty entries resolved against its directory. */
 static char *search_path(const char *cwd, char *const *env)
 {
     AUTO(text) struct text t = TEXT_INIT;
@@ -56,7 +57,7 @@ bool command_in_path(const char *name, const char *cwd, char *const *env)
     return found != NULL;
 }
 
-/* ---- the line that works ---- */
+/* ---- the suggested command line ---- */
 
 static const char *base_name(const char *path)
 {
@@ -80,7 +81,7 @@ static char *line_with(const struct command_check_input *c, const char *first, s
     return text_take(&t);
 }
 
-/* ---- what only a shell knows ---- */
+/* ---- shell syntax ---- */
 
 static bool is_word_of(const char *word, const char *const *list, size_t count)
 {
@@ -90,12 +91,14 @@ static bool is_word_of(const char *word, const char *const *list, size_t count)
     return false;
 }
 
-/* Each only prepares the shell that it runs in. */
-static const char *const preparing[] = { "source", ".",     "cd",      "export", "module", "ml",
-                                         "alias",  "unset", "ulimit",  "umask",  "set",    "shopt",
-                                         "pushd",  "popd",  "declare", "local",  "workon" };
-static const char *const others[] = { "eval", "exec", "if", "for",  "while", "until", "case",
-                                      "{",    "(",    "[[", "trap", "!",     "time",  "function" };
+/* Builtins that only change the state of their shell. */
+static const char *const state_builtins[] = { "source", ".",     "cd",    "export", "module",
+                                              "ml",     "alias", "unset", "ulimit", "umask",
+                                              "set",    "shopt", "pushd", "popd",   "declare",
+                                              "local",  "workon" };
+static const char *const shell_keywords[] = { "eval",  "exec", "if",   "for",     "while",
+                                              "until", "case", "{",    "(",       "[[",
+                                              "trap",  "!",    "time", "function" };
 static const char *const condas[] = { "conda", "mamba", "micromamba" };
 
 #define COUNT(list) (sizeof(list) / sizeof *(list))
@@ -109,7 +112,7 @@ static size_t first_operator(char *const *argv)
 }
 
 /* LR=1 python3 train.py */
-static bool is_setting(const char *word)
+static bool is_assignment(const char *word)
 {
     static const char letters[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ_0123456789";
     size_t len = strspn(word, letters);
@@ -121,7 +124,7 @@ static bool is_activate(char *const *argv)
     return is_word_of(base_name(argv[0]), condas, COUNT(condas)) && text_same(argv[1], "activate");
 }
 
-/* Fails always, as a program: it changes the shell that calls it. */
+/* conda activate modifies the calling shell, so it always fails as a program. */
 static int refuse_activate(const struct command_check_input *c, struct err *e)
 {
     AUTO(text) struct text t = TEXT_INIT;
@@ -137,8 +140,8 @@ static int refuse_activate(const struct command_check_input *c, struct err *e)
     else
         text_add(&t, " python3 train.py");
     return err_set(e, -ENOENT,
-                   "%s activate works only in a shell. Activate it before you submit, and the job "
-                   "has it too; or write: %s",
+                   "%s activate works only in a shell. Activate the environment before you submit, "
+                   "and the job inherits it; or write: %s",
                    c->argv[0], t.buf);
 }
 
@@ -147,11 +150,11 @@ static int refuse_shell_word(const struct command_check_input *c, struct err *e)
     AUTO(text) struct text t = TEXT_INIT;
     const char *word = c->argv[0];
     bool alone = !c->argv[first_operator(c->argv)];
-    bool prepares = is_word_of(word, preparing, COUNT(preparing));
+    bool prepares = is_word_of(word, state_builtins, COUNT(state_builtins));
     text_addf(&t, "%s -- ", c->before);
     shell_quote_bash_command(&t, c->argv, prepares && alone ? "python3 train.py" : NULL);
-    return err_set(e, -ENOENT, "%s is a word of the shell, not a program. Let a shell run it%s: %s",
-                   word, prepares && alone ? ", together with what follows" : "", t.buf);
+    return err_set(e, -ENOENT, "%s is a shell command, not a program. Let a shell run it%s: %s",
+                   word, prepares && alone ? ", together with your command" : "", t.buf);
 }
 
 static int refuse_setting(const struct command_check_input *c, struct err *e)
@@ -188,16 +191,17 @@ int command_check_shell_syntax(const struct command_check_input *c, struct err *
     const char *word = c->argv[0];
     if (is_activate(c->argv))
         return refuse_activate(c, e);
-    if (is_word_of(word, preparing, COUNT(preparing)) || is_word_of(word, others, COUNT(others)))
+    if (is_word_of(word, state_builtins, COUNT(state_builtins)) ||
+        is_word_of(word, shell_keywords, COUNT(shell_keywords)))
         return refuse_shell_word(c, e);
-    if (is_setting(word) && !strchr(word, ' '))
+    if (is_assignment(word) && !strchr(word, ' '))
         return refuse_setting(c, e);
     return strchr(word, ' ') && !c->argv[1] ? refuse_quoted(c, e) : 0;
 }
 
-/* ---- a program that is not there, or cannot be executed ---- */
+/* ---- missing or non-executable programs ---- */
 
-/* The name in `folder` that was meant. Caller frees. */
+/* Returns the file in `directory` whose name is closest to `name`, or NULL. Caller frees. */
 static char *near_file(const char *directory, const char *name)
 {
     char *names[NEAR_MAX];
@@ -212,16 +216,16 @@ static char *near_file(const char *directory, const char *name)
     return found;
 }
 
-/* The program that runs files with such names; NULL: not known. */
+/* Returns the interpreter for this file extension, or NULL. */
 static const char *interpreter_of(const char *file)
 {
     return ends_with(file, ".py") ? "python3" : ends_with(file, ".sh") ? "bash" : NULL;
 }
 
-/* `file` is there, below the job's folder, and not yet a command. */
+/* Returns a command line that runs `file`, which exists relative to the job's directory. */
 static char *line_for_file(const struct command_check_input *c, const char *file)
 {
-    auto_free char *path = below(c->cwd, file);
+    auto_free char *path = resolve_path(c->cwd, file);
     const char *with = access(path, X_OK) == 0 ? NULL : interpreter_of(file);
     AUTO(text) struct text first = TEXT_INIT;
     if (with)
@@ -235,7 +239,7 @@ static char *line_for_file(const struct command_check_input *c, const char *file
 static int refuse_missing_path(const struct command_check_input *c, struct err *e)
 {
     const char *name = c->argv[0];
-    auto_free char *path = below(c->cwd, name);
+    auto_free char *path = resolve_path(c->cwd, name);
     size_t len = (size_t)(strrchr(path, '/') - path);
     auto_free char *directory = text_fmt("%.*s", len ? (int)len : 1, path);
     auto_free char *near = near_file(directory, base_name(name));
@@ -249,8 +253,8 @@ static int refuse_missing_path(const struct command_check_input *c, struct err *
                    in[0] ? c->cwd : "", line);
 }
 
-/* A program that people misspell, or a file of this folder. NULL: nothing is near. */
-static char *line_for_slip(const struct command_check_input *c)
+/* Suggests a common program or a local file with a similar name. NULL: no match. */
+static char *line_for_typo(const struct command_check_input *c)
 {
     static const char *const programs[] = { "python3", "python", "bash", "torchrun", "accelerate" };
     const char *program = suggest_name(c->argv[0], programs, COUNT(programs));
@@ -263,15 +267,15 @@ static char *line_for_slip(const struct command_check_input *c)
 static int refuse_missing_name(const struct command_check_input *c, struct err *e)
 {
     const char *name = c->argv[0];
-    auto_free char *path = below(c->cwd, name);
+    auto_free char *path = resolve_path(c->cwd, name);
     struct stat st;
     if (name[0] && stat(path, &st) == 0 && S_ISREG(st.st_mode)) {
         auto_free char *line = line_for_file(c, name);
         return err_set(e, -ENOENT,
-                       "%.200s is a file in this folder, not a program in PATH; write: %s", name,
+                       "%.200s is a file in this directory, not a program in PATH; write: %s", name,
                        line);
     }
-    auto_free char *line = line_for_slip(c);
+    auto_free char *line = line_for_typo(c);
     return err_set(e, -ENOENT, "there is no program %.200s in PATH, and no such file in %.200s%s%s",
                    name[0] ? name : "''", c->cwd, line ? "; did you mean: " : "", line ? line : "");
 }
@@ -281,7 +285,7 @@ static int refuse_file(const struct command_check_input *c, const char *path, st
     const char *name = c->argv[0];
     struct stat st;
     if (stat(path, &st) == 0 && S_ISDIR(st.st_mode))
-        return err_set(e, -EACCES, "%.200s is a folder, not a program", name);
+        return err_set(e, -EACCES, "%.200s is a directory, not a program", name);
     auto_free char *line = line_for_file(c, name);
     if (interpreter_of(name))
         return err_set(e, -EACCES, "%.200s is not executable; name the program that runs it: %s",
@@ -306,7 +310,7 @@ int command_check_interpreter(const char *name, const char *text, struct err *e)
                    path);
 }
 
-/* The kernel's "No such file" would be of the script, which is there. */
+/* For a missing interpreter, execve's ENOENT would seem to refer to the script. */
 static int check_file(const char *name, const char *path, struct err *e)
 {
     char begin[256] = "";
@@ -318,7 +322,7 @@ static int check_file(const char *name, const char *path, struct err *e)
 int command_check(const struct command_check_input *c, struct err *e)
 {
     const char *name = c->argv[0];
-    auto_free char *path = below(c->cwd, name);
+    auto_free char *path = resolve_path(c->cwd, name);
     struct stat st = { .st_mode = 0 };
     bool named = strchr(name, '/') == NULL;
     bool there = named ? command_in_path(name, c->cwd, c->env)
@@ -334,7 +338,7 @@ int command_check(const struct command_check_input *c, struct err *e)
 
 /* ---- the script of an interpreter ---- */
 
-/* Options that take no value, so that the word behind them is the script. */
+/* Returns the interpreter's short options that take no value, which may precede the script. */
 static const char *simple_letters(const char *interpreter)
 {
     if (text_starts(interpreter, "python") &&
@@ -343,7 +347,7 @@ static const char *simple_letters(const char *interpreter)
     return gpu_launcher_is_shell(interpreter) ? "aefhklnuvx" : NULL;
 }
 
-/* Its place in the command; 0: none is known. */
+/* Returns the index of the script in argv, or 0 if unknown. */
 static size_t script_at(char *const *argv)
 {
     const char *letters = simple_letters(base_name(argv[0]));
@@ -354,7 +358,7 @@ static size_t script_at(char *const *argv)
     return letters && argv[i] && argv[i][0] && !strchr("-+", argv[i][0]) ? i : 0;
 }
 
-/* "conda run --cwd DIR": a word that looks like a script may lie elsewhere. */
+/* With an option such as "conda run --cwd DIR", the script may be in another directory. */
 static size_t likely_script_at(char *const *argv)
 {
     size_t at = job_name_arg_index(argv);
@@ -371,7 +375,7 @@ static bool readable_in_path(const struct command_check_input *c, const char *na
     auto_free char *search = search_path(c->cwd, c->env);
     char *save = NULL;
     for (char *dir = strtok_r(search, ":", &save); dir; dir = strtok_r(NULL, ":", &save)) {
-        auto_free char *path = below(dir, name);
+        auto_free char *path = resolve_path(dir, name);
         if (access(path, R_OK) == 0)
             return true;
     }
@@ -383,11 +387,11 @@ int command_check_script_arg(const struct command_check_input *c, struct err *e)
     size_t sure = script_at(c->argv);
     size_t at = sure ? sure : likely_script_at(c->argv);
     const char *name = c->argv[at];
-    auto_free char *path = below(c->cwd, name);
+    auto_free char *path = resolve_path(c->cwd, name);
     struct stat st;
     bool shell_finds = !text_starts(base_name(c->argv[0]), "python") && !strchr(name, '/') &&
                        readable_in_path(c, name);
-    /* ENOTDIR is no proof: Python runs app.zip/tool. */
+    /* ENOTDIR is inconclusive: Python can run app.zip/tool. */
     if (!at || stat(path, &st) == 0 || errno != ENOENT || shell_finds)
         return 0;
     auto_free char *directory = text_fmt("%.*s", (int)(strrchr(path, '/') - path), path);
@@ -410,7 +414,7 @@ char *command_unexpanded_variable(char *const *argv)
     static const char *const ours[] = { "DIVVY_", "SLURM_", "CUDA_VISIBLE_DEVICES" };
     for (size_t i = 0; argv[i]; i++) {
         if (strcmp(argv[i], "-c") == 0 || strcmp(argv[i], "-lc") == 0)
-            return NULL; /* the next word is for a shell */
+            return NULL; /* a shell expands the next argument */
         for (const char *p = strchr(argv[i], '$'); p; p = strchr(p + 1, '$')) {
             const char *name = p + 1 + (p[1] == '{');
             size_t len = strspn(name, "ABCDEFGHIJKLMNOPQRSTUVWXYZ_");

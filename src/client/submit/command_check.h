@@ -1,18 +1,17 @@
 /*
- * command_check.h - can the command of a job run at all?
+ * command_check.h - submit-time checks that a job's command can run.
  *
- * A slip of the keyboard is seen when the job is submitted, and not in the
- * morning. The program is looked for as the job will do it: along its own PATH,
- * from its own folder, by the user himself. Words that only a shell knows
- * (source, cd, LR=1) get the line that works.
+ * These catch a typo at submission, not hours later when the job starts. The program is looked up
+ * as the job will do it: in the job's PATH, from its directory, with the user's permissions. For
+ * shell syntax (source, cd, LR=1), the error suggests a working command line.
  *
- *     struct command_check_input call = { .argv = argv, .cwd = cwd, .env = env,
- *                                  .before = "divvy submit --gpus 1" };
- *     command_check(&call, e);
- *     // "there is no program ./trian.sh in /home/anna; did you mean
- *     //  divvy submit --gpus 1 -- ./train.sh?"
+ *   struct command_check_input call = { .argv = argv, .cwd = cwd, .env = env,
+ *                                       .before = "divvy submit --gpus 1" };
+ *   command_check(&call, e);
+ *   // "there is no program ./trian.sh in /home/anna; did you mean:
+ *   //  divvy submit --gpus 1 -- ./train.sh"
  *
- * Looks at files; runs nothing.
+ * The checks read files but execute nothing.
  */
 #ifndef DIVVY_CLIENT_SUBMIT_COMMAND_CHECK_H
 #define DIVVY_CLIENT_SUBMIT_COMMAND_CHECK_H
@@ -26,31 +25,32 @@ struct command_check_input {
     char *const *argv;
     const char *cwd;    /* absolute */
     char *const *env;   /* NULL: empty */
-    const char *before; /* what is typed before "-- COMMAND", for the line that works */
+    const char *before; /* the command line before "-- COMMAND", for suggestions */
 };
 
-/*
- * -ENOENT: there is no such program; -EACCES: there is one, and this user
- * cannot execute it. 0 in doubt.
- */
+/* -ENOENT: the program does not exist. -EACCES: this user cannot execute it. Returns 0 in doubt. */
 int command_check(const struct command_check_input *c, struct err *e);
 
 /*
- * -ENOENT: the program is there, and runs a script that is not: "python3 trian.py".
- * -EAGAIN: so it seems, but who knows what all the words before it mean: "torchrun trian.py".
+ * Checks the script that an interpreter is given. -ENOENT: it does not exist ("python3 trian.py").
+ * -EAGAIN: it seems not to, but the preceding arguments are not fully understood ("torchrun
+ * trian.py").
  */
 int command_check_script_arg(const struct command_check_input *c, struct err *e);
 
-/* The first variable that a job has and no shell will put in: "$DIVVY_ARRAY_INDEX". NULL: none. */
+/*
+ * Returns the first job variable that no shell will expand, such as "$DIVVY_ARRAY_INDEX", or NULL.
+ * Caller frees.
+ */
 char *command_unexpanded_variable(char *const *argv);
 
-/* As command_check, of words for a shell alone: for what runs where we cannot look, as in a container. */
+/* Checks only for shell syntax. Use it if the job's files are not visible, as in a container. */
 int command_check_shell_syntax(const struct command_check_input *c, struct err *e);
 
-/* -ENOENT: the text of a script begins with #! and a program that is not there. */
+/* -ENOENT: the script `text` has a #! line whose interpreter does not exist. */
 int command_check_interpreter(const char *name, const char *text, struct err *e);
 
-/* Is it a name without a slash, found along the PATH of `env`? */
+/* Returns true if `name` has no slash and is found in the PATH of `env`. */
 bool command_in_path(const char *name, const char *cwd, char *const *env);
 
 #endif

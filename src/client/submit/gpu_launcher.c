@@ -1,3 +1,4 @@
+/* Detects multi-GPU launchers in commands and shell scripts. */
 #include "client/submit/gpu_launcher.h"
 
 #include <ctype.h>
@@ -22,7 +23,7 @@ static bool is_one_of(const char *word, const char *const *words)
     return false;
 }
 
-/* What a word starts; `next` may be NULL. "accelerate config" starts nothing. */
+/* Returns the launcher that `word` names; `next` may be NULL. "accelerate config" is not one. */
 static const char *launcher_of(const char *word, const char *next)
 {
     static const char *const names[] = { "torchrun", "deepspeed", "mpirun", "mpiexec",
@@ -44,7 +45,7 @@ static const char *launcher_of(const char *word, const char *next)
                                                                                   : NULL;
 }
 
-/* Does it run what its words name? Those of echo, pip and which are only words. */
+/* Returns true for programs that execute their arguments, unlike echo, pip or which. */
 static bool runs_others(const char *word)
 {
     static const char *const runners[] = {
@@ -88,9 +89,9 @@ const char *gpu_launcher_in_argv(char *const *words)
     return found;
 }
 
-/* ---- a script's text ---- */
+/* ---- shell scripts ---- */
 
-/* The end of a word, with quotes taken off into `word`. Not a shell: close enough to warn. */
+/* Reads one unquoted word and returns its end. Approximate, but good enough for a warning. */
 static const char *read_word(const char *p, struct text *word)
 {
     char quote = '\0';
@@ -108,7 +109,7 @@ static const char *read_word(const char *p, struct text *word)
     return p;
 }
 
-/* One command, up to what ends it. */
+/* Reads one simple command and returns the position after its terminator. */
 static const char *read_command(const char *p, char ***ret_words)
 {
     for (;;) {

@@ -1,26 +1,25 @@
 /*
- * gpu_launcher.h - programs that start one training on several GPUs.
+ * gpu_launcher.h - detection of launchers for multi-GPU training.
  *
- * torchrun, accelerate, deepspeed and mpirun join GPUs by NCCL, which does not
- * join slices of a card. A job that asks for several slices and starts one of
- * these fails after it has waited for all of them; this tells it before.
+ * torchrun, accelerate, deepspeed and mpirun connect GPUs with NCCL, which cannot connect MIG
+ * slices. A job that requests several slices and starts such a launcher would wait in the queue and
+ * then fail. Detecting the launcher allows a warning at submission.
  *
- *     gpu_launcher_in_argv((char *[]){ "srun", "torchrun", "train.py", NULL })   "torchrun"
+ *   gpu_launcher_in_argv((char *[]){ "srun", "torchrun", "train.py", NULL })   "torchrun"
  *
- * A script's text tells only so much: a variable's value, or what another file
- * does, is not looked at. Pure.
+ * Variables are not expanded and other files are not read. No I/O.
  */
 #ifndef DIVVY_CLIENT_SUBMIT_GPU_LAUNCHER_H
 #define DIVVY_CLIENT_SUBMIT_GPU_LAUNCHER_H
 
 #include <stdbool.h>
 
-/* Its name; NULL: the command starts none. */
+/* Returns the name of the launcher that the command starts, or NULL. */
 const char *gpu_launcher_in_argv(char *const *words);
-/* The same of a shell script. */
+/* The same for the text of a shell script. */
 const char *gpu_launcher_in_script(const char *text);
 
-/* "/bin/bash" and the like. */
+/* Returns true if `word` names a shell, such as "/bin/bash". */
 bool gpu_launcher_is_shell(const char *word);
 
 #endif

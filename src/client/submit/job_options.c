@@ -1,3 +1,4 @@
+/* The table of job options, with their help texts, and the parser for script directives. */
 #include "client/submit/job_options.h"
 
 #include <assert.h>
@@ -9,136 +10,138 @@
 #include "base/text.h"
 #include "base/parse/suggest.h"
 
-/* An option, who reads it, and what people are told of it. */
+/* One option, or a group heading if `name` is NULL. */
 struct row {
     const char *name;
-    int letter;      /* 0: none */
-    const char *arg; /* what is written for its value in the help; NULL: it takes none */
-    enum job_option
-        option; /* by which client/submit/job_spec.c and others find it; OPT_PLAIN: nobody asks */
-    const char *
-        field; /* of core/job/job_fields.c, which it fills; NULL: client/submit/job_spec.c reads it */
+    int letter;             /* 0: none */
+    const char *arg;        /* placeholder of the value in the help; NULL: takes no value */
+    enum job_option option; /* its slot in struct job_options; OPT_PLAIN: no named slot */
+    const char *field;      /* key in core/job/job_fields.c; NULL: parsed by job_spec.c */
     const char *doc;
     int group;
 };
 
 static const struct row table[] = {
-    { .doc = "GPU (without one of these the job gets none):", .group = 1 },
-    { "gpus", 'G', "N", OPT_GPUS, NULL, "N whole cards, the best connected ones", 1 },
+    { .doc = "GPU request (default: no GPU):", .group = 1 },
+    { "gpus", 'G', "N", OPT_GPUS, NULL, "N whole GPUs, with the best available interconnect", 1 },
     { "slice", 0, "PROFILE[:N]", OPT_SLICE, NULL,
       "a slice, or N of them for N tasks: each task is a separate process", 1 },
     { "gpu-mem", 0, "SIZE", OPT_GPU_MEM, NULL,
-      "the smallest slice or card with this much memory, as in 18G; 10G takes a 1g.10gb with its "
-      "9.5 GiB",
+      "the smallest allocation with this much GPU memory, as in 18G; 10G also matches a 1g.10gb "
+      "slice, which has 9.5 GiB",
       1 },
-    { "gpu-compute", 0, "PART", OPT_GPU_COMPUTE, NULL,
-      "and at least this part of a card's compute: 0.25, 25% or 1/4", 1 },
+    { "gpu-compute", 0, "FRACTION", OPT_GPU_COMPUTE, NULL,
+      "at least this fraction of a GPU's compute: 0.25, 25% or 1/4", 1 },
     { "tasks", 'n', "N", OPT_TASKS, NULL,
-      "N tasks, each with what --slice or --gpu-mem asks for; with --slice PROFILE:N, 1 is one "
-      "process that has all slices, as Ray and Dask want it",
+      "N tasks, each with the --slice or --gpu-mem request; with --slice PROFILE:N, 1 gives all "
+      "slices to one process, as Ray and Dask need",
       1 },
     { "spread", 0, NULL, OPT_SPREAD, NULL,
-      "tasks on different cards, so that one failed card does not end them all", 1 },
-    { "card", 0, "KIND[,KIND]", OPT_GPU, "card",
-      "only on these kinds of cards, as in a100 or a100,h100; from a list, a job gets one kind",
+      "place tasks on different GPUs, so that one GPU failure does not stop them all", 1 },
+    { "card", 0, "TYPE[,TYPE]", OPT_GPU, "card",
+      "use only these GPU types, as in a100 or a100,h100; all GPUs of a job have the same type",
       1 },
-    { "exact", 0, NULL, OPT_EXACT, NULL, "refuse slices that are a little smaller than --gpu-mem",
+    { "exact", 0, NULL, OPT_EXACT, NULL, "refuse slices that are slightly smaller than --gpu-mem",
       1 },
     { "or-7g", 0, NULL, OPT_OR_7G, NULL,
-      "with --gpus: also accept a card in MIG mode, as one 7g slice", 1 },
+      "with --gpus: also accept a GPU in MIG mode, as one 7g slice", 1 },
     { "bind", 0, "HOW", OPT_BIND, NULL,
       "how CUDA_VISIBLE_DEVICES names the GPU: uuid, or index or none for programs that "
       "fail with UUIDs (default: as in divvy.yaml)",
       1 },
-    { .doc = "When:", .group = 2 },
+    { .doc = "Scheduling:", .group = 2 },
     { "array", 'a', "INDICES", OPT_ARRAY, "array",
-      "many jobs at once, as in 0-99, 1,3,5-9:2 or, at most 4 at a time, 0-99%4; each finds its "
-      "index in DIVVY_ARRAY_INDEX",
+      "submit a job array, as in 0-99, 1,3,5-9:2 or 0-99%4 (at most 4 at a time); "
+      "DIVVY_ARRAY_INDEX has each task's index",
       2 },
     { "dependency", 'd', "WHAT", OPT_PLAIN, "dependency",
       "after:ID (has started; after:ID+10: ten minutes later), afterok:ID (has completed), "
-      "afternotok:ID, afterany:ID (has ended), several with , (all) or ? (one of them); singleton: "
-      "one of this name at a time",
+      "afternotok:ID, afterany:ID (has ended); join several with , (all) or ? (any); singleton: "
+      "one job with this name at a time",
       2 },
     { "keep-invalid", 0, NULL, OPT_PLAIN, "keep_invalid",
       "stay in the queue when the dependency can no longer be met (default: the job is cancelled)",
       2 },
     { "begin", 'b', "TIME", OPT_BEGIN, NULL,
-      "no earlier than 16:40, tomorrow, now+2h or 2026-11-30T08:00", 2 },
+      "start no earlier than this, as in 16:40, tomorrow, now+2h or 2026-11-30T08:00", 2 },
     { "deadline", 0, "TIME", OPT_DEADLINE, NULL, "cancel the job if it cannot end by this time",
       2 },
-    { "hold", 'H', NULL, OPT_HOLD, NULL, "do not start before divvy release", 2 },
+    { "hold", 'H', NULL, OPT_HOLD, NULL, "hold the job until divvy release", 2 },
     { "nice", 0, "N", OPT_PLAIN, "nice",
       "start after your other jobs with a smaller N (default: 0, at most 2147483645)", 2 },
     { "no-requeue", 0, NULL, OPT_PLAIN, "no_requeue", "never start the job a second time", 2 },
-    { .doc = "The job:", .group = 3 },
+    { .doc = "Job settings:", .group = 3 },
     { "name", 'J', "NAME", OPT_NAME, NULL,
       "the name in the queue (default: that of the script or command)", 3 },
-    { "account", 'A', "NAME", OPT_ACCOUNT, NULL, "the account whose share it uses", 3 },
-    { "qos", 0, "CLASS", OPT_PLAIN, "qos", "the class of jobs it belongs to", 3 },
+    { "account", 'A', "NAME", OPT_ACCOUNT, NULL, "the account to charge", 3 },
+    { "qos", 0, "NAME", OPT_PLAIN, "qos", "the quality of service (QOS)", 3 },
     { "time", 't', "LIMIT", OPT_TIME, NULL,
       "time limit, as in 90m, 2h or 1-12:00:00; jobs with short limits start sooner (backfill)",
       3 },
     { "mem", 0, "SIZE", OPT_MEM, NULL,
-      "memory for each task; one that uses more is stopped (default: in proportion to its GPUs)",
+      "RAM limit of each task; a task that exceeds it is killed (default: in proportion to its "
+      "GPUs)",
       3 },
     { "cpus", 0, "N", OPT_CPUS, NULL,
-      "CPU time of each task, as in 4 or 1.5, on CPUs near its card (default: as --mem)", 3 },
+      "CPU limit of each task, as in 4 or 1.5, on CPUs near its GPU (default: in proportion to its "
+      "GPUs)",
+      3 },
     { "signal", 0, "SIGNAL[@TIME]", OPT_SIGNAL, NULL,
-      "send this to every process of the job TIME (default 60s) before --time ends it; "
-      "programs:SIGNAL goes past shells, shell:SIGNAL to the script's own alone",
+      "send SIGNAL to every process of the job TIME (default 60s) before its time limit; "
+      "programs:SIGNAL skips shells, shell:SIGNAL goes only to the script's shell",
       3 },
     { "output", 'o', "FILE", OPT_OUTPUT, NULL,
-      "standard output and error; %j is the job's number, %t the task's, %A_%a array and index, %x "
-      "the job's name, %u yours (default: divvy-%j.out, of an array divvy-%A_%a.out)",
+      "file for standard output and error; %j is the job ID, %t the task, %A_%a the array ID and "
+      "index, %x the job name, %u the user name (default: divvy-%j.out; for arrays "
+      "divvy-%A_%a.out)",
       3 },
-    { "error", 'e', "FILE", OPT_ERROR, NULL, "only standard error (default: where the output goes)",
+    { "error", 'e', "FILE", OPT_ERROR, NULL, "file for standard error (default: the output file)",
       3 },
     { "srun", 0, "N", OPT_SRUN, NULL,
-      "run the command once, in the first task, and let srun in it start N processes; each: one "
-      "for each task (what scripts with #SBATCH lines do by themselves)",
+      "run the command once, in the first task, and let its srun calls start N processes; each: "
+      "one per task (the default for scripts with #SBATCH lines)",
       3 },
     { "env", 0, "WHAT", OPT_ENV, NULL,
-      "its environment: all of yours (default), none, or only NAME,NAME,…; NAME=VALUE sets one "
-      "more; may be repeated",
+      "variables that the job inherits: all (default), none, or NAME,NAME,…; NAME=VALUE adds one; "
+      "may be repeated",
       3 },
-    { "chdir", 'D', "DIR", OPT_CHDIR, NULL, "run there (default: here)", 3 },
-    { "keep-going", 0, NULL, OPT_PLAIN, "keep_going", "let the other tasks run on when one fails",
+    { "chdir", 'D', "DIR", OPT_CHDIR, NULL, "working directory (default: the current one)", 3 },
+    { "keep-going", 0, NULL, OPT_PLAIN, "keep_going", "keep the other tasks running when one fails",
       3 },
     { "requeue-on-fault", 0, NULL, OPT_PLAIN, "requeue_on_fault",
-      "run the job again when its GPU failed", 3 },
+      "requeue the job if its GPU fails", 3 },
     { "append", 0, NULL, OPT_PLAIN, "append", "append to the output file instead of replacing it",
       3 },
     { "on-start", 0, "COMMAND", OPT_PLAIN, "on_start",
       "run this with sh -c when the job starts, as a separate small job without a GPU", 3 },
     { "on-end", 0, "COMMAND", OPT_PLAIN, "on_end",
-      "run this with sh -c after the job has ended, also when it failed", 3 },
+      "run this with sh -c after the job has ended, even if it failed", 3 },
     { "mail-type", 0, "WHEN", OPT_MAIL_TYPE, NULL,
-      "send a mail: BEGIN, END, FAIL (only when it failed) or ALL; several with commas. Of an "
-      "array "
-      "one for all; with ARRAY_TASKS one for each task",
+      "send mail at BEGIN, END, FAIL or ALL, separated by commas; an array sends one mail for all "
+      "tasks, or one per task with ARRAY_TASKS",
       3 },
-    { "mail-user", 0, "ADDRESS", OPT_MAIL_USER, NULL, "to whom (default: you, on this server)", 3 },
+    { "mail-user", 0, "ADDRESS", OPT_MAIL_USER, NULL,
+      "mail recipient (default: you, on this server)", 3 },
     { "container", 0, "IMAGE", OPT_CONTAINER, NULL,
-      "in a container of this image, with the working directory mounted; --env NAME,… names what "
-      "of the environment goes in",
+      "run in a container of this image, with the working directory mounted; --env NAME,… passes "
+      "variables into it",
       3 },
     { "container-runtime", 0, "NAME", OPT_CONTAINER_RUNTIME, NULL,
-      "podman, apptainer or, where that is allowed, docker (default: the first that is there)", 3 },
+      "podman, apptainer or, if allowed, docker (default: the first that is installed)", 3 },
     { "container-arg", 0, "OPTION", OPT_CONTAINER_ARG, NULL,
-      "one more option for the runtime, as in --container-arg=--volume=/data:/data; may be "
+      "an extra option for the runtime, as in --container-arg=--volume=/data:/data; may be "
       "repeated",
       3 },
 };
 #define ROWS (sizeof table / sizeof *table)
-static_assert(ROWS <= JOB_OPTION_SLOTS - JOB_OPTIONS, "a slot for each");
+static_assert(ROWS <= JOB_OPTION_SLOTS - JOB_OPTIONS, "every option needs a slot");
 
 static size_t slot_of(const struct row *t)
 {
     return t->option ? t->option : JOB_OPTIONS + (size_t)(t - table);
 }
 
-/* argp takes letters below 256 for itself. */
+/* argp treats keys below 256 as short options. */
 static int key_of(const struct row *t)
 {
     return t->letter ? t->letter : 0x100 + (int)slot_of(t);
@@ -220,7 +223,7 @@ void job_options_done(struct job_options *o)
     *o = (struct job_options)JOB_OPTIONS_INIT;
 }
 
-/* ---- a script's words ---- */
+/* ---- script directives ---- */
 
 static const struct row *find_long(const char *name, size_t len)
 {
@@ -256,9 +259,11 @@ static int unknown_option(const char *file, unsigned line, const char *word, str
                    line, word);
 }
 
-/* One option at words[i], and its value there or in the next word. How many words, or negative. */
-static int take_words(const char *file, char *const *words, const unsigned *lines, size_t i,
-                      size_t n, struct job_options *ret, struct err *e)
+/*
+ * Parses the option at words[i] and its value. Returns the number of words consumed, or an error.
+ */
+static int parse_directive(const char *file, char *const *words, const unsigned *lines, size_t i,
+                           size_t n, struct job_options *ret, struct err *e)
 {
     const char *word = words[i];
     const char *value = NULL;
@@ -300,7 +305,7 @@ int job_options_parse_directives(const char *file, char *const *words, const uns
                                  size_t n, struct job_options *ret, struct err *e)
 {
     for (size_t i = 0; i < n;) {
-        int used = take_words(file, words, lines, i, n, ret, e);
+        int used = parse_directive(file, words, lines, i, n, ret, e);
         if (used < 0)
             return used;
         i += (size_t)used;

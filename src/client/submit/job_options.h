@@ -1,16 +1,16 @@
 /*
- * job_options.h - what can be said about a job, on the command line and in a
- * script's #DIVVY lines.
+ * job_options.h - job options from the command line and from #DIVVY directives.
  *
- * One table tells every option once, and the fact of the job that it fills
- * (core/job/job_fields.h); argp, scripts and the refusals use it.
- * Words are kept as they were typed, with where they stood, until both sources
- * are known: the command line wins, and what it asks for as GPU replaces
- * whatever GPU the script asks for. What they mean is read by client/submit/job_spec.h.
+ * One table defines each option and the job field that it sets (core/job/job_fields.h). argp, the
+ * directive parser and error messages all use it.
  *
- *     AUTO(job_options) struct job_options cmd = JOB_OPTIONS_INIT, script = …;
- *     job_options_parse_directives("train.sh", words, lines, n, &script, e);   // #DIVVY lines
- *     job_options_merge(&cmd, &script);
+ * Values are kept as text, with their file and line, until both sources are merged. The command
+ * line takes precedence, and its GPU request replaces the script's GPU request as a whole.
+ * client/submit/job_spec.h interprets the values.
+ *
+ *   AUTO(job_options) struct job_options cmd = JOB_OPTIONS_INIT, script = …;
+ *   job_options_parse_directives("train.sh", words, lines, n, &script, e);   // #DIVVY lines
+ *   job_options_merge(&cmd, &script);
  *
  * Pure: reads no clock, file or environment.
  */
@@ -23,7 +23,7 @@
 
 #include "base/err.h"
 
-/* Those that somebody asks for; the others fill a fact of the job, and only the table has them. */
+/* Options that code refers to by name. The others are OPT_PLAIN and only set a job field. */
 enum job_option {
     OPT_PLAIN = 0,
     OPT_GPUS,
@@ -58,18 +58,18 @@ enum job_option {
     OPT_MAIL_USER,
     JOB_OPTIONS,
 };
-#define JOB_OPTION_SLOTS (JOB_OPTIONS + 64) /* behind them those of OPT_PLAIN, by their row */
+#define JOB_OPTION_SLOTS (JOB_OPTIONS + 64) /* OPT_PLAIN options follow, by table row */
 
 struct job_option_value {
-    const char *words; /* NULL: not given; "" for one without a value. Borrowed */
-    const char *file;  /* where it stood; NULL: the command line */
+    const char *words; /* the value, borrowed; NULL: not given; "": a flag */
+    const char *file;  /* its source; NULL: the command line */
     unsigned line;
 };
 
 struct job_options {
     struct job_option_value values[JOB_OPTION_SLOTS];
-    char *env;            /* several --env, joined; owned */
-    char *container_args; /* several --container-arg, a line each; owned */
+    char *env;            /* all --env values, joined by commas; owned */
+    char *container_args; /* all --container-arg values, one per line; owned */
 };
 
 #define JOB_OPTIONS_INIT                                                                           \
@@ -79,35 +79,38 @@ struct job_options {
 
 void job_options_done(struct job_options *o);
 
-/* The table as argp wants it, ending with zeroes; `submit` chooses whose. */
+/* Returns the options as an argp table with a zero terminator. */
 const struct argp_option *job_options_argp(void);
 
-/* An option by argp's key; the last one wins, but each --env adds. False: not one of these. */
+/*
+ * Sets an option by its argp key. The last value wins, but --env and --container-arg accumulate.
+ * Returns false if `key` is not a job option.
+ */
 bool job_option_set(struct job_options *o, int key, const char *arg);
 
 /*
- * Options from a script's words; lines[i] is where word i stood. -EINVAL with
- * file and line: unknown (with the nearest), without a value, no option at all.
+ * Parses the words of a script's directives; lines[i] is the line of word i. -EINVAL, with file and
+ * line, for an unknown option (with a suggestion), a missing value or a word that is not an option.
  */
 int job_options_parse_directives(const char *file, char *const *words, const unsigned *lines,
                                  size_t n, struct job_options *ret, struct err *e);
 
 /*
- * The next option from row *i on (0 at first) that was given and is a fact of the job by
- * itself, the name of the option and the key of job_field_parse. NULL: there are no more.
+ * Iterates over the given options that directly set a job field; start with *i = 0. Returns the
+ * value, the option name and the key for job_field_parse, or NULL at the end.
  */
 const struct job_option_value *job_options_next_field(const struct job_options *o, size_t *i,
                                                       const char **ret_name,
                                                       const char **ret_field);
 
-/* The same of every option that was given. */
+/* Like job_options_next_field, for all given options. */
 const struct job_option_value *job_options_next_given(const struct job_options *o, size_t *i,
                                                       const char **ret_name);
 
-/* Do they say which GPU the job gets? */
+/* Returns true if the options request a GPU. */
 bool job_options_request_gpu(const struct job_options *o);
 
-/* Fills what `o` leaves open from `below`. */
+/* Copies the options that `o` does not set from `below`. */
 void job_options_merge(struct job_options *o, const struct job_options *below);
 
 #endif

@@ -1,3 +1,4 @@
+/* Interprets job options and builds a job specification from them. */
 #include "client/submit/job_spec.h"
 
 #include <errno.h>
@@ -26,14 +27,14 @@ int job_spec_parse_gpu_mem(const char *words, const char *what, uint64_t *ret_by
     if (!bytes)
         return err_set(e, -EINVAL, "%s: 0 asks for nothing; leave it out", what);
     if (bytes < UINT64_C(1) << 20) /* "18" meant 18G */
-        return err_set(e, -EINVAL, "%s: '%.32s' is less than 1M; say the unit, as in 18G", what,
+        return err_set(e, -EINVAL, "%s: '%.32s' is less than 1M; add a unit, as in 18G", what,
                        words);
     *ret_bytes = bytes;
     return 0;
 }
 
-/* Says where an option stood, when that was in a script. */
-static int wrong(const struct job_option_value *v, int r, struct err *e)
+/* Prefixes an error with the file and line, if the option came from a script. */
+static int with_location(const struct job_option_value *v, int r, struct err *e)
 {
     if (r < 0 && v->file)
         return err_wrap(e, r, "%s:%u", v->file, v->line);
@@ -46,12 +47,12 @@ static int one_kind_only(const struct job_options *o, struct err *e)
     const char *slice = o->values[OPT_SLICE].words;
     const char *gpus = o->values[OPT_GPUS].words;
     if (gpus && slice)
-        return err_set(e, -EINVAL,
-                       "--gpus asks for whole cards and --slice for parts of cards; a job has one "
-                       "or the other");
+        return err_set(
+            e, -EINVAL,
+            "--gpus asks for whole GPUs and --slice for MIG slices; a job has one or the other");
     if (gpus && need)
         return err_set(e, -EINVAL,
-                       "--gpus asks for whole cards; --gpu-mem and --gpu-compute choose something "
+                       "--gpus asks for whole GPUs; --gpu-mem and --gpu-compute choose something "
                        "smaller, so leave one out");
     if (slice && need)
         return err_set(
@@ -69,27 +70,29 @@ static int read_kind(const struct job_options *o, struct request *r, struct err 
         int code = text_parse_u64(v->words, 1, REQUEST_TASKS_MAX, "--gpus", &n, e);
         if (code == -EINVAL) /* 0.5, all, a100:2 */
             err_set(e, code,
-                    "--gpus: '%.64s' is not a number of cards; a part of a card: --gpu-mem 18G; a "
-                    "kind of card: --gpus 1 --card a100",
+                    "--gpus: '%.64s' is not a number of GPUs; for part of a GPU: --gpu-mem 18G; "
+                    "for a GPU type: --gpus 1 --card a100",
                     v->words);
         r->kind = REQUEST_GPUS;
         r->count = (uint32_t)n;
-        return wrong(v, code, e);
+        return with_location(v, code, e);
     }
     v = &o->values[OPT_SLICE];
     if (v->words)
-        return wrong(v, request_parse_slice(v->words, r, e), e);
+        return with_location(v, request_parse_slice(v->words, r, e), e);
     v = &o->values[OPT_GPU_MEM];
     if (v->words) {
         r->kind = REQUEST_BY_SIZE;
-        int code = wrong(v, job_spec_parse_gpu_mem(v->words, "--gpu-mem", &r->mem_bytes, e), e);
+        int code =
+            with_location(v, job_spec_parse_gpu_mem(v->words, "--gpu-mem", &r->mem_bytes, e), e);
         if (code < 0)
             return code;
     }
     v = &o->values[OPT_GPU_COMPUTE];
     if (v->words) {
         r->kind = REQUEST_BY_SIZE;
-        return wrong(v, request_parse_fraction(v->words, "--gpu-compute", &r->compute_ppm, e), e);
+        return with_location(
+            v, request_parse_fraction(v->words, "--gpu-compute", &r->compute_ppm, e), e);
     }
     return 0;
 }
@@ -100,11 +103,12 @@ static int read_tasks(const struct job_options *o, struct request *r, struct err
     uint64_t n = 0;
     if (!v->words)
         return 0;
-    int code = wrong(v, text_parse_u64(v->words, 1, REQUEST_TASKS_MAX, "--tasks", &n, e), e);
+    int code =
+        with_location(v, text_parse_u64(v->words, 1, REQUEST_TASKS_MAX, "--tasks", &n, e), e);
     if (code < 0)
         return code;
     if (r->kind == REQUEST_SLICES && r->count > 1 && n == 1) {
-        r->together = true; /* for programs that give one to each of their workers */
+        r->together = true; /* for programs that assign slices to their own workers */
         return 0;
     }
     if (r->kind == REQUEST_SLICES && r->count > 1 && r->count != n)
@@ -112,8 +116,8 @@ static int read_tasks(const struct job_options *o, struct request *r, struct err
                        r->count, (unsigned)n);
     if (n > 1 && (r->kind == REQUEST_GPUS || r->kind == REQUEST_NOTHING))
         return err_set(e, -EINVAL,
-                       "--tasks goes with --slice or --gpu-mem, where each task gets one slice; "
-                       "with --gpus one task gets all cards");
+                       "--tasks needs --slice or --gpu-mem, where each task gets one slice; with "
+                       "--gpus, one task gets all GPUs");
     if (r->kind == REQUEST_SLICES || r->kind == REQUEST_BY_SIZE)
         r->count = (uint32_t)n;
     return 0;
@@ -130,11 +134,11 @@ static int needs_gpu(const struct job_options *o, const struct request *r, struc
                   { OPT_OR_7G, "--or-7g" } };
     for (size_t i = 0; i < sizeof parts / sizeof *parts; i++)
         if (o->values[parts[i].option].words && r->kind == REQUEST_NOTHING)
-            return wrong(&o->values[parts[i].option],
-                         err_set(e, -EINVAL,
-                                 "%s needs a GPU to go with it: add --gpus, --slice or --gpu-mem",
-                                 parts[i].name),
-                         e);
+            return with_location(&o->values[parts[i].option],
+                                 err_set(e, -EINVAL,
+                                         "%s needs a GPU request: add --gpus, --slice or --gpu-mem",
+                                         parts[i].name),
+                                 e);
     return 0;
 }
 
@@ -174,12 +178,12 @@ struct env_list {
     struct text left_out;
 };
 
-/* A later one wins. */
+/* Replaces an earlier variable of the same name. */
 static void add_variable(struct env_list *l, const char *variable)
 {
     size_t len = strcspn(variable, "=");
     if (!variable[len] || !len)
-        return; /* no assignment: execve takes such things, nobody can use them */
+        return; /* execve allows entries without NAME=, but they are unusable */
     if (!text_is_utf8(variable)) {
         auto_free char *name = text_fmt("%s%.*s", l->left_out.len ? ", " : "", (int)len, variable);
         text_add(&l->left_out, name);
@@ -211,7 +215,7 @@ static int add_word(struct env_list *l, const char *word, char *const *env, stru
     }
     if (strcmp(word, "none") == 0 || strcmp(word, "NONE") == 0)
         return 0;
-    if (word[0] == '@') { /* of a script for sbatch: if it is set */
+    if (word[0] == '@') { /* from an sbatch script: copy it only if it is set */
         const char *set = find_variable(env, word + 1, len - 1);
         if (set)
             add_variable(l, set);
@@ -231,8 +235,8 @@ static int add_word(struct env_list *l, const char *word, char *const *env, stru
     return 0;
 }
 
-/* Only settings, as in "EPOCHS=3": then they go on top of everything. */
-static bool only_settings(const char *words)
+/* A list of only assignments, such as "EPOCHS=3", is added to the full environment. */
+static bool only_assignments(const char *words)
 {
     for (const char *w = words; *w; w += strcspn(w, ","), w += *w == ',')
         if (strcspn(w, "=") >= strcspn(w, ","))
@@ -246,20 +250,20 @@ static int read_env(const struct job_option_value *v, char *const *env, struct e
     auto_free char *words = text_dup(v->words ? v->words : "all");
     char *save = NULL;
     int r = 0;
-    if (only_settings(words))
+    if (only_assignments(words))
         add_all(l, env);
     for (char *w = strtok_r(words, ",", &save); w && r == 0; w = strtok_r(NULL, ",", &save))
         r = add_word(l, w, env, e);
-    return wrong(v, r, e);
+    return with_location(v, r, e);
 }
 
 /*
- * What sbatch was asked for and the job is told, "4:SLURM_NTASKS_PER_NODE=4,…" of --srun. What
- * another job, from which this one is submitted, was told of itself is not for this one.
+ * Sets the SLURM_ variables of a value of --srun such as "4:SLURM_NTASKS_PER_NODE=4,…". When
+ * submitting from inside another job, drops that job's SLURM_ variables first.
  */
-static void tell_srun(const char *words, struct env_list *l)
+static void add_srun_variables(const char *words, struct env_list *l)
 {
-    const char *told = strchr(words, ':');
+    const char *settings = strchr(words, ':');
     auto_free char *number = text_fmt("%.*s", (int)strcspn(words, ":"), words);
     size_t kept = 0;
     bool inside = find_variable(l->v, "SLURM_JOB_ID", strlen("SLURM_JOB_ID"));
@@ -276,7 +280,7 @@ static void tell_srun(const char *words, struct env_list *l)
         add_variable(l, tasks);
         add_variable(l, same);
     }
-    for (const char *p = told; p; p = strchr(p, ',')) {
+    for (const char *p = settings; p; p = strchr(p, ',')) {
         auto_free char *setting = text_fmt("%.*s", (int)strcspn(p + 1, ","), p + 1);
         add_variable(l, setting);
         p++;
@@ -285,7 +289,9 @@ static void tell_srun(const char *words, struct env_list *l)
 
 /* ---- the container ---- */
 
-/* What --env names goes into the container, too; "all" and "none" are about the host. */
+/*
+ * Variables named in --env are passed into the container; "all" and "none" apply to the host only.
+ */
 static void name_variables(const char *words, struct job_container *c)
 {
     auto_free char *copy = text_dup(words);
@@ -307,7 +313,7 @@ static int read_container(const struct job_options *o, struct job_container *c, 
     const struct job_option_value *args = &o->values[OPT_CONTAINER_ARG];
     const struct job_option_value *first = runtime->words ? runtime : args;
     if (!image->words && first->words)
-        return wrong(
+        return with_location(
             first,
             err_set(e, -EINVAL,
                     "--container-runtime and --container-arg need an image: add --container IMAGE"),
@@ -322,12 +328,12 @@ static int read_container(const struct job_options *o, struct job_container *c, 
         strv_add(&c->args, line);
     if (o->values[OPT_ENV].words)
         name_variables(o->values[OPT_ENV].words, c);
-    return wrong(image, job_container_check(c, e), e);
+    return with_location(image, job_container_check(c, e), e);
 }
 
-/* ---- the rest ---- */
+/* ---- other options ---- */
 
-/* "4", "1.5", "0.25": in thousandths. */
+/* Parses "4", "1.5" or "0.25" into thousandths of a CPU. */
 static int parse_cpus(const char *words, uint32_t *ret, struct err *e)
 {
     char *end = NULL;
@@ -341,14 +347,14 @@ static int parse_cpus(const char *words, uint32_t *ret, struct err *e)
     return 0;
 }
 
-/* Slurm means MiB by a number alone. */
+/* In Slurm, a number without a unit means MiB. */
 static int too_small(const char *words, struct err *e)
 {
     bool number = words[strspn(words, "0123456789")] == '\0';
-    return number
-               ? err_set(e, -EINVAL, "--mem: %s bytes leave no room to start; %sM is so many MiB",
-                         words, words)
-               : err_set(e, -EINVAL, "--mem: less than 1M leaves no room to start");
+    return number ? err_set(e, -EINVAL,
+                            "--mem: %s bytes is too little to start a job; for MiB, write %sM",
+                            words, words)
+                  : err_set(e, -EINVAL, "--mem: less than 1M is too little to start a job");
 }
 
 static int read_limits(const struct job_options *o, struct job_spec *s, struct err *e)
@@ -357,11 +363,11 @@ static int read_limits(const struct job_options *o, struct job_spec *s, struct e
     const struct job_option_value *cpus = &o->values[OPT_CPUS];
     int r = 0;
     if (mem->words)
-        r = wrong(mem, text_parse_size(mem->words, "--mem", &s->mem_bytes, e), e);
+        r = with_location(mem, text_parse_size(mem->words, "--mem", &s->mem_bytes, e), e);
     if (r == 0 && mem->words && s->mem_bytes < JOB_MEM_MIN)
-        r = wrong(mem, too_small(mem->words, e), e);
+        r = with_location(mem, too_small(mem->words, e), e);
     if (r == 0 && cpus->words)
-        r = wrong(cpus, parse_cpus(cpus->words, &s->cpu_milli, e), e);
+        r = with_location(cpus, parse_cpus(cpus->words, &s->cpu_milli, e), e);
     return r;
 }
 
@@ -372,22 +378,22 @@ static char *join(const char *dir, const char *path)
     return text_fmt("%s%s%s", dir, text_same(dir, "/") ? "" : "/", path);
 }
 
-/* %x, %u and %N are known here; in what they stand for, a % is no sign. */
+/* Expands %x, %u and %N, which are known at submission, and escapes any % in their values. */
 static char *file_name(const struct job_spec *s, const struct submit_context *where,
                        const char *words)
 {
     AUTO(text) struct text t = TEXT_INIT;
-    struct filename_specifier sign;
-    for (const char *p = words; *p; p += sign.len) {
-        sign = filename_specifier(p);
-        const char *with = sign.letter == 'x'   ? s->name
-                           : sign.letter == 'u' ? where->user
-                           : sign.letter == 'N' ? where->host
-                                                : NULL;
+    struct filename_specifier specifier;
+    for (const char *p = words; *p; p += specifier.len) {
+        specifier = filename_specifier(p);
+        const char *with = specifier.letter == 'x'   ? s->name
+                           : specifier.letter == 'u' ? where->user
+                           : specifier.letter == 'N' ? where->host
+                                                     : NULL;
         for (const char *w = with; w && *w; w++)
             text_addf(&t, *w == '%' ? "%%%%" : "%c", *w);
         if (!with)
-            text_addn(&t, p, sign.len);
+            text_addn(&t, p, specifier.len);
     }
     return join(where->cwd, t.buf ? t.buf : "");
 }
@@ -403,18 +409,18 @@ static int read_srun(const struct job_options *o, struct job_spec *s, struct err
     if (strcmp(number, "each") != 0)
         r = text_parse_u64(number, 1, REQUEST_TASKS_MAX, "--srun", &n, e);
     s->srun_tasks = (uint32_t)n;
-    return wrong(v, r, e);
+    return with_location(v, r, e);
 }
 
-/* What the table of options can say by itself. */
-static int read_facts(const struct job_options *o, struct job_spec *s, struct err *e)
+/* Parses the options that map directly to a job field. */
+static int read_fields(const struct job_options *o, struct job_spec *s, struct err *e)
 {
     const struct job_option_value *v;
     const char *name, *field;
     int r = 0;
     for (size_t i = 0; r == 0 && (v = job_options_next_field(o, &i, &name, &field));) {
         auto_free char *what = text_fmt("--%s", name);
-        r = wrong(v, job_field_parse(field, v->words, what, s, e), e);
+        r = with_location(v, job_field_parse(field, v->words, what, s, e), e);
     }
     return r;
 }
@@ -441,18 +447,18 @@ static int read_texts(const struct job_options *o, const struct submit_context *
         s->error = file_name(s, where, v[OPT_ERROR].words);
     int r = read_srun(o, s, e);
     if (r == 0 && v[OPT_TIME].words)
-        r = wrong(&v[OPT_TIME], text_parse_duration(v[OPT_TIME].words, "--time", &s->limit_us, e),
-                  e);
+        r = with_location(&v[OPT_TIME],
+                          text_parse_duration(v[OPT_TIME].words, "--time", &s->limit_us, e), e);
     if (r == 0 && v[OPT_TIME].words && !s->limit_us)
-        r = wrong(&v[OPT_TIME], err_set(e, -EINVAL, "--time: a limit of 0 leaves no time to run"),
-                  e);
+        r = with_location(&v[OPT_TIME],
+                          err_set(e, -EINVAL, "--time: a limit of 0 leaves no time to run"), e);
     if (r == 0 && v[OPT_SIGNAL].words) {
         r = job_warn_signal_parse(v[OPT_SIGNAL].words, &s->warning, e);
-        r = wrong(&v[OPT_SIGNAL], r < 0 ? err_wrap(e, r, "--signal") : r, e);
+        r = with_location(&v[OPT_SIGNAL], r < 0 ? err_wrap(e, r, "--signal") : r, e);
     }
     if (r == 0 && v[OPT_BIND].words) {
         r = job_bind_parse(v[OPT_BIND].words, &s->bind, e);
-        r = wrong(&v[OPT_BIND], r < 0 ? err_wrap(e, r, "--bind") : r, e);
+        r = with_location(&v[OPT_BIND], r < 0 ? err_wrap(e, r, "--bind") : r, e);
     }
     return r;
 }
@@ -461,13 +467,13 @@ static int read_mail(const struct job_options *o, const struct submit_context *w
                      struct job_spec *s, struct err *e)
 {
     const struct job_option_value *type = &o->values[OPT_MAIL_TYPE];
-    AUTO(job_spec) struct job_spec unsent = { .name = NULL }; /* looked at all the same */
+    AUTO(job_spec) struct job_spec unsent = { .name = NULL }; /* the options are still validated */
     if (!type->words)
         return 0;
-    return wrong(type,
-                 mail_add_hooks(type->words, o->values[OPT_MAIL_USER].words,
-                                where->no_mail ? &unsent : s, e),
-                 e);
+    return with_location(type,
+                         mail_add_hooks(type->words, o->values[OPT_MAIL_USER].words,
+                                        where->no_mail ? &unsent : s, e),
+                         e);
 }
 
 static int read_order(const struct job_options *o, const struct submit_context *where,
@@ -478,19 +484,19 @@ static int read_order(const struct job_options *o, const struct submit_context *
     int r = 0;
     s->hold = o->values[OPT_HOLD].words ? JOB_HOLD_USER : JOB_HOLD_NONE;
     if (begin->words)
-        r = wrong(
+        r = with_location(
             begin,
             timestamp_parse(begin->words, where->now_wall_us, "--begin", &s->begin_wall_us, e), e);
     if (r == 0 && deadline->words)
-        r = wrong(deadline,
-                  timestamp_parse_end(deadline->words, where->now_wall_us, s->begin_wall_us,
-                                      "--deadline", &s->deadline_wall_us, e),
-                  e);
+        r = with_location(deadline,
+                          timestamp_parse_end(deadline->words, where->now_wall_us, s->begin_wall_us,
+                                              "--deadline", &s->deadline_wall_us, e),
+                          e);
     return r;
 }
 
-/* What goes into JSON must be UTF-8; that only the arguments can break here. */
-static int check_words(const struct job_spec *s, struct err *e)
+/* Strings in JSON must be UTF-8. */
+static int check_utf8(const struct job_spec *s, struct err *e)
 {
     for (size_t i = 0; s->argv && s->argv[i]; i++)
         if (!text_is_utf8(s->argv[i]))
@@ -513,10 +519,10 @@ static int check_words(const struct job_spec *s, struct err *e)
 
 static int check_spec(struct job_spec *s, struct err *e)
 {
-    int r = check_words(s, e);
+    int r = check_utf8(s, e);
     if (r < 0)
         return r;
-    /* The daemon fills in an account that was not named; everything else is checked here. */
+    /* divvyd supplies the default account; everything else is checked here. */
     struct job_spec whole = *s;
     if (!whole.account)
         whole.account = "default";
@@ -530,7 +536,7 @@ int job_options_to_spec(const struct job_options *o, const struct submit_context
     struct env_list env = { .v = NULL, .left_out = TEXT_INIT };
     int r = read_request(o, &s.request, e);
     if (r == 0)
-        r = read_facts(o, &s, e);
+        r = read_fields(o, &s, e);
     if (r == 0)
         r = read_texts(o, where, &s, e);
     if (r == 0)
@@ -542,7 +548,7 @@ int job_options_to_spec(const struct job_options *o, const struct submit_context
     if (r == 0)
         r = read_env(&o->values[OPT_ENV], where->environ_, &env, e);
     if (r == 0 && o->values[OPT_SRUN].words)
-        tell_srun(o->values[OPT_SRUN].words, &env);
+        add_srun_variables(o->values[OPT_SRUN].words, &env);
     if (r == 0)
         r = read_container(o, &s.container, e);
     s.env = env.v;

@@ -1,3 +1,4 @@
+/* Decides whether a problem with a job's command is an error or a warning. */
 #include "client/submit/preflight.h"
 
 #include <errno.h>

@@ -1,3 +1,4 @@
+/* `divvy run`: submits an interactive job, waits for it and attaches the terminal. */
 #include <errno.h>
 #include <inttypes.h>
 #include <string.h>
@@ -13,10 +14,10 @@
 #define KEY_NO_PTY 'T'
 #define KEY_KEEP 0x1101
 
-#define SLICE_US (5 * CLOCK_SECOND) /* a signal that comes between two polls is seen after it */
-#define QUIET_US CLOCK_SECOND       /* who waits no longer is told nothing */
+#define POLL_US (5 * CLOCK_SECOND) /* maximum delay of a signal that arrives between polls */
+#define QUIET_US CLOCK_SECOND      /* shorter waits are not reported */
 #define RETRY_US (CLOCK_SECOND / 5)
-#define SOCKET_US (30 * CLOCK_SECOND) /* until the supervisor has made its socket */
+#define SOCKET_US (30 * CLOCK_SECOND) /* time for the supervisor to create its socket */
 
 struct run_call {
     struct submission submission;
@@ -24,18 +25,19 @@ struct run_call {
 };
 
 static const struct argp_option own_options[] = {
-    { NULL, 0, NULL, 0, "How to attach:", 4 },
+    { NULL, 0, NULL, 0, "Terminal:", 4 },
     { "no-pty", KEY_NO_PTY, NULL, 0, "do not give the command a terminal", 4 },
     { "keep-on-hangup", KEY_KEEP, NULL, 0, "keep the job running when this terminal closes", 4 },
     { 0 },
 };
 
 static const char doc[] =
-    "Runs a command on a GPU in this terminal, as soon as its turn comes.\vCtrl-C while it waits "
-    "cancels the job; once it runs, Ctrl-C goes to the command. The exit status is the command's, "
-    "or 125 when Divvy itself fails. Without a terminal, standard input, output and error are "
-    "passed on as they are.\n\n"
-    "  divvy run --slice 1g.10gb -- nvidia-smi -L\n  divvy run --gpus 1 --time 2h -- bash";
+    "Runs a command on a GPU in this terminal, as soon as it is scheduled.\vCtrl-C cancels the job "
+    "while it waits; once it runs, Ctrl-C goes to the command. The exit status is the command's, "
+    "or 125 if Divvy itself fails. Without a terminal, standard input, output and error are passed "
+    "through unchanged.\n\n"
+    "  divvy run --slice 1g.10gb -- nvidia-smi -L\n"
+    "  divvy run --gpus 1 --time 2h -- bash";
 
 static error_t parse(int key, char *arg, struct argp_state *state)
 {
@@ -52,7 +54,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     }
 }
 
-static int give_up(const struct session *s, struct client *c, uint64_t id)
+static int cancel_waiting(const struct session *s, struct client *c, uint64_t id)
 {
     struct err e = ERR_INIT;
     auto_free char *note = NULL;
@@ -60,11 +62,11 @@ static int give_up(const struct session *s, struct client *c, uint64_t id)
     interrupted = 0;
     if (client_job_action(c, id, JOB_ACTION_CANCEL, NULL, &note, &e) < 0 && e.code != -EALREADY)
         return subcommand_fail(s, &e);
-    subcommand_note("#%" PRIu64 " was taken out of the queue", id);
+    subcommand_note("#%" PRIu64 " was removed from the queue", id);
     return 128 + sig;
 }
 
-static void tell_waiting(const struct session *s, const struct job_view *v)
+static void report_waiting(const struct session *s, const struct job_view *v)
 {
     AUTO(text) struct text t = TEXT_INIT;
     job_format_pending(&t, v);
@@ -72,20 +74,20 @@ static void tell_waiting(const struct session *s, const struct job_view *v)
         subcommand_note("%s", t.buf);
 }
 
-/* Until it may be attached to. `ret` is set on STATUS_OK. */
+/* Waits until the job can be attached to. `ret` is set on STATUS_OK. */
 static int wait_for_start(const struct session *s, struct client *c, uint64_t id,
                           struct job_view *ret)
 {
-    bool told = false;
+    bool reported = false;
     for (;;) {
         struct err e = ERR_INIT;
         struct job_view v = { .id = 0 };
-        int r = client_wait(c, id, CLIENT_UNTIL_STARTING, told ? SLICE_US : QUIET_US, &v, &e);
+        int r = client_wait(c, id, CLIENT_UNTIL_STARTING, reported ? POLL_US : QUIET_US, &v, &e);
         if (attach_hung_up())
             interrupted = SIGHUP;
         if (interrupted) {
             job_view_done(&v);
-            return give_up(s, c, id);
+            return cancel_waiting(s, c, id);
         }
         if (r < 0 && r != -EINTR)
             return subcommand_fail(s, &e);
@@ -93,9 +95,9 @@ static int wait_for_start(const struct session *s, struct client *c, uint64_t id
             *ret = v;
             return STATUS_OK;
         }
-        if (r == 0 && !told) {
-            tell_waiting(s, &v);
-            told = true;
+        if (r == 0 && !reported) {
+            report_waiting(s, &v);
+            reported = true;
         }
         job_view_done(&v);
     }
@@ -109,16 +111,16 @@ static char *attach_path(const struct session *s, const struct job_view *v)
     return file_under(root, below);
 }
 
-/* It is in the queue again, or placed anew, and its next attempt waits for a client. */
-static bool went_back(const struct job_view *v, uint32_t attempt)
+/* Returns true if the job is pending again, or a new attempt is waiting for a client. */
+static bool was_requeued(const struct job_view *v, uint32_t attempt)
 {
     return v->state < JOB_STARTING || (!job_state_ended(v->state) && v->attempt != attempt);
 }
 
-#define GOES_BACK (-1)
+#define REQUEUED (-1)
 
-/* The end as the daemon knows it; or GOES_BACK. */
-static int ask_end(const struct session *s, struct client *c, uint64_t id, uint32_t attempt)
+/* Returns the exit status that divvyd reports, or REQUEUED. */
+static int wait_for_end(const struct session *s, struct client *c, uint64_t id, uint32_t attempt)
 {
     struct err e = ERR_INIT;
     struct job_view v = { .id = 0 };
@@ -127,10 +129,10 @@ static int ask_end(const struct session *s, struct client *c, uint64_t id, uint3
             return subcommand_fail(s, &e);
         if (job_state_ended(v.state))
             break;
-        bool back = went_back(&v, attempt);
+        bool back = was_requeued(&v, attempt);
         job_view_done(&v);
         if (back)
-            return GOES_BACK;
+            return REQUEUED;
     }
     submission_report_end(&v);
     int status = v.exit.kind == EXIT_NONE ? STATUS_DIVVY_FAILED : job_exit_status(&v.exit);
@@ -138,10 +140,10 @@ static int ask_end(const struct session *s, struct client *c, uint64_t id, uint3
     return status;
 }
 
-static void tell_exit(uint64_t id, const struct job_exit *x)
+static void report_exit(uint64_t id, const struct job_exit *x)
 {
     if (x->kind == EXIT_TIMEOUT)
-        subcommand_note("#%" PRIu64 " reached its time limit; --time asks for more", id);
+        subcommand_note("#%" PRIu64 " reached its time limit; raise it with --time", id);
     else if (x->kind == EXIT_OOM)
         subcommand_note("#%" PRIu64 " exceeded its RAM limit and was killed; raise it with --mem",
                         id);
@@ -151,14 +153,14 @@ static void tell_exit(uint64_t id, const struct job_exit *x)
         subcommand_note("#%" PRIu64 ": %s", id, x->text);
 }
 
-/* Somebody else ended it, or a rule did, as for idle jobs: divvyd knows who, and why. */
-static void ask_and_tell(struct client *c, uint64_t id, const struct job_exit *x)
+/* Another user or a policy, such as the idle limit, stopped the job. divvyd has the reason. */
+static void report_termination(struct client *c, uint64_t id, const struct job_exit *x)
 {
     struct job_view v = { .id = 0 };
     if (client_wait(c, id, CLIENT_UNTIL_ENDED, QUIET_US, &v, NULL) == 0 && job_state_ended(v.state))
         submission_report_end(&v);
     else
-        tell_exit(id, x);
+        report_exit(id, x);
     job_view_done(&v);
 }
 
@@ -170,13 +172,13 @@ static void report_share_failure(struct client *c, uint64_t id, const struct job
     if (r == 0 && v.reason && (v.state == JOB_OOM || v.state == JOB_FAILED))
         submission_report_end(&v);
     else
-        tell_exit(id, x);
+        report_exit(id, x);
     job_view_done(&v);
 }
 
 /*
- * A supervisor that died before the job ran is followed by another, on the same socket. It counts
- * as running once that one has begun, which may be before we look, and it waits for us there.
+ * If a supervisor dies before the job runs, divvyd starts another on the same socket. The job may
+ * already count as running by the time of this check, while the new supervisor waits for a client.
  */
 static bool starts_again(struct client *c, const struct job_view *was)
 {
@@ -201,7 +203,7 @@ static int connect_to_attempt(struct client *c, const struct job_view *was, cons
         if (r != -ENOENT || wait_us <= RETRY_US)
             return r;
         bool over = client_job(c, was->id, &v, NULL) == 0 &&
-                    (job_state_ended(v.state) || went_back(&v, was->attempt));
+                    (job_state_ended(v.state) || was_requeued(&v, was->attempt));
         job_view_done(&v);
         if (over)
             return r;
@@ -220,20 +222,20 @@ static int attach(const struct session *s, struct client *c, const struct job_vi
         auto_close int tried = take_fd(sock);
         (void)tried; /* closed here */
         r = connect_to_attempt(c, v, path, wait_us, &sock, &e);
-        wait_us = RETRY_US; /* from now on the end is looked for, too */
+        wait_us = RETRY_US; /* from now on, also check whether the job has ended */
         if (r == 0) {
-            interrupt_restore_default(); /* the relay takes them from here */
+            interrupt_restore_default(); /* the relay handles signals from here */
             r = attach_relay(sock, pty, &end, &e);
         }
     } while ((r == -EPIPE || r == -ENOENT) && starts_again(c, v));
     if (r == 0) {
         if (end.kind == EXIT_CANCELLED || end.kind == EXIT_OOM)
-            ask_and_tell(c, v->id, &end);
+            report_termination(c, v->id, &end);
         else if (v->place.count && v->place.items[0].kind == ALLOCATION_SHARE &&
                  job_exit_status(&end))
             report_share_failure(c, v->id, &end);
         else
-            tell_exit(v->id, &end);
+            report_exit(v->id, &end);
         return job_exit_status(&end);
     }
     if (r == -EINTR)
@@ -241,7 +243,7 @@ static int attach(const struct session *s, struct client *c, const struct job_vi
     if (r == -EIO)
         return 128 + SIGHUP;
     if (r == -EPIPE || r == -ENOENT)
-        return ask_end(s, c, v->id, v->attempt);
+        return wait_for_end(s, c, v->id, v->attempt);
     return subcommand_fail(s, &e);
 }
 
@@ -261,10 +263,10 @@ static int run_job(struct session *s, struct job_spec *spec)
         status = wait_for_start(s, c, job.id, &v);
         if (status != STATUS_OK)
             return status;
-        status = job_state_ended(v.state) ? ask_end(s, c, job.id, v.attempt)
+        status = job_state_ended(v.state) ? wait_for_end(s, c, job.id, v.attempt)
                                           : attach(s, c, &v, spec->pty);
         job_view_done(&v);
-    } while (status == GOES_BACK);
+    } while (status == REQUEUED);
     return status;
 }
 

@@ -1,3 +1,4 @@
+/* Builds a job from the command line and a script, checks it and submits it. */
 #include "client/submit/submission.h"
 
 #include <errno.h>
@@ -19,7 +20,7 @@
 #include "slurm/options/sbatch.h"
 #include "config/script_directives.h"
 
-#define SCRIPT_MAX (256u * 1024u) /* it travels as one JSON string in a body of 1 MiB at most */
+#define SCRIPT_MAX (256u * 1024u) /* sent as one JSON string in a request of at most 1 MiB */
 
 error_t submission_parse(struct submission *s, int key, char *arg, struct argp_state *state)
 {
@@ -27,7 +28,7 @@ error_t submission_parse(struct submission *s, int key, char *arg, struct argp_s
         return 0;
     if (key != ARGP_KEY_ARG)
         return ARGP_ERR_UNKNOWN;
-    /* The first word that is no option ends the options: the rest is the command's own. */
+    /* The first non-option ends option parsing; the rest belongs to the command. */
     int at = state->next - 1;
     s->words = state->argv;
     s->command = state->argv + at;
@@ -36,7 +37,7 @@ error_t submission_parse(struct submission *s, int key, char *arg, struct argp_s
     return 0;
 }
 
-/* The line up to where the command begins, as it was typed: "divvy submit --gpus 1". */
+/* Returns the typed command line up to the job's command: "divvy submit --gpus 1". */
 static char *typed_before(const struct session *session, const struct submission *s)
 {
     AUTO(text) struct text t = TEXT_INIT;
@@ -49,7 +50,7 @@ static char *typed_before(const struct session *session, const struct submission
     return text_take(&t);
 }
 
-/* A first word that is no file here is a command, as `divvy run` has it; so is a program's path. */
+/* A missing file, a directory or the path of an ELF program is a command, not a script. */
 static bool is_script(const char *path)
 {
     char mark[4] = "";
@@ -83,7 +84,7 @@ static int read_script(const char *path, const char *before, char **ret_text, si
     return 0;
 }
 
-/* What has no #! line is run by a program that has to be named. */
+/* A file without a #! line needs an explicit interpreter. */
 static int refuse_plain_text(char *const *command, const char *before, struct err *e)
 {
     AUTO(text) struct text t = TEXT_INIT;
@@ -96,21 +97,20 @@ static int refuse_plain_text(char *const *command, const char *before, struct er
                    command[0], t.buf);
 }
 
-static void tell_near(const char *path, const struct script_options *o, const char *mark)
+static void warn_of_directives(const char *path, const struct script_options *o, const char *mark)
 {
     if (o->warning)
         subcommand_note("%s:%u: %s", path, o->warning_line, o->warning);
     if (o->near_line)
-        subcommand_note(
-            "%s:%u: this line is ignored; it has to begin with %s, in capital letters, and a "
-            "plain blank",
-            path, o->near_line, mark);
+        subcommand_note("%s:%u: this line is ignored; it must begin with %s, in capital letters, "
+                        "and a plain space",
+                        path, o->near_line, mark);
 }
 
-/* Options of the #DIVVY lines go below those of the command line. */
-static int take_script_options(char *const *command, const char *before, const char *text,
-                               size_t len, struct script_options *words, struct job_options *ret,
-                               struct err *e)
+/* Reads the #DIVVY directives, which the command line overrides. */
+static int read_divvy_options(char *const *command, const char *before, const char *text,
+                              size_t len, struct script_options *words, struct job_options *ret,
+                              struct err *e)
 {
     const char *path = command[0];
     int r = script_parse(path, text, len, words, e);
@@ -118,7 +118,7 @@ static int take_script_options(char *const *command, const char *before, const c
         return r;
     if (!words->interpreter)
         return refuse_plain_text(command, before, e);
-    tell_near(path, words, "#DIVVY");
+    warn_of_directives(path, words, "#DIVVY");
     if (words->late_line)
         subcommand_note(
             "%s:%u: this #DIVVY line is ignored, because it comes after the first command", path,
@@ -126,8 +126,8 @@ static int take_script_options(char *const *command, const char *before, const c
     return job_options_parse_directives(path, words->argv, words->lines, words->count, ret, e);
 }
 
-/* Those of sbatch's own line in front of those of the script. */
-static void put_first(struct script_options *found, const struct script_options *first)
+/* Inserts the options of sbatch's command line before those of the script. */
+static void prepend_options(struct script_options *found, const struct script_options *first)
 {
     size_t n = first->count;
     ARRAY_ROOM(found->argv, found->alloc, found->count + n + 1);
@@ -142,22 +142,22 @@ static void put_first(struct script_options *found, const struct script_options 
     found->argv[found->count] = NULL;
 }
 
-/* What sbatch was told counts before #DIVVY lines, as what divvy submit was told. */
+/* sbatch's command line overrides #DIVVY directives, as that of divvy submit does. */
 static void lift_options(struct job_options *from, struct job_options *ret)
 {
-    struct job_options told = JOB_OPTIONS_INIT;
+    struct job_options command_line = JOB_OPTIONS_INIT;
     for (size_t k = 0; k < JOB_OPTION_SLOTS; k++) {
         struct job_option_value *v = &from->values[k];
         if (!v->words || v->line)
             continue;
         v->file = NULL;
-        told.values[k] = *v;
+        command_line.values[k] = *v;
     }
-    job_options_merge(ret, &told);
+    job_options_merge(ret, &command_line);
 }
 
-/* Those of #SBATCH lines go below #DIVVY lines. */
-static int take_sbatch_options(const char *path, const char *text, size_t len, bool own_gpu,
+/* Reads the #SBATCH directives, which #DIVVY directives override. */
+static int read_sbatch_options(const char *path, const char *text, size_t len, bool own_gpu,
                                const struct script_options *first, struct script_options *ours,
                                struct job_options *ret, struct err *e)
 {
@@ -165,7 +165,7 @@ static int take_sbatch_options(const char *path, const char *text, size_t len, b
     auto_free char *note = NULL;
     int r = script_parse_sbatch(path, text, len, &found, e);
     if (r == 0 && first)
-        put_first(&found, first);
+        prepend_options(&found, first);
     if (r == 0)
         r = sbatch_translate(path, &found, own_gpu, ours, &note, e);
     if (r == 0 && first)
@@ -173,7 +173,7 @@ static int take_sbatch_options(const char *path, const char *text, size_t len, b
     if (r == 0 && note)
         subcommand_note("%s", note);
     if (r == 0)
-        tell_near(path, &found, "#SBATCH");
+        warn_of_directives(path, &found, "#SBATCH");
     if (r == 0 && found.late_line)
         subcommand_note(
             "%s:%u: this #SBATCH line is ignored, because it comes after the first command", path,
@@ -197,17 +197,16 @@ static bool has_user(const char *words)
     return words && strstr(words, "%u");
 }
 
-/* May one of its files have %u in its name? A script may say it in an option of its own. */
-static bool names_caller(const struct submission *s, const char *script)
+/* Returns true if an output file name may contain %u, possibly in a directive of the script. */
+static bool needs_user_name(const struct submission *s, const char *script)
 {
     return has_user(s->options.values[OPT_OUTPUT].words) ||
            has_user(s->options.values[OPT_ERROR].words) || has_user(script);
 }
 
 /*
- * Seen now, rather than hours later when the job begins. What an earlier job is
- * to make, a name that depends on the job, and what only root may not look into
- * (a home on NFS) are left to that moment.
+ * Checks the output directory now, not hours later when the job starts. Skipped if a dependency may
+ * create it, if its name depends on the job, or if it is inaccessible (root on an NFS home).
  */
 static int check_output(const struct job_spec *s, const char *output, struct err *e)
 {
@@ -219,11 +218,11 @@ static int check_output(const struct job_spec *s, const char *output, struct err
     auto_free char *path = named[0] == '/' ? text_dup(named) : text_fmt("%s/%s", s->cwd, named);
     if (stat(path, &st) < 0 && (errno == ENOENT || errno == ENOTDIR))
         return err_set(e, -EINVAL,
-                       "the output %.200s cannot be written: there is no folder %.200s; make it "
-                       "first: mkdir -p %.200s",
+                       "the output %.200s cannot be written: there is no directory %.200s; create "
+                       "it first: mkdir -p %.200s",
                        output, path, path);
     if (stat(path, &st) == 0 && !S_ISDIR(st.st_mode))
-        return err_set(e, -EINVAL, "the output %.200s cannot be written: %.200s is not a folder",
+        return err_set(e, -EINVAL, "the output %.200s cannot be written: %.200s is not a directory",
                        output, path);
     return 0;
 }
@@ -236,7 +235,7 @@ static int check_paths(const struct submission *s, const struct job_spec *spec, 
     return r < 0 ? r : check_output(spec, spec->error, e);
 }
 
-/* The text of a script that is run by its name, or by a shell; NULL: it is none. */
+/* Returns the text of the script that the command runs directly or through a shell, or NULL. */
 static char *script_of(const struct job_spec *s)
 {
     size_t at = gpu_launcher_is_shell(s->argv[0]) && s->argv[1] ? 1 : 0;
@@ -254,7 +253,7 @@ static char *script_of(const struct job_spec *s)
     return NULL;
 }
 
-/* Told before it has waited for all of them, and then fails. */
+/* Warns now about a job that would wait for its slices and then fail. */
 static void warn_of_slices(const struct job_spec *s)
 {
     const struct request *r = &s->request;
@@ -266,13 +265,12 @@ static void warn_of_slices(const struct job_spec *s)
     if (text)
         launcher = gpu_launcher_in_script(text);
     if (launcher)
-        subcommand_note(
-            "%s cannot train on %u slices together: NCCL does not join slices; ask for one "
-            "larger slice, or for whole cards (--gpus 2)",
-            launcher, r->count);
+        subcommand_note("%s cannot train on %u slices together: NCCL cannot connect MIG slices; "
+                        "request one larger slice, or whole GPUs (--gpus 2)",
+                        launcher, r->count);
 }
 
-/* The program that hands over mails, which is seldom on the PATH. */
+/* sendmail is usually not in a user's PATH. */
 static bool has_sendmail(const char *cwd)
 {
     static const char *const places[] = { "/usr/sbin/sendmail", "/usr/lib/sendmail",
@@ -289,29 +287,30 @@ static int make_spec(const struct session *session, const struct submission *s, 
     auto_free char *cwd = getcwd(NULL, 0);
     auto_free char *left_out = NULL;
     char host[HOST_NAME_MAX + 1] = "localhost";
-    (void)gethostname(host, sizeof host - 1); /* cut, or as above */
+    (void)gethostname(host, sizeof host - 1); /* on failure: truncated, or "localhost" */
     if (!cwd)
         return err_set(e, -EINVAL, "the working directory is gone: %s; change to another one",
                        strerror(errno));
-    struct submit_context where = { .cwd = cwd,
-                                    .environ_ = environ,
-                                    .command = s->command,
-                                    .script = script,
-                                    .attached = attached,
-                                    .no_mail = s->options.values[OPT_MAIL_TYPE].words &&
-                                               !has_sendmail(cwd),
-                                    .user = names_caller(s, script) ? session->caller_name() : NULL,
-                                    .host = host,
-                                    .now_wall_us = clock_now().wall_us,
-                                    .account_hint = getenv("DIVVY_ACCOUNT") };
+    struct submit_context where = {
+        .cwd = cwd,
+        .environ_ = environ,
+        .command = s->command,
+        .script = script,
+        .attached = attached,
+        .no_mail = s->options.values[OPT_MAIL_TYPE].words && !has_sendmail(cwd),
+        .user = needs_user_name(s, script) ? session->caller_name() : NULL,
+        .host = host,
+        .now_wall_us = clock_now().wall_us,
+        .account_hint = getenv("DIVVY_ACCOUNT")
+    };
     int r = job_options_to_spec(&s->options, &where, ret, &left_out, e);
     if (r < 0)
         return r;
     if (where.no_mail && !s->quiet)
-        subcommand_note(
-            "--mail-type: no mail will be sent, because this server has no sendmail; %s--on-end "
-            "COMMAND can tell you in another way",
-            strcmp(subcommand_message_prefix, "sbatch") == 0 ? "in a script, #DIVVY " : "");
+        subcommand_note("--mail-type: no mail will be sent, because this server has no sendmail; "
+                        "%s--on-end COMMAND can notify you instead",
+                        strcmp(subcommand_message_prefix, "sbatch") == 0 ? "in a script, #DIVVY "
+                                                                         : "");
     if (left_out && !s->quiet)
         subcommand_note("left out of the job's environment because they are not UTF-8: %s",
                         left_out);
@@ -359,7 +358,7 @@ static int check_program(const struct session *session, const struct submission 
     return r < 0 ? err_set(e, r, "%s", problem.text) : 0;
 }
 
-/* In single quotes no shell has put it in, and none will. */
+/* A variable in single quotes is never expanded, because no shell runs the command. */
 static void warn_of_variable(const struct session *session, const struct submission *s,
                              const struct job_spec *spec)
 {
@@ -370,8 +369,7 @@ static void warn_of_variable(const struct session *session, const struct submiss
     auto_free char *before = typed_before(session, s);
     shell_quote_bash_command(&t, spec->argv, NULL);
     subcommand_note(
-        "the command gets the word %s as it is, because no shell runs it; for its value: "
-        "%s -- %s",
+        "%s is passed literally, because no shell runs the command; to expand it: %s -- %s",
         variable, before, t.buf);
 }
 
@@ -388,19 +386,19 @@ int submission_make(const struct session *session, const struct submission *s, s
     return r;
 }
 
-/* As a shell, and as the job itself would have ended. */
+/* With run and --wait, exits with 126 or 127, as a shell or the job itself would. */
 static int refuse_program(const struct session *session, const struct err *e)
 {
     int status = subcommand_usage_error(session, "%s", e->text);
     return session->own_failure ? (e->code == -ENOENT ? 127 : 126) : status;
 }
 
-/* What a script brings; the job's options borrow words of it. */
+/* The text and directives of a script. The job's options borrow from them. */
 struct script_job {
     char *text;
     struct script_options divvy, slurm;
-    struct job_options below, lowest; /* of #DIVVY and of #SBATCH lines */
-    int status;                       /* of the program that the call was handed over to */
+    struct job_options below, lowest; /* from #DIVVY and #SBATCH lines, respectively */
+    int status;                       /* result of a failed hand_over */
 };
 
 static void script_job_done(struct script_job *j)
@@ -412,8 +410,8 @@ static void script_job_done(struct script_job *j)
     job_options_done(&j->lowest);
 }
 
-/* Its text, and what its lines say. 1: the whole call was handed over. */
-static int take_script(const struct session *session, struct submission *s, struct script_job *ret,
+/* Reads the script and its directives. Returns 1 if the call was handed over to divvy-all. */
+static int load_script(const struct session *session, struct submission *s, struct script_job *ret,
                        struct err *e)
 {
     auto_free char *before = typed_before(session, s);
@@ -423,14 +421,14 @@ static int take_script(const struct session *session, struct submission *s, stru
         len = strlen(ret->text = text_dup(s->text));
     else
         r = read_script(s->command[0], before, &ret->text, &len, e);
-    if (r == 0 && !session->caller_name && names_caller(s, ret->text)) {
-        ret->status = session->hand_over(session); /* before anything was said */
+    if (r == 0 && !session->caller_name && needs_user_name(s, ret->text)) {
+        ret->status = session->hand_over(session); /* before any message is printed */
         return 1;
     }
     if (r == 0)
-        r = take_script_options(s->command, before, ret->text, len, &ret->divvy, &ret->below, e);
+        r = read_divvy_options(s->command, before, ret->text, len, &ret->divvy, &ret->below, e);
     if (r == 0)
-        r = take_sbatch_options(s->command[0], ret->text, len,
+        r = read_sbatch_options(s->command[0], ret->text, len,
                                 job_options_request_gpu(&s->options) ||
                                     job_options_request_gpu(&ret->below),
                                 s->slurm, &ret->slurm, &ret->lowest, e);
@@ -454,11 +452,11 @@ int submission_spec(const struct session *session, struct submission *s, bool ma
         return subcommand_usage_error(session, "which command? divvy %s -- ./train.sh%s",
                                       session->subcommand,
                                       may_be_script ? ", or a script: divvy submit train.sh" : "");
-    if (!session->caller_name && names_caller(s, NULL))
+    if (!session->caller_name && needs_user_name(s, NULL))
         return session->hand_over(session);
     bool unmarked = may_be_script && !s->quoted;
     if (unmarked && (s->text || is_script(s->command[0])))
-        r = take_script(session, s, &script, &e);
+        r = load_script(session, s, &script, &e);
     if (r > 0)
         return script.status;
     if (r == 0)
@@ -504,7 +502,7 @@ void submission_report_end(const struct job_view *v)
         return;
     case JOB_TIMEOUT:
         text_add_limit(&limit, v->limit_us);
-        subcommand_note("#%" PRIu64 " reached its time limit of %s; --time asks for more", v->id,
+        subcommand_note("#%" PRIu64 " reached its time limit of %s; raise it with --time", v->id,
                         limit.buf);
         return;
     case JOB_OOM:

@@ -55,7 +55,7 @@ SUBMITTED = [
 ]
 
 
-CHANGED = "to change a job that waits: divvy change ID"
+CHANGED = "to modify a waiting job: divvy change ID"
 VERBS = [
     # from Slurm, docker, kubectl, gflow and the shell
     ("sbatch", "'divvy submit'"), ("srun", "'divvy run'"), ("salloc", "'divvy run'"), ("alloc", "'divvy run'"),
@@ -74,7 +74,7 @@ VERBS = [
     ("python3 train.py --lr 0.1", "divvy submit --gpus 1 python3 train.py --lr 0.1"),
     ("./train.sh", "divvy run --gpus 1 ./train.sh"), ("sh", "divvy run --gpus 1 sh"),
     # no verb does that; and no guess may end or change something
-    ("modify 7 --time 1h", CHANGED), ("update 7", CHANGED), ("change 7", "what is to be changed?"), ("edit 7", CHANGED),
+    ("modify 7 --time 1h", CHANGED), ("update 7", CHANGED), ("change 7", "nothing to change"), ("edit 7", CHANGED),
     ("set 7", CHANGED), ("nice 7", "divvy submit --nice 10"), ("reserve", "divvy submit --begin 22:00"),
     ("relate", "'divvy replay'"), ("canvas", "'divvy help' lists them"),
     ("cancel all", "divvy cancel --mine"), ("cancel --all", "divvy cancel --mine"),
@@ -90,17 +90,17 @@ OPTIONS = [
     ("submit --walltime 2h train.sh", "did you mean: divvy submit --time=2h train.sh"),
     ("submit --after 41 train.sh", "did you mean: divvy submit --dependency=afterok:41 train.sh"),
     ("submit --gpu-id 0 --gpus 1 train.sh", "leave it out: divvy submit --gpus 1 train.sh"),
-    ("submit --gpus all train.sh", "a kind of card: --gpus 1 --card a100"),
-    ("submit --gpus=0.5 train.sh", "a part of a card: --gpu-mem 18G"),
+    ("submit --gpus all train.sh", "a GPU type: --gpus 1 --card a100"),
+    ("submit --gpus=0.5 train.sh", "part of a GPU: --gpu-mem 18G"),
     ("submit --ntasks-per-node=4 train.sh", "leave it out: divvy submit train.sh"),
-    ("submit --priority 5 train.sh", "--qos CLASS chooses another class; leave it out: divvy submit train.sh"),
+    ("submit --priority 5 train.sh", "--qos selects another QOS; leave it out: divvy submit train.sh"),
     ("submit -p long --gpus 1 train.sh", "no partitions here; leave it out: divvy submit --gpus 1 train.sh"),
-    ("submit -N 1 train.sh", "this is one machine; leave it out: divvy submit train.sh"),
+    ("submit -N 1 train.sh", "Divvy manages a single node; leave it out: divvy submit train.sh"),
     ("submit --exclusive train.sh", "leave it out: divvy submit train.sh"),
-    ("submit --constraint=big train.sh", "Divvy has nothing like it; leave it out: divvy submit train.sh"),
+    ("submit --constraint=big train.sh", "Divvy has no equivalent; leave it out: divvy submit train.sh"),
     ("submit --wrap ./train.sh", "did you mean: divvy submit -- bash -c ./train.sh"),
-    ("run -it --gpus 1 -- bash", "a terminal anyway; leave it out: divvy run --gpus 1 -- bash"),
-    ("run --gpus 1 -it bash", "a terminal anyway; leave it out: divvy run --gpus 1 bash"),
+    ("run -it --gpus 1 -- bash", "already allocates a terminal; leave it out: divvy run --gpus 1 -- bash"),
+    ("run --gpus 1 -it bash", "already allocates a terminal; leave it out: divvy run --gpus 1 bash"),
     ("run --rm --gpus 1 bash", "leave it out: divvy run --gpus 1 bash"),
     ("queue -lu", "there is no option '-lu'"), ("queue -ml", "there is no option '-ml'"),
     ("queue now", "unexpected argument 'now'"),
@@ -118,7 +118,7 @@ def test_a_second_terminal_is_told_of_the_private_divvy(alone):
     socket = alone.root.parent / "divvy/run/divvy/divvyd.sock"
     if pathlib.Path("/run/divvy/divvyd.sock").exists():
         pytest.skip("a Divvy runs on this machine")
-    assert "if you use a private Divvy, set DIVVY_ROOT" in alone.run("status", check=False, env=env).stderr
+    assert "for a private instance, set DIVVY_ROOT" in alone.run("status", check=False, env=env).stderr
     socket.parent.mkdir(parents=True)
     socket.touch()
     assert f"export DIVVY_ROOT={socket.parents[2]}" in alone.run("status", check=False, env=env).stderr

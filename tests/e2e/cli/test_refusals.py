@@ -110,8 +110,8 @@ def test_a_configuration_can_be_checked_beforehand(box):
         "accounts: nlp: there is no user nosuchuser here",
         "accounts: nlp: there is no group nosuchgroup here",
         "qos: big: there is no user nosuchone here",
-        "qos: big: no known board has the profile 9g.1gb",
-        "default_card: no known card is called a1000",
+        "qos: big: no known GPU model has the profile 9g.1gb",
+        "default_card: no known GPU model is called a1000",
         "event_hook: /nowhere cannot be run: No such file or directory",
         f"otherwise {path} can be used"]
     box.divvy.configure("mode_hold: 10m\nmax_time: 7d\n")
@@ -183,7 +183,7 @@ def test_a_file_where_the_folder_belongs_is_said(box, machine):
 
 def test_an_output_whose_folder_is_not_there_is_refused_at_once(divvy, box):
     refused(divvy, "submit", "-o", "/no/such/dir/x", "--", "true",
-            says=["there is no folder /no/such/dir", "mkdir -p /no/such/dir"])
+            says=["there is no directory /no/such/dir", "mkdir -p /no/such/dir"])
     refused(divvy, "submit", "-e", "/etc/passwd/x", "--", "true", says=["/etc/passwd"])
     assert nothing_was_queued(divvy)
     before = divvy.submit("-o", "/dev/null", "--", "mkdir", box.folder / "made")

@@ -71,7 +71,7 @@ def test_no_word_means_anything_to_the_shell_there(divvy, servers):
     assert not list(divvy.root.parent.rglob("made"))
     for word in ("it's", "a\\b", "a!b", "a\nb"):
         done = ask(divvy, servers, "--host", "gpu01", "queue", f"--account={word}", check=False)
-        assert done.returncode == 2 and "does not pass through" in " ".join(done.stderr.split())
+        assert done.returncode == 2 and "not safe in every remote shell" in " ".join(done.stderr.split())
 
 
 @pytest.mark.parametrize("words, told", [
@@ -79,7 +79,7 @@ def test_no_word_means_anything_to_the_shell_there(divvy, servers):
     (("--host", "-oProxyCommand=x", "gpus"), "is not a server"),
     (("--host", "gpu01,,gpu02", "gpus"), "is not a server"),
     (("--host",), "--host needs a value"),
-    (("gpus", "--host", "gpu01"), "--host stands before the verb"),
+    (("gpus", "--host", "gpu01"), "--host must precede the subcommand"),
 ])
 def test_what_cannot_be_asked(box, words, told):
     box.machine.env["PATH"] = os.environ["PATH"]

@@ -148,6 +148,6 @@ def test_refusals(divvy):
     for words, text in ((("--month", "2026-13"), "is not a month"),
                         (("--by", "colour"), "user, account, profile, card"),
                         (("--from", "2026-11-30", "--to", "2026-11-01"), "--to is before --from"),
-                        (("--month", "2026-10", "--from", "2026-10-01"), "--month says all")):
+                        (("--month", "2026-10", "--from", "2026-10-01"), "--month cannot be combined")):
         refused = divvy.run("usage", *words, check=False)
         assert refused.returncode == 2 and text in refused.stderr

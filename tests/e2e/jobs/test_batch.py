@@ -58,7 +58,7 @@ def test_a_slip_refuses_the_whole_file_before_anything_is_sent(box):
     box.machine.up("a100-80gb:1")
     box.divvy.start()
     for line, words in (("--nmae x -- true", "jobs:2: there is no option '--nmae'; did you mean --name?"),
-                        ("--time 2h", "jobs:2: it is not clear where the command begins"),
+                        ("--time 2h", "jobs:2: write -- before the command"),
                         ("--time 2h --", "jobs:2: there is no command after --"),
                         ("--time 0 -- true", "jobs:2: --time: a limit of 0 leaves no time to run"),
                         ("echo $HOME", "jobs:2:6: variables and commands are not expanded")):
@@ -90,10 +90,10 @@ def test_what_is_said_of_one_job_is_said_of_many(box):
     told = json.loads(done.stdout)
     alone = json.loads(box.divvy.run("--json", "submit", "--hold", "--gpus", "1", "--", "true").stdout)
     first, rounded = done.stderr.splitlines()
-    assert first == one.stderr.strip().replace("#1 ", "#2 ") + " (the same for 300 more jobs)"
-    assert "you get a 1g.10gb slice, which has 9.5 GiB" in rounded and "#303 ends after 1d" in rounded
+    assert first == one.stderr.strip().replace("#1:", "#2:") + " (the same for 300 more jobs)"
+    assert "you get a 1g.10gb slice, which has 9.5 GiB" in rounded and "time limit of #303: 1d" in rounded
     assert len(told["ids"]) == len(told["notes"]) == len(told["cards"]) == 303
-    assert told["notes"][300] is None and told["notes"][299].startswith("#301 ends after 1d")
+    assert told["notes"][300] is None and told["notes"][299].startswith("time limit of #301: 1d")
     assert told["cards"][299:] == [[], [], ["A100-SXM4-80GB"], alone["cards"]]
     assert len(alone["cards"]) == 2
 

@@ -42,7 +42,7 @@ def test_what_was_asked_for_is_shown_with_what_holds(divvy, out):
     assert (seen["mem_bytes"], seen["cpu_milli"]) == (512 << 20, 1500)
     shown = divvy.run("show", job).stdout
     assert "512 MiB of memory" in shown and "1.5 CPUs" in shown
-    assert ("memory" in seen["enforced"]) == ("memory (not held here)" not in shown)
+    assert ("memory" in seen["enforced"]) == ("memory (not enforced)" not in shown)
 
 
 @pytest.mark.root
@@ -107,7 +107,7 @@ def test_a_task_is_limited_by_its_share(box, machine, out):
     assert seen["cpu_milli"] == max(1000, int(1000 * len(os.sched_getaffinity(0)) * 3 / 7 / 2))
     assert seen["pids"] == 300
     shown = divvy.run("show", job).stdout
-    assert "300 processes" in shown and "GiB of memory" in shown and "not held" not in shown
+    assert "300 processes" in shown and "GiB of memory" in shown and "not enforced" not in shown
     for line in (out / "log").read_text().splitlines():  # and the kernel says so
         number, names, path = (line.split(":", 2) + ["", ""])[:3] if line[0].isdigit() else ("", "", "")
         if "pids" in names.split(","):
@@ -176,6 +176,7 @@ def test_a_slice_without_capabilities_is_given_out_only_where_nothing_is_closed(
 
 
 def test_no_isolation_is_said_everywhere_with_its_reason(box, machine, out):
+    require("cgroups")  # otherwise their absence is the reason
     box.divvy.configure("isolation: none\ncards: {default: {pool: queue}}\n")
     box.divvy.start()
     divvy = box.divvy

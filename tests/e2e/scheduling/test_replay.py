@@ -110,7 +110,7 @@ def test_sacct_comes_through_standard_input():
 
 @pytest.mark.parametrize("words, says", [
     ((), "which trace?"),
-    (("TRACE",), "on which cards?"),
+    (("TRACE",), "which GPUs?"),
     (("TRACE", "--gpus", "3"), "none of the 4 jobs of"),
     (("TRACE", "--node", "a100-80"), "did you mean a100-80gb?"),
     (("TRACE", "--gpus", "3", "--node", "a30"), "either --node or --gpus"),
@@ -119,7 +119,7 @@ def test_sacct_comes_through_standard_input():
     (("TRACE", "--node", "a30", "--half-life", "1d", "--half-life", "7d"),
      "--half-life is given twice for one policy; to compare two, write --policy FILE between them"),
     (("TRACE", "--node", "a30", "--layout", "a.yaml", "--layout", "b.yaml"), "--layout is given twice for one policy"),
-    (("TRACE", "--gpus", "3", "--layout", "a.yaml"), "--gpus only counts cards, so they have no layout"),
+    (("TRACE", "--gpus", "3", "--layout", "a.yaml"), "--layout needs a GPU model"),
 ])
 def test_what_cannot_be_is_refused(trace, words, says):
     done = replay(*(trace if word == "TRACE" else word for word in words))

@@ -128,15 +128,15 @@ def test_its_slice_comes_back_after_a_reboot(divvy: harness.Divvy,
     (["gpu7"], "there is no gpu7"),
     (["gpu0/9g.99gb@0"], "has no slice 9g.99gb"),
     (["gpu0/2g.20gb@1"], "it can be at @0, @2, @4"),
-    (["1"], "1 what? gpu1 is a card, 1G an amount"),
-    (["18K"], "say the unit, as in 18G"),
+    (["1"], "1 is ambiguous: write gpu1 for a GPU, or 1G for GPU memory"),
+    (["18K"], "add a unit, as in 18G"),
     (["0G"], "asks for nothing"),
-    (["lots"], "is not a card"),
+    (["lots"], "is not a GPU"),
     (["gpu0", "--for", "no-such-user"], "no user 'no-such-user'"),
     (["gpu0", "--until", "soon"], "is not a time"),
     (["gpu0", "--end"], "it needs a time"),
-    (["gpu0", "gpu1"], "one card or slice at a time"),
-    (["end"], "which lease"),
+    (["gpu0", "gpu1"], "one GPU or slice at a time"),
+    (["end"], "specify a lease"),
     (["end", "9"], "there is no lease 9"),
 ])
 def test_what_cannot_be_is_said(divvy: harness.Divvy, words: list[str], said: str) -> None:
@@ -351,7 +351,7 @@ def test_a_name_does_not_pass_for_a_line_of_the_log(divvy):
     assert status == 200 and lease["holder"]["id"] == "7 8", lease
     status, _ = divvy.ask("POST", "/v1/leases/return", {"kind": "vm", "id": "7\n8"})
     assert status == 200
-    until(lambda: "of eve 00:00:00 divvyd: all is well was given back" in divvy.said(), "it is told in one line")
+    until(lambda: "of eve 00:00:00 divvyd: all is well was released" in divvy.said(), "it is told in one line")
 
 
 def test_env_of_several_leases_shows_all_their_gpus(divvy: harness.Divvy) -> None:

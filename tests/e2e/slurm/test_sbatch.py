@@ -100,7 +100,7 @@ def test_gpus_for_each_task_are_shared_out_by_srun(divvy, box):
 def test_who_joins_slices_by_nccl_is_warned(divvy, box):
     def told(*words):
         done = divvy.run("submit", "--hold", "-o", "/dev/null", *words, cwd=box.folder)
-        return "NCCL does not join slices" in done.stderr
+        return "NCCL cannot connect MIG slices" in done.stderr
     path = script(box, "#!/bin/bash\n#SBATCH --gres=gpu:1g.10gb:2\nsrun torchrun train.py\n")
     path.chmod(0o755)
     assert told(path) and told("--slice", "1g.10gb:2", "--", "torchrun", "train.py")

@@ -1,3 +1,4 @@
+/* `divvy submit --batch`: validates a file of jobs, then submits them in chunks. */
 #include "cmd/divvy/jobs/batch.h"
 
 #include <errno.h>
@@ -15,14 +16,14 @@
 
 struct batch {
     const struct session *session;
-    const struct submission *all; /* options of the command line: for every job */
-    const char *name;             /* of the file, in messages */
+    const struct submission *all; /* command-line options, applied to every job */
+    const char *name;             /* file name, for messages */
     const char *text, *end;
-    unsigned line;                  /* of the next line, from 1 */
-    unsigned queued_line;           /* up to here all are queued; 0: none is */
-    unsigned open_line, open_until; /* of these nobody knows; 0: there are none */
-    bool told;                      /* what is left out of everybody's environment */
-    bool checked;                   /* the first pass over the file is complete */
+    unsigned line;                     /* number of the next line, from 1 */
+    unsigned queued_line;              /* last line known to be queued; 0: none */
+    unsigned unknown_from, unknown_to; /* lines whose response was lost; 0: none */
+    bool seen_job;                     /* environment warnings are printed only for the first job */
+    bool checked;                      /* the first pass over the file is complete */
     size_t warnings;
 };
 
@@ -32,7 +33,7 @@ static void warn(struct batch *b, unsigned line, const char *text)
         subcommand_note("%s:%u: %s", b->name, line, text);
 }
 
-/* What stands in a line: options, and behind "--" a command; or a command alone. */
+/* Splits a line into options and the command after "--". A line may also be just a command. */
 static int read_words(const struct batch *b, unsigned line, const struct script_options *words,
                       struct job_options *ret, char ***ret_command, struct err *e)
 {
@@ -42,16 +43,15 @@ static int read_words(const struct batch *b, unsigned line, const struct script_
     bool marked = n < words->count;
     if (!marked && words->argv[0][0] == '-')
         return err_set(e, -EINVAL,
-                       "%s:%u: it is not clear where the command begins; write -- before it: "
-                       "--time 2h -- ./train.sh",
-                       b->name, line);
+                       "%s:%u: write -- before the command, as in --time 2h -- ./train.sh", b->name,
+                       line);
     if (marked && n + 1 == words->count)
         return err_set(e, -EINVAL, "%s:%u: there is no command after --", b->name, line);
     *ret_command = words->argv + (marked ? n + 1 : 0);
     return marked ? job_options_parse_directives(b->name, words->argv, words->lines, n, ret, e) : 0;
 }
 
-/* One line: 1 with a job for job_spec_done; 0: an empty one, or a comment. */
+/* Returns 1 with a job (free it with job_spec_done), or 0 for a blank line or a comment. */
 static int read_line(struct batch *b, unsigned line, const char *text, size_t len,
                      struct job_spec *ret, struct err *e)
 {
@@ -59,8 +59,8 @@ static int read_line(struct batch *b, unsigned line, const char *text, size_t le
     AUTO(job_options) struct job_options options = JOB_OPTIONS_INIT;
     char **warnings = NULL;
     struct submission one = { .quoted = true,
-                              .quiet = b->told,
-                              .follows_jobs = b->told,
+                              .quiet = b->seen_job,
+                              .follows_jobs = b->seen_job,
                               .checked = b->checked,
                               .warnings = &warnings };
     int r = script_split_args(b->name, line, text, len, &words, e);
@@ -80,13 +80,13 @@ static int read_line(struct batch *b, unsigned line, const char *text, size_t le
     for (size_t i = 0; warnings && warnings[i]; i++)
         warn(b, line, warnings[i]);
     strv_free(warnings);
-    if (r < 0 && !strstr(e->text, b->name)) /* an option's own place is told already */
+    if (r < 0 && !strstr(e->text, b->name)) /* option errors already name the file and line */
         return err_wrap(e, r, "%s:%u", b->name, line);
-    b->told = true;
+    b->seen_job = true;
     return r < 0 ? r : 1;
 }
 
-/* The next job: 1, with its line; 0: that was all. */
+/* Returns 1 with the next job and its line number, or 0 at the end of the file. */
 static int next_job(struct batch *b, struct job_spec *ret, unsigned *ret_line, struct err *e)
 {
     while (b->text < b->end) {
@@ -102,7 +102,7 @@ static int next_job(struct batch *b, struct job_spec *ret, unsigned *ret_line, s
     return 0;
 }
 
-/* Every line, before the first is sent: nothing is queued of a file with a slip in it. */
+/* Validates every line first, so that a file with an error queues nothing. */
 static int check_all(struct batch *b, size_t *ret_jobs, struct err *e)
 {
     const char *begin = b->text;
@@ -122,32 +122,32 @@ static int check_all(struct batch *b, size_t *ret_jobs, struct err *e)
     return r;
 }
 
-/* Of commands: so a request stays below the 1 MiB that divvyd reads. */
-#define LOAD_BYTES (128u << 10)
+/* Command bytes per request; keeps a request below divvyd's limit of 1 MiB. */
+#define CHUNK_BYTES (128u << 10)
 
-/* Jobs of one request. */
-struct load {
+/* The jobs of one request. */
+struct chunk {
     struct job_spec specs[JOB_BATCH_MAX];
     unsigned lines[JOB_BATCH_MAX];
     size_t count, bytes;
 };
 
-/* What divvyd said of those that it took, in their order. */
-struct taken {
+/* divvyd's results for the accepted jobs, in submission order. */
+struct accepted {
     json_t *ids, *notes, *gpus;
-    struct batch_warnings said;
+    struct batch_warnings warnings_seen;
 };
 
-static void taken_done(struct taken *t)
+static void accepted_done(struct accepted *t)
 {
     json_decref(t->ids);
     json_decref(t->notes);
     json_decref(t->gpus);
-    batch_warnings_done(&t->said);
+    batch_warnings_done(&t->warnings_seen);
 }
 
-/* A daemon of an older version tells no cards. */
-static void take(struct taken *t, const struct client_batch *b)
+/* An older divvyd returns no GPU models. */
+static void add_accepted(struct accepted *t, const struct client_batch *b)
 {
     size_t i;
     json_t *id;
@@ -158,60 +158,61 @@ static void take(struct taken *t, const struct client_batch *b)
         json_add(t->ids, json_incref(id));
         json_add(t->notes, note ? json_incref(note) : json_null());
         json_add(t->gpus, gpus ? json_incref(gpus) : json_array());
-        batch_warnings_add(&t->said, (uint64_t)json_integer_value(id), json_string_value(note));
+        batch_warnings_add(&t->warnings_seen, (uint64_t)json_integer_value(id),
+                           json_string_value(note));
     }
 }
 
-static void empty(struct load *l)
+static void chunk_clear(struct chunk *l)
 {
     for (size_t i = 0; i < l->count; i++)
         job_spec_done(&l->specs[i]);
     l->count = l->bytes = 0;
 }
 
-/* The answer was lost, not the request: it may have been done. */
-static bool is_open(const struct load *l, size_t refused, int r)
+/* The response was lost, so the jobs may or may not have been queued. */
+static bool outcome_unknown(const struct chunk *l, size_t refused, int r)
 {
     return refused == l->count && (r == -EREMOTEIO || r == -EINTR);
 }
 
-static int send_load(struct batch *b, struct client *c, struct load *l, struct taken *t,
-                     struct err *e)
+static int send_chunk(struct batch *b, struct client *c, struct chunk *l, struct accepted *t,
+                      struct err *e)
 {
     AUTO(client_batch) struct client_batch now = { .ids = NULL };
     int r = client_submit_many(c, l->specs, l->count, &now, e);
-    take(t, &now);
+    add_accepted(t, &now);
     if (json_array_size(now.ids))
         b->queued_line = l->lines[json_array_size(now.ids) - 1];
-    if (r < 0 && is_open(l, now.refused, r)) {
-        b->open_line = l->lines[0];
-        b->open_until = l->lines[l->count - 1];
+    if (r < 0 && outcome_unknown(l, now.refused, r)) {
+        b->unknown_from = l->lines[0];
+        b->unknown_to = l->lines[l->count - 1];
     }
     if (r < 0 && now.refused < l->count)
         r = err_wrap(e, r, "%s:%u", b->name, l->lines[now.refused]);
-    empty(l);
+    chunk_clear(l);
     return r;
 }
 
-static int send_all(struct batch *b, struct client *c, struct taken *t, struct err *e)
+static int send_all(struct batch *b, struct client *c, struct accepted *t, struct err *e)
 {
-    auto_free struct load *l = mem_new(sizeof *l);
+    auto_free struct chunk *l = mem_new(sizeof *l);
     int r = 1;
     while (r > 0) {
         r = next_job(b, &l->specs[l->count], &l->lines[l->count], e);
         for (char **word = r > 0 ? l->specs[l->count].argv : NULL; word && *word; word++)
             l->bytes += strlen(*word);
         l->count += r > 0;
-        if (l->count == JOB_BATCH_MAX || l->bytes >= LOAD_BYTES || (r == 0 && l->count)) {
-            int sent = send_load(b, c, l, t, e);
+        if (l->count == JOB_BATCH_MAX || l->bytes >= CHUNK_BYTES || (r == 0 && l->count)) {
+            int sent = send_chunk(b, c, l, t, e);
             r = sent < 0 ? sent : r;
         }
     }
-    empty(l);
+    chunk_clear(l);
     return r;
 }
 
-static int print_taken(const struct session *s, const struct taken *jobs)
+static int print_accepted(const struct session *s, const struct accepted *jobs)
 {
     AUTO(text) struct text t = TEXT_INIT;
     size_t i;
@@ -228,18 +229,18 @@ static int print_taken(const struct session *s, const struct taken *jobs)
     return subcommand_print(&t);
 }
 
-/* Which lines are in, where not all of them are. */
-static void tell_rest(const struct batch *b, size_t queued, size_t jobs)
+/* After a failure, reports which lines were queued. */
+static void report_partial(const struct batch *b, size_t queued, size_t jobs)
 {
     AUTO(text) struct text t = TEXT_INIT;
     if (queued)
         text_addf(&t, "%zu job%s of %s %s queued, up to line %u", queued, queued == 1 ? "" : "s",
                   b->name, queued == 1 ? "is" : "are", b->queued_line);
-    if (b->open_line)
+    if (b->unknown_from)
         text_addf(&t,
                   "%s of the jobs of lines %u to %u%s%s it is not known whether they were queued: "
                   "either all or none; the lines after them were not",
-                  queued ? ";" : "", b->open_line, b->open_until, queued ? "" : " of ",
+                  queued ? ";" : "", b->unknown_from, b->unknown_to, queued ? "" : " of ",
                   queued ? "" : b->name);
     else if (queued)
         text_addf(&t, ", and %zu %s not", jobs - queued, jobs - queued == 1 ? "is" : "are");
@@ -252,8 +253,8 @@ static int send_file(const struct session *s, struct batch *b)
     struct err e = ERR_INIT;
     int status = STATUS_OK;
     size_t jobs = 0;
-    AUTO(taken)
-    struct taken taken = { .ids = json_array(), .notes = json_array(), .gpus = json_array() };
+    AUTO(accepted)
+    struct accepted accepted = { .ids = json_array(), .notes = json_array(), .gpus = json_array() };
     if (check_all(b, &jobs, &e) < 0)
         return subcommand_usage_error(s, "%s", e.text);
     if (!jobs)
@@ -263,17 +264,17 @@ static int send_file(const struct session *s, struct batch *b)
     AUTO_PTR(client_close) struct client *c = subcommand_connect(s, &status);
     if (!c)
         return status;
-    int r = send_all(b, c, &taken, &e);
-    int printed = print_taken(s, &taken);
-    batch_warnings_print(&taken.said);
+    int r = send_all(b, c, &accepted, &e);
+    int printed = print_accepted(s, &accepted);
+    batch_warnings_print(&accepted.warnings_seen);
     if (r == 0)
         return printed;
-    tell_rest(b, json_array_size(taken.ids), jobs);
+    report_partial(b, json_array_size(accepted.ids), jobs);
     return subcommand_fail(s, &e);
 }
 
-/* Asked of the whole text: that a name is looked up in vain does no harm. */
-static bool names_caller(const struct batch *b)
+/* Searches the whole file: a false positive only costs a name lookup. */
+static bool needs_user_name(const struct batch *b)
 {
     const char *output = b->all->options.values[OPT_OUTPUT].words;
     const char *error = b->all->options.values[OPT_ERROR].words;
@@ -288,16 +289,17 @@ int batch_submit(const struct session *s, const char *file, const struct submiss
     struct err e = ERR_INIT;
     bool in = strcmp(file, "-") == 0;
     if (in && !s->caller_name)
-        return s->hand_over(s); /* what is read here cannot be read again there */
+        return s->hand_over(s); /* hand over first: stdin cannot be read twice */
     int r = text_file_read(AT_FDCWD, in ? "/dev/stdin" : file, BATCH_BYTES_MAX, &text, &len, &e);
     struct batch b = { .session = s, .all = all, .name = in ? "standard input" : file, .line = 1 };
     if (r == -EFBIG)
-        return subcommand_usage_error(s, "%.200s has more than 64 MiB; submit it in parts", b.name);
+        return subcommand_usage_error(
+            s, "%.200s is larger than 64 MiB; split it into several files", b.name);
     if (r < 0)
         return subcommand_usage_error(s, "cannot read %.200s: %s", b.name, strerror(-r));
     b.text = text;
     b.end = text + len;
-    if (!s->caller_name && names_caller(&b))
+    if (!s->caller_name && needs_user_name(&b))
         return s->hand_over(s);
     return send_file(s, &b);
 }

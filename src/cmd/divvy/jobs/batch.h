@@ -1,23 +1,24 @@
 /*
- * batch.h - `divvy submit --batch FILE`: a job of every line.
+ * batch.h - `divvy submit --batch FILE`, which submits one job per line.
  *
- *     # options, and behind -- a command; or a command alone
- *     --slice 1g.10gb --name first -- python3 train.py --seed 1
- *     ./evaluate.sh "all of it"
+ *   # options, then -- and a command; or only a command
+ *   --slice 1g.10gb --name first -- python3 train.py --seed 1
+ *   ./evaluate.sh "all of it"
  *
- * Words are split as in #DIVVY lines (config/script_directives.h). The whole file is read
- * and checked before the first job is sent; then hundreds of them go into one
- * request, and into one transaction of the store, each as safe on the disk as a
- * job of its own submit. One that the daemon refuses ends it: those of the
- * lines above are queued then, and the message says so.
+ * Lines are split like #DIVVY directives (config/script_directives.h). The whole file is validated
+ * before the first job is sent. Hundreds of jobs then share one request and one database
+ * transaction, with the same durability as a single submit. If divvyd refuses a job, submission
+ * stops, and a message says which of the earlier lines are queued.
  */
 #ifndef DIVVY_CMD_DIVVY_JOBS_BATCH_H
 #define DIVVY_CMD_DIVVY_JOBS_BATCH_H
 
 #include "client/submit/submission.h"
 
-/* Options of `all` are for every job that does not say better. "-": standard input. Prints the
- * numbers, one a line, and returns the exit status. */
+/*
+ * Submits `file` ("-": stdin). The options in `all` are defaults that a line can override. Prints
+ * one job ID per line and returns the exit status.
+ */
 int batch_submit(const struct session *s, const char *file, const struct submission *all);
 
 #endif

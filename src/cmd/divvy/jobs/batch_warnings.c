@@ -1,3 +1,4 @@
+/* Deduplicates divvyd's warnings about the jobs of a batch file. */
 #include "cmd/divvy/jobs/batch_warnings.h"
 
 #include <ctype.h>
@@ -9,10 +10,10 @@
 #include "base/text.h"
 #include "client/command/subcommand.h"
 
-#define KINDS_MAX 16 /* different remarks that are told of one file */
+#define KINDS_MAX 16 /* distinct warnings printed for one file */
 
-/* "#41 ends after 1d" -> "# ends after 1d" for job 41. */
-static char *without_number(uint64_t id, const char *text)
+/* "time limit of #41: 1d" -> "time limit of #: 1d" for job 41. */
+static char *without_job_id(uint64_t id, const char *text)
 {
     struct text t = TEXT_INIT;
     auto_free char *own = text_fmt("#%" PRIu64, id);
@@ -27,7 +28,7 @@ void batch_warnings_add(struct batch_warnings *n, uint64_t id, const char *text)
 {
     if (!text)
         return;
-    auto_free char *kind = without_number(id, text);
+    auto_free char *kind = without_job_id(id, text);
     for (size_t i = 0; i < n->count; i++)
         if (strcmp(n->list[i].kind, kind) == 0) {
             n->list[i].more++;

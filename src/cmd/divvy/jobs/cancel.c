@@ -1,3 +1,4 @@
+/* `divvy cancel`: cancels jobs by ID or by filter. */
 #include <errno.h>
 #include <inttypes.h>
 #include <string.h>
@@ -5,7 +6,7 @@
 #include "client/command/job_filter.h"
 #include "client/command/job_ids.h"
 
-#define AT_ONCE ((size_t)1000) /* as many as divvyd takes in one request */
+#define CHUNK_MAX ((size_t)1000) /* divvyd's limit of jobs per request */
 
 #define KEY_ALL 0x1601
 #define ALL_OF_YOURS "to cancel all of your jobs: divvy cancel --mine"
@@ -14,17 +15,17 @@ struct cancel_call {
     struct job_ids jobs;
     struct filter filter;
     bool by_filter;
-    json_t *cancelled; /* numbers */
+    json_t *cancelled; /* job IDs */
 };
 
 static const char doc[] =
-    "Stops running jobs (SIGTERM, then SIGKILL after a while) and removes waiting jobs from the "
-    "queue.\vWrite tasks of an array as 41_7 or 41_[3-9]; 41 means the whole array.";
+    "Stops running jobs (SIGTERM, then SIGKILL after a grace period) and removes waiting jobs from "
+    "the queue.\vWrite array tasks as 41_7 or 41_[3-9]; 41 means the whole array.";
 
 static const struct argp_option options[] = {
     FILTER_OPTIONS('m'),
     FILTER_STATES,
-    { "all", KEY_ALL, NULL, OPTION_HIDDEN, NULL, 1 }, /* what people type; see parse */
+    { "all", KEY_ALL, NULL, OPTION_HIDDEN, NULL, 1 }, /* a common guess; rejected with a hint */
     { "waiting", 'w', NULL, 0, "only waiting jobs, the same as --state waiting", 1 },
     { 0 },
 };
@@ -48,13 +49,12 @@ static error_t parse(int key, char *arg, struct argp_state *state)
         return 0;
     case ARGP_KEY_END:
         if (!c->jobs.count && !c->by_filter)
-            subcommand_reject_args(c->filter.states ? "whose? Add --mine, --user or --account"
+            subcommand_reject_args(c->filter.states ? "whose jobs? Add --mine, --user or --account"
                                                     : "which job? divvy cancel 41, or --mine");
         if (c->jobs.count && (c->by_filter || c->filter.states))
-            subcommand_reject_args(
-                "use either job numbers, or --mine, --user, --account and --state");
+            subcommand_reject_args("use either job IDs, or --mine, --user, --account and --state");
         if (c->filter.states & JOB_STATES_ENDED)
-            subcommand_reject_args("--state names a state of jobs that have already ended");
+            subcommand_reject_args("--state selects jobs that have already ended");
         return 0;
     default:
         return ARGP_ERR_UNKNOWN;
@@ -64,14 +64,14 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 static void add_found(struct job_ids *jobs, const struct job_view *v)
 {
     job_ids_add(jobs, v->id);
-    if (v->array_id) /* its first task's number would mean all of it */
+    if (v->array_id) /* the ID of the first task would select the whole array */
         jobs->items[jobs->count - 1] =
             (struct job_id_arg){ .id = v->array_id,
                                  .indices = v->indices ? text_dup(v->indices)
                                                        : text_fmt("%u", v->array_index) };
 }
 
-/* Those that wait come first: the room of the others is not for them. */
+/* Lists pending jobs first, so that they cannot start on the GPUs that the others release. */
 static int find_jobs(const struct session *s, struct client *c, struct cancel_call *call)
 {
     AUTO(job_ids) struct job_ids others = { .items = NULL };
@@ -88,7 +88,7 @@ static int find_jobs(const struct session *s, struct client *c, struct cancel_ca
         job_list_done(&page);
     }
     if (more < 0) {
-        job_ids_done(&call->jobs); /* all of them, or none */
+        job_ids_done(&call->jobs); /* do not cancel a partial list */
         return subcommand_fail(s, &e);
     }
     for (size_t i = 0; i < others.count; i++) {
@@ -98,7 +98,7 @@ static int find_jobs(const struct session *s, struct client *c, struct cancel_ca
     return call->jobs.count ? STATUS_OK : subcommand_check_names(s, c, filter.user, filter.account);
 }
 
-/* What a filter found may have ended meanwhile: that is what was wanted. */
+/* A job found by a filter may have ended meanwhile, which counts as success. */
 static int read_failure(const struct session *s, json_t *failure, struct cancel_call *call)
 {
     struct err e = ERR_INIT;
@@ -127,7 +127,7 @@ static json_t *body_of(const struct job_id_arg *items, size_t count)
     return body;
 }
 
-/* In one transaction of divvyd's: no job starts in the room of one that was before it. */
+/* divvyd cancels these in one transaction, so none starts on GPUs that another releases. */
 static int cancel_some(const struct session *s, struct client *c, struct cancel_call *call,
                        const struct job_id_arg *items, size_t count)
 {
@@ -139,7 +139,8 @@ static int cancel_some(const struct session *s, struct client *c, struct cancel_
         return subcommand_fail(s, &e);
     json_t *notes = json_object_get(answer, "notes");
     json_t *failed = json_object_get(answer, "failed");
-    (void)json_array_extend(call->cancelled, json_object_get(answer, "done")); /* or no list */
+    /* fails only if the list is missing */
+    (void)json_array_extend(call->cancelled, json_object_get(answer, "done"));
     for (size_t i = 0; i < json_array_size(notes) && !call->by_filter; i++)
         subcommand_note("%s", json_string_value(json_array_get(notes, i)));
     for (size_t i = 0; i < json_array_size(failed); i++) {
@@ -149,7 +150,7 @@ static int cancel_some(const struct session *s, struct client *c, struct cancel_
     return status;
 }
 
-static void tell_count(size_t n)
+static void report_count(size_t n)
 {
     if (n)
         subcommand_note("%zu job%s being cancelled", n, n == 1 ? " is" : "s are");
@@ -169,17 +170,18 @@ int subcommand_cancel(struct session *s, int argc, char **argv)
     if (c && call.by_filter)
         status = find_jobs(s, c, &call);
     auto_json json_t *cancelled = call.cancelled = json_array();
-    for (size_t i = 0; c && i < call.jobs.count; i += AT_ONCE) {
+    for (size_t i = 0; c && i < call.jobs.count; i += CHUNK_MAX) {
         size_t left = call.jobs.count - i;
-        int some = cancel_some(s, c, &call, call.jobs.items + i, left < AT_ONCE ? left : AT_ONCE);
+        int some =
+            cancel_some(s, c, &call, call.jobs.items + i, left < CHUNK_MAX ? left : CHUNK_MAX);
         status = status == STATUS_OK ? some : status;
     }
     if (c && s->json) {
         auto_json json_t *j = json_object();
         json_put(j, "cancelled", json_incref(cancelled));
-        (void)subcommand_print_json(j); /* the status tells of failures */
+        (void)subcommand_print_json(j); /* the exit status reports the jobs' failures */
     } else if (c && call.by_filter && s->screen.tty) {
-        tell_count(json_array_size(cancelled));
+        report_count(json_array_size(cancelled));
     }
     job_ids_done(&call.jobs);
     return status;

@@ -1,11 +1,12 @@
+/* `divvy hold` and `divvy release`. */
 #include "client/command/job_ids.h"
 
 static const char hold_doc[] =
-    "Keeps waiting jobs from starting until they are released.\vThey keep their place in the "
-    "queue. When an operator holds somebody else's job, only operators can release it. Write tasks "
-    "of an array as 41_7 or 41_[3-9]; 41 means the whole array.";
+    "Prevents waiting jobs from starting until they are released.\vThey keep their position in the "
+    "queue. When an operator holds another user's job, only operators can release it. Write array "
+    "tasks as 41_7 or 41_[3-9]; 41 means the whole array.";
 
-static const char release_doc[] = "Lets held jobs start again, at their old place in the queue.";
+static const char release_doc[] = "Releases held jobs, which keep their position in the queue.";
 
 int subcommand_hold(struct session *s, int argc, char **argv)
 {

@@ -1,3 +1,4 @@
+/* `divvy queue`: lists jobs, or their totals by account or user. */
 #include <string.h>
 #include <unistd.h>
 
@@ -15,16 +16,17 @@ enum queue_by { BY_JOB = 0, BY_ACCOUNT, BY_USER };
 
 struct queue_call {
     struct filter filter;
-    uint32_t group; /* states by --all or --ended; 0: not given */
+    uint32_t group; /* states selected by --all or --ended; 0: not given */
     enum queue_by by;
 };
 
-static const char doc[] = "Running jobs and where they run; waiting jobs and why they wait.\vThe "
-                          "states are waiting (pending in JSON), preparing, starting, running, "
-                          "ending; completed, failed, cancelled, timeout, oom, preempted, lost.";
+static const char doc[] =
+    "Lists running jobs with their GPUs, and waiting jobs with their reasons.\vThe states are "
+    "waiting (pending in JSON), preparing, starting, running, ending; completed, failed, "
+    "cancelled, timeout, oom, preempted, lost.";
 
 static const struct argp_option options[] = {
-    { NULL, 0, NULL, 0, "Which jobs (all that have not ended):", 1 },
+    { NULL, 0, NULL, 0, "Job selection (default: all that have not ended):", 1 },
     FILTER_OPTIONS('m'),
     FILTER_STATES,
     { "all", 'a', NULL, 0, "also jobs that have ended", 1 },
@@ -62,8 +64,8 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     }
 }
 
-/* On the other stream: whoever reads the list by a program gets nothing in between. */
-static void tell_older(const struct filter *f)
+/* Prints to stderr, so that scripts can parse the list. */
+static void report_truncated(const struct filter *f)
 {
     const char *user = f->mine ? " --mine" : f->user[0] ? " --user " : "";
     subcommand_note(
@@ -71,19 +73,19 @@ static void tell_older(const struct filter *f)
         JOB_LIST_MAX, user, f->mine ? "" : f->user);
 }
 
-/* What is kept of the list, which comes page by page: 100,000 jobs may wait. */
+/* State accumulated over the pages of the list, which may have 100,000 jobs. */
 struct output {
     const struct session *session;
     enum queue_by by;
     struct queue_table table;
     struct queue_summary sums;
-    size_t count; /* of jobs so far */
-    size_t asked; /* for their commands */
+    size_t count;            /* jobs so far */
+    size_t commands_fetched; /* at most COMMANDS_MAX */
     bool older;
-    bool active; /* only those that have not ended */
+    bool active; /* only unfinished jobs are listed */
 };
 
-/* Written as it comes, in the form of subcommand_print_json. */
+/* Streams a page in the format of subcommand_print_json. */
 static int print_json_page(const struct output *o, const struct job_list *page)
 {
     AUTO(text) struct text t = TEXT_INIT;
@@ -108,21 +110,21 @@ static int print_json_end(const struct output *o)
     return subcommand_print(&t);
 }
 
-/* Lists have no commands; those of a screenful of one's own jobs are asked for, one by one. */
+/* The list omits commands. Fetch them one by one for the first screenful of the user's own jobs. */
 static void add_row(struct output *o, struct client *c, struct job_view *v)
 {
     struct job_view own = { .id = 0 };
-    bool ask = o->session->screen.tty && o->asked < COMMANDS_MAX && v->uid == getuid();
+    bool ask = o->session->screen.tty && o->commands_fetched < COMMANDS_MAX && v->uid == getuid();
     if (ask && client_job(c, v->id, &own, NULL) == 0) {
         v->argv = own.argv;
-        o->asked++;
+        o->commands_fetched++;
     }
     queue_table_add(&o->table, v, clock_now().wall_us);
-    v->argv = NULL; /* borrowed from what ends here */
+    v->argv = NULL; /* borrowed from `own` */
     job_view_done(&own);
 }
 
-static int take_page(struct output *o, struct client *c, const struct job_list *page)
+static int add_page(struct output *o, struct client *c, const struct job_list *page)
 {
     int status = STATUS_OK;
     if (o->session->json && !o->by)
@@ -138,18 +140,18 @@ static int take_page(struct output *o, struct client *c, const struct job_list *
     return status;
 }
 
-#define LONG_LIST_NICE 2 /* for each page, down to 19 */
+#define LONG_LIST_NICE 2 /* added for each page, up to nice 19 */
 
-static int take_all(struct output *o, struct client *c, struct job_filter *f)
+static int read_pages(struct output *o, struct client *c, struct job_filter *f)
 {
     struct err e = ERR_INIT;
     int status = STATUS_OK;
     for (int more = 1; more > 0 && status == STATUS_OK;) {
         struct job_list page = { .jobs = NULL };
         more = client_jobs(c, f, &page, &e);
-        if (more > 0) /* a long list: who wants something small goes first on this machine */
+        if (more > 0) /* a long list yields the CPU to short commands */
             (void)nice(LONG_LIST_NICE);
-        status = more < 0 ? subcommand_fail(o->session, &e) : take_page(o, c, &page);
+        status = more < 0 ? subcommand_fail(o->session, &e) : add_page(o, c, &page);
         job_list_done(&page);
     }
     return status;
@@ -166,9 +168,10 @@ static int print_end(struct output *o)
     if (o->session->json)
         return print_json_end(o);
     if (!o->count && screen->tty)
-        text_add(&t, o->active ? "No running or waiting jobs; those that have ended: divvy queue "
-                                 "--ended\n"
-                               : "No jobs.\n");
+        text_add(&t,
+                 o->active
+                     ? "No running or waiting jobs. For jobs that have ended: divvy queue --ended\n"
+                     : "No jobs.\n");
     else if (!o->by)
         queue_table_draw(&o->table, screen, &t);
     else if (o->count)
@@ -183,7 +186,7 @@ static int print(const struct session *s, struct client *c, struct job_filter *f
         .session = s, .by = by, .sums = { .by_user = by == BY_USER }, .active = !f->states
     };
     queue_table_init(&o.table);
-    int status = take_all(&o, c, f);
+    int status = read_pages(&o, c, f);
     if (status == STATUS_OK && !o.count)
         status = subcommand_check_names(s, c, f->user, f->account);
     if (status == STATUS_OK)
@@ -206,13 +209,13 @@ int subcommand_queue(struct session *s, int argc, char **argv)
     filter_to_job_filter(&call.filter, &filter);
     filter.states = named && call.group ? named & call.group : named | call.group;
     if (named && !filter.states)
-        return subcommand_usage_error(s, "--ended leaves no job in a state that --state names");
+        return subcommand_usage_error(s, "--ended excludes every state given with --state");
     filter.fold = !s->json || call.by;
     AUTO_PTR(client_close) struct client *c = subcommand_connect(s, &status);
     if (!c)
         return status;
     status = print(s, c, &filter, call.by, &older);
     if (older && status == STATUS_OK)
-        tell_older(&call.filter);
+        report_truncated(&call.filter);
     return status;
 }

@@ -1,10 +1,10 @@
+/* `divvy show`: prints the details of jobs. */
 #include "cmd/divvy/jobs/array_summary.h"
 #include "client/command/job_ids.h"
 #include "client/render/queue_view.h"
 
-static const char doc[] =
-    "All about one job, or several.\vCommand, directory, output and script are "
-    "shown to the job's owner and to operators.";
+static const char doc[] = "Shows the details of one or more jobs.\vThe command, directory, output "
+                          "and script are shown only to the job's owner and to operators.";
 
 /* The states of all tasks, then the details of the most relevant one. */
 static int show_array(const struct session *s, struct client *c, const struct job_view *first,

@@ -1,15 +1,16 @@
+/* `divvy signal`: sends a signal to running jobs. */
 #include "client/command/job_ids.h"
 
 struct signal_call {
     struct job_ids jobs;
-    struct job_signal signal; /* 0: not said yet */
+    struct job_signal signal; /* signal 0: not parsed yet */
 };
 
 static const char doc[] =
-    "Sends running jobs a signal, such as USR1 for a program that then saves its work.\v"
-    "Every process of the job gets it, except shells that have no trap for it. To choose: "
-    "programs:USR1 (not the shell that runs the script), shell:USR1 (only that shell) or all:USR1. "
-    "Write tasks of an array as 41_7 or 41_[3-9]; 41 means all its running tasks.";
+    "Sends a signal to running jobs, such as USR1 to request a checkpoint.\vEvery process of the "
+    "job receives it, except shells that do not trap it. To choose the recipients, write "
+    "programs:USR1 (not the script's shell), shell:USR1 (only that shell) or all:USR1. Write array "
+    "tasks as 41_7 or 41_[3-9]; 41 means all running tasks of the array.";
 
 static error_t parse(int key, char *arg, struct argp_state *state)
 {
@@ -54,7 +55,7 @@ int subcommand_signal(struct session *s, int argc, char **argv)
         status = status == STATUS_OK ? one : status;
     }
     if (c && s->json)
-        (void)subcommand_print_json(answer); /* the status tells of failures */
+        (void)subcommand_print_json(answer); /* the exit status reports the jobs' failures */
     job_ids_done(&call.jobs);
     return status;
 }

@@ -1,3 +1,4 @@
+/* `divvy wait`: waits for jobs and exits with their status. */
 #include <inttypes.h>
 
 #include "client/command/job_ids.h"
@@ -8,10 +9,9 @@ struct wait_call {
     int64_t timeout_us;
 };
 
-static const char doc[] =
-    "Waits until jobs have ended, and exits with their status: that of the first one given that "
-    "did not end with 0.\vWith --timeout the exit status is 124 when the time is over; when Divvy "
-    "itself fails, it is 125. It keeps waiting while divvyd is restarted.";
+static const char doc[] = "Waits for jobs to end, and exits with the first nonzero status in "
+                          "argument order.\vThe exit status is 124 if --timeout expires, and 125 "
+                          "if Divvy itself fails. Waiting continues across a restart of divvyd.";
 
 static const struct argp_option options[] = {
     { "timeout", 'T', "TIME", 0, "wait at most this long, as in 90s or 2h", 1 },
@@ -53,7 +53,7 @@ static int wait_one(const struct session *s, struct client *c, uint64_t id, int6
         subcommand_note("#%" PRIu64 " is still %s", id, job_state_name(v.state));
     }
     if (s->json)
-        (void)subcommand_print_json(v.json); /* the status says more */
+        (void)subcommand_print_json(v.json); /* the job's status takes precedence */
     job_view_done(&v);
     return status;
 }

@@ -1,3 +1,4 @@
+/* `divvy replay`: simulates scheduling policies on a job trace. */
 #include "cmd/divvy/reports/replay.h"
 
 #include <errno.h>
@@ -38,75 +39,76 @@ struct replay_call {
     struct counted_gpus counted_gpus;
     struct replay_variant variants[REPLAY_POLICIES_MAX];
     size_t count;
-    double guess; /* 0: limits as they are */
+    double guess; /* --guess-limits; 0: keep the trace's limits */
     bool csv;
     struct replay_view_options tells;
 };
 
 static const char doc[] =
-    "Runs past jobs through the queue again, under one or more policies, and compares the "
-    "waits.\vTRACE is a history (divvy history --csv, or --json), another CSV, the output of "
-    "sacct -P, or lines with submit time and duration in seconds, cards, and account. The cards "
-    "are --node or --gpus. --policy names a divvy.yaml, of which shares, limits, classes and times "
-    "count; /dev/null stands for the defaults. Options after a --policy change it, each once; "
-    "without one they change the defaults.\n"
-    "\n"
+    "Simulates the queue on past jobs under one or more policies, and compares the wait "
+    "times.\vTRACE is the output of divvy history --csv or --json, another CSV file, the output of "
+    "sacct -P, or lines with submit time and duration in seconds, GPU count and account. --node or "
+    "--gpus defines the GPUs. --policy names a divvy.yaml, whose fair-share, limit, QOS and time "
+    "settings are used; /dev/null selects the defaults. Options after a --policy modify that "
+    "policy, each at most once; without --policy they modify the defaults.\n\n"
     "  WAIT        mean time until a job starts\n"
-    "  P95         95 of 100 jobs wait at most this long\n"
-    "  DONE        mean time until a job has ended\n"
-    "  SLOW        this time divided by the run time (at least 10m), on average\n"
-    "  WORST       the same, of the account with the largest value\n"
-    "  JAIN        fairness between accounts: 1 is equal for all\n"
-    "  COMP, MEM   how much of the compute units and memory jobs had\n"
-    "  CUTS        how often a job had to cut slices first\n"
-    "  PREEMPT     how often a job was stopped for another one\n"
-    "  ON TIME     with --starts: how many jobs began when they were told\n"
-    "\n"
+    "  P95         95th percentile of the wait time\n"
+    "  DONE        mean time until a job ends\n"
+    "  SLOW        mean slowdown: that time divided by the run time (at least 10m)\n"
+    "  WORST       the highest mean slowdown of any account\n"
+    "  JAIN        Jain's fairness index over accounts: 1 is equal for all\n"
+    "  COMP, MEM   allocated fraction of the compute units and of the memory\n"
+    "  CUTS        starts that needed a MIG reconfiguration\n"
+    "  PREEMPT     number of preemptions\n"
+    "  ON TIME     with --starts: jobs that started by their estimated time\n\n"
     "  divvy history --csv --from 2026-10-01 >october.csv\n"
     "  divvy replay october.csv --node a100-80gb:8 -p now.yaml -p new.yaml\n"
     "  divvy replay october.csv --node a100-80gb:8 -p now.yaml --half-life 7d\n"
     "  divvy replay october.csv --node a100-80gb:8 -p now.yaml \\\n"
-    "               -p now.yaml --layout cut.yaml";
+    "               -p now.yaml --layout slices.yaml";
 
 static const struct argp_option options[] = {
-    { NULL, 0, NULL, 0, "On which cards:", 1 },
-    { "node", 'n', "BOARD[:N]", 0, "N cards of this board; may be given again", 1 },
-    { "gpus", KEY_GPUS, "N", 0, "N whole cards of no particular kind", 1 },
-    { NULL, 0, NULL, 0, "By which policy:", 2 },
-    { "policy", 'p', "FILE", 0, "the scheduling part of a divvy.yaml; up to 16", 2 },
-    { "half-life", KEY_HALF_LIFE, "TIME", 0, "of used shares", 2 },
-    { "default-time", KEY_DEFAULT_TIME, "TIME", 0, "limit of jobs that name none", 2 },
-    { "inside", KEY_INSIDE, "users|fifo|las", 0, "the order inside accounts not in the file", 2 },
-    { "no-shares", KEY_NO_SHARES, NULL, 0, "first come, first served over all accounts", 2 },
-    { "strict", KEY_STRICT, NULL, 0, "nobody passes the first that does not fit", 2 },
+    { NULL, 0, NULL, 0, "Simulated GPUs:", 1 },
+    { "node", 'n', "MODEL[:N]", 0, "N GPUs of this model; may be repeated", 1 },
+    { "gpus", KEY_GPUS, "N", 0, "N generic whole GPUs", 1 },
+    { NULL, 0, NULL, 0, "Scheduling policy:", 2 },
+    { "policy", 'p', "FILE", 0, "the scheduling settings of a divvy.yaml; up to 16 files", 2 },
+    { "half-life", KEY_HALF_LIFE, "TIME", 0, "half-life of fair-share usage", 2 },
+    { "default-time", KEY_DEFAULT_TIME, "TIME", 0, "time limit of jobs that have none", 2 },
+    { "inside", KEY_INSIDE, "users|fifo|las", 0,
+      "job order within accounts that are not in the file", 2 },
+    { "no-shares", KEY_NO_SHARES, NULL, 0, "first come, first served across all accounts", 2 },
+    { "strict", KEY_STRICT, NULL, 0, "no backfill: a blocked job blocks all later jobs", 2 },
     { "s", KEY_STRICT, NULL, OPTION_HIDDEN, NULL, 2 }, /* abbreviations released before --starts */
     { "st", KEY_STRICT, NULL, OPTION_HIDDEN, NULL, 2 },
     { "preempt", KEY_PREEMPT, "service,shares", 0,
-      "stop jobs that had more service (las), or whose account has the larger share", 2 },
-    { "work-lost", KEY_WORK_LOST, NULL, 0, "preempted jobs start over: they have no checkpoints",
+      "preempt jobs with more attained service (las), or of accounts that use more of their share",
       2 },
-    { "layout", KEY_LAYOUT, "FILE", 0, "these slices are cut first, and kept", 2 },
+    { "work-lost", KEY_WORK_LOST, NULL, 0, "preempted jobs have no checkpoints and start over", 2 },
+    { "layout", KEY_LAYOUT, "FILE", 0, "create these slices first, and keep them", 2 },
     { NULL, 0, NULL, 0, "Other:", 3 },
-    { "guess-limits", KEY_GUESS, "U", 0, "limits of run time x 1 to U, evenly", 3 },
-    { "accounts", KEY_ACCOUNTS, NULL, 0, "each account's figures as well", 3 },
-    { "starts", KEY_STARTS, NULL, 0, "how many starts came when they were told; takes longer", 3 },
-    { "csv", KEY_CSV, NULL, 0, "comma-separated", 3 },
+    { "guess-limits", KEY_GUESS, "U", 0,
+      "set each time limit to the run time times a uniform random factor from 1 to U", 3 },
+    { "accounts", KEY_ACCOUNTS, NULL, 0, "also show the results for each account", 3 },
+    { "starts", KEY_STARTS, NULL, 0, "measure the accuracy of start estimates (slower)", 3 },
+    { "csv", KEY_CSV, NULL, 0, "print CSV", 3 },
     { 0 },
 };
 
-/* ---- words ----------------------------------------------------------------- */
+/* ---- options ---- */
 
 static void add_variant(struct replay_call *c, const char *path)
 {
     struct err e = ERR_INIT;
     if (c->count == REPLAY_POLICIES_MAX)
-        subcommand_reject_args("up to %u policies are compared at a time", REPLAY_POLICIES_MAX);
+        subcommand_reject_args("at most %u policies can be compared at a time",
+                               REPLAY_POLICIES_MAX);
     if (replay_variant_init(&c->variants[c->count], path, &e) < 0)
         subcommand_reject_args("%s", e.text);
     c->count++;
 }
 
-/* The policy that options change now, and its name with what they change. */
+/* Returns the policy that options currently modify, and appends this option to its name. */
 static struct replay_policy *changed(struct replay_call *c, int key, const char *option,
                                      const char *arg)
 {
@@ -126,7 +128,7 @@ static struct replay_policy *changed(struct replay_call *c, int key, const char 
     return &v->policy;
 }
 
-static int64_t take_time(const char *arg, const char *what)
+static int64_t parse_time(const char *arg, const char *what)
 {
     struct err e = ERR_INIT;
     int64_t us = 0;
@@ -135,7 +137,7 @@ static int64_t take_time(const char *arg, const char *what)
     return us;
 }
 
-static enum sched_account_policy take_inside(const char *arg)
+static enum sched_account_policy parse_inside(const char *arg)
 {
     static const char *const words[] = { [ACCOUNT_POLICY_USERS] = "users",
                                          [ACCOUNT_POLICY_FIFO] = "fifo",
@@ -143,10 +145,10 @@ static enum sched_account_policy take_inside(const char *arg)
     for (size_t i = 0; i < 3; i++)
         if (strcmp(arg, words[i]) == 0)
             return (enum sched_account_policy)i;
-    subcommand_reject_args("--inside '%.32s' is none of users, fifo and las", arg);
+    subcommand_reject_args("--inside '%.32s' is not users, fifo or las", arg);
 }
 
-static void take_preempt(struct replay_call *c, const char *arg)
+static void parse_preempt(struct replay_call *c, const char *arg)
 {
     struct replay_policy *p = changed(c, KEY_PREEMPT, "preempt", arg);
     auto_free char *words = text_dup(arg);
@@ -161,14 +163,14 @@ static void take_preempt(struct replay_call *c, const char *arg)
     }
 }
 
-static void take_number(const char *arg, uint64_t max, const char *what, uint64_t *ret)
+static void parse_number(const char *arg, uint64_t max, const char *what, uint64_t *ret)
 {
     struct err e = ERR_INIT;
     if (text_parse_u64(arg, 1, max, what, ret, &e) < 0)
         subcommand_reject_args("%s", e.text);
 }
 
-static void take_guess(struct replay_call *c, const char *arg)
+static void parse_guess(struct replay_call *c, const char *arg)
 {
     char *end;
     c->guess = strtod(arg, &end);
@@ -176,11 +178,11 @@ static void take_guess(struct replay_call *c, const char *arg)
         subcommand_reject_args("--guess-limits '%.32s' is not a number from 1 to 1000", arg);
 }
 
-/* ---- cards ----------------------------------------------------------------- */
+/* ---- GPUs ---- */
 
 static void add_gpu(struct inventory *inv, const struct gpu_model *b)
 {
-    size_t alloc = inv->gpu_count; /* grown by one: there are few */
+    size_t alloc = inv->gpu_count; /* grown one at a time: the list is short */
     ARRAY_ROOM(inv->gpus, alloc, inv->gpu_count + 1);
     struct inventory_gpu *c = &inv->gpus[inv->gpu_count];
     memset(c, 0, sizeof *c);
@@ -197,7 +199,7 @@ static void add_gpu(struct inventory *inv, const struct gpu_model *b)
     inv->gpu_count++;
 }
 
-static void take_node(struct replay_call *c, const char *arg)
+static void parse_node(struct replay_call *c, const char *arg)
 {
     auto_free struct gpu_model *b = mem_new(sizeof *b);
     auto_free char *key = text_dup(arg);
@@ -206,12 +208,13 @@ static void take_node(struct replay_call *c, const char *arg)
     struct err e = ERR_INIT;
     if (number) {
         *number++ = '\0';
-        take_number(number, NODE_GPUS_MAX, "--node: the number of cards", &n);
+        parse_number(number, NODE_GPUS_MAX, "--node: the number of GPUs", &n);
     }
     if (gpu_model_find(key, b, &e) < 0)
         subcommand_reject_args("%s", e.text);
     if (c->inv.gpu_count + n > NODE_GPUS_MAX)
-        subcommand_reject_args("up to %u cards; more are only counted: --gpus N", NODE_GPUS_MAX);
+        subcommand_reject_args("--node allows up to %u GPUs; for more, use --gpus N",
+                               NODE_GPUS_MAX);
     for (uint64_t i = 0; i < n; i++)
         add_gpu(&c->inv, b);
 }
@@ -221,22 +224,22 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     struct replay_call *c = state->input;
     switch (key) {
     case 'n':
-        take_node(c, arg);
+        parse_node(c, arg);
         return 0;
     case KEY_GPUS:
-        take_number(arg, COUNTED_GPUS_MAX, "--gpus", &c->gpus);
+        parse_number(arg, COUNTED_GPUS_MAX, "--gpus", &c->gpus);
         return 0;
     case 'p':
         add_variant(c, arg);
         return 0;
     case KEY_HALF_LIFE:
-        changed(c, key, "half-life", arg)->sched.half_life_us = take_time(arg, "--half-life");
+        changed(c, key, "half-life", arg)->sched.half_life_us = parse_time(arg, "--half-life");
         return 0;
     case KEY_DEFAULT_TIME:
-        changed(c, key, "default-time", arg)->default_time_us = take_time(arg, "--default-time");
+        changed(c, key, "default-time", arg)->default_time_us = parse_time(arg, "--default-time");
         return 0;
     case KEY_INSIDE:
-        changed(c, key, "inside", arg)->inside = take_inside(arg);
+        changed(c, key, "inside", arg)->inside = parse_inside(arg);
         return 0;
     case KEY_NO_SHARES: {
         struct replay_policy *p = changed(c, key, "no-shares", NULL);
@@ -248,17 +251,17 @@ static error_t parse(int key, char *arg, struct argp_state *state)
         changed(c, key, "strict", NULL)->sched.strict = true;
         return 0;
     case KEY_PREEMPT:
-        take_preempt(c, arg);
+        parse_preempt(c, arg);
         return 0;
     case KEY_WORK_LOST:
         changed(c, key, "work-lost", NULL)->work_lost = true;
         return 0;
     case KEY_LAYOUT:
-        (void)changed(c, key, "layout", arg); /* its name */
+        (void)changed(c, key, "layout", arg); /* only extends the policy's name */
         c->variants[c->count - 1].layout = arg;
         return 0;
     case KEY_GUESS:
-        take_guess(c, arg);
+        parse_guess(c, arg);
         return 0;
     case KEY_ACCOUNTS:
         c->tells.accounts = true;
@@ -271,7 +274,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
         return 0;
     case ARGP_KEY_ARG:
         if (c->trace)
-            subcommand_reject_args("one trace at a time, not '%s' as well", arg);
+            subcommand_reject_args("unexpected argument '%s'; replay takes one trace", arg);
         c->trace = arg;
         return 0;
     default:
@@ -281,23 +284,23 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 
 /* ---- the layout ------------------------------------------------------------ */
 
-static int cut(struct inventory_gpu *c, struct inventory *inv, const struct layout_rule *w,
-               struct err *e)
+static int apply_rule(struct inventory_gpu *c, struct inventory *inv, const struct layout_rule *w,
+                      struct err *e)
 {
     AUTO(layout_change) struct layout_change ch = LAYOUT_CHANGE_INIT;
     layout_plan(c, w, &ch);
     format_reason_to_buffer(ch.why, sizeof ch.why, &ch.refusal, clock_now());
     if (ch.verdict > LAYOUT_TO_DO)
         return err_set(e, -EINVAL, "gpu%u: %s", c->gpu.ordinal, ch.why);
-    (void)simulate_steps(inv, &ch.steps); /* before the first job: no cut of the queue's */
+    (void)simulate_steps(inv, &ch.steps); /* initial setup: not counted as a reconfiguration */
     for (size_t i = 0; i < c->gpu.slice_count; i++)
-        c->slices[i].adopted = true; /* kept as it is */
+        c->slices[i].adopted = true; /* the scheduler must keep it */
     if (w->has_mode)
         c->mode = w->mode;
     return 0;
 }
 
-static int lay_out(const char *file, struct inventory *inv, struct err *e)
+static int apply_layout(const char *file, struct inventory *inv, struct err *e)
 {
     AUTO(layout) struct layout l = LAYOUT_INIT;
     int r = layout_read(file, &l, e);
@@ -307,11 +310,11 @@ static int lay_out(const char *file, struct inventory *inv, struct err *e)
     r = layout_assign(&l, inv, rules, e);
     for (size_t i = 0; r >= 0 && i < inv->gpu_count; i++)
         if (rules[i])
-            r = cut(&inv->gpus[i], inv, rules[i], e);
+            r = apply_rule(&inv->gpus[i], inv, rules[i], e);
     return r;
 }
 
-/* ---- the verb -------------------------------------------------------------- */
+/* ---- the subcommand ---- */
 
 static int read_trace(const struct replay_call *c, struct trace *t, struct err *e)
 {
@@ -339,10 +342,10 @@ static int print(const struct session *s, const struct replay_call *c, const str
     }
     text_addf(&out, "%zu jobs", t->count);
     if (t->left_out)
-        text_addf(&out, " (%zu left out: never ran, or on no card)", t->left_out);
+        text_addf(&out, " (%zu left out: never ran, or used no GPU)", t->left_out);
     const struct replay_stats *first = &c->variants[0].figures;
     if (first->never > first->over_limit)
-        text_addf(&out, ", %zu of them for cards that are not there",
+        text_addf(&out, ", %zu of them need GPUs that this server lacks",
                   first->never - first->over_limit);
     if (first->over_limit)
         text_addf(&out, ", %zu of them can never start under the limits of %s", first->over_limit,
@@ -352,12 +355,12 @@ static int print(const struct session *s, const struct replay_call *c, const str
     return subcommand_print(&out);
 }
 
-/* The cards as this one finds them. Ended by inventory_done. */
+/* Returns the initial inventory for this variant. Free it with inventory_done. */
 static int gpus_for(const struct replay_call *c, const struct replay_variant *v,
                     struct inventory *ret, struct err *e)
 {
     simulate_copy_inventory(&c->inv, ret);
-    int r = v->layout ? lay_out(v->layout, ret, e) : 0;
+    int r = v->layout ? apply_layout(v->layout, ret, e) : 0;
     if (r < 0)
         inventory_done(ret);
     return r;
@@ -385,10 +388,9 @@ static int run(const struct replay_call *c, const struct trace *t, struct replay
     if (!v->figures.jobs && v->figures.over_limit)
         return err_set(e, -ENOSPC, "none of the %zu jobs of %s can run under the limits of %s",
                        t->count, c->trace, v->name);
-    return v->figures.jobs
-               ? 0
-               : err_set(e, -ENOSPC, "none of the %zu jobs of %s can run on these cards", t->count,
-                         c->trace);
+    return v->figures.jobs ? 0
+                           : err_set(e, -ENOSPC, "none of the %zu jobs of %s can run on these GPUs",
+                                     t->count, c->trace);
 }
 
 static int replay(const struct session *s, struct replay_call *c)
@@ -410,14 +412,13 @@ static int check(const struct session *s, const struct replay_call *c)
         return subcommand_usage_error(s, "which trace? 'divvy history --csv >FILE' makes one");
     if (!c->gpus && !c->inv.gpu_count)
         return subcommand_usage_error(
-            s, "on which cards? --node a100-80gb:8, or --gpus N for whole cards of "
-               "no particular kind");
+            s, "which GPUs? Give --node a100-80gb:8, or --gpus N for generic whole GPUs");
     if (c->gpus && c->inv.gpu_count)
         return subcommand_usage_error(s, "either --node or --gpus, not both");
     for (size_t i = 0; c->gpus && i < c->count; i++)
         if (c->variants[i].layout)
             return subcommand_usage_error(
-                s, "--gpus only counts cards, so they have no layout; name a board with --node");
+                s, "--layout needs a GPU model; use --node instead of --gpus");
     return STATUS_OK;
 }
 
@@ -438,7 +439,7 @@ int subcommand_replay(struct session *s, int argc, char **argv)
     }
     if (status == STATUS_OK)
         status = replay(s, c);
-    c->inv.counted_gpus = NULL; /* it stands in the call itself */
+    c->inv.counted_gpus = NULL; /* points into `c`, so it must not be freed */
     for (size_t i = 0; i < c->count; i++)
         replay_variant_done(&c->variants[i]);
     inventory_done(&c->inv);

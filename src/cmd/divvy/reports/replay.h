@@ -1,6 +1,5 @@
 /*
- * replay.h - inside cli/: what `divvy replay` was told, and how it tells what
- * came of it.
+ * replay.h - policy variants and result output of `divvy replay`.
  */
 #ifndef DIVVY_CMD_DIVVY_REPORTS_REPLAY_H
 #define DIVVY_CMD_DIVVY_REPORTS_REPLAY_H
@@ -11,30 +10,30 @@
 
 #define REPLAY_POLICIES_MAX 16u
 
-/* A policy with its name and its figures. */
+/* A policy to simulate, with its name and results. */
 struct replay_variant {
-    char *name;         /* owned: its file, and what was changed of it */
-    const char *layout; /* file of the slices that are cut first; NULL: none. Borrowed */
+    char *name;         /* owned: the file name and the options that modify it */
+    const char *layout; /* layout file applied before the first job; NULL: none. Borrowed */
     struct divvyd_config config;
-    struct replay_policy policy; /* its branches borrow from `config` */
+    struct replay_policy policy; /* borrows from `config` */
     struct policy_accounts branches;
     struct replay_stats figures;
-    struct replay_stats lost; /* the same if preempted jobs start over; no jobs: not needed */
-    uint32_t changed;         /* which options did: each once */
+    struct replay_stats lost; /* results if preempted jobs start over; 0 jobs: not simulated */
+    uint32_t changed;         /* bit set of the options applied; each is allowed once */
 };
 
-/* The scheduling part of a divvy.yaml; path NULL: the defaults. */
+/* Loads the scheduling settings of a divvy.yaml, or the defaults if `path` is NULL. */
 int replay_variant_init(struct replay_variant *v, const char *path, struct err *e);
 void replay_variant_done(struct replay_variant *v);
 
 enum replay_output_format { REPLAY_TABLE = 0, REPLAY_CSV, REPLAY_JSON };
 
 struct replay_view_options {
-    bool accounts; /* the figures of each as well */
-    bool starts;   /* how many came when they were told */
+    bool accounts; /* also show the results for each account */
+    bool starts;   /* show the accuracy of start estimates */
 };
 
-/* Policies side by side. */
+/* Appends a table that compares the policies. */
 void replay_draw(const struct replay_variant *v, size_t count, const struct screen *s,
                  struct replay_view_options tells, struct text *ret);
 void replay_csv(const struct replay_variant *v, size_t count, struct replay_view_options tells,

@@ -1,3 +1,4 @@
+/* Builds a replay policy from a divvy.yaml. */
 #include "cmd/divvy/reports/replay.h"
 
 #include <stdlib.h>

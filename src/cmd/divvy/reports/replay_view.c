@@ -1,3 +1,4 @@
+/* Formats the results of `divvy replay` as a table, CSV or JSON. */
 #include "cmd/divvy/reports/replay.h"
 
 #include <inttypes.h>
@@ -11,7 +12,7 @@ static void duration(struct table *t, double seconds)
     table_cell(t, d.buf);
 }
 
-/* Of those that were told when they start, the part that did by then; below 0: nobody was. */
+/* Returns the fraction of start estimates that were met, or -1 if there were none. */
 static double on_time(const struct replay_stats *f)
 {
     return f->told ? 1 - (double)f->late / (double)f->told : -1;

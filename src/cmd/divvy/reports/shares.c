@@ -1,10 +1,11 @@
+/* `divvy shares`: prints the fair-share tree. */
 #include "client/render/fairshare_view.h"
 #include "client/command/subcommand.h"
 
 static const char doc[] =
-    "Who has which share of the server, what was used of it, and who goes first.\vLEVEL compares "
-    "the share with the use: above 1, the account or user has had less than its share. RANK 1 goes "
-    "first. Running jobs count a minute ahead.";
+    "Shows the fair-share tree: the share, usage and rank of each account and user.\vLEVEL "
+    "compares the share with the usage: above 1, the account or user has used less than its share. "
+    "RANK 1 is scheduled first. Running jobs are charged one minute in advance.";
 
 int subcommand_shares(struct session *s, int argc, char **argv)
 {

@@ -1,3 +1,4 @@
+/* `divvy usage`: reports GPU time by user, account, profile or GPU. */
 #include <inttypes.h>
 
 #include "base/clock.h"
@@ -14,21 +15,20 @@ struct usage_call {
 };
 
 static const char doc[] =
-    "Which GPU time was given to whom, and how much of it was used.\v"
-    "One line for each user (or account, profile, card). Without options: this month, by user. "
-    "Columns with -H are in card hours; a slice counts as its part of the card.\n"
-    "\n"
-    "  GPUS       cards and slices that jobs had\n"
-    "  ASKED-H    what the time limits add up to\n"
-    "  HELD-H     what the jobs really took: the larger one of the next two\n"
-    "  COMPUTE-H  counted by compute units\n"
-    "  MEMORY-H   counted by memory\n"
-    "  IDLE       the part of the time in which no process used the GPU\n"
-    "  BUSY       how busy the GPUs were; n/a where the driver does not tell\n"
-    "  OUTSIDE-H  GPU time of programs started without Divvy, if there were any";
+    "Reports the GPU time that was allocated, and how much of it was used.\vThere is one line for "
+    "each user, account, profile or GPU. The default is this month, by user. Columns ending in -H "
+    "are in GPU hours; a slice counts as its fraction of the GPU.\n\n"
+    "  GPUS       number of GPUs and slices allocated to jobs\n"
+    "  ASKED-H    requested time, according to the time limits\n"
+    "  HELD-H     allocated time: the larger of the next two\n"
+    "  COMPUTE-H  allocated time, weighted by compute units\n"
+    "  MEMORY-H   allocated time, weighted by memory\n"
+    "  IDLE       fraction of the time in which no process used the GPU\n"
+    "  BUSY       GPU utilization; n/a if the driver does not report it\n"
+    "  OUTSIDE-H  GPU time of programs started without Divvy, if any";
 
 static const struct argp_option options[] = {
-    { "by", 'b', "WHAT", 0, "one line for each user, account, profile or card", 1 },
+    { "by", 'b', "WHAT", 0, "group by user, account, profile or card (GPU)", 1 },
     DATE_RANGE_OPTIONS,
     { "csv", 'c', NULL, 0, "print CSV with a header line", 1 },
     { 0 },
@@ -105,7 +105,7 @@ static void draw(const struct ledger *l, const struct screen *s, struct text *re
     table_draw(&t, s, ret);
 }
 
-/* Nothing known is no number. */
+/* Leaves the cell empty if nothing was measured. */
 static void add_known(struct text *t, double part, double of)
 {
     if (of > 0)

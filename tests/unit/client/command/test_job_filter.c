@@ -1,4 +1,4 @@
-/* client/command/job_filter.h: which jobs a list is about. */
+/* client/command/job_filter.h: options that select jobs. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -89,7 +89,7 @@ static void what_is_no_state_is_told_with_the_nearest(void **state)
     assert_string_equal(e.text, "'wating' is not a state; did you mean waiting?");
     assert_int_equal(filter_add_states("qqq", &states, &e), -EINVAL);
     assert_string_equal(e.text, "'qqq' is not a state; 'divvy queue --help' lists them");
-    assert_int_equal(filter_add_states("", &states, &e), -EINVAL); /* would be all of them */
+    assert_int_equal(filter_add_states("", &states, &e), -EINVAL); /* would match every state */
     assert_int_equal(filter_add_states(",", &states, &e), -EINVAL);
     assert_int_equal(states, 0);
 }

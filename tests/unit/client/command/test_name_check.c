@@ -40,9 +40,9 @@ static void who_is_there_is_no_slip(void **state)
     assert_int_equal(name_check_user_account(&tree, "", "", &e), 0);
     assert_int_equal(name_check_user_account(&tree, "alice-of-nlp", "vision", &e), 0);
     assert_int_equal(name_check_user_account(&tree, "root", "", &e),
-                     0); /* has no jobs, and is a user */
+                     0); /* a local user without jobs */
     assert_int_equal(name_check_user_account(&tree, "", "root", &e),
-                     0); /* would be his own account */
+                     0); /* that user's own account */
     assert_int_equal(name_check_user_account(&tree, "41001", "", &e),
                      0); /* a user without a name */
 }

@@ -80,7 +80,7 @@ static void an_empty_tree_says_so(void **state)
     struct screen plain = { .width = 0 };
     AUTO(text) struct text t = TEXT_INIT;
     fairshare_draw(&v, &plain, &t);
-    assert_string_equal(t.buf, "Nobody has used anything yet, and divvy.yaml names no accounts.\n");
+    assert_string_equal(t.buf, "No usage is recorded yet, and divvy.yaml defines no accounts.\n");
 }
 
 int main(void)

@@ -1,4 +1,4 @@
-/* client/render/job_name.h: what a job is called when nobody says. */
+/* client/render/job_name.h: default job names. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,4 +1,4 @@
-/* client/render/profiles_view.h: how many slices could be had now. */
+/* client/render/profiles_view.h: counts of available slices. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -54,7 +54,7 @@ static int tear_down(void **state)
     return 0;
 }
 
-/* A slice of two units at 4; held, or idle. */
+/* A two-unit slice at position 4, allocated or idle. */
 static void add_slice(struct gpu_of_test *t, bool held)
 {
     struct slice *s = gpu_add_slice(&t->gpu.gpu);
@@ -73,7 +73,7 @@ static void test_an_empty_gpu(void **state)
     assert_int_equal(profiles_count_available(&t->gpu, t->seven), 1);
 }
 
-static void test_what_somebody_has_is_in_the_way(void **state)
+static void test_allocated_slices_reduce_the_count(void **state)
 {
     struct gpu_of_test *t = *state;
     add_slice(t, true);
@@ -83,14 +83,14 @@ static void test_what_somebody_has_is_in_the_way(void **state)
     assert_int_equal(profiles_count_available(&t->gpu, t->seven), 0);
 }
 
-static void test_idle_slices_are_not(void **state)
+static void test_idle_slices_do_not_reduce_the_count(void **state)
 {
     struct gpu_of_test *t = *state;
     add_slice(t, false);
     assert_int_equal(profiles_count_available(&t->gpu, t->seven), 1);
 }
 
-static void test_gpus_that_take_nothing(void **state)
+static void test_unavailable_gpus(void **state)
 {
     struct gpu_of_test *t = *state;
     t->gpu.quarantined = true;
@@ -115,11 +115,11 @@ static void test_gpus_of_other_pools_give_nothing(void **state)
     assert_int_equal(profiles_count_available(&t->gpu, t->one), 0);
     t->gpu.pool = POOL_SLURM;
     assert_int_equal(profiles_count_available(&t->gpu, t->one), 0);
-    t->gpu.owners_known = false; /* no daemon: what there is room for */
+    t->gpu.owners_known = false; /* without divvyd, only free capacity counts */
     assert_int_equal(profiles_count_available(&t->gpu, t->one), 7);
 }
 
-static void test_what_is_reserved_or_waits_for_a_reset_gives_nothing(void **state)
+static void test_reserved_gpus_and_pending_resets_count_as_zero(void **state)
 {
     struct gpu_of_test *t = *state;
     memcpy(t->gpu.reserved, "maintenance", sizeof "maintenance");
@@ -129,7 +129,7 @@ static void test_what_is_reserved_or_waits_for_a_reset_gives_nothing(void **stat
     assert_int_equal(profiles_count_available(&t->gpu, t->one), 0);
 }
 
-static void test_of_a_kept_layout_what_is_there_and_idle(void **state)
+static void test_a_fixed_layout_counts_only_idle_slices(void **state)
 {
     struct gpu_of_test *t = *state;
     add_slice(t, false);
@@ -150,7 +150,7 @@ static void test_an_adopted_slice_is_used_and_never_destroyed(void **state)
     assert_int_equal(profiles_count_available(&t->gpu, t->seven), 0);
 }
 
-/* One decoder for two; 2g takes one, and only two of its kind may be there. */
+/* The profiles compete for decoders; 2g takes one and allows at most two instances. */
 static void test_engines_and_the_number_of_instances_are_limits(void **state)
 {
     struct gpu_of_test *t = *state;
@@ -184,12 +184,12 @@ int main(void)
 #define TEST(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
     const struct CMUnitTest tests[] = {
         TEST(test_an_empty_gpu),
-        TEST(test_what_somebody_has_is_in_the_way),
-        TEST(test_idle_slices_are_not),
-        TEST(test_gpus_that_take_nothing),
+        TEST(test_allocated_slices_reduce_the_count),
+        TEST(test_idle_slices_do_not_reduce_the_count),
+        TEST(test_unavailable_gpus),
         TEST(test_gpus_of_other_pools_give_nothing),
-        TEST(test_what_is_reserved_or_waits_for_a_reset_gives_nothing),
-        TEST(test_of_a_kept_layout_what_is_there_and_idle),
+        TEST(test_reserved_gpus_and_pending_resets_count_as_zero),
+        TEST(test_a_fixed_layout_counts_only_idle_slices),
         TEST(test_an_adopted_slice_is_used_and_never_destroyed),
         TEST(test_engines_and_the_number_of_instances_are_limits),
         TEST(test_the_table),

@@ -1,4 +1,4 @@
-/* client/render/queue_view.h: the table of ux, and one job in full. */
+/* client/render/queue_view.h: the job table and the job details. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -85,7 +85,7 @@ static void make_three(struct job_view jobs[3], struct placement_item *p)
     jobs[2].exit = (struct job_exit){ .kind = EXIT_SIGNAL, .value = 9 };
 }
 
-static void test_nothing_is_said_twice(void **state)
+static void test_reasons_do_not_repeat_other_columns(void **state)
 {
     (void)state;
     struct job_view jobs[3] = { waiting(1, "erin", "a"), waiting(2, "erin", "b"),
@@ -107,7 +107,7 @@ static void test_nothing_is_said_twice(void **state)
            "3   erin  nlp      c     no GPU        timeout    0s     its time limit of 1m30s\n");
 }
 
-static void test_memory_of_a_gpu_is_not_called_the_limit_of_the_machine(void **state)
+static void test_gpu_memory_and_ram_kills_differ(void **state)
 {
     (void)state;
     struct job_view jobs[2] = { waiting(1, "erin", "a"), waiting(2, "erin", "b") };
@@ -122,6 +122,14 @@ static void test_memory_of_a_gpu_is_not_called_the_limit_of_the_machine(void **s
            "1   erin  nlp      a     no GPU  oom    0s     its memory limit\n"
            "2   erin  nlp      b     no GPU  oom    0s     its share of a card: it had 6.0 GiB of "
            "gpu0's memory and was promised 4.0 GiB\n");
+
+    jobs[0].wording = jobs[1].wording = WORDING_STANDARD;
+    jobs[1].reason = "it used 6.0 GiB";
+    expect(jobs, 2, &file,
+           "ID  USER  ACCOUNT  NAME  ASKS    STATE  SINCE  WHERE / WHY\n"
+           "1   erin  nlp      a     no GPU  oom    0s     RAM limit exceeded\n"
+           "2   erin  nlp      b     no GPU  oom    0s     GPU memory limit exceeded: it used "
+           "6.0 GiB\n");
 }
 
 static void test_the_queue(void **state)
@@ -139,7 +147,7 @@ static void test_the_queue(void **state)
            "    killed by signal 9 (Killed)\n");
 }
 
-static void test_a_sweep_is_told_apart(void **state)
+static void test_sweep_jobs_show_their_arguments(void **state)
 {
     (void)state;
     struct placement_item p;
@@ -156,7 +164,7 @@ static void test_a_sweep_is_told_apart(void **state)
            "3   anna  nlp      mine               no GPU   waiting  25m\n");
 }
 
-static void test_a_sweep_is_told_apart_where_names_are_cut(void **state)
+static void test_truncated_sweep_names_stay_distinct(void **state)
 {
     (void)state;
     const char *rates[] = { "0.1", "0.1", "0.03" };
@@ -239,7 +247,7 @@ static void test_a_job_in_full(void **state)
                  "output     /home/alice/divvy-41.out\n");
 }
 
-static void test_what_is_private_is_left_out(void **state)
+static void test_private_fields_are_omitted(void **state)
 {
     (void)state;
     struct job_view v = waiting(5, "bob", "train");
@@ -252,15 +260,15 @@ static void test_what_is_private_is_left_out(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_nothing_is_said_twice),
-        cmocka_unit_test(test_memory_of_a_gpu_is_not_called_the_limit_of_the_machine),
+        cmocka_unit_test(test_reasons_do_not_repeat_other_columns),
+        cmocka_unit_test(test_gpu_memory_and_ram_kills_differ),
         cmocka_unit_test(test_the_queue),
-        cmocka_unit_test(test_a_sweep_is_told_apart),
-        cmocka_unit_test(test_a_sweep_is_told_apart_where_names_are_cut),
+        cmocka_unit_test(test_sweep_jobs_show_their_arguments),
+        cmocka_unit_test(test_truncated_sweep_names_stay_distinct),
         cmocka_unit_test(test_one_line_a_job_for_scripts),
         cmocka_unit_test(test_an_empty_queue_has_its_titles),
         cmocka_unit_test(test_a_job_in_full),
-        cmocka_unit_test(test_what_is_private_is_left_out),
+        cmocka_unit_test(test_private_fields_are_omitted),
     };
     return cmocka_run_group_tests(tests, utc, NULL);
 }

@@ -63,7 +63,7 @@ static void test_a_word_longer_than_the_screen_stays_whole(void **state)
     expect(&t, &narrow, "WHY\n0123456789012345678901234567890123456789012345\nnext\n");
 }
 
-static void test_what_may_be_cut_is_cut(void **state)
+static void test_truncation(void **state)
 {
     (void)state;
     AUTO(table) struct table t = TABLE_INIT;
@@ -76,7 +76,7 @@ static void test_what_may_be_cut_is_cut(void **state)
            "a name of very many letters, w…  2g.20gb\n");
 }
 
-static void test_others_are_cut_where_that_is_not_enough(void **state)
+static void test_truncation_as_a_last_resort(void **state)
 {
     (void)state;
     AUTO(table) struct table t = TABLE_INIT;
@@ -88,7 +88,7 @@ static void test_others_are_cut_where_that_is_not_enough(void **state)
     expect(&t, &tiny, "NAME    ASKS\na-lon…  2 whole …\n");
 }
 
-static void test_names_cannot_draw(void **state)
+static void test_control_characters_are_replaced(void **state)
 {
     (void)state;
     AUTO(table) struct table t = TABLE_INIT;
@@ -110,7 +110,7 @@ static void test_colour_takes_no_room(void **state)
     expect(&t, &file, "STATE  X\nok     1\n");
 }
 
-static void test_how_wide_text_is(void **state)
+static void test_display_width(void **state)
 {
     (void)state;
     assert_int_equal(text_display_width("abc"), 3);
@@ -152,12 +152,12 @@ int main(void)
         cmocka_unit_test(test_columns_line_up),
         cmocka_unit_test(test_long_text_wraps_below_itself),
         cmocka_unit_test(test_a_word_longer_than_the_screen_stays_whole),
-        cmocka_unit_test(test_what_may_be_cut_is_cut),
-        cmocka_unit_test(test_others_are_cut_where_that_is_not_enough),
-        cmocka_unit_test(test_names_cannot_draw),
+        cmocka_unit_test(test_truncation),
+        cmocka_unit_test(test_truncation_as_a_last_resort),
+        cmocka_unit_test(test_control_characters_are_replaced),
         cmocka_unit_test(test_colour_takes_no_room),
         cmocka_unit_test(test_csv_text_is_never_a_formula),
-        cmocka_unit_test(test_how_wide_text_is),
+        cmocka_unit_test(test_display_width),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

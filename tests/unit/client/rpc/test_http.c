@@ -1,4 +1,4 @@
-/* client/rpc/http.h: answers in any pieces, and what is no answer. */
+/* client/rpc/http.h: fragmented and malformed responses. */
 #include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -12,7 +12,7 @@
 
 #define BODY_MAX 64
 
-/* Feeds `answer` in pieces of `piece` bytes, then the end of the connection if it is not whole. */
+/* Feeds the response in chunks of `piece` bytes, then closes the connection if it is incomplete. */
 static int read_all(const char *answer, size_t piece, struct http_response *a)
 {
     int r = HTTP_MORE;

@@ -1,4 +1,4 @@
-/* client/rpc/reason_format.h: what divvyd told, said again for whoever reads it. */
+/* client/rpc/reason_format.h: client-side formatting of divvyd's reasons. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -10,7 +10,7 @@
 
 #include "client/rpc/reason_format.h"
 
-/* 2001-09-09 01:46 UTC: long ago, so the date is told, too */
+/* 2001-09-09 01:46 UTC: old enough to be shown with its date */
 #define BEGINS INT64_C(1000000000000000)
 
 static int in_kolkata(void **state)

@@ -1,4 +1,4 @@
-/* client/submit/command_check.h: commands that can run, and the line that works for those that cannot. */
+/* client/submit/command_check.h: valid commands, and suggestions for invalid ones. */
 #include <errno.h>
 #include <fcntl.h>
 #include <setjmp.h>
@@ -31,7 +31,7 @@ static void make(const char *name, const char *text, mode_t mode)
     assert_int_equal(file_write_all(fd, text, strlen(text), NULL), 0);
 }
 
-/* A folder with a bin/ of its own, so that nothing of this machine is found. */
+/* A directory with its own bin/, so that no program of the host is found. */
 static int make_dir(void **state)
 {
     (void)state;
@@ -68,7 +68,7 @@ static void expect(int code, char *const *argv, const char *wanted)
     struct err e = ERR_INIT;
     AUTO(text) struct text got = TEXT_INIT;
     assert_int_equal(check(argv, &e), code);
-    for (const char *p = e.text; *p;) { /* the folder has another name each time */
+    for (const char *p = e.text; *p;) { /* the directory name is random */
         bool name = text_starts(p, here);
         text_addn(&got, name ? "HERE" : p, name ? 4 : 1);
         p += name ? strlen(here) : 1;
@@ -80,11 +80,11 @@ static void what_the_job_will_find_is_accepted(void **state)
 {
     (void)state;
     struct err e = ERR_INIT;
-    assert_int_equal(check(WORDS("python3", "train.py"), &e), 0); /* in a relative folder of PATH */
+    assert_int_equal(check(WORDS("python3", "train.py"), &e), 0); /* in a relative PATH entry */
     assert_int_equal(check(WORDS("./train.sh"), &e), 0);
     assert_int_equal(check(WORDS("/bin/sh", "-c", "cd x && ls"), &e), 0);
     assert_false(command_in_path("sh", here, WORDS(path_of_bin)));
-    assert_true(command_in_path("sh", here, NULL)); /* as execvp looks without a PATH */
+    assert_true(command_in_path("sh", here, NULL)); /* execvp's default PATH */
 }
 
 static void a_slip_gets_the_line_that_was_meant(void **state)
@@ -97,15 +97,16 @@ static void a_slip_gets_the_line_that_was_meant(void **state)
            "there is no program pyhton3 in PATH, and no such file in HERE; did you mean: divvy "
            "submit --gpus 1 -- python3 train.py --lr 0.1");
     expect(-ENOENT, WORDS("/no/such/program"), "there is no program /no/such/program");
-    expect(-ENOENT, WORDS("train.sh"),
-           "train.sh is a file in this folder, not a program in PATH; write: divvy submit --gpus 1 "
-           "-- ./train.sh");
+    expect(
+        -ENOENT, WORDS("train.sh"),
+        "train.sh is a file in this directory, not a program in PATH; write: divvy submit --gpus 1 "
+        "-- ./train.sh");
     expect(-EACCES, WORDS("./eval.py", "a b"),
            "./eval.py is not executable; name the program that runs it: divvy submit --gpus 1 -- "
            "python3 ./eval.py 'a b'");
     expect(-EACCES, WORDS("./notes"),
            "./notes is not executable; if it is a program: chmod +x ./notes");
-    expect(-EACCES, WORDS("./bin"), "./bin is a folder, not a program");
+    expect(-EACCES, WORDS("./bin"), "./bin is a directory, not a program");
 }
 
 static void expect_script(int code, char *const *argv, const char *wanted)
@@ -137,7 +138,7 @@ static void the_script_of_an_interpreter_is_looked_for(void **state)
     expect_script(0, WORDS("python3", "-c", "pass"), "");
     expect_script(0, WORDS("python3", "-m", "http.server"), "");
     expect_script(0, WORDS("python3", "-W", "ignore", "eval.py"), "");
-    expect_script(0, WORDS("sh", "python3"), ""); /* shells look along PATH, too */
+    expect_script(0, WORDS("sh", "python3"), ""); /* shells also search PATH */
     expect_script(0, WORDS("./train.sh", "nothing.py"), "");
 }
 
@@ -172,11 +173,11 @@ static void words_of_the_shell_get_a_shell(void **state)
 {
     (void)state;
     expect(-ENOENT, WORDS("source", "venv/bin/activate"),
-           "source is a word of the shell, not a program. Let a shell run it, together with what "
-           "follows: divvy submit --gpus 1 -- bash -c 'source venv/bin/activate && python3 "
+           "source is a shell command, not a program. Let a shell run it, together with your "
+           "command: divvy submit --gpus 1 -- bash -c 'source venv/bin/activate && python3 "
            "train.py'");
     expect(-ENOENT, WORDS("cd", "x", "&&", "python3", "train.py"),
-           "cd is a word of the shell, not a program. Let a shell run it: divvy submit --gpus 1 -- "
+           "cd is a shell command, not a program. Let a shell run it: divvy submit --gpus 1 -- "
            "bash -c 'cd x && python3 train.py'");
     expect(-ENOENT, WORDS("LR=1", "python3", "train.py"),
            "LR=1 sets a variable and is not a program; write: divvy submit --gpus 1 -- env LR=1 "
@@ -187,15 +188,16 @@ static void words_of_the_shell_get_a_shell(void **state)
     expect(-ENOENT, WORDS("cd x && ls"),
            "the quotes make it one word, and there is no program 'cd x && ls'; let a shell run "
            "it: divvy submit --gpus 1 -- bash -c 'cd x && ls'");
-    expect(
-        -ENOENT, WORDS("conda", "activate", "foo"),
-        "conda activate works only in a shell. Activate it before you submit, and the job has it "
-        "too; or write: divvy submit --gpus 1 -- conda run --no-capture-output -n foo python3 "
-        "train.py");
-    expect(
-        -ENOENT, WORDS("mamba", "activate", "./env", "&&", "ls", "-l"),
-        "mamba activate works only in a shell. Activate it before you submit, and the job has it "
-        "too; or write: divvy submit --gpus 1 -- mamba run -p ./env ls -l");
+    expect(-ENOENT, WORDS("conda", "activate", "foo"),
+           "conda activate works only in a shell. Activate the environment before you submit, and "
+           "the job "
+           "inherits it; or write: divvy submit --gpus 1 -- conda run --no-capture-output -n foo "
+           "python3 "
+           "train.py");
+    expect(-ENOENT, WORDS("mamba", "activate", "./env", "&&", "ls", "-l"),
+           "mamba activate works only in a shell. Activate the environment before you submit, and "
+           "the job "
+           "inherits it; or write: divvy submit --gpus 1 -- mamba run -p ./env ls -l");
 }
 
 int main(void)

@@ -1,4 +1,4 @@
-/* client/submit/job_options.h: from words to options. */
+/* client/submit/job_options.h: option parsing. */
 #include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>

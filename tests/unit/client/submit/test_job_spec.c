@@ -34,7 +34,7 @@ static void make(const char *line, struct job_spec *ret)
     assert_int_equal(r, 0);
 }
 
-/* The sentence that a line of options is refused with. */
+/* Checks the error message for a line of options. */
 static void expect_refusal(const char *line, const char *words)
 {
     AUTO(job_options) struct job_options o = JOB_OPTIONS_INIT;
@@ -80,24 +80,23 @@ static void test_requests(void **state)
     assert_true(s.request.exact);
 }
 
-static void test_what_contradicts_itself_is_refused(void **state)
+static void test_conflicting_options_are_refused(void **state)
 {
     (void)state;
     expect_refusal("--gpus 1 --slice 1g.10gb",
-                   "--gpus asks for whole cards and --slice for parts of cards; a job has one or "
+                   "--gpus asks for whole GPUs and --slice for MIG slices; a job has one or "
                    "the other");
     expect_refusal("--gpu-mem 18",
-                   "train.sh:3: --gpu-mem: '18' is less than 1M; say the unit, as in 18G");
+                   "train.sh:3: --gpu-mem: '18' is less than 1M; add a unit, as in 18G");
     expect_refusal("--slice 1g.10gb --gpu-mem 3G",
                    "--slice names a profile already; --gpu-mem and --gpu-compute choose one, so "
                    "leave one out");
-    expect_refusal("--gpus 2 --tasks 2", "--tasks goes with --slice or --gpu-mem, where each task "
-                                         "gets one slice; with --gpus one task gets all cards");
+    expect_refusal("--gpus 2 --tasks 2", "--tasks needs --slice or --gpu-mem, where each task "
+                                         "gets one slice; with --gpus, one task gets all GPUs");
     expect_refusal("--slice 1g.10gb:2 --tasks 3",
                    "--slice asks for 2 tasks and --tasks for 3; leave one out");
-    expect_refusal(
-        "--spread",
-        "train.sh:3: --spread needs a GPU to go with it: add --gpus, --slice or --gpu-mem");
+    expect_refusal("--spread",
+                   "train.sh:3: --spread needs a GPU request: add --gpus, --slice or --gpu-mem");
 }
 
 static void a_script_is_told_its_line(void **state)
@@ -265,7 +264,7 @@ static void srun_starts_one_for_each_task_or_as_many_as_said(void **state)
     expect_refusal("--srun=0", "train.sh:3: --srun: 0 is out of range, 1 to 128 works");
 }
 
-/* What #SBATCH lines asked for is told; what an outer job was told of itself is not. */
+/* The #SBATCH request is exported; the SLURM_ variables of an enclosing job are dropped. */
 static void a_job_for_srun_is_told_what_was_asked_for(void **state)
 {
     (void)state;
@@ -292,7 +291,7 @@ static void names_of_files_know_job_and_user(void **state)
     AUTO(job_spec) struct job_spec s;
     make("--name=50%j --output=/l/%x-%j-%%x --error=/l/%u%", &s);
     assert_string_equal(s.output, "/l/50%%j-%j-%%x");
-    assert_string_equal(s.error, "/l/%u%"); /* nobody said who that is */
+    assert_string_equal(s.error, "/l/%u%"); /* no user name was supplied */
 }
 
 static void where_it_was_submitted_is_kept_when_it_runs_elsewhere(void **state)
@@ -315,7 +314,7 @@ int main(void)
         cmocka_unit_test(names_of_files_know_job_and_user),
         cmocka_unit_test(where_it_was_submitted_is_kept_when_it_runs_elsewhere),
         cmocka_unit_test(test_requests),
-        cmocka_unit_test(test_what_contradicts_itself_is_refused),
+        cmocka_unit_test(test_conflicting_options_are_refused),
         cmocka_unit_test(a_script_is_told_its_line),
         cmocka_unit_test(test_defaults),
         cmocka_unit_test(test_paths),
