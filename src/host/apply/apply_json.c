@@ -1,3 +1,4 @@
+/* JSON encoding of struct apply. */
 #include <errno.h>
 #include <string.h>
 

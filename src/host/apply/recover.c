@@ -1,3 +1,4 @@
+/* Infers from the hardware whether an interrupted step took effect. */
 #include <errno.h>
 #include <string.h>
 

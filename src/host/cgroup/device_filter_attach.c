@@ -1,3 +1,4 @@
+/* Attaches a device filter to a cgroup, with BPF or the v1 devices controller. */
 #include "host/cgroup/device_filter.h"
 
 #include <errno.h>

@@ -1,3 +1,4 @@
+/* Generates the device filter's BPF program. */
 #include "host/cgroup/device_filter.h"
 
 #include <stdlib.h>
@@ -5,7 +6,7 @@
 #include "base/text.h"
 
 /*
- * Generates the device filter's BPF program. Registers: r1 context, r0 verdict, r2 access, r3 type,
+ * Registers: r1 context, r0 verdict, r2 access, r3 type,
  * r4 major, r5 minor.
  *
  *             not a character device: goto allow

@@ -1,3 +1,4 @@
+/* Detects the host's cgroup version and mounts. */
 #include "host/cgroup/cgroup.h"
 
 #include <errno.h>

@@ -1,3 +1,4 @@
+/* Sets a task's resource limits and reads its usage. */
 #include "host/cgroup/cgroup.h"
 
 #include <errno.h>

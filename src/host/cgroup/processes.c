@@ -1,3 +1,4 @@
+/* Lists, signals and kills the processes of a cgroup tree. */
 #include "host/cgroup/cgroup.h"
 
 #include <errno.h>

@@ -1,3 +1,4 @@
+/* The lock that shows whether a driver child can still change a GPU (ipc/child.h). */
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>

@@ -1,3 +1,4 @@
+/* Subscribes to NVML events: XID errors and MIG configuration changes. */
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>

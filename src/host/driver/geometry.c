@@ -1,3 +1,4 @@
+/* Queries a GPU's MIG profiles and placements. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,3 +1,4 @@
+/* Lists a GPU's compute, graphics and MPS processes. */
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,3 +1,4 @@
+/* Runs the external GPU reset command. */
 #include <errno.h>
 #include <string.h>
 

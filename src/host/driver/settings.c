@@ -1,3 +1,4 @@
+/* Reads and restores a GPU's compute mode and clocks. */
 #include <errno.h>
 
 #include "host/driver/state.h"

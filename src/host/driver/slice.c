@@ -1,3 +1,4 @@
+/* Lists a GPU's MIG instances as slices. */
 #include <stdlib.h>
 #include <string.h>
 

@@ -1,3 +1,4 @@
+/* Reads the state of all GPUs into a snapshot. */
 #include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>

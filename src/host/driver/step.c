@@ -1,3 +1,4 @@
+/* Executes and verifies one MIG reconfiguration step. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,3 +1,4 @@
+/* Queries the NVLink and PCIe connections between GPUs. */
 #include <string.h>
 
 #include "base/text.h"

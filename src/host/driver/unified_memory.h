@@ -1,4 +1,7 @@
-/* unified_memory.h - memory figures of a GPU that uses the machine's memory (core/gpu/unified_memory.h). */
+/*
+ * unified_memory.h - memory figures of a GPU that uses the machine's memory (see
+ * core/gpu/unified_memory.h).
+ */
 #ifndef DIVVY_HOST_DRIVER_UNIFIED_MEMORY_H
 #define DIVVY_HOST_DRIVER_UNIFIED_MEMORY_H
 

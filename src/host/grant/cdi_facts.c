@@ -1,3 +1,4 @@
+/* Finds the driver's libraries, device numbers and hook for the CDI specification. */
 #include "host/grant/cdi.h"
 
 #include <dirent.h>

@@ -1,3 +1,4 @@
+/* Builds the JSON of the CDI specification. */
 #include "host/grant/cdi.h"
 
 #include <ctype.h>

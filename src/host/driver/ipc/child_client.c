@@ -1,3 +1,4 @@
+/* The parent's side of child.h. */
 #include <errno.h>
 #include <poll.h>
 #include <signal.h>

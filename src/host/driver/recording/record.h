@@ -5,12 +5,12 @@
  *
  *     {"call":"nvmlDeviceGetMigMode","on":"gpu0","in":[],"code":0,"out":[1,1],"us":12}
  *
- * docs/reference/hardware.md describes the format. The wrappers are generated from the table and decode
- * arguments by their C type, so a new entry needs no code here. A structure that
- * host/driver/recording/record_value.h does not list is left out of its line.
+ * docs/reference/hardware.md describes the format. The wrappers are generated from the table and
+ * decode arguments by their C type, so a new entry needs no code here. A structure that
+ * record_value.h does not list is left out of its line.
  *
- * A line is one write(2) in append mode: threads and processes can share a file. The log holds
- * no user, process or host names. A process can record one library at a time.
+ * A line is one write(2) in append mode: threads and processes can share a file. The log holds no
+ * user, process or host names. A process can record one library at a time.
  */
 #ifndef DIVVY_HOST_DRIVER_RECORDING_RECORD_H
 #define DIVVY_HOST_DRIVER_RECORDING_RECORD_H

@@ -17,7 +17,7 @@
 #include "core/gpu/predict_step.h"
 #include "base/parse/json_fields.h"
 
-/* Two cards; 2g@0 and 1g@2 of gpu0 go, 3g@0 comes, and gpu1 is turned on and cut. */
+/* Two GPUs. On gpu0, 3g@0 replaces 2g@0 and 1g@2; gpu1 gets MIG enabled and is partitioned. */
 struct world {
     struct inventory inv;
     struct snapshot before;
@@ -79,7 +79,7 @@ static struct gpu *gpu_of(struct world *w, const struct mig_step *s)
     return &inventory_gpu_by_uuid(&w->inv, s->gpu_uuid)->gpu;
 }
 
-/* What the driver does: ids as a function of the placement. */
+/* A fake driver, whose instance IDs are a function of the placement. */
 static void carry_out(struct world *w, const struct mig_step *s, struct mig_step *done)
 {
     *done = *s;
@@ -108,7 +108,7 @@ static void assert_as_before(const struct world *w)
     }
 }
 
-/* Through its stored form and back, as a restart does. */
+/* Serializes and parses the state, as a restart does. */
 static void restart(struct apply *a)
 {
     auto_json json_t *j = apply_to_json(a);
@@ -149,7 +149,7 @@ static void test_all_steps_make_the_wanted_layout(void **state)
     assert_string_equal(a.plan.steps[5].uuid, "MIG-0-80-0");
 }
 
-static void test_a_failure_at_any_step_restores_what_was(void **state)
+static void test_a_failure_at_any_step_is_rolled_back(void **state)
 {
     (void)state;
     for (int at = 0; at < 9; at++) {
@@ -165,7 +165,7 @@ static void test_a_failure_at_any_step_restores_what_was(void **state)
     }
 }
 
-/* Hopper after a reboot: MIG is off, and nothing of what was there can come back. */
+/* Hopper after a reboot: MIG is off, so no slice can be restored. */
 static void test_a_gpu_that_lost_mig_meanwhile_counts_as_undone(void **state)
 {
     (void)state;
@@ -204,7 +204,7 @@ static bool has_instance(const struct gpu *c, const struct mig_step *s)
     return false;
 }
 
-/* carry_out as the driver answers when instances may be gone. */
+/* Like carry_out, with the driver's errors for missing instances. */
 static int try_out(struct world *w, const struct mig_step *s, struct mig_step *done)
 {
     bool there = has_instance(gpu_of(w, s), s);
@@ -217,7 +217,7 @@ static int try_out(struct world *w, const struct mig_step *s, struct mig_step *d
     return 0;
 }
 
-/* Goes on to the end; the machine is started anew before step `reboot_at`, begun or not. */
+/* Runs to the end, with a reboot before step `reboot_at`, which may have begun. */
 static void run_over_a_reboot(struct world *w, struct apply *a, int fail_at, int reboot_at,
                               bool begun)
 {
@@ -233,7 +233,7 @@ static void run_over_a_reboot(struct world *w, struct apply *a, int fail_at, int
             AUTO(snapshot) struct snapshot now = SNAPSHOT_INIT;
             for (size_t i = 0; i < w->inv.gpu_count; i++)
                 gpu_copy(&w->inv.gpus[i].gpu, snapshot_add_gpu(&now));
-            (void)apply_recover(a, &now, NULL); /* what it found comes out at the end */
+            (void)apply_recover(a, &now, NULL); /* the final state shows the result */
             if (!(s = apply_next(a)))
                 return;
         }
@@ -253,7 +253,10 @@ static void test_a_reboot_at_any_step_leaves_nothing_stuck(void **state)
             apply_init(&a, &w->plan);
             run_over_a_reboot(w, &a, -1, at, begun);
             assert_string_equal(a.stuck, "");
-            /* Before anything was made, all can be done; afterwards what was made is missing. */
+            /*
+             * If nothing was created before the reboot the plan completes; otherwise slices are
+             * missing.
+             */
             if (at <= 4)
                 assert_int_equal(a.state, APPLY_DONE);
             else
@@ -261,7 +264,7 @@ static void test_a_reboot_at_any_step_leaves_nothing_stuck(void **state)
         }
 }
 
-static void test_a_reboot_on_the_way_back_leaves_nothing_stuck(void **state)
+static void test_a_reboot_during_rollback_leaves_nothing_stuck(void **state)
 {
     (void)state;
     for (int fail_at = 1; fail_at < 9; fail_at++)
@@ -276,7 +279,7 @@ static void test_a_reboot_on_the_way_back_leaves_nothing_stuck(void **state)
             }
 }
 
-static void test_a_destroy_that_lied_is_undone_too(void **state)
+static void test_a_destroy_without_effect_is_undone_too(void **state)
 {
     (void)state;
     AUTO_PTR(world_free) struct world *w = world_new();
@@ -286,9 +289,9 @@ static void test_a_destroy_that_lied_is_undone_too(void **state)
     for (int n = 0; (s = apply_next(&a)); n++) {
         struct mig_step done;
         apply_begin(&a);
-        if (n == 1) /* GI destroy: claims success, is there still */
+        if (n == 1) /* GI destroy reports success but has no effect */
             apply_result(&a, -EIO, NULL, NULL);
-        else if (n == 2) { /* so making it again finds it there */
+        else if (n == 2) { /* so recreating it finds that it exists */
             assert_int_equal(s->kind, STEP_GI_CREATE);
             apply_result(&a, -EEXIST, NULL, NULL);
         } else {
@@ -300,7 +303,7 @@ static void test_a_destroy_that_lied_is_undone_too(void **state)
     assert_as_before(w);
 }
 
-static void test_what_cannot_be_undone_is_said_and_others_are_undone(void **state)
+static void test_a_failed_rollback_continues_on_other_gpus(void **state)
 {
     (void)state;
     AUTO_PTR(world_free) struct world *w = world_new();
@@ -397,7 +400,7 @@ static void test_a_reset_that_fails_takes_the_pending_mode_back(void **state)
     assert_as_before(w);
 }
 
-/* gpu1's mode stays pending and no reset works there. */
+/* gpu1's mode stays pending, and it cannot be reset. */
 static void run_aside(struct world *w, struct apply *a, int reset_code)
 {
     const struct mig_step *s;
@@ -416,7 +419,7 @@ static void run_aside(struct world *w, struct apply *a, int reset_code)
     }
 }
 
-static void test_a_gpu_whose_reset_cannot_be_had_is_set_aside(void **state)
+static void test_a_gpu_that_cannot_be_reset_is_deferred(void **state)
 {
     (void)state;
     static const struct {
@@ -436,14 +439,14 @@ static void test_a_gpu_whose_reset_cannot_be_had_is_set_aside(void **state)
         run_aside(w, &a, rows[i].reset_code);
         assert_int_equal(a.state, APPLY_DONE);
         assert_string_equal(a.reboot, rows[i].why);
-        assert_int_equal(w->inv.gpus[0].gpu.slice_count, 2); /* the other card is done */
+        assert_int_equal(w->inv.gpus[0].gpu.slice_count, 2); /* the other GPU is complete */
         assert_int_equal(a.aside.count, 3);
         reboot_add(&r, &a.aside);
         late->mig_now = false;
         late->mig_pending = true;
         assert_int_equal(reboot_check(&r, late), REBOOT_PENDING);
         struct layout_change ch = { .verdict = LAYOUT_BUSY, .turn = 0 };
-        assert_false(reboot_mark_change(&r, late, &ch)); /* to take it back is another wish */
+        assert_false(reboot_mark_change(&r, late, &ch)); /* reverting it is a different change */
         ch.turn = 1;
         assert_true(reboot_mark_change(&r, late, &ch));
         assert_int_equal(ch.verdict, LAYOUT_NEEDS_REBOOT);
@@ -459,10 +462,10 @@ static void test_a_gpu_whose_reset_cannot_be_had_is_set_aside(void **state)
 }
 
 /*
- * gpu1 waits for MIG on already. Its reset works or is not to be had, then something fails on
- * gpu0: both modes of gpu1 are as they were, and nothing is reset that only waited.
+ * MIG is already pending on gpu1. Whether or not its reset works, a later failure on gpu0 restores
+ * both of gpu1's modes, and the rollback does not activate a mode that was only pending.
  */
-static void test_what_was_stored_before_is_stored_again(void **state)
+static void test_an_earlier_pending_mode_is_restored(void **state)
 {
     (void)state;
     static const int reset_codes[] = { 0, -ENOTSUP, -EBUSY };
@@ -510,7 +513,7 @@ static void test_what_was_stored_before_is_stored_again(void **state)
     }
 }
 
-static void test_other_failures_of_a_reset_set_nothing_aside(void **state)
+static void test_other_reset_failures_defer_nothing(void **state)
 {
     (void)state;
     AUTO_PTR(world_free) struct world *w = world_new();
@@ -523,7 +526,7 @@ static void test_other_failures_of_a_reset_set_nothing_aside(void **state)
     assert_as_before(w);
 }
 
-static void test_what_was_set_aside_is_kept_in_a_file(void **state)
+static void test_deferred_steps_are_kept_in_a_file(void **state)
 {
     (void)state;
     char dir[] = "/tmp/divvy-reboot-XXXXXX";
@@ -533,12 +536,12 @@ static void test_what_was_set_aside_is_kept_in_a_file(void **state)
     AUTO(reboot) struct reboot again = REBOOT_INIT;
     struct err e = ERR_INIT;
     assert_non_null(mkdtemp(dir));
-    assert_int_equal(reboot_load(dir, &r, &e), 0); /* none is empty */
+    assert_int_equal(reboot_load(dir, &r, &e), 0); /* a missing file is an empty list */
     apply_init(&a, &w->plan);
     a.resets = APPLY_RESET_NEVER;
     run_aside(w, &a, 0);
     reboot_add(&r, &a.aside);
-    reboot_add(&r, &a.aside); /* of the same card the newer counts */
+    reboot_add(&r, &a.aside); /* replaces the GPU's earlier steps */
     assert_int_equal(r.steps.count, 3);
     assert_int_equal(reboot_save(dir, &r, &e), 0);
     assert_int_equal(reboot_load(dir, &again, &e), 0);
@@ -564,7 +567,7 @@ static struct snapshot look(struct world *w)
     return s;
 }
 
-/* Killed while step `at` is under way, before or after the hardware did it; then it goes on. */
+/* Crashes during step `at`, before or after it took effect, then recovers. */
 static void crash_at(int at, bool did_it, int fail_at)
 {
     AUTO_PTR(world_free) struct world *w = world_new();
@@ -604,13 +607,13 @@ static void test_a_crash_at_any_step_is_recovered(void **state)
         crash_at(at, false, -1);
         crash_at(at, true, -1);
     }
-    for (int at = 9; at < 16; at++) { /* on the way back */
+    for (int at = 9; at < 16; at++) { /* during the rollback */
         crash_at(at, false, 8);
         crash_at(at, true, 8);
     }
 }
 
-static void test_somebody_else_is_found_out(void **state)
+static void test_an_external_change_is_detected(void **state)
 {
     (void)state;
     AUTO_PTR(world_free) struct world *w = world_new();
@@ -633,7 +636,7 @@ static void test_somebody_else_is_found_out(void **state)
     assert_true(a.under_way);
 }
 
-static void test_a_cancelled_change_walks_back(void **state)
+static void test_a_cancelled_change_is_rolled_back(void **state)
 {
     (void)state;
     AUTO_PTR(world_free) struct world *w = world_new();
@@ -660,7 +663,7 @@ static char *temporary(void)
     return dir;
 }
 
-static void test_a_journal_knows_how_far_it_got(void **state)
+static void test_a_journal_resumes_where_it_stopped(void **state)
 {
     (void)state;
     auto_free char *dir = temporary();
@@ -686,7 +689,7 @@ static void test_a_journal_knows_how_far_it_got(void **state)
 
     auto_free char *path = text_fmt("%s/apply.journal", dir);
     auto_close int fd = open(path, O_WRONLY | O_APPEND | O_CLOEXEC);
-    assert_true(write(fd, "{\"result\": 0, \"do", 17) == 17); /* cut short */
+    assert_true(write(fd, "{\"result\": 0, \"do", 17) == 17); /* truncated */
 
     AUTO(apply) struct apply again;
     assert_int_equal(journal_resume(dir, &again, &j, &e), 0);
@@ -724,23 +727,23 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_all_steps_make_the_wanted_layout),
-        cmocka_unit_test(test_a_failure_at_any_step_restores_what_was),
+        cmocka_unit_test(test_a_failure_at_any_step_is_rolled_back),
         cmocka_unit_test(test_a_gpu_that_lost_mig_meanwhile_counts_as_undone),
         cmocka_unit_test(test_a_reboot_at_any_step_leaves_nothing_stuck),
-        cmocka_unit_test(test_a_reboot_on_the_way_back_leaves_nothing_stuck),
-        cmocka_unit_test(test_a_destroy_that_lied_is_undone_too),
-        cmocka_unit_test(test_what_cannot_be_undone_is_said_and_others_are_undone),
+        cmocka_unit_test(test_a_reboot_during_rollback_leaves_nothing_stuck),
+        cmocka_unit_test(test_a_destroy_without_effect_is_undone_too),
+        cmocka_unit_test(test_a_failed_rollback_continues_on_other_gpus),
         cmocka_unit_test(test_a_mode_that_stays_pending_gets_its_reset),
         cmocka_unit_test(test_a_reset_leaves_the_mode_and_no_slice),
-        cmocka_unit_test(test_a_gpu_whose_reset_cannot_be_had_is_set_aside),
-        cmocka_unit_test(test_other_failures_of_a_reset_set_nothing_aside),
-        cmocka_unit_test(test_what_was_stored_before_is_stored_again),
-        cmocka_unit_test(test_what_was_set_aside_is_kept_in_a_file),
+        cmocka_unit_test(test_a_gpu_that_cannot_be_reset_is_deferred),
+        cmocka_unit_test(test_other_reset_failures_defer_nothing),
+        cmocka_unit_test(test_an_earlier_pending_mode_is_restored),
+        cmocka_unit_test(test_deferred_steps_are_kept_in_a_file),
         cmocka_unit_test(test_a_reset_that_fails_takes_the_pending_mode_back),
         cmocka_unit_test(test_a_crash_at_any_step_is_recovered),
-        cmocka_unit_test(test_somebody_else_is_found_out),
-        cmocka_unit_test(test_a_cancelled_change_walks_back),
-        cmocka_unit_test(test_a_journal_knows_how_far_it_got),
+        cmocka_unit_test(test_an_external_change_is_detected),
+        cmocka_unit_test(test_a_cancelled_change_is_rolled_back),
+        cmocka_unit_test(test_a_journal_resumes_where_it_stopped),
         cmocka_unit_test(test_a_journal_that_cannot_be_read_is_left_alone),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -33,7 +33,7 @@ static int remove_root(void **state)
     return code;
 }
 
-static void test_one_at_a_time_and_the_second_hears_who(void **state)
+static void test_the_lock_is_exclusive_and_names_its_holder(void **state)
 {
     struct err e = ERR_INIT;
     struct gpu_lock first = GPU_LOCK_INIT;
@@ -49,7 +49,7 @@ static void test_one_at_a_time_and_the_second_hears_who(void **state)
     gpu_lock_done(&second);
 }
 
-static void test_a_process_that_dies_lets_go(void **state)
+static void test_the_lock_is_released_on_exit(void **state)
 {
     struct err e = ERR_INIT;
     struct gpu_lock l = GPU_LOCK_INIT;
@@ -76,7 +76,7 @@ static void test_others_may_not_open_it(void **state)
     gpu_lock_done(&l);
 }
 
-static void test_a_name_with_a_slash_is_no_gpu(void **state)
+static void test_a_uuid_with_a_slash_is_rejected(void **state)
 {
     struct gpu_lock l = GPU_LOCK_INIT;
     assert_int_equal(gpu_lock_take(&l, *state, "../../etc/passwd", "divvyd", NULL), -EINVAL);
@@ -85,10 +85,10 @@ static void test_a_name_with_a_slash_is_no_gpu(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_one_at_a_time_and_the_second_hears_who),
-        cmocka_unit_test(test_a_process_that_dies_lets_go),
+        cmocka_unit_test(test_the_lock_is_exclusive_and_names_its_holder),
+        cmocka_unit_test(test_the_lock_is_released_on_exit),
         cmocka_unit_test(test_others_may_not_open_it),
-        cmocka_unit_test(test_a_name_with_a_slash_is_no_gpu),
+        cmocka_unit_test(test_a_uuid_with_a_slash_is_rejected),
     };
     return cmocka_run_group_tests(tests, make_root, remove_root);
 }

@@ -17,7 +17,7 @@
 #include "base/text.h"
 #include "host/cgroup/cgroup.h"
 
-/* A host is a folder; what stands in it as "mounted" is told by the name. */
+/* A directory simulates the host; the fake statfs derives file system types from the path. */
 static char host_dir[64];
 static const char *v2_mount; /* relative to host_dir, "" for itself; NULL: none */
 
@@ -85,7 +85,7 @@ static void unified_host_is_v2(void **state)
     assert_null(h.mounts[CGROUP_MEMORY]);
 }
 
-static void unified_beside_controllers_is_hybrid(void **state)
+static void unified_with_v1_controllers_is_hybrid(void **state)
 {
     (void)state;
     mount_dir("unified");
@@ -124,7 +124,7 @@ static void nothing_mounted_says_so(void **state)
     assert_string_equal(e.text, h.reason);
 }
 
-static void each_divvy_has_a_root_of_its_own(void **state)
+static void each_instance_has_its_own_root(void **state)
 {
     (void)state;
     auto_free char *system = cgroup_root_for("/");
@@ -146,7 +146,7 @@ static struct cgroup_host fake_hybrid(void)
     return h;
 }
 
-static void tree_has_a_place_for_each_task(void **state)
+static void tree_has_a_cgroup_for_each_task(void **state)
 {
     (void)state;
     AUTO(cgroup_host) struct cgroup_host h = fake_hybrid();
@@ -155,7 +155,7 @@ static void tree_has_a_place_for_each_task(void **state)
     assert_int_equal(cgroup_create(&h, "/divvy", "41.1", 2, &c, NULL), 0);
     assert_true(exists("unified/divvy/41.1/payload/task-0"));
     assert_true(exists("unified/divvy/41.1/payload/task-1"));
-    assert_false(exists("memory/divvy")); /* nothing to limit, nothing made */
+    assert_false(exists("memory/divvy")); /* not created without a limit */
     assert_int_equal(cgroup_create(&h, "/divvy", "41.1", 2, &again, NULL), 0);
     AUTO(cgroup) struct cgroup found = CGROUP_INIT;
     assert_int_equal(cgroup_open(&h, "/divvy", "41.1", &found, NULL), 0);
@@ -177,14 +177,14 @@ static void roots_and_names_are_checked(void **state)
     assert_int_equal(cgroup_create(&h, "/divvy", "", 1, &c, NULL), -EINVAL);
 }
 
-static void only_what_the_kernel_took_counts_as_enforced(void **state)
+static void only_accepted_limits_count_as_enforced(void **state)
 {
     (void)state;
     AUTO(cgroup_host) struct cgroup_host h = fake_hybrid();
     AUTO(cgroup) struct cgroup c = CGROUP_INIT;
     assert_int_equal(cgroup_create(&h, "/divvy", "41.1", 1, &c, NULL), 0);
     struct cgroup_limits all = { .mem_bytes = 1 << 20, .cpu_milli = 500, .pids = 10, .cpus = "0" };
-    /* The directories appear, their files do not: a kernel without these controllers. */
+    /* Directories without control files simulate a kernel that lacks these controllers. */
     assert_int_equal(cgroup_limit(&c, 0, &all, NULL), 0);
     assert_true(exists("memory/divvy/41.1.task-0"));
     put("memory/divvy/41.1.task-0/memory.limit_in_bytes", "");
@@ -195,7 +195,7 @@ static void only_what_the_kernel_took_counts_as_enforced(void **state)
     assert_int_equal(cgroup_limit(&c, 0, &none, NULL), 0);
 }
 
-static void limits_of_v1_go_with_the_tree(void **state)
+static void v1_limits_are_removed_with_the_tree(void **state)
 {
     (void)state;
     AUTO(cgroup_host) struct cgroup_host h = fake_hybrid();
@@ -211,7 +211,7 @@ static void limits_of_v1_go_with_the_tree(void **state)
     assert_false(exists("unified/divvy"));
 }
 
-static void a_quota_is_of_the_period_that_we_count_in(void **state)
+static void the_cpu_period_matches_the_quota(void **state)
 {
     (void)state;
     mount_dir("cpu");
@@ -269,7 +269,7 @@ static void a_root_that_is_held_stays_in_each_hierarchy(void **state)
     assert_false(exists("unified/divvy"));
 }
 
-static void usage_is_read_where_there_is_something(void **state)
+static void usage_is_read_where_available(void **state)
 {
     (void)state;
     AUTO(cgroup_host) struct cgroup_host h = fake_hybrid();
@@ -309,7 +309,7 @@ static void a_tree_can_have_the_same_name_everywhere(void **state)
     assert_int_equal(u.oom_kills, 3);
 }
 
-static void what_others_made_of_it_goes_too(void **state)
+static void copies_in_other_hierarchies_are_removed(void **state)
 {
     (void)state;
     mount_dir("freezer");
@@ -331,20 +331,20 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         WITH_HOST(unified_host_is_v2),
-        WITH_HOST(unified_beside_controllers_is_hybrid),
+        WITH_HOST(unified_with_v1_controllers_is_hybrid),
         WITH_HOST(controllers_alone_are_v1),
         WITH_HOST(nothing_mounted_says_so),
-        WITH_HOST(each_divvy_has_a_root_of_its_own),
-        WITH_HOST(tree_has_a_place_for_each_task),
+        WITH_HOST(each_instance_has_its_own_root),
+        WITH_HOST(tree_has_a_cgroup_for_each_task),
         WITH_HOST(roots_and_names_are_checked),
-        WITH_HOST(only_what_the_kernel_took_counts_as_enforced),
-        WITH_HOST(limits_of_v1_go_with_the_tree),
-        WITH_HOST(a_quota_is_of_the_period_that_we_count_in),
+        WITH_HOST(only_accepted_limits_count_as_enforced),
+        WITH_HOST(v1_limits_are_removed_with_the_tree),
+        WITH_HOST(the_cpu_period_matches_the_quota),
         WITH_HOST(v2_limits_go_to_the_unified_files),
         WITH_HOST(a_root_that_is_held_stays_in_each_hierarchy),
-        WITH_HOST(usage_is_read_where_there_is_something),
+        WITH_HOST(usage_is_read_where_available),
         WITH_HOST(a_tree_can_have_the_same_name_everywhere),
-        WITH_HOST(what_others_made_of_it_goes_too),
+        WITH_HOST(copies_in_other_hierarchies_are_removed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -15,7 +15,7 @@
 #include "base/text.h"
 #include "host/cgroup/device_filter.h"
 
-/* ---- a small machine that knows the instructions which a gate uses ---- */
+/* ---- an interpreter for the BPF instructions that the filter uses ---- */
 
 #define OPEN (BPF_DEVCG_ACC_READ | BPF_DEVCG_ACC_WRITE)
 
@@ -25,7 +25,7 @@ static int run(const struct bpf_insn *insns, size_t count, const struct bpf_cgro
     size_t steps = 0;
     for (size_t pc = 0; pc < count; pc++) {
         const struct bpf_insn *i = &insns[pc];
-        assert_true(++steps <= count); /* only forward: the verifier of every kernel takes it */
+        assert_true(++steps <= count); /* forward jumps only, which every verifier accepts */
         switch (i->code) {
         case BPF_LDX | BPF_MEM | BPF_W:
             assert_int_equal(i->src_reg, BPF_REG_1);
@@ -82,7 +82,7 @@ static int opens(const struct device_filter *g, uint32_t major, uint32_t minor)
     return ask(g, BPF_DEVCG_DEV_CHAR, OPEN, major, minor);
 }
 
-/* A MIG job on card 0: nvidiactl, uvm, its card, the nodes of its GI and CI. */
+/* A MIG job on gpu0: nvidiactl, uvm, the GPU, and the nodes of its GI and CI. */
 static struct device_filter job_device_filter(void)
 {
     struct device_filter g = DEVICE_FILTER_INIT;
@@ -108,7 +108,7 @@ static void granted_devices_open(void **state)
     assert_int_equal(opens(&g, 511, 22), 1);
 }
 
-static void other_gpus_and_slices_stay_closed(void **state)
+static void other_gpus_and_slices_are_denied(void **state)
 {
     (void)state;
     struct device_filter g = job_device_filter();
@@ -132,7 +132,7 @@ static void everything_else_is_untouched(void **state)
     assert_int_equal(ask(&g, BPF_DEVCG_DEV_CHAR, BPF_DEVCG_ACC_MKNOD, 1, 3), 1);
 }
 
-static void single_nodes_of_shared_majors_close(void **state)
+static void single_nodes_of_shared_majors_are_denied(void **state)
 {
     (void)state;
     struct device_filter g = job_device_filter();
@@ -159,7 +159,7 @@ static void job_without_a_gpu_opens_none(void **state)
     assert_int_equal(opens(&g, 1, 3), 1);
 }
 
-/* Not a sample: every node that any rule mentions, and its neighbours. */
+/* Exhaustive: every node that any rule mentions, and its neighbours. */
 static void program_equals_the_policy_everywhere(void **state)
 {
     (void)state;
@@ -202,7 +202,7 @@ static void capabilities_of_sixteen_gpus_fit(void **state)
                          minor < 3 || minor >= 2163 || minor == 1200 || minor == 1201);
 }
 
-/* The verifier refuses a program with an instruction that nothing leads to. */
+/* The verifier rejects a program with an unreachable instruction. */
 static void assert_all_reached(const struct device_filter *g)
 {
     size_t count = 0;
@@ -225,7 +225,7 @@ static void assert_all_reached(const struct device_filter *g)
     }
 }
 
-static void no_instruction_is_out_of_reach(void **state)
+static void no_instruction_is_unreachable(void **state)
 {
     (void)state;
     struct device_filter g = DEVICE_FILTER_INIT;
@@ -236,7 +236,7 @@ static void no_instruction_is_out_of_reach(void **state)
     assert_all_reached(&job);
 }
 
-/* The program itself, so that a change of the generator is seen and meant. */
+/* The exact program, so that any change to the generator is deliberate. */
 static void golden_program(void **state)
 {
     (void)state;
@@ -277,7 +277,7 @@ static void golden_program(void **state)
     }
 }
 
-static void majors_that_everybody_needs_are_not_closed(void **state)
+static void standard_majors_cannot_be_denied(void **state)
 {
     (void)state;
     struct device_filter g = DEVICE_FILTER_INIT;
@@ -347,17 +347,17 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(granted_devices_open),
-        cmocka_unit_test(other_gpus_and_slices_stay_closed),
+        cmocka_unit_test(other_gpus_and_slices_are_denied),
         cmocka_unit_test(everything_else_is_untouched),
-        cmocka_unit_test(single_nodes_of_shared_majors_close),
+        cmocka_unit_test(single_nodes_of_shared_majors_are_denied),
         cmocka_unit_test(making_nodes_is_refused_even_for_granted_devices),
         cmocka_unit_test(job_without_a_gpu_opens_none),
         cmocka_unit_test(program_equals_the_policy_everywhere),
         cmocka_unit_test(largest_device_filter_still_jumps_right),
         cmocka_unit_test(capabilities_of_sixteen_gpus_fit),
-        cmocka_unit_test(no_instruction_is_out_of_reach),
+        cmocka_unit_test(no_instruction_is_unreachable),
         cmocka_unit_test(golden_program),
-        cmocka_unit_test(majors_that_everybody_needs_are_not_closed),
+        cmocka_unit_test(standard_majors_cannot_be_denied),
         cmocka_unit_test(majors_come_from_the_driver),
         cmocka_unit_test(only_character_devices_are_granted_by_path),
     };

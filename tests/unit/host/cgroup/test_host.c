@@ -1,4 +1,4 @@
-/* Trees on this very machine, as v2 or hybrid and as v1: needs root and a cgroup mount. */
+/* Real cgroups on this host, as v2 or hybrid and as v1. Needs root and a cgroup mount. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -26,7 +26,7 @@
 
 static char root[64];
 
-/* This host, or what it would be without its unified mount. */
+/* This host, optionally without its unified mount. */
 static struct cgroup_host host_as(bool v1)
 {
     struct cgroup_host h;
@@ -128,7 +128,7 @@ static void tree_is_seen_and_killed_with_v1_alone(void **state)
     tree_is_seen_and_killed(true);
 }
 
-static void emptiness_is_told(void **state)
+static void an_empty_tree_raises_an_event(void **state)
 {
     (void)state;
     host_require(host_has_mount("cgroup2", "rw"), "cgroup v2");
@@ -149,7 +149,7 @@ static void emptiness_is_told(void **state)
     remove_root(&h);
 }
 
-/* ---- the gate, on nodes of a major that is NVIDIA's and has no driver here ---- */
+/* ---- the device filter, on NVIDIA's major without a driver ---- */
 
 static char node_dir[64];
 
@@ -227,26 +227,26 @@ static void device_filter_holds(bool v1, enum isolation wanted)
     remove_nodes();
     assert_int_equal(cgroup_remove(&c, NULL), 0);
     remove_root(&h);
-    assert_true(granted == ENXIO || granted == ENODEV); /* asked of the driver that is not there */
+    assert_true(granted == ENXIO || granted == ENODEV); /* allowed, but there is no driver */
     assert_int_equal(other, EPERM);
     assert_int_equal(made, EPERM);
     assert_int_equal(null, 0);
 }
 
-static void device_filter_holds_by_bpf(void **state)
+static void device_filter_is_enforced_by_bpf(void **state)
 {
     (void)state;
     host_require(host_has_bpf_device_filter(), "BPF device filter");
     device_filter_holds(false, ISOLATION_BPF);
 }
 
-static void device_filter_holds_by_the_v1_controller(void **state)
+static void device_filter_is_enforced_by_the_v1_controller(void **state)
 {
     (void)state;
     device_filter_holds(true, ISOLATION_V1);
 }
 
-static void probe_says_what_attaching_gives(void **state)
+static void probe_matches_the_real_isolation(void **state)
 {
     (void)state;
     AUTO(cgroup_host) struct cgroup_host h = host_as(false);
@@ -259,9 +259,9 @@ static void probe_says_what_attaching_gives(void **state)
     assert_string_equal(e.text, "nothing is mounted");
 }
 
-/* ---- strays ---- */
+/* ---- tracking by environment ---- */
 
-static void strays_are_found_by_their_mark(void **state)
+static void processes_are_found_by_their_environment(void **state)
 {
     (void)state;
     auto_free char *mine = text_fmt("77.%d", (int)getpid());
@@ -288,11 +288,11 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(tree_is_seen_and_killed_here),
         cmocka_unit_test(tree_is_seen_and_killed_with_v1_alone),
-        cmocka_unit_test(emptiness_is_told),
-        cmocka_unit_test(device_filter_holds_by_bpf),
-        cmocka_unit_test(device_filter_holds_by_the_v1_controller),
-        cmocka_unit_test(probe_says_what_attaching_gives),
-        cmocka_unit_test(strays_are_found_by_their_mark),
+        cmocka_unit_test(an_empty_tree_raises_an_event),
+        cmocka_unit_test(device_filter_is_enforced_by_bpf),
+        cmocka_unit_test(device_filter_is_enforced_by_the_v1_controller),
+        cmocka_unit_test(probe_matches_the_real_isolation),
+        cmocka_unit_test(processes_are_found_by_their_environment),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

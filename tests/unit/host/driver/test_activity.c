@@ -12,7 +12,7 @@
 #include "base/clock.h"
 #include "host/driver/state.h"
 
-/* A library that gives `load` for each pair of samples, and counts what it gave away. */
+/* A fake library that reports `load` for each pair of samples and counts allocated samples. */
 static struct {
     nvmlReturn_t support, sample, metric;
     unsigned int there;
@@ -95,7 +95,7 @@ static int end(void **state)
 {
     (void)state;
     driver_drop_activity(&d);
-    assert_int_equal(gpm.samples, 0); /* each was given back */
+    assert_int_equal(gpm.samples, 0); /* all were freed */
     return 0;
 }
 
@@ -104,7 +104,7 @@ static void look_at(int64_t seconds)
     driver_add_activity(&d, NULL, &known, &gpu, seconds * CLOCK_SECOND);
 }
 
-static void the_second_look_tells(void **state)
+static void the_second_poll_yields_activity(void **state)
 {
     (void)state;
     gpm.load = 41.6;
@@ -120,7 +120,7 @@ static void the_second_look_tells(void **state)
     assert_int_equal(slice.load_since_boot_us, 15 * CLOCK_SECOND);
 }
 
-static void where_it_is_off_nothing_is_asked(void **state)
+static void nothing_is_sampled_when_disabled(void **state)
 {
     (void)state;
     d.no_activity = true;
@@ -130,7 +130,7 @@ static void where_it_is_off_nothing_is_asked(void **state)
     assert_int_equal(gpm.taken, 0);
 }
 
-static void looks_that_are_too_close_tell_what_was_known(void **state)
+static void close_polls_keep_the_previous_values(void **state)
 {
     (void)state;
     gpm.load = 50;
@@ -154,17 +154,17 @@ static void after_a_long_gap_nothing_is_known(void **state)
     assert_true(slice.load_known);
 }
 
-static void another_slice_with_the_same_id_begins_anew(void **state)
+static void a_new_slice_with_the_same_id_starts_over(void **state)
 {
     (void)state;
     look_at(10);
     memcpy(slice.uuid, "MIG-2", sizeof "MIG-2");
     look_at(12);
     assert_false(slice.load_known);
-    assert_int_equal(gpm.samples, 1); /* of the one that is gone none is kept */
+    assert_int_equal(gpm.samples, 1); /* the old slice's sample was freed */
 }
 
-static void what_is_shared_is_nobodys(void **state)
+static void a_subdivided_instance_has_no_activity(void **state)
 {
     (void)state;
     slice.full = false;
@@ -174,7 +174,7 @@ static void what_is_shared_is_nobodys(void **state)
     assert_int_equal(gpm.taken, 0);
 }
 
-static void a_gpu_or_a_library_without_it_is_asked_once(void **state)
+static void missing_gpm_support_is_queried_once(void **state)
 {
     (void)state;
     gpm.there = 0;
@@ -188,7 +188,7 @@ static void a_gpu_or_a_library_without_it_is_asked_once(void **state)
     assert_int_equal(gpm.taken, 0);
 }
 
-static void a_gpu_that_promises_and_cannot_is_left_alone(void **state)
+static void a_gpu_that_rejects_sampling_is_not_retried(void **state)
 {
     (void)state;
     gpm.sample = NVML_ERROR_NOT_SUPPORTED;
@@ -198,7 +198,7 @@ static void a_gpu_that_promises_and_cannot_is_left_alone(void **state)
     assert_false(slice.load_known);
 }
 
-static void a_metric_that_fails_or_is_no_number_is_none(void **state)
+static void a_failed_or_nan_metric_is_unknown(void **state)
 {
     (void)state;
     look_at(10);
@@ -215,7 +215,7 @@ static void a_metric_that_fails_or_is_no_number_is_none(void **state)
     assert_int_equal(slice.load_percent, 100);
 }
 
-static void more_of_it_is_for_monitoring(void **state)
+static void further_metrics_are_read_for_monitoring(void **state)
 {
     (void)state;
     uint64_t n = 0;
@@ -230,7 +230,7 @@ static void more_of_it_is_for_monitoring(void **state)
     assert_false(telemetry_get(&slice.meters, TELEMETRY_FP64_PPM, &n));
 }
 
-static void whole_gpus_are_asked_where_that_is_wanted(void **state)
+static void whole_gpus_are_sampled_on_request(void **state)
 {
     (void)state;
     uint64_t n = 0;
@@ -252,17 +252,17 @@ static void whole_gpus_are_asked_where_that_is_wanted(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        WITH_LIBRARY(the_second_look_tells),
-        WITH_LIBRARY(where_it_is_off_nothing_is_asked),
-        WITH_LIBRARY(looks_that_are_too_close_tell_what_was_known),
+        WITH_LIBRARY(the_second_poll_yields_activity),
+        WITH_LIBRARY(nothing_is_sampled_when_disabled),
+        WITH_LIBRARY(close_polls_keep_the_previous_values),
         WITH_LIBRARY(after_a_long_gap_nothing_is_known),
-        WITH_LIBRARY(another_slice_with_the_same_id_begins_anew),
-        WITH_LIBRARY(what_is_shared_is_nobodys),
-        WITH_LIBRARY(a_gpu_or_a_library_without_it_is_asked_once),
-        WITH_LIBRARY(a_gpu_that_promises_and_cannot_is_left_alone),
-        WITH_LIBRARY(a_metric_that_fails_or_is_no_number_is_none),
-        WITH_LIBRARY(more_of_it_is_for_monitoring),
-        WITH_LIBRARY(whole_gpus_are_asked_where_that_is_wanted),
+        WITH_LIBRARY(a_new_slice_with_the_same_id_starts_over),
+        WITH_LIBRARY(a_subdivided_instance_has_no_activity),
+        WITH_LIBRARY(missing_gpm_support_is_queried_once),
+        WITH_LIBRARY(a_gpu_that_rejects_sampling_is_not_retried),
+        WITH_LIBRARY(a_failed_or_nan_metric_is_unknown),
+        WITH_LIBRARY(further_metrics_are_read_for_monitoring),
+        WITH_LIBRARY(whole_gpus_are_sampled_on_request),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

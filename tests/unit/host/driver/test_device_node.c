@@ -19,7 +19,7 @@
 #include "host/driver/ipc/child.h"
 #include "host/driver/device_node.h"
 
-/* ---- a driver's root with nothing in /dev ---- */
+/* ---- a driver root with an empty /dev ---- */
 
 static char root[] = "/tmp/divvy-test-node-XXXXXX";
 
@@ -34,7 +34,7 @@ static void put(const char *name, const char *text)
 
 static int set_up(void **state)
 {
-    (void)state; /* the root is known by name */
+    (void)state; /* unused */
     assert_non_null(mkdtemp(root));
     auto_free char *dev = file_under(root, "/dev");
     auto_free char *driver = file_under(root, "/proc/driver/nvidia");
@@ -47,7 +47,7 @@ static int set_up(void **state)
 
 static int tear_down(void **state)
 {
-    (void)state; /* the same */
+    (void)state; /* unused */
     return file_remove_tree(AT_FDCWD, root, NULL);
 }
 
@@ -63,7 +63,7 @@ static void must_be(const char *node, unsigned major, unsigned minor, mode_t mod
     assert_int_equal(st.st_gid, gid);
 }
 
-/* Some containers have a root that may make no node. */
+/* In some containers even root may not create device nodes. */
 static void need_mknod(void)
 {
     auto_free char *path = file_under(root, "/dev/trial");
@@ -99,7 +99,7 @@ static void a_gpu_has_the_owner_and_mode_of_the_module(void **state)
     must_be(gpu.path, 195, 3, 0660, 44);
 }
 
-static void what_is_there_stays(void **state)
+static void an_existing_file_is_kept(void **state)
 {
     (void)state; /* unused */
     static const struct grant_node node = {
@@ -113,9 +113,9 @@ static void what_is_there_stays(void **state)
     assert_true(S_ISREG(st.st_mode));
 }
 
-/* ---- a process that may still change a card ---- */
+/* ---- the lock of a child that may still change a GPU ---- */
 
-static void who_holds_is_waited_for(void **state)
+static void the_lock_holder_is_waited_for(void **state)
 {
     (void)state; /* unused */
     struct err e = ERR_INIT;
@@ -136,8 +136,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_missing_capability_is_made),
         cmocka_unit_test(a_gpu_has_the_owner_and_mode_of_the_module),
-        cmocka_unit_test(what_is_there_stays),
-        cmocka_unit_test(who_holds_is_waited_for),
+        cmocka_unit_test(an_existing_file_is_kept),
+        cmocka_unit_test(the_lock_holder_is_waited_for),
     };
     return cmocka_run_group_tests_name("node", tests, set_up, tear_down);
 }

@@ -1,4 +1,4 @@
-/* The driver's door against the simulated library: DIVVY_TEST_BIN is the build's src/ folder. */
+/* The driver module against the simulated library. DIVVY_TEST_BIN is the build's src/ directory. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -24,7 +24,7 @@
 #include "host/driver/memory_limit.h"
 #include "host/driver/state.h"
 
-static char *bin;     /* folder of divvy-sim */
+static char *bin;     /* directory of divvy-sim */
 static char *machine; /* DIVVY_SIM */
 static char *reset_argv[] = { NULL, NULL, NULL, NULL };
 
@@ -48,7 +48,7 @@ static int up(void **state)
 static int down(void **state)
 {
     (void)state;
-    sim("fault gpu0 none"); /* whoever hangs there comes back */
+    sim("fault gpu0 none"); /* unblocks any hung call */
     sim("down");
     return 0;
 }
@@ -99,7 +99,7 @@ static struct mig_step about(const struct gpu *c, enum mig_step_kind kind, const
     return s;
 }
 
-/* Both instances of a slice. */
+/* The GPU instance and the compute instance of a slice. */
 static struct mig_step cut(struct driver *d, const struct gpu *c, const char *profile,
                            uint32_t start)
 {
@@ -114,7 +114,7 @@ static struct mig_step cut(struct driver *d, const struct gpu *c, const char *pr
     return ci;
 }
 
-static void test_no_library_is_said(void **state)
+static void test_a_missing_library_is_reported(void **state)
 {
     (void)state;
     struct driver *d = NULL;
@@ -128,7 +128,7 @@ static void test_no_library_is_said(void **state)
     assert_null(d);
 }
 
-static void test_gpu_models_are_asked_of_the_driver(void **state)
+static void test_gpu_models_come_from_the_driver(void **state)
 {
     (void)state;
     AUTO_PTR(driver_close) struct driver *d = open_driver();
@@ -158,7 +158,7 @@ static void test_gpu_models_are_asked_of_the_driver(void **state)
     assert_int_equal(gpu_peer(a100, s.gpus[3].bus_id)->nvlinks, 0);
 }
 
-static void test_a_slice_is_cut_and_read_back(void **state)
+static void test_a_slice_is_created_and_verified(void **state)
 {
     (void)state;
     AUTO_PTR(driver_close) struct driver *d = open_driver();
@@ -253,7 +253,7 @@ static void test_a_lost_gpu_hides_no_other(void **state)
     assert_int_equal(turn(d, &before.gpus[0], true, &e), -ENODEV);
 }
 
-static void test_a_lie_is_found_out(void **state)
+static void test_a_false_success_is_detected(void **state)
 {
     (void)state;
     AUTO_PTR(driver_close) struct driver *d = open_driver();
@@ -307,19 +307,19 @@ static void test_a_gpu_in_use_keeps_its_mode(void **state)
 static nvmlReturn_t (*set_mig_mode)(nvmlDevice_t, unsigned int, nvmlReturn_t *);
 static int mode_calls, mode_lost_at;
 
-/* The card falls off the bus before that call. */
+/* The GPU falls off the bus before the given call. */
 static nvmlReturn_t lost_meanwhile(nvmlDevice_t dev, unsigned int mode, nvmlReturn_t *activation)
 {
     return ++mode_calls >= mode_lost_at ? NVML_ERROR_GPU_IS_LOST
                                         : set_mig_mode(dev, mode, activation);
 }
 
-static void test_a_mode_that_was_stored_is_not_taken_for_none(void **state)
+static void test_a_failure_after_setting_the_mode_is_eio(void **state)
 {
     (void)state;
     static const struct {
         int lost_at, code;
-    } cases[] = { { 1, -ENODEV }, { 2, -EIO }, { 11, -EIO } }; /* the last is to put it back */
+    } cases[] = { { 1, -ENODEV }, { 2, -EIO }, { 11, -EIO } }; /* the last call restores the mode */
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         AUTO_PTR(driver_close) struct driver *d = open_driver();
         AUTO(snapshot) struct snapshot s = look(d);
@@ -340,7 +340,7 @@ static void test_a_mode_that_was_stored_is_not_taken_for_none(void **state)
 
 #define SIGNS (KNOWN_ECC | KNOWN_REMAP | KNOWN_RECOVERY | KNOWN_SLOWDOWN)
 
-static void test_a_gpu_tells_of_its_own_health(void **state)
+static void test_health_indicators_are_read(void **state)
 {
     (void)state;
     AUTO_PTR(driver_close) struct driver *d = open_driver();
@@ -364,7 +364,7 @@ static void test_a_gpu_tells_of_its_own_health(void **state)
     AUTO(snapshot) struct snapshot after = look(d);
     const struct gpu *c = &after.gpus[0];
     assert_int_equal(c->known & SIGNS,
-                     KNOWN_ECC | KNOWN_SLOWDOWN); /* rows: not while it has slices */
+                     KNOWN_ECC | KNOWN_SLOWDOWN); /* no row remapping data while it has slices */
     assert_int_equal(c->indicators.ecc_uncorrected, 5);
     assert_true(c->slices[0].sram_known && c->slices[1].sram_known);
     assert_int_equal(c->slices[0].sram_uncorrected, 3);
@@ -377,7 +377,7 @@ static uint64_t meter(const struct telemetry *m, enum telemetry_kind which)
     return telemetry_get(m, which, &n) ? n : UINT64_MAX;
 }
 
-static void test_a_gpu_measures_what_it_has_meters_for(void **state)
+static void test_supported_telemetry_is_read(void **state)
 {
     (void)state;
     AUTO_PTR(driver_close) struct driver *d = open_driver();
@@ -400,7 +400,7 @@ static void test_a_gpu_measures_what_it_has_meters_for(void **state)
     assert_true(meter(a100, TELEMETRY_ENERGY_MJ) != UINT64_MAX);
 }
 
-static void test_an_event_tells_gpu_and_xid(void **state)
+static void test_an_event_has_its_gpu_and_xid(void **state)
 {
     (void)state;
     AUTO_PTR(driver_close) struct driver *d = open_driver();
@@ -412,16 +412,16 @@ static void test_an_event_tells_gpu_and_xid(void **state)
     assert_int_equal(driver_wait_event(d, NULL, 0, 5000, &ev, &e), 1);
     assert_int_equal(ev.xid, 31);
     assert_string_equal(ev.uuid, s.gpus[1].uuid);
-    sim("fault gpu0 xid:79"); /* it says nothing of itself any more */
+    sim("fault gpu0 xid:79"); /* the GPU no longer answers queries */
     assert_int_equal(driver_wait_event(d, NULL, 0, 5000, &ev, &e), 1);
     assert_int_equal(ev.xid, 79);
     assert_string_equal(ev.uuid, s.gpus[0].uuid);
     assert_string_equal(ev.bus_id, s.gpus[0].bus_id);
 }
 
-#define EXCLUSIVE_PROCESS 3u /* as NVML counts */
+#define EXCLUSIVE_PROCESS 3u /* NVML's value */
 
-static void test_settings_are_set_back_and_read_back(void **state)
+static void test_settings_are_restored_and_verified(void **state)
 {
     (void)state;
     AUTO_PTR(driver_close) struct driver *d = open_driver();
@@ -429,7 +429,8 @@ static void test_settings_are_set_back_and_read_back(void **state)
     struct err e = ERR_INIT;
     unsigned int both = KNOWN_COMPUTE_MODE | KNOWN_APP_CLOCKS;
     assert_int_equal(s.gpus[0].known & both, both);
-    assert_int_equal(s.gpus[3].known & both, KNOWN_COMPUTE_MODE); /* a board without */
+    /* a model without application clocks */
+    assert_int_equal(s.gpus[3].known & both, KNOWN_COMPUTE_MODE);
     struct driver_restore r = { .known = both, .settings = s.gpus[0].settings, .unlock = true };
     memcpy(r.uuid, s.gpus[0].uuid, sizeof r.uuid);
     r.settings.compute_mode = EXCLUSIVE_PROCESS;
@@ -462,7 +463,7 @@ static bool a_gpu_model(const char *name, uint32_t pci_device_id, struct gpu_mod
     return true;
 }
 
-/* Names, codes and structures differ from branch to branch; what comes out does not. */
+/* Names, codes and structures differ between driver branches, but the results do not. */
 static void cut_on(const char *version)
 {
     auto_free char *words = text_fmt("up --driver=%s a100-40gb", version);
@@ -500,7 +501,7 @@ static void test_drivers_of_all_branches_are_understood(void **state)
         cut_on(versions[i]);
 }
 
-static void test_geometry_that_is_not_told_is_asked_of_the_caller(void **state)
+static void test_missing_geometry_comes_from_the_callback(void **state)
 {
     (void)state;
     int asked = 0;
@@ -514,7 +515,7 @@ static void test_geometry_that_is_not_told_is_asked_of_the_caller(void **state)
     assert_int_equal(asked, 1);
     assert_int_equal(s.gpus[0].gpu_model.profile_count, 1);
     assert_int_equal(s.gpus[0].gpu_model.activation, MIG_BY_RESET);
-    /* With MIG on the driver tells, and that is believed rather. */
+    /* With MIG on, the driver's geometry takes precedence. */
     assert_int_equal(turn(d, &s.gpus[0], true, &e), 0);
     snapshot_done(&s);
     s = look(d);
@@ -537,7 +538,7 @@ static struct driver_child *start_child(enum driver_child_kind kind)
     return c;
 }
 
-/* The next answer; waits for it. */
+/* Waits for the next reply. */
 static int answer(struct driver_child *c, struct driver_reply *ret, struct err *e)
 {
     int n;
@@ -548,7 +549,7 @@ static int answer(struct driver_child *c, struct driver_reply *ret, struct err *
     return n;
 }
 
-static void test_a_child_answers_in_the_order_asked(void **state)
+static void test_a_child_replies_in_request_order(void **state)
 {
     (void)state;
     struct driver_child *c = start_child(DRIVER_CHILD_ACT);
@@ -578,7 +579,7 @@ static void test_a_child_answers_in_the_order_asked(void **state)
     driver_reply_done(&r);
     assert_int_equal(driver_child_busy_since(c), 0);
 
-    /* The board does not travel again, and is there nevertheless. */
+    /* The model is not sent again, but is still filled in. */
     assert_int_equal(driver_child_request_snapshot(c, NULL, 0, NULL, &e), 0);
     assert_int_equal(answer(c, &r, &e), 1);
     assert_int_equal(r.snapshot.gpus[0].gpu_model.profile_count, 7);
@@ -587,7 +588,7 @@ static void test_a_child_answers_in_the_order_asked(void **state)
     assert_int_equal(driver_child_stop(c, 30000), 0);
 }
 
-static void test_failures_travel_with_their_words(void **state)
+static void test_failures_include_their_message(void **state)
 {
     (void)state;
     struct driver_child *c = start_child(DRIVER_CHILD_ACT);
@@ -668,7 +669,7 @@ static void test_a_watching_child_sends_events(void **state)
     assert_int_equal(driver_child_stop(c, 30000), 0);
 }
 
-static void test_a_child_that_let_go_is_silent_until_asked(void **state)
+static void test_a_released_child_pauses_until_the_next_request(void **state)
 {
     (void)state;
     struct driver_child *c = start_child(DRIVER_CHILD_WATCH);
@@ -687,12 +688,12 @@ static void test_a_child_that_let_go_is_silent_until_asked(void **state)
     uint64_t asked;
     assert_int_equal(driver_child_request_snapshot(c, NULL, 0, &asked, &e), 0);
     assert_int_equal(answer(c, &r, &e), 1);
-    assert_int_equal(r.seq, asked); /* and none of its own before */
+    assert_int_equal(r.seq, asked); /* no periodic snapshot came first */
     driver_reply_done(&r);
     assert_int_equal(driver_child_stop(c, 30000), 0);
 }
 
-/* The driver's library starts programs and waits for them; divvyd ignores its own children. */
+/* NVML starts programs and waits for them, while divvyd ignores SIGCHLD. */
 static void test_a_child_may_have_children(void **state)
 {
     (void)state;
@@ -751,7 +752,7 @@ static void make_reset(void)
     reset_argv[2] = text_dup("{uuid}");
 }
 
-/* It is the program of the children, too. */
+/* The test program also serves as the child. */
 static int child_main(const char *word)
 {
     struct driver_options o = { .reset_argv = reset_argv };
@@ -761,7 +762,7 @@ static int child_main(const char *word)
     return driver_child_main(kind, DRIVER_CHILD_FD, &o, -1);
 }
 
-/* ---- memory of a cgroup ---- */
+/* ---- cgroup memory limits ---- */
 
 static char *new_cgroup(void)
 {
@@ -790,12 +791,12 @@ static void limits_there(unsigned count)
     sim(words);
 }
 
-static void test_a_cgroup_is_held_to_its_memory_where_the_driver_can(void **state)
+static void test_a_cgroup_memory_limit_is_enforced(void **state)
 {
     (void)state;
     struct err e;
-    auto_free char *cgroup = new_cgroup();
     sim("up rtx4090:2 --driver 615.71.09");
+    auto_free char *cgroup = new_cgroup();
     struct driver *d = open_driver();
     struct snapshot s = look(d);
     const char *one = s.gpus[0].uuid, *other = s.gpus[1].uuid;
@@ -834,29 +835,29 @@ static void test_a_driver_without_limits_says_so(void **state)
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_no_library_is_said),
-        cmocka_unit_test_setup_teardown(test_gpu_models_are_asked_of_the_driver, up, down),
-        cmocka_unit_test_setup_teardown(test_a_slice_is_cut_and_read_back, up, down),
+        cmocka_unit_test(test_a_missing_library_is_reported),
+        cmocka_unit_test_setup_teardown(test_gpu_models_come_from_the_driver, up, down),
+        cmocka_unit_test_setup_teardown(test_a_slice_is_created_and_verified, up, down),
         cmocka_unit_test_setup_teardown(test_smaller_compute_instances_are_seen, up, down),
         cmocka_unit_test_setup_teardown(test_a_lost_gpu_hides_no_other, up, down),
-        cmocka_unit_test_setup_teardown(test_a_lie_is_found_out, up, down),
+        cmocka_unit_test_setup_teardown(test_a_false_success_is_detected, up, down),
         cmocka_unit_test_setup_teardown(test_a_pending_mode_becomes_current_by_a_reset, up, down),
         cmocka_unit_test_setup_teardown(test_a_gpu_in_use_keeps_its_mode, up, down),
-        cmocka_unit_test_setup_teardown(test_a_mode_that_was_stored_is_not_taken_for_none, up,
-                                        down),
-        cmocka_unit_test_setup_teardown(test_a_gpu_tells_of_its_own_health, up, down),
-        cmocka_unit_test_setup_teardown(test_a_gpu_measures_what_it_has_meters_for, up, down),
-        cmocka_unit_test_setup_teardown(test_an_event_tells_gpu_and_xid, up, down),
-        cmocka_unit_test_setup_teardown(test_settings_are_set_back_and_read_back, up, down),
-        cmocka_unit_test_teardown(test_a_cgroup_is_held_to_its_memory_where_the_driver_can, down),
+        cmocka_unit_test_setup_teardown(test_a_failure_after_setting_the_mode_is_eio, up, down),
+        cmocka_unit_test_setup_teardown(test_health_indicators_are_read, up, down),
+        cmocka_unit_test_setup_teardown(test_supported_telemetry_is_read, up, down),
+        cmocka_unit_test_setup_teardown(test_an_event_has_its_gpu_and_xid, up, down),
+        cmocka_unit_test_setup_teardown(test_settings_are_restored_and_verified, up, down),
+        cmocka_unit_test_teardown(test_a_cgroup_memory_limit_is_enforced, down),
         cmocka_unit_test_setup_teardown(test_a_driver_without_limits_says_so, up, down),
         cmocka_unit_test(test_drivers_of_all_branches_are_understood),
-        cmocka_unit_test(test_geometry_that_is_not_told_is_asked_of_the_caller),
-        cmocka_unit_test_setup_teardown(test_a_child_answers_in_the_order_asked, up, down),
-        cmocka_unit_test_setup_teardown(test_failures_travel_with_their_words, up, down),
+        cmocka_unit_test(test_missing_geometry_comes_from_the_callback),
+        cmocka_unit_test_setup_teardown(test_a_child_replies_in_request_order, up, down),
+        cmocka_unit_test_setup_teardown(test_failures_include_their_message, up, down),
         cmocka_unit_test_setup_teardown(test_a_gpu_that_hangs_is_known_and_left_out, up, down),
         cmocka_unit_test_setup_teardown(test_a_watching_child_sends_events, up, down),
-        cmocka_unit_test_setup_teardown(test_a_child_that_let_go_is_silent_until_asked, up, down),
+        cmocka_unit_test_setup_teardown(test_a_released_child_pauses_until_the_next_request, up,
+                                        down),
         cmocka_unit_test_setup_teardown(test_a_child_may_have_children, up, down),
         cmocka_unit_test_setup_teardown(test_a_child_that_died_is_noticed, up, down),
     };

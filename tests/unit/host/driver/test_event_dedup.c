@@ -39,7 +39,7 @@ static void add(struct driver_event ev)
     event_dedup_add(r, &ev);
 }
 
-/* How many are given out at that moment. */
+/* The number of events returned at that time. */
 static int given(int64_t at_us, struct driver_event *ret_last)
 {
     int n = 0;
@@ -48,7 +48,7 @@ static int given(int64_t at_us, struct driver_event *ret_last)
     return n;
 }
 
-static void two_sources_make_one_report_with_all_that_is_known(void **state)
+static void two_sources_merge_into_one_report(void **state)
 {
     (void)state;
     struct driver_event ev, of_driver = xid(94, 0);
@@ -75,7 +75,7 @@ static void the_second_source_may_be_two_seconds_late(void **state)
     assert_int_equal(given(CLOCK_SECOND + EVENT_DEDUP_WINDOW_US + 1, &ev), 1);
 }
 
-static void others_are_reports_of_their_own(void **state)
+static void different_faults_are_not_merged(void **state)
 {
     (void)state;
     struct driver_event ev, elsewhere = xid(13, 5), slice = xid(13, 5);
@@ -86,7 +86,7 @@ static void others_are_reports_of_their_own(void **state)
     add(xid(31, 5));
     add(elsewhere);
     assert_int_equal(given(CLOCK_SECOND, &ev), 4);
-    add(slice); /* the first did not say which slice it was of */
+    add(slice); /* the first report named no slice */
     assert_int_equal(given(CLOCK_SECOND, &ev), 0);
     slice.pid = 7;
     add(slice);
@@ -95,7 +95,7 @@ static void others_are_reports_of_their_own(void **state)
     assert_int_equal(given(CLOCK_SECOND, &ev), 2);
 }
 
-static void changes_of_mig_are_all_given_out(void **state)
+static void mig_changes_are_never_deduplicated(void **state)
 {
     (void)state;
     struct driver_event ev;
@@ -104,7 +104,7 @@ static void changes_of_mig_are_all_given_out(void **state)
     assert_int_equal(given(CLOCK_SECOND, &ev), 2);
 }
 
-static void there_is_an_end_to_what_can_wait(void **state)
+static void the_queue_is_bounded(void **state)
 {
     (void)state;
     struct driver_event ev;
@@ -136,12 +136,12 @@ static void a_fatal_report_is_no_duplicate_of_a_milder_one(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        STORY(two_sources_make_one_report_with_all_that_is_known),
+        STORY(two_sources_merge_into_one_report),
         STORY(the_second_source_may_be_two_seconds_late),
         STORY(a_fatal_report_is_no_duplicate_of_a_milder_one),
-        STORY(others_are_reports_of_their_own),
-        STORY(changes_of_mig_are_all_given_out),
-        STORY(there_is_an_end_to_what_can_wait),
+        STORY(different_faults_are_not_merged),
+        STORY(mig_changes_are_never_deduplicated),
+        STORY(the_queue_is_bounded),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -57,7 +57,7 @@ static int remove_root(void **state)
     return file_remove_tree(AT_FDCWD, root, NULL);
 }
 
-/* A process called `name` that has `path` open until it is ended. */
+/* Starts a process called `name` that keeps `path` open until it is killed. */
 static pid_t start(const char *name, const char *path)
 {
     int ready[2];
@@ -98,7 +98,7 @@ static const struct opener *holder_of(const struct openers *h, pid_t pid)
     return NULL;
 }
 
-static void who_has_the_node_open_is_found_and_known_services_are_named(void **state)
+static void openers_are_found_and_known_services_named(void **state)
 {
     (void)state;
     AUTO(openers) struct openers h = OPENERS_INIT;
@@ -126,7 +126,7 @@ static void who_has_the_node_open_is_found_and_known_services_are_named(void **s
     end(other);
 }
 
-static void an_instance_is_asked_alone(void **state)
+static void one_instance_can_be_searched(void **state)
 {
     (void)state;
     AUTO(openers) struct openers h = OPENERS_INIT;
@@ -147,7 +147,7 @@ static void an_instance_is_asked_alone(void **state)
     end(gpu_only);
 }
 
-static void what_the_driver_lists_is_there_too_and_once(void **state)
+static void listed_processes_are_included_once(void **state)
 {
     (void)state;
     AUTO(openers) struct openers h = OPENERS_INIT;
@@ -169,7 +169,7 @@ static void what_the_driver_lists_is_there_too_and_once(void **state)
     end(pid);
 }
 
-static void a_job_is_told_by_its_mark(void **state)
+static void a_job_is_recognized_by_its_environment(void **state)
 {
     (void)state;
     AUTO(openers) struct openers h = OPENERS_INIT;
@@ -180,7 +180,7 @@ static void a_job_is_told_by_its_mark(void **state)
     assert_int_equal(pipe(ready), 0);
     pid_t pid = fork();
     assert_true(pid >= 0);
-    if (pid == 0) { /* the mark stands where exec put it */
+    if (pid == 0) { /* /proc shows the environment as of exec */
         char *const environment[] = { (char *)"A=1", (char *)"DIVVY_ATTEMPT=41.2", NULL };
         char *const words[] = { (char *)"/bin/sh", (char *)"-c",
                                 (char *)"exec 3<\"$0\"; echo x; read never <&4", node, NULL };
@@ -201,7 +201,7 @@ static void a_job_is_told_by_its_mark(void **state)
     (void)close(ready[1]);
 }
 
-static void persistence_alone_blocks_nothing_before_the_driver_says_so(void **state)
+static void persistenced_alone_does_not_block(void **state)
 {
     (void)state;
     AUTO(openers) struct openers h = OPENERS_INIT;
@@ -213,7 +213,7 @@ static void persistence_alone_blocks_nothing_before_the_driver_says_so(void **st
     end(pid);
 }
 
-static void divvy_and_the_caller_are_not_in_their_own_way(void **state)
+static void divvyd_and_the_caller_are_omitted(void **state)
 {
     (void)state;
     AUTO(openers) struct openers h = OPENERS_INIT;
@@ -221,7 +221,7 @@ static void divvy_and_the_caller_are_not_in_their_own_way(void **state)
     auto_close int mine = open(node, O_RDONLY | O_CLOEXEC);
     pid_t pid = start("divvyd", "/dev/nvidia3");
     pid_t child =
-        start("divvyd-watch", "/dev/nvidia3"); /* as host/driver/ipc/child.c calls itself */
+        start("divvyd-watch", "/dev/nvidia3"); /* the name set by host/driver/ipc/child.c */
     openers_find(root, &gpu, NOT_AN_INSTANCE, &h);
     assert_int_equal(h.count, 0);
     end(pid);
@@ -243,10 +243,10 @@ static void the_display_module_is_named(void **state)
     assert_true(h.drm);
     openers_format_notes(&t, &h);
     assert_non_null(strstr(t.buf, "rmmod nvidia_drm"));
-    put("/sys/module/nvidia_drm/parameters/modeset", "N\n"); /* for those that follow */
+    put("/sys/module/nvidia_drm/parameters/modeset", "N\n"); /* reset for later tests */
 }
 
-/* Runs in a child, as nobody: 0 when others are hidden, in nobody's way, and told of in errors. */
+/* Runs in a child as nobody. Returns 0 if hidden processes are reported but do not block. */
 static int look_as_nobody(void)
 {
     AUTO(openers) struct openers h = OPENERS_INIT;
@@ -270,14 +270,14 @@ static int status_of(int look(void))
     return waitpid(pid, &status, 0) == pid ? status : -1;
 }
 
-static void what_may_not_be_looked_into_is_counted(void **state)
+static void hidden_processes_are_counted(void **state)
 {
     (void)state;
     host_require_root(); /* needs another user's process to be sure of one */
     assert_int_equal(status_of(look_as_nobody), 0);
 }
 
-/* What this process is allowed as root, but for looking into others. */
+/* Drops root's ability to inspect other users' processes. */
 static int drop_ptrace(void)
 {
     struct __user_cap_header_struct head = { .version = _LINUX_CAPABILITY_VERSION_3 };
@@ -288,7 +288,7 @@ static int drop_ptrace(void)
     return (int)syscall(SYS_capset, &head, caps);
 }
 
-/* Runs in a child: 0 when what root cannot look into is in the way, and told. */
+/* Runs in a child. Returns 0 if processes hidden from root block and are reported. */
 static int look_without_ptrace(void)
 {
     AUTO(openers) struct openers h = OPENERS_INIT;
@@ -301,10 +301,10 @@ static int look_without_ptrace(void)
     return h.hidden && openers_block(&h) && told ? 0 : 2;
 }
 
-static void whom_root_cannot_look_into_may_be_a_holder(void **state)
+static void processes_hidden_from_root_block(void **state)
 {
     (void)state;
-    host_require_root(); /* for others it is the rule */
+    host_require_root(); /* hidden processes are normal for other users */
     pid_t other = start("python3", "/dev/nvidia4");
     int status = status_of(look_without_ptrace);
     AUTO(openers) struct openers h = OPENERS_INIT;
@@ -317,15 +317,15 @@ static void whom_root_cannot_look_into_may_be_a_holder(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(who_has_the_node_open_is_found_and_known_services_are_named),
-        cmocka_unit_test(an_instance_is_asked_alone),
-        cmocka_unit_test(what_the_driver_lists_is_there_too_and_once),
-        cmocka_unit_test(a_job_is_told_by_its_mark),
-        cmocka_unit_test(persistence_alone_blocks_nothing_before_the_driver_says_so),
-        cmocka_unit_test(divvy_and_the_caller_are_not_in_their_own_way),
+        cmocka_unit_test(openers_are_found_and_known_services_named),
+        cmocka_unit_test(one_instance_can_be_searched),
+        cmocka_unit_test(listed_processes_are_included_once),
+        cmocka_unit_test(a_job_is_recognized_by_its_environment),
+        cmocka_unit_test(persistenced_alone_does_not_block),
+        cmocka_unit_test(divvyd_and_the_caller_are_omitted),
         cmocka_unit_test(the_display_module_is_named),
-        cmocka_unit_test(what_may_not_be_looked_into_is_counted),
-        cmocka_unit_test(whom_root_cannot_look_into_may_be_a_holder),
+        cmocka_unit_test(hidden_processes_are_counted),
+        cmocka_unit_test(processes_hidden_from_root_block),
     };
     return cmocka_run_group_tests(tests, make_root, remove_root);
 }

@@ -51,20 +51,20 @@ static void every_form_of_a_fault_is_read(void **state)
     }
 }
 
-static void other_lines_are_none(void **state)
+static void other_lines_are_not_faults(void **state)
 {
     (void)state;
     static const char *const others[] = {
         "",
-        "NVRM: Xid (PCI:0000:05:00): 79, x",                      /* no record */
-        "4,9,1,-;python[7]: NVRM: Xid (PCI:0000:05:00): 79, x",   /* somebody's words */
-        "12,9,1,-;NVRM: Xid (PCI:0000:05:00): 79, x",             /* written by a program */
-        "4,9,1,-;NVRM: GPU at PCI:0000:3b:00: GPU-b850f46d-d5ea", /* which card it is */
-        "4,9,1,-;NVRM: GPU 0000:18:00.0: RmInitAdapter failed!",  /* another trouble */
+        "NVRM: Xid (PCI:0000:05:00): 79, x",                      /* no record header */
+        "4,9,1,-;python[7]: NVRM: Xid (PCI:0000:05:00): 79, x",   /* quoted by another source */
+        "12,9,1,-;NVRM: Xid (PCI:0000:05:00): 79, x",             /* written from user space */
+        "4,9,1,-;NVRM: GPU at PCI:0000:3b:00: GPU-b850f46d-d5ea", /* only identifies the GPU */
+        "4,9,1,-;NVRM: GPU 0000:18:00.0: RmInitAdapter failed!",  /* a different error */
         "4,9,1,-;NVRM: Xid (PCI:0000:05:00): , x",                /* no number */
         "4,9,1,-;NVRM: Xid (PCI:0000:05:00): 99999999999999999999, x",
         "4,9,1,-;NVRM: Xid (PCI:0000:05:00 GPU-I:): 79, x",
-        "4,9,1,-;NVRM: Xid (PCI:0000:1ff:00): 79, x", /* no bus has that number */
+        "4,9,1,-;NVRM: Xid (PCI:0000:1ff:00): 79, x", /* invalid bus number */
         " SUBSYSTEM=pci",
     };
     for (size_t i = 0; i < sizeof others / sizeof *others; i++) {
@@ -74,7 +74,7 @@ static void other_lines_are_none(void **state)
     }
 }
 
-static void records_have_numbers(void **state)
+static void records_have_sequence_numbers(void **state)
 {
     (void)state;
     uint64_t n = 0;
@@ -118,8 +118,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_form_of_a_fault_is_read),
         cmocka_unit_test(severity_and_switch_errors_are_read),
-        cmocka_unit_test(other_lines_are_none),
-        cmocka_unit_test(records_have_numbers),
+        cmocka_unit_test(other_lines_are_not_faults),
+        cmocka_unit_test(records_have_sequence_numbers),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -19,7 +19,7 @@
 #include "base/parse/json_fields.h"
 #include "lib/host.h"
 
-/* ---- a machine: gpu0 is cut in two, gpu1 is whole ---- */
+/* ---- fixture: gpu0 has two slices, gpu1 is whole ---- */
 
 static void name_gpu(struct gpu *c, uint32_t ordinal, const char *uuid)
 {
@@ -128,7 +128,7 @@ static void is_node(json_t *node)
 
 static void is_mount(json_t *mount)
 {
-    /* "type" would need 0.4.0, which we are above; nothing here has one. */
+    /* "type" needs 0.4.0, which the version covers; nothing here uses it. */
     static const char *const known[] = { "hostPath", "containerPath", "options", NULL };
     only_fields(mount, known);
     assert_true(text_of(mount, "hostPath")[0] == '/');
@@ -176,14 +176,14 @@ static void is_spec(json_t *spec)
         only_fields(device, of_device);
         is_device_name(text_of(device, "name"));
         are_edits(json_object_get(device, "containerEdits"));
-        for (size_t k = 0; k < i; k++) /* a name that is there twice makes the file unreadable */
+        for (size_t k = 0; k < i; k++) /* a duplicate name makes the file invalid */
             assert_string_not_equal(text_of(device, "name"),
                                     text_of(json_array_get(devices, k), "name"));
     }
     are_edits(json_object_get(spec, "containerEdits"));
 }
 
-/* ---- reading one ---- */
+/* ---- reading a specification ---- */
 
 /* "195:0 511:30 511:31", "-" for a device that is not there. */
 static const char *nodes_of(json_t *edits)
@@ -254,7 +254,7 @@ static void a_slice_is_its_parent_and_two_capabilities(void **state)
                         "nvidia-caps/nvidia-cap85=511:85");
 }
 
-static void a_gpu_that_is_cut_is_not_there_as_a_whole(void **state)
+static void a_partitioned_gpu_is_not_listed_whole(void **state)
 {
     struct world *w = *state;
     auto_json json_t *spec = cdi_spec(&w->inv, &w->facts, CDI_KIND);
@@ -295,7 +295,7 @@ static void every_container_gets_the_control_nodes(void **state)
     assert_string_equal(nodes_of(json_object_get(bare, "containerEdits")), "nvidiactl=195:255");
 }
 
-static void half_a_slice_is_left_out(void **state)
+static void an_incomplete_slice_is_left_out(void **state)
 {
     struct world *w = *state;
     free(w->facts.numbers.capabilities);
@@ -304,12 +304,12 @@ static void half_a_slice_is_left_out(void **state)
     auto_json json_t *spec = cdi_spec(&w->inv, &w->facts, CDI_KIND);
     assert_string_equal(device_nodes(spec, "gpu0:1g.10gb.me:0"), "-");
     assert_string_not_equal(device_nodes(spec, "gpu0:2g.20gb:4"), "-");
-    w->inv.gpus[0].gpu.slices[0].ci = NOT_AN_INSTANCE; /* about to be cut, or to go */
+    w->inv.gpus[0].gpu.slices[0].ci = NOT_AN_INSTANCE; /* being created or destroyed */
     auto_json json_t *less = cdi_spec(&w->inv, &w->facts, CDI_KIND);
     assert_string_equal(device_nodes(less, "MIG-aaaaaaaa-0000-5000-8000-000000000003"), "-");
 }
 
-static void a_gpu_in_trouble_is_left_out(void **state)
+static void an_unhealthy_gpu_is_left_out(void **state)
 {
     struct world *w = *state;
     w->inv.gpus[0].gpu.health = GPU_LOST;
@@ -317,7 +317,7 @@ static void a_gpu_in_trouble_is_left_out(void **state)
     assert_null(cdi_spec(&w->inv, &w->facts, CDI_KIND));
 }
 
-static void a_root_elsewhere_shows_in_host_paths_alone(void **state)
+static void the_driver_root_affects_only_host_paths(void **state)
 {
     struct world *w = *state;
     free(w->facts.driver_root);
@@ -352,7 +352,7 @@ static void libraries_are_mounted_and_the_toolkit_makes_the_cache(void **state)
 
 static void kinds_are_checked(void **state)
 {
-    (void)state; /* none is needed */
+    (void)state; /* unused */
     static const char *const bad[] = { "gpu",   "/gpu",        "divvy/",     "9/gpu", "a b/gpu",
                                        "a/b/c", "divvy/gpu.x", "divvy-/gpu", "" };
     struct err e = ERR_INIT;
@@ -361,7 +361,7 @@ static void kinds_are_checked(void **state)
         assert_int_equal(cdi_check_kind(bad[i], &e), -EINVAL);
 }
 
-/* ---- facts, from a folder ---- */
+/* ---- cdi_facts_read ---- */
 
 static void put(int root, const char *path, const char *content)
 {
@@ -372,7 +372,7 @@ static void put(int root, const char *path, const char *content)
 
 static void facts_are_read_below_the_drivers_root(void **state)
 {
-    (void)state; /* none is needed */
+    (void)state; /* unused */
     char dir[] = "/tmp/divvy-cdi-XXXXXX";
     static const char *const dirs[] = { "proc", "proc/driver", "proc/driver/nvidia-caps", "usr",
                                         "usr/lib" };
@@ -406,7 +406,7 @@ static void facts_are_read_below_the_drivers_root(void **state)
     if (!has_openat2)
         assert_int_equal(file_remove_tree(AT_FDCWD, dir, &e), 0);
     host_require(has_openat2, "openat2");
-    /* As a container sees the node: "/" in links is the node's, and so are paths of the file. */
+    /* In a container, absolute symlinks and the spec's paths are relative to the node's root. */
     assert_int_equal(symlinkat("/usr/lib/libcuda.so.570.1", root, "usr/lib/libcuda.so"), 0);
     assert_int_equal(setenv("DIVVY_CDI_ROOT", "/", 1), 0);
     assert_int_equal(cdi_facts_read(dir, "570.1", &f, &e), 0);
@@ -425,12 +425,12 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         WITH_WORLD(a_slice_is_its_parent_and_two_capabilities),
-        WITH_WORLD(a_gpu_that_is_cut_is_not_there_as_a_whole),
+        WITH_WORLD(a_partitioned_gpu_is_not_listed_whole),
         WITH_WORLD(nvidias_names_are_known),
         WITH_WORLD(every_container_gets_the_control_nodes),
-        WITH_WORLD(half_a_slice_is_left_out),
-        WITH_WORLD(a_gpu_in_trouble_is_left_out),
-        WITH_WORLD(a_root_elsewhere_shows_in_host_paths_alone),
+        WITH_WORLD(an_incomplete_slice_is_left_out),
+        WITH_WORLD(an_unhealthy_gpu_is_left_out),
+        WITH_WORLD(the_driver_root_affects_only_host_paths),
         WITH_WORLD(libraries_are_mounted_and_the_toolkit_makes_the_cache),
         cmocka_unit_test(kinds_are_checked),
         cmocka_unit_test(facts_are_read_below_the_drivers_root),

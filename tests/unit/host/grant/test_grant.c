@@ -19,7 +19,7 @@
 #define ONE "MIG-11111111-0000-5000-8000-000000000003"
 #define TWO "MIG-22222222-0000-5000-8000-000000000005"
 
-/* ---- a card with two slices, and the numbers of its driver ---- */
+/* ---- fixture: a GPU with two slices, and its device numbers ---- */
 
 static char capabilities[] = "config 1\nmonitor 2\n"
                              "gpu2/gi4/access\ngpu2/gi4/ci0/access none\n"
@@ -58,7 +58,7 @@ static void must_be(const struct grant *g, const char *expected)
     assert_string_equal(t.buf, expected);
 }
 
-/* ---- parts ---- */
+/* ---- allocations ---- */
 
 static void a_gpu_is_one_node(void **state)
 {
@@ -82,7 +82,7 @@ static void a_slice_is_its_gpu_and_two_capabilities(void **state)
     assert_int_equal(grant_allocation(&numbers, &c, &one, &g, NULL), 0);
     must_be(&g, "/dev/nvidia2 195:2 666, /dev/nvidia-caps/nvidia-cap30 511:30 444, "
                 "/dev/nvidia-caps/nvidia-cap31 511:31 444");
-    /* A second one adds what is its own. */
+    /* A second slice adds only its own nodes. */
     assert_int_equal(grant_allocation(&numbers, &c, &two, &g, NULL), 0);
     must_be(&g, "/dev/nvidia2 195:2 666, /dev/nvidia-caps/nvidia-cap30 511:30 444, "
                 "/dev/nvidia-caps/nvidia-cap31 511:31 444, "
@@ -102,7 +102,7 @@ static void refused(const struct device_numbers *n, const struct gpu *c, const s
     assert_int_equal(g.count, before);
 }
 
-static void what_cannot_be_given_whole_is_not_given(void **state)
+static void nodes_are_granted_all_or_none(void **state)
 {
     (void)state;
     struct gpu c;
@@ -170,7 +170,7 @@ static void capabilities_are_those_of_the_gpu_or_of_one_instance(void **state)
     assert_int_equal(none.count, 0);
 }
 
-/* ---- words ---- */
+/* ---- environment and names ---- */
 
 static void told(const struct allocation *parts, size_t count, enum job_bind how,
                  const char *expected)
@@ -185,7 +185,7 @@ static void told(const struct allocation *parts, size_t count, enum job_bind how
     strv_free(env);
 }
 
-static void programs_are_told_of_their_parts_alone(void **state)
+static void the_environment_lists_only_the_allocations(void **state)
 {
     (void)state;
     struct gpu c;
@@ -202,7 +202,7 @@ static void programs_are_told_of_their_parts_alone(void **state)
          "A=1 CUDA_VISIBLE_DEVICES= NVIDIA_VISIBLE_DEVICES= CUDA_DEVICE_ORDER=PCI_BUS_ID");
 }
 
-static void names_are_addresses_in_the_letters_of_cdi(void **state)
+static void cdi_names_are_escaped_addresses(void **state)
 {
     (void)state;
     struct gpu c;
@@ -223,7 +223,7 @@ static void names_are_addresses_in_the_letters_of_cdi(void **state)
                         "gpu0 gpu0:2g.20gb:4 gpu0:1g.10gb.me:4 gpu0:1g_10gb:4 gpu0:2g.20gb:4.1");
 }
 
-/* ---- numbers, from a folder ---- */
+/* ---- device_numbers_read ---- */
 
 static void put(const char *root, const char *directory, const char *name, const char *text)
 {
@@ -277,11 +277,11 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_gpu_is_one_node),
         cmocka_unit_test(a_slice_is_its_gpu_and_two_capabilities),
-        cmocka_unit_test(what_cannot_be_given_whole_is_not_given),
+        cmocka_unit_test(nodes_are_granted_all_or_none),
         cmocka_unit_test(every_holder_gets_the_control_nodes),
         cmocka_unit_test(capabilities_are_those_of_the_gpu_or_of_one_instance),
-        cmocka_unit_test(programs_are_told_of_their_parts_alone),
-        cmocka_unit_test(names_are_addresses_in_the_letters_of_cdi),
+        cmocka_unit_test(the_environment_lists_only_the_allocations),
+        cmocka_unit_test(cdi_names_are_escaped_addresses),
         cmocka_unit_test(numbers_are_read_below_the_drivers_root),
     };
     return cmocka_run_group_tests_name("grant", tests, NULL, NULL);

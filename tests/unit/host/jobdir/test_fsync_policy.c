@@ -1,4 +1,4 @@
-/* host/jobdir/fsync_policy.h: what a file system brings to the disk with a file. */
+/* host/jobdir/fsync_policy.h: which file systems sync a new file's path with it. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -31,7 +31,7 @@ static void ext4_is_known_by_its_device(void **state)
     assert_true(mount_is_ext4(mounts, makedev(8, 17))); /* no newline after it */
 }
 
-static void ext2_is_not_taken_for_it(void **state)
+static void ext2_is_not_mistaken_for_ext4(void **state)
 {
     (void)state;
     assert_false(mount_is_ext4(mounts, makedev(8, 1)));
@@ -40,7 +40,7 @@ static void ext2_is_not_taken_for_it(void **state)
     assert_false(mount_is_ext4(mounts, makedev(0, 21)));
 }
 
-static void what_is_not_there_promises_nothing(void **state)
+static void an_unlisted_device_is_not_ext4(void **state)
 {
     (void)state;
     assert_false(mount_is_ext4(mounts, makedev(8, 4)));
@@ -51,8 +51,8 @@ static void what_is_not_there_promises_nothing(void **state)
     assert_false(mount_is_ext4("\n\nnothing of the kind\n", makedev(254, 0)));
 }
 
-/* Whatever this machine has: a memory file system promises nothing, and a closed file neither. */
-static void a_file_is_asked_for_its_own(void **state)
+/* On this host: false for a file system other than ext4 or XFS, and for an invalid descriptor. */
+static void the_policy_follows_the_files_file_system(void **state)
 {
     (void)state;
     char path[] = "/tmp/test-mount-XXXXXX";
@@ -71,9 +71,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(ext4_is_known_by_its_device),
-        cmocka_unit_test(ext2_is_not_taken_for_it),
-        cmocka_unit_test(what_is_not_there_promises_nothing),
-        cmocka_unit_test(a_file_is_asked_for_its_own),
+        cmocka_unit_test(ext2_is_not_mistaken_for_ext4),
+        cmocka_unit_test(an_unlisted_device_is_not_ext4),
+        cmocka_unit_test(the_policy_follows_the_files_file_system),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -95,7 +95,7 @@ static void write_raw(int dir, const char *name, const char *text)
     assert_int_equal(file_replace(dir, name, text, strlen(text), 0600, NULL), 0);
 }
 
-static void spec_comes_back_as_it_was_written(void **state)
+static void spec_round_trips(void **state)
 {
     (void)state;
     auto_close int dir = make_dir();
@@ -177,7 +177,7 @@ static void state_follows_the_files_and_the_lock(void **state)
     assert_int_equal(jobdir_state(dir, &e), JOBDIR_ENDED);
 }
 
-static void lock_is_for_one_and_asking_does_not_take_it(void **state)
+static void lock_is_exclusive_and_testing_does_not_take_it(void **state)
 {
     (void)state;
     auto_close int dir = make_dir();
@@ -190,12 +190,12 @@ static void lock_is_for_one_and_asking_does_not_take_it(void **state)
     assert_int_equal(jobdir_claim(dir, &second, NULL), 0);
 }
 
-static void what_has_started_is_never_claimed_again(void **state)
+static void a_started_attempt_cannot_be_claimed(void **state)
 {
     (void)state;
     auto_close int dir = make_dir();
     auto_close int lock = -1;
-    write_raw(dir, "started", ""); /* torn by a power cut: it says "started" all the same */
+    write_raw(dir, "started", ""); /* emptied by a power failure, but still counts */
     assert_int_equal(jobdir_claim(dir, &lock, NULL), -EALREADY);
     assert_int_equal(lock, -1);
     struct jobdir_started s = JOBDIR_STARTED_INIT;
@@ -203,7 +203,7 @@ static void what_has_started_is_never_claimed_again(void **state)
     assert_int_equal(jobdir_state(dir, NULL), JOBDIR_STARTED_DEAD);
 }
 
-static void started_and_exit_come_back(void **state)
+static void started_and_exit_round_trip(void **state)
 {
     (void)state;
     auto_close int dir = make_dir();
@@ -255,7 +255,7 @@ static void signals_are_taken_once_and_in_order(void **state)
     assert_false(jobdir_take_signal(dir, &s));
 }
 
-static void stop_says_why(void **state)
+static void stop_carries_its_reason(void **state)
 {
     (void)state;
     auto_close int dir = make_dir();
@@ -297,7 +297,7 @@ static void a_note_is_read_once_and_stays(void **state)
     int64_t last_us = 0;
     assert_false(jobdir_has_note(dir));
     assert_null(jobdir_read_note(dir, &last_us));
-    for (int i = 0; i < 2; i++) { /* the same words again are another one */
+    for (int i = 0; i < 2; i++) { /* repeating the text makes a new note */
         assert_int_equal(jobdir_write_note(dir, "this job has 6.1 GiB", NULL), 0);
         auto_free char *text = jobdir_read_note(dir, &last_us);
         assert_string_equal(text, "this job has 6.1 GiB");
@@ -310,7 +310,7 @@ static void a_note_is_read_once_and_stays(void **state)
     assert_null(jobdir_read_note(dir, &last_us));
 }
 
-static void a_stop_may_have_words_for_the_output(void **state)
+static void a_stop_may_carry_a_note(void **state)
 {
     (void)state;
     auto_close int dir = make_dir();
@@ -344,7 +344,7 @@ static void count_garbage(void *user, const char *name)
     ((struct seen *)user)->garbage++;
 }
 
-static void scan_tells_attempts_from_garbage(void **state)
+static void scan_separates_attempts_from_garbage(void **state)
 {
     (void)state;
     close(make_dir());
@@ -359,7 +359,7 @@ static void scan_tells_attempts_from_garbage(void **state)
     assert_int_equal(seen.garbage, 7);
 }
 
-static void removing_is_done_once_and_may_be_repeated(void **state)
+static void removal_is_idempotent(void **state)
 {
     (void)state;
     close(make_dir());
@@ -371,10 +371,10 @@ static void removing_is_done_once_and_may_be_repeated(void **state)
     assert_int_equal(mkdir(jobs, 0700), 0);
 }
 
-static void a_dir_put_away_is_no_attempt(void **state)
+static void a_trashed_dir_is_not_an_attempt(void **state)
 {
     (void)state;
-    for (int i = 0; i < 2; i++) { /* one that was made anew takes the place of the first */
+    for (int i = 0; i < 2; i++) { /* a recreated directory replaces the first */
         auto_free char *gone = NULL;
         int again = -1;
         uint64_t id;
@@ -396,7 +396,8 @@ static void a_dir_put_away_is_no_attempt(void **state)
     assert_null(none);
     uint64_t id;
     uint32_t attempt;
-    assert_false(jobdir_parse_trash_name(".new-41.2", &id, &attempt)); /* a torn jobdir_create's */
+    /* from an interrupted jobdir_create */
+    assert_false(jobdir_parse_trash_name(".new-41.2", &id, &attempt));
     assert_int_equal(jobdir_remove_leftover(jobs, ".new-gone-41.2", NULL), 0);
     assert_int_equal(rmdir(jobs), 0); /* nothing is left in it */
     assert_int_equal(mkdir(jobs, 0700), 0);
@@ -420,7 +421,7 @@ static void only_leftovers_are_removed_as_such(void **state)
     assert_int_equal(seen.garbage, 0);
 }
 
-static void process_is_told_from_another_with_its_pid(void **state)
+static void pid_reuse_is_detected(void **state)
 {
     (void)state;
     struct jobdir_process me = { .pid = getpid(), .start_ticks = jobdir_start_ticks(getpid()) };
@@ -435,23 +436,23 @@ static void process_is_told_from_another_with_its_pid(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        WITH_JOBS(spec_comes_back_as_it_was_written),
+        WITH_JOBS(spec_round_trips),
         WITH_JOBS(dir_is_made_once_and_only_for_its_owner),
         WITH_JOBS(spec_of_a_later_release_is_read_or_refused_by_its_v),
         WITH_JOBS(state_follows_the_files_and_the_lock),
-        WITH_JOBS(lock_is_for_one_and_asking_does_not_take_it),
-        WITH_JOBS(what_has_started_is_never_claimed_again),
-        WITH_JOBS(started_and_exit_come_back),
+        WITH_JOBS(lock_is_exclusive_and_testing_does_not_take_it),
+        WITH_JOBS(a_started_attempt_cannot_be_claimed),
+        WITH_JOBS(started_and_exit_round_trip),
         WITH_JOBS(signals_are_taken_once_and_in_order),
-        WITH_JOBS(stop_says_why),
+        WITH_JOBS(stop_carries_its_reason),
         WITH_JOBS(stop_may_leave_time_for_a_checkpoint),
         WITH_JOBS(a_note_is_read_once_and_stays),
-        WITH_JOBS(a_stop_may_have_words_for_the_output),
-        WITH_JOBS(scan_tells_attempts_from_garbage),
+        WITH_JOBS(a_stop_may_carry_a_note),
+        WITH_JOBS(scan_separates_attempts_from_garbage),
         WITH_JOBS(only_leftovers_are_removed_as_such),
-        WITH_JOBS(removing_is_done_once_and_may_be_repeated),
-        WITH_JOBS(a_dir_put_away_is_no_attempt),
-        cmocka_unit_test(process_is_told_from_another_with_its_pid),
+        WITH_JOBS(removal_is_idempotent),
+        WITH_JOBS(a_trashed_dir_is_not_an_attempt),
+        cmocka_unit_test(pid_reuse_is_detected),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
