@@ -1,4 +1,4 @@
-/* Both ends of the attach socket, each by its own code: client/rpc/attach.h and supervise/attach.h. */
+/* Both real ends of the attach socket: client/rpc/attach.h and supervise/attach.h. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -45,7 +45,7 @@ static int remove_dir(void **state)
     return file_remove_tree(AT_FDCWD, dir, NULL);
 }
 
-/* A client in a process of its own: its streams are files, its exit is the job's. */
+/* Runs a client in a child process, with files as streams. It exits with the job's status. */
 static pid_t start_client(const char *input, const char *output, const char *error)
 {
     pid_t pid = fork();
@@ -100,7 +100,7 @@ static void listen_here(struct attach *a, bool pty)
         fail_msg("%s", e.text);
 }
 
-static void streams_pass_and_the_end_comes_back(void **state)
+static void streams_and_exit_status_are_passed(void **state)
 {
     (void)state;
     struct attach a;
@@ -148,7 +148,7 @@ static void client_that_dies_is_lost(void **state)
     attach_done(&a);
 }
 
-static void supervisor_that_dies_is_told_from_an_end(void **state)
+static void a_dead_supervisor_differs_from_a_job_exit(void **state)
 {
     (void)state;
     struct attach a;
@@ -182,7 +182,7 @@ static void job_with_a_terminal_refuses_a_client_without(void **state)
     attach_done(&a);
 }
 
-static void nobody_there_is_told_at_once_when_asked_not_to_wait(void **state)
+static void connecting_without_waiting_fails_immediately(void **state)
 {
     (void)state;
     int sock = -1;
@@ -197,12 +197,12 @@ static void nobody_there_is_told_at_once_when_asked_not_to_wait(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        WITH_DIR(streams_pass_and_the_end_comes_back),
+        WITH_DIR(streams_and_exit_status_are_passed),
         WITH_DIR(signals_of_the_client_are_passed_on),
         WITH_DIR(client_that_dies_is_lost),
-        WITH_DIR(supervisor_that_dies_is_told_from_an_end),
+        WITH_DIR(a_dead_supervisor_differs_from_a_job_exit),
         WITH_DIR(job_with_a_terminal_refuses_a_client_without),
-        WITH_DIR(nobody_there_is_told_at_once_when_asked_not_to_wait),
+        WITH_DIR(connecting_without_waiting_fails_immediately),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -14,7 +14,7 @@ static void a_plain_shell_script_runs_anywhere(void **state)
                      SCRIPT_NEEDS_NO_PATH);
 }
 
-static void one_that_uses_its_name_needs_it(void **state)
+static void a_script_that_uses_its_name_needs_its_path(void **state)
 {
     (void)state;
     assert_int_equal(script_classify("#!/bin/bash\necho \"usage: $0 DATA\"\n"), SCRIPT_NEEDS_NAME);
@@ -24,7 +24,7 @@ static void one_that_uses_its_name_needs_it(void **state)
                      SCRIPT_NEEDS_DIR);
 }
 
-static void other_languages_look_beside_themselves(void **state)
+static void other_languages_need_their_directory(void **state)
 {
     (void)state;
     assert_int_equal(script_classify("#!/usr/bin/env python3\nimport model\n"), SCRIPT_NEEDS_DIR);
@@ -34,8 +34,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_plain_shell_script_runs_anywhere),
-        cmocka_unit_test(one_that_uses_its_name_needs_it),
-        cmocka_unit_test(other_languages_look_beside_themselves),
+        cmocka_unit_test(a_script_that_uses_its_name_needs_its_path),
+        cmocka_unit_test(other_languages_need_their_directory),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

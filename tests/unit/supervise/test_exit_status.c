@@ -25,7 +25,7 @@ static void assert_ended(struct job_exit x, enum exit_kind kind, int value)
     assert_int_equal(x.value, value);
 }
 
-static void codes_and_signals_are_themselves(void **state)
+static void exit_codes_and_signals_are_preserved(void **state)
 {
     (void)state;
     assert_ended(task(EXITED(0), 0, JOBDIR_STOP_NONE), EXIT_CODE, 0);
@@ -42,7 +42,7 @@ static void memory_limit_counts_only_for_a_failure(void **state)
     assert_ended(task(KILLED(SIGKILL), 0, JOBDIR_STOP_NONE), EXIT_SIGNAL, SIGKILL);
 }
 
-static void what_was_asked_to_end_ended_for_that(void **state)
+static void a_stopped_task_has_the_stop_reason(void **state)
 {
     (void)state;
     assert_int_equal(task(KILLED(SIGTERM), 0, JOBDIR_STOP_CANCEL).kind, EXIT_CANCELLED);
@@ -71,7 +71,7 @@ static void job_ends_as_its_first_failure(void **state)
     assert_int_equal(job.task, 0);
 }
 
-static void stop_wins_over_what_the_tasks_made_of_it(void **state)
+static void a_stop_overrides_the_task_statuses(void **state)
 {
     (void)state;
     struct job_exit tasks[2] = { task(EXITED(0), 0, JOBDIR_STOP_NONE),
@@ -95,11 +95,11 @@ static void memory_is_the_largest_and_time_the_sum(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(codes_and_signals_are_themselves),
+        cmocka_unit_test(exit_codes_and_signals_are_preserved),
         cmocka_unit_test(memory_limit_counts_only_for_a_failure),
-        cmocka_unit_test(what_was_asked_to_end_ended_for_that),
+        cmocka_unit_test(a_stopped_task_has_the_stop_reason),
         cmocka_unit_test(job_ends_as_its_first_failure),
-        cmocka_unit_test(stop_wins_over_what_the_tasks_made_of_it),
+        cmocka_unit_test(a_stop_overrides_the_task_statuses),
         cmocka_unit_test(memory_is_the_largest_and_time_the_sum),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

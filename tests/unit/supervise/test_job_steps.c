@@ -22,7 +22,7 @@ static void sees(const struct job_step *own, uint32_t from, uint32_t count, cons
     assert_string_equal(found, gpus);
 }
 
-/* Who no longer lives; the number of a process that was waited for. */
+/* The PID of a process that has exited and been reaped. */
 static pid_t ended(void)
 {
     pid_t pid = fork();
@@ -50,7 +50,7 @@ static void each_step_has_gpus_of_its_own(void **state)
     steps_done(&s);
 }
 
-static void a_step_that_is_over_gives_its_gpus_back(void **state)
+static void a_finished_step_releases_its_gpus(void **state)
 {
     (void)state;
     struct steps s = { .all = NULL };
@@ -70,7 +70,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_step_has_gpus_of_its_own),
-        cmocka_unit_test(a_step_that_is_over_gives_its_gpus_back),
+        cmocka_unit_test(a_finished_step_releases_its_gpus),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

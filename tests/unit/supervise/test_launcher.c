@@ -17,7 +17,7 @@
 
 #include "supervise/launcher.h"
 
-/* What a child says of itself: its folder's name, the end, and how it is seen. */
+/* A child's report of its job directory name and process state. */
 struct said {
     char name[32], comm[16], title[32];
     bool default_child, free_input;
@@ -37,7 +37,7 @@ static void say(int to, const char *name, const char *title)
     (void)!write(to, &s, sizeof s);
 }
 
-/* A launcher of its own process; *ret_ask asks it, *ret_hear hears its children. */
+/* Forks a launcher. *ret_ask sends it requests, and *ret_hear reads its children's reports. */
 static pid_t start(int *ret_ask, int *ret_hear)
 {
     int ask[2], hear[2];
@@ -63,7 +63,7 @@ static pid_t start(int *ret_ask, int *ret_hear)
     return pid;
 }
 
-static void each_name_gets_a_child_that_is_as_if_it_were_executed(void **state)
+static void each_name_gets_a_clean_child(void **state)
 {
     (void)state;
     int ask, hear, status;
@@ -81,11 +81,11 @@ static void each_name_gets_a_child_that_is_as_if_it_were_executed(void **state)
     }
     close(ask);
     assert_int_equal(waitpid(launcher, &status, 0), launcher);
-    assert_int_equal(status, 0); /* it ends when nobody can ask any more */
+    assert_int_equal(status, 0); /* it exits at EOF */
     close(hear);
 }
 
-static void a_name_that_no_dir_has_is_passed_over(void **state)
+static void an_overlong_name_is_ignored(void **state)
 {
     (void)state;
     int ask, hear, status;
@@ -106,8 +106,8 @@ static void a_name_that_no_dir_has_is_passed_over(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(each_name_gets_a_child_that_is_as_if_it_were_executed),
-        cmocka_unit_test(a_name_that_no_dir_has_is_passed_over),
+        cmocka_unit_test(each_name_gets_a_clean_child),
+        cmocka_unit_test(an_overlong_name_is_ignored),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -6,7 +6,7 @@
 
 #include "supervise/shell_guard.h"
 
-static void a_container_tells_who_is_who(void **state)
+static void container_roles_are_read_from_the_status(void **state)
 {
     (void)state;
     assert_int_equal(container_role("Name:\tpodman\nState:\tS\nNSpid:\t812\nNSpgid:\t812\n"),
@@ -20,6 +20,7 @@ static void a_container_tells_who_is_who(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = { cmocka_unit_test(a_container_tells_who_is_who) };
+    const struct CMUnitTest tests[] = { cmocka_unit_test(
+        container_roles_are_read_from_the_status) };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

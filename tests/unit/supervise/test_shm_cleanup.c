@@ -87,7 +87,7 @@ static void a_process(const char *pid, unsigned uid)
     put(file, text);
 }
 
-static void what_was_made_since_is_removed(void **state)
+static void objects_created_by_the_attempt_are_removed(void **state)
 {
     (void)state;
     a_process("1", geteuid() + 1);
@@ -106,7 +106,7 @@ static void what_was_made_since_is_removed(void **state)
     assert_int_equal(remove_since(0), 0);
 }
 
-static void what_was_there_before_stays(void **state)
+static void older_objects_are_kept(void **state)
 {
     (void)state;
     put("shm/old", "x");
@@ -114,7 +114,7 @@ static void what_was_there_before_stays(void **state)
     assert_true(there("shm/old"));
 }
 
-static void nothing_goes_while_the_user_has_a_process(void **state)
+static void nothing_is_removed_while_the_user_has_a_process(void **state)
 {
     (void)state;
     put("shm/used", "x");
@@ -123,7 +123,7 @@ static void nothing_goes_while_the_user_has_a_process(void **state)
     assert_true(there("shm/used"));
 }
 
-static void one_that_cannot_be_told_is_his(void **state)
+static void an_unidentified_process_counts_as_the_users(void **state)
 {
     (void)state;
     put("shm/used", "x");
@@ -144,11 +144,13 @@ static void the_locks_of_containers_stay(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(what_was_made_since_is_removed, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(what_was_there_before_stays, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(nothing_goes_while_the_user_has_a_process, set_up,
+        cmocka_unit_test_setup_teardown(objects_created_by_the_attempt_are_removed, set_up,
                                         tear_down),
-        cmocka_unit_test_setup_teardown(one_that_cannot_be_told_is_his, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(older_objects_are_kept, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(nothing_is_removed_while_the_user_has_a_process, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(an_unidentified_process_counts_as_the_users, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(the_locks_of_containers_stay, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

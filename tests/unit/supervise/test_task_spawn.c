@@ -1,4 +1,4 @@
-/* supervise/task_spawn.h: the environment of a task, and who waits for whom. */
+/* supervise/task_spawn.h: a task's environment, and startup synchronization. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -36,7 +36,7 @@ static char **environment_with(const char *entry)
     return env;
 }
 
-static void pythons_output_comes_while_it_runs(void **state)
+static void python_is_unbuffered_by_default(void **state)
 {
     (void)state;
     char **env = environment_with("LANG=C");
@@ -46,7 +46,7 @@ static void pythons_output_comes_while_it_runs(void **state)
     strv_free(env);
 }
 
-static void unless_the_job_says_otherwise(void **state)
+static void the_job_can_override_python_buffering(void **state)
 {
     (void)state;
     char **env = environment_with("PYTHONUNBUFFERED=");
@@ -55,7 +55,7 @@ static void unless_the_job_says_otherwise(void **state)
     strv_free(env);
 }
 
-static void who_it_is_stands_there_unless_the_job_says_so(void **state)
+static void user_and_logname_have_defaults(void **state)
 {
     (void)state;
     char **env = environment_with("LOGNAME=lab");
@@ -65,7 +65,7 @@ static void who_it_is_stands_there_unless_the_job_says_so(void **state)
     strv_free(env);
 }
 
-static void a_login_that_is_over_leaves_no_dir(void **state)
+static void stale_runtime_dirs_are_dropped(void **state)
 {
     (void)state;
     static const struct {
@@ -74,7 +74,7 @@ static void a_login_that_is_over_leaves_no_dir(void **state)
     } all[] = {
         { "XDG_RUNTIME_DIR=/run/user/4000000001", 0 },
         { "DBUS_SESSION_BUS_ADDRESS=unix:path=/run/user/4000000001/bus,guid=1", 0 },
-        { "XDG_RUNTIME_DIR=/scratch/anna", 1 }, /* her own choice */
+        { "XDG_RUNTIME_DIR=/scratch/anna", 1 }, /* the user's own choice */
         { "DBUS_SESSION_BUS_ADDRESS=unix:abstract=/tmp/dbus-1", 1 },
         { "DATA=/run/user/4000000001", 1 },
     };
@@ -86,7 +86,7 @@ static void a_login_that_is_over_leaves_no_dir(void **state)
     }
 }
 
-/* Each task empties the output as it opens it, so nobody may write before all have. */
+/* Each task truncates the output when opening it, so none may write before all have opened it. */
 static void a_task_that_is_ready_has_its_output(void **state)
 {
     (void)state;
@@ -123,10 +123,10 @@ static void a_task_that_is_ready_has_its_output(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(pythons_output_comes_while_it_runs),
-        cmocka_unit_test(unless_the_job_says_otherwise),
-        cmocka_unit_test(who_it_is_stands_there_unless_the_job_says_so),
-        cmocka_unit_test(a_login_that_is_over_leaves_no_dir),
+        cmocka_unit_test(python_is_unbuffered_by_default),
+        cmocka_unit_test(the_job_can_override_python_buffering),
+        cmocka_unit_test(user_and_logname_have_defaults),
+        cmocka_unit_test(stale_runtime_dirs_are_dropped),
         cmocka_unit_test(a_task_that_is_ready_has_its_output),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -54,7 +54,7 @@ static void a_notice_gives_time_up_to_the_limit(void **state)
     takes(&limited, 100, 160, SIGUSR1, 160);
 }
 
-static void what_outlives_the_tasks_keeps_its_time_only_when_told(void **state)
+static void orphans_get_a_grace_period_only_during_termination(void **state)
 {
     (void)state;
     struct termination n = { .kill_grace_us = 30 * SECOND };
@@ -62,12 +62,12 @@ static void what_outlives_the_tasks_keeps_its_time_only_when_told(void **state)
     termination_begin(&n, SIGTERM, 100 * SECOND);
     (void)termination_next_signal(&n, 100 * SECOND, NO_LIMIT);
     assert_true(termination_spares_orphans(&n));
-    assert_int_equal(n.due_us, 130 * SECOND); /* the rest of it, not the whole anew */
+    assert_int_equal(n.due_us, 130 * SECOND); /* the remaining grace period, not a new one */
     (void)termination_next_signal(&n, 130 * SECOND, NO_LIMIT);
     assert_false(termination_spares_orphans(&n));
 }
 
-static void who_dies_of_a_passed_signal_leaves_its_time_to_others(void **state)
+static void death_by_a_forwarded_signal_keeps_the_grace_period(void **state)
 {
     (void)state;
     const struct forwarded_signal none = { .signal = 0 };
@@ -80,7 +80,8 @@ static void who_dies_of_a_passed_signal_leaves_its_time_to_others(void **state)
     assert_int_equal(n.signal, 0);
     assert_true(termination_after_forwarded_signal(&n, &usr1, SIGUSR1));
     takes(&n, 160, NO_LIMIT, SIGTERM, 190);
-    assert_true(termination_after_forwarded_signal(&n, &term, SIGTERM)); /* nobody gets it twice */
+    /* SIGTERM is not sent twice */
+    assert_true(termination_after_forwarded_signal(&n, &term, SIGTERM));
     assert_int_equal(n.signal, SIGKILL);
     assert_int_equal(n.due_us, 130 * SECOND);
 }
@@ -91,8 +92,8 @@ int main(void)
         cmocka_unit_test(term_is_followed_by_kill_until_nothing_lives),
         cmocka_unit_test(a_lost_client_is_hup_then_term),
         cmocka_unit_test(a_notice_gives_time_up_to_the_limit),
-        cmocka_unit_test(what_outlives_the_tasks_keeps_its_time_only_when_told),
-        cmocka_unit_test(who_dies_of_a_passed_signal_leaves_its_time_to_others),
+        cmocka_unit_test(orphans_get_a_grace_period_only_during_termination),
+        cmocka_unit_test(death_by_a_forwarded_signal_keeps_the_grace_period),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

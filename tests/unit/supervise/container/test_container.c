@@ -14,7 +14,7 @@
 #include "core/job/job_json.h"
 #include "supervise/container/container.h"
 
-/* ---- words that are checked ---- */
+/* ---- option validation ---- */
 
 static void check(const struct job_container *c, int code, const char *part)
 {
@@ -33,7 +33,7 @@ static void check_arg(const char *arg, int code, const char *part)
 
 static void images_are_checked(void **state)
 {
-    (void)state; /* none is needed */
+    (void)state; /* unused */
     static const char *const bad[] = { "", "-v", "two words", "a\nb", "\xff" };
     struct job_container c = { .image = (char *)"docker.io/library/debian:12" };
     check(&c, 0, NULL);
@@ -50,7 +50,7 @@ static void images_are_checked(void **state)
 
 static void runtimes_are_those_that_divvy_knows(void **state)
 {
-    (void)state; /* none is needed */
+    (void)state; /* unused */
     struct job_container c = { .image = (char *)"debian", .runtime = (char *)"lxc" };
     check(&c, -EINVAL, "podman, apptainer and docker");
     c.runtime = (char *)"apptainer";
@@ -61,9 +61,9 @@ static void runtimes_are_those_that_divvy_knows(void **state)
     assert_true(job_container_is_docker(&c));
 }
 
-static void roots_daemon_takes_few_words(void **state)
+static void docker_accepts_only_listed_options(void **state)
 {
-    (void)state; /* none is needed */
+    (void)state; /* unused */
     static const char *const out[] = { "--privileged",    "--cap-add=ALL",  "--device=/dev/kvm",
                                        "--pid=host",      "--user=0",       "--network=x",
                                        "--mount=type=x",  "-v=/:/h",        "--read-only=false",
@@ -90,9 +90,9 @@ static void roots_daemon_takes_few_words(void **state)
     }
 }
 
-static void no_argument_leads_out_of_the_job(void **state)
+static void no_argument_escapes_the_job(void **state)
 {
-    (void)state; /* none is needed */
+    (void)state; /* unused */
     static const char *const out[] = {
         "--cgroups=enabled", "--cgroup-parent", "--name=x", "--detach", "-d", "-itd",
         "--rm=false",        "--restart=always"
@@ -111,7 +111,7 @@ static void no_argument_leads_out_of_the_job(void **state)
 
 static void names_of_variables_are_checked(void **state)
 {
-    (void)state; /* none is needed */
+    (void)state; /* unused */
     static const char *const bad[] = { "", "A=b", "1A", "A B", "A-B" };
     char *env[] = { NULL, NULL };
     struct job_container c = { .image = (char *)"debian", .env = env };
@@ -123,9 +123,9 @@ static void names_of_variables_are_checked(void **state)
     }
 }
 
-static void a_container_comes_back_from_json(void **state)
+static void a_container_round_trips_through_json(void **state)
 {
-    (void)state; /* none is needed */
+    (void)state; /* unused */
     const char *text = "{\"name\":\"x\",\"cwd\":\"/\",\"argv\":[\"true\"],\"container\":"
                        "{\"image\":\"debian\",\"runtime\":null,\"args\":[\"--init\"],"
                        "\"env\":[\"A\"]}}";
@@ -186,7 +186,7 @@ static int tear_down(void **state)
     return 0;
 }
 
-/* The words joined by spaces; "" and the reason's text apart. */
+/* The arguments joined by spaces. */
 static char *line_of(char **take_words)
 {
     struct text t = TEXT_INIT;
@@ -230,11 +230,11 @@ static void podman_stays_in_the_job_and_gets_what_was_granted(void **state)
     has(line, " --env=CUDA_VISIBLE_DEVICES --env=DIVVY_ATTEMPT --env=DIVVY_ROOT "
               "--env=PYTHONUNBUFFERED ");
     has(line, " --env=NVIDIA_VISIBLE_DEVICES=void debian:12 python3 train.py");
-    has_not(line, "MIG-1"); /* values are not for everybody to read */
+    has_not(line, "MIG-1"); /* values must stay off the command line */
     has_not(line, "--interactive");
 }
 
-static void other_hosts_take_other_words(void **state)
+static void options_depend_on_the_host(void **state)
 {
     struct world *w = *state;
     w->host.unified = false;
@@ -250,7 +250,7 @@ static void other_hosts_take_other_words(void **state)
     has_not(line, "no-new-privileges");
 }
 
-static void what_the_user_says_stands(void **state)
+static void user_options_override_defaults(void **state)
 {
     struct world *w = *state;
     strv_add(&w->spec.job.container.args, "--network=none");
@@ -274,7 +274,7 @@ static void a_script_takes_the_place_of_the_command(void **state)
     has(line, " debian:12 /proc/self/fd/3 train.py");
 }
 
-static void a_task_without_a_gpu_gets_nothing_of_the_drivers(void **state)
+static void a_task_without_a_gpu_gets_no_driver_files(void **state)
 {
     struct world *w = *state;
     free(w->spec.tasks[0].devices[0].path);
@@ -312,7 +312,7 @@ static void a_colon_in_the_dir_is_refused(void **state)
     has(e.text, "/home/a:b has a colon");
 }
 
-static void it_is_entered_and_cleared_by_its_name(void **state)
+static void exec_and_removal_use_the_container_name(void **state)
 {
     struct world *w = *state;
     auto_free char *clear = line_of(container_remove_argv(&w->spec, 0, &w->host));
@@ -323,7 +323,7 @@ static void it_is_entered_and_cleared_by_its_name(void **state)
                                 "--interactive --workdir=/home/a divvy-41.2-0 python3 train.py");
 }
 
-static void nothing_in_the_environment_leads_elsewhere(void **state)
+static void redirecting_variables_are_dropped(void **state)
 {
     struct world *w = *state;
     char **env = NULL;
@@ -351,19 +351,19 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(images_are_checked),
         cmocka_unit_test(runtimes_are_those_that_divvy_knows),
-        cmocka_unit_test(roots_daemon_takes_few_words),
-        cmocka_unit_test(no_argument_leads_out_of_the_job),
+        cmocka_unit_test(docker_accepts_only_listed_options),
+        cmocka_unit_test(no_argument_escapes_the_job),
         cmocka_unit_test(names_of_variables_are_checked),
-        cmocka_unit_test(a_container_comes_back_from_json),
+        cmocka_unit_test(a_container_round_trips_through_json),
         WITH_WORLD(podman_stays_in_the_job_and_gets_what_was_granted),
-        WITH_WORLD(other_hosts_take_other_words),
-        WITH_WORLD(what_the_user_says_stands),
+        WITH_WORLD(options_depend_on_the_host),
+        WITH_WORLD(user_options_override_defaults),
         WITH_WORLD(a_script_takes_the_place_of_the_command),
-        WITH_WORLD(a_task_without_a_gpu_gets_nothing_of_the_drivers),
+        WITH_WORLD(a_task_without_a_gpu_gets_no_driver_files),
         WITH_WORLD(apptainer_gets_the_same),
         WITH_WORLD(a_colon_in_the_dir_is_refused),
-        WITH_WORLD(it_is_entered_and_cleared_by_its_name),
-        WITH_WORLD(nothing_in_the_environment_leads_elsewhere),
+        WITH_WORLD(exec_and_removal_use_the_container_name),
+        WITH_WORLD(redirecting_variables_are_dropped),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -63,7 +63,7 @@ static int tear_down(void **state)
     return 0;
 }
 
-/* All words, a blank behind each. */
+/* All arguments, each followed by a space. */
 static char *run_words(const struct world *w)
 {
     struct text t = TEXT_INIT;
@@ -81,7 +81,7 @@ static void assert_has(const char *text, const char *part)
         fail_msg("'%s' is not in: %s", part, text);
 }
 
-static void the_user_is_himself_inside_and_nothing_more(void **state)
+static void the_container_runs_as_the_unprivileged_user(void **state)
 {
     auto_free char *said = run_words(*state);
     assert_has(said, "/usr/bin/docker run --rm --name=divvy-41.2-0 --user=1000:1001 --group-add=27 "
@@ -90,7 +90,7 @@ static void the_user_is_himself_inside_and_nothing_more(void **state)
     assert_null(strstr(said, "--privileged"));
 }
 
-static void it_is_born_in_the_tasks_cgroup(void **state)
+static void the_container_is_created_in_the_tasks_cgroup(void **state)
 {
     auto_free char *said = run_words(*state);
     assert_has(said, " --cgroup-parent=/divvy/41.2/payload/task-0 ");
@@ -132,7 +132,7 @@ static void devices_are_named_or_mounted(void **state)
     assert_has(mounted, " --mount=type=bind,src=/run/driver/dev/nvidia0,dst=/dev/nvidia0 "
                         "--device-cgroup-rule=c 195:0 rw ");
     strv_add(&w->spec.tasks[0].cdi, "divvy/gpu=MIG-1");
-    auto_free char *unread = run_words(w); /* the daemon knows no CDI */
+    auto_free char *unread = run_words(w); /* dockerd does not read the CDI spec */
     assert_null(strstr(unread, "divvy/gpu"));
     w->host.cdi = true;
     auto_free char *named = run_words(w);
@@ -149,7 +149,7 @@ static void a_script_is_mounted(void **state)
     assert_has(said, " debian:12 /divvy-script train.py ");
 }
 
-static void the_client_has_nothing_of_the_users(void **state)
+static void the_client_has_no_user_variables(void **state)
 {
     struct world *w = *state;
     strv_add(&w->spec.job.env, "LD_PRELOAD=/home/a/evil.so");
@@ -163,7 +163,7 @@ static void the_client_has_nothing_of_the_users(void **state)
     strv_free(env);
 }
 
-static void what_cannot_hold_a_container_is_refused(void **state)
+static void an_unsuitable_dockerd_is_rejected(void **state)
 {
     struct world *w = *state;
     struct docker_host ret = DOCKER_HOST_INIT;
@@ -183,7 +183,7 @@ static void what_cannot_hold_a_container_is_refused(void **state)
     assert_int_equal(docker_parse_info(&w->spec, "no words", &ret, &e), -EIO);
     assert_int_equal(docker_parse_info(&w->spec, fine, &ret, &e), 0);
     assert_true(ret.init);
-    assert_false(ret.cdi); /* divvyd keeps none */
+    assert_false(ret.cdi); /* divvyd maintains no CDI spec */
     static const struct {
         const char *said;
         bool init;
@@ -203,12 +203,12 @@ static void what_cannot_hold_a_container_is_refused(void **state)
     assert_true(ret.cdi);
 }
 
-/* ---- what may be mounted ---- */
+/* ---- mounts ---- */
 
-/* A path is stable as far as only root can write on the way to it. */
-static void only_what_root_alone_can_exchange_is_mounted(void **state)
+/* A path is safe up to the first directory that a user other than root can write to. */
+static void only_root_controlled_paths_are_mounted(void **state)
 {
-    (void)state; /* none is needed */
+    (void)state; /* unused */
     char dir[] = "/tmp/divvy-docker-XXXXXX";
     assert_non_null(mkdtemp(dir));
     auto_free char *below = text_fmt("%s/a", dir);
@@ -219,7 +219,7 @@ static void only_what_root_alone_can_exchange_is_mounted(void **state)
     assert_int_equal(mkdir(comma, 0755), 0);
     assert_int_equal(symlink("/usr/bin", link), 0);
     assert_int_equal(docker_safe_mount_source(below, &source, NULL), 0);
-    assert_string_equal(source, "/tmp"); /* everybody writes there */
+    assert_string_equal(source, "/tmp"); /* world-writable */
     free(take_ptr(source));
     assert_int_equal(docker_safe_mount_source(link, &source, NULL), 0);
     assert_string_equal(source, "/usr/bin");
@@ -229,9 +229,9 @@ static void only_what_root_alone_can_exchange_is_mounted(void **state)
     assert_int_equal(file_remove_tree(AT_FDCWD, dir, NULL), 0);
 }
 
-static void where_the_user_may_not_go_nothing_is_mounted(void **state)
+static void inaccessible_paths_are_not_mounted(void **state)
 {
-    (void)state; /* none is needed */
+    (void)state; /* unused */
     char *fine[] = { "/usr/bin", NULL };
     char *missing[] = { "/usr/bin", "/usr/not/there", NULL };
     struct err e = ERR_INIT;
@@ -246,16 +246,16 @@ static void where_the_user_may_not_go_nothing_is_mounted(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        WITH_WORLD(the_user_is_himself_inside_and_nothing_more),
-        WITH_WORLD(it_is_born_in_the_tasks_cgroup),
+        WITH_WORLD(the_container_runs_as_the_unprivileged_user),
+        WITH_WORLD(the_container_is_created_in_the_tasks_cgroup),
         WITH_WORLD(no_value_is_on_the_command_line),
         WITH_WORLD(images_are_fetched_only_where_that_is_allowed),
         WITH_WORLD(devices_are_named_or_mounted),
         WITH_WORLD(a_script_is_mounted),
-        WITH_WORLD(the_client_has_nothing_of_the_users),
-        WITH_WORLD(what_cannot_hold_a_container_is_refused),
-        cmocka_unit_test(only_what_root_alone_can_exchange_is_mounted),
-        cmocka_unit_test(where_the_user_may_not_go_nothing_is_mounted),
+        WITH_WORLD(the_client_has_no_user_variables),
+        WITH_WORLD(an_unsuitable_dockerd_is_rejected),
+        cmocka_unit_test(only_root_controlled_paths_are_mounted),
+        cmocka_unit_test(inaccessible_paths_are_not_mounted),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

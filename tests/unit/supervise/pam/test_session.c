@@ -9,7 +9,7 @@
 #include "base/strv.h"
 #include "supervise/pam/session.h"
 
-static void what_a_session_brought_travels_whole(void **state)
+static void session_settings_round_trip(void **state)
 {
     (void)state;
     struct err e = ERR_INIT;
@@ -33,7 +33,7 @@ static void what_a_session_brought_travels_whole(void **state)
     strv_free(in.env);
 }
 
-static void nonsense_is_refused(void **state)
+static void a_malformed_report_is_rejected(void **state)
 {
     (void)state;
     struct err e = ERR_INIT;
@@ -47,7 +47,7 @@ static void nonsense_is_refused(void **state)
     assert_non_null(strstr(e.text, "nice"));
 }
 
-static void the_jobs_own_variables_go_before(void **state)
+static void the_jobs_variables_take_precedence(void **state)
 {
     (void)state;
     char *pam[] = { "LANG=de", "KRB=1", NULL };
@@ -65,9 +65,9 @@ static void the_jobs_own_variables_go_before(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(what_a_session_brought_travels_whole),
-        cmocka_unit_test(nonsense_is_refused),
-        cmocka_unit_test(the_jobs_own_variables_go_before),
+        cmocka_unit_test(session_settings_round_trip),
+        cmocka_unit_test(a_malformed_report_is_rejected),
+        cmocka_unit_test(the_jobs_variables_take_precedence),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
