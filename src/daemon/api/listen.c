@@ -1,3 +1,4 @@
+/* Creates the API's listening socket. */
 #include "daemon/api/api.h"
 
 #include <errno.h>

@@ -1,3 +1,4 @@
+/* Long polls for job states and events. */
 #include "daemon/api/request.h"
 
 #include <errno.h>

@@ -94,7 +94,10 @@ int api_read_events(const struct api_parameter *p, size_t n, uint64_t *ret_after
 /* STARTING: the supervisor has been launched, so a client can attach. */
 enum api_until { API_UNTIL_STARTING, API_UNTIL_STARTED, API_UNTIL_ENDED };
 
-/* GET /v1/jobs/N/wait: until (starting, started, ended), timeout_ms (0 to API_WAIT_MAX_US). -EINVAL. */
+/*
+ * GET /v1/jobs/N/wait: until (starting, started, ended), timeout_ms (0 to API_WAIT_MAX_US).
+ * -EINVAL.
+ */
 int api_read_wait(const struct api_parameter *p, size_t n, enum api_until *ret_until,
                   int64_t *ret_timeout_us, struct err *e);
 

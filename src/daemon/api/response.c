@@ -1,3 +1,4 @@
+/* Builds responses, and maps errors to HTTP status codes. */
 #include "daemon/api/request.h"
 
 #include <errno.h>

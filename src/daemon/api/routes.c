@@ -1,3 +1,4 @@
+/* The API's route table, permission checks and handlers. */
 #include "daemon/api/request.h"
 
 #include <errno.h>

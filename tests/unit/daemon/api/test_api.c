@@ -1,4 +1,4 @@
-/* api.h: a real socket, real peers' credentials, and a daemon of twenty lines behind it. */
+/* api.h with a real socket, real peer credentials and a fake daemon. */
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
@@ -15,11 +15,11 @@
 #include "base/file.h"
 #include "core/proto/gpu_json.h"
 
-struct desk {
+struct fake_daemon {
     struct api *api;
     char *dir, *path;
     struct now now;
-    struct api_request *pending; /* an answer that is owed */
+    struct api_request *pending; /* a request that awaits its response */
     char *submitted;             /* name of the last job submitted */
     uint64_t acted;
     enum job_action action;
@@ -27,28 +27,28 @@ struct desk {
     int pool, mode;
     struct job_view job;
     struct inventory inv;
-    bool nobody_known; /* callers wait at the door */
-    int lists;         /* so many were made */
-    int64_t list_us;   /* each takes so long */
+    bool nobody_known; /* admit_caller returns false */
+    int lists;         /* number of lists built */
+    int64_t list_us;   /* simulated time to build one */
 };
 
-static struct desk *desk; /* the clock has no context of its own */
+static struct fake_daemon *fake_daemon; /* the clock callback has no context argument */
 
 static struct now desk_clock(void)
 {
-    return desk->now;
+    return fake_daemon->now;
 }
 
 static bool on_let_in(void *ctx, const struct api_caller *who)
 {
     assert_int_equal(who->uid, getuid());
-    return !((struct desk *)ctx)->nobody_known;
+    return !((struct fake_daemon *)ctx)->nobody_known;
 }
 
 static void on_submit(void *ctx, struct api_request *req, const struct api_caller *who,
                       struct job_spec *take_spec)
 {
-    struct desk *d = ctx;
+    struct fake_daemon *d = ctx;
     assert_int_equal(who->uid, getuid());
     free(d->submitted);
     d->submitted = text_dup(take_spec->name);
@@ -59,8 +59,8 @@ static void on_submit(void *ctx, struct api_request *req, const struct api_calle
 static void on_act(void *ctx, struct api_request *req, const struct api_caller *who, uint64_t id,
                    enum job_action what, const char *indices)
 {
-    struct desk *d = ctx;
-    (void)who; /* judged by the room */
+    struct fake_daemon *d = ctx;
+    (void)who; /* checked by the API module */
     d->acted = id;
     d->action = what;
     free(d->indices);
@@ -71,7 +71,7 @@ static void on_act(void *ctx, struct api_request *req, const struct api_caller *
 static void on_set_gpu(void *ctx, struct api_request *req, const struct api_caller *who,
                        uint32_t ordinal, int pool, int mode)
 {
-    struct desk *d = ctx;
+    struct fake_daemon *d = ctx;
     assert_true(who->is_operator);
     struct err e = ERR_INIT;
     d->pool = pool;
@@ -80,7 +80,7 @@ static void on_set_gpu(void *ctx, struct api_request *req, const struct api_call
         api_respond_ok(req, "noted");
         return;
     }
-    (void)err_set(&e, -ENOENT, "there is no gpu%u here", ordinal); /* the answer carries it */
+    (void)err_set(&e, -ENOENT, "there is no gpu%u here", ordinal); /* sent in the response */
     api_respond_error(req, &e);
 }
 
@@ -99,13 +99,13 @@ static void on_stop_layout(void *ctx, struct api_request *req, const struct api_
 {
     struct err e = ERR_INIT;
     (void)ctx, (void)who;
-    (void)err_set(&e, -EALREADY, "nothing is under way"); /* the answer carries it */
+    (void)err_set(&e, -EALREADY, "nothing is under way"); /* sent in the response */
     api_respond_error(req, &e);
 }
 
 static json_t *on_layout(void *ctx)
 {
-    (void)ctx; /* says the same always */
+    (void)ctx; /* the result is constant */
     json_t *j = json_object();
     json_put_u64(j, "id", 3);
     return j;
@@ -122,7 +122,7 @@ static void on_change_maintenance(void *ctx, struct api_request *req, const stru
 
 static int on_job(void *ctx, uint64_t id, struct job_view *ret, struct err *e)
 {
-    struct desk *d = ctx;
+    struct fake_daemon *d = ctx;
     if (id != d->job.id)
         return err_set(e, -ENOENT, "there is no job %u", (unsigned)id);
     *ret = d->job;
@@ -132,7 +132,7 @@ static int on_job(void *ctx, uint64_t id, struct job_view *ret, struct err *e)
 static int on_jobs(void *ctx, const struct job_filter *filter, struct api_jobs *out, struct err *e)
 {
     (void)e; /* cannot fail */
-    struct desk *d = ctx;
+    struct fake_daemon *d = ctx;
     d->lists++;
     d->now.boot_us += d->list_us;
     for (uint64_t id = filter->after + 1; id <= 5; id++) {
@@ -144,10 +144,10 @@ static int on_jobs(void *ctx, const struct job_filter *filter, struct api_jobs *
     return 0;
 }
 
-/* Nothing of this page could be told, and others follow. */
+/* An empty page, with more to follow. */
 static void on_past_jobs(void *ctx, struct api_request *req, const struct job_filter *filter)
 {
-    (void)ctx; /* says the same always */
+    (void)ctx; /* the result is constant */
     struct api_jobs *out = api_jobs_new(filter->limit);
     api_jobs_more(out, filter->after + 40);
     api_respond_jobs(req, out);
@@ -156,25 +156,25 @@ static void on_past_jobs(void *ctx, struct api_request *req, const struct job_fi
 static int on_inventory(void *ctx, const struct inventory **ret, struct err *e)
 {
     (void)e; /* cannot fail */
-    *ret = &((struct desk *)ctx)->inv;
+    *ret = &((struct fake_daemon *)ctx)->inv;
     return 0;
 }
 
-/* Later: the test answers. */
+/* Defers the response to the test. */
 static void on_look(void *ctx, struct api_request *req)
 {
-    ((struct desk *)ctx)->pending = req;
+    ((struct fake_daemon *)ctx)->pending = req;
 }
 
 static void on_daemon(void *ctx, struct daemon_view *ret)
 {
-    (void)ctx; /* says the same always */
+    (void)ctx; /* the result is constant */
     *ret = (struct daemon_view){ .version = "0.1", .root = "/", .isolation = "none" };
 }
 
 static int on_why(void *ctx, uint64_t id, struct why_view *ret, struct err *e)
 {
-    (void)ctx, (void)e; /* says the same always */
+    (void)ctx, (void)e; /* the result is constant */
     ret->id = id;
     ret->summary = "#7 waits.";
     why_view_add(ret, "order", "first of %d", 3);
@@ -204,16 +204,16 @@ static int set_up(void **state)
 {
     char dir[] = "/tmp/divvy-api-XXXXXX";
     struct err e = ERR_INIT;
-    struct desk *d = mem_new(sizeof *d);
+    struct fake_daemon *d = mem_new(sizeof *d);
     assert_non_null(mkdtemp(dir));
-    *d = (struct desk){ .dir = text_dup(dir), .path = text_fmt("%s/sock", dir) };
+    *d = (struct fake_daemon){ .dir = text_dup(dir), .path = text_fmt("%s/sock", dir) };
     d->job = (struct job_view){ .id = 7,
                                 .uid = getuid(),
                                 .user = "alice",
                                 .name = "train",
                                 .argv = job_words,
                                 .cwd = "/home/alice" };
-    desk = d;
+    fake_daemon = d;
     struct api_config cfg = {
         .listen_fd = api_listen(d->path, 0600, &e), .ops = &ops, .ctx = d, .clock = desk_clock
     };
@@ -225,7 +225,7 @@ static int set_up(void **state)
 
 static int tear_down(void **state)
 {
-    struct desk *d = *state;
+    struct fake_daemon *d = *state;
     api_close(d->api);
     if (d->pending) {
         struct err e = { .code = -EIO, .text = "too late" };
@@ -240,7 +240,7 @@ static int tear_down(void **state)
     return 0;
 }
 
-static int dial(const struct desk *d)
+static int dial(const struct fake_daemon *d)
 {
     struct sockaddr_un addr = { .sun_family = AF_UNIX };
     int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
@@ -250,8 +250,8 @@ static int dial(const struct desk *d)
     return fd;
 }
 
-/* Runs the room until nothing is left to do. */
-static void turn(struct desk *d)
+/* Runs the API until it is idle. */
+static void turn(struct fake_daemon *d)
 {
     struct pollfd p = { .fd = api_fd(d->api), .events = POLLIN };
     do
@@ -259,7 +259,8 @@ static void turn(struct desk *d)
     while (poll(&p, 1, 0) > 0 || api_timeout_us(d->api, d->now) == 0);
 }
 
-static void say(struct desk *d, int fd, const char *method, const char *path, const char *body)
+static void say(struct fake_daemon *d, int fd, const char *method, const char *path,
+                const char *body)
 {
     auto_free char *request =
         text_fmt("%s %s HTTP/1.1\r\nHost: divvy\r\nContent-Length: %zu\r\n\r\n%s", method, path,
@@ -268,7 +269,7 @@ static void say(struct desk *d, int fd, const char *method, const char *path, co
     turn(d);
 }
 
-/* The status, and the body in `ret`; 0: nothing was answered. */
+/* Returns the status, and the body in `ret`; 0: no response. */
 static int hear(int fd, char ret[8192])
 {
     char buf[16384];
@@ -284,7 +285,7 @@ static int hear(int fd, char ret[8192])
     return status;
 }
 
-static int ask(struct desk *d, const char *method, const char *path, const char *body,
+static int ask(struct fake_daemon *d, const char *method, const char *path, const char *body,
                char ret[8192])
 {
     auto_close int fd = dial(d);
@@ -294,7 +295,7 @@ static int ask(struct desk *d, const char *method, const char *path, const char 
 
 static void test_reading(void **state)
 {
-    struct desk *d = *state;
+    struct fake_daemon *d = *state;
     char body[8192];
     assert_int_equal(ask(d, "GET", "/v1/status", "", body), 200);
     assert_non_null(strstr(body, "\"isolation\":\"none\""));
@@ -307,9 +308,9 @@ static void test_reading(void **state)
     assert_non_null(strstr(body, "first of 3"));
 }
 
-static void test_the_gpus_after_a_look(void **state)
+static void test_a_fresh_inventory(void **state)
 {
-    struct desk *d = *state;
+    struct fake_daemon *d = *state;
     char body[8192];
     auto_close int fd = dial(d);
     say(d, fd, "GET", "/v1/inventory?fresh=true", "");
@@ -326,7 +327,7 @@ static void test_the_gpus_after_a_look(void **state)
 
 static void test_pages_of_a_list(void **state)
 {
-    struct desk *d = *state;
+    struct fake_daemon *d = *state;
     char body[8192];
     assert_int_equal(ask(d, "GET", "/v1/jobs?limit=3", "", body), 200);
     assert_non_null(strstr(body, "\"next\":3}"));
@@ -337,9 +338,9 @@ static void test_pages_of_a_list(void **state)
     assert_string_equal(body, "{\"jobs\":[],\"next\":45}");
 }
 
-static void test_a_list_that_took_long_is_given_to_others_too(void **state)
+static void test_a_slow_list_is_cached(void **state)
 {
-    struct desk *d = *state;
+    struct fake_daemon *d = *state;
     char body[8192], again[8192];
     d->list_us = 20000;
     assert_int_equal(ask(d, "GET", "/v1/jobs", "", body), 200);
@@ -353,9 +354,9 @@ static void test_a_list_that_took_long_is_given_to_others_too(void **state)
     assert_int_equal(d->lists, 3);
 }
 
-static void test_who_was_told_something_gets_a_new_list(void **state)
+static void test_another_response_invalidates_the_cached_list(void **state)
 {
-    struct desk *d = *state;
+    struct fake_daemon *d = *state;
     char body[8192];
     d->list_us = 20000;
     assert_int_equal(ask(d, "GET", "/v1/jobs", "", body), 200);
@@ -367,9 +368,9 @@ static void test_who_was_told_something_gets_a_new_list(void **state)
     assert_int_equal(d->lists, 2);
 }
 
-static void test_refusals_have_words(void **state)
+static void test_errors_have_messages(void **state)
 {
-    struct desk *d = *state;
+    struct fake_daemon *d = *state;
     char body[8192];
     assert_int_equal(ask(d, "GET", "/v1/jobs/8", "", body), 404);
     assert_non_null(strstr(body, "\"code\":\"not_found\",\"message\":\"there is no job 8\""));
@@ -388,7 +389,7 @@ static void test_refusals_have_words(void **state)
 
 static void test_a_submit_is_answered_later(void **state)
 {
-    struct desk *d = *state;
+    struct fake_daemon *d = *state;
     char body[8192];
     auto_close int fd = dial(d);
     say(d, fd, "POST", "/v1/jobs", "{\"name\":\"train\",\"cwd\":\"/\",\"argv\":[\"true\"]}");
@@ -403,9 +404,9 @@ static void test_a_submit_is_answered_later(void **state)
     assert_string_equal(body, "{\"id\":41,\"note\":null,\"cards\":[]}");
 }
 
-static void test_an_answer_to_one_who_left_is_silent(void **state)
+static void test_responding_after_a_disconnect_is_harmless(void **state)
 {
-    struct desk *d = *state;
+    struct fake_daemon *d = *state;
     int fd = dial(d);
     say(d, fd, "POST", "/v1/jobs", "{\"name\":\"train\",\"cwd\":\"/\",\"argv\":[\"true\"]}");
     assert_int_equal(close(fd), 0);
@@ -416,17 +417,17 @@ static void test_an_answer_to_one_who_left_is_silent(void **state)
     assert_false(api_has_pending_responses(d->api));
 }
 
-static void test_closing_with_an_answer_owed(void **state)
+static void test_closing_with_a_pending_response(void **state)
 {
-    struct desk *d = *state;
+    struct fake_daemon *d = *state;
     auto_close int fd = dial(d);
     say(d, fd, "POST", "/v1/jobs", "{\"name\":\"train\",\"cwd\":\"/\",\"argv\":[\"true\"]}");
-    assert_non_null(d->pending); /* tear_down closes the room first and answers then */
+    assert_non_null(d->pending); /* tear_down responds after api_close */
 }
 
 static void test_waiting_for_a_job(void **state)
 {
-    struct desk *d = *state;
+    struct fake_daemon *d = *state;
     char body[8192];
     auto_close int fd = dial(d);
     say(d, fd, "GET", "/v1/jobs/7/wait?until=started&timeout_ms=5000", "");
@@ -442,9 +443,9 @@ static void test_waiting_for_a_job(void **state)
     assert_non_null(strstr(body, "\"state\":\"running\""));
 }
 
-static void test_a_wait_ends_with_its_time(void **state)
+static void test_a_long_poll_times_out(void **state)
 {
-    struct desk *d = *state;
+    struct fake_daemon *d = *state;
     char body[8192];
     auto_close int fd = dial(d);
     say(d, fd, "GET", "/v1/jobs/7/wait?timeout_ms=5000", "");
@@ -456,9 +457,9 @@ static void test_a_wait_ends_with_its_time(void **state)
     assert_non_null(strstr(body, "\"state\":\"pending\""));
 }
 
-static void test_who_hangs_up_waits_no_more(void **state)
+static void test_a_hang_up_ends_a_long_poll(void **state)
 {
-    struct desk *d = *state;
+    struct fake_daemon *d = *state;
     char body[8192];
     int fd = dial(d);
     say(d, fd, "GET", "/v1/jobs/7/wait?timeout_ms=5000", "");
@@ -472,7 +473,7 @@ static void test_who_hangs_up_waits_no_more(void **state)
 
 static void test_acting(void **state)
 {
-    struct desk *d = *state;
+    struct fake_daemon *d = *state;
     char body[8192];
     assert_int_equal(ask(d, "POST", "/v1/jobs/7/cancel", "", body), 200);
     assert_int_equal(d->acted, 7);
@@ -511,7 +512,7 @@ static void test_acting(void **state)
 
 static void test_too_large_a_body(void **state)
 {
-    struct desk *d = *state;
+    struct fake_daemon *d = *state;
     char body[8192];
     auto_close int fd = dial(d);
     const char *head = "POST /v1/jobs HTTP/1.1\r\nHost: divvy\r\nContent-Length: 20000000\r\n\r\n";
@@ -538,9 +539,9 @@ static bool closed(int fd)
     return recv(fd, &byte, 1, MSG_DONTWAIT) == 0;
 }
 
-static void test_a_request_has_its_time_however_it_drips(void **state)
+static void test_a_slow_request_times_out(void **state)
 {
-    struct desk *d = *state;
+    struct fake_daemon *d = *state;
     char body[8192];
     auto_close int drips = dial(d);
     auto_close int waits = dial(d);
@@ -562,7 +563,7 @@ static void test_a_request_has_its_time_however_it_drips(void **state)
 #define PIECE (1024 * 1024 - 16)
 
 /* All of a body but its last byte. */
-static int send_most(struct desk *d, const char *body)
+static int send_most(struct fake_daemon *d, const char *body)
 {
     int fd = dial(d);
     auto_free char *head = text_fmt("POST /v1/jobs HTTP/1.1\r\nHost: divvy\r\nContent-Length: "
@@ -577,9 +578,9 @@ static int send_most(struct desk *d, const char *body)
     return fd;
 }
 
-static void test_what_is_under_way_has_a_bound(void **state)
+static void test_buffers_are_bounded(void **state)
 {
-    struct desk *d = *state;
+    struct fake_daemon *d = *state;
     auto_free char *body = mem_new(PIECE + 1);
     int held[80];
     char said[8192];
@@ -598,7 +599,7 @@ static void test_what_is_under_way_has_a_bound(void **state)
 
 static void test_noise_breaks_nothing(void **state)
 {
-    struct desk *d = *state;
+    struct fake_daemon *d = *state;
     char body[8192];
     for (unsigned i = 0; i < 64; i++) {
         auto_close int fd = dial(d);
@@ -611,9 +612,9 @@ static void test_noise_breaks_nothing(void **state)
     assert_int_equal(ask(d, "GET", "/v1/status", "", body), 200);
 }
 
-static void test_who_is_not_known_yet_waits_alone(void **state)
+static void test_an_unadmitted_caller_blocks_no_other(void **state)
 {
-    struct desk *d = *state;
+    struct fake_daemon *d = *state;
     char said[8192];
     auto_close int unmanaged = dial(d), impatient = dial(d);
     d->nobody_known = true;
@@ -625,7 +626,8 @@ static void test_who_is_not_known_yet_waits_alone(void **state)
     turn(d);
     assert_int_equal(hear(unmanaged, said), 0);
     assert_int_equal(d->acted, 0);
-    assert_int_equal(shutdown(impatient, SHUT_RDWR), 0); /* he leaves: nothing is done for him */
+    /* the client disconnects, so its request is dropped */
+    assert_int_equal(shutdown(impatient, SHUT_RDWR), 0);
     turn(d);
     d->nobody_known = false;
     api_recheck_callers(d->api);
@@ -635,8 +637,8 @@ static void test_who_is_not_known_yet_waits_alone(void **state)
     assert_int_equal(d->action, JOB_ACTION_HOLD);
 }
 
-/* The status of a request with this header beside its Host. */
-static int ask_with(struct desk *d, const char *method, const char *host, const char *header,
+/* The status of a request with this header in addition to Host. */
+static int ask_with(struct fake_daemon *d, const char *method, const char *host, const char *header,
                     char said[8192])
 {
     auto_close int fd = dial(d);
@@ -650,7 +652,7 @@ static int ask_with(struct desk *d, const char *method, const char *host, const 
 
 static void test_web_pages_are_refused(void **state)
 {
-    struct desk *d = *state;
+    struct fake_daemon *d = *state;
     char said[8192];
     const char *const methods[] = { "POST", "GET", "OPTIONS", "PUT" };
     for (size_t i = 0; i < sizeof methods / sizeof *methods; i++) {
@@ -671,24 +673,24 @@ int main(void)
 #define TEST(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
     const struct CMUnitTest tests[] = {
         TEST(test_reading),
-        TEST(test_the_gpus_after_a_look),
+        TEST(test_a_fresh_inventory),
         TEST(test_pages_of_a_list),
-        TEST(test_a_list_that_took_long_is_given_to_others_too),
-        TEST(test_who_was_told_something_gets_a_new_list),
-        TEST(test_refusals_have_words),
+        TEST(test_a_slow_list_is_cached),
+        TEST(test_another_response_invalidates_the_cached_list),
+        TEST(test_errors_have_messages),
         TEST(test_a_submit_is_answered_later),
-        TEST(test_an_answer_to_one_who_left_is_silent),
-        TEST(test_closing_with_an_answer_owed),
+        TEST(test_responding_after_a_disconnect_is_harmless),
+        TEST(test_closing_with_a_pending_response),
         TEST(test_waiting_for_a_job),
-        TEST(test_a_wait_ends_with_its_time),
-        TEST(test_who_hangs_up_waits_no_more),
+        TEST(test_a_long_poll_times_out),
+        TEST(test_a_hang_up_ends_a_long_poll),
         TEST(test_acting),
         TEST(test_too_large_a_body),
-        TEST(test_a_request_has_its_time_however_it_drips),
-        TEST(test_what_is_under_way_has_a_bound),
+        TEST(test_a_slow_request_times_out),
+        TEST(test_buffers_are_bounded),
         TEST(test_noise_breaks_nothing),
         TEST(test_web_pages_are_refused),
-        TEST(test_who_is_not_known_yet_waits_alone),
+        TEST(test_an_unadmitted_caller_blocks_no_other),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,4 @@
-/* daemon/api/request.h: how much each caller may make divvyd hold. */
+/* daemon/api/request.h: per-user buffer limits. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -7,7 +7,7 @@
 
 #include "daemon/api/request.h"
 
-static void a_small_request_has_room_whatever_others_hold(void **state)
+static void a_small_request_is_always_accepted(void **state)
 {
     (void)state;
     struct api api = { .buffered = 0 };
@@ -32,7 +32,7 @@ static void a_small_request_has_room_whatever_others_hold(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_small_request_has_room_whatever_others_hold),
+        cmocka_unit_test(a_small_request_is_always_accepted),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

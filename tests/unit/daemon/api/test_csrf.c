@@ -1,4 +1,4 @@
-/* csrf.h: each header that gives a browser away, in odd spellings. */
+/* csrf.h: each header that identifies a browser, in unusual spellings. */
 #include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>

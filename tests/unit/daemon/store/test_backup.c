@@ -29,7 +29,7 @@ static void three_private_copies_are_kept_whatever_the_date(void **state)
     globfree(&found);
 }
 
-static void a_damaged_database_replaces_no_copy(void **state)
+static void a_damaged_database_replaces_no_backup(void **state)
 {
     (void)state;
     auto_free char *path = text_fmt("%s/divvy.db", directory);
@@ -46,7 +46,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(three_private_copies_are_kept_whatever_the_date, make_dir,
                                         remove_dir),
-        cmocka_unit_test_setup_teardown(a_damaged_database_replaces_no_copy, make_dir, remove_dir),
+        cmocka_unit_test_setup_teardown(a_damaged_database_replaces_no_backup, make_dir,
+                                        remove_dir),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

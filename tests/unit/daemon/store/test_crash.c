@@ -1,8 +1,8 @@
 /*
- * A writer that is killed while it commits: what it said is committed must be
- * there, whole, when the store is opened again.
+ * Kills a writer while it commits. Every acknowledged transaction must be complete when the
+ * database is reopened.
  *
- *     DIVVY_TEST_SEED=N test_store_crash    the same numbers of commits before each kill
+ *     DIVVY_TEST_SEED=N test_store_crash    repeats the number of commits before each kill
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -18,7 +18,7 @@
 
 #define ROUNDS 25
 
-/* One turn: some jobs, an attempt of the first, and a number that grows with them. */
+/* One transaction: some jobs, an attempt of the first, and a counter. */
 static void turn(struct store *s, uint64_t n)
 {
     struct placement none = { .items = NULL };
@@ -39,7 +39,7 @@ static uint64_t last_turn(struct store *s)
     return value ? strtoull(value, NULL, 10) : 0;
 }
 
-/* Commits for ever and says each number once it is committed. */
+/* Commits in a loop, and reports the counter after each commit. */
 static void write_until_killed(int fd)
 {
     struct store *s = NULL;
@@ -52,7 +52,7 @@ static void write_until_killed(int fd)
     }
 }
 
-/* The last number that the writer said before it was killed; 0: it said none. */
+/* The last counter that the writer reported before it was killed, or 0. */
 static uint64_t kill_after(uint64_t said)
 {
     int fds[2];
@@ -77,7 +77,7 @@ static uint64_t kill_after(uint64_t said)
 }
 
 struct census {
-    uint64_t jobs[4096]; /* by turn */
+    uint64_t jobs[4096]; /* per transaction */
     uint64_t attempts[4096];
 };
 
@@ -102,7 +102,7 @@ static void every_turn_is_there_whole_or_not_at_all(struct store *s, uint64_t la
     }
 }
 
-static void what_a_killed_writer_acknowledged_is_there(void **state)
+static void acknowledged_commits_survive_a_kill(void **state)
 {
     (void)state;
     struct dice d = dice_new(1);
@@ -113,7 +113,7 @@ static void what_a_killed_writer_acknowledged_is_there(void **state)
             acknowledged = said;
         struct store *s = open_store();
         uint64_t last = last_turn(s);
-        assert_in_range(last, acknowledged, acknowledged + 1); /* committed and not said in time */
+        assert_in_range(last, acknowledged, acknowledged + 1); /* committed but not yet reported */
         every_turn_is_there_whole_or_not_at_all(s, last);
         store_close(s);
         acknowledged = last;
@@ -124,8 +124,7 @@ static void what_a_killed_writer_acknowledged_is_there(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(what_a_killed_writer_acknowledged_is_there, make_dir,
-                                        remove_dir),
+        cmocka_unit_test_setup_teardown(acknowledged_commits_survive_a_kill, make_dir, remove_dir),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

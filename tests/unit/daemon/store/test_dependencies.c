@@ -67,7 +67,7 @@ static struct depend_counts facts(struct store *s, uint64_t id, int64_t index)
     return f;
 }
 
-static void facts_are_of_a_job_a_task_or_an_array(void **state)
+static void counts_cover_a_job_a_task_or_an_array(void **state)
 {
     (void)state;
     struct store *s = open_store();
@@ -101,7 +101,7 @@ static int see_waits(const struct dependency_row *row, void *arg)
     return 0;
 }
 
-static void what_is_waited_for_comes_back_while_somebody_waits(void **state)
+static void dependencies_of_unfinished_jobs_are_listed(void **state)
 {
     (void)state;
     struct store *s = open_store();
@@ -123,7 +123,7 @@ static void what_is_waited_for_comes_back_while_somebody_waits(void **state)
     store_close(s);
 }
 
-static void an_array_is_forgotten_as_a_whole(void **state)
+static void an_array_is_pruned_as_a_whole(void **state)
 {
     (void)state;
     struct store *s = open_store();
@@ -171,9 +171,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(an_array_is_consecutive_jobs_with_one_spec),
-        TEST(facts_are_of_a_job_a_task_or_an_array),
-        TEST(what_is_waited_for_comes_back_while_somebody_waits),
-        TEST(an_array_is_forgotten_as_a_whole),
+        TEST(counts_cover_a_job_a_task_or_an_array),
+        TEST(dependencies_of_unfinished_jobs_are_listed),
+        TEST(an_array_is_pruned_as_a_whole),
         TEST(holds_and_requeues_are_kept),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

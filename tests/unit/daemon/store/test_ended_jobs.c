@@ -24,7 +24,7 @@ static int see(const struct job_row *row, void *arg)
     return 0;
 }
 
-/* Ten jobs of alice; those with an even number ended, 4 and 8 as failed. */
+/* Ten jobs of alice. Those with an even ID have ended; 4 and 8 failed. */
 static struct store *ten_jobs(void)
 {
     struct store *s = open_store();
@@ -39,7 +39,7 @@ static struct store *ten_jobs(void)
     return s;
 }
 
-static void the_newest_are_listed_by_rising_numbers(void **state)
+static void the_newest_are_listed_by_ascending_id(void **state)
 {
     (void)state;
     AUTO_PTR(store_close) struct store *writer = ten_jobs();
@@ -57,7 +57,7 @@ static void the_newest_are_listed_by_rising_numbers(void **state)
     assert_int_equal(q.after_id, 0);
 }
 
-static void conditions_hold_before_the_limit(void **state)
+static void filters_apply_before_the_limit(void **state)
 {
     (void)state;
     AUTO_PTR(store_close) struct store *writer = ten_jobs();
@@ -79,7 +79,7 @@ static void conditions_hold_before_the_limit(void **state)
     assert_int_equal(seen.count, 1);
 }
 
-static void what_was_submitted_is_told_without_its_script(void **state)
+static void the_spec_is_returned_without_its_script(void **state)
 {
     (void)state;
     AUTO_PTR(store_close) struct store *writer = ten_jobs();
@@ -132,7 +132,7 @@ static int see_attempt(const struct history_row *row, void *arg)
 }
 
 /* Job n ended n hours after noon. */
-static void the_history_is_read_in_pages_from_the_first_that_fits(void **state)
+static void history_is_paged_from_the_first_match(void **state)
 {
     (void)state;
     AUTO_PTR(store_close) struct store *s = open_store();
@@ -171,12 +171,12 @@ static void the_history_is_read_in_pages_from_the_first_that_fits(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        STORY(the_newest_are_listed_by_rising_numbers),
-        STORY(conditions_hold_before_the_limit),
-        STORY(what_was_submitted_is_told_without_its_script),
+        STORY(the_newest_are_listed_by_ascending_id),
+        STORY(filters_apply_before_the_limit),
+        STORY(the_spec_is_returned_without_its_script),
         STORY(a_reader_sees_what_is_committed_and_writes_nothing),
         STORY(there_is_nothing_to_read_without_a_store),
-        STORY(the_history_is_read_in_pages_from_the_first_that_fits),
+        STORY(history_is_paged_from_the_first_match),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,4 @@
-/* daemon/store/environment.h: one row for each content. */
+/* daemon/store/environment.h: identical environments share a row. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -38,7 +38,7 @@ static struct fault_row xid(uint64_t number, uint32_t gi, int64_t wall_us, bool 
                                .user = "alice" };
 }
 
-static void those_that_count_come_back_whole(void **state)
+static void active_faults_round_trip(void **state)
 {
     (void)state;
     struct err e = ERR_INIT;
@@ -71,7 +71,7 @@ static void those_that_count_come_back_whole(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(those_that_count_come_back_whole, make_dir, remove_dir),
+        cmocka_unit_test_setup_teardown(active_faults_round_trip, make_dir, remove_dir),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -48,7 +48,7 @@ static uint32_t see(struct store *s, const char *uuid, const char *bus_id, struc
     return row.ordinal;
 }
 
-static void a_gpu_keeps_its_ordinal_wherever_it_is_put(void **state)
+static void a_gpu_keeps_its_ordinal_in_any_slot(void **state)
 {
     (void)state;
     struct store *s = open_store();
@@ -168,7 +168,7 @@ static struct slice_row slice_of(uint32_t gi, uint32_t ci, uint32_t start)
     return row;
 }
 
-static void the_same_instance_cut_again_is_another_generation(void **state)
+static void a_recreated_slice_gets_a_new_generation(void **state)
 {
     (void)state;
     struct store *s = open_store();
@@ -192,7 +192,7 @@ static void the_same_instance_cut_again_is_another_generation(void **state)
     store_close(s);
 }
 
-static void slices_come_back_whole_and_in_order(void **state)
+static void slices_round_trip_in_order(void **state)
 {
     (void)state;
     struct store *s = open_store();
@@ -254,7 +254,7 @@ static struct steps open_steps(struct store *s)
     return list;
 }
 
-static void a_journal_tells_what_was_sent_before_the_end(void **state)
+static void an_open_plan_shows_its_sent_steps(void **state)
 {
     (void)state;
     static const char *const steps[] = { "{\"kind\":\"gi_create\"}", "{\"kind\":\"ci_create\"}" };
@@ -333,7 +333,7 @@ static void usage_is_replaced_and_keeps_its_stamp(void **state)
     store_close(s);
 }
 
-static void age_is_told_by_the_clock_that_can_and_never_backwards(void **state)
+static void usage_age_uses_the_right_clock_and_is_not_negative(void **state)
 {
     (void)state;
     struct usage_row row = { .stamp = noon, .boot_id = BOOT_A };
@@ -349,17 +349,17 @@ static void age_is_told_by_the_clock_that_can_and_never_backwards(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        STORY(a_gpu_keeps_its_ordinal_wherever_it_is_put),
+        STORY(a_gpu_keeps_its_ordinal_in_any_slot),
         STORY(a_gpu_without_a_reset_is_remembered_until_the_next_boot),
         STORY(pool_mode_and_quarantine_are_kept_when_the_gpu_is_seen_again),
         STORY(a_gpu_without_a_uuid_is_refused),
-        STORY(the_same_instance_cut_again_is_another_generation),
-        STORY(slices_come_back_whole_and_in_order),
+        STORY(a_recreated_slice_gets_a_new_generation),
+        STORY(slices_round_trip_in_order),
         STORY(a_slice_of_a_gpu_never_seen_is_refused),
-        STORY(a_journal_tells_what_was_sent_before_the_end),
+        STORY(an_open_plan_shows_its_sent_steps),
         STORY(a_layout_has_a_journal_without_a_job),
         STORY(usage_is_replaced_and_keeps_its_stamp),
-        cmocka_unit_test(age_is_told_by_the_clock_that_can_and_never_backwards),
+        cmocka_unit_test(usage_age_uses_the_right_clock_and_is_not_negative),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

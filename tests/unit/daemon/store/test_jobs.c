@@ -12,7 +12,7 @@
 struct seen {
     size_t count;
     uint64_t ids[16];
-    struct job_row row; /* the last one; its strings are gone */
+    struct job_row row; /* the last row; its strings are no longer valid */
     char user[64], account[64], name[64], reason[128];
     char place[128];
 };
@@ -53,7 +53,7 @@ static void make_place(struct placement *p)
     item->mem_ppm = 250000;
 }
 
-static void a_job_comes_back_as_it_was_submitted(void **state)
+static void a_job_round_trips(void **state)
 {
     (void)state;
     struct store *s = open_store();
@@ -115,7 +115,7 @@ static void ids_rise_and_are_never_used_again(void **state)
     store_close(s);
 }
 
-static void a_number_that_is_in_use_elsewhere_is_left_out(void **state)
+static void reserved_ids_are_skipped(void **state)
 {
     (void)state;
     struct store *s = open_store();
@@ -128,7 +128,7 @@ static void a_number_that_is_in_use_elsewhere_is_left_out(void **state)
     store_close(s);
 }
 
-static void a_clock_that_was_set_forward_forgets_nothing_of_this_boot(void **state)
+static void a_clock_jump_prunes_no_job_of_this_boot(void **state)
 {
     (void)state;
     struct store *s = open_store();
@@ -144,7 +144,7 @@ static void a_clock_that_was_set_forward_forgets_nothing_of_this_boot(void **sta
     store_close(s);
 }
 
-static void an_attempt_is_kept_from_place_to_exit(void **state)
+static void an_attempt_is_stored_from_placement_to_exit(void **state)
 {
     (void)state;
     struct store *s = open_store();
@@ -258,7 +258,7 @@ static void attempts_are_numbered_without_a_gap(void **state)
     store_close(s);
 }
 
-static void what_is_not_there_is_said_and_breaks_nothing(void **state)
+static void a_missing_row_does_not_abort_the_transaction(void **state)
 {
     (void)state;
     struct store *s = open_store();
@@ -274,7 +274,7 @@ static void what_is_not_there_is_said_and_breaks_nothing(void **state)
     store_close(s);
 }
 
-static void history_is_found_by_who_state_and_page(void **state)
+static void jobs_are_filtered_by_user_state_and_page(void **state)
 {
     (void)state;
     struct store *s = open_store();
@@ -368,7 +368,7 @@ static int stop_at_second(const struct job_row *row, void *arg)
     return ++*(int *)arg == 2 ? 42 : 0;
 }
 
-static void a_walk_stops_where_its_callback_says(void **state)
+static void a_callback_can_stop_the_iteration(void **state)
 {
     (void)state;
     struct store *s = open_store();
@@ -407,18 +407,18 @@ static void a_callback_may_walk_the_same_rows(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        STORY(a_job_comes_back_as_it_was_submitted),
+        STORY(a_job_round_trips),
         STORY(ids_rise_and_are_never_used_again),
-        STORY(a_number_that_is_in_use_elsewhere_is_left_out),
-        STORY(a_clock_that_was_set_forward_forgets_nothing_of_this_boot),
-        STORY(an_attempt_is_kept_from_place_to_exit),
+        STORY(reserved_ids_are_skipped),
+        STORY(a_clock_jump_prunes_no_job_of_this_boot),
+        STORY(an_attempt_is_stored_from_placement_to_exit),
         STORY(an_attempt_that_a_reboot_ended_has_no_boot_time_of_its_end),
         STORY(attempts_are_numbered_without_a_gap),
-        STORY(what_is_not_there_is_said_and_breaks_nothing),
-        STORY(history_is_found_by_who_state_and_page),
+        STORY(a_missing_row_does_not_abort_the_transaction),
+        STORY(jobs_are_filtered_by_user_state_and_page),
         STORY(an_environment_is_kept_once_and_goes_with_its_last_job),
         STORY(pruning_takes_the_oldest_ended_ones_first_and_never_a_live_one),
-        STORY(a_walk_stops_where_its_callback_says),
+        STORY(a_callback_can_stop_the_iteration),
         STORY(a_callback_may_walk_the_same_rows),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -11,7 +11,7 @@
 #include "daemon/store/migrate.h"
 #include "lib/store_dir.h"
 
-/* A history of a store of our own, one version longer each time. */
+/* Test migrations, one per schema version. */
 static const char *const history[] = {
     "CREATE TABLE songs (name TEXT); INSERT INTO songs VALUES ('one');",
     "ALTER TABLE songs ADD COLUMN year INTEGER; UPDATE songs SET year = 1965;",
@@ -61,7 +61,7 @@ static void an_empty_store_gets_every_version_and_no_backup(void **state)
     sqlite3_close(db);
 }
 
-static void an_older_store_is_backed_up_and_brought_forward(void **state)
+static void an_older_store_is_backed_up_and_migrated(void **state)
 {
     (void)state;
     glob_t g;
@@ -115,7 +115,7 @@ static void the_last_three_backups_are_kept(void **state)
     sqlite3_close(db);
 }
 
-static void a_store_from_the_future_is_refused(void **state)
+static void a_newer_schema_is_refused(void **state)
 {
     (void)state;
     struct store *s = open_store();
@@ -132,7 +132,7 @@ static void a_store_from_the_future_is_refused(void **state)
     sqlite3_close(db);
 }
 
-static void a_store_of_today_has_the_version_of_its_migrations(void **state)
+static void a_new_store_has_the_current_version(void **state)
 {
     (void)state;
     struct store *s = open_store();
@@ -144,14 +144,14 @@ static void a_store_of_today_has_the_version_of_its_migrations(void **state)
 
 /* ---- types ---- */
 
-/* A value of the column's type, or, where it is the wrong one, of another. */
+/* A value of the column's type or, if `wrong`, of another. */
 static const char *value_for(const char *type, bool wrong)
 {
     if (strcmp(type, "TEXT") == 0)
         return wrong ? "x'00'" : "'a'";
     if (strcmp(type, "BLOB") == 0)
         return wrong ? "'a'" : "x'00'";
-    return wrong ? "'a'" : "77"; /* and no row has that number yet */
+    return wrong ? "'a'" : "77"; /* an unused ID */
 }
 
 /* Puts a row into the table, with a value of another type in column `wrong` (-1: in none). */
@@ -206,7 +206,7 @@ static void a_value_of_another_type_is_refused_in_every_column(void **state)
     sqlite3_close(db);
 }
 
-/* A store as its first version left it, with a job that runs. */
+/* A version 1 database with a running job. */
 static void make_first_version(void)
 {
     sqlite3 *db = open_db();
@@ -255,12 +255,12 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         STORY(an_empty_store_gets_every_version_and_no_backup),
-        STORY(an_older_store_is_backed_up_and_brought_forward),
+        STORY(an_older_store_is_backed_up_and_migrated),
         STORY(a_migration_that_fails_changes_nothing),
         STORY(the_last_three_backups_are_kept),
-        STORY(a_store_from_the_future_is_refused),
+        STORY(a_newer_schema_is_refused),
         STORY(jobs_of_the_first_version_are_read_as_they_were),
-        STORY(a_store_of_today_has_the_version_of_its_migrations),
+        STORY(a_new_store_has_the_current_version),
         STORY(a_value_of_another_type_is_refused_in_every_column),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

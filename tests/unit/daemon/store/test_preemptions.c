@@ -8,7 +8,7 @@
 #include "daemon/store/preemptions.h"
 #include "lib/store_dir.h"
 
-static void each_attempt_counts_once_and_the_last_is_told(void **state)
+static void each_attempt_counts_once_and_the_last_is_returned(void **state)
 {
     (void)state;
     struct store *s = open_store();
@@ -39,7 +39,7 @@ static void each_attempt_counts_once_and_the_last_is_told(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(each_attempt_counts_once_and_the_last_is_told, make_dir,
+        cmocka_unit_test_setup_teardown(each_attempt_counts_once_and_the_last_is_returned, make_dir,
                                         remove_dir),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -9,7 +9,7 @@
 #include "daemon/store/start_estimates.h"
 #include "lib/store_dir.h"
 
-static void sums_outlive_the_store_that_wrote_them(void **state)
+static void statistics_survive_reopening(void **state)
 {
     (void)state;
     struct estimate_accuracy p = { .late = 9 };
@@ -38,7 +38,7 @@ static int take_expected(const struct job_row *row, void *arg)
     return 0;
 }
 
-static void what_was_said_stands_with_the_job(void **state)
+static void the_estimate_is_stored_with_the_job(void **state)
 {
     (void)state;
     struct store *s = open_store();
@@ -61,9 +61,8 @@ static void what_was_said_stands_with_the_job(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(sums_outlive_the_store_that_wrote_them, make_dir,
-                                        remove_dir),
-        cmocka_unit_test_setup_teardown(what_was_said_stands_with_the_job, make_dir, remove_dir),
+        cmocka_unit_test_setup_teardown(statistics_survive_reopening, make_dir, remove_dir),
+        cmocka_unit_test_setup_teardown(the_estimate_is_stored_with_the_job, make_dir, remove_dir),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -14,7 +14,7 @@
 #include "daemon/store/disk_reserve.h"
 #include "lib/store_dir.h"
 
-static void what_was_committed_is_there_again(void **state)
+static void committed_data_survives_reopening(void **state)
 {
     (void)state;
     struct store *s = open_store();
@@ -35,7 +35,7 @@ static int add_pair(const char *key, const char *value, void *arg)
     return strcmp(key, "size") == 0 ? 7 : 0;
 }
 
-static void small_facts_are_listed_by_name_until_somebody_has_enough(void **state)
+static void meta_is_listed_by_key_until_the_callback_stops(void **state)
 {
     (void)state;
     AUTO(text) struct text seen = TEXT_INIT;
@@ -52,7 +52,7 @@ static void small_facts_are_listed_by_name_until_somebody_has_enough(void **stat
     store_close(s);
 }
 
-static void what_was_not_committed_is_not_there(void **state)
+static void uncommitted_data_is_discarded(void **state)
 {
     (void)state;
     struct store *s = open_store();
@@ -81,8 +81,8 @@ static void nobody_else_may_read_the_file(void **state)
     store_close(s);
 }
 
-/* The lock is the process's, so the second one must be another process. */
-static void a_second_one_is_refused_with_the_pid_of_the_first(void **state)
+/* The lock is per process, so the second open must be in another one. */
+static void a_second_writer_is_refused_with_the_first_ones_pid(void **state)
 {
     (void)state;
     struct store *s = open_store();
@@ -145,7 +145,7 @@ static void a_file_that_is_no_database_is_refused_and_left_alone(void **state)
 }
 
 /* Garbage in the middle of a big table, as a bad disk leaves it. */
-static void a_store_that_was_cut_to_nothing_is_refused(void **state)
+static void a_truncated_store_is_refused(void **state)
 {
     (void)state;
     struct store *s;
@@ -156,7 +156,7 @@ static void a_store_that_was_cut_to_nothing_is_refused(void **state)
         assert_int_equal(truncate(path, size), 0);
         assert_int_equal(store_open(directory, BOOT_A, &s, &err), -EILSEQ);
         assert_non_null(strstr(err.text, "backup/"));
-        assert_int_equal(unlink(path), 0); /* as it says: an empty store */
+        assert_int_equal(unlink(path), 0); /* as the message advises */
     }
 }
 
@@ -195,7 +195,7 @@ static void another_programs_database_is_refused(void **state)
     assert_non_null(strstr(err.text, "another program's"));
 }
 
-/* As SQLite 3.34 finds a store with STRICT tables: whole, and in words that it does not know. */
+/* Simulates SQLite 3.34 reading STRICT tables: an intact file with unknown syntax. */
 static void a_store_of_a_newer_sqlite_is_not_called_damaged(void **state)
 {
     (void)state;
@@ -223,7 +223,7 @@ static void limit_pages(struct store *s, int more)
     ok(db_number(s->db, s->path, sql, &got, &err));
 }
 
-static void a_full_disk_undoes_the_turn_and_the_store_goes_on(void **state)
+static void a_full_disk_aborts_only_the_transaction(void **state)
 {
     (void)state;
     struct store *s = open_store();
@@ -249,7 +249,7 @@ static void a_full_disk_undoes_the_turn_and_the_store_goes_on(void **state)
     store_close(s);
 }
 
-static void a_turn_given_up_can_be_rolled_back_too(void **state)
+static void an_aborted_transaction_can_be_rolled_back(void **state)
 {
     (void)state;
     struct store *s = open_store();
@@ -304,7 +304,7 @@ static void reserved_space_lasts_through_checkpoints_on_a_full_disk(void **state
     assert_int_equal(umount(directory), 0);
 }
 
-static void a_full_file_system_undoes_the_turn_and_the_store_goes_on(void **state)
+static void a_full_file_system_aborts_only_the_transaction(void **state)
 {
     (void)state;
     if (!mount_small()) {
@@ -318,7 +318,7 @@ static void a_full_file_system_undoes_the_turn_and_the_store_goes_on(void **stat
     struct store *s = open_store();
     fill_up(ballast);
     ok(store_begin(s, &err));
-    (void)store_set_meta(s, "big", big, &err); /* here or in the commit, as the pages go */
+    (void)store_set_meta(s, "big", big, &err); /* fails here or in the commit */
     assert_int_equal(store_commit(s, &err), -ENOSPC);
     assert_non_null(strstr(err.text, "no room left"));
     ok(store_meta(s, "big", &value, &err));
@@ -341,21 +341,21 @@ static void a_full_file_system_undoes_the_turn_and_the_store_goes_on(void **stat
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        STORY(a_store_that_was_cut_to_nothing_is_refused),
-        STORY(what_was_committed_is_there_again),
-        STORY(small_facts_are_listed_by_name_until_somebody_has_enough),
-        STORY(what_was_not_committed_is_not_there),
+        STORY(a_truncated_store_is_refused),
+        STORY(committed_data_survives_reopening),
+        STORY(meta_is_listed_by_key_until_the_callback_stops),
+        STORY(uncommitted_data_is_discarded),
         STORY(nobody_else_may_read_the_file),
-        STORY(a_second_one_is_refused_with_the_pid_of_the_first),
+        STORY(a_second_writer_is_refused_with_the_first_ones_pid),
         STORY(a_closed_store_can_be_opened_by_another),
         STORY(a_file_that_is_no_database_is_refused_and_left_alone),
         STORY(a_damaged_store_is_refused_and_left_alone),
         STORY(another_programs_database_is_refused),
         STORY(a_store_of_a_newer_sqlite_is_not_called_damaged),
-        STORY(a_full_disk_undoes_the_turn_and_the_store_goes_on),
+        STORY(a_full_disk_aborts_only_the_transaction),
         STORY(reserved_space_lasts_through_checkpoints_on_a_full_disk),
-        STORY(a_full_file_system_undoes_the_turn_and_the_store_goes_on),
-        STORY(a_turn_given_up_can_be_rolled_back_too),
+        STORY(a_full_file_system_aborts_only_the_transaction),
+        STORY(an_aborted_transaction_can_be_rolled_back),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -81,7 +81,7 @@ static void lines_add_up_and_most_held_goes_first(void **state)
     assert_int_equal(l.lines[1]->sum.parts, 1);
 }
 
-static void what_was_not_seen_is_null(void **state)
+static void unmeasured_usage_is_null(void **state)
 {
     (void)state; /* unused */
     AUTO(ledger)
@@ -113,7 +113,7 @@ static void what_was_not_seen_is_null(void **state)
     assert_string_equal(back.lines[0]->key, "gpu3");
 }
 
-/* ---- in the store ---- */
+/* ---- in the database ---- */
 
 static void book(struct store *s, int32_t day, const char *user, const char *gpu, double hours)
 {
@@ -131,7 +131,7 @@ static void book(struct store *s, int32_t day, const char *user, const char *gpu
 
 static void a_month_is_the_sum_of_its_days(void **state)
 {
-    (void)state; /* the folder is known by name */
+    (void)state; /* unused */
     struct err e = ERR_INIT;
     AUTO_PTR(store_close) struct store *s = open_store();
     AUTO(ledger) struct ledger l = { .from_day = 20261101, .to_day = 20261201 };
@@ -155,7 +155,7 @@ static void a_month_is_the_sum_of_its_days(void **state)
 
 static int count_rows(const struct history_row *row, void *arg)
 {
-    (void)row; /* only how many */
+    (void)row; /* only counted */
     ++*(int *)arg;
     return 0;
 }
@@ -170,9 +170,9 @@ static int count_history(struct store *s, int64_t from, int64_t to)
     return rows;
 }
 
-static void old_days_are_forgotten(void **state)
+static void old_days_are_pruned(void **state)
 {
-    (void)state; /* the folder is known by name */
+    (void)state; /* unused */
     struct err e = ERR_INIT;
     AUTO_PTR(store_close) struct store *s = open_store();
     AUTO(ledger) struct ledger l = { .from_day = 19700101, .to_day = 99991231 };
@@ -206,9 +206,9 @@ int main(void)
         cmocka_unit_test(days_follow_each_other),
         cmocka_unit_test(days_and_months_are_read_exactly),
         cmocka_unit_test(lines_add_up_and_most_held_goes_first),
-        cmocka_unit_test(what_was_not_seen_is_null),
+        cmocka_unit_test(unmeasured_usage_is_null),
         cmocka_unit_test_setup_teardown(a_month_is_the_sum_of_its_days, make_dir, remove_dir),
-        cmocka_unit_test_setup_teardown(old_days_are_forgotten, make_dir, remove_dir),
+        cmocka_unit_test_setup_teardown(old_days_are_pruned, make_dir, remove_dir),
     };
     return cmocka_run_group_tests_name("ledger", tests, NULL, NULL);
 }
