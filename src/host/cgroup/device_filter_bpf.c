@@ -6,8 +6,7 @@
 #include "base/text.h"
 
 /*
- * Registers: r1 context, r0 verdict, r2 access, r3 type,
- * r4 major, r5 minor.
+ * Registers: r1 context, r0 verdict, r2 access, r3 type, r4 major, r5 minor.
  *
  *             not a character device: goto allow
  *             each denied major:      if r4 == M goto listed
