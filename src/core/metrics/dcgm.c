@@ -10,14 +10,14 @@
 
 #define MIB (1024u * 1024u)
 
-/* What a row is about: a card, or a GPU instance of one. */
+/* The subject of a series: a GPU or one of its GPU instances. */
 struct row {
     const struct inventory_gpu *gpu;
-    const struct slice *slice; /* the first of the instance; NULL: the card */
-    size_t first, count;       /* its slices; count 0: the card */
-    uint64_t xid;              /* the last; 0: none */
-    struct text labels;        /* up to those that one family alone has */
-    char **workloads;          /* `labels` with those of each job or container; no two are equal */
+    const struct slice *slice; /* the instance's first slice; NULL for a GPU */
+    size_t first, count;       /* range of its slices; count is 0 for a GPU */
+    uint64_t xid;              /* most recent XID; 0: none */
+    struct text labels;        /* the labels common to all families */
+    char **workloads;          /* `labels` plus those of each job or container, deduplicated */
     size_t workload_count, workload_alloc;
 };
 
@@ -83,7 +83,7 @@ static void add_labels(struct row *r, const struct dcgm_input *f)
     add_field_labels(r, f);
 }
 
-/* After the card itself those who share it. */
+/* For a GPU, index 0 is the whole GPU and the rest are its shares. */
 static const struct holder *holder_at(const struct row *r, size_t i)
 {
     return r->count ? &r->gpu->slices[r->first + i].holder
@@ -165,7 +165,7 @@ static void add_row(struct rows *rows, const struct dcgm_input *f, struct row r)
     rows->list[rows->count++] = r;
 }
 
-/* Compute instances of one GPU instance stand one after the other. */
+/* The slices of one GPU instance are adjacent. */
 static void list_rows(struct rows *rows, const struct dcgm_input *f)
 {
     for (size_t i = 0; i < f->inventory->gpu_count; i++) {
@@ -197,7 +197,7 @@ struct value {
 };
 
 struct series;
-/* False: this row has none. */
+/* Returns false if the row has no such value. */
 typedef bool (*read_fn)(const struct row *r, const struct series *s, struct value *ret);
 
 struct series {
@@ -205,11 +205,11 @@ struct series {
     enum metrics_type type;
     enum form form;
     read_fn read;
-    int which;      /* enum telemetry_kind, or of the reader's own */
+    int which;      /* enum telemetry_kind, or a selector specific to `read` */
     double divisor; /* of a FRACTION */
 };
 
-static bool of_meter(const struct telemetry *m, const struct series *s, struct value *ret)
+static bool read_telemetry(const struct telemetry *m, const struct series *s, struct value *ret)
 {
     if (!telemetry_get(m, (enum telemetry_kind)s->which, &ret->whole))
         return false;
@@ -217,15 +217,15 @@ static bool of_meter(const struct telemetry *m, const struct series *s, struct v
     return true;
 }
 
-static bool gpu_meter(const struct row *r, const struct series *s, struct value *ret)
+static bool gpu_telemetry(const struct row *r, const struct series *s, struct value *ret)
 {
-    return !r->slice && of_meter(&r->gpu->gpu.meters, s, ret);
+    return !r->slice && read_telemetry(&r->gpu->gpu.meters, s, ret);
 }
 
-/* Of an instance, and of a card that has none. */
-static bool own_meter(const struct row *r, const struct series *s, struct value *ret)
+/* Reads from the row's GPU instance, or from the GPU for a GPU row. */
+static bool own_telemetry(const struct row *r, const struct series *s, struct value *ret)
 {
-    return of_meter(r->slice ? &r->slice->meters : &r->gpu->gpu.meters, s, ret);
+    return read_telemetry(r->slice ? &r->slice->meters : &r->gpu->gpu.meters, s, ret);
 }
 
 enum {
@@ -262,7 +262,7 @@ static bool gpu_reading(const struct row *r, const struct series *s, struct valu
 
 enum { MEM_TOTAL, MEM_USED, MEM_FREE };
 
-/* The memory of an instance belongs to all that is in it; that of a card with instances is theirs. */
+/* Memory is reported per GPU instance, and for the GPU only if it has no instances. */
 static bool memory(const struct row *r, const struct series *s, struct value *ret)
 {
     const struct gpu *c = &r->gpu->gpu;
@@ -273,7 +273,7 @@ static bool memory(const struct row *r, const struct series *s, struct value *re
         return false;
     if (!r->slice)
         (void)telemetry_get(&c->meters, TELEMETRY_MEM_RESERVED_BYTES,
-                            &kept); /* or it is in `used` */
+                            &kept); /* if unknown, it is included in `used` */
     uint64_t free = total > used + kept ? total - used - kept : 0;
     ret->whole = (s->which == MEM_TOTAL ? total : s->which == MEM_USED ? used : free) / MIB;
     return true;
@@ -281,7 +281,7 @@ static bool memory(const struct row *r, const struct series *s, struct value *re
 
 static bool reserved(const struct row *r, const struct series *s, struct value *ret)
 {
-    if (r->gpu->gpu.slice_count || !gpu_meter(r, s, ret))
+    if (r->gpu->gpu.slice_count || !gpu_telemetry(r, s, ret))
         return false;
     ret->whole /= MIB;
     return true;
@@ -289,7 +289,7 @@ static bool reserved(const struct row *r, const struct series *s, struct value *
 
 enum { ROWS_UNCORRECTABLE, ROWS_CORRECTABLE, ROWS_FAILED };
 
-static bool rows_replaced(const struct row *r, const struct series *s, struct value *ret)
+static bool remapped_rows(const struct row *r, const struct series *s, struct value *ret)
 {
     const struct gpu *c = &r->gpu->gpu;
     if (r->slice || !(c->known & KNOWN_REMAP))
@@ -309,27 +309,28 @@ static bool last_xid(const struct row *r, const struct series *s, struct value *
 
 #define GAUGE METRICS_GAUGE, WHOLE
 #define COUNTER METRICS_COUNTER, WHOLE
-#define RATIO METRICS_GAUGE, FRACTION, own_meter
+#define RATIO METRICS_GAUGE, FRACTION, own_telemetry
 
 static const struct series all[] = {
-    { "DCGM_FI_DEV_SM_CLOCK", "SM clock frequency (in MHz).", GAUGE, gpu_meter, TELEMETRY_SM_MHZ },
-    { "DCGM_FI_DEV_MEM_CLOCK", "Memory clock frequency (in MHz).", GAUGE, gpu_meter,
+    { "DCGM_FI_DEV_SM_CLOCK", "SM clock frequency (in MHz).", GAUGE, gpu_telemetry,
+      TELEMETRY_SM_MHZ },
+    { "DCGM_FI_DEV_MEM_CLOCK", "Memory clock frequency (in MHz).", GAUGE, gpu_telemetry,
       TELEMETRY_MEM_MHZ },
-    { "DCGM_FI_DEV_MEMORY_TEMP", "Memory temperature (in C).", GAUGE, gpu_meter,
+    { "DCGM_FI_DEV_MEMORY_TEMP", "Memory temperature (in C).", GAUGE, gpu_telemetry,
       TELEMETRY_MEM_TEMPERATURE_C },
     { "DCGM_FI_DEV_GPU_TEMP", "GPU temperature (in C).", GAUGE, gpu_reading, GPU_TEMPERATURE },
     { "DCGM_FI_DEV_POWER_USAGE", "Power draw (in W).", METRICS_GAUGE, FRACTION, gpu_reading,
       GPU_POWER },
     { "DCGM_FI_DEV_TOTAL_ENERGY_CONSUMPTION", "Total energy consumption since boot (in mJ).",
-      COUNTER, gpu_meter, TELEMETRY_ENERGY_MJ },
-    { "DCGM_FI_DEV_PCIE_REPLAY_COUNTER", "Total number of PCIe retries.", COUNTER, gpu_meter,
+      COUNTER, gpu_telemetry, TELEMETRY_ENERGY_MJ },
+    { "DCGM_FI_DEV_PCIE_REPLAY_COUNTER", "Total number of PCIe retries.", COUNTER, gpu_telemetry,
       TELEMETRY_PCIE_REPLAYS },
     { "DCGM_FI_DEV_GPU_UTIL", "GPU utilization (in %).", GAUGE, gpu_reading, GPU_LOAD },
-    { "DCGM_FI_DEV_MEM_COPY_UTIL", "Memory utilization (in %).", GAUGE, gpu_meter,
+    { "DCGM_FI_DEV_MEM_COPY_UTIL", "Memory utilization (in %).", GAUGE, gpu_telemetry,
       TELEMETRY_MEM_LOAD_PERCENT },
-    { "DCGM_FI_DEV_ENC_UTIL", "Encoder utilization (in %).", GAUGE, gpu_meter,
+    { "DCGM_FI_DEV_ENC_UTIL", "Encoder utilization (in %).", GAUGE, gpu_telemetry,
       TELEMETRY_ENCODER_PERCENT },
-    { "DCGM_FI_DEV_DEC_UTIL", "Decoder utilization (in %).", GAUGE, gpu_meter,
+    { "DCGM_FI_DEV_DEC_UTIL", "Decoder utilization (in %).", GAUGE, gpu_telemetry,
       TELEMETRY_DECODER_PERCENT },
     { "DCGM_FI_DEV_XID_ERRORS", "Value of the last XID error encountered.", GAUGE, last_xid },
     { "DCGM_FI_DEV_FB_FREE", "Framebuffer memory free (in MiB).", GAUGE, memory, MEM_FREE },
@@ -338,24 +339,24 @@ static const struct series all[] = {
       TELEMETRY_MEM_RESERVED_BYTES },
     { "DCGM_FI_DEV_FB_TOTAL", "Framebuffer memory total (in MiB).", GAUGE, memory, MEM_TOTAL },
     { "DCGM_FI_DEV_UNCORRECTABLE_REMAPPED_ROWS", "Number of remapped rows for uncorrectable errors",
-      COUNTER, rows_replaced, ROWS_UNCORRECTABLE },
+      COUNTER, remapped_rows, ROWS_UNCORRECTABLE },
     { "DCGM_FI_DEV_CORRECTABLE_REMAPPED_ROWS", "Number of remapped rows for correctable errors",
-      COUNTER, rows_replaced, ROWS_CORRECTABLE },
-    { "DCGM_FI_DEV_ROW_REMAP_FAILURE", "Whether remapping of rows has failed", GAUGE, rows_replaced,
+      COUNTER, remapped_rows, ROWS_CORRECTABLE },
+    { "DCGM_FI_DEV_ROW_REMAP_FAILURE", "Whether remapping of rows has failed", GAUGE, remapped_rows,
       ROWS_FAILED },
     { "DCGM_FI_DEV_ROW_REMAP_PENDING", "Whether remapping of rows is pending.", GAUGE, gpu_reading,
       GPU_REMAPPING },
     { "DCGM_FI_DEV_ECC_SBE_VOL_TOTAL", "Total number of single-bit volatile ECC errors.", COUNTER,
-      gpu_meter, TELEMETRY_ECC_CORRECTED },
+      gpu_telemetry, TELEMETRY_ECC_CORRECTED },
     { "DCGM_FI_DEV_ECC_DBE_VOL_TOTAL", "Total number of double-bit volatile ECC errors.", COUNTER,
       gpu_reading, GPU_ECC },
     { "DCGM_FI_DEV_ECC_SBE_AGG_TOTAL", "Total number of single-bit persistent ECC errors.", COUNTER,
-      gpu_meter, TELEMETRY_ECC_CORRECTED_LIFETIME },
+      gpu_telemetry, TELEMETRY_ECC_CORRECTED_LIFETIME },
     { "DCGM_FI_DEV_ECC_DBE_AGG_TOTAL", "Total number of double-bit persistent ECC errors.", COUNTER,
-      gpu_meter, TELEMETRY_ECC_UNCORRECTED_LIFETIME },
-    { "DCGM_FI_DEV_RETIRED_SBE", "Pages retired after single-bit errors.", COUNTER, gpu_meter,
+      gpu_telemetry, TELEMETRY_ECC_UNCORRECTED_LIFETIME },
+    { "DCGM_FI_DEV_RETIRED_SBE", "Pages retired after single-bit errors.", COUNTER, gpu_telemetry,
       TELEMETRY_RETIRED_PAGES_SBE },
-    { "DCGM_FI_DEV_RETIRED_DBE", "Pages retired after double-bit errors.", COUNTER, gpu_meter,
+    { "DCGM_FI_DEV_RETIRED_DBE", "Pages retired after double-bit errors.", COUNTER, gpu_telemetry,
       TELEMETRY_RETIRED_PAGES_DBE },
     { "DCGM_FI_DEV_RETIRED_PENDING", "Whether pages await retirement.", GAUGE, gpu_reading,
       GPU_RETIRING },
@@ -364,29 +365,29 @@ static const struct series all[] = {
     { "DCGM_FI_DEV_CLOCK_THROTTLE_REASONS", "Current reasons for reduced clocks (bit mask).", GAUGE,
       gpu_reading, GPU_SLOWDOWN },
     { "DCGM_FI_DEV_POWER_VIOLATION", "Time throttled by the power limit (in ns).", COUNTER,
-      gpu_meter, TELEMETRY_THROTTLE_POWER_NS },
-    { "DCGM_FI_DEV_THERMAL_VIOLATION", "Time throttled by temperature (in ns).", COUNTER, gpu_meter,
-      TELEMETRY_THROTTLE_THERMAL_NS },
+      gpu_telemetry, TELEMETRY_THROTTLE_POWER_NS },
+    { "DCGM_FI_DEV_THERMAL_VIOLATION", "Time throttled by temperature (in ns).", COUNTER,
+      gpu_telemetry, TELEMETRY_THROTTLE_THERMAL_NS },
     { "DCGM_FI_DEV_SYNC_BOOST_VIOLATION", "Time throttled by sync boost (in ns).", COUNTER,
-      gpu_meter, TELEMETRY_THROTTLE_SYNC_BOOST_NS },
+      gpu_telemetry, TELEMETRY_THROTTLE_SYNC_BOOST_NS },
     { "DCGM_FI_DEV_BOARD_LIMIT_VIOLATION", "Time throttled by the board limit (in ns).", COUNTER,
-      gpu_meter, TELEMETRY_THROTTLE_GPU_MODEL_LIMIT_NS },
+      gpu_telemetry, TELEMETRY_THROTTLE_BOARD_LIMIT_NS },
     { "DCGM_FI_DEV_LOW_UTIL_VIOLATION", "Time throttled by low utilization (in ns).", COUNTER,
-      gpu_meter, TELEMETRY_THROTTLE_LOW_UTILIZATION_NS },
+      gpu_telemetry, TELEMETRY_THROTTLE_LOW_UTILIZATION_NS },
     { "DCGM_FI_DEV_RELIABILITY_VIOLATION", "Time throttled by the reliability limit (in ns).",
-      COUNTER, gpu_meter, TELEMETRY_THROTTLE_RELIABILITY_NS },
+      COUNTER, gpu_telemetry, TELEMETRY_THROTTLE_RELIABILITY_NS },
     { "DCGM_FI_DEV_NVLINK_CRC_FLIT_ERROR_COUNT_TOTAL",
-      "NVLink flow-control CRC errors on all links.", COUNTER, gpu_meter,
+      "NVLink flow-control CRC errors on all links.", COUNTER, gpu_telemetry,
       TELEMETRY_NVLINK_CRC_FLIT_ERRORS },
     { "DCGM_FI_DEV_NVLINK_CRC_DATA_ERROR_COUNT_TOTAL", "NVLink data CRC errors on all links.",
-      COUNTER, gpu_meter, TELEMETRY_NVLINK_CRC_DATA_ERRORS },
+      COUNTER, gpu_telemetry, TELEMETRY_NVLINK_CRC_DATA_ERRORS },
     { "DCGM_FI_DEV_NVLINK_REPLAY_ERROR_COUNT_TOTAL", "NVLink retries on all links.", COUNTER,
-      gpu_meter, TELEMETRY_NVLINK_REPLAY_ERRORS },
+      gpu_telemetry, TELEMETRY_NVLINK_REPLAY_ERRORS },
     { "DCGM_FI_DEV_NVLINK_RECOVERY_ERROR_COUNT_TOTAL", "NVLink recovery errors on all links.",
-      COUNTER, gpu_meter, TELEMETRY_NVLINK_RECOVERY_ERRORS },
+      COUNTER, gpu_telemetry, TELEMETRY_NVLINK_RECOVERY_ERRORS },
     /* A rate in DCGM too, although dcgm-exporter's default file calls it a counter. */
     { "DCGM_FI_DEV_NVLINK_BANDWIDTH_TOTAL", "NVLink throughput of all links (in 1,000 KiB/s).",
-      METRICS_GAUGE, FRACTION, gpu_meter, TELEMETRY_NVLINK_BYTES, DCGM_NVLINK_UNIT_BYTES },
+      METRICS_GAUGE, FRACTION, gpu_telemetry, TELEMETRY_NVLINK_BYTES, DCGM_NVLINK_UNIT_BYTES },
     { "DCGM_FI_PROF_GR_ENGINE_ACTIVE", "Ratio of time the graphics engine is active.", RATIO,
       TELEMETRY_GRAPHICS_PPM, 1e6 },
     { "DCGM_FI_PROF_SM_ACTIVE", "The ratio of cycles an SM has at least 1 warp assigned.", RATIO,
@@ -407,15 +408,15 @@ static const struct series all[] = {
     { "DCGM_FI_PROF_PCIE_TX_BYTES",
       "The rate of data transmitted over the PCIe bus - including both protocol headers and data "
       "payloads - in bytes per second.",
-      GAUGE, gpu_meter, TELEMETRY_PCIE_SENT_BYTES },
+      GAUGE, gpu_telemetry, TELEMETRY_PCIE_SENT_BYTES },
     { "DCGM_FI_PROF_PCIE_RX_BYTES",
       "The rate of data received over the PCIe bus - including both protocol headers and data "
       "payloads - in bytes per second.",
-      GAUGE, gpu_meter, TELEMETRY_PCIE_RECEIVED_BYTES },
+      GAUGE, gpu_telemetry, TELEMETRY_PCIE_RECEIVED_BYTES },
 };
 #define ALL (sizeof all / sizeof *all)
 
-/* ---- the page ---- */
+/* ---- output ---- */
 
 static void write_value(struct metrics *m, const struct series *s, const char *labels,
                         const struct value *v)
@@ -429,7 +430,7 @@ static void write_value(struct metrics *m, const struct series *s, const char *l
         metrics_row_u64(m, labels, v->whole);
 }
 
-/* Once for each job or container, as dcgm-exporter does; or once without one. */
+/* Writes one sample per job or container, as dcgm-exporter does, or one if there is none. */
 static void write_row(struct metrics *m, const struct series *s, const struct row *r,
                       const struct value *v)
 {
@@ -439,7 +440,7 @@ static void write_row(struct metrics *m, const struct series *s, const struct ro
         write_value(m, s, r->labels.buf, v);
 }
 
-/* Whose fault it was is told by its words, and nobody has it any more. */
+/* XID samples have error labels instead of workload labels; the job that caused it may be gone. */
 static void write_xid(struct metrics *m, const struct series *s, const struct row *r,
                       const struct value *v)
 {
@@ -525,7 +526,7 @@ void dcgm_add_missing(struct text *t, const struct gpu_model *b)
     if (b->activation != MIG_BY_RESET) /* Ampere: no GPM */
         return;
     for (const struct series *s = all; s < all + ALL; s++)
-        if (s->read == own_meter)
+        if (s->read == own_telemetry)
             text_addf(t, "%s%s", t->len ? ", " : "", s->name);
 }
 
