@@ -9,12 +9,12 @@
 #endif
 #define ON_EXEC (1u << 2) /* CLOSE_RANGE_CLOEXEC, since 5.11 */
 
-#define MOST 65536 /* a higher limit is not gone through */
+#define FALLBACK_FD_MAX 65536 /* the fallback loop stops here */
 
 static int highest(int last)
 {
     long limit = sysconf(_SC_OPEN_MAX);
-    int most = limit > 0 && limit < MOST ? (int)limit : MOST;
+    int most = limit > 0 && limit < FALLBACK_FD_MAX ? (int)limit : FALLBACK_FD_MAX;
     return last < most ? last : most;
 }
 
@@ -30,6 +30,6 @@ void fds_close_on_exec(int first)
 {
     if (syscall(SYS_close_range, (unsigned)first, ~0u, ON_EXEC) == 0)
         return;
-    for (int fd = first; fd <= highest(MOST); fd++)
+    for (int fd = first; fd <= highest(FALLBACK_FD_MAX); fd++)
         (void)fcntl(fd, F_SETFD, FD_CLOEXEC); /* most are not open */
 }

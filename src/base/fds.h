@@ -1,17 +1,16 @@
 /*
- * fds.h - closing descriptors that a new program must not have.
+ * fds.h - closes the file descriptors that a child process must not inherit.
  *
- * One system call where the kernel has it, close_range(2) of 5.9; else one after the
- * other, up to the limit on open files. The C library need not know the call (glibc has
- * it since 2.34). Safe between fork and exec.
+ * Uses close_range(2) on Linux 5.9 and later, and otherwise loops up to the open-file limit. Does
+ * not need the glibc 2.34 wrapper. Safe between fork and exec.
  */
 #ifndef DIVVY_BASE_FDS_H
 #define DIVVY_BASE_FDS_H
 
-/* Closes all from `first` to `last`, both included; nothing where `first` is above it. */
+/* Closes `first` to `last` inclusive. Does nothing if first > last. */
 void fds_close(int first, int last);
 
-/* The next exec closes all from `first` on. */
+/* Sets close-on-exec on `first` and all higher descriptors. */
 void fds_close_on_exec(int first);
 
 #endif

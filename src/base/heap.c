@@ -16,14 +16,14 @@ static void set(struct heap *h, size_t at, struct heap_item item)
     *item.slot = (uint32_t)(at + 1);
 }
 
-static void rise(struct heap *h, size_t at, struct heap_item item)
+static void sift_up(struct heap *h, size_t at, struct heap_item item)
 {
     for (; at && item.key < h->items[(at - 1) / 2].key; at = (at - 1) / 2)
         set(h, at, h->items[(at - 1) / 2]);
     set(h, at, item);
 }
 
-static void sink(struct heap *h, size_t at, struct heap_item item)
+static void sift_down(struct heap *h, size_t at, struct heap_item item)
 {
     for (;;) {
         size_t child = 2 * at + 1;
@@ -37,13 +37,13 @@ static void sink(struct heap *h, size_t at, struct heap_item item)
     set(h, at, item);
 }
 
-/* Something stands at `at` no more; `item` goes there, or where it belongs. */
+/* Fills the hole at `at` with `item`, and restores the heap order. */
 static void settle(struct heap *h, size_t at, struct heap_item item)
 {
     if (at && item.key < h->items[(at - 1) / 2].key)
-        rise(h, at, item);
+        sift_up(h, at, item);
     else
-        sink(h, at, item);
+        sift_down(h, at, item);
 }
 
 void heap_put(struct heap *h, int64_t key, void *of, uint32_t *slot)
@@ -55,7 +55,7 @@ void heap_put(struct heap *h, int64_t key, void *of, uint32_t *slot)
     }
     ARRAY_ROOM(h->items, h->alloc, h->count + 1);
     h->count++;
-    rise(h, h->count - 1, item);
+    sift_up(h, h->count - 1, item);
 }
 
 void heap_remove(struct heap *h, uint32_t *slot)
@@ -79,8 +79,8 @@ int64_t heap_min_key(const struct heap *h)
     return h->count ? h->items[0].key : INT64_MAX;
 }
 
-/* What comes after all that is below `at`, on the way from left to right; SIZE_MAX: nothing. */
-static size_t after(size_t at)
+/* The next index in pre-order after the subtree at `at`; SIZE_MAX if there is none. */
+static size_t next_subtree(size_t at)
 {
     while (at && at % 2 == 0)
         at = (at - 1) / 2;
@@ -89,7 +89,7 @@ static size_t after(size_t at)
 
 void *heap_next_at_most(const struct heap *h, int64_t most, size_t *i)
 {
-    for (size_t at = *i; at != SIZE_MAX; at = after(at)) {
+    for (size_t at = *i; at != SIZE_MAX; at = next_subtree(at)) {
         if (at >= h->count || h->items[at].key > most)
             continue;
         *i = 2 * at + 1;

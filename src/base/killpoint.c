@@ -17,14 +17,14 @@ static const char *const names[] = {
 #undef X
 };
 
-/* One write each: processes of one test may pass at the same time. */
+/* Uses a single write, because several processes may append at once. */
 static void add_line(int dir, const char *file, int flags, const char *name)
 {
     char line[64];
     auto_close int fd = openat(dir, file, O_WRONLY | O_APPEND | O_CLOEXEC | flags, 0666);
     int n = snprintf(line, sizeof line, "%s %d\n", name, (int)getpid());
     if (fd >= 0)
-        (void)!write(fd, line, (size_t)n); /* the test misses it and fails */
+        (void)!write(fd, line, (size_t)n); /* a lost line makes the test fail */
 }
 
 /* True for the one process that took the last byte. */
@@ -35,7 +35,7 @@ static bool take_byte(int dir, const char *name)
     if (fd < 0 || flock(fd, LOCK_EX) < 0 || fstat(fd, &st) < 0 || st.st_nlink == 0)
         return false;
     if (st.st_size > 1)
-        return ftruncate(fd, st.st_size - 1) < 0; /* a folder that takes no change: die now */
+        return ftruncate(fd, st.st_size - 1) < 0; /* if the file cannot be shortened, die now */
     return unlinkat(dir, name, 0) == 0;
 }
 
@@ -51,5 +51,5 @@ void killpoint_pass(enum killpoint point)
     if (!take_byte(dir, names[point]))
         return;
     add_line(dir, "killed", O_CREAT, names[point]);
-    (void)raise(SIGKILL); /* there is nothing after it */
+    (void)raise(SIGKILL); /* does not return */
 }

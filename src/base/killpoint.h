@@ -1,83 +1,80 @@
 /*
- * killpoint.h - named places where a test may kill the process that passes.
+ * killpoint.h - named crash-injection points for recovery tests.
  *
- * "Every process may be killed at any instruction" is a promise that only a
- * kill can check, and one that comes by chance checks little. So the places
- * that matter have names, and tests/e2e/recovery/test_kill.py kills at each of them in
- * each of its stories. A point that no story passes fails that test.
+ * Divvy must survive the death of any of its processes at any instruction. Random kills rarely hit
+ * the critical windows, so those are named, and tests/e2e/recovery/test_kill.py kills at each one
+ * in each scenario. That test fails if no scenario reaches a point.
  *
  *     store_commit(s, e);
- *     KILLPOINT(COMMIT_DONE);
+ *     KILLPOINT(COMMITTED);
  *
- * Only a build with -Dkillpoints=true has them; elsewhere the macro is empty,
- * and no release is built with it. There a process heeds the directory that
- * DIVVY_KILL names:
+ * The macro is empty unless the build has -Dkillpoints=true, which releases never do. In such a
+ * build, DIVVY_KILL names a control directory:
  *
- *     DIR/NAME     the process that passes NAME takes one byte off this file,
- *                  and dies by SIGKILL when that was the last. The file is gone
- *                  then, so what is started again lives.
- *     DIR/passed   where it exists, every pass adds a line with its name
- *     DIR/killed   the name and pid of whoever died, a line each
+ *     DIR/NAME     each pass of NAME removes one byte; the process that removes the
+ *                  last deletes the file and dies by SIGKILL, so a restart survives
+ *     DIR/passed   if it exists, each pass appends the point's name and the PID
+ *     DIR/killed   each death appends the point's name and the PID
  *
- * A new point is a line here and a KILLPOINT where it belongs.
+ * To add a point, list it here and put a KILLPOINT in the code.
  */
 #ifndef DIVVY_BASE_KILLPOINT_H
 #define DIVVY_BASE_KILLPOINT_H
 
 /* clang-format off */
 #define KILLPOINTS(X)                                                                              \
-    /* divvyd: a start */                                                                          \
-    X(STORE_OPENED)      /* nothing else was read */                                               \
-    X(LOADED)            /* the picture is the store's; no child runs, no folder was looked at */  \
-    X(SWEPT)             /* the folders were looked at; nothing of it is committed */              \
-    X(CUT_RECOVERED)     /* what became of a step was looked up; not committed */                  \
-    /* divvyd: a turn */                                                                           \
+    /* divvyd: startup */                                                                          \
+    X(STORE_OPENED)      /* database open, nothing loaded */                                       \
+    X(LOADED)            /* state loaded; no child started, no job directory scanned */            \
+    X(SWEPT)             /* job directories scanned; not committed */                              \
+    X(CUT_RECOVERED)     /* outcome of an interrupted MIG step found; not committed */             \
+    /* divvyd: loop iteration */                                                                   \
     X(COMMIT)            /* about to commit */                                                     \
-    X(COMMITTED)         /* on disk; nobody was told, nothing was begun */                         \
-    X(ANSWERED)          /* one of the turn's answers was given */                                 \
-    /* divvyd: a cut */                                                                            \
-    X(STEP_SEND)         /* journaled as sent, and not sent */                                     \
-    X(STEP_SENT)         /* `act` has it */                                                        \
-    X(STEP_RESULT)       /* its result came and is not written */                                  \
-    X(SERVICES_OWED)     /* what is to be stopped for it is on disk; nothing is stopped */         \
-    X(SERVICE_CALLED)    /* one was stopped, or started again; that is not written */              \
-    X(JOURNAL_TAKEN)     /* a command's journal is in the store, and its file is there */          \
-    X(REBOOTS_TAKEN)     /* the cards it set aside are in the store, and their file is there */    \
+    X(COMMITTED)         /* on disk; no response sent, no action started */                        \
+    X(ANSWERED)          /* one of the iteration's responses sent */                               \
+    /* divvyd: MIG reconfiguration */                                                              \
+    X(STEP_SEND)         /* journaled as sent, but not sent */                                     \
+    X(STEP_SENT)         /* sent to the `act` child */                                             \
+    X(STEP_RESULT)       /* result received, not recorded */                                       \
+    X(SERVICES_OWED)     /* services to stop recorded; none stopped */                             \
+    X(SERVICE_CALLED)    /* a service stopped or restarted; not recorded */                        \
+    X(JOURNAL_TAKEN)     /* a command's journal imported; its file still exists */                 \
+    X(REBOOTS_TAKEN)     /* pending reboots imported; their file still exists */                   \
     /* divvyd: an attempt */                                                                       \
-    X(LAUNCH)            /* no folder */                                                           \
-    X(FOLDER_FILLED)     /* under its temporary name */                                            \
-    X(FOLDER_MADE)       /* under its name; no supervisor */                                       \
-    X(SUPERVISOR_MADE)   /* spawned */                                                             \
-    X(STARTED_READ)      /* not committed */                                                       \
-    X(STOP)              /* committed, the file is not written */                                  \
+    X(LAUNCH)            /* no job directory yet */                                                \
+    X(FOLDER_FILLED)     /* job directory written under its temporary name */                      \
+    X(FOLDER_MADE)       /* job directory renamed; no supervisor yet */                            \
+    X(SUPERVISOR_MADE)   /* supervisor spawned */                                                  \
+    X(STARTED_READ)      /* `started` read; not committed */                                       \
+    X(STOP)              /* stop committed; its file not written */                                \
     X(STOP_WRITTEN)                                                                                \
-    X(EXIT_READ)         /* not committed */                                                       \
-    X(FOLDER_REMOVE)     /* the end is committed, the folder is there */                           \
-    X(FOLDER_RENAMED)    /* and is not removed yet */                                              \
+    X(EXIT_READ)         /* `exit` read; not committed */                                          \
+    X(FOLDER_REMOVE)     /* end committed; the job directory still exists */                       \
+    X(FOLDER_RENAMED)    /* job directory renamed, not yet removed */                              \
     X(FOLDER_REMOVED)                                                                              \
     /* divvyd --child */                                                                           \
-    X(ACT_STEP)          /* has the step, did nothing */                                           \
-    X(ACT_DONE)          /* did it, told nobody */                                                 \
+    X(ACT_STEP)          /* step received, not executed */                                         \
+    X(ACT_DONE)          /* step executed, not reported */                                         \
     X(WATCH_LOOK)        /* about to take a snapshot */                                            \
-    X(WATCH_TOLD)        /* half of it was sent */                                                 \
+    X(WATCH_TOLD)        /* half of the snapshot sent */                                           \
     /* divvy-supervise */                                                                          \
-    X(LAUNCHER_ASKED)    /* has the folder's name; no supervisor */                                \
-    X(LAUNCHER_FORKED)   /* and the supervisor lives */                                            \
-    X(SUPERVISE_LOCKED)  /* has the lock, read nothing */                                          \
-    X(SUPERVISE_TREE)    /* cgroup and gate are there, no task */                                  \
-    X(SUPERVISE_HELD)    /* the tasks are there and wait; `started` is not written */              \
-    X(SUPERVISE_STARTED) /* `started` is on disk; the tasks wait */                                \
-    X(SUPERVISE_LETGO)   /* the tasks run */                                                       \
-    X(SUPERVISE_OVER)    /* nothing lives; `exit` is not written */                                \
+    X(LAUNCHER_ASKED)    /* request received; no supervisor yet */                                 \
+    X(LAUNCHER_FORKED)   /* supervisor running */                                                  \
+    X(SUPERVISE_LOCKED)  /* lock held, nothing read */                                             \
+    X(SUPERVISE_TREE)    /* cgroup and device filter exist; no task yet */                         \
+    X(SUPERVISE_HELD)    /* tasks forked and waiting; `started` not written */                     \
+    X(SUPERVISE_STARTED) /* `started` on disk; tasks waiting */                                    \
+    X(SUPERVISE_LETGO)   /* tasks running */                                                       \
+    X(SUPERVISE_OVER)    /* no process left; `exit` not written */                                 \
     X(SUPERVISE_EXIT)    /* `exit` is on disk */                                                   \
-    /* a change without divvyd: tests/e2e/layout/test_layout_kill.py kills at these */             \
-    X(APPLY_PLANNED)     /* the journal has the plan, nothing is begun */                          \
-    X(APPLY_BEGUN)       /* journaled as begun, not done */                                        \
-    X(APPLY_DONE)        /* done, and not journaled as done */                                     \
-    X(APPLY_JOURNALED)   /* done and journaled */                                                  \
-    X(APPLY_ASIDE)       /* what waits for a reboot is on disk; the journal is there, too */       \
-    X(APPLY_OVER)        /* all is done; the journal is there */                                   \
-    X(APPLY_CLOSED)      /* the journal is gone, and nobody was told */
+    /* layout changes without divvyd; used by tests/e2e/layout/test_layout_kill.py */              \
+    X(APPLY_PLANNED)     /* plan journaled; no step begun */                                       \
+    X(APPLY_BEGUN)       /* step journaled as begun, not executed */                               \
+    X(APPLY_DONE)        /* step executed, not journaled as done */                                \
+    X(APPLY_JOURNALED)   /* step executed and journaled */                                         \
+    X(APPLY_ASIDE)       /* pending reboots on disk; the journal still exists */                   \
+    X(APPLY_OVER)        /* all steps done; the journal still exists */                            \
+    X(APPLY_CLOSED)      /* journal removed; result not reported */
 /* clang-format on */
 
 enum killpoint {

@@ -10,7 +10,7 @@
 
 #define LINKS_MAX 40
 
-/* One question: `wanted` is what was asked for, for the message. */
+/* The state of one check. `wanted` is the original path, for messages. */
 struct walk {
     const struct secure_path_rules *rule;
     const char *wanted;
@@ -21,10 +21,10 @@ static int check_owner(const struct walk *w, const char *part, const struct stat
 {
     if (st->st_uid == 0 || st->st_uid == w->rule->owner)
         return 0;
-    auto_free char *lies =
+    auto_free char *detail =
         strcmp(part, w->wanted) == 0 ? text_dup("") : text_fmt(", who could replace %s", w->wanted);
     return err_set(e, -EPERM, "%s belongs to uid %u%s; this mends it: chown %u %s", part,
-                   (unsigned)st->st_uid, lies, (unsigned)w->rule->owner, part);
+                   (unsigned)st->st_uid, detail, (unsigned)w->rule->owner, part);
 }
 
 static int check_mode(const struct walk *w, const char *part, const struct stat *st, bool last,
@@ -35,9 +35,9 @@ static int check_mode(const struct walk *w, const char *part, const struct stat 
         return 0;
     const char *who = bad == 022 ? "its group and others" : bad == 020 ? "its group" : "others";
     const char *less = bad == 022 ? "go-w" : bad == 020 ? "g-w" : "o-w";
-    auto_free char *lies = last ? text_dup("") : text_fmt(", and %s lies in it", w->wanted);
+    auto_free char *detail = last ? text_dup("") : text_fmt(", and %s lies in it", w->wanted);
     return err_set(e, -EPERM, "%s may be written by %s (mode %04o)%s; this mends it: chmod %s %s",
-                   part, who, (unsigned)(st->st_mode & 07777), lies, less, part);
+                   part, who, (unsigned)(st->st_mode & 07777), detail, less, part);
 }
 
 static int walk(struct walk *w, const char *path, struct err *e);
@@ -59,15 +59,18 @@ static int follow(struct walk *w, const char *link, const char *rest, struct err
     return walk(w, path, e);
 }
 
-/* `part` is the beginning of a path, `rest` what comes after it. 1: a link was followed to the end. */
-static int check_part(struct walk *w, const char *part, const char *rest, struct err *e)
+/*
+ * Checks the prefix `part` of a path. Returns 1 if it is a symlink whose target, plus `rest`,
+ * passed.
+ */
+static int check_prefix(struct walk *w, const char *part, const char *rest, struct err *e)
 {
     struct stat st;
     bool last = rest[strspn(rest, "/")] == '\0';
     const char *top = w->rule->top;
     if (lstat(part, &st) < 0)
         return err_sys(e, "cannot look at %s", part);
-    /* Above the top only links matter: they lead elsewhere. */
+    /* Above `top`, only symlinks matter, because they can lead elsewhere. */
     bool above = top && strlen(part) < strlen(top) && strncmp(part, top, strlen(part)) == 0;
     int r = above ? 0 : check_owner(w, part, &st, e);
     if (r < 0)
@@ -82,11 +85,11 @@ static int check_part(struct walk *w, const char *part, const char *rest, struct
 static int walk(struct walk *w, const char *path, struct err *e)
 {
     auto_free char *copy = text_dup(path);
-    int r = check_part(w, "/", path + strspn(path, "/"), e);
+    int r = check_prefix(w, "/", path + strspn(path, "/"), e);
     for (size_t at = strspn(path, "/"); r == 0 && path[at];) {
         at += strcspn(path + at, "/");
         copy[at] = '\0';
-        r = check_part(w, copy, path + at, e);
+        r = check_prefix(w, copy, path + at, e);
         copy[at] = path[at];
         at += strspn(path + at, "/");
     }

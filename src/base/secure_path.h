@@ -1,13 +1,11 @@
 /*
- * secure_path.h - may somebody else change what lies at a path?
+ * secure_path.h - checks that no other user can modify or replace a path.
  *
- * A daemon that runs as root believes its configuration, its store and its job
- * folders. It may only if nobody else can write or replace them: the thing
- * itself and every directory above it belong to root or to the owner, and
- * neither group nor others may write there. A directory above with the sticky
- * bit (/tmp) is fine, since there one can remove only what is one's own; a
- * symbolic link is followed, and what it leads to is held to the same.
- * (munge's path_is_secure has the same idea.)
+ * A root daemon can trust its configuration, database and job directories only if the path and
+ * every directory above it belong to root or the expected owner, and are not writable by group or
+ * others. A sticky parent directory such as /tmp is allowed, because users can remove only their
+ * own entries. Symbolic links are followed and their targets checked too. munge's path_is_secure
+ * does the same.
  *
  *     struct secure_path_rules s = { .owner = 0, .refused = 022 };
  *     r = secure_path_check(&s, "/var/lib/divvy", e);
@@ -20,15 +18,15 @@
 #include "base/err.h"
 
 struct secure_path_rules {
-    uid_t owner;     /* who may own it, beside root */
-    mode_t refused;  /* bits of 022 that may not be set */
-    const char *top; /* directories above this one are not looked at; NULL: all are */
+    uid_t owner;     /* the allowed owner besides root */
+    mode_t refused;  /* forbidden write bits; a subset of 022 */
+    const char *top; /* directories above this one are not checked; NULL: check all */
 };
 
 /*
- * 0 when `path` (absolute) is safe. -EPERM with the directory, what is wrong
- * with it and the command that mends it; -ENOENT when there is nothing at
- * `path`, but what is above is safe; -ELOOP for links that go round.
+ * Returns 0 if the absolute `path` is secure. Otherwise -EPERM, with the problem and a command that
+ * fixes it; -ENOENT if the path is missing but its parents are secure; or -ELOOP for a symlink
+ * loop.
  */
 int secure_path_check(const struct secure_path_rules *s, const char *path, struct err *e);
 

@@ -20,17 +20,17 @@
 #include "base/file.h"
 #include "base/text.h"
 
-#define GRACE_US (2 * CLOCK_SECOND) /* from TERM to KILL, at most */
-#define ABOVE 4                     /* descriptors of ours never lie where the program's will */
-#define TELL 3                      /* the program's, until it is the program */
-#define USUAL_PATH "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+#define GRACE_US (2 * CLOCK_SECOND) /* longest time from SIGTERM to SIGKILL */
+#define FIRST_PRIVATE_FD 4          /* keeps our descriptors clear of the program's 0 to 3 */
+#define REPORT_FD 3                 /* in the child, reports an exec failure */
+#define DEFAULT_PATH "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 #define LINE_MAX_BYTES 300
 
 extern char **environ;
 
-/* What the watcher says first; a sentence or the program's output follows. */
-struct told {
-    int failed; /* errno: it could not be started */
+/* The header of the watcher's message. An error text or the program's output follows. */
+struct report {
+    int failed; /* errno if the program could not be started */
     pid_t watcher;
     int status; /* as waitpid gives it */
     bool late, alive;
@@ -38,64 +38,66 @@ struct told {
 
 struct watcher {
     const struct subprocess *run;
-    const char *program; /* its file */
-    const char *trouble; /* the sentence for when it cannot be started */
+    const char *program;     /* path of the executable */
+    const char *start_error; /* error text for a failed start */
     int tell;
     int said; /* the program's output */
     pid_t pid;
-    int process; /* the same, as a descriptor */
-    int sent;    /* to end it; 0: nothing yet */
+    int process; /* its pidfd */
+    int sent;    /* last signal sent to it; 0: none */
     size_t kept;
     char bytes[SUBPROCESS_OUTPUT_MAX];
 };
 
-/* ---- in the new processes: only what is safe after a fork ---------------- */
+/* ---- in the child processes: only async-signal-safe calls ---- */
 
-static void tell(int fd, const struct told *t, const char *bytes, size_t len)
+static void tell(int fd, const struct report *t, const char *bytes, size_t len)
 {
     struct iovec parts[] = { { .iov_base = (void *)(uintptr_t)t, .iov_len = sizeof *t },
                              { .iov_base = (void *)(uintptr_t)bytes, .iov_len = len } };
     struct msghdr m = { .msg_iov = parts, .msg_iovlen = 2 };
-    (void)sendmsg(fd, &m, MSG_NOSIGNAL | MSG_DONTWAIT); /* nobody may want to know any more */
+    (void)sendmsg(fd, &m, MSG_NOSIGNAL | MSG_DONTWAIT); /* the caller may have closed its end */
 }
 
-static _Noreturn void give_up(const struct watcher *w, int fd, pid_t watcher)
+static _Noreturn void report_failure(const struct watcher *w, int fd, pid_t watcher)
 {
-    struct told t = { .failed = errno ? errno : EIO, .watcher = watcher };
-    tell(fd, &t, w->trouble, strlen(w->trouble));
+    struct report t = { .failed = errno ? errno : EIO, .watcher = watcher };
+    tell(fd, &t, w->start_error, strlen(w->start_error));
     _exit(127);
 }
 
-static void forget_signals(void)
+static void reset_signals(void)
 {
     sigset_t none;
     for (int sig = 1; sig < NSIG; sig++)
-        (void)signal(sig, SIG_DFL); /* KILL and STOP say no, rightly */
+        (void)signal(sig, SIG_DFL); /* fails harmlessly for SIGKILL and SIGSTOP */
     (void)sigemptyset(&none);       /* cannot fail, nor can the next */
     (void)sigprocmask(SIG_SETMASK, &none, NULL);
 }
 
-static int lift(int fd)
+static int move_up(int fd)
 {
-    return fd < 0 ? fd : fcntl(fd, F_DUPFD_CLOEXEC, ABOVE);
+    return fd < 0 ? fd : fcntl(fd, F_DUPFD_CLOEXEC, FIRST_PRIVATE_FD);
 }
 
-static _Noreturn void become(const struct watcher *w, int output)
+static _Noreturn void exec_program(const struct watcher *w, int output)
 {
     const struct subprocess *r = w->run;
-    int nothing = lift(open("/dev/null", O_RDONLY | O_CLOEXEC));
-    bool ready = nothing >= 0 && dup2(nothing, 0) == 0 && dup3(w->tell, TELL, O_CLOEXEC) == TELL &&
+    int nothing = move_up(open("/dev/null", O_RDONLY | O_CLOEXEC));
+    bool ready = nothing >= 0 && dup2(nothing, 0) == 0 &&
+                 dup3(w->tell, REPORT_FD, O_CLOEXEC) == REPORT_FD &&
                  (r->shown || (dup2(output, 1) == 1 && dup2(output, 2) == 2));
-    (void)prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0); /* no limit without its watcher */
-    (void)setsid();                                  /* a new child leads no group: cannot fail */
-    fds_close(TELL + 1, INT_MAX);
+    /* die with the watcher, which enforces the time limit */
+    (void)prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0);
+    (void)setsid(); /* cannot fail: a new child is not a group leader */
+    fds_close(REPORT_FD + 1, INT_MAX);
     if (ready && (!r->dir || chdir(r->dir) == 0))
         (void)execve(w->program, r->argv, r->env ? r->env : environ);
-    give_up(w, TELL, getppid());
+    report_failure(w, REPORT_FD, getppid());
 }
 
-/* The end of what was said is what says why. */
-static void keep(struct watcher *w, const char *bytes, size_t n)
+/* Keeps the end of the output, where error messages usually are. */
+static void keep_tail(struct watcher *w, const char *bytes, size_t n)
 {
     size_t room =
         w->run->keep_bytes < SUBPROCESS_OUTPUT_MAX ? w->run->keep_bytes : SUBPROCESS_OUTPUT_MAX;
@@ -109,26 +111,26 @@ static void keep(struct watcher *w, const char *bytes, size_t n)
     w->kept += n - over;
 }
 
-/* What is there now; false when that was the end of it. */
-static bool listen_to(struct watcher *w)
+/* Reads the available output. Returns false at end of file. */
+static bool read_output(struct watcher *w)
 {
     char bytes[4096];
     ssize_t n;
     while ((n = read(w->said, bytes, sizeof bytes)) > 0)
-        keep(w, bytes, (size_t)n);
+        keep_tail(w, bytes, (size_t)n);
     return n < 0 && (errno == EAGAIN || errno == EINTR);
 }
 
-static void end_it(struct watcher *w)
+static void terminate(struct watcher *w)
 {
     w->sent = w->sent ? SIGKILL : SIGTERM;
     if (kill(-w->pid, w->sent) < 0)
-        (void)kill(w->pid, w->sent); /* it has no group yet */
+        (void)kill(w->pid, w->sent); /* it has not called setsid yet */
 }
 
 /*
- * Until the process itself has ended; it is not reaped yet, so its group's number is its own.
- * False: it hangs in the kernel, where not even KILL ends it.
+ * Waits for the process to exit without reaping it, so that its process group ID stays valid.
+ * Returns false if it is stuck in the kernel and survives SIGKILL.
  */
 static bool watch(struct watcher *w)
 {
@@ -142,28 +144,28 @@ static bool watch(struct watcher *w)
         (void)poll(p, 3, left_ms > INT32_MAX ? -1 : left_ms < 0 ? 0 : (int)left_ms);
         if (p[0].revents)
             return true;
-        if (p[1].revents && !listen_to(w))
+        if (p[1].revents && !read_output(w))
             p[1].fd = -1;
         if (!p[2].revents && clock_now().boot_us < end_us)
             continue;
         if (w->sent == SIGKILL)
             return false;
-        end_it(w);
+        terminate(w);
         p[2] = (struct pollfd){ .fd = -1 };
         end_us = clock_now().boot_us + (limit_us > 0 && limit_us < GRACE_US ? limit_us : GRACE_US);
     }
 }
 
 /*
- * Whoever was left behind may write as long as he likes: he gets no SIGPIPE, and never
- * waits. The caller reaps the watcher, so another process has the patience.
+ * Leftover descendants must be able to keep writing without blocking or SIGPIPE. The caller reaps
+ * the watcher, so a separate process drains the pipe.
  */
-static void drop_the_rest(struct watcher *w)
+static void drain_in_background(struct watcher *w)
 {
     struct pollfd p = { .fd = w->said, .events = POLLIN };
-    if (!listen_to(w) || fork() != 0)
+    if (!read_output(w) || fork() != 0)
         return;
-    while (listen_to(w))
+    while (read_output(w))
         (void)poll(&p, 1, -1);
 }
 
@@ -171,24 +173,24 @@ static void start(struct watcher *w)
 {
     int output[2];
     if (pipe2(output, O_CLOEXEC) < 0 || (w->pid = fork()) < 0)
-        give_up(w, w->tell, getpid());
+        report_failure(w, w->tell, getpid());
     if (w->pid == 0)
-        become(w, lift(output[1]));
-    /* Nothing else of the caller's stays open here: no lock, no epoll, nobody's pipe. */
-    w->said = dup2(lift(output[0]), 0);
+        exec_program(w, move_up(output[1]));
+    /* Close everything inherited from the caller: locks, epoll instances and pipes. */
+    w->said = dup2(move_up(output[0]), 0);
     w->tell = dup2(w->tell, 1);
     fds_close(2, INT_MAX);
-    (void)fcntl(w->said, F_SETFL, O_NONBLOCK); /* ours alone: the program has the other end */
+    (void)fcntl(w->said, F_SETFL, O_NONBLOCK); /* does not affect the program's end of the pipe */
     w->process = (int)syscall(SYS_pidfd_open, w->pid, 0u);
     if (w->process < 0)
-        give_up(w, w->tell, getpid()); /* the program ends with its parent */
+        report_failure(w, w->tell, getpid()); /* PR_SET_PDEATHSIG then kills the program */
 }
 
-static _Noreturn void stand_between(struct watcher *w)
+static _Noreturn void run_watcher(struct watcher *w)
 {
-    struct told t = { .watcher = getpid() };
-    forget_signals();
-    (void)setsid(); /* a new child leads no group: cannot fail */
+    struct report t = { .watcher = getpid() };
+    reset_signals();
+    (void)setsid(); /* cannot fail: a new child is not a group leader */
     (void)prctl(PR_SET_NAME, "divvy-watcher");
     start(w);
     t.alive = !watch(w);
@@ -199,14 +201,14 @@ static _Noreturn void stand_between(struct watcher *w)
         t.status = SIGKILL;
     else
         (void)waitpid(w->pid, &t.status, 0);
-    (void)listen_to(w);
+    (void)read_output(w);
     tell(w->tell, &t, w->bytes, w->kept);
     (void)close(w->tell);
-    drop_the_rest(w);
+    drain_in_background(w);
     _exit(0);
 }
 
-/* ---- in the caller ------------------------------------------------------- */
+/* ---- in the caller ---- */
 
 int subprocess_start(const struct subprocess *r, int *ret_fd, struct err *e)
 {
@@ -214,36 +216,36 @@ int subprocess_start(const struct subprocess *r, int *ret_fd, struct err *e)
     const char *name = r->argv[0];
     const char *path = getenv("PATH");
     auto_free char *program =
-        strchr(name, '/') ? text_dup(name) : file_find_program(path ? path : USUAL_PATH, name);
+        strchr(name, '/') ? text_dup(name) : file_find_program(path ? path : DEFAULT_PATH, name);
     if (!program)
         return err_set(e, -ENOENT, "there is no program %s along PATH", name);
-    auto_free char *trouble =
+    auto_free char *start_error =
         text_fmt("cannot run %s%s%s", name, r->dir ? " in " : "", r->dir ? r->dir : "");
     if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) < 0)
-        return err_sys(e, "%s", trouble);
+        return err_sys(e, "%s", start_error);
     auto_close int ours = ends[0];
     auto_close int theirs = ends[1];
-    struct watcher w = { .run = r, .program = program, .trouble = trouble, .said = -1 };
-    w.tell = lift(theirs);
+    struct watcher w = { .run = r, .program = program, .start_error = start_error, .said = -1 };
+    w.tell = move_up(theirs);
     pid_t pid = w.tell < 0 ? -1 : fork();
     if (pid == 0)
-        stand_between(&w);
+        run_watcher(&w);
     if (w.tell >= 0)
-        (void)close(w.tell); /* the watcher's */
+        (void)close(w.tell); /* the watcher has its own copy */
     if (pid < 0)
-        return err_sys(e, "%s", trouble);
+        return err_sys(e, "%s", start_error);
     *ret_fd = take_fd(ours);
     return 0;
 }
 
 void subprocess_stop(int fd)
 {
-    (void)shutdown(fd, SHUT_WR); /* nothing was ever sent there: that it ends is the word */
+    (void)shutdown(fd, SHUT_WR); /* the watcher takes end of file as the stop request */
 }
 
 int subprocess_read_result(int fd, struct subprocess_result *ret, struct err *e)
 {
-    struct told t;
+    struct report t;
     auto_free char *bytes = mem_new(SUBPROCESS_OUTPUT_MAX + 1);
     struct iovec parts[] = { { .iov_base = &t, .iov_len = sizeof t },
                              { .iov_base = bytes, .iov_len = SUBPROCESS_OUTPUT_MAX } };
@@ -254,7 +256,7 @@ int subprocess_read_result(int fd, struct subprocess_result *ret, struct err *e)
     if (n < (ssize_t)sizeof t)
         return err_set(e, -EIO, "how the program ended is not known: its watcher was killed");
     while (waitpid(t.watcher, NULL, 0) < 0 && errno == EINTR)
-        ; /* it ends now; the kernel or the caller's loop may have reaped it */
+        ; /* it is exiting, and may already have been reaped */
     size_t len = (size_t)n - sizeof t;
     bytes[len] = '\0';
     if (t.failed)
@@ -276,7 +278,7 @@ int subprocess_run(const struct subprocess *r, struct subprocess_result *ret, st
     return code < 0 ? code : subprocess_read_result(fd, ret, e);
 }
 
-/* The last line that has something in it, if people can read it. */
+/* Returns ": " and the last non-blank line of output, or "" if that is not printable. */
 static char *last_line(const struct subprocess_result *end)
 {
     const char *said = end->said ? end->said : "";

@@ -1,21 +1,19 @@
 /*
- * subprocess.h - running another program, and learning how it ended.
+ * subprocess.h - runs a program with a time limit and captures its exit status and output.
  *
- * It begins with a clean slate, whatever the caller did to itself: no signal is
- * blocked or ignored (SIGCHLD neither), no descriptor is open but 0 to 2, it reads
- * /dev/null, and it leads a session and a process group of its own. What it writes
- * never makes it wait: the last `keep_bytes` are kept, the rest is read and dropped.
+ * The program starts in a clean state: no blocked or ignored signals, only stdin (/dev/null),
+ * stdout and stderr open, and its own session and process group. Writing output never blocks it:
+ * the last `keep_bytes` are kept and the rest is discarded.
  *
  *     struct subprocess r = { .argv = argv, .limit_us = CLOCK_MINUTE, .keep_bytes = 1024 };
- *     AUTO(run_end) struct subprocess_result end = SUBPROCESS_RESULT_INIT;
+ *     AUTO(subprocess_result) struct subprocess_result end = SUBPROCESS_RESULT_INIT;
  *     int code = subprocess_run(&r, &end, e);
  *     if (code == 0)
  *         code = subprocess_check_result(&end, "the reset command", e);
  *
- * A small process between the two (the watcher) starts the program, keeps its time
- * limit and tells how it ended. So that is learnt even where the caller ignores
- * SIGCHLD. The program has ended when the process itself has: what it started and left
- * behind runs on, and may go on writing.
+ * An intermediate process, the watcher, starts the program, enforces the time limit and reports the
+ * result, so this works even if the caller ignores SIGCHLD. The run ends when the program's own
+ * process exits; its descendants may keep running and writing.
  */
 #ifndef DIVVY_BASE_SUBPROCESS_H
 #define DIVVY_BASE_SUBPROCESS_H
@@ -30,22 +28,22 @@
 #define SUBPROCESS_OUTPUT_MAX 65536u
 
 struct subprocess {
-    char *const *argv; /* argv[0]: a path, or a name that is looked for along the caller's PATH */
+    char *const *argv; /* argv[0] is a path, or is looked up in the caller's PATH */
     char *const *env;  /* NULL: the caller's */
-    const char *dir;   /* where it runs; NULL: where the caller does */
-    int64_t limit_us;  /* then its group gets TERM, and KILL within 2 s; 0: no limit */
-    size_t keep_bytes; /* of the end of what it writes to 1 and 2; at most SUBPROCESS_OUTPUT_MAX */
-    bool shown;        /* it writes where the caller does, instead; nothing is kept */
-    bool tied;         /* ends when the caller does, as at its limit; else it runs on */
-    bool swept;        /* what it leaves behind in its group is killed */
+    const char *dir;   /* working directory; NULL: the caller's */
+    int64_t limit_us;  /* then its group gets SIGTERM, and SIGKILL within 2 s; 0: no limit */
+    size_t keep_bytes; /* tail of stdout and stderr to keep; at most SUBPROCESS_OUTPUT_MAX */
+    bool shown;        /* inherit the caller's stdout and stderr instead of capturing them */
+    bool tied;         /* terminate it, as at its limit, when the caller exits or closes the fd */
+    bool swept;        /* when it exits, kill the rest of its process group */
 };
 
 struct subprocess_result {
-    int status; /* what it exited with; 128 and the signal that killed it */
-    int signal; /* that killed it; 0: none did */
-    bool late;  /* it was ended at its limit, or by subprocess_stop */
-    bool alive; /* but does not die: it hangs in the kernel, in a driver or on a disk. It is left */
-    char *said; /* with a NUL at its end; never NULL once it is read */
+    int status; /* exit code, or 128 + signal */
+    int signal; /* the signal that killed it, or 0 */
+    bool late;  /* terminated at its limit, or by subprocess_stop */
+    bool alive; /* survived SIGKILL (stuck in a driver or on a disk) and was abandoned */
+    char *said; /* captured output, NUL-terminated; never NULL in a filled result */
     size_t output_len;
 };
 
@@ -55,41 +53,42 @@ struct subprocess_result {
     }
 
 /*
- * Runs it and waits for its end, however long that takes. 0 says only that it ran;
- * see subprocess_check_result. Negative, with a text that names it: it could not be started
- * (-ENOENT: there is no such program), or its watcher was killed (-EIO).
+ * Runs the program and blocks until it exits. 0 means only that it ran; see
+ * subprocess_check_result. Returns a negative errno if it could not be started (-ENOENT: no such
+ * program) or its watcher was killed (-EIO).
  */
 int subprocess_run(const struct subprocess *r, struct subprocess_result *ret, struct err *e);
 
 /*
- * For an event loop: starts it and returns at once. *ret_fd becomes readable when it
- * has ended, or could not be started; then subprocess_read_result does not block. The caller
- * closes it, earlier if it does not want to know. `r` is not needed afterwards.
+ * Starts the program without waiting, for event loops. *ret_fd becomes readable when it has exited
+ * or failed to start; subprocess_read_result then does not block. The caller closes the descriptor,
+ * and may do so early to discard the result. `r` is not used after the call.
  */
 int subprocess_start(const struct subprocess *r, int *ret_fd, struct err *e);
 
-/* Ends one that is `tied`, as at its limit. How it ended is read as ever. */
+/* Terminates a `tied` program as at its time limit. Read the result as usual. */
 void subprocess_stop(int fd);
 
-/* How it ended; once. Codes as for subprocess_run. Reaps the watcher. */
+/* Reads the result and reaps the watcher. Call it once. Fails like subprocess_run. */
 int subprocess_read_result(int fd, struct subprocess_result *ret, struct err *e);
 
 /*
- * 0 when it exited with 0. Else what happened, with the last line that it wrote:
- * "`who` ended with 3: no such service". -ETIMEDOUT at its limit, else -EIO.
+ * Returns 0 if the program exited with 0. Otherwise returns -ETIMEDOUT or -EIO, with a message that
+ * includes its last line of output: "`who` ended with 3: no such service".
  */
 int subprocess_check_result(const struct subprocess_result *end, const char *who, struct err *e);
 
 void subprocess_result_done(struct subprocess_result *end);
 
 /*
- * For a process that the caller talks to, or that outlives it: starts argv[0], a path,
- * and leaves it alone. No signal is blocked or ignored there, and it leads a session of
- * its own. The `count` descriptors of `fds` become its 0, 1, 2 ... (-1: /dev/null; none may be
- * below its own place); standard error stays where `count` is 2, and what else the caller
- * has open must be close-on-exec. Costs the same however much memory the caller has,
- * which a fork does not. *ret (or NULL) is its pid; unless the caller ignores SIGCHLD,
- * he reaps it.
+ * Starts argv[0], a path, without a watcher, for a process that the caller communicates with or
+ * that outlives it. It gets its own session and no blocked or ignored signals.
+ *
+ * fds[i] becomes its descriptor i, and must be -1 (/dev/null) or at least i. With `count` 2 it
+ * inherits stderr. All other descriptors of the caller must be close-on-exec. Unlike fork, the cost
+ * does not depend on the caller's memory size.
+ *
+ * Stores the PID in *ret unless `ret` is NULL. The caller must reap it or ignore SIGCHLD.
  */
 int subprocess_spawn(char *const *argv, char *const *env, const int *fds, size_t count, pid_t *ret,
                      struct err *e);

@@ -17,7 +17,7 @@ void fields_fail(struct fields *f, const char *fmt, ...)
     char what[512];
     va_list ap;
     va_start(ap, fmt);
-    (void)vsnprintf(what, sizeof what, fmt, ap); /* a message that is too long is cut */
+    (void)vsnprintf(what, sizeof what, fmt, ap); /* long messages are truncated */
     va_end(ap);
     f->code = err_set(f->e, -EINVAL, "%s: %s", f->what, what);
 }
@@ -99,7 +99,7 @@ int64_t fields_i64(struct fields *f, const char *key, enum field_need need, int6
     return f->code ? absent : (int64_t)json_integer_value(value);
 }
 
-/* JSON integers have 63 bits; UINT64_MAX ("not told") is written as null. */
+/* JSON integers have 63 bits; UINT64_MAX (unknown) is written as null. */
 uint64_t fields_u64(struct fields *f, const char *key, enum field_need need, uint64_t min,
                     uint64_t max, uint64_t absent)
 {
@@ -190,7 +190,7 @@ void json_put(json_t *object, const char *key, json_t *take_value)
         abort(); /* out of memory: as in base/text.h */
 }
 
-/* Bytes that are no UTF-8 become '?', so that a strange name never breaks an answer. */
+/* In invalid UTF-8, non-ASCII bytes become '?', so that an odd name cannot break a response. */
 static json_t *json_text(const char *s)
 {
     json_t *value = json_string(s);

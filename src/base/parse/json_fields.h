@@ -1,8 +1,7 @@
 /*
- * json_fields.h - reading a JSON object without trusting it.
+ * json_fields.h - validated reading of untrusted JSON objects, and helpers for building JSON.
  *
- * The first thing wrong is kept and everything after it does nothing, so a
- * reader is a straight list and asks once at the end:
+ * The first error is recorded and later calls do nothing, so a parser checks only once, at the end:
  *
  *     struct fields f;
  *     fields_open(&f, json, "request", e);
@@ -10,9 +9,8 @@
  *     const char *s = fields_text(&f, "profile", FIELD_REQUIRED, 31);
  *     return fields_close(&f, FIELDS_STRICT);
  *
- * Requests are read strictly (a field that nobody asked for is an error, so a
- * typing mistake is never ignored); answers and files of other versions are
- * not. Values are borrowed from the JSON.
+ * Requests use FIELDS_STRICT, so that a mistyped key is an error. Responses and files, which may
+ * come from other versions, use FIELDS_LENIENT. Values are borrowed from the JSON.
  */
 #ifndef DIVVY_BASE_PARSE_JSON_FIELDS_H
 #define DIVVY_BASE_PARSE_JSON_FIELDS_H
@@ -26,7 +24,7 @@
 #include "base/err.h"
 
 #define FIELDS_MAX 64
-/* Of a moment: a thousand years are enough, and leave room to add a limit. */
+/* The largest timestamp: 1000 years, which leaves room to add a time limit without overflow. */
 #define FIELD_WALL_MAX_US (INT64_C(31556952000) * CLOCK_SECOND)
 
 enum field_need { FIELD_REQUIRED, FIELD_OPTIONAL };
@@ -42,7 +40,7 @@ struct fields {
 };
 
 void fields_open(struct fields *f, json_t *json, const char *what, struct err *e);
-/* 0, or the first failure's code; strictly also -EINVAL for an unknown field. */
+/* Returns 0 or the first error. With FIELDS_STRICT, a key that was not read is -EINVAL. */
 int fields_close(struct fields *f, enum fields_rule rule);
 
 /* NULL when absent (or null) and optional, or after a failure. At most `max` bytes. */
@@ -59,10 +57,12 @@ bool fields_bool(struct fields *f, const char *key, bool absent);
 /* Borrowed; NULL when absent. */
 json_t *fields_object(struct fields *f, const char *key, enum field_need need);
 json_t *fields_array(struct fields *f, const char *key, enum field_need need, size_t max);
-/* NULL-terminated copy, owned by the caller; NULL when absent. Sum of bytes at most `max`. */
+/*
+ * A NULL-terminated copy that the caller frees, of at most `max_bytes` in total; NULL when absent.
+ */
 char **fields_strv(struct fields *f, const char *key, enum field_need need, size_t max_count,
                    size_t max_bytes);
-/* Marks a failure found by the caller; later ones are ignored. */
+/* Records an error that the caller found, unless there already is one. */
 void fields_fail(struct fields *f, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 
 DEFINE_AUTO_PTR(json_t, json_decref);
@@ -71,9 +71,9 @@ DEFINE_AUTO_PTR(json_t, json_decref);
 /* Parses an object or list; -EINVAL with line and column. Caller decrefs. */
 int json_parse(const char *data, size_t len, const char *what, json_t **ret, struct err *e);
 
-/* Takes the value; ends the program when memory is out. For building. */
+/* Sets a key, taking ownership of the value. Aborts if out of memory. */
 void json_put(json_t *object, const char *key, json_t *take_value);
-/* The same at the end of a list. */
+/* Appends to an array in the same way. */
 void json_add(json_t *list, json_t *take_value);
 void json_put_text(json_t *object, const char *key,
                    const char *s); /* NULL: null; bad UTF-8 is replaced */

@@ -9,7 +9,7 @@
 static bool is_plain(const char *word)
 {
     for (const char *p = word; *p; p++)
-        if (!strchr(PLAIN, *p) && !((unsigned char)*p & 0x80)) /* other alphabets need none */
+        if (!strchr(PLAIN, *p) && !((unsigned char)*p & 0x80)) /* non-ASCII text needs no quotes */
             return false;
     return word[0] != '\0';
 }
@@ -44,7 +44,7 @@ bool shell_is_operator(const char *word)
     return word[0] && !word[strspn(word, "&|;<>()")];
 }
 
-/* One word within the shell's command: what has a space was in quotes when it was typed. */
+/* Appends one word of the inner command, restoring the quotes that it must have had. */
 static void add_inner(struct text *t, const char *word)
 {
     if (word[0] && !strpbrk(word, " \t\n\"'\\")) {
@@ -60,7 +60,7 @@ static void add_inner(struct text *t, const char *word)
 void shell_quote_bash_command(struct text *t, char *const *words, const char *more)
 {
     AUTO(text) struct text inner = TEXT_INIT;
-    if (words[0] && !words[1]) /* a whole command in quotes */
+    if (words[0] && !words[1]) /* the whole command was one quoted word */
         text_add(&inner, words[0]);
     for (size_t i = 0; words[0] && words[1] && words[i]; i++) {
         text_add(&inner, i ? " " : "");

@@ -1,5 +1,5 @@
 /*
- * suggest.h - what somebody meant who wrote a name that does not exist.
+ * suggest.h - "did you mean" suggestions for a mistyped name.
  *
  *     suggest_name("moed_hold", names, count)  ->  "mode_hold"
  */
@@ -10,13 +10,13 @@
 #include <stddef.h>
 
 /*
- * The name with the fewest letters to change, insert, drop or swap, case not
- * counted; a name that begins as `given` does counts as near, too. NULL when
- * none is near enough to be meant. Names longer than 63 bytes never are.
+ * Returns the name with the smallest case-insensitive edit distance (substitutions, insertions,
+ * deletions and transpositions). A name that begins with `given` also counts as close. Returns NULL
+ * if none is close enough. Names longer than 63 bytes never match.
  */
 const char *suggest_name(const char *given, const char *const *names, size_t count);
 
-/* Are they the same but for one letter that was changed, inserted, dropped or swapped? */
+/* True if the edit distance between the two is at most 1. */
 bool suggest_is_typo(const char *given, const char *name);
 
 #endif

@@ -7,7 +7,7 @@
 #include "base/file.h"
 #include "base/text.h"
 
-#define MARK "\xef\xbb\xbf"
+#define UTF8_BOM "\xef\xbb\xbf"
 
 static void add_character(struct text *t, uint32_t c)
 {
@@ -20,8 +20,10 @@ static void add_character(struct text *t, uint32_t c)
     text_addn(t, utf8, n);
 }
 
-/* `high`: which byte of a pair is the high one. Halves of characters are left out. */
-static void add_pairs(struct text *t, const unsigned char *p, size_t len, size_t high)
+/*
+ * Converts UTF-16, where `high` is the index of each unit's high byte. Drops unpaired surrogates.
+ */
+static void add_utf16(struct text *t, const unsigned char *p, size_t len, size_t high)
 {
     uint32_t half = 0;
     for (size_t i = 0; i + 1 < len; i += 2) {
@@ -36,7 +38,7 @@ static void add_pairs(struct text *t, const unsigned char *p, size_t len, size_t
     }
 }
 
-static void end_lines(char *text, size_t len)
+static void convert_cr_line_ends(char *text, size_t len)
 {
     if (!memchr(text, '\n', len))
         for (char *p = text; (p = memchr(p, '\r', len - (size_t)(p - text))); p++)
@@ -55,16 +57,16 @@ int text_file_read(int dirfd, const char *path, size_t max, char **ret_text, siz
     *ret_text = NULL;
     bool low_first = text_starts(data, "\xff\xfe");
     if (low_first || text_starts(data, "\xfe\xff"))
-        add_pairs(&t, (const unsigned char *)data + 2, len - 2, low_first);
-    else if (text_starts(data, MARK))
-        text_addn(&t, data + strlen(MARK), len - strlen(MARK));
+        add_utf16(&t, (const unsigned char *)data + 2, len - 2, low_first);
+    else if (text_starts(data, UTF8_BOM))
+        text_addn(&t, data + strlen(UTF8_BOM), len - strlen(UTF8_BOM));
     else
         *ret_text = take_ptr(data);
     if (!*ret_text) {
         len = t.len;
         *ret_text = text_take(&t);
     }
-    end_lines(*ret_text, len);
+    convert_cr_line_ends(*ret_text, len);
     if (ret_len)
         *ret_len = len;
     return 0;

@@ -1,13 +1,10 @@
 /*
- * text_file.h - files that people wrote, whatever their editor made of the text.
+ * text_file.h - reads a user's text file as UTF-8, whatever editor saved it.
  *
- * Windows begins a file with a mark, what it calls Unicode has two bytes a
- * character, and a spreadsheet for the Mac ends lines with CR alone. Nobody who
- * typed the text sees that, so it does not count:
+ * Strips a byte order mark, converts UTF-16 (Windows "Unicode"), and converts CR-only line endings
+ * (spreadsheets on the Mac). CRLF is kept in UTF-8 files, and parsers must handle it.
  *
- *     r = text_file_read(AT_FDCWD, "jobs.txt", MAX, &text, &len, e);   // UTF-8, without a mark
- *
- * CR before a newline stays in a text of one byte a character: readers know it.
+ *     r = text_file_read(AT_FDCWD, "jobs.txt", MAX, &text, &len, e);
  */
 #ifndef DIVVY_BASE_PARSE_TEXT_FILE_H
 #define DIVVY_BASE_PARSE_TEXT_FILE_H

@@ -12,7 +12,7 @@
 #include "base/clock.h"
 #include "base/text.h"
 
-static int wrong(const char *words, const char *what, struct err *e)
+static int fail_syntax(const char *words, const char *what, struct err *e)
 {
     return err_set(e, -EINVAL,
                    "%s: '%.64s' is not a time; write 16:40, tomorrow, now+2h or 2026-11-30T08:00",
@@ -39,8 +39,8 @@ static struct tm today(int64_t now_wall_us)
     return tm;
 }
 
-/* "3days", "1hour", "90s": a unit in one letter or in words. */
-static int read_span(const char *words, const char *what, int64_t *ret_us, struct err *e)
+/* Parses "3days", "1hour" or "90s". */
+static int read_duration(const char *words, const char *what, int64_t *ret_us, struct err *e)
 {
     static const struct {
         const char *word;
@@ -68,7 +68,7 @@ static int read_span(const char *words, const char *what, int64_t *ret_us, struc
     return text_parse_duration(words, what, ret_us, e);
 }
 
-/* "16:40" or "16:40:30", whole. */
+/* Parses "16:40" or "16:40:30", with nothing after it. */
 static bool read_clock(const char *words, struct tm *tm)
 {
     int hour = 0, minute = 0, second = 0, used = 0;
@@ -105,7 +105,7 @@ static int read_date(const char *words, int64_t now_wall_us, int64_t *ret)
     return from_tm(&tm, ret);
 }
 
-/* "Fri", "friday": this day of the week, and how long the word is; 0: it is none. */
+/* Parses "Fri" or "friday" and moves `tm` to that day. Returns the word's length, or 0. */
 static size_t read_weekday(const char *words, struct tm *tm)
 {
     static const char *const days[] = { "sunday",   "monday", "tuesday", "wednesday",
@@ -123,7 +123,10 @@ static size_t read_weekday(const char *words, struct tm *tm)
     return 0;
 }
 
-/* Words for a day or a time of day: 0 and `tm` filled. `*ret_every`: the next after so many days. */
+/*
+ * Parses a named day or time into `tm`. *ret_every is its period in days, or 0 if it does not
+ * recur.
+ */
 static int read_word(const char *words, struct tm *tm, int *ret_every)
 {
     static const struct {
@@ -186,7 +189,7 @@ int timestamp_parse(const char *words, int64_t now_wall_us, const char *what, in
         return 0;
     }
     if (strncasecmp(words, "now+", 4) == 0) {
-        r = read_span(words + 4, what, &span, e);
+        r = read_duration(words + 4, what, &span, e);
         if (r == 0)
             *ret_wall_us = now_wall_us + span;
         return r;
@@ -194,7 +197,7 @@ int timestamp_parse(const char *words, int64_t now_wall_us, const char *what, in
     r = read_date(words, now_wall_us, ret_wall_us);
     if (r < 0)
         r = read_day(words, now_wall_us, ret_wall_us);
-    return r < 0 ? wrong(words, what, e) : 0;
+    return r < 0 ? fail_syntax(words, what, e) : 0;
 }
 
 int timestamp_parse_end(const char *words, int64_t now_wall_us, int64_t begin_wall_us,

@@ -1,10 +1,9 @@
 /*
- * time_parse.h - a time that people write: "16:40", "tomorrow", "Fri 18:00", "now+2h",
- * "2026-11-30T08:00". Wall clock, in the time zone of the process.
+ * time_parse.h - parses times such as "16:40", "tomorrow", "Fri 18:00", "now+2h",
+ * "2026-11-30T08:00".
  *
- * A time of day that has passed is tomorrow's, and a day of the week is the next one,
- * from its midnight on. Pure but for the time zone:
- * what time it is now is handed in.
+ * Times are in the process's time zone. A time of day or a weekday means its next occurrence, and a
+ * day without a time means its midnight. The caller passes the current time.
  *
  *     timestamp_parse("now+2h", clock_now().wall_us, "--begin", &at_us, e);
  */
@@ -15,12 +14,14 @@
 
 #include "base/err.h"
 
-/* µs since 1970. -EINVAL with the forms that work; `what` names the option. */
+/*
+ * Stores µs since the epoch. -EINVAL, with a message that begins with `what` and lists valid forms.
+ */
 int timestamp_parse(const char *words, int64_t now_wall_us, const char *what, int64_t *ret_wall_us,
                     struct err *e);
 /*
- * The end of something that begins at `begin_wall_us`: of times that come again, as "06:00" or
- * "Mon 08:00", the first after it.
+ * Parses the end of a period. A recurring time, such as "06:00" or "Mon 08:00", means its first
+ * occurrence after `begin_wall_us`.
  */
 int timestamp_parse_end(const char *words, int64_t now_wall_us, int64_t begin_wall_us,
                         const char *what, int64_t *ret_wall_us, struct err *e);

@@ -50,7 +50,7 @@ static void add_steps(struct metrics *m, const struct metrics_steps *s)
     static const char *const words[MIG_STEP_KINDS] = {
         [STEP_MIG_ON] = "mig_on",    [STEP_MIG_OFF] = "mig_off",    [STEP_RESET] = "reset",
         [STEP_GI_CREATE] = "create", [STEP_GI_DESTROY] = "destroy",
-    }; /* the others come with one of these */
+    }; /* compute instance steps always accompany one of these */
     metrics_family(m, "divvy_card_changes_total", METRICS_COUNTER,
                    "Slices created and destroyed, MIG modes changed, cards reset.");
     for (size_t i = 0; s && i < MIG_STEP_KINDS; i++)
@@ -62,22 +62,22 @@ static void add_steps(struct metrics *m, const struct metrics_steps *s)
         }
 }
 
-/* ---- what could be had ---- */
+/* ---- availability ---- */
 
-static void room_labels(const struct metrics_availability *r, struct text *ret)
+static void availability_labels(const struct metrics_availability *r, struct text *ret)
 {
     text_clear(ret);
     metrics_label(ret, "model", gpu_model_short_name(r->gpu_model));
     metrics_label(ret, "profile", r->profile ? r->profile : "whole");
 }
 
-static void add_rooms(struct metrics *m, const struct metrics_input *f)
+static void add_availability(struct metrics *m, const struct metrics_input *f)
 {
     AUTO(text) struct text labels = TEXT_INIT;
     metrics_family(m, "divvy_free", METRICS_GAUGE,
                    "How many slices of this profile, or whole cards, a new job could have now.");
     for (size_t i = 0; i < f->room_count; i++) {
-        room_labels(&f->rooms[i], &labels);
+        availability_labels(&f->rooms[i], &labels);
         metrics_row_u64(m, labels.buf, f->rooms[i].free);
     }
     metrics_family(m, "divvy_next_free_seconds", METRICS_GAUGE,
@@ -85,7 +85,7 @@ static void add_rooms(struct metrics *m, const struct metrics_input *f)
                    "No row: unknown, because a job has no limit.");
     for (size_t i = 0; i < f->room_count; i++) {
         int64_t next = f->rooms[i].next_boot_us;
-        room_labels(&f->rooms[i], &labels);
+        availability_labels(&f->rooms[i], &labels);
         if (next != INT64_MAX)
             metrics_row(m, labels.buf,
                         next > f->now.boot_us ? seconds((double)(next - f->now.boot_us)) : 0);
@@ -109,7 +109,7 @@ static int by_weight(const void *a, const void *b)
     return strcmp(x->name, y->name);
 }
 
-/* Those without a row of their own become one, in the place of the first of them. */
+/* Sorts accounts by weight and merges those beyond METRICS_ACCOUNTS into one entry. */
 static size_t fold_accounts(struct metrics_account *list, size_t count)
 {
     if (count > 1)
@@ -118,7 +118,7 @@ static size_t fold_accounts(struct metrics_account *list, size_t count)
         return count;
     struct metrics_account *others = &list[METRICS_ACCOUNTS];
     others->name = METRICS_OTHERS;
-    others->share = others->usage = -1; /* of siblings of several accounts there is no sum */
+    others->share = others->usage = -1; /* ratios under different parents cannot be summed */
     for (size_t i = METRICS_ACCOUNTS + 1; i < count; i++) {
         others->used_gpu_us += list[i].used_gpu_us;
         others->running_ppm += list[i].running_ppm;
@@ -151,7 +151,7 @@ static void add_accounts(struct metrics *m, const struct metrics_account *list, 
 {
     static const struct {
         const char *name, *help;
-        double (*value)(const struct metrics_account *a); /* below 0: none */
+        double (*value)(const struct metrics_account *a); /* negative: no sample */
     } families[] = {
         { "divvy_account_share_ratio",
           "The part of the cards that the account is due among the accounts beside it.",
@@ -179,14 +179,14 @@ static void add_accounts(struct metrics *m, const struct metrics_account *list, 
 
 static const char others[] = METRICS_OTHERS;
 
-/* Whoever has no row of his own is one of the others. */
+/* An account without its own series is reported as METRICS_OTHERS. */
 static const char *shown_account(const struct map *shown, const char *name)
 {
     const struct metrics_account *a = map_get_name(shown, name);
     return a ? a->name : others;
 }
 
-/* Accounts are told apart by where their names are: shown_account gives one for each. */
+/* Compares accounts by pointer, because shown_account returns one pointer per account. */
 static struct metrics_jobs *find_jobs(struct metrics_jobs *list, size_t count,
                                       const struct metrics_jobs *like)
 {
@@ -196,7 +196,7 @@ static struct metrics_jobs *find_jobs(struct metrics_jobs *list, size_t count,
     return &list[i];
 }
 
-/* By the accounts that have rows. */
+/* Merges job counts in the same way as the accounts. */
 static size_t fold_jobs(const struct metrics_input *f, size_t accounts, struct metrics_jobs *ret)
 {
     AUTO(map) struct map shown = MAP_INIT;
@@ -240,7 +240,7 @@ static void add_jobs(struct metrics *m, const struct metrics_input *f, size_t ac
     }
 }
 
-static void add_promises(struct metrics *m, const struct estimate_accuracy *p)
+static void add_estimate_accuracy(struct metrics *m, const struct estimate_accuracy *p)
 {
     static const double bounds[ESTIMATE_ERROR_BUCKETS - 1] = {
         10, 60, 300, 900, 3600, 14400, 86400
@@ -257,7 +257,7 @@ static void add_promises(struct metrics *m, const struct estimate_accuracy *p)
 
 /* ---- leases ---- */
 
-/* Who asks may call his kind as he likes; more than these are not told apart. */
+/* Clients choose the kind freely, so the label is limited to these values. */
 static const char *const lease_kinds[] = { "hand", "slurm", "kubernetes", "vm", "other" };
 #define LEASE_KINDS (sizeof lease_kinds / sizeof *lease_kinds)
 
@@ -288,9 +288,9 @@ void divvy_metrics(const struct metrics_input *f, struct text *page)
     struct metrics m = { .page = page };
     size_t accounts = fold_accounts(f->accounts, f->account_count);
     add_daemon(&m, f);
-    add_rooms(&m, f);
+    add_availability(&m, f);
     add_jobs(&m, f, accounts);
-    add_promises(&m, f->promises);
+    add_estimate_accuracy(&m, f->promises);
     add_accounts(&m, f->accounts, accounts);
     gpu_metrics(&m, f);
     add_leases(&m, f);

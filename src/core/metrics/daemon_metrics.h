@@ -1,15 +1,13 @@
 /*
- * daemon_metrics.h - what divvyd tells Prometheus: the families that begin with divvy_.
+ * daemon_metrics.h - formats divvyd's Prometheus metrics (divvy_*). Does no I/O.
  *
- * Pure: facts come in, text goes out. How many rows there are is bounded by the hardware
- * and by the number of classes: the METRICS_ACCOUNTS accounts with the most use have rows of
- * their own, all others are one, called "(others)". An account counts with what it has used
- * and an hour for each of its jobs, so that one that has just come is seen, too.
+ * Cardinality is bounded by the hardware and the number of QOS. The METRICS_ACCOUNTS most active
+ * accounts get their own series; the rest are merged as "(others)". Activity is past usage plus one
+ * GPU-hour per current job, so that new accounts appear too.
  *
- * Rows about a card or slice have the labels UUID and GPU_I_ID as dcgm-exporter has them
- * (the card's UUID, and the GPU instance's number as text; none on a whole card), once each:
- * so they can be joined. Where compute instances share a GPU instance, their holders are
- * named in one row: "alice,bob".
+ * Series about a GPU or slice have dcgm-exporter's labels UUID and GPU_I_ID (absent for a whole
+ * GPU), with one series per pair, so that they can be joined. If compute instances share a GPU
+ * instance, one label lists all holders: "alice,bob".
  *
  *     struct metrics_input f = { .now = clock_now(), .inventory = gpus_now(d), … };
  *     divvy_metrics(&f, &page);
@@ -27,36 +25,36 @@
 #define METRICS_ACCOUNTS 50u
 #define METRICS_OTHERS "(others)"
 
-/* Jobs of one account and class. */
+/* Job counts for one account and QOS. */
 struct metrics_jobs {
     const char *account, *qos;
-    uint32_t pending, running; /* running: it has an attempt */
+    uint32_t pending, running; /* running: has an active attempt */
 };
 
 struct metrics_account {
     const char *name;
-    double share, usage;  /* its part among its siblings of what is due, and of what was used */
-    double used_gpu_us;   /* decayed; its own, without accounts below it */
-    uint64_t running_ppm; /* of a card, the same */
+    double share, usage;  /* weight and usage, each normalised among its siblings */
+    double used_gpu_us;   /* decayed; excludes sub-accounts */
+    uint64_t running_ppm; /* ppm of a GPU; excludes sub-accounts */
     uint32_t jobs;        /* that have not ended */
 };
 
-/* What of one kind could be had. */
+/* The availability of one profile on one GPU model. */
 struct metrics_availability {
     const struct gpu_model *gpu_model;
-    const char *profile; /* NULL: the whole card */
+    const char *profile; /* NULL: the whole GPU */
     uint32_t free;
-    int64_t next_boot_us; /* INT64_MAX: nobody knows */
+    int64_t next_boot_us; /* when the next is free; INT64_MAX: unknown */
 };
 
-/* What is known of a holder beside what the inventory says. */
+/* Details about a holder that the inventory lacks. */
 struct metrics_holder {
     const char *account;        /* NULL: none */
-    const char *user;           /* NULL: as the holder has it */
-    const char *pod;            /* "NAMESPACE/POD/CONTAINER" of Kubernetes; NULL: it is none */
+    const char *user;           /* NULL: use holder.user */
+    const char *pod;            /* "NAMESPACE/POD/CONTAINER" for Kubernetes, otherwise NULL */
     const json_t *containers;   /* a list of such names, with time-slicing; may be NULL */
-    const char *slurm_job;      /* its ID; NULL: it is none */
-    int64_t idle_since_boot_us; /* it has done nothing since; 0: not so, or nobody can say */
+    const char *slurm_job;      /* Slurm job ID, or NULL */
+    int64_t idle_since_boot_us; /* 0: not idle, or unknown */
 };
 typedef struct metrics_holder (*metrics_holder_fn)(void *arg, const struct holder *h);
 /* The Slurm job of a GPU process; 0: none. Jobs on whole GPUs have no lease that names them. */
@@ -66,7 +64,7 @@ struct metrics_steps {
     uint64_t done[MIG_STEP_KINDS], failed[MIG_STEP_KINDS];
 };
 
-/* A program that nobody started with Divvy. */
+/* An unmanaged process. */
 struct metrics_unmanaged {
     const struct allocation *part;
     const char *user; /* "": not known */
@@ -79,15 +77,15 @@ struct metrics_input {
     const char *version;
     int64_t started_wall_us;
     bool driver_answers, store_writes;
-    int64_t seen_boot_us; /* the driver showed the cards then; 0: never yet */
+    int64_t seen_boot_us; /* time of the last driver snapshot; 0: none yet */
     const struct inventory *inventory;
     metrics_holder_fn holder;
     metrics_slurm_job_fn slurm_job; /* may be NULL */
-    void *holder_arg;               /* of both */
+    void *holder_arg;               /* passed to both callbacks */
     int64_t slurm_sync_wall_us;     /* the last successful round of `divvy slurm sync`; 0: none */
     const struct metrics_availability *rooms;
     size_t room_count;
-    struct metrics_account *accounts; /* are put into another order */
+    struct metrics_account *accounts; /* sorted and merged in place */
     size_t account_count;
     const struct metrics_jobs *jobs;
     size_t jobs_count;

@@ -1,14 +1,12 @@
 /*
- * dcgm.h - the same cards in the names of dcgm-exporter, for dashboards and alerts that
- * were written for it.
+ * dcgm.h - GPU metrics under dcgm-exporter's names, for existing dashboards and alerts.
  *
- * Names, types, help, order of labels and forms of numbers are dcgm-exporter's. What a
- * GPU instance has of its own (memory, activity) stands on its row. What only the card has
- * (power, temperature, clocks) stands once, on the card's row, so that sums are right. What
- * a card does not tell is not there, and never 0.
+ * Names, types, help texts, label order and number formats follow dcgm-exporter. Per-instance
+ * values (memory, activity) are reported for each GPU instance. Per-GPU values (power, temperature,
+ * clocks) are reported once, so that sums are correct. Unavailable values are omitted, not 0.
  *
- * Pure. Where Ampere cards have slices the page begins with a comment that names the series
- * which are missing there: only DCGM itself can read those counters.
+ * If an Ampere GPU is in MIG mode, the output begins with a comment that lists the series that only
+ * DCGM itself can read there. Does no I/O.
  *
  *     struct dcgm_input f = { .inventory = gpus_now(d), .hostname = "gpu01" };
  *     dcgm_metrics(&f, &page);
@@ -22,7 +20,7 @@
 #include "core/gpu/inventory.h"
 #include "core/job/config_warning.h"
 
-/* The last XID of a slice by its generation, or of the card as a whole (0); 0: none. */
+/* Returns the last XID of the slice with this generation (0: the whole GPU), or 0 if none. */
 typedef uint64_t (*dcgm_xid_fn)(void *arg, const char *uuid, uint64_t generation);
 
 struct dcgm_input {
@@ -34,7 +32,7 @@ struct dcgm_input {
     struct dcgm_counters counters;  /* borrowed; empty: all series, by their classic names */
     metrics_holder_fn holder;       /* may be NULL */
     metrics_slurm_job_fn slurm_job; /* may be NULL */
-    void *holder_arg;               /* of both */
+    void *holder_arg;               /* passed to both callbacks */
 };
 
 void dcgm_metrics(const struct dcgm_input *f, struct text *page);
@@ -42,9 +40,9 @@ void dcgm_metrics(const struct dcgm_input *f, struct text *page);
 /* Lists the fields of a counters file that Divvy exports on no GPU, separated by ", ". */
 void dcgm_add_unsupported(struct text *t, const struct dcgm_counters *counters);
 
-/* "DCGM_FI_PROF_…, …": what nobody but DCGM can tell of such a card's slices; "" for others. */
+/* Appends the DCGM_FI_PROF_* series that only DCGM can read for this model's slices, if any. */
 void dcgm_add_missing(struct text *t, const struct gpu_model *b);
-/* The same as a remark, for a card that has slices or may get some. */
+/* Reports those series as a configuration warning, for a GPU that has or may get slices. */
 void dcgm_add_warning(struct config_warnings *ret, uint32_t ordinal, const struct gpu_model *b);
 
 #endif

@@ -1,7 +1,7 @@
 /*
- * duration_histogram.h - how long something took, counted by size.
+ * duration_histogram.h - a fixed-bucket histogram of durations, for Prometheus.
  *
- * Kept by whoever does it, so that it costs two additions; a struct of zeros has none.
+ * A zeroed struct is empty, and adding a sample does not allocate.
  *
  *     duration_histogram_add(&d->cycles, clock_now().boot_us - begun_us);
  */
@@ -15,7 +15,7 @@
 
 struct duration_histogram {
     uint64_t counts[DURATION_HISTOGRAM_BOUNDS +
-                    1]; /* at most duration_histogram_bounds[i] seconds, and above all */
+                    1]; /* per bucket of duration_histogram_bounds, plus overflow */
     double sum_s;
 };
 

@@ -13,7 +13,7 @@ static void gpu_labels(const struct gpu *c, struct text *ret)
     metrics_label(ret, "UUID", c->uuid);
 }
 
-/* ---- cards ---- */
+/* ---- GPUs ---- */
 
 static void add_gpus(struct metrics *m, const struct inventory *inv)
 {
@@ -116,12 +116,12 @@ static void add_shared_used(struct metrics *m, const struct inventory *inv)
     }
 }
 
-/* ---- each part that dcgm-exporter has a row for ---- */
+/* ---- GPUs and GPU instances ---- */
 
-/* The part of a card that dcgm-exporter has a row for: the card, or a GPU instance. */
+/* The subject of a dcgm-exporter series: a GPU or a GPU instance. */
 struct instance {
     const struct inventory_gpu *gpu;
-    size_t first, count; /* of its slices; count 0: the card */
+    size_t first, count; /* range of its slices; count is 0 for a GPU */
 };
 
 typedef void instance_fn(struct metrics *m, const struct metrics_input *f,
@@ -139,21 +139,21 @@ static void each_instance(struct metrics *m, const struct metrics_input *f, inst
             while (k + one.count < c->gpu.slice_count &&
                    c->gpu.slices[k + one.count].gi == c->gpu.slices[k].gi)
                 one.count++;
-            if (c->gpu.slices[k].gi != NOT_AN_INSTANCE) /* it is still to be cut */
+            if (c->gpu.slices[k].gi != NOT_AN_INSTANCE) /* skip slices that are only planned */
                 fn(m, f, &one);
         }
     }
 }
 
-/* After the card itself those who share it. */
-static const struct inventory_allocation *part_at(const struct instance *i, size_t n)
+/* For a GPU, index 0 is the whole GPU and the rest are its shares. */
+static const struct inventory_allocation *allocation_at(const struct instance *i, size_t n)
 {
     return i->count ? &i->gpu->slices[i->first + n]
            : n      ? &i->gpu->shares[n - 1].part
                     : &i->gpu->part;
 }
 
-static size_t parts_in(const struct instance *i)
+static size_t allocation_count(const struct instance *i)
 {
     return i->count ? i->count : 1 + i->gpu->share_count;
 }
@@ -169,11 +169,11 @@ static void instance_labels(const struct instance *i, struct text *ret)
 
 static void add_health(struct metrics *m, const struct metrics_input *f, const struct instance *i)
 {
-    (void)f; /* it is in the inventory */
-    const struct health *worst = &part_at(i, 0)->health;
+    (void)f; /* health is in the inventory */
+    const struct health *worst = &allocation_at(i, 0)->health;
     for (size_t k = 1; k < i->count; k++)
-        if (part_at(i, k)->health.state > worst->state)
-            worst = &part_at(i, k)->health;
+        if (allocation_at(i, k)->health.state > worst->state)
+            worst = &allocation_at(i, k)->health;
     if (worst->state == HEALTH_OK)
         return;
     AUTO(text) struct text labels = TEXT_INIT;
@@ -186,10 +186,10 @@ static void add_health(struct metrics *m, const struct metrics_input *f, const s
     metrics_row(m, labels.buf, 1);
 }
 
-/* ---- who has what ---- */
+/* ---- holders ---- */
 
-/* Once each, in their order: "alice,bob". */
-static void add_word(struct text *list, const char *word)
+/* Appends to a comma-separated list ("alice,bob") unless the value is already there. */
+static void add_unique(struct text *list, const char *word)
 {
     size_t len = strlen(word);
     const char *at = list->buf;
@@ -208,12 +208,12 @@ static void add_word(struct text *list, const char *word)
 static void add_number(struct text *list, uint64_t n)
 {
     auto_free char *word = text_fmt("%" PRIu64, n);
-    add_word(list, word);
+    add_unique(list, word);
 }
 
 struct names {
     struct text holder, user, account, job, lease, slurm_job;
-    struct text pod[3]; /* as pod_labels has them */
+    struct text pod[3]; /* parallel to pod_labels */
 };
 
 static const char *const pod_labels[] = { "namespace", "pod", "container" };
@@ -236,7 +236,7 @@ static void add_pod(struct names *n, const char *pod)
         return;
     for (size_t i = 0; i < 3; i++) {
         auto_free char *word = text_fmt("%.*s", (int)strcspn(pod, "/"), pod);
-        add_word(&n->pod[i], word);
+        add_unique(&n->pod[i], word);
         pod += strlen(word);
         pod += *pod == '/';
     }
@@ -247,13 +247,13 @@ static void add_names(struct names *n, const struct metrics_input *f, const stru
     if (h->kind == HOLDER_NOBODY)
         return;
     struct metrics_holder more = f->holder(f->holder_arg, h);
-    add_word(&n->holder, holder_kind_name(h->kind));
-    add_word(&n->user, more.user ? more.user : h->user);
-    add_word(&n->account, more.account ? more.account : "");
+    add_unique(&n->holder, holder_kind_name(h->kind));
+    add_unique(&n->user, more.user ? more.user : h->user);
+    add_unique(&n->account, more.account ? more.account : "");
     add_pod(n, more.pod);
     for (size_t i = 0; i < json_array_size(more.containers); i++)
         add_pod(n, json_string_value(json_array_get(more.containers, i)));
-    add_word(&n->slurm_job, more.slurm_job ? more.slurm_job : "");
+    add_unique(&n->slurm_job, more.slurm_job ? more.slurm_job : "");
     if (h->kind == HOLDER_JOB)
         add_number(&n->job, h->job_id);
     if (h->kind == HOLDER_LEASE)
@@ -277,7 +277,7 @@ static void add_slurm_jobs(struct names *n, const struct metrics_input *f, const
     }
 }
 
-/* An empty label is none to Prometheus, and does not take room on the page. */
+/* Omits an empty label, which Prometheus treats as absent anyway. */
 static void add_label(struct text *labels, const char *name, const struct text *value)
 {
     if (value->len)
@@ -296,10 +296,10 @@ static void add_holder(struct metrics *m, const struct metrics_input *f, const s
                        TEXT_INIT,
                        { TEXT_INIT, TEXT_INIT, TEXT_INIT } };
     for (size_t k = 0; k < (i->count ? i->count : 1); k++)
-        add_names(&n, f, &part_at(i, k)->holder);
+        add_names(&n, f, &allocation_at(i, k)->holder);
     instance_labels(i, &labels);
-    for (size_t k = 1; !i->count && k < parts_in(i); k++) /* those who share the card */
-        add_names(&n, f, &part_at(i, k)->holder);
+    for (size_t k = 1; !i->count && k < allocation_count(i); k++) /* the GPU's shares */
+        add_names(&n, f, &allocation_at(i, k)->holder);
     if (i->count) {
         const struct gpu *c = &i->gpu->gpu;
         const struct profile *p =
@@ -322,8 +322,8 @@ static void add_idle(struct metrics *m, const struct metrics_input *f, const str
 {
     int64_t since = 0;
     bool busy = false;
-    for (size_t k = 0; k < parts_in(i); k++) {
-        const struct holder *h = &part_at(i, k)->holder;
+    for (size_t k = 0; k < allocation_count(i); k++) {
+        const struct holder *h = &allocation_at(i, k)->holder;
         if (h->kind != HOLDER_JOB)
             continue;
         int64_t idle = f->holder(f->holder_arg, h).idle_since_boot_us;
@@ -337,7 +337,7 @@ static void add_idle(struct metrics *m, const struct metrics_input *f, const str
     metrics_row(m, labels.buf, (double)(f->now.boot_us - since) / 1e6);
 }
 
-/* ---- programs that nobody started with Divvy ---- */
+/* ---- unmanaged processes ---- */
 
 static bool is_on(const struct metrics_unmanaged *s, const struct instance *i)
 {
@@ -358,11 +358,11 @@ static void add_unmanaged(struct metrics *m, const struct metrics_input *f,
         int64_t us = f->now.boot_us - s->since_boot_us;
         if (!is_on(s, i))
             continue;
-        add_word(&users, s->user);
+        add_unique(&users, s->user);
         if (us > longest_us)
             longest_us = us;
         if (longest_us < 0)
-            longest_us = 0; /* it came after this page was begun */
+            longest_us = 0; /* it appeared after f->now */
     }
     if (longest_us < 0)
         return;
@@ -371,7 +371,7 @@ static void add_unmanaged(struct metrics *m, const struct metrics_input *f,
     metrics_row(m, labels.buf, (double)longest_us / 1e6);
 }
 
-/* ---- all of it ---- */
+/* ---- entry point ---- */
 
 void gpu_metrics(struct metrics *m, const struct metrics_input *f)
 {

@@ -1,5 +1,5 @@
 /*
- * gpu_metrics.h - inside metrics/: the rows about each card and each GPU instance.
+ * gpu_metrics.h - the divvy_* series for each GPU and GPU instance. Internal to core/metrics.
  */
 #ifndef DIVVY_CORE_METRICS_GPU_METRICS_H
 #define DIVVY_CORE_METRICS_GPU_METRICS_H
@@ -9,7 +9,7 @@
 
 void gpu_metrics(struct metrics *m, const struct metrics_input *f);
 
-/* The Slurm job of the card's n-th process, if that runs on GPU instance `gi`; else 0. */
+/* The Slurm job of the GPU's n-th process if it runs on GPU instance `gi`; otherwise 0. */
 uint32_t gpu_process_slurm_job(const struct inventory_gpu *c, size_t n, uint32_t gi,
                                metrics_slurm_job_fn fn, void *arg);
 

@@ -8,15 +8,15 @@
 #include <string.h>
 
 #define LETTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ_"
-#define NO_CHARACTER "\xef\xbf\xbd"  /* U+FFFD */
-#define WHOLE_MAX 9007199254740992.0 /* 2^53: up to here a double has every whole number */
+#define REPLACEMENT_CHARACTER "\xef\xbf\xbd" /* U+FFFD */
+#define WHOLE_MAX 9007199254740992.0 /* 2^53: a double represents every integer up to this */
 
 bool metrics_is_name(const char *s)
 {
     return strspn(s, LETTERS ":") > 0 && s[strspn(s, LETTERS ":0123456789")] == '\0';
 }
 
-/* Bytes from `s` on that can stand as they are. */
+/* The length of the prefix of `s` that needs no escaping. */
 static size_t plain(const char *s, const char *escaped)
 {
     size_t n = 0, more;
@@ -25,7 +25,7 @@ static size_t plain(const char *s, const char *escaped)
     return n;
 }
 
-/* `escaped`: what a backslash stands before, beside the end of a line. */
+/* Escapes newlines and the characters in `escaped`. */
 static void add_escaped(struct text *t, const char *s, const char *escaped)
 {
     for (;;) {
@@ -39,7 +39,7 @@ static void add_escaped(struct text *t, const char *s, const char *escaped)
         else if (strchr(escaped, *s))
             text_addn(t, (const char[]){ '\\', *s }, 2);
         else
-            text_add(t, NO_CHARACTER);
+            text_add(t, REPLACEMENT_CHARACTER);
         s++;
     }
 }
@@ -68,7 +68,7 @@ void metrics_family(struct metrics *m, const char *name, enum metrics_type type,
     *m = (struct metrics){ .page = m->page, .name = name, .help = help, .type = type };
 }
 
-/* What stands above the first row. */
+/* Writes the HELP and TYPE lines before a family's first sample. */
 static void begin(struct metrics *m)
 {
     static const char *const words[] = {
@@ -88,7 +88,7 @@ static void begin(struct metrics *m)
     text_add(m->page, "\n");
 }
 
-/* Name and labels. `more` is one label more, or "". */
+/* Writes the name and labels of a sample. `more` is one extra label, or "". */
 static void add_series(struct metrics *m, const char *ending, const char *labels, const char *more)
 {
     begin(m);
@@ -104,8 +104,8 @@ static void add_series(struct metrics *m, const char *ending, const char *labels
     text_add(m->page, " ");
 }
 
-/* The shortest form that is read back as the same number. */
-static void number_word(char *ret, size_t size, double value)
+/* Uses the fewest digits that round-trip. */
+static void format_number(char *ret, size_t size, double value)
 {
     if (isnan(value))
         (void)snprintf(ret, size, "NaN"); /* fits, as all of these do */
@@ -122,7 +122,7 @@ static void number_word(char *ret, size_t size, double value)
 static void add_number(struct metrics *m, double value)
 {
     char word[32];
-    number_word(word, sizeof word, value);
+    format_number(word, sizeof word, value);
     text_add(m->page, word);
     text_add(m->page, "\n");
 }
@@ -156,7 +156,7 @@ void metrics_histogram(struct metrics *m, const char *labels, const double *boun
     for (size_t i = 0; i <= bound_count; i++) {
         char bound[32];
         char more[48];
-        number_word(bound, sizeof bound, i < bound_count ? bounds[i] : INFINITY);
+        format_number(bound, sizeof bound, i < bound_count ? bounds[i] : INFINITY);
         (void)snprintf(more, sizeof more, "le=\"%s\"", bound); /* fits */
         count += counts[i];
         add_series(m, "_bucket", labels, more);
