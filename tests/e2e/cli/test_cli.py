@@ -367,7 +367,7 @@ def test_a_closed_terminal_of_another_session_leaves_the_queue(divvy):
     blocker = divvy.submit("--gpus", "2", "-o", "/dev/null", "--", "sleep", "60")
     divvy.wait_state(blocker, "running")
     screen = Elsewhere(divvy, "run", "--gpus", "1", "--", "true")
-    screen.until(b"waits")
+    screen.until(b"is waiting")
     assert screen.close() == 129
     assert [job["id"] for job in divvy.json("queue")["jobs"]] == [blocker]
     divvy.run("cancel", blocker)
