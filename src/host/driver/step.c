@@ -345,7 +345,8 @@ static nvmlReturn_t set_mode(const struct step_context *w, unsigned int mode,
 static int refuse_stored(const struct step_context *w, nvmlReturn_t code, struct err *e)
 {
     (void)refuse(w, code, e);
-    e->code = -EIO;
+    if (e)
+        e->code = -EIO;
     return -EIO;
 }
 
