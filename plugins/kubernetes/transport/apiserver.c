@@ -1,4 +1,4 @@
-/* libcurl's multi interface in our loop, and what an answer means. */
+/* API server requests on libcurl's multi interface, driven by the event loop. */
 #include "kubernetes/transport/apiserver.h"
 
 #include <errno.h>
@@ -13,12 +13,12 @@
 #define CALL_MS 15000L
 #define PAGE_MS 60000L
 #define CONNECT_MS 5000L
-#define STREAM_MS 360000L /* the server ends it sooner */
-#define ANSWER_MAX (32u * 1024u * 1024u)
+#define STREAM_MS 360000L /* longer than the server's own watch timeout */
+#define RESPONSE_MAX (32u * 1024u * 1024u)
 #define TOKEN_MAX (64u * 1024u)
 #define TRIES 5u
 
-/* ---- libcurl in the loop ---- */
+/* ---- libcurl integration ---- */
 
 static void work_soon(struct apiserver *a)
 {
@@ -26,42 +26,45 @@ static void work_soon(struct apiserver *a)
         loop_after(a->loop, &a->work, 0);
 }
 
-struct wire {
+struct curl_socket {
     struct watch watch;
     struct apiserver *server;
 };
 
-static void moved(void *arg, uint32_t events)
+static void on_socket_ready(void *arg, uint32_t events)
 {
-    struct wire *wire = arg;
-    struct apiserver *a = wire->server;
-    int running, fd = wire->watch.fd,
+    struct curl_socket *curl_socket = arg;
+    struct apiserver *a = curl_socket->server;
+    int running, fd = curl_socket->watch.fd,
                  what = (events & EPOLLIN ? CURL_CSELECT_IN : 0) |
                         (events & EPOLLOUT ? CURL_CSELECT_OUT : 0) |
                         (events & (EPOLLERR | EPOLLHUP) ? CURL_CSELECT_ERR : 0);
     if (a->work.on)
         return; /* back-pressure: read more only once everything received has been handled */
-    (void)curl_multi_socket_action(a->multi, fd, what, &running); /* may free the wire */
+    (void)curl_multi_socket_action(a->multi, fd, what, &running); /* may free `wire` */
     work_soon(a);
 }
 
 static int watch_socket(CURL *easy, curl_socket_t fd, int what, void *arg, void *known)
 {
     struct apiserver *a = arg;
-    struct wire *wire = known;
+    struct curl_socket *curl_socket = known;
     (void)easy;
     if (what == CURL_POLL_REMOVE) {
-        if (wire)
-            loop_unwatch(a->loop, &wire->watch);
-        free(wire);
+        if (curl_socket)
+            loop_unwatch(a->loop, &curl_socket->watch);
+        free(curl_socket);
         return 0;
     }
-    if (!wire) {
-        wire = mem_new(sizeof *wire);
-        *wire = (struct wire){ .watch = { .fd = fd, .ready = moved, .arg = wire }, .server = a };
-        (void)curl_multi_assign(a->multi, fd, wire); /* it was named just now */
+    if (!curl_socket) {
+        curl_socket = mem_new(sizeof *curl_socket);
+        *curl_socket = (struct curl_socket){
+            .watch = { .fd = fd, .ready = on_socket_ready, .arg = curl_socket }, .server = a
+        };
+        /* cannot fail: libcurl just reported this socket */
+        (void)curl_multi_assign(a->multi, fd, curl_socket);
     }
-    loop_watch(a->loop, &wire->watch,
+    loop_watch(a->loop, &curl_socket->watch,
                (what & CURL_POLL_IN ? EPOLLIN : 0u) | (what & CURL_POLL_OUT ? EPOLLOUT : 0u));
     return 0;
 }
@@ -87,7 +90,7 @@ static void timed_out(void *arg)
 
 /* ---- sending ---- */
 
-static size_t take_bytes(char *data, size_t size, size_t count, void *arg)
+static size_t on_data(char *data, size_t size, size_t count, void *arg)
 {
     struct apiserver_call *c = arg;
     size_t n = size * count;
@@ -96,8 +99,8 @@ static size_t take_bytes(char *data, size_t size, size_t count, void *arg)
         memmove(c->in.buf, c->in.buf + c->taken, c->in.len + 1);
         c->taken = 0;
     }
-    if (c->in.len + c->envelope.len + n > ANSWER_MAX)
-        return 0; /* the transfer ends */
+    if (c->in.len + c->envelope.len + n > RESPONSE_MAX)
+        return 0; /* aborts the transfer */
     if (c->splits)
         list_split_feed(&c->split, data, n, &c->in, &c->envelope);
     else
@@ -110,7 +113,7 @@ static size_t take_bytes(char *data, size_t size, size_t count, void *arg)
 static void add_header(struct apiserver_call *c, const char *text)
 {
     struct curl_slist *more = curl_slist_append(c->headers, text);
-    c->headers = more ? more : c->headers; /* without memory the server says what is missing */
+    c->headers = more ? more : c->headers; /* out of memory: the server will reject the request */
 }
 
 static void add_token(struct apiserver_call *c)
@@ -119,7 +122,8 @@ static void add_token(struct apiserver_call *c)
     auto_free char *read = NULL;
     if (l->token_file)
         (void)file_read(AT_FDCWD, l->token_file, TOKEN_MAX, &read, NULL,
-                        NULL); /* it says who we are not */
+                        /* On failure no token is sent, and the server rejects the request. */
+                        NULL);
     const char *token = l->token_file ? read : l->token;
     if (!token)
         return;
@@ -140,7 +144,7 @@ static void set_up(struct apiserver_call *c)
         add_header(c, strcmp(c->method, "PATCH") != 0 ? "Content-Type: application/json"
                       : c->list                       ? "Content-Type: application/json-patch+json"
                                 : "Content-Type: application/merge-patch+json");
-    /* None of these can fail but for memory, and then the transfer does. */
+    /* These fail only when out of memory, and then the transfer fails too. */
     (void)curl_easy_setopt(h, CURLOPT_URL, url);
     (void)curl_easy_setopt(h, CURLOPT_HTTPHEADER, c->headers);
     (void)curl_easy_setopt(h, CURLOPT_USERAGENT, "divvy/" DIVVY_VERSION);
@@ -149,7 +153,7 @@ static void set_up(struct apiserver_call *c)
     (void)curl_easy_setopt(h, CURLOPT_TCP_KEEPALIVE, 1L);
     (void)curl_easy_setopt(h, CURLOPT_TCP_KEEPIDLE, 30L);
     (void)curl_easy_setopt(h, CURLOPT_TCP_KEEPINTVL, 10L);
-    /* One connection each: a dead one does not hold the others up. */
+    /* One connection per request, so that a dead connection does not block the others. */
     (void)curl_easy_setopt(h, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
     (void)curl_easy_setopt(h, CURLOPT_BUFFERSIZE, 16384L);
     (void)curl_easy_setopt(h, CURLOPT_CONNECTTIMEOUT_MS, CONNECT_MS);
@@ -159,7 +163,7 @@ static void set_up(struct apiserver_call *c)
                                      : CALL_MS);
     (void)curl_easy_setopt(h, CURLOPT_ERRORBUFFER, c->trouble);
     (void)curl_easy_setopt(h, CURLOPT_PRIVATE, c);
-    (void)curl_easy_setopt(h, CURLOPT_WRITEFUNCTION, take_bytes);
+    (void)curl_easy_setopt(h, CURLOPT_WRITEFUNCTION, on_data);
     (void)curl_easy_setopt(h, CURLOPT_WRITEDATA, c);
     (void)curl_easy_setopt(h, CURLOPT_SSL_VERIFYPEER, l->insecure ? 0L : 1L);
     (void)curl_easy_setopt(h, CURLOPT_SSL_VERIFYHOST, l->insecure ? 0L : 2L);
@@ -177,7 +181,7 @@ static void set_up(struct apiserver_call *c)
 static void stop(struct apiserver_call *c)
 {
     if (c->easy) {
-        (void)curl_multi_remove_handle(c->server->multi, c->easy); /* it is there */
+        (void)curl_multi_remove_handle(c->server->multi, c->easy); /* cannot fail: it was added */
         curl_easy_cleanup(c->easy);
     }
     curl_slist_free_all(c->headers);
@@ -288,7 +292,7 @@ void apiserver_cancel(struct apiserver_call *c)
     free(c);
 }
 
-/* ---- answers ---- */
+/* ---- responses ---- */
 
 static int code_of(long status, const char *reason)
 {
@@ -309,32 +313,32 @@ static int code_of(long status, const char *reason)
     }
 }
 
-/* 0 with the object, or what went wrong. */
-static int understand(struct apiserver_call *c, json_t **ret, struct err *e)
+/* Returns 0 and the parsed object, or an error code as listed for apiserver_response_fn. */
+static int parse_response(struct apiserver_call *c, json_t **ret, struct err *e)
 {
     const char *url = c->server->login.url;
     long status = 0;
     if (c->result == CURLE_WRITE_ERROR)
-        return err_set(e, -EPROTO, "the API server's answer to %s has no end", c->path);
+        return err_set(e, -EPROTO, "the API server's response to %s is too large", c->path);
     if (c->result != CURLE_OK)
-        return err_set(e, -EHOSTDOWN, "the API server at %s does not answer: %s", url,
+        return err_set(e, -EHOSTDOWN, "cannot reach the API server at %s: %s", url,
                        c->trouble[0] ? c->trouble : curl_easy_strerror(c->result));
-    (void)curl_easy_getinfo(c->easy, CURLINFO_RESPONSE_CODE, &status); /* 0 else */
+    (void)curl_easy_getinfo(c->easy, CURLINFO_RESPONSE_CODE, &status); /* stays 0 on failure */
     const struct text *body = c->splits ? &c->envelope : &c->in;
     auto_json json_t *answer = json_loadb(body->buf, body->len, 0, NULL);
     if (status < 200 || status > 299) {
         const char *said = apiserver_text(answer, "message");
         return err_set(e, code_of(status, apiserver_text(answer, "reason")),
-                       "the API server refuses %s %s: %s (%ld)", c->method, c->path,
-                       said[0] ? said : "it does not say why", status);
+                       "the API server rejected %s %s: %s (%ld)", c->method, c->path,
+                       said[0] ? said : "no reason given", status);
     }
     if (!answer && (!c->line || c->splits))
-        return err_set(e, -EPROTO, "what answers at %s is no API server", url);
+        return err_set(e, -EPROTO, "the server at %s is not a Kubernetes API server", url);
     *ret = take_ptr(answer);
     return 0;
 }
 
-/* True: it goes on. */
+/* Sends the next GET or PUT of an apiserver_update. Returns false if the call is finished. */
 static bool change(struct apiserver_call *c, int code, json_t *answer)
 {
     bool read = strcmp(c->method, "GET") == 0;
@@ -351,7 +355,7 @@ static void finish(struct apiserver_call *c)
 {
     struct err e = ERR_INIT;
     auto_json json_t *answer = NULL;
-    int code = understand(c, &answer, &e);
+    int code = parse_response(c, &answer, &e);
     if (change(c, code, answer))
         return;
     apiserver_response_fn *told = c->told;
@@ -360,10 +364,10 @@ static void finish(struct apiserver_call *c)
     told(arg, code, answer, e.text);
 }
 
-/* ---- what came ---- */
+/* ---- callbacks ---- */
 
-/* The next whole line of an answer that goes on; a refusal is no such answer. */
-static bool tell_line(struct apiserver_call *c)
+/* Delivers the next complete line of a streamed response, unless that is an error response. */
+static bool deliver_line(struct apiserver_call *c)
 {
     long status = 0;
     char *from = c->in.buf + c->taken,
@@ -372,13 +376,13 @@ static bool tell_line(struct apiserver_call *c)
         curl_easy_getinfo(c->easy, CURLINFO_RESPONSE_CODE, &status) != CURLE_OK || status != 200)
         return false;
     size_t len = (size_t)(end - from);
-    auto_free char *line = mem_dup(from, len + 1); /* the callback may drop the call */
+    auto_free char *line = mem_dup(from, len + 1); /* the callback may cancel the call */
     c->taken += len + 1;
     c->line(c->arg, line, len);
     return true;
 }
 
-/* One thing at a time: who is told may give up any other question. */
+/* Runs one callback per loop iteration, because a callback may cancel any other call. */
 static void work(void *arg)
 {
     struct apiserver *a = arg;
@@ -393,7 +397,7 @@ static void work(void *arg)
         bool line = c->line && memchr(c->in.buf + c->taken, '\n', c->in.len - c->taken);
         if (!line && !c->ended)
             continue;
-        if (line && tell_line(c)) {
+        if (line && deliver_line(c)) {
             work_soon(a);
             return;
         }
@@ -405,7 +409,7 @@ static void work(void *arg)
     }
 }
 
-/* ---- its life ---- */
+/* ---- life cycle ---- */
 
 const char *apiserver_url(const struct apiserver *a)
 {
@@ -431,13 +435,13 @@ int apiserver_open(struct loop *l, const struct apiserver_config *place, struct 
                              .work = { .due = work, .arg = a } };
     if (curl_global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK || !(a->multi = curl_multi_init())) {
         apiserver_close(a);
-        return err_set(e, -ENOMEM, "libcurl does not start");
+        return err_set(e, -ENOMEM, "cannot initialize libcurl");
     }
     (void)curl_multi_setopt(a->multi, CURLMOPT_SOCKETFUNCTION, watch_socket);
     (void)curl_multi_setopt(a->multi, CURLMOPT_SOCKETDATA, a);
     (void)curl_multi_setopt(a->multi, CURLMOPT_TIMERFUNCTION, set_timeout);
     (void)curl_multi_setopt(a->multi, CURLMOPT_TIMERDATA, a);
-    (void)curl_multi_setopt(a->multi, CURLMOPT_MAXCONNECTS, 4L); /* that are kept open idly */
+    (void)curl_multi_setopt(a->multi, CURLMOPT_MAXCONNECTS, 4L); /* idle connections to keep */
     *ret = a;
     return 0;
 }
@@ -450,7 +454,7 @@ void apiserver_close(struct apiserver *a)
         apiserver_watch_stop(a->watches);
     while (a->calls)
         apiserver_cancel(a->calls);
-    (void)curl_multi_cleanup(a->multi); /* of NULL, too */
+    (void)curl_multi_cleanup(a->multi); /* accepts NULL */
     loop_cancel_timer(a->loop, &a->timeout);
     loop_cancel_timer(a->loop, &a->work);
     apiserver_login_done(&a->login);

@@ -1,26 +1,27 @@
 /*
- * apiserver.h - Kubernetes' API server, asked without waiting.
+ * apiserver.h - asynchronous client for the Kubernetes API server.
  *
- * Answers come in the loop, as JSON; whatever the server does, nothing here blocks. Three
- * things are to be had:
+ * Responses arrive as JSON in the event loop; nothing here blocks. There are three operations:
  *
- *     apiserver_request     one question, one answer: get, create, replace, patch, delete
- *     apiserver_update  read an object, change it, write it; again when somebody else was quicker
- *     apiserver_watch_start  all objects of a kind, and what becomes of them
+ *     apiserver_request      a single request: get, create, replace, patch or delete
+ *     apiserver_update       read, modify and write an object, retrying on a conflict
+ *     apiserver_watch_start  list and watch all objects of a kind
  *
- *     struct apiserver_config place = { .url = NULL };      // a pod's own service account
- *     apiserver_open(loop, &place, &api, e);
+ * For example:
+ *
+ *     struct apiserver_config config = { .url = NULL };   // the pod's service account
+ *     apiserver_open(loop, &config, &api, e);
  *     json_t *patch = json_pack("{s:{s:{s:s}}}", "metadata", "labels", "color", "blue");
- *     apiserver_request(api, "PATCH", "/api/v1/nodes/n1", patch, patched, me);
+ *     apiserver_request(api, "PATCH", "/api/v1/nodes/n1", patch, on_patched, arg);
  *     json_decref(patch);
  *
- * Invariants. Who asked is told exactly once, later, never from within the call that asked, and
- * 15 s later at the latest (each step of a change has as long); the question is gone then. In a callback every question and every watch
- * may be given up, its own too, and new ones be asked; the server itself is closed outside of them.
- * JSON that a callback gets is borrowed: json_incref keeps it.
+ * A request's callback runs exactly once, never from within the call that started it, and within 15
+ * s (for each step of an update). The request is freed then. A callback may start requests and
+ * cancel any request or watch, including its own, but must not close the client. JSON passed to a
+ * callback is borrowed; use json_incref to keep it.
  *
- * The token of a service account is read again for each question, as the kubelet replaces it every
- * hour. Proxies of the environment are not used.
+ * The service account token is reread for each request, because the kubelet rotates it hourly.
+ * Proxy environment variables are ignored.
  */
 #ifndef DIVVY_KUBERNETES_TRANSPORT_APISERVER_H
 #define DIVVY_KUBERNETES_TRANSPORT_APISERVER_H
@@ -33,101 +34,104 @@ struct apiserver;
 struct apiserver_call;
 struct apiserver_watch;
 
-/* Where it is. The first that is named counts; with none of them a pod's surroundings do. */
+/*
+ * How to reach the server. The first member that is set applies; the default is in-cluster access.
+ */
 struct apiserver_config {
     const char
-        *kubeconfig; /* a file as kubectl has it: token or certificate of its current context */
-    const char *url; /* "http://127.0.0.1:8001", as kubectl proxy gives it: nobody asks who calls */
-    const char *account; /* folder of the service account; NULL: where Kubernetes puts it */
+        *kubeconfig; /* a kubeconfig file; uses the token or certificate of its current context */
+    const char *url; /* unauthenticated, as from kubectl proxy: "http://127.0.0.1:8001" */
+    const char *account; /* the service account directory; NULL: the standard path */
 };
 
 /*
- * Reads who and where; asks nothing yet. -ENOENT: nothing is named, and this is no pod with a
- * service account. -EINVAL: what stands there cannot be used; the text says where.
+ * Reads the address and credentials, without connecting. -ENOENT: no server is configured and this
+ * is not a pod with a service account. -EINVAL: the configuration is invalid; `e` says where.
  */
-int apiserver_open(struct loop *l, const struct apiserver_config *place, struct apiserver **ret,
+int apiserver_open(struct loop *l, const struct apiserver_config *config, struct apiserver **ret,
                    struct err *e);
-/* Gives up all its questions and watches; nobody is told. NULL is fine. */
+/* Cancels all requests and watches without running their callbacks. Accepts NULL. */
 void apiserver_close(struct apiserver *a);
 
 /* For messages: "https://10.96.0.1:443". */
 const char *apiserver_url(const struct apiserver *a);
-/* That of the service account or the context, for objects of our own; "default" if none is named. */
+/* The namespace of the service account or context, or "default". Divvy's own objects go there. */
 const char *apiserver_namespace(const struct apiserver *a);
 
-/* ---- one question ---- */
+/* ---- single requests ---- */
 
 /*
- * `code` 0: `answer` is the object. Else `answer` is NULL, `why` a sentence for the log, and:
- *   -ENOENT      there is no such object
- *   -EEXIST      there is one of that name already
- *   -EAGAIN      somebody else has changed it since it was read
- *   -EACCES      we may not
- *   -ESTALE      that version is too old: list again
- *   -EBUSY       the server has too much to do: later
- *   -EHOSTDOWN   it does not answer
- *   -EINVAL      it doesn't accept what was sent
- *   -EPROTO      what it answers is nothing of its own
+ * If `code` is 0, `answer` is the object. Otherwise it is NULL, `why` is a message, and `code` is:
+ *     -ENOENT      the object does not exist
+ *     -EEXIST      an object of that name already exists
+ *     -EAGAIN      conflict: the object has changed since it was read
+ *     -EACCES      unauthorized or forbidden
+ *     -ESTALE      the resource version is too old; list again
+ *     -EBUSY       the server is overloaded or failed; retry later
+ *     -EHOSTDOWN   the server is unreachable
+ *     -EINVAL      the server rejected the request
+ *     -EPROTO      the response is too large, or is not JSON
  */
 typedef void apiserver_response_fn(void *arg, int code, json_t *answer, const char *why);
 
 /*
- * `path` as in the documents of Kubernetes, with its query: "/api/v1/nodes/n1/status". `body` NULL:
- * none; it can go when this returns. A PATCH with an object is a merge patch (null removes a field, a
- * list is replaced), with a list a JSON patch.
+ * Starts a request. `path` includes the query: "/api/v1/nodes/n1/status". `body` is copied and may
+ * be NULL. A PATCH with an object is a merge patch (null removes a field, an array is replaced);
+ * with an array it is a JSON patch.
  */
 struct apiserver_call *apiserver_request(struct apiserver *a, const char *method, const char *path,
                                          const json_t *body, apiserver_response_fn *told,
                                          void *arg);
-/* Gives it up; nobody is told. The server may do it all the same. NULL is fine. */
+/* Cancels a request without a callback. The server may still execute it. Accepts NULL. */
 void apiserver_cancel(struct apiserver_call *c);
 
-/* ---- read, change, write ---- */
+/* ---- read-modify-write ---- */
 
-/* Changes the object in place. False: it is fine as it is, and nothing is written. */
+/* Modifies the object in place. Returns false if it needs no change; nothing is written then. */
 typedef bool apiserver_update_fn(void *arg, json_t *object);
 
 /*
- * Writes only over what was read: whoever else changed it meanwhile loses nothing, and it is read
- * again, five times at most (-EAGAIN then). `told` gets the object as it is in the end.
+ * Updates an object without overwriting concurrent changes: on a conflict it is read again. Fails
+ * with -EAGAIN after five attempts. `told` receives the final object.
  */
 struct apiserver_call *apiserver_update(struct apiserver *a, const char *path,
                                         apiserver_update_fn *change, apiserver_response_fn *told,
                                         void *arg);
 
-/* ---- all objects of a kind ---- */
+/* ---- watches ---- */
 
 enum apiserver_event {
-    APISERVER_UPDATED, /* it is new, or has changed, or was listed again */
-    APISERVER_DELETED, /* of one that went unseen, only metadata.name, .namespace and .uid are known */
-    APISERVER_LIST_END, /* all that there are have been told; object is NULL. After each new list */
-    APISERVER_LIST_BEGIN, /* a new list begins; object is NULL. Only with a `match` */
+    APISERVER_UPDATED, /* added, modified or listed again */
+    /* if inferred from a list, only metadata.name, .namespace and .uid are set */
+    APISERVER_DELETED,
+    APISERVER_LIST_END,   /* a list is complete; the object is NULL */
+    APISERVER_LIST_BEGIN, /* a list begins; the object is NULL. Only with a `match` */
 };
-typedef void apiserver_event_fn(void *arg, enum apiserver_event news, json_t *object);
+typedef void apiserver_event_fn(void *arg, enum apiserver_event event, json_t *object);
 
 /*
- * Lists them page by page, then watches; lists again when the server no longer knows our version,
- * and goes on by itself after whatever fails, at growing distances up to 30 s. The log is told once
- * of a trouble, and of its end. `path` may have selectors: "/api/v1/nodes?fieldSelector=…".
+ * Lists the objects page by page, then watches them. Lists again when the resource version has
+ * expired, and retries after any failure with a back-off of up to 30 s. An outage and its end are
+ * each logged once. `path` may have selectors: "/api/v1/nodes?fieldSelector=…".
  */
 struct apiserver_watch *apiserver_watch_start(struct apiserver *a, const char *path,
-                                              apiserver_event_fn *news, void *arg);
+                                              apiserver_event_fn *event, void *arg);
 /*
  * The same for objects whose JSON text contains `match` ("": all), where no selector can express
  * that. Other objects take no memory. Objects that a new list omits may not be reported as gone:
  * drop those that are not reported between APISERVER_LIST_BEGIN and APISERVER_LIST_END.
  */
 struct apiserver_watch *apiserver_watch_start_matching(struct apiserver *a, const char *path,
-                                                       const char *match, apiserver_event_fn *news,
+                                                       const char *match, apiserver_event_fn *event,
                                                        void *arg);
-/* NULL is fine. */
+/* Accepts NULL. */
 void apiserver_watch_stop(struct apiserver_watch *w);
 
 /* ---- JSON ---- */
 
-/* The text at "metadata.resourceVersion", a path of members with dots; "" if there is none. */
+/* Returns the string at a dotted path such as "metadata.resourceVersion", or "". */
 const char *apiserver_text(const json_t *object, const char *path);
-/* The value there, or NULL. */
+/* Returns the value at a dotted path (borrowed), or NULL. */
 json_t *apiserver_value(const json_t *object, const char *path);
 
 #endif

@@ -1,7 +1,8 @@
 /*
- * apiserver_call.h - a question on its way. Inside apiserver: apiserver.c sends it,
- * apiserver_watch.c asks for those that are answered line by line, and apiserver_config.c knows
- * where the server is.
+ * apiserver_call.h - internal state of the API server client.
+ *
+ * apiserver.c sends requests, apiserver_watch.c builds watches from streamed requests, and
+ * apiserver_config.c reads the address and credentials.
  */
 #ifndef DIVVY_KUBERNETES_TRANSPORT_APISERVER_CALL_H
 #define DIVVY_KUBERNETES_TRANSPORT_APISERVER_CALL_H
@@ -12,21 +13,21 @@
 #include "kubernetes/transport/apiserver.h"
 #include "kubernetes/transport/list_split.h"
 
-/* Who we are there, and how the server proves that it is the right one. */
+/* The server's address, the client's credentials and the TLS settings. */
 struct apiserver_login {
-    char *url, *space;     /* without a slash at the end; the namespace */
-    char *token_file;      /* read for each question; NULL: `token` */
+    char *url, *space;     /* the URL without a trailing slash, and the namespace */
+    char *token_file;      /* reread for each request; NULL: use `token` */
     char *token;           /* NULL: none */
-    char *ca, *cert, *key; /* paths; NULL: none, or those of the system */
-    bool insecure;         /* take any certificate, as the file says */
-    int files[3];          /* in memory, for what stands in the kubeconfig itself; -1: none */
+    char *ca, *cert, *key; /* paths; NULL: none, or the system's CA certificates */
+    bool insecure;         /* insecure-skip-tls-verify */
+    int files[3]; /* memfds for certificates and keys embedded in the kubeconfig; -1: none */
 };
 
 #define APISERVER_LOGIN_INIT                                                                       \
     {                                                                                              \
         .url = NULL, .files = { -1, -1, -1 }                                                       \
     }
-int apiserver_login_read(const struct apiserver_config *place, struct apiserver_login *ret,
+int apiserver_login_read(const struct apiserver_config *config, struct apiserver_login *ret,
                          struct err *e);
 void apiserver_login_done(struct apiserver_login *l);
 
@@ -35,12 +36,12 @@ struct apiserver {
     struct apiserver_login login;
     CURLM *multi;
     struct timer timeout; /* libcurl's */
-    struct timer work;    /* something came: one line or answer at a time is told */
+    struct timer work;    /* delivers received lines and responses, one at a time */
     struct apiserver_call *calls;
     struct apiserver_watch *watches;
 };
 
-/* One JSON object of an answer that goes on. */
+/* Receives one JSON object of a streamed response. */
 typedef void apiserver_line_fn(void *arg, const char *json, size_t len);
 
 struct apiserver_call {
@@ -48,15 +49,15 @@ struct apiserver_call {
     struct apiserver_call *next;
     CURL *easy;
     struct curl_slist *headers;
-    const char *method; /* one of our own words */
+    const char *method; /* a static string */
     char *path, *body;
-    bool list; /* the body is one */
+    bool list; /* the body is a JSON array */
     struct text in;
-    size_t taken; /* of `in`, by lines */
+    size_t taken; /* bytes of `in` already delivered as lines */
     bool ended;   /* `result` is known */
     CURLcode result;
     char trouble[CURL_ERROR_SIZE];
-    apiserver_line_fn *line; /* NULL: one answer */
+    apiserver_line_fn *line; /* NULL: the response is not streamed */
     bool splits;             /* the response is a list: `in` gets its items, `envelope` the rest */
     struct list_split split;
     struct text envelope;
@@ -66,7 +67,7 @@ struct apiserver_call {
     void *arg;
 };
 
-/* As apiserver_request with GET; each line of the answer is told while it comes, and the end as well. */
+/* A streamed GET: `line` receives each line as it arrives, then `told` reports the end. */
 struct apiserver_call *apiserver_stream(struct apiserver *a, const char *path,
                                         apiserver_line_fn *line, apiserver_response_fn *told,
                                         void *arg);

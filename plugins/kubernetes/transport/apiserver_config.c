@@ -1,4 +1,4 @@
-/* Where the API server is, and who we are there: a kubeconfig, an address, or a pod's surroundings. */
+/* The API server's address and credentials, from a kubeconfig, a URL or the pod's environment. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
@@ -17,7 +17,7 @@ void apiserver_login_done(struct apiserver_login *l)
 {
     for (size_t i = 0; i < sizeof l->files / sizeof *l->files; i++)
         if (l->files[i] >= 0)
-            (void)close(l->files[i]); /* in memory */
+            (void)close(l->files[i]); /* a memfd */
     free(l->url);
     free(l->space);
     free(l->token_file);
@@ -28,7 +28,7 @@ void apiserver_login_done(struct apiserver_login *l)
     *l = (struct apiserver_login)APISERVER_LOGIN_INIT;
 }
 
-/* ---- a pod's surroundings ---- */
+/* ---- in-cluster configuration ---- */
 
 static int read_account(struct apiserver_login *l, const char *dir, struct err *e)
 {
@@ -38,8 +38,8 @@ static int read_account(struct apiserver_login *l, const char *dir, struct err *
     l->ca = text_fmt("%s/ca.crt", dir);
     if (!host || !host[0] || access(l->token_file, R_OK) < 0)
         return err_set(e, -ENOENT,
-                       "no API server of Kubernetes is named, and this is no pod with a service "
-                       "account: --kubeconfig names one");
+                       "no Kubernetes API server is configured, and this is not a pod with a "
+                       "service account; use --kubeconfig");
     const char *v6 = strchr(host, ':');
     l->url = text_fmt("https://%s%s%s:%s", v6 ? "[" : "", host, v6 ? "]" : "",
                       port && port[0] ? port : "443");
@@ -48,7 +48,7 @@ static int read_account(struct apiserver_login *l, const char *dir, struct err *
     return 0;
 }
 
-/* ---- a kubeconfig ---- */
+/* ---- kubeconfig ---- */
 
 static int text_in(const struct yaml_node *map, const char *key, char **ret, struct err *e)
 {
@@ -64,7 +64,7 @@ static int text_in(const struct yaml_node *map, const char *key, char **ret, str
     return r;
 }
 
-/* `- name: NAME` of the list, and what it has at `what`. */
+/* Finds the entry `name: NAME` in `list` and returns its member `what`. */
 static int find(const struct yaml_node *root, const char *list, const char *name, const char *what,
                 const struct yaml_node **ret, struct err *e)
 {
@@ -87,8 +87,11 @@ static int digit(char c)
     return at ? (int)(at - digits) : -1;
 }
 
-/* What stands in the file itself becomes a file in memory: libcurl takes paths, whatever its TLS. */
-static int unpack(const struct yaml_node *n, int *ret_fd, char **ret_path, struct err *e)
+/*
+ * Decodes embedded base64 data into a memfd, because only paths work with all TLS backends of
+ * libcurl.
+ */
+static int decode_to_memfd(const struct yaml_node *n, int *ret_fd, char **ret_path, struct err *e)
 {
     const char *text;
     AUTO(text) struct text data = TEXT_INIT;
@@ -101,21 +104,21 @@ static int unpack(const struct yaml_node *n, int *ret_fd, char **ret_path, struc
         if (strchr(" \t\r\n", *text))
             continue;
         if (value < 0)
-            return yaml_node_fail_key(n, e, "%s is not in base64", n->key);
+            return yaml_node_fail_key(n, e, "%s is not valid base64", n->key);
         bits = (bits << 6 | (unsigned)value) & 0xffffffu;
         if (++count % 4 != 1)
             text_addn(&data, &(char){ (char)(bits >> (6 - 2 * ((count - 1) % 4)) & 0xff) }, 1);
     }
     auto_close int fd = memfd_create(n->key, MFD_CLOEXEC);
     if (fd < 0 || file_write_all(fd, data.buf, data.len, NULL) < 0)
-        return err_sys(e, "cannot keep %s", n->key);
+        return err_sys(e, "cannot store %s in memory", n->key);
     free(*ret_path);
     *ret_path = text_fmt("/proc/self/fd/%d", fd);
     *ret_fd = take_fd(fd);
     return 0;
 }
 
-/* A path counts from the file's folder. */
+/* Reads a path; a relative one starts at the kubeconfig's directory. */
 static int path_in(const char *config, const struct yaml_node *map, const char *key, char **ret,
                    struct err *e)
 {
@@ -128,26 +131,26 @@ static int path_in(const char *config, const struct yaml_node *map, const char *
     return r;
 }
 
-/* The same, but data that stand in the file win. */
+/* Like path_in, but embedded data in KEY-data takes precedence. */
 static int file_in(const char *config, const struct yaml_node *map, const char *key, int *fd,
                    char **ret, struct err *e)
 {
     auto_free char *data_key = text_fmt("%s-data", key);
     const struct yaml_node *data = yaml_node_get(map, data_key);
     if (data && !yaml_node_is_null(data))
-        return unpack(data, fd, ret, e);
+        return decode_to_memfd(data, fd, ret, e);
     return path_in(config, map, key, ret, e);
 }
 
 static int read_user(struct apiserver_login *l, const char *config, const struct yaml_node *user,
                      struct err *e)
 {
-    static const char *const others[] = { "exec", "auth-provider", "username" };
-    for (size_t i = 0; i < sizeof others / sizeof *others; i++) {
-        const struct yaml_node *n = yaml_node_get(user, others[i]);
+    static const char *const unsupported[] = { "exec", "auth-provider", "username" };
+    for (size_t i = 0; i < sizeof unsupported / sizeof *unsupported; i++) {
+        const struct yaml_node *n = yaml_node_get(user, unsupported[i]);
         if (n && !yaml_node_is_null(n))
-            return yaml_node_fail_key(n, e, "%s is not known here: take a token or a certificate",
-                                      others[i]);
+            return yaml_node_fail_key(
+                n, e, "%s is not supported; use a token or a client certificate", unsupported[i]);
     }
     int r = text_in(user, "token", &l->token, e);
     if (r == 0)
@@ -203,19 +206,19 @@ static int read_config(struct apiserver_login *l, const char *path, struct err *
     return r;
 }
 
-/* ---- one of them ---- */
+/* ---- choosing the source ---- */
 
-int apiserver_login_read(const struct apiserver_config *place, struct apiserver_login *ret,
+int apiserver_login_read(const struct apiserver_config *settings, struct apiserver_login *ret,
                          struct err *e)
 {
     struct apiserver_login l = APISERVER_LOGIN_INIT;
     int r = 0;
-    if (place->kubeconfig)
-        r = read_config(&l, place->kubeconfig, e);
-    else if (place->url)
-        l.url = text_dup(place->url);
+    if (settings->kubeconfig)
+        r = read_config(&l, settings->kubeconfig, e);
+    else if (settings->url)
+        l.url = text_dup(settings->url);
     else
-        r = read_account(&l, place->account ? place->account : ACCOUNT, e);
+        r = read_account(&l, settings->account ? settings->account : ACCOUNT, e);
     for (size_t len = r == 0 ? strlen(l.url) : 0; len && l.url[len - 1] == '/';)
         l.url[--len] = '\0';
     if (r == 0 && !text_starts(l.url, "https://") && !text_starts(l.url, "http://"))

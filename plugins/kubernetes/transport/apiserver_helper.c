@@ -1,3 +1,4 @@
+/* apiserver.h implemented by forwarding to the helper process; see apiserver_helper.h. */
 #include "kubernetes/transport/apiserver_helper.h"
 
 #include <errno.h>
@@ -17,42 +18,42 @@
 #define AGAIN_US CLOCK_SECOND
 #define RESUME_MAX_US CLOCK_MINUTE
 
-/* A question or a watch: both are the same to who carries them. */
-struct errand {
+/* A request or watch that the helper runs. */
+struct operation {
     struct apiserver *server;
-    struct errand *next;
+    struct operation *next;
     uint64_t n;
-    char *follow;                /* NULL: a question */
-    char *match;                 /* of a watch */
-    apiserver_response_fn *told; /* of a question */
-    apiserver_event_fn *news;    /* of a watch */
+    char *follow;                /* the path of a watch; NULL for a request */
+    char *match;                 /* watches only */
+    apiserver_response_fn *told; /* requests only */
+    apiserver_event_fn *news;    /* watches only */
     void *arg;
-    bool lost; /* the program ended before it answered */
+    bool lost; /* the helper exited before it responded */
 };
 
-struct far {
-    struct apiserver server; /* its loop, and where it is; first, as others know this alone */
+struct helper {
+    struct apiserver server; /* must be first: callers hold a pointer to it */
     char *program, *kubeconfig, *url;
     struct watch wire;
     struct text in, out;
     struct timer idle, lost, resume;
-    int64_t backoff_us, resumed_us; /* of watches; boot time */
-    struct errand *errands;
+    int64_t backoff_us, resumed_us; /* for restarting watches; boot time */
+    struct operation *operations;
     uint64_t count;
 };
 
-static struct far *far_of(struct apiserver *a)
+static struct helper *helper_of(struct apiserver *a)
 {
-    return (struct far *)a;
+    return (struct helper *)a;
 }
 
-/* ---- the program ---- */
+/* ---- the helper process ---- */
 
-static void hang_up(struct far *f)
+static void hang_up(struct helper *f)
 {
     loop_unwatch(f->server.loop, &f->wire);
     if (f->wire.fd >= 0)
-        (void)close(f->wire.fd); /* and it ends */
+        (void)close(f->wire.fd); /* the helper exits on end of file */
     f->wire.fd = -1;
     text_clear(&f->in);
     text_clear(&f->out);
@@ -60,15 +61,15 @@ static void hang_up(struct far *f)
 
 static void end_idle(void *arg)
 {
-    struct far *f = arg;
-    if (!f->errands)
+    struct helper *f = arg;
+    if (!f->operations)
         hang_up(f);
 }
 
-static void broke(struct far *f)
+static void on_helper_lost(struct helper *f)
 {
     hang_up(f);
-    for (struct errand *x = f->errands; x; x = x->next)
+    for (struct operation *x = f->operations; x; x = x->next)
         x->lost = true;
     loop_after(f->server.loop, &f->lost, AGAIN_US);
     if (f->resume.on)
@@ -80,7 +81,7 @@ static void broke(struct far *f)
     loop_after(f->server.loop, &f->resume, f->backoff_us);
 }
 
-static bool start(struct far *f)
+static bool start(struct helper *f)
 {
     struct err e = ERR_INIT;
     int ends[2];
@@ -101,7 +102,7 @@ static bool start(struct far *f)
     return true;
 }
 
-static void flush(struct far *f)
+static void flush(struct helper *f)
 {
     ssize_t n =
         f->out.len ? send(f->wire.fd, f->out.buf, f->out.len, MSG_DONTWAIT | MSG_NOSIGNAL) : 0;
@@ -113,32 +114,32 @@ static void flush(struct far *f)
     loop_watch(f->server.loop, &f->wire, EPOLLIN | (f->out.len ? EPOLLOUT : 0u));
 }
 
-static void say(struct far *f, json_t *take)
+static void send_message(struct helper *f, json_t *take)
 {
     auto_json json_t *j = take;
     auto_free char *text = json_dumps(j, JSON_COMPACT);
     if (!start(f)) {
-        broke(f);
+        on_helper_lost(f);
         return;
     }
     text_addf(&f->out, "%s\n", text ? text : "{}");
     flush(f);
 }
 
-/* ---- what it says ---- */
+/* ---- messages from the helper ---- */
 
-static struct errand *find(const struct far *f, uint64_t n)
+static struct operation *find(const struct helper *f, uint64_t n)
 {
-    struct errand *x = f->errands;
+    struct operation *x = f->operations;
     while (x && x->n != n)
         x = x->next;
     return x;
 }
 
-static void forget(struct errand *x)
+static void operation_free(struct operation *x)
 {
-    struct far *f = far_of(x->server);
-    for (struct errand **at = &f->errands; *at; at = &(*at)->next)
+    struct helper *f = helper_of(x->server);
+    for (struct operation **at = &f->operations; *at; at = &(*at)->next)
         if (*at == x) {
             *at = x->next;
             break;
@@ -146,40 +147,40 @@ static void forget(struct errand *x)
     free(x->follow);
     free(x->match);
     free(x);
-    if (!f->errands)
+    if (!f->operations)
         loop_after(f->server.loop, &f->idle, IDLE_US);
 }
 
-static void answer(struct errand *x, int code, json_t *object, const char *why)
+static void answer(struct operation *x, int code, json_t *object, const char *why)
 {
     apiserver_response_fn *told = x->told;
     void *arg = x->arg;
-    forget(x);
+    operation_free(x);
     told(arg, code, object, why);
 }
 
-static void hear(struct far *f, json_t *j)
+static void handle_message(struct helper *f, json_t *j)
 {
-    struct errand *x = find(f, (uint64_t)json_integer_value(json_object_get(j, "n")));
+    struct operation *x = find(f, (uint64_t)json_integer_value(json_object_get(j, "n")));
     json_t *object = json_object_get(j, "object"), *answered = json_object_get(j, "answer");
     int news = (int)json_integer_value(json_object_get(j, "news")),
         code = (int)json_integer_value(json_object_get(j, "code"));
-    if (x && x->follow) /* null of JSON is nothing here */
+    if (x && x->follow) /* JSON null is passed on as NULL */
         x->news(x->arg, (enum apiserver_event)news, json_is_null(object) ? NULL : object);
     else if (x)
         answer(x, code, json_is_null(answered) ? NULL : answered, apiserver_text(j, "why"));
 }
 
-/* Who is told may ask, follow and drop, but the wire stays. */
+/* Callbacks may start and cancel operations, but do not close the socket. */
 static void ready(void *arg, uint32_t events)
 {
-    struct far *f = arg;
+    struct helper *f = arg;
     char buf[16384];
     if (events & EPOLLOUT)
         flush(f);
     ssize_t n = recv(f->wire.fd, buf, sizeof buf, MSG_DONTWAIT);
     if (n == 0 || (n < 0 && errno != EAGAIN && errno != EINTR)) {
-        broke(f);
+        on_helper_lost(f);
         return;
     }
     text_addn(&f->in, buf, n > 0 ? (size_t)n : 0);
@@ -192,13 +193,13 @@ static void ready(void *arg, uint32_t events)
     text_add(&f->in, rest);
     for (char *line = whole, *next; (next = strchr(line, '\n')); line = next + 1) {
         auto_json json_t *j = json_loadb(line, (size_t)(next - line), JSON_ALLOW_NUL, NULL);
-        hear(f, j);
+        handle_message(f, j);
     }
 }
 
-/* ---- questions and watches ---- */
+/* ---- requests and watches ---- */
 
-static void begin(struct errand *x, const char *method, const char *path, const json_t *body)
+static void begin(struct operation *x, const char *method, const char *path, const json_t *body)
 {
     json_t *j = json_object();
     json_put_u64(j, "n", x->n);
@@ -210,59 +211,59 @@ static void begin(struct errand *x, const char *method, const char *path, const 
         json_put_text(j, "path", path);
         json_put(j, "body", body ? json_deep_copy(body) : json_null());
     }
-    say(far_of(x->server), j);
+    send_message(helper_of(x->server), j);
 }
 
 static void resume_watches(void *arg)
 {
-    struct far *f = arg;
+    struct helper *f = arg;
     f->resumed_us = clock_now().boot_us;
-    for (struct errand *x = f->errands; x; x = x->next)
+    for (struct operation *x = f->operations; x; x = x->next)
         if (x->lost && x->follow) {
             x->lost = false;
             begin(x, NULL, NULL, NULL);
         }
 }
 
-/* One at a time, as who is told may give up others. */
-static void tell_lost(void *arg)
+/* Fails one lost request per loop iteration, because its callback may cancel others. */
+static void fail_lost_request(void *arg)
 {
-    struct far *f = arg;
-    struct errand *x = f->errands;
+    struct helper *f = arg;
+    struct operation *x = f->operations;
     while (x && (!x->lost || x->follow))
         x = x->next;
     if (!x)
         return;
     x->lost = false;
     loop_after(f->server.loop, &f->lost, 0);
-    answer(x, -EHOSTDOWN, NULL, APISERVER_HELPER_PROGRAM " ended, and asks no more");
+    answer(x, -EHOSTDOWN, NULL, APISERVER_HELPER_PROGRAM " exited before it responded");
 }
 
-static struct errand *add(struct apiserver *a, void *arg)
+static struct operation *add(struct apiserver *a, void *arg)
 {
-    struct far *f = far_of(a);
-    struct errand *x = mem_new(sizeof *x);
-    *x = (struct errand){ .server = a, .next = f->errands, .n = ++f->count, .arg = arg };
-    f->errands = x;
+    struct helper *f = helper_of(a);
+    struct operation *x = mem_new(sizeof *x);
+    *x = (struct operation){ .server = a, .next = f->operations, .n = ++f->count, .arg = arg };
+    f->operations = x;
     return x;
 }
 
-static void give_up(struct errand *x)
+static void cancel_operation(struct operation *x)
 {
-    struct far *f = far_of(x->server);
+    struct helper *f = helper_of(x->server);
     if (f->wire.fd >= 0) {
         json_t *j = json_object();
         json_put_u64(j, "n", x->n);
         json_put_bool(j, "drop", true);
-        say(f, j);
+        send_message(f, j);
     }
-    forget(x);
+    operation_free(x);
 }
 
 struct apiserver_call *apiserver_request(struct apiserver *a, const char *method, const char *path,
                                          const json_t *body, apiserver_response_fn *told, void *arg)
 {
-    struct errand *x = add(a, arg);
+    struct operation *x = add(a, arg);
     x->told = told;
     begin(x, method, path, body);
     return (struct apiserver_call *)x;
@@ -271,7 +272,7 @@ struct apiserver_call *apiserver_request(struct apiserver *a, const char *method
 void apiserver_cancel(struct apiserver_call *c)
 {
     if (c)
-        give_up((struct errand *)c);
+        cancel_operation((struct operation *)c);
 }
 
 struct apiserver_watch *apiserver_watch_start(struct apiserver *a, const char *path,
@@ -284,7 +285,7 @@ struct apiserver_watch *apiserver_watch_start_matching(struct apiserver *a, cons
                                                        const char *match, apiserver_event_fn *news,
                                                        void *arg)
 {
-    struct errand *x = add(a, arg);
+    struct operation *x = add(a, arg);
     x->match = text_dup(match);
     x->follow = text_dup(path);
     x->news = news;
@@ -295,10 +296,10 @@ struct apiserver_watch *apiserver_watch_start_matching(struct apiserver *a, cons
 void apiserver_watch_stop(struct apiserver_watch *w)
 {
     if (w)
-        give_up((struct errand *)w);
+        cancel_operation((struct operation *)w);
 }
 
-/* ---- its life ---- */
+/* ---- life cycle ---- */
 
 const char *apiserver_url(const struct apiserver *a)
 {
@@ -310,7 +311,7 @@ const char *apiserver_namespace(const struct apiserver *a)
     return a->login.space;
 }
 
-/* Beside this program, as in a build, or where it was installed. */
+/* Prefers the helper next to this executable, as in a build tree, to the installed one. */
 static char *find_program(void)
 {
     char self[4096];
@@ -322,25 +323,26 @@ static char *find_program(void)
                                      : text_dup(DIVVY_LIBEXECDIR "/" APISERVER_HELPER_PROGRAM);
 }
 
-int apiserver_open(struct loop *l, const struct apiserver_config *place, struct apiserver **ret,
+int apiserver_open(struct loop *l, const struct apiserver_config *config, struct apiserver **ret,
                    struct err *e)
 {
     struct apiserver_login login = APISERVER_LOGIN_INIT;
-    int r = apiserver_login_read(place, &login, e); /* that program reads it, too, each time */
+    /* The helper rereads the configuration each time it starts. */
+    int r = apiserver_login_read(config, &login, e);
     if (r < 0)
         return r;
-    struct far *f = mem_new(sizeof *f);
-    *f = (struct far){ .server = { .loop = l, .login = login },
-                       .program = find_program(),
-                       .kubeconfig = text_dup(place->kubeconfig ? place->kubeconfig : ""),
-                       .url = text_dup(place->url ? place->url : ""),
-                       .wire = { .fd = -1, .ready = ready, .arg = f },
-                       .in = TEXT_INIT,
-                       .out = TEXT_INIT,
-                       .idle = { .due = end_idle, .arg = f },
-                       .resume = { .due = resume_watches, .arg = f },
-                       .lost = { .due = tell_lost, .arg = f } };
-    (void)signal(SIGCHLD, SIG_IGN); /* nobody waits for it */
+    struct helper *f = mem_new(sizeof *f);
+    *f = (struct helper){ .server = { .loop = l, .login = login },
+                          .program = find_program(),
+                          .kubeconfig = text_dup(config->kubeconfig ? config->kubeconfig : ""),
+                          .url = text_dup(config->url ? config->url : ""),
+                          .wire = { .fd = -1, .ready = ready, .arg = f },
+                          .in = TEXT_INIT,
+                          .out = TEXT_INIT,
+                          .idle = { .due = end_idle, .arg = f },
+                          .resume = { .due = resume_watches, .arg = f },
+                          .lost = { .due = fail_lost_request, .arg = f } };
+    (void)signal(SIGCHLD, SIG_IGN); /* the kernel reaps the helper */
     *ret = &f->server;
     return 0;
 }
@@ -349,10 +351,10 @@ void apiserver_close(struct apiserver *a)
 {
     if (!a)
         return;
-    struct far *f = far_of(a);
+    struct helper *f = helper_of(a);
     hang_up(f);
-    while (f->errands)
-        forget(f->errands);
+    while (f->operations)
+        operation_free(f->operations);
     loop_cancel_timer(a->loop, &f->idle);
     loop_cancel_timer(a->loop, &f->lost);
     loop_cancel_timer(a->loop, &f->resume);

@@ -1,4 +1,4 @@
-/* divvy-kubernetes-asks KUBECONFIG URL: asks the API server for a program that stays small. */
+/* divvy-kubernetes-asks KUBECONFIG URL: the API server helper process; see apiserver_helper.h. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,27 +11,27 @@
 #include "kubernetes/transport/apiserver_helper.h"
 #include "base/parse/json_fields.h"
 
-struct far {
+struct helper {
     struct loop loop;
     struct apiserver *api;
     struct watch wire;
     struct text in;
-    struct errand *errands;
+    struct operation *operations;
     bool over;
 };
 
-/* A question or a watch of the other program. */
-struct errand {
-    struct far *far;
+/* A request or watch of the parent process. */
+struct operation {
+    struct helper *helper;
     uint64_t n;
     struct apiserver_call *call;
     struct apiserver_watch *watch;
-    struct errand *next;
+    struct operation *next;
 };
 
-static void forget(struct errand *x)
+static void operation_free(struct operation *x)
 {
-    for (struct errand **at = &x->far->errands; *at; at = &(*at)->next)
+    for (struct operation **at = &x->helper->operations; *at; at = &(*at)->next)
         if (*at == x) {
             *at = x->next;
             break;
@@ -39,8 +39,8 @@ static void forget(struct errand *x)
     free(x);
 }
 
-/* Whoever asked reads all the time, so this never waits for long. */
-static void say(struct far *f, json_t *take)
+/* A blocking write. The parent reads continuously, so it never blocks for long. */
+static void send_message(struct helper *f, json_t *take)
 {
     auto_json json_t *j = take;
     auto_free char *text = json_dumps(j, JSON_COMPACT);
@@ -52,49 +52,49 @@ static void say(struct far *f, json_t *take)
     }
 }
 
-/* What is long, and of no use there. */
-static json_t *shorter(json_t *object)
+/* Removes large fields that the parent does not use. Returns a new reference. */
+static json_t *trim_object(json_t *object)
 {
     (void)json_object_del(apiserver_value(object, "metadata"), "managedFields");
     (void)json_object_del(apiserver_value(object, "status"), "images");
     return object ? json_incref(object) : json_null();
 }
 
-static void told(void *arg, int code, json_t *answer, const char *why)
+static void on_response(void *arg, int code, json_t *answer, const char *why)
 {
-    struct errand *x = arg;
+    struct operation *x = arg;
     json_t *j = json_object();
     json_put_u64(j, "n", x->n);
     json_put_i64(j, "code", code);
-    json_put(j, "answer", shorter(answer));
+    json_put(j, "answer", trim_object(answer));
     json_put_text(j, "why", why);
-    say(x->far, j);
-    forget(x);
+    send_message(x->helper, j);
+    operation_free(x);
 }
 
-static void heard(void *arg, enum apiserver_event news, json_t *object)
+static void on_event(void *arg, enum apiserver_event news, json_t *object)
 {
-    struct errand *x = arg;
+    struct operation *x = arg;
     json_t *j = json_object();
     json_put_u64(j, "n", x->n);
     json_put_i64(j, "news", news);
-    json_put(j, "object", shorter(object));
-    say(x->far, j);
+    json_put(j, "object", trim_object(object));
+    send_message(x->helper, j);
 }
 
-static void drop(struct far *f, uint64_t n)
+static void drop(struct helper *f, uint64_t n)
 {
-    struct errand *x = f->errands;
+    struct operation *x = f->operations;
     while (x && x->n != n)
         x = x->next;
     if (!x)
-        return; /* its answer is on the way */
+        return; /* already finished */
     apiserver_cancel(x->call);
     apiserver_watch_stop(x->watch);
-    forget(x);
+    operation_free(x);
 }
 
-static void obey(struct far *f, const json_t *j)
+static void handle_message(struct helper *f, const json_t *j)
 {
     uint64_t n = (uint64_t)json_integer_value(json_object_get(j, "n"));
     const char *follow = apiserver_text(j, "follow");
@@ -103,20 +103,20 @@ static void obey(struct far *f, const json_t *j)
         drop(f, n);
         return;
     }
-    struct errand *x = mem_new(sizeof *x);
-    *x = (struct errand){ .far = f, .n = n, .next = f->errands };
-    f->errands = x;
+    struct operation *x = mem_new(sizeof *x);
+    *x = (struct operation){ .helper = f, .n = n, .next = f->operations };
+    f->operations = x;
     if (follow[0])
         x->watch =
-            apiserver_watch_start_matching(f->api, follow, apiserver_text(j, "match"), heard, x);
+            apiserver_watch_start_matching(f->api, follow, apiserver_text(j, "match"), on_event, x);
     else
         x->call = apiserver_request(f->api, apiserver_text(j, "method"), apiserver_text(j, "path"),
-                                    json_is_null(body) ? NULL : body, told, x);
+                                    json_is_null(body) ? NULL : body, on_response, x);
 }
 
 static void ready(void *arg, uint32_t events)
 {
-    struct far *f = arg;
+    struct helper *f = arg;
     char buf[16384];
     (void)events;
     ssize_t n = recv(STDIN_FILENO, buf, sizeof buf, MSG_DONTWAIT);
@@ -127,7 +127,7 @@ static void ready(void *arg, uint32_t events)
         auto_json json_t *j =
             json_loadb(f->in.buf + taken, (size_t)(end - f->in.buf) - taken, 0, NULL);
         taken = (size_t)(end - f->in.buf) + 1;
-        obey(f, j);
+        handle_message(f, j);
     }
     auto_free char *rest = text_dup(f->in.buf + taken);
     text_clear(&f->in);
@@ -136,21 +136,23 @@ static void ready(void *arg, uint32_t events)
 
 int main(int argc, char **argv)
 {
-    struct far f = { .in = TEXT_INIT, .wire = { .fd = STDIN_FILENO, .ready = ready, .arg = &f } };
+    struct helper f = { .in = TEXT_INIT,
+                        .wire = { .fd = STDIN_FILENO, .ready = ready, .arg = &f } };
     struct err e = ERR_INIT;
     log_init(APISERVER_HELPER_PROGRAM, LOG_NOTE);
     if (argc != 3) {
-        log_line(LOG_ERROR, "divvy-device-plugin starts this program; it is of no use by itself");
+        log_line(LOG_ERROR,
+                 "this program is started by divvy-device-plugin; do not run it directly");
         return 2;
     }
-    const struct apiserver_config place = { .kubeconfig = argv[1][0] ? argv[1] : NULL,
-                                            .url = argv[2][0] ? argv[2] : NULL };
-    if (loop_open(&f.loop, &e) < 0 || apiserver_open(&f.loop, &place, &f.api, &e) < 0) {
+    const struct apiserver_config config = { .kubeconfig = argv[1][0] ? argv[1] : NULL,
+                                             .url = argv[2][0] ? argv[2] : NULL };
+    if (loop_open(&f.loop, &e) < 0 || apiserver_open(&f.loop, &config, &f.api, &e) < 0) {
         log_line(LOG_ERROR, "%s", e.text);
         return EXIT_FAILURE;
     }
     loop_watch(&f.loop, &f.wire, EPOLLIN);
     while (!f.over)
         loop_iterate(&f.loop);
-    return EXIT_SUCCESS; /* the kernel clears up: nobody is told any more */
+    return EXIT_SUCCESS; /* the kernel frees everything, and no callback is needed */
 }

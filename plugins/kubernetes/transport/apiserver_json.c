@@ -1,3 +1,4 @@
+/* Access to JSON values by dotted path. */
 #include <string.h>
 
 #include "base/cleanup.h"

@@ -1,4 +1,4 @@
-/* All objects of a kind: a list in pages, then a watch, and the list again when that breaks off. */
+/* List and watch: a paged list, then a watch, and a new list when the watch cannot resume. */
 #include <errno.h>
 #include <string.h>
 
@@ -16,7 +16,7 @@
 struct known {
     char *key, *name, *space; /* key: "NAMESPACE/NAME" */
     char *uid;
-    unsigned round; /* of the list in which it was seen last */
+    unsigned round; /* the last list that included it */
 };
 
 struct apiserver_watch {
@@ -28,11 +28,11 @@ struct apiserver_watch {
     struct apiserver_call *call;
     struct timer again;
     int64_t wait_us;
-    char *version; /* from which to watch; NULL: list first */
+    char *version; /* the resourceVersion to watch from; NULL: list first */
     struct map known;
     unsigned round, announced;
-    bool busy, over; /* who is told gives it up */
-    bool trouble;    /* told already */
+    bool busy, over; /* a callback is running; the watch has been stopped */
+    bool failing;    /* an outage has been logged */
 };
 
 static void known_free(struct known *k)
@@ -44,7 +44,7 @@ static void known_free(struct known *k)
     free(k);
 }
 
-/* ---- telling ---- */
+/* ---- reporting events ---- */
 
 static void keep_version(struct apiserver_watch *w, const json_t *object)
 {
@@ -55,7 +55,7 @@ static void keep_version(struct apiserver_watch *w, const json_t *object)
     w->version = text_dup(version);
 }
 
-static void is_there(struct apiserver_watch *w, json_t *object)
+static void report_updated(struct apiserver_watch *w, json_t *object)
 {
     const char *name = apiserver_text(object, "metadata.name"),
                *space = apiserver_text(object, "metadata.namespace");
@@ -74,7 +74,7 @@ static void is_there(struct apiserver_watch *w, json_t *object)
     w->news(w->arg, APISERVER_UPDATED, object);
 }
 
-static void is_gone(struct apiserver_watch *w, json_t *object)
+static void report_deleted(struct apiserver_watch *w, json_t *object)
 {
     auto_free char *key = text_fmt("%s/%s", apiserver_text(object, "metadata.namespace"),
                                    apiserver_text(object, "metadata.name"));
@@ -84,7 +84,7 @@ static void is_gone(struct apiserver_watch *w, json_t *object)
     w->news(w->arg, APISERVER_DELETED, object);
 }
 
-/* What an earlier list had and this one has not. */
+/* Reports objects as deleted that an earlier list had and this one lacks. */
 static void forget_old(struct apiserver_watch *w)
 {
     for (bool found = true; found && !w->over;) {
@@ -100,28 +100,28 @@ static void forget_old(struct apiserver_watch *w)
         json_put_text(metadata, "namespace", k->space);
         json_put_text(metadata, "uid", k->uid);
         json_put(object, "metadata", metadata);
-        is_gone(w, object);
+        report_deleted(w, object);
     }
 }
 
-/* ---- trouble ---- */
+/* ---- retries ---- */
 
-static void go_on(void *arg);
+static void resume(void *arg);
 
-static void later(struct apiserver_watch *w, const char *why)
+static void retry_later(struct apiserver_watch *w, const char *why)
 {
-    if (why && !w->trouble)
+    if (why && !w->failing)
         log_line(LOG_WARN, "%s", why);
-    w->trouble = w->trouble || why;
+    w->failing = w->failing || why;
     loop_after(w->server->loop, &w->again, w->wait_us);
     w->wait_us = w->wait_us * 2 < AGAIN_MAX_US ? w->wait_us * 2 : AGAIN_MAX_US;
 }
 
-static void is_well(struct apiserver_watch *w)
+static void note_success(struct apiserver_watch *w)
 {
-    if (w->trouble)
-        log_line(LOG_NOTE, "the API server answers again");
-    w->trouble = false;
+    if (w->failing)
+        log_line(LOG_NOTE, "the API server is reachable again");
+    w->failing = false;
     w->wait_us = AGAIN_US;
 }
 
@@ -132,7 +132,7 @@ static bool matches(const struct apiserver_watch *w, const char *json, size_t le
 
 /* ---- the watch ---- */
 
-static void heard(void *arg, const char *json, size_t len)
+static void on_watch_event(void *arg, const char *json, size_t len)
 {
     struct apiserver_watch *w = arg;
     auto_json json_t *event = json_loadb(json, len, JSON_ALLOW_NUL, NULL);
@@ -140,21 +140,21 @@ static void heard(void *arg, const char *json, size_t len)
         return;
     const char *type = apiserver_text(event, "type");
     json_t *object = json_object_get(event, "object");
-    if (strcmp(type, "ERROR") == 0) { /* 410 above all: that version is too old */
+    if (strcmp(type, "ERROR") == 0) { /* usually 410: the version is too old */
         free(take_ptr(w->version));
         apiserver_cancel(take_ptr(w->call));
-        later(w, NULL);
+        retry_later(w, NULL);
         return;
     }
-    is_well(w);
+    note_success(w);
     keep_version(w, object);
     if (!matches(w, json, len))
         return;
     w->busy = true;
     if (strcmp(type, "DELETED") == 0)
-        is_gone(w, object);
+        report_deleted(w, object);
     else if (strcmp(type, "ADDED") == 0 || strcmp(type, "MODIFIED") == 0)
-        is_there(w, object);
+        report_updated(w, object);
     w->busy = false;
     if (w->over)
         apiserver_watch_stop(w);
@@ -166,10 +166,10 @@ static void watch_ended(void *arg, int code, json_t *answer, const char *why)
     (void)answer;
     w->call = NULL;
     if (code == 0)
-        is_well(w); /* however quiet it was */
+        note_success(w); /* even if it had no events */
     else if (code != -EHOSTDOWN && code != -EBUSY)
         free(take_ptr(w->version));
-    later(w, code < 0 && code != -ESTALE ? why : NULL);
+    retry_later(w, code < 0 && code != -ESTALE ? why : NULL);
 }
 
 /* ---- the list ---- */
@@ -192,18 +192,18 @@ static void listed_item(void *arg, const char *json, size_t len)
     w->busy = true;
     announce_list(w);
     if (item && !w->over)
-        is_there(w, item);
+        report_updated(w, item);
     w->busy = false;
     if (w->over)
         apiserver_watch_stop(w);
 }
 
-static void listed(void *arg, int code, json_t *answer, const char *why)
+static void on_page_end(void *arg, int code, json_t *answer, const char *why)
 {
     struct apiserver_watch *w = arg;
     w->call = NULL;
-    if (code < 0) { /* -ESTALE: it took too long from page to page */
-        later(w, code == -ESTALE ? NULL : why);
+    if (code < 0) { /* -ESTALE: the continue token has expired */
+        retry_later(w, code == -ESTALE ? NULL : why);
         return;
     }
     w->busy = true;
@@ -221,17 +221,17 @@ static void listed(void *arg, int code, json_t *answer, const char *why)
         begin_list(w, more);
     } else {
         int64_t wait_us = w->wait_us;
-        is_well(w);
+        note_success(w);
         w->wait_us = wait_us; /* only a working watch ends the back-off: lists are expensive */
         keep_version(w, answer);
         if (w->version)
-            go_on(w);
+            resume(w);
         else
-            later(w, "the API server's list has no resourceVersion");
+            retry_later(w, "the API server's list has no resourceVersion");
     }
 }
 
-static char *with(const struct apiserver_watch *w, const char *query)
+static char *path_with_query(const struct apiserver_watch *w, const char *query)
 {
     return text_fmt("%s%c%s", w->path, strchr(w->path, '?') ? '&' : '?', query);
 }
@@ -242,11 +242,11 @@ static void begin_list(struct apiserver_watch *w, const char *from)
     auto_free char *query =
         text_fmt("limit=" PAGE "%s%s", escaped ? "&continue=" : "", escaped ? escaped : "");
     curl_free(escaped);
-    auto_free char *path = with(w, query);
-    w->call = apiserver_page(w->server, path, listed_item, listed, w);
+    auto_free char *path = path_with_query(w, query);
+    w->call = apiserver_page(w->server, path, listed_item, on_page_end, w);
 }
 
-static void go_on(void *arg)
+static void resume(void *arg)
 {
     struct apiserver_watch *w = arg;
     if (!w->version) {
@@ -257,11 +257,11 @@ static void go_on(void *arg)
     auto_free char *query = text_fmt(
         "watch=1&allowWatchBookmarks=true&timeoutSeconds=" WATCH_SECONDS "&resourceVersion=%s",
         w->version);
-    auto_free char *path = with(w, query);
-    w->call = apiserver_stream(w->server, path, heard, watch_ended, w);
+    auto_free char *path = path_with_query(w, query);
+    w->call = apiserver_stream(w->server, path, on_watch_event, watch_ended, w);
 }
 
-/* ---- its life ---- */
+/* ---- life cycle ---- */
 
 struct apiserver_watch *apiserver_watch_start(struct apiserver *a, const char *path,
                                               apiserver_event_fn *news, void *arg)
@@ -280,11 +280,11 @@ struct apiserver_watch *apiserver_watch_start_matching(struct apiserver *a, cons
                                    .match = text_dup(match),
                                    .news = news,
                                    .arg = arg,
-                                   .again = { .due = go_on, .arg = w },
+                                   .again = { .due = resume, .arg = w },
                                    .wait_us = AGAIN_US,
                                    .known = MAP_INIT };
     a->watches = w;
-    go_on(w);
+    resume(w);
     return w;
 }
 
@@ -294,7 +294,7 @@ void apiserver_watch_stop(struct apiserver_watch *w)
         return;
     w->over = true;
     if (w->busy)
-        return; /* whoever tells it sees that */
+        return; /* it is freed when the callback returns */
     for (struct apiserver_watch **at = &w->server->watches; *at; at = &(*at)->next)
         if (*at == w) {
             *at = w->next;

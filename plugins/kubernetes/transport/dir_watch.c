@@ -1,3 +1,4 @@
+/* Directory watching with inotify and polling. */
 #include "kubernetes/transport/dir_watch.h"
 
 #include <errno.h>
@@ -10,9 +11,9 @@
 #include "base/log.h"
 #include "base/text.h"
 
-#define LOOK_US CLOCK_SECOND
+#define POLL_US CLOCK_SECOND
 
-static void told(void *arg, uint32_t events)
+static void on_inotify(void *arg, uint32_t events)
 {
     struct dir_watch *f = arg;
     char buf[4096];
@@ -22,29 +23,32 @@ static void told(void *arg, uint32_t events)
     f->changed(f->arg);
 }
 
-static void look(void *arg)
+static void on_poll(void *arg)
 {
     struct dir_watch *f = arg;
-    loop_after(f->loop, &f->timer, LOOK_US);
+    loop_after(f->loop, &f->timer, POLL_US);
     f->changed(f->arg);
 }
 
 void dir_watch_start(struct dir_watch *f, struct loop *l, const char *const *paths)
 {
     f->loop = l;
-    f->timer = (struct timer){ .due = look, .arg = f };
-    f->watch =
-        (struct watch){ .fd = inotify_init1(IN_CLOEXEC | IN_NONBLOCK), .ready = told, .arg = f };
+    f->timer = (struct timer){ .due = on_poll, .arg = f };
+    f->watch = (struct watch){ .fd = inotify_init1(IN_CLOEXEC | IN_NONBLOCK),
+                               .ready = on_inotify,
+                               .arg = f };
     bool all = f->watch.fd >= 0;
     for (; all && *paths; paths++)
         all =
             inotify_add_watch(f->watch.fd, *paths,
                               IN_CREATE | IN_DELETE | IN_MOVE | IN_DELETE_SELF | IN_MOVE_SELF) >= 0;
     if (!all)
-        log_line(LOG_INFO, "the kubelet's folders are looked at each second: %s", strerror(errno));
+        log_line(LOG_INFO,
+                 "inotify is unavailable, so the kubelet's directories are polled every second: %s",
+                 strerror(errno));
     if (f->watch.fd >= 0)
         loop_watch(l, &f->watch, EPOLLIN);
-    loop_after(l, &f->timer, LOOK_US);
+    loop_after(l, &f->timer, POLL_US);
 }
 
 void dir_watch_stop(struct dir_watch *f)

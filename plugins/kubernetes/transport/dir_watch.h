@@ -1,12 +1,13 @@
 /*
- * dir_watch.h - the kubelet's folders, in which it and others make and remove sockets.
+ * dir_watch.h - watches the kubelet's directories for sockets that appear or disappear.
  *
- * inotify tells of it at once. But a user has few of its instances, and the other programs of a
- * node may have them all (fs.inotify.max_user_instances): so `changed` is called each second as
- * well, whether anything has or not. What there is, stat() says.
+ * inotify reports changes at once, but other programs on the node may have used up its instances
+ * (fs.inotify.max_user_instances). So `changed` is also called every second, whether or not
+ * anything has changed, and must check the state with stat().
  *
- *     struct dir_watch f = { .changed = look, .arg = me };
- *     dir_watch_start(&f, loop, (const char *const[]){ "/var/lib/kubelet/device-plugins", NULL });
+ *     const char *const paths[] = { "/var/lib/kubelet/device-plugins", NULL };
+ *     struct dir_watch w = { .changed = on_change, .arg = arg };
+ *     dir_watch_start(&w, loop, paths);
  */
 #ifndef DIVVY_KUBERNETES_TRANSPORT_DIR_WATCH_H
 #define DIVVY_KUBERNETES_TRANSPORT_DIR_WATCH_H
@@ -14,19 +15,22 @@
 #include "kubernetes/transport/loop.h"
 
 struct dir_watch {
-    void (*changed)(void *arg); /* may leave them */
+    void (*changed)(void *arg); /* may stop the watch */
     void *arg;
-    struct loop *loop; /* this and what follows: inside */
+    struct loop *loop; /* private from here on */
     struct watch watch;
     struct timer timer;
 };
 
-/* Begins; the list ends with NULL. */
+/* Starts watching `paths`, a NULL-terminated list. */
 void dir_watch_start(struct dir_watch *f, struct loop *l, const char *const *paths);
-/* Nothing happens when they were not watched. */
+/* Does nothing if the watch was not started. */
 void dir_watch_stop(struct dir_watch *f);
 
-/* Is the folder that is open at `fd` still the one at `path`? inotify is silent while it is open. */
+/*
+ * True if the directory `fd` is still at `path`. inotify does not report its removal while it is
+ * open.
+ */
 bool dir_is_at(int fd, const char *path);
 
 #define KUBELET_DEVICE_PLUGINS "/var/lib/kubelet/device-plugins"

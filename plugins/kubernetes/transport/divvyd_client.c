@@ -1,3 +1,4 @@
+/* Non-blocking HTTP requests on divvyd's socket. */
 #include "kubernetes/transport/divvyd_client.h"
 
 #include <errno.h>
@@ -11,7 +12,7 @@
 #include "client/rpc/http.h"
 #include "libdivvy/divvy.h"
 
-#define ANSWER_MAX (16u * 1024u * 1024u)
+#define RESPONSE_MAX (16u * 1024u * 1024u)
 
 struct divvyd_call {
     struct loop *loop;
@@ -22,14 +23,15 @@ struct divvyd_call {
     struct http_response answer;
     divvyd_response_fn *told;
     void *arg;
-    struct err err; /* it could not even be sent */
+    struct err err; /* why the request could not be sent */
 };
 
 static int address_of(const char *root, struct sockaddr_un *ret, struct err *e)
 {
     *ret = (struct sockaddr_un){ .sun_family = AF_UNIX };
     if (strlen(root) + sizeof PATH_DAEMON_SOCKET > sizeof ret->sun_path)
-        return err_set(e, -ENAMETOOLONG, "%.200s is too long a path for Divvy's folder", root);
+        return err_set(e, -ENAMETOOLONG, "the root directory %.200s is too long for a socket path",
+                       root);
     (void)snprintf(ret->sun_path, sizeof ret->sun_path, "%s" PATH_DAEMON_SOCKET,
                    root); /* it fits */
     return 0;
@@ -62,20 +64,20 @@ static void finish(struct divvyd_call *a, int code, const char *text)
     divvyd_call_cancel(a);
 }
 
-static void late(void *arg)
+static void on_timeout(void *arg)
 {
     struct divvyd_call *a = arg;
     finish(a, a->err.code ? a->err.code : -ETIMEDOUT,
-           a->err.code ? a->err.text : "divvyd did not answer in time");
+           a->err.code ? a->err.text : "divvyd did not respond in time");
 }
 
 static int code_of(unsigned status)
 {
-    bool later = status == 503 || status == 429; /* 429: too many are connected */
+    bool later = status == 503 || status == 429; /* 429: too many connections */
     return later ? -EAGAIN : status == 409 ? -EBUSY : -EREMOTEIO;
 }
 
-static void answered(struct divvyd_call *a)
+static void on_response(struct divvyd_call *a)
 {
     char why[ERR_TEXT_MAX];
     if (a->answer.head.status < 300) {
@@ -83,8 +85,8 @@ static void answered(struct divvyd_call *a)
         return;
     }
     int r = divvy_value(a->answer.body.buf, "error.message", why, sizeof why);
-    if (r < 0 && r != -ENOSPC) /* of a long one the beginning will do */
-        text_fit(why, sizeof why, "divvyd refused it without a word");
+    if (r < 0 && r != -ENOSPC) /* a truncated message will do */
+        text_fit(why, sizeof why, "divvyd rejected the request without a reason");
     finish(a, code_of(a->answer.head.status), why);
 }
 
@@ -97,7 +99,7 @@ static void ready(void *arg, uint32_t events)
         ssize_t n = send(a->watch.fd, a->request + a->sent, a->size - a->sent, MSG_NOSIGNAL);
         a->sent += n > 0 ? (size_t)n : 0;
         if (a->sent == a->size || (n < 0 && errno != EAGAIN))
-            loop_watch(a->loop, &a->watch, EPOLLIN); /* who is turned away gets an answer, too */
+            loop_watch(a->loop, &a->watch, EPOLLIN); /* a rejected client still gets a response */
         return;
     }
     ssize_t n = recv(a->watch.fd, buf, sizeof buf, 0);
@@ -105,9 +107,9 @@ static void ready(void *arg, uint32_t events)
         return;
     int r = n > 0 ? http_feed(&a->answer, buf, (size_t)n, &e) : http_end(&a->answer, &e);
     if (r == HTTP_DONE)
-        answered(a);
+        on_response(a);
     else if (r < 0)
-        finish(a, -EHOSTDOWN, "divvyd ended the connection");
+        finish(a, -EHOSTDOWN, "divvyd closed the connection");
 }
 
 static int dial(struct divvyd_call *a, const char *root)
@@ -118,7 +120,7 @@ static int dial(struct divvyd_call *a, const char *root)
         return r;
     a->watch.fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     if (a->watch.fd < 0 || connect(a->watch.fd, (const struct sockaddr *)&at, sizeof at) < 0)
-        return err_set(&a->err, -EHOSTDOWN, "divvyd does not answer at %s: %s", at.sun_path,
+        return err_set(&a->err, -EHOSTDOWN, "cannot reach divvyd at %s: %s", at.sun_path,
                        strerror(errno));
     return 0;
 }
@@ -130,8 +132,8 @@ struct divvyd_call *divvyd_call_start(struct loop *l, const char *root, const ch
     struct divvyd_call *a = mem_new(sizeof *a);
     *a = (struct divvyd_call){ .loop = l,
                                .watch = { .fd = -1, .ready = ready, .arg = a },
-                               .timer = { .due = late, .arg = a },
-                               .answer = HTTP_RESPONSE_INIT(ANSWER_MAX),
+                               .timer = { .due = on_timeout, .arg = a },
+                               .answer = HTTP_RESPONSE_INIT(RESPONSE_MAX),
                                .told = told,
                                .arg = arg };
     int size = http_format_request(method, path, json, false, &a->request);
@@ -139,7 +141,7 @@ struct divvyd_call *divvyd_call_start(struct loop *l, const char *root, const ch
         abort(); /* out of memory, as in base/text.h */
     a->size = (size_t)size;
     if (dial(a, root) < 0) {
-        loop_after(l, &a->timer, 0); /* told in the loop, as all others are */
+        loop_after(l, &a->timer, 0); /* the callback always runs from the loop */
         return a;
     }
     loop_watch(l, &a->watch, EPOLLOUT);

@@ -1,3 +1,4 @@
+/* gRPC calls on an HTTP/2 connection, using nghttp2. */
 #include "kubernetes/transport/grpc_conn.h"
 
 #include <errno.h>
@@ -8,9 +9,9 @@
 #include "base/cleanup.h"
 #include "base/text.h"
 
-#define PREFIX 5u /* before each message: whether it is compressed, and its length */
+#define PREFIX 5u /* bytes before each message: compression flag and length */
 #define WINDOW (1 << 20)
-#define WRITE_MAX (64u * 1024u) /* bytes that are made before they are written */
+#define WRITE_MAX (64u * 1024u) /* bytes of frames to buffer before a write */
 
 /* ---- calls ---- */
 
@@ -48,7 +49,7 @@ void call_set_message(struct text *t, const void *message, size_t len)
     text_addn(t, message, len);
 }
 
-/* The message in what came; NULL, and `why` says what is wrong with it. */
+/* Returns the single message in `in`, or NULL with the error status in `why`. */
 static const void *message_of(const struct text *in, size_t *ret_len, enum grpc_status *why)
 {
     const unsigned char *b = (const unsigned char *)in->buf;
@@ -101,12 +102,13 @@ void grpc_client_call_finish(struct grpc_client_call *q, enum grpc_status status
     told(arg, status, text, message, len);
 }
 
-/* The other side has gone: whoever keeps a call is told, and may close the server meanwhile. */
+/* Ends a connection whose peer has gone. The cancel callbacks that it runs may close the server. */
 static void conn_end(struct grpc_conn *conn)
 {
     conn->busy++;
     if (conn->question)
-        grpc_client_call_finish(conn->question, GRPC_UNAVAILABLE, "the connection ended", NULL, 0);
+        grpc_client_call_finish(conn->question, GRPC_UNAVAILABLE, "the connection was closed", NULL,
+                                0);
     for (struct grpc_call *c; conn->server && (c = conn->calls);) {
         void (*gone)(void *arg) = c->answered ? NULL : c->gone;
         void *arg = c->arg;
@@ -138,7 +140,7 @@ void conn_flush(struct grpc_conn *conn)
                (n = nghttp2_session_mem_send(conn->session, &data)) > 0)
             text_addn(&conn->out, data, (size_t)n);
         if (n < 0)
-            (void)shutdown(conn->watch.fd, SHUT_RDWR); /* its next event ends it */
+            (void)shutdown(conn->watch.fd, SHUT_RDWR); /* the next event closes it */
         if (conn->sent == conn->out.len)
             break;
         n = send(conn->watch.fd, conn->out.buf + conn->sent, conn->out.len - conn->sent,
@@ -147,7 +149,7 @@ void conn_flush(struct grpc_conn *conn)
             continue;
         if (n < 0) {
             if (errno != EAGAIN)
-                (void)shutdown(conn->watch.fd, SHUT_RDWR); /* it is gone anyway */
+                (void)shutdown(conn->watch.fd, SHUT_RDWR); /* the peer has gone */
             break;
         }
         conn->sent += (size_t)n;
@@ -175,14 +177,14 @@ static void conn_ready(void *arg, uint32_t events)
         conn_end(conn);
 }
 
-/* ---- what nghttp2 tells ---- */
+/* ---- nghttp2 callbacks ---- */
 
 static int on_headers(nghttp2_session *s, const nghttp2_frame *f, void *user)
 {
     struct grpc_conn *conn = user;
     if (conn->server && f->headers.cat == NGHTTP2_HCAT_REQUEST)
         (void)nghttp2_session_set_stream_user_data(
-            s, f->hd.stream_id, call_new(conn, f->hd.stream_id)); /* it is there */
+            s, f->hd.stream_id, call_new(conn, f->hd.stream_id)); /* the stream exists */
     return 0;
 }
 
@@ -198,8 +200,8 @@ static int digit(uint8_t c)
     return at ? (int)((at - all) % 16) : -1;
 }
 
-/* Percent-encoded, as gRPC has it. */
-static void add_said(struct text *t, const uint8_t *v, size_t len)
+/* Decodes a percent-encoded grpc-message header. */
+static void decode_status_message(struct text *t, const uint8_t *v, size_t len)
 {
     for (size_t i = 0; i < len; i++) {
         int high = v[i] == '%' && i + 2 < len ? digit(v[i + 1]) : -1;
@@ -227,7 +229,7 @@ static int on_header(nghttp2_session *s, const nghttp2_frame *f, const uint8_t *
     else if (is(name, n, "grpc-status"))
         c->status = len && len < 4 ? (int)strtol((const char *)value, NULL, 10) : GRPC_UNKNOWN;
     else if (is(name, n, "grpc-message"))
-        add_said(&c->said, value, len);
+        decode_status_message(&c->said, value, len);
     return 0;
 }
 
@@ -239,7 +241,7 @@ static int on_data(nghttp2_session *s, uint8_t flags, int32_t stream, const uint
     (void)user;
     if (c && c->in.len + len <= GRPC_MESSAGE_MAX + PREFIX)
         text_addn(&c->in, data, len);
-    else if (c) /* cannot fail but for want of memory */
+    else if (c) /* fails only when out of memory */
         (void)nghttp2_submit_rst_stream(s, NGHTTP2_FLAG_NONE, stream, NGHTTP2_CANCEL);
     return 0;
 }
@@ -252,7 +254,7 @@ static void dispatch(struct grpc_conn *conn, struct grpc_call *c)
     if (!c->post || !c->grpc)
         grpc_fail(c, GRPC_INVALID, "this is not a gRPC call");
     else if (!message)
-        grpc_fail(c, why, "one message is expected, whole and not compressed");
+        grpc_fail(c, why, "expected one complete, uncompressed message");
     else
         conn->server->asked(conn->server->arg, c, c->path, message, len);
 }
@@ -268,7 +270,7 @@ static int on_frame(nghttp2_session *s, const nghttp2_frame *f, void *user)
     return conn->over ? NGHTTP2_ERR_CALLBACK_FAILURE : 0;
 }
 
-static void tell_client(struct grpc_conn *conn, const struct grpc_call *c)
+static void finish_client_call(struct grpc_conn *conn, const struct grpc_call *c)
 {
     enum grpc_status why;
     size_t len = 0;
@@ -278,7 +280,8 @@ static void tell_client(struct grpc_conn *conn, const struct grpc_call *c)
     else if (c->status > 0)
         grpc_client_call_finish(conn->question, (enum grpc_status)c->status, c->said.buf, NULL, 0);
     else
-        grpc_client_call_finish(conn->question, GRPC_INTERNAL, "the answer is not whole", NULL, 0);
+        grpc_client_call_finish(conn->question, GRPC_INTERNAL, "the response is incomplete", NULL,
+                                0);
 }
 
 static int on_close(nghttp2_session *s, int32_t stream, uint32_t code, void *user)
@@ -294,7 +297,7 @@ static int on_close(nghttp2_session *s, int32_t stream, uint32_t code, void *use
             break;
         }
     if (conn->question)
-        tell_client(conn, c);
+        finish_client_call(conn, c);
     else if (conn->server && c->gone && !c->answered)
         c->gone(c->arg);
     call_free(c);
@@ -313,13 +316,13 @@ struct grpc_conn *conn_new(struct loop *l, int fd, struct grpc_server *server)
                                 .out = TEXT_INIT,
                                 .client = !server };
     if (nghttp2_session_callbacks_new(&told) < 0 || nghttp2_option_new(&option) < 0)
-        abort(); /* no memory, as everywhere */
+        abort(); /* out of memory, as in base/text.h */
     nghttp2_session_callbacks_set_on_begin_headers_callback(told, on_headers);
     nghttp2_session_callbacks_set_on_header_callback(told, on_header);
     nghttp2_session_callbacks_set_on_data_chunk_recv_callback(told, on_data);
     nghttp2_session_callbacks_set_on_frame_recv_callback(told, on_frame);
     nghttp2_session_callbacks_set_on_stream_close_callback(told, on_close);
-    /* Some kubelets send the socket's path as :authority; what matters is looked at here. */
+    /* Some kubelets send the socket path as :authority. dispatch checks the headers that matter. */
     nghttp2_option_set_no_http_messaging(option, 1);
     int r = server ? nghttp2_session_server_new2(&conn->session, told, conn, option)
                    : nghttp2_session_client_new2(&conn->session, told, conn, option);
@@ -331,7 +334,7 @@ struct grpc_conn *conn_new(struct loop *l, int fd, struct grpc_server *server)
     return conn;
 }
 
-/* ---- answers ---- */
+/* ---- responses ---- */
 
 ssize_t call_read(nghttp2_session *s, int32_t stream, uint8_t *buf, size_t room, uint32_t *flags,
                   nghttp2_data_source *source, void *user)
@@ -367,7 +370,7 @@ static void respond(struct grpc_call *c)
                                 PAIR("content-type", "application/grpc", 16) };
     const nghttp2_data_provider body = { .source.ptr = c, .read_callback = call_read };
     struct grpc_conn *conn = c->conn;
-    /* Both fail for a stream that has ended, of which on_close tells. */
+    /* Both fail only for a closed stream, which on_close reports. */
     if (!c->begun)
         (void)nghttp2_submit_response(conn->session, c->stream, head, 2, &body);
     else

@@ -1,22 +1,22 @@
 /*
- * grpc.h - gRPC on unix sockets, as much as a plugin of the kubelet needs.
+ * grpc.h - minimal gRPC server and client on Unix sockets, for kubelet plugins.
  *
- * A server gets whole requests and answers each at once or later, with one message or a
- * stream of them. A client asks one question. Messages are bytes: what they mean is
- * elsewhere. Nothing here blocks; all of it runs in one loop.
+ * A server receives complete requests and responds to each, at once or later, with one message or a
+ * stream. A client makes one unary call per connection. Messages are opaque bytes. Everything runs
+ * in one event loop, and nothing blocks.
  *
- *     static void asked(void *arg, struct grpc_call *c, const char *path, const void *m, size_t n)
+ *     static void handle(void *arg, struct grpc_call *c, const char *path, const void *m, size_t n)
  *     {
  *         if (strcmp(path, "/v1beta1.DevicePlugin/Allocate") == 0)
- *             grpc_respond(c, answer, len);
+ *             grpc_respond(c, response, len);
  *         else
- *             grpc_fail(c, GRPC_UNIMPLEMENTED, "there is no such call");
+ *             grpc_fail(c, GRPC_UNIMPLEMENTED, "unknown method");
  *     }
- *     grpc_serve(loop, "/run/x.sock", asked, arg, &server, e);
+ *     grpc_serve(loop, "/run/x.sock", handle, arg, &server, e);
  *
- * Invariants. Each call is answered once, or streamed to until its end; a call that the
- * other side gave up is told to whoever keeps it (grpc_on_cancel), and is gone then. A stream
- * that cannot be written to gets the latest message later, not a queue of them.
+ * Each call gets one response, or a stream that lasts until the call ends. If the peer cancels a
+ * call, its grpc_on_cancel callback runs and the call is freed. A blocked stream keeps only the
+ * latest message, not a queue.
  */
 #ifndef DIVVY_KUBERNETES_TRANSPORT_GRPC_H
 #define DIVVY_KUBERNETES_TRANSPORT_GRPC_H
@@ -25,7 +25,7 @@
 
 #include "kubernetes/transport/loop.h"
 
-#define GRPC_MESSAGE_MAX (4u * 1024u * 1024u) /* as the kubelet's own library has it */
+#define GRPC_MESSAGE_MAX (4u * 1024u * 1024u) /* bytes; the limit of the kubelet's gRPC library */
 
 enum grpc_status {
     GRPC_OK = 0,
@@ -44,32 +44,32 @@ struct grpc_client_call;
 
 /* ---- server ---- */
 
-/* `path` and the message are there for the time of the call. */
+/* Handles a request. `path` and `message` are valid only during the callback. */
 typedef void grpc_handler_fn(void *arg, struct grpc_call *c, const char *path, const void *message,
                              size_t len);
 
 /*
- * Listens at `path`, where nothing may be yet. -EADDRINUSE and others; -ENAMETOOLONG beyond what
- * a socket can have.
+ * Listens at `path`, which must not exist. Fails with -EADDRINUSE, -ENAMETOOLONG or another socket
+ * error.
  */
 int grpc_serve(struct loop *l, const char *path, grpc_handler_fn *asked, void *arg,
                struct grpc_server **ret, struct err *e);
-/* Ends all its connections, and tells whoever keeps a call. Leaves the file. NULL is fine. */
+/* Closes all connections and runs the cancel callbacks. Leaves the socket file. Accepts NULL. */
 void grpc_server_close(struct grpc_server *s);
-/* Is anybody connected? NULL: nobody. */
+/* True if a client is connected. Accepts NULL. */
 bool grpc_server_is_used(const struct grpc_server *s);
 
-/* All three send at once what the other side takes. The call is gone after the first two. */
+/* These send as much as the peer accepts now, and the rest later. The first two end the call. */
 void grpc_respond(struct grpc_call *c, const void *message, size_t len);
 void grpc_fail(struct grpc_call *c, enum grpc_status status, const char *text);
 void grpc_stream(struct grpc_call *c, const void *message, size_t len);
 
-/* `gone` is called when the call ends before it was answered. NULL: nobody is told. */
+/* Sets the callback for a call that ends before its response. NULL removes it. */
 void grpc_on_cancel(struct grpc_call *c, void (*gone)(void *arg), void *arg);
 
 /* ---- client ---- */
 
-/* `status` GRPC_OK: the message; else `text` says why, and there is none. */
+/* With GRPC_OK, `message` is the response. Otherwise there is none, and `text` says why. */
 typedef void grpc_response_fn(void *arg, enum grpc_status status, const char *text,
                               const void *message, size_t len);
 
@@ -81,12 +81,12 @@ struct grpc_request {
 };
 
 /*
- * Asks whoever listens at the socket. `told` is called exactly once, later, after `timeout_us` at
- * the latest; the question is gone then. Negative: nobody listens there, and it is not called.
+ * Starts a unary call. `told` is called exactly once from the loop, within `timeout_us`; the call
+ * is freed then. If the connection fails, returns a negative errno and never calls `told`.
  */
 int grpc_client_call_start(struct loop *l, const struct grpc_request *r, grpc_response_fn *told,
                            void *arg, struct grpc_client_call **ret, struct err *e);
-/* Gives it up; nobody is told. NULL is fine. */
+/* Cancels a call without a callback. Accepts NULL. */
 void grpc_client_call_cancel(struct grpc_client_call *q);
 
 #endif

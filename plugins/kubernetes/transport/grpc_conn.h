@@ -1,8 +1,8 @@
 /*
- * grpc_conn.h - a connection and its calls. Inside grpc: grpc.c speaks HTTP/2 on it, and
- * grpc_socket.c makes it, as a server or to ask one question.
+ * grpc_conn.h - internal state of a gRPC connection and its calls.
  *
- * What runs on a connection (`busy`) may end it: then whoever runs frees it.
+ * grpc_socket.c creates server and client connections, and grpc.c speaks HTTP/2 on them. A callback
+ * may drop its own connection; while that is `busy`, the code that ran the callback frees it.
  */
 #ifndef DIVVY_KUBERNETES_TRANSPORT_GRPC_CONN_H
 #define DIVVY_KUBERNETES_TRANSPORT_GRPC_CONN_H
@@ -17,14 +17,14 @@ struct grpc_call {
     struct grpc_call *next;
     int32_t stream;
     char path[96];
-    bool post, grpc; /* a request has to be both */
+    bool post, grpc; /* method POST, content type gRPC; a request needs both */
     struct text in;
-    struct text out, later; /* being sent; the message after it */
+    struct text out, later; /* the message being sent, and the next one */
     size_t sent;
     bool begun, answered;
     void (*gone)(void *arg);
     void *arg;
-    int status; /* a client's: what the other side said; -1: nothing yet */
+    int status; /* client: the grpc-status received; -1: none yet */
     struct text said;
 };
 
@@ -32,13 +32,13 @@ struct grpc_conn {
     struct loop *loop;
     struct watch watch;
     nghttp2_session *session;
-    struct grpc_server *server;        /* NULL: a client's, or nobody is to be told any more */
-    struct grpc_client_call *question; /* a client's */
+    struct grpc_server *server;        /* NULL for a client, or once dropped */
+    struct grpc_client_call *question; /* client only */
     struct grpc_call *calls;
     struct grpc_conn *next;
     struct text out;
     size_t sent;
-    unsigned busy; /* its callbacks run */
+    unsigned busy; /* depth of running callbacks */
     bool client, over;
 };
 
@@ -65,24 +65,24 @@ struct grpc_client_call {
         .namelen = strlen(name_), .valuelen = (len_)                                               \
     }
 
-/* Takes the file. `server` NULL: a client's. Waits for nothing before conn_flush. */
+/* Takes `fd`. `server` is NULL for a client. The socket is not watched until conn_flush. */
 struct grpc_conn *conn_new(struct loop *l, int fd, struct grpc_server *server);
-/* Writes what there is. One that cannot be written to ends with its next event. */
+/* Writes pending output. After a write error, the connection closes on its next event. */
 void conn_flush(struct grpc_conn *conn);
-/* Ends it; whoever keeps a call is told. */
+/* Closes the connection and runs the cancel callbacks of its calls. */
 void conn_drop(struct grpc_conn *conn);
 
 struct grpc_call *call_new(struct grpc_conn *conn, int32_t stream);
-/* The message with its prefix, in place of what `t` has. */
+/* Replaces the content of `t` with the length-prefixed message. */
 void call_set_message(struct text *t, const void *message, size_t len);
-/* Gives a call's messages to nghttp2. */
+/* The nghttp2 data source for a call's messages. */
 ssize_t call_read(nghttp2_session *s, int32_t stream, uint8_t *buf, size_t room, uint32_t *flags,
                   nghttp2_data_source *source, void *user);
 
-/* Sends the question on a connection that is there. Takes the file. */
+/* Sends the request on a connected socket. Takes `fd`. */
 struct grpc_client_call *grpc_client_call_new(struct loop *l, int fd, const struct grpc_request *r,
                                               grpc_response_fn *told, void *arg);
-/* Tells who asked, once; the question is gone then, and its connection ends. */
+/* Frees the call, marks its connection for closing, and runs its callback. */
 void grpc_client_call_finish(struct grpc_client_call *q, enum grpc_status status, const char *text,
                              const void *message, size_t len);
 

@@ -1,4 +1,4 @@
-/* Where connections come from: a socket that the kubelet dials, or a question to it. */
+/* Creation of gRPC connections: accepted by a server, or opened for a client call. */
 #include <errno.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -11,11 +11,11 @@ static int open_socket(const char *path, struct sockaddr_un *ret, struct err *e)
 {
     *ret = (struct sockaddr_un){ .sun_family = AF_UNIX };
     if (strlen(path) >= sizeof ret->sun_path)
-        return err_set(e, -ENAMETOOLONG, "%.200s: a socket's path has at most %zu characters", path,
-                       sizeof ret->sun_path - 1);
+        return err_set(e, -ENAMETOOLONG, "%.200s: a socket path can have at most %zu characters",
+                       path, sizeof ret->sun_path - 1);
     memcpy(ret->sun_path, path, strlen(path));
     int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-    return fd < 0 ? err_sys(e, "cannot make a socket") : fd;
+    return fd < 0 ? err_sys(e, "cannot create a socket") : fd;
 }
 
 static void server_ready(void *arg, uint32_t events)
@@ -24,7 +24,7 @@ static void server_ready(void *arg, uint32_t events)
     (void)events;
     int fd = accept4(s->watch.fd, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
     if (fd < 0)
-        return; /* it left again */
+        return; /* the client has already gone */
     struct grpc_conn *conn = conn_new(s->loop, fd, s);
     conn->next = s->conns;
     s->conns = conn;
@@ -68,11 +68,11 @@ bool grpc_server_is_used(const struct grpc_server *s)
     return s && s->conns;
 }
 
-static void question_late(void *arg)
+static void on_timeout(void *arg)
 {
     struct grpc_client_call *q = arg;
     struct grpc_conn *conn = q->conn;
-    grpc_client_call_finish(q, GRPC_DEADLINE, "there was no answer in time", NULL, 0);
+    grpc_client_call_finish(q, GRPC_DEADLINE, "the request timed out", NULL, 0);
     conn_drop(conn);
 }
 
@@ -87,11 +87,9 @@ struct grpc_client_call *grpc_client_call_new(struct loop *l, int fd, const stru
                                 PAIR("te", "trailers", 8) };
     struct grpc_conn *conn = conn_new(l, fd, NULL);
     struct grpc_client_call *q = mem_new(sizeof *q);
-    *q = (struct grpc_client_call){ .loop = l,
-                                    .conn = conn,
-                                    .timer = { .due = question_late, .arg = q },
-                                    .told = told,
-                                    .arg = arg };
+    *q = (struct grpc_client_call){
+        .loop = l, .conn = conn, .timer = { .due = on_timeout, .arg = q }, .told = told, .arg = arg
+    };
     conn->question = q;
     struct grpc_call *c = call_new(conn, 0);
     call_set_message(&c->later, r->message, r->len);
@@ -111,7 +109,7 @@ int grpc_client_call_start(struct loop *l, const struct grpc_request *r, grpc_re
     if (fd < 0)
         return fd;
     if (connect(fd, (const struct sockaddr *)&at, sizeof at) < 0)
-        return err_sys(e, "nobody answers at %s", r->socket);
+        return err_sys(e, "cannot connect to %s", r->socket);
     *ret = grpc_client_call_new(l, take_fd(fd), r, told, arg);
     return 0;
 }

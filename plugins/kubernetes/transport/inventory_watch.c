@@ -1,3 +1,4 @@
+/* Long-polls divvyd's events and fetches the inventory after each poll. */
 #include "kubernetes/transport/inventory_watch.h"
 
 #include <stdlib.h>
@@ -10,8 +11,8 @@
 #include "kubernetes/transport/log_once.h"
 #include "libdivvy/divvy.h"
 
-#define LISTEN_MS "5000" /* what brings no event is seen after so long */
-#define ANSWER_US (20 * CLOCK_SECOND)
+#define LISTEN_MS "5000" /* changes without an event are noticed after this long */
+#define RESPONSE_US (20 * CLOCK_SECOND)
 #define AGAIN_US CLOCK_SECOND
 
 struct inventory_watch {
@@ -21,21 +22,21 @@ struct inventory_watch {
     void *arg;
     struct divvyd_call *asking;
     struct timer again;
-    char after[24];    /* the last event */
-    char trouble[256]; /* told already */
+    char after[24];    /* the ID of the last event */
+    char trouble[256]; /* the last error logged */
 };
 
-static void listen(void *arg);
+static void poll_events(void *arg);
 
 static void trouble(struct inventory_watch *k, const char *why)
 {
     if (log_once_is_new(k->trouble, sizeof k->trouble, why))
-        log_line(LOG_WARN, "%s; until it answers, Kubernetes sees no changes", why);
-    text_fit(k->after, sizeof k->after, "0"); /* it is looked at again */
+        log_line(LOG_WARN, "%s; Kubernetes sees no GPU changes until divvyd responds", why);
+    text_fit(k->after, sizeof k->after, "0"); /* so that the inventory is fetched again */
     loop_after(k->loop, &k->again, AGAIN_US);
 }
 
-static void looked(void *arg, int code, const char *text)
+static void on_inventory(void *arg, int code, const char *text)
 {
     struct inventory_watch *k = arg;
     k->asking = NULL;
@@ -44,29 +45,30 @@ static void looked(void *arg, int code, const char *text)
         return;
     }
     if (k->trouble[0])
-        log_line(LOG_NOTE, "divvyd answers again");
+        log_line(LOG_NOTE, "divvyd is reachable again");
     k->trouble[0] = '\0';
-    listen(k);
+    poll_events(k);
     k->seen(k->arg, text);
 }
 
-/* After each answer the cards are looked at, whether there was an event or not. */
-static void heard(void *arg, int code, const char *text)
+/* Fetches the inventory after every poll, whether or not there was an event. */
+static void on_events(void *arg, int code, const char *text)
 {
     struct inventory_watch *k = arg;
     k->asking = NULL;
     if (code < 0 || divvy_value(text, "last", k->after, sizeof k->after) < 0)
-        trouble(k, code < 0 ? text : "divvyd's answer has no events");
+        trouble(k, code < 0 ? text : "divvyd's response has no event list");
     else
-        k->asking =
-            divvyd_call_start(k->loop, k->root, "GET", "/v1/inventory", NULL, ANSWER_US, looked, k);
+        k->asking = divvyd_call_start(k->loop, k->root, "GET", "/v1/inventory", NULL, RESPONSE_US,
+                                      on_inventory, k);
 }
 
-static void listen(void *arg)
+static void poll_events(void *arg)
 {
     struct inventory_watch *k = arg;
     auto_free char *path = text_fmt("/v1/events?after=%s&timeout_ms=" LISTEN_MS, k->after);
-    k->asking = divvyd_call_start(k->loop, k->root, "GET", path, NULL, 2 * ANSWER_US, heard, k);
+    k->asking =
+        divvyd_call_start(k->loop, k->root, "GET", path, NULL, 2 * RESPONSE_US, on_events, k);
 }
 
 struct inventory_watch *inventory_watch_new(struct loop *l, const char *root,
@@ -74,9 +76,9 @@ struct inventory_watch *inventory_watch_new(struct loop *l, const char *root,
 {
     struct inventory_watch *k = mem_new(sizeof *k);
     *k = (struct inventory_watch){ .loop = l, .root = root, .seen = seen, .arg = arg };
-    k->again = (struct timer){ .due = listen, .arg = k };
+    k->again = (struct timer){ .due = poll_events, .arg = k };
     text_fit(k->after, sizeof k->after, "0");
-    listen(k);
+    poll_events(k);
     return k;
 }
 

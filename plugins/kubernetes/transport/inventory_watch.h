@@ -1,10 +1,9 @@
 /*
- * inventory_watch.h - divvyd's cards as they are, told again after each thing that happened to them.
+ * inventory_watch.h - delivers divvyd's GPU inventory after each event, and at least every 5 s.
  *
- * divvyd may be away, or start anew: then nothing is told until it answers, and the log
- * has one line about it.
+ * While divvyd is down or restarting there are no callbacks, and the outage is logged once.
  *
- *     struct inventory_watch *k = inventory_watch_new(loop, root, seen, me);      // seen(me, inventory), in the loop
+ *     struct inventory_watch *w = inventory_watch_new(loop, root, on_inventory, arg);
  */
 #ifndef DIVVY_KUBERNETES_TRANSPORT_INVENTORY_WATCH_H
 #define DIVVY_KUBERNETES_TRANSPORT_INVENTORY_WATCH_H
@@ -13,13 +12,13 @@
 
 struct inventory_watch;
 
-/* An answer to GET /v1/inventory, there for the time of the call. */
+/* Receives a response to GET /v1/inventory, valid during the callback. */
 typedef void inventory_watch_fn(void *arg, const char *inventory);
 
-/* Looks at once. `root` is borrowed for as long as this lives. */
+/* Starts watching at once. `root` must outlive the watch. */
 struct inventory_watch *inventory_watch_new(struct loop *l, const char *root,
                                             inventory_watch_fn *seen, void *arg);
-/* NULL is fine. */
+/* Accepts NULL. */
 void inventory_watch_free(struct inventory_watch *k);
 
 #endif

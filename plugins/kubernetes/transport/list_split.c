@@ -1,3 +1,4 @@
+/* Incremental splitting of a Kubernetes list into items. */
 #include "kubernetes/transport/list_split.h"
 
 #define ARRAY_DEPTH 2u /* inside {"items": [ */

@@ -1,7 +1,7 @@
 /*
- * log_once.h - a trouble that stays is told once, though what it hinders is tried again each second.
+ * log_once.h - deduplicates the error logs of an operation that is retried.
  *
- *     if (log_once_is_new(p->trouble, sizeof p->trouble, why))
+ *     if (log_once_is_new(p->last_error, sizeof p->last_error, why))
  *         log_line(LOG_WARN, "%s is not registered: %s", p->resource, why);
  */
 #ifndef DIVVY_KUBERNETES_TRANSPORT_LOG_ONCE_H
@@ -12,7 +12,7 @@
 #include "base/cleanup.h"
 #include "base/text.h"
 
-/* Is it another text than the last one? Remembers as much of it as fits; "" forgets. */
+/* True if `text` differs from the previous one. Stores as much of it as fits; "" resets. */
 static inline bool log_once_is_new(char *last, size_t size, const char *text)
 {
     auto_free char *before = text_dup(last);

@@ -1,3 +1,4 @@
+/* The epoll event loop and its sorted timer list. */
 #include "kubernetes/transport/loop.h"
 
 #include <errno.h>
@@ -7,7 +8,7 @@
 int loop_open(struct loop *l, struct err *e)
 {
     *l = (struct loop){ .epoll = epoll_create1(EPOLL_CLOEXEC) };
-    return l->epoll < 0 ? err_sys(e, "cannot wait for files") : 0;
+    return l->epoll < 0 ? err_sys(e, "cannot create an epoll instance") : 0;
 }
 
 void loop_close(struct loop *l)
@@ -20,7 +21,7 @@ void loop_close(struct loop *l)
 void loop_watch(struct loop *l, struct watch *w, uint32_t events)
 {
     struct epoll_event ev = { .events = events, .data.ptr = w };
-    /* It can only fail without memory; then the connection behind it ends by its time limit. */
+    /* Fails only when out of memory; the connection then times out. */
     (void)epoll_ctl(l->epoll, w->on ? EPOLL_CTL_MOD : EPOLL_CTL_ADD, w->fd, &ev);
     w->on = true;
 }
@@ -28,7 +29,7 @@ void loop_watch(struct loop *l, struct watch *w, uint32_t events)
 void loop_unwatch(struct loop *l, struct watch *w)
 {
     if (w->on)
-        (void)epoll_ctl(l->epoll, EPOLL_CTL_DEL, w->fd, NULL); /* it was there */
+        (void)epoll_ctl(l->epoll, EPOLL_CTL_DEL, w->fd, NULL); /* it was added */
     w->on = false;
 }
 
@@ -68,7 +69,7 @@ static int wait_ms(const struct loop *l)
     return ms > INT_MAX ? INT_MAX : (int)ms;
 }
 
-/* One event at a time: what it does may end others that were ready as well. */
+/* Takes one event at a time, because its callback may free other watches that are ready. */
 void loop_iterate(struct loop *l)
 {
     struct epoll_event ev;

@@ -1,16 +1,14 @@
 /*
- * loop.h - files and moments that one thread waits for.
+ * loop.h - single-threaded event loop for file descriptors and timers.
  *
- * Who owns a watch or a timer embeds it, and may end it (and himself) in any callback:
- * one thing happens at a time.
+ * Watches and timers are embedded in their owners. Callbacks run one at a time, so any callback may
+ * remove a watch or timer and free its owner. Only loop_iterate blocks.
  *
- *     struct watch w = { .fd = fd, .ready = read_it, .arg = me };
+ *     struct watch w = { .fd = fd, .ready = on_readable, .arg = arg };
  *     loop_watch(l, &w, EPOLLIN);
- *     loop_at(l, &me->timer, clock_now().boot_us + CLOCK_SECOND);
- *     while (!ended)
+ *     loop_after(l, &timer, CLOCK_SECOND);
+ *     while (!done)
  *         loop_iterate(l);
- *
- * Nothing in it blocks but loop_iterate.
  */
 #ifndef DIVVY_KUBERNETES_TRANSPORT_LOOP_H
 #define DIVVY_KUBERNETES_TRANSPORT_LOOP_H
@@ -26,36 +24,36 @@ struct watch {
     int fd;
     void (*ready)(void *arg, uint32_t events);
     void *arg;
-    bool on; /* inside */
+    bool on; /* private */
 };
 
 struct timer {
     void (*due)(void *arg);
     void *arg;
-    int64_t at_us; /* boot time; inside */
-    bool on;       /* inside */
+    int64_t at_us; /* boot time; private */
+    bool on;       /* private */
     struct timer *next;
 };
 
 struct loop {
     int epoll;
-    struct timer *timers; /* the next one first */
+    struct timer *timers; /* earliest first */
 };
 
 int loop_open(struct loop *l, struct err *e);
 void loop_close(struct loop *l);
 
-/* Begins to wait for `events` of its file, or changes what it waits for. */
+/* Starts watching the descriptor for epoll `events`, or changes them. */
 void loop_watch(struct loop *l, struct watch *w, uint32_t events);
-/* Before its file is closed. Nothing happens when it was not watched. */
+/* Call it before closing the descriptor. Does nothing if it is not watched. */
 void loop_unwatch(struct loop *l, struct watch *w);
 
-/* `due` is called once, then or soon after. Another time replaces the first. */
+/* Calls `due` once, at that boot time or soon after. A pending timer is rescheduled. */
 void loop_at(struct loop *l, struct timer *t, int64_t at_us);
 void loop_after(struct loop *l, struct timer *t, int64_t span_us);
 void loop_cancel_timer(struct loop *l, struct timer *t);
 
-/* Waits for the next thing that happens, and has it done. */
+/* Waits for the next event or timer and runs its callback. */
 void loop_iterate(struct loop *l);
 
 #endif

@@ -1,3 +1,4 @@
+/* The node's name, its allocatable resources and its unadmitted pods. */
 #include "kubernetes/transport/node.h"
 
 #include <errno.h>
@@ -15,13 +16,14 @@ int node_name(const char *named, char **ret, struct err *e)
     char own[HOST_NAME_MAX + 1] = "";
     const char *name = named && named[0] ? named : own;
     if (name == own && gethostname(own, HOST_NAME_MAX) < 0)
-        return err_sys(e, "this machine has no name");
+        return err_sys(e, "cannot get the host name");
     for (char *c = own; *c; c++)
         *c = (char)(*c >= 'A' && *c <= 'Z' ? *c + 32 : *c);
     size_t len =
-        strspn(name, "abcdefghijklmnopqrstuvwxyz0123456789-."); /* nothing else for a path */
+        /* The name becomes part of URL paths. */
+        strspn(name, "abcdefghijklmnopqrstuvwxyz0123456789-.");
     if (!len || len >= 190 || name[len])
-        return err_set(e, -EINVAL, "'%.200s' is not the name of a node; set it with --node", name);
+        return err_set(e, -EINVAL, "'%.200s' is not a valid node name; set it with --node", name);
     *ret = text_dup(name);
     return 0;
 }

@@ -1,5 +1,5 @@
 /*
- * node.h - the object that the API server has of this machine. Pure, but for the machine's name.
+ * node.h - this machine's Node object and pods in the API server. No I/O except gethostname.
  */
 #ifndef DIVVY_KUBERNETES_TRANSPORT_NODE_H
 #define DIVVY_KUBERNETES_TRANSPORT_NODE_H
@@ -13,18 +13,17 @@
 #define SHARES_DOMAIN "divvy/"
 
 /*
- * Its name there: `named`, or, where that is NULL or "", the host's in small letters. Caller frees.
- * -EINVAL: no node can be called so.
+ * Returns the node name: `named`, or the lowercase host name if that is NULL or "". Caller frees.
+ * -EINVAL: it is not a valid node name.
  */
 int node_name(const char *named, char **ret, struct err *e);
 
-/* How many of a resource the scheduler may give to pods here; 0: it is not known there. */
+/* Returns the node's allocatable count of a resource; 0 if it has no such resource. */
 int64_t node_allocatable(const json_t *node, const char *resource);
 
 /*
- * "ml/train": a pod of this list that was sent here, wants a device of ours, and has not been
- * taken up by the kubelet; NULL: there is none. The kubelet writes when it began with a pod, and by
- * then the pod has its devices. Caller frees.
+ * Returns "namespace/name" of a pod in the list that requests a GPU resource and that the kubelet
+ * has not admitted yet, or NULL. A pod with status.startTime already has its devices. Caller frees.
  */
 char *node_unadmitted_pod(const json_t *pods);
 

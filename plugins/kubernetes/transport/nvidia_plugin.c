@@ -1,3 +1,4 @@
+/* Detects NVIDIA's device plugin by connecting to its sockets. */
 #include "kubernetes/transport/nvidia_plugin.h"
 
 #include <dirent.h>

@@ -1,15 +1,19 @@
 /*
- * nvidia_plugin.h - NVIDIA's device plugin on this node: does it offer something here?
+ * nvidia_plugin.h - detects NVIDIA's device plugin on this node.
  *
- * It has a socket in the kubelet's folder for each resource. Of one that was killed nobody listens. No
- * card may be given out twice, so what it offers is left to it until it has gone.
+ * That plugin has one socket per resource in the kubelet's directory; if it was killed, they refuse
+ * connections. So that no GPU is allocated twice, Divvy does not offer a resource while NVIDIA's
+ * plugin does.
  */
 #ifndef DIVVY_KUBERNETES_TRANSPORT_NVIDIA_PLUGIN_H
 #define DIVVY_KUBERNETES_TRANSPORT_NVIDIA_PLUGIN_H
 
 #include <stdbool.h>
 
-/* `folder` is the kubelet's for device plugins; `name` "mig-1g.10gb" without a domain; NULL: anything. */
+/*
+ * `dir` is the kubelet's device plugin directory. `name` has no domain ("mig-1g.10gb"); NULL
+ * matches any resource.
+ */
 bool nvidia_plugin_offers(const char *dir, const char *name);
 
 #endif
