@@ -21,9 +21,13 @@ def pytest_sessionstart():
             signal.signal(number, lambda *_: None)
 
 
+# Marked here because the files of tests/released do not change. Its input has `pam: on`.
+RELEASED_ROOT_TEST = "test_divvy_yaml_and_layout_files_are_taken_with_each_key"
+
+
 def pytest_collection_modifyitems(items):
     for item in items:
-        if item.get_closest_marker("root") and os.getuid() != 0:
+        if (item.get_closest_marker("root") or item.originalname == RELEASED_ROOT_TEST) and os.getuid() != 0:
             item.add_marker(pytest.mark.skip(reason="needs root"))
 
 

@@ -12,6 +12,7 @@ import shutil
 import pytest
 
 import harness
+import host
 
 PAGES = sorted(str(page.relative_to(harness.SOURCE))
                for page in (harness.SOURCE / "README.md", *(harness.SOURCE / "docs").rglob("*.md")))
@@ -71,9 +72,14 @@ STANDS_FOR = {"JOBID": "$job", "NUMBER": "$job", "afterok:41": "afterok:$job", "
               "/backup/": "$HOME/", "/var/lib/divvy/": "$DIVVY_ROOT/var/lib/divvy/",
               "/run/divvy/": "$DIVVY_ROOT/run/divvy/"}
 PROGRAMS = r"(sudo|divvy|divvyd|divvy-sim|scripts/\w+|journalctl|sqlite3|ssh|curl|meson|nvidia-\w+|podman) "
-# Like `set -e`, but allows status 10 (findings or pending changes) from two subcommands.
-CAREFUL = """set -E
-trap 'case "$?:$BASH_COMMAND" in "10:divvy layout plan "* | "10:divvy doctor "*) ;; *) exit 1 ;; esac' ERR
+# divvy verify exits with 17 (inconclusive) on a host that cannot isolate jobs.
+VERIFY_STATUS = 0 if host.has("device filter") and host.has("device nodes") else 17
+# Like `set -e`, but allows that status, and 10 (findings or pending changes) from two subcommands.
+CAREFUL = f"""set -E
+trap 'case "$?:$BASH_COMMAND" in
+    "10:divvy layout plan "* | "10:divvy doctor "* | {VERIFY_STATUS}:*"divvy verify"*) ;;
+    *) exit 1 ;;
+esac' ERR
 """
 
 
@@ -134,7 +140,7 @@ def bash(box: harness.Box, home: pathlib.Path, commands: str) -> None:
     env = {**box.divvy.env, "HOME": str(home), "PATH": f"{home}:{box.divvy.env['PATH']}"}
     done = harness.run("bash", "-um", "-o", "pipefail", "-c", CAREFUL + commands, env=env, cwd=home,
                        check=False, timeout=120)
-    assert done.returncode in (0, 10), f"{commands}\n{done.stdout}{done.stderr}"
+    assert done.returncode in (0, 10, VERIFY_STATUS), f"{commands}\n{done.stdout}{done.stderr}"
 
 
 @pytest.mark.parametrize("page", [page for page in PAGES if "".join(map(runnable, blocks(page)))])

@@ -27,8 +27,7 @@ def test_a_number_without_a_unit_deletes_nothing_and_is_asked_about(box, machine
     with sqlite3.connect(divvy.root / "var/lib/divvy/divvy.db") as db:
         db.execute("UPDATE history SET ended_wall_us = ended_wall_us - 390 * 86400000000")
     divvy.configure("retention: 0s\nusage_retention: 400\n")
-    asks = (f"{divvy.root}/etc/divvy/divvy.yaml:2: usage_retention: 400 what? Without a unit it is "
-            "minutes; write 400m, or 400s, 400h or 400d. Until then nothing is deleted")
+    asks = (f"{divvy.root}/etc/divvy/divvy.yaml:2: usage_retention: 400 has no unit. It is read as minutes; write 400m, or 400s, 400h or 400d. Nothing is deleted until it has a unit")
     done = checked(divvy)
     assert done.returncode == 0 and done.stdout.splitlines()[0] == asks
     divvy.start()
@@ -42,7 +41,7 @@ def test_a_number_without_a_unit_deletes_nothing_and_is_asked_about(box, machine
 def test_what_keeps_divvyd_from_starting_is_found_before(box, machine):
     box.divvy.configure("pam: on\n")
     done = checked(box.divvy)
-    assert done.returncode == 1 and "says pam: on, and" in done.stderr.replace("which needs", "and")
+    assert done.returncode == 1 and "says pam: on, but" in done.stderr.replace("which needs", "but")
     box.divvy.launch()
     assert box.divvy.daemon.wait(harness.PATIENCE) == 1
     assert done.stderr.split("divvyd: ", 1)[1] in box.divvy.said()
@@ -88,15 +87,15 @@ def test_submit_tells_the_limit_that_it_gave(box, machine):
     divvy.start()
     done = divvy.run("submit", "--", "true")
     assert done.stdout == "1\n"
-    assert done.stderr == ("divvy: #1 ends after 1d, the default time limit; to choose "
-                           "another: --time\n")
+    assert done.stderr == "divvy: time limit of #1: 1d (default; set it with --time)\n"
     assert divvy.run("submit", "--time", "2d", "--", "true").stderr == ""
 
 
+@pytest.mark.root  # a private instance has no other users
 def test_one_user_who_can_hold_everything_for_ever_is_asked_about(box, machine):
     divvy = box.divvy
     divvy.configure("default_time: 1d\n")
-    said = "one user can keep every card for ever, because jobs have no time limit"
+    said = "one user can hold every GPU indefinitely, because jobs have no time limit"
     assert checked(divvy).stdout.startswith(said)
     divvy.start()
     assert warnings(divvy)["one_user_holds_all"].startswith(said)
@@ -111,8 +110,8 @@ def test_a_card_that_does_not_follow_a_changed_file_is_named(box, machine):
     assert warnings(divvy) == {}  # who spoke last is right
     divvy.stop()
     divvy.configure("max_time: 7d\ncards: {default: {pool: queue, mode: auto}}\n")
-    asks = ("gpu1 has pool off; divvy.yaml says queue, but only to new cards. To change this one: "
-            "divvy pool gpu1 queue; to let the file decide at each start: cards: {managed: yes}")
+    asks = ("gpu1 has pool off; divvy.yaml says queue, but that applies only to new GPUs. To change this one: "
+            "divvy pool gpu1 queue; to apply the file at each start: cards: {managed: yes}")
     assert checked(divvy).stdout.splitlines()[0] == asks
     divvy.start()
     assert warnings(divvy) == {"card_differs": asks}

@@ -1,6 +1,8 @@
 """What the package's scripts do at a removal while jobs run, where systemd does not."""
 import os
 
+import pytest
+
 import harness
 
 SCRIPTS = harness.SOURCE / "dist/debian"
@@ -12,6 +14,7 @@ def script(box, name, action):
                        env={**os.environ, "DPKG_ROOT": str(box.divvy.root)})
 
 
+@pytest.mark.root  # only root can list the open files of a supervisor
 def test_a_removal_waits_for_jobs_and_a_purge_leaves_them_their_folder(box):
     box.machine.up("a100-80gb:1")
     divvy = box.divvy.start()

@@ -147,6 +147,8 @@ def units(tmp_path):
     """The unit files with the programs of the build in them, for systemd-analyze."""
     if not shutil.which("systemd-analyze"):
         pytest.skip("systemd-analyze is not here")
+    if os.getuid() != 0 and not os.path.isdir("/run/systemd"):
+        pytest.skip("needs root, to create /run/systemd")
     for unit in UNITS.iterdir():
         if unit.suffix in (".service", ".slice"):
             text = re.sub(r"^(ExecStart=|ExecReload=)\S*/([\w-]+)", lambda found: found[1] + str(program(found[2])),
@@ -223,7 +225,7 @@ def test_a_private_divvy_cannot_insist_on_systemd(box, machine):
     box.divvy.configure("launch: systemd\n")
     said = harness.run(harness.PROGRAMS / "divvyd", "--root", box.folder / "root", check=False)
     assert said.returncode == 1
-    assert "launch: systemd, and that cannot be: this is a private Divvy" in said.stderr
+    assert "launch: systemd, but this is a private instance" in said.stderr
 
 
 def test_a_configuration_named_from_here_is_read(box, machine, tmp_path):

@@ -15,7 +15,7 @@ from harness import ENDED, SOURCE, until
 
 LIBRARY = (SOURCE / "src/host/driver/nvml_library.h").read_text()
 NVML = sorted(set(re.findall(r"\bF\((nvml\w+),", LIBRARY)))
-CUDA = sorted({name for file in SOURCE.glob("src/sim/probe*.c")
+CUDA = sorted({name for file in SOURCE.glob("src/sim/probe/*.c")
                for name in re.findall(r'"(cu[A-Z]\w+)"', file.read_text())})
 # Without one of these no GPU can be identified, so new jobs may wait.
 REQUIRED = set(re.findall(r"\bF\((nvml\w+),", LIBRARY.partition("#define LIBRARY_OPTIONAL")[0]))
@@ -35,7 +35,7 @@ REQUESTS = {"slice": ("--slice", "1g.10gb", "--card", "h100"), "whole": ("--gpus
             "share": ("--gpu-mem", "2G", "--card", "t4")}
 # In this order, each job on the free A100 needs it back from the one before.
 NEW_JOBS = {**REQUESTS, "MIG on": ("--slice", "1g.5gb"), "MIG off": REQUESTS["whole"]}
-NAMES_THE_CAUSE = re.compile("driver|NVIDIA|not supported|permission|CAP_SYS_ADMIN|not found|no MIG|"
+NAMES_THE_CAUSE = re.compile("driver|NVIDIA|not supported|permission|CAP_SYS_ADMIN|needs root|not found|no MIG|"
                              "is hidden|is unresponsive", re.IGNORECASE)
 
 

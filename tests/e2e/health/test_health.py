@@ -310,7 +310,7 @@ def test_many_at_once_stay_in_use_and_somebody_is_asked(server: Neighbours) -> N
     cards = divvy.json("gpus")["cards"]
     assert [bool(cards[gpu]["quarantine"]) for gpu in (3, 4, 5)] == [True, True, False]
     assert (cards[5]["health"], cards[5]["health_state"]) == ("ok", "suspect")
-    assert "\n           gpu5 is sick and still takes jobs" in divvy.run("status").stdout, "a line of its own"
+    assert "   gpu5 is sick but still accepts jobs" in divvy.run("status").stdout, "a line of its own"
     divvy.run("health", "out", "gpu5")
     assert not card_of(divvy, 5)["takes_jobs"]
     divvy.run("health", "clear", "gpu3", "gpu4")

@@ -170,7 +170,7 @@ def test_nobody_is_kept_waiting_and_wait_does_it_later(gated):
     assert [job["id"] for job in gated.json("queue")["jobs"]] == [runs, waits]
     with subprocess.Popen([gated.client, "verify", "--wait"], env=gated.env, text=True,
                           stdout=subprocess.PIPE, stderr=subprocess.PIPE) as later:
-        assert "this goes on when some are idle" in later.stderr.readline()
+        assert "continuing when some are idle" in later.stderr.readline()
         gated.run("cancel", runs, waits)
         shown = later.communicate(timeout=harness.PATIENCE)[0]
     assert later.returncode == 0 and shown.count(" proved ") == len(PROMISES), shown
@@ -190,6 +190,7 @@ def test_it_makes_room_for_who_comes_meanwhile(gated, box):
 
 
 def test_without_isolation_it_is_not_proved_and_the_reason_is_told(box, machine):
+    require("cgroups")  # otherwise their absence is the reason
     box.divvy.configure("isolation: none\ncards: {default: {pool: queue}}\n")
     status, told = verify(box.divvy.start())
     assert (status, results(told)) == (17, {**dict.fromkeys(PROMISES, "proved"), "neighbour": "not proved"})
@@ -205,7 +206,7 @@ def test_without_cuda_the_rest_is_proved(gated):
 
 def test_without_a_card_for_jobs_it_says_so(box, machine):
     done = box.divvy.start().run("verify", check=False)
-    assert (done.returncode, done.stdout) == (1, "") and "no card here takes jobs" in done.stderr
+    assert (done.returncode, done.stdout) == (1, "") and "no GPU here accepts jobs" in done.stderr
 
 
 @pytest.mark.parametrize("how", [signal.SIGINT, signal.SIGKILL])
@@ -230,7 +231,7 @@ def test_cards_come_back_from_maintenance_when_they_were_tried(gated, box):
     gated.run("maintenance", "begin")
     waits = gated.submit("--gpus", "1", "--time", "1h", "--", "true")
     done = gated.run("maintenance", "end", "--verify")
-    assert done.stdout.splitlines() == ["gpu0 was tried and is back.", "gpu1 was tried and is back."]
+    assert done.stdout.splitlines() == ["gpu0 passed the test and is back in service.", "gpu1 passed the test and is back in service."]
     gated.wait(waits)
     tried = [job for job in gated.json("queue", "--all")["jobs"] if job["name"] == "verify"]
     start = gated.show(waits)["start_wall_us"]
@@ -245,13 +246,13 @@ def test_a_card_that_breaks_a_promise_stays_out_with_the_reason(gated, box):
     box.machine.sim("fault", "gpu1", "half-memory")
     done = gated.run("maintenance", "end", "--verify", check=False)
     back, out = done.stdout.splitlines()
-    assert (done.returncode, back) == (15, "gpu0 was tried and is back.")
+    assert (done.returncode, back) == (15, "gpu0 passed the test and is back in service.")
     assert out.startswith("  gpu1 stays out: a job on gpu1 gets ")
     (left,) = gated.json("maintenance", "status")["out"]
     assert left["gpu"] == 1 and not left["untried"] and "a job on gpu1 gets" in left["why"]
     box.machine.sim("fault", "gpu1", "none")
     again = gated.run("maintenance", "end", "--verify")
-    assert again.stdout == "gpu1 was tried and is back.\n"
+    assert again.stdout == "gpu1 passed the test and is back in service.\n"
 
 
 def test_a_card_that_nobody_tried_stays_out_until_an_end_without_it(gated):
@@ -262,16 +263,16 @@ def test_a_card_that_nobody_tried_stays_out_until_an_end_without_it(gated):
     assert left["gpu"] == 0 and left["untried"]
     job = gated.submit("--hold", "--gpus", "1", "--", "true")
     refused = gated.ask("POST", "/v1/maintenance", {"action": "try", "id": job, "gpus": [1]})
-    assert refused[0] == 400 and "gpu1 is not out" in refused[1]["error"]["message"]
+    assert refused[0] == 400 and "gpu1 is not quarantined" in refused[1]["error"]["message"]
     gated.run("maintenance", "end")
     assert gated.json("maintenance", "status")["out"] == []
 
 
 def test_a_new_card_is_cut_filled_and_cleared(gated, box):
     done = gated.run("verify", "--first", "gpu1", check=False)
-    assert done.returncode == 1 and "to agree: --yes" in done.stderr
+    assert done.returncode == 1 and "confirm with --yes" in done.stderr
     done = gated.run("verify", "--first", "gpu1", "--yes")
-    assert done.stdout == "gpu1 was tried and is back.\n"
+    assert done.stdout == "gpu1 passed the test and is back in service.\n"
     tried = [job["addresses"] for job in gated.json("queue", "--all")["jobs"] if job["state"] == "completed"]
     assert sorted(tried) == [[f"gpu1/1g.10gb@{start}"] for start in range(7)]
     card = gated.json("gpus")["cards"][1]
@@ -281,7 +282,7 @@ def test_a_new_card_is_cut_filled_and_cleared(gated, box):
 @pytest.mark.root
 def test_a_kind_of_card_is_new_until_it_was_tried_with_that_driver(gated, box):
     assert "MIG is untested on this model (A100-SXM4-80GB, driver " in gated.run("verify").stderr
-    assert gated.run("verify", "--first", "--yes").stdout == "gpu0 was tried and is back.\n"
+    assert gated.run("verify", "--first", "--yes").stdout == "gpu0 passed the test and is back in service.\n"
     gated.stop()
     gated.start()
     assert "MIG is untested" not in gated.run("verify").stderr
@@ -299,7 +300,7 @@ def test_a_new_card_is_not_taken_from_who_waits(gated):
     gated.wait_state(runs, "running")
     gated.submit("--gpus", "2", "--", "true")
     done = gated.run("verify", "--first", "gpu1", "--yes", check=False)
-    assert done.returncode == 1 and "others wait for a card" in done.stderr
+    assert done.returncode == 1 and "other jobs wait for a GPU" in done.stderr
     assert gated.json("gpus")["cards"][1]["quarantine"] is None
 
 

@@ -6,6 +6,7 @@ import time
 import pytest
 
 import harness
+from host import require
 
 PROBE = harness.PROGRAMS / "divvy-probe"
 CONFIG = "mode_hold: 0s\ncards: {default: {pool: queue, mode: auto}}\n"
@@ -35,6 +36,7 @@ def warned(divvy, job, times=1):
 
 
 def test_a_job_without_a_process_is_warned_and_ended_and_one_with_work_is_not(start):
+    require("cgroups")  # otherwise only the CPU time of processes on the GPU counts
     divvy = start("after: 3s, grace: 2s, then: end")
     busy = submit(divvy, "sh", "-c", f"{PROBE} --seconds 600 & while :; do :; done")
     idle = submit(divvy, "sleep", "600")
@@ -129,7 +131,7 @@ def test_what_cannot_be_meant_is_refused(box, machine):
     for rules, text in (("grace: 1m", "after is missing"),
                         ("after: 0s", "after must be 1s or more"),
                         ("after: 1m, then: kill", "then: 'kill'"),
-                        ("after: 1m, exempt: [rush]", "exempt: there is no class 'rush'"),
+                        ("after: 1m, exempt: [rush]", "exempt: there is no QOS 'rush'"),
                         ("after: 1m, cpu: 101", "cpu")):
         box.divvy.configure(f"{CONFIG}idle: {{{rules}}}\n")
         done = harness.run(harness.PROGRAMS / "divvyd", env={**box.divvy.env}, check=False)

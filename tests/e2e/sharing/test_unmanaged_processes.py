@@ -162,6 +162,7 @@ def test_monitors_displays_and_whom_the_file_expects_are_none(divvy: harness.Div
     assert len(events(divvy)) == 1
 
 
+@pytest.mark.root  # a program of an ordinary user is never a monitor
 def test_a_monitor_keeps_no_lease(divvy: harness.Divvy, strangers: Strangers) -> None:
     strangers.begin(card(divvy, 1)["uuid"], "Xorg", None, "100M")
     until(lambda: card(divvy, 1)["processes"], "it is there")

@@ -173,6 +173,7 @@ def test_what_waits_of_an_array_is_one_line(slurm, divvy):
     assert len(slurm(f"squeue -h -r -j {tasks}").stdout.splitlines()) == 7
 
 
+@pytest.mark.root
 def test_an_operator_cancels_the_jobs_of_others(slurm, divvy):
     divvy.stop()
     divvy.configure("operators: daemon\n")
@@ -279,6 +280,7 @@ def test_a_job_is_put_back_and_held(slurm, divvy):
     assert "\nsleep 60\n" in slurm(f"sacct -B -j {job}").stdout
 
 
+@pytest.mark.root
 def test_scontrol_writes_a_script_and_refuses_what_cannot_be(slurm, box):
     (box.folder / "job.sh").write_text("#!/bin/sh\ntrue\n")
     job = submitted(slurm, "-H job.sh")
@@ -294,6 +296,7 @@ def test_scontrol_writes_a_script_and_refuses_what_cannot_be(slurm, box):
         assert said in slurm(f"scontrol {verb} {job}", 1).stderr
 
 
+@pytest.mark.root
 def test_scontrol_shows_the_files_of_an_array_and_whose_it_is(slurm, divvy, box):
     tasks = submitted(slurm, "-H --array=1-3%2 -o log-%a -e err-%a --wrap true")
     said = slurm(f"scontrol show job {tasks}; scontrol show jobs").stdout
@@ -385,6 +388,7 @@ def test_long_commands_take_several_pages(slurm, divvy, box):
     assert 1 < len(page["jobs"]) < 100 and page["next"] == page["jobs"][-1]["id"]
 
 
+@pytest.mark.root
 def test_a_list_with_details_shows_each_what_he_may_see(slurm, divvy):
     job = submitted(slurm, "-H --mem=1G --wrap true")
     ended = submitted(slurm, "-W --mem=1G --wrap true")
