@@ -85,8 +85,9 @@ static int read_compute(const struct yaml_node *n, const struct field *f, void *
         return read_gpu_count_ppm(n, f, &l->compute_ppm, e);
     auto_free char *number = text_fmt("%.*s", (int)len - 1, n->text);
     if (text_parse_u64(number, 1, 100, "compute", &percent, NULL) < 0)
-        return yaml_node_fail(n, e, "compute: '%.64s' is not a part; write 1%% to 100%%, like 50%%",
-                              n->text);
+        return yaml_node_fail(
+            n, e, "compute: '%.64s' is not a valid percentage; write 1%% to 100%%, like 50%%",
+            n->text);
     l->compute_part_ppm = (uint32_t)percent * (PPM / 100);
     return 0;
 }
@@ -161,8 +162,8 @@ int config_read_limits(const struct yaml_node *n, const struct field *f, void *p
     if (r < 0 || f->min || !l->compute_part_ppm)
         return r;
     return yaml_node_fail(yaml_node_get(n, "compute"), e,
-                          "compute: here write a number of cards, like 2.5; a part of all cards "
-                          "works only for all users of this server: user_limits: {compute: 50%%}");
+                          "compute: write a number of GPUs here, like 2.5; a percentage is allowed "
+                          "only at the top level, as in user_limits: {compute: 50%%}");
 }
 
 /* ---- accounts ---- */
@@ -205,10 +206,10 @@ static const struct field account_fields[] = {
 static int read_account(const struct yaml_node *n, struct divvyd_config *c, struct err *e)
 {
     if (!qos_is_name(n->key))
-        return yaml_node_fail_key(n, e,
-                                  "accounts: '%.64s' cannot be a name; up to %u letters, digits, "
-                                  "'.', '_' and '-' can",
-                                  n->key, CONFIG_NAME_MAX);
+        return yaml_node_fail_key(
+            n, e,
+            "accounts: '%.64s' is not a valid name; use up to %u letters, digits, '.', '_' and '-'",
+            n->key, CONFIG_NAME_MAX);
     ARRAY_ROOM(c->accounts, c->account_alloc, c->account_count + 1);
     struct config_account *a = &c->accounts[c->account_count++];
     *a = (struct config_account){
@@ -223,7 +224,7 @@ int config_read_accounts(const struct yaml_node *n, const struct field *f, void 
     (void)f;
     int r = need_map(n, "accounts", e);
     if (r == 0 && n->count > CONFIG_ACCOUNTS_MAX)
-        return yaml_node_fail(n, e, "%zu accounts are too many; at most %u work", n->count,
+        return yaml_node_fail(n, e, "%zu accounts are too many; the limit is %u", n->count,
                               CONFIG_ACCOUNTS_MAX);
     for (const struct yaml_node *k = n->first; k && r >= 0; k = k->next)
         r = read_account(k, place, e);
@@ -264,8 +265,8 @@ static int read_grace(const struct yaml_node *n, const struct field *f, void *pl
     if (r < 0)
         return r;
     if (us > QOS_GRACE_MAX_US)
-        return yaml_node_fail(n, e,
-                              "grace: at most 1d, because others wait for the cards meanwhile");
+        return yaml_node_fail(
+            n, e, "grace must be at most 1d, because the preempting job waits that long");
     *(int64_t *)place = us;
     return 0;
 }
@@ -295,10 +296,10 @@ static const struct field qos_fields[] = {
 static int read_qos(const struct yaml_node *n, struct divvyd_config *c, struct err *e)
 {
     if (!qos_is_name(n->key))
-        return yaml_node_fail_key(n, e,
-                                  "qos: '%.64s' cannot be a name; up to %u letters, digits, '.', "
-                                  "'_' and '-' can",
-                                  n->key, QOS_NAME_MAX);
+        return yaml_node_fail_key(
+            n, e,
+            "qos: '%.64s' is not a valid name; use up to %u letters, digits, '.', '_' and '-'",
+            n->key, QOS_NAME_MAX);
     ARRAY_ROOM(c->qos, c->qos_alloc, c->qos_count + 1);
     struct qos *q = &c->qos[c->qos_count++];
     qos_init(q, n->key);
@@ -310,7 +311,7 @@ int config_read_qos(const struct yaml_node *n, const struct field *f, void *plac
     (void)f;
     int r = need_map(n, "qos", e);
     if (r == 0 && n->count >= QOS_MAX)
-        return yaml_node_fail(n, e, "qos: %zu classes are too many; at most %u work", n->count,
+        return yaml_node_fail(n, e, "qos: %zu entries are too many; the limit is %u", n->count,
                               QOS_MAX - 1);
     for (const struct yaml_node *k = n->first; k && r >= 0; k = k->next)
         r = read_qos(k, place, e);
@@ -348,8 +349,8 @@ int config_read_las(const struct yaml_node *n, const struct field *f, void *plac
     (void)f;
     struct divvyd_config *c = place;
     if (n->kind != YAML_IS_LIST || n->count < 1 || n->count > CONFIG_LAS_MAX)
-        return yaml_node_fail(n, e, "las must be a list of 1 to %u rising times, like [1h, 10h]",
-                              CONFIG_LAS_MAX);
+        return yaml_node_fail(
+            n, e, "las must be a list of 1 to %u increasing times, like [1h, 10h]", CONFIG_LAS_MAX);
     c->las_count = 0;
     for (const struct yaml_node *k = n->first; k; k = k->next) {
         int64_t us;
@@ -357,7 +358,7 @@ int config_read_las(const struct yaml_node *n, const struct field *f, void *plac
         if (r < 0)
             return r;
         if (us <= (c->las_count ? c->las_us[c->las_count - 1] : 0))
-            return yaml_node_fail(k, e, "las: the times must rise, each above the one before");
+            return yaml_node_fail(k, e, "las: each time must be longer than the previous one");
         c->las_us[c->las_count++] = us;
     }
     return 0;
@@ -415,7 +416,7 @@ static int check_inside(const struct yaml_node *root, const struct divvyd_config
         return 0;
     return yaml_node_fail(
         find(root, "accounts", up->name, "inside"), e,
-        "inside: leave this out, because %s has accounts below it (%s), which share by weight",
+        "inside: remove this key; %s has sub-accounts (%s), which are always ordered by fair-share",
         up->name, a->name);
 }
 
@@ -452,14 +453,14 @@ static int check_qos_references(const struct yaml_node *root, const struct divvy
     for (char **w = q->preempts; w && *w; w++) {
         const struct yaml_node *at = find(root, "qos", q->name, "preempts");
         if (!qos_exists(c, *w))
-            return yaml_node_fail(at, e, "preempts: there is no class '%.64s' in qos", *w);
+            return yaml_node_fail(at, e, "preempts: there is no QOS '%.64s'", *w);
         if (strcmp(*w, q->name) == 0)
             return yaml_node_fail(at, e, "preempts: %s cannot preempt its own jobs", q->name);
         const struct qos *other = divvyd_config_qos(c, *w);
         if (other && qos_may_preempt(q, other) && preempts_transitively(c, other, q))
             return yaml_node_fail(at, e,
-                                  "preempts: %s preempts %s, and that preempts %s, so neither "
-                                  "would ever end; remove one of them from the other's list",
+                                  "preempts: %s preempts %s, which in turn preempts %s, so their "
+                                  "jobs might never finish; break the cycle",
                                   q->name, other->name, q->name);
     }
     for (char **w = q->accounts; w && *w; w++)
@@ -482,6 +483,6 @@ int accounts_qos_config_check(const struct yaml_node *root, const struct divvyd_
         r = check_qos_references(root, c, &c->qos[i], e);
     if (r >= 0 && !qos_exists(c, c->default_qos))
         return yaml_node_fail(yaml_node_get(root, "default_qos"), e,
-                              "default_qos: there is no class '%.64s' in qos", c->default_qos);
+                              "default_qos: there is no QOS '%.64s'", c->default_qos);
     return r;
 }

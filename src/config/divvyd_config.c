@@ -183,8 +183,9 @@ static int read_gpu_type(const struct yaml_node *n, const struct field *f, void 
     if (r < 0)
         return r;
     if (strlen(*words) >= REQUEST_GPU_TYPE_SIZE)
-        return yaml_node_fail(n, e, "%s: at most %d characters work; a100 is enough", f->key,
-                              REQUEST_GPU_TYPE_SIZE - 1);
+        return yaml_node_fail(n, e,
+                              "%s: the limit is %d characters; a short name such as a100 is enough",
+                              f->key, REQUEST_GPU_TYPE_SIZE - 1);
     return gpu_model_patterns_check(*words, f->key, &why) < 0 ? yaml_node_fail(n, e, "%s", why.text)
                                                               : 0;
 }
@@ -308,8 +309,8 @@ static int read_xids(const struct yaml_node *n, const struct field *f, void *pla
     bool fatal = strcmp(f->key, "fatal_xids") == 0;
     struct config_xids *xids = fatal ? &h->fatal_xids : &h->ignore_xids;
     if (n->kind != YAML_IS_LIST || n->count > CONFIG_XIDS_MAX)
-        return yaml_node_fail(n, e, "%s is a list of at most %u XID numbers, such as [109]", f->key,
-                              CONFIG_XIDS_MAX);
+        return yaml_node_fail(n, e, "%s must be a list of at most %u XID numbers, such as [109]",
+                              f->key, CONFIG_XIDS_MAX);
     xids->count = 0;
     for (const struct yaml_node *item = n->first; item; item = item->next) {
         uint64_t number;
@@ -364,7 +365,7 @@ static int read_retention(const struct yaml_node *n, const struct field *f, void
 {
     (void)f;
     int64_t *us = place;
-    int r = yaml_node_duration_or_warn(n, ". Until then nothing is deleted", us, e);
+    int r = yaml_node_duration_or_warn(n, ". Nothing is deleted until it has a unit", us, e);
     if (r > 0)
         *us = CONFIG_KEEP_ALL_US;
     return r;
@@ -465,7 +466,7 @@ static int check_times(const struct yaml_node *root, const struct divvyd_config 
     if (!c->reservations)
         return yaml_node_fail(
             yaml_node_get(root, "reservations"), e,
-            "reservations must be 1 or more: with none, large jobs could wait for ever");
+            "reservations must be 1 or more: with none, large jobs could wait forever");
     if (c->prolog_time_us <= 0 || c->prolog_time_us > CLOCK_DAY)
         return yaml_node_fail(yaml_node_get(root, "prolog_time"), e,
                               "prolog_time must be above 0 and at most 1d");
@@ -488,8 +489,8 @@ static int check_idle(const struct yaml_node *root, const struct divvyd_config *
     for (size_t i = 0; i < c->idle.exempt.count; i++) {
         const char *name = c->idle.exempt.words[i];
         if (strcmp(name, QOS_DEFAULT) != 0 && !divvyd_config_qos(c, name))
-            return yaml_node_fail(yaml_node_get(n, "exempt"), e,
-                                  "exempt: there is no class '%.64s' in qos", name);
+            return yaml_node_fail(yaml_node_get(n, "exempt"), e, "exempt: there is no QOS '%.64s'",
+                                  name);
     }
     return 0;
 }

@@ -81,8 +81,8 @@ static int read_profile_engines(const struct yaml_node *n, const struct field *f
     if (r < 0)
         return r;
     if (count != 5)
-        return yaml_node_fail(n, e,
-                              "engines are five numbers: copy, decoders, encoders, jpegs, ofas");
+        return yaml_node_fail(
+            n, e, "engines must be five numbers: copy, decoders, encoders, jpegs, ofas");
     p->copy_engines = x[0];
     p->decoders = x[1];
     p->encoders = x[2];
@@ -161,7 +161,8 @@ static int read_cc(const struct yaml_node *n, const struct field *f, void *place
     size_t digits = strlen(text);
     if (strspn(text, "0123456789.") != digits || digits > 4 || end == text || *end != '.' ||
         strlen(end) != 2 || end[1] == '.')
-        return yaml_node_fail(n, e, "compute_capability: '%.16s' is not like 8.0", text);
+        return yaml_node_fail(n, e, "compute_capability: '%.16s' is not a version such as 8.0",
+                              text);
     b->cc_major = (uint32_t)major;
     b->cc_minor = (uint32_t)(end[1] - '0');
     return 0;
@@ -194,14 +195,14 @@ static int check_profile(const struct yaml_node *n, const struct gpu_model *b, s
 {
     for (uint32_t i = 0; i < p->start_count; i++)
         if (p->starts[i] + p->units > b->units)
-            return yaml_node_fail(n, e, "%s at unit %u would run past the card's %u units", p->name,
+            return yaml_node_fail(n, e, "%s at unit %u would run past the GPU's %u units", p->name,
                                   p->starts[i], b->units);
     for (uint32_t i = 0; i < p->order_count; i++)
         if (!profile_starts_at(p, p->order[i]))
             return yaml_node_fail(n, e, "%s: order names unit %u, which is not in starts", p->name,
                                   p->order[i]);
     if (p->slices > b->slices)
-        return yaml_node_fail(n, e, "%s has more compute slices than the card's %u", p->name,
+        return yaml_node_fail(n, e, "%s has more compute slices than the GPU's %u", p->name,
                               b->slices);
     for (uint32_t i = 0; i < p->ci_count; i++)
         if (p->cis[i].slices > p->slices)
@@ -498,7 +499,7 @@ int gpu_model_keys(struct field_strings *ret, struct err *e)
     auto_free char *path = search_path();
     return r < 0 ? r
                  : err_set(e, -ENOENT,
-                           "no board files in %s; DIVVY_BOARDS can name their directory", path);
+                           "no GPU model files in %s; set DIVVY_BOARDS to their directory", path);
 }
 
 struct wanted {
@@ -528,10 +529,10 @@ static int fail_unknown(const char *key, struct err *e)
     for (size_t i = 0; i < keys.count; i++)
         text_addf(&all, "%s%s", i ? ", " : "", keys.words[i]);
     if (near)
-        r = err_set(e, -ENOENT, "there is no board '%.64s'; did you mean %s? Known are %s", key,
-                    near, all.buf);
+        r = err_set(e, -ENOENT, "there is no GPU model '%.64s'; did you mean %s? Known models: %s",
+                    key, near, all.buf);
     else
-        r = err_set(e, -ENOENT, "there is no board '%.64s'; known are %s", key, all.buf);
+        r = err_set(e, -ENOENT, "there is no GPU model '%.64s'; known models: %s", key, all.buf);
     field_strings_done(&keys);
     return r;
 }
@@ -556,7 +557,7 @@ int gpu_model_find(const char *key, struct gpu_model *ret, struct err *e)
     if (r < 0)
         return r;
     if (strcmp(ret->key, key) != 0)
-        return err_set(e, -EINVAL, "%s: the board inside is called %s; file and board must agree",
+        return err_set(e, -EINVAL, "%s: the file name must match its 'board' key, which is %s",
                        path, ret->key);
     return 0;
 }
@@ -580,7 +581,7 @@ int gpu_model_find_device(const char *name, uint32_t pci_device_id, struct gpu_m
     int r = gpu_model_keys(&keys, e);
     if (r < 0)
         return r;
-    r = err_set(e, -ENOENT, "no board file describes %.96s", name);
+    r = err_set(e, -ENOENT, "no GPU model file describes %.96s", name);
     for (size_t i = 0; r == -ENOENT && i < keys.count; i++)
         if (gpu_model_find(keys.words[i], b, NULL) == 0 && same_device(b, name, pci_device_id))
             r = 0;

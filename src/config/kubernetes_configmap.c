@@ -34,7 +34,7 @@ int configmap_unwrap(struct yaml_tree **t, const char *const *keys, struct err *
         n = n->next;
     if (!n)
         return yaml_node_fail(data ? data : root, e,
-                              "this ConfigMap holds no file with %s: below its data", keys[0]);
+                              "no file in this ConfigMap's data has the key %s:", keys[0]);
     int r = yaml_tree_parse_embedded(n, &inside, e);
     if (r < 0)
         return r;

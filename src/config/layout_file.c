@@ -70,8 +70,7 @@ static int check_room(const struct yaml_node *n, const struct layout_rule *w, st
 {
     if (w->piece_count < LAYOUT_SLICES_MAX)
         return 0;
-    return yaml_node_fail(n, e, "more slices than any card has; at most %u fit here",
-                          LAYOUT_SLICES_MAX);
+    return yaml_node_fail(n, e, "more slices than any GPU has; the limit is %u", LAYOUT_SLICES_MAX);
 }
 
 /* "1g.10gb: 3" */
@@ -88,7 +87,8 @@ static int read_counted(const struct yaml_node *n, struct layout_rule *w, struct
         return r;
     p.count = (uint32_t)count;
     if (p.start != LAYOUT_ANYWHERE && p.count > 1)
-        return yaml_node_fail(n, e, "%s can be there once, not %u times", n->key, p.count);
+        return yaml_node_fail(n, e, "%s is one position, so its count must be 1, not %u", n->key,
+                              p.count);
     if (p.count)
         *layout_add_slice(w) = p;
     return 0;
@@ -147,10 +147,10 @@ static int read_selectors(const struct yaml_node *n, const struct field *f, void
 {
     (void)f; /* `place` is the whole rule */
     if (n->kind == YAML_IS_MAP)
-        return yaml_node_fail(n, e, "card must be a card or a list of cards, not a map");
+        return yaml_node_fail(n, e, "card must be a GPU or a list of GPUs, not a map");
     if (n->kind == YAML_IS_SCALAR)
         return read_selector(n, place, e);
-    int r = n->first ? 0 : yaml_node_fail(n, e, "card must name at least one card");
+    int r = n->first ? 0 : yaml_node_fail(n, e, "card must name at least one GPU");
     for (const struct yaml_node *c = n->first; r == 0 && c; c = c->next)
         r = read_selector(c, place, e);
     return r;
@@ -186,7 +186,7 @@ static int take_uuids(const struct yaml_node *n, struct layout_rule *w, struct e
     if (!n)
         return 0;
     if (n->count != w->piece_count)
-        return yaml_node_fail(n, e, "%zu uuids for %zu slices; one for each", n->count,
+        return yaml_node_fail(n, e, "%zu uuids for %zu slices; give one for each", n->count,
                               w->piece_count);
     size_t i = 0;
     for (const struct yaml_node *c = n->first; c; c = c->next, i++) {
@@ -217,10 +217,10 @@ static int read_rule(const struct yaml_node *n, struct layout_rule *w, struct er
     if (r < 0)
         return r;
     if (!w->has_mode && !w->has_slices)
-        return yaml_node_fail(n, e, "this asks for nothing; add slices:, or mode: whole");
+        return yaml_node_fail(n, e, "this entry requests nothing; add slices:, or mode: whole");
     if (w->has_mode && !gpu_mode_allows_slices(w->mode) && w->piece_count)
         return yaml_node_fail(yaml_node_get(n, "slices"), e,
-                              "a %s card has no slices; leave them out, or write mode: slices",
+                              "a GPU in mode %s has no slices; remove them, or write mode: slices",
                               gpu_mode_name(w->mode));
     return take_uuids(yaml_node_get(n, "uuids"), w, e);
 }
@@ -238,7 +238,7 @@ static int check_duplicate_selectors(const struct layout *l, struct err *e)
                                                             : strcmp(a->word, b->word) == 0;
                     if (a->kind == b->kind && same)
                         return err_set(e, -EINVAL,
-                                       "%s:%u:%u: %s is already in line %u; name each card once",
+                                       "%s:%u:%u: %s is already in line %u; name each GPU once",
                                        l->file, a->line, a->column, a->word, b->line);
                 }
         }

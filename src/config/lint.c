@@ -53,11 +53,10 @@ static void warn_unpreemptible_qos(const struct divvyd_config *c, struct config_
         for (char **w = q->preempts; w && *w; w++) {
             const struct qos *other = divvyd_config_qos(c, *w);
             if (!other || other->preempt == PREEMPT_NEVER)
-                config_warnings_add(
-                    ret, "class_never_preempted",
-                    "class %s cannot preempt jobs of class %s, because %s does not say how "
-                    "they are stopped; write qos: {%s: {preempt: requeue}}, or cancel",
-                    q->name, *w, *w, *w);
+                config_warnings_add(ret, "class_never_preempted",
+                                    "QOS %s cannot preempt jobs of QOS %s, because %s is not "
+                                    "preemptible; write qos: {%s: {preempt: requeue}}, or cancel",
+                                    q->name, *w, *w, *w);
         }
     }
 }
@@ -69,9 +68,8 @@ static void warn_unreachable_rules(const struct divvyd_config *c, struct config_
         const char *key, *why;
         int64_t us;
     } rules[] = {
-        { "keep: for", "each job is short, and nothing is kept",
-          c->keep.part_ppm ? c->keep.for_us : 0 },
-        { "idle: after", "each job ends before that", c->idle.after_us },
+        { "keep: for", "every job counts as short", c->keep.part_ppm ? c->keep.for_us : 0 },
+        { "idle: after", "every job ends before that", c->idle.after_us },
     };
     for (size_t i = 0; i < sizeof rules / sizeof *rules; i++) {
         AUTO(text) struct text is = TEXT_INIT, most = TEXT_INIT;
@@ -80,7 +78,7 @@ static void warn_unreachable_rules(const struct divvyd_config *c, struct config_
         text_add_limit(&is, rules[i].us);
         text_add_limit(&most, c->max_time_us);
         config_warnings_add(ret, "rule_never_acts",
-                            "%s: %s never acts, because %s; write less than max_time, which is %s",
+                            "%s: %s has no effect, because %s; use less than max_time, which is %s",
                             rules[i].key, is.buf, rules[i].why, most.buf);
     }
 }
@@ -94,8 +92,8 @@ void config_lint(const struct divvyd_config *c, uint64_t gpus, struct config_war
         has_unbounded_qos(c, gpus))
         config_warnings_add(
             ret, "one_user_holds_all",
-            "one user can keep every card for ever, because jobs have no time limit; on a "
-            "shared server write max_time: 7d, and user_limits: {compute: 50%%}");
+            "one user can hold every GPU indefinitely, because jobs have no time limit; on a "
+            "shared server, set max_time: 7d and user_limits: {compute: 50%%}");
 }
 
 static void warn_gpu_differs(uint32_t ordinal, const char *what, const char *is,
@@ -103,8 +101,8 @@ static void warn_gpu_differs(uint32_t ordinal, const char *what, const char *is,
 {
     config_warnings_add(
         ret, "card_differs",
-        "gpu%u has %s %s; divvy.yaml says %s, but only to new cards. To change this one: "
-        "divvy %s gpu%u %s; to let the file decide at each start: cards: {managed: yes}",
+        "gpu%u has %s %s; divvy.yaml says %s, but that applies only to new GPUs. To change this "
+        "one: divvy %s gpu%u %s; to apply the file at each start: cards: {managed: yes}",
         ordinal, what, is, configured, what, ordinal, configured);
 }
 
@@ -151,21 +149,18 @@ void config_lint_absent_gpus(const struct divvyd_config *c, const struct invento
         return;
     const char *here = gpu_model_short_name(&inv->gpus[0].gpu.gpu_model);
     if (!gpus)
-        config_warnings_add(
-            ret, "card_absent",
-            "cards: this machine has no card %s, so that entry has no effect; divvy gpus --json "
-            "lists those that it has",
-            c->gpus[0].which);
+        config_warnings_add(ret, "card_absent",
+                            "cards: this machine has no GPU %s, so that entry has no effect; divvy "
+                            "gpus --json lists its GPUs",
+                            c->gpus[0].which);
     if (!charges)
-        config_warnings_add(
-            ret, "charge_absent",
-            "charge: no card of this machine is called %s, so it counts as 1; write the "
-            "name as divvy gpus shows it: %s",
-            c->charges[0].gpu_model, here);
+        config_warnings_add(ret, "charge_absent",
+                            "charge: this machine has no GPU model %s, so that entry has no "
+                            "effect; write the name as divvy gpus shows it: %s",
+                            c->charges[0].gpu_model, here);
     if (!kind)
-        config_warnings_add(
-            ret, "default_card_absent",
-            "default_card: no card of this machine is a %s, so jobs that name no card are "
-            "refused; there is %s",
-            c->default_gpu, here);
+        config_warnings_add(ret, "default_card_absent",
+                            "default_card: no GPU here matches %s, so jobs without --card are "
+                            "rejected; this machine has %s",
+                            c->default_gpu, here);
 }

@@ -28,7 +28,7 @@ static int read_filter(const struct yaml_node *n, struct layout_rule *w, struct 
     if (!errno && end != word && *end == ':')
         return yaml_node_fail(n, e,
                               "'%.64s' names a subsystem, which this version cannot check; write "
-                              "only the device, %.*s, or name the cards by number",
+                              "only the device, %.*s, or list the GPUs by number",
                               word, (int)(end - word), word);
     if (errno || end == word || *end || id > UINT32_MAX || word[0] == '-')
         return yaml_node_fail(n, e,
@@ -37,15 +37,14 @@ static int read_filter(const struct yaml_node *n, struct layout_rule *w, struct 
                               word);
     uint32_t device = (uint32_t)id, high = device >> 16, low = device & 0xffff;
     if (low != NVIDIA && (!high || high == NVIDIA))
-        return yaml_node_fail(n, e, "'%.64s' matches no card: %s; write 0x%04X%04X", word,
+        return yaml_node_fail(n, e, "'%.64s' matches no GPU: %s; write 0x%04X%04X", word,
                               high ? "vendor and device are swapped"
-                                   : "behind the device there must be the vendor",
+                                   : "the vendor ID must follow the device ID",
                               low, NVIDIA);
     if (low != NVIDIA)
-        return yaml_node_fail(n, e,
-                              "'%.64s' matches no card: it must end with NVIDIA's number, as in "
-                              "0x20B010DE",
-                              word);
+        return yaml_node_fail(
+            n, e, "'%.64s' matches no GPU: it must end with NVIDIA's vendor ID, as in 0x20B010DE",
+            word);
     layout_add_device(w, device);
     return 0;
 }
@@ -90,7 +89,7 @@ static int read_devices(const struct yaml_node *n, const struct field *f, void *
     if (n->kind != YAML_IS_LIST)
         return yaml_node_fail(n, e, "devices must be the word all or a list of numbers: [0, 1]");
     for (const struct yaml_node *c = n->first; r == 0 && c; c = c->next) {
-        r = c->quoted ? yaml_node_fail(c, e, "a device is a number without quotes")
+        r = c->quoted ? yaml_node_fail(c, e, "a device must be a number without quotes")
                       : yaml_node_u64(c, 0, 99999, &ordinal, e);
         if (r == 0)
             add_selector(entry->rule, c, SELECTOR_ORDINAL, ordinal);
@@ -130,13 +129,13 @@ static int read_profile(const struct yaml_node *n, struct layout_rule *w, struct
     int r = layout_read_slice(n, n->key ? n->key : "", &p, e);
     if (r == 0 && p.start != LAYOUT_ANYWHERE)
         r = yaml_node_fail_key(
-            n, e, "mig-parted files do not say where a slice begins; write %.32s", p.profile);
+            n, e, "mig-parted files cannot give the position of a slice; write %.32s", p.profile);
     if (r == 0)
         r = yaml_node_u64(n, 0, LAYOUT_COUNT_MAX, &count, e);
     if (r == 0 && !count)
-        r = yaml_node_fail(n, e, "%s: 0 asks for nothing; leave it out", n->key);
+        r = yaml_node_fail(n, e, "%s: a count of 0 requests nothing; remove it", n->key);
     if (r == 0 && w->piece_count == LAYOUT_SLICES_MAX)
-        r = yaml_node_fail_key(n, e, "more profiles than any card has");
+        r = yaml_node_fail_key(n, e, "more profiles than any GPU has");
     if (r < 0)
         return r;
     p.count = (uint32_t)count;
@@ -206,7 +205,7 @@ int mig_parted_read_version(const struct yaml_node *n, const struct field *f, vo
     (void)f, (void)place; /* there is one version */
     int r = yaml_node_text(n, &word, e);
     if (r == 0 && strcmp(word, "v1") != 0)
-        return yaml_node_fail(n, e, "version '%.16s' is not known; v1 is", word);
+        return yaml_node_fail(n, e, "version '%.16s' is not supported; use v1", word);
     return r;
 }
 

@@ -441,10 +441,10 @@ static int add_ci(const struct restore_context *r, const struct profile *p, uint
         return code;
     if (!slices || slices > p->slices)
         return err_set(r->e, -ENOTSUP,
-                       "%s: compute instances of kind %" PRIu64 " do not exist in a %s", r->file,
+                       "%s: compute instance profile %" PRIu64 " does not exist in a %s", r->file,
                        index, p->name);
     if (r->rule->piece_count == LAYOUT_SLICES_MAX)
-        return err_set(r->e, -EINVAL, "%s: more slices than any card has", r->file);
+        return err_set(r->e, -EINVAL, "%s: more slices than any GPU has", r->file);
     struct layout_slice *piece = layout_add_slice(r->rule);
     *piece = (struct layout_slice){ .count = 1, .start = start, .ci_start = LAYOUT_ANYWHERE };
     if (slices == p->slices)
@@ -470,7 +470,7 @@ static int add_gi(const struct restore_context *r, json_t *j)
     code = fields_close(&at, FIELDS_LENIENT);
     const struct profile *p = by_index(&r->gpu->gpu_model, index);
     if (code == 0 && !p)
-        return err_set(r->e, -ENOTSUP, "%s: gpu%" PRIu32 " has no profile of kind %" PRIu64,
+        return err_set(r->e, -ENOTSUP, "%s: gpu%" PRIu32 " has no profile with index %" PRIu64,
                        r->file, r->gpu->ordinal, index);
     for (size_t i = 0; code == 0 && i < json_array_size(cis); i++)
         code = add_ci(r, p, (uint32_t)start, json_array_get(cis, i));
@@ -517,7 +517,7 @@ int mig_state_from_checkpoint(const char *file, json_t *j, const struct inventor
     const char *version = fields_text(&f, "Version", FIELD_REQUIRED, 16);
     json_t *state = fields_object(&f, "MigState", FIELD_REQUIRED);
     if (version && strcmp(version, "v1") != 0)
-        fields_fail(&f, "version '%s' is not known; v1 is", version);
+        fields_fail(&f, "version '%s' is not supported; use v1", version);
     int code = fields_close(&f, FIELDS_LENIENT);
     if (code < 0)
         return code;

@@ -113,7 +113,7 @@ static int find_point(const struct yaml_node *n, int *ret, struct err *e)
         }
     const char *near = suggest_name(n->key, point_words, MIG_HOOK_POINTS);
     return yaml_node_fail_key(n, e, "there is no hook '%.64s'; %s%s%s", n->key,
-                              near ? "did you mean " : "there are ",
+                              near ? "did you mean " : "the hooks are ",
                               near ? near
                                    : "apply-start, pre-apply-mode, pre-apply-config and "
                                      "apply-exit",

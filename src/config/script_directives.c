@@ -116,9 +116,9 @@ static int read_plain(struct reader *r, struct text *word, struct err *e)
     if (expands(r))
         return fail_expansion(r, e);
     if (is_no_break_space(r->p, r->end) && touches_option(r, word))
-        return fail(r, r->p, e,
-                    "this blank is one of a web page or word processor, which separates no words; "
-                    "type it again");
+        return fail(
+            r, r->p, e,
+            "this no-break space (U+00A0) does not separate words; retype it as a normal space");
     if (is_no_break_space(r->p, r->end))
         warn(r, "a no-break space (U+00A0) does not separate words; retype it if it should");
     if (*r->p == '\\' && ++r->p == r->end)
@@ -156,8 +156,7 @@ static int check_typography(const struct reader *r, const char *begin, struct er
         return 0;
     if (!r->command && !is_value)
         return fail(r, begin, e,
-                    "this quote or dash is one of a word processor, which no shell knows; write "
-                    "', \" or -");
+                    "this quote or dash comes from a word processor; replace it with ', \" or -");
     warn(r, "a quote or dash from a word processor is kept as text; did you mean ', \" or -?");
     return 0;
 }
@@ -170,11 +169,11 @@ static int check_shell_syntax(const struct reader *r, const char *begin, struct 
         shell_syntax_of(typed, r->ret->argv, r->ret->count, *(next < r->end ? next : ""));
     if (syntax == SHELL_SYNTAX_OPERATOR)
         return fail(r, begin, e,
-                    "no shell reads this line; write bash -c 'first | second', or 'single quotes' "
-                    "around a literal |, &, ;, < or >");
+                    "this line is not run by a shell; write bash -c 'first | second', or 'single "
+                    "quotes' around a literal |, &, ;, < or >");
     if (syntax == SHELL_SYNTAX_POSSIBLE)
-        warn(r, "no shell reads this line, so the program gets |, &, ;, < or > as an argument; "
-                "quote it if that is intended, or write bash -c 'first | second'");
+        warn(r, "this line is not run by a shell, so the program gets |, &, ;, < or > as an "
+                "argument; quote it if that is intended, or write bash -c 'first | second'");
     return 0;
 }
 

@@ -139,11 +139,10 @@ static int fail_parser(const struct builder *b, struct err *e)
         return err_set(e, -EINVAL, "%s:%u: not UTF-8 text: %s; save it as UTF-8", b->tree->file,
                        line_at(b->tree->text, p->problem_offset), problem);
     if (p->buffer.pointer < p->buffer.last && *p->buffer.pointer == '\t')
-        return fail_mark(b, mark, e, "a tab; YAML is indented with spaces alone");
+        return fail_mark(b, mark, e, "found a tab; YAML must be indented with spaces");
     if (find_no_break_space(b, mark, &mark) || find_no_break_space(b, p->context_mark, &mark))
         return fail_mark(b, mark, e,
-                         "no blank, but a character that looks like one (U+00A0); type "
-                         "it again");
+                         "found a no-break space (U+00A0); retype it as a normal space");
     if (p->buffer.pointer < p->buffer.last && *p->buffer.pointer == '`')
         return fail_mark(b, mark, e,
                          "a line that begins with ` was copied along with the file; delete it");
@@ -204,7 +203,7 @@ static int check_scalar(const struct builder *b, const yaml_event_t *ev, struct 
         return fail_mark(b, ev->start_mark, e, "tags (%s) are not supported",
                          (const char *)ev->data.scalar.tag);
     if (memchr(text, '\0', ev->data.scalar.length))
-        return fail_mark(b, ev->start_mark, e, "a NUL byte is not allowed in a text");
+        return fail_mark(b, ev->start_mark, e, "a NUL byte is not allowed in a string");
     return 0;
 }
 
@@ -275,7 +274,7 @@ static int copy_children(struct builder *b, const struct yaml_node *from, struct
         return fail_mark(b, mark, e, "nested deeper than %u levels", YAML_DEPTH_MAX);
     for (const struct yaml_node *c = from->first; r == 0 && c; c = c->next) {
         if (++b->tree->nodes > YAML_NODES_MAX)
-            return fail_mark(b, mark, e, "more than %u entries in one file, aliases in full",
+            return fail_mark(b, mark, e, "more than %u entries in one file after expanding aliases",
                              YAML_NODES_MAX);
         struct yaml_node *n = mem_dup(c, sizeof *c);
         n->key = text_dup(c->key);
@@ -295,12 +294,11 @@ static int add_alias(struct builder *b, const yaml_event_t *ev, struct err *e)
     const struct yaml_node *from = map_get_name(&b->anchors, name);
     if (!from)
         return fail_mark(b, ev->start_mark, e,
-                         "*%s stands for what is marked &%s above, and "
-                         "nothing is",
-                         name, name);
+                         "the alias *%s is undefined: there is no anchor &%s above it", name, name);
     for (size_t i = 0; i < b->depth; i++)
         if (b->levels[i].node == from)
-            return fail_mark(b, ev->start_mark, e, "*%s stands inside of what it stands for", name);
+            return fail_mark(b, ev->start_mark, e,
+                             "the alias *%s refers to a node that contains it", name);
     if (wants_key(b))
         return fail_mark(b, ev->start_mark, e, "a key must be a word, not an alias");
     struct yaml_node *n = mem_new(sizeof *n);
@@ -452,7 +450,7 @@ static int parse(const char *file, const char *text, size_t len, bool lenient,
     b->tree = t;
     b->lenient = lenient;
     if (!yaml_parser_initialize(&b->parser))
-        return err_set(e, -ENOMEM, "%s: no memory to read it", file);
+        return err_set(e, -ENOMEM, "%s: out of memory", file);
     yaml_parser_set_input_string(&b->parser, (const unsigned char *)text, len);
     yaml_parser_set_encoding(&b->parser, YAML_UTF8_ENCODING);
     int r = build(b, e);
@@ -646,13 +644,13 @@ static void warn_missing_unit(const struct yaml_node *n, const char *text, const
     const char *colon = strchr(text, ':');
     int first = (int)strcspn(text, ":");
     AUTO(text) struct text t = TEXT_INIT;
-    text_addf(&t, "%s:%u: %s: %s what? ", n->file, n->line, name_of(n), text);
+    text_addf(&t, "%s:%u: %s: %s has no unit. ", n->file, n->line, name_of(n), text);
     if (colon)
-        text_addf(&t, "Read as minutes and seconds; write %.*sm%ss, or %.*sh%sm", first, text,
+        text_addf(&t, "It is read as minutes and seconds; write %.*sm%ss, or %.*sh%sm", first, text,
                   colon + 1, first, text, colon + 1);
     else
-        text_addf(&t, "Without a unit it is minutes; write %sm, or %ss, %sh or %sd", text, text,
-                  text, text);
+        text_addf(&t, "It is read as minutes; write %sm, or %ss, %sh or %sd", text, text, text,
+                  text);
     config_warnings_add(&n->tree->config_warnings, "time_without_unit", "%s%s", t.buf, meanwhile);
 }
 

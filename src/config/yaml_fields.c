@@ -36,7 +36,8 @@ static int fail_unknown(const struct yaml_node *n, const struct field *fields, s
     if (near)
         return yaml_node_fail_key(n, e, "there is no key '%.64s' here; did you mean '%s'?", n->key,
                                   near);
-    return yaml_node_fail_key(n, e, "there is no key '%.64s' here; known are %s", n->key, all.buf);
+    return yaml_node_fail_key(n, e, "there is no key '%.64s' here; valid keys: %s", n->key,
+                              all.buf);
 }
 
 static int check_required(const struct yaml_node *map, const struct field *fields, struct err *e)

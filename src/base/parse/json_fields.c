@@ -74,7 +74,7 @@ const char *fields_text(struct fields *f, const char *key, enum field_need need,
     if (!json_is_string(value))
         fields_fail(f, "'%s' must be a string", key);
     else if (json_string_length(value) > max)
-        fields_fail(f, "'%s' has %zu bytes, at most %zu work", key, json_string_length(value), max);
+        fields_fail(f, "'%s' has %zu bytes; the limit is %zu", key, json_string_length(value), max);
     else if (strlen(json_string_value(value)) != json_string_length(value))
         fields_fail(f, "'%s' has a NUL byte in it", key);
     return f->code ? NULL : json_string_value(value);
@@ -143,7 +143,7 @@ json_t *fields_array(struct fields *f, const char *key, enum field_need need, si
     if (value && !json_is_array(value))
         fields_fail(f, "'%s' must be a list", key);
     else if (value && json_array_size(value) > max)
-        fields_fail(f, "'%s' has %zu entries, at most %zu work", key, json_array_size(value), max);
+        fields_fail(f, "'%s' has %zu entries; the limit is %zu", key, json_array_size(value), max);
     return f->code ? NULL : value;
 }
 

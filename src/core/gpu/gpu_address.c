@@ -67,7 +67,7 @@ int address_parse(const char *s, struct address *ret, struct err *e)
     else if (good)
         good = *p == '\0';
     if (!good)
-        return err_set(e, -EINVAL, "'%.64s' is not the address of a card or slice; " ADDRESS_FORMS,
+        return err_set(e, -EINVAL, "'%.64s' is not the address of a GPU or slice; " ADDRESS_FORMS,
                        s);
     *ret = a;
     return 0;

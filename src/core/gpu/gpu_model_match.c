@@ -118,13 +118,13 @@ int gpu_model_patterns_check(const char *words, const char *what, struct err *e)
         const char *word = n ? end + 1 : words;
         end = strchrnul(word, ',');
         if (!text_is_printable(words) || !has_model_token(word, end))
-            return err_set(e, -EINVAL,
-                           "%s: '%.64s' does not name a card; write it like a100, h100-80gb or "
-                           "a100,rtx4090",
-                           what, words);
+            return err_set(
+                e, -EINVAL,
+                "%s: '%.64s' is not a GPU model; write it like a100, h100-80gb or a100,rtx4090",
+                what, words);
     }
     if (n > GPU_MODEL_PATTERNS_MAX)
-        return err_set(e, -EINVAL, "%s: at most %d kinds of cards can be named", what,
+        return err_set(e, -EINVAL, "%s: at most %d GPU models can be listed", what,
                        GPU_MODEL_PATTERNS_MAX);
     return 0;
 }

@@ -11,36 +11,37 @@ int request_check(const struct request *r, struct err *e)
 {
     if (r->gpu[0] && r->kind == REQUEST_NOTHING)
         return err_set(e, -EINVAL,
-                       "--card chooses the kind of card; also say how much you need, with --gpus, "
+                       "--card only selects a GPU model; also say how much you need, with --gpus, "
                        "--slice or --gpu-mem");
     if (r->gpu[0] && gpu_model_patterns_check(r->gpu, "--card", e) < 0)
         return -EINVAL;
     if (r->kind == REQUEST_NOTHING)
         return 0;
     if (r->count < 1 || r->count > REQUEST_TASKS_MAX)
-        return err_set(e, -ERANGE, "a job may ask for 1 to %d cards or slices, not %u",
+        return err_set(e, -ERANGE, "a job can request 1 to %d GPUs or slices, not %u",
                        REQUEST_TASKS_MAX, r->count);
     if (r->kind == REQUEST_SLICES && !r->profile[0])
         return err_set(e, -EINVAL, "a slice needs a profile, as in --slice 2g.20gb");
     if (r->kind == REQUEST_BY_SIZE && !r->mem_bytes && !r->compute_ppm)
         return err_set(e, -EINVAL, "say how much memory you need, as in --gpu-mem 18G");
     if (r->profile[0] && r->kind != REQUEST_SLICES)
-        return err_set(e, -EINVAL, "a profile goes only with --slice");
+        return err_set(e, -EINVAL, "a profile requires --slice");
     if (!text_is_printable(r->profile))
         return err_set(e, -EINVAL, "the profile has characters that are not printable UTF-8");
     if ((r->mem_bytes || r->compute_ppm) && r->kind != REQUEST_BY_SIZE)
-        return err_set(e, -EINVAL, "--gpu-mem and --gpu-compute do not go with --gpus or --slice");
+        return err_set(e, -EINVAL,
+                       "--gpu-mem and --gpu-compute cannot be combined with --gpus or --slice");
     if (r->compute_ppm > PPM)
-        return err_set(e, -ERANGE, "--gpu-compute is a part of one card, at most 1");
+        return err_set(e, -ERANGE, "--gpu-compute is a fraction of one GPU, at most 1");
     if (r->or_7g && r->kind != REQUEST_GPUS)
-        return err_set(e, -EINVAL, "--or-7g goes with --gpus");
+        return err_set(e, -EINVAL, "--or-7g requires --gpus");
     if (r->exact && r->kind != REQUEST_BY_SIZE)
-        return err_set(e, -EINVAL, "--exact goes with --gpu-mem");
+        return err_set(e, -EINVAL, "--exact requires --gpu-mem");
     if (r->together && r->kind != REQUEST_SLICES)
         return err_set(e, -EINVAL, "only slices can be given to one task together");
     if (r->spread && r->kind == REQUEST_GPUS)
         return err_set(e, -EINVAL,
-                       "--spread is only for slices; --gpus always gives different cards");
+                       "--spread is only for slices; --gpus always gives different GPUs");
     return 0;
 }
 
@@ -78,8 +79,8 @@ int request_parse_fraction(const char *s, const char *what, uint32_t *ret_ppm, s
     }
     if (end == s || *end || !(value > 0) || value > 1)
         return err_set(e, -EINVAL,
-                       "%s: '%.64s' is not a part of a card; write it like 0.25, 25%% or 1/4", what,
-                       s);
+                       "%s: '%.64s' is not a fraction of a GPU; write it like 0.25, 25%% or 1/4",
+                       what, s);
     uint32_t ppm = (uint32_t)(value * PPM + 0.5);
     *ret_ppm = ppm ? ppm : 1;
     return 0;

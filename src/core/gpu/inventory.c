@@ -25,7 +25,7 @@ int gpu_pool_parse(const char *word, enum gpu_pool *ret, struct err *e)
 {
     int i = STRING_TABLE_FIND(word, pool_words);
     if (i < 0)
-        return err_set(e, -EINVAL, "'%.32s' is not a pool; it is off, queue, slurm or kubernetes",
+        return err_set(e, -EINVAL, "'%.32s' is not a pool; use off, queue, slurm or kubernetes",
                        word);
     *ret = (enum gpu_pool)i;
     return 0;
@@ -35,7 +35,7 @@ int gpu_mode_parse(const char *word, enum gpu_mode *ret, struct err *e)
 {
     int i = STRING_TABLE_FIND(word, mode_words);
     if (i < 0)
-        return err_set(e, -EINVAL, "'%.32s' is not a mode; it is whole, slices, auto or shared",
+        return err_set(e, -EINVAL, "'%.32s' is not a mode; use whole, slices, auto or shared",
                        word);
     *ret = (enum gpu_mode)i;
     return 0;

@@ -78,8 +78,8 @@ int layout_selector_parse(const char *word, struct layout_selector *ret, struct 
     uint64_t n = 0;
     if (!word[0] || strlen(word) >= sizeof c.word || !text_is_printable(word))
         return err_set(e, -EINVAL,
-                       "'%.64s' names no card; write gpu0, a UUID, a PCI address, a board as in "
-                       "a100-80gb, or all",
+                       "'%.64s' does not name a GPU; write gpu0, a UUID, a PCI address, a model "
+                       "such as a100-80gb, or all",
                        word);
     memcpy(c.word, word, strlen(word) + 1);
     if (strcmp(word, "all") == 0) {
@@ -92,7 +92,7 @@ int layout_selector_parse(const char *word, struct layout_selector *ret, struct 
         c.ordinal = (uint32_t)n;
     } else if (address_parse(word, &a, NULL) == 0) {
         if (a.has_slice)
-            return err_set(e, -EINVAL, "'%s' is a slice; write the card: gpu%u", word, a.ordinal);
+            return err_set(e, -EINVAL, "'%s' is a slice; write the GPU: gpu%u", word, a.ordinal);
         c.kind = SELECTOR_ORDINAL;
         c.ordinal = a.ordinal;
     } else if (strncasecmp(word, "GPU-", 4) == 0) {
@@ -181,7 +181,7 @@ static int check_selector_exists(const struct layout *l, const struct layout_sel
     AUTO(text) struct text all = TEXT_INIT;
     for (size_t i = 0; i < inv->gpu_count; i++)
         text_addf(&all, "%sgpu%u", i ? ", " : "", inv->gpus[i].gpu.ordinal);
-    return err_set(e, -EINVAL, "%s:%u:%u: there is no card %s here; there is %s", l->file,
+    return err_set(e, -EINVAL, "%s:%u:%u: there is no GPU %s here; this machine has %s", l->file,
                    selector->line, selector->column, selector->word, all.len ? all.buf : "none");
 }
 
@@ -195,7 +195,7 @@ static int assign_gpu(const struct layout *l, const struct gpu *c,
         if (!selector)
             continue;
         if (first && !l->last_wins)
-            return err_set(e, -EINVAL, "%s:%u:%u: gpu%u is already in line %u; name each card once",
+            return err_set(e, -EINVAL, "%s:%u:%u: gpu%u is already in line %u; name each GPU once",
                            l->file, selector->line, selector->column, c->ordinal, first->line);
         first = selector;
         *ret_rule = &l->rules[i];

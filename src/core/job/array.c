@@ -21,7 +21,7 @@ static int add_range(struct job_array *a, uint64_t first, uint64_t last, uint64_
                        "array: %" PRIu64 "-%" PRIu64 " goes backwards; write the smaller one first",
                        first, last);
     if ((last - first) / step + 1 + a->count > JOB_ARRAY_TASKS_MAX)
-        return err_set(e, -E2BIG, "array: an array has at most %u tasks here", JOB_ARRAY_TASKS_MAX);
+        return err_set(e, -E2BIG, "array: an array can have at most %u tasks", JOB_ARRAY_TASKS_MAX);
     for (uint64_t i = first; i <= last; i += step) {
         ARRAY_ROOM(a->indices, a->alloc, a->count + 1);
         a->indices[a->count++] = (uint32_t)i;

@@ -27,11 +27,11 @@ static int check_image(const char *image, struct err *e)
     if (!image[0])
         return err_set(e, -EINVAL, "the container's image is missing");
     if (strlen(image) > CONTAINER_IMAGE_MAX)
-        return err_set(e, -EINVAL, "the image's name has %zu bytes, at most %u work", strlen(image),
+        return err_set(e, -EINVAL, "the image name has %zu bytes; the limit is %u", strlen(image),
                        CONTAINER_IMAGE_MAX);
     if (image[0] == '-' || strchr(image, ' ') || !text_is_printable(image))
         return err_set(e, -EINVAL,
-                       "'%.64s' is not an image; it is a name such as docker.io/library/debian:12, "
+                       "'%.64s' is not an image; use a name such as docker.io/library/debian:12, "
                        "or a file for apptainer",
                        image);
     return 0;
@@ -45,8 +45,7 @@ static int check_runtime(const char *runtime, struct err *e)
     if (strcmp(runtime, DOCKER) == 0)
         return 0;
     return err_set(e, -EINVAL,
-                   "'%.32s' is not a container runtime here; podman, apptainer and docker are",
-                   runtime);
+                   "'%.32s' is not a container runtime; use podman, apptainer or docker", runtime);
 }
 
 bool job_container_is_docker(const struct job_container *c)
@@ -77,9 +76,10 @@ static int check_args(char *const *args, struct err *e)
     for (size_t i = 0; args && args[i]; i++) {
         bytes += strlen(args[i]) + 1;
         if (i >= CONTAINER_ARGS_MAX || bytes > CONTAINER_BYTES_MAX)
-            return err_set(e, -EINVAL,
-                           "the container has too many arguments; %u of %u bytes together work",
-                           CONTAINER_ARGS_MAX, CONTAINER_BYTES_MAX);
+            return err_set(
+                e, -EINVAL,
+                "the container has too many arguments; the limit is %u arguments and %u bytes",
+                CONTAINER_ARGS_MAX, CONTAINER_BYTES_MAX);
         if (args[i][0] != '-' || !args[i][1] || strcmp(args[i], "--") == 0)
             return err_set(e, -EINVAL,
                            "'%.64s' is not an option of the container's runtime; write a value "
@@ -109,8 +109,8 @@ static int check_docker_arg(const char *arg, struct err *e)
             return 0;
     }
     return err_set(e, -EINVAL,
-                   "a job cannot set %.64s with docker, whose daemon makes the container as root; "
-                   "allowed are --volume=, --tmpfs=, --env=, --workdir=, --entrypoint=, "
+                   "a job cannot set %.64s with docker, which creates containers as root; the "
+                   "allowed options are --volume=, --tmpfs=, --env=, --workdir=, --entrypoint=, "
                    "--shm-size=, --read-only, --network=none and --network=host",
                    arg);
 }

@@ -97,8 +97,8 @@ static int read_term(char *term, struct depend_list *l, struct err *e)
         return r;
     if ((d.kind == DEPEND_SINGLETON) == (jobs != NULL))
         return err_set(e, -EINVAL,
-                       jobs ? "--dependency: %s does not take job numbers"
-                            : "--dependency: %s needs a job number, as in afterok:41",
+                       jobs ? "--dependency: %s does not take job IDs"
+                            : "--dependency: %s needs a job ID, as in afterok:41",
                        term);
     if (!jobs)
         return add_item(l, &d, e);

@@ -236,7 +236,7 @@ static int check_label(const char *s, size_t max, const char *what, struct err *
     if (!s || !s[0])
         return err_set(e, -EINVAL, "%s is missing", what);
     if (strlen(s) > max)
-        return err_set(e, -E2BIG, "%s has %zu bytes, at most %zu work", what, strlen(s), max);
+        return err_set(e, -E2BIG, "%s has %zu bytes; the limit is %zu", what, strlen(s), max);
     if (!text_is_printable(s))
         return err_set(e, -EINVAL, "%s has characters that are not printable UTF-8", what);
     return 0;
@@ -260,7 +260,8 @@ static int check_utf8(const struct job_spec *s, struct err *e)
     if (s->output && !text_is_utf8(s->output))
         return err_set(e, -EINVAL, "the output file's name is not UTF-8: %s", s->output);
     if ((s->error && !text_is_utf8(s->error)) || (s->submit_dir && !text_is_utf8(s->submit_dir)))
-        return err_set(e, -EINVAL, "the error file's or the folder's name is not UTF-8");
+        return err_set(e, -EINVAL,
+                       "the name of the error file or the submission directory is not UTF-8");
     if (s->script && !text_is_utf8(s->script))
         return err_set(e, -EINVAL, "the script is not UTF-8");
     return 0;
@@ -271,7 +272,7 @@ static int check_notify_command(const char *command, const char *option, struct 
     if (!command)
         return 0;
     if (!command[0] || strlen(command) > JOB_NOTIFY_COMMAND_MAX)
-        return err_set(e, -EINVAL, "%s: a command of 1 to %d bytes works", option,
+        return err_set(e, -EINVAL, "%s: the command must have 1 to %d bytes", option,
                        JOB_NOTIFY_COMMAND_MAX);
     return text_is_utf8(command) ? 0 : err_set(e, -EINVAL, "%s: the command is not UTF-8", option);
 }
@@ -314,7 +315,7 @@ int job_spec_check(const struct job_spec *s, struct err *e)
     if (r == 0)
         r = check_label(s->account, JOB_ACCOUNT_MAX, "the account's name", e);
     if (r == 0 && s->qos)
-        r = check_label(s->qos, JOB_QOS_MAX, "the class's name", e);
+        r = check_label(s->qos, JOB_QOS_MAX, "the QOS name", e);
     if (r == 0)
         r = check_srun(s, e);
     if (r < 0)
@@ -323,12 +324,12 @@ int job_spec_check(const struct job_spec *s, struct err *e)
         return err_set(e, -EINVAL,
                        "the command is missing; write it after --: divvy submit -- ./train.sh");
     if (strv_count(s->argv) > JOB_ARGS_MAX || strv_bytes(s->argv) > JOB_COMMAND_MAX)
-        return err_set(e, -E2BIG, "the command is too long, %d arguments and %d bytes work",
+        return err_set(e, -E2BIG, "the command is too long; the limit is %d arguments and %d bytes",
                        JOB_ARGS_MAX, JOB_COMMAND_MAX);
     if (strv_bytes(s->env) > JOB_ENV_MAX)
         return err_set(
             e, -E2BIG,
-            "the environment has %zu bytes, at most %d work; --env none submits without it",
+            "the environment has %zu bytes; the limit is %d. Use --env none to submit without it",
             strv_bytes(s->env), JOB_ENV_MAX);
     if (!s->cwd || s->cwd[0] != '/')
         return err_set(e, -EINVAL, "the working directory must be an absolute path");
@@ -336,7 +337,7 @@ int job_spec_check(const struct job_spec *s, struct err *e)
         return err_set(e, -EINVAL, "the time limit is negative");
     r = check_utf8(s, e);
     if (r == 0 && s->mem_bytes && s->mem_bytes < JOB_MEM_MIN)
-        return err_set(e, -EINVAL, "a limit of less than 1M of memory leaves no room to start");
+        return err_set(e, -EINVAL, "the memory limit must be at least 1M");
     if (r == 0 && s->limit_us)
         r = job_warn_signal_check(&s->warning, s->limit_us, e);
     if (r == 0)

@@ -236,7 +236,7 @@ int job_field_parse(const char *key, const char *words, const char *what, struct
     uint64_t n = 0;
     int r = 0;
     if (t->type == CHARS && strlen(words) >= t->size)
-        return err_set(e, -EINVAL, "%s: at most %zu characters work", what, t->size - 1);
+        return err_set(e, -EINVAL, "%s: the limit is %zu characters", what, t->size - 1);
     if (t->check && (r = t->check(words, what, e)) < 0)
         return r;
     switch (t->type) {

@@ -20,7 +20,7 @@ int job_bind_parse(const char *word, enum job_bind *ret, struct err *e)
 {
     int i = STRING_TABLE_FIND(word, bind_words);
     if (i < 0)
-        return err_set(e, -EINVAL, "'%.32s' is not a way to bind; it is uuid, index or none", word);
+        return err_set(e, -EINVAL, "'%.32s' is not a binding mode; use uuid, index or none", word);
     *ret = (enum job_bind)(BIND_UUID + i);
     return 0;
 }
@@ -47,7 +47,7 @@ static enum request_kind read_request_kind(struct fields *f)
     const char *word = fields_text(f, "kind", FIELD_REQUIRED, 16);
     int i = STRING_TABLE_FIND(word, request_words);
     if (word && i < 0)
-        fields_fail(f, "'kind' is nothing, cards, slices or need, not '%s'", word);
+        fields_fail(f, "'kind' must be nothing, cards, slices or need, not '%s'", word);
     return i < 0 ? REQUEST_NOTHING : (enum request_kind)i;
 }
 

@@ -59,8 +59,7 @@ int qos_preempt_parse(const char *word, int *ret_preempt, int *ret_signal, struc
     } else {
         return err_set(
             e, -EINVAL,
-            "'%.32s' is not a way to preempt a job; never, requeue, cancel and signal:NAME are",
-            word);
+            "'%.32s' is not a preemption mode; use never, requeue, cancel or signal:NAME", word);
     }
     *ret_preempt = preempt;
     *ret_signal = signal;

@@ -38,8 +38,8 @@ int signal_parse(const char *word, int *ret, struct err *e)
             return 0;
         }
     return err_set(e, -EINVAL,
-                   "'%.32s' is not a signal that a job can be sent; USR1, USR2, TERM, INT, HUP, "
-                   "QUIT, ALRM, CONT, URG and WINCH are",
+                   "'%.32s' is not a supported signal; use USR1, USR2, TERM, INT, HUP, QUIT, ALRM, "
+                   "CONT, URG or WINCH",
                    word);
 }
 
@@ -54,8 +54,7 @@ int signal_target_parse(const char *word, enum signal_target *ret, struct err *e
 {
     int i = STRING_TABLE_FIND(word, target_names);
     if (i < 0)
-        return err_set(e, -EINVAL,
-                       "'%.32s' is not a receiver of the signal; write all, programs or shell",
+        return err_set(e, -EINVAL, "'%.32s' is not a signal target; use all, programs or shell",
                        word);
     *ret = (enum signal_target)i;
     return 0;

@@ -22,16 +22,16 @@ static void add_daemon(struct metrics *m, const struct metrics_input *f)
     metrics_family(m, "divvy_build_info", METRICS_GAUGE, "The version of divvyd.");
     metrics_row(m, labels.buf, 1);
     metrics_family(m, "divvy_start_time_seconds", METRICS_GAUGE,
-                   "When divvyd was started, since 1970.");
+                   "Start time of divvyd, in seconds since the epoch.");
     metrics_row(m, "", seconds((double)f->started_wall_us));
     metrics_family(m, "divvy_driver_up", METRICS_GAUGE,
-                   "1 while the NVIDIA driver answers, else 0.");
+                   "1 if the NVIDIA driver is responding, otherwise 0.");
     metrics_row(m, "", f->driver_answers);
     metrics_family(m, "divvy_store_up", METRICS_GAUGE,
-                   "1 while divvyd can write to its store, else 0: nothing starts then.");
+                   "1 if divvyd can write to its database; otherwise 0, and no job starts.");
     metrics_row(m, "", f->store_writes);
     metrics_family(m, "divvy_cards_seen_timestamp_seconds", METRICS_GAUGE,
-                   "When the driver showed the cards last, since 1970.");
+                   "Time of the last GPU snapshot from the driver, in seconds since the epoch.");
     if (f->seen_boot_us)
         metrics_row(m, "", seconds((double)(f->now.wall_us - f->now.boot_us + f->seen_boot_us)));
 }
@@ -52,7 +52,7 @@ static void add_steps(struct metrics *m, const struct metrics_steps *s)
         [STEP_GI_CREATE] = "create", [STEP_GI_DESTROY] = "destroy",
     }; /* compute instance steps always accompany one of these */
     metrics_family(m, "divvy_card_changes_total", METRICS_COUNTER,
-                   "Slices created and destroyed, MIG modes changed, cards reset.");
+                   "Slices created and destroyed, MIG mode changes and GPU resets.");
     for (size_t i = 0; s && i < MIG_STEP_KINDS; i++)
         for (int failed = 0; words[i] && failed < 2; failed++) {
             AUTO(text) struct text labels = TEXT_INIT;
@@ -75,14 +75,14 @@ static void add_availability(struct metrics *m, const struct metrics_input *f)
 {
     AUTO(text) struct text labels = TEXT_INIT;
     metrics_family(m, "divvy_free", METRICS_GAUGE,
-                   "How many slices of this profile, or whole cards, a new job could have now.");
+                   "Slices of this profile, or whole GPUs, that are available to a new job.");
     for (size_t i = 0; i < f->room_count; i++) {
         availability_labels(&f->rooms[i], &labels);
         metrics_row_u64(m, labels.buf, f->rooms[i].free);
     }
     metrics_family(m, "divvy_next_free_seconds", METRICS_GAUGE,
-                   "Seconds until the next one is free if jobs run to their time limits; 0 is now. "
-                   "No row: unknown, because a job has no limit.");
+                   "Seconds until the next one is free if jobs run to their time limits; 0 means "
+                   "now. Absent if a job without a limit makes it unknown.");
     for (size_t i = 0; i < f->room_count; i++) {
         int64_t next = f->rooms[i].next_boot_us;
         availability_labels(&f->rooms[i], &labels);
@@ -154,14 +154,13 @@ static void add_accounts(struct metrics *m, const struct metrics_account *list, 
         double (*value)(const struct metrics_account *a); /* negative: no sample */
     } families[] = {
         { "divvy_account_share_ratio",
-          "The part of the cards that the account is due among the accounts beside it.",
-          account_share },
-        { "divvy_account_usage_ratio",
-          "Its part of what the accounts beside it and itself have used of late.", account_usage },
-        { "divvy_account_used_card_seconds",
-          "What its jobs have used, in seconds of a whole card; older use counts less.",
+          "The account's fair-share weight, normalised among its siblings.", account_share },
+        { "divvy_account_usage_ratio", "The account's recent usage, normalised among its siblings.",
+          account_usage },
+        { "divvy_account_used_card_seconds", "Decayed usage of the account's jobs, in GPU seconds.",
           account_used },
-        { "divvy_account_cards", "What its jobs have now, in whole cards.", account_gpus },
+        { "divvy_account_cards", "Current allocations of the account's jobs, in GPUs.",
+          account_gpus },
     };
     for (size_t k = 0; k < sizeof families / sizeof *families; k++) {
         metrics_family(m, families[k].name, METRICS_GAUGE, families[k].help);
@@ -222,7 +221,7 @@ static void add_jobs(struct metrics *m, const struct metrics_input *f, size_t ac
     auto_free struct metrics_jobs *rows = mem_new((f->jobs_count + 1) * sizeof *rows);
     size_t count = fold_jobs(f, accounts, rows);
     metrics_family(m, "divvy_jobs", METRICS_GAUGE,
-                   "Jobs that have not ended; running ones are those that have their cards.");
+                   "Jobs that have not ended; a job counts as running once it has an allocation.");
     for (size_t i = 0; i < count; i++)
         for (int running = 0; running < 2; running++) {
             AUTO(text) struct text labels = TEXT_INIT;
@@ -232,7 +231,7 @@ static void add_jobs(struct metrics *m, const struct metrics_input *f, size_t ac
             metrics_row_u64(m, labels.buf, running ? rows[i].running : rows[i].pending);
         }
     metrics_family(m, "divvy_jobs_ended_total", METRICS_COUNTER,
-                   "Jobs that ended since divvyd was started, by how.");
+                   "Jobs that ended since divvyd started, by final state.");
     for (int s = JOB_COMPLETED; f->ended && s < JOB_STATES; s++) {
         AUTO(text) struct text labels = TEXT_INIT;
         metrics_label(&labels, "state", job_state_name((enum job_state)s));
@@ -246,12 +245,12 @@ static void add_estimate_accuracy(struct metrics *m, const struct estimate_accur
         10, 60, 300, 900, 3600, 14400, 86400
     };
     metrics_family(m, "divvy_start_error_seconds", METRICS_HISTOGRAM,
-                   "How far the start that a job was told first was off, early or late.");
+                   "Absolute error of each job's first start estimate.");
     if (!p)
         return;
     metrics_histogram(m, "", bounds, p->jobs, ESTIMATE_ERROR_BUCKETS - 1, seconds(p->off_us));
     metrics_family(m, "divvy_starts_late_total", METRICS_COUNTER,
-                   "Jobs that started more than 10 seconds later than they were told first.");
+                   "Jobs that started more than 10 seconds after their first start estimate.");
     metrics_row_u64(m, "", p->late);
 }
 
@@ -274,8 +273,7 @@ static void add_leases(struct metrics *m, const struct metrics_input *f)
     uint64_t count[LEASE_KINDS] = { 0 };
     for (size_t i = 0; i < f->lease_count; i++)
         count[lease_kind(f->leases[i])]++;
-    metrics_family(m, "divvy_leases", METRICS_GAUGE,
-                   "Cards and slices that others than Divvy's jobs have, by who asked for them.");
+    metrics_family(m, "divvy_leases", METRICS_GAUGE, "Current leases, by kind of holder.");
     for (size_t i = 0; i < LEASE_KINDS; i++) {
         AUTO(text) struct text labels = TEXT_INIT;
         metrics_label(&labels, "kind", lease_kinds[i]);
@@ -295,7 +293,6 @@ void divvy_metrics(const struct metrics_input *f, struct text *page)
     gpu_metrics(&m, f);
     add_leases(&m, f);
     add_steps(&m, f->steps);
-    add_times(&m, "divvy_cycle_seconds", "How long divvyd took to decide who starts next.",
-              f->cycles);
-    add_times(&m, "divvy_commit_seconds", "How long its store took to write to disk.", f->commits);
+    add_times(&m, "divvy_cycle_seconds", "Duration of scheduling cycles.", f->cycles);
+    add_times(&m, "divvy_commit_seconds", "Duration of database commits.", f->commits);
 }

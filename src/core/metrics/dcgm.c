@@ -460,7 +460,7 @@ static void write_missing(const struct dcgm_input *f, struct text *page)
         if (c->mig_now)
             dcgm_add_missing(&missing, &c->gpu_model);
         if (missing.len)
-            text_addf(page, "# gpu%u has slices, and only DCGM itself could tell of them: %s\n",
+            text_addf(page, "# gpu%u is in MIG mode, where only DCGM itself can read: %s\n",
                       c->ordinal, missing.buf);
     }
 }
@@ -535,9 +535,8 @@ void dcgm_add_warning(struct config_warnings *ret, uint32_t ordinal, const struc
     AUTO(text) struct text missing = TEXT_INIT;
     dcgm_add_missing(&missing, b);
     if (missing.len)
-        config_warnings_add(
-            ret, "dcgm_names_incomplete",
-            "dcgm_names: slices of gpu%u (%s) have none of these series, which only DCGM "
-            "itself can read: %s",
-            ordinal, gpu_model_short_name(b), missing.buf);
+        config_warnings_add(ret, "dcgm_names_incomplete",
+                            "dcgm_names: slices of gpu%u (%s) lack these series, which only DCGM "
+                            "itself can read: %s",
+                            ordinal, gpu_model_short_name(b), missing.buf);
 }

@@ -17,8 +17,7 @@ static void gpu_labels(const struct gpu *c, struct text *ret)
 
 static void add_gpus(struct metrics *m, const struct inventory *inv)
 {
-    metrics_family(m, "divvy_card_info", METRICS_GAUGE,
-                   "Each card, who hands it out (pool), and whether whole or in slices (mode).");
+    metrics_family(m, "divvy_card_info", METRICS_GAUGE, "The model, pool and mode of each GPU.");
     for (size_t i = 0; i < inv->gpu_count; i++) {
         const struct inventory_gpu *c = &inv->gpus[i];
         AUTO(text) struct text labels = TEXT_INIT;
@@ -37,7 +36,7 @@ static void add_closed(struct metrics *m, const struct inventory *inv)
                                          [CLOSED_RESERVED] = "reserved",
                                          [CLOSED_MODE] = "reset" };
     metrics_family(m, "divvy_card_closed", METRICS_GAUGE,
-                   "1 for each reason why no job starts on a card of the queue now.");
+                   "1 for each reason why a GPU in the pool queue accepts no jobs.");
     for (size_t i = 0; i < inv->gpu_count; i++) {
         const struct inventory_gpu *c = &inv->gpus[i];
         enum gpu_closed_reason why = CLOSED_POOL;
@@ -55,7 +54,7 @@ static void add_closed(struct metrics *m, const struct inventory *inv)
 static void add_undecided(struct metrics *m, const struct inventory *inv)
 {
     metrics_family(m, "divvy_card_undecided", METRICS_GAUGE,
-                   "1 for a sick GPU that stays in service because too many failed at once.");
+                   "1 for an unhealthy GPU that stays in service because too many failed at once.");
     for (size_t i = 0; i < inv->gpu_count; i++) {
         if (!inv->gpus[i].quarantine_withheld)
             continue;
@@ -71,7 +70,8 @@ static void add_slurm_sync(struct metrics *m, const struct metrics_input *f)
     for (size_t i = 0; i < f->inventory->gpu_count; i++)
         needed |= f->inventory->gpus[i].pool == POOL_SLURM;
     metrics_family(m, "divvy_slurm_sync_timestamp_seconds", METRICS_GAUGE,
-                   "When divvy slurm sync last succeeded, since 1970; 0 if not since boot.");
+                   "Time of the last successful divvy slurm sync, in seconds since the epoch; 0 if "
+                   "none since boot.");
     if (needed)
         metrics_row_u64(m, "", (uint64_t)(f->slurm_sync_wall_us / CLOCK_SECOND));
 }
@@ -79,7 +79,7 @@ static void add_slurm_sync(struct metrics *m, const struct metrics_input *f)
 static void add_shared(struct metrics *m, const struct inventory *inv)
 {
     metrics_family(m, "divvy_card_shared_bytes", METRICS_GAUGE,
-                   "Memory of a shared card: promised to those who share it, and free for others.");
+                   "Memory of a shared GPU that is allocated to shares (promised) or free.");
     for (size_t i = 0; i < inv->gpu_count; i++) {
         const struct inventory_gpu *c = &inv->gpus[i];
         uint64_t promised = inventory_share_limits_bytes(c, INT64_MIN),
@@ -97,8 +97,8 @@ static void add_shared(struct metrics *m, const struct inventory *inv)
 static void add_shared_used(struct metrics *m, const struct inventory *inv)
 {
     metrics_family(m, "divvy_card_shared_used_bytes", METRICS_GAUGE,
-                   "Memory of a shared card that the jobs on it use; missing if the driver does "
-                   "not tell it for one of them.");
+                   "Memory that jobs use on a shared GPU; absent if the driver does not report it "
+                   "for one of them.");
     for (size_t i = 0; i < inv->gpu_count; i++) {
         const struct inventory_gpu *c = &inv->gpus[i];
         uint64_t sum = 0;
@@ -384,15 +384,15 @@ void gpu_metrics(struct metrics *m, const struct metrics_input *f)
     add_shared(m, f->inventory);
     add_shared_used(m, f->inventory);
     metrics_family(m, "divvy_health_problem", METRICS_GAUGE,
-                   "1 for each card and slice that is not well: how it is, and why.");
+                   "1 for each GPU or slice with a health problem, with its state and cause.");
     each_instance(m, f, add_health);
     metrics_family(m, "divvy_stranger_seconds", METRICS_GAUGE,
-                   "For how long a program that is not a Divvy job has been on it.");
+                   "How long an unmanaged process has been using the GPU or slice.");
     each_instance(m, f, add_unmanaged);
     metrics_family(m, "divvy_holder_info", METRICS_GAUGE,
-                   "Who has each card and slice. To be joined on UUID and GPU_I_ID.");
+                   "The holder of each GPU and slice. Join on UUID and GPU_I_ID.");
     each_instance(m, f, add_holder);
     metrics_family(m, "divvy_idle_seconds", METRICS_GAUGE,
-                   "For how long the job that has it has done nothing with it.");
+                   "How long the job that holds the GPU or slice has left it idle.");
     each_instance(m, f, add_idle);
 }

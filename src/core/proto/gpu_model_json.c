@@ -108,7 +108,7 @@ static uint32_t read_numbers(struct fields *f, const char *key, uint8_t *v)
         if (!json_is_integer(item))
             fields_fail(f, "'%s' must be a list of whole numbers", key);
         else if (value < 0 || value >= GPU_MODEL_UNITS_MAX)
-            fields_fail(f, "'%s' has a start outside of the board", key);
+            fields_fail(f, "'%s' has a start position that is out of range", key);
         v[i] = (uint8_t)value;
     }
     return (uint32_t)n;

@@ -16,16 +16,16 @@ int health_request_from_json(json_t *j, struct health_request *ret, struct err *
     if (strcmp(action, "out") == 0)
         o.action = HEALTH_QUARANTINE;
     else if (strcmp(action, "clear") != 0)
-        return err_set(e, -EINVAL, "health: 'action' is clear or out, not '%s'", action);
+        return err_set(e, -EINVAL, "health: 'action' must be clear or out, not '%s'", action);
     for (size_t i = 0; i < json_array_size(gpus); i++) {
         json_t *gpu = json_array_get(gpus, i);
         json_int_t n = json_integer_value(gpu);
         if (!json_is_integer(gpu) || n < 0 || n > UINT32_MAX)
-            return err_set(e, -EINVAL, "health: 'gpus' is a list of cards by number");
+            return err_set(e, -EINVAL, "health: 'gpus' must be a list of GPU numbers");
         o.gpus[o.count++] = (uint32_t)n;
     }
     if (!o.count)
-        return err_set(e, -EINVAL, "health: 'gpus' names no card");
+        return err_set(e, -EINVAL, "health: 'gpus' is empty");
     *ret = o;
     return 0;
 }

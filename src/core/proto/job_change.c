@@ -58,7 +58,7 @@ static int merge(json_t *job, json_t *change, struct err *e)
             continue;
         }
         if (STRING_TABLE_FIND(key, keys) < 0)
-            return err_set(e, -EINVAL, "'%.64s' of a job cannot be changed", key);
+            return err_set(e, -EINVAL, "the job field '%.64s' cannot be changed", key);
         if (json_is_null(value))
             (void)json_object_del(job, key); /* the key may be absent */
         else

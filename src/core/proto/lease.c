@@ -65,7 +65,8 @@ static int read_holder(json_t *j, enum fields_rule strict, struct lease_request 
     fields_copy(&f, "name", FIELD_OPTIONAL, o->name, sizeof o->name);
     o->uid = (uid_t)fields_u64(&f, "uid", FIELD_OPTIONAL, 0, (uid_t)-2, (uid_t)-1);
     if (o->kind[0] && !is_kind(o->kind))
-        fields_fail(&f, "'kind' has only small letters, digits and '-', as in slurm or vm");
+        fields_fail(
+            &f, "'kind' may contain only lower-case letters, digits and '-', as in slurm or vm");
     return fields_close(&f, strict);
 }
 
@@ -74,7 +75,8 @@ static void read_key(struct fields *f, struct lease_key *k)
     fields_copy(f, "kind", FIELD_REQUIRED, k->kind, sizeof k->kind);
     fields_copy(f, "id", FIELD_REQUIRED, k->ref, sizeof k->ref);
     if (!is_kind(k->kind) || !k->ref[0])
-        fields_fail(f, "'kind' and 'id' name a job of another scheduler, as slurm and 4711");
+        fields_fail(f,
+                    "'kind' and 'id' must name a job of another scheduler, such as slurm and 4711");
 }
 
 int lease_key_from_json(json_t *j, struct lease_key *ret, struct err *e)
@@ -136,9 +138,9 @@ static int read_lifetime(json_t *j, enum fields_rule strict, struct lease_lifeti
         fields_copy(&f, "boot", FIELD_OPTIONAL, w->boot, sizeof w->boot);
     }
     if (w->cgroup[0] && (w->cgroup[0] != '/' || strstr(w->cgroup, "/..")))
-        fields_fail(&f, "'cgroup' is a path as /proc/PID/cgroup has it, from the first '/' on");
+        fields_fail(&f, "'cgroup' must be an absolute path, as in /proc/PID/cgroup");
     else if (!w->pid == !w->cgroup[0])
-        fields_fail(&f, "say 'pid' or 'cgroup'");
+        fields_fail(&f, "give either 'pid' or 'cgroup'");
     return fields_close(&f, strict);
 }
 
@@ -182,18 +184,19 @@ static int check(const struct lease_request *o, struct err *e)
     if (o->part[0] && o->request.kind != REQUEST_NOTHING)
         return err_set(e, -EINVAL, "a lease has 'part' or 'request', not both");
     if (o->request.gpu[0] && o->request.kind == REQUEST_NOTHING)
-        return err_set(e, -EINVAL, "'card' goes with 'request'; 'part' names its card");
+        return err_set(e, -EINVAL, "'card' requires 'request'; 'part' already names a GPU");
     if (o->until_wall_us && o->duration_us)
         return err_set(e, -EINVAL, "a lease has 'until_wall_us' or 'duration_us', not both");
     if (o->end && !o->until_wall_us && !o->duration_us)
-        return err_set(e, -EINVAL, "to end what uses it when its time is over, it needs a time");
+        return err_set(e, -EINVAL,
+                       "terminating processes when the lease expires requires an expiry time");
     if (o->part[0])
         return allocation_parse_share(o->part, &a.ordinal, &share) ? 0
                                                                    : address_parse(o->part, &a, e);
     if (o->request.kind == REQUEST_NOTHING)
         return err_set(e, -EINVAL,
-                       "say what is wanted: 'part', as gpu0 or gpu0/2g.20gb@4, or "
-                       "'request', as a job has it");
+                       "a lease needs 'part', such as gpu0 or gpu0/2g.20gb@4, or a 'request' like "
+                       "that of a job");
     return request_check(&o->request, e);
 }
 

@@ -31,10 +31,10 @@ static int read_action(const char *word, struct maintenance_request *o, struct e
 {
     int i = STRING_TABLE_FIND(word, actions);
     if (i < 0)
-        return err_set(e, -EINVAL,
-                       "maintenance: 'action' is begin, end, plan, cancel, try, refuse or pass, "
-                       "not '%s'",
-                       word);
+        return err_set(
+            e, -EINVAL,
+            "maintenance: 'action' must be begin, end, plan, cancel, try, refuse or pass, not '%s'",
+            word);
     o->action = (enum maintenance_action)i;
     return 0;
 }
@@ -45,25 +45,22 @@ static int check(const struct maintenance_request *o, struct err *e)
     bool plan = o->action == MAINTENANCE_PLAN;
     bool refuse = o->action == MAINTENANCE_REFUSE;
     if (o->verify && o->action != MAINTENANCE_END)
-        return err_set(e, -EINVAL, "maintenance: 'verify' goes only with end");
+        return err_set(e, -EINVAL, "maintenance: 'verify' is valid only with end");
     if (o->action == MAINTENANCE_TRY)
         return o->count == 1 && o->id && !o->reason[0] && !o->from_wall_us && !o->until_wall_us
                    ? 0
                    : err_set(e, -EINVAL,
-                             "maintenance: to try a card, give the 'id' of a held job and one card "
-                             "in 'gpus'");
+                             "maintenance: try needs the 'id' of a held job and one GPU in 'gpus'");
     if (refuse && (o->count != 1 || !o->reason[0]))
-        return err_set(e, -EINVAL,
-                       "maintenance: to refuse a card, give it in 'gpus', and a "
-                       "'reason'");
+        return err_set(e, -EINVAL, "maintenance: refuse needs one GPU in 'gpus' and a 'reason'");
     if (o->action == MAINTENANCE_PASS && o->count != 1)
-        return err_set(e, -EINVAL, "maintenance: to pass a card, give it in 'gpus'");
+        return err_set(e, -EINVAL, "maintenance: pass needs one GPU in 'gpus'");
     if (o->action == MAINTENANCE_END && o->count)
-        return err_set(e, -EINVAL, "maintenance ends for all cards; leave 'gpus' out");
+        return err_set(e, -EINVAL, "maintenance ends for all GPUs; omit 'gpus'");
     if (o->action == MAINTENANCE_CANCEL && (o->count || !o->id))
         return err_set(e, -EINVAL, "maintenance: to cancel a plan, give only its 'id'");
     if (o->action != MAINTENANCE_CANCEL && o->id)
-        return err_set(e, -EINVAL, "maintenance: 'id' goes only with cancel");
+        return err_set(e, -EINVAL, "maintenance: 'id' is valid only with cancel or try");
     if (!plan && (o->from_wall_us || o->until_wall_us || (o->reason[0] && !refuse)))
         return err_set(e, -EINVAL, "maintenance: only a plan has times and a reason");
     if (plan && (!o->from_wall_us || !o->until_wall_us))
@@ -95,7 +92,7 @@ int maintenance_request_from_json(json_t *j, struct maintenance_request *ret, st
     if (reason)
         (void)snprintf(o.reason, sizeof o.reason, "%s", reason); /* it fits */
     if (!read_gpus(gpus, &o))
-        return err_set(e, -EINVAL, "maintenance: 'gpus' is a list of cards by number, each once");
+        return err_set(e, -EINVAL, "maintenance: 'gpus' must be a list of distinct GPU numbers");
     r = check(&o, e);
     if (r == 0)
         *ret = o;

@@ -39,7 +39,7 @@ int ledger_by_parse(const char *word, enum ledger_by *ret, struct err *e)
 {
     int i = STRING_TABLE_FIND(word, words);
     if (i < 0)
-        return err_set(e, -EINVAL, "by: '%.32s' is none of user, account, profile, card", word);
+        return err_set(e, -EINVAL, "by: '%.32s' is not one of user, account, profile, card", word);
     *ret = (enum ledger_by)i;
     return 0;
 }

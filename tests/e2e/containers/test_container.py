@@ -301,9 +301,9 @@ def test_without_a_runtime_it_is_refused_at_once(box, stand_in):
 
 @pytest.mark.parametrize("words, sentence", [
     (["--container", "-v"], "'-v' is not an image"),
-    (["--container", "debian", "--container-runtime", "lxc"], "podman, apptainer and docker are"),
+    (["--container", "debian", "--container-runtime", "lxc"], "use podman, apptainer or docker"),
     (["--container", "debian", "--container-runtime", "docker", "--container-arg=--privileged"],
-     "with docker, whose daemon makes the container as root"),
+     "with docker, which creates containers as root"),
     (["--container", "debian", "--container-arg", "data"], "is not an option of the container's"),
     (["--container", "debian", "--container-arg=--cgroup-parent=/"], "a job cannot set"),
     (["--container", "debian", "--container-arg=-itd"], "a job cannot set"),

@@ -79,7 +79,7 @@ def test_on_ampere_it_is_said_what_is_missing(divvy):
     divvy.configure("dcgm_names: on\n")
     divvy.start()
     told = " ".join(divvy.run("status").stdout.split())
-    assert "slices of gpu0 (A100-SXM4-80GB) have none of these series" in told and "DCGM_FI_PROF_DRAM_ACTIVE" in told
+    assert "slices of gpu0 (A100-SXM4-80GB) lack these series" in told and "DCGM_FI_PROF_DRAM_ACTIVE" in told
     done = harness.run(harness.PROGRAMS / "divvyd", "--check", env=divvy.env)
     assert "DCGM_FI_PROF_DRAM_ACTIVE" in done.stdout
 

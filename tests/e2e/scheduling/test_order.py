@@ -275,8 +275,8 @@ def test_dependencies_that_cannot_be_are_refused(divvy):
     for words, said in (("afterok:99", "no job 99"), (f"afterok:{job}_3", "no task 3"),
                         ("before:1", "before"), (f"afterany:{job}+5", "not with afterany"),
                         (f"after:{job}+soon", "the minutes after +"),
-                        ("afterok", "needs a job number"),
-                        ("singleton:1", "does not take job numbers"),
+                        ("afterok", "needs a job ID"),
+                        ("singleton:1", "does not take job IDs"),
                         ("afterok:1,after:1?after:1", "not both"),
                         (",".join(["after:1"] * 65), "at most 64")):
         assert said in refused(divvy, "submit", "--dependency", words, "--", "true"), words

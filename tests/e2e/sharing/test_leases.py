@@ -134,7 +134,7 @@ def test_its_slice_comes_back_after_a_reboot(divvy: harness.Divvy,
     (["lots"], "is not a GPU"),
     (["gpu0", "--for", "no-such-user"], "no user 'no-such-user'"),
     (["gpu0", "--until", "soon"], "is not a time"),
-    (["gpu0", "--end"], "it needs a time"),
+    (["gpu0", "--end"], "requires an expiry time"),
     (["gpu0", "gpu1"], "one GPU or slice at a time"),
     (["end"], "specify a lease"),
     (["end", "9"], "there is no lease 9"),
@@ -339,7 +339,7 @@ def test_who_has_a_lease_pays_for_it(divvy: harness.Divvy) -> None:
 def test_a_slip_in_a_request_is_named(divvy: harness.Divvy) -> None:
     strict = {"holder": {"kind": "Slurm!"}, "part": "gpu0"}
     status, answer = divvy.ask("POST", "/v1/leases", strict)
-    assert status == 400 and "small letters" in answer["error"]["message"]
+    assert status == 400 and "lower-case letters" in answer["error"]["message"]
     status, answer = divvy.ask("POST", "/v1/leases", {"part": "gpu0", "time": 3})
     assert status == 400 and "time" in answer["error"]["message"]
     assert leases(divvy) == []

@@ -144,7 +144,7 @@ def test_an_ordinary_user_boots_and_reloads_his_machine(box):
     (["up"], "say which cards"),
     (["up", "b200-180gb", "--driver", "535.309.01"], "needs 570.133.20 or newer"),
     (["up", "a30", "--driver", "latest"], "is not a driver version"),
-    (["up", "../boards/a30"], "there is no board"),
+    (["up", "../boards/a30"], "there is no GPU model"),
 ])
 def test_what_cannot_be_made_is_refused(box, words, told):
     done = box.machine.sim(*words, check=False)

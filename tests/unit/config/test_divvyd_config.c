@@ -154,13 +154,13 @@ static void a_time_without_a_unit_is_minutes_and_is_asked_about(void **state)
 {
     (void)state;
     struct divvyd_config c;
-    asks("kill_wait: 30\n", "divvy.yaml:1: kill_wait: 30 what? Without a unit it is minutes; write "
+    asks("kill_wait: 30\n", "divvy.yaml:1: kill_wait: 30 has no unit. It is read as minutes; write "
                             "30m, or 30s, 30h or 30d");
-    asks("max_time: 7d\ndefault_time: 12:00\n",
-         "divvy.yaml:2: default_time: 12:00 what? Read as minutes and seconds; write 12m00s, or "
-         "12h00m");
-    asks("idle: {after: 2, then: warn}\n", "divvy.yaml:1: after: 2 what? Without a unit it is "
-                                           "minutes; write 2m, or 2s, 2h or 2d");
+    asks("max_time: 7d\ndefault_time: 12:00\n", "divvy.yaml:2: default_time: 12:00 has no unit. It "
+                                                "is read as minutes and seconds; write 12m00s, or "
+                                                "12h00m");
+    asks("idle: {after: 2, then: warn}\n",
+         "divvy.yaml:1: after: 2 has no unit. It is read as minutes; write 2m, or 2s, 2h or 2d");
     assert_int_equal(parse("kill_wait: 30\ndefault_time: 12:00\nlas: [60, 2h]\n", &c, NULL), 0);
     assert_int_equal(c.kill_wait_us, 30 * CLOCK_MINUTE);
     assert_int_equal(c.default_time_us, 12 * CLOCK_MINUTE);
@@ -181,11 +181,11 @@ static void a_part_of_the_gpus_is_for_each_user_of_the_server(void **state)
     assert_true(c.user_limits.compute_ppm == LIMIT_NONE);
     divvyd_config_done(&c);
     refused("user_limits: {compute: 0%}\n",
-            "divvy.yaml:1:24: compute: '0%' is not a part; write 1% "
+            "divvy.yaml:1:24: compute: '0%' is not a valid percentage; write 1% "
             "to 100%, like 50%");
     refused("accounts: {nlp: {user_limits: {compute: 50%}}}\n",
-            "divvy.yaml:1:41: compute: here write a number of cards, like 2.5; a part of all cards "
-            "works only for all users of this server: user_limits: {compute: 50%}");
+            "divvy.yaml:1:41: compute: write a number of GPUs here, like 2.5; a percentage is "
+            "allowed only at the top level, as in user_limits: {compute: 50%}");
 }
 
 static void nothing_is_deleted_by_a_number_without_a_unit(void **state)
@@ -193,8 +193,8 @@ static void nothing_is_deleted_by_a_number_without_a_unit(void **state)
     (void)state;
     struct divvyd_config c;
     asks("usage_retention: 400\n",
-         "divvy.yaml:1: usage_retention: 400 what? Without a unit it is minutes; write 400m, or "
-         "400s, 400h or 400d. Until then nothing is deleted");
+         "divvy.yaml:1: usage_retention: 400 has no unit. It is read as minutes; write 400m, or "
+         "400s, 400h or 400d. Nothing is deleted until it has a unit");
     assert_int_equal(parse("retention: 30\nusage_retention: 400\n", &c, NULL), 0);
     assert_int_equal(c.retention_us, CONFIG_KEEP_ALL_US);
     assert_int_equal(c.usage_retention_us, CONFIG_KEEP_ALL_US);
@@ -213,7 +213,7 @@ static void an_unknown_key_is_refused_with_the_nearest(void **state)
     refused("accounts:\n  nlp: {user: [alice]}\n",
             "divvy.yaml:2:9: there is no key 'user' here; did you mean 'users'?");
     refused("accounts:\n  nlp: {zzz: 1}\n",
-            "divvy.yaml:2:9: there is no key 'zzz' here; known are users, groups, share, "
+            "divvy.yaml:2:9: there is no key 'zzz' here; valid keys: users, groups, share, "
             "parent, user_shares, inside, limits, user_limits");
 }
 
@@ -229,13 +229,13 @@ static void bad_values_are_refused_at_their_place(void **state)
     refused("driver_root: sim/root\n",
             "divvy.yaml:1:14: driver_root: 'sim/root' must be an absolute path, beginning with /");
     refused("reservations: 0\n", "divvy.yaml:1:15: reservations must be 1 or more: with none, "
-                                 "large jobs could wait for ever");
+                                 "large jobs could wait forever");
     refused("reservations: 65\n",
             "divvy.yaml:1:15: reservations: 65 is out of range, 0 to 64 works");
     refused("mode_hold: soon\n", "divvy.yaml:1:12: mode_hold: 'soon' is not a time; write it like "
                                  "90s, 45m, 2h30m or 1:30:00");
     refused("default_card: nvidia\n",
-            "divvy.yaml:1:15: default_card: 'nvidia' does not name a card; write it like a100, "
+            "divvy.yaml:1:15: default_card: 'nvidia' is not a GPU model; write it like a100, "
             "h100-80gb or a100,rtx4090");
     refused("default_time: 3h\nmax_time: 2h\n",
             "divvy.yaml:1:15: default_time is longer than max_time");
@@ -251,9 +251,8 @@ static void bad_values_are_refused_at_their_place(void **state)
 static void an_account_has_a_name_that_fits_everywhere(void **state)
 {
     (void)state;
-    refused("accounts:\n  'a b': {}\n",
-            "divvy.yaml:2:3: accounts: 'a b' cannot be a name; up to 32 letters, digits, '.', '_' "
-            "and '-' can");
+    refused("accounts:\n  'a b': {}\n", "divvy.yaml:2:3: accounts: 'a b' is not a valid name; use "
+                                        "up to 32 letters, digits, '.', '_' and '-'");
 }
 
 static const struct config_account *account(const struct divvyd_config *c, const char *name)
@@ -332,8 +331,8 @@ static void shares_that_cannot_be_are_refused(void **state)
     refused("accounts:\n  a: {parent: b}\n  b: {parent: a}\n",
             "divvy.yaml:3:15: parent: a cannot be its own parent");
     refused("accounts:\n  a: {inside: fifo}\n  b: {parent: a}\n",
-            "divvy.yaml:2:15: inside: leave this out, because a has accounts below it (b), which "
-            "share by weight");
+            "divvy.yaml:2:15: inside: remove this key; a has sub-accounts (b), which are always "
+            "ordered by fair-share");
     refused("limits: {card: 2}\n",
             "divvy.yaml:1:10: there is no key 'card' here; did you mean 'cards'?");
     refused("limits: {submits: 60}\n",
@@ -341,22 +340,20 @@ static void shares_that_cannot_be_are_refused(void **state)
             "60/h, 5/s or 100/30m");
     refused("limits: {slices: {big: 1}}\n",
             "divvy.yaml:1:19: slices: 'big' is not a profile, like 1g.10gb");
-    refused("qos:\n  a: {preempts: [b]}\n",
-            "divvy.yaml:2:17: preempts: there is no class 'b' in qos");
+    refused("qos:\n  a: {preempts: [b]}\n", "divvy.yaml:2:17: preempts: there is no QOS 'b'");
     refused("qos:\n  a: {preempts: [b], preempt: requeue}\n  b: {preempts: [a], preempt: cancel}\n",
-            "divvy.yaml:2:17: preempts: a preempts b, and that preempts a, so neither would ever "
-            "end; remove one of them from the other's list");
+            "divvy.yaml:2:17: preempts: a preempts b, which in turn preempts a, so their jobs "
+            "might never finish; break the cycle");
     refused("qos:\n  a: {preempts: [b], preempt: requeue}\n  b: {preempts: [c], preempt: requeue}\n"
             "  c: {preempts: [a], preempt: requeue}\n",
-            "divvy.yaml:2:17: preempts: a preempts b, and that preempts a, so neither would ever "
-            "end; remove one of them from the other's list");
-    refused("qos:\n  a: {preempt: kill}\n",
-            "divvy.yaml:2:16: preempt: 'kill' is not a way to preempt a job; never, requeue, "
-            "cancel and signal:NAME are");
+            "divvy.yaml:2:17: preempts: a preempts b, which in turn preempts a, so their jobs "
+            "might never finish; break the cycle");
+    refused("qos:\n  a: {preempt: kill}\n", "divvy.yaml:2:16: preempt: 'kill' is not a preemption "
+                                            "mode; use never, requeue, cancel or signal:NAME");
     refused("qos:\n  a: {accounts: [b]}\n", "divvy.yaml:2:17: accounts: there is no account 'b'");
-    refused("default_qos: fast\n", "divvy.yaml:1:14: default_qos: there is no class 'fast' in qos");
+    refused("default_qos: fast\n", "divvy.yaml:1:14: default_qos: there is no QOS 'fast'");
     refused("las: [2h, 1h]\n",
-            "divvy.yaml:1:11: las: the times must rise, each above the one before");
+            "divvy.yaml:1:11: las: each time must be longer than the previous one");
 }
 
 static void unmanaged_are(const char *text, int action, int64_t after_us)

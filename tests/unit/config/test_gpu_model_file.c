@@ -97,13 +97,13 @@ static void an_unknown_gpu_model_brings_the_nearest(void **state)
     struct gpu_model *b = mem_new(sizeof *b);
     struct err e = ERR_INIT;
     assert_int_equal(gpu_model_find("a100-8ogb", b, &e), -ENOENT);
-    assert_true(text_starts(e.text, "there is no board 'a100-8ogb'; did you mean a100-80gb? Known "
-                                    "are a100-40gb, a100-80gb, a30, "));
+    assert_true(text_starts(e.text, "there is no GPU model 'a100-8ogb'; did you mean a100-80gb? "
+                                    "Known models: a100-40gb, a100-80gb, a30, "));
     assert_int_equal(gpu_model_find("../boards/a30", b, &e), -ENOENT);
     assert_int_equal(setenv("DIVVY_BOARDS", "/nonexistent", 1), 0);
     assert_int_equal(gpu_model_find("a30", b, &e), -ENOENT);
     assert_string_equal(e.text,
-                        "no board files in /nonexistent; DIVVY_BOARDS can name their directory");
+                        "no GPU model files in /nonexistent; set DIVVY_BOARDS to their directory");
     assert_int_equal(unsetenv("DIVVY_BOARDS"), 0);
     free(b);
 }
@@ -116,7 +116,7 @@ static void impossible_geometry_is_refused(void **state)
 {
     (void)state;
     refused("name: 1g, id: 1, index: 0, slices: 1, units: 2, starts: [0, 7]" REST,
-            "x.yaml:15:5: 1g at unit 7 would run past the card's 8 units");
+            "x.yaml:15:5: 1g at unit 7 would run past the GPU's 8 units");
     refused("name: 1g, id: 1, index: 0, slices: 1, units: 2, starts: [2, 0]" REST,
             "x.yaml:15:62: starts must ascend");
     refused("name: 1g, id: 1, index: 0, slices: 1, units: 2, starts: [0], order: [4]" REST,

@@ -85,22 +85,22 @@ static void faults_name_line_and_column(void **state)
     refused("cards: gpu0\n", "l.yaml:1:8: cards must be a list: '- card: gpu0' and so on");
     refused("cards:\n- slices: [1g.5gb]\n", "l.yaml:2:3: card is missing");
     refused("cards:\n- card: gpu0\n",
-            "l.yaml:2:3: this asks for nothing; add slices:, or mode: whole");
+            "l.yaml:2:3: this entry requests nothing; add slices:, or mode: whole");
     refused("cards:\n- card: gpu0\n  slices: 1g.10gb\n",
             "l.yaml:3:11: slices must be a map (1g.10gb: 3) or a list ([2g.20gb@0, 2g.20gb@2])");
     refused("cards:\n- card: gpu0\n  slices: [1g.10gb@x]\n",
             "l.yaml:3:12: '1g.10gb@x' is not a slice; write 2g.20gb, 2g.20gb@4 or 1c.3g.40gb@4.0");
     refused("cards:\n- card: gpu0\n  slices: {1g.10gb@2: 2}\n",
-            "l.yaml:3:23: 1g.10gb@2 can be there once, not 2 times");
+            "l.yaml:3:23: 1g.10gb@2 is one position, so its count must be 1, not 2");
     refused("cards:\n- card: gpu0\n  mode: slice\n",
-            "l.yaml:3:9: 'slice' is not a mode; it is whole, slices, auto or shared");
+            "l.yaml:3:9: 'slice' is not a mode; use whole, slices, auto or shared");
     refused("cards:\n- card: gpu0\n  mode: whole\n  slices: [1g.10gb]\n",
-            "l.yaml:4:11: a whole card has no slices; leave them out, or write mode: slices");
+            "l.yaml:4:11: a GPU in mode whole has no slices; remove them, or write mode: slices");
     refused("cards:\n- card: gpu0/1g.10gb@0\n  mode: whole\n",
-            "l.yaml:2:9: 'gpu0/1g.10gb@0' is a slice; write the card: gpu0");
-    refused("cards:\n- card: []\n  mode: whole\n", "l.yaml:2:9: card must name at least one card");
+            "l.yaml:2:9: 'gpu0/1g.10gb@0' is a slice; write the GPU: gpu0");
+    refused("cards:\n- card: []\n  mode: whole\n", "l.yaml:2:9: card must name at least one GPU");
     refused("cards:\n- card: gpu0\n  mode: whole\n- card: [gpu1, 0]\n  mode: auto\n",
-            "l.yaml:4:16: 0 is already in line 2; name each card once");
+            "l.yaml:4:16: 0 is already in line 2; name each GPU once");
 }
 
 struct two {
@@ -168,9 +168,9 @@ static void one_gpu_has_one_wish(void **state)
 {
     (void)state;
     refuse_assign("cards:\n- {card: gpu0, mode: whole}\n- {card: A100-SXM4-80GB, mode: slices}\n",
-                  "l.yaml:3:10: gpu0 is already in line 2; name each card once");
+                  "l.yaml:3:10: gpu0 is already in line 2; name each GPU once");
     refuse_assign("cards:\n- {card: gpu7, mode: whole}\n",
-                  "l.yaml:2:10: there is no card gpu7 here; there is gpu0, gpu1, gpu2");
+                  "l.yaml:2:10: there is no GPU gpu7 here; this machine has gpu0, gpu1, gpu2");
 }
 
 static void what_is_exported_is_read_again(void **state)
@@ -241,7 +241,7 @@ static void what_is_saved_knows_its_uuids(void **state)
     struct layout wrong = LAYOUT_INIT;
     const char text[] = "cards:\n- {card: gpu0, uuids: [MIG-1], slices: [2g.20gb@0, 2g.20gb@2]}\n";
     assert_int_equal(layout_parse("l.yaml", text, strlen(text), &wrong, &e), -EINVAL);
-    assert_string_equal(e.text, "l.yaml:2:23: 1 uuids for 2 slices; one for each");
+    assert_string_equal(e.text, "l.yaml:2:23: 1 uuids for 2 slices; give one for each");
     inventory_done(&inv);
 }
 

@@ -67,7 +67,7 @@ static void a_class_that_cannot_preempt_is_told(void **state)
     assert_int_equal(c.config_warnings.count, 1);
     assert_string_equal(c.config_warnings.list[0].code, "class_never_preempted");
     assert_non_null(
-        strstr(c.config_warnings.list[0].text, "class urgent cannot preempt jobs of class spare"));
+        strstr(c.config_warnings.list[0].text, "QOS urgent cannot preempt jobs of QOS spare"));
     divvyd_config_done(&c);
 }
 
@@ -83,9 +83,9 @@ static void rules_for_longer_jobs_than_there_can_be_are_told(void **state)
     assert_int_equal(c.config_warnings.count, 2);
     assert_string_equal(c.config_warnings.list[0].code, "rule_never_acts");
     assert_string_equal(c.config_warnings.list[0].text,
-                        "keep: for: 2h never acts, because each job is short, and nothing is kept; "
-                        "write less than max_time, which is 2h");
-    assert_non_null(strstr(c.config_warnings.list[1].text, "idle: after: 3h never acts"));
+                        "keep: for: 2h has no effect, because every job counts as short; use less "
+                        "than max_time, which is 2h");
+    assert_non_null(strstr(c.config_warnings.list[1].text, "idle: after: 3h has no effect"));
     divvyd_config_done(&c);
     assert_false(asks("max_time: 2h\nkeep: {part: 0.1, for: 1h}\nidle: {after: 1h}\n", 4));
 }

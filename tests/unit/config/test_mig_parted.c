@@ -71,31 +71,31 @@ static void json_is_read_too(void **state)
 static void faults_name_line_and_column(void **state)
 {
     (void)state;
-    refused("version: v2\nmig-configs: {}\n", "m.yaml:1:10: version 'v2' is not known; v1 is");
+    refused("version: v2\nmig-configs: {}\n", "m.yaml:1:10: version 'v2' is not supported; use v1");
     refused("mig-configs: {a: []}\n", "m.yaml:1:15: a must be a list of at least one entry");
     refused("version: v1\nmig-configs: {}\n",
             "m.yaml:2:14: mig-configs must be a map of at least one label");
     refused(HEAD "  - {devices: 7, mig-enabled: false}\n",
             "m.yaml:4:15: devices must be the word all or a list of numbers: [0, 1]");
     refused(HEAD "  - {devices: [\"0\"], mig-enabled: false}\n",
-            "m.yaml:4:16: a device is a number without quotes");
+            "m.yaml:4:16: a device must be a number without quotes");
     refused(HEAD "  - {devices: all, mig-enabled: true}\n",
             "m.yaml:4:5: mig-devices is missing; write {} for MIG without slices");
     refused(HEAD "  - {devices: all, mig-enabled: false, mig-devices: {1g.5gb: 1}}\n",
             "m.yaml:4:40: slices need mig-enabled: true");
     refused(HEAD "  - {devices: all, mig-enabled: true, mig-devices: {1g.5gb: 1, 2g.10gb: 0}}\n",
-            "m.yaml:4:73: 2g.10gb: 0 asks for nothing; leave it out");
+            "m.yaml:4:73: 2g.10gb: a count of 0 requests nothing; remove it");
     refused(HEAD "  - {devices: all, mig-enabled: true, mig-devices: {1g.5gb@0: 1}}\n",
-            "m.yaml:4:53: mig-parted files do not say where a slice begins; write 1g.5gb");
+            "m.yaml:4:53: mig-parted files cannot give the position of a slice; write 1g.5gb");
     refused(HEAD "  - {device-filter: A100, devices: all, mig-enabled: false}\n",
             "m.yaml:4:21: 'A100' is not a device filter; write the PCI device and vendor as one "
             "number: 0x20B010DE");
     refused(HEAD
             "  - {device-filter: \"0x233010DE:0x16C110DE\", devices: all, mig-enabled: false}\n",
             "m.yaml:4:21: '0x233010DE:0x16C110DE' names a subsystem, which this version cannot "
-            "check; write only the device, 0x233010DE, or name the cards by number");
+            "check; write only the device, 0x233010DE, or list the GPUs by number");
     refused(HEAD "  - {devices: all, mig-enabled: false, other: 1}\n",
-            "m.yaml:4:40: there is no key 'other' here; known are device-filter, devices, "
+            "m.yaml:4:40: there is no key 'other' here; valid keys: device-filter, devices, "
             "mig-enabled, mig-devices");
 }
 
@@ -104,13 +104,13 @@ static void a_filter_that_can_match_nothing_is_refused(void **state)
     (void)state;
 #define ENTRY "  - {devices: all, mig-enabled: false, device-filter: "
     refused(HEAD ENTRY "0x2335}\n",
-            "m.yaml:4:55: '0x2335' matches no card: behind the device there must be the vendor; "
+            "m.yaml:4:55: '0x2335' matches no GPU: the vendor ID must follow the device ID; "
             "write 0x233510DE");
     refused(HEAD ENTRY "['0x10DE2335']}\n",
-            "m.yaml:4:56: '0x10DE2335' matches no card: vendor and device are swapped; write "
+            "m.yaml:4:56: '0x10DE2335' matches no GPU: vendor and device are swapped; write "
             "0x233510DE");
     refused(HEAD ENTRY "0x15B38086}\n",
-            "m.yaml:4:55: '0x15B38086' matches no card: it must end with NVIDIA's number, as in "
+            "m.yaml:4:55: '0x15B38086' matches no GPU: it must end with NVIDIA's vendor ID, as in "
             "0x20B010DE");
 }
 
@@ -128,7 +128,7 @@ static void a_config_map_is_the_file_in_it(void **state)
     refused(MAP "    version: v1\n    mig-configs: {lab: 1}\n",
             "m.yaml:6:19: lab must be a list of at least one entry");
     refused("kind: ConfigMap\ndata: {a: b}\n",
-            "m.yaml:2:7: this ConfigMap holds no file with mig-configs: below its data");
+            "m.yaml:2:7: no file in this ConfigMap's data has the key mig-configs:");
 }
 
 static void filter_and_number_must_both_agree_and_the_last_wins(void **state)

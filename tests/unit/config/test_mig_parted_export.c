@@ -301,13 +301,13 @@ static void a_checkpoint_of_other_gpus_is_refused(void **state)
                                     "\"%s\", \"MigMode\": 1, \"GpuInstances\": [{\"ProfileID\": 4, "
                                     "\"Placement\": {\"Start\": 0, \"Size\": 8}}]}]}}",
                                     c->uuid);
-    refused(&inv, kind, -ENOTSUP, "gpu0 has no profile of kind 4");
+    refused(&inv, kind, -ENOTSUP, "gpu0 has no profile with index 4");
     refused(&inv,
             "{\"Version\": \"v1\", \"MigState\": {\"Devices\": [{\"UUID\": \"GPU-gone\", "
             "\"MigMode\": 0}]}}",
             -ENODEV, "GPU-gone is not in this machine, so nothing was restored");
     refused(&inv, "{\"Version\": \"v3\", \"MigState\": {\"Devices\": []}}", -EINVAL,
-            "version 'v3' is not known");
+            "version 'v3' is not supported");
     refused(&inv, "{\"Version\": \"v1\"}", -EINVAL, "MigState");
 }
 

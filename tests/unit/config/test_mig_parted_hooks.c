@@ -63,10 +63,10 @@ static void an_empty_file_has_none(void **state)
 static void faults_name_line_and_column(void **state)
 {
     (void)state;
-    refused("version: v2\n", "h.yaml:1:10: version 'v2' is not known; v1 is");
+    refused("version: v2\n", "h.yaml:1:10: version 'v2' is not supported; use v1");
     refused("hooks: {pre-aply-mode: []}\n",
             "h.yaml:1:9: there is no hook 'pre-aply-mode'; did you mean pre-apply-mode?");
-    refused("hooks: {zzz: []}\n", "h.yaml:1:9: there is no hook 'zzz'; there are apply-start, "
+    refused("hooks: {zzz: []}\n", "h.yaml:1:9: there is no hook 'zzz'; the hooks are apply-start, "
                                   "pre-apply-mode, pre-apply-config and apply-exit");
     refused("hooks: {apply-start: true}\n", "h.yaml:1:22: apply-start must be a list of commands");
     refused("hooks: {apply-start: [{command: \"\"}]}\n", "h.yaml:1:33: command is empty");

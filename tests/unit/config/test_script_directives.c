@@ -147,7 +147,7 @@ static void what_only_a_word_processor_or_a_shell_knows_is_refused(void **state)
     for (size_t i = 0; i < sizeof shell / sizeof *shell; i++) {
         AUTO(script_options) struct script_options o = SCRIPT_OPTIONS_INIT;
         assert_int_equal(script_split_args("jobs", 1, shell[i], strlen(shell[i]), &o, &e), -EINVAL);
-        assert_non_null(strstr(e.text, "no shell reads this line"));
+        assert_non_null(strstr(e.text, "this line is not run by a shell"));
     }
     static const char *const words = "find . -name 'a;' -exec cat {} \\; '|' \"a > b\" ä–b x2";
     AUTO(script_options) struct script_options o = SCRIPT_OPTIONS_INIT;
@@ -192,7 +192,7 @@ static void what_is_nearly_a_mark_is_told(void **state)
     }
     struct err e = ERR_INIT;
     assert_int_equal(parse("#DIVVY --gpus\u00a01\n", &o, &e), -EINVAL);
-    assert_true(strncmp(e.text, "s.sh:1:14: this blank", 21) == 0);
+    assert_true(strncmp(e.text, "s.sh:1:14: this no-break space", 30) == 0);
 }
 
 int main(void)

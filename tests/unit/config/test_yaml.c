@@ -61,20 +61,20 @@ static void what_is_not_taken_is_refused_at_its_place(void **state)
 {
     (void)state;
     refused("a: 1\nb: 2\na: 3\n", "f.yaml:3:1: a is already in line 1; write it once");
-    refused("a: 1\nb: *x\n", "f.yaml:2:4: *x stands for what is marked &x above, and nothing is");
-    refused("a: &x [*x]\n", "f.yaml:1:8: *x stands inside of what it stands for");
+    refused("a: 1\nb: *x\n",
+            "f.yaml:2:4: the alias *x is undefined: there is no anchor &x above it");
+    refused("a: &x [*x]\n", "f.yaml:1:8: the alias *x refers to a node that contains it");
     refused("a: {<<: 1}\n", "f.yaml:1:9: << takes a map, as in <<: *name, not a word");
     refused("a: 1\nb:\xc2\xa0 2\nc: 3\n",
-            "f.yaml:2:3: no blank, but a character that looks like one "
-            "(U+00A0); type it again");
+            "f.yaml:2:3: found a no-break space (U+00A0); retype it as a normal space");
     refused("- a:\xc2\xa0 2\n  c: 3\n",
-            "f.yaml:1:5: no blank, but a character that looks like one (U+00A0); type it again");
+            "f.yaml:1:5: found a no-break space (U+00A0); retype it as a normal space");
     refused("```yaml\na: 1\n```\n",
             "f.yaml:1:1: a line that begins with ` was copied along with the file; delete it");
     refused("a: !!int 1\n", "f.yaml:1:4: tags (tag:yaml.org,2002:int) are not supported");
     refused("a: 1\n---\nb: 1\n", "f.yaml:2:1: a second document begins here; only one is allowed");
     refused("? [a]\n: 1\n", "f.yaml:1:3: a key must be a word, not a list");
-    refused("a: \"x\\0y\"\n", "f.yaml:1:4: a NUL byte is not allowed in a text");
+    refused("a: \"x\\0y\"\n", "f.yaml:1:4: a NUL byte is not allowed in a string");
     refused("a: [1, 2\nb: 3\n",
             "f.yaml:2:2: not YAML: did not find expected ',' or ']', while parsing a flow sequence "
             "(begun in line 1)");
@@ -112,7 +112,7 @@ static void aliases_count_in_full(void **state)
             text_addf(&t, "%s*a%d", k ? ", " : "", i - 1);
         text_add(&t, "]\n");
     }
-    refused(t.buf, "f.yaml:5:10: more than 20000 entries in one file, aliases in full");
+    refused(t.buf, "f.yaml:5:10: more than 20000 entries in one file after expanding aliases");
     text_clear(&t);
     text_add(&t, "a0: &a0 [x]\n");
     for (int i = 1; i < 40; i++)

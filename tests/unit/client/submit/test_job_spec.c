@@ -204,7 +204,7 @@ static void test_names(void **state)
     memset(huge, 'x', 10240);
     assert_true(job_option_set(&o, 'J', huge));
     assert_int_equal(job_options_to_spec(&o, &where, &s, &left_out, &e), -E2BIG);
-    assert_string_equal(e.text, "the job's name has 10240 bytes, at most 128 work");
+    assert_string_equal(e.text, "the job's name has 10240 bytes; the limit is 128");
     char *long_command[] = { huge, NULL };
     where.command = long_command;
     job_options_done(&o);

@@ -95,7 +95,7 @@ static void what_is_no_address_is_refused(void **state)
     struct err e = ERR_INIT;
     struct address a;
     assert_int_equal(address_parse("gpu0/2g.20gb", &a, &e), -EINVAL);
-    assert_string_equal(e.text, "'gpu0/2g.20gb' is not the address of a card or slice; write gpu0, "
+    assert_string_equal(e.text, "'gpu0/2g.20gb' is not the address of a GPU or slice; write gpu0, "
                                 "gpu0/2g.20gb@4 or gpu0/1c.3g.40gb@0.1");
 }
 

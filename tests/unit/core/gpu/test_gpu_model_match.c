@@ -101,7 +101,7 @@ static void words_that_name_nothing_are_refused(void **state)
     for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++)
         assert_int_equal(gpu_model_patterns_check(wrong[i], "--card", &e), -EINVAL);
     assert_int_equal(gpu_model_patterns_check("nvidia", "--card", &e), -EINVAL);
-    assert_string_equal(e.text, "--card: 'nvidia' does not name a card; write it like a100, "
+    assert_string_equal(e.text, "--card: 'nvidia' is not a GPU model; write it like a100, "
                                 "h100-80gb or a100,rtx4090");
     assert_int_equal(gpu_model_patterns_check("1,2,3,4,5,6,7,8", "--card", &e), 0);
     assert_int_equal(gpu_model_patterns_check("1,2,3,4,5,6,7,8,9", "--card", &e), -EINVAL);

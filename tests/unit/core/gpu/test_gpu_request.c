@@ -248,7 +248,7 @@ static void what_is_no_fraction_is_refused(void **state)
         AUTO(text) struct text sentence = TEXT_INIT;
         uint32_t ppm = 4711;
         text_addf(&sentence,
-                  "--gpu-compute: '%s' is not a part of a card; write it like 0.25, 25%% or 1/4",
+                  "--gpu-compute: '%s' is not a fraction of a GPU; write it like 0.25, 25%% or 1/4",
                   bad[i]);
         if (request_parse_fraction(bad[i], "--gpu-compute", &ppm, &e) == 0)
             fail_msg("'%s' was taken", bad[i]);
@@ -268,10 +268,10 @@ static void requests_that_contradict_themselves_are_refused(void **state)
     } bad[] = {
         { { .kind = REQUEST_GPUS, .count = 0 },
           -ERANGE,
-          "a job may ask for 1 to 128 cards or slices, not 0" },
+          "a job can request 1 to 128 GPUs or slices, not 0" },
         { { .kind = REQUEST_GPUS, .count = 129 },
           -ERANGE,
-          "a job may ask for 1 to 128 cards or slices, not 129" },
+          "a job can request 1 to 128 GPUs or slices, not 129" },
         { { .kind = REQUEST_SLICES, .count = 1 },
           -EINVAL,
           "a slice needs a profile, as in --slice 2g.20gb" },
@@ -283,25 +283,25 @@ static void requests_that_contradict_themselves_are_refused(void **state)
           "say how much memory you need, as in --gpu-mem 18G" },
         { { .kind = REQUEST_BY_SIZE, .count = 1, .compute_ppm = PPM + 1 },
           -ERANGE,
-          "--gpu-compute is a part of one card, at most 1" },
+          "--gpu-compute is a fraction of one GPU, at most 1" },
         { { .kind = REQUEST_BY_SIZE, .count = 1, .mem_bytes = 1, .or_7g = true },
           -EINVAL,
-          "--or-7g goes with --gpus" },
+          "--or-7g requires --gpus" },
         { { .kind = REQUEST_GPUS, .count = 1, .exact = true },
           -EINVAL,
-          "--exact goes with --gpu-mem" },
+          "--exact requires --gpu-mem" },
         { { .kind = REQUEST_GPUS, .count = 2, .spread = true },
           -EINVAL,
-          "--spread is only for slices; --gpus always gives different cards" },
+          "--spread is only for slices; --gpus always gives different GPUs" },
         { { .kind = REQUEST_GPUS, .count = 1, .profile = "2g.20gb" },
           -EINVAL,
-          "a profile goes only with --slice" },
+          "a profile requires --slice" },
         { { .kind = REQUEST_SLICES, .count = 1, .profile = "2g.20gb", .mem_bytes = 1 },
           -EINVAL,
-          "--gpu-mem and --gpu-compute do not go with --gpus or --slice" },
+          "--gpu-mem and --gpu-compute cannot be combined with --gpus or --slice" },
         { { .kind = REQUEST_GPUS, .count = 1, .compute_ppm = 1 },
           -EINVAL,
-          "--gpu-mem and --gpu-compute do not go with --gpus or --slice" },
+          "--gpu-mem and --gpu-compute cannot be combined with --gpus or --slice" },
     };
     for (size_t i = 0; i < sizeof bad / sizeof *bad; i++) {
         struct err e = ERR_INIT;
@@ -412,7 +412,7 @@ static void gpus_are_named_only_where_some_are_asked_for(void **state)
     assert_int_equal(request_check(&r, &e), -EINVAL);
     r = (struct request){ .kind = REQUEST_NOTHING, .gpu = "a100" };
     assert_int_equal(request_check(&r, &e), -EINVAL);
-    assert_string_equal(e.text, "--card chooses the kind of card; also say how much you need, with "
+    assert_string_equal(e.text, "--card only selects a GPU model; also say how much you need, with "
                                 "--gpus, --slice or --gpu-mem");
 }
 

@@ -27,9 +27,9 @@ static void words_are_read_back_and_others_refused(void **state)
         assert_int_equal(mode, i);
     }
     assert_int_equal(gpu_pool_parse("on", &pool, &e), -EINVAL);
-    assert_string_equal(e.text, "'on' is not a pool; it is off, queue, slurm or kubernetes");
+    assert_string_equal(e.text, "'on' is not a pool; use off, queue, slurm or kubernetes");
     assert_int_equal(gpu_mode_parse("mig", &mode, &e), -EINVAL);
-    assert_string_equal(e.text, "'mig' is not a mode; it is whole, slices, auto or shared");
+    assert_string_equal(e.text, "'mig' is not a mode; use whole, slices, auto or shared");
     assert_int_equal(pool, POOL_KUBERNETES);
     assert_int_equal(mode, MODE_SHARED);
 }

@@ -43,10 +43,10 @@ static void what_is_no_dependency_is_told(void **state)
     (void)state;
     reads_as("", "is not a dependency");
     reads_as("before:1", "is not a dependency");
-    reads_as("afterok", "afterok needs a job number");
+    reads_as("afterok", "afterok needs a job ID");
     reads_as("afterok:", "the job");
     reads_as("afterok:0", "the job");
-    reads_as("singleton:1", "does not take job numbers");
+    reads_as("singleton:1", "does not take job IDs");
     reads_as("afterok:1+5", "as in after:41+5, not with afterok");
     reads_as("after:1+x", "the minutes after +");
     reads_as("after:1+525601", "the minutes after +");

@@ -387,21 +387,23 @@ static void jobs_that_are_too_big_are_refused(void **state)
     struct job_spec s;
     spec_init(&s);
     swap(&s.name, filled("", 10240));
-    assert_refused(&s, -E2BIG, "the job's name has 10240 bytes, at most 128 work");
+    assert_refused(&s, -E2BIG, "the job's name has 10240 bytes; the limit is 128");
     spec_init(&s);
     strv_add(&s.argv, filled("", JOB_COMMAND_MAX));
-    assert_refused(&s, -E2BIG, "the command is too long, 4096 arguments and 131072 bytes work");
+    assert_refused(&s, -E2BIG,
+                   "the command is too long; the limit is 4096 arguments and 131072 bytes");
     spec_init(&s);
     strv_free(s.argv);
     s.argv = mem_new((JOB_ARGS_MAX + 2) * sizeof *s.argv);
     for (size_t i = 0; i <= JOB_ARGS_MAX; i++)
         s.argv[i] = text_dup("x");
-    assert_refused(&s, -E2BIG, "the command is too long, 4096 arguments and 131072 bytes work");
+    assert_refused(&s, -E2BIG,
+                   "the command is too long; the limit is 4096 arguments and 131072 bytes");
     spec_init(&s);
     strv_add(&s.env, filled("A=", JOB_ENV_MAX - 2));
-    assert_refused(
-        &s, -E2BIG,
-        "the environment has 131090 bytes, at most 131072 work; --env none submits without it");
+    assert_refused(&s, -E2BIG,
+                   "the environment has 131090 bytes; the limit is 131072. Use --env none to "
+                   "submit without it");
 }
 
 static void jobs_that_json_cannot_hold_are_refused(void **state)
@@ -436,7 +438,7 @@ static void what_a_job_asks_for_is_checked_too(void **state)
     struct job_spec s;
     spec_init(&s);
     s.request.count = 129;
-    assert_refused(&s, -ERANGE, "a job may ask for 1 to 128 cards or slices, not 129");
+    assert_refused(&s, -ERANGE, "a job can request 1 to 128 GPUs or slices, not 129");
 }
 
 int main(void)

@@ -48,7 +48,7 @@ static void what_cannot_be_is_refused_by_the_name_of_its_option(void **state)
     assert_int_equal(job_field_parse("nice", "-5", "--nice", &s, &e), -EINVAL);
     assert_string_equal(e.text, "--nice: '-5' is not a whole number from 0 to 2147483645");
     assert_int_equal(job_field_parse("card", many, "--card", &s, &e), -EINVAL);
-    assert_string_equal(e.text, "--card: at most 63 characters work");
+    assert_string_equal(e.text, "--card: the limit is 63 characters");
     assert_int_equal(job_field_parse("card", "a100,,", "--card", &s, &e), -EINVAL);
     assert_memory_equal(e.text, "--card", 6);
     assert_int_equal(s.nice, 0);

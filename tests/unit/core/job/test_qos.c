@@ -32,7 +32,7 @@ static void ways_out_are_read_and_written(void **state)
     struct err e = ERR_INIT;
     assert_int_equal(qos_preempt_parse("kill", &preempt, &signal, &e), -EINVAL);
     assert_string_equal(
-        e.text, "'kill' is not a way to preempt a job; never, requeue, cancel and signal:NAME are");
+        e.text, "'kill' is not a preemption mode; use never, requeue, cancel or signal:NAME");
     assert_int_equal(qos_preempt_parse("signal:KILL", &preempt, &signal, NULL), -EINVAL);
 }
 

@@ -137,7 +137,7 @@ static void what_is_not_told_is_absent_and_named_first(void **state)
 {
     (void)state;
     auto_free char *all = page(NULL);
-    assert_true(text_starts(all, "# gpu0 has slices, and only DCGM itself could tell of them: "
+    assert_true(text_starts(all, "# gpu0 is in MIG mode, where only DCGM itself can read: "
                                  "DCGM_FI_PROF_GR_ENGINE_ACTIVE, "));
     assert_null(strstr(all, "gpu1 has"));
     assert_null(strstr(all, "# TYPE DCGM_FI_PROF"));

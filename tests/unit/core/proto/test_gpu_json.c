@@ -524,7 +524,7 @@ static void gpus_that_are_wrong_are_refused(void **state)
                        "board: 'units' must be a whole number");
     assert_gpu_refused("board", json("{\"profiles\": [{}]}"), "profile: field 'name' is missing");
     assert_gpu_refused("board", json("{\"profiles\": [{\"name\": \"x\", \"starts\": [16]}]}"),
-                       "profile: 'starts' has a start outside of the board");
+                       "profile: 'starts' has a start position that is out of range");
     assert_gpu_refused("board", json("{\"profiles\": [{\"name\": \"x\", \"starts\": [\"4\"]}]}"),
                        "profile: 'starts' must be a list of whole numbers");
     assert_gpu_refused("slices", json("{}"), "card: 'slices' must be a list");
@@ -546,10 +546,10 @@ static void what_is_too_long_for_the_gpu_model_is_refused(void **state)
     for (int i = 0; i <= GPU_MODEL_UNITS_MAX; i++)
         json_array_append_new(starts, json_integer(0));
     assert_gpu_refused("board", json_pack("{s:O}", "profiles", profiles),
-                       "board: 'profiles' has 25 entries, at most 24 work");
+                       "board: 'profiles' has 25 entries; the limit is 24");
     assert_gpu_refused("board",
                        json_pack("{s:[{s:s,s:O}]}", "profiles", "name", "x", "starts", starts),
-                       "profile: 'starts' has 17 entries, at most 16 work");
+                       "profile: 'starts' has 17 entries; the limit is 16");
 }
 
 static void inventories_that_are_wrong_are_refused(void **state)

@@ -43,9 +43,9 @@ static void what_cannot_be_is_refused_by_its_name(void **state)
     refused("{}", "action");
     refused("{\"action\": \"heal\", \"gpus\": [0]}", "heal");
     refused("{\"action\": \"clear\"}", "gpus");
-    refused("{\"action\": \"clear\", \"gpus\": []}", "no card");
-    refused("{\"action\": \"clear\", \"gpus\": [-1]}", "by number");
-    refused("{\"action\": \"clear\", \"gpus\": [\"gpu0\"]}", "by number");
+    refused("{\"action\": \"clear\", \"gpus\": []}", "is empty");
+    refused("{\"action\": \"clear\", \"gpus\": [-1]}", "GPU numbers");
+    refused("{\"action\": \"clear\", \"gpus\": [\"gpu0\"]}", "GPU numbers");
     refused("{\"action\": \"clear\", \"gpus\": [0], \"why\": 1}", "why");
 }
 

@@ -12,14 +12,14 @@
 #include "daemon/store/leases.h"
 #include "lib/store_dir.h"
 
-/* ---- what follows from what is seen ---- */
+/* ---- policy ---- */
 
 static void next_is(struct lease_observation s, enum lease_action what)
 {
     assert_int_equal(lease_next_action(&s), what);
 }
 
-static void its_time_ends_it_unless_something_uses_it(void **state)
+static void an_expired_lease_is_released_unless_in_use(void **state)
 {
     (void)state;
     struct lease_observation s = { .there = true, .told_us = -1 };
@@ -35,16 +35,16 @@ static void it_lives_as_long_as_its_process(void **state)
     (void)state;
     struct lease_observation s = { .there = true, .watched = true, .lives = true, .told_us = -1 };
     next_is(s, LEASE_KEEP);
-    s.over = true; /* overdue: nobody is ended */
+    s.over = true; /* overdue: nothing is terminated */
     next_is(s, LEASE_KEEP);
     s.lives = false;
-    s.used = true; /* by what it left */
+    s.used = true; /* by a process that it left behind */
     next_is(s, LEASE_KEEP);
     s.used = false;
     next_is(s, LEASE_RELEASE);
 }
 
-static void who_said_so_is_ended_with_time_to_save(void **state)
+static void end_sends_term_and_later_kill(void **state)
 {
     (void)state;
     struct lease_observation s = { .there = true, .used = true, .may_end = true, .told_us = -1 };
@@ -59,7 +59,7 @@ static void who_said_so_is_ended_with_time_to_save(void **state)
     next_is(s, LEASE_RELEASE);
 }
 
-static void a_slice_that_went_away_is_made_again_only_for_who_still_wants_it(void **state)
+static void a_lost_slice_is_recreated_only_for_a_live_lease(void **state)
 {
     (void)state;
     struct lease_observation s = { .told_us = -1 };
@@ -68,7 +68,7 @@ static void a_slice_that_went_away_is_made_again_only_for_who_still_wants_it(voi
     next_is(s, LEASE_RELEASE);
 }
 
-/* ---- what is asked for ---- */
+/* ---- requests ---- */
 
 static int read_order(const char *text, struct lease_request *ret, struct err *e)
 {
@@ -86,24 +86,25 @@ static void refused(const char *text, const char *said)
         fail_msg("%s: %s", text, e.text);
 }
 
-static void what_cannot_be_is_refused_by_its_name(void **state)
+static void an_invalid_field_is_named_in_the_error(void **state)
 {
     (void)state;
     refused("{}", "'part'");
     refused("{\"part\": \"gpu0\", \"request\": {\"kind\": \"cards\"}}", "not both");
     refused("{\"part\": \"card 0\"}", "card 0");
     refused("{\"part\": \"gpu0\", \"untill\": 3}", "untill");
-    refused("{\"part\": \"gpu0\", \"end\": true}", "needs a time");
-    refused("{\"part\": \"gpu0\", \"card\": \"a100\"}", "'card' goes with");
-    refused("{\"part\": \"gpu0\", \"holder\": {\"kind\": \"My Slurm\"}}", "small letters");
+    refused("{\"part\": \"gpu0\", \"end\": true}", "requires an expiry time");
+    refused("{\"part\": \"gpu0\", \"card\": \"a100\"}", "'card' requires");
+    refused("{\"part\": \"gpu0\", \"holder\": {\"kind\": \"My Slurm\"}}", "lower-case letters");
     refused("{\"part\": \"gpu0\", \"while\": {}}", "'pid' or 'cgroup'");
     refused("{\"part\": \"gpu0\", \"while\": {\"pid\": 7, \"cgroup\": \"/a\"}}",
             "'pid' or 'cgroup'");
-    refused("{\"part\": \"gpu0\", \"while\": {\"cgroup\": \"/a/../b\"}}", "'cgroup' is a path");
+    refused("{\"part\": \"gpu0\", \"while\": {\"cgroup\": \"/a/../b\"}}",
+            "'cgroup' must be an absolute path");
     refused("{\"part\": \"gpu0\", \"while\": {\"pid\": 7, \"start_ticks\": 1}}", "start_ticks");
 }
 
-/* ---- in the store ---- */
+/* ---- persistence ---- */
 
 static int compare(struct lease *l, void *arg)
 {
@@ -122,7 +123,7 @@ static int none(struct lease *l, void *arg)
     return 0;
 }
 
-static void it_comes_back_whole_and_once(void **state)
+static void a_saved_lease_is_loaded_intact_and_once(void **state)
 {
     (void)state;
     struct err e = ERR_INIT;
@@ -146,7 +147,7 @@ static void it_comes_back_whole_and_once(void **state)
     assert_int_equal(store_drop_lease(s, l.id, &e), 0);
     assert_int_equal(store_drop_lease(s, l.id, &e), -ENOENT);
     assert_int_equal(store_add_lease(s, &l, &e), 0);
-    assert_int_equal(l.id, 2); /* numbers are never used again */
+    assert_int_equal(l.id, 2); /* IDs are never reused */
     assert_int_equal(store_drop_lease(s, l.id, &e), 0);
     assert_int_equal(store_commit(s, &e), 0);
     assert_int_equal(store_each_lease(s, none, NULL, &e), 0);
@@ -157,12 +158,13 @@ static void it_comes_back_whole_and_once(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(its_time_ends_it_unless_something_uses_it),
+        cmocka_unit_test(an_expired_lease_is_released_unless_in_use),
         cmocka_unit_test(it_lives_as_long_as_its_process),
-        cmocka_unit_test(who_said_so_is_ended_with_time_to_save),
-        cmocka_unit_test(a_slice_that_went_away_is_made_again_only_for_who_still_wants_it),
-        cmocka_unit_test(what_cannot_be_is_refused_by_its_name),
-        cmocka_unit_test_setup_teardown(it_comes_back_whole_and_once, make_dir, remove_dir),
+        cmocka_unit_test(end_sends_term_and_later_kill),
+        cmocka_unit_test(a_lost_slice_is_recreated_only_for_a_live_lease),
+        cmocka_unit_test(an_invalid_field_is_named_in_the_error),
+        cmocka_unit_test_setup_teardown(a_saved_lease_is_loaded_intact_and_once, make_dir,
+                                        remove_dir),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

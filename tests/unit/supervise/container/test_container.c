@@ -52,7 +52,7 @@ static void runtimes_are_those_that_divvy_knows(void **state)
 {
     (void)state; /* unused */
     struct job_container c = { .image = (char *)"debian", .runtime = (char *)"lxc" };
-    check(&c, -EINVAL, "podman, apptainer and docker");
+    check(&c, -EINVAL, "podman, apptainer or docker");
     c.runtime = (char *)"apptainer";
     check(&c, 0, NULL);
     assert_false(job_container_is_docker(&c));
