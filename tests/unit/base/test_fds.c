@@ -39,7 +39,7 @@ static bool forget_close_range(void)
            prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &program) == 0;
 }
 
-/* 0 when all is as it should be; in a process of its own, since it closes what is open. */
+/* Returns 0 on success. Runs in a child process, because it closes descriptors. */
 static int close_some(bool old_kernel)
 {
     for (int fd = 20; fd < 30; fd++)
@@ -71,7 +71,7 @@ static int status_of(bool old_kernel)
     return status;
 }
 
-static void what_is_named_is_closed_and_nothing_else(void **state)
+static void only_the_given_range_is_closed(void **state)
 {
     (void)state;
     assert_int_equal(status_of(false), 0);
@@ -87,7 +87,7 @@ static void an_old_kernel_does_the_same(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(what_is_named_is_closed_and_nothing_else),
+        cmocka_unit_test(only_the_given_range_is_closed),
         cmocka_unit_test(an_old_kernel_does_the_same),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

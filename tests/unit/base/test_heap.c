@@ -31,7 +31,7 @@ static void put(struct heap *h, struct thing *t, int64_t key)
     heap_put(h, key, t, &t->slot);
 }
 
-/* All within `most` once, and nobody else. */
+/* Checks that exactly the elements with key <= `most` are visited, once each. */
 static void check_within(const struct heap *h, struct thing *t, int64_t most)
 {
     struct thing *v;
@@ -45,7 +45,7 @@ static void check_within(const struct heap *h, struct thing *t, int64_t most)
         assert_int_equal(t[i].met, t[i].slot && t[i].key <= most);
 }
 
-static void an_empty_one_has_no_first(void **state)
+static void an_empty_heap_has_no_minimum(void **state)
 {
     (void)state;
     AUTO(heap) struct heap h = HEAP_INIT;
@@ -58,7 +58,7 @@ static void an_empty_one_has_no_first(void **state)
     assert_int_equal(h.count, 0);
 }
 
-static void the_least_is_first_whatever_comes_moves_and_goes(void **state)
+static void the_minimum_survives_inserts_updates_and_removals(void **state)
 {
     (void)state;
     AUTO(heap) struct heap h = HEAP_INIT;
@@ -99,8 +99,8 @@ static void all_come_out_in_order(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_empty_one_has_no_first),
-        cmocka_unit_test(the_least_is_first_whatever_comes_moves_and_goes),
+        cmocka_unit_test(an_empty_heap_has_no_minimum),
+        cmocka_unit_test(the_minimum_survives_inserts_updates_and_removals),
         cmocka_unit_test(all_come_out_in_order),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

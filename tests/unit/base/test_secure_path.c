@@ -58,7 +58,7 @@ static void own_dirs_are_safe(void **state)
     assert_int_equal(check("a//b/", NULL), 0);
 }
 
-static void what_others_may_write_is_not(void **state)
+static void paths_writable_by_others_are_unsafe(void **state)
 {
     struct err e = ERR_INIT;
     (void)state;
@@ -106,7 +106,7 @@ static void links_are_followed(void **state)
     assert_int_equal(check("round", &e), -ELOOP);
 }
 
-static void a_file_is_held_to_the_same(void **state)
+static void files_are_checked_too(void **state)
 {
     struct err e = ERR_INIT;
     auto_free char *path = in_box("divvy.yaml");
@@ -124,7 +124,7 @@ static void another_owner_is_named(void **state)
     struct err e = ERR_INIT;
     auto_free char *path = in_box("a");
     (void)state;
-    host_require_root(); /* only root gives things away */
+    host_require_root(); /* only root can chown to another user */
     dir("a", 0755);
     dir("a/b", 0755);
     assert_int_equal(chown(path, 4321, 0), 0);
@@ -135,7 +135,7 @@ static void another_owner_is_named(void **state)
     assert_int_equal(secure_path_check(&theirs, path, NULL), 0);
 }
 
-static void above_the_top_is_not_looked_at(void **state)
+static void directories_above_top_are_not_checked(void **state)
 {
     (void)state;
     dir("a", 0777);
@@ -152,12 +152,12 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(own_dirs_are_safe),
-        TEST(what_others_may_write_is_not),
+        TEST(paths_writable_by_others_are_unsafe),
         TEST(a_sticky_dir_above_is_safe_but_not_at_the_end),
         TEST(links_are_followed),
-        TEST(a_file_is_held_to_the_same),
+        TEST(files_are_checked_too),
         TEST(another_owner_is_named),
-        TEST(above_the_top_is_not_looked_at),
+        TEST(directories_above_top_are_not_checked),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -30,7 +30,7 @@
         (char *)"sh", (char *)"-c", (char *)(script), NULL                                         \
     }
 
-/* What it wrote, when it ended with 0. */
+/* Returns the output of a program that must exit with 0. */
 static char *said_by(struct subprocess r)
 {
     struct err e = ERR_INIT;
@@ -51,7 +51,7 @@ static bool lives(pid_t pid)
     return f && fscanf(f, "%*d (%*[^)]) %c", &state) == 1 && !strchr("ZX", state);
 }
 
-static void it_says_how_the_program_ended(void **state)
+static void the_exit_status_is_reported(void **state)
 {
     (void)state;
     struct err e = ERR_INIT;
@@ -75,7 +75,7 @@ static void it_says_how_the_program_ended(void **state)
     assert_string_equal(e.text, "the reset was killed by signal 11");
 }
 
-static void a_caller_that_ignores_its_children_learns_it_too(void **state)
+static void it_works_with_sigchld_ignored(void **state)
 {
     (void)state;
     struct err e = ERR_INIT;
@@ -119,7 +119,7 @@ static void signals_are_as_in_a_new_login(void **state)
     assert_string_equal(said, "SigBlk:\t0000000000000000\nSigIgn:\t0000000000000000\n");
 }
 
-static void no_descriptor_but_three_is_open(void **state)
+static void only_standard_descriptors_are_open(void **state)
 {
     (void)state;
     int fd = open("/dev/zero", O_RDONLY); /* NOLINT(android-cloexec-open): that is the test */
@@ -132,7 +132,7 @@ static void no_descriptor_but_three_is_open(void **state)
     assert_string_equal(said, "0\n1\n2\n");
 }
 
-static void without_a_path_the_usual_one_serves(void **state)
+static void an_unset_path_has_a_default(void **state)
 {
     (void)state;
     auto_free char *path = text_dup(getenv("PATH"));
@@ -153,7 +153,7 @@ static void it_leads_a_group_and_a_session(void **state)
     assert_int_equal(session, pid);
 }
 
-static void dir_and_environment_are_as_told(void **state)
+static void directory_and_environment_are_applied(void **state)
 {
     (void)state;
     char *const env[] = { "CARD=gpu0", NULL };
@@ -183,7 +183,7 @@ static void one_that_ignores_term_is_killed(void **state)
     AUTO(subprocess_result) struct subprocess_result end = SUBPROCESS_RESULT_INIT;
     struct subprocess r = { .argv = SH("trap '' TERM; sleep 1000 & echo $!; wait"),
                             .keep_bytes = 100 };
-    /* Until the machine is quick enough for it to become deaf before its time is over. */
+    /* Retry until the program manages to ignore SIGTERM before its time limit. */
     for (r.limit_us = 100000; !end.said || !end.said[0]; r.limit_us *= 2) {
         subprocess_result_done(&end);
         assert_int_equal(subprocess_run(&r, &end, &e), 0);
@@ -193,11 +193,11 @@ static void one_that_ignores_term_is_killed(void **state)
     pid_t left = (pid_t)atoi(end.said);
     assert_int_equal(subprocess_check_result(&end, "the hook", &e), -ETIMEDOUT);
     assert_true(text_starts(e.text, "the hook took too long and was killed: "));
-    while (lives(left)) /* its group went with it: the test's own limit ends this */
+    while (lives(left)) /* its whole group must die; otherwise the test times out */
         (void)sched_yield();
 }
 
-static void one_that_hangs_in_the_kernel_is_left_and_told(void **state)
+static void an_unkillable_program_is_abandoned_and_reported(void **state)
 {
     (void)state;
     struct err e = ERR_INIT;
@@ -207,7 +207,7 @@ static void one_that_hangs_in_the_kernel_is_left_and_told(void **state)
     struct subprocess r = { .argv = argv, .keep_bytes = 100 };
     host_require_root();
     assert_true(deathless_begin(&d));
-    /* Until the machine is quick enough for it to become another user before its time is over. */
+    /* Retry until the program manages to change its user before its time limit. */
     for (r.limit_us = 100000; !end.said || !end.said[0]; r.limit_us *= 2) {
         subprocess_result_done(&end);
         assert_int_equal(subprocess_run(&r, &end, &e), 0);
@@ -219,7 +219,7 @@ static void one_that_hangs_in_the_kernel_is_left_and_told(void **state)
     assert_non_null(strstr(e.text, "the reset took too long and hangs in the kernel"));
 }
 
-static void what_it_leaves_behind_runs_on_unless_it_is_swept(void **state)
+static void descendants_survive_unless_swept(void **state)
 {
     (void)state;
     struct subprocess r = { .argv = SH("sleep 1000 & echo $!") };
@@ -232,11 +232,11 @@ static void what_it_leaves_behind_runs_on_unless_it_is_swept(void **state)
     auto_free char *swept = said_by(r);
     left = (pid_t)atoi(swept);
     assert_true(left > 1);
-    while (lives(left)) /* killed is not yet gone */
+    while (lives(left)) /* a killed process may take a moment to disappear */
         (void)sched_yield();
 }
 
-static void what_it_leaves_behind_may_write(void **state)
+static void descendants_can_keep_writing(void **state)
 {
     (void)state;
     char dir[] = "/tmp/divvy-test-run.XXXXXX";
@@ -301,7 +301,7 @@ static void a_tied_program_can_be_stopped(void **state)
     assert_int_equal(end.signal, SIGTERM);
 }
 
-static void one_that_is_left_alone_has_its_descriptors(void **state)
+static void a_spawned_program_gets_its_descriptors(void **state)
 {
     (void)state;
     struct err e = ERR_INIT;
@@ -330,7 +330,7 @@ static void one_that_is_left_alone_has_its_descriptors(void **state)
     assert_string_equal(e.text, "cannot start /nowhere: No such file or directory");
 }
 
-static void what_cannot_run_is_named(void **state)
+static void a_start_failure_names_the_program(void **state)
 {
     (void)state;
     struct err e = ERR_INIT;
@@ -361,24 +361,24 @@ static void a_killed_watcher_is_no_success(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(it_says_how_the_program_ended),
-        cmocka_unit_test(a_caller_that_ignores_its_children_learns_it_too),
+        cmocka_unit_test(the_exit_status_is_reported),
+        cmocka_unit_test(it_works_with_sigchld_ignored),
         cmocka_unit_test(no_child_is_left_to_reap),
         cmocka_unit_test(signals_are_as_in_a_new_login),
-        cmocka_unit_test(no_descriptor_but_three_is_open),
-        cmocka_unit_test(without_a_path_the_usual_one_serves),
+        cmocka_unit_test(only_standard_descriptors_are_open),
+        cmocka_unit_test(an_unset_path_has_a_default),
         cmocka_unit_test(it_leads_a_group_and_a_session),
-        cmocka_unit_test(dir_and_environment_are_as_told),
+        cmocka_unit_test(directory_and_environment_are_applied),
         cmocka_unit_test(more_output_than_a_pipe_holds_keeps_its_end),
         cmocka_unit_test(one_that_ignores_term_is_killed),
-        cmocka_unit_test(one_that_hangs_in_the_kernel_is_left_and_told),
-        cmocka_unit_test(what_it_leaves_behind_runs_on_unless_it_is_swept),
-        cmocka_unit_test(what_it_leaves_behind_may_write),
+        cmocka_unit_test(an_unkillable_program_is_abandoned_and_reported),
+        cmocka_unit_test(descendants_survive_unless_swept),
+        cmocka_unit_test(descendants_can_keep_writing),
         cmocka_unit_test(a_loop_is_woken_when_it_has_ended),
         cmocka_unit_test(a_tied_program_ends_with_its_caller),
         cmocka_unit_test(a_tied_program_can_be_stopped),
-        cmocka_unit_test(one_that_is_left_alone_has_its_descriptors),
-        cmocka_unit_test(what_cannot_run_is_named),
+        cmocka_unit_test(a_spawned_program_gets_its_descriptors),
+        cmocka_unit_test(a_start_failure_names_the_program),
         cmocka_unit_test(a_killed_watcher_is_no_success),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

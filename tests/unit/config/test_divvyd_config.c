@@ -100,7 +100,7 @@ static void queue_is_as_written(const struct divvyd_config *c)
     assert_null(divvyd_config_account(c, "vision"));
 }
 
-static void what_is_written_is_taken(void **state)
+static void configured_values_are_read(void **state)
 {
     (void)state;
     struct divvyd_config c;
@@ -150,7 +150,7 @@ static void asks(const char *text, const char *expected)
     divvyd_config_done(&c);
 }
 
-static void a_time_without_a_unit_is_minutes_and_is_asked_about(void **state)
+static void a_time_without_a_unit_is_minutes_with_a_warning(void **state)
 {
     (void)state;
     struct divvyd_config c;
@@ -172,7 +172,7 @@ static void a_time_without_a_unit_is_minutes_and_is_asked_about(void **state)
     divvyd_config_done(&c);
 }
 
-static void a_part_of_the_gpus_is_for_each_user_of_the_server(void **state)
+static void a_percentage_is_only_for_server_user_limits(void **state)
 {
     (void)state;
     struct divvyd_config c;
@@ -248,7 +248,7 @@ static void bad_values_are_refused_at_their_place(void **state)
             "PCI address (0000:07:00.0); divvy gpus --json lists them");
 }
 
-static void an_account_has_a_name_that_fits_everywhere(void **state)
+static void account_names_are_validated(void **state)
 {
     (void)state;
     refused("accounts:\n  'a b': {}\n", "divvy.yaml:2:3: accounts: 'a b' is not a valid name; use "
@@ -298,7 +298,7 @@ static void accounts_form_a_tree_with_limits(void **state)
     divvyd_config_done(&c);
 }
 
-static void classes_say_who_goes_before_whom(void **state)
+static void qos_definitions_are_read(void **state)
 {
     (void)state;
     struct divvyd_config c;
@@ -324,7 +324,7 @@ static void classes_say_who_goes_before_whom(void **state)
     divvyd_config_done(&c);
 }
 
-static void shares_that_cannot_be_are_refused(void **state)
+static void invalid_accounts_and_qos_are_rejected(void **state)
 {
     (void)state;
     refused("accounts:\n  a: {parent: b}\n", "divvy.yaml:2:15: parent: there is no account 'b'");
@@ -367,7 +367,7 @@ static void unmanaged_are(const char *text, int action, int64_t after_us)
     divvyd_config_done(&c);
 }
 
-static void unmanaged_are_ended_only_where_it_is_said(void **state)
+static void terminating_unmanaged_processes_is_opt_in(void **state)
 {
     (void)state;
     unmanaged_are("", UNMANAGED_REPORT, 10 * CLOCK_MINUTE);
@@ -388,17 +388,17 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(nothing_written_means_the_defaults),
-        cmocka_unit_test(what_is_written_is_taken),
-        cmocka_unit_test(a_time_without_a_unit_is_minutes_and_is_asked_about),
-        cmocka_unit_test(a_part_of_the_gpus_is_for_each_user_of_the_server),
+        cmocka_unit_test(configured_values_are_read),
+        cmocka_unit_test(a_time_without_a_unit_is_minutes_with_a_warning),
+        cmocka_unit_test(a_percentage_is_only_for_server_user_limits),
         cmocka_unit_test(nothing_is_deleted_by_a_number_without_a_unit),
         cmocka_unit_test(an_unknown_key_is_refused_with_the_nearest),
         cmocka_unit_test(bad_values_are_refused_at_their_place),
-        cmocka_unit_test(an_account_has_a_name_that_fits_everywhere),
+        cmocka_unit_test(account_names_are_validated),
         cmocka_unit_test(accounts_form_a_tree_with_limits),
-        cmocka_unit_test(classes_say_who_goes_before_whom),
-        cmocka_unit_test(shares_that_cannot_be_are_refused),
-        cmocka_unit_test(unmanaged_are_ended_only_where_it_is_said),
+        cmocka_unit_test(qos_definitions_are_read),
+        cmocka_unit_test(invalid_accounts_and_qos_are_rejected),
+        cmocka_unit_test(terminating_unmanaged_processes_is_opt_in),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -50,8 +50,8 @@ static void the_a100_is_as_nvidia_documents_it(void **state)
     free(b);
 }
 
-/* gpu_model_builtin.h: read by the build, and not again while its text is the same. */
-static void what_the_build_read_of_a_gpu_model_is_what_its_text_says(void **state)
+/* gpu_model_builtin.h: the build-time result is used while the text is unchanged. */
+static void the_builtin_cache_matches_the_parsed_file(void **state)
 {
     (void)state;
     size_t count = 0;
@@ -91,7 +91,7 @@ static void every_gpu_model_file_is_sound(void **state)
     field_strings_done(&keys);
 }
 
-static void an_unknown_gpu_model_brings_the_nearest(void **state)
+static void an_unknown_gpu_model_suggests_the_closest(void **state)
 {
     (void)state;
     struct gpu_model *b = mem_new(sizeof *b);
@@ -133,9 +133,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_a100_is_as_nvidia_documents_it),
-        cmocka_unit_test(what_the_build_read_of_a_gpu_model_is_what_its_text_says),
+        cmocka_unit_test(the_builtin_cache_matches_the_parsed_file),
         cmocka_unit_test(every_gpu_model_file_is_sound),
-        cmocka_unit_test(an_unknown_gpu_model_brings_the_nearest),
+        cmocka_unit_test(an_unknown_gpu_model_suggests_the_closest),
         cmocka_unit_test(impossible_geometry_is_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -77,7 +77,7 @@ static void empty_slices_are_not_no_slices(void **state)
     assert_int_equal(layout_rule_mig_mode(&l.rules[3]), -1);
 }
 
-static void faults_name_line_and_column(void **state)
+static void errors_name_line_and_column(void **state)
 {
     (void)state;
     refused("", "l.yaml:1:1: cards is missing");
@@ -138,7 +138,7 @@ static void a_gpu_is_known_by_each_of_its_names(void **state)
     inventory_done(&t.inv);
 }
 
-static void all_leaves_out_what_cannot_be_cut(void **state)
+static void all_skips_gpus_without_mig(void **state)
 {
     (void)state;
     AUTO(layout) struct layout l = LAYOUT_INIT;
@@ -164,7 +164,7 @@ static void refuse_assign(const char *text, const char *expected)
     inventory_done(&t.inv);
 }
 
-static void one_gpu_has_one_wish(void **state)
+static void a_gpu_matches_at_most_one_rule(void **state)
 {
     (void)state;
     refuse_assign("cards:\n- {card: gpu0, mode: whole}\n- {card: A100-SXM4-80GB, mode: slices}\n",
@@ -173,7 +173,7 @@ static void one_gpu_has_one_wish(void **state)
                   "l.yaml:2:10: there is no GPU gpu7 here; this machine has gpu0, gpu1, gpu2");
 }
 
-static void what_is_exported_is_read_again(void **state)
+static void an_export_round_trips(void **state)
 {
     (void)state;
     AUTO(layout) struct layout l = LAYOUT_INIT;
@@ -224,7 +224,7 @@ static void one_slice_more_or_less(void **state)
     inventory_done(&inv);
 }
 
-static void what_is_saved_knows_its_uuids(void **state)
+static void a_saved_layout_has_uuids(void **state)
 {
     (void)state;
     AUTO(layout) struct layout l = LAYOUT_INIT;
@@ -250,13 +250,13 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(gpus_and_slices_are_read_in_every_form),
         cmocka_unit_test(empty_slices_are_not_no_slices),
-        cmocka_unit_test(faults_name_line_and_column),
+        cmocka_unit_test(errors_name_line_and_column),
         cmocka_unit_test(a_gpu_is_known_by_each_of_its_names),
-        cmocka_unit_test(all_leaves_out_what_cannot_be_cut),
-        cmocka_unit_test(one_gpu_has_one_wish),
-        cmocka_unit_test(what_is_exported_is_read_again),
+        cmocka_unit_test(all_skips_gpus_without_mig),
+        cmocka_unit_test(a_gpu_matches_at_most_one_rule),
+        cmocka_unit_test(an_export_round_trips),
         cmocka_unit_test(one_slice_more_or_less),
-        cmocka_unit_test(what_is_saved_knows_its_uuids),
+        cmocka_unit_test(a_saved_layout_has_uuids),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

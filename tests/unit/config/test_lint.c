@@ -8,7 +8,7 @@
 
 #include "config/lint.h"
 
-/* Is it asked of a server with so many cards whether one user may hold them all for ever? */
+/* True if this configuration causes one_user_holds_all on a server with this many GPUs. */
 static bool asks(const char *text, uint64_t gpus)
 {
     struct divvyd_config c;
@@ -23,12 +23,12 @@ static bool asks(const char *text, uint64_t gpus)
     return asked;
 }
 
-static void jobs_that_need_not_end_are_asked_about(void **state)
+static void unlimited_jobs_cause_a_warning(void **state)
 {
     (void)state;
     assert_true(asks("", 4));
-    assert_true(asks("default_time: 1d\n", 4));            /* --time may say more */
-    assert_true(asks("user_limits: {compute: 50%}\n", 4)); /* it stops nobody */
+    assert_true(asks("default_time: 1d\n", 4));            /* --time can exceed the default */
+    assert_true(asks("user_limits: {compute: 50%}\n", 4)); /* this limit has no effect */
     assert_false(asks("max_time: 7d\n", 4));
     assert_false(asks("user_limits: {max_time: 7d}\n", 4));
     assert_false(asks("preempt_shares: on\n", 4));
@@ -38,13 +38,13 @@ static void a_limit_that_leaves_something_is_enough(void **state)
 {
     (void)state;
     assert_false(asks("user_limits: {compute: 3.5}\n", 4));
-    assert_true(asks("user_limits: {compute: 50}\n", 4)); /* cards, not percent */
+    assert_true(asks("user_limits: {compute: 50}\n", 4)); /* GPUs, not percent */
     assert_false(asks("user_limits: {compute: 50}\n", 0));
     assert_false(asks("limits: {memory: 2}\n", 4));
     assert_true(asks("user_limits: {running: 9}\n", 4));
 }
 
-static void one_way_around_is_enough(void **state)
+static void one_unbounded_path_causes_the_warning(void **state)
 {
     (void)state;
     assert_false(
@@ -54,7 +54,7 @@ static void one_way_around_is_enough(void **state)
     assert_false(asks("qos: {normal: {user_limits: {max_time: 1d}}}\n", 4));
 }
 
-static void a_class_that_cannot_preempt_is_told(void **state)
+static void an_ineffective_preempts_list_is_reported(void **state)
 {
     (void)state;
     struct divvyd_config c;
@@ -71,7 +71,7 @@ static void a_class_that_cannot_preempt_is_told(void **state)
     divvyd_config_done(&c);
 }
 
-static void rules_for_longer_jobs_than_there_can_be_are_told(void **state)
+static void thresholds_beyond_max_time_are_reported(void **state)
 {
     (void)state;
     struct divvyd_config c;
@@ -107,7 +107,7 @@ static void absent(const char *text, const char *code)
     divvyd_config_done(&c);
 }
 
-static void what_is_meant_for_no_gpu_is_told(void **state)
+static void settings_for_absent_gpus_are_reported(void **state)
 {
     (void)state;
     absent("cards: {GPU-2: {pool: queue}}\n", "card_absent");
@@ -123,12 +123,12 @@ static void what_is_meant_for_no_gpu_is_told(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(jobs_that_need_not_end_are_asked_about),
+        cmocka_unit_test(unlimited_jobs_cause_a_warning),
         cmocka_unit_test(a_limit_that_leaves_something_is_enough),
-        cmocka_unit_test(one_way_around_is_enough),
-        cmocka_unit_test(a_class_that_cannot_preempt_is_told),
-        cmocka_unit_test(rules_for_longer_jobs_than_there_can_be_are_told),
-        cmocka_unit_test(what_is_meant_for_no_gpu_is_told),
+        cmocka_unit_test(one_unbounded_path_causes_the_warning),
+        cmocka_unit_test(an_ineffective_preempts_list_is_reported),
+        cmocka_unit_test(thresholds_beyond_max_time_are_reported),
+        cmocka_unit_test(settings_for_absent_gpus_are_reported),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -68,7 +68,7 @@ static void json_is_read_too(void **state)
     assert_int_equal(l.layouts[0].rules[0].pieces[0].count, 7);
 }
 
-static void faults_name_line_and_column(void **state)
+static void errors_name_line_and_column(void **state)
 {
     (void)state;
     refused("version: v2\nmig-configs: {}\n", "m.yaml:1:10: version 'v2' is not supported; use v1");
@@ -150,8 +150,8 @@ static void filter_and_number_must_both_agree_and_the_last_wins(void **state)
     assert_null(rules[2]);
 }
 
-/* Wishes as the files of others have them, each on its own board. */
-static void what_it_means_is_what_is_planned(void **state)
+/* Rules as real mig-parted files have them, each on its own GPU model. */
+static void a_label_plans_the_slices_it_lists(void **state)
 {
     (void)state;
     static const struct {
@@ -188,11 +188,11 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_label_is_a_layout),
         cmocka_unit_test(json_is_read_too),
-        cmocka_unit_test(faults_name_line_and_column),
+        cmocka_unit_test(errors_name_line_and_column),
         cmocka_unit_test(a_filter_that_can_match_nothing_is_refused),
         cmocka_unit_test(a_config_map_is_the_file_in_it),
         cmocka_unit_test(filter_and_number_must_both_agree_and_the_last_wins),
-        cmocka_unit_test(what_it_means_is_what_is_planned),
+        cmocka_unit_test(a_label_plans_the_slices_it_lists),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -86,7 +86,7 @@ static void other_models_are_told_apart_by_a_filter(void **state)
                                                         "      device-filter: \"0x20B710DE\"\n");
 }
 
-static void what_has_no_words_is_counted(void **state)
+static void omitted_instances_are_counted(void **state)
 {
     (void)state;
     AUTO(inventory) struct inventory inv = { .gpus = NULL };
@@ -112,7 +112,7 @@ static json_t *counts_of(const struct gpu *c)
     return counts;
 }
 
-/* The wish's profiles by the board's names. */
+/* The rule's profiles, under the model's own names. */
 static json_t *wanted_counts(const struct layout_rule *w, const struct gpu_model *b)
 {
     json_t *counts = json_object();
@@ -124,7 +124,7 @@ static json_t *wanted_counts(const struct layout_rule *w, const struct gpu_model
     return counts;
 }
 
-/* Empty, planned, and looked at: exactly the slices that the wish names. */
+/* Planning on an empty GPU must give exactly the slices of the rule. */
 static void gives_what_it_means(const struct inventory_gpu *c, const struct layout *l,
                                 const struct layout_rule *w)
 {
@@ -141,7 +141,7 @@ static void gives_what_it_means(const struct inventory_gpu *c, const struct layo
     layouts_after_done(&after);
 }
 
-static void every_generated_label_can_be_had_on_every_gpu_model(void **state)
+static void every_generated_label_fits_its_gpu_model(void **state)
 {
     (void)state;
     AUTO(field_strings) struct field_strings keys = { .words = NULL };
@@ -194,7 +194,7 @@ static void generated_labels_are_filtered_where_models_differ(void **state)
     assert_int_equal(seen, 2);
 }
 
-/* The boards whose own names a label uses; where there are none, those that it may mean. */
+/* The models whose profile names a label uses or, if there are none, those that it could mean. */
 static size_t plan_label(const struct layout *l, const struct field_strings *keys, bool exactly)
 {
     size_t gpu_models = 0;
@@ -213,14 +213,14 @@ static size_t plan_label(const struct layout *l, const struct field_strings *key
                     !(exactly && other);
         }
         if (!wish || !there)
-            continue; /* for other boards */
+            continue; /* for other models */
         gives_what_it_means(c, l, wish);
         gpu_models++;
     }
     return gpu_models;
 }
 
-/* The files that mig-parted itself brings, where a folder with them is named. */
+/* Uses the files that ship with mig-parted, if their directory is given. */
 static void the_files_of_others_give_what_they_mean(void **state)
 {
     (void)state;
@@ -316,8 +316,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(gpus_that_are_alike_share_an_entry),
         cmocka_unit_test(other_models_are_told_apart_by_a_filter),
-        cmocka_unit_test(what_has_no_words_is_counted),
-        cmocka_unit_test(every_generated_label_can_be_had_on_every_gpu_model),
+        cmocka_unit_test(omitted_instances_are_counted),
+        cmocka_unit_test(every_generated_label_fits_its_gpu_model),
         cmocka_unit_test(generated_labels_are_filtered_where_models_differ),
         cmocka_unit_test(the_files_of_others_give_what_they_mean),
         cmocka_unit_test(a_checkpoint_is_exact),

@@ -60,7 +60,7 @@ static void an_empty_file_has_none(void **state)
         assert_int_equal(h.count[p], 0);
 }
 
-static void faults_name_line_and_column(void **state)
+static void errors_name_line_and_column(void **state)
 {
     (void)state;
     refused("version: v2\n", "h.yaml:1:10: version 'v2' is not supported; use v1");
@@ -84,7 +84,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_point_has_its_commands_in_order),
         cmocka_unit_test(an_empty_file_has_none),
-        cmocka_unit_test(faults_name_line_and_column),
+        cmocka_unit_test(errors_name_line_and_column),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -15,7 +15,7 @@ static void read_config(const char *text, struct divvyd_config *ret)
         fail_msg("%s", e.text);
 }
 
-static void silence_is_the_default(void **state)
+static void an_empty_file_gives_the_defaults(void **state)
 {
     (void)state;
     struct divvyd_config c;
@@ -45,7 +45,7 @@ static void times_weights_and_thresholds_are_taken(void **state)
     assert_true(p.las_count == 1 && p.las_us[0] == 2 * CLOCK_HOUR);
 }
 
-static void jobs_go_for_service_and_shares_only_where_that_is_said(void **state)
+static void las_and_fairshare_preemption_are_opt_in(void **state)
 {
     (void)state;
     struct divvyd_config c;
@@ -57,7 +57,7 @@ static void jobs_go_for_service_and_shares_only_where_that_is_said(void **state)
     divvyd_config_done(&c);
 }
 
-static void of_the_machine_only_numbers_are_taken(void **state)
+static void only_explicit_host_resources_are_set(void **state)
 {
     (void)state;
     struct divvyd_config c;
@@ -92,7 +92,7 @@ static void accounts_are_a_tree_with_users(void **state)
     struct sched_policy p = policy_from_config(&c);
     AUTO_PTR(sched_free) struct sched *s = sched_new(&p);
     policy_load(s, &c);
-    divvyd_config_done(&c); /* the queue keeps its own */
+    divvyd_config_done(&c); /* the scheduler keeps its own copy */
     assert_true(sched_account(s, "nlp", now, &got) && sched_account_is_leaf(s, "sims"));
     assert_string_equal(got.parent, "lab");
     assert_true(sched_account(s, "lab", now, &got) && got.weight == 3);
@@ -101,10 +101,10 @@ static void accounts_are_a_tree_with_users(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(silence_is_the_default),
+        cmocka_unit_test(an_empty_file_gives_the_defaults),
         cmocka_unit_test(times_weights_and_thresholds_are_taken),
-        cmocka_unit_test(jobs_go_for_service_and_shares_only_where_that_is_said),
-        cmocka_unit_test(of_the_machine_only_numbers_are_taken),
+        cmocka_unit_test(las_and_fairshare_preemption_are_opt_in),
+        cmocka_unit_test(only_explicit_host_resources_are_set),
         cmocka_unit_test(accounts_are_a_tree_with_users),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

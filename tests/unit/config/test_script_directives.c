@@ -48,7 +48,7 @@ static void words_keep_their_lines(void **state)
     assert_int_equal(o.late_line, 0);
 }
 
-static void quotes_are_a_shells(void **state)
+static void quoting_follows_the_shell(void **state)
 {
     (void)state;
     AUTO(script_options) struct script_options o = SCRIPT_OPTIONS_INIT;
@@ -74,7 +74,7 @@ static void only_directives_before_the_first_command_count(void **state)
     assert_int_equal(o.late_line, 6);
 }
 
-static void faults_name_line_and_column(void **state)
+static void errors_name_line_and_column(void **state)
 {
     (void)state;
     refused("#!/bin/sh\n#DIVVY --name \"my run\n",
@@ -92,7 +92,7 @@ static void faults_name_line_and_column(void **state)
                                 "write: divvy submit -- prog");
 }
 
-static void no_script_is_endless(void **state)
+static void script_size_is_limited(void **state)
 {
     (void)state;
     AUTO(text) struct text t = TEXT_INIT;
@@ -129,7 +129,7 @@ static void a_line_by_itself_is_split_alike(void **state)
     assert_int_equal(script_split_args("jobs", 9, "a\0b", 3, &none, &e), -EINVAL);
 }
 
-static void what_only_a_word_processor_or_a_shell_knows_is_refused(void **state)
+static void typography_and_shell_operators_are_rejected(void **state)
 {
     (void)state;
     static const char *const typographic[] = { "#DIVVY –time 2h", "#DIVVY --name “my run”" };
@@ -171,7 +171,7 @@ static void an_ambiguous_word_is_accepted_with_a_warning(void **state)
     }
 }
 
-static void what_is_nearly_a_mark_is_told(void **state)
+static void mistyped_directives_are_reported(void **state)
 {
     (void)state;
     AUTO(script_options) struct script_options o = SCRIPT_OPTIONS_INIT;
@@ -199,14 +199,14 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(words_keep_their_lines),
-        cmocka_unit_test(quotes_are_a_shells),
+        cmocka_unit_test(quoting_follows_the_shell),
         cmocka_unit_test(only_directives_before_the_first_command_count),
-        cmocka_unit_test(faults_name_line_and_column),
-        cmocka_unit_test(no_script_is_endless),
+        cmocka_unit_test(errors_name_line_and_column),
+        cmocka_unit_test(script_size_is_limited),
         cmocka_unit_test(a_line_by_itself_is_split_alike),
-        cmocka_unit_test(what_only_a_word_processor_or_a_shell_knows_is_refused),
+        cmocka_unit_test(typography_and_shell_operators_are_rejected),
         cmocka_unit_test(an_ambiguous_word_is_accepted_with_a_warning),
-        cmocka_unit_test(what_is_nearly_a_mark_is_told),
+        cmocka_unit_test(mistyped_directives_are_reported),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

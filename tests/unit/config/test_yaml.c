@@ -14,7 +14,7 @@ static int parse(const char *text, struct yaml_tree **t, struct err *e)
     return yaml_tree_parse("f.yaml", text, strlen(text), t, e);
 }
 
-/* Parses what must be refused, and holds the whole sentence against `expected`. */
+/* Parses invalid input and compares the whole error message with `expected`. */
 static void refused(const char *text, const char *expected)
 {
     AUTO_PTR(yaml_tree_free) struct yaml_tree *t = NULL;
@@ -24,7 +24,7 @@ static void refused(const char *text, const char *expected)
     assert_string_equal(e.text, expected);
 }
 
-static void a_tree_keeps_order_kinds_and_places(void **state)
+static void a_tree_keeps_order_kinds_and_positions(void **state)
 {
     (void)state;
     AUTO_PTR(yaml_tree_free) struct yaml_tree *t = NULL;
@@ -57,7 +57,7 @@ static void an_empty_file_is_an_empty_map(void **state)
     }
 }
 
-static void what_is_not_taken_is_refused_at_its_place(void **state)
+static void unsupported_yaml_is_rejected_with_its_position(void **state)
 {
     (void)state;
     refused("a: 1\nb: 2\na: 3\n", "f.yaml:3:1: a is already in line 1; write it once");
@@ -80,7 +80,7 @@ static void what_is_not_taken_is_refused_at_its_place(void **state)
             "(begun in line 1)");
 }
 
-static void an_alias_is_what_it_stands_for(void **state)
+static void aliases_are_expanded(void **state)
 {
     (void)state;
     AUTO_PTR(yaml_tree_free) struct yaml_tree *t = NULL;
@@ -95,12 +95,12 @@ static void an_alias_is_what_it_stands_for(void **state)
     assert_int_equal(yaml_node_get(t->root, "c")->count, 2);
     const struct yaml_node *d = yaml_node_get(t->root, "d");
     assert_int_equal(d->count, 2);
-    assert_string_equal(yaml_node_get(d, "n")->text, "7"); /* what it says itself counts */
+    assert_string_equal(yaml_node_get(d, "n")->text, "7"); /* its own keys override merged ones */
     assert_string_equal(yaml_node_get(d, "m")->first->text, "2");
     assert_int_equal(yaml_node_get(t->root, "e")->count, 3);
 }
 
-/* A few lines of aliases can stand for a tree of any size. */
+/* A few lines of aliases can expand to a tree of any size. */
 static void aliases_count_in_full(void **state)
 {
     (void)state;
@@ -120,7 +120,7 @@ static void aliases_count_in_full(void **state)
     refused(t.buf, "f.yaml:32:12: nested deeper than 32 levels");
 }
 
-static void a_file_in_a_text_keeps_its_places(void **state)
+static void an_embedded_file_keeps_its_positions(void **state)
 {
     (void)state;
     AUTO_PTR(yaml_tree_free) struct yaml_tree *t = NULL, *in = NULL, *quoted = NULL;
@@ -134,7 +134,7 @@ static void a_file_in_a_text_keeps_its_places(void **state)
     assert_string_equal(quoted->file, "f.yaml: b");
 }
 
-static void limits_are_limits(void **state)
+static void size_limits_are_enforced(void **state)
 {
     (void)state;
     AUTO(text) struct text deep = TEXT_INIT;
@@ -191,7 +191,7 @@ static void values_are_read_with_their_units(void **state)
     assert_true(yaml_node_is_null(yaml_node_get(t->root, "empty")));
 }
 
-static void bad_values_name_key_and_place(void **state)
+static void bad_values_name_key_and_position(void **state)
 {
     (void)state;
     AUTO_PTR(yaml_tree_free) struct yaml_tree *t = NULL;
@@ -212,7 +212,7 @@ static void bad_values_name_key_and_place(void **state)
     assert_string_equal(e.text, "f.yaml:7:7: empty has no value");
 }
 
-static void a_missing_file_is_told_apart(void **state)
+static void a_missing_file_is_enoent(void **state)
 {
     (void)state;
     AUTO_PTR(yaml_tree_free) struct yaml_tree *t = NULL;
@@ -222,16 +222,16 @@ static void a_missing_file_is_told_apart(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_tree_keeps_order_kinds_and_places),
+        cmocka_unit_test(a_tree_keeps_order_kinds_and_positions),
         cmocka_unit_test(an_empty_file_is_an_empty_map),
-        cmocka_unit_test(what_is_not_taken_is_refused_at_its_place),
-        cmocka_unit_test(an_alias_is_what_it_stands_for),
+        cmocka_unit_test(unsupported_yaml_is_rejected_with_its_position),
+        cmocka_unit_test(aliases_are_expanded),
         cmocka_unit_test(aliases_count_in_full),
-        cmocka_unit_test(a_file_in_a_text_keeps_its_places),
-        cmocka_unit_test(limits_are_limits),
+        cmocka_unit_test(an_embedded_file_keeps_its_positions),
+        cmocka_unit_test(size_limits_are_enforced),
         cmocka_unit_test(values_are_read_with_their_units),
-        cmocka_unit_test(bad_values_name_key_and_place),
-        cmocka_unit_test(a_missing_file_is_told_apart),
+        cmocka_unit_test(bad_values_name_key_and_position),
+        cmocka_unit_test(a_missing_file_is_enoent),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

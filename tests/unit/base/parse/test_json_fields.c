@@ -44,8 +44,8 @@ static void fields_are_read_by_kind(void **state)
     assert_int_equal(e.code, 0);
 }
 
-/* What is absent and what is null are the same. */
-static void what_is_not_there_has_its_stand_in(void **state)
+/* Absent and null are equivalent. */
+static void absent_fields_get_their_default(void **state)
 {
     (void)state;
     auto_json json_t *j = parse("{\"n\": null, \"s\": null, \"b\": null, \"l\": null}");
@@ -93,7 +93,7 @@ static void read_one(struct fields *f, const char *key, enum kind kind)
     }
 }
 
-static void what_is_wrong_is_said_in_a_sentence(void **state)
+static void invalid_fields_have_a_message(void **state)
 {
     (void)state;
     static const struct {
@@ -165,7 +165,7 @@ static void unknown_fields_are_refused_where_it_is_strict(void **state)
     assert_string_equal(e.text, "request: there is no field 'cuont'");
 }
 
-static void the_first_failure_is_the_one_that_is_told(void **state)
+static void the_first_error_is_reported(void **state)
 {
     (void)state;
     auto_json json_t *j = parse("{\"a\": 1, \"b\": 2, \"c\": 3}");
@@ -204,7 +204,7 @@ static void a_nul_inside_a_string_is_refused(void **state)
     assert_non_null(strstr(e.text, "\\u0000 is not allowed"));
 }
 
-static void lists_of_strings_are_the_callers(void **state)
+static void string_lists_are_owned_by_the_caller(void **state)
 {
     (void)state;
     auto_json json_t *j = parse("{\"x\": [\"a\", \"\", \"ü\"], \"none\": []}");
@@ -220,7 +220,7 @@ static void lists_of_strings_are_the_callers(void **state)
     strv_free(none);
 }
 
-static void text_that_is_no_json_is_refused_with_its_place(void **state)
+static void invalid_json_is_rejected_with_its_position(void **state)
 {
     (void)state;
     static const struct {
@@ -264,7 +264,7 @@ static void a_json_bomb_is_no_harm(void **state)
     assert_non_null(strstr(e.text, "maximum parsing depth reached"));
 }
 
-/* JSON integers have 63 bits; what is above is what is not told. */
+/* JSON integers have 63 bits; larger values mean unknown. */
 static void numbers_are_whole_to_63_bits(void **state)
 {
     (void)state;
@@ -286,7 +286,7 @@ static void numbers_are_whole_to_63_bits(void **state)
     free(s);
 }
 
-static void strange_bytes_never_break_an_answer(void **state)
+static void invalid_utf8_never_breaks_a_response(void **state)
 {
     (void)state;
     auto_json json_t *j = json_object();
@@ -307,17 +307,17 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(fields_are_read_by_kind),
-        cmocka_unit_test(what_is_not_there_has_its_stand_in),
-        cmocka_unit_test(what_is_wrong_is_said_in_a_sentence),
+        cmocka_unit_test(absent_fields_get_their_default),
+        cmocka_unit_test(invalid_fields_have_a_message),
         cmocka_unit_test(only_an_object_has_fields),
         cmocka_unit_test(unknown_fields_are_refused_where_it_is_strict),
-        cmocka_unit_test(the_first_failure_is_the_one_that_is_told),
+        cmocka_unit_test(the_first_error_is_reported),
         cmocka_unit_test(a_nul_inside_a_string_is_refused),
-        cmocka_unit_test(lists_of_strings_are_the_callers),
-        cmocka_unit_test(text_that_is_no_json_is_refused_with_its_place),
+        cmocka_unit_test(string_lists_are_owned_by_the_caller),
+        cmocka_unit_test(invalid_json_is_rejected_with_its_position),
         cmocka_unit_test(a_json_bomb_is_no_harm),
         cmocka_unit_test(numbers_are_whole_to_63_bits),
-        cmocka_unit_test(strange_bytes_never_break_an_answer),
+        cmocka_unit_test(invalid_utf8_never_breaks_a_response),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -8,7 +8,7 @@
 
 #include "base/parse/string_table.h"
 
-static void a_word_has_its_place_or_none(void **state)
+static void lookup_returns_the_index_or_minus_one(void **state)
 {
     static const char *const words[] = { "whole", NULL, "auto" }; /* one of them is not a word */
     (void)state;
@@ -20,6 +20,6 @@ static void a_word_has_its_place_or_none(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = { cmocka_unit_test(a_word_has_its_place_or_none) };
+    const struct CMUnitTest tests[] = { cmocka_unit_test(lookup_returns_the_index_or_minus_one) };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

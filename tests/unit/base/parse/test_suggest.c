@@ -15,7 +15,7 @@ static const char *near(const char *given)
     return suggest_name(given, names, sizeof names / sizeof *names);
 }
 
-static void small_slips_are_understood(void **state)
+static void typos_get_a_suggestion(void **state)
 {
     (void)state;
     assert_string_equal(near("mode_hodl"), "mode_hold");
@@ -24,7 +24,7 @@ static void small_slips_are_understood(void **state)
     assert_string_equal(near("a100"), "a100-80gb");
 }
 
-static void what_is_far_stays_unknown(void **state)
+static void distant_names_get_no_suggestion(void **state)
 {
     (void)state;
     assert_null(near("retention"));
@@ -41,8 +41,8 @@ static void what_is_far_stays_unknown(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(small_slips_are_understood),
-        cmocka_unit_test(what_is_far_stays_unknown),
+        cmocka_unit_test(typos_get_a_suggestion),
+        cmocka_unit_test(distant_names_get_no_suggestion),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -14,7 +14,7 @@
 #include "base/text.h"
 #include "base/parse/text_file.h"
 
-/* What is read of a file with these bytes. */
+/* Returns the text read from a file with these bytes. */
 static char *read_back(const char *bytes, size_t len, size_t *ret_len)
 {
     char path[] = "/tmp/typed-XXXXXX";
@@ -35,7 +35,7 @@ static char *read_back(const char *bytes, size_t len, size_t *ret_len)
         assert_int_equal(len, strlen(expected));                                                   \
     } while (0)
 
-static void no_editor_changes_what_was_typed(void **state)
+static void encodings_and_line_ends_are_normalised(void **state)
 {
     (void)state;
     READS_AS("aä\n", "aä\n");
@@ -68,7 +68,7 @@ static void other_bytes_stay(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(no_editor_changes_what_was_typed),
+        cmocka_unit_test(encodings_and_line_ends_are_normalised),
         cmocka_unit_test(other_bytes_stay),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -62,7 +62,7 @@ static void days_are_days(void **state)
     is("2009-03-01", MIDNIGHT + 15 * CLOCK_DAY);
 }
 
-static void from_now_on(void **state)
+static void relative_times_count_from_now(void **state)
 {
     (void)state;
     is("now", NOW);
@@ -80,7 +80,7 @@ static void ends(const char *words, int64_t begin_us, int64_t wall_us)
     assert_int_equal(at, wall_us);
 }
 
-/* Said between the two, "23:00 23:45" is the whole of tomorrow's. */
+/* Given between those two times, "23:00 23:45" means tomorrow for both. */
 static void an_end_comes_after_its_beginning(void **state)
 {
     (void)state;
@@ -89,12 +89,12 @@ static void an_end_comes_after_its_beginning(void **state)
     ends("06:00", late, late + 7 * CLOCK_HOUR);
     ends("06:00", 0, MIDNIGHT + 6 * CLOCK_HOUR);
     ends("Sat 08:00", late, MIDNIGHT + 7 * CLOCK_DAY + 8 * CLOCK_HOUR);
-    ends("now+1h", late, NOW + CLOCK_HOUR); /* before it: whoever takes it refuses that */
+    ends("now+1h", late, NOW + CLOCK_HOUR); /* before the start; the caller rejects that */
     ends("tomorrow 08:00", late, MIDNIGHT + 8 * CLOCK_HOUR);
     ends("2009-02-14", late, MIDNIGHT);
 }
 
-static void what_is_no_time_is_told(void **state)
+static void invalid_times_are_rejected(void **state)
 {
     (void)state;
     refused("", "is not a time");
@@ -117,9 +117,9 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(times_of_day_are_the_next_ones),
         cmocka_unit_test(days_are_days),
-        cmocka_unit_test(from_now_on),
+        cmocka_unit_test(relative_times_count_from_now),
         cmocka_unit_test(an_end_comes_after_its_beginning),
-        cmocka_unit_test(what_is_no_time_is_told),
+        cmocka_unit_test(invalid_times_are_rejected),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -35,7 +35,7 @@ static struct slice cut(const struct gpu *c, const char *profile, uint32_t start
                            .uuid = SLICE };
 }
 
-static void a_part_is_called_as_people_write_it(void **state)
+static void an_allocation_is_formatted_as_its_address(void **state)
 {
     (void)state;
     struct gpu c;
@@ -49,7 +49,7 @@ static void a_part_is_called_as_people_write_it(void **state)
     assert_string_equal(t.buf, "gpu3 gpu3/2g.20gb@4");
 }
 
-static void a_share_says_how_much_it_is(void **state)
+static void a_share_is_named_by_its_size(void **state)
 {
     (void)state;
     static const struct {
@@ -91,8 +91,8 @@ static void a_share_says_how_much_it_is(void **state)
         assert_false(allocation_parse_share(others[i], &(uint32_t){ 0 }, &(uint64_t){ 0 }));
 }
 
-/* A card of 24,564 MiB, of which the driver keeps 361. */
-static void promises_leave_room_for_what_programs_take_beside(void **state)
+/* A GPU with 24,564 MiB, of which the driver reserves 361. */
+static void shared_capacity_leaves_headroom(void **state)
 {
     (void)state;
     struct gpu c = { .gpu_model = { .mem_bytes = 24564 * MIB, .reserved_bytes = 361 * MIB } };
@@ -106,7 +106,7 @@ static void promises_leave_room_for_what_programs_take_beside(void **state)
 }
 
 /* Two compute instances in one GPU instance begin at the same memory unit. */
-static void a_smaller_compute_instance_is_told_from_its_neighbour(void **state)
+static void compute_instances_have_distinct_addresses(void **state)
 {
     (void)state;
     struct gpu c;
@@ -125,7 +125,7 @@ static void a_smaller_compute_instance_is_told_from_its_neighbour(void **state)
     assert_string_equal(t.buf, address.buf);
 }
 
-static void a_slice_is_the_same_part_before_and_after_the_cut(void **state)
+static void a_planned_slice_matches_the_created_one(void **state)
 {
     (void)state;
     struct gpu c;
@@ -148,7 +148,7 @@ static void a_slice_is_the_same_part_before_and_after_the_cut(void **state)
     assert_memory_equal(&before, &after, sizeof before);
 }
 
-static void who_cannot_be_held_together(void **state)
+static void overlapping_allocations_conflict(void **state)
 {
     (void)state;
     struct gpu c, other;
@@ -168,7 +168,7 @@ static void who_cannot_be_held_together(void **state)
     assert_false(allocation_conflicts(&left, &right));
     assert_false(allocation_conflicts(&left, &in_right));
     assert_false(allocation_conflicts(&gpu, &elsewhere));
-    /* As many as fit share a card, and nobody has it alone or a slice of it meanwhile. */
+    /* Shares are compatible with each other, but not with the whole GPU or a slice. */
     struct allocation share = allocation_of_share(&c, GIB), also = allocation_of_share(&c, 2 * GIB);
     assert_false(allocation_conflicts(&share, &also));
     assert_false(allocation_conflicts(&share, &elsewhere));
@@ -182,7 +182,7 @@ static void who_cannot_be_held_together(void **state)
     assert_false(allocation_conflicts(&first, &second));
 }
 
-static void its_json_says_its_kind_and_what_it_said_before(void **state)
+static void json_has_both_kind_and_whole(void **state)
 {
     (void)state;
     struct gpu c;
@@ -211,8 +211,8 @@ static void its_json_says_its_kind_and_what_it_said_before(void **state)
     }
 }
 
-/* As places were written before `kind`. */
-static void an_older_place_is_read_by_what_it_says(void **state)
+/* The format from before `kind` existed. */
+static void json_without_kind_is_read(void **state)
 {
     (void)state;
     for (int whole = 0; whole < 2; whole++) {
@@ -231,14 +231,14 @@ static void an_older_place_is_read_by_what_it_says(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_share_says_how_much_it_is),
-        cmocka_unit_test(promises_leave_room_for_what_programs_take_beside),
-        cmocka_unit_test(an_older_place_is_read_by_what_it_says),
-        cmocka_unit_test(a_part_is_called_as_people_write_it),
-        cmocka_unit_test(a_smaller_compute_instance_is_told_from_its_neighbour),
-        cmocka_unit_test(a_slice_is_the_same_part_before_and_after_the_cut),
-        cmocka_unit_test(who_cannot_be_held_together),
-        cmocka_unit_test(its_json_says_its_kind_and_what_it_said_before),
+        cmocka_unit_test(a_share_is_named_by_its_size),
+        cmocka_unit_test(shared_capacity_leaves_headroom),
+        cmocka_unit_test(json_without_kind_is_read),
+        cmocka_unit_test(an_allocation_is_formatted_as_its_address),
+        cmocka_unit_test(compute_instances_have_distinct_addresses),
+        cmocka_unit_test(a_planned_slice_matches_the_created_one),
+        cmocka_unit_test(overlapping_allocations_conflict),
+        cmocka_unit_test(json_has_both_kind_and_whole),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

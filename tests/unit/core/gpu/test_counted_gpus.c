@@ -7,7 +7,7 @@
 #include "core/gpu/counted_gpus.h"
 #include "core/plan/place.h"
 
-static void holds_stand_in_the_order_of_their_ends(void **state)
+static void holds_are_sorted_by_end_time(void **state)
 {
     (void)state;
     struct counted_gpus b = { .gpus = 8, .free = 8 };
@@ -71,7 +71,7 @@ static void place_gives_counted_gpus(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(holds_stand_in_the_order_of_their_ends),
+        cmocka_unit_test(holds_are_sorted_by_end_time),
         cmocka_unit_test(the_soonest_is_when_enough_have_ended),
         cmocka_unit_test(place_gives_counted_gpus),
     };

@@ -55,7 +55,7 @@ static void a_compute_instance_has_a_start_of_its_own(void **state)
     assert_int_equal(a.ci_start, 1);
 }
 
-static void what_is_no_address_is_refused(void **state)
+static void invalid_addresses_are_rejected(void **state)
 {
     (void)state;
     static const char *const bad[] = {
@@ -99,7 +99,7 @@ static void what_is_no_address_is_refused(void **state)
                                 "gpu0/2g.20gb@4 or gpu0/1c.3g.40gb@0.1");
 }
 
-/* A card with every slice that could be, one at a time; overlaps do not matter here. */
+/* A GPU with every possible slice; overlaps do not matter here. */
 static void fill(struct gpu *c)
 {
     for (uint32_t i = 0; i < c->gpu_model.profile_count; i++) {
@@ -120,7 +120,7 @@ static void fill(struct gpu *c)
     }
 }
 
-/* Printed, read and looked up, each slice is itself. */
+/* Formatting, parsing and looking up an address returns the same slice. */
 static void every_slice_of_every_gpu_model_is_found_by_its_address(void **state)
 {
     (void)state;
@@ -167,7 +167,7 @@ static void addresses_of_other_things_find_nothing(void **state)
     gpu_done(c);
 }
 
-static void slices_are_written_as_people_know_them(void **state)
+static void slice_addresses_are_formatted(void **state)
 {
     (void)state;
     auto_free struct gpu_model *b = gpu_model_a100_80gb();
@@ -189,8 +189,8 @@ static void slices_are_written_as_people_know_them(void **state)
     assert_string_equal(parse("gpu0/profile-99@4").profile, "profile-99");
 }
 
-/* As after a step of ours, before the next snapshot has asked for the compute instances' names. */
-static void a_part_is_a_part_before_the_driver_named_it(void **state)
+/* The state after a MIG step, before the next snapshot has the compute instance names. */
+static void an_unnamed_compute_instance_has_an_address(void **state)
 {
     (void)state;
     AUTO(text) struct text t = TEXT_INIT;
@@ -204,7 +204,7 @@ static void a_part_is_a_part_before_the_driver_named_it(void **state)
     assert_string_equal(t.buf, "gpu0/1c.3g.40gb@4.1");
 }
 
-static void whatever_is_taken_reads_the_same_again(void **state)
+static void accepted_addresses_round_trip(void **state)
 {
     (void)state;
     static const char letters[] = "gpu0123456789/@..+-cb ";
@@ -240,12 +240,12 @@ int main(void)
         cmocka_unit_test(a_gpu_has_a_number),
         cmocka_unit_test(a_slice_has_a_profile_and_a_start),
         cmocka_unit_test(a_compute_instance_has_a_start_of_its_own),
-        cmocka_unit_test(what_is_no_address_is_refused),
+        cmocka_unit_test(invalid_addresses_are_rejected),
         cmocka_unit_test(every_slice_of_every_gpu_model_is_found_by_its_address),
         cmocka_unit_test(addresses_of_other_things_find_nothing),
-        cmocka_unit_test(slices_are_written_as_people_know_them),
-        cmocka_unit_test(a_part_is_a_part_before_the_driver_named_it),
-        cmocka_unit_test(whatever_is_taken_reads_the_same_again),
+        cmocka_unit_test(slice_addresses_are_formatted),
+        cmocka_unit_test(an_unnamed_compute_instance_has_an_address),
+        cmocka_unit_test(accepted_addresses_round_trip),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

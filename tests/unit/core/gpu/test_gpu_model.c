@@ -66,7 +66,7 @@ static void assert_profiles(struct gpu_model *b, const char *sentence)
     assert_string_equal(s, sentence);
 }
 
-static void refusals_end_with_what_the_gpu_model_has(void **state)
+static void the_profile_list_is_formatted(void **state)
 {
     (void)state;
     auto_free struct gpu_model *b = gpu_model_a100_80gb();
@@ -91,7 +91,7 @@ static void assert_parts(struct gpu_model *b, const char *name, uint32_t compute
     assert_int_equal(profile_mem_ppm(b, p), mem);
 }
 
-static void parts_are_of_the_whole_gpu(void **state)
+static void fractions_are_relative_to_the_whole_gpu(void **state)
 {
     (void)state;
     auto_free struct gpu_model *a100 = gpu_model_a100_80gb();
@@ -108,8 +108,8 @@ static void parts_are_of_the_whole_gpu(void **state)
     assert_parts(rtx, "4g.96gb", 1000000, 1000000);
 }
 
-/* Whatever fits on a card together is never more than the card. */
-static void parts_side_by_side_are_at_most_a_gpu(void **state)
+/* The fractions of slices that fit together never exceed one GPU. */
+static void fractions_sum_to_at_most_one_gpu(void **state)
 {
     (void)state;
     struct gpu_model *(*const gpu_models[])(void) = { gpu_model_a100_80gb, gpu_model_a30,
@@ -145,9 +145,9 @@ int main(void)
         cmocka_unit_test(only_another_spelling_is_the_same_name),
         cmocka_unit_test(the_full_compute_instance_has_all_slices),
         cmocka_unit_test(a_profile_starts_where_it_may),
-        cmocka_unit_test(refusals_end_with_what_the_gpu_model_has),
-        cmocka_unit_test(parts_are_of_the_whole_gpu),
-        cmocka_unit_test(parts_side_by_side_are_at_most_a_gpu),
+        cmocka_unit_test(the_profile_list_is_formatted),
+        cmocka_unit_test(fractions_are_relative_to_the_whole_gpu),
+        cmocka_unit_test(fractions_sum_to_at_most_one_gpu),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

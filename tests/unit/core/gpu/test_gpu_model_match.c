@@ -47,7 +47,7 @@ static void a_gpu_is_named_as_people_and_slurm_write_it(void **state)
         assert_true(means(rtx[i], "NVIDIA GeForce RTX 4090", 24));
 }
 
-static void a_part_of_a_word_names_no_other_gpu(void **state)
+static void partial_tokens_do_not_match(void **state)
 {
     (void)state;
     assert_false(means("l40", "NVIDIA L40S", 48));
@@ -62,7 +62,7 @@ static void a_part_of_a_word_names_no_other_gpu(void **state)
     assert_false(means("99999999999999999999gb", "NVIDIA A100-SXM4-80GB", 80));
 }
 
-static void several_words_mean_any_of_them(void **state)
+static void a_list_matches_any_of_its_patterns(void **state)
 {
     (void)state;
     assert_true(means("h100,a100", "NVIDIA A100-SXM4-80GB", 80));
@@ -70,7 +70,7 @@ static void several_words_mean_any_of_them(void **state)
     assert_false(means("h100,a100", "NVIDIA GeForce RTX 4090", 24));
 }
 
-/* What `divvy-sim boards` lists names that board, and of the others none. */
+/* Each name that `divvy-sim boards` lists matches only its own model. */
 static void each_gpu_model_file_is_named_by_its_own_name_alone(void **state)
 {
     (void)state;
@@ -91,7 +91,7 @@ static void each_gpu_model_file_is_named_by_its_own_name_alone(void **state)
     free(other);
 }
 
-static void words_that_name_nothing_are_refused(void **state)
+static void empty_patterns_are_rejected(void **state)
 {
     (void)state;
     struct err e = ERR_INIT;
@@ -107,7 +107,7 @@ static void words_that_name_nothing_are_refused(void **state)
     assert_int_equal(gpu_model_patterns_check("1,2,3,4,5,6,7,8,9", "--card", &e), -EINVAL);
 }
 
-static void gpu_models_of_a_machine_come_once_and_by_their_memory(void **state)
+static void matching_models_are_unique_and_sorted_by_memory(void **state)
 {
     (void)state;
     struct inventory inv = { .gpus = NULL };
@@ -130,11 +130,11 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_gpu_is_named_as_people_and_slurm_write_it),
-        cmocka_unit_test(a_part_of_a_word_names_no_other_gpu),
-        cmocka_unit_test(several_words_mean_any_of_them),
+        cmocka_unit_test(partial_tokens_do_not_match),
+        cmocka_unit_test(a_list_matches_any_of_its_patterns),
         cmocka_unit_test(each_gpu_model_file_is_named_by_its_own_name_alone),
-        cmocka_unit_test(words_that_name_nothing_are_refused),
-        cmocka_unit_test(gpu_models_of_a_machine_come_once_and_by_their_memory),
+        cmocka_unit_test(empty_patterns_are_rejected),
+        cmocka_unit_test(matching_models_are_unique_and_sorted_by_memory),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -55,7 +55,7 @@ static struct request slices(const char *s)
     return r;
 }
 
-static void a_need_takes_the_smallest_that_is_enough(void **state)
+static void a_size_gets_the_smallest_sufficient_profile(void **state)
 {
     (void)state;
     auto_free struct gpu_model *b = gpu_model_a100_80gb();
@@ -101,7 +101,7 @@ static void the_slack_is_six_per_cent_and_no_byte_more(void **state)
     assert_fits(b, need(42604 * MIB), "7g.80gb whole");
 }
 
-static void compute_is_a_need_too(void **state)
+static void compute_is_part_of_a_size_request(void **state)
 {
     (void)state;
     auto_free struct gpu_model *b = gpu_model_a100_80gb();
@@ -150,7 +150,7 @@ static void an_rtx_pro_6000_has_twelve_units(void **state)
     assert_fits(b, computing(0, "3/4"), "4g.96gb 4g.96gb+gfx whole");
 }
 
-static void whole_gpus_are_whole_unless_7g_will_do(void **state)
+static void only_or_7g_allows_a_full_slice(void **state)
 {
     (void)state;
     struct request r = { .kind = REQUEST_GPUS, .count = 2 };
@@ -174,7 +174,7 @@ static void a_profile_is_met_by_itself_alone(void **state)
     assert_fits(b, (struct request){ .kind = REQUEST_NOTHING }, "");
 }
 
-static void a_gpu_that_cannot_be_cut_serves_what_a_whole_gpu_can(void **state)
+static void a_gpu_without_mig_is_allocated_whole(void **state)
 {
     (void)state;
     struct gpu_model *b = mem_new(sizeof *b);
@@ -187,7 +187,7 @@ static void a_gpu_that_cannot_be_cut_serves_what_a_whole_gpu_can(void **state)
     assert_fits(b, slices("1g.10gb"), "");
 }
 
-static void a_slice_is_a_profile_and_how_many(void **state)
+static void a_slice_request_has_a_profile_and_count(void **state)
 {
     (void)state;
     assert_int_equal(slices("2g.20gb").kind, REQUEST_SLICES);
@@ -197,7 +197,7 @@ static void a_slice_is_a_profile_and_how_many(void **state)
     assert_int_equal(slices("1g.10gb+me:128").count, REQUEST_TASKS_MAX);
 }
 
-static void what_is_no_slice_is_refused(void **state)
+static void invalid_slice_requests_are_rejected(void **state)
 {
     (void)state;
     static const struct {
@@ -237,7 +237,7 @@ static void a_fraction_is_written_in_three_ways(void **state)
     assert_int_equal(computing(0, "0.0000001").compute_ppm, 1);
 }
 
-static void what_is_no_fraction_is_refused(void **state)
+static void invalid_fractions_are_rejected(void **state)
 {
     (void)state;
     static const char *const bad[] = { "",     "0",    "-0.5", "1.5",  "101%", "1/0",  "3/2",
@@ -310,7 +310,7 @@ static void requests_that_contradict_themselves_are_refused(void **state)
     }
 }
 
-static void requests_in_order_are_let_through(void **state)
+static void valid_requests_are_accepted(void **state)
 {
     (void)state;
     static const struct request good[] = {
@@ -334,7 +334,7 @@ static void assert_shown(struct request r, const char *shown)
     assert_string_equal(t.buf, shown);
 }
 
-static void requests_are_shown_in_words(void **state)
+static void requests_are_formatted(void **state)
 {
     (void)state;
     assert_shown((struct request){ .kind = REQUEST_NOTHING }, "no GPU");
@@ -384,7 +384,7 @@ static void whole_gpus_are_one_task(void **state)
     assert_int_equal(request_tasks(&three), 3);
 }
 
-static void only_gpu_models_that_it_names_serve_it(void **state)
+static void the_gpu_type_restricts_the_models(void **state)
 {
     (void)state;
     auto_free struct gpu_model *a100 = gpu_model_a100_80gb();
@@ -399,7 +399,7 @@ static void only_gpu_models_that_it_names_serve_it(void **state)
     assert_fits(a30, r, "1g.6gb 1g.6gb+me 2g.12gb 2g.12gb+me 4g.24gb whole");
 }
 
-static void gpus_are_named_only_where_some_are_asked_for(void **state)
+static void a_gpu_type_requires_a_gpu_request(void **state)
 {
     (void)state;
     struct err e = ERR_INIT;
@@ -419,28 +419,28 @@ static void gpus_are_named_only_where_some_are_asked_for(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_need_takes_the_smallest_that_is_enough),
+        cmocka_unit_test(a_size_gets_the_smallest_sufficient_profile),
         cmocka_unit_test(a_round_size_takes_the_profile_of_that_name),
         cmocka_unit_test(exactly_means_exactly),
         cmocka_unit_test(the_slack_is_six_per_cent_and_no_byte_more),
-        cmocka_unit_test(compute_is_a_need_too),
+        cmocka_unit_test(compute_is_part_of_a_size_request),
         cmocka_unit_test(a_fraction_of_seven_takes_just_as_many_slices),
         cmocka_unit_test(an_a30_has_four_of_each),
         cmocka_unit_test(an_rtx_pro_6000_has_twelve_units),
-        cmocka_unit_test(whole_gpus_are_whole_unless_7g_will_do),
+        cmocka_unit_test(only_or_7g_allows_a_full_slice),
         cmocka_unit_test(a_profile_is_met_by_itself_alone),
-        cmocka_unit_test(a_gpu_that_cannot_be_cut_serves_what_a_whole_gpu_can),
-        cmocka_unit_test(a_slice_is_a_profile_and_how_many),
-        cmocka_unit_test(what_is_no_slice_is_refused),
+        cmocka_unit_test(a_gpu_without_mig_is_allocated_whole),
+        cmocka_unit_test(a_slice_request_has_a_profile_and_count),
+        cmocka_unit_test(invalid_slice_requests_are_rejected),
         cmocka_unit_test(a_fraction_is_written_in_three_ways),
-        cmocka_unit_test(what_is_no_fraction_is_refused),
+        cmocka_unit_test(invalid_fractions_are_rejected),
         cmocka_unit_test(requests_that_contradict_themselves_are_refused),
-        cmocka_unit_test(requests_in_order_are_let_through),
-        cmocka_unit_test(requests_are_shown_in_words),
+        cmocka_unit_test(valid_requests_are_accepted),
+        cmocka_unit_test(requests_are_formatted),
         cmocka_unit_test(every_field_makes_another_shape),
         cmocka_unit_test(whole_gpus_are_one_task),
-        cmocka_unit_test(only_gpu_models_that_it_names_serve_it),
-        cmocka_unit_test(gpus_are_named_only_where_some_are_asked_for),
+        cmocka_unit_test(the_gpu_type_restricts_the_models),
+        cmocka_unit_test(a_gpu_type_requires_a_gpu_request),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

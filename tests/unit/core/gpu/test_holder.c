@@ -18,14 +18,14 @@ static void assert_called(struct holder h, struct now at, const char *words)
     assert_string_equal(t.buf ? t.buf : "", words);
 }
 
-static void everybody_has_one_name(void **state)
+static void holders_are_formatted(void **state)
 {
     (void)state;
     struct holder job = { .kind = HOLDER_JOB, .job_id = 41, .user = "alice", .name = "train" };
     struct holder unmanaged = {
         .kind = HOLDER_UNMANAGED, .pid = 812, .user = "1001", .name = "python3"
     };
-    assert_called(job, now, "#41 alice train"); /* since when is not known */
+    assert_called(job, now, "#41 alice train"); /* the start time is unknown */
     job.since_boot_us = unmanaged.since_boot_us = NOW_US - 2 * CLOCK_HOUR - 13 * CLOCK_MINUTE;
     assert_called(job, now, "#41 alice train, 2h13m");
     assert_called(job, (struct now){ .boot_us = 0 }, "#41 alice train");
@@ -34,7 +34,7 @@ static void everybody_has_one_name(void **state)
     assert_called((struct holder){ .kind = HOLDER_NOBODY, .job_id = 5 }, now, "");
 }
 
-static void a_job_stays_until_its_limit_and_others_without_end(void **state)
+static void only_a_time_limit_bounds_a_holder(void **state)
 {
     (void)state;
     struct holder h = { .kind = HOLDER_JOB, .until_boot_us = NOW_US };
@@ -48,7 +48,7 @@ static void a_job_stays_until_its_limit_and_others_without_end(void **state)
     assert_false(holder_may_remain_at(&h, 0));
 }
 
-static void a_gpu_is_the_first_of_its_parts(void **state)
+static void the_whole_gpu_is_allocation_zero(void **state)
 {
     (void)state;
     struct inventory_allocation slices[2] = { { .generation = 1 }, { .generation = 2 } };
@@ -68,9 +68,9 @@ static void a_gpu_is_the_first_of_its_parts(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(everybody_has_one_name),
-        cmocka_unit_test(a_job_stays_until_its_limit_and_others_without_end),
-        cmocka_unit_test(a_gpu_is_the_first_of_its_parts),
+        cmocka_unit_test(holders_are_formatted),
+        cmocka_unit_test(only_a_time_limit_bounds_a_holder),
+        cmocka_unit_test(the_whole_gpu_is_allocation_zero),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -12,7 +12,7 @@
 
 #include "core/gpu/inventory.h"
 
-static void words_are_read_back_and_others_refused(void **state)
+static void pool_and_mode_names_round_trip(void **state)
 {
     (void)state;
     struct err e = ERR_INIT;
@@ -34,7 +34,7 @@ static void words_are_read_back_and_others_refused(void **state)
     assert_int_equal(mode, MODE_SHARED);
 }
 
-/* gpu0 is cut into (GI 1, CI 0) and (GI 2, CI 0); gpu1 is whole. */
+/* gpu0 has the slices (GI 1, CI 0) and (GI 2, CI 0); gpu1 is whole. */
 static void snapshot_init(struct snapshot *s)
 {
     *s = (struct snapshot)SNAPSHOT_INIT;
@@ -62,7 +62,7 @@ static void process_on(struct gpu *c, uint32_t gi, uint32_t ci)
     memcpy(p->name, "python3", sizeof "python3");
 }
 
-static void without_a_daemon_nothing_is_ours_to_give(void **state)
+static void a_snapshot_inventory_has_pool_off(void **state)
 {
     (void)state;
     struct snapshot s;
@@ -127,7 +127,7 @@ static void a_process_on_no_slice_that_is_known_holds_the_gpu(void **state)
     }
 }
 
-static void a_gpu_without_uuid_is_not_found_by_none(void **state)
+static void an_empty_uuid_matches_no_gpu(void **state)
 {
     (void)state;
     struct snapshot s;
@@ -158,10 +158,10 @@ static void gpus_are_numbered_by_their_address(void **state)
     assert_int_equal(snapshot_gpu_by_ordinal(&s, 2)->index, 0);
     assert_null(snapshot_gpu_by_ordinal(&s, 3));
     snapshot_done(&s);
-    snapshot_assign_ordinals(&s); /* no cards are fine */
+    snapshot_assign_ordinals(&s); /* an empty inventory is valid */
 }
 
-static void a_copy_lives_on_alone(void **state)
+static void a_copy_is_independent(void **state)
 {
     (void)state;
     struct snapshot s;
@@ -179,16 +179,16 @@ static void a_copy_lives_on_alone(void **state)
     snapshot_done(&copy);
 }
 
-static void a_gpu_says_what_keeps_it_closed(void **state)
+static void the_first_closed_reason_is_reported(void **state)
 {
     (void)state;
     struct inventory_gpu c = { .pool = POOL_QUEUE };
     assert_int_equal(inventory_gpu_closed(&c), GPU_OPEN);
-    c.holder.kind = HOLDER_JOB; /* who is there does not close it */
+    c.holder.kind = HOLDER_JOB; /* a holder does not close it */
     assert_int_equal(inventory_gpu_closed(&c), GPU_OPEN);
     c.gpu.mig_pending = true;
     assert_int_equal(inventory_gpu_closed(&c), CLOSED_MODE);
-    c.mig_needs_reboot = true; /* that reset never comes: it serves as it is */
+    c.mig_needs_reboot = true; /* it cannot be reset, so it stays usable in its current mode */
     assert_int_equal(inventory_gpu_closed(&c), GPU_OPEN);
     c.mig_needs_reboot = false;
     memcpy(c.reserved, "maintenance", sizeof "maintenance");
@@ -201,7 +201,7 @@ static void a_gpu_says_what_keeps_it_closed(void **state)
     assert_int_equal(inventory_gpu_closed(&c), CLOSED_POOL);
 }
 
-static void and_everything_else_that_does(void **state)
+static void all_closed_reasons_are_reported(void **state)
 {
     (void)state;
     struct inventory_gpu c = { .pool = POOL_OFF, .quarantined = true };
@@ -218,15 +218,15 @@ static void and_everything_else_that_does(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(words_are_read_back_and_others_refused),
-        cmocka_unit_test(without_a_daemon_nothing_is_ours_to_give),
+        cmocka_unit_test(pool_and_mode_names_round_trip),
+        cmocka_unit_test(a_snapshot_inventory_has_pool_off),
         cmocka_unit_test(a_process_holds_the_slice_that_it_is_on),
         cmocka_unit_test(a_process_on_no_slice_that_is_known_holds_the_gpu),
-        cmocka_unit_test(a_gpu_without_uuid_is_not_found_by_none),
+        cmocka_unit_test(an_empty_uuid_matches_no_gpu),
         cmocka_unit_test(gpus_are_numbered_by_their_address),
-        cmocka_unit_test(a_copy_lives_on_alone),
-        cmocka_unit_test(a_gpu_says_what_keeps_it_closed),
-        cmocka_unit_test(and_everything_else_that_does),
+        cmocka_unit_test(a_copy_is_independent),
+        cmocka_unit_test(the_first_closed_reason_is_reported),
+        cmocka_unit_test(all_closed_reasons_are_reported),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

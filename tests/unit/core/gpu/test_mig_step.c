@@ -37,7 +37,7 @@ static void assert_words(const struct mig_step *s, const char *expected)
     assert_string_equal(t.buf, expected);
 }
 
-static void test_a_step_is_said_with_its_address(void **state)
+static void test_a_step_is_formatted_with_its_address(void **state)
 {
     (void)state;
     struct mig_step s = created(STEP_GI_CREATE);
@@ -53,7 +53,7 @@ static void test_a_step_is_said_with_its_address(void **state)
     assert_words(&s, "reset gpu3");
 }
 
-static void test_the_opposite_of_a_create_destroys_what_came_of_it(void **state)
+static void test_undoing_a_create_destroys_the_instance(void **state)
 {
     (void)state;
     struct mig_step back[MIG_STEP_REVERSE_MAX], again[MIG_STEP_REVERSE_MAX];
@@ -69,7 +69,7 @@ static void test_the_opposite_of_a_create_destroys_what_came_of_it(void **state)
     assert_string_equal(again[0].uuid, "");
 }
 
-static void test_a_mode_goes_back_to_what_was_current_and_stored(void **state)
+static void test_undo_restores_current_and_pending_mode(void **state)
 {
     (void)state;
     static const struct {
@@ -81,7 +81,7 @@ static void test_a_mode_goes_back_to_what_was_current_and_stored(void **state)
         { STEP_MIG_ON, false, false, false, 1, { STEP_MIG_OFF } },
         { STEP_MIG_ON, false, false, true, 1, { STEP_MIG_OFF } },
         { STEP_MIG_OFF, true, true, false, 1, { STEP_MIG_ON } },
-        /* It waited for a reset already: that is never given to it by an undo. */
+        /* A mode change was already pending; an undo never resets the GPU for it. */
         { STEP_MIG_ON, false, true, true, 1, { STEP_MIG_STORE } },
         { STEP_MIG_ON, false, true, false, 2, { STEP_MIG_OFF, STEP_MIG_STORE } },
         { STEP_MIG_OFF, false, true, false, 1, { STEP_MIG_STORE } },
@@ -110,7 +110,7 @@ static void test_a_reset_has_no_opposite(void **state)
     assert_int_equal(mig_step_reverse(&s, false, back), 0);
 }
 
-static void test_a_mode_of_a_journal_that_says_no_more_was_the_other_one(void **state)
+static void test_old_journals_imply_the_opposite_mode(void **state)
 {
     (void)state;
     struct mig_step s;
@@ -143,7 +143,7 @@ static void test_each_kind_survives_its_json(void **state)
     }
 }
 
-static void test_what_is_no_step_is_refused(void **state)
+static void test_invalid_steps_are_rejected(void **state)
 {
     (void)state;
     struct mig_step s = { .start = 99 };
@@ -157,13 +157,13 @@ static void test_what_is_no_step_is_refused(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_step_is_said_with_its_address),
-        cmocka_unit_test(test_the_opposite_of_a_create_destroys_what_came_of_it),
-        cmocka_unit_test(test_a_mode_goes_back_to_what_was_current_and_stored),
+        cmocka_unit_test(test_a_step_is_formatted_with_its_address),
+        cmocka_unit_test(test_undoing_a_create_destroys_the_instance),
+        cmocka_unit_test(test_undo_restores_current_and_pending_mode),
         cmocka_unit_test(test_a_reset_has_no_opposite),
-        cmocka_unit_test(test_a_mode_of_a_journal_that_says_no_more_was_the_other_one),
+        cmocka_unit_test(test_old_journals_imply_the_opposite_mode),
         cmocka_unit_test(test_each_kind_survives_its_json),
-        cmocka_unit_test(test_what_is_no_step_is_refused),
+        cmocka_unit_test(test_invalid_steps_are_rejected),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

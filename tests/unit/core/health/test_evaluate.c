@@ -1,4 +1,4 @@
-/* Stories of faults: what was told of a card with two slices, and how all three are then. */
+/* Fault scenarios on a GPU with two slices, and the resulting health of all three. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -19,7 +19,7 @@
 #define SICK HEALTH_SICK
 #define LOST HEALTH_LOST
 
-/* On a slice (1 or 2) or CARD, so long ago, in a program of this user (0: of nobody). */
+/* A fault on slice 1 or 2 or the GPU, with its age and the affected user (0: none). */
 struct told {
     uint32_t xid, gi;
     int64_t ago_us;
@@ -29,12 +29,12 @@ struct told {
 struct story {
     const char *name;
     struct told told[6];
-    enum health_state gpu, one, two; /* how they are then */
-    enum health_cleared cleared;     /* and by what the card is well again */
+    enum health_state gpu, one, two; /* the expected states */
+    enum health_cleared cleared;     /* what clears the GPU's state */
     enum gpu_health driver;
     unsigned int known;
     struct health_indicators indicators;
-    int64_t lasts_us;   /* the card says so for this long */
+    int64_t lasts_us;   /* how long the GPU has reported it */
     uint64_t sram;      /* errors in slice 1 */
     bool by_hand, gone; /* slice 1 is not the one that the faults name */
 };
@@ -248,7 +248,7 @@ static size_t signs_of(const struct gpu *c, const struct health_baseline *p)
     return health_indicator_faults(c, p, NOW, indicators);
 }
 
-static void what_a_person_has_seen_counts_only_when_there_is_more_of_it(void **state)
+static void only_increases_over_the_baseline_count(void **state)
 {
     (void)state;
     struct health_baseline p = { .slice_count = 0 };
@@ -261,7 +261,7 @@ static void what_a_person_has_seen_counts_only_when_there_is_more_of_it(void **s
     assert_int_equal(signs_of(&c, &p), 4);
     p = health_baseline_of(&c);
     assert_int_equal(signs_of(&c, &p), 0);
-    slices[1].sram_uncorrected = 1; /* its neighbour's pardon is not its own */
+    slices[1].sram_uncorrected = 1; /* another slice's baseline does not apply */
     assert_int_equal(signs_of(&c, &p), 1);
     slices[1].sram_uncorrected = 0;
     c.indicators.ecc_uncorrected = 4;
@@ -275,7 +275,7 @@ static bool is_over(const struct gpu *c, struct fault f)
     return health_indicator_cleared(c, &none, &f);
 }
 
-static void a_sign_is_over_when_the_gpu_says_so(void **state)
+static void an_indicator_clears_when_the_gpu_reports_it(void **state)
 {
     (void)state;
     struct gpu c = { .known = KNOWN_REMAP | KNOWN_ECC, .indicators = { .ecc_uncorrected = 1 } };
@@ -291,7 +291,7 @@ static void a_sign_is_over_when_the_gpu_says_so(void **state)
     assert_false(is_over(&c, (struct fault){ .kind = FAULT_RECOVERY, .number = 1 }));
 }
 
-static void the_first_gpu_goes_and_not_more_than_a_third_at_once(void **state)
+static void quarantine_is_limited_to_one_gpu_or_a_third(void **state)
 {
     (void)state;
     assert_true(health_may_quarantine(0, 1));
@@ -303,7 +303,7 @@ static void the_first_gpu_goes_and_not_more_than_a_third_at_once(void **state)
     assert_false(health_may_quarantine(2, 8));
 }
 
-static void one_event_is_known_by_two_ways(void **state)
+static void duplicate_reports_are_one_event(void **state)
 {
     (void)state;
     struct fault driver = {
@@ -339,10 +339,10 @@ static void one_event_is_known_by_two_ways(void **state)
 int main(void)
 {
     const struct CMUnitTest rules[] = {
-        cmocka_unit_test(what_a_person_has_seen_counts_only_when_there_is_more_of_it),
-        cmocka_unit_test(a_sign_is_over_when_the_gpu_says_so),
-        cmocka_unit_test(the_first_gpu_goes_and_not_more_than_a_third_at_once),
-        cmocka_unit_test(one_event_is_known_by_two_ways),
+        cmocka_unit_test(only_increases_over_the_baseline_count),
+        cmocka_unit_test(an_indicator_clears_when_the_gpu_reports_it),
+        cmocka_unit_test(quarantine_is_limited_to_one_gpu_or_a_third),
+        cmocka_unit_test(duplicate_reports_are_one_event),
     };
     struct CMUnitTest tests[STORIES + sizeof rules / sizeof *rules];
     for (size_t i = 0; i < STORIES; i++)

@@ -15,8 +15,8 @@ static void each_is(enum xid_class class, const uint64_t *numbers)
                      xid_find(*numbers)->class, class);
 }
 
-/* As the catalog's "immediate action" has them. */
-static void every_number_has_the_class_of_what_is_to_be_done(void **state)
+/* Expected classes follow the "immediate action" in NVIDIA's catalog. */
+static void every_xid_has_its_catalog_class(void **state)
 {
     (void)state;
     each_is(XID_NOTE,
@@ -37,7 +37,7 @@ static void every_number_has_the_class_of_what_is_to_be_done(void **state)
                                 122, 125, 138, 142, 151, 159, 163, 170, 173, 999, 0 });
 }
 
-static void what_it_is_called_is_told_where_it_has_a_name(void **state)
+static void known_xids_have_descriptions(void **state)
 {
     (void)state;
     assert_string_equal(xid_find(79)->words, "GPU has fallen off the bus");
@@ -45,7 +45,7 @@ static void what_it_is_called_is_told_where_it_has_a_name(void **state)
     assert_string_equal(xid_find(4711)->words, "");
 }
 
-static void some_keep_to_the_slice_that_they_name(void **state)
+static void some_xids_are_confined_to_a_slice(void **state)
 {
     (void)state;
     assert_true(xid_find(109)->confined_to_slice);
@@ -56,9 +56,9 @@ static void some_keep_to_the_slice_that_they_name(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(every_number_has_the_class_of_what_is_to_be_done),
-        cmocka_unit_test(what_it_is_called_is_told_where_it_has_a_name),
-        cmocka_unit_test(some_keep_to_the_slice_that_they_name),
+        cmocka_unit_test(every_xid_has_its_catalog_class),
+        cmocka_unit_test(known_xids_have_descriptions),
+        cmocka_unit_test(some_xids_are_confined_to_a_slice),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

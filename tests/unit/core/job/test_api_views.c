@@ -1,4 +1,4 @@
-/* core/job/api_views.h: what is written is what is read, and who may see what. */
+/* core/job/api_views.h: JSON round trips and visibility. */
 #include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -37,7 +37,7 @@ static struct job_view running_job(struct placement_item *placed)
     };
 }
 
-static void test_a_job_comes_back(void **state)
+static void test_a_job_round_trips(void **state)
 {
     (void)state;
     struct placement_item placed;
@@ -58,7 +58,7 @@ static void test_a_job_comes_back(void **state)
     job_view_done(&back);
 }
 
-static void test_who_was_pushed_out_says_for_whom(void **state)
+static void test_a_preempted_job_names_its_preemptor(void **state)
 {
     (void)state;
     struct placement_item placed;
@@ -76,7 +76,7 @@ static void test_who_was_pushed_out_says_for_whom(void **state)
     job_view_done(&back);
 }
 
-static void test_words_for_people(void **state)
+static void test_formatted_fields(void **state)
 {
     (void)state;
     struct placement_item placed;
@@ -88,7 +88,7 @@ static void test_words_for_people(void **state)
     assert_true(json_is_null(json_object_get(j, "end_wall_us")));
 }
 
-static void test_unmanaged_see_no_command(void **state)
+static void test_other_users_see_no_command(void **state)
 {
     (void)state;
     struct placement_item placed;
@@ -127,7 +127,7 @@ static void test_filter(void **state)
     assert_false(job_filter_matches(&f, JOB_PENDING, 1, "a", NULL));
 }
 
-static void test_status_comes_back(void **state)
+static void test_status_round_trips(void **state)
 {
     (void)state;
     struct daemon_view v = { .version = "0.1.0",
@@ -153,7 +153,7 @@ static void test_status_comes_back(void **state)
     daemon_view_done(&back);
 }
 
-static void test_why_comes_back(void **state)
+static void test_why_round_trips(void **state)
 {
     (void)state;
     struct why_view v = { .id = 62, .summary = "#62 waits for 2 whole cards." };
@@ -175,14 +175,14 @@ static void test_why_comes_back(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_job_comes_back),
-        cmocka_unit_test(test_who_was_pushed_out_says_for_whom),
-        cmocka_unit_test(test_words_for_people),
-        cmocka_unit_test(test_unmanaged_see_no_command),
+        cmocka_unit_test(test_a_job_round_trips),
+        cmocka_unit_test(test_a_preempted_job_names_its_preemptor),
+        cmocka_unit_test(test_formatted_fields),
+        cmocka_unit_test(test_other_users_see_no_command),
         cmocka_unit_test(test_an_unknown_state_is_an_error),
         cmocka_unit_test(test_filter),
-        cmocka_unit_test(test_status_comes_back),
-        cmocka_unit_test(test_why_comes_back),
+        cmocka_unit_test(test_status_round_trips),
+        cmocka_unit_test(test_why_round_trips),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

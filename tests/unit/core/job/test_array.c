@@ -29,7 +29,7 @@ static void reads_as(const char *words, const char *said)
         fail_msg("'%s' is '%s' and not '%s'", words, found, said);
 }
 
-static void indices_come_back_in_order_and_once(void **state)
+static void indices_are_sorted_and_unique(void **state)
 {
     (void)state;
     reads_as("0-99%4", "0-99%4");
@@ -41,7 +41,7 @@ static void indices_come_back_in_order_and_once(void **state)
     reads_as("4194303", "4194303");
 }
 
-static void what_is_no_array_is_told(void **state)
+static void invalid_arrays_are_rejected(void **state)
 {
     (void)state;
     reads_as("5-3", "backwards");
@@ -79,8 +79,8 @@ static void an_output_names_array_and_index(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(indices_come_back_in_order_and_once),
-        cmocka_unit_test(what_is_no_array_is_told),
+        cmocka_unit_test(indices_are_sorted_and_unique),
+        cmocka_unit_test(invalid_arrays_are_rejected),
         cmocka_unit_test(a_position_is_found_by_its_index),
         cmocka_unit_test(an_output_names_array_and_index),
     };

@@ -8,7 +8,7 @@
 
 #include "core/job/charge.h"
 
-static void a_charge_is_the_larger_part_of_each_slice(void **state)
+static void a_slice_is_charged_its_dominant_fraction(void **state)
 {
     (void)state;
     struct placement p = { .items = NULL };
@@ -70,7 +70,7 @@ static void a_clock_that_was_set_back_does_not_add_usage(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_charge_is_the_larger_part_of_each_slice),
+        cmocka_unit_test(a_slice_is_charged_its_dominant_fraction),
         cmocka_unit_test(as_many_gpus_as_a_job_may_have_are_summed),
         cmocka_unit_test(usage_halves_in_a_half_life),
         cmocka_unit_test(without_a_half_life_nothing_is_forgotten),

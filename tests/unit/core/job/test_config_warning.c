@@ -7,7 +7,7 @@
 #include "base/cleanup.h"
 #include "core/job/config_warning.h"
 
-static void what_is_written_is_read_as_lines(void **state)
+static void warnings_are_listed_as_lines(void **state)
 {
     (void)state;
     struct config_warnings r = CONFIG_WARNINGS_INIT, copy = CONFIG_WARNINGS_INIT;
@@ -28,7 +28,7 @@ static void what_is_written_is_read_as_lines(void **state)
     config_warnings_done(&copy);
 }
 
-static void an_answer_of_another_divvy_may_have_none(void **state)
+static void a_response_may_lack_warnings(void **state)
 {
     (void)state;
     AUTO(text) struct text t = TEXT_INIT;
@@ -42,8 +42,8 @@ static void an_answer_of_another_divvy_may_have_none(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(what_is_written_is_read_as_lines),
-        cmocka_unit_test(an_answer_of_another_divvy_may_have_none),
+        cmocka_unit_test(warnings_are_listed_as_lines),
+        cmocka_unit_test(a_response_may_lack_warnings),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -28,7 +28,7 @@ static void reads_as(const char *words, const char *said)
         fail_msg("'%s' is '%s' and not '%s'", words, found, said);
 }
 
-static void lists_come_back(void **state)
+static void lists_round_trip(void **state)
 {
     (void)state;
     reads_as("afterok:41", "afterok:41");
@@ -38,7 +38,7 @@ static void lists_come_back(void **state)
     reads_as("after:1+10:2,after:3_4+1", "after:1+10,after:2,after:3_4+1");
 }
 
-static void what_is_no_dependency_is_told(void **state)
+static void invalid_dependencies_are_rejected(void **state)
 {
     (void)state;
     reads_as("", "is not a dependency");
@@ -72,7 +72,7 @@ static void judged(enum depend_kind kind, struct depend_counts f, enum depend_st
     assert_int_equal(depend_evaluate(kind, &f), answer);
 }
 
-static void each_kind_judges_in_its_own_way(void **state)
+static void each_kind_is_evaluated(void **state)
 {
     (void)state;
     struct depend_counts waits = { .count = 2, .unstarted = 1, .live = 2 };
@@ -115,10 +115,10 @@ static void a_delay_counts_from_the_start(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(lists_come_back),
-        cmocka_unit_test(what_is_no_dependency_is_told),
+        cmocka_unit_test(lists_round_trip),
+        cmocka_unit_test(invalid_dependencies_are_rejected),
         cmocka_unit_test(a_list_is_bounded),
-        cmocka_unit_test(each_kind_judges_in_its_own_way),
+        cmocka_unit_test(each_kind_is_evaluated),
         cmocka_unit_test(a_delay_counts_from_the_start),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -7,7 +7,7 @@
 
 #include "core/job/estimate_accuracy.h"
 
-static void nothing_is_said_of_none(void **state)
+static void an_empty_histogram_has_no_statistics(void **state)
 {
     (void)state;
     struct estimate_accuracy p = { .late = 0 };
@@ -28,7 +28,7 @@ static void early_and_late_both_count_as_off(void **state)
     assert_true(estimate_accuracy_mean_us(&p) == 23.0 * (double)CLOCK_SECOND);
 }
 
-static void a_bound_holds_for_as_many_as_are_asked(void **state)
+static void a_bound_covers_the_percentile(void **state)
 {
     (void)state;
     struct estimate_accuracy p = { .late = 0 };
@@ -44,9 +44,9 @@ static void a_bound_holds_for_as_many_as_are_asked(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(nothing_is_said_of_none),
+        cmocka_unit_test(an_empty_histogram_has_no_statistics),
         cmocka_unit_test(early_and_late_both_count_as_off),
-        cmocka_unit_test(a_bound_holds_for_as_many_as_are_asked),
+        cmocka_unit_test(a_bound_covers_the_percentile),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -21,16 +21,15 @@ static const enum job_state ended[] = { JOB_COMPLETED, JOB_FAILED,    JOB_CANCEL
 #define ENDED (sizeof ended / sizeof *ended)
 
 /*
- * Every change that may happen, written down from the life of a job and not
- * from the code: a job waits, its slices are cut, its supervisor starts it, it
- * runs, it is cleared away, it has ended. JOB_STATES stands for the verdict.
+ * All valid transitions, written from the job life cycle rather than copied from the code: pending,
+ * slice creation, start, run, cleanup, end. JOB_STATES stands for the verdict.
  */
 static const struct change {
     enum job_state from;
     enum job_event ev;
     enum job_state to;
 } changes[] = {
-    /* the way of a job that goes well */
+    /* the normal path */
     { JOB_PENDING, JOB_EV_PLACE, JOB_PREPARING },
     { JOB_PREPARING, JOB_EV_READY, JOB_STARTING },
     { JOB_STARTING, JOB_EV_STARTED, JOB_RUNNING },
@@ -42,7 +41,7 @@ static const struct change {
     /* it never had a process */
     { JOB_PENDING, JOB_EV_DROP, JOB_STATES },
     { JOB_PREPARING, JOB_EV_DROP, JOB_STATES },
-    /* told to end, ended before it was seen to start, or its supervisor is gone */
+    /* stopped, exited before its start was seen, or its supervisor died */
     { JOB_STARTING, JOB_EV_STOP, JOB_ENDING },
     { JOB_RUNNING, JOB_EV_STOP, JOB_ENDING },
     { JOB_STARTING, JOB_EV_EXITED, JOB_ENDING },
@@ -58,7 +57,7 @@ static const struct change *find_change(enum job_state from, enum job_event ev)
     return NULL;
 }
 
-/* One state, one event, one verdict against the list. */
+/* Checks one state, event and verdict against the list. */
 static void assert_step(enum job_state from, enum job_event ev, enum job_state verdict)
 {
     struct err e = ERR_INIT;
@@ -90,7 +89,7 @@ static void every_state_knows_every_event(void **state)
                 assert_step((enum job_state)from, (enum job_event)ev, (enum job_state)verdict);
 }
 
-static void what_has_ended_stays_so(void **state)
+static void final_states_accept_no_event(void **state)
 {
     (void)state;
     for (size_t i = 0; i < ENDED; i++) {
@@ -106,7 +105,7 @@ static void what_has_ended_stays_so(void **state)
     assert_false(job_state_ended(JOB_STATES));
 }
 
-static void a_change_that_cannot_be_is_said_in_words(void **state)
+static void an_invalid_transition_has_a_message(void **state)
 {
     (void)state;
     struct err e = ERR_INIT;
@@ -148,7 +147,7 @@ static void assert_cell(enum job_state from, enum job_event ev, const char *word
     assert_int_equal(to, said);
 }
 
-/* A line of the table. Returns 1 for a state, 0 for the head. */
+/* Checks a line of the table. Returns 1 for a state and 0 for the header. */
 static int read_row(char *line, struct columns *columns)
 {
     char *rest = line;
@@ -195,7 +194,7 @@ static void the_page_shows_the_table_that_the_code_has(void **state)
     assert_int_equal(rows, JOB_COMPLETED); /* every state that has not ended */
 }
 
-static void every_word_is_read_back(void **state)
+static void every_name_round_trips(void **state)
 {
     (void)state;
     for (int i = 0; i < JOB_STATES; i++) {
@@ -243,7 +242,7 @@ static void a_job_ends_as_its_exit_says(void **state)
     }
 }
 
-static void a_place_is_shown_by_its_addresses(void **state)
+static void a_placement_is_formatted_as_addresses(void **state)
 {
     (void)state;
     struct placement p = { .items = NULL };
@@ -326,7 +325,7 @@ static void assert_refused(struct job_spec *s, int code, const char *sentence)
 /* The strings that a job owns are const in some of its members. */
 #define swap(s, other) (free((char *)*(s)), *(s) = text_dup(other))
 
-/* n times 'x' behind `head`; borrowed until the next call. */
+/* `head` followed by n times 'x'; valid until the next call. */
 static const char *filled(const char *head, size_t n)
 {
     static char buf[200000];
@@ -338,7 +337,7 @@ static const char *filled(const char *head, size_t n)
     return buf;
 }
 
-static void a_sane_job_is_let_through(void **state)
+static void a_valid_job_is_accepted(void **state)
 {
     (void)state;
     struct job_spec s;
@@ -347,7 +346,7 @@ static void a_sane_job_is_let_through(void **state)
     swap(&s.name, filled("", JOB_NAME_MAX));
     swap(&s.account, filled("", JOB_ACCOUNT_MAX));
     strv_add(&s.argv, "");                          /* an argument may be empty */
-    strv_add(&s.env, "LESS_TERMCAP_mb=\x1b[1;31m"); /* and a variable hold controls */
+    strv_add(&s.env, "LESS_TERMCAP_mb=\x1b[1;31m"); /* a variable may contain control characters */
     strv_add(&s.argv, filled("", JOB_COMMAND_MAX - strlen("python3 train.py") - 3));
     if (job_spec_check(&s, &e) < 0)
         fail_msg("%s", e.text);
@@ -432,7 +431,7 @@ static void jobs_that_json_cannot_hold_are_refused(void **state)
     assert_refused(&s, -EINVAL, "the script is not UTF-8");
 }
 
-static void what_a_job_asks_for_is_checked_too(void **state)
+static void the_gpu_request_is_validated(void **state)
 {
     (void)state;
     struct job_spec s;
@@ -445,19 +444,19 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_state_knows_every_event),
-        cmocka_unit_test(what_has_ended_stays_so),
-        cmocka_unit_test(a_change_that_cannot_be_is_said_in_words),
+        cmocka_unit_test(final_states_accept_no_event),
+        cmocka_unit_test(an_invalid_transition_has_a_message),
         cmocka_unit_test(the_page_shows_the_table_that_the_code_has),
-        cmocka_unit_test(every_word_is_read_back),
+        cmocka_unit_test(every_name_round_trips),
         cmocka_unit_test(a_job_ends_as_its_exit_says),
-        cmocka_unit_test(a_place_is_shown_by_its_addresses),
+        cmocka_unit_test(a_placement_is_formatted_as_addresses),
         cmocka_unit_test(a_list_of_strings_grows_and_is_copied),
         cmocka_unit_test(an_output_file_is_named_by_job_and_task),
-        cmocka_unit_test(a_sane_job_is_let_through),
+        cmocka_unit_test(a_valid_job_is_accepted),
         cmocka_unit_test(jobs_without_a_name_or_command_are_refused),
         cmocka_unit_test(jobs_that_are_too_big_are_refused),
         cmocka_unit_test(jobs_that_json_cannot_hold_are_refused),
-        cmocka_unit_test(what_a_job_asks_for_is_checked_too),
+        cmocka_unit_test(the_gpu_request_is_validated),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

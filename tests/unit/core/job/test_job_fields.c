@@ -1,4 +1,4 @@
-/* core/job/job_fields.h: one line for each plain fact of a job. */
+/* core/job/job_fields.h: the table of a job's scalar fields. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -20,7 +20,7 @@ static void assert_json(json_t *take_json, const char *words)
     assert_string_equal(found, words);
 }
 
-static void what_people_type_fills_a_fact(void **state)
+static void an_option_value_sets_its_field(void **state)
 {
     (void)state;
     AUTO(job_spec) struct job_spec s = { .name = NULL };
@@ -35,7 +35,7 @@ static void what_people_type_fills_a_fact(void **state)
     assert_string_equal(s.on_end, "false");
 }
 
-static void what_cannot_be_is_refused_by_the_name_of_its_option(void **state)
+static void errors_name_the_option(void **state)
 {
     (void)state;
     AUTO(job_spec) struct job_spec s = { .name = NULL };
@@ -55,8 +55,8 @@ static void what_cannot_be_is_refused_by_the_name_of_its_option(void **state)
     assert_string_equal(s.request.gpu, "");
 }
 
-/* A row without any of them costs nothing. */
-static void the_store_keeps_what_has_no_column(void **state)
+/* Unset fields are not stored. */
+static void fields_without_a_column_are_stored(void **state)
 {
     (void)state;
     struct job_attrs job = { .id = 7, .name = "train", .limit_us = 5 }, back = { .id = 7 };
@@ -77,7 +77,7 @@ static void the_store_keeps_what_has_no_column(void **state)
     assert_int_equal(back.id, 7);
 }
 
-/* Readers of an earlier release take what has none of it. */
+/* Earlier releases can read a job that uses none of the new fields. */
 static void a_job_that_asks_for_nothing_new_has_no_new_keys(void **state)
 {
     (void)state;
@@ -89,7 +89,7 @@ static void a_job_that_asks_for_nothing_new_has_no_new_keys(void **state)
                    "\"keep_on_hangup\":false,\"requeue_on_fault\":false,\"pty\":false}");
 }
 
-static void others_are_not_told_what_it_runs(void **state)
+static void the_public_view_omits_the_command(void **state)
 {
     (void)state;
     struct job_view v = { .user = "root", .name = "x", .cwd = "/secret" };
@@ -103,7 +103,7 @@ static void others_are_not_told_what_it_runs(void **state)
     assert_true(json_is_null(json_object_get(all, "begin_wall_us")));
 }
 
-static void a_row_of_show_is_left_out_where_it_says_nothing(void **state)
+static void show_omits_unset_fields(void **state)
 {
     (void)state;
     struct job_view v = { .user = "alice", .name = "x" };
@@ -120,12 +120,12 @@ static void a_row_of_show_is_left_out_where_it_says_nothing(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(what_people_type_fills_a_fact),
-        cmocka_unit_test(what_cannot_be_is_refused_by_the_name_of_its_option),
-        cmocka_unit_test(the_store_keeps_what_has_no_column),
+        cmocka_unit_test(an_option_value_sets_its_field),
+        cmocka_unit_test(errors_name_the_option),
+        cmocka_unit_test(fields_without_a_column_are_stored),
         cmocka_unit_test(a_job_that_asks_for_nothing_new_has_no_new_keys),
-        cmocka_unit_test(others_are_not_told_what_it_runs),
-        cmocka_unit_test(a_row_of_show_is_left_out_where_it_says_nothing),
+        cmocka_unit_test(the_public_view_omits_the_command),
+        cmocka_unit_test(show_omits_unset_fields),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -18,7 +18,7 @@
 
 #define ROUNDS 2000
 
-/* Written out and parsed again, as it crosses a socket or lies in a file. */
+/* Serialises and parses again, as over a socket or through a file. */
 static json_t *over_the_wire(json_t *take_json)
 {
     struct err e = ERR_INIT;
@@ -48,7 +48,7 @@ static struct request random_request(struct dice *d)
     return r;
 }
 
-static void requests_come_back_as_they_were(void **state)
+static void requests_round_trip(void **state)
 {
     (void)state;
     struct dice d = dice_new(31);
@@ -78,7 +78,7 @@ static void placed_random(struct placement_item *p, struct dice *d)
     dice_text(d, p->profile, sizeof p->profile);
     p->start = (uint32_t)dice_below(d, GPU_MODEL_UNITS_MAX + 1);
     p->units = (uint32_t)dice_below(d, GPU_MODEL_UNITS_MAX + 1);
-    if (dice_bool(d)) { /* cut already */
+    if (dice_bool(d)) { /* already created */
         p->gi = (uint32_t)dice_below(d, 15);
         p->ci = (uint32_t)dice_below(d, 8);
         p->generation = dice_bool(d) ? INT64_MAX : dice_below(d, 1000);
@@ -103,7 +103,7 @@ static void assert_same_placed(const struct placement_item *a, const struct plac
     assert_int_equal(a->mem_ppm, b->mem_ppm);
 }
 
-static void places_come_back_as_they_were(void **state)
+static void placements_round_trip(void **state)
 {
     (void)state;
     struct dice d = dice_new(32);
@@ -124,7 +124,7 @@ static void places_come_back_as_they_were(void **state)
     }
 }
 
-static void what_is_not_cut_yet_has_null_for_its_ids(void **state)
+static void a_planned_slice_has_null_ids(void **state)
 {
     (void)state;
     struct placement p = { .items = NULL };
@@ -136,7 +136,7 @@ static void what_is_not_cut_yet_has_null_for_its_ids(void **state)
     placement_done(&p);
 }
 
-static void exits_come_back_as_they_were(void **state)
+static void exits_round_trip(void **state)
 {
     (void)state;
     struct dice d = dice_new(33);
@@ -173,7 +173,7 @@ static void exits_come_back_as_they_were(void **state)
     }
 }
 
-static void what_an_exit_does_not_know_is_null(void **state)
+static void unknown_exit_values_are_null(void **state)
 {
     (void)state;
     struct job_exit x = { .kind = EXIT_LOST };
@@ -228,8 +228,8 @@ static void spec_random(struct job_spec *s, struct dice *d)
     s->pty = dice_bool(d);
 }
 
-/* A reader of an earlier release takes no key in `request` that it does not know. */
-static void which_gpu_stands_beside_the_request(void **state)
+/* Earlier releases reject unknown keys in `request`. */
+static void the_gpu_type_is_a_sibling_of_the_request(void **state)
 {
     (void)state;
     struct job_spec s = { .name = (char *)"x", .request = { REQUEST_GPUS, .count = 2 } };
@@ -273,7 +273,7 @@ static void assert_same_spec(const struct job_spec *a, const struct job_spec *b)
     assert_int_equal(a->pty, b->pty);
 }
 
-static void jobs_come_back_as_they_were(void **state)
+static void jobs_round_trip(void **state)
 {
     (void)state;
     struct dice d = dice_new(34);
@@ -296,8 +296,8 @@ static void jobs_come_back_as_they_were(void **state)
     }
 }
 
-/* An environment that the check lets through is one that can be read. */
-static void the_largest_environment_comes_back(void **state)
+/* Any environment that passes validation can be parsed. */
+static void the_largest_environment_round_trips(void **state)
 {
     (void)state;
     struct err e = ERR_INIT;
@@ -367,7 +367,7 @@ static void jobs_that_are_wrong_are_refused(void **state)
     }
 }
 
-static void files_of_other_releases_are_read_openly(void **state)
+static void files_of_other_releases_are_read_leniently(void **state)
 {
     (void)state;
     struct err e = ERR_INIT;
@@ -394,7 +394,7 @@ static void a_job_that_asks_for_nothing_is_one_task_without_gpu(void **state)
     job_spec_done(&s);
 }
 
-static void places_and_exits_that_are_wrong_are_refused(void **state)
+static void invalid_placements_and_exits_are_rejected(void **state)
 {
     (void)state;
     struct err e = ERR_INIT;
@@ -426,18 +426,18 @@ static void places_and_exits_that_are_wrong_are_refused(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(requests_come_back_as_they_were),
-        cmocka_unit_test(which_gpu_stands_beside_the_request),
-        cmocka_unit_test(places_come_back_as_they_were),
-        cmocka_unit_test(what_is_not_cut_yet_has_null_for_its_ids),
-        cmocka_unit_test(exits_come_back_as_they_were),
-        cmocka_unit_test(what_an_exit_does_not_know_is_null),
-        cmocka_unit_test(jobs_come_back_as_they_were),
-        cmocka_unit_test(the_largest_environment_comes_back),
+        cmocka_unit_test(requests_round_trip),
+        cmocka_unit_test(the_gpu_type_is_a_sibling_of_the_request),
+        cmocka_unit_test(placements_round_trip),
+        cmocka_unit_test(a_planned_slice_has_null_ids),
+        cmocka_unit_test(exits_round_trip),
+        cmocka_unit_test(unknown_exit_values_are_null),
+        cmocka_unit_test(jobs_round_trip),
+        cmocka_unit_test(the_largest_environment_round_trips),
         cmocka_unit_test(jobs_that_are_wrong_are_refused),
-        cmocka_unit_test(files_of_other_releases_are_read_openly),
+        cmocka_unit_test(files_of_other_releases_are_read_leniently),
         cmocka_unit_test(a_job_that_asks_for_nothing_is_one_task_without_gpu),
-        cmocka_unit_test(places_and_exits_that_are_wrong_are_refused),
+        cmocka_unit_test(invalid_placements_and_exits_are_rejected),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -7,14 +7,14 @@
 
 #include "core/job/limits.h"
 
-static void no_limit_is_none(void **state)
+static void the_default_has_no_limits(void **state)
 {
     (void)state;
     struct limits l = LIMITS_NONE;
     assert_false(limits_any(&l));
 }
 
-static void a_limit_of_nothing_is_one(void **state)
+static void zero_counts_as_a_limit(void **state)
 {
     (void)state;
     struct limits l = LIMITS_NONE;
@@ -31,8 +31,8 @@ static void a_limit_of_nothing_is_one(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(no_limit_is_none),
-        cmocka_unit_test(a_limit_of_nothing_is_one),
+        cmocka_unit_test(the_default_has_no_limits),
+        cmocka_unit_test(zero_counts_as_a_limit),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -13,7 +13,7 @@
 #include "base/strv.h"
 #include "core/job/qos.h"
 
-static void ways_out_are_read_and_written(void **state)
+static void preemption_modes_round_trip(void **state)
 {
     (void)state;
     static const char *const words[] = { "never", "requeue", "cancel", "signal:USR1" };
@@ -36,7 +36,7 @@ static void ways_out_are_read_and_written(void **state)
     assert_int_equal(qos_preempt_parse("signal:KILL", &preempt, &signal, NULL), -EINVAL);
 }
 
-static void only_who_is_named_and_lets_himself_is_pushed_out(void **state)
+static void only_a_listed_preemptible_qos_is_preempted(void **state)
 {
     (void)state;
     struct qos high, low;
@@ -44,7 +44,7 @@ static void only_who_is_named_and_lets_himself_is_pushed_out(void **state)
     qos_init(&low, "low");
     assert_false(qos_may_preempt(&high, &low));
     strv_add(&high.preempts, "low");
-    assert_false(qos_may_preempt(&high, &low)); /* low says never */
+    assert_false(qos_may_preempt(&high, &low)); /* low is not preemptible */
     low.preempt = PREEMPT_REQUEUE;
     assert_true(qos_may_preempt(&high, &low));
     assert_false(qos_may_preempt(&low, &high));
@@ -52,7 +52,7 @@ static void only_who_is_named_and_lets_himself_is_pushed_out(void **state)
     qos_done(&low);
 }
 
-static void names_fit_everywhere(void **state)
+static void names_are_validated(void **state)
 {
     (void)state;
     assert_true(qos_is_name("high-2.x_y"));
@@ -66,9 +66,9 @@ static void names_fit_everywhere(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(ways_out_are_read_and_written),
-        cmocka_unit_test(only_who_is_named_and_lets_himself_is_pushed_out),
-        cmocka_unit_test(names_fit_everywhere),
+        cmocka_unit_test(preemption_modes_round_trip),
+        cmocka_unit_test(only_a_listed_preemptible_qos_is_preempted),
+        cmocka_unit_test(names_are_validated),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -23,7 +23,7 @@ static void every_spelling_is_the_same_signal(void **state)
     assert_string_equal(signal_to_name(SIGUSR1), "USR1");
 }
 
-static void what_cannot_be_caught_or_is_nothing_is_refused(void **state)
+static void uncatchable_and_unknown_signals_are_rejected(void **state)
 {
     (void)state;
     static const char *const wrong[] = { "KILL", "9", "STOP", "", "SIG", "0", "32", "USR3", "-1" };
@@ -51,7 +51,7 @@ static void a_warning_is_a_signal_and_a_time(void **state)
     assert_int_equal(job_warn_signal_parse("INT@soon", &w, NULL), -EINVAL);
 }
 
-static void it_has_to_fit_before_a_limit(void **state)
+static void the_lead_time_must_fit_the_time_limit(void **state)
 {
     (void)state;
     struct job_warn_signal none = { 0 };
@@ -68,9 +68,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_spelling_is_the_same_signal),
-        cmocka_unit_test(what_cannot_be_caught_or_is_nothing_is_refused),
+        cmocka_unit_test(uncatchable_and_unknown_signals_are_rejected),
         cmocka_unit_test(a_warning_is_a_signal_and_a_time),
-        cmocka_unit_test(it_has_to_fit_before_a_limit),
+        cmocka_unit_test(the_lead_time_must_fit_the_time_limit),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

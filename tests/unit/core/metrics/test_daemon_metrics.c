@@ -40,7 +40,7 @@ static size_t rows_with(const struct text *page, const char *words)
     return n;
 }
 
-/* ---- who has what ---- */
+/* ---- holders ---- */
 
 #define GPU0 "gpu=\"0\",UUID=\"GPU-00000000-0000-0000-0000-000000000000\""
 
@@ -64,7 +64,7 @@ static void each_gpu_instance_has_one_row_to_be_joined(void **state)
     assert_non_null(strstr(page.buf, "account=\"vision,nlp\",job_id=\"8,7\"} 1"));
 }
 
-static void an_idle_hold_is_told_once_all_who_share_it_are_idle(void **state)
+static void idle_time_needs_all_holders_to_be_idle(void **state)
 {
     (void)state;
     AUTO(inventory) struct inventory inv = { .gpus = NULL };
@@ -80,7 +80,7 @@ static void an_idle_hold_is_told_once_all_who_share_it_are_idle(void **state)
     assert_row(&page, "divvy_idle_seconds{" GPU0 "} 90");
 }
 
-static void a_gpu_that_takes_nobody_says_why(void **state)
+static void a_closed_gpu_reports_its_reasons(void **state)
 {
     (void)state;
     AUTO(inventory) struct inventory inv = { .gpus = NULL };
@@ -93,7 +93,7 @@ static void a_gpu_that_takes_nobody_says_why(void **state)
     assert_int_equal(rows_with(&page, "divvy_card_closed{"), 1);
 }
 
-static void a_shared_gpu_tells_what_is_promised_of_it_and_to_whom(void **state)
+static void a_shared_gpu_reports_limits_and_holders(void **state)
 {
     (void)state;
     AUTO(inventory) struct inventory inv = { .gpus = NULL };
@@ -110,7 +110,7 @@ static void a_shared_gpu_tells_what_is_promised_of_it_and_to_whom(void **state)
     assert_non_null(strstr(page.buf, "job_id=\"7,8\"} 1"));
 }
 
-static void what_jobs_use_of_a_shared_gpu_is_told_if_it_is_known_of_all(void **state)
+static void shared_usage_is_reported_only_if_fully_known(void **state)
 {
     (void)state;
     AUTO(inventory) struct inventory inv = { .gpus = NULL };
@@ -130,7 +130,7 @@ static void what_jobs_use_of_a_shared_gpu_is_told_if_it_is_known_of_all(void **s
     assert_row(&all, "divvy_card_shared_used_bytes{" GPU0 "} 3500");
 }
 
-static void who_is_ill_is_told_with_the_cause(void **state)
+static void health_problems_have_a_cause(void **state)
 {
     (void)state;
     AUTO(inventory) struct inventory inv = { .gpus = NULL };
@@ -149,7 +149,7 @@ static void who_is_ill_is_told_with_the_cause(void **state)
     assert_int_equal(rows_with(&page, "divvy_health_problem{"), 2);
 }
 
-static void unmanaged_are_told_by_the_longest_on_each_part(void **state)
+static void the_oldest_unmanaged_process_is_reported(void **state)
 {
     (void)state;
     AUTO(inventory) struct inventory inv = { .gpus = NULL };
@@ -170,9 +170,9 @@ static void unmanaged_are_told_by_the_longest_on_each_part(void **state)
     assert_int_equal(rows_with(&page, "divvy_stranger_seconds{"), 1);
 }
 
-/* ---- what could be had ---- */
+/* ---- availability ---- */
 
-static void what_is_free_and_when_the_next_is(void **state)
+static void availability_is_reported(void **state)
 {
     (void)state;
     AUTO(inventory) struct inventory inv = { .gpus = NULL };
@@ -194,7 +194,7 @@ static void what_is_free_and_when_the_next_is(void **state)
     assert_int_equal(rows_with(&page, "divvy_next_free_seconds{"), 2);
 }
 
-/* ---- however many accounts there are ---- */
+/* ---- cardinality ---- */
 
 #define MANY 1000u
 
@@ -229,7 +229,7 @@ static void many_accounts_are_a_few_rows_and_no_job_is_missing(void **state)
     assert_row(&page, "divvy_jobs{account=\"(others)\",class=\"high\",state=\"running\"} 950");
 }
 
-static void leases_are_counted_by_who_asked(void **state)
+static void leases_are_counted_by_kind(void **state)
 {
     (void)state;
     AUTO(inventory) struct inventory inv = { .gpus = NULL };
@@ -244,7 +244,7 @@ static void leases_are_counted_by_who_asked(void **state)
     assert_row(&page, "divvy_leases{kind=\"other\"} 1");
 }
 
-static void times_are_counted_by_size(void **state)
+static void durations_are_histograms(void **state)
 {
     (void)state;
     struct duration_histogram t = { .sum_s = 0 };
@@ -262,16 +262,16 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_gpu_instance_has_one_row_to_be_joined),
-        cmocka_unit_test(an_idle_hold_is_told_once_all_who_share_it_are_idle),
-        cmocka_unit_test(a_gpu_that_takes_nobody_says_why),
-        cmocka_unit_test(a_shared_gpu_tells_what_is_promised_of_it_and_to_whom),
-        cmocka_unit_test(what_jobs_use_of_a_shared_gpu_is_told_if_it_is_known_of_all),
-        cmocka_unit_test(who_is_ill_is_told_with_the_cause),
-        cmocka_unit_test(unmanaged_are_told_by_the_longest_on_each_part),
-        cmocka_unit_test(what_is_free_and_when_the_next_is),
+        cmocka_unit_test(idle_time_needs_all_holders_to_be_idle),
+        cmocka_unit_test(a_closed_gpu_reports_its_reasons),
+        cmocka_unit_test(a_shared_gpu_reports_limits_and_holders),
+        cmocka_unit_test(shared_usage_is_reported_only_if_fully_known),
+        cmocka_unit_test(health_problems_have_a_cause),
+        cmocka_unit_test(the_oldest_unmanaged_process_is_reported),
+        cmocka_unit_test(availability_is_reported),
         cmocka_unit_test(many_accounts_are_a_few_rows_and_no_job_is_missing),
-        cmocka_unit_test(leases_are_counted_by_who_asked),
-        cmocka_unit_test(times_are_counted_by_size),
+        cmocka_unit_test(leases_are_counted_by_kind),
+        cmocka_unit_test(durations_are_histograms),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

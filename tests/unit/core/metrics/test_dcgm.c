@@ -1,4 +1,4 @@
-/* dcgm.h: names, order of labels and forms of numbers, as dashboards for dcgm-exporter expect them. */
+/* dcgm.h: names, label order and number formats, as dcgm-exporter's dashboards expect them. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -20,7 +20,7 @@
 
 #define MIB ((uint64_t)1 << 20)
 
-/* One card with a 3g.20gb that job 4711 has and an idle 1g.5gb, and one without slices. */
+/* One GPU with a 3g.20gb held by job 4711 and an idle 1g.5gb, and one GPU without slices. */
 static struct slice slices[2];
 static struct inventory_allocation parts[2];
 static struct inventory_gpu gpus[2];
@@ -77,7 +77,7 @@ static int set_up(void **state)
     return 0;
 }
 
-/* Of the first card and of its second slice. */
+/* XIDs of the first GPU and of its second slice. */
 static uint64_t xid(void *arg, const char *uuid, uint64_t generation)
 {
     (void)arg;
@@ -119,7 +119,7 @@ static void an_instance_has_its_memory_and_a_gpu_its_power(void **state)
                "# TYPE DCGM_FI_DEV_GPU_UTIL gauge\nDCGM_FI_DEV_GPU_UTIL{" WHOLE "," NODE "} 7\n#");
 }
 
-static void an_error_has_its_words(void **state)
+static void an_xid_has_its_description(void **state)
 {
     (void)state;
     auto_free char *all = page("node1");
@@ -133,7 +133,7 @@ static void an_error_has_its_words(void **state)
                ",err_code=\"0\",err_msg=\"No Error\"} 0\n");
 }
 
-static void what_is_not_told_is_absent_and_named_first(void **state)
+static void unavailable_series_are_omitted_and_listed_first(void **state)
 {
     (void)state;
     auto_free char *all = page(NULL);
@@ -273,8 +273,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(an_instance_has_its_memory_and_a_gpu_its_power, set_up),
-        cmocka_unit_test_setup(an_error_has_its_words, set_up),
-        cmocka_unit_test_setup(what_is_not_told_is_absent_and_named_first, set_up),
+        cmocka_unit_test_setup(an_xid_has_its_description, set_up),
+        cmocka_unit_test_setup(unavailable_series_are_omitted_and_listed_first, set_up),
         cmocka_unit_test_setup(ratios_of_instances_are_fractions, set_up),
         cmocka_unit_test_setup(jobs_that_share_an_instance_have_a_row_each, set_up),
         cmocka_unit_test_setup(rows_name_each_slurm_job_and_pod_once, set_up),

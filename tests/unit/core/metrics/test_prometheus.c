@@ -110,7 +110,7 @@ static void whatever_a_label_has_inside_the_page_stays_readable(void **state)
 
 /* ---- any bytes ---- */
 
-/* Reads one label's value as Prometheus does; where it ends. */
+/* Parses one label value as Prometheus does, and returns its end. */
 static const char *read_value(const char *s, struct text *ret)
 {
     for (; *s != '"'; s++) {

@@ -74,7 +74,7 @@ static void signs_random(struct gpu *c, struct dice *d)
         c->indicators.unreported = dice_bool(d);
 }
 
-/* What is not known stays 0: it must not come back as anything else. */
+/* Unknown values must stay 0 after a round trip. */
 static void readings_random(struct gpu *c, struct dice *d)
 {
     c->known = (unsigned int)dice_below(d, 256);
@@ -203,7 +203,7 @@ static void snapshot_random(struct snapshot *s, struct dice *d)
         gpu_random(snapshot_add_gpu(s), d);
 }
 
-static void snapshots_come_back_as_they_were(void **state)
+static void snapshots_round_trip(void **state)
 {
     (void)state;
     struct dice d = dice_new(42);
@@ -352,7 +352,7 @@ static void assert_same_inventory_gpu(const struct inventory_gpu *a, const struc
     }
 }
 
-static void inventories_come_back_as_they_were(void **state)
+static void inventories_round_trip(void **state)
 {
     (void)state;
     struct dice d = dice_new(43);
@@ -377,7 +377,7 @@ static void inventories_come_back_as_they_were(void **state)
     }
 }
 
-/* A card of which nothing is known but that it is there. */
+/* A GPU without any readings. */
 static json_t *bare_gpu(void)
 {
     auto_free struct gpu *c = mem_new(sizeof *c);
@@ -386,7 +386,7 @@ static json_t *bare_gpu(void)
     return gpu_to_json(c);
 }
 
-static void what_is_not_known_is_null(void **state)
+static void unknown_values_are_null(void **state)
 {
     (void)state;
     static const char *const keys[] = { "minor",           "trouble",        "temperature_c",
@@ -401,7 +401,7 @@ static void what_is_not_known_is_null(void **state)
     }
 }
 
-static void no_slices_and_slices_not_known_are_two_things(void **state)
+static void no_slices_differs_from_unknown_slices(void **state)
 {
     (void)state;
     auto_free struct gpu *c = mem_new(sizeof *c);
@@ -413,7 +413,7 @@ static void no_slices_and_slices_not_known_are_two_things(void **state)
     gpu_done(c);
 }
 
-/* Half of a pair is not enough: a use without a total, or the other way round. */
+/* Used and total memory count only together. */
 static void memory_is_known_when_both_figures_are(void **state)
 {
     (void)state;
@@ -436,7 +436,7 @@ static void memory_is_known_when_both_figures_are(void **state)
     }
 }
 
-/* -1 is how the kernel writes "no node": no reason to lose the whole snapshot. */
+/* The kernel reports -1 for no NUMA node, which must not invalidate the snapshot. */
 static void a_numa_node_of_minus_one_is_none(void **state)
 {
     (void)state;
@@ -468,8 +468,8 @@ static void a_quarantine_without_a_reason_is_still_one(void **state)
     snapshot_done(&s);
 }
 
-/* A newer daemon may know a health, a holder and fields that this command does not. */
-static void words_of_a_later_release_mean_take_care(void **state)
+/* A newer daemon may send health states, holder kinds and fields that this client lacks. */
+static void unknown_enum_values_are_read_conservatively(void **state)
 {
     (void)state;
     struct inventory inv;
@@ -487,7 +487,7 @@ static void words_of_a_later_release_mean_take_care(void **state)
     inventory_done(&inv);
 }
 
-/* The card that every wrong one is made of: `path` set to `value`. */
+/* Builds an invalid GPU from a valid one by setting `path` to `value`. */
 static void assert_gpu_refused(const char *key, json_t *take_value, const char *sentence)
 {
     struct err e = ERR_INIT;
@@ -536,7 +536,7 @@ static void gpus_that_are_wrong_are_refused(void **state)
                        "card: 'temperature_c' must be a whole number");
 }
 
-static void what_is_too_long_for_the_gpu_model_is_refused(void **state)
+static void oversized_gpu_models_are_rejected(void **state)
 {
     (void)state;
     auto_json json_t *profiles = json_array();
@@ -602,16 +602,16 @@ static void a_slice_is_called_by_its_address(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(snapshots_come_back_as_they_were),
-        cmocka_unit_test(inventories_come_back_as_they_were),
-        cmocka_unit_test(what_is_not_known_is_null),
-        cmocka_unit_test(no_slices_and_slices_not_known_are_two_things),
+        cmocka_unit_test(snapshots_round_trip),
+        cmocka_unit_test(inventories_round_trip),
+        cmocka_unit_test(unknown_values_are_null),
+        cmocka_unit_test(no_slices_differs_from_unknown_slices),
         cmocka_unit_test(memory_is_known_when_both_figures_are),
         cmocka_unit_test(a_numa_node_of_minus_one_is_none),
         cmocka_unit_test(a_quarantine_without_a_reason_is_still_one),
-        cmocka_unit_test(words_of_a_later_release_mean_take_care),
+        cmocka_unit_test(unknown_enum_values_are_read_conservatively),
         cmocka_unit_test(gpus_that_are_wrong_are_refused),
-        cmocka_unit_test(what_is_too_long_for_the_gpu_model_is_refused),
+        cmocka_unit_test(oversized_gpu_models_are_rejected),
         cmocka_unit_test(inventories_that_are_wrong_are_refused),
         cmocka_unit_test(a_slice_is_called_by_its_address),
     };

@@ -1,4 +1,4 @@
-/* core/proto/gpu_model_json.h: boards as JSON. */
+/* core/proto/gpu_model_json.h: GPU models as JSON. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -14,7 +14,7 @@
 
 #define ROUNDS 200
 
-static void gpu_models_come_back_as_they_were(void **state)
+static void gpu_models_round_trip(void **state)
 {
     (void)state;
     struct dice d = dice_new(41);
@@ -30,7 +30,7 @@ static void gpu_models_come_back_as_they_were(void **state)
     }
 }
 
-static void what_a_driver_does_not_tell_of_a_gpu_model_is_null(void **state)
+static void values_missing_from_the_driver_are_null(void **state)
 {
     (void)state;
     static const char *const silent[] = { "sms",      "cc_minor",       "decoders",
@@ -49,7 +49,7 @@ static void what_a_driver_does_not_tell_of_a_gpu_model_is_null(void **state)
     assert_same_gpu_model(b, back);
 }
 
-static void a_gpu_model_file_tells_of_nothing_as_0(void **state)
+static void zero_from_a_model_file_is_a_value(void **state)
 {
     (void)state;
     auto_free struct gpu_model *b = gpu_model_a100_80gb();
@@ -63,9 +63,9 @@ static void a_gpu_model_file_tells_of_nothing_as_0(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(gpu_models_come_back_as_they_were),
-        cmocka_unit_test(what_a_driver_does_not_tell_of_a_gpu_model_is_null),
-        cmocka_unit_test(a_gpu_model_file_tells_of_nothing_as_0),
+        cmocka_unit_test(gpu_models_round_trip),
+        cmocka_unit_test(values_missing_from_the_driver_are_null),
+        cmocka_unit_test(zero_from_a_model_file_is_a_value),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

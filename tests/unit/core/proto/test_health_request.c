@@ -16,7 +16,7 @@ static int read_order(const char *text, struct health_request *ret, struct err *
     return health_request_from_json(j, ret, e);
 }
 
-static void it_names_gpus_and_what_is_to_be_done(void **state)
+static void a_request_has_an_action_and_gpus(void **state)
 {
     (void)state;
     struct err e = ERR_INIT;
@@ -37,7 +37,7 @@ static void refused(const char *text, const char *said)
         fail_msg("%s: %s", text, e.text);
 }
 
-static void what_cannot_be_is_refused_by_its_name(void **state)
+static void errors_name_the_field(void **state)
 {
     (void)state;
     refused("{}", "action");
@@ -52,8 +52,8 @@ static void what_cannot_be_is_refused_by_its_name(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(it_names_gpus_and_what_is_to_be_done),
-        cmocka_unit_test(what_cannot_be_is_refused_by_its_name),
+        cmocka_unit_test(a_request_has_an_action_and_gpus),
+        cmocka_unit_test(errors_name_the_field),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -17,7 +17,7 @@ static int read_order(const char *text, struct layout_request *ret, struct err *
     return layout_request_from_json(j, ret, e);
 }
 
-static void an_order_comes_back_as_it_was(void **state)
+static void a_request_round_trips(void **state)
 {
     (void)state;
     AUTO(layout_request) struct layout_request a = LAYOUT_REQUEST_INIT;
@@ -39,7 +39,7 @@ static void an_order_comes_back_as_it_was(void **state)
     assert_true(b.move_idle);
 }
 
-static void an_order_is_for_one_thing(void **state)
+static void a_request_has_exactly_one_operation(void **state)
 {
     (void)state;
     static const char *const wrong[] = { "{}", "{\"make\":\"a\",\"unmake\":\"b\"}",
@@ -54,7 +54,7 @@ static void an_order_is_for_one_thing(void **state)
     }
 }
 
-static void every_outcome_has_a_word(void **state)
+static void every_outcome_has_a_name(void **state)
 {
     (void)state;
     for (int o = LAYOUT_OPEN; o <= LAYOUT_STOPPED; o++) {
@@ -71,9 +71,9 @@ static void every_outcome_has_a_word(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_order_comes_back_as_it_was),
-        cmocka_unit_test(an_order_is_for_one_thing),
-        cmocka_unit_test(every_outcome_has_a_word),
+        cmocka_unit_test(a_request_round_trips),
+        cmocka_unit_test(a_request_has_exactly_one_operation),
+        cmocka_unit_test(every_outcome_has_a_name),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

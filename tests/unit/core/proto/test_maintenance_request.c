@@ -66,7 +66,7 @@ static void a_gpu_that_is_out_is_tried_or_refused(void **state)
     assert_int_equal(read_order("{\"action\":\"pass\"}", &o, &e), -EINVAL);
 }
 
-static void what_it_cannot_be_is_refused(void **state)
+static void invalid_requests_are_rejected(void **state)
 {
     (void)state;
     static const char backwards[] = "{\"action\":\"plan\",\"from_wall_us\":5,\"until_wall_us\":5}";
@@ -103,7 +103,7 @@ int main(void)
         cmocka_unit_test(it_begins_for_some_gpus_or_all),
         cmocka_unit_test(it_is_planned_and_a_plan_is_cancelled),
         cmocka_unit_test(a_gpu_that_is_out_is_tried_or_refused),
-        cmocka_unit_test(what_it_cannot_be_is_refused),
+        cmocka_unit_test(invalid_requests_are_rejected),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

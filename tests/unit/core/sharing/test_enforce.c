@@ -22,8 +22,8 @@ static struct enforce_job seat(uint64_t promised_gib, double held_gib)
                                  .held_bytes = (uint64_t)(held_gib * (double)GIB) };
 }
 
-/* Seconds until each word, with a reading every second; the memory was taken at 0. */
-static void whoever_takes_half_as_much_again_is_told_and_then_ended(void **state)
+/* Seconds until each action, with one reading per second and the memory allocated at time 0. */
+static void a_job_over_its_limit_is_warned_then_terminated(void **state)
 {
     (void)state;
     for (int64_t first_us = CLOCK_SECOND / 10; first_us < CLOCK_SECOND; first_us += 100000) {
@@ -40,7 +40,7 @@ static void whoever_takes_half_as_much_again_is_told_and_then_ended(void **state
     }
 }
 
-static void a_little_more_than_promised_is_fine(void **state)
+static void a_small_excess_is_tolerated(void **state)
 {
     (void)state;
     struct enforce_job jobs[2] = { seat(4, 4.25), seat(20, 20.4) };
@@ -54,7 +54,7 @@ static void a_little_more_than_promised_is_fine(void **state)
     assert_int_equal(jobs[0].word, ENFORCE_OVER_LIMIT);
 }
 
-static void who_gives_it_back_in_time_goes_on(void **state)
+static void a_job_that_frees_memory_in_time_survives(void **state)
 {
     (void)state;
     struct enforce_job job = seat(4, 6);
@@ -66,10 +66,10 @@ static void who_gives_it_back_in_time_goes_on(void **state)
     assert_int_equal(job.word, ENFORCE_WITHIN_LIMIT);
     job.held_bytes = 6 * GIB;
     enforce_check(&roomy, &job, 1, 13 * CLOCK_SECOND);
-    assert_int_equal(job.word, ENFORCE_OVER_LIMIT); /* and his time begins anew */
+    assert_int_equal(job.word, ENFORCE_OVER_LIMIT); /* the timers restart */
 }
 
-static void on_a_full_gpu_the_worst_goes_at_once(void **state)
+static void on_a_full_gpu_the_worst_job_is_terminated_at_once(void **state)
 {
     (void)state;
     struct enforce_job jobs[4] = { seat(4, 5), seat(4, 7), seat(12, 12), seat(4, 0) };
@@ -77,7 +77,7 @@ static void on_a_full_gpu_the_worst_goes_at_once(void **state)
     assert_int_equal(jobs[0].word, ENFORCE_OVER_LIMIT);
     assert_int_equal(jobs[1].word, ENFORCE_TERMINATE);
     assert_int_equal(jobs[2].word, ENFORCE_WITHIN_LIMIT);
-    jobs[1].ending = true; /* what he has will be free in a moment */
+    jobs[1].ending = true; /* its memory will soon be free */
     enforce_check(&full, jobs, 4, 2 * CLOCK_SECOND);
     assert_int_equal(jobs[0].word, ENFORCE_OVER_LIMIT);
     assert_int_equal(jobs[1].word, ENFORCE_WITHIN_LIMIT);
@@ -86,8 +86,8 @@ static void on_a_full_gpu_the_worst_goes_at_once(void **state)
     assert_int_equal(jobs[0].word, ENFORCE_TERMINATE);
 }
 
-/* Somebody whom no job accounts for has filled it. */
-static void a_full_gpu_is_nobodys_fault_who_kept_his_promise(void **state)
+/* An unmanaged process has filled the GPU. */
+static void a_full_gpu_spares_jobs_within_their_limit(void **state)
 {
     (void)state;
     struct enforce_job jobs[2] = { seat(4, 4), seat(4, 4.1) };
@@ -96,7 +96,7 @@ static void a_full_gpu_is_nobodys_fault_who_kept_his_promise(void **state)
     assert_int_equal(jobs[1].word, ENFORCE_WITHIN_LIMIT);
 }
 
-static void what_was_not_seen_is_held_against_nobody(void **state)
+static void unknown_usage_is_not_a_violation(void **state)
 {
     (void)state;
     struct enforce_job job = seat(4, 6);
@@ -108,10 +108,10 @@ static void what_was_not_seen_is_held_against_nobody(void **state)
 }
 
 /*
- * Random jobs on random cards: whoever is within his promise is never told or ended, nor is
- * anybody of whom it is not known; and ended without a word is only who is over on a full card.
+ * Random jobs on random GPUs. A job within its limit, or with unknown usage, is never warned or
+ * terminated. Only a job over its limit on a full GPU is terminated without a warning.
  */
-static void nobody_within_his_promise_is_ended(void **state)
+static void no_job_within_its_limit_is_terminated(void **state)
 {
     (void)state;
     struct dice d = dice_new(13);
@@ -174,13 +174,13 @@ static void the_process_that_grew_is_picked_rather_than_the_largest(void **state
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(whoever_takes_half_as_much_again_is_told_and_then_ended),
-        cmocka_unit_test(a_little_more_than_promised_is_fine),
-        cmocka_unit_test(who_gives_it_back_in_time_goes_on),
-        cmocka_unit_test(on_a_full_gpu_the_worst_goes_at_once),
-        cmocka_unit_test(a_full_gpu_is_nobodys_fault_who_kept_his_promise),
-        cmocka_unit_test(what_was_not_seen_is_held_against_nobody),
-        cmocka_unit_test(nobody_within_his_promise_is_ended),
+        cmocka_unit_test(a_job_over_its_limit_is_warned_then_terminated),
+        cmocka_unit_test(a_small_excess_is_tolerated),
+        cmocka_unit_test(a_job_that_frees_memory_in_time_survives),
+        cmocka_unit_test(on_a_full_gpu_the_worst_job_is_terminated_at_once),
+        cmocka_unit_test(a_full_gpu_spares_jobs_within_their_limit),
+        cmocka_unit_test(unknown_usage_is_not_a_violation),
+        cmocka_unit_test(no_job_within_its_limit_is_terminated),
         cmocka_unit_test(the_process_that_grew_is_picked_rather_than_the_largest),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
