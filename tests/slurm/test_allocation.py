@@ -57,7 +57,9 @@ def adopted(node, job):
 
 def test_an_ssh_session_opens_only_the_slices_of_its_job(node):
     node.add_setting("PrologFlags=Contain")
-    for job in [hold(node, option) for option in ("--slice=1g.10gb", "--slice=2g.20gb", "--gres=gpu:1")]:
+    jobs = [hold(node, option) for option in ("--slice=1g.10gb", "--slice=2g.20gb", "--gres=gpu:1")]
+    assert [gpus(seen(node.said(job))[1]) for job in jobs] == [["nvidia0"], ["nvidia0"], ["nvidia1"]]
+    for job in jobs:
         until(lambda: adopted(node, job) == seen(node.said(job))[1], "the session has the job's devices", every=0.2)
 
 

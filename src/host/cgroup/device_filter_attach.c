@@ -16,6 +16,7 @@
 
 #define V1_MAJORS 512 /* the kernel's CHRDEV_MAJOR_MAX */
 #define V1_MINORS 256
+#define PROGRAMS_MAX 256
 
 static int bpf(enum bpf_cmd cmd, union bpf_attr *attr)
 {
@@ -41,21 +42,89 @@ static int load_program(const struct device_filter *g, int *ret_fd, struct err *
     return 0;
 }
 
-static int attach_bpf(const struct device_filter *g, int target, struct err *e)
+/* `cmd` is BPF_PROG_ATTACH or BPF_PROG_DETACH. */
+static int change_program(enum bpf_cmd cmd, int target, int program)
 {
-    auto_close int program = -1;
-    int r = load_program(g, &program, e);
-    if (r < 0)
-        return r;
     union bpf_attr attr;
     memset(&attr, 0, sizeof attr);
     attr.target_fd = (uint32_t)target;
     attr.attach_bpf_fd = (uint32_t)program;
     attr.attach_type = BPF_CGROUP_DEVICE;
-    attr.attach_flags = BPF_F_ALLOW_MULTI;
-    if (bpf(BPF_PROG_ATTACH, &attr) < 0)
-        return err_sys(e, "cannot attach a device program (bpf)");
+    attr.attach_flags = cmd == BPF_PROG_ATTACH ? BPF_F_ALLOW_MULTI : 0;
+    return bpf(cmd, &attr);
+}
+
+/* The device programs that apply to a cgroup, including inherited ones. */
+struct programs {
+    uint32_t ids[PROGRAMS_MAX];
+    uint32_t count;
+};
+
+/* Older kernels require CAP_NET_ADMIN for this. */
+static int query_effective(int target, struct programs *ret, struct err *e)
+{
+    struct programs found = { .count = 0 };
+    union bpf_attr attr;
+    memset(&attr, 0, sizeof attr);
+    attr.query.target_fd = (uint32_t)target;
+    attr.query.attach_type = BPF_CGROUP_DEVICE;
+    attr.query.query_flags = BPF_F_QUERY_EFFECTIVE;
+    attr.query.prog_ids = (uint64_t)(uintptr_t)found.ids;
+    attr.query.prog_cnt = PROGRAMS_MAX;
+    if (bpf(BPF_PROG_QUERY, &attr) < 0)
+        return err_sys(e, "cannot list the cgroup's device programs (bpf, needs CAP_NET_ADMIN)");
+    found.count = attr.query.prog_cnt;
+    *ret = found;
     return 0;
+}
+
+static bool has_program(const struct programs *list, uint32_t id)
+{
+    for (uint32_t i = 0; i < list->count; i++)
+        if (list->ids[i] == id)
+            return true;
+    return false;
+}
+
+/*
+ * The kernel ignores an ancestor's BPF_F_ALLOW_OVERRIDE program as soon as a descendant has any
+ * program. Slurm confines batch scripts only by such a program on the job's cgroup, so ours on the
+ * step would open other jobs' GPUs. This attaches each displaced program next to ours.
+ */
+static int restore_displaced(int target, const struct programs *before, struct err *e)
+{
+    struct programs now = { .count = 0 };
+    int r = before->count ? query_effective(target, &now, e) : 0;
+    for (uint32_t i = 0; r == 0 && i < before->count; i++) {
+        if (has_program(&now, before->ids[i]))
+            continue;
+        union bpf_attr attr;
+        memset(&attr, 0, sizeof attr);
+        attr.prog_id = before->ids[i];
+        auto_close int program = bpf(BPF_PROG_GET_FD_BY_ID, &attr);
+        if (program < 0 || change_program(BPF_PROG_ATTACH, target, program) < 0)
+            r = err_sys(e, "cannot keep an inherited device program (bpf)");
+    }
+    return r;
+}
+
+/* A `foreign` cgroup is left alone if its programs cannot be listed, and so cannot be kept. */
+static int attach_bpf(const struct device_filter *g, int target, bool foreign, struct err *e)
+{
+    struct programs before = { .count = 0 };
+    auto_close int program = -1;
+    int r = load_program(g, &program, e);
+    if (r < 0)
+        return r;
+    r = query_effective(target, &before, foreign ? e : NULL);
+    if (r < 0 && foreign)
+        return r;
+    if (change_program(BPF_PROG_ATTACH, target, program) < 0)
+        return err_sys(e, "cannot attach a device program (bpf)");
+    r = restore_displaced(target, &before, e);
+    if (r < 0)
+        (void)change_program(BPF_PROG_DETACH, target, program); /* it was just attached */
+    return r;
 }
 
 static bool has_denied_node(const struct device_filter *g, uint32_t major)
@@ -117,7 +186,7 @@ static int attach_to_task(const struct device_filter *g, const struct cgroup *c,
 {
     auto_close int target = -1;
     int r = cgroup_task_fd(c, task, &target, e);
-    return r < 0 ? r : attach_bpf(g, target, e);
+    return r < 0 ? r : attach_bpf(g, target, false, e);
 }
 
 static int attach_to_task_v1(const struct device_filter *g, const struct cgroup *c, unsigned task,
@@ -245,7 +314,7 @@ enum isolation device_filter_attach_to(const struct device_filter *g, const stru
     auto_free char *unified = device_filter_find_cgroup(h, proc_cgroup, stem, true);
     auto_free char *devices = device_filter_find_cgroup(h, proc_cgroup, stem, false);
     auto_close int target = unified ? open(unified, O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
-    if (target >= 0 && attach_bpf(g, target, &first) == 0)
+    if (target >= 0 && attach_bpf(g, target, true, &first) == 0)
         return ISOLATION_BPF;
     if (devices && narrow_v1(g, devices, &second) == 0)
         return ISOLATION_V1;

@@ -218,7 +218,7 @@ def test_a_setting_that_closes_them_is_seen(line, closes):
 def test_divvyd_may_see_who_has_a_card_open_and_what_the_driver_says():
     said = " ".join(re.findall(r"^CapabilityBoundingSet=(.*)$", (UNITS / "divvyd.service").read_text(),
                                re.M)).split()
-    assert {"CAP_SYS_ADMIN", "CAP_SYS_PTRACE", "CAP_SYSLOG"} <= set(said)
+    assert {"CAP_SYS_ADMIN", "CAP_SYS_PTRACE", "CAP_SYSLOG", "CAP_NET_ADMIN"} <= set(said)
 
 
 def test_a_private_divvy_cannot_insist_on_systemd(box, machine):

@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <sys/sysmacros.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -246,6 +247,54 @@ static void device_filter_is_enforced_by_the_v1_controller(void **state)
     device_filter_holds(true, ISOLATION_V1);
 }
 
+/* As Slurm confines a job: with a program that any program of a descendant overrides. */
+static void deny_as_slurm(const struct cgroup_host *h, uint32_t minor)
+{
+    struct device_filter g = DEVICE_FILTER_INIT;
+    size_t count;
+    union bpf_attr attr;
+    assert_int_equal(device_filter_deny_node(&g, 195, minor, NULL), 0);
+    auto_free struct bpf_insn *insns = device_filter_program(&g, &count);
+    auto_free char *path = text_fmt("%s%s", h->mounts[CGROUP_UNIFIED], root);
+    auto_close int target = open(path, O_RDONLY | O_DIRECTORY);
+    memset(&attr, 0, sizeof attr);
+    attr.prog_type = BPF_PROG_TYPE_CGROUP_DEVICE;
+    attr.insns = (uintptr_t)insns;
+    attr.insn_cnt = (uint32_t)count;
+    attr.license = (uintptr_t) "";
+    auto_close int program = (int)syscall(SYS_bpf, BPF_PROG_LOAD, &attr, sizeof attr);
+    memset(&attr, 0, sizeof attr);
+    attr.target_fd = (uint32_t)target;
+    attr.attach_bpf_fd = (uint32_t)program;
+    attr.attach_type = BPF_CGROUP_DEVICE;
+    attr.attach_flags = BPF_F_ALLOW_OVERRIDE;
+    assert_int_equal(syscall(SYS_bpf, BPF_PROG_ATTACH, &attr, sizeof attr), 0);
+}
+
+static void an_overridable_filter_of_an_ancestor_stays_in_force(void **state)
+{
+    (void)state;
+    host_require(host_has_bpf_device_filter(), "BPF device filter");
+    AUTO(cgroup_host) struct cgroup_host h = host_as(false);
+    AUTO(cgroup) struct cgroup c = CGROUP_INIT;
+    struct device_filter g = DEVICE_FILTER_INIT;
+    auto_free char *groups = text_fmt("0::%s/step_batch/slurm\n", root);
+    assert_int_equal(cgroup_create(&h, root, "step_batch", 1, &c, NULL), 0);
+    deny_as_slurm(&h, 1);
+    assert_int_equal(device_filter_deny_node(&g, 195, 0, NULL), 0);
+    enum isolation got = device_filter_attach_to(&g, &h, groups, "step_", NULL);
+    make_nodes();
+    int ours = result_of(&c, open_granted), slurms = result_of(&c, open_other);
+    int null = result_of(&c, open_null);
+    remove_nodes();
+    assert_int_equal(cgroup_remove(&c, NULL), 0);
+    remove_root(&h);
+    assert_int_equal(got, ISOLATION_BPF);
+    assert_int_equal(ours, EPERM);
+    assert_int_equal(slurms, EPERM);
+    assert_int_equal(null, 0);
+}
+
 static void probe_matches_the_real_isolation(void **state)
 {
     (void)state;
@@ -290,6 +339,7 @@ int main(void)
         cmocka_unit_test(tree_is_seen_and_killed_with_v1_alone),
         cmocka_unit_test(an_empty_tree_raises_an_event),
         cmocka_unit_test(device_filter_is_enforced_by_bpf),
+        cmocka_unit_test(an_overridable_filter_of_an_ancestor_stays_in_force),
         cmocka_unit_test(device_filter_is_enforced_by_the_v1_controller),
         cmocka_unit_test(probe_matches_the_real_isolation),
         cmocka_unit_test(processes_are_found_by_their_environment),
