@@ -1,3 +1,4 @@
+/* Checks of divvy.yaml against this host, for divvyd --check. */
 #include "daemon/config_check.h"
 
 #include <errno.h>
@@ -19,12 +20,12 @@
 #include "core/gpu/gpu_model_match.h"
 #include "daemon/store/ended_jobs.h"
 
-static void say(struct text *t, const char *where, const char *what, const char *word)
+static void report_missing(struct text *t, const char *where, const char *what, const char *word)
 {
     text_addf(t, "%s: there is no %s %s here\n", where, what, word);
 }
 
-/* Who has no name is called by his number, and a group may be. */
+/* Users and groups may be given as numeric IDs. */
 static bool is_number(const char *name)
 {
     return name[strspn(name, "0123456789")] == '\0';
@@ -33,13 +34,13 @@ static bool is_number(const char *name)
 static void check_user(const char *where, const char *name, struct text *t)
 {
     if (strcmp(name, "*") != 0 && !is_number(name) && !getpwnam(name))
-        say(t, where, "user", name);
+        report_missing(t, where, "user", name);
 }
 
 static void check_group(const char *where, const char *name, struct text *t)
 {
     if (!is_number(name) && !getgrnam(name))
-        say(t, where, "group", name);
+        report_missing(t, where, "group", name);
 }
 
 static void check_program(const char *where, const char *path, struct text *t)
@@ -52,7 +53,7 @@ static void check_program(const char *where, const char *path, struct text *t)
         text_addf(t, "%s: it will not be run: %s\n", where, e.text);
 }
 
-/* Cards that no file describes tell their profiles themselves, so this is a doubt, not a fault. */
+/* A GPU without a model file reports its own profiles, so a miss is only a warning. */
 static bool any_gpu_model_has(const char *profile)
 {
     struct field_strings keys = { .count = 0 };
@@ -65,7 +66,7 @@ static bool any_gpu_model_has(const char *profile)
     return found;
 }
 
-static void check_gpu_kind(const char *words, struct text *t)
+static void check_gpu_type(const char *words, struct text *t)
 {
     struct field_strings keys = { .count = 0 };
     struct gpu_model b;
@@ -73,7 +74,7 @@ static void check_gpu_kind(const char *words, struct text *t)
     for (size_t i = 0; i < keys.count && !found; i++)
         found = gpu_model_find(keys.words[i], &b, NULL) >= 0 && gpu_model_matches(&b, words);
     if (!found)
-        text_addf(t, "default_card: no known card is called %s\n", words);
+        text_addf(t, "default_card: no known GPU model is called %s\n", words);
     field_strings_done(&keys);
 }
 
@@ -81,7 +82,8 @@ static void check_limits(const char *where, const struct limits *l, struct text 
 {
     for (uint32_t i = 0; i < l->slice_count; i++)
         if (!any_gpu_model_has(l->slices[i].profile))
-            text_addf(t, "%s: no known board has the profile %s\n", where, l->slices[i].profile);
+            text_addf(t, "%s: no known GPU model has the profile %s\n", where,
+                      l->slices[i].profile);
 }
 
 static void check_account(const struct config_account *a, struct text *t)
@@ -97,7 +99,7 @@ static void check_account(const struct config_account *a, struct text *t)
     check_limits(where, &a->user_limits, t);
 }
 
-static void check_class(const struct qos *q, struct text *t)
+static void check_qos(const struct qos *q, struct text *t)
 {
     auto_free char *where = text_fmt("qos: %s", q->name);
     for (char **w = q->users; w && *w; w++)
@@ -113,10 +115,10 @@ void config_check_host(const struct divvyd_config *c, struct text *ret)
     for (size_t i = 0; i < c->account_count; i++)
         check_account(&c->accounts[i], ret);
     for (size_t i = 0; i < c->qos_count; i++)
-        check_class(&c->qos[i], ret);
+        check_qos(&c->qos[i], ret);
     check_limits("limits", &c->limits, ret);
     check_limits("user_limits", &c->user_limits, ret);
-    check_gpu_kind(c->default_gpu, ret);
+    check_gpu_type(c->default_gpu, ret);
     check_program("prolog", c->prolog, ret);
     check_program("epilog", c->epilog, ret);
     check_program("event_hook", c->event_hook, ret);
@@ -145,7 +147,7 @@ static void check_gpus(const char *state, struct divvyd_config *config)
     AUTO_PTR(store_close) struct store *store = NULL;
     struct check_gpus c = { .config = config };
     if (store_open_reader(state, &store, NULL) < 0)
-        return; /* nothing is known yet, or not to this user */
+        return; /* no database yet, or this user cannot read it */
     c.store = store;
     (void)store_each_gpu(store, check_gpu, &c, NULL); /* as above */
 }

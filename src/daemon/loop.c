@@ -1,4 +1,4 @@
-/* One turn: decide, commit, and only then answer, send and start. */
+/* The event loop. Each iteration decides, commits, and only then responds and starts jobs. */
 #include "daemon/daemon.h"
 
 #include <errno.h>
@@ -33,7 +33,7 @@
 #include "daemon/housekeeping/housekeeping.h"
 
 #define ROUNDS_MAX 64
-static void answer(struct daemon *d, struct deferred_reply *o)
+static void send_reply(struct daemon *d, struct deferred_reply *o)
 {
     switch (o->kind) {
     case DEFERRED_SUBMITTED:
@@ -42,7 +42,7 @@ static void answer(struct daemon *d, struct deferred_reply *o)
         submit_note_lease(d, o->id, &o->note);
         api_respond_submitted(o->request, o->id, submit_gpu_types(d, o->id), o->note);
         break;
-    case DEFERRED_BATCH: /* which cards they have is known now */
+    case DEFERRED_BATCH: /* the jobs' GPU types are known only after scheduling */
         json_put(o->json, "cards", submit_gpu_types_of(d, json_object_get(o->json, "ids")));
         api_respond_json(o->request, take_ptr(o->json));
         break;
@@ -61,30 +61,30 @@ static void answer(struct daemon *d, struct deferred_reply *o)
     }
 }
 
-/* ---- who is told of what, in which order ---- */
+/* ---- event dispatch, in dependency order ---- */
 
 void daemon_on_snapshot(struct daemon *d, struct snapshot *take)
 {
     gpus_apply_snapshot(d, take);
     process_owners_resolve(d);
-    unmanaged_snapshot(d);   /* and whose are those that no job owns? */
-    maintenance_snapshot(d); /* is the driver of the version that is expected? */
-    layouts_snapshot(d);     /* who may have lost the slices that he keeps? */
+    unmanaged_snapshot(d);   /* track processes that belong to no job */
+    maintenance_snapshot(d); /* check the driver version */
+    layouts_snapshot(d);     /* detect lost persistent layouts */
     idle_accounting_update(d, gpus_snapshot_time(d));
-    reconfig_recover(d); /* was a step done whose answer got lost? */
+    reconfig_recover(d); /* resolve steps whose result was lost */
     reconfig_clean_up(d);
     if (!reconfig_outcome_unknown(d))
-        gpus_reconcile(d); /* before that, its slice would be taken for a stranger's */
-    recover_slices(d);     /* who has one that is gone? */
-    health_snapshot(d);    /* what do they say of themselves? */
+        gpus_reconcile(d); /* otherwise the step's slice would look manually created */
+    recover_slices(d);     /* stop jobs whose slice is gone */
+    health_snapshot(d);    /* read health indicators */
     samples_take(d);
-    sharing_snapshot(d);       /* who has more of a shared card than he was promised? */
-    attempts_release_ended(d); /* whose cards are empty now? */
-    leases_snapshot(d);        /* and whose process is gone? */
+    sharing_snapshot(d);       /* enforce the memory limits of GPU shares */
+    attempts_release_ended(d); /* release GPUs that ended jobs have vacated */
+    leases_snapshot(d);        /* end leases whose process has exited */
     gpu_cleanup_record_baseline(d);
 }
 
-/* What the store has, at a start and after a commit that failed. */
+/* Runs at startup and after a failed commit. */
 int daemon_load_state(struct daemon *d, struct err *e)
 {
     int r = gpus_load(d, e);
@@ -109,7 +109,7 @@ int daemon_load_state(struct daemon *d, struct err *e)
     return r == 0 ? maintenance_windows_load(d, e) : r;
 }
 
-/* It is thrown away, in the opposite order. */
+/* Reverse order of daemon_load_state. */
 void daemon_unload_state(struct daemon *d)
 {
     maintenance_windows_done(d);
@@ -124,15 +124,15 @@ void daemon_unload_state(struct daemon *d)
     gpus_done(d);
 }
 
-/* Who has what of an inventory that was just made; strangers have what is left. */
-static void hold_inventory(struct daemon *d)
+/* Marks the holders in a new inventory. Unmanaged processes get what is left. */
+static void mark_allocations(struct daemon *d)
 {
     jobs_mark_allocations(d);
     leases_mark_allocations(d);
     unmanaged_mark_allocations(d);
 }
 
-/* And what each room has to say of it. */
+/* Lets each module annotate the new inventory. */
 static void mark_inventory(struct daemon *d)
 {
     sharing_mark(d);
@@ -146,22 +146,22 @@ static void mark_inventory(struct daemon *d)
 
 const struct inventory_callbacks daemon_inventory_callbacks = {
     .expect = reconfig_predict_gpu,
-    .hold = hold_inventory,
+    .hold = mark_allocations,
     .mark = mark_inventory,
 };
 
-/* ---- a turn ---- */
+/* ---- event loop ---- */
 
 /*
- * The store kept nothing of this turn, so the picture is wrong: it is thrown
- * away and read again, as at a start. What runs is not touched by that.
+ * This iteration's writes were lost, so the in-memory state is wrong. Discard it and reload it, as
+ * at startup. Running jobs are not affected.
  */
-static void start_over(struct daemon *d, const struct err *why)
+static void reload_after_failed_commit(struct daemon *d, const struct err *why)
 {
     struct err e = ERR_INIT;
-    commit_log(d, "the last changes were not stored: ", why);
+    commit_log(d, "cannot save the latest changes: ", why);
     leases_on_commit_failed(d, why);
-    deferred_replies_send(d, answer, why);
+    deferred_replies_send(d, send_reply, why);
     notify_discard(d->notify);
     users_on_commit_failed(d);
     events_on_commit_failed(d);
@@ -175,23 +175,23 @@ static void start_over(struct daemon *d, const struct err *why)
     int r = daemon_load_state(d, &e);
     health_restore(d, ill);
     if (r < 0) {
-        log_line(LOG_ERROR, "the store cannot be read either; ending: %s", e.text);
-        (void)sd_event_exit(d->event, EXIT_FAILURE); /* the loop is ours */
+        log_line(LOG_ERROR, "cannot read the database either; exiting: %s", e.text);
+        (void)sd_event_exit(d->event, EXIT_FAILURE); /* cannot fail on our own loop */
         return;
     }
     gpus_forget_snapshot(d);
     driver_workers_refresh(gpus_driver_workers(d));
 }
 
-static void carry_out(struct daemon *d)
+static void run_deferred_actions(struct daemon *d)
 {
     struct job *j;
     while ((j = jobs_take_deferred(d)))
         attempt_run_actions(j);
 }
 
-/* True while there may be more to do without waiting. */
-static bool round_done(struct daemon *d)
+/* Returns true if there may be more work to do without waiting. */
+static bool run_round(struct daemon *d)
 {
     struct err e = ERR_INIT;
     bool stalled = commit_stalled_us(d) != 0;
@@ -208,7 +208,7 @@ static bool round_done(struct daemon *d)
         eligibility_tick(d);
     }
     if (!stalled && d->schedule && !d->go_on) {
-        leases_reallocate(d); /* what was theirs a moment ago is not free for jobs */
+        leases_reallocate(d); /* before jobs can take the GPUs that the leases just had */
         jobs_schedule(d);
     }
     if (!stalled) {
@@ -225,8 +225,8 @@ static bool round_done(struct daemon *d)
         int r = store_commit(d->store, &e);
         duration_histogram_add(&d->commits, clock_now().boot_us - begun_us);
         if (r < 0) {
-            start_over(d, &e);
-            api_run(d->api); /* the refusals go out now: nothing else may come for long */
+            reload_after_failed_commit(d, &e);
+            api_run(d->api); /* send the errors now: the next event may be far off */
             return deferred_reply_count(d) > 0;
         }
         KILLPOINT(COMMITTED);
@@ -235,11 +235,11 @@ static bool round_done(struct daemon *d)
     if (!store_in_transaction(d->store))
         notify_run(d->notify);
     bool answered = deferred_reply_count(d) > 0;
-    deferred_replies_send(d, answer, NULL);
+    deferred_replies_send(d, send_reply, NULL);
     housekeeping_before_launch(d);
-    carry_out(d);
+    run_deferred_actions(d);
     if (reconfig_prepared(d))
-        cdi_update(d); /* before a slice goes, nothing may name it any more */
+        cdi_update(d); /* remove a slice from the specification before destroying it */
     reconfig_send(d);
     bool again = !stalled && mode_services_run(d);
     history_worker_tick(d);
@@ -252,11 +252,11 @@ static bool round_done(struct daemon *d)
 static void set_timer(sd_event_source *s, int64_t at_us)
 {
     if (at_us == INT64_MAX) {
-        (void)sd_event_source_set_enabled(s, SD_EVENT_OFF); /* a valid source */
+        (void)sd_event_source_set_enabled(s, SD_EVENT_OFF); /* cannot fail on a valid source */
         return;
     }
-    (void)sd_event_source_set_time(s, (uint64_t)(at_us > 0 ? at_us : 0)); /* the same */
-    (void)sd_event_source_set_enabled(s, SD_EVENT_ONESHOT);               /* the same */
+    (void)sd_event_source_set_time(s, (uint64_t)(at_us > 0 ? at_us : 0)); /* likewise */
+    (void)sd_event_source_set_enabled(s, SD_EVENT_ONESHOT);               /* likewise */
 }
 
 static void set_timers(struct daemon *d)
@@ -270,7 +270,7 @@ static void set_timers(struct daemon *d)
         wake = stalled_us;
     else if (d->go_on)
         wake = now.boot_us;
-    else if (reconfig_prepared(d)) /* `act` is being started again */
+    else if (reconfig_prepared(d)) /* the `act` worker is restarting */
         wake = now.boot_us + CLOCK_SECOND / 5;
     set_timer(d->wake_timer, wake);
     int64_t due = commit_due_us(d), offer = offers_next_us(d);
@@ -298,9 +298,8 @@ static bool waits_for_driver_start(const struct daemon *d, int64_t now_us)
 }
 
 /*
- * Whoever asks before the cards are known waits in the socket's queue, rather
- * than being told that there are none. Not for long: a driver that hangs is
- * something to tell, too.
+ * Until the GPUs are known, clients wait in the socket's backlog instead of being told that there
+ * are none. The wait is bounded, so that a hung driver can be reported.
  */
 static void serve_when_known(struct daemon *d)
 {
@@ -312,18 +311,18 @@ static void serve_when_known(struct daemon *d)
     if (!known && !late)
         return;
     d->serves = true;
-    (void)sd_event_source_set_enabled(d->api_io, SD_EVENT_ON); /* a valid source */
+    (void)sd_event_source_set_enabled(d->api_io, SD_EVENT_ON); /* cannot fail on a valid source */
     log_line(LOG_NOTE, "divvyd " DIVVY_VERSION " listens on %s", d->paths.socket);
-    (void)sd_notify(0, "READY=1"); /* nobody may be listening */
+    (void)sd_notify(0, "READY=1"); /* there may be no service manager */
 }
 
-static int on_turn(sd_event_source *s, void *user)
+static int on_iteration(sd_event_source *s, void *user)
 {
     struct daemon *d = user;
-    (void)s; /* the daemon's own */
+    (void)s; /* unused */
     handlers_free_scratch(d);
     d->go_on = false;
-    for (int i = 0; i < ROUNDS_MAX && round_done(d); i++)
+    for (int i = 0; i < ROUNDS_MAX && run_round(d); i++)
         ;
     (void)gpus_current_inventory(d);
     gpus_emit_changes(d);
@@ -338,7 +337,7 @@ static int on_turn(sd_event_source *s, void *user)
 static int on_api(sd_event_source *s, int fd, uint32_t revents, void *user)
 {
     struct daemon *d = user;
-    (void)s, (void)fd, (void)revents; /* the api knows them */
+    (void)s, (void)fd, (void)revents; /* unused */
     api_run(d->api);
     return 0;
 }
@@ -346,7 +345,7 @@ static int on_api(sd_event_source *s, int fd, uint32_t revents, void *user)
 static int on_api_timer(sd_event_source *s, uint64_t usec, void *user)
 {
     struct daemon *d = user;
-    (void)s, (void)usec; /* asked of the clock again */
+    (void)s, (void)usec; /* the API reads the clock itself */
     if (d->serves)
         api_run(d->api);
     return 0;
@@ -360,17 +359,17 @@ static int on_wake(sd_event_source *s, uint64_t usec, void *user)
     return 0;
 }
 
-/* The turn that follows looks at the clock: that of the wall also when it is set. */
-static int on_moment(sd_event_source *s, uint64_t usec, void *user)
+/* Only wakes the loop, which reads the clock. The wall timer also follows clock changes. */
+static int on_deadline(sd_event_source *s, uint64_t usec, void *user)
 {
     (void)s, (void)usec, (void)user; /* as above */
     return 0;
 }
 
-#define LOOK_US (5 * CLOCK_SECOND)
-#define UNTOLD_US (CLOCK_SECOND / 2) /* while other programs have all inotify instances */
+#define POLL_US (5 * CLOCK_SECOND)
+#define UNWATCHED_POLL_US (CLOCK_SECOND / 2) /* used when no inotify instance is available */
 
-static bool is_untold(const struct daemon *d)
+static bool has_unwatched_attempt(const struct daemon *d)
 {
     for (size_t i = 0; i < jobs_active_count(d); i++)
         if (jobs_active(d, i)->attempt->unwatched)
@@ -378,8 +377,8 @@ static bool is_untold(const struct daemon *d)
     return false;
 }
 
-/* inotify tells of folders at once; this is for what it may have missed. */
-static int on_look(sd_event_source *s, uint64_t usec, void *user)
+/* Periodic fallback for changes in job directories that inotify may have missed. */
+static int on_poll(sd_event_source *s, uint64_t usec, void *user)
 {
     struct daemon *d = user;
     (void)usec; /* as above */
@@ -390,9 +389,10 @@ static int on_look(sd_event_source *s, uint64_t usec, void *user)
     systemd_units_poll(d);
     housekeeping_poll(d);
     d->schedule = d->schedule || d->paused;
-    int64_t stalled_us = commit_stalled_us(d); /* until then no attempt is looked at */
-    set_timer(s,
-              stalled_us ? stalled_us : clock_now().boot_us + (is_untold(d) ? UNTOLD_US : LOOK_US));
+    int64_t stalled_us = commit_stalled_us(d); /* attempts are not checked while stalled */
+    set_timer(s, stalled_us ? stalled_us
+                            : clock_now().boot_us +
+                                  (has_unwatched_attempt(d) ? UNWATCHED_POLL_US : POLL_US));
     return 0;
 }
 
@@ -410,22 +410,23 @@ static int on_stop(sd_event_source *s, const struct signalfd_siginfo *si, void *
 int daemon_loop_open(struct daemon *d, struct err *e)
 {
     uint64_t soon = (uint64_t)clock_now().boot_us;
-    int r = sd_event_add_post(d->event, &d->turn, on_turn, d);
+    int r = sd_event_add_post(d->event, &d->turn, on_iteration, d);
     if (r >= 0)
         r = sd_event_add_io(d->event, &d->api_io, api_fd(d->api), EPOLLIN, on_api, d);
     if (r >= 0)
-        r = sd_event_source_set_enabled(d->api_io, SD_EVENT_OFF); /* until the cards are known */
+        r = sd_event_source_set_enabled(d->api_io, SD_EVENT_OFF); /* until the GPUs are known */
     if (r >= 0)
         r = sd_event_add_time(d->event, &d->api_timer, CLOCK_BOOTTIME, soon, 1000, on_api_timer, d);
     if (r >= 0)
         r = sd_event_add_time(d->event, &d->wake_timer, CLOCK_BOOTTIME, soon, 1000, on_wake, d);
     if (r >= 0)
-        r = sd_event_add_time(d->event, &d->poll_timer, CLOCK_BOOTTIME, soon, 1000, on_look, d);
+        r = sd_event_add_time(d->event, &d->poll_timer, CLOCK_BOOTTIME, soon, 1000, on_poll, d);
     if (r >= 0)
-        r = sd_event_add_time(d->event, &d->commit_timer, CLOCK_BOOTTIME, soon, 1000, on_moment, d);
-    if (r >= 0)
-        r = sd_event_add_time(d->event, &d->wall_timer, CLOCK_REALTIME, UINT64_MAX, 1000, on_moment,
+        r = sd_event_add_time(d->event, &d->commit_timer, CLOCK_BOOTTIME, soon, 1000, on_deadline,
                               d);
+    if (r >= 0)
+        r = sd_event_add_time(d->event, &d->wall_timer, CLOCK_REALTIME, UINT64_MAX, 1000,
+                              on_deadline, d);
     if (r >= 0)
         r = sd_event_add_signal(d->event, &d->sigterm, SIGTERM, on_stop, d);
     if (r >= 0)

@@ -1,4 +1,6 @@
-/* divvyd: options, opening in order, the loop, closing in mirror order. */
+/*
+ * divvyd's entry point: parses options, opens the modules, runs the loop, closes them in reverse.
+ */
 #include "daemon/daemon.h"
 
 #include <argp.h>
@@ -47,10 +49,10 @@ struct arguments {
     bool verbose, no_activity, gpu_activity, check;
 };
 
-#define SERVE_US (3 * CLOCK_SECOND) /* a driver that is silent for so long is told of */
+#define SERVE_US (3 * CLOCK_SECOND) /* longest wait for the driver before serving requests */
 
-#define OLD_HAND_MS 5000 /* and a step of an earlier divvyd is waited for */
-/* What begins on a card is told of within 2 s. */
+#define OLD_WORKER_WAIT_MS 5000 /* longest wait for a step of the previous divvyd */
+/* New activity on a GPU must be reported within 2 s. */
 #define SNAPSHOT_US (CLOCK_SECOND * 9 / 5)
 
 enum {
@@ -64,18 +66,18 @@ enum {
 };
 
 static const struct argp_option options[] = {
-    { "root", 'r', "DIR", 0, "Keep everything below DIR (default: DIVVY_ROOT, else /)", 0 },
+    { "root", 'r', "DIR", 0, "Keep all files under DIR (default: DIVVY_ROOT, else /)", 0 },
     { "config", 'c', "FILE", 0, "Read FILE (default: DIR/etc/divvy/divvy.yaml)", 0 },
     { "driver-root", OPT_DRIVER_ROOT, "DIR", 0,
-      "The folder that has the driver's /dev, /proc and /sys", 0 },
-    { "nvml", OPT_NVML, "FILE", 0, "The driver's library (default: libnvidia-ml.so.1)", 0 },
-    { "check", OPT_CHECK, NULL, 0, "Check divvy.yaml, and exit", 0 },
-    { "verbose", 'v', NULL, 0, "Tell more", 0 },
+      "Look for the driver's /dev, /proc and /sys under DIR", 0 },
+    { "nvml", OPT_NVML, "FILE", 0, "Load NVML from FILE (default: libnvidia-ml.so.1)", 0 },
+    { "check", OPT_CHECK, NULL, 0, "Check divvy.yaml and exit", 0 },
+    { "verbose", 'v', NULL, 0, "Log more detail", 0 },
     { NULL, 'h', NULL, OPTION_HIDDEN, NULL, 0 }, /* --help is argp's */
-    { "child", OPT_CHILD, "KIND", OPTION_HIDDEN, "Serve the driver on descriptor 3", 0 },
-    { "alive", OPT_ALIVE, "FILE", OPTION_HIDDEN, "Hold FILE locked while carrying out steps", 0 },
-    { "no-activity", OPT_NO_ACTIVITY, NULL, OPTION_HIDDEN, "Do not ask what slices do", 0 },
-    { "card-activity", OPT_GPU_ACTIVITY, NULL, OPTION_HIDDEN, "Ask what whole cards do", 0 },
+    { "child", OPT_CHILD, "KIND", OPTION_HIDDEN, "Run as a worker process on descriptor 3", 0 },
+    { "alive", OPT_ALIVE, "FILE", OPTION_HIDDEN, "Lock FILE while executing steps", 0 },
+    { "no-activity", OPT_NO_ACTIVITY, NULL, OPTION_HIDDEN, "Do not sample slice activity", 0 },
+    { "card-activity", OPT_GPU_ACTIVITY, NULL, OPTION_HIDDEN, "Sample whole-GPU activity", 0 },
     { 0 },
 };
 
@@ -96,7 +98,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
         a->check = true;
         return 0;
     case 'h':
-        argp_state_help(state, stdout, ARGP_HELP_STD_HELP); /* ends the program */
+        argp_state_help(state, stdout, ARGP_HELP_STD_HELP); /* exits */
         return 0;
     case OPT_DRIVER_ROOT:
         a->driver_root = arg;
@@ -127,18 +129,17 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 static const struct argp argp = {
     .options = options,
     .parser = parse,
-    .doc = "Shares the GPUs of this machine among the people and jobs that use it.\v"
-           "With --root DIR an ordinary user can run a private Divvy, for their own jobs only. "
-           "divvyd stays in the foreground; SIGHUP reloads divvy.yaml, SIGTERM stops it, and jobs "
-           "keep running.",
+    .doc = "Share this machine's GPUs among users and jobs.\vWith --root DIR, an ordinary user can "
+           "run a private instance for their own jobs. divvyd stays in the foreground. SIGHUP "
+           "reloads divvy.yaml. SIGTERM stops divvyd; jobs keep running.",
 };
 
-/* ---- a child that holds the driver ---- */
+/* ---- worker processes ---- */
 
 static bool gpu_model_by_name(const char *name, uint32_t pci_device_id, struct gpu_model *ret,
                               void *arg)
 {
-    (void)arg; /* boards need no context */
+    (void)arg; /* unused */
     return gpu_model_find_device(name, pci_device_id, ret, NULL) >= 0;
 }
 
@@ -204,7 +205,7 @@ static char *own_path(void)
     return text_dup(buf);
 }
 
-/* A sibling: DIVVY_LIBEXEC, beside this program, or where it was installed. */
+/* Finds a helper program in DIVVY_LIBEXEC, next to this program, or in the installed libexec. */
 static char *sibling(const char *self, const char *name)
 {
     const char *libexec = getenv("DIVVY_LIBEXEC");
@@ -218,7 +219,7 @@ static char *sibling(const char *self, const char *name)
     return text_fmt("%s/%s", DIVVY_LIBEXECDIR, name);
 }
 
-/* A folder with nothing else in it. */
+/* Returns a directory that contains only srun. */
 static char *srun_dir(const char *self)
 {
     const char *slash = strrchr(self, '/');
@@ -252,14 +253,14 @@ static char *config_path(const struct arguments *a, const char *root)
     return a->config ? text_dup(a->config) : file_under(root, PATH_CONFIG_FILE);
 }
 
-/* The system's folders are root's. */
+/* Only root can create the system-wide directories. */
 static int make_state(const struct paths *p, struct err *e)
 {
     int r = file_mkdirs(p->state, 0755, e);
     if (r != -EACCES || !text_same(p->root, "/"))
         return r;
     return err_set(e, r,
-                   "only root can start Divvy for the whole machine; to start a private one: "
+                   "only root can start Divvy for the whole machine; to start a private instance: "
                    "divvyd --root DIR");
 }
 
@@ -303,7 +304,7 @@ static void paths_close(struct paths *p)
     free(p->srun);
 }
 
-/* Without a file the defaults hold: a fresh installation watches and touches nothing. */
+/* Without a file the defaults apply: a fresh installation monitors GPUs and changes nothing. */
 static int config_open(struct daemon *d, const struct arguments *a, struct err *e)
 {
     int r = reload_read_config(d, e);
@@ -337,7 +338,7 @@ static void isolation_open(struct daemon *d)
     if (d->cgroup_host.kind == CGROUP_NONE)
         (void)err_set(&e, -ENOTSUP, "%s", d->cgroup_host.reason);
     else
-        (void)cgroup_root_check(&d->cgroup_host, d->cgroup_root, &e); /* e.code tells */
+        (void)cgroup_root_check(&d->cgroup_host, d->cgroup_root, &e); /* checked through e.code */
     if (e.code < 0 && d->private_root)
         (void)err_wrap(&e, e.code,
                        "divvyd does not run as root, so jobs can open every GPU that you can");
@@ -361,15 +362,14 @@ static int device_filter_required(const struct daemon *d, struct err *e)
 {
     if (d->config.isolation != DEVICE_FILTER_REQUIRE || d->isolation != ISOLATION_NONE)
         return 0;
-    return err_set(
-        e, -ENOTSUP,
-        "%s says isolation: require, but this machine cannot keep jobs from each other's GPUs: %s",
-        d->paths.config, d->isolation_why);
+    return err_set(e, -ENOTSUP,
+                   "%s says isolation: require, but this machine cannot isolate the jobs' GPUs: %s",
+                   d->paths.config, d->isolation_why);
 }
 
-/* What `pam: on` needs. Better now than in each job. */
-static int pam_possible(const char *config, const char *self, const char *root, bool private_root,
-                        struct err *e)
+/* Checks the requirements of `pam: on` at startup, instead of failing every job. */
+static int check_pam(const char *config, const char *self, const char *root, bool private_root,
+                     struct err *e)
 {
     auto_free char *program = sibling(self, "divvy-session");
     auto_free char *service = file_under(root, "/etc/pam.d/divvy");
@@ -378,11 +378,10 @@ static int pam_possible(const char *config, const char *self, const char *root, 
                        config);
     if (access(program, X_OK) < 0)
         return err_set(e, -ENOENT,
-                       "%s says pam: on, and %s is not there: this Divvy was built "
-                       "without PAM",
+                       "%s says pam: on, but %s is missing: this Divvy was built without PAM",
                        config, program);
     if (access(service, R_OK) < 0)
-        return err_set(e, -ENOENT, "%s says pam: on, and there is no service file %s", config,
+        return err_set(e, -ENOENT, "%s says pam: on, but there is no service file %s", config,
                        service);
     return 0;
 }
@@ -403,7 +402,7 @@ static int api_start(struct daemon *d, struct err *e)
     return r;
 }
 
-/* ---- what the children report ---- */
+/* ---- events from the driver workers ---- */
 
 static void on_snapshot(void *ctx, struct snapshot *take)
 {
@@ -415,7 +414,7 @@ static void on_no_driver(void *ctx, const struct err *why)
     struct daemon *d = ctx;
     if (gpus_set_driver_error(d, why->text)) {
         log_line(LOG_WARN, "%s", why->text);
-        gpus_changed(d); /* none takes a job now */
+        gpus_changed(d); /* no GPU accepts jobs now */
     }
     layouts_driver_gone(d);
     maintenance_no_driver(d, why);
@@ -433,7 +432,7 @@ static void on_restored(void *ctx, int code, const struct driver_restore *what,
     gpu_cleanup_on_restored(ctx, code, what, why);
 }
 
-/* What a card told of itself. */
+/* Handles an XID. */
 static void on_fault(struct daemon *d, const struct driver_event *ev)
 {
     struct fault f = { .kind = FAULT_XID,
@@ -489,10 +488,10 @@ static int driver_workers_start(struct daemon *d, struct err *e)
     int64_t limit = d->config.driver_timeout_us;
     auto_free char *alive = text_fmt("%s/act.alive", d->paths.run);
     struct err still = ERR_INIT;
-    int r = driver_child_wait_unlocked(alive, OLD_HAND_MS, &still);
+    int r = driver_child_wait_unlocked(alive, OLD_WORKER_WAIT_MS, &still);
     if (r < 0 && r != -EBUSY)
         return err_set(e, r, "%s", still.text);
-    if (r < 0) /* a card that hangs for it hangs for us: it is found out as any other */
+    if (r < 0) /* if a GPU hangs for the old worker, ours detects that in the usual way */
         log_line(LOG_WARN, "%s", still.text);
     strv_add(&d->child_options, "--alive");
     strv_add(&d->child_options, alive);
@@ -516,9 +515,9 @@ static int loop_open(struct daemon *d, struct err *e)
     (void)sigaddset(&blocked, SIGHUP);
     (void)sigprocmask(SIG_BLOCK, &blocked, NULL);
     (void)signal(SIGCHLD, SIG_IGN); /* the kernel reaps supervisors and children */
-    (void)signal(SIGPIPE, SIG_IGN); /* a client that left is an error code */
+    (void)signal(SIGPIPE, SIG_IGN); /* a disconnected client yields EPIPE */
     int r = sd_event_new(&d->event);
-    return r < 0 ? err_set(e, r, "cannot make an event loop: %s", strerror(-r)) : 0;
+    return r < 0 ? err_set(e, r, "cannot create the event loop: %s", strerror(-r)) : 0;
 }
 
 static int daemon_open(struct daemon *d, const struct arguments *a, struct err *e)
@@ -555,7 +554,7 @@ static int daemon_open(struct daemon *d, const struct arguments *a, struct err *
     if (r == 0)
         r = sharing_open(d, e);
     if (r == 0 && d->config.pam)
-        r = pam_possible(d->paths.config, d->paths.self, d->paths.root, d->private_root, e);
+        r = check_pam(d->paths.config, d->paths.self, d->paths.root, d->private_root, e);
     if (r == 0)
         r = systemd_units_open(d, e);
     if (r == 0)
@@ -645,7 +644,7 @@ int main(int argc, char **argv)
     struct arguments a = { .root = NULL };
     struct err e = ERR_INIT;
     log_init("divvyd", LOG_NOTE);
-    (void)setenv("ARGP_HELP_FMT", "no-dup-args-note", 0); /* a sentence that helps nobody */
+    (void)setenv("ARGP_HELP_FMT", "no-dup-args-note", 0); /* hide argp's boilerplate note */
     argp_parse(&argp, argc, argv, 0, NULL, &a);
     (void)unsetenv("ARGP_HELP_FMT");
     if (a.child)
@@ -656,7 +655,7 @@ int main(int argc, char **argv)
     auto_free char *state = file_under(root_of(&a), PATH_STATE_DIR);
     if (config) {
         bool alone = geteuid() != 0 && !text_same(root_of(&a), "/");
-        int pam = pam_possible(config, self, root_of(&a), alone, &e);
+        int pam = check_pam(config, self, root_of(&a), alone, &e);
         return config_check_main(config, state, alone, pam < 0 ? e.text : NULL);
     }
     struct reload *reload = reload_new(a.config != NULL);

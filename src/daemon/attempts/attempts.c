@@ -1,4 +1,4 @@
-/* Job folders, supervisors, and how attempts begin and end. */
+/* The life cycle of an attempt: its job directory, its supervisor, its start and its end. */
 #include "daemon/daemon.h"
 
 #include <errno.h>
@@ -23,12 +23,12 @@
 /* How long the end of an attempt may wait for a snapshot that shows its slices free. */
 #define CLEAR_WAIT_US (30 * CLOCK_SECOND)
 #define ATTACH_WAIT_US (30 * CLOCK_SECOND)
-/* So long may a supervisor take from its start to its lock before another one is started. */
+/* How long a supervisor may take to acquire its lock before another one is started. */
 #define LAUNCH_WAIT_US (5 * CLOCK_SECOND)
-/* So often is a job tried again after a prolog failed: each time on other cards. */
+/* Maximum attempts of a job whose prolog fails. Each runs on different GPUs. */
 #define PROLOG_TRIES 3
-/* Between two tries of a job whose user's session cannot be opened for now: others get its cards. */
-#define LATER_US CLOCK_MINUTE
+/* Retry delay for a job whose user session cannot be opened yet. Other jobs get its GPUs. */
+#define RETRY_DELAY_US CLOCK_MINUTE
 
 /* ---- starting ---- */
 
@@ -46,7 +46,7 @@ static int fill_spec(struct job *j, struct jobdir_spec *s, struct err *e)
     if (r < 0)
         return r;
     s->job.request =
-        j->request; /* of an array's task that runs once more, the spec may be another's */
+        j->request; /* the stored spec is shared by the array's tasks and may have changed */
     s->job.mem_bytes = j->mem_bytes;
     s->job.cpu_milli = j->cpu_milli;
     s->job.limit_us = eligibility_time_limit(j, j->limit_us, clock_now().wall_us);
@@ -83,12 +83,12 @@ static int fill_spec(struct job *j, struct jobdir_spec *s, struct err *e)
 static int on_dir(sd_event_source *s, const struct inotify_event *ev, void *user)
 {
     struct job *j = user;
-    (void)s; /* the attempt's own */
+    (void)s; /* unused */
     if (ev->len && ev->name[0] == '.')
         return 0; /* a temporary file; a write that keeps failing must not trigger itself */
     if (jobdir_lock_closed(ev))
         j->attempt->launched_boot_us = 0;
-    attempt_reconcile(j); /* whatever it was */
+    attempt_reconcile(j); /* whatever the event was */
     return 0;
 }
 
@@ -100,7 +100,7 @@ static void watch_dir(struct job *j, const char *path)
     int r = sd_event_add_inotify(j->daemon->event, &a->watch, path, IN_MOVED_TO | IN_CLOSE_WRITE,
                                  on_dir, j);
     if (r < 0 && !a->unwatched) {
-        log_line(LOG_INFO, "%s is looked at twice a second: %s", path, strerror(-r));
+        log_line(LOG_INFO, "cannot watch %s; polling it twice a second: %s", path, strerror(-r));
         j->daemon->poll_soon = true;
     }
     a->unwatched = r < 0;
@@ -138,7 +138,7 @@ static int launch(struct job *j, struct err *e)
     return r;
 }
 
-/* Back to the queue. Its folder goes after the commit; a start sweeps it as well. */
+/* Requeues the job. Its directory is removed after the commit, or by the sweep at startup. */
 static void requeue(struct job *j, const struct reason *fault)
 {
     uint32_t number = j->attempt->number;
@@ -152,11 +152,11 @@ static void requeue(struct job *j, const struct reason *fault)
     else
         reason_add_exit(&why, &j->attempt->exit, j->limit_us);
     if (!job_transition(j, JOB_EV_REQUEUE, j->attempt->asked ? NULL : &why))
-        return; /* a failed store starts over */
+        return; /* a failed write reloads the state */
     if (store_set_requeue(j->daemon->store, j->id, false, &e) < 0)
         log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
     if (later && !j->blocked)
-        sched_hold(j->daemon->sched, j->id, clock_now().boot_us + LATER_US);
+        sched_hold(j->daemon->sched, j->id, clock_now().boot_us + RETRY_DELAY_US);
     j->leftover = number;
     job_defer_action(j);
 }
@@ -175,11 +175,12 @@ static void fail_start(struct job *j, const struct err *why)
     j->attempt->requeue = recover_find_missing(j->daemon, &j->attempt->place) &&
                           j->attempt->number < FAULTS_ATTEMPTS_MAX;
     if (!job_transition(j, JOB_EV_EXITED, NULL))
-        return; /* a failed store starts over */
+        return; /* a failed write reloads the state */
     if (j->attempt->requeue)
         requeue(j, NULL);
     else
-        (void)job_transition(j, JOB_EV_CLEARED, NULL); /* nothing ever ran; the same */
+        /* nothing ran, so there is nothing to clean up */
+        (void)job_transition(j, JOB_EV_CLEARED, NULL);
 }
 
 void attempt_start_failed(struct job *j, const struct err *why)
@@ -188,7 +189,7 @@ void attempt_start_failed(struct job *j, const struct err *why)
     if (j->state != JOB_STARTING ||
         jobdir_open(j->daemon->paths.jobs, j->id, j->attempt->number, &dir, NULL) < 0 ||
         jobdir_state(dir, NULL) != JOBDIR_NEW)
-        return; /* its folder tells more than the service manager */
+        return; /* the job directory is more reliable than the service manager */
     log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, why->text);
     fail_start(j, why);
 }
@@ -201,7 +202,7 @@ static void clear(struct job *j)
     faults_classify_exit(j, &fault);
     if (j->attempt->requeue)
         requeue(j, &fault);
-    else /* a failed store starts over */
+    else /* a failed write reloads the state */
         (void)job_transition(j, JOB_EV_CLEARED, fault.count ? &fault : NULL);
 }
 
@@ -227,7 +228,7 @@ void attempts_release_ended(struct daemon *d)
             try_clear(jobs_active(d, i - 1));
 }
 
-/* It was told to end, and by no person. */
+/* Did divvyd itself stop the job, with this verdict? */
 static bool was_stopped(const struct job *j, enum job_state why, const struct job_exit *x)
 {
     return j->state == JOB_ENDING && j->verdict == why && x->kind == EXIT_CANCELLED;
@@ -237,7 +238,7 @@ static void take_exit(struct job *j, const struct job_exit *x, enum job_event ev
 {
     struct err e = ERR_INIT;
     struct daemon *d = j->daemon;
-    /* The exit speaks for itself; who cancelled it stands there already. */
+    /* The exit needs no reason, but a cancellation keeps the one that names who requested it. */
     const struct reason nothing = { .count = 0 };
     const struct reason *why = x->kind == EXIT_CANCELLED ? NULL : &nothing;
     struct now now = clock_now();
@@ -245,7 +246,7 @@ static void take_exit(struct job *j, const struct job_exit *x, enum job_event ev
     samples_fill_exit(j->attempt);
     j->attempt->exit_seen_boot_us = now.boot_us;
     if (j->state == JOB_ENDING && j->verdict == JOB_OOM && x->kind == EXIT_OOM)
-        why = NULL;                    /* how much it had and was promised */
+        why = NULL;                    /* keep the reason, which has its usage and its limit */
     if (was_stopped(j, JOB_FAILED, x)) /* its slice is gone */
         j->attempt->exit.kind = EXIT_INTERRUPTED;
     else if (!was_stopped(j, JOB_PREEMPTED, x) && !was_stopped(j, JOB_OOM, x))
@@ -260,7 +261,7 @@ static void take_exit(struct job *j, const struct job_exit *x, enum job_event ev
     try_clear(j);
 }
 
-/* What holds for every task. */
+/* The limits that are enforced for every task. */
 static int enforced_limits(const struct jobdir_started *s)
 {
     int all = s->task_count ? ~0 : 0;
@@ -300,7 +301,7 @@ static void take_started(struct job *j, int dir)
     struct attempt *a = j->attempt;
     struct jobdir_started s = JOBDIR_STARTED_INIT;
     if (a->supervisor || jobdir_read_started(dir, &s, &e) < 0)
-        return; /* known, or not there yet */
+        return; /* already read, or not written yet */
     bool this_boot = strcmp(s.boot_id, clock_boot_id()) == 0;
     a->supervisor = s.supervisor.pid;
     a->started_boot_us = this_boot ? s.boot_us : 0;
@@ -317,7 +318,7 @@ static void take_started(struct job *j, int dir)
         store_attempt_started(d->store, j->id, a->number, at, &e) < 0)
         log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
     if (j->state == JOB_STARTING)
-        (void)job_transition(j, JOB_EV_STARTED, NULL); /* a failed store starts over */
+        (void)job_transition(j, JOB_EV_STARTED, NULL); /* a failed write reloads the state */
     KILLPOINT(STARTED_READ);
     gpus_invalidate(d);
     jobdir_started_done(&s);
@@ -334,12 +335,13 @@ static bool clear_orphans(struct job *j, int dir)
     bool same_boot =
         jobdir_read_started(dir, &s, NULL) == 0 && strcmp(s.boot_id, clock_boot_id()) == 0;
     bool coming =
-        same_boot && !docker_cleanup_poll(j, dir); /* it would be born into no cgroup of ours */
+        /* a late container would start outside our cgroups */
+        same_boot && !docker_cleanup_poll(j, dir);
     int left = 0;
     if (same_boot && s.cgroup && cgroup_open(&d->cgroup_host, s.cgroup, name, &c, &e) == 0) {
         left = cgroup_populated(&c, &e);
         if (left > 0)
-            (void)cgroup_kill(&c, &e); /* looked at again */
+            (void)cgroup_kill(&c, &e); /* checked again on the next poll */
         else if (!coming)
             gpu_memory_limits_remove(d, &c);
         cgroup_done(&c);
@@ -350,8 +352,8 @@ static bool clear_orphans(struct job *j, int dir)
     return left <= 0 && !coming;
 }
 
-/* It had started, and not in this boot; or it may have, which is not on disk for sure. */
-static bool went_with_the_machine(const struct attempt *a)
+/* The attempt started in an earlier boot, or may have without the start reaching the disk. */
+static bool lost_in_reboot(const struct attempt *a)
 {
     return a->started_wall_us ? !a->started_boot_us : !a->placed_boot_us;
 }
@@ -359,15 +361,15 @@ static bool went_with_the_machine(const struct attempt *a)
 static void take_vanished(struct job *j, int dir, const char *why)
 {
     struct now now = clock_now();
-    bool went_down = went_with_the_machine(j->attempt);
+    bool went_down = lost_in_reboot(j->attempt);
     struct job_exit x = { .kind = went_down ? EXIT_INTERRUPTED : EXIT_LOST,
                           .ended_boot_us = now.boot_us,
                           .ended_wall_us = now.wall_us };
     if (went_down && j->state == JOB_ENDING && j->verdict == JOB_CANCELLED)
-        x.kind = EXIT_CANCELLED; /* as it was asked to end, and did */
+        x.kind = EXIT_CANCELLED; /* it was asked to stop, and has stopped */
     if (went_down)
         why = "the machine went down while it was running";
-    (void)snprintf(x.text, sizeof x.text, "%s", why); /* a longer text is cut */
+    (void)snprintf(x.text, sizeof x.text, "%s", why); /* may truncate */
     if (j->state != JOB_ENDING) {
         struct reason lost = { .count = 0 };
         reason_add_exit(&lost, &x, 0);
@@ -382,7 +384,7 @@ static void take_vanished(struct job *j, int dir, const char *why)
     take_exit(j, &x, JOB_EV_VANISHED);
 }
 
-/* The card, not the machine: the others go on. */
+/* Quarantines only the job's GPUs. The rest of the node stays in service. */
 static void quarantine_place(struct job *j, const char *why)
 {
     const struct placement *p = &j->attempt->place;
@@ -392,8 +394,8 @@ static void quarantine_place(struct job *j, const char *why)
             gpus_quarantine(j->daemon, p->items[i].gpu_uuid, words);
 }
 
-/* What an end says about the cards that it was on. */
-static void judge_gpus(struct job *j, const struct jobdir_exit *x)
+/* Quarantines the job's GPUs if it was lost or its prolog or epilog failed. */
+static void quarantine_after_exit(struct job *j, const struct jobdir_exit *x)
 {
     struct attempt *a = j->attempt;
     if (x->job.kind == EXIT_LOST)
@@ -402,7 +404,7 @@ static void judge_gpus(struct job *j, const struct jobdir_exit *x)
         quarantine_place(j, x->prolog);
     if (x->epilog[0])
         quarantine_place(j, x->epilog);
-    /* Without a card there is no other place to try. */
+    /* A job without GPUs has no other placement to try. */
     a->requeue = a->requeue || (x->prolog[0] && a->place.count && a->number < PROLOG_TRIES &&
                                 j->verdict != JOB_CANCELLED);
 }
@@ -419,14 +421,14 @@ static void take_end(struct job *j, int dir)
     KILLPOINT(EXIT_READ);
     if (x.job.kind == EXIT_INTERRUPTED)
         systemd_units_suspect_shutdown(j->daemon);
-    judge_gpus(j, &x);
+    quarantine_after_exit(j, &x);
     j->attempt->later = x.later && j->verdict != JOB_CANCELLED;
     j->attempt->requeue = j->attempt->requeue || j->attempt->later;
     take_exit(j, &x.job, JOB_EV_EXITED);
     jobdir_exit_done(&x);
 }
 
-/* Nothing of it ran, and nothing will: told to end before a supervisor took it up. */
+/* Ends an attempt that was stopped before a supervisor claimed it. */
 static void take_unstarted(struct job *j, int dir)
 {
     struct now now = clock_now();
@@ -434,20 +436,20 @@ static void take_unstarted(struct job *j, int dir)
                           .ended_boot_us = now.boot_us,
                           .ended_wall_us = now.wall_us };
     auto_close int lock = -1;
-    /* A supervisor on its way here reads `stop` once it has the lock. */
+    /* A supervisor that is still starting reads `stop` once it has the lock. */
     if (dir >= 0 && (jobdir_stop(dir, JOBDIR_STOP_CANCEL, NULL, NULL) < 0 ||
                      jobdir_claim(dir, &lock, NULL) < 0))
-        return; /* it has it already, and tells the end itself */
+        return; /* a supervisor holds the lock and will report the exit */
     take_exit(j, &x, JOB_EV_EXITED);
 }
 
-/* Its supervisor may have been started, and not have come to its lock. */
-static bool is_on_its_way(const struct attempt *a)
+/* A supervisor was launched recently and may not have taken its lock yet. */
+static bool supervisor_is_starting(const struct attempt *a)
 {
     return a->launched_boot_us && clock_now().boot_us - a->launched_boot_us < LAUNCH_WAIT_US;
 }
 
-/* Its slice went before a supervisor took it up, as with a reboot: nothing of it may run. */
+/* The slice vanished (e.g. in a reboot) before a supervisor claimed the attempt: fail it. */
 static void give_up_start(struct job *j, int dir, const struct placement_item *gone)
 {
     struct err e = ERR_INIT;
@@ -455,7 +457,7 @@ static void give_up_start(struct job *j, int dir, const struct placement_item *g
     auto_close int lock = -1;
     if (dir >= 0 && (jobdir_stop(dir, JOBDIR_STOP_CANCEL, NULL, NULL) < 0 ||
                      jobdir_claim(dir, &lock, NULL) < 0))
-        return; /* a supervisor has it, and tells the end itself */
+        return; /* a supervisor holds the lock and will report the exit */
     allocation_add_text(&where, &gone->part);
     (void)err_set(&e, -ENODEV, "%s was gone before it started", where.buf);
     log_line(LOG_WARN, "job %" PRIu64 ": %s", j->id, e.text);
@@ -465,9 +467,9 @@ static void give_up_start(struct job *j, int dir, const struct placement_item *g
 static void relaunch(struct job *j, int dir)
 {
     if (!gpus_have_snapshot(j->daemon))
-        return; /* the cards have to be known before a task can be bound to them */
-    if (is_on_its_way(j->attempt))
-        return; /* looked at again every few seconds */
+        return; /* tasks cannot be bound until the GPUs are known */
+    if (supervisor_is_starting(j->attempt))
+        return; /* checked again every few seconds */
     const struct placement_item *gone = recover_find_missing(j->daemon, &j->attempt->place);
     if (gone) {
         give_up_start(j, dir, gone);
@@ -478,10 +480,10 @@ static void relaunch(struct job *j, int dir)
 }
 
 /*
- * No supervisor took it up. With an attached job that is certain only in the
- * boot that it was placed in: what its `started` said need not be on disk.
+ * No supervisor has claimed the attempt. For an attached job that is certain only within the boot
+ * in which it was placed, because its `started` file may not have reached the disk.
  */
-static void look_new(struct job *j, int dir)
+static void reconcile_new(struct job *j, int dir)
 {
     bool lost = j->attached && !j->attempt->placed_boot_us;
     if (j->state == JOB_STARTING && !lost)
@@ -506,15 +508,15 @@ void attempt_reconcile(struct job *j)
     }
     int r = jobdir_open(j->daemon->paths.jobs, j->id, a->number, &dir, &e);
     if (r == -ENOENT) {
-        look_new(j, -1);
+        reconcile_new(j, -1);
         return;
     }
-    if (r == 0 && !a->watch) /* it was loaded anew */
+    if (r == 0 && !a->watch) /* the state was reloaded */
         attempt_watch(j);
     r = r < 0 ? r : jobdir_state(dir, &e);
     switch (r) {
     case JOBDIR_NEW:
-        look_new(j, dir);
+        reconcile_new(j, dir);
         break;
     case JOBDIR_STARTING:
         break;
@@ -554,7 +556,7 @@ static void write_stop(struct job *j)
         log_line(LOG_ERROR, "job %" PRIu64 " cannot be stopped: %s", j->id, e.text);
 }
 
-/* Not what it was started with: its deadline may end it sooner. */
+/* Sends the new time limit, shortened if necessary to meet the job's deadline. */
 static void write_limit(struct job *j)
 {
     struct err e = ERR_INIT;
@@ -569,11 +571,11 @@ static void write_limit(struct job *j)
         log_line(LOG_ERROR, "job %" PRIu64 " keeps its old time limit: %s", j->id, e.text);
 }
 
-/* The folder last: it tells the next start that there is something to remove. */
+/* The directory goes last: it shows the next divvyd that cleanup is unfinished. */
 int attempt_remove_files(struct daemon *d, uint64_t job_id, uint32_t attempt, struct err *e)
 {
     auto_free char *attach = attach_path(d, job_id, attempt);
-    (void)unlink(attach); /* of a supervisor that was killed; mostly there is none */
+    (void)unlink(attach); /* left only by a supervisor that was killed */
     char *gone = NULL;
     int r = jobdir_move_to_trash(d->paths.jobs, job_id, attempt, &gone, e);
     if (r < 0)
@@ -582,7 +584,7 @@ int attempt_remove_files(struct daemon *d, uint64_t job_id, uint32_t attempt, st
     return 0;
 }
 
-/* Its supervisor removes it, unless that was killed between the end and this. */
+/* The supervisor removes the cgroup itself, unless it is killed just after the job ends. */
 void attempt_remove_remnants(void *user, uint64_t job_id, uint32_t attempt)
 {
     struct daemon *d = user;
@@ -632,13 +634,13 @@ void attempt_run_actions(struct job *j)
         write_stop(j);
 }
 
-/* ---- the folders at a start ---- */
+/* ---- job directories at startup ---- */
 
 static int sweep_one(void *user, uint64_t job_id, uint32_t attempt, struct err *e)
 {
     struct daemon *d = user;
     struct job *j = jobs_find(d, job_id);
-    (void)e; /* one folder that cannot be looked at does not end the walk */
+    (void)e; /* one unreadable directory does not stop the scan */
     if (j && j->attempt && j->attempt->number == attempt) {
         attempt_watch(j);
         recover_time_limit(j);
@@ -665,12 +667,13 @@ void attempts_sweep(struct daemon *d)
             attempt_reconcile(j);
             if (j->attempt && j->state == JOB_ENDING && !j->attempt->exit_seen_boot_us) {
                 j->attempt->stop =
-                    true; /* asked before the last daemon ended, and not on disk for sure */
+                    true; /* the previous divvyd's request may not have reached the disk */
                 j->attempt->stop_reason = j->verdict == JOB_PREEMPTED ? JOBDIR_STOP_PREEMPT
                                           : j->verdict == JOB_OOM     ? JOBDIR_STOP_MEMORY
                                                                       : JOBDIR_STOP_CANCEL;
                 job_defer_action(j);
-            } else if (j->attempt && j->state == JOB_RUNNING) { /* the same with a changed limit */
+                /* likewise for a changed time limit */
+            } else if (j->attempt && j->state == JOB_RUNNING) {
                 j->attempt->limit = true;
                 job_defer_action(j);
             }

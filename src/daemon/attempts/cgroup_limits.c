@@ -1,4 +1,4 @@
-/* What a task may use of the machine beside its card. */
+/* Computes a task's cgroup limits: memory, CPU time, CPU set and process count. */
 #include "daemon/daemon.h"
 
 #include <fcntl.h>
@@ -38,7 +38,7 @@ static char *write_cpulist(const cpu_set_t *set)
     return text_take(&t);
 }
 
-/* NVML writes eight digits of domain and capitals, sysfs four and small letters. */
+/* NVML uses an 8-digit PCI domain and upper case; sysfs uses 4 digits and lower case. */
 static char *near_path(const char *bus_id)
 {
     const char *colon = strchr(bus_id, ':');
@@ -52,8 +52,8 @@ static char *near_path(const char *bus_id)
 }
 
 /*
- * The CPUs that sysfs says are near the task's cards, as far as they are ours;
- * NULL where nothing is said, or where they are fewer than the task may use.
+ * The CPUs that are local to the task's GPUs according to sysfs, within divvyd's own affinity. NULL
+ * if unknown, or if they are fewer than the task may use.
  */
 static char *cpus_near(struct daemon *d, const struct placement *p, uint32_t task,
                        uint32_t cpu_milli)
@@ -79,8 +79,8 @@ static char *cpus_near(struct daemon *d, const struct placement *p, uint32_t tas
     return write_cpulist(&both);
 }
 
-/* What a task has of all cards of the machine together, in ppm of one card. */
-static uint64_t part_ppm(const struct placement *p, uint32_t task, bool memory)
+/* A task's total GPU memory or compute, in ppm of one GPU. */
+static uint64_t task_gpu_ppm(const struct placement *p, uint32_t task, bool memory)
 {
     uint64_t ppm = 0;
     for (size_t i = 0; i < p->count; i++)
@@ -98,22 +98,22 @@ static uint64_t at_least(uint64_t n, uint64_t least)
 static uint64_t default_of(const struct daemon *d, uint64_t whole, uint64_t granted,
                            uint64_t task_ppm, uint64_t job_ppm)
 {
-    size_t gpus = gpus_cached_inventory(d)->gpu_count; /* as the queue counts them */
+    size_t gpus = gpus_cached_inventory(d)->gpu_count; /* as the scheduler counts them */
     if (granted && granted < sched_node_fraction(whole, job_ppm, gpus))
         return (uint64_t)((double)granted * ((double)task_ppm / (double)job_ppm));
     return sched_node_fraction(whole, task_ppm, gpus);
 }
 
-/* For what was not asked; a job without a card has no share to measure by. */
-static void fill_shares(struct daemon *d, const struct job *j, struct jobdir_limits *l,
-                        uint32_t task, const struct placement *p)
+/* Derives limits that the job did not request from its GPU fraction, if it has a GPU. */
+static void fill_defaults(struct daemon *d, const struct job *j, struct jobdir_limits *l,
+                          uint32_t task, const struct placement *p)
 {
     const struct config_task_limits *c = &d->config.task_limits;
     bool counts_gpu_mem = j->request.mem_bytes && unified_budget_bytes(gpus_cached_inventory(d));
     uint64_t memory = default_of(d, node_memory(d), counts_gpu_mem ? 0 : j->needs_mem_bytes,
-                                 part_ppm(p, task, true), charge_mem_ppm(p));
-    uint64_t milli = default_of(d, node_cpu_milli(d), j->needs_cpu_milli, part_ppm(p, task, false),
-                                charge_compute_ppm(p));
+                                 task_gpu_ppm(p, task, true), charge_mem_ppm(p));
+    uint64_t milli = default_of(d, node_cpu_milli(d), j->needs_cpu_milli,
+                                task_gpu_ppm(p, task, false), charge_compute_ppm(p));
     if (memory && !l->mem_bytes && c->memory != TASK_LIMIT_NONE)
         l->mem_bytes = at_least(memory, LEAST_BYTES);
     if (milli && !l->cpu_milli && c->cpu != TASK_LIMIT_NONE)
@@ -132,5 +132,5 @@ void limits_bind(struct daemon *d, struct jobdir_spec *s, uint32_t task, const s
     if (l->cpu_milli && d->config.task_limits.cpuset != TASK_LIMIT_NONE)
         l->cpus = cpus_near(d, p, task, l->cpu_milli);
     if (d->cgroup_root[0])
-        fill_shares(d, jobs_find(d, s->job_id), l, task, p);
+        fill_defaults(d, jobs_find(d, s->job_id), l, task, p);
 }

@@ -1,4 +1,4 @@
-/* Jobs in containers, and the CDI specification for those of others. */
+/* Containerized jobs, and the CDI specification for other container runtimes. */
 #include "daemon/daemon.h"
 
 #include <errno.h>
@@ -18,7 +18,7 @@
 
 /* ---- jobs ---- */
 
-static bool is_there(const char *runtime)
+static bool is_installed(const char *runtime)
 {
     const char *path = getenv("PATH");
     auto_free char *program = file_find_program(path && path[0] ? path : USUAL_PATH, runtime);
@@ -29,7 +29,7 @@ static bool has_own_runtime(const char *wanted)
 {
     for (size_t i = 0; container_runtimes[i]; i++)
         if ((!wanted || strcmp(wanted, container_runtimes[i]) == 0) &&
-            is_there(container_runtimes[i]))
+            is_installed(container_runtimes[i]))
             return true;
     return false;
 }
@@ -39,13 +39,13 @@ static int check_docker(const struct daemon *d, const struct job_container *c, s
     if (!d->config.docker)
         return err_set(
             e, -ENOTSUP,
-            "docker is not allowed here, because who can use docker's daemon can become root; an "
+            "docker is not allowed here, because access to docker's daemon grants root; an "
             "administrator can allow it (divvy.yaml: docker: on). podman runs the same images");
     if (geteuid() != 0 || d->cgroup_host.kind == CGROUP_NONE || d->cgroup_host.kind == CGROUP_V1)
         return err_set(e, -ENOTSUP,
                        "docker does not work here: divvyd needs root and a unified cgroup "
                        "hierarchy to keep a container within its job");
-    if (!is_there("docker"))
+    if (!is_installed("docker"))
         return err_set(e, -ENOTSUP,
                        "docker is not installed on this machine; an administrator can install its "
                        "command line (docker.io, docker-ce-cli)");
@@ -60,7 +60,7 @@ int container_check(const struct daemon *d, struct job_spec *s, uid_t uid, struc
                        "root's jobs cannot use containers: root's podman needs rights that a job "
                        "does not have; submit the job as an ordinary user");
     bool own = has_own_runtime(c->runtime);
-    if (!c->runtime && !own && d->config.docker && is_there("docker"))
+    if (!c->runtime && !own && d->config.docker && is_installed("docker"))
         c->runtime = text_dup("docker");
     if (job_container_is_docker(c))
         return check_docker(d, c, e);
@@ -73,8 +73,8 @@ int container_check(const struct daemon *d, struct job_spec *s, uid_t uid, struc
 }
 
 /*
- * By name where what is kept tells of all it has; a container's /dev is made of
- * the machine's, so not where the driver stands elsewhere.
+ * Passes devices by CDI name if the specification lists all of them. Not with a driver root other
+ * than /, because a container's devices come from the host's /dev.
  */
 static void name_devices(const struct daemon *d, struct jobdir_spec *s)
 {
@@ -95,7 +95,7 @@ static void name_devices(const struct daemon *d, struct jobdir_spec *s)
 static void bind_docker(const struct daemon *d, struct jobdir_spec *s)
 {
     if (!job_container_is_docker(&s->job.container) || !d->config.docker)
-        return; /* switched off since: the supervisor says so */
+        return; /* disabled since submission: the supervisor reports the error */
     s->docker.socket = text_dup(d->config.docker_socket);
     s->docker.pull = d->config.docker == DOCKER_PULL;
     name_devices(d, s);
@@ -109,7 +109,7 @@ void container_bind(const struct daemon *d, struct jobdir_spec *s)
     if (s->job.request.kind == REQUEST_NOTHING)
         return;
     if (cdi_facts_read(d->paths.driver_root, gpus_driver_version(d), &f, &e) < 0) {
-        log_line(LOG_WARN, "the container of job %llu gets no files of the driver: %s",
+        log_line(LOG_WARN, "cannot add the driver files to the container of job %llu: %s",
                  (unsigned long long)s->job_id, e.text);
         return;
     }
@@ -131,12 +131,12 @@ struct cdi_driver {
     bool failed, lacks_uvm; /* logged already */
 };
 
-static void forget(struct daemon *d)
+static void remove_spec(struct daemon *d)
 {
     free(d->cdi_written);
     d->cdi_written = NULL;
     if (unlink(d->paths.cdi) < 0 && errno != ENOENT)
-        log_line(LOG_ERROR, "cannot remove %s, which may name slices that are gone: %s",
+        log_line(LOG_ERROR, "cannot remove %s, which may list slices that no longer exist: %s",
                  d->paths.cdi, strerror(errno));
 }
 
@@ -153,18 +153,18 @@ void cdi_open(struct daemon *d)
         d->paths.cdi = file_under(d->paths.root, "/run/cdi/divvy.json");
     d->cdi_driver = mem_new(sizeof *d->cdi_driver);
     d->cdi_driver->fingerprint = (struct text)TEXT_INIT;
-    forget(d);
+    remove_spec(d);
 }
 
-/* Its mode is about to change: it is neither whole nor cut. */
+/* The GPU's MIG mode is about to change, so it is neither whole nor partitioned. */
 static bool changes_mode(const struct daemon *d, const struct gpu *c)
 {
     const struct gpu_record *m = gpus_find(d, c->uuid);
     return !m || m->last.mig_now != c->mig_now;
 }
 
-/* All that the specification depends on but for what the driver's files say. */
-static char *picture(const struct daemon *d)
+/* Serializes everything that the specification depends on, except the driver's files. */
+static char *spec_inputs(const struct daemon *d)
 {
     struct text t = TEXT_INIT;
     text_add(&t, gpus_driver_version(d));
@@ -230,9 +230,9 @@ static bool is_outdated(struct daemon *d)
 }
 
 /*
- * The inventory is what will be once the plans under way are carried out: a
- * slice that is about to go is not in it any more, and one that is not cut yet
- * has no UUID. So what is written never names more than there is.
+ * The inventory shows the state after all plans in progress: a slice about to be destroyed is
+ * already absent, and one not yet created has no UUID. So the specification never lists a device
+ * that does not exist.
  */
 void cdi_update(struct daemon *d)
 {
@@ -241,7 +241,7 @@ void cdi_update(struct daemon *d)
     if (!d->paths.cdi || !gpus_have_snapshot(d))
         return;
     (void)gpus_current_inventory(d);
-    auto_free char *now = picture(d);
+    auto_free char *now = spec_inputs(d);
     if (!is_outdated(d) && text_same(now, d->cdi_written))
         return;
     int r = make_spec(d, &j, &e);
@@ -249,7 +249,7 @@ void cdi_update(struct daemon *d)
     if (r == 0 && words)
         r = write_spec(d, words, &e);
     if (r < 0 || !words)
-        forget(d); /* better none than one that is wrong */
+        remove_spec(d); /* no specification is better than a wrong one */
     if (r < 0 && !d->cdi_driver->failed)
         log_line(LOG_ERROR, "the CDI specification was not written: %s", e.text);
     free(d->cdi_written);
@@ -261,7 +261,7 @@ void cdi_update(struct daemon *d)
 void cdi_done(struct daemon *d)
 {
     if (d->paths.cdi)
-        forget(d);
+        remove_spec(d);
     if (d->cdi_driver)
         text_done(&d->cdi_driver->fingerprint);
     free(take_ptr(d->cdi_driver));

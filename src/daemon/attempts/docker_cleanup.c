@@ -1,4 +1,4 @@
-/* What a dead supervisor left with docker's daemon. */
+/* Removes the Docker containers of a supervisor that died. */
 #include "daemon/daemon.h"
 
 #include <fcntl.h>
@@ -14,7 +14,7 @@
 void docker_cleanup_done(struct attempt *a)
 {
     if (a->clearing.said)
-        (void)close(a->clearing.said); /* what it does is right in any case */
+        (void)close(a->clearing.said); /* the helper can safely keep running */
     a->clearing.said = 0;
 }
 
@@ -29,7 +29,7 @@ static void begin(struct job *j)
         return; /* out of descriptors: tried again */
     auto_close int theirs = ends[1];
     c->said = ends[0];
-    /* It says a word when it is done, since the kernel reaps our children. */
+    /* The helper writes a byte when done; the kernel reaps our children, so there is no status. */
     char *const argv[] = { j->daemon->paths.supervisor, (char *)"--clear", dir, NULL };
     if (subprocess_spawn(argv, NULL, (int[]){ -1, theirs }, 2, NULL, &e) < 0)
         log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);

@@ -1,4 +1,4 @@
-/* What a task is told about its cards, and which device nodes it may open. */
+/* Binds tasks to GPUs: their environment variables and the device nodes that they may open. */
 #include "daemon/daemon.h"
 
 #include <errno.h>
@@ -22,24 +22,23 @@
 #include "host/grant/grant.h"
 #include "host/grant/graphics.h"
 
-/* Those of one task. */
-struct parts {
+struct task_allocations {
     struct allocation *list;
     size_t count;
 };
 
-static void parts_done(struct parts *p)
+static void task_allocations_done(struct task_allocations *p)
 {
     free(p->list);
 }
 
-static struct parts parts_of(const struct placement *p, uint32_t task)
+static struct task_allocations allocations_of(const struct placement *p, uint32_t task)
 {
-    struct parts parts = { .list = mem_new((p->count + 1) * sizeof *parts.list) };
+    struct task_allocations own = { .list = mem_new((p->count + 1) * sizeof *own.list) };
     for (size_t i = 0; i < p->count; i++)
         if (p->items[i].task == task)
-            parts.list[parts.count++] = p->items[i].part;
-    return parts;
+            own.list[own.count++] = p->items[i].part;
+    return own;
 }
 
 static void add_env(struct jobdir_task *t, const char *name, const char *value)
@@ -48,13 +47,14 @@ static void add_env(struct jobdir_task *t, const char *name, const char *value)
     strv_add(&t->env, entry);
 }
 
-/* ---- what it may open ---- */
+/* ---- device nodes ---- */
 
 /*
- * Nodes that are not there are made, since the task cannot have that done for
- * it. What is none (a simulated machine without privileges) cannot be granted.
+ * Creates a missing node, because the task cannot have it created later. A path that is not a
+ * character device (in an unprivileged simulation) cannot be granted.
  */
-static void open_node(struct jobdir_task *t, const char *driver_root, const struct grant_node *node)
+static void allow_node(struct jobdir_task *t, const char *driver_root,
+                       const struct grant_node *node)
 {
     struct stat st;
     struct err e = ERR_INIT;
@@ -70,8 +70,8 @@ static void open_node(struct jobdir_task *t, const char *driver_root, const stru
 }
 
 /*
- * Without a gate nothing is closed, and a slice's task starts also where the
- * driver lists no capabilities; a whole card's does where there are no nodes.
+ * Without a device filter nothing is denied, so a task on a slice starts even if the driver lists
+ * no capabilities. A task on a whole GPU starts even if there are no nodes.
  */
 static int grant_one(struct daemon *d, const struct device_numbers *n, const struct allocation *p,
                      bool device_filter, struct grant *g, struct err *e)
@@ -90,23 +90,24 @@ static int grant_one(struct daemon *d, const struct device_numbers *n, const str
     return 0;
 }
 
-static int grant_task(struct daemon *d, const struct device_numbers *n, const struct parts *parts,
-                      bool device_filter, struct jobdir_task *t, struct err *e)
+static int grant_task(struct daemon *d, const struct device_numbers *n,
+                      const struct task_allocations *own, bool device_filter, struct jobdir_task *t,
+                      struct err *e)
 {
     AUTO(grant) struct grant g = GRANT_INIT;
-    for (size_t i = 0; i < parts->count; i++) {
-        int r = grant_one(d, n, &parts->list[i], device_filter, &g, e);
+    for (size_t i = 0; i < own->count; i++) {
+        int r = grant_one(d, n, &own->list[i], device_filter, &g, e);
         if (r < 0)
             return r;
     }
-    if (parts->count)
+    if (own->count)
         grant_common_nodes(n, &g);
     for (size_t i = 0; i < g.count; i++)
-        open_node(t, d->paths.driver_root, &g.nodes[i]);
+        allow_node(t, d->paths.driver_root, &g.nodes[i]);
     return 0;
 }
 
-/* ---- what it is told ---- */
+/* ---- environment ---- */
 
 static void add_number(struct jobdir_task *t, const char *name, uint64_t n)
 {
@@ -114,7 +115,7 @@ static void add_number(struct jobdir_task *t, const char *name, uint64_t n)
     add_env(t, name, number);
 }
 
-static void tell_array(const struct job *j, struct jobdir_task *t)
+static void add_array_env(const struct job *j, struct jobdir_task *t)
 {
     const struct job_array *a = &j->waits->array;
     add_number(t, "DIVVY_ARRAY_JOB_ID", j->waits->id);
@@ -124,7 +125,7 @@ static void tell_array(const struct job *j, struct jobdir_task *t)
     add_number(t, "DIVVY_ARRAY_MAX", a->indices[a->count - 1]);
 }
 
-/* `srun` is found by such jobs alone: others may have Slurm's own. */
+/* Only Slurm-style jobs get our `srun` in their PATH. Others may want Slurm's own. */
 static void add_srun(struct daemon *d, const struct job_spec *s, struct jobdir_task *t)
 {
     const char *path = gpu_env_find(s->env, "PATH");
@@ -134,7 +135,7 @@ static void add_srun(struct daemon *d, const struct job_spec *s, struct jobdir_t
         add_env(t, "PATH", with);
 }
 
-static void tell_slurm_array(const struct job *j, struct jobdir_task *t)
+static void add_slurm_array_env(const struct job *j, struct jobdir_task *t)
 {
     const struct job_array *a = &j->waits->array;
     add_number(t, "SLURM_ARRAY_JOB_ID", j->waits->id);
@@ -145,8 +146,8 @@ static void tell_slurm_array(const struct job *j, struct jobdir_task *t)
     add_number(t, "SLURM_ARRAY_TASK_STEP", a->count > 1 ? a->indices[1] - a->indices[0] : 1);
 }
 
-/* Numbers of its cards, as nvidia-smi has them. */
-static void tell_slurm_gpus(const struct placement *p, struct jobdir_task *t)
+/* GPU numbers as in nvidia-smi. */
+static void add_slurm_gpu_env(const struct placement *p, struct jobdir_task *t)
 {
     AUTO(text) struct text gpus = TEXT_INIT;
     for (size_t i = 0; i < p->count; i++)
@@ -158,7 +159,7 @@ static void tell_slurm_gpus(const struct placement *p, struct jobdir_task *t)
 }
 
 /* CPUs of the whole job, at least one. */
-static void tell_slurm_cpus(struct daemon *d, const struct jobdir_spec *s, struct jobdir_task *t)
+static void add_slurm_cpu_env(struct daemon *d, const struct jobdir_spec *s, struct jobdir_task *t)
 {
     uint64_t tasks = request_tasks(&s->job.request);
     uint64_t milli = t->limits.cpu_milli ? t->limits.cpu_milli * tasks : node_cpu_milli(d);
@@ -171,14 +172,14 @@ static void tell_slurm_cpus(struct daemon *d, const struct jobdir_spec *s, struc
 }
 
 /*
- * As Slurm 22.05 does: programs go by what is set. What was asked for (--ntasks-per-node) comes
- * with the job's own environment.
+ * Sets the variables that Slurm 22.05 sets, because programs test for their presence. Variables for
+ * requested options (--ntasks-per-node) are already in the job's environment.
  */
-static void tell_slurm(struct daemon *d, const struct job *j, const struct jobdir_spec *s,
-                       struct jobdir_task *t)
+static void add_slurm_env(struct daemon *d, const struct job *j, const struct jobdir_spec *s,
+                          struct jobdir_task *t)
 {
     char host[HOST_NAME_MAX + 1] = "localhost";
-    (void)gethostname(host, sizeof host - 1); /* cut, or as above */
+    (void)gethostname(host, sizeof host - 1); /* truncated, or left as "localhost" */
     static const char *const hosts[] = { "SLURM_JOB_NODELIST", "SLURM_NODELIST", "SLURMD_NODENAME",
                                          "SLURM_SUBMIT_HOST", "SLURM_CLUSTER_NAME" };
     static const char *const zeros[] = { "SLURM_NODEID", "SLURM_PROCID", "SLURM_LOCALID",
@@ -200,20 +201,20 @@ static void tell_slurm(struct daemon *d, const struct job *j, const struct jobdi
     add_number(t, "SLURM_NNODES", 1);
     add_number(t, "SLURM_JOB_NUM_NODES", 1);
     add_number(t, "SLURM_TASKS_PER_NODE", s->job.srun_tasks);
-    if (s->job.srun_tasks > 1) { /* one may be what nobody asked for */
+    if (s->job.srun_tasks > 1) { /* 1 may be only the default */
         add_number(t, "SLURM_NTASKS", s->job.srun_tasks);
         add_number(t, "SLURM_NPROCS", s->job.srun_tasks);
     }
-    if (j->attempt->number > 1) /* scripts ask whether it is there */
+    if (j->attempt->number > 1) /* scripts test whether it is set */
         add_number(t, "SLURM_RESTART_COUNT", j->attempt->number - 1);
-    tell_slurm_gpus(&j->attempt->place, t);
-    tell_slurm_cpus(d, s, t);
+    add_slurm_gpu_env(&j->attempt->place, t);
+    add_slurm_cpu_env(d, s, t);
     if (j->waits && j->waits->array.count)
-        tell_slurm_array(j, t);
+        add_slurm_array_env(j, t);
 }
 
-/* One that somebody chose stays; that of a job which submitted this one does not. */
-static void tell_port(const struct job *j, const struct jobdir_spec *s, struct jobdir_task *t)
+/* Keeps a MASTER_PORT that the user chose, but not one inherited from the submitting job. */
+static void add_port_env(const struct job *j, const struct jobdir_spec *s, struct jobdir_task *t)
 {
     const char *chosen = gpu_env_find(s->job.env, "MASTER_PORT");
     const char *before = gpu_env_find(s->job.env, "DIVVY_PORT");
@@ -224,37 +225,37 @@ static void tell_port(const struct job *j, const struct jobdir_spec *s, struct j
         add_number(t, "MASTER_PORT", j->port);
 }
 
-static void tell_task(struct daemon *d, const struct job *j, struct jobdir_spec *s, uint32_t task,
-                      const struct parts *parts)
+static void add_task_env(struct daemon *d, const struct job *j, struct jobdir_spec *s,
+                         uint32_t task, const struct task_allocations *own)
 {
     struct jobdir_task *t = &s->tasks[task];
     AUTO(text) struct text slices = TEXT_INIT;
-    for (size_t i = 0; i < parts->count; i++) {
+    for (size_t i = 0; i < own->count; i++) {
         if (i)
             text_add(&slices, ",");
-        allocation_add_text(&slices, &parts->list[i]);
+        allocation_add_text(&slices, &own->list[i]);
     }
-    gpu_env_add(d, s, parts->list, parts->count, &t->env);
+    gpu_env_add(d, s, own->list, own->count, &t->env);
     add_number(t, "DIVVY_JOB_ID", j->id);
     add_number(t, "DIVVY_TASK_ID", task);
     add_env(t, "DIVVY_SLICES", slices.buf);
     add_env(t, "DIVVY_ROOT", d->paths.root);
-    tell_port(j, s, t);
+    add_port_env(j, s, t);
     if (j->waits && j->waits->array.count)
-        tell_array(j, t);
+        add_array_env(j, t);
     if (s->job.srun_tasks) {
-        tell_slurm(d, j, s, t);
+        add_slurm_env(d, j, s, t);
         add_srun(d, &s->job, t);
         add_number(t, "DIVVY_SRUN_TASKS", request_tasks(&j->request));
     }
 }
 
-/* What is not known is not granted: a slice's task does not start behind a gate then. */
+/* If the device numbers are unknown, a task on a slice cannot start behind a device filter. */
 static void read_numbers(const struct daemon *d, struct device_numbers *ret)
 {
     struct err e = ERR_INIT;
     if (device_numbers_read(d->paths.driver_root, ret, &e) < 0)
-        log_line(LOG_WARN, "device nodes of the cards are not known: %s", e.text);
+        log_line(LOG_WARN, "cannot read the device numbers of the GPUs: %s", e.text);
     else if (!ret->uvm_major)
         log_line(LOG_WARN, "the module nvidia-uvm is not loaded, and CUDA does not work without "
                            "it; modprobe nvidia-uvm");
@@ -271,12 +272,12 @@ int bind_tasks(struct daemon *d, const struct job *j, struct jobdir_spec *s, str
     if (place->count && !grant_is_wsl2(d->paths.driver_root))
         read_numbers(d, &n);
     for (uint32_t i = 0; r == 0 && i < tasks; i++) {
-        AUTO(parts) struct parts parts = parts_of(place, i);
-        struct jobdir_task *t = jobdir_spec_add_task(s); /* additions move them */
+        AUTO(task_allocations) struct task_allocations own = allocations_of(place, i);
+        struct jobdir_task *t = jobdir_spec_add_task(s); /* valid until the next addition */
         limits_bind(d, s, i, place);
         gpu_memory_limits_bind(d, s, i, place);
-        tell_task(d, j, s, i, &parts);
-        r = grant_task(d, &n, &parts, s->device_filter, t, e);
+        add_task_env(d, j, s, i, &own);
+        r = grant_task(d, &n, &own, s->device_filter, t, e);
     }
     return r;
 }

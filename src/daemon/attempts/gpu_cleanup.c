@@ -1,4 +1,4 @@
-/* What an owner left on a card: set back before the next one gets it. */
+/* Between jobs: checks that GPU memory was freed, and restores changed GPU settings. */
 #include "daemon/daemon.h"
 
 #include <errno.h>
@@ -12,14 +12,14 @@
 #include "core/gpu/gpu_address.h"
 
 #define SETTINGS (KNOWN_COMPUTE_MODE | KNOWN_APP_CLOCKS)
-/* The driver gives memory back a moment after the process went. */
+/* The driver frees memory shortly after a process exits. */
 #define MEMORY_WAIT_US (5 * CLOCK_SECOND)
 #define RESTORE_WAIT_US (30 * CLOCK_SECOND)
-/* So much an empty slice or card may have in use: the driver's own, by generation and mode. */
+/* Most memory that the driver itself uses on an empty slice or GPU, in any generation or mode. */
 #define SLICE_OWN_BYTES (UINT64_C(512) << 20)
 #define GPU_OWN_BYTES (UINT64_C(1536) << 20)
 #define COMPUTE_PROHIBITED 2u
-#define MORE_BYTES (UINT64_C(256) << 20) /* than when it was seen empty */
+#define SLACK_BYTES (UINT64_C(256) << 20) /* allowed above the idle baseline */
 
 static bool is_on(const struct job *j, const char *uuid)
 {
@@ -38,7 +38,7 @@ static bool has_job(const struct daemon *d, const char *uuid, const struct job *
     return false;
 }
 
-/* Which of the settings differ, of those that both know. */
+/* The settings that differ from the baseline, among those known in both. */
 static unsigned int differing(const struct gpu_record *m)
 {
     const struct gpu_settings *now = &m->last.settings;
@@ -67,9 +67,10 @@ static void learn_settings(struct daemon *d, struct gpu_record *m)
     }
     if (!commit_begin_write(d))
         return;
-    known |= m->row.settings_known; /* with MIG on a card tells less, and what it told holds */
+    /* with MIG on, a GPU reports fewer settings: keep the old ones */
+    known |= m->row.settings_known;
     if (store_set_gpu_settings(d->store, m->row.uuid, &s, known, &e) < 0) {
-        log_line(LOG_ERROR, "the store's cards: %s", e.text);
+        log_line(LOG_ERROR, "cannot save GPU state: %s", e.text);
         return;
     }
     m->row.settings = s;
@@ -97,7 +98,7 @@ void gpu_cleanup_record_baseline(struct daemon *d)
 static uint64_t left_on_gpu(const struct gpu_record *m)
 {
     const struct gpu *c = &m->last;
-    uint64_t own = m->idle_known ? m->idle_used_bytes + MORE_BYTES : GPU_OWN_BYTES;
+    uint64_t own = m->idle_known ? m->idle_used_bytes + SLACK_BYTES : GPU_OWN_BYTES;
     uint64_t reserved;
     if (!telemetry_get(&c->meters, TELEMETRY_MEM_RESERVED_BYTES, &reserved) && own < GPU_OWN_BYTES)
         own = GPU_OWN_BYTES; /* the older query counts the driver's reserve as used */
@@ -105,7 +106,7 @@ static uint64_t left_on_gpu(const struct gpu_record *m)
     return told && !c->process_count && c->mem_used_bytes > own ? c->mem_used_bytes : 0;
 }
 
-/* Memory belongs to the GPU instance: whoever else is in it may have taken it. */
+/* Memory belongs to the GPU instance, so any other process in it may be using it. */
 static uint64_t left_on_slice(const struct gpu_record *m, const struct placement_item *item)
 {
     const struct gpu *c = &m->last;
@@ -118,7 +119,7 @@ static uint64_t left_on_slice(const struct gpu_record *m, const struct placement
     return s->mem_used_bytes > SLICE_OWN_BYTES ? s->mem_used_bytes : 0;
 }
 
-/* Is any of its memory in use by nobody? True as long as that may pass by itself. */
+/* Returns true while memory without a process may still be freed; later, quarantines the GPU. */
 static bool memory_waits(struct job *j, int64_t waited_us)
 {
     const struct placement *p = &j->attempt->place;
@@ -145,7 +146,7 @@ static bool memory_waits(struct job *j, int64_t waited_us)
 
 /* ---- settings ---- */
 
-/* Only root can lock clocks, and a whole card's owner alone is not noticed by others. */
+/* Only root can lock clocks, and only on a whole GPU would no other job notice. */
 static bool may_have_locked(const struct job *j, const char *uuid)
 {
     const struct placement *p = &j->attempt->place;
@@ -161,15 +162,15 @@ static void ask_restore(struct job *j, struct gpu_record *m, unsigned int differ
     struct driver_restore r = { .known = differ, .settings = m->row.settings, .unlock = unlock };
     memcpy(r.uuid, m->row.uuid, sizeof r.uuid);
     if (differ)
-        log_line(LOG_NOTE, "#%" PRIu64 " left gpu%u with another %s; it is set back", j->id,
+        log_line(LOG_NOTE, "#%" PRIu64 " changed a setting of gpu%u (%s); restoring it", j->id,
                  m->row.ordinal,
-                 differ == SETTINGS             ? "compute mode and other clocks"
+                 differ == SETTINGS             ? "compute mode and application clocks"
                  : differ == KNOWN_COMPUTE_MODE ? "compute mode"
-                                                : "application clock");
+                                                : "application clocks");
     if (driver_workers_restore(gpus_driver_workers(j->daemon), &r, &e) == 0)
         m->restore_boot_us = clock_now().boot_us;
     else
-        j->daemon->poll_soon = true; /* `act` is being started again */
+        j->daemon->poll_soon = true; /* the `act` worker is restarting */
 }
 
 static bool settings_wait(struct job *j, int64_t waited_us)
@@ -177,7 +178,7 @@ static bool settings_wait(struct job *j, int64_t waited_us)
     bool waits = false;
     struct daemon *d = j->daemon;
     if (gpus_driver_error(d))
-        return false; /* what it set went with the driver */
+        return false; /* its settings were lost with the driver */
     for (size_t i = 0; i < gpus_count(d); i++) {
         struct gpu_record *m = gpus_at(d, i);
         if (!is_on(j, m->row.uuid) || !m->present || m->silent || m->last.health != GPU_OK ||
@@ -224,7 +225,7 @@ static void take_restored(struct daemon *d, struct gpu_record *m, const struct d
         s->app_sm_mhz = what->settings.app_sm_mhz;
         s->app_mem_mhz = what->settings.app_mem_mhz;
     }
-    m->changed_boot_us = clock_now().boot_us; /* what was seen before is no news of it */
+    m->changed_boot_us = clock_now().boot_us; /* older snapshots are out of date for this GPU */
     if (what->unlock)
         mark_unlocked(d, m->row.uuid);
 }
@@ -253,7 +254,7 @@ void gpu_cleanup_on_restored(struct daemon *d, int code, const struct driver_res
     if (!m)
         return;
     m->restore_boot_us = 0;
-    if (code == -ENODEV) { /* is the card gone, or the driver? The next snapshot tells */
+    if (code == -ENODEV) { /* the next snapshot shows whether the GPU or the driver is gone */
         driver_workers_refresh(gpus_driver_workers(d));
         return;
     }

@@ -1,3 +1,4 @@
+/* Environment variables that select a task's GPUs and limit its GPU memory. */
 #include "daemon/attempts/gpu_env.h"
 
 #include <inttypes.h>

@@ -1,3 +1,4 @@
+/* Attributes XIDs to attempts, and classifies job failures. */
 #include "daemon/attempts/gpu_faults.h"
 
 #include <inttypes.h>
@@ -64,15 +65,15 @@ bool faults_caused_exit(const struct attempt_fault *f, int64_t ended_boot_us)
     return f->boot_us && ended_boot_us - f->boot_us <= FAULTS_WINDOW_US;
 }
 
-static void note(struct job *j, uint64_t xid, int64_t now_us)
+static void record_fault(struct job *j, uint64_t xid, int64_t now_us)
 {
     struct err e = ERR_INIT;
     struct attempt *a = j->attempt;
     if (faults_caused_exit(&a->fault, now_us) && faults_is_hardware_xid(a->fault.xid) &&
         !faults_is_hardware_xid(xid))
-        return; /* that its program failed follows from that */
+        return; /* the program's error is a consequence of the hardware fault */
     a->fault = (struct attempt_fault){ .boot_us = now_us, .xid = xid };
-    log_line(LOG_WARN, "job %" PRIu64 " of %s runs on it", j->id, j->user);
+    log_line(LOG_WARN, "job %" PRIu64 " of %s is affected by this error", j->id, j->user);
     if (commit_begin_lazy_write(j->daemon) &&
         store_set_fault(j->daemon->store, j->id, a->number, &a->fault, &e) < 0)
         log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
@@ -86,11 +87,11 @@ void faults_record(struct daemon *d, const struct fault *f)
     for (size_t i = 0; i < jobs_active_count(d); i++) {
         struct job *j = jobs_active(d, i);
         if (faults_affects_job(j, f))
-            note(j, f->number, now_us);
+            record_fault(j, f->number, now_us);
     }
 }
 
-/* The card that is not there any more, or had a fault shortly before the end; NULL: none. */
+/* The job's GPU that is lost or had a hardware fault shortly before the end, or NULL. */
 static const struct gpu_record *failed_gpu(const struct job *j)
 {
     const struct attempt *a = j->attempt;
@@ -123,7 +124,7 @@ static struct reason_clause what_failed(const struct job *j, const struct gpu_re
                                                 : 0 };
 }
 
-/* Its owner is told what the driver says of his program. */
+/* Reports an XID that the job's own program caused. */
 static void add_own_fault(const struct job *j, struct reason *why)
 {
     const struct attempt *a = j->attempt;

@@ -50,7 +50,10 @@ void faults_record(struct daemon *d, const struct fault *f);
  */
 void faults_classify_exit(struct job *j, struct reason *why);
 
-/* "gpu1 is lost; see divvy health gpu1" for a running job on a failed GPU, or NULL. Caller frees. */
+/*
+ * For a running job on a failed GPU: "gpu1 is lost; see divvy health gpu1". Otherwise NULL. The
+ * caller frees it.
+ */
 char *faults_warning(const struct job *j);
 
 #endif

@@ -1,4 +1,4 @@
-/* The driver holds a task to its share of a card, where it can (supervise/gpu_memory_limits.h). */
+/* Driver-enforced memory limits for GPU shares (supervise/gpu_memory_limits.h). */
 #include "daemon/daemon.h"
 
 #include <inttypes.h>
@@ -57,7 +57,7 @@ void gpu_memory_limits_learn(const struct daemon *d, const struct attempt *a)
     }
 }
 
-/* ---- cgroups that a supervisor left ---- */
+/* ---- cgroups left by dead supervisors ---- */
 
 struct removal {
     const struct daemon *daemon;
@@ -68,36 +68,36 @@ struct removal {
 static void removal_free(void *user)
 {
     struct removal *r = user;
-    (void)close(r->fd); /* the program goes on, should divvyd end first */
+    (void)close(r->fd); /* the helper keeps running if divvyd exits first */
     cgroup_done(&r->cgroup);
     free(r);
 }
 
 static void remove_tree(const struct daemon *d, const struct cgroup *c)
 {
-    (void)cgroup_remove(c, NULL); /* an empty directory harms nobody */
+    (void)cgroup_remove(c, NULL); /* an empty leftover cgroup is harmless */
     cgroup_remove_others(&d->cgroup_host, c);
 }
 
-/* What still has a limit stays: gpu_memory_limits_sweep comes by once the driver answers. */
+/* A cgroup that still has a limit is kept for gpu_memory_limits_sweep to retry. */
 static int on_end(sd_event_source *source, int fd, uint32_t revents, void *user)
 {
     struct removal *r = user;
     AUTO(subprocess_result) struct subprocess_result end = SUBPROCESS_RESULT_INIT;
     struct err e = ERR_INIT;
-    (void)revents; /* the removal's own */
+    (void)revents; /* unused */
     int code = subprocess_read_result(fd, &end, &e);
     if (code == 0 && end.status != MEMORY_LIMIT_NONE)
-        code = subprocess_check_result(&end, "the program that limits memory of cards", &e);
+        code = subprocess_check_result(&end, "the GPU memory limit helper", &e);
     if (code == 0)
         remove_tree(r->daemon, &r->cgroup);
     else
-        log_line(LOG_WARN, "a cgroup keeps its limit of a card's memory for now: %s", e.text);
-    (void)sd_event_source_set_floating(source, false); /* nobody else has it: r goes, too */
+        log_line(LOG_WARN, "cannot clear a cgroup's GPU memory limit yet: %s", e.text);
+    (void)sd_event_source_set_floating(source, false); /* drops the last reference, which frees r */
     return 0;
 }
 
-/* Is there a card where jobs may have limits? Mostly there is none, and nobody is asked. */
+/* Can any GPU have limits? Usually none can, and the helper is not run. */
 static bool any_limits(const struct daemon *d)
 {
     for (size_t i = 0; i < gpus_count(d); i++)
@@ -106,7 +106,7 @@ static bool any_limits(const struct daemon *d)
     return false;
 }
 
-/* Which cards it had a share of is not asked: a limit that is not there is taken away as well. */
+/* Clears the limits on every GPU, since clearing an absent limit is harmless. */
 static char *lines_of(const struct cgroup *c)
 {
     AUTO(text) struct text t = TEXT_INIT;
@@ -141,18 +141,19 @@ void gpu_memory_limits_remove(const struct daemon *d, struct cgroup *take)
     *take = (struct cgroup)CGROUP_INIT;
     if (clear_limits(d, lines, &r->fd, &e) < 0 ||
         sd_event_add_io(d->event, &source, r->fd, EPOLLIN, on_end, r) < 0) {
-        log_line(LOG_ERROR, "cannot clear a limit of a card's memory: %s", e.text);
+        log_line(LOG_ERROR, "cannot clear a GPU memory limit: %s", e.text);
         removal_free(r);
         return;
     }
-    (void)sd_event_source_set_destroy_callback(source, removal_free); /* also with the loop */
+    /* also runs when the loop is freed */
+    (void)sd_event_source_set_destroy_callback(source, removal_free);
     (void)sd_event_source_set_floating(source, true);
     sd_event_source_unref(source);
 }
 
 static bool is_in_use(const struct daemon *d, uint64_t job_id)
 {
-    const struct job *j = jobs_find(d, job_id); /* until its folder is gone, too */
+    const struct job *j = jobs_find(d, job_id); /* listed until its directory is removed */
     return j && (j->attempt || job_state_ended(j->state));
 }
 

@@ -1,4 +1,4 @@
-/* Whether what was handed out is used: every snapshot tells which parts have a process on them. */
+/* Accumulates busy and idle time of allocations from the GPU snapshots. */
 #include "daemon/daemon.h"
 
 #include "daemon/attempts/attempts.h"
@@ -6,7 +6,7 @@
 #include "daemon/jobs/jobs.h"
 #include "core/sharing/attribution.h"
 
-/* After a longer gap (a driver that was silent, a machine that slept) nothing is known of it. */
+/* A longer gap between snapshots (hung driver, system suspend) counts as unobserved. */
 #define GAP_US (30 * CLOCK_SECOND)
 
 static double share_of(const struct placement_item *item)
@@ -15,7 +15,7 @@ static double share_of(const struct placement_item *item)
     return ppm / 1e6;
 }
 
-/* Unknown is not idle: such time is not measured. */
+/* Time with unknown utilization counts as unmeasured, not as idle. */
 static void take_busy(struct job *j, const struct placement_item *item, double gpu_us)
 {
     uint32_t percent = 0;
@@ -25,7 +25,7 @@ static void take_busy(struct job *j, const struct placement_item *item, double g
     j->attempt->samples.busy_gpu_us += gpu_us * percent / 100;
 }
 
-static void look_at(struct daemon *d, struct job *j, int64_t since_us, int64_t until_us)
+static void account_interval(struct daemon *d, struct job *j, int64_t since_us, int64_t until_us)
 {
     struct attempt *a = j->attempt;
     double span = (double)(until_us - since_us);
@@ -56,7 +56,7 @@ void idle_accounting_update(struct daemon *d, struct now taken)
             continue;
         bool seen = a->samples.sampled_boot_us && taken.boot_us - since <= GAP_US;
         if (taken.boot_us - since <= GAP_US)
-            look_at(d, j, since, taken.boot_us);
+            account_interval(d, j, since, taken.boot_us);
         a->samples.sampled_boot_us = taken.boot_us;
         idle_timeout_check(j, since, taken.boot_us, seen);
     }

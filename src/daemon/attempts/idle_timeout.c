@@ -1,4 +1,4 @@
-/* What follows when a job holds cards and does nothing with them: divvy.yaml's `idle`. */
+/* Warns, cancels or requeues jobs that leave their GPUs idle (`idle` in divvy.yaml). */
 #include "daemon/daemon.h"
 
 #include <fcntl.h>
@@ -17,16 +17,16 @@
 #include "core/sharing/attribution.h"
 #include "core/messages/reason.h"
 
-/* One that was idle each time it ran is not put back for ever. */
+/* A job that is idle in every attempt is not requeued forever. */
 #define REQUEUES_MAX 3
 #define DEFAULT_CPU_PERCENT 5
 
-/* ---- is it idle? ---- */
+/* ---- detection ---- */
 
-enum look {
-    LOOK_NONE, /* nobody can say */
-    LOOK_BUSY,
-    LOOK_IDLE,
+enum activity {
+    ACTIVITY_UNKNOWN,
+    ACTIVITY_BUSY,
+    ACTIVITY_IDLE,
 };
 
 /* CPU time of one process; false: it is gone. */
@@ -39,7 +39,7 @@ static bool cpu_of_pid(pid_t pid, int64_t *sum_us)
     return true;
 }
 
-/* Of its processes on its cards: what can be known where no cgroup counts for the whole job. */
+/* CPU time of the job's GPU processes: the fallback without cgroup accounting. */
 static int64_t cpu_of_gpu_processes(const struct job *j)
 {
     const struct placement *p = &j->attempt->place;
@@ -83,8 +83,8 @@ static uint32_t cpu_threshold(const struct config_idle *c)
     return c->cpu_percent == IDLE_CPU_UNSET ? DEFAULT_CPU_PERCENT : c->cpu_percent;
 }
 
-/* Since the last look. Unknown counts as busy: it ends nobody. */
-static enum look look_at_cpu(struct job *j, int64_t span_us)
+/* CPU activity since the last check. An unknown result never stops a job. */
+static enum activity cpu_activity(struct job *j, int64_t span_us)
 {
     struct idle_timeout *h = &j->attempt->idle;
     int64_t now_us = cpu_of_cgroup(j);
@@ -93,10 +93,10 @@ static enum look look_at_cpu(struct job *j, int64_t span_us)
     int64_t before_us = h->cpu_us;
     h->cpu_us = now_us;
     if (now_us < 0 || before_us < 0 || now_us < before_us || span_us <= 0)
-        return LOOK_NONE;
+        return ACTIVITY_UNKNOWN;
     uint32_t percent = cpu_threshold(&j->daemon->config.idle);
     bool low = (double)(now_us - before_us) * 100 < (double)percent * (double)span_us;
-    return low ? LOOK_IDLE : LOOK_BUSY;
+    return low ? ACTIVITY_IDLE : ACTIVITY_BUSY;
 }
 
 /* The video engines are not included in the GPU's utilization. */
@@ -108,43 +108,43 @@ static bool codes_video(const struct gpu *c, uint32_t threshold)
            (telemetry_get(&c->meters, TELEMETRY_DECODER_PERCENT, &percent) && percent > threshold);
 }
 
-/* One allocation. Sets the flags of look_at_gpus, and never clears them. */
-static enum look look_at_part(const struct job *j, const struct placement_item *item, bool *ask_cpu,
-                              bool *processes)
+/* One allocation. Sets the flags of gpu_activity, and never clears them. */
+static enum activity allocation_activity(const struct job *j, const struct placement_item *item,
+                                         bool *ask_cpu, bool *processes)
 {
     const struct gpu_record *m = gpus_find(j->daemon, item->gpu_uuid);
     uint32_t threshold = j->daemon->config.idle.load_percent, percent = 0;
     if (!m || !m->present || m->silent || !m->owners || !(m->last.known & KNOWN_PROCESSES))
-        return LOOK_NONE;
+        return ACTIVITY_UNKNOWN;
     enum presence presence = attribution_of(&m->last, m->owners, &item->part, j->id).presence;
     bool measured = samples_utilization(j, item, &percent);
     if (measured && percent > threshold)
-        return LOOK_BUSY;
+        return ACTIVITY_BUSY;
     if (presence == PRESENCE_NONE)
-        return LOOK_IDLE;
+        return ACTIVITY_IDLE;
     *processes = true;
     if (codes_video(&m->last, threshold))
-        return LOOK_BUSY;
+        return ACTIVITY_BUSY;
     if (measured || (m->last.known & KNOWN_LOAD && m->last.load_percent <= threshold))
-        return LOOK_IDLE;
+        return ACTIVITY_IDLE;
     if (item->kind != ALLOCATION_SLICE || presence == PRESENCE_UNKNOWN)
-        return LOOK_NONE;
+        return ACTIVITY_UNKNOWN;
     *ask_cpu = true;
-    return LOOK_IDLE;
+    return ACTIVITY_IDLE;
 }
 
-/* What its GPUs alone show. *ret_ask_cpu: it has processes on a slice that reports no activity. */
-static enum look look_at_gpus(const struct job *j, bool *ret_ask_cpu, bool *ret_processes)
+/* Activity on the job's GPUs. *ret_ask_cpu: it has processes on a slice that reports none. */
+static enum activity gpu_activity(const struct job *j, bool *ret_ask_cpu, bool *ret_processes)
 {
     const struct placement *p = &j->attempt->place;
-    enum look look = p->count ? LOOK_IDLE : LOOK_BUSY;
+    enum activity activity = p->count ? ACTIVITY_IDLE : ACTIVITY_BUSY;
     *ret_ask_cpu = *ret_processes = false;
-    for (size_t i = 0; look == LOOK_IDLE && i < p->count; i++)
-        look = look_at_part(j, &p->items[i], ret_ask_cpu, ret_processes);
-    return look;
+    for (size_t i = 0; activity == ACTIVITY_IDLE && i < p->count; i++)
+        activity = allocation_activity(j, &p->items[i], ret_ask_cpu, ret_processes);
+    return activity;
 }
 
-/* ---- what follows ---- */
+/* ---- policy ---- */
 
 /*
  * A program may sleep while its GPU works. Low CPU use therefore stops a job only where the
@@ -158,7 +158,7 @@ static bool only_warns(const struct job *j)
 }
 
 /* These texts are part of `reason` in the API. */
-static const char *what_was_seen(const struct idle_timeout *h)
+static const char *idle_cause_text(const struct idle_timeout *h)
 {
     static const char *const words[] = { [IDLE_NO_PROCESS] = "no process on what it holds",
                                          [IDLE_NO_LOAD] = "what it holds has nothing to do",
@@ -183,7 +183,7 @@ char *idle_warning_text(const struct job *j, int64_t now_us)
     AUTO(text) struct text t = TEXT_INIT;
     text_add(&t, "idle for ");
     text_add_duration(&t, now_us > h->since_boot_us ? now_us - h->since_boot_us : 0);
-    text_addf(&t, ": %s", what_was_seen(h));
+    text_addf(&t, ": %s", idle_cause_text(h));
     if (only_warns(j))
         return text_take(&t);
     int64_t left = h->warned_boot_us + c->grace_us - now_us;
@@ -237,7 +237,7 @@ static void end(struct job *j, int64_t now_us)
     AUTO(text) struct text words = TEXT_INIT;
     struct reason why = { .count = 0 };
     struct reason_clause idle = { .code = REASON_IDLE, .length_us = now_us - h->since_boot_us };
-    text_fit(idle.text, sizeof idle.text, what_was_seen(h));
+    text_fit(idle.text, sizeof idle.text, idle_cause_text(h));
     reason_add(&why,
                &(struct reason_clause){ .code = h->requeues ? REASON_REQUEUED : REASON_CANCELLED });
     reason_add(&why, &idle);
@@ -246,7 +246,8 @@ static void end(struct job *j, int64_t now_us)
     if (h->requeues && job_requeue(j, &why, &e) < 0)
         log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
     else if (!h->requeues)
-        (void)job_stop(j, JOB_CANCELLED, JOBDIR_STOP_CANCEL, &why); /* tried again when it fails */
+        /* retried at the next check on failure */
+        (void)job_stop(j, JOB_CANCELLED, JOBDIR_STOP_CANCEL, &why);
 }
 
 static bool is_exempt(const struct job *j)
@@ -258,7 +259,7 @@ static bool is_exempt(const struct job *j)
     return false;
 }
 
-static void follow(struct job *j, int64_t now_us)
+static void apply_policy(struct job *j, int64_t now_us)
 {
     const struct config_idle *c = &j->daemon->config.idle;
     const struct idle_timeout *h = &j->attempt->idle;
@@ -268,8 +269,7 @@ static void follow(struct job *j, int64_t now_us)
         end(j, now_us);
 }
 
-/* Whatever was known before is not held against it any more. */
-static void forget(struct job *j)
+static void reset_idle_timer(struct job *j)
 {
     struct idle_timeout *h = &j->attempt->idle;
     bool warned = h->warned_boot_us;
@@ -283,28 +283,28 @@ void idle_timeout_check(struct job *j, int64_t since_us, int64_t until_us, bool 
     struct idle_timeout *h = &j->attempt->idle;
     bool ask_cpu, processes;
     bool follows =
-        j->daemon->config.idle.after_us; /* else it is only counted: metrics tell of it */
+        j->daemon->config.idle.after_us; /* otherwise idle time is only reported in metrics */
     if (is_exempt(j))
         return;
     if (!seen) {
-        forget(j);
+        reset_idle_timer(j);
         h->cpu_us = -1;
     }
-    enum look look = look_at_gpus(j, &ask_cpu, &processes);
-    if (look == LOOK_IDLE && ask_cpu) /* which costs a few files each time */
-        look = follows ? look_at_cpu(j, until_us - since_us) : LOOK_NONE;
+    enum activity activity = gpu_activity(j, &ask_cpu, &processes);
+    if (activity == ACTIVITY_IDLE && ask_cpu) /* reading CPU time costs several file reads */
+        activity = follows ? cpu_activity(j, until_us - since_us) : ACTIVITY_UNKNOWN;
     else
         h->cpu_us = -1;
-    if (look != LOOK_IDLE) {
-        forget(j);
+    if (activity != ACTIVITY_IDLE) {
+        reset_idle_timer(j);
         return;
     }
     bool only_warned = only_warns(j);
     h->how = !processes ? IDLE_NO_PROCESS : ask_cpu ? IDLE_NO_CPU : IDLE_NO_LOAD;
     if (only_warned && !only_warns(j))
-        forget(j); /* the time so far proves nothing, and its warning named no deadline */
+        reset_idle_timer(j); /* the time so far proves nothing, and its warning named no deadline */
     if (!h->since_boot_us)
         h->since_boot_us = until_us;
     else if (follows)
-        follow(j, until_us);
+        apply_policy(j, until_us);
 }

@@ -1,3 +1,4 @@
+/* Starts supervisors through the launcher process. */
 #include "daemon/attempts/launcher_client.h"
 
 #include <errno.h>
@@ -17,20 +18,21 @@ static void drop(struct launcher *l)
 {
     l->io = sd_event_source_disable_unref(l->io);
     if (l->fd >= 0)
-        (void)close(take_fd(l->fd)); /* what was sent is read, or asked for again */
+        (void)close(take_fd(l->fd)); /* requests already sent are either read or repeated */
     l->again_us = clock_now().boot_us + AGAIN_US;
 }
 
-/* It never says anything: it died. */
+/* The launcher never writes, so a readable socket means that it died. */
 static int on_end(sd_event_source *s, int fd, uint32_t revents, void *user)
 {
     struct daemon *d = user;
-    (void)s, (void)fd, (void)revents; /* there is one */
-    log_line(LOG_WARN, "the launcher of supervisors died; another one is started when needed");
+    (void)s, (void)fd, (void)revents; /* unused */
+    log_line(LOG_WARN, "the supervisor launcher died; it will be restarted when needed");
     drop(&d->launcher);
     for (size_t i = jobs_active_count(d); i > 0; i--)
         if (i <= jobs_active_count(d)) {
-            jobs_active(d, i - 1)->attempt->launched_boot_us = 0; /* it may not have come to that */
+            /* the launcher may not have started it */
+            jobs_active(d, i - 1)->attempt->launched_boot_us = 0;
             attempt_reconcile(jobs_active(d, i - 1));
         }
     return 0;
@@ -44,10 +46,10 @@ static int open_launcher(struct daemon *d, struct err *e)
     if (clock_now().boot_us < l->again_us)
         return err_set(e, -EAGAIN, "the last launcher died a moment ago");
     if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) < 0)
-        return err_sys(e, "cannot make a socket pair");
+        return err_sys(e, "cannot create a socket pair");
     auto_close int theirs = ends[1];
     l->fd = ends[0];
-    /* Its standard error is ours until it has a log of its own: one that cannot run is heard. */
+    /* It inherits our stderr until it opens its own log, so that startup errors are visible. */
     int r = subprocess_spawn(argv, NULL, (int[]){ theirs, -1 }, 2, NULL, e);
     if (r == 0 && (r = sd_event_add_io(d->event, &l->io, l->fd, EPOLLIN, on_end, d)) < 0)
         err_set(e, r, "cannot watch the launcher: %s", strerror(-r));
@@ -62,7 +64,7 @@ static int ask(struct daemon *d, const char *dir, struct err *e)
     const char *name = strrchr(dir, '/') + 1; /* a path below `jobs` */
     int r = l->fd < 0 ? open_launcher(d, e) : 0;
     if (r == 0 && send(l->fd, name, strlen(name), MSG_NOSIGNAL | MSG_DONTWAIT) < 0)
-        r = err_sys(e, "cannot ask the launcher"); /* behind by hundreds, or dead */
+        r = err_sys(e, "cannot ask the launcher"); /* its backlog is full, or it died */
     return r;
 }
 

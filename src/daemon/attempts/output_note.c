@@ -1,4 +1,4 @@
-/* What stands in the output of a job beside its own words. */
+/* Notices from Divvy in a job's output. */
 #include "daemon/daemon.h"
 
 #include <inttypes.h>
@@ -21,7 +21,7 @@ void attempt_note(const struct job *j, const char *text)
     if (r == 0)
         r = jobdir_write_note(dir, text, &e);
     if (r < 0 && r != -ENOENT)
-        log_line(LOG_WARN, "job %" PRIu64 " does not read in its output that %s: %s", j->id, text,
+        log_line(LOG_WARN, "cannot write to the output of job %" PRIu64 " (%s): %s", j->id, text,
                  e.text);
 }
 
@@ -42,7 +42,7 @@ void attempt_drop_note(const struct job *j)
         jobdir_drop_note(dir);
 }
 
-/* Programs cannot see that end coming, and say nothing of it themselves. */
+/* A program killed for exceeding its GPU share prints no error of its own. */
 void attempt_end_note(const struct job *j, struct jobdir_notice *n)
 {
     if (j->attempt->stop_reason != JOBDIR_STOP_MEMORY || !j->reason)

@@ -1,4 +1,4 @@
-/* Whose is a process that the driver lists? */
+/* Maps the processes that the driver lists to jobs. */
 #include "daemon/daemon.h"
 
 #include <fcntl.h>
@@ -42,7 +42,7 @@ static pid_t parent_of(pid_t pid)
     return proc_stat_of(pid, &st) ? st.parent : 0;
 }
 
-/* A supervisor adopts whatever its job leaves behind, so the line of ancestors leads to it. */
+/* A supervisor is the subreaper of its job, so every job process descends from it. */
 static struct job *by_ancestors(const struct daemon *d, pid_t pid)
 {
     for (int i = 0; i < ANCESTORS_MAX && pid > 1; i++, pid = parent_of(pid))
@@ -65,7 +65,7 @@ void process_owners_resolve(struct daemon *d)
     for (size_t i = 0; i < gpus_count(d); i++) {
         struct gpu_record *m = gpus_at(d, i);
         if (m->owners || !m->seen)
-            continue; /* as it was when they were found */
+            continue; /* already resolved for this snapshot */
         m->owners = mem_new(m->last.process_count * sizeof *m->owners);
         for (size_t k = 0; k < m->last.process_count; k++) {
             const struct job *j = owner_of(d, &m->last.processes[k]);

@@ -1,4 +1,4 @@
-/* What a restart, or the end of a job, finds that nobody expected. */
+/* Recovery from unexpected state: missing slices, corrupt job directories, unknown attempts. */
 #include "daemon/daemon.h"
 
 #include <errno.h>
@@ -13,7 +13,7 @@
 #include "core/job/charge.h"
 #include "daemon/store/backup.h"
 
-/* ---- a place that is gone ---- */
+/* ---- missing GPUs and slices ---- */
 
 static bool item_gone(const struct daemon *d, const struct placement_item *item)
 {
@@ -32,14 +32,14 @@ const struct placement_item *recover_find_missing(const struct daemon *d, const 
     return NULL;
 }
 
-/* The same one is there, as where an older store was put back: it only does not know it. */
-static bool is_there(const struct gpu_record *m, const struct placement_item *item)
+/* The slice still exists under the same UUID, though a restored database may not know it. */
+static bool slice_exists(const struct gpu_record *m, const struct placement_item *item)
 {
     const struct slice *s = gpu_slice(&m->last, item->gi, item->ci);
     return s && strcmp(s->uuid, item->uuid) == 0;
 }
 
-/* Its card is well: another program removed the slice. */
+/* The GPU is healthy, so another program destroyed the slice. */
 static void end_without_slice(struct job *j, const struct placement_item *gone)
 {
     struct reason why = { .count = 0 };
@@ -48,9 +48,9 @@ static void end_without_slice(struct job *j, const struct placement_item *gone)
     allocation_add_text(&where, &gone->part);
     text_fit(c.text, sizeof c.text, where.buf);
     reason_add(&why, &c);
-    log_line(LOG_WARN, "job %" PRIu64 " of %s is ended: %s is gone, which it had", j->id, j->user,
-             where.buf);
-    (void)job_stop(j, JOB_FAILED, JOBDIR_STOP_CANCEL, &why); /* a failed store starts over */
+    log_line(LOG_WARN, "stopping job %" PRIu64 " of %s: its slice %s no longer exists", j->id,
+             j->user, where.buf);
+    (void)job_stop(j, JOB_FAILED, JOBDIR_STOP_CANCEL, &why); /* a failed write reloads the state */
 }
 
 /* Slices created after the backup look like another program's, which Divvy never removes. */
@@ -63,7 +63,7 @@ static void reclaim_slices(struct job *j)
         struct placement_item *item = &p->items[i];
         const struct gpu_record *m = gpus_find(d, item->gpu_uuid);
         uint64_t known = gpus_slice_generation(d, item->gpu_uuid, item->gi, item->ci);
-        if (!m || !known || known == item->generation || !is_there(m, item) ||
+        if (!m || !known || known == item->generation || !slice_exists(m, item) ||
             !commit_begin_write(d))
             continue;
         gpus_claim_slice(d, m, gpu_slice(&m->last, item->gi, item->ci), j->id);
@@ -111,12 +111,12 @@ void recover_slices(struct daemon *d)
         const struct placement_item *gone =
             j->state == JOB_RUNNING ? recover_find_missing(d, &j->attempt->place) : NULL;
         const struct gpu_record *m = gone ? gpus_find(d, gone->gpu_uuid) : NULL;
-        if (m && m->present && m->last.health == GPU_OK && !m->changing && !is_there(m, gone))
+        if (m && m->present && m->last.health == GPU_OK && !m->changing && !slice_exists(m, gone))
             end_without_slice(j, gone);
     }
 }
 
-/* ---- a folder that a power cut tore ---- */
+/* ---- job directories corrupted by a power failure ---- */
 
 bool recover_corrupt_dir(struct daemon *d, uint64_t job_id, uint32_t attempt)
 {
@@ -132,11 +132,12 @@ bool recover_corrupt_dir(struct daemon *d, uint64_t job_id, uint32_t attempt)
     if (r == 0 || r == -EPROTONOSUPPORT || jobdir_state(dir, NULL) != JOBDIR_NEW ||
         (r != -ENOENT && jobdir_claim(dir, &lock, NULL) < 0))
         return false;
-    log_line(LOG_WARN, "the folder of %" PRIu64 ".%u is made again: %s", job_id, attempt, e.text);
+    log_line(LOG_WARN, "recreating the job directory of %" PRIu64 ".%u: %s", job_id, attempt,
+             e.text);
     return attempt_remove_files(d, job_id, attempt, NULL) == 0;
 }
 
-/* ---- attempts that the store knows nothing of ---- */
+/* ---- attempts that are not in the database ---- */
 
 static int note_lost_attempts(struct job *j, uint32_t until, struct err *e)
 {
@@ -151,8 +152,9 @@ static int note_lost_attempts(struct job *j, uint32_t until, struct err *e)
     return r;
 }
 
-/* As if it had been placed and made ready by us: its folder tells the rest. */
-static int take_up(struct job *j, uint32_t number, const struct placement *place, struct err *e)
+/* Records the attempt as placed and ready. Its job directory supplies the rest. */
+static int adopt_attempt(struct job *j, uint32_t number, const struct placement *place,
+                         struct err *e)
 {
     struct daemon *d = j->daemon;
     struct now now = clock_now();
@@ -166,7 +168,7 @@ static int take_up(struct job *j, uint32_t number, const struct placement *place
     attempt_new(j, number, place)->placed_boot_us = now.boot_us;
     sched_start(d->sched, j->id, place, placement_cost_ppm(d, place), now.boot_us);
     if (!job_transition(j, JOB_EV_PLACE, NULL) || !job_transition(j, JOB_EV_READY, NULL))
-        return err_set(e, -EIO, "the store took no write");
+        return err_set(e, -EIO, "cannot write to the database");
     attempt_watch(j);
     return 0;
 }
@@ -255,8 +257,8 @@ void recover_time_limit(struct job *j)
         take_limit(j, dir, j->limit_us);
 }
 
-/* True: the job has its attempt again. */
-static bool taken_up(struct daemon *d, uint64_t id, int dir, uint32_t number)
+/* Returns true if the attempt was adopted by its job. */
+static bool try_adopt(struct daemon *d, uint64_t id, int dir, uint32_t number)
 {
     struct err e = ERR_INIT;
     AUTO(jobdir_spec) struct jobdir_spec spec = { .job_id = 0 };
@@ -266,28 +268,28 @@ static bool taken_up(struct daemon *d, uint64_t id, int dir, uint32_t number)
     if (!j)
         j = add_missing_job(d, dir, id, &spec);
     if (!j || number <= j->attempts || spec.uid != j->uid || !make_pending(j) ||
-        take_up(j, number, &spec.place, &e) < 0)
+        adopt_attempt(j, number, &spec.place, &e) < 0)
         return false;
     take_limit(j, dir, spec.job.limit_us);
     log_line(LOG_WARN,
-             "%" PRIu64 ".%u is running but is not in the store: an older store was restored, or "
-             "the disk lost data; divvyd adds it again",
+             "%" PRIu64 ".%u is running but is not in the database: a backup was restored, or the "
+             "disk lost data; divvyd adds it again",
              j->id, number);
     return true;
 }
 
-static void tell_to_end(struct daemon *d, int dir, uint64_t job_id, uint32_t attempt)
+static void stop_orphan(struct daemon *d, int dir, uint64_t job_id, uint32_t attempt)
 {
     log_line(LOG_WARN,
-             "an attempt %" PRIu64 ".%u is running but is not in the store; it is being stopped",
+             "attempt %" PRIu64 ".%u is running but is not in the database; it is being stopped",
              job_id, attempt);
     (void)jobdir_stop(dir, JOBDIR_STOP_CANCEL, NULL, NULL); /* swept again at the next start */
     ARRAY_ROOM(d->orphans, d->orphan_alloc, d->orphan_count + 1);
     d->orphans[d->orphan_count++] = (struct orphan_attempt){ job_id, attempt };
 }
 
-/* The number may be in somebody's mail: it is not given to another job. */
-static void reserve_number(struct daemon *d, uint64_t job_id)
+/* The job ID may already be known to users, so it must not be reused. */
+static void reserve_job_id(struct daemon *d, uint64_t job_id)
 {
     struct err e = ERR_INIT;
     if (!jobs_find(d, job_id) && commit_begin_write(d) &&
@@ -302,11 +304,11 @@ void recover_unknown(struct daemon *d, uint64_t job_id, uint32_t attempt)
     if (jobdir_open(d->paths.jobs, job_id, attempt, &dir, NULL) < 0)
         return;
     int state = jobdir_state(dir, NULL);
-    reserve_number(d, job_id);
-    if (state >= 0 && state != JOBDIR_NEW && taken_up(d, job_id, dir, attempt))
+    reserve_job_id(d, job_id);
+    if (state >= 0 && state != JOBDIR_NEW && try_adopt(d, job_id, dir, attempt))
         return;
     if (state == JOBDIR_STARTED_ALIVE || state == JOBDIR_STARTING) {
-        tell_to_end(d, dir, job_id, attempt);
+        stop_orphan(d, dir, job_id, attempt);
         return;
     }
     if (state == JOBDIR_NEW && jobdir_claim(dir, &lock, NULL) < 0)
@@ -314,8 +316,8 @@ void recover_unknown(struct daemon *d, uint64_t job_id, uint32_t attempt)
     (void)attempt_remove_files(d, job_id, attempt, NULL); /* swept again at the next start */
 }
 
-/* Over, or gone. */
-static bool stray_ended(struct daemon *d, const struct orphan_attempt *s)
+/* True if the attempt has ended or its directory is gone. */
+static bool orphan_ended(struct daemon *d, const struct orphan_attempt *s)
 {
     auto_close int dir = -1;
     if (jobdir_open(d->paths.jobs, s->job_id, s->attempt, &dir, NULL) < 0)
@@ -328,7 +330,7 @@ void recover_orphans(struct daemon *d)
 {
     for (size_t i = d->orphan_count; i > 0; i--) {
         struct orphan_attempt s = d->orphans[i - 1];
-        if (!stray_ended(d, &s))
+        if (!orphan_ended(d, &s))
             continue;
         (void)attempt_remove_files(d, s.job_id, s.attempt, NULL); /* swept again at a start */
         d->orphans[i - 1] = d->orphans[--d->orphan_count];

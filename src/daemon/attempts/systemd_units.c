@@ -1,3 +1,4 @@
+/* Starts supervisors as systemd units over D-Bus. */
 #include "daemon/attempts/systemd_units.h"
 
 #include <errno.h>
@@ -23,13 +24,13 @@
 
 struct systemd_units {
     sd_bus *bus;      /* NULL: not connected yet */
-    bool unreachable; /* the log says so already */
+    bool unreachable; /* already logged */
     bool paused;      /* no attempt is created until the manager says that it is not stopping */
     bool stopping;    /* its last reply */
     sd_bus_slot *state_query; /* in flight, or NULL */
 };
 
-/* What a call was about; the job may be gone when its answer comes. */
+/* Identifies the attempt of a pending call. The job may be gone when the reply arrives. */
 struct call {
     struct daemon *daemon;
     uint64_t job_id;
@@ -50,13 +51,13 @@ static bool template_known(void)
     return false;
 }
 
-/* "" when units can be used; else why not. */
-static const char *trouble(const struct daemon *d)
+/* Why units cannot be used, or "" if they can. */
+static const char *unavailable_reason(const struct daemon *d)
 {
     if (!text_same(d->paths.root, "/"))
-        return "this is a private Divvy";
+        return "this is a private instance";
     if (sd_booted() <= 0)
-        return "systemd does not run this machine";
+        return "this machine was not booted with systemd";
     if (!template_known())
         return TEMPLATE " is not installed; 'divvy setup' installs it";
     return "";
@@ -64,21 +65,20 @@ static const char *trouble(const struct daemon *d)
 
 int systemd_units_open(struct daemon *d, struct err *e)
 {
-    const char *why = trouble(d);
+    const char *why = unavailable_reason(d);
     if (d->config.launch == LAUNCH_DIRECT || (d->config.launch == LAUNCH_AUTO && why[0])) {
         if (getenv("INVOCATION_ID"))
             log_line(LOG_NOTE,
-                     "jobs are started by divvyd itself, and share the limits of its unit");
+                     "jobs are started by divvyd itself and share the limits of its unit");
         return 0;
     }
     if (why[0])
-        return err_set(e, -ENOTSUP, "%s says launch: systemd, and that cannot be: %s",
-                       d->paths.config, why);
+        return err_set(e, -ENOTSUP, "%s says launch: systemd, but %s", d->paths.config, why);
     d->units = mem_new(sizeof *d->units);
     return 0;
 }
 
-static void hang_up(struct systemd_units *u)
+static void disconnect_bus(struct systemd_units *u)
 {
     if (!u->bus)
         return;
@@ -90,19 +90,19 @@ static void hang_up(struct systemd_units *u)
 void systemd_units_close(struct daemon *d)
 {
     if (d->units)
-        hang_up(d->units);
+        disconnect_bus(d->units);
     free(d->units);
     d->units = NULL;
 }
 
 const char *systemd_units_cgroup_root(const struct daemon *d)
 {
-    /* Only there is what systemd delegates all that a tree needs. */
+    /* Only on cgroup v2 does systemd delegate everything that the job's tree needs. */
     return d->units && d->cgroup_host.kind == CGROUP_V2 && d->cgroup_root[0] ? "self"
                                                                              : d->cgroup_root;
 }
 
-/* ---- what the manager says ---- */
+/* ---- replies and signals from systemd ---- */
 
 /* A job whose attempt waits for its unit, or NULL. */
 static struct job *asked_for(struct daemon *d, uint64_t id, uint32_t attempt)
@@ -112,12 +112,12 @@ static struct job *asked_for(struct daemon *d, uint64_t id, uint32_t attempt)
                                                                                           : NULL;
 }
 
-static bool is_for_later(const char *error)
+static bool is_transient_error(const char *error)
 {
     static const char *const errors[] = {
-        "org.freedesktop.systemd1.TransactionIsDestructive", /* it shuts down */
+        "org.freedesktop.systemd1.TransactionIsDestructive", /* shutting down */
         "org.freedesktop.systemd1.ShuttingDown",
-        "org.freedesktop.DBus.Error.ServiceUnknown", /* it is being started anew */
+        "org.freedesktop.DBus.Error.ServiceUnknown", /* restarting */
         "org.freedesktop.DBus.Error.NameHasNoOwner",
         "org.freedesktop.DBus.Error.NoReply",
         "org.freedesktop.DBus.Error.Timeout",
@@ -133,21 +133,21 @@ static bool is_for_later(const char *error)
     return false;
 }
 
-static int on_answer(sd_bus_message *m, void *user, sd_bus_error *ret_error)
+static int on_start_reply(sd_bus_message *m, void *user, sd_bus_error *ret_error)
 {
     struct call *call = user;
     const sd_bus_error *error = sd_bus_message_get_error(m);
     struct job *j = asked_for(call->daemon, call->job_id, call->attempt);
-    (void)ret_error; /* nobody is told */
+    (void)ret_error; /* unused */
     if (!error || !j)
-        return 0; /* it is queued; JobRemoved tells the rest */
+        return 0; /* queued; JobRemoved reports the result */
     struct err e = ERR_INIT;
     j->attempt->unit_requested = false;
     (void)err_set(&e, -EIO, "systemd does not start " UNIT_FORMAT ": %s", call->job_id,
                   call->attempt, error->message ? error->message : error->name);
-    if (is_for_later(error->name)) {
+    if (is_transient_error(error->name)) {
         j->attempt->launched_boot_us = 0;
-        log_line(LOG_WARN, "%s; tried again", e.text);
+        log_line(LOG_WARN, "%s; will retry", e.text);
         call->daemon->units->paused = true; /* until systemd_units_poll has learned why */
     } else {
         attempt_start_failed(j, &e);
@@ -163,7 +163,7 @@ static bool parse_unit(const char *unit, uint64_t *ret_id, uint32_t *ret_attempt
            end > 0 && !unit[end];
 }
 
-static bool came_to_nothing(const char *result)
+static bool is_failure_result(const char *result)
 {
     static const char *const results[] = { "failed",  "timeout",     "dependency",
                                            "invalid", "unsupported", "assert" };
@@ -187,20 +187,20 @@ static int on_job_removed(sd_bus_message *m, void *user, sd_bus_error *ret_error
         return 0;
     struct err e = ERR_INIT;
     j->attempt->unit_requested = false;
-    if (!came_to_nothing(result))
-        return 0; /* what it did stands in its folder */
+    if (!is_failure_result(result))
+        return 0; /* the job directory has the rest */
     (void)err_set(&e, -EIO, "systemd could not start %s (%s); journalctl -u %s says why", unit,
                   result, unit);
     attempt_start_failed(j, &e);
     return 0;
 }
 
-/* Answers that were under way are lost, and no signal will come. */
+/* Pending replies are lost, and no signal will arrive. */
 static int on_disconnected(sd_bus_message *m, void *user, sd_bus_error *ret_error)
 {
     struct daemon *d = user;
-    (void)m, (void)ret_error; /* it says nothing more */
-    log_line(LOG_WARN, "the system bus went away");
+    (void)m, (void)ret_error; /* unused */
+    log_line(LOG_WARN, "lost the connection to the system bus");
     for (size_t i = 0; i < jobs_active_count(d); i++) {
         jobs_active(d, i)->attempt->unit_requested = false;
         jobs_active(d, i)->attempt->launched_boot_us = 0;
@@ -208,7 +208,7 @@ static int on_disconnected(sd_bus_message *m, void *user, sd_bus_error *ret_erro
     return 0;
 }
 
-/* ---- asking ---- */
+/* ---- requests ---- */
 
 static int listen_to(struct daemon *d, sd_bus *bus)
 {
@@ -228,7 +228,7 @@ static int connect_bus(struct daemon *d, struct err *e)
     struct systemd_units *u = d->units;
     if (u->bus && sd_bus_is_open(u->bus) > 0)
         return 0;
-    hang_up(u);
+    disconnect_bus(u);
     int r = sd_bus_open_system(&u->bus);
     if (r >= 0)
         r = sd_bus_attach_event(u->bus, d->event, SD_EVENT_PRIORITY_NORMAL);
@@ -236,22 +236,22 @@ static int connect_bus(struct daemon *d, struct err *e)
         r = listen_to(d, u->bus);
     if (r >= 0)
         return 0;
-    hang_up(u);
+    disconnect_bus(u);
     return err_set(e, r, "cannot reach systemd on the system bus to start jobs: %s", strerror(-r));
 }
 
-static int ask(struct daemon *d, struct call *take_call, struct err *e)
+static int request_start(struct daemon *d, struct call *take_call, struct err *e)
 {
     sd_bus_slot *slot = NULL;
     auto_free char *unit = text_fmt(UNIT_FORMAT, take_call->job_id, take_call->attempt);
     int r = sd_bus_call_method_async(d->units->bus, &slot, MANAGER, MANAGER_PATH, MANAGER_INTERFACE,
-                                     "StartUnit", on_answer, take_call, "ss", unit, "fail");
+                                     "StartUnit", on_start_reply, take_call, "ss", unit, "fail");
     if (r < 0) {
         free(take_call);
         return err_set(e, r, "cannot ask systemd to start %s: %s", unit, strerror(-r));
     }
     (void)sd_bus_slot_set_destroy_callback(slot, free); /* a valid slot */
-    (void)sd_bus_slot_set_floating(slot, 1);            /* it goes with its answer */
+    (void)sd_bus_slot_set_floating(slot, 1);            /* freed with its reply */
     sd_bus_slot_unref(slot);
     return 0;
 }
@@ -265,12 +265,12 @@ void systemd_units_start(struct job *j)
     struct call call = { .daemon = d, .job_id = j->id, .attempt = j->attempt->number };
     int r = connect_bus(d, &e);
     if (r == 0)
-        r = ask(d, mem_dup(&call, sizeof call), &e);
+        r = request_start(d, mem_dup(&call, sizeof call), &e);
     j->attempt->unit_requested = r == 0;
     if (r < 0)
         j->attempt->launched_boot_us = 0;
     if (r < 0 && !d->units->unreachable)
-        log_line(LOG_ERROR, "%s; tried again every few seconds", e.text);
+        log_line(LOG_ERROR, "%s; retrying every few seconds", e.text);
     d->units->unreachable = r < 0;
 }
 
@@ -284,7 +284,7 @@ static int on_system_state(sd_bus_message *m, void *user, sd_bus_error *ret_erro
     const char *state = "";
     (void)ret_error; /* a reply */
     u->state_query = sd_bus_slot_unref(u->state_query);
-    if (error && is_for_later(error->name))
+    if (error && is_transient_error(error->name))
         return 0; /* a shutdown stops the bus too; no unit can be started without it */
     bool stopping =
         !error && sd_bus_message_read(m, "v", "s", &state) > 0 && text_same(state, "stopping");
@@ -303,7 +303,7 @@ void systemd_units_poll(struct daemon *d)
         return;
     int r = connect_bus(d, &e);
     if (r < 0 && !u->unreachable)
-        log_line(LOG_ERROR, "%s; tried again every few seconds", e.text);
+        log_line(LOG_ERROR, "%s; retrying every few seconds", e.text);
     u->unreachable = r < 0;
     if (r == 0 && !u->state_query) /* after a failure the next poll tries again */
         (void)sd_bus_call_method_async(u->bus, &u->state_query, MANAGER, MANAGER_PATH,

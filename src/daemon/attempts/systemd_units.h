@@ -37,7 +37,8 @@ void systemd_units_start(struct job *j);
 /*
  * A shutdown stops the jobs' units before divvyd. An attempt created then cannot start, and loses
  * its slice in the reboot. So when a unit is stopped from outside or refused, scheduling pauses
- * until the manager's SystemState is known not to be "stopping". systemd_units_poll repeats the query.
+ * until the manager's SystemState is known not to be "stopping". systemd_units_poll repeats the
+ * query.
  */
 void systemd_units_suspect_shutdown(struct daemon *d);
 bool systemd_units_paused(const struct daemon *d);

@@ -1,3 +1,4 @@
+/* Deferred removal of job directories. */
 #include "daemon/attempts/trash.h"
 
 #include <stdlib.h>
@@ -34,18 +35,19 @@ static void remove_oldest(struct trash *b)
 
 static void arm(const struct trash *b, int64_t in_us)
 {
-    (void)sd_event_source_set_time_relative(b->timer, (uint64_t)in_us); /* a valid source */
-    (void)sd_event_source_set_enabled(b->timer, SD_EVENT_ONESHOT);      /* the same */
+    /* cannot fail on a valid source */
+    (void)sd_event_source_set_time_relative(b->timer, (uint64_t)in_us);
+    (void)sd_event_source_set_enabled(b->timer, SD_EVENT_ONESHOT); /* likewise */
 }
 
 static int on_quiet(sd_event_source *s, uint64_t usec, void *user)
 {
     struct trash *b = user;
-    (void)s, (void)usec; /* the bin's own */
+    (void)s, (void)usec; /* unused */
     if (b->count)
         remove_oldest(b);
     if (b->count)
-        arm(b, 0); /* whoever asks for something meanwhile goes first */
+        arm(b, 0); /* idle priority: requests are served first */
     return 0;
 }
 

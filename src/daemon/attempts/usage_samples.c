@@ -1,4 +1,4 @@
-/* What attempts were seen to use of their cards: from snapshots that are taken anyway. */
+/* Samples the GPU memory and utilization of attempts from the regular snapshots. */
 #include "daemon/daemon.h"
 
 #include <inttypes.h>
@@ -10,8 +10,8 @@
 #include "daemon/jobs/jobs.h"
 #include "core/sharing/attribution.h"
 
-/* A divvyd that is killed forgets what it saw since the last writing: that much, and no more. */
-#define KEEP_EVERY_US CLOCK_MINUTE
+/* A killed divvyd loses at most this much of its samples. */
+#define SAVE_EVERY_US CLOCK_MINUTE
 
 bool samples_memory(const struct gpu_record *m, uint64_t job_id, uint64_t *ret_bytes)
 {
@@ -62,7 +62,7 @@ bool samples_utilization(const struct job *j, const struct placement_item *item,
     return a.load_known;
 }
 
-/* Of all that it holds, or not at all: half of it would be no mean. */
+/* Samples all allocations or none, because a partial sample would skew the mean. */
 static void take_load(struct job *j)
 {
     struct attempt *a = j->attempt;
@@ -77,7 +77,7 @@ static void take_load(struct job *j)
     a->samples.load_count += a->place.count;
 }
 
-static void write_down(struct job *j, int64_t now_us)
+static void save(struct job *j, int64_t now_us)
 {
     struct err e = ERR_INIT;
     struct attempt *a = j->attempt;
@@ -87,14 +87,14 @@ static void write_down(struct job *j, int64_t now_us)
     a->samples_saved_us = now_us;
 }
 
-static void keep(struct job *j, int64_t now_us)
+static void save_if_due(struct job *j, int64_t now_us)
 {
     const struct attempt *a = j->attempt;
     uint64_t kept = a->samples_peak_saved;
     bool grew = a->samples.mem_peak_bytes > kept + kept / 16;
-    bool due = now_us - a->samples_saved_us >= KEEP_EVERY_US;
+    bool due = now_us - a->samples_saved_us >= SAVE_EVERY_US;
     if ((grew || due) && commit_begin_write(j->daemon))
-        write_down(j, now_us);
+        save(j, now_us);
 }
 
 void samples_save(struct daemon *d)
@@ -104,9 +104,9 @@ void samples_save(struct daemon *d)
         return;
     for (size_t i = 0; i < jobs_active_count(d); i++)
         if (jobs_active(d, i)->state == JOB_RUNNING)
-            write_down(jobs_active(d, i), gpus_snapshot_time(d).boot_us);
+            save(jobs_active(d, i), gpus_snapshot_time(d).boot_us);
     if (store_commit(d->store, &e) < 0)
-        log_line(LOG_ERROR, "cannot save how much jobs used their cards: %s", e.text);
+        log_line(LOG_ERROR, "cannot save the GPU usage of running jobs: %s", e.text);
 }
 
 void samples_take(struct daemon *d)
@@ -119,7 +119,7 @@ void samples_take(struct daemon *d)
             continue;
         take_memory(j);
         take_load(j);
-        keep(j, gpus_snapshot_time(d).boot_us);
+        save_if_due(j, gpus_snapshot_time(d).boot_us);
     }
 }
 

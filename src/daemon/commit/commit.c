@@ -1,3 +1,4 @@
+/* The loop iteration's database transaction, and the replies that wait for its commit. */
 #include "daemon/commit/commit.h"
 
 #include <errno.h>
@@ -11,17 +12,17 @@
 #include "daemon/daemon.h"
 
 #define STALL_US CLOCK_SECOND
-#define TOLD_US (10 * CLOCK_MINUTE) /* a full disk has logs on it, too */
-/* So long may what a job's folder tells, too, wait for something that must be on disk. */
-#define NOTE_US (CLOCK_SECOND / 100)
+#define LOG_REPEAT_US (10 * CLOCK_MINUTE) /* rate limit: the log may be on the full disk too */
+/* How long a lazy write may wait to share a commit with an urgent one. */
+#define LAZY_COMMIT_US (CLOCK_SECOND / 100)
 
 struct commit {
-    int64_t due_boot_us;     /* the open transaction is committed then */
-    int64_t stalled_boot_us; /* nothing is tried before */
-    char trouble[ERR_TEXT_MAX];
-    int64_t told_boot_us; /* the log has it since then */
-    struct deferred_reply *owed;
-    size_t deferred_reply_count, owed_alloc;
+    int64_t due_boot_us;     /* when the open transaction must be committed */
+    int64_t stalled_boot_us; /* no write is tried before this time */
+    char last_error[ERR_TEXT_MAX];
+    int64_t logged_boot_us; /* when the error was last logged */
+    struct deferred_reply *replies;
+    size_t deferred_reply_count, reply_alloc;
 };
 
 void commit_open(struct daemon *d)
@@ -32,7 +33,7 @@ void commit_open(struct daemon *d)
 void commit_close(struct daemon *d)
 {
     if (d->commit)
-        free(d->commit->owed);
+        free(d->commit->replies);
     free(d->commit);
     d->commit = NULL;
 }
@@ -43,16 +44,17 @@ void commit_log(struct daemon *d, const char *what, const struct err *why)
 {
     struct commit *c = d->commit;
     int64_t now_us = clock_now().boot_us;
-    if (c->told_boot_us && now_us - c->told_boot_us < TOLD_US && strcmp(c->trouble, why->text) == 0)
+    if (c->logged_boot_us && now_us - c->logged_boot_us < LOG_REPEAT_US &&
+        strcmp(c->last_error, why->text) == 0)
         return;
-    c->told_boot_us = now_us;
+    c->logged_boot_us = now_us;
     log_line(LOG_ERROR, "%s%s", what, why->text);
 }
 
 void commit_stall(struct daemon *d, const struct err *why)
 {
     d->commit->stalled_boot_us = clock_now().boot_us + STALL_US;
-    memcpy(d->commit->trouble, why->text, sizeof d->commit->trouble);
+    memcpy(d->commit->last_error, why->text, sizeof d->commit->last_error);
 }
 
 int64_t commit_stalled_us(const struct daemon *d)
@@ -69,10 +71,10 @@ bool commit_begin_lazy_write(struct daemon *d)
     if (store_in_transaction(d->store))
         return true;
     if (store_begin(d->store, &e) == 0) {
-        d->commit->due_boot_us = clock_now().boot_us + NOTE_US;
+        d->commit->due_boot_us = clock_now().boot_us + LAZY_COMMIT_US;
         return true;
     }
-    d->commit->due_boot_us = 0; /* what was to be written is lost: the turn starts over */
+    d->commit->due_boot_us = 0; /* the write is lost, so the state must be reloaded */
     commit_log(d, "", &e);
     commit_stall(d, &e);
     return false;
@@ -88,7 +90,7 @@ bool commit_begin_write(struct daemon *d)
 
 int commit_write_error(const struct daemon *d, struct err *e)
 {
-    return err_set(e, -ENOSPC, "nothing can be changed at the moment: %s", d->commit->trouble);
+    return err_set(e, -ENOSPC, "nothing can be changed at the moment: %s", d->commit->last_error);
 }
 
 int commit_begin_admission(struct daemon *d, struct err *e)
@@ -97,12 +99,12 @@ int commit_begin_admission(struct daemon *d, struct err *e)
         return err_set(e, -ENOSPC,
                        "no room left on the disk of %s; free some space or inodes there",
                        d->paths.state);
-    return commit_begin_write(d) ? 0 : err_set(e, -ENOSPC, "%s", d->commit->trouble);
+    return commit_begin_write(d) ? 0 : err_set(e, -ENOSPC, "%s", d->commit->last_error);
 }
 
 const char *commit_last_error(const struct daemon *d)
 {
-    return d->commit->trouble;
+    return d->commit->last_error;
 }
 
 int64_t commit_due_us(const struct daemon *d)
@@ -115,13 +117,13 @@ bool commit_due(const struct daemon *d)
     return store_in_transaction(d->store) && clock_now().boot_us >= d->commit->due_boot_us;
 }
 
-/* ---- answers ---- */
+/* ---- replies ---- */
 
 void commit_defer_reply(struct daemon *d, const struct deferred_reply *o)
 {
     struct commit *c = d->commit;
-    ARRAY_ROOM(c->owed, c->owed_alloc, c->deferred_reply_count + 1);
-    c->owed[c->deferred_reply_count++] = *o;
+    ARRAY_ROOM(c->replies, c->reply_alloc, c->deferred_reply_count + 1);
+    c->replies[c->deferred_reply_count++] = *o;
 }
 
 void commit_defer_error(struct daemon *d, struct api_request *req, const struct err *e)
@@ -139,7 +141,7 @@ void deferred_replies_send(struct daemon *d, deferred_reply_fn *answer, const st
 {
     struct commit *c = d->commit;
     for (size_t i = 0; i < c->deferred_reply_count; i++) {
-        struct deferred_reply *o = &c->owed[i];
+        struct deferred_reply *o = &c->replies[i];
         if (failed && o->kind != DEFERRED_ERROR) {
             o->kind = DEFERRED_ERROR;
             o->err = *failed;

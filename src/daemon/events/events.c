@@ -1,3 +1,4 @@
+/* Collects events and publishes them to listeners after the commit. */
 #include "daemon/events/events.h"
 
 #include <inttypes.h>
@@ -8,18 +9,18 @@
 #include "daemon/daemon.h"
 #include "daemon/events/feed.h"
 
-#define META "events"  /* the highest number that was put aside */
-#define ASIDE 1000000u /* so many for one life; after them another begins */
+#define META "events"             /* the highest event number reserved so far */
+#define RESERVED_NUMBERS 1000000u /* reserved per feed; a new feed starts when they run out */
 
 struct events {
-    struct feed *feed; /* NULL: nobody has listened yet */
-    uint64_t highest;  /* the last number that is put aside for it */
-    bool wanted;       /* somebody listens, and there is no feed */
-    uint64_t begins;   /* its first number, put aside in a transaction that is open; 0: none */
-    json_t *told;      /* in this turn */
+    struct feed *feed;   /* NULL: no listener yet */
+    uint64_t highest;    /* last number reserved for the feed */
+    bool wanted;         /* a listener is waiting for the feed to be created */
+    uint64_t begins;     /* first number of a feed whose reservation is uncommitted; 0: none */
+    json_t *unpublished; /* events of this loop iteration */
 };
 
-static const char *const words[] = {
+static const char *const kind_names[] = {
     [EVENT_GPU] = "card",           [EVENT_SLICES] = "slices", [EVENT_LEASE] = "lease",
     [EVENT_FAULT] = "fault",        [EVENT_HEALTH] = "health", [EVENT_LAYOUT] = "layout",
     [EVENT_UNMANAGED] = "stranger",
@@ -28,7 +29,7 @@ static const char *const words[] = {
 void events_open(struct daemon *d)
 {
     d->events = mem_new(sizeof *d->events);
-    d->events->told = json_array();
+    d->events->unpublished = json_array();
 }
 
 void events_close(struct daemon *d)
@@ -36,7 +37,7 @@ void events_close(struct daemon *d)
     if (!d->events)
         return;
     feed_free(d->events->feed);
-    json_decref(d->events->told);
+    json_decref(d->events->unpublished);
     free(take_ptr(d->events));
 }
 
@@ -50,14 +51,14 @@ void events_emit(struct daemon *d, enum event_kind kind, json_t *take_facts)
     auto_json json_t *facts = take_facts;
     if (!events_has_listeners(d))
         return;
-    json_put_text(facts, "kind", words[kind]);
+    json_put_text(facts, "kind", kind_names[kind]);
     json_put_i64(facts, "wall_us", clock_now().wall_us);
-    json_add(d->events->told, take_ptr(facts));
+    json_add(d->events->unpublished, take_ptr(facts));
 }
 
 /* ---- numbers ---- */
 
-/* The highest that any life has put aside. The time in µs is above all of them, should it be lost. */
+/* Reads the highest reserved number. If it is corrupt, the time in µs exceeds any earlier one. */
 static int read_highest(struct daemon *d, uint64_t *ret, struct err *e)
 {
     auto_free char *text = NULL;
@@ -77,21 +78,21 @@ void events_tick(struct daemon *d)
     if (!ev->wanted || ev->begins || !commit_begin_write(d))
         return;
     int r = read_highest(d, &highest, &e);
-    auto_free char *text = text_fmt("%" PRIu64, highest + ASIDE);
+    auto_free char *text = text_fmt("%" PRIu64, highest + RESERVED_NUMBERS);
     if (r >= 0)
         r = store_set_meta(d->store, META, text, &e);
     if (r < 0) {
-        log_line(LOG_ERROR, "events cannot be numbered: %s", e.text);
-        commit_stall(d, &e); /* whoever listens is told so, and it is not tried without a pause */
+        log_line(LOG_ERROR, "cannot reserve event numbers: %s", e.text);
+        commit_stall(d, &e); /* listeners get the error, and the retry is delayed */
         return;
     }
     ev->begins = highest + 1;
-    ev->highest = highest + ASIDE;
+    ev->highest = highest + RESERVED_NUMBERS;
 }
 
 /* ---- listeners ---- */
 
-/* The first number is nobody's event: whoever knows an older one has missed something. */
+/* The first number is unused, so a listener with an older one is told that it missed events. */
 static void begin(struct events *ev)
 {
     ev->feed = feed_new(ev->begins);
@@ -103,7 +104,7 @@ static void forget(struct events *ev)
 {
     feed_free(take_ptr(ev->feed));
     ev->begins = 0;
-    (void)json_array_clear(ev->told); /* a list */
+    (void)json_array_clear(ev->unpublished); /* a list */
 }
 
 bool events_publish(struct daemon *d)
@@ -111,12 +112,12 @@ bool events_publish(struct daemon *d)
     struct events *ev = d->events;
     if (store_in_transaction(d->store) || !events_has_listeners(d))
         return false;
-    bool news = ev->begins || json_array_size(ev->told);
+    bool news = ev->begins || json_array_size(ev->unpublished);
     if (ev->begins)
         begin(ev);
-    for (size_t i = 0; i < json_array_size(ev->told); i++)
-        feed_add(ev->feed, json_incref(json_array_get(ev->told, i)));
-    (void)json_array_clear(ev->told); /* a list */
+    for (size_t i = 0; i < json_array_size(ev->unpublished); i++)
+        feed_add(ev->feed, json_incref(json_array_get(ev->unpublished, i)));
+    (void)json_array_clear(ev->unpublished); /* a list */
     if (feed_last(ev->feed) >= ev->highest)
         forget(ev);
     return news;

@@ -1,3 +1,4 @@
+/* Ring buffer of serialized events. */
 #include "daemon/events/feed.h"
 
 #include <inttypes.h>
@@ -14,8 +15,8 @@ struct kept {
 
 struct feed {
     uint64_t last;
-    struct kept kept[FEED_EVENTS_MAX]; /* event `number` lies at number % FEED_EVENTS_MAX */
-    size_t count, bytes;               /* of the newest, which are kept */
+    struct kept kept[FEED_EVENTS_MAX]; /* indexed by number % FEED_EVENTS_MAX */
+    size_t count, bytes;               /* of the events in the buffer */
 };
 
 struct feed *feed_new(uint64_t last)
@@ -51,7 +52,7 @@ void feed_add(struct feed *f, json_t *take_event)
     json_put_u64(event, "number", f->last + 1);
     char *text = json_dumps(event, JSON_COMPACT);
     if (!text)
-        text = text_dup("{}"); /* no memory, or no JSON: what was put in is checked where it is */
+        text = text_dup("{}"); /* out of memory or invalid JSON; producers validate their input */
     if (f->count == FEED_EVENTS_MAX)
         drop_oldest(f);
     struct kept *k = &f->kept[++f->last % FEED_EVENTS_MAX];

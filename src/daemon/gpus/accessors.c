@@ -1,4 +1,4 @@
-/* The picture as it is: no decision is made here. */
+/* Accessors for the in-memory GPU state. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -80,7 +80,7 @@ const char *gpus_driver_error(const struct daemon *d)
 bool gpus_set_driver_error(struct daemon *d, const char *why)
 {
     bool first = !d->gpus->trouble[0];
-    (void)snprintf(d->gpus->trouble, sizeof d->gpus->trouble, "%s", why); /* cut */
+    (void)snprintf(d->gpus->trouble, sizeof d->gpus->trouble, "%s", why); /* may truncate */
     return first;
 }
 

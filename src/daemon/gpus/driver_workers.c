@@ -1,3 +1,4 @@
+/* Starts, monitors and restarts the worker processes that call the driver. */
 #include "daemon/gpus/driver_workers.h"
 
 #include <errno.h>
@@ -11,7 +12,8 @@
 
 #define TICK_US (200 * 1000)
 #define RESTART_US CLOCK_SECOND
-#define SILENT_US CLOCK_MINUTE /* `watch` says something every few seconds, or 30 after a release */
+#define HEARTBEAT_TIMEOUT_US                                                                       \
+    CLOCK_MINUTE /* `watch` reports every few seconds, or 30 s after a release */
 
 static int on_readable(sd_event_source *s, int fd, uint32_t revents, void *user);
 
@@ -31,9 +33,9 @@ static int slot_start(struct driver_worker *slot, struct err *e)
     r = sd_event_add_io(c->event, &slot->io, driver_child_fd(slot->child), EPOLLIN, on_readable,
                         slot);
     if (r < 0) {
-        (void)driver_child_abandon(slot->child); /* the loop's failure is the one to tell */
+        (void)driver_child_abandon(slot->child); /* report the event loop's error instead */
         slot->child = NULL;
-        return err_set(e, r, "cannot watch the driver's child: %s", strerror(-r));
+        return err_set(e, r, "cannot monitor the driver worker: %s", strerror(-r));
     }
     return 0;
 }
@@ -59,11 +61,11 @@ static void watch_begin(struct driver_workers *c)
     c->refresh_open = c->refresh_again = false;
     if (driver_child_request_watch(c->watch.child, every_ms, c->silent, c->silent_count, NULL, &e) <
         0)
-        log_line(LOG_WARN, "the driver's watcher takes no request: %s", e.text);
+        log_line(LOG_WARN, "cannot send a request to the driver's watch worker: %s", e.text);
     driver_workers_refresh(c);
 }
 
-/* Starts what does not run, at most once a second. */
+/* Restarts dead workers, at most once a second. */
 static void slots_restart(struct driver_workers *c)
 {
     struct err e = ERR_INIT;
@@ -73,18 +75,18 @@ static void slots_restart(struct driver_workers *c)
     if (!c->watch.child) {
         c->restart_boot_us = now + RESTART_US;
         if (slot_start(&c->watch, &e) < 0)
-            log_line(LOG_ERROR, "cannot start the driver's watcher: %s", e.text);
+            log_line(LOG_ERROR, "cannot start the driver's watch worker: %s", e.text);
         else
             watch_begin(c);
     }
     if (!c->act.child) {
         c->restart_boot_us = now + RESTART_US;
         if (slot_start(&c->act, &e) < 0)
-            log_line(LOG_ERROR, "cannot start the driver's hand: %s", e.text);
+            log_line(LOG_ERROR, "cannot start the driver's act worker: %s", e.text);
     }
 }
 
-/* The step's child went away with it: whether it happened must be looked up. */
+/* The worker died during a step. Only a snapshot can show whether the step took effect. */
 static void step_lost(struct driver_workers *c, const char *why)
 {
     struct err e = ERR_INIT;
@@ -94,7 +96,7 @@ static void step_lost(struct driver_workers *c, const char *why)
     c->events->step(c->ctx, err_set(&e, -ETIMEDOUT, "%s", why), NULL, &e);
 }
 
-static void release_over(struct driver_workers *c)
+static void finish_release(struct driver_workers *c)
 {
     bool asked = c->release_open;
     c->release_open = false;
@@ -108,7 +110,7 @@ static void slot_lost(struct driver_worker *slot, const char *why)
     slot_drop(slot);
     if (slot == &c->watch) {
         c->refresh_open = c->refresh_again = false;
-        release_over(c); /* who is gone holds nothing */
+        finish_release(c); /* a dead worker holds nothing open */
     }
     if (slot == &c->act) {
         c->events->restored(c->ctx, 0, NULL, NULL);
@@ -135,9 +137,9 @@ static const struct driver_skip *find(const struct driver_skip *list, size_t cou
 }
 
 /*
- * A call for the handle itself may hang, and then only the index of the card
- * is told. It is left out by that, since whatever else needs the handle; who is
- * told about it is told which card that was.
+ * If the call for the device handle itself hangs, only the GPU's index is known. The GPU is skipped
+ * by index, since any other identifier needs the handle. Callbacks get its full identity from the
+ * last snapshot.
  */
 static struct driver_skip identity(const struct driver_workers *c, const struct driver_skip *gpu)
 {
@@ -146,7 +148,7 @@ static struct driver_skip identity(const struct driver_workers *c, const struct 
     return k ? *k : *gpu;
 }
 
-static void gpu_silenced(struct driver_workers *c, const struct driver_skip *gpu)
+static void mark_unresponsive(struct driver_workers *c, const struct driver_skip *gpu)
 {
     if (find(c->silent, c->silent_count, gpu))
         return;
@@ -157,7 +159,7 @@ static void gpu_silenced(struct driver_workers *c, const struct driver_skip *gpu
     c->events->silent(c->ctx, &who, true);
 }
 
-static void gpu_answers(struct driver_workers *c, const struct driver_skip *gpu)
+static void mark_responsive(struct driver_workers *c, const struct driver_skip *gpu)
 {
     for (size_t i = 0; i < c->silent_count; i++)
         if (same_gpu(&c->silent[i], gpu)) {
@@ -178,19 +180,19 @@ static void remember_gpus(struct driver_workers *c, const struct snapshot *s)
         memcpy(k->uuid, s->gpus[i].uuid, sizeof k->uuid);
         memcpy(k->bus_id, s->gpus[i].bus_id, sizeof k->bus_id);
         k->index = s->gpus[i].index;
-        *k = identity(c, k); /* one that was left out by its index tells nothing else */
+        *k = identity(c, k); /* a GPU skipped by index reports no other identifier */
     }
     free(c->known);
     c->known = now;
     c->known_count = s->gpu_count;
 }
 
-/* Only root can read it on most machines, and some containers have none. */
-static void tell_no_log(const struct driver_worker *slot)
+/* The kernel log is usually readable only by root, and some containers have none. */
+static void log_kmsg_unavailable(const struct driver_worker *slot)
 {
     struct driver_workers *c = slot->owner;
     const char *trouble;
-    (void)driver_child_log_position(slot->child, &trouble); /* asked for the trouble alone */
+    (void)driver_child_log_position(slot->child, &trouble); /* only the error text is needed */
     if (!trouble[0] || c->told_no_log)
         return;
     c->told_no_log = true;
@@ -204,10 +206,10 @@ static void snapshot_arrived(struct driver_worker *slot, struct driver_reply *r)
         struct driver_skip gpu = c->probed;
         slot_drop(slot);
         if (r->code == 0)
-            gpu_answers(c, &gpu);
+            mark_responsive(c, &gpu);
         return;
     }
-    tell_no_log(slot);
+    log_kmsg_unavailable(slot);
     if (r->code < 0) {
         c->events->no_driver(c->ctx, &r->err);
     } else {
@@ -243,7 +245,7 @@ static void reply_arrived(struct driver_worker *slot, struct driver_reply *r)
         c->events->event(c->ctx, &r->event);
         break;
     case DRIVER_REPLY_RELEASED:
-        release_over(c);
+        finish_release(c);
         break;
     }
 }
@@ -251,7 +253,7 @@ static void reply_arrived(struct driver_worker *slot, struct driver_reply *r)
 static int on_readable(sd_event_source *s, int fd, uint32_t revents, void *user)
 {
     struct driver_worker *slot = user;
-    (void)s, (void)fd, (void)revents; /* the slot knows them */
+    (void)s, (void)fd, (void)revents; /* unused */
     if (slot == &slot->owner->watch)
         slot->owner->heard_boot_us = clock_now().boot_us;
     while (slot->child) {
@@ -261,7 +263,7 @@ static int on_readable(sd_event_source *s, int fd, uint32_t revents, void *user)
         if (n == 0)
             break;
         if (n < 0) {
-            log_line(LOG_WARN, "the driver's %s child is gone: %s",
+            log_line(LOG_WARN, "the driver's %s worker has exited: %s",
                      driver_child_kind_name(slot->kind), e.text);
             slot_lost(slot, "the process that carried it out ended");
             break;
@@ -272,7 +274,7 @@ static int on_readable(sd_event_source *s, int fd, uint32_t revents, void *user)
     return 0;
 }
 
-/* A child whose present call began too long ago is given up, and its card with it. */
+/* Abandons a worker whose current call has timed out, and marks its GPU unresponsive. */
 static void slot_check(struct driver_worker *slot, int64_t limit_us, int64_t now)
 {
     int64_t since = 0;
@@ -287,26 +289,26 @@ static void slot_check(struct driver_worker *slot, int64_t limit_us, int64_t now
     if (!stuck_at_gpu && !stuck)
         return;
     struct driver_skip gpu = at ? *at : (struct driver_skip){ .index = -1 };
-    /* The probe tries a card that is known to hang, for as long as it does. */
+    /* The probe is expected to hang for as long as its GPU does, so that is not logged. */
     if (slot != &slot->owner->probe)
-        log_line(LOG_ERROR, "a driver call on %s does not come back; the %s process is abandoned",
-                 at && at->bus_id[0] ? at->bus_id : "a card", driver_child_kind_name(slot->kind));
+        log_line(LOG_ERROR, "a driver call on %s timed out; abandoning the %s worker",
+                 at && at->bus_id[0] ? at->bus_id : "a GPU", driver_child_kind_name(slot->kind));
     slot_lost(slot, "the driver call does not come back");
     if (at && slot != &slot->owner->probe)
-        gpu_silenced(slot->owner, &gpu);
+        mark_unresponsive(slot->owner, &gpu);
 }
 
-/* It hangs where it is at no card's calls, and nothing was asked of it. */
+/* Detects a `watch` worker that hangs outside any GPU call, with no request pending. */
 static void watch_check(struct driver_workers *c, int64_t now)
 {
     if (!c->watch.child || driver_child_starting(c->watch.child) ||
-        now - c->heard_boot_us <= SILENT_US)
+        now - c->heard_boot_us <= HEARTBEAT_TIMEOUT_US)
         return;
-    log_line(LOG_ERROR, "the process that watches the driver does not respond; starting another");
+    log_line(LOG_ERROR, "the driver's watch worker does not respond; starting another");
     slot_lost(&c->watch, "it does not respond");
 }
 
-/* Asks one silent card, in a process of its own, whether it is back. */
+/* Checks in a separate process whether one unresponsive GPU has recovered. */
 static void probe_silent(struct driver_workers *c, int64_t now)
 {
     struct err e = ERR_INIT;
@@ -326,7 +328,7 @@ static void probe_silent(struct driver_workers *c, int64_t now)
     }
     if (slot_start(&c->probe, &e) < 0 ||
         driver_child_request_snapshot(c->probe.child, others, n, NULL, &e) < 0) {
-        log_line(LOG_WARN, "cannot ask a silent card again: %s", e.text);
+        log_line(LOG_WARN, "cannot probe an unresponsive GPU: %s", e.text);
         slot_drop(&c->probe);
     }
 }
@@ -335,7 +337,7 @@ static int on_tick(sd_event_source *s, uint64_t usec, void *user)
 {
     struct driver_workers *c = user;
     int64_t now = clock_now().boot_us;
-    (void)usec; /* the boot clock is asked */
+    (void)usec; /* the clock is read above */
     slot_check(&c->watch, c->settings.call_limit_us, now);
     watch_check(c, now);
     if (c->watch.child && driver_child_starting(c->watch.child))
@@ -345,8 +347,8 @@ static int on_tick(sd_event_source *s, uint64_t usec, void *user)
     slot_check(&c->probe, c->settings.call_limit_us, now);
     slots_restart(c);
     probe_silent(c, now);
-    (void)sd_event_source_set_time_relative(s, TICK_US);    /* a valid timer */
-    (void)sd_event_source_set_enabled(s, SD_EVENT_ONESHOT); /* the same */
+    (void)sd_event_source_set_time_relative(s, TICK_US);    /* cannot fail on a valid timer */
+    (void)sd_event_source_set_enabled(s, SD_EVENT_ONESHOT); /* likewise */
     return 0;
 }
 
@@ -368,7 +370,7 @@ int driver_workers_open(struct driver_workers *c, sd_event *event,
     if (r == 0) {
         r = sd_event_add_time_relative(event, &c->tick, CLOCK_BOOTTIME, TICK_US, 0, on_tick, c);
         if (r < 0)
-            (void)err_set(e, r, "cannot make a timer: %s", strerror(-r));
+            (void)err_set(e, r, "cannot create a timer: %s", strerror(-r));
     }
     if (r < 0) {
         driver_workers_close(c);
@@ -403,9 +405,9 @@ void driver_workers_pause(struct driver_workers *c)
     slot_drop(&c->act);
     slot_drop(&c->probe);
     c->skipped = true;
-    c->logged = 0; /* what is done to the cards meanwhile is no fault of theirs */
+    c->logged = 0; /* kernel messages logged during the pause are not faults */
     c->refresh_open = c->refresh_again = false;
-    release_over(c); /* who is gone holds nothing */
+    finish_release(c); /* a dead worker holds nothing open */
 }
 
 void driver_workers_resume(struct driver_workers *c)
@@ -426,7 +428,7 @@ void driver_workers_refresh(struct driver_workers *c)
     }
     c->refresh_boot_us = clock_now().boot_us;
     if (driver_child_request_snapshot(c->watch.child, c->silent, c->silent_count, NULL, &e) < 0)
-        log_line(LOG_WARN, "cannot ask for a snapshot: %s", e.text);
+        log_line(LOG_WARN, "cannot request a snapshot: %s", e.text);
     else
         c->refresh_open = true;
 }
@@ -470,6 +472,6 @@ void driver_workers_release(struct driver_workers *c)
     if (c->watch.child && driver_child_request_release(c->watch.child, NULL, &e) == 0)
         return;
     if (e.code < 0)
-        log_line(LOG_WARN, "the watcher does not release the driver: %s", e.text);
-    release_over(c);
+        log_line(LOG_WARN, "cannot ask the watch worker to release the driver: %s", e.text);
+    finish_release(c);
 }

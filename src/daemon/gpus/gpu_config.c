@@ -1,8 +1,8 @@
 /*
- * What divvy.yaml says of a card, against what the card is. The file speaks when a card is
- * new; afterwards `divvy pool` and `divvy mode` do, or, with `cards: {managed: yes}`, the file
- * again at each start. So that a file which was changed since is noticed, the store keeps what it
- * said when the card's pool and mode were decided last.
+ * Applies the per-GPU pool and mode settings of divvy.yaml. The file decides them for a new GPU.
+ * After that, `divvy pool` and `divvy mode` do or, with `cards: {managed: yes}`, the file does
+ * again at each start. To detect later edits, the database keeps the file's values from the time
+ * when the GPU's pool and mode were last set.
  */
 #include "daemon/daemon.h"
 
@@ -19,7 +19,7 @@ static char *key_of(const char *uuid)
     return text_fmt("card_file:%s", uuid);
 }
 
-/* A card of an older store was decided by the built-in values, as far as anybody knows. */
+/* If an older database has no record for the GPU, the built-in defaults are assumed. */
 int gpu_config_load_applied(struct store *s, const char *uuid, struct config_gpu *ret,
                             struct err *e)
 {
@@ -48,11 +48,11 @@ void gpu_config_save_applied(struct daemon *d, struct gpu_record *m)
     auto_free char *words = text_fmt("%s %s", gpu_pool_name((enum gpu_pool)c.pool),
                                      gpu_mode_name((enum gpu_mode)c.mode));
     if (commit_begin_write(d) && store_set_meta(d->store, key, words, &e) < 0)
-        log_line(LOG_ERROR, "the store's cards: %s", e.text);
+        log_line(LOG_ERROR, "cannot save GPU state: %s", e.text);
     m->said = (struct config_gpu){ .pool = c.pool, .mode = c.mode };
 }
 
-/* A quarantine stays: a restart has not looked at the card. So does a layout that it keeps. */
+/* Keeps a quarantine, since a restart repairs nothing, and the mode of a persistent layout. */
 void gpu_config_apply(struct daemon *d, struct gpu_record *m)
 {
     struct err e = ERR_INIT;
@@ -64,7 +64,8 @@ void gpu_config_apply(struct daemon *d, struct gpu_record *m)
     if (r == 0 && mode)
         r = store_set_gpu_mode(d->store, m->row.uuid, (enum gpu_mode)c.mode, &e);
     if (r < 0) {
-        log_line(LOG_ERROR, "gpu%u is not as %s says: %s", m->row.ordinal, d->paths.config, e.text);
+        log_line(LOG_ERROR, "cannot configure gpu%u as %s says: %s", m->row.ordinal,
+                 d->paths.config, e.text);
         return;
     }
     m->row.pool = (enum gpu_pool)c.pool;

@@ -1,4 +1,4 @@
-/* What listeners know of cards and slices, and what of it is no longer so. */
+/* Emits events for GPU and slice changes, by comparing with the state last published. */
 #include "daemon/gpus/state.h"
 
 #include "daemon/events/events.h"
@@ -19,7 +19,7 @@ static json_t *gpu_facts(const struct gpu_record *m)
     return j;
 }
 
-/* Those that something could run on, as the store has them. */
+/* The usable slices (those with a compute instance) that are in the database. */
 static json_t *slice_facts(const struct daemon *d, const struct gpu_record *m)
 {
     json_t *list = json_array();
@@ -57,8 +57,8 @@ static json_t *without(const json_t *list, const json_t *others)
     return rest;
 }
 
-static void tell_slices(struct daemon *d, const struct gpu_record *m, const json_t *before,
-                        const json_t *now)
+static void emit_slice_changes(struct daemon *d, const struct gpu_record *m, const json_t *before,
+                               const json_t *now)
 {
     json_t *j = json_object();
     json_put_u64(j, "gpu", m->row.ordinal);
@@ -68,15 +68,15 @@ static void tell_slices(struct daemon *d, const struct gpu_record *m, const json
     events_emit(d, EVENT_SLICES, j);
 }
 
-/* `told` NULL: whoever listens begins now, and reads the rest himself. */
-static json_t *tell_gpu(struct daemon *d, const struct gpu_record *m, const json_t *told)
+/* `told` is NULL for the first listener, which reads the initial state itself. */
+static json_t *emit_gpu_changes(struct daemon *d, const struct gpu_record *m, const json_t *told)
 {
     json_t *gpu = gpu_facts(m), *slices = slice_facts(d, m);
     json_t *before = json_object_get(json_object_get(told, m->row.uuid), "slices");
     if (told && !json_equal(json_object_get(json_object_get(told, m->row.uuid), "card"), gpu))
         events_emit(d, EVENT_GPU, json_deep_copy(gpu));
     if (told && !json_equal(before, slices) && (before || json_array_size(slices)))
-        tell_slices(d, m, before, slices);
+        emit_slice_changes(d, m, before, slices);
     json_t *now = json_object();
     json_put(now, "card", gpu);
     json_put(now, "slices", slices);
@@ -98,9 +98,9 @@ void gpus_emit_changes(struct daemon *d)
     for (size_t i = 0; i < c->count; i++) {
         const struct gpu_record *m = c->list[i];
         json_t *before = json_object_get(told, m->row.uuid);
-        /* What it shows in the middle of a step may be half of it. */
+        /* In the middle of a step, a GPU may show a partial state. */
         json_put(c->told, m->row.uuid,
-                 m->changing && before ? json_incref(before) : tell_gpu(d, m, told));
+                 m->changing && before ? json_incref(before) : emit_gpu_changes(d, m, told));
     }
 }
 
@@ -111,7 +111,7 @@ static json_t *instance(uint32_t id)
     return id == NOT_AN_INSTANCE ? json_null() : json_integer(id);
 }
 
-/* The card, or those of its slices that the fault is about. */
+/* The addresses of the GPU or slices that the fault affects. */
 static json_t *addresses(const struct gpu *c, const struct fault *f)
 {
     json_t *list = json_array();

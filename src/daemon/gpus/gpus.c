@@ -1,4 +1,4 @@
-/* What is known of cards and slices: the store, and what each snapshot adds. */
+/* The GPU and slice records: loaded from the database and updated from snapshots. */
 #include "daemon/gpus/state.h"
 
 #include <errno.h>
@@ -11,10 +11,10 @@
 #include "core/gpu/gpu_address.h"
 #include "core/gpu/predict_step.h"
 
-static void wrote(int r, const struct err *e)
+static void log_write_error(int r, const struct err *e)
 {
     if (r < 0)
-        log_line(LOG_ERROR, "the store's cards: %s", e->text);
+        log_line(LOG_ERROR, "cannot save GPU state: %s", e->text);
 }
 
 struct gpu_record *gpus_find(const struct daemon *d, const char *uuid)
@@ -25,9 +25,9 @@ struct gpu_record *gpus_find(const struct daemon *d, const char *uuid)
     return NULL;
 }
 
-/* What our file says of such cards; NULL: there is none. */
-static const struct gpu_model *file_of(struct gpu_record *m, const char *name,
-                                       uint32_t pci_device_id)
+/* The GPU model file for this GPU, or NULL. */
+static const struct gpu_model *model_file_of(struct gpu_record *m, const char *name,
+                                             uint32_t pci_device_id)
 {
     if (!m->file_searched) {
         struct gpu_model *b = mem_new(sizeof *b);
@@ -45,21 +45,21 @@ void gpus_fill_model(const struct daemon *d, struct inventory_gpu *c)
     if (c->gpu.gpu_model.key[0] || !m)
         return;
     const struct gpu_model *file =
-        file_of(m, c->gpu.gpu_model.name, c->gpu.gpu_model.pci_device_id);
+        model_file_of(m, c->gpu.gpu_model.name, c->gpu.gpu_model.pci_device_id);
     if (file)
         gpu_model_merge_file(&c->gpu.gpu_model, file);
 }
 
 /*
- * A card that is lost tells little or nothing of itself. It is what it was when it comes back, so
- * jobs that need it wait, and are not refused.
+ * A lost GPU reports little or nothing about itself. Keep its model, so that jobs which need it
+ * wait instead of being rejected.
  */
 static void recall_gpu_model(struct gpu_record *m, struct gpu *c)
 {
     if (c->gpu_model.mem_bytes)
         return;
     const struct gpu_model *b =
-        m->last.gpu_model.mem_bytes ? &m->last.gpu_model : file_of(m, m->row.name, 0);
+        m->last.gpu_model.mem_bytes ? &m->last.gpu_model : model_file_of(m, m->row.name, 0);
     if (b && c->gpu_model.pci_device_id) {
         c->gpu_model.mem_bytes = b->mem_bytes;
     } else if (b) {
@@ -69,7 +69,7 @@ static void recall_gpu_model(struct gpu_record *m, struct gpu *c)
     }
 }
 
-/* Only the daemon that holds a card's lock hands it out. */
+/* Only the daemon that holds a GPU's lock may allocate it. */
 static void lock_gpu(struct daemon *d, struct gpu_record *m)
 {
     struct err e = ERR_INIT;
@@ -77,7 +77,7 @@ static void lock_gpu(struct daemon *d, struct gpu_record *m)
     if (m->row.pool != POOL_QUEUE || m->lock.fd >= 0)
         return;
     if (gpu_lock_take(&m->lock, d->paths.driver_root, m->row.uuid, "divvyd", &e) < 0)
-        (void)snprintf(m->lock_error, sizeof m->lock_error, "%s", e.text); /* cut when too long */
+        (void)snprintf(m->lock_error, sizeof m->lock_error, "%s", e.text); /* may truncate */
 }
 
 int gpus_lock(struct daemon *d, struct gpu_record *m, struct err *e)
@@ -90,11 +90,11 @@ int gpus_lock(struct daemon *d, struct gpu_record *m, struct err *e)
     return r;
 }
 
-static struct gpu_record *remember(struct daemon *d, const struct gpu_row *row)
+static struct gpu_record *add_record(struct daemon *d, const struct gpu_row *row)
 {
     struct gpu_record *m = mem_new(sizeof *m);
     m->row = *row;
-    m->row.layout = NULL; /* it ends with the callback */
+    m->row.layout = NULL; /* valid only during the callback */
     m->lock.fd = -1;
     volatile_state_restore(d->gpus, m);
     ARRAY_ROOM(d->gpus->list, d->gpus->alloc, d->gpus->count + 1);
@@ -108,7 +108,7 @@ static struct gpu_record *remember(struct daemon *d, const struct gpu_row *row)
 
 static int load_gpu(const struct gpu_row *row, void *arg)
 {
-    (void)remember(arg, row); /* it is in the list now */
+    (void)add_record(arg, row); /* it is in the list now */
     return 0;
 }
 
@@ -170,7 +170,7 @@ static void end_row(struct daemon *d, struct slice_row *row)
     struct err e = ERR_INIT;
     if (!commit_begin_write(d))
         return;
-    wrote(store_end_slice(d->store, row->generation, clock_now(), &e), &e);
+    log_write_error(store_end_slice(d->store, row->generation, clock_now(), &e), &e);
     *row = d->gpus->slices[--d->gpus->slice_count];
 }
 
@@ -199,7 +199,7 @@ static void add_row(struct daemon *d, const struct gpu *c, const struct slice *s
     struct now now = clock_now();
     row.made_wall_us = now.wall_us;
     int r = store_add_slice(d->store, &row, now, &row.generation, &e);
-    wrote(r, &e);
+    log_write_error(r, &e);
     if (r == 0)
         (void)load_slice(&row, d); /* cannot fail */
 }
@@ -221,7 +221,7 @@ static bool row_is(const struct slice_row *row, const struct slice *s)
            row->ci_start == s->ci_start && row->ci_slices == s->ci_slices;
 }
 
-/* What the driver shows against what the store knows: others may cut, too. */
+/* Compares the driver's slices with the database, since other programs may repartition the GPU. */
 static void reconcile_slices(struct daemon *d, const struct gpu_record *m)
 {
     const struct gpu *c = &m->last;
@@ -272,7 +272,7 @@ void gpus_step_done(struct daemon *d, const struct mig_step *s, uint64_t job_id)
 
 /* ---- snapshots ---- */
 
-static struct gpu_record *see_gpu(struct daemon *d, const struct gpu *c)
+static struct gpu_record *register_gpu(struct daemon *d, const struct gpu *c)
 {
     struct err e = ERR_INIT;
     struct gpu_row row;
@@ -283,11 +283,11 @@ static struct gpu_record *see_gpu(struct daemon *d, const struct gpu *c)
     struct config_gpu first = divvyd_config_gpu(&d->config, c->uuid, c->bus_id);
     int r = store_record_gpu(d->store, c, (enum gpu_pool)first.pool, (enum gpu_mode)first.mode,
                              clock_now(), &row, &e);
-    wrote(r, &e);
+    log_write_error(r, &e);
     if (r < 0)
         return m;
     if (!m) {
-        m = remember(d, &row);
+        m = add_record(d, &row);
         gpu_config_save_applied(d, m);
         return m;
     }
@@ -326,22 +326,22 @@ static void recall_placements(const struct daemon *d, struct gpu *c)
     gpu_sort_slices(c);
 }
 
-/* Puts what one card showed into the picture, unless it is older than what we did to it. */
+/* Stores one GPU's snapshot, unless it predates our last change to that GPU. */
 static void take_gpu(struct daemon *d, struct gpu *c, struct now taken)
 {
-    struct gpu_record *m = see_gpu(d, c);
+    struct gpu_record *m = register_gpu(d, c);
     if (!m)
         return;
     m->present = true;
     m->fell_off = c->health == GPU_LOST;
     if (m->changing)
-        return; /* a snapshot is asked for when its step is answered */
+        return; /* a new snapshot is requested when the step completes */
     if (m->changed_boot_us && taken.boot_us <= m->changed_boot_us) {
         driver_workers_refresh(&d->gpus->children);
         return;
     }
     m->quarantine_stays |= m->row.quarantine[0] && !m->silent && c->health == GPU_OK;
-    c->xid_last = m->last.xid_last; /* no snapshot has it */
+    c->xid_last = m->last.xid_last; /* not part of a snapshot */
     if (c->health != GPU_OK)
         recall_gpu_model(m, c);
     else if (c->slices_fixed)
@@ -353,14 +353,14 @@ static void take_gpu(struct daemon *d, struct gpu *c, struct now taken)
     memset(c, 0, sizeof *c);
     m->last.ordinal = m->row.ordinal;
     m->seen = true;
-    free(take_ptr(m->owners)); /* its processes are others now: process_owners_resolve */
+    free(take_ptr(m->owners)); /* recomputed by process_owners_resolve */
 }
 
 /*
- * A card that is not enumerated any more keeps its number. If the driver lists a GPU that it refuses
- * to identify (`refused`, else NULL), that may be this one, so it does not count as lost.
+ * A GPU that is no longer enumerated keeps its number. If the driver lists a GPU that it refuses to
+ * identify (`refused`, else NULL), that may be this one, so it does not count as lost.
  */
-static void miss_gpu(struct gpu_record *m, const struct gpu *refused)
+static void mark_missing(struct gpu_record *m, const struct gpu *refused)
 {
     struct gpu *c = &m->last;
     if (!m->seen) {
@@ -385,7 +385,7 @@ static void miss_gpu(struct gpu_record *m, const struct gpu *refused)
     m->seen = true;
 }
 
-/* A lost card may have lost its UUID, too: then its place on the bus says which it was. */
+/* A lost GPU may not report its UUID. Identify it by its PCI address. */
 static void name_lost_gpu(const struct daemon *d, struct gpu *c)
 {
     for (size_t i = 0; !c->uuid[0] && i < d->gpus->count; i++)
@@ -393,8 +393,8 @@ static void name_lost_gpu(const struct daemon *d, struct gpu *c)
             memcpy(c->uuid, d->gpus->list[i]->row.uuid, sizeof c->uuid);
 }
 
-/* Once for each change. Of silence gpus_set_unresponsive tells. */
-static void tell_health(struct gpu_record *m)
+/* Logs each change once. gpus_set_unresponsive logs unresponsive GPUs. */
+static void log_health_change(struct gpu_record *m)
 {
     const struct gpu *c = &m->last;
     if (c->health == m->told || c->health == GPU_UNRESPONSIVE)
@@ -410,16 +410,16 @@ static void tell_health(struct gpu_record *m)
 int gpus_no_snapshot_error(const struct daemon *d, struct err *e)
 {
     if (d->gpus->trouble[0])
-        return err_set(e, -EAGAIN, "the cards are not known yet: %s", d->gpus->trouble);
+        return err_set(e, -EAGAIN, "the GPUs are not known yet: %s", d->gpus->trouble);
     return err_set(e, -EAGAIN,
-                   "the cards are not known yet; try again in a moment (the driver starts faster "
+                   "the GPUs are not known yet; try again in a moment (the driver starts faster "
                    "with nvidia-persistenced)");
 }
 
 void gpus_apply_snapshot(struct daemon *d, struct snapshot *take)
 {
     if (!d->gpus->came)
-        d->poll_soon = true; /* what was to be launched can be bound from now on */
+        d->poll_soon = true; /* pending launches can be bound to GPUs now */
     d->gpus->came = true;
     d->gpus->taken = take->taken;
     d->gpus->trouble[0] = '\0';
@@ -437,17 +437,17 @@ void gpus_apply_snapshot(struct daemon *d, struct snapshot *take)
     }
     for (size_t i = 0; i < d->gpus->count; i++) {
         if (!d->gpus->list[i]->present)
-            miss_gpu(d->gpus->list[i], refused);
-        if (gpu_lock_is_lost(&d->gpus->list[i]->lock)) { /* as with another driver's root */
+            mark_missing(d->gpus->list[i], refused);
+        if (gpu_lock_is_lost(&d->gpus->list[i]->lock)) { /* e.g. the driver root was replaced */
             gpu_lock_done(&d->gpus->list[i]->lock);
             lock_gpu(d, d->gpus->list[i]);
         }
         if (d->gpus->list[i]->lock_error[0])
-            lock_gpu(d, d->gpus->list[i]); /* whoever has it may be gone */
+            lock_gpu(d, d->gpus->list[i]); /* its holder may have exited */
     }
     snapshot_done(take);
     for (size_t i = 0; i < d->gpus->count; i++)
-        tell_health(d->gpus->list[i]);
+        log_health_change(d->gpus->list[i]);
     gpus_changed(d);
 }
 
@@ -462,11 +462,11 @@ void gpus_reconcile(struct daemon *d)
 void gpus_end_quarantine(struct daemon *d, struct gpu_record *m)
 {
     struct err e = ERR_INIT;
-    log_line(LOG_NOTE, "gpu%u takes jobs again", m->row.ordinal);
+    log_line(LOG_NOTE, "gpu%u accepts jobs again", m->row.ordinal);
     m->row.quarantine[0] = '\0';
     m->quarantine_stays = false;
     if (commit_begin_write(d))
-        wrote(store_set_gpu_quarantine(d->store, m->row.uuid, "", &e), &e);
+        log_write_error(store_set_gpu_quarantine(d->store, m->row.uuid, "", &e), &e);
 }
 
 void gpus_set_unresponsive(struct daemon *d, const struct driver_skip *gpu, bool silent)
@@ -477,13 +477,14 @@ void gpus_set_unresponsive(struct daemon *d, const struct driver_skip *gpu, bool
             !(gpu->bus_id[0] && strcmp(gpu->bus_id, m->row.bus_id) == 0))
             continue;
         log_line(LOG_WARN, "gpu%u %s", m->row.ordinal,
-                 silent ? "does not answer the driver and is left out" : "answers again");
+                 silent ? "is unresponsive and is taken out of service" : "responds again");
         m->silent = silent;
         if (silent)
             m->last.health = GPU_UNRESPONSIVE;
         else if (m->row.quarantine[0] && !m->quarantine_stays)
             gpus_end_quarantine(d,
-                                m); /* nothing was known of a step on it: the next snapshot tells */
+                                /* the next snapshot shows the outcome of the interrupted step */
+                                m);
     }
     gpus_changed(d);
 }
@@ -493,13 +494,13 @@ void gpus_quarantine(struct daemon *d, const char *uuid, const char *why)
     struct err e = ERR_INIT;
     struct gpu_record *m = gpus_find(d, uuid);
     char cut[sizeof m->row.quarantine];
-    (void)snprintf(cut, sizeof cut, "%s", why); /* cut when too long */
+    (void)snprintf(cut, sizeof cut, "%s", why); /* may truncate */
     if (!m || strcmp(m->row.quarantine, cut) == 0)
-        return; /* said already */
+        return; /* already quarantined for this reason */
     memcpy(m->row.quarantine, cut, sizeof cut);
-    log_line(LOG_ERROR, "gpu%u takes no more jobs: %s", m->row.ordinal, why);
+    log_line(LOG_ERROR, "gpu%u is quarantined: %s", m->row.ordinal, why);
     if (commit_begin_write(d))
-        wrote(store_set_gpu_quarantine(d->store, uuid, m->row.quarantine, &e), &e);
+        log_write_error(store_set_gpu_quarantine(d->store, uuid, m->row.quarantine, &e), &e);
     d->gpus->stale = true;
 }
 
@@ -511,11 +512,11 @@ void gpus_block_mig_mode_change(struct daemon *d, const char *uuid)
         return;
     m->row.mig_needs_reboot = true;
     if (commit_begin_write(d))
-        wrote(store_set_gpu_mig_needs_reboot(d->store, uuid, &e), &e);
+        log_write_error(store_set_gpu_mig_needs_reboot(d->store, uuid, &e), &e);
     d->gpus->stale = true;
 }
 
-/* ---- who is on them ---- */
+/* ---- processes ---- */
 
 bool gpus_process_on_allocation(const struct gpu_process *p, const struct placement_item *item)
 {
@@ -541,13 +542,13 @@ uint64_t gpus_job_of_process(const struct daemon *d, const char *gpu_uuid, pid_t
     return 0;
 }
 
-/* Is any process on that part of the card, by a snapshot that is young enough? */
-static bool placed_clear(const struct daemon *d, const struct placement_item *item, uint64_t job_id,
-                         int64_t since_boot_us)
+/* Does a snapshot taken after `since_boot_us` show no job process on this allocation? */
+static bool allocation_is_vacant(const struct daemon *d, const struct placement_item *item,
+                                 uint64_t job_id, int64_t since_boot_us)
 {
     const struct gpu_record *m = gpus_find(d, item->gpu_uuid);
     if (!m || m->last.health != GPU_OK)
-        return true; /* nothing can be asked of it, and it takes no job */
+        return true; /* it cannot be queried, and accepts no jobs anyway */
     if (d->gpus->taken.boot_us <= since_boot_us)
         return false;
     for (size_t i = 0; i < m->last.process_count && m->owners; i++) {
@@ -563,7 +564,7 @@ bool gpus_placement_is_vacant(const struct daemon *d, const struct placement *p,
                               int64_t since_boot_us)
 {
     for (size_t i = 0; i < p->count; i++)
-        if (!d->gpus->trouble[0] && !placed_clear(d, &p->items[i], job_id, since_boot_us))
+        if (!d->gpus->trouble[0] && !allocation_is_vacant(d, &p->items[i], job_id, since_boot_us))
             return false;
     return true;
 }
@@ -577,8 +578,8 @@ static int check_mode(const struct gpu_record *m, int mode, struct err *e)
                        m->row.ordinal, gpu_model_short_name(&m->last.gpu_model));
     if (mode == MODE_SHARED && m->last.known & KNOWN_COMPUTE_MODE && m->last.settings.compute_mode)
         return err_set(e, -EINVAL,
-                       "gpu%u lets only one program in (its compute mode), and so nobody can share "
-                       "it; first: nvidia-smi -i %s -c DEFAULT",
+                       "gpu%u cannot be shared, because its compute mode allows only one process; "
+                       "first run: nvidia-smi -i %s -c DEFAULT",
                        m->row.ordinal, m->row.uuid);
     return 0;
 }
@@ -598,7 +599,7 @@ static int set_pool(struct daemon *d, struct gpu_record *m, enum gpu_pool pool, 
     m->row.pool = pool;
     m->lock_error[0] = '\0';
     if (pool == POOL_QUEUE && m->row.quarantine[0])
-        gpus_end_quarantine(d, m); /* whoever puts it back has looked at it */
+        gpus_end_quarantine(d, m); /* the operator is assumed to have checked it */
     return 0;
 }
 
@@ -609,8 +610,7 @@ int gpus_set_pool_and_mode(struct daemon *d, uint32_t ordinal, int pool, int mod
         if (d->gpus->list[i]->row.ordinal == ordinal)
             m = d->gpus->list[i];
     if (!m)
-        return err_set(e, -ENOENT, "there is no gpu%u here; divvy gpus shows what there is",
-                       ordinal);
+        return err_set(e, -ENOENT, "there is no gpu%u here; divvy gpus lists the GPUs", ordinal);
     if (!commit_begin_write(d))
         return commit_write_error(d, e);
     int r = gpu_config_check_override(d, m, pool, mode, e);

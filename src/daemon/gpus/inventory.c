@@ -1,4 +1,4 @@
-/* Snapshot + store + plans under way + holders = the inventory. */
+/* Builds the inventory from the last snapshot, the database, pending plans and the holders. */
 #include "daemon/gpus/state.h"
 
 #include <stdio.h>
@@ -6,14 +6,14 @@
 
 #include "core/gpu/predict_step.h"
 
-/* What the last snapshot showed is no longer so; in maintenance the card is reserved, with a reason. */
+/* Without a driver the last snapshot is invalid. Maintenance sets its own state and reason. */
 static void expect_no_driver(const struct daemon *d, struct gpu *c)
 {
     if (!d->gpus->trouble[0] || d->gpus->children.paused || c->health != GPU_OK)
         return;
     c->health = GPU_UNRESPONSIVE;
     c->known = 0;
-    (void)snprintf(c->trouble, sizeof c->trouble, "%.159s", d->gpus->trouble); /* cut */
+    (void)snprintf(c->trouble, sizeof c->trouble, "%.159s", d->gpus->trouble); /* may truncate */
 }
 
 /* Without the list of GPU instances, no placement is known to be free. */
@@ -62,7 +62,8 @@ static void note_idle(struct gpu_record *m, struct inventory_gpu *c, struct now 
     if (!is_free)
         m->idle_since_boot_us = 0;
     else if (!m->idle_since_boot_us)
-        m->idle_since_boot_us = m->was_held ? now.boot_us : 1; /* free since before we looked */
+        /* free since before divvyd started */
+        m->idle_since_boot_us = m->was_held ? now.boot_us : 1;
     c->idle_since_boot_us = m->idle_since_boot_us;
 }
 

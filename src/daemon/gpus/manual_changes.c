@@ -1,4 +1,4 @@
-/* Slices that other programs made or removed: told once, and in mind for a day. */
+/* Slices that other programs created or removed. Each is logged once and remembered for a day. */
 #include "daemon/gpus/state.h"
 
 #include <string.h>
@@ -8,8 +8,8 @@
 #include "core/gpu/gpu_address.h"
 #include "base/parse/json_fields.h"
 
-#define IN_MIND_US CLOCK_DAY
-#define IN_MIND_MAX 32u /* the newest */
+#define REMEMBER_US CLOCK_DAY
+#define REMEMBER_MAX 32u /* the newest */
 
 void manual_changes_add_address(struct text *t, const struct gpu_record *m,
                                 const struct slice_row *row)
@@ -19,8 +19,8 @@ void manual_changes_add_address(struct text *t, const struct gpu_record *m,
         text_addf(t, ".%u", row->ci_start);
 }
 
-/* With a reboot all slices go, and nobody removed them. */
-static bool went_with_a_reboot(const struct daemon *d, const struct gpu_record *m)
+/* A reboot destroys all slices, which is not a manual change. */
+static bool lost_in_reboot(const struct daemon *d, const struct gpu_record *m)
 {
     return !d->gpus->compared && m->last.slice_count == 0;
 }
@@ -30,7 +30,7 @@ void manual_changes_slice_removed(struct daemon *d, const struct gpu_record *m,
 {
     struct now now = clock_now();
     AUTO(text) struct text address = TEXT_INIT;
-    if (m->row.pool == POOL_OFF || went_with_a_reboot(d, m))
+    if (m->row.pool == POOL_OFF || lost_in_reboot(d, m))
         return;
     manual_changes_add_address(&address, m, row);
     text_addf(told, "%s%s", told->len ? "," : "", address.buf);
@@ -40,12 +40,12 @@ void manual_changes_slice_removed(struct daemon *d, const struct gpu_record *m,
     json_put_text(j, "address", address.buf);
     json_put(j, "wall_us", json_integer(now.wall_us));
     json_add(d->gpus->gone, j);
-    if (json_array_size(d->gpus->gone) > IN_MIND_MAX)
-        (void)json_array_remove(d->gpus->gone, 0); /* it is there */
+    if (json_array_size(d->gpus->gone) > REMEMBER_MAX)
+        (void)json_array_remove(d->gpus->gone, 0); /* known to exist */
 }
 
-static void tell(struct daemon *d, const struct gpu_record *m, const char *state,
-                 const struct text *slices)
+static void report(struct daemon *d, const struct gpu_record *m, const char *state,
+                   const struct text *slices)
 {
     bool gone = strcmp(state, "gone") == 0;
     auto_free char *why =
@@ -60,12 +60,12 @@ static void tell(struct daemon *d, const struct gpu_record *m, const char *state
 void manual_changes_notify(struct daemon *d, const struct gpu_record *m, const struct text *gone,
                            const struct text *found)
 {
-    tell(d, m, "gone", gone);
-    tell(d, m, "found", found);
+    report(d, m, "gone", gone);
+    report(d, m, "found", found);
 }
 
-/* Jobs that want the whole card wait for these; slices of a layout are there to stay. */
-static bool are_in_the_way(const struct gpu_record *m)
+/* Manual slices block jobs that need the whole GPU, unless the GPU is meant to be partitioned. */
+static bool slices_block_jobs(const struct gpu_record *m)
 {
     return m->present && m->row.pool == POOL_QUEUE && m->row.mode != MODE_SLICES &&
            !m->has_persistent_layout;
@@ -73,7 +73,7 @@ static bool are_in_the_way(const struct gpu_record *m)
 
 void gpus_format_manual_slices(const struct daemon *d, const struct gpu_record *m, struct text *ret)
 {
-    for (size_t i = 0; are_in_the_way(m) && i < d->gpus->slice_count; i++) {
+    for (size_t i = 0; slices_block_jobs(m) && i < d->gpus->slice_count; i++) {
         const struct slice_row *row = &d->gpus->slices[i];
         if (!row->adopted || strcmp(row->gpu_uuid, m->row.uuid) != 0)
             continue;
@@ -104,7 +104,7 @@ json_t *gpus_manual_slices_json(const struct daemon *d)
 json_t *gpus_removed_slices_json(const struct daemon *d)
 {
     json_t *list = json_array();
-    int64_t since_us = clock_now().wall_us - IN_MIND_US;
+    int64_t since_us = clock_now().wall_us - REMEMBER_US;
     for (size_t i = 0; i < json_array_size(d->gpus->gone); i++) {
         json_t *j = json_array_get(d->gpus->gone, i);
         if (json_integer_value(json_object_get(j, "wall_us")) > since_us)

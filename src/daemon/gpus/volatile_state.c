@@ -1,4 +1,4 @@
-/* What only this divvyd knows of a card: it outlives a picture that is thrown away and read again. */
+/* Per-GPU state that is not in the database, and must survive a reload after a failed commit. */
 #include "daemon/gpus/state.h"
 
 #include <stdlib.h>

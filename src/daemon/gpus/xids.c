@@ -1,6 +1,6 @@
 /*
- * The last XID of each card and of each slice, for those who monitor them. A slice is known by
- * its generation: another one that is cut in its place has had none.
+ * The last XID of each GPU and slice, for metrics. Slices are identified by generation, so a new
+ * slice at the same position starts without one.
  */
 #include "daemon/daemon.h"
 
@@ -28,7 +28,7 @@ void gpus_record_xid(struct daemon *d, const struct fault *f)
     m->last.xid_last = f->number;
     while (i < GPU_XIDS_MAX - 1 && m->xids[i].xid && m->xids[i].generation != mine.generation)
         i++;
-    memmove(m->xids + 1, m->xids, i * sizeof *m->xids); /* the newest first: the oldest falls out */
+    memmove(m->xids + 1, m->xids, i * sizeof *m->xids); /* newest first; the oldest is dropped */
     m->xids[0] = mine;
 }
 

@@ -1,3 +1,4 @@
+/* Reads the dcgm-exporter counters file. */
 #include "daemon/handlers/dcgm_counters_file.h"
 
 #include <errno.h>

@@ -1,4 +1,4 @@
-/* Whoever wants the cards as they are, and not as they were when they were last looked at. */
+/* Serves clients that want a fresh snapshot of the GPUs instead of the cached one. */
 #include "daemon/handlers/state.h"
 #include "daemon/gpus/gpus.h"
 
@@ -8,7 +8,8 @@
 #include "daemon/handlers/history_worker.h"
 #include "core/proto/gpu_json.h"
 
-#define LATE_US (5 * CLOCK_SECOND) /* then the last picture will do: a card that hangs is in it */
+#define REFRESH_TIMEOUT_US                                                                         \
+    (5 * CLOCK_SECOND) /* then reply with the last snapshot, which shows a hung GPU */
 
 void gpu_refresh_op(void *ctx, struct api_request *req)
 {
@@ -20,7 +21,7 @@ void gpu_refresh_op(void *ctx, struct api_request *req)
     driver_workers_refresh(gpus_driver_workers(d));
 }
 
-static bool may_come(const struct daemon *d)
+static bool snapshot_is_possible(const struct daemon *d)
 {
     return gpus_driver_workers(d)->watch.child && !gpus_driver_error(d);
 }
@@ -28,13 +29,13 @@ static bool may_come(const struct daemon *d)
 void handlers_tick(struct daemon *d)
 {
     size_t kept = 0;
-    int64_t late = clock_now().boot_us - LATE_US;
+    int64_t late = clock_now().boot_us - REFRESH_TIMEOUT_US;
     for (size_t i = 0; i < d->answers->refresh_waiter_count; i++) {
         const struct refresh_waiter *l = &d->answers->refresh_waiters[i];
         struct deferred_reply o = { .request = l->request, .kind = DEFERRED_JSON };
         const struct inventory *inv = NULL;
         bool seen = gpus_have_snapshot(d) && gpus_snapshot_time(d).boot_us > l->asked_boot_us;
-        if (!seen && may_come(d) && l->asked_boot_us > late)
+        if (!seen && snapshot_is_possible(d) && l->asked_boot_us > late)
             d->answers->refresh_waiters[kept++] = *l;
         else if (handlers_inventory(d, &inv, &o.err) == 0)
             o.json = inventory_to_json(inv);

@@ -1,4 +1,4 @@
-/* What the API is told, and what it asks to be done. */
+/* The API's operation table, and the handlers for job, GPU and daemon status. */
 #include "daemon/handlers/state.h"
 
 #include <errno.h>
@@ -83,7 +83,7 @@ static void op_change_layout(void *ctx, struct api_request *req, const struct ap
 
 /* ---- jobs ---- */
 
-/* The start that is kept for it. */
+/* Fills in the job's start estimate and expected placement. */
 static void show_expected(struct daemon *d, const struct sched_explanation *x, struct now now,
                           struct job_view *v)
 {
@@ -105,7 +105,7 @@ void handlers_explain(struct daemon *d, const struct job *j, struct now now,
     sched_explain(d->sched, gpus_cached_inventory(d), j->id, now, ret);
 }
 
-/* False: nothing is known but what it says itself. */
+/* Returns false if only the job's stored reason is available. */
 static bool find_why(struct daemon *d, const struct job *j, struct now now, struct job_view *v)
 {
     struct reason *why = &d->answers->why;
@@ -130,7 +130,7 @@ static void show_why(struct daemon *d, const struct job *j, struct job_view *v)
         return;
     v->why = &d->answers->why;
     struct reason_clause *first = d->answers->why.clauses;
-    if (v->why->count && first->code == REASON_HELD && v->reason) /* after something failed */
+    if (v->why->count && first->code == REASON_HELD && v->reason) /* retry delay after a failure */
         text_fit(first->text, sizeof first->text, v->reason);
     format_reason(&t, v->why, now);
     v->reason = t.len ? handlers_scratch_copy(d, t.buf) : NULL;
@@ -141,7 +141,7 @@ static int64_t start_wall(const struct attempt *a)
     return a ? a->started_wall_us : 0;
 }
 
-static const char *said(const struct job *j)
+static const char *stored_reason(const struct job *j)
 {
     return j->reason && j->reason[0] ? j->reason : NULL;
 }
@@ -157,7 +157,7 @@ void handlers_show_preempted(struct daemon *d, uint64_t id, struct job_view *v)
                                            .user = handlers_scratch_copy(d, row.user) };
 }
 
-/* How the card is shared that it has a share of, and what it has there. */
+/* For a job with a GPU share: the enforcement mode and its current memory use. */
 static void show_sharing(const struct daemon *d, const struct job *j, struct job_view *v)
 {
     const struct inventory_gpu *c = gpus_shared_by(d, &j->attempt->place);
@@ -172,12 +172,12 @@ void handlers_view_live(struct daemon *d, const struct job *j, bool explain, str
 {
     const struct attempt *a = j->attempt;
     *v = (struct job_view){ .facts = j->facts,
-                            .reason = said(j),
+                            .reason = stored_reason(j),
                             .attempt = j->attempts,
                             .tasks = request_tasks(&j->request),
                             .start_wall_us = start_wall(a),
                             .enforced = -1 };
-    v->mem_bytes = v->cpu_milli = 0; /* what was asked for is told by add_spec */
+    v->mem_bytes = v->cpu_milli = 0; /* add_spec fills in the requested amounts */
     node_count_job(d, j->id, &v->facts);
     if (j->waits)
         v->array_max = j->waits->array.running_max;
@@ -187,7 +187,7 @@ void handlers_view_live(struct daemon *d, const struct job *j, bool explain, str
         v->exit = a->exit;
         v->enforced = a->isolation[0] ? a->enforced : -1;
         v->isolation = a->isolation[0] ? a->isolation : NULL;
-        /* Where it was never tried, the supervisor knows no more than that. */
+        /* If isolation is off on this host, divvyd knows the cause better than the supervisor. */
         bool untried = a->isolation_why && d->isolation == ISOLATION_NONE;
         v->isolation_why = untried ? d->isolation_why : a->isolation_why;
         show_sharing(d, j, v);
@@ -218,7 +218,7 @@ struct find_row {
     bool found;
 };
 
-/* The row's strings end with the callback: those of the view are kept until the next turn. */
+/* The row's strings are valid only during the callback, so the view gets scratch copies. */
 static int take_row(const struct job_row *row, void *arg)
 {
     struct find_row *f = arg;
@@ -272,7 +272,7 @@ static int op_job(void *ctx, uint64_t id, struct job_view *ret, struct err *e)
     return r < 0 ? r : add_spec(d, id, ret, e);
 }
 
-/* ---- cards, daemon, why ---- */
+/* ---- GPUs, daemon status, pending reasons ---- */
 
 int handlers_inventory(struct daemon *d, const struct inventory **ret, struct err *e)
 {

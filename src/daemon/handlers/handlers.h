@@ -1,9 +1,9 @@
 /*
- * handlers.h - what the API is told of jobs, cards and this daemon.
+ * handlers.h - implements the API's operations: job, GPU and daemon status, and metrics.
  *
- * It reads all other rooms and changes none: what the API asks to be done goes to the
- * room that does it (`daemon_api_ops` is the list). What an answer borrows lives until the
- * next turn. history_worker.h: jobs that ended are looked through by a process of its own.
+ * This module reads all the others and changes none. Requests that change something are routed to
+ * the responsible module by `daemon_api_ops`. Data that a response borrows stays valid until the
+ * next loop iteration. Ended jobs are queried by a separate process (history_worker.h).
  */
 #ifndef DIVVY_DAEMON_HANDLERS_HANDLERS_H
 #define DIVVY_DAEMON_HANDLERS_HANDLERS_H
@@ -15,15 +15,15 @@ struct config_warnings;
 extern const struct api_ops daemon_api_ops;
 
 void handlers_open(struct daemon *d);
-/* After api_close, which has told whoever still waited. */
+/* Call after api_close, which fails the clients that are still waiting. */
 void handlers_close(struct daemon *d);
 
-/* A turn begins: lets go of what the answers of the last one borrowed. */
+/* At the start of a loop iteration: frees the data that the previous responses borrowed. */
 void handlers_free_scratch(struct daemon *d);
-/* Before the commit: owes the cards to those who waited for a picture that has come, or never will. */
+/* Before the commit: replies to clients whose fresh snapshot has arrived or timed out. */
 void handlers_tick(struct daemon *d);
 
-/* A line of the log each. */
+/* Logs each warning. */
 void status_warnings_log(const struct config_warnings *r);
 
 #endif

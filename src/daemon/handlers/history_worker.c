@@ -1,3 +1,4 @@
+/* Queues queries for the history worker process, and dispatches its replies. */
 #include "daemon/handlers/history_worker.h"
 
 #include <errno.h>
@@ -10,19 +11,19 @@
 #include "daemon/handlers/state.h"
 #include "host/driver/ipc/message.h"
 
-struct asked {
-    json_t *question; /* owned */
+struct query {
+    json_t *request; /* owned */
     history_worker_fn answer;
     void *arg;
-    bool again; /* its process died over it once */
+    bool again; /* the worker has already died once on this query */
 };
 
 struct history_worker {
     struct daemon *daemon;
-    int sock; /* -1: it does not run */
+    int sock; /* -1: not running */
     sd_event_source *io;
-    bool busy; /* with the first */
-    struct asked *asked;
+    bool busy; /* the first query has been sent */
+    struct query *queries;
     size_t count, alloc;
 };
 
@@ -30,21 +31,21 @@ static void drop_process(struct history_worker *a)
 {
     a->io = sd_event_source_disable_unref(a->io);
     if (a->sock >= 0)
-        (void)close(take_fd(a->sock)); /* it ends when it reads that */
+        (void)close(take_fd(a->sock)); /* the worker exits on EOF */
     a->busy = false;
 }
 
-/* The first question is over. */
-static void answered(struct history_worker *a, json_t *reply, const struct err *e)
+/* Completes the first query and calls its callback. */
+static void finish_first(struct history_worker *a, json_t *reply, const struct err *e)
 {
-    struct asked first = a->asked[0];
-    memmove(a->asked, a->asked + 1, --a->count * sizeof *a->asked);
+    struct query first = a->queries[0];
+    memmove(a->queries, a->queries + 1, --a->count * sizeof *a->queries);
     a->busy = false;
     first.answer(first.arg, reply, e);
-    json_decref(first.question);
+    json_decref(first.request);
 }
 
-/* What it said, or what kept it from saying anything. */
+/* Passes on the worker's result or error. */
 static void take_reply(struct history_worker *a, json_t *reply)
 {
     struct err e = ERR_INIT;
@@ -52,7 +53,7 @@ static void take_reply(struct history_worker *a, json_t *reply)
     const char *why = json_string_value(json_object_get(reply, "why"));
     if (code < 0)
         (void)err_set(&e, code, "%s", why ? why : "no reason was given");
-    answered(a, code < 0 ? NULL : reply, &e);
+    finish_first(a, code < 0 ? NULL : reply, &e);
 }
 
 static void process_died(struct history_worker *a)
@@ -61,20 +62,20 @@ static void process_died(struct history_worker *a)
     drop_process(a);
     if (!a->count)
         return;
-    if (!a->asked[0].again) {
-        a->asked[0].again = true;
-        return; /* the turn that follows asks anew */
+    if (!a->queries[0].again) {
+        a->queries[0].again = true;
+        return; /* the next loop iteration retries */
     }
-    (void)err_set(&e, -EIO, "the process that searches ended jobs ended before it answered");
+    (void)err_set(&e, -EIO, "the job history process exited before it replied");
     log_line(LOG_ERROR, "%s", e.text);
-    answered(a, NULL, &e);
+    finish_first(a, NULL, &e);
 }
 
 static int on_reply(sd_event_source *s, int fd, uint32_t revents, void *user)
 {
     struct history_worker *a = user;
     auto_json json_t *reply = NULL;
-    (void)s, (void)revents; /* there is one */
+    (void)s, (void)revents; /* unused */
     int r = message_receive(fd, MSG_DONTWAIT, &reply, NULL);
     if (r < 0 || (r > 0 && !a->busy))
         process_died(a);
@@ -90,7 +91,7 @@ static int start_process(struct history_worker *a, struct err *e)
     auto_free char *what = text_fmt("archive:%s", d->paths.state);
     char *const argv[] = { d->paths.self, (char *)"--child", what, NULL };
     if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) < 0)
-        return err_sys(e, "cannot make a socket for the process that looks through ended jobs");
+        return err_sys(e, "cannot create a socket for the job history process");
     auto_close int ours = pair[0];
     auto_close int theirs = pair[1];
     int r = subprocess_spawn(argv, NULL, (int[]){ theirs, -1 }, 2, NULL, e);
@@ -98,7 +99,7 @@ static int start_process(struct history_worker *a, struct err *e)
         return r;
     r = sd_event_add_io(d->event, &a->io, ours, EPOLLIN, on_reply, a);
     if (r < 0)
-        return err_set(e, r, "cannot watch another process: %s", strerror(-r));
+        return err_set(e, r, "cannot monitor the job history process: %s", strerror(-r));
     a->sock = take_fd(ours);
     return 0;
 }
@@ -108,52 +109,52 @@ static void send_first(struct history_worker *a)
     struct err e = ERR_INIT;
     int r = a->sock < 0 ? start_process(a, &e) : 0;
     if (r == 0)
-        r = message_send(a->sock, json_incref(a->asked[0].question), MSG_DONTWAIT, &e);
+        r = message_send(a->sock, json_incref(a->queries[0].request), MSG_DONTWAIT, &e);
     if (r == 0)
         a->busy = true;
     else if (r == -EPIPE)
         process_died(a);
     else
-        answered(a, NULL, &e);
+        finish_first(a, NULL, &e);
 }
 
-static struct history_worker *archive_new(struct daemon *d)
+static struct history_worker *worker_new(struct daemon *d)
 {
     struct history_worker *a = mem_new(sizeof *a);
     *a = (struct history_worker){ .daemon = d, .sock = -1 };
     return a;
 }
 
-static void ask(struct history_worker *a, json_t *take_question, history_worker_fn answer,
-                void *arg)
+static void enqueue(struct history_worker *a, json_t *take_request, history_worker_fn answer,
+                    void *arg)
 {
-    ARRAY_ROOM(a->asked, a->alloc, a->count + 1);
-    a->asked[a->count++] =
-        (struct asked){ .question = take_question, .answer = answer, .arg = arg };
+    ARRAY_ROOM(a->queries, a->alloc, a->count + 1);
+    a->queries[a->count++] =
+        (struct query){ .request = take_request, .answer = answer, .arg = arg };
 }
 
-void history_worker_send(struct daemon *d, json_t *take_question, history_worker_fn answer,
+void history_worker_send(struct daemon *d, json_t *take_request, history_worker_fn answer,
                          void *arg)
 {
     if (!d->answers->archive)
-        d->answers->archive = archive_new(d);
-    ask(d->answers->archive, take_question, answer, arg);
+        d->answers->archive = worker_new(d);
+    enqueue(d->answers->archive, take_request, answer, arg);
 }
 
-static bool has_news(const struct history_worker *a)
+static bool can_send(const struct history_worker *a)
 {
     return a && a->count && !a->busy;
 }
 
 void history_worker_tick(struct daemon *d)
 {
-    while (!store_in_transaction(d->store) && has_news(d->answers->archive))
+    while (!store_in_transaction(d->store) && can_send(d->answers->archive))
         send_first(d->answers->archive);
-    while (has_news(d->answers->checker))
+    while (can_send(d->answers->checker))
         send_first(d->answers->checker);
 }
 
-static void archive_free(struct history_worker *a)
+static void worker_free(struct history_worker *a)
 {
     struct err e = ERR_INIT;
     if (!a)
@@ -161,18 +162,18 @@ static void archive_free(struct history_worker *a)
     drop_process(a);
     (void)err_set(&e, -ESHUTDOWN, "divvyd is stopping");
     while (a->count)
-        answered(a, NULL, &e);
-    free(a->asked);
+        finish_first(a, NULL, &e);
+    free(a->queries);
     free(a);
 }
 
 void history_worker_done(struct daemon *d)
 {
-    archive_free(take_ptr(d->answers->archive));
-    archive_free(take_ptr(d->answers->checker));
+    worker_free(take_ptr(d->answers->archive));
+    worker_free(take_ptr(d->answers->checker));
 }
 
-/* ---- the store that was not read through yet ---- */
+/* ---- background integrity check ---- */
 
 static void store_checked(void *arg, json_t *reply, const struct err *e)
 {
@@ -182,7 +183,7 @@ static void store_checked(void *arg, json_t *reply, const struct err *e)
         return;
     log_line(LOG_ERROR, "%s", e->text);
     if (e->code != -EILSEQ)
-        return; /* it could not be looked at, which is not to say that it is damaged */
+        return; /* the check could not run, which does not imply corruption */
     if (store_mark_suspect(d->store, &mark) < 0)
         log_line(LOG_ERROR, "%s", mark.text);
     (void)sd_event_exit(d->event, EXIT_FAILURE); /* the loop is ours */
@@ -192,6 +193,6 @@ void history_worker_check_store(struct daemon *d)
 {
     if (!store_is_unchecked(d->store))
         return;
-    d->answers->checker = archive_new(d);
-    ask(d->answers->checker, history_request_integrity(), store_checked, d);
+    d->answers->checker = worker_new(d);
+    enqueue(d->answers->checker, history_request_integrity(), store_checked, d);
 }

@@ -1,21 +1,20 @@
 /*
- * history_worker.h - what is over is looked through by a process of its own.
+ * history_worker.h - queries ended jobs in a separate process.
  *
- * There may be millions of jobs that ended, and a question about one user's
- * can take seconds. So the loop never reads more of the store than single
- * rows: `divvyd --child archive` has the same file open for reading, answers one
- * question after the other, and ends with its parent. It is started by the
- * first question.
+ * There may be millions of ended jobs, and a query for one user's can take seconds. So the event
+ * loop reads only single rows, and leaves the rest to `divvyd --child archive`. That worker opens
+ * the database read-only, serves one query at a time, and exits with its parent. The first query
+ * starts it.
  *
- * A question is asked when everything that was written before it is committed:
- * who was told that a job ended finds it in the list of those that have. The
- * messages are JSON (host/driver/ipc/message.h):
+ * A query is sent only after all earlier writes are committed, so a client that was told that a job
+ * ended finds it in the history. Messages are JSON (host/driver/ipc/message.h):
  *
  *     {what: jobs|history|check, …}  ->  {code, why, ids: […], rows: ["{…}", …], more, specs}
  *
- * rows are jobs as the API tells them, by ascending number; more: there is
- * another page, and of jobs also {older: there are more than the newest JOB_LIST_MAX}.
- * specs has what was submitted as jobs that live, by their numbers, where details are wanted.
+ * `rows` are jobs in the API's format, in ascending ID order. `more` means that there is another
+ * page. A `jobs` reply also has `older`, which is true if there are more than the newest
+ * JOB_LIST_MAX. If details were requested, `specs` maps the IDs of live jobs to their submitted
+ * specs.
  */
 #ifndef DIVVY_DAEMON_HANDLERS_HISTORY_WORKER_H
 #define DIVVY_DAEMON_HANDLERS_HISTORY_WORKER_H
@@ -29,42 +28,42 @@ struct history_worker;
 struct daemon;
 
 /*
- * What the process is asked; built by history_request_jobs and its like, read by the process.
- * `take_specs`: numbers of jobs that live, and of arrays the first one; NULL without details.
+ * Build queries for the worker. `take_specs` lists the IDs of live jobs (for an array, its first)
+ * whose specs are needed; NULL without details.
  */
 json_t *history_request_jobs(const struct job_filter *f, json_t *take_specs);
 json_t *history_request_attempts(const struct history_filter *f);
 json_t *history_request_integrity(void);
 
 /*
- * Asks, and returns at once. `answer` is called once from the loop: `reply` is the
- * process' message, borrowed, or NULL with `e` when it could not be asked or
- * said what is wrong. At the end of the daemon it is called with -ESHUTDOWN.
+ * Queues a query and returns at once. `answer` is called exactly once from the event loop, with the
+ * worker's `reply` (borrowed), or with NULL and an error in `e`. The error is -ESHUTDOWN if divvyd
+ * exits first.
  */
 typedef void (*history_worker_fn)(void *arg, json_t *reply, const struct err *e);
 void history_worker_send(struct daemon *d, json_t *take_question, history_worker_fn answer,
                          void *arg);
 
-/* At the end of a turn: sends the next question. */
+/* At the end of a loop iteration: sends the next query. */
 void history_worker_tick(struct daemon *d);
 void history_worker_done(struct daemon *d);
 
 /*
- * Has a store that was too large to be read through at the start read through
- * now. One that is damaged ends the daemon with that sentence, and is read through
- * before it is opened the next time; jobs run on.
+ * Starts a background integrity check of a database that was too large to check at startup. If it
+ * is corrupt, divvyd logs the error and exits, and the next start checks it before opening it. Jobs
+ * keep running.
  */
 void history_worker_check_store(struct daemon *d);
 
-/* The process' whole life: `dir` is the store's folder, `sock` its end of the socket. */
+/* The worker's main function. `dir` is the database's directory, `sock` its end of the socket. */
 int history_worker_child_main(const char *dir, int sock);
 
 /*
- * A job's row as it is told; strings are the row's, and `why` has its reason as long as `ret`
- * is used. What the store knows of it beside that is missing.
+ * Builds a job view from its database row alone. The view borrows the row's strings and `why`,
+ * which receives the reason.
  */
 void job_view_from_row(const struct job_row *row, struct reason *why, struct job_view *ret);
-/* The rest of it: what was submitted, whose strings it borrows. */
+/* Adds the submitted spec to the view, which borrows its strings. */
 void job_view_add_spec(const struct job_spec *s, struct job_view *v);
 
 #endif

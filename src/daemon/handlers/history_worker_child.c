@@ -1,4 +1,4 @@
-/* The process that looks through what is over: see history_worker.h. */
+/* The history worker process; see history_worker.h. */
 #include "daemon/handlers/history_worker.h"
 
 #include <errno.h>
@@ -13,28 +13,28 @@
 #include "daemon/store/preemptions.h"
 #include "core/messages/reason.h"
 
-/* Of a page with details, since a command may have 128 KiB; the loop reads each of the specs. */
+/* Size limits for a page with details: a command can be 128 KiB, and the loop parses each spec. */
 #define ROWS_BYTES (8u << 20)
 #define SPECS_BYTES (1u << 20)
 
-/* The answer that is being written. */
+/* The reply being built. */
 struct reply {
     struct store *store;
     json_t *ids, *rows, *specs;
     size_t limit;
     bool more;
-    struct job_filter shows; /* whether and to whom details are told; the rest of it is not used */
+    struct job_filter shows; /* only its fields for the visibility of details are used */
     size_t bytes;            /* of rows with details */
     struct job_spec spec;
-    uint64_t spec_of; /* the job, or first of an array, that has it; 0: none */
+    uint64_t spec_of; /* the job or array that `spec` belongs to; 0: none */
 };
 
-/* Of one whose words alone are known nothing is made up. */
+/* A row that has only a reason text gets no structured reason. */
 static const struct reason *read_why(const struct job_row *row, struct reason *ret)
 {
     ret->count = 0;
     if (row->why && reason_from_json(row->why, ret, NULL) < 0)
-        ret->count = 0; /* a later version's */
+        ret->count = 0; /* written by a newer version */
     else if (!row->why && !row->reason[0])
         reason_add_exit(ret, &row->last.exit, row->limit_us);
     return ret->count ? ret : NULL;
@@ -52,7 +52,7 @@ void job_view_from_row(const struct job_row *row, struct reason *why, struct job
                               .end_wall_us = row->ended_wall_us,
                               .exit = row->last.exit,
                               .enforced = -1 };
-    ret->mem_bytes = ret->cpu_milli = 0; /* what was asked for is told with the job's spec */
+    ret->mem_bytes = ret->cpu_milli = 0; /* job_view_add_spec fills in the requested amounts */
 }
 
 void job_view_add_spec(const struct job_spec *s, struct job_view *v)
@@ -66,7 +66,7 @@ void job_view_add_spec(const struct job_spec *s, struct job_view *v)
         v->cpu_milli = s->cpu_milli;
 }
 
-/* One more row than was asked for tells that there is another page. */
+/* Queries fetch one extra row, to detect that there is another page. */
 static int add(struct reply *r, uint64_t number, const json_t *job)
 {
     if (json_array_size(r->rows) == r->limit || r->bytes > ROWS_BYTES) {
@@ -84,7 +84,7 @@ static int add(struct reply *r, uint64_t number, const json_t *job)
 
 /* ---- jobs ---- */
 
-/* Tasks of an array have one spec, and are told one after the other. */
+/* The tasks of an array are consecutive and share a spec, so the last spec is cached. */
 static enum job_visibility add_details(struct reply *r, struct job_view *v)
 {
     uint64_t first = v->array_id ? v->array_id : v->id;
@@ -96,7 +96,7 @@ static enum job_visibility add_details(struct reply *r, struct job_view *v)
         r->spec_of = 0;
         if (store_submitted_spec_json(r->store, first, &json, NULL) < 0 ||
             job_spec_from_json_lenient(json, &r->spec, NULL) < 0)
-            return JOB_VIEW_PUBLIC; /* the rest of it can be told */
+            return JOB_VIEW_PUBLIC; /* report the job without details */
         r->spec_of = first;
     }
     job_view_add_spec(&r->spec, v);
@@ -138,7 +138,7 @@ json_t *history_request_jobs(const struct job_filter *f, json_t *take_specs)
     return j;
 }
 
-/* Those that do not fit are asked for with the next page; the first always does. */
+/* Specs that do not fit are requested again with the next page. The first always fits. */
 static void add_specs(struct reply *r, json_t *ids)
 {
     size_t bytes = 0;
@@ -153,7 +153,7 @@ static void add_specs(struct reply *r, json_t *ids)
     }
 }
 
-static int answer_jobs(struct reply *r, struct fields *f, json_t *to, struct err *e)
+static int serve_jobs(struct reply *r, struct fields *f, json_t *to, struct err *e)
 {
     uint64_t floor = 0;
     uint64_t uid = fields_u64(f, "uid", FIELD_OPTIONAL, 0, UINT32_MAX, UINT64_MAX);
@@ -174,7 +174,7 @@ static int answer_jobs(struct reply *r, struct fields *f, json_t *to, struct err
     if (code == 0)
         add_specs(r, specs);
     if (code < 0 || !q.states)
-        return code; /* of those that live alone */
+        return code; /* only live jobs were requested */
     if (code == 0)
         code = store_ended_jobs_floor(r->store, &q, JOB_LIST_MAX, &floor, e);
     if (floor > q.after_id)
@@ -189,7 +189,7 @@ static int answer_jobs(struct reply *r, struct fields *f, json_t *to, struct err
 
 struct history_reply {
     struct reply *reply;
-    uint64_t seq; /* of the row that is told */
+    uint64_t seq; /* of the current row */
 };
 
 static void view_of_history(const struct history_row *row, const char *words,
@@ -220,7 +220,7 @@ static int add_attempt(const struct history_row *row, void *arg)
     AUTO(text) struct text words = TEXT_INIT;
     struct reason why;
     if (reason_from_json(row->why, &why, NULL) < 0)
-        why.count = 0; /* a later version's */
+        why.count = 0; /* written by a newer version */
     if (!why.count && row->preempted_by)
         reason_add(&why,
                    &(struct reason_clause){ .code = REASON_PREEMPTED, .job = row->preempted_by });
@@ -245,7 +245,7 @@ json_t *history_request_attempts(const struct history_filter *f)
     return j;
 }
 
-static int answer_history(struct reply *r, struct fields *f, struct err *e)
+static int serve_history(struct reply *r, struct fields *f, struct err *e)
 {
     struct history_reply h = { .reply = r };
     struct history_query q = {
@@ -262,20 +262,20 @@ static int answer_history(struct reply *r, struct fields *f, struct err *e)
     return code < 0 ? code : 0;
 }
 
-/* ---- questions ---- */
+/* ---- dispatch ---- */
 
-static int answer(struct reply *r, json_t *question, json_t *to, struct err *e)
+static int serve(struct reply *r, json_t *query, json_t *to, struct err *e)
 {
     struct fields f;
-    fields_open(&f, question, "a question", e);
+    fields_open(&f, query, "a request", e);
     const char *what = fields_text(&f, "what", FIELD_REQUIRED, 16);
     r->limit = fields_u64(&f, "limit", FIELD_OPTIONAL, 1, JOB_LIST_MAX, 1);
     if (text_same(what, "jobs"))
-        return answer_jobs(r, &f, to, e);
+        return serve_jobs(r, &f, to, e);
     if (text_same(what, "history"))
-        return answer_history(r, &f, e);
+        return serve_history(r, &f, e);
     int code = fields_close(&f, FIELDS_STRICT);
-    (void)nice(10); /* this takes long, and others wait for the disk and the processor */
+    (void)nice(10); /* the check is slow, and should yield the CPU and the disk */
     return code < 0 ? code : store_check(r->store, e);
 }
 
@@ -286,14 +286,14 @@ json_t *history_request_integrity(void)
     return j;
 }
 
-static json_t *reply_to(struct store *s, json_t *question)
+static json_t *reply_to(struct store *s, json_t *query)
 {
     struct err e = ERR_INIT;
     json_t *to = json_object();
     struct reply r = {
         .store = s, .ids = json_array(), .rows = json_array(), .specs = json_object()
     };
-    int code = answer(&r, question, to, &e);
+    int code = serve(&r, query, to, &e);
     job_spec_done(&r.spec);
     json_put(to, "code", json_integer(code));
     json_put_text(to, "why", code < 0 ? e.text : NULL);
@@ -315,10 +315,10 @@ int history_worker_child_main(const char *dir, int sock)
         return message_send(sock, to, 0, NULL) < 0 ? EXIT_FAILURE : EXIT_SUCCESS;
     }
     for (;;) {
-        auto_json json_t *question = NULL;
-        if (message_receive(sock, 0, &question, &e) <= 0)
+        auto_json json_t *query = NULL;
+        if (message_receive(sock, 0, &query, &e) <= 0)
             return EXIT_SUCCESS; /* the parent is gone */
-        if (message_send(sock, reply_to(s, question), 0, &e) < 0)
+        if (message_send(sock, reply_to(s, query), 0, &e) < 0)
             return EXIT_SUCCESS;
     }
 }

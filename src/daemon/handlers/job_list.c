@@ -1,4 +1,4 @@
-/* Lists of jobs: those that live from memory, those that ended from the archive, by their numbers. */
+/* Job lists: merges live jobs from memory with ended jobs from the database, in ID order. */
 #include "daemon/handlers/state.h"
 
 #include <errno.h>
@@ -11,8 +11,8 @@
 #include "core/job/array.h"
 
 /*
- * Reasons are worked out for the first so many jobs in line: each costs a few searches. Those that
- * are held or wait for others are not in line, and know theirs.
+ * Pending reasons are computed for only this many eligible jobs, since each needs several placement
+ * searches. The reasons of held and dependent jobs are cheap and always given.
  */
 #define EXPLAINED_MAX 64
 
@@ -20,12 +20,12 @@ struct list {
     struct daemon *daemon;
     const struct job_filter *filter;
     struct api_jobs *out;
-    uint64_t *ids; /* of jobs that lived when the list was asked for */
+    uint64_t *ids; /* the jobs that were live when the request arrived */
     size_t count, alloc;
     size_t explained;
-    struct text indices; /* of the tasks that were told as one last */
-    json_t *specs;       /* with details: what was submitted, by number; borrowed */
-    uint64_t spec_of;    /* whose is in answers->spec; 0: nobody's */
+    struct text indices; /* indices of the last folded group of array tasks */
+    json_t *specs;       /* with details: submitted specs by job ID; borrowed */
+    uint64_t spec_of;    /* the job whose spec is in answers->spec; 0: none */
 };
 
 static int by_id(const void *a, const void *b)
@@ -49,9 +49,9 @@ static void collect(struct list *l)
         qsort(l->ids, l->count, sizeof *l->ids, by_id);
 }
 
-/* ---- tasks of an array that wait alike ---- */
+/* ---- folding similar pending array tasks into one row ---- */
 
-/* May it be told together with others of its array? The first of them tells for all. */
+/* May this task be folded with others of its array? The first represents the group. */
 static bool is_folded(const struct list *l, const struct job *j)
 {
     return l->filter->fold && j && j->state == JOB_PENDING && j->attempts == 0 && j->waits &&
@@ -63,7 +63,7 @@ static bool alike(const struct job *a, const struct job *b)
     return b && a->waits == b->waits && a->hold == b->hold && a->blocked == b->blocked;
 }
 
-/* Tasks from l->ids[i] on that wait alike go into one view. How many they are. */
+/* Folds the similar tasks from l->ids[i] on into one view. Returns their number. */
 static size_t fold(struct list *l, size_t i, struct job_view *v)
 {
     const struct job *first = jobs_find(l->daemon, l->ids[i]);
@@ -91,7 +91,7 @@ static uint64_t first_of(const struct job_attrs *f)
     return f->array_id ? f->array_id : f->id;
 }
 
-/* Numbers of those whose spec a page may need: tasks of an array have one. */
+/* The IDs of the jobs whose spec this page may need, one per array. */
 static json_t *wanted_specs(const struct list *l)
 {
     json_t *ids = json_array();
@@ -105,7 +105,7 @@ static json_t *wanted_specs(const struct list *l)
     return ids;
 }
 
-/* What was submitted, where that is wanted. False: the page has no room for it. */
+/* Adds the spec if details were requested. Returns false if it did not fit on this page. */
 static bool add_details(struct list *l, struct job_view *v, enum job_visibility *ret)
 {
     struct handlers *a = l->daemon->answers;
@@ -119,7 +119,7 @@ static bool add_details(struct list *l, struct job_view *v, enum job_visibility 
         job_spec_done(&a->spec);
         l->spec_of = 0;
         if (!spec || job_spec_from_json_lenient(spec, &a->spec, NULL) < 0)
-            return spec != NULL; /* what cannot be read is not told, and the rest of the job is */
+            return spec != NULL; /* an unreadable spec is omitted */
         l->spec_of = first;
     }
     job_view_add_spec(&a->spec, v);
@@ -137,9 +137,9 @@ static bool add_view(struct list *l, struct job_view *v, uint64_t last)
     return false;
 }
 
-/* ---- one after the other ---- */
+/* ---- live jobs ---- */
 
-/* The live one at *i; moves that on. False: the page is full. */
+/* Adds the live job at *i and advances *i. Returns false if the page is full. */
 static bool add_live(struct list *l, size_t *i)
 {
     struct job_view v;
@@ -152,7 +152,7 @@ static bool add_live(struct list *l, size_t *i)
     return add_view(l, &v, l->ids[*i - 1]);
 }
 
-/* One that ended while the archive was asked, and is not in its answer. */
+/* Adds a job that ended while the worker was running, and so is missing from its reply. */
 static bool add_just_ended(struct list *l, uint64_t id)
 {
     struct job_view v;
@@ -162,19 +162,19 @@ static bool add_just_ended(struct list *l, uint64_t id)
     return add_view(l, &v, id);
 }
 
-static bool lives(const struct daemon *d, uint64_t id)
+static bool is_live(const struct daemon *d, uint64_t id)
 {
     const struct job *j = jobs_find(d, id);
     return j && !job_state_ended(j->state);
 }
 
-/* Live ones up to number `to`; `*i` is the next of them. False: the page is full. */
+/* Adds the live jobs from index *i up to job ID `to`. Returns false if the page is full. */
 static bool add_live_until(struct list *l, size_t *i, uint64_t to)
 {
     while (*i < l->count && l->ids[*i] <= to) {
         uint64_t id = l->ids[*i];
         bool room = true;
-        if (lives(l->daemon, id))
+        if (is_live(l->daemon, id))
             room = add_live(l, i);
         else if (++*i && id < to)
             room = add_just_ended(l, id);
@@ -192,13 +192,13 @@ int job_list_op(void *ctx, const struct job_filter *filter, struct api_jobs *out
     (void)e; /* cannot fail: all of it is in memory */
     (void)gpus_current_inventory(d);
     collect(&l);
-    (void)add_live_until(&l, &i, UINT64_MAX); /* the page says by itself that it is full */
+    (void)add_live_until(&l, &i, UINT64_MAX); /* a full page is flagged in the response */
     text_done(&l.indices);
     free(l.ids);
     return 0;
 }
 
-/* ---- with those that ended ---- */
+/* ---- lists that include ended jobs ---- */
 
 struct waiting_list {
     struct daemon *daemon;
@@ -208,12 +208,12 @@ struct waiting_list {
     size_t count;
 };
 
-static uint64_t number_at(json_t *ids, size_t i)
+static uint64_t id_at(json_t *ids, size_t i)
 {
     return (uint64_t)json_integer_value(json_array_get(ids, i));
 }
 
-/* Both by their numbers. One that is in both ended meanwhile: the archive's word is the later. */
+/* Merges by job ID. A job in both lists has just ended, so the worker's row is newer. */
 static void merge(struct list *l, json_t *reply)
 {
     json_t *ids = json_object_get(reply, "ids");
@@ -221,14 +221,14 @@ static void merge(struct list *l, json_t *reply)
     size_t live = 0;
     bool room = true;
     for (size_t i = 0; room && i < json_array_size(rows); i++) {
-        uint64_t id = number_at(ids, i);
+        uint64_t id = id_at(ids, i);
         const char *row = json_string_value(json_array_get(rows, i));
         room = add_live_until(l, &live, id) && (!row || api_jobs_add_text(l->out, row, id));
     }
     if (room && json_is_true(json_object_get(reply, "more")))
         api_jobs_more(l->out, 0);
     else if (room)
-        (void)add_live_until(l, &live, UINT64_MAX); /* the page says by itself that it is full */
+        (void)add_live_until(l, &live, UINT64_MAX); /* a full page is flagged in the response */
     if (json_is_true(json_object_get(reply, "older")))
         api_jobs_older(l->out);
 }
@@ -236,12 +236,12 @@ static void merge(struct list *l, json_t *reply)
 static void refuse(struct daemon *d, struct api_request *req, const struct err *e)
 {
     if (e->code == -ESHUTDOWN)
-        api_respond_error(req, e); /* no turn follows */
+        api_respond_error(req, e); /* there is no further loop iteration */
     else
         commit_defer_error(d, req, e);
 }
 
-static void past_came(void *arg, json_t *reply, const struct err *e)
+static void on_ended_jobs(void *arg, json_t *reply, const struct err *e)
 {
     struct waiting_list *w = arg;
     if (!reply) {
@@ -274,7 +274,7 @@ void job_list_op_past(void *ctx, struct api_request *req, const struct job_filte
     w->ids = l.ids;
     w->count = l.count;
     json_t *specs = filter->details ? wanted_specs(&l) : NULL;
-    history_worker_send(ctx, history_request_jobs(filter, specs), past_came, w);
+    history_worker_send(ctx, history_request_jobs(filter, specs), on_ended_jobs, w);
 }
 
 /* ---- history ---- */
@@ -285,7 +285,7 @@ struct waiting_history {
     uint32_t limit;
 };
 
-static void history_came(void *arg, json_t *reply, const struct err *e)
+static void on_history(void *arg, json_t *reply, const struct err *e)
 {
     struct waiting_history *w = arg;
     if (!reply) {
@@ -297,7 +297,8 @@ static void history_came(void *arg, json_t *reply, const struct err *e)
         for (size_t i = 0; i < json_array_size(rows); i++) {
             const char *row = json_string_value(json_array_get(rows, i));
             if (row)
-                (void)api_jobs_add_text(out, row, number_at(ids, i)); /* so many were asked for */
+                /* the query had the same limit */
+                (void)api_jobs_add_text(out, row, id_at(ids, i));
         }
         if (json_is_true(json_object_get(reply, "more")))
             api_jobs_more(out, 0);
@@ -312,5 +313,5 @@ void job_list_op_history(void *ctx, struct api_request *req, const struct histor
 {
     struct waiting_history *w = mem_new(sizeof *w);
     *w = (struct waiting_history){ .daemon = ctx, .request = req, .limit = filter->limit };
-    history_worker_send(ctx, history_request_attempts(filter), history_came, w);
+    history_worker_send(ctx, history_request_attempts(filter), on_history, w);
 }

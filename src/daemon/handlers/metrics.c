@@ -1,4 +1,4 @@
-/* What Prometheus is told: what the rooms know and have counted, without a look at each job. */
+/* Gathers the Prometheus metrics from the modules' counters, without scanning all jobs. */
 #include "daemon/handlers/state.h"
 
 #include <limits.h>
@@ -65,8 +65,8 @@ static void add_account(const struct sched_account *a, void *arg)
                                                                 .jobs = a->running + a->pending };
 }
 
-/* For a job that says nothing of its time. */
-static void list_rooms(struct daemon *d, struct now now, struct lists *l)
+/* Availability for a job with the default time limit. */
+static void list_availability(struct daemon *d, struct now now, struct lists *l)
 {
     AUTO(availability)
     struct availability o =
@@ -102,7 +102,7 @@ static void list_leases(const struct daemon *d, struct lists *l)
     }
 }
 
-/* The inventory has his number alone. */
+/* The inventory has only the UID, so look up the user name. */
 static struct metrics_holder unmanaged(struct daemon *d, const struct holder *h)
 {
     for (size_t i = 0; i < unmanaged_count(d); i++) {
@@ -155,7 +155,7 @@ static uint64_t last_xid(void *arg, const char *uuid, uint64_t generation)
 static void add_dcgm(struct daemon *d, struct text *page)
 {
     char host[HOST_NAME_MAX + 1] = "";
-    (void)gethostname(host, sizeof host - 1); /* or there is no such label */
+    (void)gethostname(host, sizeof host - 1); /* on failure the label is omitted */
     const char *node = getenv("NODE_NAME");   /* in a pod, the host name is the pod's */
     if (!node || !node[0])
         node = host;
@@ -182,7 +182,7 @@ void metrics_op(void *ctx, bool dcgm, struct text *page)
     AUTO(lists) struct lists l = { .jobs = NULL };
     list_jobs(d, &l);
     sched_each_account_own_usage(d->sched, now, add_account, &l);
-    list_rooms(d, now, &l);
+    list_availability(d, now, &l);
     list_unmanaged(d, &l);
     list_leases(d, &l);
     for (size_t s = JOB_COMPLETED; s < JOB_STATES; s++)

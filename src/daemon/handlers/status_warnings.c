@@ -1,7 +1,6 @@
 /*
- * What the administrator should look at, for `divvy status`: what the configuration says and
- * hardly means, and what divvyd cannot put right by itself. Whoever finds more adds his line to
- * status_warnings_collect.
+ * Collects the warnings that `divvy status` shows: suspicious configuration, and problems that
+ * divvyd cannot fix itself. Add new sources of warnings to status_warnings_collect.
  */
 #include "daemon/handlers/state.h"
 
@@ -17,8 +16,7 @@
 #include "daemon/housekeeping/housekeeping.h"
 #include "core/metrics/dcgm.h"
 
-/* Nothing can be submitted or started any more when it is gone. */
-static void room_doubts(const struct daemon *d, struct config_warnings *ret)
+static void add_disk_warning(const struct daemon *d, struct config_warnings *ret)
 {
     auto_free char *shortage = disk_shortage(d->paths.state);
     if (shortage)
@@ -26,18 +24,17 @@ static void room_doubts(const struct daemon *d, struct config_warnings *ret)
                             "%s; when it is full, jobs cannot be submitted or started", shortage);
 }
 
-/* An operator set it by hand, or it was so before the card was shared. */
-static void exclusive_doubts(const struct inventory *inv, struct config_warnings *ret)
+/* The compute mode was set manually, or before the GPU was shared. */
+static void add_compute_mode_warnings(const struct inventory *inv, struct config_warnings *ret)
 {
     for (size_t i = 0; i < inv->gpu_count; i++) {
         const struct inventory_gpu *c = &inv->gpus[i];
         if (c->mode == MODE_SHARED && c->gpu.known & KNOWN_COMPUTE_MODE &&
             c->gpu.settings.compute_mode && inventory_gpu_free(c))
-            config_warnings_add(
-                ret, "shared_exclusive",
-                "gpu%u is shared, but its compute mode lets only one program in; run: "
-                "nvidia-smi -i %s -c DEFAULT",
-                c->gpu.ordinal, c->gpu.uuid);
+            config_warnings_add(ret, "shared_exclusive",
+                                "gpu%u is shared, but its compute mode allows only one process; "
+                                "run: nvidia-smi -i %s -c DEFAULT",
+                                c->gpu.ordinal, c->gpu.uuid);
     }
 }
 
@@ -50,7 +47,7 @@ void status_warnings_collect(const struct daemon *d, struct config_warnings *ret
     reload_add_warning(d, ret);
     bool current = ret->count == before; /* otherwise the file may already have the advised lines */
     config_warnings_add_all(ret, &d->config.config_warnings);
-    if (current && !d->private_root) /* there nobody else could wait */
+    if (current && !d->private_root) /* a private instance has no other users */
         config_lint(&d->config, gpus, ret);
     for (size_t i = 0; i < gpus_count(d); i++)
         gpu_config_add_warnings(&d->config, &gpus_at(d, i)->row, &gpus_at(d, i)->said, ret);
@@ -61,9 +58,9 @@ void status_warnings_collect(const struct daemon *d, struct config_warnings *ret
         if (gpu_mode_allows_slices(inv->gpus[i].mode))
             dcgm_add_warning(ret, inv->gpus[i].gpu.ordinal, &inv->gpus[i].gpu.gpu_model);
     counters_file_add_warnings(d->config.dcgm_counters, ret);
-    room_doubts(d, ret);
+    add_disk_warning(d, ret);
     housekeeping_add_warnings(d, ret);
-    exclusive_doubts(inv, ret);
+    add_compute_mode_warnings(inv, ret);
     unmanaged_add_warnings(d, ret);
     mode_services_add_warnings(d, ret);
     health_add_warnings(d, ret);

@@ -1,4 +1,4 @@
-/* Who has the cards, for one that waits. */
+/* The per-GPU rows of `divvy why`: who holds each GPU, or why it is unavailable. */
 #include "daemon/handlers/state.h"
 
 #include <stdarg.h>
@@ -8,7 +8,7 @@
 #include "daemon/users/users.h"
 #include "core/gpu/gpu_address.h"
 
-/* A stranger's hold has the number of its user; NULL: not known. */
+/* An unmanaged holder has only a UID, which is resolved here. Returns NULL if unknown. */
 static const char *holder_user(struct daemon *d, const struct holder *h)
 {
     uint64_t uid = 0;
@@ -30,7 +30,7 @@ static void add_holder(struct daemon *d, struct reason *r, const struct holder *
     reason_add(r, &c);
 }
 
-/* All of them there: a task's first process, then whatever the driver lists of it. */
+/* The holder's PIDs: the task's first process, then the others that the driver lists. */
 static json_t *pids_of(const struct daemon *d, const struct inventory_gpu *c,
                        const struct holder *h, const struct slice *s)
 {
@@ -38,7 +38,8 @@ static json_t *pids_of(const struct daemon *d, const struct inventory_gpu *c,
     uint64_t job_id = h->kind == HOLDER_JOB ? h->job_id : 0;
     json_t *list = json_array();
     if (h->pid)
-        (void)json_array_append_new(list, json_integer(h->pid)); /* a short list */
+        /* on failure the list is only shorter */
+        (void)json_array_append_new(list, json_integer(h->pid));
     for (size_t i = 0; m && m->owners && i < m->last.process_count; i++) {
         const struct gpu_process *p = &m->last.processes[i];
         bool there = !s || (p->gi == s->gi && p->ci == s->ci);
@@ -48,12 +49,12 @@ static json_t *pids_of(const struct daemon *d, const struct inventory_gpu *c,
     return list;
 }
 
-static json_t *moment(int64_t boot_us, struct now now)
+static json_t *timestamp_json(int64_t boot_us, struct now now)
 {
     return boot_us ? json_integer(now.wall_us + (boot_us - now.boot_us)) : json_null();
 }
 
-/* `at` is as inventory_allocation has it: the card, its slices, the shares of it. */
+/* `at` is an index of inventory_allocation: the GPU, then its slices, then its shares. */
 static const struct slice *slice_at(const struct inventory_gpu *c, size_t at)
 {
     return at > 0 && at <= c->gpu.slice_count ? &c->gpu.slices[at - 1] : NULL;
@@ -72,16 +73,16 @@ static void list_holder(struct daemon *d, const struct inventory_gpu *c, size_t 
         json_put_u64(j, "lease", h->lease_id);
     json_put_text(j, "user", holder_user(d, h));
     json_put_text(j, "name", h->name);
-    json_put(j, "since_wall_us", moment(h->since_boot_us, now));
-    json_put(j, "until_wall_us", moment(h->until_boot_us, now));
+    json_put(j, "since_wall_us", timestamp_json(h->since_boot_us, now));
+    json_put(j, "until_wall_us", timestamp_json(h->until_boot_us, now));
     json_put(j, "pids", pids_of(d, c, h, slice_at(c, at)));
     if (!v->holders)
         v->holders = json_array();
-    (void)json_array_append_new(v->holders, j); /* a short list */
+    (void)json_array_append_new(v->holders, j); /* on failure the list is only shorter */
 }
 
-static void tell_holders(struct daemon *d, const struct inventory_gpu *c, struct reason *r,
-                         struct now now, struct why_view *v)
+static void add_holders(struct daemon *d, const struct inventory_gpu *c, struct reason *r,
+                        struct now now, struct why_view *v)
 {
     const struct inventory_allocation *p;
     for (size_t at = 0; (p = inventory_allocation(c, at)); at++) {
@@ -97,7 +98,7 @@ __attribute__((format(printf, 2, 3))) static void add_words(struct reason *r, co
     struct reason_clause c = { .code = REASON_VERBATIM };
     va_list ap;
     va_start(ap, fmt);
-    (void)vsnprintf(c.text, sizeof c.text, fmt, ap); /* a longer text is cut */
+    (void)vsnprintf(c.text, sizeof c.text, fmt, ap); /* may truncate */
     va_end(ap);
     reason_add(r, &c);
 }
@@ -117,7 +118,7 @@ static void add_closed(struct reason *r, const struct inventory_gpu *c, enum gpu
                   c->gpu.mig_pending ? "on" : "off");
 }
 
-static void add_sick_slice(struct reason *r, const struct inventory_gpu *c, size_t i)
+static void add_unhealthy_slice(struct reason *r, const struct inventory_gpu *c, size_t i)
 {
     AUTO(text) struct text where = TEXT_INIT;
     if (c->gpu.health != GPU_OK || health_accepts_jobs(c->slices[i].health.state))
@@ -126,8 +127,9 @@ static void add_sick_slice(struct reason *r, const struct inventory_gpu *c, size
     add_words(r, "%s takes no jobs: %s", where.buf, c->slices[i].health_reason);
 }
 
-/* Nothing holds them, and they keep whole jobs away all the same. */
-static void tell_found(const struct daemon *d, const struct inventory_gpu *c, struct reason *r)
+/* Manually created slices block whole-GPU jobs even when they are idle. */
+static void add_manual_slices(const struct daemon *d, const struct inventory_gpu *c,
+                              struct reason *r)
 {
     AUTO(text) struct text slices = TEXT_INIT;
     const struct gpu_record *m = gpus_find(d, c->gpu.uuid);
@@ -148,15 +150,15 @@ static void why_gpu(struct daemon *d, const struct inventory_gpu *c, struct now 
     enum gpu_closed_reason why = GPU_OPEN;
     while ((why = inventory_gpu_closed_next(c, why)) != GPU_OPEN)
         add_closed(&r, c, why);
-    tell_holders(d, c, &r, now, v);
+    add_holders(d, c, &r, now, v);
     for (size_t i = 0; i < c->gpu.slice_count && !c->quarantined; i++)
-        add_sick_slice(&r, c, i);
+        add_unhealthy_slice(&r, c, i);
     if (c->in_the_way[0])
         add_words(&r, "%scannot be changed now: %s", r.count ? "" : "free, but ", c->in_the_way);
     if (c->mig_needs_reboot)
         add_words(&r, "its MIG mode stays %s until this machine is rebooted",
                   c->gpu.mig_now ? "on" : "off");
-    tell_found(d, c, &r);
+    add_manual_slices(d, c, &r);
     if (!r.count)
         add_words(&r, "free");
     why_add_reason(v, name, &r, now);
@@ -171,6 +173,6 @@ void why_gpus(struct daemon *d, struct now now, struct why_view *v)
     }
     if (stays && !d->config.mode_services.count)
         why_view_add(v, "way out",
-                     "end what has the card open; or, if it is a service, name it in divvy.yaml "
-                     "under mode_services: it is stopped for the seconds of a change then");
+                     "stop the process that has the GPU open; if it is a service, list it under "
+                     "mode_services in divvy.yaml to have it stopped briefly for each change");
 }

@@ -1,13 +1,14 @@
-/* Who goes before one that waits. */
+/* The queue-order rows of `divvy why`: which jobs are ahead of a pending job. */
 #include "daemon/handlers/state.h"
 
-#define AHEAD_TOLD 3u
+#define AHEAD_SHOWN 3u
 
 struct ahead {
-    const struct job *first[AHEAD_TOLD]; /* in their order */
-    size_t told;
-    uint32_t own, account, others; /* of the same share; of others in its account; of others */
-    uint32_t later;                /* of them, those that came later and go first by --nice */
+    const struct job *first[AHEAD_SHOWN]; /* in queue order */
+    size_t shown;
+    /* jobs of the same user; of the same account; of other accounts */
+    uint32_t own, account, others;
+    uint32_t later; /* those submitted later that are ahead because of --nice */
 };
 
 static void count_one(const struct job *j, const struct job *other,
@@ -27,13 +28,13 @@ static void count_one(const struct job *j, const struct job *other,
 static void take_one(const struct daemon *d, const struct job *other, struct now now,
                      struct ahead *a)
 {
-    size_t at = a->told;
+    size_t at = a->shown;
     while (at > 0 && sched_goes_before(d->sched, other->id, a->first[at - 1]->id, now))
         at--;
-    if (at == AHEAD_TOLD)
+    if (at == AHEAD_SHOWN)
         return;
-    a->told += a->told < AHEAD_TOLD;
-    for (size_t k = a->told - 1; k > at; k--)
+    a->shown += a->shown < AHEAD_SHOWN;
+    for (size_t k = a->shown - 1; k > at; k--)
         a->first[k] = a->first[k - 1];
     a->first[at] = other;
 }
@@ -42,7 +43,7 @@ static void find_ahead(const struct daemon *d, const struct job *j,
                        const struct sched_explanation *x, struct now now, struct ahead *ret)
 {
     const struct job *other;
-    *ret = (struct ahead){ .told = 0 };
+    *ret = (struct ahead){ .shown = 0 };
     for (size_t i = 0; (other = jobs_next(d, &i));)
         if (other->state == JOB_PENDING && sched_goes_before(d->sched, other->id, j->id, now)) {
             count_one(j, other, x, ret);
@@ -61,10 +62,10 @@ static void add_group(struct text *t, uint32_t n, bool last, const char *of, con
                   n, of, whose ? " " : "", whose ? whose : "");
 }
 
-static void tell_order(const struct sched_explanation *x, const struct ahead *a, struct why_view *v)
+static void add_order(const struct sched_explanation *x, const struct ahead *a, struct why_view *v)
 {
     AUTO(text) struct text t = TEXT_INIT;
-    if (!a->told) {
+    if (!a->shown) {
         why_view_add(v, "order", "first in line");
         return;
     }
@@ -76,7 +77,7 @@ static void tell_order(const struct sched_explanation *x, const struct ahead *a,
                  t.buf, x->why == WHY_RESERVED ? "; has a reservation" : "");
 }
 
-/* When it is expected to start; 0: nobody knows. */
+/* The job's expected start (boot time); 0 if unknown. */
 static int64_t start_of(const struct daemon *d, const struct job *j)
 {
     struct sched_reservation r;
@@ -86,7 +87,7 @@ static int64_t start_of(const struct daemon *d, const struct job *j)
     return 0;
 }
 
-/* `other` as `j` sees it. */
+/* Describes `other`, omitting its account if it is the same as j's. */
 static struct reason_clause one_of(const struct daemon *d, enum reason_code code,
                                    const struct job *other, const struct job *j, struct now now)
 {
@@ -100,17 +101,17 @@ static struct reason_clause one_of(const struct daemon *d, enum reason_code code
     return c;
 }
 
-static void tell_ahead(const struct daemon *d, const struct job *j, const struct ahead *a,
-                       struct now now, struct why_view *v)
+static void add_ahead(const struct daemon *d, const struct job *j, const struct ahead *a,
+                      struct now now, struct why_view *v)
 {
     struct reason r = { .count = 0 };
     uint32_t all = a->own + a->account + a->others;
-    for (size_t i = 0; i < a->told; i++) {
+    for (size_t i = 0; i < a->shown; i++) {
         struct reason_clause c = one_of(d, REASON_AHEAD, a->first[i], j, now);
-        c.count = i + 1 == a->told ? all - a->told : 0;
+        c.count = i + 1 == a->shown ? all - a->shown : 0;
         reason_add(&r, &c);
     }
-    if (a->told)
+    if (a->shown)
         why_add_reason(v, "ahead", &r, now);
 }
 
@@ -121,7 +122,7 @@ static json_t *ahead_to_json(const struct daemon *d, const struct ahead *a, stru
     json_put_u64(j, "own", a->own);
     json_put_u64(j, "account", a->account);
     json_put_u64(j, "others", a->others);
-    for (size_t i = 0; i < a->told; i++) {
+    for (size_t i = 0; i < a->shown; i++) {
         const struct job *other = a->first[i];
         json_t *one = json_object();
         int64_t at = start_of(d, other);
@@ -137,9 +138,9 @@ static json_t *ahead_to_json(const struct daemon *d, const struct ahead *a, stru
     return j;
 }
 
-/* Only where it is in the way: others have a start kept that delays nobody. */
-static void tell_kept(const struct daemon *d, const struct job *j,
-                      const struct sched_explanation *x, struct now now, struct why_view *v)
+/* Shows another job's reservation only if it is what blocks this job. */
+static void add_reserved_for(const struct daemon *d, const struct job *j,
+                             const struct sched_explanation *x, struct now now, struct why_view *v)
 {
     const struct job *holder = jobs_find(d, x->reserved_for);
     if (x->why != WHY_DRAINING || !holder || holder == j)
@@ -153,11 +154,11 @@ void why_queue(const struct daemon *d, const struct job *j, const struct sched_e
 {
     struct ahead a;
     find_ahead(d, j, x, now, &a);
-    tell_order(x, &a, v);
+    add_order(x, &a, v);
     if (a.later)
         why_view_add(v, "nice", "--nice %u puts it behind %u job%s submitted later", j->nice,
                      a.later, a.later == 1 ? "" : "s");
-    tell_ahead(d, j, &a, now, v);
+    add_ahead(d, j, &a, now, v);
     v->ahead = ahead_to_json(d, &a, now);
-    tell_kept(d, j, x, now, v);
+    add_reserved_for(d, j, x, now, v);
 }

@@ -1,4 +1,4 @@
-/* What happened to cards, how they are by that, and what the inventory says of it. */
+/* Records GPU faults (XIDs and health indicators), evaluates health and quarantines GPUs. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,15 +12,16 @@
 #include "core/health/xid.h"
 #include "core/messages/health.h"
 
-#define AGAIN_US CLOCK_MINUTE /* the same from the same program so soon tells nothing new */
+#define DUPLICATE_WINDOW_US                                                                        \
+    CLOCK_MINUTE /* a repeat from the same job within this time is a duplicate */
 
-static void wrote(int r, const struct err *e)
+static void log_write_error(int r, const struct err *e)
 {
     if (r < 0)
-        log_line(LOG_ERROR, "the store's faults: %s", e->text);
+        log_line(LOG_ERROR, "cannot save GPU faults: %s", e->text);
 }
 
-/* ---- patients ---- */
+/* ---- per-GPU records ---- */
 
 struct health_record *health_record_of(struct daemon *d, const char *gpu_uuid)
 {
@@ -72,7 +73,7 @@ struct fault_row *health_record_add_fault(struct health_record *p, const struct 
     return &p->rows[p->count++];
 }
 
-static void leave(struct health_record *p, size_t i)
+static void remove_row(struct health_record *p, size_t i)
 {
     memmove(&p->rows[i], &p->rows[i + 1], (p->count - i - 1) * sizeof *p->rows);
     p->count--;
@@ -85,8 +86,8 @@ static void end_row(struct daemon *d, struct health_record *p, size_t i, const c
     row->over_wall_us = clock_now().wall_us;
     text_fit(row->over, sizeof row->over, over);
     if (row->seq && commit_begin_write(d))
-        wrote(store_update_fault(d->store, row, &e), &e);
-    leave(p, i);
+        log_write_error(store_update_fault(d->store, row, &e), &e);
+    remove_row(p, i);
 }
 
 void health_record_clear_faults(struct daemon *d, struct health_record *p,
@@ -97,7 +98,7 @@ void health_record_clear_faults(struct daemon *d, struct health_record *p,
             end_row(d, p, i - 1, over);
 }
 
-/* ---- how it is ---- */
+/* ---- evaluation ---- */
 
 bool health_record_stays_in_service(const struct daemon *d, const struct health_record *p)
 {
@@ -121,14 +122,14 @@ static uint64_t generation_of(const struct daemon *d, const struct fault *f)
     return s ? gpus_slice_generation(d, f->gpu_uuid, s->gi, s->ci) : 0;
 }
 
-/* Another one that was cut since may have its number. */
+/* Compares generations, because a newer slice may have the same instance IDs. */
 bool health_fault_slice_gone(const struct daemon *d, const struct fault_row *row)
 {
     return row->generation && generation_of(d, &row->fault) != row->generation;
 }
 
-static void judge(const struct daemon *d, struct health_record *p, const struct gpu *c,
-                  struct health *ret_gpu, struct health *ret_slices)
+static void evaluate(const struct daemon *d, struct health_record *p, const struct gpu *c,
+                     struct health *ret_gpu, struct health *ret_slices)
 {
     auto_free struct health_fault *list = mem_new((p->count + 1) * sizeof *list);
     for (size_t i = 0; i < p->count; i++)
@@ -141,14 +142,14 @@ static void judge(const struct daemon *d, struct health_record *p, const struct 
     health_evaluate(&s, ret_gpu, ret_slices);
 }
 
-/* The log has it already, from cards/. */
+/* gpus/ has already logged a lost GPU. */
 static bool is_logged(const struct health *h)
 {
     return h->state == HEALTH_LOST;
 }
 
-static void tell(struct daemon *d, const struct allocation *part, const struct health *was,
-                 const struct health *h)
+static void report_change(struct daemon *d, const struct allocation *part, const struct health *was,
+                          const struct health *h)
 {
     AUTO(text) struct text where = TEXT_INIT, why = TEXT_INIT;
     allocation_add_text(&where, part);
@@ -156,7 +157,7 @@ static void tell(struct daemon *d, const struct allocation *part, const struct h
     const char *reason = why.len ? why.buf : "";
     bool logged = is_logged(h->state == HEALTH_OK ? was : h);
     if (!logged && h->state == HEALTH_OK)
-        log_line(LOG_NOTE, "%s is well again", where.buf);
+        log_line(LOG_NOTE, "%s is healthy again", where.buf);
     else if (!logged)
         log_line(LOG_WARN, "%s is %s: %s", where.buf, health_state_name(h->state), reason);
     notify_health(d->notify, where.buf, health_state_name(h->state), reason);
@@ -184,17 +185,17 @@ static const struct slice_health *find_part(const struct health_record *p, uint3
     return NULL;
 }
 
-/* Those that are ill with their card are told with it. */
+/* A slice whose health changes together with its GPU's is not reported separately. */
 static bool take_slices(struct daemon *d, struct health_record *p, const struct gpu *c,
                         const struct health *now)
 {
-    static const struct health well = { .state = HEALTH_OK };
+    static const struct health healthy = { .state = HEALTH_OK };
     struct slice_health *parts = mem_new((c->slice_count + 1) * sizeof *parts);
     bool changed = c->slice_count != p->part_count;
     for (size_t i = 0; i < c->slice_count; i++) {
         const struct slice *s = &c->slices[i];
         const struct slice_health *before = find_part(p, s->gi, s->ci);
-        const struct health *was = before ? &before->health : &well;
+        const struct health *was = before ? &before->health : &healthy;
         parts[i] = (struct slice_health){ .gi = s->gi, .ci = s->ci, .health = now[i] };
         if (!differs(was, &now[i]))
             continue;
@@ -204,7 +205,7 @@ static bool take_slices(struct daemon *d, struct health_record *p, const struct 
                         (now[i].state == HEALTH_OK && !health_accepts_jobs(was->state) &&
                          p->health.state == HEALTH_OK);
         if (!with_gpu)
-            tell(d, &part, was, &now[i]);
+            report_change(d, &part, was, &now[i]);
         changed = true;
     }
     free(p->parts);
@@ -213,7 +214,7 @@ static bool take_slices(struct daemon *d, struct health_record *p, const struct 
     return changed;
 }
 
-/* How many others fell ill in the last minutes, and of how many? */
+/* Counts the other recently quarantined GPUs, and all GPUs in pool queue. */
 static void count_others(const struct daemon *d, const struct health_record *p, size_t *ret_others,
                          size_t *ret_gpus)
 {
@@ -236,8 +237,8 @@ static bool has_conclusive_fault(const struct health_record *p)
     return false;
 }
 
-/* A card that the driver has lost is gone, whoever decides what. */
-static void decide(struct daemon *d, struct health_record *p, const struct gpu_record *m)
+/* Quarantine is withheld in a mass failure, but never for a lost GPU or a conclusive fault. */
+static void decide_quarantine(struct daemon *d, struct health_record *p, const struct gpu_record *m)
 {
     size_t others, gpus;
     if (health_accepts_jobs(p->health.state)) {
@@ -258,8 +259,8 @@ static void decide(struct daemon *d, struct health_record *p, const struct gpu_r
         p->quarantined_wall_us = clock_now().wall_us;
     else
         log_line(LOG_ERROR,
-                 "gpu%u goes on taking jobs: with it, %zu of %zu cards would be out within ten "
-                 "minutes; 'divvy health' asks what to do",
+                 "gpu%u stays in service: quarantining it would take out %zu of %zu GPUs within "
+                 "ten minutes; run 'divvy health' to decide",
                  m->row.ordinal, others + 1, gpus);
 }
 
@@ -273,23 +274,23 @@ void health_record_evaluate(struct daemon *d, struct health_record *p)
     auto_free struct health *slices = mem_new((c->slice_count + 1) * sizeof *slices);
     for (size_t i = 0; i < p->count; i++)
         update_action(d, &p->rows[i]);
-    judge(d, p, c, &gpu, slices);
+    evaluate(d, p, c, &gpu, slices);
     p->health = gpu;
     bool changed = take_slices(d, p, c, slices);
     if (differs(&was, &gpu)) {
         struct allocation part = allocation_of_gpu(c);
-        tell(d, &part, &was, &gpu);
+        report_change(d, &part, &was, &gpu);
         changed = true;
     }
-    decide(d, p, m);
+    decide_quarantine(d, p, m);
     if (changed)
         gpus_changed(d);
 }
 
-/* ---- what happened ---- */
+/* ---- faults ---- */
 
-/* The kernel's log names a process, and the driver a slice: each tells where the other was. */
-static void find_place(const struct daemon *d, const struct gpu_record *m, struct fault_row *row)
+/* The kernel log names a process and the driver a slice. Derives the slice from the process. */
+static void locate_fault(const struct daemon *d, const struct gpu_record *m, struct fault_row *row)
 {
     struct fault *f = &row->fault;
     for (size_t i = 0; f->pid && f->gi == NOT_AN_INSTANCE && i < m->last.process_count; i++)
@@ -300,7 +301,7 @@ static void find_place(const struct daemon *d, const struct gpu_record *m, struc
     row->generation = generation_of(d, f);
 }
 
-/* The only one there; on a card with slices a fault of the whole card is nobody's. */
+/* Attributes the fault to a job only if exactly one job is affected. */
 static void find_job(const struct daemon *d, struct fault_row *row)
 {
     const struct job *found = NULL;
@@ -319,8 +320,8 @@ static void find_job(const struct daemon *d, struct fault_row *row)
     text_fit(row->user, sizeof row->user, found->user);
 }
 
-/* Known already, by the other way or a moment ago? What is new of it is kept. */
-static bool is_known(struct daemon *d, struct health_record *p, const struct fault_row *new)
+/* Is it a repeat, or the same event from the other source? If so, merges any new details. */
+static bool merge_duplicate(struct daemon *d, struct health_record *p, const struct fault_row *new)
 {
     struct err e = ERR_INIT;
     for (size_t i = p->count; i > 0; i--) {
@@ -328,7 +329,8 @@ static bool is_known(struct daemon *d, struct health_record *p, const struct fau
         struct fault *f = &row->fault;
         bool again = f->kind == new->fault.kind && f->number == new->fault.number &&
                      f->gi == new->fault.gi && f->ci == new->fault.ci &&
-                     row->job_id == new->job_id &&llabs(new->fault.wall_us - f->wall_us) < AGAIN_US;
+                     row->job_id ==
+                         new->job_id &&llabs(new->fault.wall_us - f->wall_us) < DUPLICATE_WINDOW_US;
         bool others = row->job_id && new->job_id && row->job_id != new->job_id;
         if (others || row->lasts != new->lasts || (!again && !health_same_event(f, &new->fault)))
             continue;
@@ -342,7 +344,7 @@ static bool is_known(struct daemon *d, struct health_record *p, const struct fau
         both.fault.pid = f->pid ? f->pid : new->fault.pid;
         *row = both;
         if (row->seq && commit_begin_write(d))
-            wrote(store_update_fault(d->store, row, &e), &e);
+            log_write_error(store_update_fault(d->store, row, &e), &e);
         return true;
     }
     return false;
@@ -352,12 +354,12 @@ static void add_row(struct daemon *d, struct health_record *p, struct fault_row 
 {
     struct err e = ERR_INIT;
     if (commit_begin_write(d))
-        wrote(store_add_fault(d->store, row, &e), &e);
+        log_write_error(store_add_fault(d->store, row, &e), &e);
     (void)health_record_add_fault(p, row);
 }
 
-/* What was held against the cards before this boot; faults since then come after it. */
-static void end_with_boot(struct daemon *d)
+/* A reboot clears earlier faults like a reset. Must run before any new fault is recorded. */
+static void clear_after_reboot(struct daemon *d)
 {
     bool rebooted = d->health->was_reboot;
     d->health->was_reboot = false;
@@ -367,25 +369,25 @@ static void end_with_boot(struct daemon *d)
 
 void health_fault(struct daemon *d, const struct fault *f)
 {
-    end_with_boot(d);
+    clear_after_reboot(d);
     const struct gpu_record *m = gpus_find(d, f->gpu_uuid);
     struct fault_row row = { .fault = *f, .uid = (uid_t)-1 };
     if (!m)
-        return; /* it was never seen */
+        return; /* unknown GPU */
     struct health_record *p = health_record_of(d, f->gpu_uuid);
     row.fault.action = configured_action(d, f);
     row.lasts = health_fault_persists(&row.fault);
-    find_place(d, m, &row);
+    locate_fault(d, m, &row);
     find_job(d, &row);
     bool whose = row.fault.gi != NOT_AN_INSTANCE || !m->last.mig_now ||
-                 xid_find(f->number)->class != XID_CONTAINED; /* else it is not known */
+                 xid_find(f->number)->class != XID_CONTAINED; /* otherwise the job is unknown */
     if (f->kind == FAULT_XID && whose && row.fault.action != XID_IGNORED)
         faults_record(d, &row.fault);
-    if (!is_known(d, p, &row))
+    if (!merge_duplicate(d, p, &row))
         add_row(d, p, &row);
     health_record_evaluate(d, p);
     health_save_kmsg_position(d, true);
-    health_save_records(d); /* with it: else it would be news again for the next divvyd */
+    health_save_records(d); /* in the same commit, or the next divvyd would record it again */
 }
 
 void health_nvswitch_fault(struct daemon *d, uint64_t number)
@@ -402,9 +404,9 @@ void health_nvswitch_fault(struct daemon *d, uint64_t number)
     }
 }
 
-/* ---- what the cards say ---- */
+/* ---- health indicators ---- */
 
-static bool has_sign(const struct health_record *p, const struct fault *f)
+static bool has_indicator(const struct health_record *p, const struct fault *f)
 {
     for (size_t i = 0; i < p->count; i++) {
         const struct fault *old = &p->rows[i].fault;
@@ -414,16 +416,16 @@ static bool has_sign(const struct health_record *p, const struct fault *f)
     return false;
 }
 
-static void end_signs(struct daemon *d, struct health_record *p, const struct gpu *c)
+static void clear_indicators(struct daemon *d, struct health_record *p, const struct gpu *c)
 {
     bool was_reset = false;
     int64_t day_ago = clock_now().wall_us - CLOCK_DAY;
     for (size_t i = p->count; i > 0; i--) {
         const struct fault_row *row = &p->rows[i - 1];
-        bool sign = row->fault.kind != FAULT_XID && row->fault.kind != FAULT_MANUAL;
+        bool indicator = row->fault.kind != FAULT_XID && row->fault.kind != FAULT_MANUAL;
         if (!row->lasts && row->fault.wall_us < day_ago) {
-            leave(p, i - 1);
-        } else if (sign && health_indicator_cleared(c, &p->pardon, &row->fault)) {
+            remove_row(p, i - 1);
+        } else if (indicator && health_indicator_cleared(c, &p->pardon, &row->fault)) {
             bool reset = health_indicator_needs_reset(&row->fault) && c->health == GPU_OK;
             was_reset = was_reset || reset;
             end_row(d, p, i - 1, reset ? "a reset" : "its end");
@@ -433,19 +435,19 @@ static void end_signs(struct daemon *d, struct health_record *p, const struct gp
         health_was_reset(d, p->uuid, "a reset");
 }
 
-static void look_at(struct daemon *d, const struct gpu_record *m)
+static void check_indicators(struct daemon *d, const struct gpu_record *m)
 {
     struct health_record *p = health_record_of(d, m->row.uuid);
     struct fault indicators[HEALTH_INDICATORS_MAX];
     if (!gpus_is_listed(m) || m->changing)
-        return; /* half a change, or a card that nobody misses */
-    end_signs(d, p, &m->last);
+        return; /* in mid-reconfiguration, or not in the inventory */
+    clear_indicators(d, p, &m->last);
     size_t n = health_indicator_faults(&m->last, &p->pardon, clock_now().wall_us, indicators);
     for (size_t i = 0; i < n; i++) {
         struct fault_row row = { .fault = indicators[i], .lasts = true, .uid = (uid_t)-1 };
         text_fit(row.fault.gpu_uuid, sizeof row.fault.gpu_uuid, m->row.uuid);
         row.generation = generation_of(d, &row.fault);
-        if (!has_sign(p, &indicators[i]))
+        if (!has_indicator(p, &indicators[i]))
             add_row(d, p, &row);
     }
     health_record_evaluate(d, p);
@@ -465,10 +467,10 @@ static void restore_fell_off(struct daemon *d, struct gpu_record *m)
 
 void health_snapshot(struct daemon *d)
 {
-    end_with_boot(d);
+    clear_after_reboot(d);
     for (size_t i = 0; i < gpus_count(d); i++) {
         restore_fell_off(d, gpus_at(d, i));
-        look_at(d, gpus_at(d, i));
+        check_indicators(d, gpus_at(d, i));
     }
     if (clock_now().boot_us < d->health->again_boot_us)
         return;
@@ -498,13 +500,13 @@ void health_clear(struct daemon *d, const char *gpu_uuid, const char *who)
         gpus_end_quarantine(d, m);
     p->again_boot_us = 0;
     if (m)
-        look_at(d, m); /* what it still says of itself holds */
+        check_indicators(d, m); /* indicators that are still raised count again */
     health_save_records(d);
 }
 
 /* ---- the inventory ---- */
 
-/* As the queue is to take it: what stays in all the same is only suspect. */
+/* An unhealthy allocation that stays in service is shown to the scheduler as suspect. */
 static void mark_part(struct inventory_allocation *part, const struct health *h, bool stays_in)
 {
     AUTO(text) struct text t = TEXT_INIT;
@@ -520,7 +522,7 @@ static void mark_part(struct inventory_allocation *part, const struct health *h,
 static void close_gpu(struct inventory_gpu *c)
 {
     if (health_accepts_jobs(c->health.state) || c->gpu.health != GPU_OK || c->quarantined)
-        return; /* it says so itself */
+        return; /* no further reason to close it is needed */
     auto_free char *why = text_fmt("%s; see divvy health gpu%u", c->health_reason, c->gpu.ordinal);
     c->quarantined = true;
     text_fit(c->quarantine, sizeof c->quarantine, why);
@@ -547,7 +549,7 @@ void health_mark(struct daemon *d)
     }
 }
 
-/* ---- the store ---- */
+/* ---- persistence ---- */
 
 static int load_one(const struct fault_row *row, void *arg)
 {

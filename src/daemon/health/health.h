@@ -1,18 +1,18 @@
 /*
- * health.h - cards and slices that are ill: known, told, taken out, and back.
+ * health.h - GPU fault reporting, quarantine and recovery.
  *
- * What happened to a card comes as faults, from the driver and from the kernel's log;
- * what it says of itself comes with each snapshot. All of it is in the store, with the
- * job that ran there, and what lasts counts until a reset or a person clears it. How a
- * card and its slices are follows from that (core/health/evaluate.h), also after a restart.
+ * Faults (XIDs) come from the driver and the kernel log, and health indicators with each snapshot.
+ * All are saved in the database, with the job that was running there. A persistent fault counts
+ * until a reset or an operator clears it. The health of a GPU and its slices is derived from these
+ * records (core/health/evaluate.h), so it survives a restart.
  *
- *     ill                      the card or the slice takes no job; who runs there runs on
- *     a third of the cards     within ten minutes: none but the first is taken out, and
- *                              Divvy asks (`divvy health`)
- *     health: {resets: on}     an empty card that wants a reset gets one
- *     it was reset, and works  it takes jobs again
+ *     unhealthy GPU or slice     accepts no new jobs; running jobs continue
+ *     a third of all GPUs fail   only the first is quarantined, and an operator decides about
+ *     within ten minutes         the others (`divvy health`)
+ *     health: {resets: on}       an idle GPU that needs a reset is reset automatically
+ *     successful reset           the GPU accepts jobs again
  *
- * Queue, layouts and maintenance see it in the inventory (health_mark).
+ * The queue, layouts and maintenance see the result in the inventory (health_mark).
  */
 #ifndef DIVVY_DAEMON_HEALTH_HEALTH_H
 #define DIVVY_DAEMON_HEALTH_HEALTH_H
@@ -33,33 +33,33 @@ int health_load(struct daemon *d, struct err *e);
 void health_done(struct daemon *d);
 
 /*
- * The store kept nothing of this turn, and all is read again: an XID comes once, so what is
- * known is taken along, and written as soon as that works.
+ * Carry the health records across the reload after a failed commit. An XID is reported only once,
+ * so unsaved ones are kept and written when the database is writable again.
  */
 struct health_tracker *health_detach(struct daemon *d);
 void health_restore(struct daemon *d, struct health_tracker *take);
 
-/* Something happened. Told by the driver and by the kernel's log it counts once. */
+/* Records a fault. One that both the driver and the kernel log report counts once. */
 void health_fault(struct daemon *d, const struct fault *f);
 /* A fatal NVSwitch error (SXid); it is recorded for every GPU, because it names none. */
 void health_nvswitch_fault(struct daemon *d, uint64_t number);
-/* How far the kernel's log was read for them in this boot: what came since then is not known. */
+/* The kernel log position up to which faults have been recorded in this boot. */
 uint64_t health_kmsg_position(const struct daemon *d);
-/* A snapshot was taken into the picture: what do the cards say of themselves? */
+/* After a snapshot: evaluates the health indicators of all GPUs. */
 void health_snapshot(struct daemon *d);
-/* Says in a new inventory how each part is, and which card takes nobody because of that. */
+/* Sets the health of GPUs and slices in a new inventory, and quarantines unhealthy GPUs. */
 void health_mark(struct daemon *d);
-/* Resets cards that want it, are empty, and may be. */
+/* Resets idle GPUs that need it, if automatic resets are enabled. */
 void health_tick(struct daemon *d);
-/* Somebody has reset this card, and it works. `how`: "a reset", "maintenance". */
+/* Clears the faults that a reset cures. `how` is recorded: "a reset", "maintenance". */
 void health_was_reset(struct daemon *d, const char *gpu_uuid, const char *how);
-/* A person has looked at it, and says that it is well. */
+/* Clears all faults and the quarantine, because operator `who` declares the GPU healthy. */
 void health_clear(struct daemon *d, const char *gpu_uuid, const char *who);
 
-/* He gives gpuN to the queue: whoever does that has looked at it. */
+/* Like health_clear, for an unhealthy gpuN that an operator assigns to pool queue. */
 void health_return_to_service(struct daemon *d, uint32_t ordinal, const char *who);
 
-/* Adds each card of which a person has to decide whether it stays in use. */
+/* Adds a warning for each unhealthy GPU whose quarantine awaits an operator's decision. */
 void health_add_warnings(const struct daemon *d, struct config_warnings *ret);
 
 /* ---- for the API ---- */

@@ -1,4 +1,4 @@
-/* What is known of ill cards beside their faults: who is out, who waits for a person, what was pardoned. */
+/* Saves the health state other than faults: quarantines, pending decisions and baselines. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -6,9 +6,9 @@
 #include "daemon/health/state.h"
 
 #define META "health"
-#define SINCE_BOOT 1u /* in driver_workers_settings.logged: all that this kernel logged is news */
+#define SINCE_BOOT 1u /* for driver_workers_settings.logged: read the whole kernel log */
 
-static json_t *pardon_to_json(const struct health_baseline *p)
+static json_t *baseline_to_json(const struct health_baseline *p)
 {
     json_t *j = json_object();
     json_t *slices = json_array();
@@ -30,19 +30,19 @@ static json_t *pardon_to_json(const struct health_baseline *p)
 static int read_slice(json_t *j, struct slice_baseline *s, struct err *e)
 {
     struct fields f;
-    fields_open(&f, j, "the store's health", e);
+    fields_open(&f, j, "GPU health in the database", e);
     s->gi = fields_u32(&f, "gi");
     s->ci = fields_u32(&f, "ci");
     s->errors = fields_u64(&f, "errors", FIELD_REQUIRED, 0, INT64_MAX, 0);
     return fields_close(&f, FIELDS_LENIENT);
 }
 
-static int read_pardon(json_t *j, struct health_baseline *p, struct err *e)
+static int read_baseline(json_t *j, struct health_baseline *p, struct err *e)
 {
     struct fields f;
     if (!j)
         return 0;
-    fields_open(&f, j, "the store's health", e);
+    fields_open(&f, j, "GPU health in the database", e);
     p->indicators.ecc_uncorrected = fields_u64(&f, "ecc", FIELD_OPTIONAL, 0, INT64_MAX, 0);
     p->indicators.remap_pending = fields_bool(&f, "remap_pending", false);
     p->indicators.remap_failed = fields_bool(&f, "remap_failed", false);
@@ -62,14 +62,14 @@ static json_t *health_record_to_json(const struct health_record *p)
     json_put_text(j, "cause", fault_kind_name(p->health.cause));
     json_put_i64(j, "out_wall_us", p->quarantined_wall_us);
     json_put_bool(j, "asks", p->asks);
-    json_put(j, "pardon", pardon_to_json(&p->pardon));
+    json_put(j, "pardon", baseline_to_json(&p->pardon));
     return j;
 }
 
-static int read_patient(struct daemon *d, json_t *j, struct err *e)
+static int read_record(struct daemon *d, json_t *j, struct err *e)
 {
     struct fields f;
-    fields_open(&f, j, "the store's health", e);
+    fields_open(&f, j, "GPU health in the database", e);
     const char *uuid = fields_text(&f, "uuid", FIELD_REQUIRED, GPU_UUID_SIZE - 1);
     const char *state = fields_text(&f, "state", FIELD_OPTIONAL, 32);
     const char *cause = fields_text(&f, "cause", FIELD_OPTIONAL, 32);
@@ -80,12 +80,11 @@ static int read_patient(struct daemon *d, json_t *j, struct err *e)
     if (r < 0)
         return r;
     struct health_record *p = health_record_of(d, uuid);
-    p->health.state =
-        health_state_from_name(state); /* it is told again only when it is another now */
+    p->health.state = health_state_from_name(state); /* so that only changes are reported again */
     p->health.cause = fault_kind_from_name(cause);
     p->quarantined_wall_us = out;
     p->asks = asks;
-    return read_pardon(pardon, &p->pardon, e);
+    return read_baseline(pardon, &p->pardon, e);
 }
 
 int health_load_records(struct daemon *d, struct err *e)
@@ -96,16 +95,16 @@ int health_load_records(struct daemon *d, struct err *e)
     const char *text = d->health->saved;
     if (r < 0 || !text)
         return r;
-    r = json_parse(text, strlen(text), "the store's health", &j, e);
+    r = json_parse(text, strlen(text), "GPU health in the database", &j, e);
     if (r < 0)
         return r;
-    fields_open(&f, j, "the store's health", e);
+    fields_open(&f, j, "GPU health in the database", e);
     const char *boot = fields_text(&f, "boot", FIELD_OPTIONAL, 64);
     uint64_t logged = fields_u64(&f, "logged", FIELD_OPTIONAL, 0, INT64_MAX, 0);
     json_t *gpus = fields_array(&f, "cards", FIELD_OPTIONAL, 1024);
     r = fields_close(&f, FIELDS_LENIENT);
     for (size_t i = 0; r == 0 && i < json_array_size(gpus); i++)
-        r = read_patient(d, json_array_get(gpus, i), e);
+        r = read_record(d, json_array_get(gpus, i), e);
     d->health->was_reboot = !text_same(boot, clock_boot_id());
     d->health->logged = !d->health->was_reboot ? logged : boot ? SINCE_BOOT : 0;
     return r;
@@ -116,7 +115,7 @@ uint64_t health_kmsg_position(const struct daemon *d)
     return d->health->logged;
 }
 
-/* Lines that are about something else may be read again: they are no reason to write. */
+/* Unrelated kernel messages can safely be read twice, so they do not cause a write. */
 void health_save_kmsg_position(struct daemon *d, bool fault)
 {
     struct driver_workers *c = gpus_driver_workers(d);
@@ -141,7 +140,7 @@ void health_save_records(struct daemon *d)
     if (!text || text_same(text, d->health->saved) || !commit_begin_write(d))
         return;
     if (store_set_meta(d->store, META, text, &e) < 0)
-        log_line(LOG_ERROR, "the store's health: %s", e.text);
+        log_line(LOG_ERROR, "cannot save GPU health in the database: %s", e.text);
     free(d->health->saved);
     d->health->saved = take_ptr(text);
 }

@@ -1,4 +1,4 @@
-/* Resets of cards that want one, as soon as nobody has anything of them. */
+/* Resets GPUs that need it after a fault, as soon as they are idle. */
 #include <errno.h>
 #include <stddef.h>
 #include <string.h>
@@ -14,7 +14,7 @@ static bool wants_reset(const struct health_record *p)
     return p->health.state >= HEALTH_DEGRADED && health_cleared_by(&p->health) == CLEARED_BY_RESET;
 }
 
-/* What others made and nobody could make again goes with a reset. */
+/* A reset would destroy manually created slices, which Divvy could not recreate. */
 static bool loses_slices(const struct inventory_gpu *c)
 {
     bool adopted = false;
@@ -29,23 +29,24 @@ static bool is_empty(struct daemon *d, const struct inventory_gpu *c)
            !reconfig_affects_gpu(d, c->gpu.uuid);
 }
 
-static void over(struct daemon *d, struct reconfig *c)
+static void on_reset_done(struct daemon *d, struct reconfig *c)
 {
     struct health_record *p = (void *)((char *)c - offsetof(struct health_record, cut));
     struct apply a = c->apply;
     bool done =
-        a.state == APPLY_DONE && !p->resumed && !c->guessed; /* of an earlier one nobody knows */
+        /* an interrupted reset may not have happened */
+        a.state == APPLY_DONE && !p->resumed && !c->guessed;
     *c = (struct reconfig){ .open = false };
     p->resumed = false;
     if (done) {
         log_line(LOG_NOTE, "gpu%u was reset because of a fault", a.plan.steps[0].ordinal);
-        layouts_driver_gone(d); /* its slices are gone: what it keeps is made again */
+        layouts_driver_gone(d); /* the reset destroyed its slices: restore its layout */
         health_was_reset(d, p->uuid, "a reset");
     } else if (a.state != APPLY_DONE) {
         const char *why = a.stuck[0] ? a.stuck : a.failure;
         text_fit(p->trouble, sizeof p->trouble, why);
         log_line(LOG_ERROR, "gpu%u could not be reset: %s", a.plan.steps[0].ordinal, why);
-        p->again_boot_us = a.code == -ENOTSUP ? INT64_MAX /* till a reboot */
+        p->again_boot_us = a.code == -ENOTSUP ? INT64_MAX /* not until a reboot */
                                               : clock_now().boot_us + AGAIN_US;
     }
     apply_done(&a);
@@ -61,8 +62,8 @@ static void reset(struct daemon *d, struct health_record *p, const struct invent
     if (!m || gpus_lock(d, m, &e) < 0)
         return;
     plan_add(&plan, STEP_RESET, &c->gpu)->was_pending = c->gpu.mig_pending;
-    if (reconfig_begin_for(d, &p->cut, &plan, who, over)) {
-        log_line(LOG_NOTE, "gpu%u is empty and is reset because of a fault", m->row.ordinal);
+    if (reconfig_begin_for(d, &p->cut, &plan, who, on_reset_done)) {
+        log_line(LOG_NOTE, "gpu%u is idle; resetting it because of a fault", m->row.ordinal);
         gpus_changed(d);
     }
 }
@@ -91,7 +92,7 @@ static bool is_mine(const struct journal_row *row, void *arg)
 
 int resets_resume(struct daemon *d, struct health_record *p, struct err *e)
 {
-    int r = reconfig_resume(d, &p->cut, is_mine, p, over, e);
+    int r = reconfig_resume(d, &p->cut, is_mine, p, on_reset_done, e);
     p->resumed = r > 0;
     return r < 0 ? r : 0;
 }

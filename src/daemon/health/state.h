@@ -1,4 +1,6 @@
-/* state.h - what the files of health/ share. */
+/*
+ * state.h - private state of the health module. Include it only within health/.
+ */
 #ifndef DIVVY_DAEMON_HEALTH_STATE_H
 #define DIVVY_DAEMON_HEALTH_STATE_H
 
@@ -15,64 +17,64 @@ struct slice_health {
     struct health health;
 };
 
-/* A card, and what is held against it. */
+/* The faults and the health of one GPU. */
 struct health_record {
     char uuid[GPU_UUID_SIZE];
-    struct fault_row *rows; /* that count; by time */
+    struct fault_row *rows; /* active faults, oldest first */
     size_t count, alloc;
     struct health_baseline pardon;
     struct health health;
-    struct slice_health *parts; /* of its slices */
+    struct slice_health *parts; /* health of its slices */
     size_t part_count;
-    int64_t quarantined_wall_us; /* it was taken out; 0: it is not */
-    bool asks;                   /* it would have been, but for the others: a person decides */
+    int64_t quarantined_wall_us; /* when it was quarantined; 0: in service */
+    bool asks;                   /* quarantine withheld in a mass failure: an operator decides */
     struct reconfig cut;         /* its reset */
-    bool resumed;                /* which an earlier divvyd began */
+    bool resumed;                /* that reset was begun by an earlier divvyd */
     int64_t again_boot_us;
     uint32_t failures;
-    char trouble[ERR_TEXT_MAX]; /* why it could not be reset; "" */
+    char trouble[ERR_TEXT_MAX]; /* why the reset failed, or "" */
 };
 
 struct health_tracker {
     struct health_record **list;
     size_t count, alloc;
-    uint64_t logged; /* no fault before this record of the kernel's log is news; 0: not known */
-    char *saved;     /* as it stands in the store */
-    bool was_reboot; /* and nothing was heard of the cards since */
-    int64_t again_boot_us; /* the store took nothing: until then it is left alone */
+    uint64_t logged;       /* kernel log position up to which faults are recorded; 0: unknown */
+    char *saved;           /* the JSON last saved in the database */
+    bool was_reboot;       /* the machine rebooted, and old faults are not cleared yet */
+    int64_t again_boot_us; /* after a failed commit, nothing is saved before this time */
 };
 
-/* Of a card that is known; made when it is asked for first. */
+/* Returns the record of a known GPU, creating it on first use. */
 struct health_record *health_record_of(struct daemon *d, const char *gpu_uuid);
-/* Holds it against the card from here on. */
+/* Adds an active fault to the record, in memory only. */
 struct fault_row *health_record_add_fault(struct health_record *p, const struct fault_row *row);
-/* Judges it anew; who cares is told of what changed. */
+/* Re-evaluates the GPU's health, and reports changes to the log, the hook and listeners. */
 void health_record_evaluate(struct daemon *d, struct health_record *p);
-/* Ends what is held against it; `which` NULL: all. */
+/* Clears the faults that `which` selects, or all if it is NULL. `over` records the cause. */
 void health_record_clear_faults(struct daemon *d, struct health_record *p,
                                 bool (*which)(const struct fault *f), const char *over);
-/* The slice that a fault names, or one of its GPU instance; NULL: it names none, or none is there. */
+/* The slice that a fault names, or one in its GPU instance. NULL if it names none that exists. */
 const struct slice *health_fault_slice(const struct daemon *d, const struct fault *f);
-/* It was there, and is not any more. */
+/* Has the slice on which the fault occurred been destroyed since? */
 bool health_fault_slice_gone(const struct daemon *d, const struct fault_row *row);
-/* Does it take jobs all the same? */
+/* Does the GPU accept jobs even when it is unhealthy? */
 bool health_record_stays_in_service(const struct daemon *d, const struct health_record *p);
 
-/* ---- persistence.c: what the store has beside the faults ---- */
+/* ---- persistence.c ---- */
 
 int health_load_records(struct daemon *d, struct err *e);
 void health_save_records(struct daemon *d);
-/* Notes how far the kernel's log was read, if that must be known; `fault`: one was just told. */
+/* Updates the kernel log position to save, if necessary. `fault`: one was just recorded. */
 void health_save_kmsg_position(struct daemon *d, bool fault);
 
 /* ---- unsaved_faults.c ---- */
 
-/* Writes those that the store lacks, if it takes them. */
+/* Writes the faults that are missing from the database, if it is writable. */
 void unsaved_faults_write(struct daemon *d);
 
 /* ---- resets.c ---- */
 
-/* "health GPU-…": its reset in the journal. */
+/* Resumes the GPU's reset if the journal has an open one, owned by "health GPU-…". */
 int resets_resume(struct daemon *d, struct health_record *p, struct err *e);
 
 #endif

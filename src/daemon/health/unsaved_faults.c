@@ -1,4 +1,4 @@
-/* What came while the store took no write, as on a full disk. */
+/* Keeps faults that arrive while the database is not writable, as on a full disk. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -37,7 +37,10 @@ static bool has_row(const struct health_record *p, const struct fault_row *row)
     return false;
 }
 
-/* A card says all but XIDs again, or a person does. What was told of it is not told again. */
+/*
+ * Only XIDs are kept, since other faults are reported again. Keeping the health avoids repeated
+ * notifications.
+ */
 static void restore(struct health_record *p, struct health_record *q)
 {
     for (size_t i = 0; i < q->count; i++)
@@ -72,6 +75,6 @@ void unsaved_faults_write(struct daemon *d)
         for (size_t k = 0; k < d->health->list[i]->count; k++) {
             struct fault_row *row = &d->health->list[i]->rows[k];
             if (!row->seq && commit_begin_write(d) && store_add_fault(d->store, row, &e) < 0)
-                log_line(LOG_ERROR, "the store's faults: %s", e.text);
+                log_line(LOG_ERROR, "cannot save GPU faults: %s", e.text);
         }
 }

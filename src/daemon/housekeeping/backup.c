@@ -29,7 +29,7 @@ static void record_result(struct daemon *d, const struct err *e)
     d->housekeeping->backup_error = *e;
     d->housekeeping->backup_boot_us = e->code < 0 ? clock_now().boot_us + RETRY_US : 0;
     if (e->code < 0)
-        log_line(LOG_WARN, "%s; it is tried again in an hour", e->text);
+        log_line(LOG_WARN, "%s; retrying in an hour", e->text);
     else
         log_line(LOG_INFO, "the database was copied to %s/backup", d->paths.state);
 }
@@ -61,7 +61,8 @@ static int start(struct daemon *d, struct err *e)
     r = sd_event_add_io(d->event, &d->housekeeping->backup, fd, EPOLLIN, on_backup_end, d);
     if (r < 0)
         return err_set(e, r, "cannot watch the daily database backup");
-    (void)sd_event_source_set_io_fd_own(d->housekeeping->backup, true); /* a valid source */
+    /* cannot fail on a valid source */
+    (void)sd_event_source_set_io_fd_own(d->housekeeping->backup, true);
     (void)take_fd(fd);
     return 0;
 }

@@ -1,3 +1,4 @@
+/* Detects a wall clock that is too far off to trust for retention. */
 #include "daemon/housekeeping/date_check.h"
 
 #include <stdlib.h>

@@ -1,3 +1,4 @@
+/* Periodic maintenance of the state directory. */
 #include "daemon/housekeeping/state.h"
 
 #include <stdlib.h>

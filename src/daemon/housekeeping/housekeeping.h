@@ -1,8 +1,9 @@
 /*
- * housekeeping.h - periodic care of the state directory.
+ * housekeeping.h - periodic maintenance of the state directory.
  *
- * Keeps disk space reserved for controlling running work (daemon/store/disk_reserve.h, host/jobdir/spare_files.h),
- * deletes records that are past their retention, and backs up the database daily (daemon/store/backup.h).
+ * Keeps disk space reserved for controlling running work (daemon/store/disk_reserve.h,
+ * host/jobdir/spare_files.h), deletes records that are past their retention, and backs up the
+ * database daily (daemon/store/backup.h).
  */
 #ifndef DIVVY_DAEMON_HOUSEKEEPING_HOUSEKEEPING_H
 #define DIVVY_DAEMON_HOUSEKEEPING_HOUSEKEEPING_H

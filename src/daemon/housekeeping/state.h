@@ -1,4 +1,6 @@
-/* state.h - state that the files of upkeep/ share. */
+/*
+ * state.h - private state of the housekeeping module. Include it only within housekeeping/.
+ */
 #ifndef DIVVY_DAEMON_HOUSEKEEPING_STATE_H
 #define DIVVY_DAEMON_HOUSEKEEPING_STATE_H
 

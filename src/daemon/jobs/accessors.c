@@ -1,4 +1,4 @@
-/* Who is there: no decision is made here. */
+/* Accessors for the job table. */
 #include <stdlib.h>
 
 #include "daemon/jobs/state.h"

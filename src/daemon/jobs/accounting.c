@@ -1,4 +1,4 @@
-/* What was handed out: booked when an attempt ends, summed when somebody asks. */
+/* Usage accounting: records allocations when an attempt ends, and sums them for reports. */
 #include "daemon/jobs/state.h"
 
 #include <inttypes.h>
@@ -10,16 +10,16 @@
 typedef int (*book_fn)(const struct ledger_key *where, const struct usage_totals *h, void *arg,
                        struct err *e);
 
-/* What one part of an attempt is booked as, over all of its time. */
-struct stretch {
+/* The usage of one allocation over a time interval. */
+struct usage_interval {
     const char *user, *account;
     const struct placement_item *item;
     int64_t from_wall_us, to_wall_us;
     struct usage_totals all;
-    bool ended; /* parts are counted when they come back */
+    bool ended; /* an allocation is counted when it is released */
 };
 
-static struct usage_totals share_of_time(const struct usage_totals *all, double part)
+static struct usage_totals scale_usage(const struct usage_totals *all, double part)
 {
     return (struct usage_totals){ .asked = all->asked * part,
                                   .held = all->held * part,
@@ -32,7 +32,7 @@ static struct usage_totals share_of_time(const struct usage_totals *all, double 
                                   .outside = all->outside * part };
 }
 
-static int book_days(const struct stretch *p, book_fn book, void *arg, struct err *e)
+static int book_days(const struct usage_interval *p, book_fn book, void *arg, struct err *e)
 {
     char gpu[16];
     struct ledger_key where = { .user = p->user,
@@ -44,12 +44,12 @@ static int book_days(const struct stretch *p, book_fn book, void *arg, struct er
     double all = (double)(p->to_wall_us - p->from_wall_us);
     int32_t last = day_of(p->to_wall_us);
     int r = 0;
-    (void)snprintf(gpu, sizeof gpu, "gpu%u", p->item->ordinal); /* it fits */
+    (void)snprintf(gpu, sizeof gpu, "gpu%u", p->item->ordinal); /* always fits */
     for (int32_t day = day_of(p->from_wall_us); r == 0 && day && day <= last; day = day_next(day)) {
         int64_t from = day_begin(day), to = day_begin(day_next(day));
         from = from > p->from_wall_us ? from : p->from_wall_us;
         to = to < p->to_wall_us ? to : p->to_wall_us;
-        struct usage_totals h = share_of_time(&p->all, all > 0 ? (double)(to - from) / all : 1);
+        struct usage_totals h = scale_usage(&p->all, all > 0 ? (double)(to - from) / all : 1);
         h.parts = p->ended && day == last;
         where.day = day;
         r = book(&where, &h, arg, e);
@@ -57,9 +57,9 @@ static int book_days(const struct stretch *p, book_fn book, void *arg, struct er
     return r;
 }
 
-/* A job without a limit asked for what it took. */
-static struct usage_totals held_by(const struct job *j, const struct placement_item *item,
-                                   int64_t span_us, double all_ppm)
+/* For a job without a time limit, the requested time equals the time used. */
+static struct usage_totals allocation_usage(const struct job *j, const struct placement_item *item,
+                                            int64_t span_us, double all_ppm)
 {
     const struct attempt *a = j->attempt;
     uint32_t ppm = item->compute_ppm > item->mem_ppm ? item->compute_ppm : item->mem_ppm;
@@ -75,7 +75,7 @@ static struct usage_totals held_by(const struct job *j, const struct placement_i
                                   .busy = a->samples.busy_gpu_us * part };
 }
 
-/* Books every part of the job's attempt, which began when it started and ends now. */
+/* Records every allocation of the job's attempt, from its start until its end or now. */
 static int book_attempt(const struct job *j, bool ended, struct now now, book_fn book, void *arg,
                         struct usage_totals *ret_sum, struct err *e)
 {
@@ -88,13 +88,13 @@ static int book_attempt(const struct job *j, bool ended, struct now now, book_fn
     *ret_sum = (struct usage_totals){ .parts = a->place.count };
     for (size_t i = 0; r == 0 && i < a->place.count; i++) {
         const struct placement_item *item = &a->place.items[i];
-        struct stretch p = { .user = j->user,
-                             .account = j->account,
-                             .item = item,
-                             .from_wall_us = to - span,
-                             .to_wall_us = to,
-                             .all = held_by(j, item, span, ppm),
-                             .ended = ended };
+        struct usage_interval p = { .user = j->user,
+                                    .account = j->account,
+                                    .item = item,
+                                    .from_wall_us = to - span,
+                                    .to_wall_us = to,
+                                    .all = allocation_usage(j, item, span, ppm),
+                                    .ended = ended };
         usage_totals_add(ret_sum, &p.all);
         r = book_days(&p, book, arg, e);
     }
@@ -109,7 +109,7 @@ static int book_in_store(const struct ledger_key *where, const struct usage_tota
 
 int64_t ledger_ended_wall_us(const struct attempt *a, struct now now)
 {
-    bool known = a->started_boot_us && a->exit.ended_boot_us; /* both are of this boot */
+    bool known = a->started_boot_us && a->exit.ended_boot_us; /* both times are from this boot */
     return now.wall_us - (known ? now.boot_us - a->exit.ended_boot_us : 0);
 }
 
@@ -117,7 +117,7 @@ int ledger_add_attempt(struct job *j, enum job_state outcome, struct now now, st
 {
     const struct attempt *a = j->attempt;
     if (!a->started_boot_us)
-        return 0; /* it held nothing that anybody could use */
+        return 0; /* it never started, so it used nothing */
     struct history_row row = { .facts = j->facts,
                                .attempt = a->number,
                                .place = a->place,
@@ -142,22 +142,22 @@ int ledger_add_lease(struct daemon *d, const struct lease *l, int64_t span_us, s
     for (size_t i = 0; r == 0 && i < l->place.count; i++) {
         const struct placement_item *item = &l->place.items[i];
         uint32_t ppm = item->compute_ppm > item->mem_ppm ? item->compute_ppm : item->mem_ppm;
-        struct stretch p = { .user = l->user,
-                             .account = l->account,
-                             .item = item,
-                             .from_wall_us = now.wall_us - span_us,
-                             .to_wall_us = now.wall_us,
-                             .all = { .asked = ppm / 1e6 * (double)span_us,
-                                      .held = ppm / 1e6 * (double)span_us,
-                                      .compute = item->compute_ppm / 1e6 * (double)span_us,
-                                      .mem = item->mem_ppm / 1e6 * (double)span_us },
-                             .ended = ended };
+        struct usage_interval p = { .user = l->user,
+                                    .account = l->account,
+                                    .item = item,
+                                    .from_wall_us = now.wall_us - span_us,
+                                    .to_wall_us = now.wall_us,
+                                    .all = { .asked = ppm / 1e6 * (double)span_us,
+                                             .held = ppm / 1e6 * (double)span_us,
+                                             .compute = item->compute_ppm / 1e6 * (double)span_us,
+                                             .mem = item->mem_ppm / 1e6 * (double)span_us },
+                                    .ended = ended };
         r = book_days(&p, book_in_store, d->store, e);
     }
     return r;
 }
 
-/* ---- asking ---- */
+/* ---- reports ---- */
 
 static int book_in_ledger(const struct ledger_key *where, const struct usage_totals *h, void *arg,
                           struct err *e)
@@ -179,14 +179,14 @@ int ledger_add_unmanaged(struct daemon *d, const struct unmanaged_usage_record *
     struct placement_item item = { .part = o->part };
     uint32_t ppm = o->part.compute_ppm > o->part.mem_ppm ? o->part.compute_ppm : o->part.mem_ppm;
     double share = ppm / 1e6;
-    struct stretch p = { .user = o->user,
-                         .account = o->account,
-                         .item = &item,
-                         .from_wall_us = o->from_wall_us,
-                         .to_wall_us = o->to_wall_us,
-                         .all = { .outside = share * o->used_us,
-                                  .measured = share * o->measured_us,
-                                  .busy = share * o->busy_us } };
+    struct usage_interval p = { .user = o->user,
+                                .account = o->account,
+                                .item = &item,
+                                .from_wall_us = o->from_wall_us,
+                                .to_wall_us = o->to_wall_us,
+                                .all = { .outside = share * o->used_us,
+                                         .measured = share * o->measured_us,
+                                         .busy = share * o->busy_us } };
     return ret ? book_days(&p, book_in_ledger, ret, e) : book_days(&p, book_in_store, d->store, e);
 }
 

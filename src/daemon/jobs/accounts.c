@@ -1,4 +1,4 @@
-/* Who may charge whom, and what was used so far. */
+/* Account and QOS permissions, and fair-share usage. */
 #include "daemon/daemon.h"
 
 #include <errno.h>
@@ -11,9 +11,9 @@
 #include "core/job/charge.h"
 
 /*
- * Rows come by account, then user, the account's own sum last. It is what an
- * account that is one leaf goes by; rows of users are from a time when they
- * had shares of their own, and are all it has where it has no sum yet.
+ * Rows are ordered by account, then user, with the account's total last. An account that is a
+ * single fair-share leaf uses that total. Its per-user rows date from when users had their own
+ * shares, and are summed if there is no total yet.
  */
 static int load_usage(const struct usage_row *row, void *arg)
 {
@@ -58,17 +58,17 @@ static enum membership is_member(struct daemon *d, const struct config_account *
     return is;
 }
 
-static int not_known(const char *user, const char *what, struct err *e)
+static int membership_unknown(const char *user, const char *what, struct err *e)
 {
     return err_set(e, -EIO,
-                   "the user directory of this machine does not answer, so Divvy cannot check "
-                   "whether %s is in %.64s; try again later",
+                   "the user directory service is not responding, so Divvy cannot check whether %s "
+                   "is in %.64s; try again later",
                    user, what);
 }
 
 /*
- * The first one that he is in. Where nobody can say that of an account, those
- * behind it are none of his either: they would be charged for it.
+ * Finds the first account that the user belongs to. Stops at an account whose membership is
+ * unknown, because a later account would be charged in its place.
  */
 static int first_account(struct daemon *d, const struct api_caller *who, const char *user,
                          const char **ret, struct err *e)
@@ -78,7 +78,7 @@ static int first_account(struct daemon *d, const struct api_caller *who, const c
         const struct config_account *a = &d->config.accounts[i];
         enum membership is = is_member(d, a, who, user);
         if (is == MEMBER_UNKNOWN)
-            return not_known(user, a->name, e);
+            return membership_unknown(user, a->name, e);
         if (is == MEMBER_YES) {
             *ret = a->name;
             return 0;
@@ -100,7 +100,7 @@ static int named_account(struct daemon *d, const struct api_caller *who, const c
     bool open = !a || who->is_operator || has_word(&a->users, "*");
     enum membership is = open ? MEMBER_YES : is_member(d, a, who, user);
     if (is == MEMBER_UNKNOWN)
-        return not_known(user, named, e);
+        return membership_unknown(user, named, e);
     if (is == MEMBER_NO)
         return err_set(e, -EACCES, "%s is not in the account '%.64s'", user, named);
     *ret = intern(d, named);
@@ -131,8 +131,8 @@ static enum membership may_use(struct daemon *d, const struct qos *q, const stru
     return may;
 }
 
-static void add_classes(struct daemon *d, const struct api_caller *who, const char *account,
-                        struct text *t)
+static void add_allowed_qos(struct daemon *d, const struct api_caller *who, const char *account,
+                            struct text *t)
 {
     size_t told = 0;
     if (!divvyd_config_qos(&d->config, QOS_DEFAULT))
@@ -156,13 +156,13 @@ int qos_resolve(struct daemon *d, const struct api_caller *who, const char *acco
         return 0;
     }
     if (may == MEMBER_UNKNOWN)
-        return not_known(user_name(d, who->uid), name, e);
-    add_classes(d, who, account, &all);
+        return membership_unknown(user_name(d, who->uid), name, e);
+    add_allowed_qos(d, who, account, &all);
     if (!q)
-        return err_set(e, -EINVAL, "there is no class '%.40s'; %s may use: %s", name,
+        return err_set(e, -EINVAL, "there is no QOS '%.40s'; %s may use: %s", name,
                        user_name(d, who->uid), all.buf);
-    return err_set(e, -EACCES, "%s may not use the class %s in %s, only: %s",
-                   user_name(d, who->uid), name, account, all.buf);
+    return err_set(e, -EACCES, "%s may not use the QOS %s in %s, only: %s", user_name(d, who->uid),
+                   name, account, all.buf);
 }
 
 uint64_t placement_cost_ppm(const struct daemon *d, const struct placement *p)

@@ -1,4 +1,4 @@
-/* The record of an attempt; attempts/ looks after the attempt itself. */
+/* The in-memory record of an attempt. attempts/ manages its processes. */
 #include "daemon/jobs/state.h"
 #include "daemon/gpus/gpus.h"
 
@@ -42,7 +42,7 @@ void attempt_free(struct job *j)
     attempt_retire(j);
     a->watch = sd_event_source_disable_unref(a->watch);
     if (a->clearing.said)
-        (void)close(a->clearing.said); /* what it does is right in any case */
+        (void)close(a->clearing.said); /* the helper can safely keep running */
     apply_done(&a->cut.apply);
     placement_done(&a->place);
     free(a->task_pids);
@@ -57,13 +57,13 @@ static struct holder job_holder(const struct job *j, uint32_t task)
     const struct attempt *a = j->attempt;
     struct holder h =
         (struct holder){ .kind = HOLDER_JOB, .job_id = j->id, .attempt = a->number, .task = task };
-    (void)snprintf(h.user, sizeof h.user, "%s", j->user); /* a longer name is cut */
-    (void)snprintf(h.name, sizeof h.name, "%s", j->name); /* fits */
+    (void)snprintf(h.user, sizeof h.user, "%s", j->user); /* may truncate */
+    (void)snprintf(h.name, sizeof h.name, "%s", j->name); /* always fits */
     h.pid = task < a->task_pid_count ? a->task_pids[task] : 0;
     h.since_boot_us = a->started_boot_us ? a->started_boot_us : a->placed_boot_us;
     if (j->limit_us)
         h.until_boot_us = h.since_boot_us + j->limit_us;
-    if (j->state == JOB_ENDING || a->preempted_for) /* it frees this before anybody else */
+    if (j->state == JOB_ENDING || a->preempted_for) /* about to be released */
         h.until_boot_us = clock_now().boot_us;
     return h;
 }

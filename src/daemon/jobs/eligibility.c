@@ -1,4 +1,4 @@
-/* What keeps a job out of line: holds, begin times, deadlines, other jobs, its array's limit. */
+/* Job eligibility: holds, begin times, deadlines, dependencies and array throttling. */
 #include "daemon/jobs/state.h"
 
 #include <errno.h>
@@ -10,8 +10,8 @@
 #include "base/log.h"
 #include "daemon/store/dependencies.h"
 
-#define TERMS_TOLD 4
-#define LOOKS_A_TURN 256 /* each asks the store: between two turns everybody else is answered */
+#define TERMS_REPORTED_MAX 4
+#define CHECKS_PER_ITERATION 256 /* each queries the database; serve clients in between */
 
 static void waits_free(struct eligibility *w)
 {
@@ -48,7 +48,7 @@ int eligibility_add(struct daemon *d, const struct dependency_row *row, struct e
         r = depend_parse(row->depend, &w->depend, e);
     if (r < 0) {
         waits_free(w);
-        return err_wrap(e, -EILSEQ, "what job %" PRIu64 " waits for", row->id);
+        return err_wrap(e, -EILSEQ, "invalid dependency or array of job %" PRIu64, row->id);
     }
     map_put(&d->jobs->waits, w->id, w);
     eligibility_invalidate(d, w);
@@ -59,7 +59,7 @@ static int load_one(const struct dependency_row *row, void *arg)
 {
     struct err e = ERR_INIT;
     if (eligibility_add(arg, row, &e) < 0)
-        log_line(LOG_ERROR, "%s", e.text); /* the others go on */
+        log_line(LOG_ERROR, "%s", e.text); /* continue with the others */
     return 0;
 }
 
@@ -70,7 +70,7 @@ int eligibility_load(struct daemon *d, struct err *e)
 
 /* ---- one job ---- */
 
-/* It cannot end by its deadline when it starts later than this; INT64_MAX: it has none. */
+/* Latest start that still meets the job's deadline; INT64_MAX if it has none. */
 static int64_t last_start(const struct job *j)
 {
     return j->deadline_wall_us ? j->deadline_wall_us - j->limit_us : INT64_MAX;
@@ -90,8 +90,8 @@ bool eligibility_misses_deadline(const struct job *j, const struct sched_explana
     return true;
 }
 
-/* The next time at which the clock changes something for it; INT64_MAX: never. */
-static int64_t moment_of(const struct job *j, int64_t now_wall_us)
+/* The job's next begin time or deadline; INT64_MAX if none. */
+static int64_t next_time_event(const struct job *j, int64_t now_wall_us)
 {
     int64_t last = last_start(j);
     if (j->state != JOB_PENDING)
@@ -120,7 +120,7 @@ void eligibility_apply(struct job *j)
         sched_hold(d->sched, j->id, INT64_MAX);
     else if (j->blocked)
         sched_release(d->sched, j->id);
-    if (blocked != j->blocked) /* one more in line, or what was kept for it is free */
+    if (blocked != j->blocked) /* the queue gained a job, or a reservation was released */
         d->schedule = true;
     j->blocked = blocked;
 }
@@ -128,7 +128,7 @@ void eligibility_apply(struct job *j)
 void eligibility_schedule_times(const struct job *j)
 {
     struct daemon *d = j->daemon;
-    int64_t moment = moment_of(j, clock_now().wall_us);
+    int64_t moment = next_time_event(j, clock_now().wall_us);
     if (moment < d->jobs->next_wall_us)
         d->jobs->next_wall_us = moment;
 }
@@ -153,7 +153,7 @@ void eligibility_remove_job(struct job *j)
     struct eligibility *w = j->waits;
     j->waits = NULL;
     if (w && --w->jobs == 0) {
-        (void)map_remove(&j->daemon->jobs->waits, w->id); /* it is there */
+        (void)map_remove(&j->daemon->jobs->waits, w->id); /* known to exist */
         waits_free(w);
     }
 }
@@ -174,7 +174,7 @@ static void drop_slot(struct job *j)
 
 void eligibility_on_hold_change(struct job *j)
 {
-    if (j->hold && j->state == JOB_PENDING) /* while it ends it counts as one that runs */
+    if (j->hold && j->state == JOB_PENDING) /* an ending job still counts as running */
         drop_slot(j);
     if (lacks_slot(j) && position(j) < j->waits->next)
         j->waits->next = position(j);
@@ -183,9 +183,9 @@ void eligibility_on_hold_change(struct job *j)
     eligibility_apply(j);
 }
 
-/* ---- others that wait for it ---- */
+/* ---- dependent jobs ---- */
 
-static bool names_it(const struct depend *item, const struct job *j, const struct eligibility *w)
+static bool depends_on(const struct depend *item, const struct job *j, const struct eligibility *w)
 {
     if (item->kind == DEPEND_SINGLETON)
         return w->blocker == j->id;
@@ -198,13 +198,13 @@ void eligibility_on_state_change(struct job *j)
     struct eligibility *w;
     for (size_t i = 0; (w = map_next(&d->jobs->waits, &i));)
         for (size_t k = 0; k < w->depend.count && !w->stale; k++)
-            if (names_it(&w->depend.items[k], j, w))
+            if (depends_on(&w->depend.items[k], j, w))
                 eligibility_invalidate(d, w);
     if (job_state_ended(j->state))
         drop_slot(j);
 }
 
-/* ---- a submission ---- */
+/* ---- evaluation per submission ---- */
 
 static struct job *task_at(const struct daemon *d, const struct eligibility *w, size_t at)
 {
@@ -229,8 +229,8 @@ static void fill_slots(struct daemon *d, struct eligibility *w)
     }
 }
 
-/* The latest of the earlier ones: it waits itself, or the ones before it do not matter to it. */
-static uint64_t find_namesake(const struct daemon *d, const struct eligibility *w)
+/* Returns the user's latest earlier job with the same name that has not ended, or 0. */
+static uint64_t find_singleton_blocker(const struct daemon *d, const struct eligibility *w)
 {
     const struct job *first = NULL;
     const struct job *j;
@@ -244,19 +244,20 @@ static uint64_t find_namesake(const struct daemon *d, const struct eligibility *
     return found;
 }
 
-static enum depend_status judge(struct daemon *d, struct eligibility *w, struct depend *item)
+static enum depend_status evaluate_item(struct daemon *d, struct eligibility *w,
+                                        struct depend *item)
 {
     struct depend_counts facts = { .count = 0 };
     struct err e = ERR_INIT;
     if (item->kind == DEPEND_SINGLETON) {
-        w->blocker = find_namesake(d, w);
+        w->blocker = find_singleton_blocker(d, w);
         return w->blocker ? DEPEND_WAITS : DEPEND_MET;
     }
     if (store_depend_counts(d->store, item, &facts, &e) < 0) {
         log_line(LOG_ERROR, "job %" PRIu64 ": %s", w->id, e.text);
         return DEPEND_WAITS;
     }
-    if (!facts.count) /* forgotten: it has ended, and nobody knows how */
+    if (!facts.count) /* purged: the job has ended, but its result is unknown */
         return item->kind == DEPEND_AFTEROK || item->kind == DEPEND_AFTERNOTOK ? DEPEND_NEVER
                                                                                : DEPEND_MET;
     enum depend_status answer = depend_evaluate_with_delay(item, &facts, clock_now().wall_us);
@@ -265,7 +266,7 @@ static enum depend_status judge(struct daemon *d, struct eligibility *w, struct 
     return answer;
 }
 
-static char *never_words(const struct depend *item)
+static char *unsatisfiable_text(const struct depend *item)
 {
     AUTO(text) struct text t = TEXT_INIT;
     depend_add_text(&t, item);
@@ -273,8 +274,8 @@ static char *never_words(const struct depend *item)
                     item->kind == DEPEND_AFTEROK ? "did not complete" : "did not fail");
 }
 
-/* What is left of it. *ret_never (owned): why it can never be met; NULL: it can. */
-static struct depend_list judge_all(struct daemon *d, struct eligibility *w, char **ret_never)
+/* Returns the unmet dependencies. *ret_never (owned) says why they cannot be met, or is NULL. */
+static struct depend_list evaluate_all(struct daemon *d, struct eligibility *w, char **ret_never)
 {
     struct depend_list left = { .any = w->depend.any };
     bool met = false;
@@ -282,10 +283,10 @@ static struct depend_list judge_all(struct daemon *d, struct eligibility *w, cha
     *ret_never = NULL;
     for (size_t i = 0; i < w->depend.count; i++) {
         struct depend *item = &w->depend.items[i];
-        enum depend_status answer = judge(d, w, item);
+        enum depend_status answer = evaluate_item(d, w, item);
         met = met || answer == DEPEND_MET;
         if (answer == DEPEND_NEVER && !why)
-            why = never_words(item);
+            why = unsatisfiable_text(item);
         if (answer == DEPEND_WAITS || (answer == DEPEND_NEVER && !left.any)) {
             ARRAY_ROOM(left.items, left.alloc, left.count + 1);
             left.items[left.count++] = *item;
@@ -313,10 +314,10 @@ static void drop(struct job *j, const struct reason_clause *cause)
     reason_add(&why, &(struct reason_clause){ .code = REASON_CANCELLED });
     reason_add(&why, cause);
     j->verdict = JOB_CANCELLED;
-    (void)job_transition(j, JOB_EV_DROP, &why); /* a failed store starts over */
+    (void)job_transition(j, JOB_EV_DROP, &why); /* a failed write reloads the state */
 }
 
-static void give_up(struct daemon *d, struct eligibility *w, char *take_why)
+static void on_unsatisfiable(struct daemon *d, struct eligibility *w, char *take_why)
 {
     auto_free char *why = take_why;
     if (w->keep_invalid) {
@@ -333,14 +334,14 @@ static void give_up(struct daemon *d, struct eligibility *w, char *take_why)
     }
 }
 
-static void look_at_depend(struct daemon *d, struct eligibility *w)
+static void check_dependencies(struct daemon *d, struct eligibility *w)
 {
     struct err e = ERR_INIT;
     char *never = NULL;
-    struct depend_list left = judge_all(d, w, &never);
+    struct depend_list left = evaluate_all(d, w, &never);
     if (never) {
         depend_list_done(&left);
-        give_up(d, w, never);
+        on_unsatisfiable(d, w, never);
         return;
     }
     bool changed = left.count != w->depend.count;
@@ -367,13 +368,13 @@ void eligibility_tick(struct daemon *d)
         for (size_t i = 0; (w = map_next(&d->jobs->waits, &i));) {
             if (!w->stale)
                 continue;
-            if (++looked > LOOKS_A_TURN) {
+            if (++looked > CHECKS_PER_ITERATION) {
                 d->jobs->eligibility_stale = d->go_on = true;
                 return;
             }
             w->stale = false;
             if (w->depend.count && !w->never)
-                look_at_depend(d, w);
+                check_dependencies(d, w);
             fill_slots(d, w);
         }
     }
@@ -381,7 +382,7 @@ void eligibility_tick(struct daemon *d)
 
 /* ---- time ---- */
 
-static void look_at_clock(struct job *j, int64_t now_wall_us)
+static void check_times(struct job *j, int64_t now_wall_us)
 {
     if (j->state != JOB_PENDING)
         return;
@@ -393,8 +394,8 @@ static void look_at_clock(struct job *j, int64_t now_wall_us)
                                      .until_wall_us = j->deadline_wall_us });
 }
 
-/* Delays behind a start that are over now; gives when the next one is. */
-static int64_t look_at_delays(struct daemon *d, int64_t now_wall_us)
+/* Rechecks dependencies whose delay has expired. Returns the next expiry. */
+static int64_t check_delays(struct daemon *d, int64_t now_wall_us)
 {
     struct eligibility *w;
     int64_t next = INT64_MAX;
@@ -409,17 +410,17 @@ static int64_t look_at_delays(struct daemon *d, int64_t now_wall_us)
     return next;
 }
 
-/* Drops are written: without the store, the same moment is looked at again. */
+/* Cancellations must be written, so the check is repeated if the database is not writable. */
 void eligibility_check_times(struct daemon *d)
 {
     struct job *j;
     int64_t now_wall_us = clock_now().wall_us;
     if (now_wall_us < d->jobs->next_wall_us || !commit_begin_write(d))
         return;
-    d->jobs->next_wall_us = look_at_delays(d, now_wall_us);
+    d->jobs->next_wall_us = check_delays(d, now_wall_us);
     for (size_t i = 0; (j = map_next(&d->jobs->all, &i));) {
-        look_at_clock(j, now_wall_us);
-        int64_t moment = moment_of(j, now_wall_us);
+        check_times(j, now_wall_us);
+        int64_t moment = next_time_event(j, now_wall_us);
         if (moment < d->jobs->next_wall_us)
             d->jobs->next_wall_us = moment;
     }
@@ -433,7 +434,7 @@ int64_t eligibility_time_limit(const struct job *j, int64_t limit_us, int64_t no
     return left > CLOCK_SECOND ? left : CLOCK_SECOND;
 }
 
-/* ---- why ---- */
+/* ---- pending reasons ---- */
 
 static struct reason_clause term_of(const struct eligibility *w, const struct depend *item)
 {
@@ -446,7 +447,7 @@ static struct reason_clause term_of(const struct eligibility *w, const struct de
     if (item->kind != DEPEND_SINGLETON && item->index >= 0)
         (void)snprintf(c.text, sizeof c.text, "%" PRIu64 "_%" PRId64, c.job, item->index);
     else
-        (void)snprintf(c.text, sizeof c.text, "%" PRIu64, c.job); /* it fits */
+        (void)snprintf(c.text, sizeof c.text, "%" PRIu64, c.job); /* always fits */
     return c;
 }
 
@@ -456,10 +457,10 @@ static void add_depend(struct reason *r, const struct eligibility *w)
                                      w->depend.any ? REASON_DEPENDENCY_ANY : REASON_DEPENDENCY };
     text_fit(all.text, sizeof all.text, w->never ? w->never : "");
     reason_add(r, &all);
-    for (size_t i = 0; !w->never && i < w->depend.count && i < TERMS_TOLD; i++) {
+    for (size_t i = 0; !w->never && i < w->depend.count && i < TERMS_REPORTED_MAX; i++) {
         struct reason_clause c = term_of(w, &w->depend.items[i]);
-        if (i + 1 == TERMS_TOLD)
-            c.count = w->depend.count - TERMS_TOLD;
+        if (i + 1 == TERMS_REPORTED_MAX)
+            c.count = w->depend.count - TERMS_REPORTED_MAX;
         reason_add(r, &c);
     }
 }
@@ -490,9 +491,9 @@ bool eligibility_reason(const struct job *j, struct reason *ret)
     return true;
 }
 
-/* ---- submitting ---- */
+/* ---- checks at submission ---- */
 
-/* How long there is, not until when: whoever reads it may be in another time zone. */
+/* Reports the time left, not a clock time, because the client may be in another time zone. */
 static int check_deadline(const struct job_spec *s, struct now now, struct err *e)
 {
     AUTO(text) struct text left = TEXT_INIT, limit = TEXT_INIT;
@@ -544,7 +545,7 @@ static int check_item(struct daemon *d, const struct depend *item, bool may_be_n
         return check_unknown(item, words.buf, last, e);
     if (may_be_never || depend_evaluate(item->kind, &facts) != DEPEND_NEVER)
         return 0;
-    auto_free char *why = never_words(item);
+    auto_free char *why = unsatisfiable_text(item);
     return err_set(e, -EINVAL, "dependency %s", why);
 }
 

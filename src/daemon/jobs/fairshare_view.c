@@ -1,9 +1,9 @@
-/* The share tree, told. */
+/* Builds the fair-share report from the scheduler's account tree. */
 #include "daemon/daemon.h"
 
 #include "daemon/jobs/jobs.h"
 
-struct telling {
+struct report_builder {
     struct daemon *daemon;
     struct fairshare_report *view;
 };
@@ -17,12 +17,12 @@ static uint32_t depth_of(const struct divvyd_config *c, const char *account)
     return depth;
 }
 
-static void tell(const struct sched_account *a, void *arg)
+static void add_row(const struct sched_account *a, void *arg)
 {
     static const char *const insides[] = { [ACCOUNT_POLICY_USERS] = "users",
                                            [ACCOUNT_POLICY_FIFO] = "fifo",
                                            [ACCOUNT_POLICY_LAS] = "las" };
-    struct telling *t = arg;
+    struct report_builder *t = arg;
     uint32_t depth = depth_of(&t->daemon->config, a->name);
     *fairshare_report_add(t->view) = (struct fairshare_row){ .account = a->name,
                                                              .parent = a->parent,
@@ -43,7 +43,7 @@ static void tell(const struct sched_account *a, void *arg)
 
 void fairshare_fill_view(struct daemon *d, struct fairshare_report *ret)
 {
-    struct telling t = { .daemon = d, .view = ret };
+    struct report_builder t = { .daemon = d, .view = ret };
     *ret = (struct fairshare_report){ .half_life_us = d->config.half_life_us };
-    sched_each_account(d->sched, clock_now(), tell, &t);
+    sched_each_account(d->sched, clock_now(), add_row, &t);
 }

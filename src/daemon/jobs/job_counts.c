@@ -1,13 +1,13 @@
 /*
- * How many jobs there are, by account and class: kept where jobs come, change their state and
- * go, so that whoever asks need not look at each.
+ * Job counts by account and QOS. They are updated on every state change, so that readers need not
+ * scan all jobs.
  */
 #include "daemon/jobs/state.h"
 
 #include <assert.h>
 #include <stdlib.h>
 
-/* Names are interned: there is one copy of each, so where that is tells them apart. */
+/* Names are interned, so they can be compared by address. */
 static struct job_counts *tally_of(struct jobs *all, const struct job *j)
 {
     uint64_t key = (uint64_t)(uintptr_t)j->account;

@@ -1,4 +1,4 @@
-/* Live jobs, and the only place where they change state. */
+/* The table of live jobs, and their state transitions. */
 #include "daemon/jobs/state.h"
 
 #include <errno.h>
@@ -27,7 +27,7 @@ static void job_free(struct job *j)
 
 void job_forget(struct job *j)
 {
-    (void)map_remove(&j->daemon->jobs->all, j->id); /* it is there */
+    (void)map_remove(&j->daemon->jobs->all, j->id); /* known to exist */
     job_free(j);
 }
 
@@ -95,15 +95,15 @@ struct job *jobs_add(struct daemon *d, const struct job_row *row)
     return j;
 }
 
-/* By this boot's clock also where it was given its place in another one. */
-static int64_t paid_since(const struct attempt *a, int64_t placed_wall_us, struct now now)
+/* Start of charging on this boot's clock, even if the attempt was placed in an earlier boot. */
+static int64_t charged_since(const struct attempt *a, int64_t placed_wall_us, struct now now)
 {
     int64_t since = a->started_boot_us ? a->started_boot_us : a->placed_boot_us;
     int64_t age = a->started_wall_us ? now.wall_us - placed_wall_us : 0;
     return since ? since : now.boot_us - (age > 0 ? age : 0);
 }
 
-/* An attempt that was alive when the last daemon ended. */
+/* Loads an attempt that was active when the previous divvyd exited. */
 static void load_attempt(struct job *j, const struct attempt_row *row)
 {
     struct daemon *d = j->daemon;
@@ -120,7 +120,7 @@ static void load_attempt(struct job *j, const struct attempt_row *row)
     a->fault = row->fault;
     a->fault.boot_us = this_boot ? row->fault.boot_us : 0;
     a->samples_peak_saved = row->samples.mem_peak_bytes;
-    a->since_boot_us = paid_since(a, row->placed_wall_us, clock_now());
+    a->since_boot_us = charged_since(a, row->placed_wall_us, clock_now());
     sched_start(d->sched, j->id, &a->place, placement_cost_ppm(d, &a->place), a->since_boot_us);
     sched_node_restore(
         d->sched, j->id,
@@ -162,7 +162,7 @@ void job_why(const struct job *j, struct reason *ret)
 {
     ret->count = 0;
     if (j->why && reason_from_json(j->why, ret, NULL) < 0)
-        ret->count = 0; /* a later version's, and the words are there */
+        ret->count = 0; /* written by a newer version; the text is still available */
     else if (!j->why && !(j->reason && j->reason[0]) && j->attempt)
         reason_add_exit(ret, &j->attempt->exit, j->limit_us);
 }
@@ -181,7 +181,7 @@ int job_write(struct job *j, enum job_state state, enum job_state verdict, const
     if (r < 0 || !why)
         return r;
     auto_json json_t *facts = why->count ? reason_to_json(why) : NULL;
-    if (facts || j->why || state == JOB_PREPARING) /* its port and needs are new */
+    if (facts || j->why || state == JOB_PREPARING) /* its port and resource needs have changed */
         r = store_set_why(d->store, &j->facts, facts, e);
     if (r < 0)
         return r;
@@ -192,8 +192,8 @@ int job_write(struct job *j, enum job_state state, enum job_state verdict, const
     return 0;
 }
 
-/* Where the clock was set while it ran, its start is told by the clock of its end. */
-static void set_start_right(struct job *j, struct now now)
+/* If the wall clock was set while the job ran, recomputes the start time on the new clock. */
+static void correct_start_time(struct job *j, struct now now)
 {
     struct err e = ERR_INIT;
     struct attempt *a = j->attempt;
@@ -207,7 +207,7 @@ static void set_start_right(struct job *j, struct now now)
         log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
 }
 
-/* Back to the queue, or gone: the attempt is over either way. */
+/* Closes the attempt of a job that was requeued or has ended. */
 static void leave_attempt(struct job *j, struct now now)
 {
     struct daemon *d = j->daemon;
@@ -216,18 +216,18 @@ static void leave_attempt(struct job *j, struct now now)
     int64_t end = a->exit.ended_boot_us ? a->exit.ended_boot_us : now.boot_us;
     if (a->faulted) /* time lost to a fault is not charged */
         end = a->started_boot_us;
-    if (a->started_wall_us && !a->started_boot_us) /* the same where the machine went down */
+    if (a->started_wall_us && !a->started_boot_us) /* nor is an attempt lost in a reboot */
         end = a->since_boot_us;
     uint64_t charge = 0;
     if (a->started_boot_us && end > a->started_boot_us)
         charge = charge_dominant_ppm(&a->place) * (uint64_t)(end - a->started_boot_us);
-    set_start_right(j, now);
+    correct_start_time(j, now);
     enum job_state outcome = j->state == JOB_PENDING ? JOB_PENDING : j->verdict;
     const struct job_exit *x = a->exit.kind == EXIT_NONE ? NULL : &a->exit;
     if (store_end_attempt(d->store, j->id, a->number, outcome, x, charge, now, &e) < 0)
         log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
     if (ledger_add_attempt(j, outcome, now, &e) < 0)
-        log_line(LOG_ERROR, "the history of job %" PRIu64 ": %s", j->id, e.text);
+        log_line(LOG_ERROR, "cannot record the history of job %" PRIu64 ": %s", j->id, e.text);
     if (j->state == JOB_PENDING)
         sched_requeue(d->sched, j->id, end);
     else
@@ -235,11 +235,11 @@ static void leave_attempt(struct job *j, struct now now)
     uid_t payer = sched_account_is_leaf(d->sched, j->account) ? USAGE_OF_ALL : j->uid;
     if (store_set_usage(d->store, j->account, payer, sched_usage(d->sched, j->account, j->uid, now),
                         now, &e) < 0)
-        log_line(LOG_ERROR, "usage of %s: %s", j->account, e.text);
+        log_line(LOG_ERROR, "cannot record the usage of %s: %s", j->account, e.text);
     gpus_changed(d);
 }
 
-static void note_event(struct job *j, enum job_event ev)
+static void notify_transition(struct job *j, enum job_event ev)
 {
     struct reason why;
     if (j->state != JOB_RUNNING && ev != JOB_EV_REQUEUE && !job_state_ended(j->state))
@@ -252,14 +252,14 @@ static void note_event(struct job *j, enum job_event ev)
                       j->reason, &why);
 }
 
-/* Its folder tells of that, and nothing is given away by it. */
-static bool told_by_dir(enum job_event ev)
+/* These events can be recovered from the job directory and release nothing: commit lazily. */
+static bool is_recorded_in_job_dir(enum job_event ev)
 {
     return ev == JOB_EV_STARTED || ev == JOB_EV_EXITED;
 }
 
-/* Whatever was said before does not hold any more. */
-static bool speaks_for_itself(enum job_event ev)
+/* These events make the previous reason obsolete. */
+static bool clears_reason(enum job_event ev)
 {
     return ev == JOB_EV_PLACE || ev == JOB_EV_STARTED || ev == JOB_EV_EXITED;
 }
@@ -271,14 +271,14 @@ bool job_transition(struct job *j, enum job_event ev, const struct reason *why)
     struct err e = ERR_INIT;
     struct now now = clock_now();
     enum job_state to = j->state;
-    if (!(told_by_dir(ev) ? commit_begin_lazy_write(d) : commit_begin_write(d)))
+    if (!(is_recorded_in_job_dir(ev) ? commit_begin_lazy_write(d) : commit_begin_write(d)))
         return false;
     if (job_next_state(j->state, ev, j->verdict, &to, &e) < 0) {
         log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
         return false;
     }
     enum job_state verdict = to == JOB_ENDING ? j->verdict : JOB_PENDING;
-    if (!why && speaks_for_itself(ev))
+    if (!why && clears_reason(ev))
         why = &nothing;
     if (job_write(j, to, verdict, why, now, &e) < 0) {
         log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
@@ -287,12 +287,12 @@ bool job_transition(struct job *j, enum job_event ev, const struct reason *why)
     job_counts_remove(j);
     j->state = to;
     job_counts_add(j);
-    note_event(j, ev);
+    notify_transition(j, ev);
     if (job_state_ended(to)) {
         d->jobs->ended[to]++;
         if (!j->attempt) {
             sched_remove(d->sched, j->id);
-            d->schedule = true; /* what was kept for it is free */
+            d->schedule = true; /* its reservation is released */
         }
         job_defer_action(j);
     }
@@ -324,7 +324,7 @@ bool job_stop(struct job *j, enum job_state verdict, enum jobdir_stop how, const
     return true;
 }
 
-/* Written down at once: the step under way may outlive this daemon. */
+/* Records the cancellation at once, because the MIG step in progress may outlive this divvyd. */
 static bool cancel_preparing(struct job *j, const struct reason *why)
 {
     struct daemon *d = j->daemon;
@@ -340,7 +340,7 @@ static bool cancel_preparing(struct job *j, const struct reason *why)
     return true;
 }
 
-/* It was to be started again; now it is not. */
+/* Cancels a job that is being stopped in order to be requeued. */
 static bool cancel_requeue(struct job *j, const struct reason *why)
 {
     struct daemon *d = j->daemon;
@@ -354,7 +354,7 @@ static bool cancel_requeue(struct job *j, const struct reason *why)
         return false;
     }
     j->attempt->requeue = false;
-    j->attempt->stop = true; /* what time it was given is over */
+    j->attempt->stop = true; /* cut its grace period short */
     j->attempt->stop_reason = JOBDIR_STOP_CANCEL;
     job_defer_action(j);
     return true;
@@ -370,7 +370,7 @@ int job_stop_and_requeue(struct job *j, enum job_state verdict, enum jobdir_stop
     if (r < 0)
         return r;
     j->attempt->requeue = j->attempt->asked = true;
-    return job_stop(j, verdict, how, why) ? 0 : err_set(e, -EIO, "the store took no write");
+    return job_stop(j, verdict, how, why) ? 0 : err_set(e, -EIO, "cannot write to the database");
 }
 
 int job_requeue(struct job *j, const struct reason *why, struct err *e)
@@ -406,7 +406,7 @@ bool job_cancel(struct job *j, const char *who, struct err *e)
             break;
         } /* fall through */
     default:
-        err_set(e, -EALREADY, "job %" PRIu64 " is ending already", j->id);
+        err_set(e, -EALREADY, "job %" PRIu64 " is already ending", j->id);
         return false;
     }
     if (!done)

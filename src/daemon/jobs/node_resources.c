@@ -1,4 +1,4 @@
-/* What the machine has for jobs beside its cards. */
+/* The CPUs and RAM that the node offers to jobs. */
 #include "daemon/daemon.h"
 #include "daemon/gpus/gpus.h"
 
@@ -9,7 +9,7 @@
 #include "core/gpu/unified_memory.h"
 #include "config/sched_policy.h"
 
-#define JOBS_A_CPU 4 /* without a card, where divvy.yaml says nothing */
+#define JOBS_PER_CPU 4 /* default limit for jobs without a GPU */
 
 static uint64_t machine_memory(void)
 {
@@ -44,7 +44,7 @@ void node_policy(const struct daemon *d, struct sched_policy *p)
     p->node.mem_bytes = n->memory == COUNT_OFF ? 0 : node_memory(d);
     p->node.mem_auto = n->memory == COUNT_AUTO;
     if (n->jobs_count == COUNT_AUTO)
-        p->node.jobs = node_cpu_milli(d) * JOBS_A_CPU / 1000;
+        p->node.jobs = node_cpu_milli(d) * JOBS_PER_CPU / 1000;
     p->node.cpu_shares = p->node.cpu_shares && d->cgroup_root[0];
     p->node.mem_shares = p->node.mem_shares && d->cgroup_root[0];
 }

@@ -1,4 +1,4 @@
-/* What others are told of a job. */
+/* Builds the notifications for job events. */
 #include "daemon/daemon.h"
 
 #include <inttypes.h>
@@ -6,8 +6,8 @@
 #include "base/log.h"
 #include "daemon/jobs/jobs.h"
 
-/* Of an array that is told as one: its first task's first start, or the end of the last. */
-static bool speaks_for_all(const struct job *j, enum notification_kind kind)
+/* An array that notifies once does so at its first task's first start and its last task's end. */
+static bool represents_array(const struct job *j, enum notification_kind kind)
 {
     const struct eligibility *w = j->waits;
     if (kind == NOTIFICATION_START)
@@ -20,8 +20,8 @@ static bool speaks_for_all(const struct job *j, enum notification_kind kind)
     return true;
 }
 
-/* What its owner is told of it, and for whom it speaks. */
-static int tells_of(const struct job *j, struct job_notification *n)
+/* Returns the owner's notification flags for this event, and fills in the array totals. */
+static int owner_notify_flags(const struct job *j, struct job_notification *n)
 {
     struct depend all = { .kind = DEPEND_AFTERANY, .index = -1 };
     struct depend_counts facts = { .count = 0 };
@@ -29,7 +29,7 @@ static int tells_of(const struct job *j, struct job_notification *n)
     bool one = j->waits && j->waits->array.count && j->tells & JOB_NOTIFY_ONCE;
     if (!one || (n->kind != NOTIFICATION_START && n->kind != NOTIFICATION_END))
         return j->tells;
-    if (!speaks_for_all(j, n->kind))
+    if (!represents_array(j, n->kind))
         return 0;
     n->array = all.id = j->waits->id;
     if (store_depend_counts(j->daemon->store, &all, &facts, &e) < 0)
@@ -50,7 +50,7 @@ void job_notify_reason(const struct job *j, enum notification_kind kind, const c
                                   .exit = a && a->exit.kind != EXIT_NONE ? &a->exit : NULL,
                                   .why = words,
                                   .reason = why };
-    n.tells = tells_of(j, &n);
+    n.tells = owner_notify_flags(j, &n);
     notify_job(j->daemon->notify, &n);
 }
 

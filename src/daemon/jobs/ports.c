@@ -1,6 +1,6 @@
 /*
- * A port of this machine for each job, for what its processes say to each other: no two that
- * run have the same. The store keeps it with the job, so it stays over a restart.
+ * Assigns each running job a unique TCP port for communication among its processes. The port is
+ * saved with the job, so it survives a restart.
  */
 #include "daemon/jobs/state.h"
 
@@ -11,16 +11,16 @@
 
 #include "base/cleanup.h"
 
-#define LISTENERS_BYTES 65536 /* those that listen come first, some hundred of them */
-#define LOOK_US (10 * CLOCK_SECOND)
-#define LISTENS 0x0A
+#define LISTENERS_BYTES 65536 /* listening sockets come first; this covers a few hundred */
+#define RESCAN_US (10 * CLOCK_SECOND)
+#define STATE_LISTEN 0x0A
 
 /* "   0: 00000000:0016 00000000:0000 0A …" */
 static void take_line(struct ports *p, const char *line)
 {
     unsigned port = 0, state = 0;
     if (sscanf(line, " %*u: %*[0-9A-Fa-f]:%4x %*[0-9A-Fa-f]:%*4x %2x", &port, &state) == 2 &&
-        state == LISTENS && port >= PORT_FIRST && port < PORT_FIRST + PORTS)
+        state == STATE_LISTEN && port >= PORT_FIRST && port < PORT_FIRST + PORTS)
         p->heard[port - PORT_FIRST] = true;
 }
 
@@ -47,10 +47,10 @@ uint32_t ports_choose(const struct ports *p, uint64_t id)
     return 0;
 }
 
-static void look(struct ports *p)
+static void scan_listeners(struct ports *p)
 {
     int64_t now_us = clock_now().boot_us;
-    if (p->sampled_boot_us && now_us - p->sampled_boot_us < LOOK_US)
+    if (p->sampled_boot_us && now_us - p->sampled_boot_us < RESCAN_US)
         return;
     p->sampled_boot_us = now_us;
     memset(p->heard, 0, sizeof p->heard);
@@ -61,7 +61,7 @@ static void look(struct ports *p)
 void port_choose(struct job *j)
 {
     struct ports *p = &j->daemon->jobs->ports;
-    look(p);
+    scan_listeners(p);
     j->port = ports_choose(p, j->id);
     port_reserve(j);
 }

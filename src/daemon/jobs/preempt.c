@@ -1,4 +1,4 @@
-/* Jobs that are stopped so that others can start. */
+/* Preemption: stops running jobs so that others can start. */
 #include "daemon/daemon.h"
 #include "daemon/gpus/gpus.h"
 
@@ -9,8 +9,9 @@
 #include "daemon/jobs/jobs.h"
 #include "daemon/store/preemptions.h"
 
-/* NOLINTNEXTLINE(misc-redundant-expression): two rooms, and each may change its own */
-_Static_assert(QOS_GRACE_MAX_US <= JOBDIR_GRACE_MAX_US, "a supervisor takes what a class may say");
+/* NOLINTNEXTLINE(misc-redundant-expression): two modules define these independently */
+_Static_assert(QOS_GRACE_MAX_US <= JOBDIR_GRACE_MAX_US,
+               "supervisors must accept any QOS grace period");
 
 struct jobdir_notice preempt_notice(const struct job *j)
 {
@@ -20,14 +21,14 @@ struct jobdir_notice preempt_notice(const struct job *j)
     return (struct jobdir_notice){ .signal = q->signal, .grace_us = q->grace_us };
 }
 
-/* How jobs of its class go; what no class says is not pushed out at all. */
-static int way_of(const struct job *j)
+/* The preemption mode of the job's QOS. Without a QOS, it is never preempted. */
+static int preempt_mode(const struct job *j)
 {
     const struct qos *q = divvyd_config_qos(&j->daemon->config, j->qos);
     return q ? q->preempt : PREEMPT_NEVER;
 }
 
-static void note(const struct job *j, uint64_t by, const char *user)
+static void record_preemption(const struct job *j, uint64_t by, const char *user)
 {
     struct err e = ERR_INIT;
     if (commit_begin_write(j->daemon) &&
@@ -36,7 +37,7 @@ static void note(const struct job *j, uint64_t by, const char *user)
         log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
 }
 
-/* One that is being prepared is stopped as soon as it could start: what is cut stays cut. */
+/* A preparing job is stopped once it is ready, and its new slices are kept. */
 static void stop(struct job *j, uint64_t by)
 {
     const struct job *other = jobs_find(j->daemon, by);
@@ -48,9 +49,9 @@ static void stop(struct job *j, uint64_t by)
     j->attempt->preempted_for = by;
     if (j->state == JOB_PREPARING)
         return;
-    note(j, by, other ? other->user : "");
-    /* a failed store starts over */
-    if (way_of(j) == PREEMPT_CANCEL)
+    record_preemption(j, by, other ? other->user : "");
+    /* a failed write reloads the state */
+    if (preempt_mode(j) == PREEMPT_CANCEL)
         (void)job_stop(j, JOB_PREEMPTED, JOBDIR_STOP_PREEMPT, &why);
     else
         (void)job_stop_and_requeue(j, JOB_PREEMPTED, JOBDIR_STOP_PREEMPT, &why, NULL);

@@ -1,4 +1,4 @@
-/* Starts that were announced, and how far off they were. */
+/* Records start estimates and measures their accuracy. */
 #include "daemon/jobs/state.h"
 
 #include <inttypes.h>
@@ -11,8 +11,8 @@ int start_estimates_load(struct daemon *d, struct err *e)
     return store_read_estimate_accuracy(d->store, &d->jobs->promises, e);
 }
 
-/* The first start that it is told of is what counts. */
-static void note(struct daemon *d, const struct sched_reservation *r, struct now now)
+/* Only a job's first estimate is measured. */
+static void record_estimate(struct daemon *d, const struct sched_reservation *r, struct now now)
 {
     struct err e = ERR_INIT;
     struct job *j = jobs_find(d, r->job_id);
@@ -30,7 +30,7 @@ void start_estimates_record(struct daemon *d, struct now now)
 {
     struct sched_reservation r;
     for (size_t i = 0; sched_reservation(d->sched, i, &r); i++)
-        note(d, &r, now);
+        record_estimate(d, &r, now);
 }
 
 void start_estimates_on_start(struct job *j)
@@ -43,7 +43,7 @@ void start_estimates_on_start(struct job *j)
     if (store_add_estimate_error(d->store, off_us, &e) < 0 ||
         store_set_start_estimate(d->store, j->id, 0, &e) < 0) {
         log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
-        return; /* a failed store starts over */
+        return; /* a failed write reloads the state */
     }
     estimate_accuracy_add(&d->jobs->promises, off_us);
     j->expected_wall_us = 0;

@@ -1,4 +1,4 @@
-/* What was submitted is changed: in the store, and in what is known of the job. */
+/* Applies changes to a submitted job, in the database and in memory. */
 #include "daemon/jobs/state.h"
 
 #include <errno.h>
@@ -26,7 +26,7 @@ void job_enqueue(struct job *j)
     j->daemon->schedule = true;
 }
 
-/* Its old strings live on in `old`. */
+/* The job's attributes after the change. The name is borrowed from `s`. */
 static struct job_attrs changed(const struct job *j, const struct job_spec *s)
 {
     struct job_attrs f = j->facts;
@@ -49,7 +49,7 @@ int job_change(struct job *j, const struct job_spec *s, struct err *e)
     struct daemon *d = j->daemon;
     struct job_attrs f = changed(j, s);
     int r = store_set_attrs(d->store, &f, job_notify_flags(s), j->why, e);
-    if (r == 0 && j->expected_wall_us) /* it was announced for another job, so to speak */
+    if (r == 0 && j->expected_wall_us) /* the estimate no longer applies */
         r = store_set_start_estimate(d->store, j->id, 0, e);
     if (r < 0)
         return r;
@@ -83,9 +83,9 @@ int job_set_limit(struct job *j, int64_t limit_us, struct err *e)
     return 0;
 }
 
-/* ---- what it waits for ---- */
+/* ---- dependencies and array limits ---- */
 
-/* Those that run keep their slots; the others get theirs anew, in their order. */
+/* Running tasks keep their slots. Pending tasks get new ones, in index order. */
 static void set_running_max(struct daemon *d, struct eligibility *w, uint32_t most)
 {
     w->array.running_max = most;
@@ -133,13 +133,13 @@ int eligibility_change(struct job *j, const struct job_spec *s, struct err *e)
     return 0;
 }
 
-struct trail {
+struct visited {
     struct eligibility **list;
     size_t count, alloc;
 };
 
-/* True: it is `id`, or waits for it. Others go into the trail, each once. */
-static bool follow(struct daemon *d, const struct depend_list *l, uint64_t id, struct trail *t)
+/* Does `l` name job `id`? Adds the other jobs that it names to `t`, each once. */
+static bool follow(struct daemon *d, const struct depend_list *l, uint64_t id, struct visited *t)
 {
     for (size_t i = 0; i < l->count; i++) {
         const struct job *j = jobs_find(d, l->items[i].id);
@@ -159,7 +159,7 @@ static bool follow(struct daemon *d, const struct depend_list *l, uint64_t id, s
 int eligibility_check_cycle(struct daemon *d, uint64_t id, const struct job_spec *s, struct err *e)
 {
     AUTO(depend_list) struct depend_list l = { .items = NULL };
-    struct trail t = { .list = NULL };
+    struct visited t = { .list = NULL };
     int r = s->dependency ? depend_parse(s->dependency, &l, e) : 0;
     if (r < 0)
         return r;

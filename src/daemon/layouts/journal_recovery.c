@@ -1,4 +1,4 @@
-/* What a command without a daemon began and could not finish. */
+/* Finishes a layout change that a standalone command (run without divvyd) left incomplete. */
 #include "daemon/layouts/state.h"
 #include "daemon/gpus/gpus.h"
 
@@ -11,11 +11,11 @@
 void journal_recovery_on_reconfig_done(const struct apply *a)
 {
     log_line(a->state == APPLY_DONE ? LOG_NOTE : LOG_WARN,
-             "a change of layouts that a command could not finish is %s%s%s",
+             "the layout change that a command left unfinished is %s%s%s",
              apply_state_name(a->state), a->failure[0] ? ": " : "", a->failure);
 }
 
-/* A command that still runs has the cards' locks: then it is not ours to finish. */
+/* A command that is still running holds the GPU locks, and finishes its change itself. */
 bool layouts_lock_all_gpus(struct daemon *d)
 {
     for (size_t i = 0; i < gpus_count(d); i++) {
@@ -34,17 +34,15 @@ static void take_journal(struct daemon *d)
     int r = journal_resume(d->paths.state, &a, &l->journal, &e);
     if (r < 0) {
         if (r != -ENOENT)
-            log_line(LOG_ERROR, "a change of layouts was interrupted and cannot be finished: %s",
-                     e.text);
+            log_line(LOG_ERROR, "cannot finish an interrupted layout change: %s", e.text);
         l->journal_checked = true;
         return;
     }
     l->journal_checked = true;
-    bool taken = l->cut.open && l->work == TRIGGER_JOURNAL; /* before a crash */
+    bool taken = l->cut.open && l->work == TRIGGER_JOURNAL; /* already adopted before a crash */
     if (!taken && apply_next(&a)) {
-        log_line(
-            LOG_NOTE,
-            "a command was interrupted while it changed layouts; its change is finished first");
+        log_line(LOG_NOTE,
+                 "a command was interrupted during a layout change; finishing that change first");
         l->work = TRIGGER_JOURNAL;
         if (reconfig_adopt(d, &l->cut, &a, JOURNAL_OWNER_INTERRUPTED, layouts_on_reconfig_done))
             return;
@@ -65,7 +63,7 @@ void journal_recovery_start(struct daemon *d)
         l->journal_checked = true;
     else if (layouts_lock_all_gpus(d) && commit_begin_write(d)) {
         take_journal(d);
-        reconfig_pause(d, l->journal != NULL); /* till the store has it alone */
+        reconfig_pause(d, l->journal != NULL); /* until the journal file is removed */
     }
 }
 

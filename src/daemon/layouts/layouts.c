@@ -1,4 +1,4 @@
-/* Changes of layouts under way: whose turn it is, what came of it, and what the queue is told. */
+/* Runs one layout change at a time, dispatches its result, and marks the affected GPUs. */
 #include "daemon/layouts/state.h"
 #include "daemon/gpus/gpus.h"
 
@@ -12,19 +12,19 @@
 #include "core/gpu/gpu_address.h"
 #include "core/messages/reason.h"
 
-/* In the place of a user's name, where nobody asked. */
-#define WHO_KEEPS "divvyd: layouts that are kept"
+/* Journal owners of changes that no user requested. They are stored, so they must not change. */
+#define WHO_RESTORE "divvyd: layouts that are kept"
 #define WHO_DISCOVERY "divvyd: profile discovery"
 #define WHO_REBOOT "divvyd: what a reboot was waited for"
 
-/* There is one at a time; leases and resets have theirs, and say so. */
+/* Matches the one open layout change. Jobs, leases, resets and cleanups have other owners. */
 static bool is_of_layouts(const struct journal_row *row, void *arg)
 {
     struct layouts *l = arg;
     if (row->job_id || text_starts(row->who, JOURNAL_OWNER_LEASE) ||
         text_starts(row->who, JOURNAL_OWNER_HEALTH) || strcmp(row->who, JOURNAL_OWNER_CLEANUP) == 0)
         return false;
-    l->work = strcmp(row->who, WHO_KEEPS) == 0                   ? TRIGGER_RESTORE
+    l->work = strcmp(row->who, WHO_RESTORE) == 0                 ? TRIGGER_RESTORE
               : strcmp(row->who, JOURNAL_OWNER_INTERRUPTED) == 0 ? TRIGGER_JOURNAL
               : strcmp(row->who, WHO_DISCOVERY) == 0             ? TRIGGER_DISCOVERY
               : strcmp(row->who, WHO_REBOOT) == 0                ? TRIGGER_REBOOT
@@ -60,15 +60,15 @@ void layouts_done(struct daemon *d)
     d->layouts = NULL;
 }
 
-/* ---- a look at the cards ---- */
+/* ---- planning ---- */
 
-static void busy(struct layout_change *ch, const char *why)
+static void set_busy(struct layout_change *ch, const char *why)
 {
     ch->verdict = LAYOUT_BUSY;
-    (void)snprintf(ch->why, sizeof ch->why, "%s", why); /* a longer text is cut */
+    (void)snprintf(ch->why, sizeof ch->why, "%s", why); /* may truncate */
 }
 
-/* A mode that is changed by a reset needs a card that nobody has open, listed or not. */
+/* A mode change that needs a reset requires that no process has the GPU open, listed or not. */
 static void check_holders(const struct daemon *d, const struct inventory_gpu *c,
                           struct layout_change *ch)
 {
@@ -77,7 +77,7 @@ static void check_holders(const struct daemon *d, const struct inventory_gpu *c,
     if (ch->verdict != LAYOUT_TO_DO || ch->turn < 0 || c->gpu.gpu_model.activation == MIG_IMMEDIATE)
         return;
     if (d->config.mode_services.count)
-        return; /* only the change itself tells who stays once they are stopped */
+        return; /* only the change shows which processes remain after they stop */
     openers_find(NULL, &c->gpu, NOT_AN_INSTANCE, &h);
     if (!openers_block(&h))
         return;
@@ -85,10 +85,10 @@ static void check_holders(const struct daemon *d, const struct inventory_gpu *c,
     auto_free char *why =
         text_fmt("MIG can be turned %s once nobody has the card open any more: %s",
                  ch->turn ? "on" : "off", who.buf);
-    busy(ch, why);
+    set_busy(ch, why);
 }
 
-/* What must go may be given to somebody in this moment: he who keeps that list is waited for. */
+/* Another scheduler may be allocating a slice that must go. Wait until it withdraws its offer. */
 static void check_offers(const struct daemon *d, const struct inventory_gpu *c,
                          struct layout_change *ch)
 {
@@ -111,7 +111,7 @@ static void check_offers(const struct daemon *d, const struct inventory_gpu *c,
         text_addf(&where, "gpu%u", c->gpu.ordinal);
     auto_free char *why =
         text_fmt("%s may still give %s to somebody: it is being told", by, where.buf);
-    busy(ch, why);
+    set_busy(ch, why);
     ch->offered = true;
 }
 
@@ -126,15 +126,15 @@ void layouts_plan_gpu(struct daemon *d, struct inventory_gpu *c, const struct la
     if (reboot_mark_change(&d->layouts->reboots, &c->gpu, ret) || ret->verdict > LAYOUT_TO_DO)
         return;
     if (reconfig_for_job_on_gpu(d, c->gpu.uuid))
-        busy(ret, "slices are being cut on it for a job; possible when that is over");
+        set_busy(ret, "slices are being cut on it for a job; possible when that is over");
     else if (ret->verdict == LAYOUT_TO_DO && (!m || gpus_lock(d, m, &e) < 0))
-        busy(ret, m ? e.text : "the card is not known yet");
+        set_busy(ret, m ? e.text : "the card is not known yet");
     else
         check_holders(d, c, ret);
     check_offers(d, c, ret);
 }
 
-/* With nothing of it nothing is written, and what was only noted may wait for its commit. */
+/* If nothing is pending, no transaction is forced, so lazy writes can stay uncommitted. */
 static bool anything_open(const struct layouts *l)
 {
     return layout_requests_active(l) || l->waiting_count > 0 || persistent_layouts_need_restore(l);
@@ -161,7 +161,7 @@ void layouts_tick(struct daemon *d)
         return;
     (void)gpus_current_inventory(d);
     l->look = false;
-    /* What an order has just made of a card must not be taken for a layout that was lost. */
+    /* A layout that a request has just changed must not be mistaken for a lost one. */
     if (layout_requests_active(l) && !layout_requests_have_fresh_snapshot(d))
         return;
     if (layout_requests_active(l))
@@ -172,7 +172,7 @@ void layouts_tick(struct daemon *d)
     l->work = p.count ? TRIGGER_REBOOT : TRIGGER_RESTORE;
     if (!p.count)
         persistent_layouts_plan(d, &p);
-    const char *who = l->work == TRIGGER_REBOOT ? WHO_REBOOT : WHO_KEEPS;
+    const char *who = l->work == TRIGGER_REBOOT ? WHO_REBOOT : WHO_RESTORE;
     if (!p.count) {
         profile_discovery_plan(d, &p);
         l->work = TRIGGER_DISCOVERY;
@@ -180,7 +180,7 @@ void layouts_tick(struct daemon *d)
     }
     if (!p.count)
         return;
-    /* When it cannot begin it is tried again. */
+    /* If it cannot start now, a later tick retries. */
     (void)reconfig_begin_for(d, &l->cut, &p, who, layouts_on_reconfig_done);
     gpus_invalidate(d);
 }
@@ -206,14 +206,14 @@ void layouts_on_reconfig_done(struct daemon *d, struct reconfig *c)
     apply_done(&over.apply);
 }
 
-/* ---- what the queue is told ---- */
+/* ---- inventory marks ---- */
 
 void layouts_reserve(struct inventory_gpu *c, const char *why)
 {
-    (void)snprintf(c->reserved, sizeof c->reserved, "%s", why); /* a longer one is cut */
+    (void)snprintf(c->reserved, sizeof c->reserved, "%s", why); /* may truncate */
 }
 
-/* What stays serves on meanwhile; what goes is named until it is gone. */
+/* Unchanged slices stay in service. Those to be destroyed are listed as leaving until gone. */
 static void mark_change(struct inventory_gpu *c, const struct plan *steps)
 {
     layouts_reserve(c, "its layout is being changed");

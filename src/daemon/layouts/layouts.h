@@ -1,24 +1,23 @@
 /*
- * layouts.h - layouts that operators ask for, and those that cards keep.
+ * layouts.h - operator-requested MIG layouts, and persistent layouts that divvyd restores.
  *
- * One change of layouts is under way at a time: an order of an operator (POST
- * /v1/layout), cards that get back what they are to keep, or what a command
- * without a daemon began and did not finish (host/apply/journal.h). All three are a
- * cut (reconfig/reconfig.h).
+ * One layout change runs at a time, as a `struct reconfig` (reconfig/reconfig.h). Its sources:
  *
- * Invariants
- *   - An order is in the store before it is answered, until it is over.
- *   - A card that a change is about takes no new job: layouts_mark says so in
- *     the inventory. A card that an order waits for takes none on what must go.
- *   - Every card that is changed is locked (host/apply/gpu_lock.h), whatever its pool.
- *   - A card that is as wanted sees no step.
+ *     requests.c           an operator's request (POST /v1/layout)
+ *     persistent.c         a GPU in mode `slices` has lost its layout. Layouts are saved with
+ *                          profile IDs and slice UUIDs, and checked at startup and whenever
+ *                          the driver or the GPU comes back
+ *     journal_recovery.c   a standalone command was interrupted (host/apply/journal.h)
+ *     pending_reboots.c    a GPU cannot be reset, as in a virtual machine: its new MIG mode
+ *                          is stored, and the change continues after the next reboot
+ *     profile_discovery.c  MIG is enabled once to query the profiles of an unknown GPU
  *
- * pending_reboots.c: where no reset works, as in a virtual machine, the mode is
- * stored, the change ends, and goes on by itself when a reboot has come.
- * requests.c: what operators ask for. journal_recovery.c: what a command left.
- * persistent.c: a card whose mode is `slices` with a layout of its own keeps it: it
- * stands in the store with ids of profiles and UUIDs of slices, and is looked
- * for at a start, and when the driver or the card had been away.
+ * Invariants:
+ * - A request is saved in the database before it is answered, and stays open until it finishes.
+ * - A GPU being changed accepts no new job (layouts_mark). While a request waits for a GPU, the
+ *   slices that it will destroy accept none.
+ * - Every GPU being changed is locked (host/apply/gpu_lock.h), whatever its pool.
+ * - No step runs on a GPU that already has the requested layout.
  */
 #ifndef DIVVY_DAEMON_LAYOUTS_LAYOUTS_H
 #define DIVVY_DAEMON_LAYOUTS_LAYOUTS_H
@@ -37,33 +36,33 @@ struct plan;
 int layouts_load(struct daemon *d, struct err *e);
 void layouts_done(struct daemon *d);
 
-/* ---- a turn ---- */
+/* ---- event loop ---- */
 
-/* A snapshot was taken into the picture; no step was looked up yet. */
+/* Call after a snapshot is applied and before reconfig_recover. */
 void layouts_snapshot(struct daemon *d);
-/* Says in the inventory what changes and what waits. */
+/* Marks the GPUs and slices that are changing, or about to, in the inventory. */
 void layouts_mark(struct daemon *d);
-/* Takes the next step of orders and keeps; before jobs are scheduled, and before the commit. */
+/* Advances requests and restores. Call before scheduling and before the commit. */
 void layouts_tick(struct daemon *d);
-/* The turn is on disk. */
+/* Call after a successful commit. */
 void layouts_committed(struct daemon *d);
 
-/* ---- for other rooms ---- */
+/* ---- for other modules ---- */
 
-/* The driver went away, or is another one: what cards keep is looked for when it is back. */
+/* The driver went away or was replaced: check all persistent layouts when it is back. */
 void layouts_driver_gone(struct daemon *d);
-/* Are slices changed for a layout now? */
+/* Is a layout change in progress? */
 bool layouts_busy(const struct daemon *d);
-/* gpuN keeps no layout any more. */
+/* Deletes the persistent layout of gpuN. */
 int layouts_drop(struct daemon *d, uint32_t ordinal, struct err *e);
 
-/* Has a card what it is to keep? */
+/* Whether a GPU has its persistent layout. */
 enum layouts_restore_state { LAYOUTS_RESTORED = 0, LAYOUTS_RESTORING, LAYOUTS_RESTORE_FAILED };
-/* Given up: `ret_why` says why, until the next turn. */
+/* For LAYOUTS_RESTORE_FAILED, *ret_why is the error, valid until the next loop iteration. */
 enum layouts_restore_state layouts_restore_state(const struct daemon *d, const char *gpu_uuid,
                                                  const char **ret_why);
 
-/* A job's change has stored these modes for after a reboot; till then the cards serve as they are. */
+/* Records MIG modes that a job's plan stored for the next reboot. The GPUs stay in service. */
 void layouts_wait_for_reboot(struct daemon *d, const struct plan *aside);
 
 /* ---- for the API ---- */

@@ -1,4 +1,4 @@
-/* Cards whose new MIG mode waits for a reboot of the machine, and what follows on them after it. */
+/* GPUs whose new MIG mode needs a reboot, and the steps that remain to be run after it. */
 #include "daemon/layouts/state.h"
 #include "daemon/gpus/gpus.h"
 
@@ -15,7 +15,7 @@
 
 #define META "layout_reboots"
 
-/* ---- the store ---- */
+/* ---- persistence ---- */
 
 static json_t *waiting_json(const struct pending_reboot_gpu *w)
 {
@@ -36,12 +36,13 @@ static void save(struct daemon *d)
     auto_json json_t *j = json_object();
     json_t *gpus = json_array();
     for (size_t i = 0; i < l->waiting_count; i++)
-        (void)json_array_append_new(gpus, waiting_json(&l->waiting[i])); /* a short list */
+        /* on failure the list is only shorter */
+        (void)json_array_append_new(gpus, waiting_json(&l->waiting[i]));
     json_put(j, "cards", gpus);
     json_put(j, "steps", plan_to_json(&l->reboots.steps));
     auto_free char *text = json_dumps(j, JSON_COMPACT);
     if (text && commit_begin_write(d) && store_set_meta(d->store, META, text, &e) < 0)
-        log_line(LOG_ERROR, "the store's cards that wait for a reboot: %s", e.text);
+        log_line(LOG_ERROR, "cannot save the GPUs that wait for a reboot: %s", e.text);
     gpus_changed(d);
 }
 
@@ -57,7 +58,7 @@ static int read_waiting(json_t *j, struct layouts *l, struct err *e)
 {
     struct fields f;
     struct pending_reboot_gpu *w = add_waiting(l);
-    fields_open(&f, j, "a card that waits for a reboot", e);
+    fields_open(&f, j, "a GPU that waits for a reboot", e);
     fields_copy(&f, "card", FIELD_REQUIRED, w->uuid, sizeof w->uuid);
     w->who = text_dup(fields_text(&f, "who", FIELD_OPTIONAL, LOOKUP_NAME_SIZE));
     w->order = fields_u64(&f, "order", FIELD_OPTIONAL, 0, INT64_MAX, 0);
@@ -75,7 +76,7 @@ int pending_reboots_load(struct daemon *d, struct err *e)
 {
     struct layouts *l = d->layouts;
     auto_json json_t *j = NULL;
-    int r = store_meta_json(d->store, META, "the store's cards that wait for a reboot", &j, e);
+    int r = store_meta_json(d->store, META, "pending reboots in the database", &j, e);
     if (r < 0 || !j)
         return r;
     json_t *gpus = json_object_get(j, "cards");
@@ -92,7 +93,7 @@ void pending_reboots_done(struct layouts *l)
     reboot_done(&l->reboots);
 }
 
-/* ---- who waits ---- */
+/* ---- waiting GPUs ---- */
 
 static struct pending_reboot_gpu *find(const struct daemon *d, const char *uuid)
 {
@@ -148,8 +149,8 @@ void pending_reboots_add(struct daemon *d, const struct plan *steps, const char 
     save(d);
 }
 
-/* The picture shows what is stored before the next snapshot does. */
-static void see_stored(struct daemon *d, const struct mig_step *s)
+/* Shows the pending mode at once, without waiting for the next snapshot. */
+static void mark_mode_pending(struct daemon *d, const struct mig_step *s)
 {
     struct gpu_record *m = gpus_find(d, s->gpu_uuid);
     if (!m)
@@ -165,7 +166,7 @@ void layouts_wait_for_reboot(struct daemon *d, const struct plan *aside)
         AUTO(plan) struct plan mode = PLAN_INIT;
         if (!mig_step_changes_mode(s))
             continue;
-        see_stored(d, s);
+        mark_mode_pending(d, s);
         plan_add_step(&mode, s);
         pending_reboots_add(d, &mode, NULL, NULL, 0);
         find(d, s->gpu_uuid)->for_job = true;
@@ -184,9 +185,9 @@ size_t pending_reboots_add_deferred(struct daemon *d, const struct apply *a,
         if (!mig_step_changes_mode(s))
             continue;
         gpus++;
-        see_stored(d, s);
+        mark_mode_pending(d, s);
         plan_add_step(&of_gpu, s);
-        /* What a card keeps is looked for by itself, once it has the mode for it. */
+        /* A persistent layout needs no saved steps: it is restored once the mode is right. */
         for (size_t k = 0; work != TRIGGER_RESTORE && k < a->aside.count; k++)
             if (k != i && strcmp(a->aside.steps[k].gpu_uuid, s->gpu_uuid) == 0)
                 plan_add_step(&of_gpu, &a->aside.steps[k]);
@@ -198,9 +199,9 @@ size_t pending_reboots_add_deferred(struct daemon *d, const struct apply *a,
     return gpus;
 }
 
-/* ---- the reboot has come ---- */
+/* ---- after the reboot ---- */
 
-static void over(struct daemon *d, const char *uuid, const char *failure)
+static void finish(struct daemon *d, const char *uuid, const char *failure)
 {
     struct err e = ERR_INIT;
     struct gpu_record *m = gpus_find(d, uuid);
@@ -212,7 +213,7 @@ static void over(struct daemon *d, const char *uuid, const char *failure)
                                 .has_slices = w->has_slices };
     uint64_t order = w->order;
     if (!failure && (w->has_mode || w->has_slices) && persistent_layouts_save(d, m, &wish, &e) < 0)
-        log_line(LOG_ERROR, "the store's layouts: %s", e.text);
+        log_line(LOG_ERROR, "cannot save layout state: %s", e.text);
     if (failure)
         log_line(LOG_ERROR, "gpu%u: the rest of the change after the reboot failed: %s",
                  m->row.ordinal, failure);
@@ -226,7 +227,7 @@ static void over(struct daemon *d, const char *uuid, const char *failure)
     layout_requests_rebooted(d, order, failure, last);
 }
 
-/* Negative: it cannot be done now. 1: steps were added. 0: it is over, or still waits. */
+/* Returns 1 if steps were added, 0 if the GPU is done or still waiting, and -EBUSY to retry. */
 static int plan_one(struct daemon *d, const char *uuid, struct plan *ret)
 {
     struct layouts *l = d->layouts;
@@ -240,7 +241,7 @@ static int plan_one(struct daemon *d, const char *uuid, struct plan *ret)
         return 0;
     case REBOOT_NONE:
     case REBOOT_LOST:
-        over(d, uuid, "its MIG mode was turned back since");
+        finish(d, uuid, "its MIG mode was turned back since");
         return 0;
     case REBOOT_DONE:
         break;
@@ -250,7 +251,7 @@ static int plan_one(struct daemon *d, const char *uuid, struct plan *ret)
     reboot_remaining_steps(&l->reboots, uuid, ret);
     if (ret->count)
         return 1;
-    over(d, uuid, NULL);
+    finish(d, uuid, NULL);
     return 0;
 }
 
@@ -260,7 +261,7 @@ void pending_reboots_plan(struct daemon *d, struct plan *ret)
     for (size_t i = l->waiting_count; i > 0 && !ret->count; i--) {
         char uuid[GPU_UUID_SIZE];
         memcpy(uuid, l->waiting[i - 1].uuid, sizeof uuid);
-        (void)plan_one(d, uuid, ret); /* what cannot be now is looked at again */
+        (void)plan_one(d, uuid, ret); /* a busy GPU is retried later */
     }
 }
 
@@ -270,10 +271,10 @@ void pending_reboots_on_reconfig_done(struct daemon *d, const struct apply *a)
         return;
     char uuid[GPU_UUID_SIZE];
     memcpy(uuid, a->plan.steps[0].gpu_uuid, sizeof uuid);
-    over(d, uuid, a->state == APPLY_DONE ? NULL : a->failure);
+    finish(d, uuid, a->state == APPLY_DONE ? NULL : a->failure);
 }
 
-/* ---- what a command left ---- */
+/* ---- pending reboots left by a standalone command ---- */
 
 void pending_reboots_import(struct daemon *d)
 {
@@ -286,7 +287,7 @@ void pending_reboots_import(struct daemon *d)
         !layouts_lock_all_gpus(d) || !commit_begin_write(d))
         return;
     if (reboot_load(d->paths.state, &r, &e) < 0) {
-        log_line(LOG_ERROR, "cannot continue with cards that wait for a reboot: %s", e.text);
+        log_line(LOG_ERROR, "cannot load the GPUs that wait for a reboot: %s", e.text);
         l->pending_reboots_unreadable = true;
         return;
     }
@@ -307,7 +308,7 @@ void pending_reboots_committed(struct daemon *d)
         log_line(LOG_ERROR, "%s", e.text);
 }
 
-/* ---- what is told ---- */
+/* ---- status ---- */
 
 void pending_reboots_mark(struct daemon *d)
 {
@@ -355,7 +356,7 @@ json_t *pending_reboots_json(const struct daemon *d)
         json_put_bool(j, "mig", s->kind == STEP_MIG_ON);
         json_put_text(j, "who", w->who);
         json_put_u64(j, "steps", rest.count);
-        (void)json_array_append_new(list, j); /* a short list */
+        (void)json_array_append_new(list, j); /* on failure the list is only shorter */
     }
     return list;
 }

@@ -1,4 +1,4 @@
-/* Layouts that cards keep: remembered, looked for, given back. */
+/* Persistent layouts: saves them, detects their loss and restores them. */
 #include "daemon/layouts/state.h"
 #include "daemon/gpus/gpus.h"
 
@@ -13,7 +13,7 @@
 
 #define AGAIN_US (5 * CLOCK_SECOND)
 
-/* ---- what is remembered ---- */
+/* ---- saving ---- */
 
 struct persistent_layout *persistent_layouts_get(const struct daemon *d, const char *uuid)
 {
@@ -22,12 +22,12 @@ struct persistent_layout *persistent_layouts_get(const struct daemon *d, const c
         if (strcmp(l->keeps[i]->uuid, uuid) == 0)
             return l->keeps[i];
     struct persistent_layout *k = mem_new(sizeof *k);
-    (void)snprintf(k->uuid, sizeof k->uuid, "%s", uuid); /* fits */
+    (void)snprintf(k->uuid, sizeof k->uuid, "%s", uuid); /* always fits */
     ARRAY_ROOM(l->keeps, l->keep_alloc, l->keep_count + 1);
     return l->keeps[l->keep_count++] = k;
 }
 
-/* What divvy.yaml says of a card's mode is not for one that keeps a layout. */
+/* The mode in divvy.yaml does not apply to a GPU with a persistent layout. */
 static void set_layout(struct daemon *d, struct persistent_layout *k, const char *layout)
 {
     struct gpu_record *m = gpus_find(d, k->uuid);
@@ -37,7 +37,7 @@ static void set_layout(struct daemon *d, struct persistent_layout *k, const char
         m->has_persistent_layout = layout != NULL;
 }
 
-static int load_keep(const struct gpu_row *row, void *arg)
+static int load_layout(const struct gpu_row *row, void *arg)
 {
     struct daemon *d = arg;
     if (row->layout && row->layout[0])
@@ -47,7 +47,7 @@ static int load_keep(const struct gpu_row *row, void *arg)
 
 int persistent_layouts_load(struct daemon *d, struct err *e)
 {
-    return store_each_gpu(d->store, load_keep, d, e);
+    return store_each_gpu(d->store, load_layout, d, e);
 }
 
 void persistent_layouts_done(struct layouts *l)
@@ -87,14 +87,15 @@ static char *layout_text(const struct gpu *c)
     json_t *list = json_array();
     for (size_t i = 0; i < c->slice_count; i++)
         if (gpu_model_profile_by_id(&c->gpu_model, c->slices[i].profile_id))
-            (void)json_array_append_new(list, slice_json(c, &c->slices[i])); /* a short list */
+            /* on failure the list is only shorter */
+            (void)json_array_append_new(list, slice_json(c, &c->slices[i]));
     json_put(j, "slices", list);
     return json_dumps(j, JSON_COMPACT);
 }
 
-/* `layout` NULL: it keeps none any more. */
-static int set_kept(struct daemon *d, struct persistent_layout *k, const char *layout,
-                    struct err *e)
+/* A NULL `layout` deletes it. */
+static int save_layout(struct daemon *d, struct persistent_layout *k, const char *layout,
+                       struct err *e)
 {
     if (text_same(k->layout, layout))
         return 0;
@@ -114,7 +115,7 @@ int layouts_drop(struct daemon *d, uint32_t ordinal, struct err *e)
 {
     for (size_t i = 0; i < gpus_count(d); i++)
         if (gpus_at(d, i)->row.ordinal == ordinal)
-            return set_kept(d, persistent_layouts_get(d, gpus_at(d, i)->row.uuid), NULL, e);
+            return save_layout(d, persistent_layouts_get(d, gpus_at(d, i)->row.uuid), NULL, e);
     return 0;
 }
 
@@ -140,14 +141,14 @@ int persistent_layouts_save(struct daemon *d, struct gpu_record *m, const struct
         gpus_changed(d);
     }
     auto_free char *text = mode == MODE_SLICES && w->has_slices ? layout_text(&m->last) : NULL;
-    return set_kept(d, persistent_layouts_get(d, m->row.uuid), text, e);
+    return save_layout(d, persistent_layouts_get(d, m->row.uuid), text, e);
 }
 
-/* ---- what is wished ---- */
+/* ---- reading a saved layout ---- */
 
-/* Another driver may call it otherwise: its id and slices say what it is. */
-static void rename_piece(struct layout_slice *p, const struct gpu_model *b, uint32_t id,
-                         uint32_t slices)
+/* Another driver version may rename a profile, so it is identified by its ID and size. */
+static void update_profile_name(struct layout_slice *p, const struct gpu_model *b, uint32_t id,
+                                uint32_t slices)
 {
     const struct profile *now = gpu_model_profile_by_id(b, id);
     const char *part = strstr(p->profile, "c.");
@@ -164,7 +165,7 @@ static int read_slice(json_t *j, const struct gpu_model *b, struct layout_rule *
 {
     struct fields f;
     struct layout_slice p;
-    fields_open(&f, j, "a slice of a layout in the store", e);
+    fields_open(&f, j, "a slice of a layout in the database", e);
     const char *word = fields_text(&f, "slice", FIELD_REQUIRED, 64);
     uint32_t id = (uint32_t)fields_u64(&f, "profile_id", FIELD_REQUIRED, 0, UINT32_MAX, 0);
     uint32_t slices = (uint32_t)fields_u64(&f, "slices", FIELD_REQUIRED, 0, 64, 0);
@@ -174,18 +175,18 @@ static int read_slice(json_t *j, const struct gpu_model *b, struct layout_rule *
         r = layout_slice_parse(word, &p, e);
     if (r < 0)
         return r;
-    rename_piece(&p, b, id, slices);
-    (void)snprintf(p.uuid, sizeof p.uuid, "%s", uuid ? uuid : ""); /* fits */
+    update_profile_name(&p, b, id, slices);
+    (void)snprintf(p.uuid, sizeof p.uuid, "%s", uuid ? uuid : ""); /* always fits */
     *layout_add_slice(w) = p;
     return 0;
 }
 
-/* The caller ends `ret`. */
-static int wish_of(const struct persistent_layout *k, const struct gpu_model *b, struct layout *ret,
-                   struct err *e)
+/* The caller frees `ret`. */
+static int parse_saved(const struct persistent_layout *k, const struct gpu_model *b,
+                       struct layout *ret, struct err *e)
 {
     auto_json json_t *j = NULL;
-    int r = json_parse(k->layout, strlen(k->layout), "a layout in the store", &j, e);
+    int r = json_parse(k->layout, strlen(k->layout), "a layout in the database", &j, e);
     json_t *list = r == 0 ? json_object_get(j, "slices") : NULL;
     struct layout_rule *w = layout_add_rule(ret);
     w->has_mode = w->has_slices = true;
@@ -195,9 +196,9 @@ static int wish_of(const struct persistent_layout *k, const struct gpu_model *b,
     return r;
 }
 
-/* ---- is it lost? ---- */
+/* ---- detecting a loss ---- */
 
-static void seek(struct persistent_layout *k)
+static void request_restore(struct persistent_layout *k)
 {
     if (k->seek)
         return;
@@ -207,8 +208,8 @@ static void seek(struct persistent_layout *k)
     k->trouble[0] = '\0';
 }
 
-/* Nothing at all is left of it, as after a reset or a driver that was loaded anew. */
-static bool has_none(const struct persistent_layout *k, const struct gpu *c)
+/* All slices are gone, as after a reset or a driver reload. */
+static bool lost_all_slices(const struct persistent_layout *k, const struct gpu *c)
 {
     return k->layout && c->health == GPU_OK && c->slice_count == 0 &&
            !strstr(k->layout, "\"slices\":[]");
@@ -223,12 +224,12 @@ void persistent_layouts_snapshot(struct daemon *d)
         struct persistent_layout *k = persistent_layouts_get(d, m->row.uuid);
         bool ours = l->cut.open && apply_touches(&l->cut.apply, k->uuid);
         bool back = k->was_away && m->last.health == GPU_OK;
-        bool none = has_none(k, &m->last);
+        bool none = lost_all_slices(k, &m->last);
         k->was_away = m->last.health != GPU_OK;
         k->given_up = k->given_up && none && !all && !back;
         if (k->layout && !ours && !k->given_up && !pending_reboots_has(d, k->uuid) &&
             (all || back || none))
-            seek(k);
+            request_restore(k);
     }
     l->started = true;
     l->driver_was_gone = false;
@@ -247,10 +248,10 @@ enum layouts_restore_state layouts_restore_state(const struct daemon *d, const c
                                                                       : LAYOUTS_RESTORED;
 }
 
-/* ---- and back ---- */
+/* ---- restoring ---- */
 
-static void tell_identity(struct daemon *d, struct persistent_layout *k, const struct gpu *c,
-                          const struct slice *s, const char *was)
+static void report_uuid_change(struct daemon *d, struct persistent_layout *k, const struct gpu *c,
+                               const struct slice *s, const char *was)
 {
     AUTO(text) struct text t = TEXT_INIT;
     address_add_text(&t, c, s);
@@ -262,7 +263,7 @@ static void tell_identity(struct daemon *d, struct persistent_layout *k, const s
     json_put_text(j, "new", s->uuid);
     if (!k->identities)
         k->identities = json_array();
-    (void)json_array_append_new(k->identities, j); /* a short list */
+    (void)json_array_append_new(k->identities, j); /* on failure the list is only shorter */
 }
 
 static const struct slice *slice_at(const struct gpu *c, const struct layout_slice *p)
@@ -276,7 +277,7 @@ static const struct slice *slice_at(const struct gpu *c, const struct layout_sli
     return NULL;
 }
 
-/* MIG UUIDs may come back and may not: who has them written down must know. */
+/* Recreated slices may get new UUIDs, and anyone who relies on the old ones must be notified. */
 static void restored(struct daemon *d, struct persistent_layout *k, const struct gpu *c,
                      const struct layout_rule *w)
 {
@@ -285,11 +286,11 @@ static void restored(struct daemon *d, struct persistent_layout *k, const struct
     for (size_t i = 0; i < w->piece_count; i++) {
         const struct slice *s = slice_at(c, &w->pieces[i]);
         if (s && w->pieces[i].uuid[0] && strcmp(s->uuid, w->pieces[i].uuid) != 0)
-            tell_identity(d, k, c, s, w->pieces[i].uuid);
+            report_uuid_change(d, k, c, s, w->pieces[i].uuid);
     }
     auto_free char *text = layout_text(c);
-    if (set_kept(d, k, text, &e) < 0)
-        log_line(LOG_ERROR, "the store's layouts: %s", e.text);
+    if (save_layout(d, k, text, &e) < 0)
+        log_line(LOG_ERROR, "cannot save layout state: %s", e.text);
     k->seek = false;
     k->trouble[0] = '\0';
     gpus_changed(d);
@@ -297,16 +298,16 @@ static void restored(struct daemon *d, struct persistent_layout *k, const struct
 
 static void give_up(struct daemon *d, const struct gpu_record *m, struct persistent_layout *k)
 {
-    log_line(LOG_ERROR, "gpu%u has not got its layout back: %s", m->row.ordinal,
+    log_line(LOG_ERROR, "cannot restore the layout of gpu%u: %s", m->row.ordinal,
              k->trouble[0] ? k->trouble : "it took too long");
     k->seek = false;
     k->given_up = true;
     gpus_changed(d);
 }
 
-static void trouble(struct persistent_layout *k, const char *why)
+static void set_error(struct persistent_layout *k, const char *why)
 {
-    (void)snprintf(k->trouble, sizeof k->trouble, "%s", why); /* cut when longer */
+    (void)snprintf(k->trouble, sizeof k->trouble, "%s", why); /* may truncate */
 }
 
 static void restore(struct daemon *d, const struct gpu_record *m, struct persistent_layout *k,
@@ -315,8 +316,8 @@ static void restore(struct daemon *d, const struct gpu_record *m, struct persist
     struct err e = ERR_INIT;
     AUTO(layout) struct layout l = LAYOUT_INIT;
     AUTO(layout_change) struct layout_change ch = LAYOUT_CHANGE_INIT;
-    if (wish_of(k, &m->last.gpu_model, &l, &e) < 0) {
-        trouble(k, e.text);
+    if (parse_saved(k, &m->last.gpu_model, &l, &e) < 0) {
+        set_error(k, e.text);
         give_up(d, m, k);
         return;
     }
@@ -329,7 +330,7 @@ static void restore(struct daemon *d, const struct gpu_record *m, struct persist
         for (size_t i = 0; i < ch.steps.count; i++)
             plan_add_step(ret, &ch.steps.steps[i]);
     else
-        trouble(k, ch.why);
+        set_error(k, ch.why);
     if (ch.verdict >= LAYOUT_IMPOSSIBLE)
         give_up(d, m, k);
 }
@@ -349,19 +350,19 @@ void persistent_layouts_plan(struct daemon *d, struct plan *ret)
         else if (c && now >= k->again_us)
             restore(d, m, k, c, ret);
         if (ret->count)
-            return; /* each by itself: what fails on one card undoes no other */
+            return; /* one GPU per plan, so that a failure rolls back no other */
     }
 }
 
 void persistent_layouts_on_reconfig_done(struct daemon *d, const struct apply *a)
 {
     if (a->state == APPLY_DONE)
-        return; /* the next look finds it as it is to be */
+        return; /* the next check finds the layout in place */
     struct persistent_layout *k =
         a->plan.count ? persistent_layouts_get(d, a->plan.steps[0].gpu_uuid) : NULL;
     if (k && k->seek) {
         k->again_us = clock_now().boot_us + AGAIN_US;
-        trouble(k, a->failure);
+        set_error(k, a->failure);
     }
     log_line(LOG_WARN, "a layout cannot be restored: %s", a->failure);
 }
@@ -374,7 +375,7 @@ static bool has_word(const json_t *slices, const char *word)
     return false;
 }
 
-/* Has another program changed what it keeps? */
+/* Has another program changed the GPU's persistent layout? */
 static bool is_changed(const struct persistent_layout *k, const struct gpu *c, const json_t *kept)
 {
     size_t there = 0;

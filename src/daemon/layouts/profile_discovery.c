@@ -1,7 +1,7 @@
 /*
  * Drivers before 550 list MIG profiles only while MIG is on, and a job cannot request a profile
- * that is unknown. For a GPU without a board file, MIG is therefore enabled once; the driver
- * process remembers the profiles. In mode auto it is disabled again afterwards.
+ * that is unknown. For a GPU without a model file, MIG is therefore enabled once; the driver worker
+ * remembers the profiles. In mode auto it is disabled again afterwards.
  */
 #include "daemon/layouts/state.h"
 

@@ -1,4 +1,4 @@
-/* Orders of layouts: from the API to the store, to the cards, and to their end. */
+/* Layout requests from operators: validation, storage, execution and status. */
 #include "daemon/layouts/state.h"
 #include "daemon/gpus/gpus.h"
 
@@ -18,10 +18,10 @@
 
 #define META "layout_order"
 
-static void wrote(int r, const struct err *e)
+static void log_write_error(int r, const struct err *e)
 {
     if (r < 0)
-        log_line(LOG_ERROR, "the store's layouts: %s", e->text);
+        log_line(LOG_ERROR, "cannot save layout state: %s", e->text);
 }
 
 bool layout_requests_active(const struct layouts *l)
@@ -29,15 +29,15 @@ bool layout_requests_active(const struct layouts *l)
     return l->id && l->outcome == LAYOUT_OPEN;
 }
 
-/* Who offers slices looks which have to go, and which are new. */
-static void tell(struct daemon *d)
+/* Schedulers that offer slices listen for this, to withdraw old slices and offer new ones. */
+static void emit_event(struct daemon *d)
 {
     json_t *facts = json_object();
     json_put_text(facts, "outcome", layout_outcome_name(d->layouts->outcome));
     events_emit(d, EVENT_LAYOUT, facts);
 }
 
-/* ---- the store ---- */
+/* ---- persistence ---- */
 
 static void save(struct daemon *d)
 {
@@ -52,13 +52,13 @@ static void save(struct daemon *d)
     json_put_u64(j, "changed", l->changed);
     auto_free char *text = json_dumps(j, JSON_COMPACT);
     if (text && commit_begin_write(d))
-        wrote(store_set_meta(d->store, META, text, &e), &e);
+        log_write_error(store_set_meta(d->store, META, text, &e), &e);
 }
 
 static int read_saved(json_t *j, struct layouts *l, struct err *e)
 {
     struct fields f;
-    fields_open(&f, j, "the store's layout order", e);
+    fields_open(&f, j, "the layout request in the database", e);
     l->id = fields_u64(&f, "id", FIELD_REQUIRED, 1, INT64_MAX, 0);
     l->who = text_dup(fields_text(&f, "who", FIELD_REQUIRED, LOOKUP_NAME_SIZE));
     json_t *order = fields_object(&f, "order", FIELD_REQUIRED);
@@ -77,7 +77,7 @@ int layout_requests_load(struct daemon *d, struct err *e)
 {
     struct layouts *l = d->layouts;
     auto_json json_t *j = NULL;
-    int r = store_meta_json(d->store, META, "the store's layout order", &j, e);
+    int r = store_meta_json(d->store, META, "the layout request in the database", &j, e);
     if (r < 0 || !j)
         return r;
     r = read_saved(j, l, e);
@@ -97,7 +97,7 @@ void layout_requests_forget(struct layouts *l)
     l->changed = 0;
 }
 
-/* ---- what an order says ---- */
+/* ---- interpreting a request ---- */
 
 static int choose(struct layouts *l, struct err *e)
 {
@@ -122,12 +122,11 @@ static struct inventory_gpu *named_gpu(struct daemon *d, uint32_t ordinal, struc
 {
     struct inventory_gpu *c = inventory_gpu(gpus_cached_inventory(d), ordinal);
     if (!c)
-        (void)err_set(e, -ENOENT, "there is no gpu%u here; divvy gpus shows what there is",
-                      ordinal);
+        (void)err_set(e, -ENOENT, "there is no gpu%u here; divvy gpus lists the GPUs", ordinal);
     return c;
 }
 
-/* "gpu0/2g.20gb" or with a place, as a file that keeps all else as it is. */
+/* Turns "gpu0/2g.20gb[@N]" into a layout file that adds this slice and keeps the others. */
 static int write_make(struct daemon *d, struct layout_request *o, struct err *e)
 {
     struct layout_slice piece;
@@ -165,7 +164,7 @@ static int write_unmake(struct daemon *d, struct layout_request *o, struct err *
         return e->code;
     const struct slice *s = a.has_slice ? address_find(&a, &c->gpu) : NULL;
     if (!s)
-        return err_set(e, -ENOENT, "there is no slice %.64s; divvy gpus shows what there is",
+        return err_set(e, -ENOENT, "there is no slice %.64s; divvy gpus lists the slices",
                        o->unmake);
     struct layout_write_options how = { .without = (size_t)(s - c->gpu.slices) };
     text_add(&t, "cards:\n");
@@ -174,7 +173,7 @@ static int write_unmake(struct daemon *d, struct layout_request *o, struct err *
     return 0;
 }
 
-/* A slice becomes a file once: what is looked at later is the same wish. */
+/* Converts a single-slice request to a layout file once, so that later checks see the same goal. */
 static int write_text(struct daemon *d, struct layout_request *o, struct err *e)
 {
     int r = o->make ? write_make(d, o, e) : o->unmake ? write_unmake(d, o, e) : 0;
@@ -186,14 +185,14 @@ static int write_text(struct daemon *d, struct layout_request *o, struct err *e)
     return 0;
 }
 
-/* What is wished of each card of the inventory, and what that takes. */
-struct looked {
+/* For each GPU of the inventory: its requested layout and the change that this needs. */
+struct evaluation {
     const struct layout_rule **rules;
     struct layout_change *changes;
     size_t count;
 };
 
-static void looked_done(struct looked *k)
+static void evaluation_done(struct evaluation *k)
 {
     for (size_t i = 0; i < k->count; i++)
         layout_change_done(&k->changes[i]);
@@ -201,7 +200,7 @@ static void looked_done(struct looked *k)
     free(k->changes);
 }
 
-static json_t *look_json(const struct daemon *d, const struct looked *k)
+static json_t *evaluation_json(const struct daemon *d, const struct evaluation *k)
 {
     json_t *list = json_array();
     for (size_t i = 0; i < k->count; i++) {
@@ -220,7 +219,7 @@ static json_t *look_json(const struct daemon *d, const struct looked *k)
     return list;
 }
 
-/* The wish for each card of the inventory; NULL: it is not touched. */
+/* Sets the rule for each GPU of the inventory; NULL if it is not affected. */
 static int assign(const struct daemon *d, const struct layout_rule **rules, struct err *e)
 {
     const struct layout_request *o = &d->layouts->order;
@@ -232,12 +231,12 @@ static int assign(const struct daemon *d, const struct layout_rule **rules, stru
     return r;
 }
 
-static int look(struct daemon *d, struct looked *ret, struct err *e)
+static int evaluate(struct daemon *d, struct evaluation *ret, struct err *e)
 {
     struct layouts *l = d->layouts;
     (void)gpus_current_inventory(d);
     size_t n = gpus_cached_inventory(d)->gpu_count;
-    *ret = (struct looked){ .count = n };
+    *ret = (struct evaluation){ .count = n };
     ret->rules = mem_new((n + 1) * sizeof *ret->rules);
     ret->changes = mem_new((n + 1) * sizeof *ret->changes);
     for (size_t i = 0; i < n; i++)
@@ -248,11 +247,11 @@ static int look(struct daemon *d, struct looked *ret, struct err *e)
             layouts_plan_gpu(d, &gpus_cached_inventory(d)->gpus[i], ret->rules[i],
                              &ret->changes[i]);
     json_decref(l->gpus);
-    l->gpus = look_json(d, ret);
+    l->gpus = evaluation_json(d, ret);
     return r;
 }
 
-static enum layout_verdict worst_of(const struct looked *k)
+static enum layout_verdict worst_of(const struct evaluation *k)
 {
     enum layout_verdict worst = LAYOUT_AS_WANTED;
     for (size_t i = 0; i < k->count; i++)
@@ -261,26 +260,27 @@ static enum layout_verdict worst_of(const struct looked *k)
     return worst;
 }
 
-/* ---- its end ---- */
+/* ---- completion ---- */
 
-static void end_order(struct daemon *d, enum layout_outcome outcome, const char *reason)
+static void finish_request(struct daemon *d, enum layout_outcome outcome, const char *reason)
 {
     struct layouts *l = d->layouts;
     l->outcome = outcome;
-    (void)snprintf(l->reason, sizeof l->reason, "%s", reason); /* a longer one is cut */
+    (void)snprintf(l->reason, sizeof l->reason, "%s", reason); /* may truncate */
     layout_list_done(&l->list);
     l->chosen = NULL;
     log_line(outcome == LAYOUT_DONE ? LOG_NOTE : LOG_WARN, "the layout that %s asked for: %s%s%s",
              l->who, layout_outcome_name(outcome), reason[0] ? ": " : "", reason);
     save(d);
-    tell(d);
+    emit_event(d);
     gpus_changed(d);
 }
 
-/* ---- its steps ---- */
+/* ---- execution ---- */
 
-/* Negative: not what whoever asked has agreed to. */
-static int collect(const struct layouts *l, const struct looked *k, struct plan *ret, struct err *e)
+/* Collects the steps. Fails if they need a change that the requester has not confirmed. */
+static int collect(const struct layouts *l, const struct evaluation *k, struct plan *ret,
+                   struct err *e)
 {
     for (size_t i = 0; i < k->count; i++) {
         const struct layout_change *ch = &k->changes[i];
@@ -298,8 +298,8 @@ static int collect(const struct layouts *l, const struct looked *k, struct plan 
     return 0;
 }
 
-/* The newest wish for a card counts, also for what follows after a reboot. */
-static void take_reboots(struct daemon *d, const struct looked *k)
+/* The latest request for a GPU also replaces its steps that wait for a reboot. */
+static void take_reboots(struct daemon *d, const struct evaluation *k)
 {
     struct layouts *l = d->layouts;
     for (size_t i = 0; i < k->count; i++) {
@@ -313,19 +313,19 @@ static void take_reboots(struct daemon *d, const struct looked *k)
     }
 }
 
-/* Cards that are as they are wanted stay so. */
-static void take_done(struct daemon *d, const struct looked *k)
+/* Saves the mode and persistent layout of GPUs that already match the request. */
+static void take_done(struct daemon *d, const struct evaluation *k)
 {
     for (size_t i = 0; i < k->count; i++) {
         struct err e = ERR_INIT;
         struct gpu_record *m = gpus_find(d, gpus_cached_inventory(d)->gpus[i].gpu.uuid);
         if (k->rules[i] && m && k->changes[i].verdict == LAYOUT_AS_WANTED)
-            wrote(persistent_layouts_save(d, m, k->rules[i], &e), &e);
+            log_write_error(persistent_layouts_save(d, m, k->rules[i], &e), &e);
     }
 }
 
-/* They are not in use: whoever lists them was told, and takes them back. */
-static bool only_offered(const struct looked *k)
+/* The slices are offered but not in use. Their scheduler has been notified and withdraws them. */
+static bool only_offered(const struct evaluation *k)
 {
     bool some = false;
     for (size_t i = 0; i < k->count; i++) {
@@ -336,7 +336,7 @@ static bool only_offered(const struct looked *k)
     return some;
 }
 
-static const char *first_why(const struct looked *k, enum layout_verdict v)
+static const char *first_why(const struct evaluation *k, enum layout_verdict v)
 {
     for (size_t i = 0; i < k->count; i++)
         if (k->rules[i] && k->changes[i].verdict == v)
@@ -344,7 +344,7 @@ static const char *first_why(const struct looked *k, enum layout_verdict v)
     return "";
 }
 
-static bool has_verdict(const struct looked *k, enum layout_verdict v)
+static bool has_verdict(const struct evaluation *k, enum layout_verdict v)
 {
     for (size_t i = 0; i < k->count; i++)
         if (k->rules[i] && k->changes[i].verdict == v)
@@ -352,21 +352,21 @@ static bool has_verdict(const struct looked *k, enum layout_verdict v)
     return false;
 }
 
-static void no_step(struct daemon *d, const struct looked *k)
+static void finish_without_steps(struct daemon *d, const struct evaluation *k)
 {
     struct layouts *l = d->layouts;
     enum layout_verdict worst = worst_of(k);
     bool some = l->changed || has_verdict(k, LAYOUT_NEEDS_REBOOT);
     if (worst == LAYOUT_AS_WANTED)
-        end_order(d, LAYOUT_DONE, "");
+        finish_request(d, LAYOUT_DONE, "");
     else if (worst == LAYOUT_NEEDS_REBOOT)
-        end_order(d, LAYOUT_REBOOT, first_why(k, worst));
+        finish_request(d, LAYOUT_REBOOT, first_why(k, worst));
     else if (worst == LAYOUT_NEEDS_RESET)
-        end_order(d, LAYOUT_NO_RESET, first_why(k, worst));
+        finish_request(d, LAYOUT_NO_RESET, first_why(k, worst));
     else if (worst != LAYOUT_BUSY)
-        end_order(d, some ? LAYOUT_PARTLY : LAYOUT_REFUSED, first_why(k, worst));
+        finish_request(d, some ? LAYOUT_PARTLY : LAYOUT_REFUSED, first_why(k, worst));
     else if (!l->order.wait && !only_offered(k))
-        end_order(d, some ? LAYOUT_PARTLY : LAYOUT_IN_USE, first_why(k, worst));
+        finish_request(d, some ? LAYOUT_PARTLY : LAYOUT_IN_USE, first_why(k, worst));
 }
 
 bool layout_requests_have_fresh_snapshot(const struct daemon *d)
@@ -378,20 +378,20 @@ void layout_requests_tick(struct daemon *d)
 {
     struct layouts *l = d->layouts;
     struct err e = ERR_INIT;
-    AUTO(looked) struct looked k = { .count = 0 };
+    AUTO(evaluation) struct evaluation k = { .count = 0 };
     AUTO(plan) struct plan p = PLAN_INIT;
-    int r = look(d, &k, &e);
+    int r = evaluate(d, &k, &e);
     if (r == 0) {
         take_reboots(d, &k);
         take_done(d, &k);
         r = collect(l, &k, &p, &e);
     }
     if (r < 0) {
-        end_order(d, LAYOUT_REFUSED, e.text);
+        finish_request(d, LAYOUT_REFUSED, e.text);
         return;
     }
     if (!p.count) {
-        no_step(d, &k);
+        finish_without_steps(d, &k);
         return;
     }
     l->work = TRIGGER_REQUEST;
@@ -411,7 +411,7 @@ static size_t gpus_of(const struct plan *p)
     return n;
 }
 
-static void order_failed(struct daemon *d, const struct reconfig *c)
+static void request_failed(struct daemon *d, const struct reconfig *c)
 {
     const struct apply *a = &c->apply;
     enum layout_outcome o = LAYOUT_FAILED;
@@ -423,19 +423,19 @@ static void order_failed(struct daemon *d, const struct reconfig *c)
         o = LAYOUT_IN_USE;
     const char *rest = a->stuck[0] ? a->stuck : "everything is as it was before";
     auto_free char *why = text_fmt("%s%s%s", a->failure, a->failure[0] ? "; " : "", rest);
-    end_order(d, o, why);
+    finish_request(d, o, why);
 }
 
 void layout_requests_on_reconfig_done(struct daemon *d, const struct reconfig *over, size_t aside)
 {
     struct layouts *l = d->layouts;
     if (!layout_requests_active(l)) {
-        log_line(LOG_WARN, "a change of layouts that nobody waits for is over");
+        log_line(LOG_WARN, "a layout change finished after its request had ended");
     } else if (over->apply.state == APPLY_DONE) {
         l->changed += gpus_of(&over->apply.plan) - aside;
         save(d);
     } else {
-        order_failed(d, over);
+        request_failed(d, over);
     }
 }
 
@@ -491,9 +491,9 @@ void layout_requests_rebooted(struct daemon *d, uint64_t order, const char *fail
         return;
     l->changed += !failure;
     if (failure)
-        end_order(d, LAYOUT_FAILED, failure);
+        finish_request(d, LAYOUT_FAILED, failure);
     else if (last)
-        end_order(d, LAYOUT_DONE, "");
+        finish_request(d, LAYOUT_DONE, "");
     else
         save(d);
 }
@@ -506,7 +506,7 @@ void layout_requests_mark(struct daemon *d)
     auto_free const struct layout_rule **rules =
         mem_new((gpus_cached_inventory(d)->gpu_count + 1) * sizeof *rules);
     if (assign(d, rules, NULL) < 0)
-        return; /* the look tells */
+        return; /* the next evaluation reports the error */
     for (size_t i = 0; i < gpus_cached_inventory(d)->gpu_count; i++)
         if (rules[i] && !gpus_cached_inventory(d)->gpus[i].reserved[0])
             mark_waiting(d, &gpus_cached_inventory(d)->gpus[i], rules[i]);
@@ -514,10 +514,11 @@ void layout_requests_mark(struct daemon *d)
 
 /* ---- the API ---- */
 
-static int accept_order(struct daemon *d, const char *who, struct layout_request *o, struct err *e)
+static int accept_request(struct daemon *d, const char *who, struct layout_request *o,
+                          struct err *e)
 {
     struct layouts *l = d->layouts;
-    AUTO(looked) struct looked k = { .count = 0 };
+    AUTO(evaluation) struct evaluation k = { .count = 0 };
     if (layout_requests_active(l))
         return err_set(e, -EBUSY,
                        "a layout that %s asked for is not done yet; divvy layout status shows what "
@@ -532,19 +533,19 @@ static int accept_order(struct daemon *d, const char *who, struct layout_request
     if (r < 0)
         return r;
     layout_requests_forget(l);
-    l->outcome = LAYOUT_REFUSED; /* until it is looked at: the inventory's marks go by this */
+    l->outcome = LAYOUT_REFUSED; /* not open until validated, so that no GPU is marked for it */
     l->id++;
     l->who = text_dup(who);
     l->order = *o;
     *o = (struct layout_request)LAYOUT_REQUEST_INIT;
     r = choose(l, e);
     if (r == 0)
-        r = look(d, &k, e);
+        r = evaluate(d, &k, e);
     if (r < 0)
         return r;
     if (worst_of(&k) > LAYOUT_BUSY) {
-        end_order(d, worst_of(&k) == LAYOUT_NEEDS_RESET ? LAYOUT_NO_RESET : LAYOUT_REFUSED,
-                  first_why(&k, worst_of(&k)));
+        finish_request(d, worst_of(&k) == LAYOUT_NEEDS_RESET ? LAYOUT_NO_RESET : LAYOUT_REFUSED,
+                       first_why(&k, worst_of(&k)));
         return 0;
     }
     l->outcome = LAYOUT_OPEN;
@@ -553,7 +554,7 @@ static int accept_order(struct daemon *d, const char *who, struct layout_request
     l->asked_boot_us = clock_now().boot_us;
     driver_workers_refresh(gpus_driver_workers(d));
     save(d);
-    tell(d);
+    emit_event(d);
     return 0;
 }
 
@@ -562,7 +563,7 @@ void layouts_op_change(void *ctx, struct api_request *req, const struct api_call
 {
     struct daemon *d = ctx;
     struct err e = ERR_INIT;
-    if (accept_order(d, user_name(d, who->uid), take_order, &e) < 0)
+    if (accept_request(d, user_name(d, who->uid), take_order, &e) < 0)
         commit_defer_error(d, req, &e);
     else
         commit_defer_reply(d, &(struct deferred_reply){ .request = req,
@@ -577,7 +578,7 @@ void layouts_op_stop(void *ctx, struct api_request *req, const struct api_caller
     struct layouts *l = d->layouts;
     struct err e = ERR_INIT;
     if (!layout_requests_active(l)) {
-        (void)err_set(&e, -EALREADY, "no change of layouts is in progress");
+        (void)err_set(&e, -EALREADY, "no layout change is in progress");
         commit_defer_error(d, req, &e);
         return;
     }
@@ -590,7 +591,7 @@ void layouts_op_stop(void *ctx, struct api_request *req, const struct api_caller
         reconfig_cancel(d, &l->cut);
     } else {
         auto_free char *why = text_fmt("by %s", user_name(d, who->uid));
-        end_order(d, LAYOUT_STOPPED, why);
+        finish_request(d, LAYOUT_STOPPED, why);
     }
     commit_defer_reply(d, &(struct deferred_reply){ .request = req, .kind = DEFERRED_OK });
 }

@@ -1,5 +1,5 @@
 /*
- * state.h - what the files of layouts/ share, and nobody else sees.
+ * state.h - private state of the layouts module. Include it only within layouts/.
  */
 #ifndef DIVVY_DAEMON_LAYOUTS_STATE_H
 #define DIVVY_DAEMON_LAYOUTS_STATE_H
@@ -24,28 +24,28 @@ enum layout_trigger {
     TRIGGER_DISCOVERY
 };
 
-/* A card whose new MIG mode is stored and becomes current with a reboot. */
+/* A GPU whose new MIG mode is stored and takes effect at the next reboot. */
 struct pending_reboot_gpu {
     char uuid[GPU_UUID_SIZE];
-    char *who;      /* asked for it; NULL: nobody, or a command without a daemon */
-    uint64_t order; /* by this order; 0: by none */
-    bool for_job;   /* a job's slices asked for it: till then the card serves as it is */
-    /* Of the wish: what the card is to remember when it is done. */
+    char *who;      /* the requester; NULL: divvyd or a standalone command */
+    uint64_t order; /* ID of the request; 0: none */
+    bool for_job;   /* requested for a job; the GPU stays in service until the reboot */
+    /* From the request: what to save for the GPU when the change completes. */
     bool has_mode, has_slices;
     enum gpu_mode mode;
 };
 
-/* What is known of a card's layout. */
+/* The persistent layout of one GPU, and the state of its restoration. */
 struct persistent_layout {
     char uuid[GPU_UUID_SIZE];
-    char *layout;               /* the slices that it is to have; NULL: whatever jobs need */
-    bool seek;                  /* it may not have them: they are to be looked for */
-    int64_t seek_boot_us;       /* since when */
-    int64_t again_us;           /* a restore that failed is not tried before */
-    bool given_up;              /* they were not to be had back in time */
-    bool was_away;              /* the card did not answer in the snapshot before */
-    char trouble[ERR_TEXT_MAX]; /* why it has not got them back; "" */
-    json_t *identities;         /* slices whose UUID changed when they were made again; or NULL */
+    char *layout;               /* the required slices, as JSON; NULL: partitioned on demand */
+    bool seek;                  /* the slices may be missing: check and restore them */
+    int64_t seek_boot_us;       /* when `seek` was set */
+    int64_t again_us;           /* earliest retry of a failed restore */
+    bool given_up;              /* the restore failed for good or timed out */
+    bool was_away;              /* the GPU was unavailable in the previous snapshot */
+    char trouble[ERR_TEXT_MAX]; /* why the restore failed, or "" */
+    json_t *identities;         /* slices whose UUID changed when they were recreated; or NULL */
 
     bool discovering;             /* enabling MIG was tried, to query its profiles */
     enum gpu_mode discovery_mode; /* its mode then; another mode gets another try */
@@ -53,102 +53,101 @@ struct persistent_layout {
 };
 
 struct layouts {
-    struct reconfig cut;      /* the change that is under way */
-    enum layout_trigger work; /* what it is for */
-    bool look;                /* things may have changed for an order or a keep */
-    int64_t asked_boot_us;    /* the last order is looked at with a snapshot later than this */
-    /* The last order. */
+    struct reconfig cut;      /* the change in progress */
+    enum layout_trigger work; /* what triggered it */
+    bool look;                /* requests and persistent layouts need another check */
+    int64_t asked_boot_us;    /* the last request is evaluated only with a later snapshot */
+    /* The last request. */
     uint64_t id; /* 0: there was none */
     struct layout_request order;
     char *who;
     enum layout_outcome outcome;
-    char reason[ERR_TEXT_MAX]; /* "" */
-    uint64_t changed;          /* cards that are done */
+    char reason[ERR_TEXT_MAX]; /* or "" */
+    uint64_t changed;          /* number of GPUs changed so far */
     struct layout_list list;
-    const struct layout *chosen; /* of `list`; NULL when the order is over */
-    json_t *gpus;                /* what the last look said of each */
-    /* Cards that keep a layout. */
-    struct persistent_layout **keeps; /* of each card that was asked about */
+    const struct layout *chosen; /* points into `list`; NULL once the request has finished */
+    json_t *gpus;                /* per-GPU result of the last evaluation */
+    /* Persistent layouts. */
+    struct persistent_layout **keeps; /* one per GPU, created on demand */
     size_t keep_count, keep_alloc;
-    bool started;         /* the first snapshot was looked at */
+    bool started;         /* the first snapshot was processed */
     bool driver_was_gone; /* since the last snapshot */
-    /* A command's journal. */
+    /* The journal of an interrupted standalone command. */
     bool journal_checked;
-    struct journal *journal; /* in this turn's transaction; its file goes after the commit */
-    /* Cards that wait for a reboot. */
+    struct journal *journal; /* adopted in this transaction; its file is removed after the commit */
+    /* GPUs that wait for a reboot. */
     struct reboot reboots; /* their steps */
     struct pending_reboot_gpu *waiting;
     size_t waiting_count, waiting_alloc;
-    bool pending_reboots_taken;      /* a command's file, in this turn's transaction */
-    bool pending_reboots_unreadable; /* it is there, and left for a person to look at */
+    bool pending_reboots_taken;      /* a command's file was imported in this transaction */
+    bool pending_reboots_unreadable; /* that file is invalid, and left for an administrator */
 };
 
-/* `cut` is over. */
+/* Callback for the end of `cut`. */
 void layouts_on_reconfig_done(struct daemon *d, struct reconfig *c);
-/* The card will take nobody new: says why. */
+/* Closes the GPU to new jobs, with a reason. */
 void layouts_reserve(struct inventory_gpu *c, const char *why);
 
-/* ---- one card, for all files ---- */
+/* ---- planning for one GPU ---- */
 
 /*
- * As layout_plan; somebody else's lock and a job's cut under way are LAYOUT_BUSY,
- * and what waits for a reboot already is LAYOUT_NEEDS_REBOOT, its steps kept.
- * Takes the card's lock when there is something to do.
+ * Like layout_plan, but gives LAYOUT_BUSY if another program holds the GPU's lock or a job's
+ * reconfiguration is running, and LAYOUT_NEEDS_REBOOT, with the steps, if the GPU already waits for
+ * a reboot. Takes the GPU's lock if there is anything to do.
  */
 void layouts_plan_gpu(struct daemon *d, struct inventory_gpu *c, const struct layout_rule *w,
                       struct layout_change *ret);
 
-/* ---- layout_orders.c ---- */
+/* ---- requests.c ---- */
 
-/* The last order, from the store. */
+/* Loads the last request from the database. */
 int layout_requests_load(struct daemon *d, struct err *e);
-/* Forgets it, in memory. */
+/* Frees the in-memory copy of the last request. */
 void layout_requests_forget(struct layouts *l);
 bool layout_requests_active(const struct layouts *l);
 /*
- * Is the picture younger than the open one? Before that a process which came
- * meanwhile would be found out only in the middle of the change, and one that
- * left would be in the way.
+ * Is the last snapshot newer than the open request? With an older one, a process that has just
+ * started would be found only in the middle of the change, and one that has exited would block it.
  */
 bool layout_requests_have_fresh_snapshot(const struct daemon *d);
-/* The next step of the open one. */
+/* Advances the open request. */
 void layout_requests_tick(struct daemon *d);
-/* `over` was for an order; of its cards so many wait for a reboot. */
+/* Handles the end of a request's reconfiguration. `aside` of its GPUs wait for a reboot. */
 void layout_requests_on_reconfig_done(struct daemon *d, const struct reconfig *over, size_t aside);
-/* Says in the inventory what the open one waits for. */
+/* Marks the GPUs and slices that the open request waits for in the inventory. */
 void layout_requests_mark(struct daemon *d);
-/* What the last order wishes of this card; NULL: nothing, or it is over. Valid until it is. */
+/* The open request's rule for this GPU, or NULL. Valid until the request finishes. */
 const struct layout_rule *layout_requests_target(const struct daemon *d, const char *uuid);
-/* One more card of that order was gone on with after a reboot; `last`: none of it waits any more. */
+/* One GPU of request `order` was completed after a reboot. `last`: no other is waiting. */
 void layout_requests_rebooted(struct daemon *d, uint64_t order, const char *failure, bool last);
 
-/* ---- layout_journal.c ---- */
+/* ---- journal_recovery.c ---- */
 
-/* In the place of a user's name in the journal. */
+/* The journal owner of an adopted change. It is stored, so it must not change. */
 #define JOURNAL_OWNER_INTERRUPTED "divvyd: a change that was cut short"
-/* Looks once for what a command began, when the cards' locks can be had. */
+/* Checks once for an interrupted command's journal, as soon as all GPU locks are available. */
 void journal_recovery_start(struct daemon *d);
 void journal_recovery_on_reconfig_done(const struct apply *a);
-/* Takes the locks of all cards. False: a command that runs has one. */
+/* Takes the locks of all GPUs. Returns false if a running command holds one. */
 bool layouts_lock_all_gpus(struct daemon *d);
 
-/* ---- layout_reboots.c ---- */
+/* ---- pending_reboots.c ---- */
 
 int pending_reboots_load(struct daemon *d, struct err *e);
 void pending_reboots_done(struct layouts *l);
-/* Does this card wait? Then nothing is looked for on it, and nobody turns its mode for a job. */
+/* Does this GPU wait for a reboot? If so, no layout is restored and no job changes its mode. */
 bool pending_reboots_has(const struct daemon *d, const char *uuid);
 void pending_reboots_forget(struct daemon *d, const char *uuid);
-/* These cards wait; the newest wish for a card counts. `wish` may be NULL. */
+/* Adds the GPUs in `steps`, replacing their earlier entries. `wish` may be NULL. */
 void pending_reboots_add(struct daemon *d, const struct plan *steps, const char *who,
                          const struct layout_rule *wish, uint64_t order);
-/* What a change that is done has set aside is kept. How many cards. */
+/* Saves the steps that a completed change deferred. Returns the number of GPUs concerned. */
 size_t pending_reboots_add_deferred(struct daemon *d, const struct apply *a,
                                     enum layout_trigger work);
-/* The steps of one card whose reboot has come. Empty: there is none. */
+/* Plans the remaining steps of one GPU that has been rebooted. Empty if there is none. */
 void pending_reboots_plan(struct daemon *d, struct plan *ret);
 void pending_reboots_on_reconfig_done(struct daemon *d, const struct apply *a);
-/* Takes over what a command has set aside, when the cards' locks can be had. */
+/* Imports the steps that a standalone command deferred, once all GPU locks are available. */
 void pending_reboots_import(struct daemon *d);
 void pending_reboots_committed(struct daemon *d);
 void pending_reboots_mark(struct daemon *d);
@@ -165,19 +164,19 @@ void profile_discovery_on_reconfig_done(const struct apply *a);
 
 int persistent_layouts_load(struct daemon *d, struct err *e);
 void persistent_layouts_done(struct layouts *l);
-/* Never NULL; it lives as long as the room's state. */
+/* Never NULL. Valid until the module's state is freed. */
 struct persistent_layout *persistent_layouts_get(const struct daemon *d, const char *uuid);
-/* Is any to be given back? */
+/* Does any layout need to be restored? */
 bool persistent_layouts_need_restore(const struct layouts *l);
-/* The card is as `w` wants it: remembers its mode, and its slices if it is to keep them. */
+/* For a GPU that now matches `w`: saves its mode, and its slices if they are to persist. */
 int persistent_layouts_save(struct daemon *d, struct gpu_record *m, const struct layout_rule *w,
                             struct err *e);
-/* Which cards may have lost what they keep? */
+/* Flags the GPUs that may have lost their layout. */
 void persistent_layouts_snapshot(struct daemon *d);
-/* Steps that give it back to one card. Empty: nothing to do now. */
+/* Plans the restoration of one GPU's layout. Empty if there is nothing to do now. */
 void persistent_layouts_plan(struct daemon *d, struct plan *ret);
 void persistent_layouts_on_reconfig_done(struct daemon *d, const struct apply *a);
-/* What cards keep, as JSON. New reference. */
+/* The persistent layouts as JSON. New reference. */
 json_t *persistent_layouts_json(const struct daemon *d);
 
 #endif

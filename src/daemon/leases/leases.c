@@ -1,4 +1,4 @@
-/* Leases and their slices: how one is kept, paid for, and given back. */
+/* The life cycle of a lease: allocation, accounting and release. */
 #include "daemon/leases/leases.h"
 
 #include <errno.h>
@@ -16,7 +16,7 @@
 #include "daemon/users/users.h"
 #include "daemon/store/leases.h"
 
-#define SEEK_US (10 * CLOCK_SECOND) /* a slice that cannot be had again is tried so often */
+#define RETRY_US (10 * CLOCK_SECOND) /* interval between attempts to recreate a lost slice */
 
 bool lease_entry_stored(const struct lease_entry *l, int r, const struct err *e)
 {
@@ -38,7 +38,7 @@ const struct lease *leases_next(const struct daemon *d, size_t *i)
     return *i < d->leases->count ? &d->leases->list[(*i)++]->lease : NULL;
 }
 
-static void tell(struct daemon *d, const struct lease_entry *l, const char *change)
+static void emit_event(struct daemon *d, const struct lease_entry *l, const char *change)
 {
     json_t *j = json_object();
     json_put_text(j, "change", change);
@@ -57,7 +57,7 @@ struct lease_entry *lease_entry_by_key(const struct daemon *d, const struct leas
     return NULL;
 }
 
-/* ---- who asked ---- */
+/* ---- waiting clients ---- */
 
 void lease_entry_reply(struct daemon *d, struct lease_entry *l, const struct err *failed)
 {
@@ -99,7 +99,7 @@ static void lease_entry_free(struct daemon *d, struct lease_entry *l)
     free(l);
 }
 
-static void leave(struct daemon *d, struct lease_entry *l)
+static void remove_entry(struct daemon *d, struct lease_entry *l)
 {
     struct leases *all = d->leases;
     for (size_t i = 0; i < all->count; i++)
@@ -112,17 +112,17 @@ static void leave(struct daemon *d, struct lease_entry *l)
     gpus_changed(d);
 }
 
-/* ---- who pays ---- */
+/* ---- accounting ---- */
 
-/* What it had since the last time is booked as a job's is: usage of his share, and days. */
 void lease_entry_charge(struct daemon *d, struct lease_entry *l, struct now now, bool ended)
 {
     struct err e = ERR_INIT;
     struct lease *x = &l->lease;
     (void)lease_follow_clock(x, now, clock_boot_id()); /* usually nothing changes */
     int64_t span = l->charged_boot_us ? now.boot_us - l->charged_boot_us
-                                      : now.wall_us - x->charged_wall_us; /* an earlier divvyd */
-    span = span < 0 ? 0 : span > now.boot_us ? now.boot_us : span;        /* the clock was set */
+                                      /* last charged by an earlier divvyd */
+                                      : now.wall_us - x->charged_wall_us;
+    span = span < 0 ? 0 : span > now.boot_us ? now.boot_us : span; /* the clock was set */
     x->charged_wall_us = now.wall_us;
     l->charged_boot_us = now.boot_us;
     if (!x->account[0] || x->state != LEASE_HELD)
@@ -133,34 +133,34 @@ void lease_entry_charge(struct daemon *d, struct lease_entry *l, struct now now,
         (void)lease_entry_stored(l, ledger_add_lease(d, x, span, now, ended, &e), &e);
 }
 
-/* ---- its end ---- */
+/* ---- release ---- */
 
 void lease_entry_release(struct daemon *d, struct lease_entry *l, const char *why)
 {
     struct err e = ERR_INIT;
     if (!commit_begin_write(d))
-        return; /* tried again in a later turn */
+        return; /* retried in a later iteration */
     lease_entry_charge(d, l, clock_now(), true);
     if (!lease_entry_stored(l, store_drop_lease(d->store, l->lease.id, &e), &e))
         return;
-    log_line(LOG_NOTE, "lease %" PRIu64 " of %s was given back: %s", l->lease.id,
+    log_line(LOG_NOTE, "lease %" PRIu64 " of %s was released: %s", l->lease.id,
              l->lease.user[0] ? l->lease.user : l->lease.kind, why);
-    err_set(&e, -ECANCELED, "it was given back while its slice was being cut");
-    lease_entry_reply(d, l, &e); /* whoever still waits for it */
-    tell(d, l, "ended");
-    leave(d, l);
+    err_set(&e, -ECANCELED, "the lease was released while its slice was being created");
+    lease_entry_reply(d, l, &e); /* fail any clients that still wait */
+    emit_event(d, l, "ended");
+    remove_entry(d, l);
 }
 
-/* A slice that is being cut is undone first; cut_over comes then. */
+/* The slice creation is rolled back first; on_reconfig_done then releases the lease. */
 void lease_entry_cancel(struct daemon *d, struct lease_entry *l)
 {
     l->back = true;
     reconfig_cancel(d, &l->cut);
 }
 
-/* ---- its slice ---- */
+/* ---- allocation ---- */
 
-static void keep_place(struct daemon *d, struct lease_entry *l)
+static void grant_lease(struct daemon *d, struct lease_entry *l)
 {
     struct err e = ERR_INIT;
     if (l->lease.state != LEASE_HELD) {
@@ -176,10 +176,10 @@ static void keep_place(struct daemon *d, struct lease_entry *l)
         !lease_entry_stored(l, store_set_lease(d->store, &l->lease, &e), &e))
         return;
     lease_entry_reply(d, l, NULL);
-    tell(d, l, "granted");
+    emit_event(d, l, "granted");
 }
 
-static void cut_failed(struct daemon *d, struct lease_entry *l, const struct apply *a)
+static void on_reconfig_failed(struct daemon *d, struct lease_entry *l, const struct apply *a)
 {
     struct err e = ERR_INIT;
     const char *why = a->aside.count            ? "MIG is on after a reboot of this machine"
@@ -188,19 +188,19 @@ static void cut_failed(struct daemon *d, struct lease_entry *l, const struct app
     if (a->aside.count)
         layouts_wait_for_reboot(d, &a->aside);
     err_set(&e, -EBUSY, "its slice could not be cut: %s", why);
-    if (l->lease.state == LEASE_WAITING) { /* it had one before */
+    if (l->lease.state == LEASE_WAITING) { /* queued, or its slice was lost: retry */
         memcpy(l->trouble, e.text, sizeof l->trouble);
-        l->again_boot_us = clock_now().boot_us + SEEK_US;
+        l->again_boot_us = clock_now().boot_us + RETRY_US;
         return;
     }
     lease_entry_reply(d, l, &e);
     if (commit_begin_write(d) &&
         lease_entry_stored(l, store_drop_lease(d->store, l->lease.id, &e), &e))
-        leave(d, l);
+        remove_entry(d, l);
 }
 
-/* Nobody was told of it, and nobody who could name it again waits: it would be held for ever. */
-static bool is_forsaken(const struct lease_entry *l)
+/* A lease without a ref whose clients have all disconnected could never be released. */
+static bool is_abandoned(const struct lease_entry *l)
 {
     bool waits = l->lease.state != LEASE_PREPARING || l->lease.ref[0];
     for (size_t i = 0; i < l->waiter_count && !waits; i++)
@@ -208,27 +208,27 @@ static bool is_forsaken(const struct lease_entry *l)
     return !waits;
 }
 
-static void cut_over(struct daemon *d, struct reconfig *c)
+static void on_reconfig_done(struct daemon *d, struct reconfig *c)
 {
     struct lease_entry *l = (void *)((char *)c - offsetof(struct lease_entry, cut));
     struct apply over = c->apply;
     bool done = over.state == APPLY_DONE && !over.aside.count;
-    l->back = l->back || is_forsaken(l);
+    l->back = l->back || is_abandoned(l);
     if (done)
         reconfig_fill_placement(d, c, &l->lease.place);
     else
         reconfig_record_failure(d, &over);
     *c = (struct reconfig){ .open = false };
     if (l->back)
-        lease_entry_release(d, l, "while its slice was being cut");
+        lease_entry_release(d, l, "while its slice was being created");
     else if (done)
-        keep_place(d, l);
+        grant_lease(d, l);
     else
-        cut_failed(d, l, &over);
+        on_reconfig_failed(d, l, &over);
     apply_done(&over);
 }
 
-/* A divvyd that comes back in the middle of the cut knows from the store where it is to be. */
+/* Saves the placement first, so that a divvyd restarted during the reconfiguration finds it. */
 bool lease_entry_allocate(struct daemon *d, struct lease_entry *l, struct placement *take,
                           struct plan *plan)
 {
@@ -238,26 +238,26 @@ bool lease_entry_allocate(struct daemon *d, struct lease_entry *l, struct placem
     l->lease.place = *take;
     bool kept = commit_begin_write(d) &&
                 lease_entry_stored(l, store_set_lease(d->store, &l->lease, &e), &e);
-    bool begun = !plan->count || reconfig_begin_for(d, &l->cut, plan, who, cut_over);
+    bool begun = !plan->count || reconfig_begin_for(d, &l->cut, plan, who, on_reconfig_done);
     if (begun && !plan->count)
-        keep_place(d, l);
+        grant_lease(d, l);
     plan_done(plan);
     gpus_changed(d);
     return kept && begun;
 }
 
-/* Its slice went away with a reboot or the driver: it holds nothing, so it is in nobody's way. */
+/* The lease now holds nothing, so it blocks no other allocation. */
 void lease_entry_on_slice_lost(struct daemon *d, struct lease_entry *l)
 {
     struct err e = ERR_INIT;
     if (l->lease.state != LEASE_HELD || !commit_begin_write(d))
         return;
-    log_line(LOG_WARN, "lease %" PRIu64 ": its slice is gone, and is made again", l->lease.id);
+    log_line(LOG_WARN, "lease %" PRIu64 ": its slice is gone; recreating it", l->lease.id);
     lease_entry_charge(d, l, clock_now(), false);
     l->lease.state = LEASE_WAITING;
     (void)lease_entry_stored(l, store_set_lease(d->store, &l->lease, &e),
-                             &e); /* else it is paid for */
-    tell(d, l, "lost");
+                             &e); /* on failure it is still charged */
+    emit_event(d, l, "lost");
     gpus_invalidate(d);
 }
 
@@ -269,7 +269,7 @@ void lease_entry_reallocate(struct daemon *d, struct lease_entry *l)
     if (clock_now().boot_us < l->again_boot_us || l->cut.open || !commit_begin_write(d))
         return;
     if (leases_place_again(d, &l->lease, &place, &plan, &e) == 0) {
-        (void)lease_entry_allocate(d, l, &place, &plan); /* a failed store starts over */
+        (void)lease_entry_allocate(d, l, &place, &plan); /* a failed write reloads the state */
         return;
     }
     memcpy(l->trouble, e.text, sizeof l->trouble);
@@ -277,7 +277,7 @@ void lease_entry_reallocate(struct daemon *d, struct lease_entry *l)
         lease_entry_reserve(d, l);
 }
 
-/* ---- for everybody ---- */
+/* ---- for other modules ---- */
 
 const struct lease *leases_next_for_process(const struct daemon *d, const char *gpu_uuid,
                                             const struct gpu_process *p, size_t *at)
@@ -321,7 +321,7 @@ void leases_mark_allocations(struct daemon *d)
         text_fit(h.name, sizeof h.name, x->name[0] ? x->name : x->reason);
         h.since_boot_us = now.boot_us - (now.wall_us - x->since_wall_us);
         h.since_boot_us = h.since_boot_us > 0 ? h.since_boot_us : 1;
-        if (x->until_wall_us > now.wall_us) /* else it is overdue, and nobody can say */
+        if (x->until_wall_us > now.wall_us) /* an overdue lease has no known end */
             h.until_boot_us = now.boot_us + (x->until_wall_us - now.wall_us);
         else if (x->expected_us && h.since_boot_us + x->expected_us > now.boot_us)
             h.until_boot_us = h.since_boot_us + x->expected_us;
@@ -330,7 +330,7 @@ void leases_mark_allocations(struct daemon *d)
     }
 }
 
-/* ---- the store ---- */
+/* ---- persistence ---- */
 
 static int load_one(struct lease *take, void *arg)
 {
@@ -352,10 +352,11 @@ int leases_load(struct daemon *d, struct err *e)
     int r = store_each_lease(d->store, load_one, d, e);
     for (size_t i = 0; r >= 0 && i < d->leases->count; i++) {
         struct lease_entry *l = d->leases->list[i];
-        l->back = l->lease.state == LEASE_PREPARING && !l->lease.ref[0]; /* nobody was told */
-        r = reconfig_resume(d, &l->cut, is_mine, l, cut_over, e);
+        /* no client knows its ID */
+        l->back = l->lease.state == LEASE_PREPARING && !l->lease.ref[0];
+        r = reconfig_resume(d, &l->cut, is_mine, l, on_reconfig_done, e);
         l->cut.cancelled = l->back;
-        if (r == 0 && l->lease.state == LEASE_PREPARING) /* its cut failed in the last moment */
+        if (r == 0 && l->lease.state == LEASE_PREPARING) /* its reconfiguration had just failed */
             l->lease.state = LEASE_WAITING;
     }
     return r < 0 ? r : 0;

@@ -1,4 +1,4 @@
-/* What is seen of a lease, and what follows: it stays, ends, or gets its slice back. */
+/* Monitors leases, and keeps, releases or reallocates them. */
 #include <signal.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -14,7 +14,7 @@
 
 #define CHARGE_US CLOCK_MINUTE
 
-/* ---- what is seen of it ---- */
+/* ---- observation ---- */
 
 static bool cgroup_lives(const struct daemon *d, const char *path)
 {
@@ -36,7 +36,7 @@ bool lease_anchor_is_alive(const struct daemon *d, const struct lease_lifetime *
     return strcmp(w->boot, clock_boot_id()) == 0 && jobdir_process_is_alive(&p);
 }
 
-/* What is on a part of it, and belongs to whoever has the lease. Of a share nobody can tell. */
+/* Is this the lease holder's process on the allocation? On a GPU share that cannot be known. */
 static bool is_on_lease(const struct gpu_record *m, size_t process,
                         const struct placement_item *item)
 {
@@ -46,7 +46,7 @@ static bool is_on_lease(const struct gpu_record *m, size_t process,
            gpus_process_on_allocation(p, item);
 }
 
-/* By a snapshot that is younger than `since_us`; without one nobody can say. */
+/* Without a snapshot newer than `since_us`, the allocation is assumed to be in use. */
 static bool is_used(const struct daemon *d, const struct placement *p, int64_t since_us)
 {
     if (gpus_snapshot_time(d).boot_us <= since_us)
@@ -60,7 +60,7 @@ static bool is_used(const struct daemon *d, const struct placement *p, int64_t s
     return false;
 }
 
-static bool is_there(const struct daemon *d, const struct lease_entry *l)
+static bool allocation_exists(const struct daemon *d, const struct lease_entry *l)
 {
     for (size_t i = 0; i < l->lease.place.count; i++) {
         const struct placement_item *item = &l->lease.place.items[i];
@@ -75,14 +75,15 @@ static bool is_there(const struct daemon *d, const struct lease_entry *l)
     return l->lease.state == LEASE_HELD;
 }
 
-static struct lease_observation see(const struct daemon *d, struct lease_entry *l, struct now now)
+static struct lease_observation observe(const struct daemon *d, struct lease_entry *l,
+                                        struct now now)
 {
     const struct lease *x = &l->lease;
     struct lease_observation s = { .over = x->until_wall_us && x->until_wall_us <= now.wall_us,
                                    .watched = x->lives.pid || x->lives.cgroup[0],
                                    .may_end = x->end,
                                    .told_us = l->told_boot_us ? now.boot_us - l->told_boot_us : -1,
-                                   .there = is_there(d, l) };
+                                   .there = allocation_exists(d, l) };
     s.lives = s.watched && lease_anchor_is_alive(d, &x->lives);
     bool ended = s.watched ? !s.lives : s.over;
     if (!ended)
@@ -93,27 +94,27 @@ static struct lease_observation see(const struct daemon *d, struct lease_entry *
     return s;
 }
 
-/* ---- who is ended ---- */
+/* ---- termination ---- */
 
-/* `uid` -1: an operator named nobody, so it may be anybody's. */
-static bool is_of(pid_t pid, uid_t uid)
+/* `uid` is -1 if an operator made the lease for no particular user; it then matches all. */
+static bool is_owned_by(pid_t pid, uid_t uid)
 {
     struct stat st;
     auto_free char *path = text_fmt("/proc/%d", (int)pid);
     return uid == (uid_t)-1 || (stat(path, &st) == 0 && st.st_uid == uid);
 }
 
-/* It, if it is that user's, and no other that has its number by now. */
-static void end_process(pid_t pid, uint64_t start_ticks, uid_t uid, int signal)
+/* Signals the process if it belongs to `uid` and its PID has not been reused. */
+static void signal_process(pid_t pid, uint64_t start_ticks, uid_t uid, int signal)
 {
     struct jobdir_process p = { .pid = pid, .start_ticks = start_ticks };
     auto_close int fd = (int)syscall(SYS_pidfd_open, pid, 0);
-    if (fd >= 0 && jobdir_process_is_alive(&p) && is_of(pid, uid))
+    if (fd >= 0 && jobdir_process_is_alive(&p) && is_owned_by(pid, uid))
         (void)syscall(SYS_pidfd_send_signal, fd, signal, NULL, 0); /* it may have ended */
 }
 
-/* Of the user whose lease it was; a monitor of root's that is there as well is none of its. */
-static void end_users(struct daemon *d, struct lease_entry *l, int signal)
+/* Signals only the processes of the lease's user, and not, for example, root's monitors. */
+static void signal_lease_processes(struct daemon *d, struct lease_entry *l, int signal)
 {
     const struct lease *x = &l->lease;
     for (size_t i = 0; i < x->place.count; i++) {
@@ -121,25 +122,25 @@ static void end_users(struct daemon *d, struct lease_entry *l, int signal)
         for (size_t k = 0; m && m->owners && k < m->last.process_count; k++) {
             const struct gpu_process *p = &m->last.processes[k];
             if (is_on_lease(m, k, &x->place.items[i]))
-                end_process(p->pid, p->start_ticks, x->uid, signal);
+                signal_process(p->pid, p->start_ticks, x->uid, signal);
         }
     }
     if (x->lives.pid && lease_anchor_is_alive(d, &x->lives))
-        end_process(x->lives.pid, x->lives.start_ticks, x->uid, signal);
-    log_line(LOG_NOTE, "lease %" PRIu64 ": its time is over; what uses it was sent SIG%s", x->id,
+        signal_process(x->lives.pid, x->lives.start_ticks, x->uid, signal);
+    log_line(LOG_NOTE, "lease %" PRIu64 " has expired; its processes were sent SIG%s", x->id,
              signal == SIGTERM ? "TERM" : "KILL");
     l->told_boot_us = clock_now().boot_us;
 }
 
-static void look(struct daemon *d, struct lease_entry *l, struct now now)
+static void check_lease(struct daemon *d, struct lease_entry *l, struct now now)
 {
     if (l->cut.open)
         return;
     if (l->back) {
-        lease_entry_release(d, l, "nobody waits for it any more");
+        lease_entry_release(d, l, "no client waits for it any more");
         return;
     }
-    struct lease_observation s = see(d, l, now);
+    struct lease_observation s = observe(d, l, now);
     l->over_seen = s.over;
     switch (lease_next_action(&s)) {
     case LEASE_KEEP:
@@ -150,13 +151,13 @@ static void look(struct daemon *d, struct lease_entry *l, struct now now)
         }
         break;
     case LEASE_RELEASE:
-        lease_entry_release(d, l, s.watched ? "what it was for has ended" : "its time is over");
+        lease_entry_release(d, l, s.watched ? "its process or cgroup has ended" : "it has expired");
         break;
     case LEASE_TERM:
-        end_users(d, l, SIGTERM);
+        signal_lease_processes(d, l, SIGTERM);
         break;
     case LEASE_KILL:
-        end_users(d, l, SIGKILL);
+        signal_lease_processes(d, l, SIGKILL);
         break;
     case LEASE_REALLOCATE:
         lease_entry_on_slice_lost(d, l);
@@ -164,7 +165,7 @@ static void look(struct daemon *d, struct lease_entry *l, struct now now)
     }
 }
 
-/* ---- in the turn ---- */
+/* ---- event loop ---- */
 
 /* The next charge stores the result; until then a restart derives the same one. */
 void leases_follow_clock(struct daemon *d, struct now now)
@@ -174,7 +175,7 @@ void leases_follow_clock(struct daemon *d, struct now now)
             gpus_changed(d);
 }
 
-/* Whoever came first has the first choice. */
+/* Oldest lease first. */
 void leases_reallocate(struct daemon *d)
 {
     if (!d->leases->seen || gpus_driver_error(d) || reconfig_outcome_unknown(d))
@@ -191,10 +192,10 @@ void leases_snapshot(struct daemon *d)
     d->leases->seen = true;
     leases_follow_clock(d, now);
     if (reconfig_outcome_unknown(d))
-        return; /* what became of its slice is not known yet */
+        return; /* the state of the slices is not known yet */
     for (size_t i = d->leases->count; i > 0; i--)
-        look(d, d->leases->list[i - 1], now);
-    leases_reallocate(d); /* what is gone is out of everybody's way now */
+        check_lease(d, d->leases->list[i - 1], now);
+    leases_reallocate(d); /* released allocations are available now */
 }
 
 int64_t leases_next_us(const struct daemon *d)
@@ -216,5 +217,5 @@ void leases_tick(struct daemon *d)
     if (!d->leases->seen || gpus_driver_error(d) || now.wall_us < leases_next_us(d))
         return;
     leases_snapshot(d);
-    driver_workers_refresh(gpus_driver_workers(d)); /* who uses what is over? */
+    driver_workers_refresh(gpus_driver_workers(d)); /* check whether expired leases are in use */
 }

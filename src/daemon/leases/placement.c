@@ -1,4 +1,4 @@
-/* Where a lease finds its part: beside the jobs, or on cards that another scheduler has. */
+/* Places leases: alongside jobs, or on the GPUs of another scheduler's pool. */
 #include <errno.h>
 #include <string.h>
 
@@ -12,8 +12,8 @@
 #include "core/sched/sched.h"
 #include "core/messages/reason.h"
 
-/* Others' schedulers have the cards that an operator gave them, and no others. */
-static bool may_have(const struct lease_request *o, enum gpu_pool pool)
+/* Slurm and Kubernetes may lease only the GPUs in their own pool. */
+static bool may_use_pool(const struct lease_request *o, enum gpu_pool pool)
 {
     if (strcmp(o->kind, gpu_pool_name(POOL_SLURM)) == 0)
         return pool == POOL_SLURM;
@@ -38,7 +38,7 @@ static int refuse_start(const char *part, const struct profile *p, struct err *e
     return err_set(e, -EINVAL, "%s: no %s starts there; it can be at %s", part, p->name, t.buf);
 }
 
-/* `ret_share`: how much of the card, where a share of it is named; else 0. */
+/* *ret_share is the size in bytes if `part` names a GPU share, otherwise 0. */
 static int read_part(const char *part, struct address *ret, uint64_t *ret_share, struct err *e)
 {
     *ret = (struct address){ .has_slice = false };
@@ -53,23 +53,25 @@ static uint32_t ordinal_of(const char *part)
     return read_part(part, &a, &share, NULL) == 0 ? a.ordinal : UINT32_MAX;
 }
 
-/* Nobody could tell whose a program on a shared card is: pods end by themselves, people do not. */
-static int ask_for_share(const struct inventory_gpu *c, const struct lease_request *o,
+/*
+ * Processes on a shared GPU cannot be attributed to a lease. Only pods end reliably without that.
+ */
+static int share_request(const struct inventory_gpu *c, const struct lease_request *o,
                          struct request *ret, uint64_t mem_bytes, struct err *e)
 {
     *ret = (struct request){ .kind = REQUEST_BY_SIZE, .count = 1, .mem_bytes = mem_bytes };
     if (strcmp(o->kind, gpu_pool_name(POOL_KUBERNETES)) != 0)
         return err_set(e, -EINVAL,
-                       "only pods can lease a share of a card; a job gets one with --gpu-mem");
+                       "only pods can lease a GPU share; a job gets one with --gpu-mem");
     if (!sharing_can_serve(c, ret))
         return err_set(e, -EBUSY, "gpu%u gives no such share: %s", c->gpu.ordinal,
                        c->mode == MODE_SHARED ? "it has less memory" : "it is not in mode shared");
     return 0;
 }
 
-/* The part that was named, as a request that only its own place can meet. */
-static int ask_for_part(const struct inventory *inv, const struct lease_request *o,
-                        struct request *ret, struct reserved_capacity *kept, struct err *e)
+/* Converts an address into a request that only that placement can satisfy. */
+static int address_request(const struct inventory *inv, const struct lease_request *o,
+                           struct request *ret, struct reserved_capacity *kept, struct err *e)
 {
     struct address a;
     uint64_t share;
@@ -80,7 +82,7 @@ static int ask_for_part(const struct inventory *inv, const struct lease_request 
     if (!c)
         return err_set(e, -ENOENT, "there is no gpu%u; divvy gpus shows what there is", a.ordinal);
     if (share)
-        return ask_for_share(c, o, ret, share, e);
+        return share_request(c, o, ret, share, e);
     *ret = (struct request){ .kind = REQUEST_GPUS, .count = 1 };
     if (!a.has_slice)
         return 0;
@@ -96,7 +98,7 @@ static int ask_for_part(const struct inventory *inv, const struct lease_request 
     return 0;
 }
 
-/* Who has something of what was named? Then that says more than any rule. */
+/* If the requested address has a holder, names it: that is the most useful error. */
 static int refuse_held(const struct inventory *inv, const char *part, struct err *e)
 {
     struct address a;
@@ -117,21 +119,21 @@ static int refuse_held(const struct inventory *inv, const char *part, struct err
     return 0;
 }
 
-struct asked {
+struct placement_query {
     const struct lease_request *order;
     struct request request;
     struct place_rules rules;
     int64_t limit_us;
-    bool queue; /* on cards of the queue, whose jobs were promised starts */
+    bool queue; /* on GPUs in pool queue, where job reservations apply */
 };
 
 /*
- * A slice that is to go takes nobody new. But whoever offered it may have given it away before he
- * took it off his list, and then its holder is there already. So are those on slices that stay
- * while the layout of their card is changed. NULL: it is not such a one.
+ * A slice that is leaving accepts no new holder. But the scheduler that offered it may have
+ * allocated it before withdrawing the offer, and that holder must be accepted. The same goes for
+ * slices that stay while their GPU's layout changes. Returns NULL if the slice is not offered.
  */
 static struct inventory_allocation *
-given_away(const struct daemon *d, const struct lease_request *o, struct inventory_gpu **ret_gpu)
+offered_slice(const struct daemon *d, const struct lease_request *o, struct inventory_gpu **ret_gpu)
 {
     struct address a;
     struct inventory_gpu *c = o->part[0] && address_parse(o->part, &a, NULL) == 0
@@ -143,9 +145,11 @@ given_away(const struct daemon *d, const struct lease_request *o, struct invento
                                                                     : NULL;
 }
 
-/* A card that has left mode shared, while what was given away of it before is looked for. */
+/*
+ * A GPU that has left mode shared, treated as shared while placing a share that is still offered.
+ */
 struct reopened {
-    struct inventory_gpu *gpu; /* NULL: it is not so */
+    struct inventory_gpu *gpu; /* NULL: does not apply */
     enum gpu_mode mode;
 };
 
@@ -170,12 +174,13 @@ static void close_again(struct reopened r)
         r.gpu->mode = r.mode;
 }
 
-static enum place_verdict ask(struct daemon *d, const struct inventory *inv, struct asked *a,
-                              struct placement *place, struct plan *plan, struct err *e)
+static enum place_verdict try_place(struct daemon *d, const struct inventory *inv,
+                                    struct placement_query *a, struct placement *place,
+                                    struct plan *plan, struct err *e)
 {
     struct reason why;
     struct inventory_gpu *gpu;
-    struct inventory_allocation *given = given_away(d, a->order, &gpu);
+    struct inventory_allocation *given = offered_slice(d, a->order, &gpu);
     bool leaving = given && given->leaving;
     char reserved = '\0';
     if (given) {
@@ -195,12 +200,12 @@ static enum place_verdict ask(struct daemon *d, const struct inventory *inv, str
         gpu->reserved[0] = reserved;
     }
     if (verdict != PLACE_NOW)
-        (void)format_reason_to_err(e, -EBUSY, &why, inv->now); /* the caller says what it means */
+        (void)format_reason_to_err(e, -EBUSY, &why, inv->now); /* the caller adds context */
     return verdict;
 }
 
-/* Free, but kept for a job that waits, or for maintenance. */
-static bool is_promised(const struct inventory *inv, struct asked *a)
+/* Free, but reserved for a pending job or for maintenance. */
+static bool is_reserved(const struct inventory *inv, struct placement_query *a)
 {
     struct placement place;
     struct plan plan;
@@ -211,8 +216,9 @@ static bool is_promised(const struct inventory *inv, struct asked *a)
     return true;
 }
 
-/* What speaks against it on the card that was named; the others are nobody's business. */
-static void find_reason(const struct inventory *inv, const struct asked *a, struct err *ret)
+/* Explains the refusal in terms of the requested GPU only. */
+static void find_reason(const struct inventory *inv, const struct placement_query *a,
+                        struct err *ret)
 {
     uint32_t ordinal = ordinal_of(a->order->part);
     struct placement place;
@@ -223,15 +229,15 @@ static void find_reason(const struct inventory *inv, const struct asked *a, stru
     alone.gpus = inventory_gpu(inv, ordinal);
     alone.gpu_count = 1;
     if (place_request(&alone, &a->request, &rules, &place, &plan, &why) != PLACE_NOW) {
-        (void)format_reason_to_err(ret, -EBUSY, &why, inv->now); /* it is the caller's to return */
+        (void)format_reason_to_err(ret, -EBUSY, &why, inv->now); /* the caller returns it */
         return;
     }
-    placement_done(&place); /* elsewhere on the card */
+    placement_done(&place); /* it fits, but at another position */
     plan_done(&plan);
     err_set(ret, -EBUSY, "other slices of gpu%u, which stay, are in its place", ordinal);
 }
 
-static int refuse(const struct inventory *inv, struct asked *a, struct err *e)
+static int refuse(const struct inventory *inv, struct placement_query *a, struct err *e)
 {
     AUTO(text) struct text t = TEXT_INIT;
     const char *what = a->order->part;
@@ -239,7 +245,7 @@ static int refuse(const struct inventory *inv, struct asked *a, struct err *e)
     int r = what[0] ? refuse_held(inv, what, e) : 0;
     if (r < 0)
         return r;
-    if (is_promised(inv, a)) {
+    if (is_reserved(inv, a)) {
         if (!what[0])
             request_add_text(&t, &a->request);
         return err_set(e, -EBUSY,
@@ -254,7 +260,7 @@ static int refuse(const struct inventory *inv, struct asked *a, struct err *e)
     return err_set(e, -EBUSY, "%s cannot be had now: %s", what[0] ? what : t.buf, why.text);
 }
 
-/* Whoever else changes a card has its lock. */
+/* Fails if another program holds a GPU's lock in order to change it. */
 static int lock_gpus(struct daemon *d, const struct placement *p, struct err *e)
 {
     int r = 0;
@@ -265,7 +271,8 @@ static int lock_gpus(struct daemon *d, const struct placement *p, struct err *e)
     return r;
 }
 
-static bool has_of(const struct inventory *inv, const struct lease_request *o, enum gpu_pool pool)
+static bool pool_has_gpu(const struct inventory *inv, const struct lease_request *o,
+                         enum gpu_pool pool)
 {
     const struct inventory_gpu *named = o->part[0] ? inventory_gpu(inv, ordinal_of(o->part)) : NULL;
     for (size_t i = 0; i < inv->gpu_count; i++)
@@ -277,7 +284,7 @@ static bool has_of(const struct inventory *inv, const struct lease_request *o, e
 static int refuse_pool(const struct inventory *inv, const struct lease_request *o, struct err *e)
 {
     const struct inventory_gpu *c = o->part[0] ? inventory_gpu(inv, ordinal_of(o->part)) : NULL;
-    const char *pool = may_have(o, POOL_QUEUE) ? gpu_pool_name(POOL_QUEUE) : o->kind;
+    const char *pool = may_use_pool(o, POOL_QUEUE) ? gpu_pool_name(POOL_QUEUE) : o->kind;
     if (c)
         return err_set(e, -EBUSY,
                        "gpu%u is in pool %s; an operator can change that: divvy pool gpu%u %s",
@@ -288,13 +295,13 @@ static int refuse_pool(const struct inventory *inv, const struct lease_request *
 }
 
 /* -EBUSY with the reason. */
-static int place_once(struct daemon *d, const struct inventory *inv, struct asked *a,
+static int place_once(struct daemon *d, const struct inventory *inv, struct placement_query *a,
                       struct placement *ret_place, struct plan *ret_plan, struct err *e)
 {
     struct request all[LEASE_REQUESTS_MAX];
     struct multi_request m = { all, lease_gpu_requests(a->order, all), &a->rules };
     if (m.count == 1)
-        return ask(d, inv, a, ret_place, ret_plan, e) == PLACE_NOW ? 0 : refuse(inv, a, e);
+        return try_place(d, inv, a, ret_place, ret_plan, e) == PLACE_NOW ? 0 : refuse(inv, a, e);
     a->rules.slices_of_all = true;
     if (!multi_request_place(inv, &m, ret_place, ret_plan))
         return err_set(e, -EBUSY, "the requested slices do not all fit beside those in use");
@@ -307,20 +314,22 @@ static int find_place(struct daemon *d, const struct lease_request *o, bool besi
     const struct inventory *inv = gpus_current_inventory(d);
     auto_free enum gpu_restriction *bans = mem_new((inv->gpu_count + 1) * sizeof *bans);
     auto_free struct reserved_capacity *kept = mem_new((inv->gpu_count + 1) * sizeof *kept);
-    struct asked a = { .order = o,
-                       .request = o->request,
-                       .rules = { .bans = bans, .kept = kept },
-                       .limit_us = o->until_wall_us ? o->until_wall_us - inv->now.wall_us : 0,
-                       .queue = beside && may_have(o, POOL_QUEUE) && has_of(inv, o, POOL_QUEUE) };
+    struct placement_query a = {
+        .order = o,
+        .request = o->request,
+        .rules = { .bans = bans, .kept = kept },
+        .limit_us = o->until_wall_us ? o->until_wall_us - inv->now.wall_us : 0,
+        .queue = beside && may_use_pool(o, POOL_QUEUE) && pool_has_gpu(inv, o, POOL_QUEUE)
+    };
     uint32_t named = o->part[0] ? ordinal_of(o->part) : UINT32_MAX;
     struct reopened shares = reopen(d, o);
-    int r = o->part[0] ? ask_for_part(inv, o, &a.request, kept, e) : 0;
+    int r = o->part[0] ? address_request(inv, o, &a.request, kept, e) : 0;
     close_again(shares);
     a.rules.no_shares = !o->part[0] || a.request.kind != REQUEST_BY_SIZE;
     size_t open = 0;
     for (size_t i = 0; r == 0 && i < inv->gpu_count; i++) {
-        bool may =
-            may_have(o, inv->gpus[i].pool) && (!o->part[0] || inv->gpus[i].gpu.ordinal == named);
+        bool may = may_use_pool(o, inv->gpus[i].pool) &&
+                   (!o->part[0] || inv->gpus[i].gpu.ordinal == named);
         bans[i] = may ? RESTRICT_NONE : RESTRICT_ALL;
         open += may;
     }
@@ -329,7 +338,7 @@ static int find_place(struct daemon *d, const struct lease_request *o, bool besi
     if (r < 0)
         return r;
     leases_add_reservations(d, &o->key, inv, kept);
-    for (;;) { /* each time one card more is known to be in use, so this ends */
+    for (;;) { /* terminates: each pass blocks one more GPU */
         r = place_once(d, inv, &a, ret_place, ret_plan, e);
         if (r < 0)
             return r;
@@ -353,7 +362,7 @@ int leases_place(struct daemon *d, const struct lease_request *o, struct placeme
     return find_place(d, o, true, ret_place, ret_plan, e);
 }
 
-/* What was promised there meanwhile was promised because its slice was gone for a moment. */
+/* The old placement ignores reservations, which exist only because the slice was briefly gone. */
 int leases_place_again(struct daemon *d, const struct lease *l, struct placement *ret_place,
                        struct plan *ret_plan, struct err *e)
 {

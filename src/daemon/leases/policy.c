@@ -1,3 +1,4 @@
+/* Decides the next action for a lease. */
 #include "daemon/leases/policy.h"
 
 enum lease_action lease_next_action(const struct lease_observation *s)

@@ -1,5 +1,7 @@
 /*
- * policy.h - what is to be done about a lease, by what was seen of it. Pure.
+ * policy.h - decides whether to keep, release or reallocate a lease, or to signal its processes.
+ *
+ * A pure function of what monitor.c has observed.
  */
 #ifndef DIVVY_DAEMON_LEASES_POLICY_H
 #define DIVVY_DAEMON_LEASES_POLICY_H
@@ -11,21 +13,21 @@
 #define LEASE_TERM_US (30 * CLOCK_SECOND) /* between TERM and KILL */
 
 struct lease_observation {
-    bool over;       /* its time is */
-    bool watched;    /* it is to live as long as a process or a cgroup */
-    bool lives;      /* and that is there */
-    bool used;       /* something has its parts open, or may have: nobody looked since */
-    bool may_end;    /* what uses them when its time is over is to be ended */
-    int64_t told_us; /* since TERM was sent; -1: it was not */
-    bool there;      /* its parts are, as they were */
+    bool over;       /* it has expired */
+    bool watched;    /* it is tied to a process or cgroup */
+    bool lives;      /* that process or cgroup still exists */
+    bool used;       /* its allocation is in use, or no recent snapshot shows otherwise */
+    bool may_end;    /* terminate its processes on expiry */
+    int64_t told_us; /* time since SIGTERM; -1: not sent */
+    bool there;      /* its allocation still exists */
 };
 
 enum lease_action {
     LEASE_KEEP = 0,
     LEASE_RELEASE,
-    LEASE_TERM, /* what uses its parts */
+    LEASE_TERM, /* send SIGTERM to its processes */
     LEASE_KILL,
-    LEASE_REALLOCATE, /* its slice went away, as with a reboot: it gets one again */
+    LEASE_REALLOCATE, /* its slice is gone, e.g. after a reboot: create it again */
 };
 
 enum lease_action lease_next_action(const struct lease_observation *s);

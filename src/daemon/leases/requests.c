@@ -1,4 +1,4 @@
-/* What is asked of leases: one is made, given back, shown, and used. */
+/* API handlers that create, release and show leases. */
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -14,7 +14,7 @@
 #include "host/grant/graphics.h"
 #include "daemon/store/leases.h"
 
-/* ---- what is asked ---- */
+/* ---- requests ---- */
 
 static int check_caller(struct daemon *d, const struct api_caller *who,
                         const struct lease_request *o, struct err *e)
@@ -24,12 +24,12 @@ static int check_caller(struct daemon *d, const struct api_caller *who,
             e, -EPERM,
             "only operators and the users under lease_users: in divvy.yaml may make leases");
     if (o->end && !who->is_operator && o->uid != who->uid)
-        return err_set(e, -EPERM, "only operators may have the programs of others ended");
+        return err_set(e, -EPERM, "only operators may terminate other users' programs");
     return 0;
 }
 
-/* Its process or cgroup must be there: else it would end at once. */
-static int find_life(const struct daemon *d, struct lease_lifetime *w, struct err *e)
+/* The process or cgroup must exist, or the lease would end at once. */
+static int resolve_lifetime(const struct daemon *d, struct lease_lifetime *w, struct err *e)
 {
     if (w->cgroup[0])
         return lease_anchor_is_alive(d, w)
@@ -38,34 +38,35 @@ static int find_life(const struct daemon *d, struct lease_lifetime *w, struct er
     if (!w->pid)
         return 0;
     w->start_ticks = jobdir_start_ticks(w->pid);
-    (void)snprintf(w->boot, sizeof w->boot, "%s", clock_boot_id()); /* it fits */
+    (void)snprintf(w->boot, sizeof w->boot, "%s", clock_boot_id()); /* always fits */
     return w->start_ticks ? 0 : err_set(e, -ENOENT, "there is no process %d", (int)w->pid);
 }
 
-static int find_payer(struct daemon *d, const struct api_caller *who, struct lease *l,
-                      struct err *e)
+static int resolve_account(struct daemon *d, const struct api_caller *who, struct lease *l,
+                           struct err *e)
 {
     const char *account = NULL;
-    struct api_caller him = { .uid = l->uid, .gid = (gid_t)-1, .is_operator = who->is_operator };
+    struct api_caller holder = { .uid = l->uid, .gid = (gid_t)-1, .is_operator = who->is_operator };
     bool named = l->account[0] != '\0';
     if (l->uid == (uid_t)-1)
-        return named ? err_set(e, -EINVAL, "'account' needs 'uid': whose usage is it?") : 0;
+        return named ? err_set(e, -EINVAL, "'account' needs 'uid', to know whose usage it is") : 0;
     if (!l->user[0])
         text_fit(l->user, sizeof l->user, user_name(d, l->uid));
-    him.is_operator = named && who->is_operator; /* he may charge any, but is not taken for one */
-    int r = account_of(d, &him, named ? l->account : NULL, &account, e);
+    /* an operator may name any account, but gets no default */
+    holder.is_operator = named && who->is_operator;
+    int r = account_of(d, &holder, named ? l->account : NULL, &account, e);
     if (r == 0)
-        (void)snprintf(l->account, sizeof l->account, "%s", account); /* names are no longer */
-    return named ? r : 0; /* who is in no account is charged nowhere */
+        (void)snprintf(l->account, sizeof l->account, "%s", account); /* account names fit */
+    return named ? r : 0; /* a user without an account is not charged */
 }
 
 static int prepare(struct daemon *d, const struct api_caller *who, struct lease *l, struct err *e)
 {
     struct now now = clock_now();
     if (d->leases->count >= LEASES_MAX)
-        return err_set(e, -ENOSPC, "there are %u leases, which is the most", LEASES_MAX);
+        return err_set(e, -ENOSPC, "the limit of %u leases is reached", LEASES_MAX);
     if (l->until_wall_us && l->until_wall_us <= now.wall_us)
-        return err_set(e, -EINVAL, "this time has already passed; say a later one");
+        return err_set(e, -EINVAL, "this time has already passed; choose a later one");
     if (!gpus_have_snapshot(d) || gpus_driver_error(d))
         return gpus_no_snapshot_error(d, e);
     l->since_wall_us = l->charged_wall_us = now.wall_us;
@@ -75,8 +76,8 @@ static int prepare(struct daemon *d, const struct api_caller *who, struct lease 
     l->clock_offset_us = now.wall_us - now.boot_us;
     l->by_uid = who->uid;
     text_fit(l->by, sizeof l->by, user_name(d, who->uid));
-    int r = find_life(d, &l->lives, e);
-    return r < 0 ? r : find_payer(d, who, l, e);
+    int r = resolve_lifetime(d, &l->lives, e);
+    return r < 0 ? r : resolve_account(d, who, l, e);
 }
 
 /* `e` comes with the reason why the slices are not free. */
@@ -121,7 +122,8 @@ static int make(struct daemon *d, struct api_request *req, const struct api_call
     }
     struct lease_entry *l = lease_entry_add(d, &new);
     lease_entry_add_waiter(l, req);
-    (void)lease_entry_allocate(d, l, &place, &plan); /* a failed store starts over, and tells him */
+    /* a failed write reloads the state and fails the client */
+    (void)lease_entry_allocate(d, l, &place, &plan);
     return 0;
 }
 
@@ -141,7 +143,7 @@ void leases_op_make(void *ctx, struct api_request *req, const struct api_caller 
     }
 }
 
-/* One that `who` may give back and use; NULL, and `e` says why not. */
+/* Finds a lease that `who` may use and release. Otherwise returns NULL and sets `e`. */
 static struct lease_entry *find_for(struct daemon *d, const struct api_caller *who, uint64_t id,
                                     struct err *e)
 {
@@ -152,7 +154,7 @@ static struct lease_entry *find_for(struct daemon *d, const struct api_caller *w
         return l;
     else
         err_set(e, -EPERM, "lease %" PRIu64 " is for %s, and was made by %s", id,
-                l->lease.user[0] ? l->lease.user : "somebody else", l->lease.by);
+                l->lease.user[0] ? l->lease.user : "another user", l->lease.by);
     return NULL;
 }
 
@@ -177,7 +179,7 @@ void leases_op_end(void *ctx, struct api_request *req, const struct api_caller *
         lease_entry_release(d, l, why);
 }
 
-static json_t *shown(const struct lease_entry *l)
+static json_t *entry_json(const struct lease_entry *l)
 {
     json_t *j = lease_to_json(&l->lease);
     int64_t until = l->lease.until_wall_us;
@@ -192,7 +194,7 @@ json_t *leases_op_list(void *ctx)
     json_t *j = json_object(), *list = json_array();
     leases_follow_clock(d, clock_now());
     for (size_t i = 0; i < d->leases->count; i++)
-        json_add(list, shown(d->leases->list[i]));
+        json_add(list, entry_json(d->leases->list[i]));
     json_put(j, "leases", list);
     return j;
 }
@@ -204,11 +206,11 @@ int leases_op_show(void *ctx, uint64_t id, json_t **ret, struct err *e)
     if (!l)
         return err_set(e, -ENOENT, "there is no lease %" PRIu64 "; divvy lease lists them", id);
     leases_follow_clock(d, clock_now());
-    *ret = shown(l);
+    *ret = entry_json(l);
     return 0;
 }
 
-/* ---- what its holder may open ---- */
+/* ---- device access for the holder ---- */
 
 static json_t *node_json(const struct grant_node *n)
 {

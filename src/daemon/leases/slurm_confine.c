@@ -1,4 +1,4 @@
-/* Somebody else's job is kept to its own parts: the step of a Slurm job. */
+/* Confines a Slurm job step to its leased slices with a device filter. */
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -14,14 +14,14 @@
 #include "host/grant/grant.h"
 #include "daemon/store/leases.h"
 
-#define STEP "step_" /* Slurm's folder for it, in every release */
+#define STEP "step_" /* prefix of a step's cgroup in every Slurm release */
 #define PROC_MAX 65536
 #define FALLBACK "slurm-fallback"
 #define CAP_MIG_CONFIG 1 /* fixed minors in /proc/driver/nvidia-caps/mig-minors */
 #define CAP_MIG_MONITOR 2
 
-/* Whose parts Divvy gives out: nobody else's job has any business there. */
-static bool is_ours(const struct gpu_record *m)
+/* Divvy allocates this GPU, so a Slurm job may use it only through a lease. */
+static bool is_allocated_by_divvy(const struct gpu_record *m)
 {
     const struct gpu_row *row = &m->row;
     return row->pool == POOL_SLURM ? gpu_mode_allows_slices(row->mode) && m->last.mig_capable
@@ -36,7 +36,7 @@ static bool has_gpu(const struct placement *own, const char *uuid)
     return false;
 }
 
-/* Capabilities of other GPUs are left alone: Slurm's own files say who may have them. */
+/* Capabilities of other GPUs are left to Slurm's own configuration. */
 static int close_capabilities(struct daemon *d, const struct device_numbers *n,
                               struct device_filter *g, struct err *e)
 {
@@ -45,7 +45,7 @@ static int close_capabilities(struct daemon *d, const struct device_numbers *n,
         r = device_filter_deny_node(g, n->caps_major, CAP_MIG_MONITOR, e);
     for (size_t i = 0; i < gpus_count(d); i++) {
         AUTO(grant) struct grant all = GRANT_INIT;
-        if (is_ours(gpus_at(d, i)))
+        if (is_allocated_by_divvy(gpus_at(d, i)))
             grant_capabilities(n, &gpus_at(d, i)->last, NOT_AN_INSTANCE, &all);
         for (size_t k = 0; r == 0 && k < all.count; k++)
             r = device_filter_deny_node(g, all.nodes[k].major, all.nodes[k].minor, e);
@@ -75,7 +75,7 @@ static int make_device_filter(struct daemon *d, const struct placement *own,
     int r = device_numbers_read(d->paths.driver_root, &n, e);
     for (size_t i = 0; r == 0 && i < gpus_count(d); i++) {
         const struct gpu_record *m = gpus_at(d, i);
-        if (is_ours(m) && m->last.minor != UINT32_MAX && !has_gpu(own, m->row.uuid))
+        if (is_allocated_by_divvy(m) && m->last.minor != UINT32_MAX && !has_gpu(own, m->row.uuid))
             r = device_filter_deny_node(ret, n.nvidia_major, m->last.minor, e);
     }
     return r == 0 && own->count && n.caps_major ? grant_own(d, &n, own, ret, e) : r;
@@ -145,7 +145,7 @@ void leases_write_fallback(struct daemon *d)
     for (size_t i = 0; i < gpus_count(d); i++)
         slurm |= gpus_at(d, i)->row.pool == POOL_SLURM;
     for (size_t i = 0; slurm && isolates(d) && i < gpus_count(d); i++)
-        if (is_ours(gpus_at(d, i)))
+        if (is_allocated_by_divvy(gpus_at(d, i)))
             text_addf(&minors, "%u,", gpus_at(d, i)->last.minor);
     if (text_same(minors.buf, d->leases->fallback_minors))
         return;
@@ -163,7 +163,7 @@ static json_t *other_gpus(struct daemon *d)
     json_t *list = json_array();
     for (size_t i = 0; i < gpus_count(d); i++) {
         const struct gpu_record *m = gpus_at(d, i);
-        if (!m->present || is_ours(m) || m->last.minor == UINT32_MAX)
+        if (!m->present || is_allocated_by_divvy(m) || m->last.minor == UINT32_MAX)
             continue;
         json_t *j = json_object();
         json_put_u64(j, "minor", m->last.minor);
@@ -173,8 +173,8 @@ static json_t *other_gpus(struct daemon *d)
     return list;
 }
 
-static json_t *answer(const struct lease *l, const struct placement *own, enum isolation got,
-                      const struct err *why)
+static json_t *confine_reply(const struct lease *l, const struct placement *own, enum isolation got,
+                             const struct err *why)
 {
     json_t *j = json_object();
     char **env = NULL;
@@ -221,7 +221,7 @@ int leases_op_confine(void *ctx, const struct api_caller *who, const struct leas
         l->lease.used = true;
         (void)lease_entry_stored(l, store_set_lease(d->store, &l->lease, &why), &why);
     }
-    *ret = answer(lease, &own, got < 0 ? ISOLATION_NONE : (enum isolation)got, &why);
+    *ret = confine_reply(lease, &own, got < 0 ? ISOLATION_NONE : (enum isolation)got, &why);
     json_put(*ret, "other_gpus", other_gpus(d));
     return 0;
 }

@@ -1,4 +1,6 @@
-/* state.h - what the files of leases/ share. */
+/*
+ * state.h - private state of the leases module. Include it only within leases/.
+ */
 #ifndef DIVVY_DAEMON_LEASES_STATE_H
 #define DIVVY_DAEMON_LEASES_STATE_H
 
@@ -9,62 +11,63 @@
 
 struct lease_entry {
     struct lease lease;
-    struct reconfig cut;         /* of its slice, while that is open */
-    struct api_request **askers; /* they are told when the slice is there; owned list */
+    struct reconfig cut;         /* creates its slice */
+    struct api_request **askers; /* clients waiting for the slice; the array is owned */
     size_t waiter_count, waiter_alloc;
-    bool back;                  /* given back, or to be, while its slice was being cut */
-    int64_t charged_boot_us;    /* up to then it was paid for; 0: by an earlier divvyd */
-    int64_t ended_boot_us;      /* its time, or what it lives with, was seen to be over; 0: not */
-    int64_t told_boot_us;       /* TERM was sent to what uses it; 0: not */
-    bool over_seen;             /* it was looked at since its time was over */
-    int64_t again_boot_us;      /* a cut failed: its slice is not sought before */
+    bool back;               /* release it as soon as no reconfiguration is running */
+    int64_t charged_boot_us; /* charged up to this time; 0: last charged by an earlier divvyd */
+    /* when it was seen to expire or lose its process or cgroup; 0: not yet */
+    int64_t ended_boot_us;
+    int64_t told_boot_us;       /* when SIGTERM was sent to its processes; 0: not sent */
+    bool over_seen;             /* checked since it expired */
+    int64_t again_boot_us;      /* earliest retry after a failed reconfiguration */
     struct placement reserved;  /* while queued: the placement that later leases must avoid */
     int64_t unservable_boot_us; /* since when no placement could be reserved; 0: one is */
-    char trouble[ERR_TEXT_MAX]; /* why it has no slice; "" */
+    char trouble[ERR_TEXT_MAX]; /* why it has no slice, or "" */
 };
 
 struct leases {
-    struct lease_entry **list; /* by number */
+    struct lease_entry **list; /* in ID order */
     size_t count, alloc;
     char *fallback_minors; /* the GPUs that RUN/slurm-fallback names; NULL: not written yet */
-    bool seen;             /* at least one snapshot came */
+    bool seen;             /* a snapshot has arrived */
 };
 
-/* ---- leases.c: one of them ---- */
+/* ---- leases.c ---- */
 
 struct lease_entry *lease_entry_find(const struct daemon *d, uint64_t id);
-/* That of somebody else's job; NULL: it has none, or gave it back. */
+/* The lease of another scheduler's job or pod. NULL if it has none or is releasing it. */
 struct lease_entry *lease_entry_by_key(const struct daemon *d, const struct lease_key *key);
 struct lease_entry *lease_entry_add(struct daemon *d, const struct lease *take);
-/* False: the store failed; it is logged. */
+/* Logs the error if the database result `r` is negative. Returns true on success. */
 bool lease_entry_stored(const struct lease_entry *l, int r, const struct err *e);
 
 void lease_entry_add_waiter(struct lease_entry *l, struct api_request *req);
-/* All who asked for it; `failed` NULL: it is there. */
+/* Replies to all waiting clients: with the lease, or with the error `failed`. */
 void lease_entry_reply(struct daemon *d, struct lease_entry *l, const struct err *failed);
 
 /*
- * Its place was found, and it is in the store: cuts what is missing. Takes both. False: the store
- * takes nothing now.
+ * Gives a saved lease its placement, and creates any missing slices. Takes ownership of both
+ * arguments. Returns false if the database is not writable.
  */
 bool lease_entry_allocate(struct daemon *d, struct lease_entry *l, struct placement *take,
                           struct plan *plan);
-/* Its slice went away, as with a reboot or a driver that was loaded anew. */
+/* Call when the lease's slice has vanished, as after a reboot or a driver reload. */
 void lease_entry_on_slice_lost(struct daemon *d, struct lease_entry *l);
-/* It gets one again, if there is room. */
+/* Allocates a slice to a waiting lease, if one is available. */
 void lease_entry_reallocate(struct daemon *d, struct lease_entry *l);
-/* What it had since the last time is booked as a job's is; `ended`: for the last time. */
+/* Charges its usage since the last call, as for a job. `ended`: this is the last charge. */
 void lease_entry_charge(struct daemon *d, struct lease_entry *l, struct now now, bool ended);
-/* It is over; `l` is gone then, unless the store takes nothing now. */
+/* Ends the lease and frees `l`, unless the database is not writable. */
 void lease_entry_release(struct daemon *d, struct lease_entry *l, const char *why);
-/* The same while its slice is being cut, which is undone first. */
+/* The same while its slice is being created, which is rolled back first. */
 void lease_entry_cancel(struct daemon *d, struct lease_entry *l);
 
 /* ---- monitor.c ---- */
 
 /* lease_follow_clock for every lease; call it before their timestamps are compared with `now`. */
 void leases_follow_clock(struct daemon *d, struct now now);
-/* Is the process or cgroup there? */
+/* Does the process or cgroup still exist? */
 bool lease_anchor_is_alive(const struct daemon *d, const struct lease_lifetime *w);
 
 /* ---- slurm_confine.c ---- */
@@ -74,7 +77,7 @@ void leases_write_fallback(struct daemon *d);
 
 /* ---- queued.c ---- */
 
-/* -EINVAL if each profile of the order could be served here, but never all of them together. */
+/* -EINVAL if each requested profile could be served here, but never all of them together. */
 int leases_check_mix(struct daemon *d, const struct lease_request *o, struct err *e);
 /* Updates the reservation of a queued lease. After a minute without one, the lease is dropped. */
 void lease_entry_reserve(struct daemon *d, struct lease_entry *l);
@@ -84,10 +87,13 @@ void leases_add_reservations(const struct daemon *d, const struct lease_key *key
 
 /* ---- placement.c ---- */
 
-/* Where it could be now, and by which steps. A sentence for whoever asked: -EBUSY, -EINVAL … */
+/*
+ * Finds a placement that is available now, and its plan. Fails with -EBUSY, -EINVAL or another
+ * code, and a message for the client.
+ */
 int leases_place(struct daemon *d, const struct lease_request *o, struct placement *ret_place,
                  struct plan *ret_plan, struct err *e);
-/* The same for one whose slice went away: where it was, or else where it could be now. */
+/* The same for a lease that lost its slice, preferring its previous placement. */
 int leases_place_again(struct daemon *d, const struct lease *l, struct placement *ret_place,
                        struct plan *ret_plan, struct err *e);
 

@@ -1,4 +1,4 @@
-/* Maintenance: drain, stop, let go; and back. */
+/* The maintenance state machine: drains GPUs, stops services, releases the driver, and returns. */
 #include "daemon/maintenance/state.h"
 
 #include <errno.h>
@@ -24,9 +24,9 @@
 
 #define META "maintenance"
 #define AGAIN_US (5 * CLOCK_SECOND)
-#define LOOK_US CLOCK_SECOND
+#define POLL_US CLOCK_SECOND
 
-/* ---- the store ---- */
+/* ---- persistence ---- */
 
 void maintenance_save(struct daemon *d)
 {
@@ -42,14 +42,14 @@ void maintenance_save(struct daemon *d)
     json_put(j, "out", maintenance_quarantined_json(d));
     auto_free char *text = json_dumps(j, JSON_COMPACT);
     if (text && commit_begin_write(d) && store_set_meta(d->store, META, text, &e) < 0)
-        log_line(LOG_ERROR, "the store's maintenance: %s", e.text);
+        log_line(LOG_ERROR, "cannot save the maintenance state: %s", e.text);
     gpus_changed(d);
 }
 
 static int read_out(json_t *j, struct maintenance *m, struct err *e)
 {
     struct fields f;
-    fields_open(&f, j, "the store's maintenance", e);
+    fields_open(&f, j, "maintenance state in the database", e);
     const char *uuid = fields_text(&f, "uuid", FIELD_REQUIRED, GPU_UUID_SIZE - 1);
     const char *why = fields_text(&f, "why", FIELD_REQUIRED, ERR_TEXT_MAX - 1);
     bool untried = fields_bool(&f, "untried", false);
@@ -62,7 +62,7 @@ static int read_out(json_t *j, struct maintenance *m, struct err *e)
 static int read_saved(json_t *j, struct maintenance *m, struct err *e)
 {
     struct fields f;
-    fields_open(&f, j, "the store's maintenance", e);
+    fields_open(&f, j, "maintenance state in the database", e);
     const char *phase = fields_text(&f, "phase", FIELD_REQUIRED, 16);
     m->who = text_dup(fields_text(&f, "who", FIELD_OPTIONAL, LOOKUP_NAME_SIZE));
     m->gpus = fields_strv(&f, "cards", FIELD_OPTIONAL, 1024, 1024 * GPU_UUID_SIZE);
@@ -74,7 +74,8 @@ static int read_saved(json_t *j, struct maintenance *m, struct err *e)
     for (size_t i = 0; r == 0 && i < json_array_size(out); i++)
         r = read_out(json_array_get(out, i), m, e);
     if (r == 0)
-        (void)maintenance_phase_parse(phase, &m->phase); /* one of a later version: none */
+        /* a newer version's phase counts as none */
+        (void)maintenance_phase_parse(phase, &m->phase);
     return r;
 }
 
@@ -94,7 +95,7 @@ const char *maintenance_owner(const struct daemon *d)
     return m->phase >= MAINTENANCE_STOPPING ? m->who : NULL;
 }
 
-static void say_away(struct daemon *d)
+static void set_released_error(struct daemon *d)
 {
     auto_free char *why = text_fmt(
         "maintenance by %s: Divvy has released the driver; divvy maintenance end opens it again",
@@ -105,7 +106,7 @@ static void say_away(struct daemon *d)
 void maintenance_release_driver(struct daemon *d)
 {
     driver_workers_pause(gpus_driver_workers(d));
-    say_away(d);
+    set_released_error(d);
 }
 
 int maintenance_load(struct daemon *d, struct err *e)
@@ -113,13 +114,13 @@ int maintenance_load(struct daemon *d, struct err *e)
     auto_json json_t *j = NULL;
     d->maintenance = mem_new(sizeof *d->maintenance);
     *d->maintenance = (struct maintenance){ .program = -1 };
-    int r = store_meta_json(d->store, META, "the store's maintenance", &j, e);
+    int r = store_meta_json(d->store, META, "maintenance state in the database", &j, e);
     if (r == 0 && j)
         r = read_saved(j, d->maintenance, e);
     if (r == 0)
         r = verified_models_load(d, e);
     if (r == 0 && maintenance_driver_released(d))
-        say_away(d);
+        set_released_error(d);
     return r;
 }
 
@@ -154,7 +155,7 @@ void maintenance_set_error(struct maintenance *m, const char *why)
 {
     if (strcmp(m->trouble, why) != 0)
         log_line(LOG_WARN, "maintenance: %s", why);
-    (void)snprintf(m->trouble, sizeof m->trouble, "%s", why); /* cut when longer */
+    (void)snprintf(m->trouble, sizeof m->trouble, "%s", why); /* may truncate */
     m->again_us = clock_now().boot_us + AGAIN_US;
 }
 
@@ -168,7 +169,7 @@ bool maintenance_has(const struct maintenance *m, const char *uuid)
     return false;
 }
 
-/* Has a job or a lease something of this card, or is it on its way there? */
+/* Does a job or lease hold any of this GPU, or is the GPU being reconfigured? */
 static bool has_job(const struct daemon *d, const struct inventory_gpu *c)
 {
     const struct inventory_allocation *p;
@@ -182,7 +183,7 @@ static bool drained(struct daemon *d)
 {
     const struct inventory *inv = gpus_current_inventory(d);
     if (!mode_services_all_restored(d))
-        return false; /* or they would start in the middle of it */
+        return false; /* otherwise they would restart during maintenance */
     for (size_t i = 0; i < inv->gpu_count; i++)
         if (maintenance_has(d->maintenance, inv->gpus[i].gpu.uuid) && has_job(d, &inv->gpus[i]))
             return false;
@@ -194,13 +195,15 @@ static const char *name_of(uid_t uid, void *arg)
     return uid == (uid_t)-1 ? NULL : user_name(arg, uid);
 }
 
-static void add_there(struct daemon *d, const struct gpu *c, const struct openers *h, json_t *list)
+static void add_openers(struct daemon *d, const struct gpu *c, const struct openers *h,
+                        json_t *list)
 {
     for (size_t i = 0; i < h->count; i++) {
         AUTO(text) struct text t = TEXT_INIT;
         text_addf(&t, "gpu%u: ", c->ordinal);
         opener_format(&t, &h->list[i], name_of, d);
-        (void)json_array_append_new(list, json_string(t.buf)); /* a short list */
+        /* on failure the list is only shorter */
+        (void)json_array_append_new(list, json_string(t.buf));
     }
     if (h->hidden && openers_block(h)) {
         AUTO(text) struct text notes = TEXT_INIT;
@@ -210,8 +213,8 @@ static void add_there(struct daemon *d, const struct gpu *c, const struct opener
     }
 }
 
-/* By what the driver lists and by who has a device node open; a job's own processes, too. */
-static bool anybody_there(struct daemon *d)
+/* Checks the driver's process list and open device nodes, including those of jobs. */
+static bool any_openers(struct daemon *d)
 {
     struct maintenance *m = d->maintenance;
     json_t *list = json_array();
@@ -226,19 +229,19 @@ static bool anybody_there(struct daemon *d)
             seen.process_count = 0; /* the list is stale; open device nodes are still found */
         openers_find(d->paths.driver_root, &seen, NOT_AN_INSTANCE, &h);
         block = block || openers_block(&h);
-        add_there(d, &c->last, &h, list);
+        add_openers(d, &c->last, &h, list);
     }
     json_decref(m->there);
     m->there = list;
     return block;
 }
 
-/* As soon as nobody has the cards open: plans elsewhere come to their end, and no new one begins. */
-static void let_go(struct daemon *d)
+/* Once no process has the GPUs open, blocks new plans and waits for running ones on all GPUs. */
+static void release_when_unused(struct daemon *d)
 {
     struct maintenance *m = d->maintenance;
-    m->closing = m->closing || !anybody_there(d);
-    m->again_us = m->closing ? 0 : clock_now().boot_us + LOOK_US;
+    m->closing = m->closing || !any_openers(d);
+    m->again_us = m->closing ? 0 : clock_now().boot_us + POLL_US;
     if (!m->closing) {
         driver_workers_refresh(gpus_driver_workers(d));
         return;
@@ -262,7 +265,7 @@ static void finish(struct daemon *d)
     struct maintenance *m = d->maintenance;
     m->ending = false;
     if (m->phase == MAINTENANCE_STARTING && m->checked)
-        (void)maintenance_return_gpus(d, true); /* those that waited for the services */
+        (void)maintenance_return_gpus(d, true); /* GPUs that waited for the services */
     m->checked = false;
     strv_free(take_ptr(m->gpus));
     maintenance_enter(d, MAINTENANCE_NONE);
@@ -284,12 +287,12 @@ static void take_step(struct daemon *d, enum maintenance_step what)
         maintenance_enter(d, MAINTENANCE_WAITING);
         break;
     case MAINTENANCE_RELEASE_DRIVER:
-        let_go(d);
+        release_when_unused(d);
         break;
     case MAINTENANCE_OPEN:
         open_driver(d);
         break;
-    case MAINTENANCE_RETURN_GPUS: /* where a fabric manager has to start first: later */
+    case MAINTENANCE_RETURN_GPUS: /* with a fabric manager, only after it has started */
         if (maintenance_return_gpus(d, !d->maintenance->fabric) && !layouts_busy(d))
             maintenance_enter(d, MAINTENANCE_STARTING);
         break;
@@ -311,7 +314,7 @@ void maintenance_tick(struct daemon *d)
     if (m->phase == MAINTENANCE_NONE || m->program >= 0 || clock_now().boot_us < m->again_us)
         return;
     if (m->stopped > services)
-        m->stopped = services; /* the list is shorter now */
+        m->stopped = services; /* the configured list has shrunk */
     struct maintenance_observation s = { .snapshot = gpus_have_snapshot(d),
                                          .ending = m->ending,
                                          .drained = m->phase == MAINTENANCE_DRAINING && drained(d),
@@ -325,7 +328,7 @@ void maintenance_tick(struct daemon *d)
 
 /* ---- versions ---- */
 
-static void disagree(struct daemon *d, const char *why)
+static void fail_version_check(struct daemon *d, const char *why)
 {
     maintenance_enter(d, MAINTENANCE_AWAY);
     maintenance_release_driver(d);
@@ -335,7 +338,7 @@ static void disagree(struct daemon *d, const char *why)
 void maintenance_no_driver(struct daemon *d, const struct err *why)
 {
     if (d->maintenance->phase == MAINTENANCE_RETURNING)
-        disagree(d, why->text);
+        fail_version_check(d, why->text);
 }
 
 void maintenance_snapshot(struct daemon *d)
@@ -347,13 +350,13 @@ void maintenance_snapshot(struct daemon *d)
     auto_free char *path = file_under(d->paths.driver_root, "/proc/driver/nvidia/version");
     if (file_read(AT_FDCWD, path, 4096, &kernel, NULL, NULL) == 0 &&
         !strstr(kernel, gpus_driver_version(d))) {
-        auto_free char *why = text_fmt("the library is of driver %s and the kernel module is not: "
-                                       "%.200s",
-                                       gpus_driver_version(d), kernel);
-        disagree(d, why);
+        auto_free char *why =
+            text_fmt("the library is from driver %s, but the kernel module is not: %.200s",
+                     gpus_driver_version(d), kernel);
+        fail_version_check(d, why);
         return;
     }
-    layouts_driver_gone(d); /* what cards keep is looked for */
+    layouts_driver_gone(d); /* check the persistent layouts */
     maintenance_query_fabric_manager(d);
 }
 
@@ -380,7 +383,7 @@ static int begin(struct daemon *d, const char *who, const struct maintenance_req
         n++;
     if (!n || (o->count && n != o->count)) {
         strv_free(gpus);
-        return err_set(e, -ENOENT, "there is no such card here; divvy gpus shows what there is");
+        return err_set(e, -ENOENT, "there is no such GPU here; divvy gpus lists the GPUs");
     }
     free(m->who);
     m->who = text_dup(who);
@@ -394,7 +397,7 @@ static int begin(struct daemon *d, const char *who, const struct maintenance_req
 static int end(struct daemon *d, bool verify, struct err *e)
 {
     struct maintenance *m = d->maintenance;
-    m->verify = verify; /* as the last one asked */
+    m->verify = verify; /* the latest request decides */
     if (m->phase == MAINTENANCE_NONE && maintenance_retry_quarantined(m)) {
         m->checked = false;
         maintenance_enter(d, MAINTENANCE_RETURNING);
@@ -425,7 +428,7 @@ static int change(struct daemon *d, const char *who, const struct maintenance_re
         return maintenance_reject_gpu(d, o->gpus[0], o->reason, e);
     case MAINTENANCE_PASS:
         return verified_models_add(d, o->gpus[0], e);
-    case MAINTENANCE_TRY: /* queue/maintenance_test_job.c does it */
+    case MAINTENANCE_TRY: /* handled by queue/maintenance_test_job.c */
     case MAINTENANCE_END:
         break;
     }

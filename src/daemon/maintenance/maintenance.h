@@ -1,28 +1,24 @@
 /*
- * maintenance.h - cards that are given to an administrator for a while: for a
- * new driver, a reset, a screwdriver.
+ * maintenance.h - takes GPUs out of service for a driver upgrade, a reset or a hardware repair.
  *
- *     draining    the cards take no new jobs; those that run end in their time
- *     stopping    the services of divvy.yaml are stopped, one after the other
- *     waiting     who else has the cards open, computing or not, is named and
- *                 waited for; nobody is ended
- *     away        both children are gone: Divvy holds no card and no library
- *     returning   NVML is opened again; driver, library and fabric manager must
- *                 be of one version. Then card by card: is it well, its layout is
- *                 made again where it keeps one, and it takes jobs as soon as that
- *                 is seen, whatever the others do
- *     starting    the services are started again, last stopped first
+ *     draining    the GPUs accept no new jobs; running jobs finish normally
+ *     stopping    the services listed in divvy.yaml are stopped one by one
+ *     waiting     other processes that have the GPUs open are listed and waited for;
+ *                 none is terminated
+ *     away        the driver workers have exited: Divvy has no GPU or driver library open
+ *     returning   NVML is reopened; the driver, library and fabric manager versions must
+ *                 match. Each GPU returns to service on its own, as soon as it is healthy
+ *                 and its persistent layout is restored
+ *     starting    the services are restarted in reverse order
  *
- * Where there is a fabric manager no card computes before it runs: there the
- * cards take jobs only when the services are started. A card that is not well or
- * does not get its layout back stays out: quarantined, with the reason, until
- * another `end` finds it well or it is put back into its pool by hand.
+ * A fabric manager must run before any GPU can compute, so on such machines the GPUs return only
+ * after the services have started. A GPU that is unhealthy or cannot get its layout back is
+ * quarantined, with the reason, until another `end` finds it healthy or an operator returns it to
+ * its pool.
  *
- * Where it stands is in the store before
- * the next thing is begun, so a divvyd that is killed goes on from there: what
- * was under way is done once more, and stopping what is stopped is nothing.
- * While the driver is away no card starts a job, whichever was named; jobs that
- * run elsewhere run on.
+ * The phase is saved before the next step begins, so a restarted divvyd resumes. It may repeat one
+ * step, which is harmless. While the driver is released no GPU starts a job, even one that is not
+ * under maintenance; jobs already running there continue.
  */
 #ifndef DIVVY_DAEMON_MAINTENANCE_MAINTENANCE_H
 #define DIVVY_DAEMON_MAINTENANCE_MAINTENANCE_H
@@ -38,20 +34,20 @@ struct maintenance_request;
 
 int maintenance_load(struct daemon *d, struct err *e);
 void maintenance_done(struct daemon *d);
-/* Is the driver left alone? Then no child may be started. */
+/* Is the driver released? If so, no driver worker may be started. */
 bool maintenance_driver_released(const struct daemon *d);
-/* Is it open again and not known to be of one version? Then no card may be changed. */
+/* Is the driver open again, but its versions unchecked? If so, no GPU may be reconfigured. */
 bool maintenance_versions_unchecked(const struct daemon *d);
-/* Did this card not come back? It is quarantined, and an operator may try a job on it. */
+/* Did this GPU fail to return? It is then quarantined, and an operator may run a test job on it. */
 bool maintenance_is_quarantined(const struct daemon *d, const char *uuid);
-/* Who has cards, from the moment on that they are empty; NULL: nobody has. */
+/* The user who began maintenance, once the GPUs are drained; otherwise NULL. */
 const char *maintenance_owner(const struct daemon *d);
 void maintenance_tick(struct daemon *d);
-/* Says in the inventory what is reserved. */
+/* Marks the GPUs under maintenance as reserved in the inventory. */
 void maintenance_mark(struct daemon *d);
-/* The first snapshot after it: do the versions agree? */
+/* On the first snapshot after the driver is reopened: checks that the versions match. */
 void maintenance_snapshot(struct daemon *d);
-/* There is no driver to be opened. */
+/* Call when the driver cannot be opened. */
 void maintenance_no_driver(struct daemon *d, const struct err *why);
 
 /* ---- for the API ---- */

@@ -1,3 +1,4 @@
+/* The phases of maintenance and the transitions between them. */
 #include "daemon/maintenance/phase.h"
 
 #include <errno.h>

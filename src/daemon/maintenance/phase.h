@@ -1,12 +1,10 @@
 /*
- * phase.h - what comes next in a maintenance: a pure function of its phase and of
- * what is seen.
+ * phase.h - the maintenance state machine, as a pure function of the phase and observations.
  *
  *     none -> draining -> stopping -> waiting -> away -> returning -> starting -> none
  *
- * Once a turn the room (maintenance.c) fills a sight, asks, and does the one thing
- * that it is told. The new phase is in the store before the next thing begins, so a
- * divvyd that was killed asks again, and does at most one thing twice.
+ * In each loop iteration maintenance.c fills in an observation and executes the one step that is
+ * returned. The new phase is saved before the next step, so a restarted divvyd repeats at most one.
  *
  *     struct maintenance_observation s = { .snapshot = true, .drained = true, .services = 2 };
  *     maintenance_next_step(MAINTENANCE_DRAINING, &s);              // MAINTENANCE_STOP
@@ -28,31 +26,31 @@ enum maintenance_phase {
     MAINTENANCE_PHASES,
 };
 
-/* "none", "draining" …, as the store and the API have it. */
+/* The name used in the database and the API: "none", "draining" … */
 const char *maintenance_phase_name(enum maintenance_phase p);
-/* -EINVAL, and `ret` untouched: there is no such phase. */
+/* Returns -EINVAL for an unknown phase, leaving `ret` unchanged. */
 int maintenance_phase_parse(const char *word, enum maintenance_phase *ret);
 
 struct maintenance_observation {
-    bool snapshot;     /* the cards were seen since divvyd started */
-    bool ending;       /* somebody asked for the end */
-    bool drained;      /* no job is on its cards, and none is on its way there */
-    bool checked;      /* driver, library and fabric manager are of one version */
-    uint64_t stopped;  /* how many services are stopped */
-    uint64_t services; /* how many divvy.yaml names; that may have changed meanwhile */
+    bool snapshot;     /* a snapshot has arrived since divvyd started */
+    bool ending;       /* the end of maintenance was requested */
+    bool drained;      /* no job is running or being prepared on its GPUs */
+    bool checked;      /* the driver, library and fabric manager versions match */
+    uint64_t stopped;  /* number of services stopped so far */
+    uint64_t services; /* number of services in divvy.yaml, which may have changed */
 };
 
 enum maintenance_step {
     MAINTENANCE_WAIT = 0,       /* nothing can be done yet */
-    MAINTENANCE_STOP,           /* the cards are empty: begin with the services */
-    MAINTENANCE_STOP_SERVICE,   /* number `stopped` of the list */
-    MAINTENANCE_CHECK_CLIENTS,  /* all are stopped: look who else has the cards open */
-    MAINTENANCE_RELEASE_DRIVER, /* close the driver as soon as nobody has */
+    MAINTENANCE_STOP,           /* the GPUs are drained: begin stopping services */
+    MAINTENANCE_STOP_SERVICE,   /* stop the service at index `stopped` */
+    MAINTENANCE_CHECK_CLIENTS,  /* all are stopped: look for other processes on the GPUs */
+    MAINTENANCE_RELEASE_DRIVER, /* close the driver once there are none */
     MAINTENANCE_OPEN,           /* open the driver again */
-    MAINTENANCE_RETURN_GPUS,    /* take back each card that is well */
-    MAINTENANCE_START,          /* begin to start the services again */
-    MAINTENANCE_START_SERVICE,  /* the one that was stopped last */
-    MAINTENANCE_FINISH,         /* it is over */
+    MAINTENANCE_RETURN_GPUS,    /* return each healthy GPU to service */
+    MAINTENANCE_START,          /* begin restarting services */
+    MAINTENANCE_START_SERVICE,  /* start the service that was stopped last */
+    MAINTENANCE_FINISH,         /* maintenance is complete */
 };
 
 enum maintenance_step maintenance_next_step(enum maintenance_phase p,

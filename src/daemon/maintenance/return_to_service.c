@@ -1,4 +1,4 @@
-/* Cards that come back from maintenance, one by one, and those that stay out. */
+/* Returns GPUs to service after maintenance, and quarantines those that fail. */
 #include "daemon/maintenance/state.h"
 
 #include <inttypes.h>
@@ -12,7 +12,7 @@
 #include "daemon/health/health.h"
 #include "daemon/layouts/layouts.h"
 
-/* ---- those that stay out ---- */
+/* ---- quarantined GPUs ---- */
 
 static struct quarantined_gpu *find_out(const struct maintenance *m, const char *uuid)
 {
@@ -28,9 +28,9 @@ void maintenance_add_out(struct maintenance *m, const char *uuid, const char *wh
     if (!o) {
         ARRAY_ROOM(m->out, m->out_alloc, m->out_count + 1);
         o = &m->out[m->out_count++];
-        (void)snprintf(o->uuid, sizeof o->uuid, "%s", uuid); /* fits */
+        (void)snprintf(o->uuid, sizeof o->uuid, "%s", uuid); /* always fits */
     }
-    (void)snprintf(o->why, sizeof o->why, "%s", why); /* cut when longer */
+    (void)snprintf(o->why, sizeof o->why, "%s", why); /* may truncate */
     o->untried = untried;
 }
 
@@ -49,7 +49,7 @@ bool maintenance_prune_quarantined(struct daemon *d)
         const struct gpu_record *c = gpus_find(d, m->out[i - 1].uuid);
         if (c && c->row.quarantine[0])
             continue;
-        m->out[i - 1] = m->out[--m->out_count]; /* somebody has put it back */
+        m->out[i - 1] = m->out[--m->out_count]; /* an operator has returned it to service */
         changed = true;
     }
     return changed;
@@ -66,7 +66,7 @@ json_t *maintenance_quarantined_json(const struct daemon *d)
         json_put_text(j, "uuid", m->out[i].uuid);
         json_put_text(j, "why", m->out[i].why);
         json_put_bool(j, "untried", m->out[i].untried);
-        (void)json_array_append_new(list, j); /* a short list */
+        (void)json_array_append_new(list, j); /* on failure the list is only shorter */
     }
     return list;
 }
@@ -81,9 +81,9 @@ bool maintenance_retry_quarantined(struct maintenance *m)
     return true;
 }
 
-/* ---- one card ---- */
+/* ---- one GPU ---- */
 
-static void leave(struct maintenance *m, const char *uuid)
+static void remove_from_maintenance(struct maintenance *m, const char *uuid)
 {
     size_t n = 0;
     for (size_t i = 0; m->gpus && m->gpus[i]; i++) {
@@ -96,21 +96,20 @@ static void leave(struct maintenance *m, const char *uuid)
         m->gpus[n] = NULL;
 }
 
-static void stay_out(struct daemon *d, struct gpu_record *c, const char *why, bool untried)
+static void keep_quarantined(struct daemon *d, struct gpu_record *c, const char *why, bool untried)
 {
-    auto_free char *full =
-        untried ? text_fmt("%s; 'divvy maintenance end --verify' does that, and without --verify "
-                           "the card comes back as it is",
-                           why)
-                : text_fmt("%s; 'divvy maintenance end' tries again, 'divvy pool gpu%u queue' uses "
-                           "the card as it is",
-                           why, c->row.ordinal);
+    auto_free char *full = untried ? text_fmt("%s; 'divvy maintenance end --verify' does that, and "
+                                              "without --verify the GPU comes back as it is",
+                                              why)
+                                   : text_fmt("%s; 'divvy maintenance end' tries again, 'divvy "
+                                              "pool gpu%u queue' uses the GPU as it is",
+                                              why, c->row.ordinal);
     auto_free char *brief =
         text_fmt("out after maintenance: %.90s (divvy maintenance status)", why);
     log_line(untried ? LOG_NOTE : LOG_ERROR, "maintenance: gpu%u stays out: %s", c->row.ordinal,
              full);
     maintenance_add_out(d->maintenance, c->row.uuid, full, untried);
-    leave(d->maintenance, c->row.uuid);
+    remove_from_maintenance(d->maintenance, c->row.uuid);
     gpus_quarantine(d, c->row.uuid, brief);
 }
 
@@ -126,25 +125,24 @@ int maintenance_reject_gpu(struct daemon *d, uint32_t ordinal, const char *why, 
         struct gpu_record *c = gpus_find(d, m->out[i].uuid);
         if (!c || c->row.ordinal != ordinal)
             continue;
-        stay_out(d, c, why, false);
+        keep_quarantined(d, c, why, false);
         maintenance_save(d);
         return 0;
     }
     const struct inventory_gpu *gpu = inventory_gpu(gpus_current_inventory(d), ordinal);
     struct gpu_record *c = gpu ? gpus_find(d, gpu->gpu.uuid) : NULL;
     if (!c)
-        return err_set(e, -ENOENT, "there is no gpu%u here; divvy gpus shows what there is",
-                       ordinal);
+        return err_set(e, -ENOENT, "there is no gpu%u here; divvy gpus lists the GPUs", ordinal);
     if (inventory_gpu_closed(gpu) != GPU_OPEN || !inventory_gpu_free(gpu))
         return err_set(e, -EBUSY, "gpu%u is not idle, or takes no jobs; divvy gpus shows why",
                        ordinal);
-    stay_out(d, c, why, true);
+    keep_quarantined(d, c, why, true);
     maintenance_save(d);
     return 0;
 }
 
-/* Only cards that take jobs can be tried by one. */
-static bool is_to_be_tried(const struct daemon *d, const struct gpu_record *c)
+/* Only GPUs in pool queue can run a test job. */
+static bool needs_test(const struct daemon *d, const struct gpu_record *c)
 {
     return d->maintenance->verify && c->row.pool == POOL_QUEUE;
 }
@@ -156,12 +154,12 @@ static void reopen(struct daemon *d, struct gpu_record *c)
         gpus_end_quarantine(d, c);
     drop_out(d->maintenance, c->row.uuid);
     health_was_reset(d, c->row.uuid, "maintenance");
-    leave(d->maintenance, c->row.uuid);
+    remove_from_maintenance(d->maintenance, c->row.uuid);
 }
 
-enum coming { NOT_YET, WELL, ILL };
+enum readiness { NOT_YET, HEALTHY, UNHEALTHY };
 
-static enum coming look(struct daemon *d, const struct gpu_record *c, char **ret_why)
+static enum readiness check_readiness(struct daemon *d, const struct gpu_record *c, char **ret_why)
 {
     const char *trouble = NULL;
     enum layouts_restore_state back = layouts_restore_state(d, c->row.uuid, &trouble);
@@ -173,11 +171,11 @@ static enum coming look(struct daemon *d, const struct gpu_record *c, char **ret
     else if (back == LAYOUTS_RESTORE_FAILED)
         *ret_why = text_fmt("its layout was not restored: %s", trouble);
     if (*ret_why)
-        return ILL;
+        return UNHEALTHY;
     if (back == LAYOUTS_RESTORING)
         return NOT_YET;
     if (gpus_snapshot_time(d).boot_us > c->changed_boot_us)
-        return WELL; /* what was made was seen by a look at all of the card, too */
+        return HEALTHY; /* a full snapshot has confirmed the restored slices */
     driver_workers_refresh(gpus_driver_workers(d));
     return NOT_YET;
 }
@@ -191,14 +189,14 @@ bool maintenance_return_gpus(struct daemon *d, bool open)
         auto_free char *why = NULL;
         if (!maintenance_has(m, c->row.uuid))
             continue;
-        enum coming now = look(d, c, &why);
-        if (now == ILL)
-            stay_out(d, c, why, false);
-        else if (now == WELL && open && is_to_be_tried(d, c))
-            stay_out(d, c, "it was not tried yet", true);
-        else if (now == WELL && open)
+        enum readiness now = check_readiness(d, c, &why);
+        if (now == UNHEALTHY)
+            keep_quarantined(d, c, why, false);
+        else if (now == HEALTHY && open && needs_test(d, c))
+            keep_quarantined(d, c, "it was not tried yet", true);
+        else if (now == HEALTHY && open)
             reopen(d, c);
-        changed = changed || now == ILL || (now == WELL && open);
+        changed = changed || now == UNHEALTHY || (now == HEALTHY && open);
         all = all && now != NOT_YET;
     }
     if (changed)

@@ -1,4 +1,4 @@
-/* Programs of maintenance: the services that it stops and starts, and the fabric manager. */
+/* Runs the maintenance commands: stopping and starting services, and the fabric manager query. */
 #include "daemon/maintenance/state.h"
 #include "daemon/gpus/gpus.h"
 
@@ -10,14 +10,14 @@
 #include "base/subprocess.h"
 
 #define PROGRAM_US (5 * CLOCK_MINUTE)
-#define SAID_MAX 4096
+#define OUTPUT_MAX 4096
 #define FABRIC_MANAGER "/usr/bin/nv-fabricmanager"
 
 void maintenance_forget_program(struct maintenance *m)
 {
     m->io = sd_event_source_disable_unref(m->io);
     if (m->program >= 0)
-        (void)close(take_fd(m->program)); /* it has told its end, or nobody wants to know */
+        (void)close(take_fd(m->program)); /* its result was read, or is not needed */
 }
 
 static int on_end(sd_event_source *s, int fd, uint32_t revents, void *user);
@@ -25,7 +25,7 @@ static int on_end(sd_event_source *s, int fd, uint32_t revents, void *user);
 static int start_program(struct daemon *d, char *const argv[], struct err *e)
 {
     struct maintenance *m = d->maintenance;
-    struct subprocess run = { .argv = argv, .limit_us = PROGRAM_US, .keep_bytes = SAID_MAX };
+    struct subprocess run = { .argv = argv, .limit_us = PROGRAM_US, .keep_bytes = OUTPUT_MAX };
     int r = subprocess_start(&run, &m->program, e);
     if (r == 0 && (r = sd_event_add_io(d->event, &m->io, m->program, EPOLLIN, on_end, d)) < 0)
         err_set(e, r, "cannot wait for %s: %s", argv[0], strerror(-r));
@@ -40,13 +40,13 @@ static const char *service_at(const struct daemon *d, uint64_t i)
     return i < services->count ? services->words[i] : "";
 }
 
-static void version_answered(struct daemon *d, const struct subprocess_result *end)
+static void on_version_result(struct daemon *d, const struct subprocess_result *end)
 {
     struct maintenance *m = d->maintenance;
     m->asks_version = false;
     if (end->status == 0 && !strstr(end->said, gpus_driver_version(d))) {
         auto_free char *why =
-            text_fmt("the fabric manager is not of the driver's version %s: %.200s",
+            text_fmt("the fabric manager does not match driver version %s: %.200s",
                      gpus_driver_version(d), end->said);
         maintenance_enter(d, MAINTENANCE_AWAY);
         maintenance_release_driver(d);
@@ -56,8 +56,8 @@ static void version_answered(struct daemon *d, const struct subprocess_result *e
     m->checked = true;
 }
 
-static void service_answered(struct daemon *d, int r, const struct subprocess_result *end,
-                             struct err *e)
+static void on_service_result(struct daemon *d, int r, const struct subprocess_result *end,
+                              struct err *e)
 {
     struct maintenance *m = d->maintenance;
     bool stops = m->phase == MAINTENANCE_STOPPING;
@@ -69,7 +69,7 @@ static void service_answered(struct daemon *d, int r, const struct subprocess_re
     if (r < 0) {
         maintenance_set_error(m, e->text);
         if (stops)
-            return; /* tried again: what holds the card is in the way of what comes */
+            return; /* retry: a running service would block the next phase */
     }
     m->stopped = stops ? m->stopped + 1 : m->stopped - 1;
     maintenance_save(d);
@@ -85,7 +85,7 @@ void maintenance_run_service(struct daemon *d, bool stop)
                            NULL };
     int r = start_program(d, argv, &e);
     if (r < 0)
-        service_answered(d, r, NULL, &e);
+        on_service_result(d, r, NULL, &e);
 }
 
 static int on_end(sd_event_source *s, int fd, uint32_t revents, void *user)
@@ -94,12 +94,12 @@ static int on_end(sd_event_source *s, int fd, uint32_t revents, void *user)
     struct err e = ERR_INIT;
     AUTO(subprocess_result) struct subprocess_result end = SUBPROCESS_RESULT_INIT;
     int r = subprocess_read_result(fd, &end, &e);
-    (void)s, (void)revents; /* there is one */
+    (void)s, (void)revents; /* unused */
     maintenance_forget_program(d->maintenance);
     if (d->maintenance->asks_version)
-        version_answered(d, &end);
+        on_version_result(d, &end);
     else
-        service_answered(d, r, &end, &e);
+        on_service_result(d, r, &end, &e);
     return 0;
 }
 

@@ -1,4 +1,4 @@
-/* What is told of maintenance: in the inventory, and to who asks. */
+/* Reports the maintenance state in the inventory and through the API. */
 #include "daemon/maintenance/state.h"
 
 #include <stdio.h>
@@ -16,11 +16,11 @@ void maintenance_mark(struct daemon *d)
         struct inventory_gpu *c = &gpus_cached_inventory(d)->gpus[i];
         if (all || maintenance_has(m, c->gpu.uuid))
             (void)snprintf(c->reserved, sizeof c->reserved, "maintenance by %s",
-                           m->who ? m->who : "somebody"); /* cut when longer */
+                           m->who ? m->who : "somebody"); /* may truncate */
     }
 }
 
-/* Jobs are waited for; who else is there is told. */
+/* The holders that draining waits for, and any unmanaged processes. */
 static json_t *holders(const struct daemon *d)
 {
     json_t *list = json_array();
@@ -33,9 +33,13 @@ static json_t *holders(const struct daemon *d)
                 continue;
             inventory_add_address(&t, c, k);
             text_add(&t, ": ");
-            /* Without the time: whoever waits is told again when it is another text. */
+            /*
+             * Omit the time, because waiting clients print the list again whenever its text
+             * changes.
+             */
             holder_add_text(&t, &p->holder, (struct now){ .boot_us = 0 });
-            (void)json_array_append_new(list, json_string(t.buf)); /* a short list */
+            /* on failure the list is only shorter */
+            (void)json_array_append_new(list, json_string(t.buf));
         }
     }
     return list;

@@ -1,4 +1,7 @@
-/* Kinds of cards that were cut, filled and cleared here, each with the driver of that time. */
+/*
+ * The combinations of GPU model and driver on which creating, using and destroying slices was
+ * tested.
+ */
 #include "daemon/maintenance/state.h"
 
 #include <errno.h>
@@ -13,7 +16,8 @@
 
 int verified_models_load(struct daemon *d, struct err *e)
 {
-    return store_meta_json(d->store, META, "the store's tried cards", &d->maintenance->tried, e);
+    return store_meta_json(d->store, META, "verified GPU models in the database",
+                           &d->maintenance->tried, e);
 }
 
 /* "A100-SXM4-80GB, driver 535.129.03" */
@@ -30,7 +34,7 @@ static bool has(const json_t *kinds, const char *kind)
     return false;
 }
 
-static bool can_be_cut(const struct inventory_gpu *c)
+static bool can_be_partitioned(const struct inventory_gpu *c)
 {
     return c->gpu.mig_capable && gpu_mode_allows_slices(c->mode) && !c->gpu.slice_count &&
            inventory_gpu_closed(c) == GPU_OPEN && inventory_gpu_free(c);
@@ -44,7 +48,7 @@ json_t *verified_models_pending(struct daemon *d)
     for (size_t i = 0; i < inv->gpu_count; i++) {
         const struct inventory_gpu *c = &inv->gpus[i];
         auto_free char *kind = kind_of(d, &c->gpu);
-        if (!can_be_cut(c) || has(d->maintenance->tried, kind) || has(listed, kind))
+        if (!can_be_partitioned(c) || has(d->maintenance->tried, kind) || has(listed, kind))
             continue;
         json_t *j = json_object();
         json_put_u64(j, "gpu", c->gpu.ordinal);
@@ -60,8 +64,7 @@ int verified_models_add(struct daemon *d, uint32_t ordinal, struct err *e)
     struct maintenance *m = d->maintenance;
     const struct inventory_gpu *c = inventory_gpu(gpus_current_inventory(d), ordinal);
     if (!c)
-        return err_set(e, -ENOENT, "there is no gpu%u here; divvy gpus shows what there is",
-                       ordinal);
+        return err_set(e, -ENOENT, "there is no gpu%u here; divvy gpus lists the GPUs", ordinal);
     auto_free char *kind = kind_of(d, &c->gpu);
     if (has(m->tried, kind))
         return 0;
@@ -70,7 +73,7 @@ int verified_models_add(struct daemon *d, uint32_t ordinal, struct err *e)
         m->tried = json_array();
     }
     if (json_array_size(m->tried) >= KINDS_MAX)
-        (void)json_array_remove(m->tried, 0); /* there is one */
+        (void)json_array_remove(m->tried, 0); /* unused */
     json_add(m->tried, json_string(kind));
     auto_free char *text = json_dumps(m->tried, JSON_COMPACT);
     return store_set_meta(d->store, META, text ? text : "[]", e);

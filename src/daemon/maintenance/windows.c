@@ -1,4 +1,4 @@
-/* Maintenance that is planned. */
+/* Planned maintenance windows. */
 #include "daemon/maintenance/windows.h"
 
 #include <errno.h>
@@ -20,17 +20,17 @@
 struct window {
     uint64_t id;
     int64_t from_wall_us, until_wall_us;
-    char *who, *reason; /* owned; reason: NULL, none was told */
+    char *who, *reason; /* owned; `reason` may be NULL */
     char **gpus;        /* UUIDs, owned */
     int64_t from_boot_us, until_boot_us;
 };
 
 struct windows {
     uint64_t last_id;
-    struct window list[MAINTENANCE_WINDOWS_MAX]; /* by when they begin */
+    struct window list[MAINTENANCE_WINDOWS_MAX]; /* sorted by start time */
     size_t count;
-    bool begun; /* one began or ended since the queue was told */
-    int64_t told_wall_us;
+    bool begun; /* a window began or ended since the scheduler was updated */
+    int64_t handled_wall_us;
 };
 
 static void window_done(struct window *w)
@@ -40,7 +40,7 @@ static void window_done(struct window *w)
     strv_free(w->gpus);
 }
 
-/* ---- the store ---- */
+/* ---- persistence ---- */
 
 static json_t *window_to_json(const struct window *w)
 {
@@ -67,7 +67,7 @@ static int save(struct daemon *d, struct err *e)
     }
     auto_free char *text = json_dumps(j, JSON_COMPACT);
     d->schedule = true;
-    return text ? store_set_meta(d->store, META, text, e) : err_set(e, -ENOMEM, "no memory");
+    return text ? store_set_meta(d->store, META, text, e) : err_set(e, -ENOMEM, "out of memory");
 }
 
 static void insert(struct windows *all, const struct window *w)
@@ -82,7 +82,7 @@ static int read_window(json_t *j, struct windows *all, struct err *e)
 {
     struct fields f;
     struct window w = { .id = 0 };
-    fields_open(&f, j, "the store's maintenance windows", e);
+    fields_open(&f, j, "maintenance windows in the database", e);
     w.id = fields_u64(&f, "id", FIELD_REQUIRED, 1, INT64_MAX, 0);
     w.from_wall_us = (int64_t)fields_u64(&f, "from_wall_us", FIELD_REQUIRED, 0, INT64_MAX, 0);
     w.until_wall_us = (int64_t)fields_u64(&f, "until_wall_us", FIELD_REQUIRED, 0, INT64_MAX, 0);
@@ -103,7 +103,7 @@ static int read_window(json_t *j, struct windows *all, struct err *e)
 static int read_saved(json_t *j, struct windows *all, struct err *e)
 {
     struct fields f;
-    fields_open(&f, j, "the store's maintenance windows", e);
+    fields_open(&f, j, "maintenance windows in the database", e);
     all->last_id = fields_u64(&f, "last_id", FIELD_REQUIRED, 0, INT64_MAX, 0);
     json_t *list = fields_array(&f, "windows", FIELD_REQUIRED, MAINTENANCE_WINDOWS_MAX);
     int r = fields_close(&f, FIELDS_LENIENT);
@@ -116,7 +116,7 @@ int maintenance_windows_load(struct daemon *d, struct err *e)
 {
     auto_json json_t *j = NULL;
     d->windows = mem_new(sizeof *d->windows);
-    int r = store_meta_json(d->store, META, "the store's maintenance windows", &j, e);
+    int r = store_meta_json(d->store, META, "maintenance windows in the database", &j, e);
     return r == 0 && j ? read_saved(j, d->windows, e) : r;
 }
 
@@ -128,7 +128,7 @@ void maintenance_windows_done(struct daemon *d)
     d->windows = NULL;
 }
 
-/* ---- as time goes on ---- */
+/* ---- timers ---- */
 
 static void drop(struct windows *all, size_t at)
 {
@@ -148,7 +148,7 @@ int64_t maintenance_windows_next_us(const struct daemon *d)
     int64_t next = INT64_MAX;
     const struct windows *all = d->windows;
     for (size_t i = 0; i < all->count; i++) {
-        sooner(all->list[i].from_wall_us, all->told_wall_us, &next);
+        sooner(all->list[i].from_wall_us, all->handled_wall_us, &next);
         sooner(all->list[i].until_wall_us, 0, &next);
     }
     return next;
@@ -168,10 +168,10 @@ void maintenance_windows_expire(struct daemon *d)
             drop(all, i);
             over = true;
         }
-    all->told_wall_us = now_us;
+    all->handled_wall_us = now_us;
     d->schedule = true;
     if (over && save(d, &e) < 0)
-        log_line(LOG_ERROR, "the store's maintenance windows: %s", e.text);
+        log_line(LOG_ERROR, "cannot save the maintenance windows: %s", e.text);
 }
 
 static int64_t boot_of(int64_t wall_us, struct now now)
@@ -179,7 +179,7 @@ static int64_t boot_of(int64_t wall_us, struct now now)
     return now.boot_us + (wall_us - now.wall_us);
 }
 
-/* Both clocks are read one after the other: what is the same but for that stays the same. */
+/* The two clocks are not read atomically, so ignore jitter of less than a second. */
 static void settle(int64_t *boot_us, int64_t at_us)
 {
     int64_t off = *boot_us - at_us;
@@ -232,7 +232,7 @@ static int name_gpus(const struct daemon *d, const struct maintenance_request *o
         }
     if (!n || (o->count && n != o->count)) {
         strv_free(gpus);
-        return err_set(e, -ENOENT, "there is no such card here; divvy gpus shows what there is");
+        return err_set(e, -ENOENT, "there is no such GPU here; divvy gpus lists the GPUs");
     }
     *ret = gpus;
     return 0;
@@ -247,7 +247,7 @@ int maintenance_windows_add(struct daemon *d, const char *who, const struct main
         return err_set(e, -EINVAL, "this time has already passed; plan maintenance for later");
     if (all->count == MAINTENANCE_WINDOWS_MAX)
         return err_set(e, -ENOSPC,
-                       "%u maintenance times are planned, which is the most; cancel one with divvy "
+                       "the limit of %u maintenance windows is reached; cancel one with divvy "
                        "maintenance cancel ID",
                        MAINTENANCE_WINDOWS_MAX);
     int r = name_gpus(d, o, &w.gpus, e);
@@ -257,7 +257,7 @@ int maintenance_windows_add(struct daemon *d, const char *who, const struct main
     w.who = text_dup(who);
     w.reason = o->reason[0] ? text_dup(o->reason) : NULL;
     insert(all, &w);
-    all->told_wall_us = clock_now().wall_us;
+    all->handled_wall_us = clock_now().wall_us;
     return save(d, e);
 }
 
@@ -273,11 +273,13 @@ int maintenance_windows_cancel(struct daemon *d, uint64_t id, struct err *e)
                    "no maintenance %" PRIu64 " is planned; divvy maintenance lists them", id);
 }
 
-/* ---- what is told ---- */
+/* ---- status ---- */
 
-/* "gpu0: #12 alice train, 2h13m", of a job that may still be there when it begins. */
-static void add_stayer(json_t *list, const struct inventory_gpu *c, const struct holder *h,
-                       int64_t from_boot_us, struct now now)
+/*
+ * Adds "gpu0: #12 alice train, 2h13m" for a holder that may still be there when the window begins.
+ */
+static void add_remaining_holder(json_t *list, const struct inventory_gpu *c,
+                                 const struct holder *h, int64_t from_boot_us, struct now now)
 {
     AUTO(text) struct text t = TEXT_INIT;
     if ((h->kind != HOLDER_JOB && h->kind != HOLDER_LEASE) ||
@@ -286,7 +288,7 @@ static void add_stayer(json_t *list, const struct inventory_gpu *c, const struct
     text_addf(&t, "gpu%u: ", c->gpu.ordinal);
     holder_add_text(&t, h, now);
     text_add(&t, h->until_boot_us ? "" : ", no time limit");
-    (void)json_array_append_new(list, json_string(t.buf)); /* a short list */
+    (void)json_array_append_new(list, json_string(t.buf)); /* on failure the list is only shorter */
 }
 
 static bool has_gpu(const struct window *w, const char *uuid)
@@ -299,18 +301,19 @@ static bool has_gpu(const struct window *w, const char *uuid)
 
 static void put_gpus(const struct daemon *d, const struct window *w, struct now now, json_t *j)
 {
-    json_t *gpus = json_array(), *stayers = json_array();
+    json_t *gpus = json_array(), *remaining = json_array();
     json_put(j, "gpus", gpus);
-    json_put(j, "holders", stayers);
+    json_put(j, "holders", remaining);
     for (size_t i = 0; i < gpus_cached_inventory(d)->gpu_count; i++) {
         const struct inventory_gpu *c = &gpus_cached_inventory(d)->gpus[i];
         int64_t from_us = boot_of(w->from_wall_us, now);
         if (!has_gpu(w, c->gpu.uuid))
             continue;
-        (void)json_array_append_new(gpus, json_integer(c->gpu.ordinal)); /* a short list */
+        /* on failure the list is only shorter */
+        (void)json_array_append_new(gpus, json_integer(c->gpu.ordinal));
         const struct inventory_allocation *p;
         for (size_t k = 0; (p = inventory_allocation(c, k)); k++)
-            add_stayer(stayers, c, &p->holder, from_us, now);
+            add_remaining_holder(remaining, c, &p->holder, from_us, now);
     }
 }
 

@@ -1,16 +1,12 @@
 /*
- * windows.h - maintenance that is planned: from when to when an administrator
- * will have cards.
+ * windows.h - planned maintenance windows, like maintenance reservations in Slurm.
  *
- * No job starts on a card of a window that could still be there when the
- * window begins, by its time limit; one without a limit never does. From then
- * on the card takes nobody. Who runs there already is left alone: he had his
- * place before. When the window is over the card takes jobs again and the
- * window is forgotten. A window does not touch driver and services; who needs
- * that says `divvy maintenance begin` in it.
+ * A job starts on a window's GPU only if its time limit ends before the window begins, so a job
+ * without a limit never does. During the window the GPU accepts no jobs, but jobs that are already
+ * running are left alone. Afterwards the GPU returns to service and the window is deleted. A window
+ * does not touch the driver or services; for that, run `divvy maintenance begin` during it.
  *
- * Windows are in the store as soon as they are answered. They are times of the
- * wall clock, since people agree on those.
+ * A window is saved before its request is answered. Its times are wall-clock times.
  */
 #ifndef DIVVY_DAEMON_MAINTENANCE_WINDOWS_H
 #define DIVVY_DAEMON_MAINTENANCE_WINDOWS_H
@@ -29,20 +25,20 @@ struct windows;
 
 int maintenance_windows_load(struct daemon *d, struct err *e);
 void maintenance_windows_done(struct daemon *d);
-/* The next moment of the wall clock at which one begins or ends; INT64_MAX: none does. */
+/* Wall time at which the next window begins or ends; INT64_MAX if none. */
 int64_t maintenance_windows_next_us(const struct daemon *d);
-/* Forgets those that are over, and has jobs scheduled then. */
+/* Deletes windows that have ended, and requests a scheduling cycle. */
 void maintenance_windows_expire(struct daemon *d);
-/* Tells the queue of them, before a cycle. */
+/* Passes the windows to the scheduler. Call before each cycle. */
 void maintenance_windows_reserve(struct daemon *d, struct now now);
 
-/* -EINVAL, -ENOENT, -ENOSPC. In the open transaction. */
+/* Require an open transaction. Fail with -EINVAL, -ENOENT or -ENOSPC. */
 int maintenance_windows_add(struct daemon *d, const char *who, const struct maintenance_request *o,
                             struct err *e);
 int maintenance_windows_cancel(struct daemon *d, uint64_t id, struct err *e);
-/* Tells each card of its next ones. */
+/* Adds each GPU's upcoming windows to the inventory. */
 void maintenance_windows_mark(struct daemon *d);
-/* A list, by when they begin; each with the jobs that may still be there then. */
+/* The windows by start time, each with the jobs that may still be running then. */
 json_t *windows_to_json(const struct daemon *d);
 
 #endif

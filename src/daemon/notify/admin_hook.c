@@ -1,4 +1,4 @@
-/* The administrator's program, and what keeps it until the commit. */
+/* Queues events until the commit, then runs the administrator's event_hook for each. */
 #include "daemon/notify/state.h"
 
 #include <errno.h>
@@ -13,11 +13,11 @@
 #include "base/secure_path.h"
 #include "base/strv.h"
 
-#define AT_ONCE 8u
+#define RUNNING_MAX 8u
 #define WAITING_MAX 1000u
 #define PATH_OF_HOOKS "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
-/* ---- what is told ---- */
+/* ---- queueing events ---- */
 
 static char **environment(const struct notify *n)
 {
@@ -27,7 +27,7 @@ static char **environment(const struct notify *n)
     return env;
 }
 
-/* NULL: nobody is told, or too many wait. */
+/* Returns NULL if no hook is configured or the queue is full. */
 static char ***add_event(struct notify *n)
 {
     if (!n->setup.hook)
@@ -44,17 +44,17 @@ static char ***add_event(struct notify *n)
     return &n->waiting[n->count++];
 }
 
-void notify_job(struct notify *n, const struct job_notification *news)
+void notify_job(struct notify *n, const struct job_notification *notification)
 {
-    owner_hooks_add(n, news);
+    owner_hooks_add(n, notification);
     char ***env = add_event(n);
     if (!env)
         return;
-    hook_env_add_job(env, news);
-    hook_env_put_number(env, "DIVVY_ATTEMPT", news->attempt);
-    hook_env_put(env, "DIVVY_USER", news->job->user);
-    hook_env_put_number(env, "DIVVY_UID", news->job->uid);
-    hook_env_put(env, "DIVVY_ACCOUNT", news->job->account);
+    hook_env_add_job(env, notification);
+    hook_env_put_number(env, "DIVVY_ATTEMPT", notification->attempt);
+    hook_env_put(env, "DIVVY_USER", notification->job->user);
+    hook_env_put_number(env, "DIVVY_UID", notification->job->uid);
+    hook_env_put(env, "DIVVY_ACCOUNT", notification->job->account);
 }
 
 void notify_uuid_change(struct notify *n, const char *address, const char *was, const char *now)
@@ -107,26 +107,26 @@ void notify_slices(struct notify *n, const char *state, const char *slices, cons
     hook_env_put(env, "DIVVY_REASON", why);
 }
 
-/* ---- running it ---- */
+/* ---- running the hook ---- */
 
 static int on_ended(sd_event_source *s, int fd, uint32_t revents, void *user)
 {
     struct notify *n = user;
-    (void)revents; /* a process that ended */
+    (void)revents; /* the process has exited */
     (void)fd;      /* the source closes it, after removing it from the loop */
     sd_event_source_disable_unref(s);
     n->running--;
-    return 0; /* the turn that follows runs the next one */
+    return 0; /* the next loop iteration starts the next hook */
 }
 
-/* Another divvyd, which waits for it: this one does not learn how its children end. */
+/* Runs the hook under a helper divvyd, because this process cannot get exit statuses. */
 static int start(struct notify *n, char **env, struct err *e)
 {
     const struct notify_setup *s = &n->setup;
     pid_t pid;
     auto_free char *what = text_fmt("hook:%" PRId64 ":%s", s->limit_us, s->hook);
     char *const argv[] = { (char *)(uintptr_t)s->self, (char *)"--child", what, NULL };
-    /* All that it says is for the log. */
+    /* All of its output goes to the log. */
     int r = subprocess_spawn(argv, env, (int[]){ -1, STDERR_FILENO }, 2, &pid, e);
     if (r < 0)
         return err_wrap(e, r, "%s", s->hook);
@@ -135,7 +135,7 @@ static int start(struct notify *n, char **env, struct err *e)
     if (fd < 0 || sd_event_add_io(s->loop, &source, fd, EPOLLIN, on_ended, n) < 0) {
         if (fd >= 0)
             (void)close(fd);
-        return 0; /* it ended already: nothing to wait for */
+        return 0; /* it has already exited */
     }
     /* The loop owns both, so that a reload frees them even while the hook runs. */
     (void)sd_event_source_set_io_fd_own(source, true);
@@ -149,7 +149,7 @@ void notify_run(struct notify *n)
 {
     n->committed = n->count;
     size_t i = 0;
-    for (; i < n->committed && n->running < AT_ONCE; i++) {
+    for (; i < n->committed && n->running < RUNNING_MAX; i++) {
         struct err e = ERR_INIT;
         if (start(n, n->waiting[i], &e) < 0)
             log_line(LOG_ERROR, "%s", e.text);
@@ -190,7 +190,7 @@ void notify_free(struct notify *n)
     free(n);
 }
 
-/* ---- the one that waits ---- */
+/* ---- the helper process ---- */
 
 int admin_hook_main(const char *what)
 {
@@ -198,9 +198,9 @@ int admin_hook_main(const char *what)
     char *program = NULL;
     struct secure_path_rules secure = { .owner = geteuid(), .refused = 022 };
     AUTO(subprocess_result) struct subprocess_result end = SUBPROCESS_RESULT_INIT;
-    int64_t limit_us = strtoll(what, &program, 10); /* our own parent wrote it */
+    int64_t limit_us = strtoll(what, &program, 10); /* trusted: written by our parent */
     if (*program++ != ':' || secure_path_check(&secure, program, &e) < 0) {
-        log_line(LOG_ERROR, "the event hook is not run: %s", e.text);
+        log_line(LOG_ERROR, "cannot run the event hook: %s", e.text);
         return EXIT_FAILURE;
     }
     char *const argv[] = { program, NULL };

@@ -1,3 +1,4 @@
+/* The environment variables that describe an event to a hook. */
 #include "daemon/notify/state.h"
 
 #include <inttypes.h>
@@ -33,7 +34,7 @@ static void put_place(char ***env, const struct placement *p)
     hook_env_put(env, "DIVVY_SLICES", all.buf);
 }
 
-/* A code, and all clauses as the API has them. */
+/* The first reason code, and all clauses in the API's JSON format. */
 static void put_reason(char ***env, const struct reason *r)
 {
     auto_json json_t *facts = reason_to_json(r);

@@ -1,4 +1,4 @@
-/* What owners want to know of their jobs: who they are, and the jobs that tell them. */
+/* Collects the --on-start and --on-end hooks that are due, and builds their jobs. */
 #include "daemon/notify/state.h"
 
 #include <inttypes.h>
@@ -9,23 +9,23 @@
 
 #define LIMIT_US CLOCK_MINUTE
 
-void owner_hooks_add(struct notify *n, const struct job_notification *news)
+void owner_hooks_add(struct notify *n, const struct job_notification *notification)
 {
-    bool end = news->kind == NOTIFICATION_END;
-    if (!(end && (news->tells & JOB_NOTIFY_END)) &&
-        !(news->kind == NOTIFICATION_START && (news->tells & JOB_NOTIFY_START)))
+    bool end = notification->kind == NOTIFICATION_END;
+    if (!(end && (notification->tells & JOB_NOTIFY_END)) &&
+        !(notification->kind == NOTIFICATION_START && (notification->tells & JOB_NOTIFY_START)))
         return;
     ARRAY_ROOM(n->owners, n->owner_alloc, n->owner_count + 1);
     struct owner_hook *h = &n->owners[n->owner_count++];
-    *h = (struct owner_hook){ .job = *news->job, .end = end };
-    /* By env(1): the job's own environment is in the store once for all jobs that have the same. */
+    *h = (struct owner_hook){ .job = *notification->job, .end = end };
+    /* Passed through env(1), so that the database can still share the job's environment. */
     strv_add(&h->argv, "/usr/bin/env");
-    hook_env_add_job(&h->argv, news);
-    hook_env_put_number(&h->argv, "DIVVY_ATTEMPT_NUMBER", news->attempt);
-    if (news->array) {
-        hook_env_put_number(&h->argv, "DIVVY_ARRAY_ID", (int64_t)news->array);
-        hook_env_put_number(&h->argv, "DIVVY_ARRAY_TASKS", (int64_t)news->array_tasks);
-        hook_env_put_number(&h->argv, "DIVVY_ARRAY_FAILED", (int64_t)news->array_failed);
+    hook_env_add_job(&h->argv, notification);
+    hook_env_put_number(&h->argv, "DIVVY_ATTEMPT_NUMBER", notification->attempt);
+    if (notification->array) {
+        hook_env_put_number(&h->argv, "DIVVY_ARRAY_ID", (int64_t)notification->array);
+        hook_env_put_number(&h->argv, "DIVVY_ARRAY_TASKS", (int64_t)notification->array_tasks);
+        hook_env_put_number(&h->argv, "DIVVY_ARRAY_FAILED", (int64_t)notification->array_failed);
     }
     strv_add(&h->argv, "/bin/sh");
     strv_add(&h->argv, "-c");
@@ -43,7 +43,7 @@ void owner_hooks_forget(struct notify *n)
         strv_free(n->owners[--n->owner_count].argv);
 }
 
-/* The file that the job itself writes; its first task's, where each has its own. */
+/* The job's own output file; its first task's, if each task has one. */
 static char *output_of(const struct job_attrs *j, const struct job_spec *told)
 {
     auto_free char *named =
@@ -51,7 +51,8 @@ static char *output_of(const struct job_attrs *j, const struct job_spec *told)
     auto_free char *path = job_output_path(named, j->id, 0);
     AUTO(text) struct text t = TEXT_INIT;
     for (const char *p = path; p && *p; p++)
-        text_add(&t, *p == '%' ? "%%" : (const char[]){ *p, '\0' }); /* it is read once more */
+        /* the path is expanded again */
+        text_add(&t, *p == '%' ? "%%" : (const char[]){ *p, '\0' });
     return path ? text_take(&t) : NULL;
 }
 

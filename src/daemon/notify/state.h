@@ -1,5 +1,5 @@
 /*
- * state.h - what the files of notify/ share, and nobody else sees.
+ * state.h - private state of the notify module. Include it only within notify/.
  */
 #ifndef DIVVY_DAEMON_NOTIFY_STATE_H
 #define DIVVY_DAEMON_NOTIFY_STATE_H
@@ -8,31 +8,31 @@
 
 struct notify {
     struct notify_setup setup;
-    char ***waiting; /* an environment for each event, the first to be run first */
+    char ***waiting; /* one environment per queued event, oldest first */
     size_t count, alloc;
-    size_t committed; /* so many of them are in the store */
+    size_t committed; /* how many of them are committed */
     unsigned running, dropped;
     struct owner_hook *owners;
     size_t owner_count, owner_alloc;
 };
 
-/* ---- hook_env.c: what is said of a job, to whomever ---- */
+/* ---- hook_env.c: variables for all hooks ---- */
 
 const char *notification_kind_name(enum notification_kind kind);
 
-/* Appends NAME=VALUE; `value` may be NULL: empty. */
+/* Appends NAME=VALUE. A NULL `value` is empty. */
 void hook_env_put(char ***env, const char *name, const char *value);
 void hook_env_put_number(char ***env, const char *name, int64_t n);
 
 /*
- * Appends what all get: DIVVY_EVENT, _JOB_ID, _JOB_NAME, _STATE, _REASON (`why`,
- * else what its end says), _SLICES, and _EXIT_STATUS once it has one.
+ * Appends DIVVY_EVENT, _JOB_ID, _JOB_NAME, _STATE, _REASON (`why`, or else the exit's text),
+ * _SLICES, and _EXIT_STATUS if the job has exited.
  */
 void hook_env_add_job(char ***env, const struct job_notification *news);
 
 /* ---- owner_hooks.c ---- */
 
-/* Remembers it when the owner wants to know. */
+/* Queues the owner's hook if they requested one for this event. */
 void owner_hooks_add(struct notify *n, const struct job_notification *news);
 
 #endif

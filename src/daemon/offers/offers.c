@@ -1,3 +1,4 @@
+/* Tracks the GPUs and slices that other schedulers advertise. */
 #include "daemon/offers/offers.h"
 
 #include <errno.h>
@@ -16,18 +17,18 @@
 #define META "offers"
 #define KINDS_MAX 8u
 
-/* A list that was told, and until when it counts. */
-struct listed {
+/* An offer and its expiry time. */
+struct offer_entry {
     struct offer offer;
     int64_t until_boot_us;
 };
 
 struct offers {
-    struct listed *list;
+    struct offer_entry *list;
     size_t count, alloc;
 };
 
-static struct listed *find(const struct daemon *d, const char *kind)
+static struct offer_entry *find(const struct daemon *d, const char *kind)
 {
     for (size_t i = 0; i < d->offers->count; i++)
         if (strcmp(d->offers->list[i].offer.kind, kind) == 0)
@@ -35,17 +36,17 @@ static struct listed *find(const struct daemon *d, const char *kind)
     return NULL;
 }
 
-static struct listed *add(struct daemon *d, struct offer *take)
+static struct offer_entry *add(struct daemon *d, struct offer *take)
 {
     struct offers *o = d->offers;
     ARRAY_ROOM(o->list, o->alloc, o->count + 1);
     o->list[o->count] =
-        (struct listed){ .offer = *take, .until_boot_us = clock_now().boot_us + take->for_us };
+        (struct offer_entry){ .offer = *take, .until_boot_us = clock_now().boot_us + take->for_us };
     *take = (struct offer)OFFER_INIT;
     return &o->list[o->count++];
 }
 
-/* ---- the store ---- */
+/* ---- persistence ---- */
 
 int offers_load(struct daemon *d, struct err *e)
 {
@@ -53,7 +54,7 @@ int offers_load(struct daemon *d, struct err *e)
     json_t *one;
     size_t i;
     d->offers = mem_new(sizeof *d->offers);
-    int r = store_meta_json(d->store, META, "the store's offers", &all, e);
+    int r = store_meta_json(d->store, META, "offers in the database", &all, e);
     json_array_foreach(all, i, one)
     {
         struct offer o = OFFER_INIT;
@@ -84,7 +85,7 @@ void offers_done(struct daemon *d)
     d->offers = NULL;
 }
 
-/* ---- what follows ---- */
+/* ---- effects ---- */
 
 const char *offers_scheduler_of(const struct daemon *d, const char *uuid)
 {
@@ -102,7 +103,7 @@ const char *offers_share_scheduler_of(const struct daemon *d, const char *uuid)
 
 const json_t *offers_containers(const struct daemon *d, const struct lease *lease)
 {
-    const struct listed *x = find(d, lease->kind);
+    const struct offer_entry *x = find(d, lease->kind);
     return x ? json_object_get(x->offer.containers, lease->ref) : NULL;
 }
 
@@ -117,7 +118,7 @@ json_t *offers_warnings_json(const struct daemon *d)
     return all;
 }
 
-/* A card that has gone to another pool is still offered for a moment: nobody else gets it meanwhile. */
+/* A GPU that has moved to another pool stays reserved until the old offer is withdrawn. */
 static void keep_from_others(struct inventory_gpu *c, const char *by)
 {
     enum gpu_pool pool;
@@ -144,15 +145,15 @@ void offers_expire(struct daemon *d)
     struct err e = ERR_INIT;
     int64_t now_us = clock_now().boot_us;
     for (size_t i = o->count; i > 0; i--) {
-        struct listed *x = &o->list[i - 1];
+        struct offer_entry *x = &o->list[i - 1];
         if (x->until_boot_us > now_us || !commit_begin_write(d))
             continue;
-        log_line(LOG_NOTE, "%s has not told for a while what it may give out: nothing, then",
+        log_line(LOG_NOTE, "%s has not renewed its list of offered devices; treating it as empty",
                  x->offer.kind);
         offer_done(&x->offer);
         *x = o->list[--o->count];
         if (save(d, &e) < 0)
-            log_line(LOG_ERROR, "the store's offers: %s", e.text);
+            log_line(LOG_ERROR, "cannot save the offers: %s", e.text);
         gpus_changed(d);
     }
 }
@@ -186,11 +187,11 @@ bool offers_is_authorized(struct daemon *d, const struct api_caller *who)
 
 static int change(struct daemon *d, const struct api_caller *who, struct offer *take, struct err *e)
 {
-    struct listed *old = find(d, take->kind);
+    struct offer_entry *old = find(d, take->kind);
     if (!offers_is_authorized(d, who))
-        return err_set(e, -EPERM,
-                       "only operators and the users under lease_users: in divvy.yaml may offer "
-                       "parts");
+        return err_set(
+            e, -EPERM,
+            "only operators and the users under lease_users: in divvy.yaml may offer devices");
     if (old && same_parts(&old->offer, take)) {
         memcpy(old->offer.warning, take->warning, sizeof take->warning);
         json_decref(old->offer.containers);
@@ -199,7 +200,7 @@ static int change(struct daemon *d, const struct api_caller *who, struct offer *
         return 0;
     }
     if (!old && d->offers->count >= KINDS_MAX)
-        return err_set(e, -ENOSPC, "%u others offer parts already, which is the most", KINDS_MAX);
+        return err_set(e, -ENOSPC, "the limit of %u schedulers with offers is reached", KINDS_MAX);
     if (!commit_begin_write(d))
         return commit_write_error(d, e);
     if (old) {
@@ -207,7 +208,7 @@ static int change(struct daemon *d, const struct api_caller *who, struct offer *
         *old = d->offers->list[--d->offers->count];
     }
     (void)add(d, take);
-    gpus_changed(d); /* what waited for it may go now */
+    gpus_changed(d); /* a change that waited for a withdrawal may proceed */
     return save(d, e);
 }
 

@@ -1,15 +1,14 @@
 /*
- * offers.h - parts that another scheduler may give to somebody at any moment.
+ * offers.h - GPUs and slices that another scheduler advertises and may allocate at any time.
  *
- * A kubelet gives out what is on its list and asks nobody. So a slice on that list cannot go,
- * though nobody has it: the pod that is sent there in the same moment would be lost. Whoever
- * keeps such a list tells what is on it, and tells it again before his time is over.
+ * A kubelet allocates any device on its list without asking Divvy. An advertised slice must
+ * therefore not be destroyed even while it is idle, or a pod sent there at that moment would fail.
+ * The scheduler's plugin reports its list as an "offer", and renews it before it expires.
  *
- * What a new layout has no room for is `leaving` in the inventory. He takes it off his
- * list, tells the shorter one, and then it goes. A pod that was quicker has it until it ends.
- *
- * The last list is in the store, so that a divvyd which comes back does not cut before he has
- * told it again.
+ * A slice that a new layout removes is marked `leaving` in the inventory. The plugin then reports
+ * an offer without it, and only then is it destroyed. A pod that got there first keeps it until it
+ * ends. The last offer is saved in the database, so that a restarted divvyd destroys nothing before
+ * the plugin reports again.
  */
 #ifndef DIVVY_DAEMON_OFFERS_OFFERS_H
 #define DIVVY_DAEMON_OFFERS_OFFERS_H
@@ -26,9 +25,9 @@ struct daemon;
 int offers_load(struct daemon *d, struct err *e);
 void offers_done(struct daemon *d);
 
-/* Whose list is it on? "kubernetes"; NULL: on none. */
+/* The scheduler that offers this device, such as "kubernetes", or NULL. */
 const char *offers_scheduler_of(const struct daemon *d, const char *uuid);
-/* The same for shares of a card. */
+/* The same for the shares of a GPU. */
 const char *offers_share_scheduler_of(const struct daemon *d, const char *uuid);
 /* The names of the containers that share a lease. Borrowed; NULL: none were reported. */
 const json_t *offers_containers(const struct daemon *d, const struct lease *lease);
@@ -36,21 +35,21 @@ const json_t *offers_containers(const struct daemon *d, const struct lease *leas
 json_t *offers_warnings_json(const struct daemon *d);
 
 /*
- * Says in a new inventory which slices serve and are not destroyed for jobs or leases, and keeps cards
- * that went to another pool for as long as they are offered.
+ * Protects offered slices in a new inventory from being destroyed for jobs or leases. Reserves GPUs
+ * that have moved to another pool for as long as they are offered.
  */
 void offers_mark(struct daemon *d);
-/* Forgets what was not told again. */
+/* Drops the offers that were not renewed in time. */
 void offers_expire(struct daemon *d);
-/* When that is to be looked at next, in boot time; INT64_MAX: never. */
+/* Boot time of the next expiry; INT64_MAX if none. */
 int64_t offers_next_us(const struct daemon *d);
 
 /* ---- for the API ---- */
 
-/* Operators and those under lease_users: in divvy.yaml give parts to others. */
+/* May the caller make leases and offers? True for operators and for lease_users in divvy.yaml. */
 bool offers_is_authorized(struct daemon *d, const struct api_caller *who);
 
-/* In place of what the same kind offered before. */
+/* Replaces the previous offer of the same scheduler. */
 void offers_op_change(void *ctx, struct api_request *req, const struct api_caller *who,
                       struct offer *take);
 

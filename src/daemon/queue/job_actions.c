@@ -1,4 +1,4 @@
-/* What is asked of jobs that are there: cancel, hold, signal and so on; one, or tasks of an array. */
+/* Cancel, hold, release, requeue and signal requests, for single jobs and array tasks. */
 #include "daemon/daemon.h"
 
 #include <errno.h>
@@ -11,14 +11,14 @@
 #include "daemon/queue/queue.h"
 #include "daemon/store/dependencies.h"
 
-/* One call, which may be about many. */
+/* One request, which may affect many jobs. */
 struct action {
     struct daemon *daemon;
     const struct api_caller *who;
     enum job_action what;
     const struct job_signal *signal; /* with JOB_ACTION_SIGNAL */
     size_t done, failed;
-    struct err first; /* failure */
+    struct err first; /* first failure */
 };
 
 static int no_write(const struct daemon *d, struct err *e)
@@ -43,7 +43,7 @@ static int set_hold(struct job *j, enum job_hold hold, struct err *e)
 static int hold(struct job *j, const struct api_caller *who, struct err *e)
 {
     bool as_owner = who->uid == j->uid;
-    bool returns = j->state == JOB_ENDING && j->attempt->requeue; /* and is held from then on */
+    bool returns = j->state == JOB_ENDING && j->attempt->requeue; /* held once it is requeued */
     if (!returns && (j->state == JOB_PREPARING || j->state == JOB_ENDING))
         return err_set(e, -EBUSY, "job %" PRIu64 " is already %s and cannot be held", j->id,
                        job_state_name(j->state));
@@ -90,7 +90,7 @@ static int requeue(struct job *j, const struct api_caller *who, struct err *e)
     return job_requeue(j, &why, e);
 }
 
-/* Nothing of it is kept: whoever sends one wants it now. */
+/* Signals are delivered at once and are not stored in the database. */
 static int send_signal(const struct job *j, const struct job_signal *s, struct err *e)
 {
     auto_close int dir = -1;
@@ -100,9 +100,8 @@ static int send_signal(const struct job *j, const struct job_signal *s, struct e
     if (!j->attempt->signals)
         return err_set(e, -EBUSY,
                        "job %" PRIu64
-                       " was started by an older version of Divvy, which cannot send "
-                       "it a signal; from inside the job it works: divvy attach %" PRIu64
-                       " -- kill -s USR1 PID",
+                       " was started by an older version of Divvy, which cannot send it a signal; "
+                       "send it from inside the job: divvy attach %" PRIu64 " -- kill -s USR1 PID",
                        j->id, j->id);
     int r = jobdir_open(j->daemon->paths.jobs, j->id, j->attempt->number, &dir, e);
     return r < 0 ? r : jobdir_write_signal(dir, s, e);
@@ -141,7 +140,7 @@ static void act(struct action *a, uint64_t id)
     a->done += r >= 0;
 }
 
-/* The tasks of a whole array that have not ended; a signal is for those that run. */
+/* Acts on all tasks that have not ended. A signal goes only to running tasks. */
 static void act_on_array(struct action *a, const struct eligibility *w)
 {
     uint64_t id = w->id;
@@ -175,7 +174,7 @@ static int act_on_tasks(struct action *a, uint64_t id, const char *indices, stru
     return r;
 }
 
-/* Gives what went wrong with all of it; `a` counts. */
+/* Returns an error only if the action failed for every job. `a` holds the counts. */
 static int act_on_item(struct action *a, uint64_t id, const char *indices)
 {
     const struct eligibility *w = eligibility_of(a->daemon, id);
@@ -189,7 +188,7 @@ static int act_on_item(struct action *a, uint64_t id, const char *indices)
     return r < 0 || (a->failed && !a->done) ? a->first.code : 0;
 }
 
-/* What should be said of it although it was done; NULL: nothing. The caller frees. */
+/* Describes a partial failure, or returns NULL. The caller frees it. */
 static char *note_of(const struct action *a)
 {
     return a->failed ? text_fmt("%zu of %zu: %s", a->done, a->done + a->failed, a->first.text)

@@ -1,4 +1,4 @@
-/* A job whose slices are cut: it starts with them, or waits for another place. */
+/* Creates the slices of a preparing job. It then starts, or returns to the queue on failure. */
 #include "daemon/queue/queue.h"
 
 #include <errno.h>
@@ -11,11 +11,11 @@
 #include "daemon/layouts/layouts.h"
 #include "core/messages/reason.h"
 
-/* A failed store starts over. */
+/* If the write fails, the state is reloaded. */
 static void drop_cancelled(struct job *j)
 {
     j->verdict = JOB_CANCELLED;
-    (void)job_transition(j, JOB_EV_DROP, NULL); /* who did stands there already */
+    (void)job_transition(j, JOB_EV_DROP, NULL); /* the reason already names who cancelled it */
 }
 
 static void take_place(struct job *j)
@@ -29,12 +29,12 @@ static void take_place(struct job *j)
         return;
     }
     if (store_set_placement(d->store, j->id, a->number, &a->place, &e) < 0)
-        log_line(LOG_ERROR, "the place of job %" PRIu64 ": %s", j->id, e.text);
+        log_line(LOG_ERROR, "cannot save the placement of job %" PRIu64 ": %s", j->id, e.text);
     job_ready(j);
 }
 
-/* The queue knows by now what the card does not do, and may have another. */
-static void go_back(struct job *j, enum reason_code code, const char *text)
+/* The scheduler now knows what failed on this GPU, and may choose another. */
+static void return_to_queue(struct job *j, enum reason_code code, const char *text)
 {
     AUTO(text) struct text words = TEXT_INIT;
     struct reason why = { .count = 0 };
@@ -46,26 +46,27 @@ static void go_back(struct job *j, enum reason_code code, const char *text)
     if (j->attempt->cut.cancelled)
         drop_cancelled(j);
     else
-        (void)job_transition(j, JOB_EV_UNREADY, &why); /* a failed store starts over */
+        (void)job_transition(j, JOB_EV_UNREADY, &why); /* a failed write reloads the state */
 }
 
-static void on_over(struct daemon *d, struct reconfig *c)
+static void on_reconfig_finished(struct daemon *d, struct reconfig *c)
 {
     const struct apply *a = &c->apply;
     struct job *j = jobs_find(d, c->job_id);
     if (a->state == APPLY_DONE && !a->aside.count) {
         take_place(j);
-    } else if (a->state == APPLY_DONE) { /* what was cut on other cards stays */
+    } else if (a->state == APPLY_DONE) { /* slices created on other GPUs are kept */
         layouts_wait_for_reboot(d, &a->aside);
-        go_back(j, REASON_REBOOT, a->reboot);
+        return_to_queue(j, REASON_REBOOT, a->reboot);
     } else {
-        go_back(j, REASON_RECONFIG_FAILED, a->stuck[0] ? a->stuck : a->failure);
+        return_to_queue(j, REASON_RECONFIG_FAILED, a->stuck[0] ? a->stuck : a->failure);
     }
 }
 
 void job_slices_create(struct job *j, const struct plan *p)
 {
-    reconfig_begin_job(j->daemon, &j->attempt->cut, p, j->id, j->attempt->number, on_over);
+    reconfig_begin_job(j->daemon, &j->attempt->cut, p, j->id, j->attempt->number,
+                       on_reconfig_finished);
 }
 
 static bool is_mine(const struct journal_row *row, void *arg)
@@ -74,10 +75,10 @@ static bool is_mine(const struct journal_row *row, void *arg)
     return row->job_id == j->id && row->attempt == j->attempt->number;
 }
 
-static int take_up(struct job *j, struct err *e)
+static int resume_plan(struct job *j, struct err *e)
 {
     j->attempt->cut.job_id = j->id;
-    int r = reconfig_resume(j->daemon, &j->attempt->cut, is_mine, j, on_over, e);
+    int r = reconfig_resume(j->daemon, &j->attempt->cut, is_mine, j, on_reconfig_finished, e);
     return r == 0 ? err_set(e, -ENOENT, "job %" PRIu64 " has no open plan", j->id) : r;
 }
 
@@ -88,7 +89,7 @@ void job_slices_resume(struct daemon *d)
         struct job *j = jobs_active(d, i);
         if (j->state != JOB_PREPARING)
             continue;
-        if (take_up(j, &e) < 0)
+        if (resume_plan(j, &e) < 0)
             log_line(LOG_WARN, "%s", e.text);
         j->attempt->cut.cancelled = j->attempt->cut.cancelled || j->verdict == JOB_CANCELLED;
     }

@@ -1,4 +1,4 @@
-/* Owners are told by jobs of their own, which come with the event into the store. */
+/* Runs --on-start and --on-end hooks as jobs, submitted in the same transaction as the event. */
 #include "daemon/queue/queue.h"
 
 #include <inttypes.h>

@@ -1,4 +1,4 @@
-/* Whose turn it is: asks the scheduler, and begins with what it says. */
+/* The scheduling cycle: asks the scheduler for decisions and starts those jobs. */
 #include "daemon/queue/queue.h"
 
 #include <inttypes.h>
@@ -12,8 +12,8 @@
 #include "daemon/jobs/jobs.h"
 #include "daemon/maintenance/windows.h"
 
-/* Each costs a folder and a process: between two turns everybody else is answered. */
-#define STARTS_A_TURN 16
+/* Each start costs a directory and a process, so clients are served between batches. */
+#define STARTS_PER_ITERATION 16
 
 bool jobs_start(struct daemon *d, const struct sched_decision *s)
 {
@@ -31,14 +31,14 @@ bool jobs_start(struct daemon *d, const struct sched_decision *s)
         return false;
     }
     sched_start(d->sched, j->id, &a->place, placement_cost_ppm(d, &a->place), now.boot_us);
-    node_count_job(d, j->id, &j->facts); /* which is written with the next state */
+    node_count_job(d, j->id, &j->facts); /* saved with the next state */
     if (!job_transition(j, JOB_EV_PLACE, NULL))
         return false;
     if (s->plan.count)
         job_slices_create(j, &s->plan);
     else
         job_ready(j);
-    if (s->place.count) { /* else all cards are as they were */
+    if (s->place.count) { /* a job without GPUs leaves the inventory unchanged */
         gpus_invalidate(d);
         (void)gpus_current_inventory(d);
     }
@@ -66,11 +66,11 @@ static void start_jobs(struct daemon *d)
     d->paused = pause_reason(d);
     if (d->paused)
         return;
-    for (bool going = true; going && started < STARTS_A_TURN; started += going) {
+    for (bool going = true; going && started < STARTS_PER_ITERATION; started += going) {
         struct sched_decision s;
         if (sched_next(d->sched, gpus_cached_inventory(d), now, &s) <= 0)
             break;
-        if (blockers_check_plan(d, &s.plan)) { /* each time one card more, so this ends */
+        if (blockers_check_plan(d, &s.plan)) { /* terminates: each pass blocks one more GPU */
             gpus_invalidate(d);
             (void)gpus_current_inventory(d);
             sched_cycle(d->sched, now);
@@ -80,9 +80,10 @@ static void start_jobs(struct daemon *d)
         sched_decision_done(&s);
     }
     if (started)
-        log_line(LOG_TRACE, "%zu jobs start in this turn, with %" PRIu64 " looks at all cards",
-                 started, gpus_inventory_generation(d) - inventories);
-    if (started == STARTS_A_TURN) { /* who is to wait is asked when all have started that can */
+        log_line(LOG_TRACE,
+                 "started %zu jobs in this iteration, with %" PRIu64 " inventory rebuilds", started,
+                 gpus_inventory_generation(d) - inventories);
+    if (started == STARTS_PER_ITERATION) { /* estimates and preemption wait for the last batch */
         d->schedule = d->go_on = true;
         return;
     }

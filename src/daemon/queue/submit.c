@@ -1,4 +1,4 @@
-/* A job comes in: may it, can it be, and then into the store and the queue. */
+/* Job submission: checks permissions and feasibility, then saves and queues the job. */
 #include "daemon/daemon.h"
 
 #include <errno.h>
@@ -17,20 +17,20 @@
 #include "core/gpu/sharing.h"
 #include "core/messages/reason.h"
 
-/* Before check_submit, which gives it. */
-static bool gets_limit(const struct daemon *d, const struct job_spec *s)
+/* Call before submit_check, which applies the default. */
+static bool gets_default_limit(const struct daemon *d, const struct job_spec *s)
 {
     return !s->limit_us && d->config.default_time_us;
 }
 
 static void add_limit(struct text *t, uint64_t id, int64_t limit_us)
 {
-    text_addf(t, "%s#%" PRIu64 " ends after ", t->len ? ". " : "", id);
+    text_addf(t, "%stime limit of #%" PRIu64 ": ", t->len ? ". " : "", id);
     text_add_limit(t, limit_us);
-    text_add(t, ", the default time limit; to choose another: --time");
+    text_add(t, " (default; set it with --time)");
 }
 
-/* What its owner should know; NULL: nothing. `limited`: it was given a limit. */
+/* Notes for the submitter, or NULL. `limited`: the job got the default time limit. */
 static char *notes_of(const struct daemon *d, const struct job_spec *s, uint64_t id, bool limited)
 {
     AUTO(text) struct text t = TEXT_INIT;
@@ -45,7 +45,7 @@ static char *notes_of(const struct daemon *d, const struct job_spec *s, uint64_t
     return t.len ? text_take(&t) : NULL;
 }
 
-/* Until then others may cut the cards in another way, as some do by day and by night. */
+/* The GPUs may be repartitioned before the job's begin time, e.g. by a day/night schedule. */
 static bool may_become_possible(const struct inventory *inv, const struct job_spec *s)
 {
     struct inventory then = *inv;
@@ -97,13 +97,13 @@ static int check_limit(const struct daemon *d, struct job_spec *s, struct err *e
                        longest.buf);
     }
     if (s->srun_tasks && !s->limit_us)
-        return 0; /* Slurm takes it, and programs always say it: it never comes */
+        return 0; /* Slurm accepts --signal without a time limit, and never sends it */
     return job_warn_signal_check(&s->warning, s->limit_us, e);
 }
 
 /*
- * All memory is what this machine has. The CPUs of a script for Slurm are a sum over the processes
- * of srun, and more of those than there are CPUs work, too.
+ * A request for all memory gets this node's memory. A Slurm script's CPU count is a sum over its
+ * srun processes and may exceed the node's CPUs, so it is capped.
  */
 static void fit_machine(const struct daemon *d, struct job_spec *s)
 {
@@ -129,8 +129,8 @@ static int check_bind(const struct daemon *d, const struct job_spec *s, struct e
         job_bind_name(s->bind), d->isolation_why);
 }
 
-static int check_shares(struct daemon *d, const struct api_caller *who, const struct job_spec *s,
-                        struct err *e)
+static int check_admission(struct daemon *d, const struct api_caller *who, const struct job_spec *s,
+                           struct err *e)
 {
     struct now now = clock_now();
     AUTO(job_array) struct job_array array = { .indices = NULL };
@@ -173,13 +173,13 @@ int submit_check(struct daemon *d, const struct api_caller *who, struct job_spec
     if (r == 0)
         r = check_possible(d, s, e);
     if (r == 0)
-        r = check_shares(d, who, s, e);
+        r = check_admission(d, who, s, e);
     if (r == 0)
         r = job_spec_check(s, e);
     return r < 0 || !s->container.image ? r : container_check(d, s, who->uid, e);
 }
 
-/* The tasks of an array are jobs with numbers that follow each other. */
+/* The tasks of an array get consecutive job IDs. */
 static int enter_rows(struct daemon *d, const struct job_spec *s, struct job_row *row,
                       struct err *e)
 {
@@ -190,14 +190,14 @@ static int enter_rows(struct daemon *d, const struct job_spec *s, struct job_row
     int r = s->array || s->dependency ? eligibility_add(d, &waits, e) : 0;
     const struct eligibility *w = eligibility_of(d, row->id);
     if (!s->array || r < 0) {
-        (void)jobs_add(d, row); /* in the map now */
+        (void)jobs_add(d, row); /* the job table owns it */
         return r;
     }
     row->array_id = row->id;
     for (size_t i = 0; i < w->array.count; i++) {
         row->id = row->array_id + i;
         row->array_index = w->array.indices[i];
-        (void)jobs_add(d, row); /* in the map now */
+        (void)jobs_add(d, row); /* the job table owns it */
     }
     return 0;
 }
@@ -228,7 +228,7 @@ static int enter_job(struct daemon *d, const struct api_caller *who, const struc
                                 .groups = who->groups,
                                 .group_count = who->group_count };
     if (commit_begin_admission(d, e) < 0)
-        return err_wrap(e, -ENOSPC, "no job can be taken at the moment");
+        return err_wrap(e, -ENOSPC, "cannot accept jobs at the moment");
     return submit_enqueue(d, &by, s, ret_id, e);
 }
 
@@ -266,7 +266,7 @@ json_t *submit_gpu_types(const struct daemon *d, uint64_t id)
 json_t *submit_gpu_types_of(const struct daemon *d, const json_t *ids)
 {
     json_t *all = json_array();
-    json_t *before = NULL; /* what was said of `last`, who waits */
+    json_t *before = NULL; /* the result for `last`, a pending job */
     const struct job *last = NULL;
     for (size_t i = 0; i < json_array_size(ids); i++) {
         uint64_t id = (uint64_t)json_integer_value(json_array_get(ids, i));
@@ -289,9 +289,9 @@ void submit_note_share(const struct daemon *d, uint64_t id, char **note)
     AUTO(text) struct text t = TEXT_INIT;
     if (*note)
         text_addf(&t, "%s. ", *note);
-    text_add(&t, "you get ");
+    text_add(&t, "GPU memory: ");
     text_add_size(&t, j->attempt->place.items[0].mem_bytes);
-    text_addf(&t, " of gpu%u, which other jobs can use, too (%s)", c->gpu.ordinal,
+    text_addf(&t, " of gpu%u, which other jobs can also use (%s)", c->gpu.ordinal,
               sharing_mode_text(c->share_limits_enforced));
     free(*note);
     *note = text_take(&t);
@@ -334,7 +334,7 @@ void submit_op(void *ctx, struct api_request *req, const struct api_caller *who,
     struct daemon *d = ctx;
     struct err e = ERR_INIT;
     struct deferred_reply o = { .request = req, .kind = DEFERRED_SUBMITTED };
-    bool limited = gets_limit(d, take_spec);
+    bool limited = gets_default_limit(d, take_spec);
     AUTO(text) struct text notes = TEXT_INIT;
     ignore_unconfigured(d, who, take_spec, &notes);
     int r = submit_check(d, who, take_spec, &e);
@@ -352,12 +352,12 @@ void submit_op(void *ctx, struct api_request *req, const struct api_caller *who,
     job_spec_done(take_spec);
 }
 
-/* ---- many at once ---- */
+/* ---- batch submission ---- */
 
-struct many {
-    bool *limited; /* of each: it was given a limit */
+struct batch {
+    bool *limited; /* per job: it got the default time limit */
     json_t *ids, *notes;
-    json_t *refused; /* what ended it; NULL: nothing did */
+    json_t *refused; /* the error that stopped the batch, or NULL */
 };
 
 static json_t *refusal(size_t index, const struct err *e)
@@ -369,33 +369,33 @@ static json_t *refusal(size_t index, const struct err *e)
     return j;
 }
 
-/* All of them could come in by themselves. */
+/* Checks each job as if it were submitted alone. */
 static int check_many(struct daemon *d, const struct api_caller *who, struct job_spec *specs,
-                      size_t count, struct many *m, size_t *ret_refused, struct err *e)
+                      size_t count, struct batch *m, size_t *ret_refused, struct err *e)
 {
     int r = 0;
     for (size_t i = 0; r == 0 && i < count; i++) {
-        m->limited[i] = gets_limit(d, &specs[i]);
+        m->limited[i] = gets_default_limit(d, &specs[i]);
         r = submit_check(d, who, &specs[i], e);
         *ret_refused = i;
     }
     return r;
 }
 
-/* Limits count those that came in before it, so they are asked again. */
+/* Limits are checked again, because earlier jobs of the batch count against them. */
 static int enter_one(struct daemon *d, const struct api_caller *who, const struct job_spec *s,
-                     bool limited, struct many *m, struct err *e)
+                     bool limited, struct batch *m, struct err *e)
 {
     uint64_t id = 0;
-    int r = check_shares(d, who, s, e);
+    int r = check_admission(d, who, s, e);
     if (r == 0)
         r = enter_job(d, who, s, &id, e);
     if (r < 0)
         return r;
     auto_free char *note = notes_of(d, s, id, limited);
     submit_warn_small_slice(d, id, &note);
-    (void)json_array_append_new(m->ids, json_integer((json_int_t)id)); /* memory ends the program */
-    (void)json_array_append_new(m->notes, note ? json_string(note) : json_null()); /* the same */
+    (void)json_array_append_new(m->ids, json_integer((json_int_t)id)); /* aborts if out of memory */
+    (void)json_array_append_new(m->notes, note ? json_string(note) : json_null()); /* likewise */
     return 0;
 }
 
@@ -404,9 +404,9 @@ static json_t *enter_many(struct daemon *d, const struct api_caller *who, struct
 {
     struct err e = ERR_INIT;
     size_t refused = 0;
-    struct many m = { .limited = mem_new(count * sizeof *m.limited),
-                      .ids = json_array(),
-                      .notes = json_array() };
+    struct batch m = { .limited = mem_new(count * sizeof *m.limited),
+                       .ids = json_array(),
+                       .notes = json_array() };
     if (check_many(d, who, specs, count, &m, &refused, &e) < 0)
         m.refused = refusal(refused, &e);
     for (size_t i = 0; i < count && !m.refused; i++)

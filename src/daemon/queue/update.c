@@ -1,4 +1,4 @@
-/* A job that waits is changed, one that runs gets another time limit, and one is submitted again. */
+/* Requests to change a pending job, change a running job's time limit, or resubmit a job. */
 #include "daemon/daemon.h"
 
 #include <errno.h>
@@ -16,9 +16,9 @@ static void replace(const char **word, char *take_by)
     *word = take_by;
 }
 
-/* ---- one that waits ---- */
+/* ---- pending jobs ---- */
 
-/* A job, or the tasks of an array that wait; `first` is one of them. */
+/* A pending job, or the pending tasks of an array. */
 struct waiting {
     struct job **jobs;
     size_t count, alloc;
@@ -37,7 +37,7 @@ static void find_waiting(struct daemon *d, uint64_t id, struct waiting *ret)
     }
 }
 
-/* As it was submitted, but that it waits only for what is left of its dependency. */
+/* Reads the submitted spec, keeping only the dependencies that are still unmet. */
 static int read_spec(struct daemon *d, uint64_t id, struct job_spec *ret, struct err *e)
 {
     const struct eligibility *w = eligibility_of(d, id);
@@ -51,7 +51,7 @@ static int read_spec(struct daemon *d, uint64_t id, struct job_spec *ret, struct
     return 0;
 }
 
-/* By the rules for its owner, whoever asks. */
+/* Applies the owner's permissions, whoever makes the request. */
 static int check(struct daemon *d, const struct job *j, const struct api_caller *who,
                  struct job_spec *s, struct err *e)
 {
@@ -91,7 +91,7 @@ static int change_waiting(struct daemon *d, const struct api_caller *who, uint64
     if (!commit_begin_write(d))
         return commit_write_error(d, e);
     find_waiting(d, id, &l);
-    for (size_t i = 0; i < l.count; i++) /* limits count it as a new one */
+    for (size_t i = 0; i < l.count; i++) /* so that limits count it as a new job */
         job_dequeue(l.jobs[i]);
     r = check(d, l.jobs[0], who, &anew, e);
     if (r == 0)
@@ -102,7 +102,7 @@ static int change_waiting(struct daemon *d, const struct api_caller *who, uint64
     return r;
 }
 
-/* ---- one that runs ---- */
+/* ---- running jobs ---- */
 
 static int check_limit(const struct job *j, const struct api_caller *who, int64_t limit_us,
                        struct err *e)
@@ -111,8 +111,8 @@ static int check_limit(const struct job *j, const struct api_caller *who, int64_
     int64_t ran_us = clock_now().boot_us - a->started_boot_us;
     bool longer = !limit_us || limit_us > j->limit_us;
     if (j->limit_us && longer && !who->is_operator)
-        return err_set(e, -EPERM, "job %" PRIu64 " runs; only operators can give it more time",
-                       j->id);
+        return err_set(e, -EPERM,
+                       "job %" PRIu64 " is running; only operators can give it more time", j->id);
     if (j->state == JOB_RUNNING && !a->signals)
         return err_set(e, -EBUSY,
                        "job %" PRIu64 " was started by an older version of Divvy, and its time "
@@ -129,7 +129,7 @@ static int change_running(struct job *j, const struct api_caller *who, json_t *c
                           struct err *e)
 {
     const json_t *limit = json_object_get(change, "limit_us");
-    int64_t limit_us = json_integer_value(limit); /* null is 0: without end */
+    int64_t limit_us = json_integer_value(limit); /* null is 0: unlimited */
     if (!job_change_has_only(change, "limit_us"))
         return err_set(
             e, -EBUSY,
@@ -145,7 +145,7 @@ static int change_running(struct job *j, const struct api_caller *who, json_t *c
     return r < 0 ? r : job_set_limit(j, limit_us, e);
 }
 
-/* ---- which of them ---- */
+/* ---- dispatch ---- */
 
 static int change(struct daemon *d, const struct api_caller *who, uint64_t id, json_t *change,
                   struct err *e)
@@ -155,9 +155,9 @@ static int change(struct daemon *d, const struct api_caller *who, uint64_t id, j
     if (j && j->array_id && j->array_id != id && j->state == JOB_PENDING)
         return err_set(e, -EINVAL,
                        "job %" PRIu64 " is a task of an array; divvy change %" PRIu64
-                       " changes all of its tasks that wait",
+                       " changes all of its pending tasks",
                        id, j->array_id);
-    find_waiting(d, id, &l); /* of an array also when its first task has ended */
+    find_waiting(d, id, &l); /* works even if an array's first task has ended */
     free(l.jobs);
     if (l.count)
         return change_waiting(d, who, id, change, e);
@@ -183,11 +183,11 @@ void queue_op_change(void *ctx, struct api_request *req, const struct api_caller
     commit_defer_reply(ctx, &o);
 }
 
-/* ---- again ---- */
+/* ---- resubmission ---- */
 
-/* What was about that time is over. */
-static int make_again(struct daemon *d, uint64_t id, json_t *change, struct job_spec *ret,
-                      struct err *e)
+/* Drops the dependencies, begin time, deadline and hold of the original submission. */
+static int resubmission_spec(struct daemon *d, uint64_t id, json_t *change, struct job_spec *ret,
+                             struct err *e)
 {
     AUTO(job_spec) struct job_spec old = { .name = NULL };
     const char *array = json_string_value(json_object_get(change, "array"));
@@ -200,7 +200,7 @@ static int make_again(struct daemon *d, uint64_t id, json_t *change, struct job_
     if (!array || array[0] != '%') { /* "%4" only changes the limit: job_change_apply does that */
         if (array)
             replace(&old.array, text_dup(array));
-        (void)json_object_del(change, "array"); /* it need not be there */
+        (void)json_object_del(change, "array"); /* it may be absent */
     }
     replace(&old.dependency, NULL);
     old.begin_wall_us = old.deadline_wall_us = 0;
@@ -218,7 +218,7 @@ void queue_op_resubmit(void *ctx, struct api_request *req, const struct api_call
     struct err e = ERR_INIT;
     struct job_spec spec = { .name = NULL };
     auto_json json_t *words = take_change;
-    if (make_again(ctx, id, words, &spec, &e) < 0)
+    if (resubmission_spec(ctx, id, words, &spec, &e) < 0)
         commit_defer_error(ctx, req, &e);
     else
         submit_op(ctx, req, who, &spec);

@@ -1,3 +1,4 @@
+/* Tracks the processes and failures that block MIG reconfiguration, and retries with backoff. */
 #include "daemon/reconfig/blockers.h"
 
 #include <errno.h>
@@ -13,26 +14,27 @@
 
 #define FIRST_WAIT_US (5 * CLOCK_SECOND)
 #define LONGEST_WAIT_US (10 * CLOCK_MINUTE)
-/* Somebody who only asks the driver something is gone soon; a monitor stays. */
-#define SOON_US (CLOCK_SECOND / 5)
-#define SOON_LOOKS 5
+/* Poll quickly at first: a one-off query closes the GPU soon, while a monitor keeps it open. */
+#define FAST_POLL_US (CLOCK_SECOND / 5)
+#define FAST_POLLS 5
 
-struct obstacle {
+struct blocker {
     char gpu_uuid[GPU_UUID_SIZE];
     enum blocker_scope what;
-    uint32_t gi;       /* BLOCKER_SLICE */
-    pid_t pid;         /* who has it open; 0: nobody was found, or it is something else */
-    uint32_t looks;    /* at him, so far */
-    uint32_t failures; /* of a change there, one after the other */
-    bool refused;      /* not permitted or not supported; remembered until a change succeeds */
-    bool again;        /* it may be tried again; kept for `failures` */
-    int64_t look_us;   /* CLOCK_BOOTTIME: the next look at him, or the next try */
-    int64_t try_us;    /* tried again then, though he is there: he may be stopped by now; 0: not */
+    uint32_t gi;          /* BLOCKER_SLICE */
+    pid_t pid;            /* the process that has it open; 0: none found, or another cause */
+    uint32_t polls;       /* checks of that process so far */
+    uint32_t failures;    /* consecutive failures */
+    bool refused;         /* not permitted or not supported; remembered until a change succeeds */
+    bool again;           /* may be retried; the entry is kept for `failures` */
+    int64_t next_poll_us; /* CLOCK_BOOTTIME of the next check or retry */
+    /* retry then even if the process remains, as it may be a mode service; 0: never */
+    int64_t try_us;
     char why[sizeof(((struct inventory_gpu *)NULL)->in_the_way)];
 };
 
 struct blockers {
-    struct obstacle *list;
+    struct blocker *list;
     size_t count, alloc;
     sd_event_source *timer;
 };
@@ -59,7 +61,7 @@ void blockers_done(struct daemon *d)
     struct blockers *all = d->obstacles;
     if (!all)
         return;
-    (void)sd_event_source_disable_unref(all->timer); /* NULL */
+    (void)sd_event_source_disable_unref(all->timer); /* returns NULL */
     free(all->list);
     free(all);
     d->obstacles = NULL;
@@ -67,21 +69,21 @@ void blockers_done(struct daemon *d)
 
 /* ---- the list ---- */
 
-static struct obstacle *find(const struct daemon *d, const char *uuid, enum blocker_scope what,
-                             uint32_t gi)
+static struct blocker *find(const struct daemon *d, const char *uuid, enum blocker_scope what,
+                            uint32_t gi)
 {
     for (size_t i = 0; d->obstacles && i < d->obstacles->count; i++) {
-        struct obstacle *o = &d->obstacles->list[i];
+        struct blocker *o = &d->obstacles->list[i];
         if (o->what == what && o->gi == gi && strcmp(o->gpu_uuid, uuid) == 0)
             return o;
     }
     return NULL;
 }
 
-static struct obstacle *find_or_add(struct daemon *d, const char *uuid, enum blocker_scope what,
-                                    uint32_t gi)
+static struct blocker *find_or_add(struct daemon *d, const char *uuid, enum blocker_scope what,
+                                   uint32_t gi)
 {
-    struct obstacle *o = find(d, uuid, what, gi);
+    struct blocker *o = find(d, uuid, what, gi);
     if (o)
         return o;
     if (!d->obstacles)
@@ -89,8 +91,8 @@ static struct obstacle *find_or_add(struct daemon *d, const char *uuid, enum blo
     struct blockers *all = d->obstacles;
     ARRAY_ROOM(all->list, all->alloc, all->count + 1);
     o = &all->list[all->count++];
-    *o = (struct obstacle){ .what = what, .gi = gi };
-    (void)snprintf(o->gpu_uuid, sizeof o->gpu_uuid, "%s", uuid); /* fits */
+    *o = (struct blocker){ .what = what, .gi = gi };
+    (void)snprintf(o->gpu_uuid, sizeof o->gpu_uuid, "%s", uuid); /* always fits */
     return o;
 }
 
@@ -99,20 +101,20 @@ static void drop(struct blockers *all, size_t at)
     all->list[at] = all->list[--all->count];
 }
 
-/* ---- who has it open ---- */
+/* ---- processes that have the GPU open ---- */
 
 static const char *name_of(uid_t uid, void *arg)
 {
     return uid == (uid_t)-1 ? NULL : user_name(arg, uid);
 }
 
-static int64_t next_look_us(const struct obstacle *o)
+static int64_t next_poll_time(const struct blocker *o)
 {
-    return clock_now().boot_us + (o->looks < SOON_LOOKS ? SOON_US : CLOCK_SECOND);
+    return clock_now().boot_us + (o->polls < FAST_POLLS ? FAST_POLL_US : CLOCK_SECOND);
 }
 
-/* False: nobody is found who has to be waited for. */
-static bool look_for_holder(struct daemon *d, struct obstacle *o)
+/* Returns false if no blocking process is found. */
+static bool find_opener(struct daemon *d, struct blocker *o)
 {
     AUTO(openers) struct openers h = OPENERS_INIT;
     AUTO(text) struct text t = TEXT_INIT;
@@ -127,40 +129,41 @@ static bool look_for_holder(struct daemon *d, struct obstacle *o)
     if (h.count > 1)
         text_addf(&t, "; and %zu more", h.count - 1);
     if (first->pid != o->pid)
-        o->looks = 0;
+        o->polls = 0;
     o->pid = first->pid;
     o->again = false;
-    o->look_us = next_look_us(o);
-    (void)snprintf(o->why, sizeof o->why, "%s", t.buf); /* cut when longer */
+    o->next_poll_us = next_poll_time(o);
+    (void)snprintf(o->why, sizeof o->why, "%s", t.buf); /* may truncate */
     return true;
 }
 
-/* Whoever leaves at once is of no interest to anybody. */
-static void tell(const struct daemon *d, const struct obstacle *o)
+/* Called only for a process that keeps the GPU open, not for brief queries. */
+static void log_blocker(const struct daemon *d, const struct blocker *o)
 {
     const struct gpu_record *m = gpus_find(d, o->gpu_uuid);
-    static const char *const stays[] = { "MIG mode stays", "slice cannot go", "slices stay" };
+    static const char *const stays[] = { "MIG mode cannot be changed", "slice cannot be destroyed",
+                                         "slices cannot be changed" };
     if (m)
         log_line(LOG_NOTE, "gpu%u: its %s for now: %s", m->row.ordinal, stays[o->what], o->why);
 }
 
-/* Where services are stopped for a change, only the change itself tells who stays. */
-static bool knows_ahead(const struct daemon *d)
+/* With mode_services, only the change itself shows which processes remain. */
+static bool can_check_in_advance(const struct daemon *d)
 {
     return d->config.mode_services.count == 0;
 }
 
-/* True: he has gone, and nobody else came. */
-static bool has_gone(struct daemon *d, struct obstacle *o)
+/* Returns true if the process has closed the GPU and no other has opened it. */
+static bool has_gone(struct daemon *d, struct blocker *o)
 {
     const struct gpu_record *m = gpus_find(d, o->gpu_uuid);
     if (m && m->present && openers_pid_has_open(d->paths.driver_root, &m->last, o->gi, o->pid)) {
-        if (++o->looks == SOON_LOOKS)
-            tell(d, o);
-        o->look_us = next_look_us(o);
+        if (++o->polls == FAST_POLLS)
+            log_blocker(d, o);
+        o->next_poll_us = next_poll_time(o);
         return false;
     }
-    return !knows_ahead(d) || !look_for_holder(d, o);
+    return !can_check_in_advance(d) || !find_opener(d, o);
 }
 
 /* ---- time ---- */
@@ -172,12 +175,14 @@ static void set_timer(struct daemon *d)
     struct blockers *all = d->obstacles;
     int64_t next = INT64_MAX;
     for (size_t i = 0; i < all->count; i++)
-        if (!all->list[i].again && all->list[i].look_us < next)
-            next = all->list[i].look_us;
+        if (!all->list[i].again && all->list[i].next_poll_us < next)
+            next = all->list[i].next_poll_us;
     all->timer = sd_event_source_disable_unref(all->timer);
     if (next != INT64_MAX && sd_event_add_time(d->event, &all->timer, CLOCK_BOOTTIME,
                                                (uint64_t)next, 1000, on_time, d) < 0)
-        log_line(LOG_ERROR, "no timer for cards that cannot be changed now; a restart looks again");
+        log_line(
+            LOG_ERROR,
+            "cannot create a timer to retry blocked GPU changes; restart divvyd to retry them");
 }
 
 static int on_time(sd_event_source *s, uint64_t usec, void *user)
@@ -185,10 +190,10 @@ static int on_time(sd_event_source *s, uint64_t usec, void *user)
     struct daemon *d = user;
     struct blockers *all = d->obstacles;
     int64_t now_us = clock_now().boot_us;
-    (void)s, (void)usec; /* the clock is asked again */
+    (void)s, (void)usec; /* the clock is read above */
     for (size_t i = all->count; i > 0; i--) {
-        struct obstacle *o = &all->list[i - 1];
-        if (o->again || o->look_us > now_us)
+        struct blocker *o = &all->list[i - 1];
+        if (o->again || o->next_poll_us > now_us)
             continue;
         bool try = o->try_us && o->try_us <= now_us;
         if (o->pid && !try && !has_gone(d, o))
@@ -203,10 +208,10 @@ static int on_time(sd_event_source *s, uint64_t usec, void *user)
     return 0;
 }
 
-/* ---- what happened ---- */
+/* ---- plans and their results ---- */
 
-/* Elsewhere the driver turns the mode at once, whoever has the card open. */
-static bool needs_it_alone(struct daemon *d, const char *uuid)
+/* Some GPU models change MIG mode at once, even while processes have the GPU open. */
+static bool needs_exclusive_access(struct daemon *d, const char *uuid)
 {
     struct inventory_gpu *c = inventory_gpu_by_uuid(gpus_cached_inventory(d), uuid);
     if (!c)
@@ -218,12 +223,12 @@ static bool needs_it_alone(struct daemon *d, const char *uuid)
 bool blockers_check_plan(struct daemon *d, const struct plan *p)
 {
     bool found = false;
-    for (size_t i = 0; i < p->count && knows_ahead(d); i++) {
+    for (size_t i = 0; i < p->count && can_check_in_advance(d); i++) {
         const struct mig_step *s = &p->steps[i];
-        if (!mig_step_changes_mode(s) || !needs_it_alone(d, s->gpu_uuid))
+        if (!mig_step_changes_mode(s) || !needs_exclusive_access(d, s->gpu_uuid))
             continue;
-        struct obstacle *o = find_or_add(d, s->gpu_uuid, BLOCKER_MIG_MODE, NOT_AN_INSTANCE);
-        bool there = look_for_holder(d, o);
+        struct blocker *o = find_or_add(d, s->gpu_uuid, BLOCKER_MIG_MODE, NOT_AN_INSTANCE);
+        bool there = find_opener(d, o);
         found = found || there;
         if (!there && !o->failures)
             drop(d->obstacles, (size_t)(o - d->obstacles->list));
@@ -240,22 +245,22 @@ void blockers_on_plan_failed(struct daemon *d, const struct apply *a)
     const struct mig_step *s = &a->plan.steps[a->at];
     enum blocker_scope what = blocker_scope_of(s, a->code);
     uint32_t gi = what == BLOCKER_SLICE ? s->gi : NOT_AN_INSTANCE;
-    struct obstacle *o = find_or_add(d, s->gpu_uuid, what, gi);
+    struct blocker *o = find_or_add(d, s->gpu_uuid, what, gi);
     o->failures++;
     o->refused = a->code == -EACCES || a->code == -ENOTSUP;
     int64_t again_us = clock_now().boot_us + blocker_backoff_us(o->failures);
-    o->try_us = knows_ahead(d) ? 0 : again_us;
-    if (a->code != -EBUSY || what == BLOCKER_WHOLE_GPU || !look_for_holder(d, o)) {
+    o->try_us = can_check_in_advance(d) ? 0 : again_us;
+    if (a->code != -EBUSY || what == BLOCKER_WHOLE_GPU || !find_opener(d, o)) {
         o->pid = 0;
         o->again = false;
-        o->look_us = again_us;
+        o->next_poll_us = again_us;
         (void)snprintf(o->why, sizeof o->why, "%.*s", (int)sizeof o->why - 1, a->failure);
     }
     gpus_changed(d);
     set_timer(d);
 }
 
-static bool is_over(const struct obstacle *o, const struct mig_step *done)
+static bool is_over(const struct blocker *o, const struct mig_step *done)
 {
     bool same = o->what == BLOCKER_SLICE ? o->gi == done->gi : o->what == blocker_scope_of(done, 0);
     return same && strcmp(o->gpu_uuid, done->gpu_uuid) == 0;
@@ -272,7 +277,7 @@ void blockers_on_plan_done(struct daemon *d, const struct plan *done)
             }
 }
 
-static void mark(struct inventory_gpu *c, const struct obstacle *o)
+static void mark(struct inventory_gpu *c, const struct blocker *o)
 {
     if (o->what == BLOCKER_MIG_MODE)
         c->mig_mode_blocked = true;
@@ -288,7 +293,7 @@ static void mark(struct inventory_gpu *c, const struct obstacle *o)
 void blockers_mark(struct daemon *d)
 {
     for (size_t i = 0; d->obstacles && i < d->obstacles->count; i++) {
-        const struct obstacle *o = &d->obstacles->list[i];
+        const struct blocker *o = &d->obstacles->list[i];
         struct inventory_gpu *c = inventory_gpu_by_uuid(gpus_cached_inventory(d), o->gpu_uuid);
         if (c && o->refused)
             c->mig_refused = true;

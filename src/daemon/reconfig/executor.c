@@ -1,4 +1,4 @@
-/* Plans on their way through `act`, one step at a time, journaled before and after. */
+/* Executes MIG plans through the `act` worker, one step at a time, journaling before and after. */
 #include "daemon/reconfig/reconfig.h"
 
 #include <errno.h>
@@ -17,14 +17,14 @@
 #include "core/gpu/predict_step.h"
 
 struct reconfig_state {
-    struct reconfig **open; /* they belong to others */
+    struct reconfig **open; /* borrowed from their owners */
     size_t count, alloc;
-    struct reconfig *current;     /* whose step is with `act` now, or about to be sent */
-    char gpu[GPU_UUID_SIZE];      /* that this step is on */
-    bool send;                    /* after the commit: hand it over */
-    bool release_asked, released; /* of `watch`, for the step that is about to be sent */
-    bool unsure;                  /* it is not known what became of a step */
-    int64_t lost_boot_us;         /* what tells must have been seen after this */
+    struct reconfig *current;     /* owner of the step that is running or about to be sent */
+    char gpu[GPU_UUID_SIZE];      /* the GPU of that step */
+    bool send;                    /* after the commit: send the step */
+    bool release_asked, released; /* whether `watch` was asked to release NVML, and has */
+    bool unsure;                  /* the outcome of a step is unknown */
+    int64_t lost_boot_us;         /* only a later snapshot can show that outcome */
     bool paused;
     struct metrics_steps counted;
     struct plan interrupted; /* steps to examine when their unresponsive GPU answers again */
@@ -66,7 +66,7 @@ void reconfig_close(struct daemon *d)
     if (!d->changes)
         return;
     plan_done(&d->changes->interrupted);
-    free(d->changes->open); /* all were forgotten with their owners */
+    free(d->changes->open); /* their owners have already removed the entries */
     free(d->changes);
     d->changes = NULL;
 }
@@ -80,7 +80,7 @@ void reconfig_reset_state(struct daemon *d)
     all->lost_boot_us = clock_now().boot_us;
 }
 
-/* What the driver shows of its card meanwhile is neither as before nor as after it. */
+/* Marks the step's GPU as changing, since snapshots may show an intermediate state. */
 static void set_current(struct daemon *d, struct reconfig *c)
 {
     struct reconfig_state *all = d->changes;
@@ -95,31 +95,31 @@ static void set_current(struct daemon *d, struct reconfig *c)
         m->changing = true;
 }
 
-static char *cut_text(const struct apply *a)
+static char *journal_text(const struct apply *a)
 {
     auto_json json_t *j = apply_to_json(a);
     return json_dumps(j, JSON_COMPACT);
 }
 
-static void wrote(int r, const struct err *e)
+static void log_write_error(int r, const struct err *e)
 {
     if (r < 0)
-        log_line(LOG_ERROR, "the journal of a cut: %s", e->text);
+        log_line(LOG_ERROR, "cannot write the reconfiguration journal: %s", e->text);
 }
 
-static void cut_write(struct daemon *d, struct reconfig *c, enum journal_state state)
+static void write_journal(struct daemon *d, struct reconfig *c, enum journal_state state)
 {
     struct err e = ERR_INIT;
     if (!commit_begin_write(d))
-        return; /* the transaction failed: the turn starts over */
-    auto_free char *text = cut_text(&c->apply);
+        return; /* the transaction failed, so the state is reloaded */
+    auto_free char *text = journal_text(&c->apply);
     const char *note = c->apply.stuck[0] ? c->apply.stuck : c->apply.failure;
-    wrote(store_set_step(d->store, c->plan_id, 0, state, text, note, &e), &e);
+    log_write_error(store_set_step(d->store, c->plan_id, 0, state, text, note, &e), &e);
 }
 
-/* ---- all that are open ---- */
+/* ---- open reconfigurations ---- */
 
-static void cut_enter(struct daemon *d, struct reconfig *c)
+static void add_open(struct daemon *d, struct reconfig *c)
 {
     struct reconfig_state *all = d->changes;
     c->open = true;
@@ -162,7 +162,7 @@ void reconfig_pause(struct daemon *d, bool pause)
     d->changes->paused = pause;
 }
 
-/* Where no reset works MIG is stored for the next boot, and never turned off for a job. */
+/* If a GPU cannot be reset, enabling MIG is deferred to the next boot, but disabling it is not. */
 static bool turns_off(const struct plan *p)
 {
     for (size_t i = 0; i < p->count; i++)
@@ -178,14 +178,14 @@ void reconfig_begin_job(struct daemon *d, struct reconfig *c, const struct plan 
     *c = (struct reconfig){ .job_id = job_id, .over = over };
     apply_init(&c->apply, p);
     c->apply.resets = turns_off(p) ? APPLY_RESET_REQUIRED : APPLY_RESET_OR_DEFER;
-    cut_enter(d, c);
-    auto_free char *text = cut_text(&c->apply);
+    add_open(d, c);
+    auto_free char *text = journal_text(&c->apply);
     const char *steps[] = { text };
-    wrote(store_add_plan(d->store, job_id, attempt, "", steps, 1, clock_now(), &c->plan_id, &e),
-          &e);
+    log_write_error(
+        store_add_plan(d->store, job_id, attempt, "", steps, 1, clock_now(), &c->plan_id, &e), &e);
 }
 
-/* `a` is taken over when it returns true. */
+/* Takes ownership of `a` if it returns true. */
 static bool begin(struct daemon *d, struct reconfig *c, const struct apply *a, const char *who,
                   reconfig_finished_fn *over)
 {
@@ -193,14 +193,14 @@ static bool begin(struct daemon *d, struct reconfig *c, const struct apply *a, c
     struct reconfig new = { .apply = *a, .over = over };
     if (!commit_begin_write(d))
         return false;
-    auto_free char *text = cut_text(&new.apply);
+    auto_free char *text = journal_text(&new.apply);
     const char *steps[] = { text };
     int r = store_add_plan(d->store, 0, 0, who, steps, 1, clock_now(), &new.plan_id, &e);
-    wrote(r, &e);
+    log_write_error(r, &e);
     if (r < 0)
         return false;
     *c = new;
-    cut_enter(d, c);
+    add_open(d, c);
     return true;
 }
 
@@ -275,17 +275,17 @@ int reconfig_resume(struct daemon *d, struct reconfig *c, reconfig_match_fn *min
     if (!f.found)
         return 0;
     c->over = over;
-    cut_enter(d, c);
+    add_open(d, c);
     d->changes->unsure = true;
     return 1;
 }
 
-static void cut_close(struct daemon *d, struct reconfig *c)
+static void close_plan(struct daemon *d, struct reconfig *c)
 {
     struct err e = ERR_INIT;
     reconfig_forget(d, c);
     if (commit_begin_write(d))
-        wrote(store_close_plan(d->store, c->plan_id, clock_now(), &e), &e);
+        log_write_error(store_close_plan(d->store, c->plan_id, clock_now(), &e), &e);
 }
 
 void reconfig_fill_placement(const struct daemon *d, const struct reconfig *c, struct placement *p)
@@ -305,15 +305,15 @@ void reconfig_fill_placement(const struct daemon *d, const struct reconfig *c, s
     }
 }
 
-/* Cards that a plan could not put back are not touched until an administrator looked. */
+/* GPUs that could not be rolled back stay out of service until an administrator checks them. */
 static void quarantine_gpus(struct daemon *d, const struct apply *a)
 {
     for (size_t i = 0; i < a->plan.count; i++)
         gpus_quarantine(d, a->plan.steps[i].gpu_uuid, a->stuck);
 }
 
-/* What is known of its cards by now: the next plan goes by that. */
-static void learn(struct daemon *d, const struct apply *a)
+/* Records the outcome for its GPUs, so that the next plan takes it into account. */
+static void record_outcome(struct daemon *d, const struct apply *a)
 {
     if (a->state == APPLY_STUCK)
         quarantine_gpus(d, a);
@@ -329,12 +329,12 @@ void reconfig_record_failure(struct daemon *d, const struct apply *a)
         blockers_on_plan_failed(d, a);
 }
 
-/* A job goes back to the queue, which is to know what the card does not do, and may have another. */
-static void learn_for_job(struct daemon *d, const struct apply *a)
+/* Also records a failure, so that the requeued job can be placed on another GPU. */
+static void record_job_outcome(struct daemon *d, const struct apply *a)
 {
     if (a->state == APPLY_DONE && a->aside.count)
-        return; /* nothing can be had of that card before a reboot */
-    learn(d, a);
+        return; /* that GPU needs a reboot first */
+    record_outcome(d, a);
     if (a->state != APPLY_DONE)
         reconfig_record_failure(d, a);
 }
@@ -350,17 +350,17 @@ static void remember_interrupted(struct daemon *d, const struct apply *a)
     }
 }
 
-static void cut_settle(struct daemon *d, struct reconfig *c)
+static void finish_if_done(struct daemon *d, struct reconfig *c)
 {
     if (apply_next(&c->apply))
         return;
     if (c->apply.state == APPLY_STUCK && c != &d->changes->cleanup) /* a cleanup is not retried */
         remember_interrupted(d, &c->apply);
     if (c->job_id)
-        learn_for_job(d, &c->apply);
+        record_job_outcome(d, &c->apply);
     else
-        learn(d, &c->apply);
-    cut_close(d, c);
+        record_outcome(d, &c->apply);
+    close_plan(d, c);
     if (!c->job_id || c->apply.state != APPLY_DONE || c->apply.aside.count)
         gpus_changed(d);
     driver_workers_refresh(gpus_driver_workers(d));
@@ -400,7 +400,7 @@ void reconfig_unlock(struct daemon *d)
     }
 }
 
-static struct reconfig *oldest_cut(const struct daemon *d)
+static struct reconfig *oldest_runnable(const struct daemon *d)
 {
     struct reconfig *oldest = NULL;
     struct reconfig *c;
@@ -411,16 +411,16 @@ static struct reconfig *oldest_cut(const struct daemon *d)
     return oldest;
 }
 
-/* A step on a card that answers nobody would only cost its time, and `act` with it. */
-static bool refuse_silent(struct daemon *d, struct reconfig *c)
+/* A step on an unresponsive GPU would only time out and cost us the `act` worker. */
+static bool fail_if_unresponsive(struct daemon *d, struct reconfig *c)
 {
     const struct gpu_record *m = gpus_find(d, apply_next(&c->apply)->gpu_uuid);
     if (!m || !m->silent)
         return false;
     apply_begin(&c->apply);
     apply_result(&c->apply, -ENODEV, NULL, "the card does not answer the driver");
-    cut_write(d, c, JOURNAL_FAILED);
-    cut_settle(d, c);
+    write_journal(d, c, JOURNAL_FAILED);
+    finish_if_done(d, c);
     return true;
 }
 
@@ -429,13 +429,13 @@ void reconfig_prepare(struct daemon *d)
     struct reconfig_state *all = d->changes;
     if (all->current || all->unsure || all->paused)
         return;
-    struct reconfig *c = oldest_cut(d);
+    struct reconfig *c = oldest_runnable(d);
     if (!c || (apply_needs_release(apply_next(&c->apply)) && !mode_services_all_stopped(d)))
         return;
-    if (!commit_begin_write(d) || refuse_silent(d, c))
+    if (!commit_begin_write(d) || fail_if_unresponsive(d, c))
         return;
     apply_begin(&c->apply);
-    cut_write(d, c, JOURNAL_SENT);
+    write_journal(d, c, JOURNAL_SENT);
     set_current(d, c);
     all->send = true;
     all->release_asked = all->released = false;
@@ -453,7 +453,7 @@ void reconfig_send(struct daemon *d)
     if (!all->send || !all->current)
         return;
     if (!driver_workers_can_step(
-            gpus_driver_workers(d))) { /* until then `watch` may look at the cards again */
+            gpus_driver_workers(d))) { /* `watch` may use the driver again in the meantime */
         all->release_asked = all->released = false;
         return;
     }
@@ -480,7 +480,7 @@ void reconfig_on_driver_released(struct daemon *d)
     reconfig_send(d);
 }
 
-/* The watcher stays away from the driver until it is asked again. */
+/* After a release, `watch` stays idle until the next snapshot request. */
 static void take_back_release(struct daemon *d)
 {
     struct reconfig_state *all = d->changes;
@@ -489,7 +489,7 @@ static void take_back_release(struct daemon *d)
     all->release_asked = all->released = false;
 }
 
-/* What is left of a plan whose owner has given it up is undone. */
+/* Rolls back a plan that its owner has cancelled. */
 static void undo_cancelled(struct reconfig *c)
 {
     if (c->cancelled && apply_next(&c->apply))
@@ -518,21 +518,21 @@ void reconfig_on_step_result(struct daemon *d, int code, const struct mig_step *
     if (code == 0)
         gpus_step_done(d, done, c->job_id);
     undo_cancelled(c);
-    cut_write(d, c, code == 0 ? JOURNAL_DONE : JOURNAL_FAILED);
-    cut_settle(d, c);
+    write_journal(d, c, code == 0 ? JOURNAL_DONE : JOURNAL_FAILED);
+    finish_if_done(d, c);
 }
 
-/* A card that does not answer cannot be asked what became of the step. */
-static void cut_unknown(struct daemon *d, struct reconfig *c, const struct err *why)
+/* The outcome of a step on an unresponsive GPU cannot be determined. */
+static void fail_as_unknown(struct daemon *d, struct reconfig *c, const struct err *why)
 {
     struct apply *a = &c->apply;
     a->state = APPLY_STUCK;
     a->under_way = false;
-    (void)snprintf(a->stuck, sizeof a->stuck, "%s", why->text); /* a longer text is cut */
-    cut_settle(d, c);
+    (void)snprintf(a->stuck, sizeof a->stuck, "%s", why->text); /* may truncate */
+    finish_if_done(d, c);
 }
 
-static void cut_recover(struct daemon *d, struct reconfig *c, const struct snapshot *s)
+static void recover_one(struct daemon *d, struct reconfig *c, const struct snapshot *s)
 {
     struct err e = ERR_INIT;
     struct apply *a = &c->apply;
@@ -543,7 +543,7 @@ static void cut_recover(struct daemon *d, struct reconfig *c, const struct snaps
     c->guessed = c->guessed || (happened && step->kind == STEP_RESET);
     int r = apply_recover(a, s, &e);
     if (r == -ENODEV) {
-        cut_unknown(d, c, &e);
+        fail_as_unknown(d, c, &e);
         return;
     }
     if (r < 0)
@@ -553,8 +553,8 @@ static void cut_recover(struct daemon *d, struct reconfig *c, const struct snaps
         gpus_step_done(d, &done, c->job_id);
     }
     undo_cancelled(c);
-    cut_write(d, c, happened ? JOURNAL_DONE : JOURNAL_PLANNED);
-    cut_settle(d, c);
+    write_journal(d, c, happened ? JOURNAL_DONE : JOURNAL_PLANNED);
+    finish_if_done(d, c);
     KILLPOINT(CUT_RECOVERED);
 }
 
@@ -569,9 +569,9 @@ void reconfig_recover(struct daemon *d)
     for (size_t i = 0; i < gpus_count(d); i++)
         if (gpus_at(d, i)->seen)
             gpu_copy(&gpus_at(d, i)->last, snapshot_add_gpu(&s));
-    for (size_t i = all->count; i > 0; i--) /* one that is over leaves the list */
+    for (size_t i = all->count; i > 0; i--) /* finished entries leave the list */
         if (i <= all->count && all->open[i - 1] != all->current)
-            cut_recover(d, all->open[i - 1], &s);
+            recover_one(d, all->open[i - 1], &s);
     snapshot_done(&s);
 }
 
@@ -622,8 +622,8 @@ void reconfig_cancel(struct daemon *d, struct reconfig *c)
 {
     c->cancelled = true;
     if (c->apply.under_way)
-        return; /* its answer comes first */
+        return; /* wait for the step's result first */
     undo_cancelled(c);
-    cut_write(d, c, JOURNAL_PLANNED);
-    cut_settle(d, c);
+    write_journal(d, c, JOURNAL_PLANNED);
+    finish_if_done(d, c);
 }

@@ -1,3 +1,4 @@
+/* Stops and restarts the monitoring services that would block a MIG mode change. */
 #include "daemon/reconfig/mode_services.h"
 
 #include <errno.h>
@@ -15,20 +16,20 @@
 
 #define META "mode_services"
 #define CALL_US (5 * CLOCK_MINUTE)
-#define LAST_CALL_US (20 * CLOCK_SECOND) /* when divvyd ends */
+#define LAST_CALL_US (20 * CLOCK_SECOND) /* when divvyd exits */
 #define SAID_MAX 1024u
 #define NAMES_MAX 256u
 
 struct mode_services {
-    struct mode_service *list; /* those of divvy.yaml, then others that are owed */
+    struct mode_service *list; /* those in divvy.yaml, then any others that need a restart */
     size_t count, alloc;
-    bool away;    /* a plan needs a card for itself */
-    bool unsaved; /* what is owed is not in the store as it is here */
-    int program;  /* that was called, for `at`: readable when it has ended; -1: none */
+    bool away;    /* a plan needs exclusive access to a GPU */
+    bool unsaved; /* the restart list differs from the database */
+    int program;  /* pipe of the command running for `at`, readable when it exits; -1: none */
     enum service_action act;
     size_t at;
     sd_event_source *io, *timer;
-    uint32_t failures; /* starts that failed, one after the other */
+    uint32_t failures; /* consecutive failed starts */
 };
 
 enum service_action mode_service_next(const struct mode_service *list, size_t count, bool away,
@@ -74,7 +75,7 @@ static struct mode_service *add(struct mode_services *s, const char *name)
 static int read_owed(struct daemon *d, struct err *e)
 {
     auto_json json_t *j = NULL;
-    int r = store_meta_json(d->store, META, "the store's mode_services", &j, e);
+    int r = store_meta_json(d->store, META, "mode_services in the database", &j, e);
     for (size_t i = 0; r == 0 && i < json_array_size(j) && i < NAMES_MAX; i++) {
         const char *name = json_string_value(json_array_get(j, i));
         if (name && name[0])
@@ -89,7 +90,7 @@ int mode_services_open(struct daemon *d, struct err *e)
     d->mode_services = mem_new(sizeof *d->mode_services);
     *d->mode_services = (struct mode_services){ .program = -1 };
     for (size_t i = 0; i < words->count; i++)
-        (void)add(d->mode_services, words->words[i]); /* its place in the list */
+        (void)add(d->mode_services, words->words[i]); /* only adds it to the list */
     return read_owed(d, e);
 }
 
@@ -104,7 +105,7 @@ static void save(struct daemon *d)
     auto_free char *text = json_dumps(j, JSON_COMPACT);
     s->unsaved = !text || !commit_begin_write(d) || store_set_meta(d->store, META, text, &e) < 0;
     if (e.code)
-        log_line(LOG_ERROR, "the store's mode_services: %s", e.text);
+        log_line(LOG_ERROR, "cannot save mode_services in the database: %s", e.text);
 }
 
 void mode_services_on_commit_failed(struct daemon *d)
@@ -130,7 +131,7 @@ static void forget_program(struct mode_services *s)
 static int on_time(sd_event_source *source, uint64_t usec, void *user)
 {
     struct daemon *d = user;
-    (void)source, (void)usec; /* once */
+    (void)source, (void)usec; /* unused */
     for (size_t i = 0; i < d->mode_services->count; i++)
         d->mode_services->list[i].state = SERVICE_UNKNOWN;
     return 0;
@@ -143,18 +144,19 @@ static void try_again_later(struct daemon *d)
     s->timer = sd_event_source_disable_unref(s->timer);
     if (sd_event_add_time(d->event, &s->timer, CLOCK_BOOTTIME, (uint64_t)at_us, 1000, on_time, d) <
         0)
-        log_line(LOG_ERROR, "no timer for services that do not start; a restart tries again");
+        log_line(LOG_ERROR,
+                 "cannot create a timer to retry starting services; restart divvyd to retry");
 }
 
-/* Why it does not start again; NULL: nothing is known against it. */
+/* Records why the service failed to restart. NULL clears the error. */
 static void set_trouble(struct mode_service *it, const char *why)
 {
     free(it->trouble);
     it->trouble = text_dup(why);
 }
 
-/* `r` and `e`: whether it could be called, and did what it was called for. */
-static void answered(struct daemon *d, int r, const struct err *e)
+/* `r` and `e` are the result of running the command. */
+static void on_result(struct daemon *d, int r, const struct err *e)
 {
     struct mode_services *s = d->mode_services;
     struct mode_service *it = &s->list[s->at];
@@ -186,15 +188,15 @@ static int on_end(sd_event_source *source, int fd, uint32_t revents, void *user)
     auto_free char *what = text_fmt("'%s %s %s'", d->config.maintenance.command,
                                     subcommand_of(s->act), s->list[s->at].name);
     int r = subprocess_read_result(fd, &end, &e);
-    (void)source, (void)revents; /* there is one */
+    (void)source, (void)revents; /* unused */
     forget_program(s);
     if (r == 0)
         r = subprocess_check_result(&end, what, &e);
-    answered(d, r, &e);
+    on_result(d, r, &e);
     return 0;
 }
 
-/* It ends with divvyd: a stop that outlived it would come after the next one's start. */
+/* The command dies with divvyd. Otherwise a late stop could undo the next divvyd's start. */
 static bool call(struct daemon *d)
 {
     struct mode_services *s = d->mode_services;
@@ -210,14 +212,14 @@ static bool call(struct daemon *d)
     if (r == 0)
         return true;
     forget_program(s);
-    answered(d, r, &e);
+    on_result(d, r, &e);
     return false;
 }
 
-/* ---- a turn ---- */
+/* ---- event loop ---- */
 
-/* Others may have started or stopped them since the last time. */
-static void change_sides(struct mode_services *s, bool away)
+/* Forgets the services' states, since they may have been started or stopped externally. */
+static void switch_direction(struct mode_services *s, bool away)
 {
     s->away = away;
     for (size_t i = 0; i < s->count; i++)
@@ -231,7 +233,7 @@ void mode_services_tick(struct daemon *d)
     if (s->program >= 0)
         return;
     if (away != s->away)
-        change_sides(s, away);
+        switch_direction(s, away);
     for (enum service_action act; (act = mode_service_next(s->list, s->count, away, &s->at));) {
         if (act != SERVICE_RECORD_RESTART && act != SERVICE_CLEAR_RESTART)
             break;
@@ -281,7 +283,7 @@ void mode_services_close(struct daemon *d)
     d->mode_services = NULL;
 }
 
-/* ---- for others ---- */
+/* ---- queries ---- */
 
 bool mode_services_all_stopped(const struct daemon *d)
 {
@@ -304,9 +306,8 @@ void mode_services_add_warnings(const struct daemon *d, struct config_warnings *
     const struct mode_services *s = d->mode_services;
     for (size_t i = 0; i < s->count; i++)
         if (s->list[i].trouble)
-            config_warnings_add(
-                ret, "monitor_stopped",
-                "%s was stopped while a card was changed and does not start again: %s; "
-                "divvyd keeps trying",
-                s->list[i].name, s->list[i].trouble);
+            config_warnings_add(ret, "monitor_stopped",
+                                "%s was stopped to reconfigure a GPU and failed to restart: %s; "
+                                "divvyd keeps trying",
+                                s->list[i].name, s->list[i].trouble);
 }

@@ -103,7 +103,7 @@ bool reconfig_needs_exclusive_access(const struct daemon *d);
 /* Is the outcome of a step unknown? Until it is resolved, new slices cannot be attributed. */
 bool reconfig_outcome_unknown(const struct daemon *d);
 
-/* ---- a turn ---- */
+/* ---- event loop ---- */
 
 /* Updates `c` to its state after all open plans have completed or rolled back. */
 void reconfig_predict_gpu(const struct daemon *d, struct gpu *c);
@@ -113,9 +113,9 @@ void reconfig_unlock(struct daemon *d);
 /* After a snapshot: determines the outcome of steps whose result was lost. */
 void reconfig_recover(struct daemon *d);
 /*
- * After reconfig_recover. A plan cannot be rolled back on a GPU that hangs. Once the GPU answers, this
- * destroys the plan's empty GPU instances and records its completed slices as Divvy's own. The
- * steps to examine are kept in memory only.
+ * Call after reconfig_recover. A plan cannot be rolled back on a GPU that hangs. Once the GPU
+ * responds, this destroys the plan's empty GPU instances and records its completed slices as
+ * Divvy's own. The steps to examine are kept in memory only.
  */
 void reconfig_clean_up(struct daemon *d);
 /* While paused, no new step is started. */

@@ -1,3 +1,4 @@
+/* Reading, validating and reloading divvy.yaml. */
 #include "daemon/reload/reload.h"
 
 #include <errno.h>
@@ -50,8 +51,8 @@ void reload_free(struct reload *r)
 /* ---- the file ---- */
 
 /*
- * Who can write there can be root, or this user. A private root is held to it
- * from its own folder down; with root's powers over the machine, from / down.
+ * Anyone who can write to these paths can act as divvyd's user. For a private instance they are
+ * checked from its root directory down, otherwise from / down.
  */
 static int paths_secure(const struct paths *p, struct err *e)
 {
@@ -154,7 +155,8 @@ static int on_drain(sd_event_source *source, uint64_t usec, void *user)
     int64_t now_us = clock_now().boot_us;
     (void)usec; /* the loop may be late */
     if (!api_drain(d->api) && now_us < d->reload->deadline_boot_us) {
-        (void)sd_event_source_set_time(source, (uint64_t)(now_us + POLL_US)); /* a valid source */
+        /* cannot fail on a valid source */
+        (void)sd_event_source_set_time(source, (uint64_t)(now_us + POLL_US));
         return sd_event_source_set_enabled(source, SD_EVENT_ONESHOT);
     }
     unmanaged_flush(d);

@@ -41,7 +41,10 @@ bool reload_roll_back(struct reload *r, const struct err *why);
 
 /* ---- while it runs ---- */
 
-/* Validates the file and starts a reload. 1: started; 0: the file is unchanged. `ctx`: the daemon. */
+/*
+ * Validates the file and starts a reload. Returns 1 if it started, 0 if the file is unchanged.
+ * `ctx` is the daemon.
+ */
 int reload_request(void *ctx, struct err *e);
 /* Adds CONFIG_WARNING_FILE_CHANGED if the file differs from the configuration in force. */
 void reload_add_warning(const struct daemon *d, struct config_warnings *ret);

@@ -1,4 +1,4 @@
-/* Does the driver hold the memory of a cgroup on this card? It is tried. */
+/* Probes whether the driver can enforce a cgroup's memory limit on each shared GPU. */
 #include "daemon/daemon.h"
 
 #include <inttypes.h>
@@ -16,22 +16,23 @@
 #include "daemon/sharing/state.h"
 
 #define LIMIT_US CLOCK_MINUTE
-#define SAID_BYTES 1024
+#define OUTPUT_BYTES 1024
 #define END_WAIT_MS 2000
 
-static void trial_free(struct limit_probe *t)
+static void probe_free(struct limit_probe *t)
 {
     (void)sd_event_source_disable_unref(t->end);
     if (t->fd >= 0)
-        (void)close(t->fd); /* it may go on: what it does is right in any case */
+        (void)close(t->fd); /* the helper can safely keep running */
     free(t);
 }
 
-static void tell(const struct gpu_record *m)
+static void log_result(const struct gpu_record *m)
 {
     log_line(LOG_NOTE, "gpu%" PRIu32 " is shared; %s", m->row.ordinal,
-             m->share_limits_enforced ? "the driver holds each job to its memory"
-                                      : "the driver does not limit memory, so Divvy watches it");
+             m->share_limits_enforced
+                 ? "the driver enforces each job's memory limit"
+                 : "the driver does not limit memory, so Divvy enforces the limits");
 }
 
 static int on_end(sd_event_source *source, int fd, uint32_t revents, void *user)
@@ -40,7 +41,7 @@ static int on_end(sd_event_source *source, int fd, uint32_t revents, void *user)
     struct gpu_record *m = gpus_find(t->daemon, t->gpu_uuid);
     AUTO(subprocess_result) struct subprocess_result end = SUBPROCESS_RESULT_INIT;
     struct err e = ERR_INIT;
-    (void)source, (void)revents; /* the trial's own */
+    (void)source, (void)revents; /* unused */
     int r = subprocess_read_result(fd, &end, &e);
     bool held = r == 0 && end.status == 0;
     t->end = sd_event_source_disable_unref(t->end);
@@ -49,7 +50,7 @@ static int on_end(sd_event_source *source, int fd, uint32_t revents, void *user)
         gpus_invalidate(t->daemon);
     }
     if (m)
-        tell(m);
+        log_result(m);
     if (held)
         gpu_memory_limits_sweep(t->daemon);
     return 0;
@@ -66,23 +67,23 @@ static void begin(struct daemon *d, const struct gpu_record *m)
     text_fit(t->driver_version, sizeof t->driver_version, gpus_driver_version(d));
     ARRAY_ROOM(s->trials, s->trial_alloc, s->trial_count + 1);
     s->trials[s->trial_count++] = t;
-    if (!cgroup) { /* then there is nothing that could have a limit */
-        tell(m);
+    if (!cgroup) { /* without cgroups there can be no limits */
+        log_result(m);
         return;
     }
     auto_free char *lines = text_fmt("%s %" PRIu64 " %s\n%s 0 %s", m->row.uuid, UINT64_C(1) << 30,
                                      cgroup, m->row.uuid, cgroup);
     char **words = gpu_memory_limits_program(d, lines);
-    struct subprocess r = { .argv = words, .limit_us = LIMIT_US, .keep_bytes = SAID_BYTES };
+    struct subprocess r = { .argv = words, .limit_us = LIMIT_US, .keep_bytes = OUTPUT_BYTES };
     int code = subprocess_start(&r, &t->fd, &e);
     strv_free(words);
     if (code >= 0 && sd_event_add_io(d->event, &t->end, t->fd, EPOLLIN, on_end, t) >= 0)
         return;
-    log_line(LOG_WARN, "gpu%" PRIu32 ": whether the driver limits memory is not known: %s",
+    log_line(LOG_WARN, "gpu%" PRIu32 ": cannot check whether the driver limits memory: %s",
              m->row.ordinal, e.text);
 }
 
-static bool is_tried(const struct daemon *d, const char *uuid)
+static bool has_probe(const struct daemon *d, const char *uuid)
 {
     for (size_t i = 0; i < d->shares->trial_count; i++)
         if (strcmp(d->shares->trials[i]->gpu_uuid, uuid) == 0)
@@ -90,48 +91,48 @@ static bool is_tried(const struct daemon *d, const char *uuid)
     return false;
 }
 
-static bool can_be_tried(const struct gpu_record *m)
+static bool can_be_probed(const struct gpu_record *m)
 {
     return m->row.mode == MODE_SHARED && m->row.pool == POOL_QUEUE && m->present && !m->silent &&
            m->last.health == GPU_OK;
 }
 
-/* Of a card that is not shared any more, or was away since then; or of another driver. */
-static bool is_over(struct daemon *d, const struct limit_probe *t)
+/* The GPU is no longer shared or available, or the driver version has changed. */
+static bool is_obsolete(struct daemon *d, const struct limit_probe *t)
 {
     const struct gpu_record *m = gpus_find(d, t->gpu_uuid);
-    return !m || !can_be_tried(m) || strcmp(t->driver_version, gpus_driver_version(d)) != 0;
+    return !m || !can_be_probed(m) || strcmp(t->driver_version, gpus_driver_version(d)) != 0;
 }
 
 void limit_probes_update(struct daemon *d)
 {
     struct sharing_monitor *s = d->shares;
     for (size_t i = s->trial_count; i > 0; i--)
-        if (is_over(d, s->trials[i - 1])) {
-            trial_free(s->trials[i - 1]);
+        if (is_obsolete(d, s->trials[i - 1])) {
+            probe_free(s->trials[i - 1]);
             s->trials[i - 1] = s->trials[--s->trial_count];
         }
     for (size_t i = 0; i < gpus_count(d); i++) {
         const struct gpu_record *m = gpus_at(d, i);
-        if (can_be_tried(m) && !is_tried(d, m->row.uuid))
+        if (can_be_probed(m) && !has_probe(d, m->row.uuid))
             begin(d, m);
     }
 }
 
-/* The cgroup of those that still run is removed next, and must have no limit then. */
+/* Waits for running probes, because their cgroup is removed next and must have no limit. */
 void limit_probes_done(struct sharing_monitor *s)
 {
     for (size_t i = 0; i < s->trial_count; i++) {
         struct pollfd end = { .fd = s->trials[i]->fd, .events = POLLIN };
         if (s->trials[i]->end)
-            (void)poll(&end, 1, END_WAIT_MS); /* a driver that hangs sets none */
-        trial_free(s->trials[i]);
+            (void)poll(&end, 1, END_WAIT_MS); /* a hung driver sets no limit */
+        probe_free(s->trials[i]);
     }
     free(s->trials);
 }
 
-/* One job there that started before the limit could be set is enough: the others are not safe. */
-static bool all_are_held(const struct daemon *d, const struct gpu_record *m)
+/* A single job that started without a limit makes the GPU unsafe for the others. */
+static bool all_jobs_enforced(const struct daemon *d, const struct gpu_record *m)
 {
     for (size_t i = 0; i < jobs_active_count(d); i++) {
         const struct attempt *a = jobs_active(d, i)->attempt;
@@ -143,7 +144,7 @@ static bool all_are_held(const struct daemon *d, const struct gpu_record *m)
     return true;
 }
 
-/* What each job has there, beside what it was promised. */
+/* Sets each share's actual memory use. */
 static void mark_used(const struct gpu_record *m, struct inventory_gpu *c)
 {
     for (size_t i = 0; i < c->share_count; i++) {
@@ -164,8 +165,8 @@ void sharing_mark(struct daemon *d)
             continue;
         mark_used(m, c);
         pressure_mark(d, m, c);
-        /* Pods are in cgroups that are not ours, and have no limit. */
+        /* Pods are not in our cgroups, and have no limit. */
         c->share_limits_enforced =
-            m->share_limits_enforced && m->row.pool == POOL_QUEUE && all_are_held(d, m);
+            m->share_limits_enforced && m->row.pool == POOL_QUEUE && all_jobs_enforced(d, m);
     }
 }

@@ -1,3 +1,4 @@
+/* Monitors the memory use of jobs on shared GPUs, and enforces their limits. */
 #include "daemon/daemon.h"
 
 #include <errno.h>
@@ -12,15 +13,15 @@
 #include "daemon/sharing/state.h"
 #include "core/messages/reason.h"
 
-#define LOOK_US CLOCK_SECOND
-/* Snapshots come for other reasons, too; one that is this young says nothing new. */
-#define NEAR_US (LOOK_US / 20)
+#define CHECK_US CLOCK_SECOND
+/* Timer tolerance. Snapshots taken for other reasons between two checks are skipped. */
+#define NEAR_US (CHECK_US / 20)
 /* Distinguishes the memory warning from other notes. */
 #define WARNING_TOPIC "unless it drops below"
 
-/* ---- what is seen ---- */
+/* ---- observation ---- */
 
-/* What was known of him stays, as long as he has that share. */
+/* Finds the job's previous record, which is kept while the job holds this share. */
 static struct sharing_job *find(struct sharing_job *list, size_t count, const struct job *j,
                                 const char *uuid)
 {
@@ -62,7 +63,7 @@ static void free_sharers(struct sharing_job *list, size_t count)
     free(list);
 }
 
-/* All who have a share, those of one card beside each other. */
+/* Lists all jobs that have a share, grouped by GPU. */
 static void list_sharers(struct daemon *d, struct sharing_monitor *s)
 {
     struct sharing_job *before = take_ptr(s->list);
@@ -82,7 +83,7 @@ static void list_sharers(struct daemon *d, struct sharing_monitor *s)
     free_sharers(before, count);
 }
 
-/* ---- what follows ---- */
+/* ---- enforcement ---- */
 
 static void add_amounts(struct text *t, const struct sharing_job *s)
 {
@@ -92,7 +93,7 @@ static void add_amounts(struct text *t, const struct sharing_job *s)
 }
 
 /* This text is `reason` in the API. */
-static char *say_over(const struct sharing_job *s, int64_t now_us)
+static char *overuse_text(const struct sharing_job *s, int64_t now_us)
 {
     AUTO(text) struct text t = TEXT_INIT;
     int64_t left_us = enforce_deadline_us(&s->seat.record) - now_us;
@@ -109,7 +110,7 @@ char *sharing_warning_text(const struct job *j, int64_t now_us)
     const struct sharing_monitor *s = j->daemon->shares;
     for (size_t i = 0; s && i < s->count; i++)
         if (s->list[i].job_id == j->id && s->list[i].seat.record.told_us && j->state == JOB_RUNNING)
-            return say_over(&s->list[i], now_us);
+            return overuse_text(&s->list[i], now_us);
     return NULL;
 }
 
@@ -130,10 +131,10 @@ static void warn_in_output(const struct job *j, const struct sharing_job *s, int
     attempt_note(j, t.buf);
 }
 
-/* Once for each time that it takes too much, whatever becomes of this divvyd. */
-static void tell(struct job *j, struct sharing_job *s, int64_t now_us)
+/* The owner is warned once per violation, even across a restart of divvyd. */
+static void warn_job(struct job *j, struct sharing_job *s, int64_t now_us)
 {
-    auto_free char *why = say_over(s, now_us);
+    auto_free char *why = overuse_text(s, now_us);
     log_line(LOG_NOTE, "job %" PRIu64 " of %s: %s", j->id, j->user, why);
     api_job_changed(j->daemon->api, j->id);
     if (s->noted)
@@ -143,7 +144,7 @@ static void tell(struct job *j, struct sharing_job *s, int64_t now_us)
     s->noted = true;
 }
 
-static void take_back(struct job *j, struct sharing_job *s)
+static void withdraw_warning(struct job *j, struct sharing_job *s)
 {
     if (attempt_has_note(j, WARNING_TOPIC))
         attempt_drop_note(j);
@@ -160,11 +161,11 @@ static void end(struct job *j, const struct sharing_job *s)
                                               .used = s->seat.held_bytes,
                                               .max = s->seat.share_limit_bytes });
     format_reason(&words, &why, clock_now());
-    log_line(LOG_NOTE, "job %" PRIu64 " of %s is ended: %s", j->id, j->user, words.buf);
-    (void)job_stop(j, JOB_OOM, JOBDIR_STOP_MEMORY, &why); /* said again when it fails */
+    log_line(LOG_NOTE, "stopping job %" PRIu64 " of %s: %s", j->id, j->user, words.buf);
+    (void)job_stop(j, JOB_OOM, JOBDIR_STOP_MEMORY, &why); /* retried at the next check on failure */
 }
 
-static void follow(struct daemon *d, struct sharing_job *s, int64_t now_us)
+static void apply_decision(struct daemon *d, struct sharing_job *s, int64_t now_us)
 {
     struct job *j = jobs_find(d, s->job_id);
     if (!j || j->state != JOB_RUNNING)
@@ -173,11 +174,11 @@ static void follow(struct daemon *d, struct sharing_job *s, int64_t now_us)
     if (within)
         interactive_set_baseline(j, s);
     if (s->seat.word == ENFORCE_WARN)
-        tell(j, s, now_us);
+        warn_job(j, s, now_us);
     else if (s->seat.word == ENFORCE_TERMINATE && !interactive_kill(j, s, now_us))
         end(j, s);
     else if (within && s->noted)
-        take_back(j, s);
+        withdraw_warning(j, s);
 }
 
 static struct enforce_gpu capacity_of(const struct gpu *c)
@@ -193,8 +194,9 @@ static struct enforce_gpu capacity_of(const struct gpu *c)
                                  .free_bytes = total > taken ? total - taken : 0 };
 }
 
-/* Those of one card, from `first` on; returns where the next card's begin. */
-static size_t judge_gpu(struct daemon *d, struct sharing_monitor *s, size_t first, int64_t now_us)
+/* Checks the jobs of one GPU, from index `first`. Returns the index of the next GPU's jobs. */
+static size_t enforce_on_gpu(struct daemon *d, struct sharing_monitor *s, size_t first,
+                             int64_t now_us)
 {
     const struct gpu_record *m = gpus_find(d, s->list[first].gpu_uuid);
     struct enforce_gpu gpu = capacity_of(&m->last);
@@ -208,7 +210,7 @@ static size_t judge_gpu(struct daemon *d, struct sharing_monitor *s, size_t firs
     enforce_check(&gpu, seats, count, now_us);
     for (size_t i = 0; i < count; i++) {
         s->list[first + i].seat = seats[i];
-        follow(d, &s->list[first + i], now_us);
+        apply_decision(d, &s->list[first + i], now_us);
     }
     return first + count;
 }
@@ -218,8 +220,8 @@ static size_t judge_gpu(struct daemon *d, struct sharing_monitor *s, size_t firs
 static int on_next(sd_event_source *source, uint64_t usec, void *user)
 {
     struct daemon *d = user;
-    (void)source, (void)usec; /* the room's own */
-    driver_workers_refresh_since(gpus_driver_workers(d), clock_now().boot_us - LOOK_US / 2);
+    (void)source, (void)usec; /* unused */
+    driver_workers_refresh_since(gpus_driver_workers(d), clock_now().boot_us - CHECK_US / 2);
     return 0;
 }
 
@@ -229,16 +231,16 @@ void sharing_snapshot(struct daemon *d)
     int64_t now_us = gpus_snapshot_time(d).boot_us;
     limit_probes_update(d);
     pressure_snapshot(d);
-    if (now_us - s->looked_us < LOOK_US - NEAR_US)
+    if (now_us - s->looked_us < CHECK_US - NEAR_US)
         return;
     s->looked_us = now_us;
     list_sharers(d, s);
     for (size_t i = 0; i < s->count;)
-        i = judge_gpu(d, s, i, now_us);
+        i = enforce_on_gpu(d, s, i, now_us);
     if (!s->count)
         return;
-    (void)sd_event_source_set_time_relative(s->next, LOOK_US);    /* a valid timer */
-    (void)sd_event_source_set_enabled(s->next, SD_EVENT_ONESHOT); /* the same */
+    (void)sd_event_source_set_time_relative(s->next, CHECK_US);   /* cannot fail on a valid timer */
+    (void)sd_event_source_set_enabled(s->next, SD_EVENT_ONESHOT); /* likewise */
 }
 
 int sharing_open(struct daemon *d, struct err *e)
@@ -248,7 +250,7 @@ int sharing_open(struct daemon *d, struct err *e)
         sd_event_add_time(d->event, &d->shares->next, CLOCK_BOOTTIME, UINT64_MAX, 1000, on_next, d);
     if (r >= 0)
         r = sd_event_source_set_enabled(d->shares->next, SD_EVENT_OFF);
-    return r < 0 ? err_set(e, r, "cannot make a timer: %s", strerror(-r)) : 0;
+    return r < 0 ? err_set(e, r, "cannot create a timer: %s", strerror(-r)) : 0;
 }
 
 void sharing_close(struct daemon *d)

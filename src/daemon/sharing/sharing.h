@@ -1,15 +1,15 @@
 /*
- * sharing.h - jobs that share a card keep to the memory that they were promised.
+ * sharing.h - enforces memory limits on shared GPUs.
  *
- * Each second it is looked at what the programs of each job really have of a card that is
- * shared, by referee/: who takes more is told, and ended if he does not give it back, before
- * his neighbours fail. His owner reads it where he reads everything of his job.
- * An interactive job loses only the process that grew.
+ * Once a second, each job's actual memory use on a shared GPU is compared with its share
+ * (enforce_check). A job that exceeds it is warned, in its output and its status, and is killed if
+ * it does not free memory before its neighbours would fail. An interactive job loses only the
+ * process that grew.
  *
- * Drivers from 615 on hold a job to its promise themselves. Whether one does is tried on each
- * card that begins to be shared, never taken from its version: a limit is set on an empty
- * cgroup and read back. From then on jobs that start there get theirs (attempts/gpu_memory_limits.c),
- * and the card is called "memory held" while that is true of all who have a share of it.
+ * Drivers from 615 on can enforce the limit themselves. This is probed, not inferred from the
+ * version: when a GPU becomes shared, a limit is set on an empty cgroup and read back. Jobs that
+ * start afterwards get a driver limit (attempts/gpu_memory_limits.c), and the GPU is shown as
+ * "memory held" while all of its jobs have one.
  */
 #ifndef DIVVY_DAEMON_SHARING_SHARING_H
 #define DIVVY_DAEMON_SHARING_SHARING_H
@@ -24,12 +24,12 @@ struct job;
 int sharing_open(struct daemon *d, struct err *e);
 void sharing_close(struct daemon *d);
 
-/* Once it is known whose the processes of a new snapshot are. */
+/* Call for each snapshot, after process_owners_resolve. */
 void sharing_snapshot(struct daemon *d);
-/* Says in a new inventory on which cards memory is held, and what each job has there. */
+/* Marks in a new inventory which GPUs enforce limits, and each share's memory use. */
 void sharing_mark(struct daemon *d);
 
-/* What its owner was told and what follows; NULL: nothing. The caller frees. */
+/* The job's current memory warning, or NULL. The caller frees it. */
 char *sharing_warning_text(const struct job *j, int64_t now_us);
 
 #endif

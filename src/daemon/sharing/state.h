@@ -1,5 +1,5 @@
 /*
- * state.h - what the files of daemon/shares/ share.
+ * state.h - private state of the sharing module. Include it only within sharing/.
  */
 #ifndef DIVVY_DAEMON_SHARING_STATE_H
 #define DIVVY_DAEMON_SHARING_STATE_H
@@ -13,25 +13,25 @@
 struct gpu_record;
 struct inventory_gpu;
 
-/* A job on a card that is shared. */
+/* A job on a shared GPU. */
 struct sharing_job {
     uint64_t job_id;
     uint32_t attempt;
     char gpu_uuid[GPU_UUID_SIZE];
     uint32_t ordinal;
-    bool noted; /* its owner was told that it has too much, maybe before this divvyd began */
+    bool noted; /* its owner has been warned, possibly by an earlier divvyd */
     struct enforce_job seat;
     struct enforce_processes
         baseline;                  /* of an interactive job, when it was last within its share */
     struct enforce_process killed; /* the last that was killed for growing; pid 0: none */
 };
 
-/* Whether the driver of a card holds memory: asked once while it is shared. */
+/* A check of whether the driver enforces memory limits; run once while a GPU is shared. */
 struct limit_probe {
     struct daemon *daemon;
     char gpu_uuid[GPU_UUID_SIZE];
     char driver_version[32];
-    sd_event_source *end; /* of the program that tries; NULL: it has ended */
+    sd_event_source *end; /* watches the helper process; NULL: it has exited */
     int fd;
 };
 
@@ -39,12 +39,13 @@ struct sharing_monitor {
     struct sharing_job *list;
     size_t count, alloc;
     int64_t looked_us;
-    sd_event_source *next;       /* when to look again */
-    struct limit_probe **trials; /* each owned: its address is with the event loop */
+    sd_event_source *next; /* timer for the next check */
+    /* each allocated separately, because the event loop holds its address */
+    struct limit_probe **trials;
     size_t trial_count, trial_alloc;
 };
 
-/* limit_probe.c: begins those that are due, and forgets cards that are not shared any more. */
+/* limit_probe.c: starts the probes that are due, and drops those of GPUs no longer shared. */
 void limit_probes_update(struct daemon *d);
 void limit_probes_done(struct sharing_monitor *s);
 

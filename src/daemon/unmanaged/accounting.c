@@ -1,4 +1,6 @@
-/* What strangers use: counted with each look, booked once a minute. */
+/*
+ * Accounts for the GPU use of unmanaged processes: sampled with each snapshot, saved each minute.
+ */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -21,9 +23,9 @@ void unbilled_usage_done(struct unmanaged_state *s)
     s->payer_count = s->payer_alloc = s->tab_count = s->tab_alloc = 0;
 }
 
-/* ---- who pays ---- */
+/* ---- accounts ---- */
 
-static struct user_groups *payer_of(const struct unmanaged_state *s, uid_t uid)
+static struct user_groups *groups_of(const struct unmanaged_state *s, uid_t uid)
 {
     for (size_t i = 0; i < s->payer_count; i++)
         if (s->payers[i].uid == uid)
@@ -34,7 +36,7 @@ static struct user_groups *payer_of(const struct unmanaged_state *s, uid_t uid)
 void unmanaged_record_groups(struct unmanaged_state *s, uid_t uid, gid_t gid, gid_t *take_groups,
                              size_t count)
 {
-    struct user_groups *p = payer_of(s, uid);
+    struct user_groups *p = groups_of(s, uid);
     if (!p) {
         ARRAY_ROOM(s->payers, s->payer_alloc, s->payer_count + 1);
         p = &s->payers[s->payer_count++];
@@ -47,20 +49,20 @@ void unmanaged_record_groups(struct unmanaged_state *s, uid_t uid, gid_t gid, gi
 }
 
 /*
- * Who is in no account has no share that could pay: then *ret_share is false, and *ret has his
- * name. -EIO: the user directory does not say yet who he is.
+ * For a user in no account there is no fair-share to charge: *ret_share is false and *ret is the
+ * user's name. Returns -EIO if the user directory has not answered yet.
  */
 static int find_account(struct daemon *d, uid_t uid, const char **ret, bool *ret_share)
 {
     struct err e = ERR_INIT;
-    const struct user_groups *p = payer_of(d->unmanaged, uid);
-    struct api_caller him = { .uid = uid, .gid = (gid_t)-1 };
+    const struct user_groups *p = groups_of(d->unmanaged, uid);
+    struct api_caller caller = { .uid = uid, .gid = (gid_t)-1 };
     if (p) {
-        him.gid = p->gid;
-        him.groups = p->groups;
-        him.group_count = p->group_count;
+        caller.gid = p->gid;
+        caller.groups = p->groups;
+        caller.group_count = p->group_count;
     }
-    int r = account_of(d, &him, NULL, ret, &e);
+    int r = account_of(d, &caller, NULL, ret, &e);
     if (r == -EIO)
         return r;
     *ret_share = r == 0;
@@ -69,9 +71,9 @@ static int find_account(struct daemon *d, uid_t uid, const char **ret, bool *ret
     return 0;
 }
 
-/* ---- with each look ---- */
+/* ---- sampling ---- */
 
-static bool pays(const struct tracked_process *v, int64_t now_us)
+static bool is_chargeable(const struct tracked_process *v, int64_t now_us)
 {
     return tracked_process_is_unmanaged(v) && v->seen_us == now_us && v->uid != (uid_t)-1;
 }
@@ -81,7 +83,8 @@ static bool same_part(const struct allocation *a, const struct allocation *b)
     return a->gi == b->gi && a->ci == b->ci && strcmp(a->gpu_uuid, b->gpu_uuid) == 0;
 }
 
-static struct unbilled_usage *tab_of(struct unmanaged_state *s, const struct tracked_process *v)
+static struct unbilled_usage *unbilled_of(struct unmanaged_state *s,
+                                          const struct tracked_process *v)
 {
     for (size_t i = 0; i < s->tab_count; i++)
         if (s->tabs[i].uid == v->uid && same_part(&s->tabs[i].part, &v->part))
@@ -91,7 +94,7 @@ static struct unbilled_usage *tab_of(struct unmanaged_state *s, const struct tra
     return &s->tabs[s->tab_count++];
 }
 
-/* How busy is that part? False: the card does not tell. */
+/* The utilization of the allocation. Returns false if the GPU does not report it. */
 static bool load_of(const struct daemon *d, const struct allocation *p, uint32_t *ret_percent)
 {
     const struct gpu_record *m = gpus_find(d, p->gpu_uuid);
@@ -116,15 +119,15 @@ static void use(const struct daemon *d, struct unbilled_usage *t, double used_us
     t->busy_us += used_us * percent / 100;
 }
 
-/* Several programs of one user are one use; several users share the part. */
+/* A user's processes on one allocation count once. Several users split its time equally. */
 void unmanaged_charge(struct daemon *d, int64_t now_us)
 {
     struct unmanaged_state *s = d->unmanaged;
     for (size_t i = 0; i < s->visitors.count; i++) {
         const struct tracked_process *v = s->visitors.list[i];
-        if (!pays(v, now_us) || v->unpaid_us >= now_us)
+        if (!is_chargeable(v, now_us) || v->unpaid_us >= now_us)
             continue;
-        struct unbilled_usage *t = tab_of(s, v);
+        struct unbilled_usage *t = unbilled_of(s, v);
         if (!t->since_us || v->unpaid_us < t->since_us)
             t->since_us = v->unpaid_us;
     }
@@ -146,8 +149,8 @@ void unmanaged_charge(struct daemon *d, int64_t now_us)
 
 /* ---- into the ledger ---- */
 
-static struct unmanaged_usage_record outside_of(struct daemon *d, const struct unbilled_usage *t,
-                                                const char *account, struct now now)
+static struct unmanaged_usage_record usage_record(struct daemon *d, const struct unbilled_usage *t,
+                                                  const char *account, struct now now)
 {
     return (struct unmanaged_usage_record){ .user = user_name(d, t->uid),
                                             .account = account,
@@ -160,15 +163,15 @@ static struct unmanaged_usage_record outside_of(struct daemon *d, const struct u
                                             .busy_us = t->busy_us };
 }
 
-/* False: it is not known yet who pays. */
-static bool book_tab(struct daemon *d, const struct unbilled_usage *t, struct now now)
+/* Returns false if the account is not known yet. */
+static bool bill(struct daemon *d, const struct unbilled_usage *t, struct now now)
 {
     struct err e = ERR_INIT;
     const char *account = NULL;
     bool has_share = false;
     if (find_account(d, t->uid, &account, &has_share) < 0)
         return false;
-    struct unmanaged_usage_record o = outside_of(d, t, account, now);
+    struct unmanaged_usage_record o = usage_record(d, t, account, now);
     struct placement_item item = { .part = t->part };
     struct placement place = { .items = &item, .count = 1 };
     double gpu_us = (double)placement_cost_ppm(d, &place) / PPM * t->used_us;
@@ -176,7 +179,7 @@ static bool book_tab(struct daemon *d, const struct unbilled_usage *t, struct no
     if (r == 0)
         r = ledger_add_unmanaged(d, &o, NULL, &e);
     if (r < 0)
-        log_line(LOG_ERROR, "what %s used without Divvy is not stored: %s", o.user, e.text);
+        log_line(LOG_ERROR, "cannot save the unmanaged usage of %s: %s", o.user, e.text);
     return true;
 }
 
@@ -186,7 +189,7 @@ static void save(struct daemon *d)
     auto_json json_t *j = process_tracker_to_json(&d->unmanaged->visitors);
     auto_free char *text = json_dumps(j, JSON_COMPACT);
     if (text && store_set_meta(d->store, "strangers", text, &e) < 0)
-        log_line(LOG_ERROR, "the store's strangers: %s", e.text);
+        log_line(LOG_ERROR, "cannot save the unmanaged processes: %s", e.text);
 }
 
 void unmanaged_save_usage(struct daemon *d)
@@ -195,9 +198,9 @@ void unmanaged_save_usage(struct daemon *d)
     struct now now = clock_now();
     size_t kept = 0;
     if (!commit_begin_write(d))
-        return; /* tried again with the next look */
+        return; /* retried with the next snapshot */
     for (size_t i = 0; i < s->tab_count; i++)
-        if (!book_tab(d, &s->tabs[i], now))
+        if (!bill(d, &s->tabs[i], now))
             s->tabs[kept++] = s->tabs[i];
     s->tab_count = kept;
     save(d);
@@ -214,7 +217,7 @@ int unmanaged_usage(struct daemon *d, struct ledger *l, struct err *e)
         bool has_share;
         if (find_account(d, t->uid, &account, &has_share) < 0)
             account = user_name(d, t->uid);
-        struct unmanaged_usage_record o = outside_of(d, t, account, clock_now());
+        struct unmanaged_usage_record o = usage_record(d, t, account, clock_now());
         r = ledger_add_unmanaged(d, &o, l, e);
     }
     ledger_sort(l);

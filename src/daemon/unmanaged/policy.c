@@ -1,3 +1,4 @@
+/* Classifies GPU processes, and decides what to do about unmanaged ones. */
 #include "daemon/unmanaged/policy.h"
 
 #include <stdlib.h>
@@ -5,19 +6,19 @@
 
 #include "base/text.h"
 
-#define PERSONS_FROM 1000
+#define REGULAR_UID_MIN 1000
 #define NOBODY 65534
-/* Those that systemd gives to services with DynamicUser= */
+/* The UID range that systemd assigns to services with DynamicUser=. */
 #define DYNAMIC_FROM 61184
 #define DYNAMIC_TO 65519
 
 bool uid_is_regular_user(uid_t uid)
 {
-    return uid != (uid_t)-1 && uid >= PERSONS_FROM && uid != NOBODY &&
+    return uid != (uid_t)-1 && uid >= REGULAR_UID_MIN && uid != NOBODY &&
            !(uid >= DYNAMIC_FROM && uid <= DYNAMIC_TO);
 }
 
-/* Anybody may give his program the name of a monitor; a display server is often its user's. */
+/* Any user can name a program after a monitor. Only display servers may run as regular users. */
 static bool is_service(const struct process_observation *s)
 {
     return s->service && (!uid_is_regular_user(s->uid) || s->graphics);
@@ -54,7 +55,7 @@ bool lease_admits(const struct lease_request *l, uid_t uid, bool container)
 
 /* ---- cgroups ---- */
 
-static bool starts_programs_of_persons(const char *unit)
+static bool runs_user_programs(const char *unit)
 {
     static const char *const units[] = { "cron.service", "crond.service", "atd.service",
                                          "ssh.service", "sshd.service" };
@@ -75,7 +76,7 @@ bool cgroup_is_service(const char *cgroups)
             len = strcspn(unit, "/\n");
         }
         if (len > 8 && strncmp(unit + len - 8, ".service", 8) == 0)
-            return !starts_programs_of_persons(unit);
+            return !runs_user_programs(unit);
         at = unit;
     }
     return false;
@@ -104,7 +105,7 @@ uint32_t cgroup_slurm_job(const char *cgroups)
     return id <= UINT32_MAX && strchr("/\n", *end) ? (uint32_t)id : 0;
 }
 
-/* ---- what is due ---- */
+/* ---- actions ---- */
 
 enum unmanaged_action unmanaged_next_action(const struct unmanaged_observation *s)
 {

@@ -1,5 +1,8 @@
 /*
- * policy.h - who is a stranger, and what is due about one. Pure.
+ * policy.h - classifies GPU processes, and decides when to report, warn or terminate unmanaged
+ * ones.
+ *
+ * All functions are pure.
  */
 #ifndef DIVVY_DAEMON_UNMANAGED_POLICY_H
 #define DIVVY_DAEMON_UNMANAGED_POLICY_H
@@ -12,21 +15,21 @@
 #include "core/gpu/inventory.h"
 #include "core/proto/lease.h"
 
-/* Who accounts for a process on a card. */
+/* What justifies a process being on a GPU. */
 enum process_class {
-    PROCESS_CLASS_UNMANAGED = 0, /* nobody */
-    PROCESS_CLASS_JOB,           /* a job, and it has the part */
+    PROCESS_CLASS_UNMANAGED = 0, /* nothing */
+    PROCESS_CLASS_JOB,           /* its job holds the allocation */
     PROCESS_CLASS_LEASE,
-    PROCESS_CLASS_SCHEDULER, /* the other one, to which the card was given */
+    PROCESS_CLASS_SCHEDULER, /* started by Slurm or Kubernetes on a GPU in that pool */
     PROCESS_CLASS_SERVICE,   /* a display server, a window, a monitor, an MPS server, divvyd */
-    PROCESS_CLASS_EXPECTED,  /* divvy.yaml */
+    PROCESS_CLASS_EXPECTED,  /* listed as expected in divvy.yaml */
 };
 
-/* What is known of a process. */
+/* The facts about a process that decide its class. */
 struct process_observation {
-    bool of_job;    /* its job has the part */
-    bool leased;    /* somebody has a lease of the part */
-    bool scheduled; /* the scheduler that has the card runs it */
+    bool of_job;    /* its job holds the allocation */
+    bool leased;    /* a lease on the allocation admits it */
+    bool scheduled; /* started by the scheduler that owns the GPU's pool */
     bool service;   /* it has the name of a display server or monitor */
     bool graphics;  /* type G or C+G in nvidia-smi */
     bool mps_server;
@@ -36,13 +39,10 @@ struct process_observation {
 };
 
 enum process_class process_class(const struct process_observation *s);
-/* Can others have the part that it is on? `much_memory`: it leaves them too little. */
+/* Decides whether jobs can run beside the process. `much_memory`: it leaves them too little. */
 enum process_ownership process_standing(enum process_class whose, bool much_memory);
 
-/*
- * Is that a person's number? Services have those below 1000, those that systemd gives them for a
- * while, and that of nobody.
- */
+/* Is this a person's UID? Excludes UIDs below 1000, systemd's dynamic users, and nobody. */
 bool uid_is_regular_user(uid_t uid);
 
 /*
@@ -51,32 +51,35 @@ bool uid_is_regular_user(uid_t uid);
  */
 bool lease_admits(const struct lease_request *l, uid_t uid, bool container);
 
-/* By /proc/PID/cgroup. A service of the machine; cron and ssh start programs of persons. */
+/*
+ * These take the text of /proc/PID/cgroup. Is it a system service? cron and sshd do not count,
+ * because they run users' programs.
+ */
 bool cgroup_is_service(const char *cgroups);
-/* A container that docker, containerd or a kubelet made. */
+/* Is it in a container created by Docker, containerd or a kubelet? */
 bool cgroup_is_container(const char *cgroups);
-/* Does the scheduler that has cards of this pool run it? */
+/* Was it started by the scheduler of this pool? */
 bool cgroup_is_of_pool(const char *cgroups, enum gpu_pool pool);
 /* The ID in Slurm's job_ID directory, on cgroup v1 and v2; 0: there is none. */
 uint32_t cgroup_slurm_job(const char *cgroups);
 
-/* ---- what is due ---- */
+/* ---- actions ---- */
 
 struct unmanaged_observation {
-    bool named;        /* who he is, is known; or nobody can say */
-    bool told;         /* log and hook know of him */
-    bool may_end;      /* a person's program, on a card of the queue, and divvy.yaml says `end` */
-    int64_t after_us;  /* so long after he was told on his terminals */
-    int64_t warned_us; /* since that; -1: he was not */
-    int64_t ended_us;  /* since TERM; -1: it was not sent */
+    bool named;   /* its user's name is resolved, or the lookup timed out */
+    bool told;    /* already reported to the log and the hook */
+    bool may_end; /* a regular user's process on a GPU in pool queue, and divvy.yaml says `end` */
+    int64_t after_us;     /* grace period after the warning */
+    int64_t warned_us;    /* time since the warning; -1: not warned */
+    int64_t ended_us;     /* time since SIGTERM; -1: not sent */
     int64_t kill_wait_us; /* between TERM and KILL */
     bool killed;
 };
 
 enum unmanaged_action {
     UNMANAGED_KEEP = 0,
-    UNMANAGED_NOTIFY, /* log, hook, feed */
-    UNMANAGED_WARN,   /* him, on his terminals */
+    UNMANAGED_NOTIFY, /* report it to the log, the hook and event listeners */
+    UNMANAGED_WARN,   /* warn its user on their terminals */
     UNMANAGED_TERM,
     UNMANAGED_KILL,
 };

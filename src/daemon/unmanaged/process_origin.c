@@ -1,3 +1,4 @@
+/* Reads a process's owner, groups and cgroups from /proc. */
 #include "daemon/unmanaged/process_origin.h"
 
 #include <fcntl.h>
@@ -14,7 +15,7 @@
 
 #define STATUS_BYTES_MAX (1u << 20) /* a user may be in 65,536 groups */
 #define GROUPS_MAX 65536u
-#define NESTED_MAX 32 /* namespaces in each other, as the kernel allows */
+#define NESTED_MAX 32 /* the kernel's limit on nested namespaces */
 
 void process_origin_done(struct process_origin *o)
 {
@@ -68,7 +69,7 @@ static bool same(int a, int b)
     return fstat(a, &x) == 0 && fstat(b, &y) == 0 && x.st_ino == y.st_ino && x.st_dev == y.st_dev;
 }
 
-/* Whose is the outermost one below ours? False: it is ours, or may not be looked at. */
+/* The owner of the outermost user namespace below ours. False if it is in ours, or unreadable. */
 static bool namespace_owner(pid_t pid, uid_t *ret)
 {
     auto_close int ours = open_namespace(getpid(), "user");
@@ -79,13 +80,13 @@ static bool namespace_owner(pid_t pid, uid_t *ret)
         auto_close int above = ioctl(at, NS_GET_PARENT);
         if (above < 0 || same(above, ours))
             break;
-        (void)close(at); /* only looked at */
+        (void)close(at); /* read-only */
         at = take_fd(above);
     }
     return ioctl(at, NS_GET_OWNER_UID, ret) == 0;
 }
 
-static bool has_own_processes(pid_t pid)
+static bool has_own_pid_namespace(pid_t pid)
 {
     auto_close int ours = open_namespace(getpid(), "pid");
     auto_close int its = open_namespace(pid, "pid");
@@ -105,9 +106,9 @@ bool process_origin_read(pid_t pid, uint64_t start_ticks, struct process_origin 
     read_groups(status, ret);
     ret->cgroups = read_of(pid, "cgroup");
     if (!namespace_owner(pid, &ret->uid))
-        ret->container = has_own_processes(pid);
+        ret->container = has_own_pid_namespace(pid);
     opener_attempt_id(pid, ret->attempt, sizeof ret->attempt);
-    if (jobdir_process_is_alive(&p)) /* all of that was told of this very process */
+    if (jobdir_process_is_alive(&p)) /* the PID was not reused while we read */
         return true;
     process_origin_done(ret);
     return false;

@@ -1,8 +1,8 @@
 /*
- * process_origin.h - where a process comes from, as the kernel tells.
+ * process_origin.h - a process's real owner, groups and cgroups, according to the kernel.
  *
- * In a user namespace any number can be made up; whoever made the namespace is its owner, and so
- * is known here by his own number. What may not be read is left as it is not known.
+ * A process in a user namespace can take any UID, so it is attributed to the user who created the
+ * namespace. Fields that cannot be read keep their "unknown" values.
  */
 #ifndef DIVVY_DAEMON_UNMANAGED_PROCESS_ORIGIN_H
 #define DIVVY_DAEMON_UNMANAGED_PROCESS_ORIGIN_H
@@ -18,8 +18,8 @@ struct process_origin {
     gid_t *groups; /* owned */
     size_t group_count;
     char *cgroups;    /* /proc/PID/cgroup; owned, "" when not readable */
-    bool container;   /* of one that root made: it has its own processes, and no user namespace */
-    char attempt[32]; /* the mark that it carries, "41.1"; "" */
+    bool container;   /* in a rootful container: its own PID namespace, but no user namespace */
+    char attempt[32]; /* the attempt ID that it is tagged with, such as "41.1"; or "" */
 };
 
 #define PROCESS_ORIGIN_INIT                                                                        \
@@ -27,7 +27,7 @@ struct process_origin {
         .uid = (uid_t)-1                                                                           \
     }
 
-/* False: that process has ended. `start_ticks` as in struct gpu_process. */
+/* Returns false if the process has exited. `start_ticks` is as in struct gpu_process. */
 bool process_origin_read(pid_t pid, uint64_t start_ticks, struct process_origin *ret);
 void process_origin_done(struct process_origin *o);
 

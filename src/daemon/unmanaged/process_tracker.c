@@ -1,3 +1,4 @@
+/* Tracks GPU processes from one snapshot to the next. */
 #include "daemon/unmanaged/process_tracker.h"
 
 #include <stdlib.h>
@@ -5,7 +6,7 @@
 
 #include "base/parse/json_fields.h"
 
-#define KEPT_MAX 1000u /* of them in the store */
+#define SAVED_MAX 1000u /* processes saved in the database */
 
 void process_tracker_done(struct process_tracker *all)
 {
@@ -39,7 +40,7 @@ static bool same_part(const struct allocation *a, const struct allocation *b)
     return a->gi == b->gi && a->ci == b->ci && strcmp(a->gpu_uuid, b->gpu_uuid) == 0;
 }
 
-/* It may hold anything: it ends up in logs and on terminals. */
+/* Replaces unprintable characters, because the name appears in logs and on terminals. */
 static void take_name(struct tracked_process *v, const char *name)
 {
     text_fit(v->name, sizeof v->name, name);
@@ -66,9 +67,9 @@ bool process_tracker_has(const struct process_tracker *all, const struct allocat
     return find(all, part, p) != NULL;
 }
 
-/* Who has left, and starts it again. */
-static struct tracked_process *find_again(const struct process_tracker *all,
-                                          const struct tracked_process *new)
+/* Finds an exited process of which `new` is a restart. */
+static struct tracked_process *find_restarted(const struct process_tracker *all,
+                                              const struct tracked_process *new)
 {
     for (size_t i = 0; i < all->count; i++) {
         struct tracked_process *v = all->list[i];
@@ -97,10 +98,13 @@ struct tracked_process *process_tracker_observe(struct process_tracker *all,
                                        .met_us = now_us,
                                        .began_us = began_us };
         take_name(&new, p->name);
-        /* One that began earlier and was not there at the last look has just come. */
+        /*
+         * A process that started before the last snapshot but was not in it has only just opened
+         * the GPU.
+         */
         new.since_us = came ? began_us : all->looked_us || !began_us ? now_us : began_us;
         new.unpaid_us = came ? began_us : now_us;
-        v = find_again(all, &new);
+        v = find_restarted(all, &new);
         if (v) {
             new.told_us = v->told_us;
             new.warned_us = v->warned_us;
@@ -143,7 +147,7 @@ bool process_tracker_end(struct process_tracker *all, int64_t now_us)
     return left;
 }
 
-/* ---- in the store ---- */
+/* ---- persistence ---- */
 
 static json_t *to_json(const struct tracked_process *v)
 {
@@ -166,7 +170,7 @@ json_t *process_tracker_to_json(const struct process_tracker *all)
 {
     json_t *j = json_object();
     json_t *list = json_array();
-    for (size_t i = 0; i < all->count && json_array_size(list) < KEPT_MAX; i++)
+    for (size_t i = 0; i < all->count && json_array_size(list) < SAVED_MAX; i++)
         if (all->list[i]->whose == PROCESS_CLASS_UNMANAGED)
             json_add(list, to_json(all->list[i]));
     json_put_text(j, "boot", clock_boot_id());
@@ -180,7 +184,7 @@ static void read_one(json_t *j, struct process_tracker *all)
     struct fields f;
     struct err e = ERR_INIT;
     struct tracked_process v = { .whose = PROCESS_CLASS_UNMANAGED };
-    fields_open(&f, j, "a stranger", &e);
+    fields_open(&f, j, "an unmanaged process", &e);
     allocation_get_json(&f, &v.part);
     v.pid = (pid_t)fields_i64(&f, "pid", FIELD_REQUIRED, 0, INT32_MAX, 0);
     v.start_ticks = fields_u64(&f, "start_ticks", FIELD_REQUIRED, 0, INT64_MAX, 0);
@@ -201,8 +205,8 @@ void process_tracker_from_json(json_t *j, struct process_tracker *ret)
     const char *boot = json_string_value(json_object_get(j, "boot"));
     json_t *list = json_object_get(j, "list");
     if (!boot || strcmp(boot, clock_boot_id()) != 0)
-        return; /* none of those processes lives */
+        return; /* saved before a reboot */
     ret->looked_us = json_integer_value(json_object_get(j, "looked"));
-    for (size_t i = 0; i < json_array_size(list) && i < KEPT_MAX; i++)
+    for (size_t i = 0; i < json_array_size(list) && i < SAVED_MAX; i++)
         read_one(json_array_get(list, i), ret);
 }

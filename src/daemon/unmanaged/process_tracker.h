@@ -1,13 +1,12 @@
 /*
- * process_tracker.h - processes on parts that their job does not have, from one snapshot to the next.
- * Pure.
+ * process_tracker.h - tracks GPU processes that are outside a job's allocation, across snapshots.
  *
- * A number that came back is another process: its start tells. Whoever starts the same program
- * on the same part again within ten minutes is taken for the one who left: nobody is told twice,
- * and the time until he is ended goes on.
+ * A process is identified by its PID and start time. If a user restarts the same program on the
+ * same allocation within ten minutes, it inherits the old record: it is not reported again, and its
+ * grace period keeps running. No I/O.
  *
  *     process_tracker_begin(&all);
- *     v = process_tracker_observe(&all, &part, process, began_us, now_us);     // for each that is there
+ *     v = process_tracker_observe(&all, &part, process, began_us, now_us);   // for each process
  *     process_tracker_end(&all, now_us);
  */
 #ifndef DIVVY_DAEMON_UNMANAGED_PROCESS_TRACKER_H
@@ -20,42 +19,42 @@
 
 #define PROCESS_RESTART_WINDOW_US (10 * CLOCK_MINUTE)
 
-/* Times are those of the boot; 0: it did not happen. */
+/* Times are CLOCK_BOOTTIME; 0 means that the event has not happened. */
 struct tracked_process {
     struct allocation part;
     pid_t pid;
     uint64_t start_ticks; /* 0: not readable */
-    uid_t uid;            /* whose it is, as far as known */
-    uid_t shown_uid;      /* as the driver's process list has it */
+    uid_t uid;            /* its real owner, as far as known */
+    uid_t shown_uid;      /* as in the driver's process list */
     char name[64];        /* printable */
     enum process_class whose;
-    uint64_t job_id; /* that started it, and does not have this part; 0: none */
-    bool looked_up;  /* what follows, and `uid` */
-    bool service;    /* it belongs to a service: never ended */
+    uint64_t job_id; /* the job that started it but does not hold this allocation; 0: none */
+    bool looked_up;  /* `uid` and the following fields were read from /proc */
+    bool service;    /* part of a service: never terminated */
     bool container, slurm, kubernetes;
     uint32_t slurm_job; /* 0: none */
-    char attempt[32];   /* "41.1": the mark that it carries; "" */
-    bool much_memory;   /* more than what runs beside a job */
-    int64_t met_us;     /* by this divvyd */
-    int64_t began_us;   /* the process */
-    int64_t since_us;   /* it is on the part */
-    int64_t seen_us;    /* last */
-    int64_t unpaid_us;  /* from then to `seen_us` nobody has paid */
+    char attempt[32];   /* the attempt ID that it is tagged with, such as "41.1"; or "" */
+    bool much_memory;   /* uses too much memory to run beside a job */
+    int64_t met_us;     /* first seen by this divvyd */
+    int64_t began_us;   /* process start */
+    int64_t since_us;   /* first on this allocation */
+    int64_t seen_us;    /* last seen */
+    int64_t unpaid_us;  /* the time from here to `seen_us` is not charged yet */
     int64_t told_us, warned_us, ended_us, killed_us;
     int64_t left_us;
-    bool here; /* in the snapshot that is being looked at */
+    bool here; /* present in the current snapshot */
 };
 
 struct process_tracker {
     struct tracked_process **list;
     size_t count, alloc;
-    int64_t looked_us; /* the last snapshot */
+    int64_t looked_us; /* time of the last snapshot */
 };
 
 void process_tracker_done(struct process_tracker *all);
 
 void process_tracker_begin(struct process_tracker *all);
-/* `began_us` 0: not known. Valid until process_tracker_end. */
+/* Records a sighting. `began_us` is 0 if unknown. The result is valid until process_tracker_end. */
 struct tracked_process *process_tracker_observe(struct process_tracker *all,
                                                 const struct allocation *part,
                                                 const struct gpu_process *p, int64_t began_us,
@@ -63,17 +62,17 @@ struct tracked_process *process_tracker_observe(struct process_tracker *all,
 /* Was the process on that allocation in the previous snapshot? */
 bool process_tracker_has(const struct process_tracker *all, const struct allocation *part,
                          const struct gpu_process *p);
-/* Nothing is known of that card now: whoever was there is. */
+/* For a GPU that cannot be queried: assumes that its processes are still there. */
 void process_tracker_keep_gpu(struct process_tracker *all, const char *gpu_uuid);
-/* True: a stranger has left. */
+/* Returns true if an unmanaged process has left since the last snapshot. */
 bool process_tracker_end(struct process_tracker *all, int64_t now_us);
 
-/* Is he there, and does nobody account for him? */
+/* Is the process still present, and of class PROCESS_CLASS_UNMANAGED? */
 bool tracked_process_is_unmanaged(const struct tracked_process *v);
 
-/* For the next divvyd of this boot: the strangers, and those who may come back. */
+/* Serializes the present and recently exited unmanaged processes, for a restart in this boot. */
 json_t *process_tracker_to_json(const struct process_tracker *all);
-/* Adds them. What is not readable is left out. */
+/* Adds the saved processes, skipping invalid entries. */
 void process_tracker_from_json(json_t *j, struct process_tracker *ret);
 
 #endif

@@ -1,11 +1,13 @@
-/* state.h - what the files of strangers/ share. */
+/*
+ * state.h - private state of the unmanaged module. Include it only within unmanaged/.
+ */
 #ifndef DIVVY_DAEMON_UNMANAGED_STATE_H
 #define DIVVY_DAEMON_UNMANAGED_STATE_H
 
 #include "daemon/unmanaged/unmanaged.h"
 #include "daemon/unmanaged/process_tracker.h"
 
-/* In which groups a user's programs are: that decides which share pays. */
+/* The groups of a user's processes, which determine the account to charge. */
 struct user_groups {
     uid_t uid;
     gid_t gid;
@@ -13,13 +15,13 @@ struct user_groups {
     size_t group_count;
 };
 
-/* What somebody used of a part, and nobody has booked yet; µs of that part. */
+/* A user's usage of one allocation that is not saved yet, in µs of that allocation. */
 struct unbilled_usage {
     struct allocation part;
     uid_t uid;
     double used_us, measured_us, busy_us;
     int64_t from_boot_us; /* 0: nothing yet */
-    int64_t since_us;     /* while a look is counted: since when he is there; 0: he is not */
+    int64_t since_us;     /* used within unmanaged_charge: start of the interval; 0: absent */
 };
 
 struct unmanaged_state {
@@ -29,29 +31,35 @@ struct unmanaged_state {
     struct unbilled_usage *tabs;
     size_t tab_count, tab_alloc;
     int64_t booked_us; /* CLOCK_BOOTTIME */
-    bool changed;      /* what the store has of them is older than what happened */
-    bool looked;       /* a snapshot came: what is due? */
-    bool unnamed;      /* somebody's name is being asked for */
+    bool changed;      /* the database is out of date */
+    bool looked;       /* a snapshot arrived, so actions may be due */
+    bool unnamed;      /* a report is waiting for a user name */
 };
 
 /* ---- accounting.c ---- */
 
-/* Remembers in which groups he is. Takes them. */
+/* Remembers a user's groups. Takes ownership of `take_groups`. */
 void unmanaged_record_groups(struct unmanaged_state *s, uid_t uid, gid_t gid, gid_t *take_groups,
                              size_t count);
-/* What they used since the last look goes onto their tabs. */
+/* Accumulates the usage of unmanaged processes since the last snapshot. */
 void unmanaged_charge(struct daemon *d, int64_t now_us);
-/* Into the store, with who they are: one without the other would be paid twice, or never. */
+/* Saves the usage and the tracked processes together, so that no time is charged twice or lost. */
 void unmanaged_save_usage(struct daemon *d);
 void unbilled_usage_done(struct unmanaged_state *s);
 
 /* ---- terminate.c ---- */
 
-/* On his terminals: what runs where, why it cannot stay, and how to start it. The number of them. */
+/*
+ * Writes to the user's terminals which process will be terminated, why, and how to run it as a job.
+ * Returns the number of terminals.
+ */
 unsigned unmanaged_warn(const struct tracked_process *v, int64_t left_us);
 /* Reports the termination there, too: a restarted program gets no second warning. */
 void unmanaged_report_termination(const struct tracked_process *v);
-/* That very process, if it is a person's still. False: it has ended, or is a service's. */
+/*
+ * Signals the process if it is still the same regular user's. False: it has exited, or is a
+ * service.
+ */
 bool unmanaged_terminate(const struct tracked_process *v, int signal);
 
 #endif

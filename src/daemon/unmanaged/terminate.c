@@ -1,4 +1,4 @@
-/* Whoever is to be ended is told first, as write(1) does, and looked at again before a signal. */
+/* Warns users on their terminals, like write(1), and terminates their unmanaged processes. */
 #include <ctype.h>
 #include <dirent.h>
 #include <fcntl.h>
@@ -13,12 +13,12 @@
 
 #define TERMINALS_MAX 256u
 
-/* ---- his terminals ---- */
+/* ---- terminal messages ---- */
 
 static void add_heading(struct text *t, const struct tracked_process *v)
 {
     char host[65] = "this server";
-    (void)gethostname(host, sizeof host - 1); /* the other name does as well */
+    (void)gethostname(host, sizeof host - 1); /* on failure the default stays */
     text_addf(t, "\r\n\aMessage from Divvy on %s:\r\n\r\nYour program %s (pid %d) ", host, v->name,
               (int)v->pid);
 }
@@ -48,8 +48,8 @@ static void add_message(struct text *t, const struct tracked_process *v, int64_t
     add_command(t, v);
 }
 
-/* A terminal that takes nothing now is left out: nobody waits for whoever stopped his. */
-static bool tell_terminal(int dir, const char *name, uid_t uid, const struct text *message)
+/* Skips a terminal that would block, such as one stopped with Ctrl-S. */
+static bool write_terminal(int dir, const char *name, uid_t uid, const struct text *message)
 {
     struct stat st;
     auto_close int fd =
@@ -58,26 +58,26 @@ static bool tell_terminal(int dir, const char *name, uid_t uid, const struct tex
            isatty(fd) && write(fd, message->buf, message->len) > 0;
 }
 
-/* Those of a folder whose names are `prefix` and a number, as /dev/pts/7 and /dev/tty2. */
-static unsigned tell_terminals(const char *directory, const char *prefix, uid_t uid,
-                               const struct text *message)
+/* Writes to the user's terminals named `prefix` plus a number, such as /dev/pts/7 or /dev/tty2. */
+static unsigned write_terminals(const char *directory, const char *prefix, uid_t uid,
+                                const struct text *message)
 {
-    unsigned told = 0;
+    unsigned written = 0;
     auto_dir DIR *dir = opendir(directory);
-    for (struct dirent *entry; dir && told < TERMINALS_MAX && (entry = readdir(dir));) {
+    for (struct dirent *entry; dir && written < TERMINALS_MAX && (entry = readdir(dir));) {
         struct stat st;
         const char *name = entry->d_name;
         bool is_one = text_starts(name, prefix) && isdigit((unsigned char)name[strlen(prefix)]);
         if (is_one && fstatat(dirfd(dir), name, &st, AT_SYMLINK_NOFOLLOW) == 0 && st.st_uid == uid)
-            told += tell_terminal(dirfd(dir), name, uid, message);
+            written += write_terminal(dirfd(dir), name, uid, message);
     }
-    return told;
+    return written;
 }
 
 static unsigned write_to_user(uid_t uid, const struct text *message)
 {
-    return tell_terminals("/dev/pts", "", uid, message) +
-           tell_terminals("/dev", "tty", uid, message);
+    return write_terminals("/dev/pts", "", uid, message) +
+           write_terminals("/dev", "tty", uid, message);
 }
 
 unsigned unmanaged_warn(const struct tracked_process *v, int64_t left_us)
@@ -99,16 +99,16 @@ void unmanaged_report_termination(const struct tracked_process *v)
     (void)write_to_user(v->uid, &message); /* the user may have no terminal */
 }
 
-/* ---- his program ---- */
+/* ---- signals ---- */
 
 bool unmanaged_terminate(const struct tracked_process *v, int signal)
 {
     AUTO(process_origin) struct process_origin o = PROCESS_ORIGIN_INIT;
     auto_close int fd = (int)syscall(SYS_pidfd_open, v->pid, 0);
-    /* What is found after the descriptor was opened is true of the process that it names. */
+    /* Check after opening the pidfd, so that the result is about the process that it refers to. */
     if (fd < 0 || !process_origin_read(v->pid, v->start_ticks, &o))
         return false;
-    bool is_his = o.uid == v->uid && uid_is_regular_user(o.uid) && !o.container &&
-                  !cgroup_is_container(o.cgroups) && !cgroup_is_service(o.cgroups);
-    return is_his && syscall(SYS_pidfd_send_signal, fd, signal, NULL, 0) == 0;
+    bool may_signal = o.uid == v->uid && uid_is_regular_user(o.uid) && !o.container &&
+                      !cgroup_is_container(o.cgroups) && !cgroup_is_service(o.cgroups);
+    return may_signal && syscall(SYS_pidfd_send_signal, fd, signal, NULL, 0) == 0;
 }

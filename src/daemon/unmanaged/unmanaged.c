@@ -1,4 +1,4 @@
-/* Who is on the cards, whose part is whose, and what follows for those whom nobody knows. */
+/* Classifies the processes on each GPU, and reports, warns and terminates unmanaged ones. */
 #include "daemon/unmanaged/unmanaged.h"
 
 #include <errno.h>
@@ -22,21 +22,21 @@
 #include "core/gpu/sharing.h"
 #include "core/sharing/attribution.h"
 
-#define BOOK_US CLOCK_MINUTE
-/* A name is waited for so long; then the number has to do. */
+#define SAVE_US CLOCK_MINUTE
+/* How long to wait for a user name before reporting the UID instead. */
 #define NAME_US CLOCK_SECOND
-/* One that cannot be looked at has most often just ended: the next snapshot tells. */
+/* A process that cannot be inspected has usually just exited, so wait for another snapshot. */
 #define HIDDEN_US (3 * CLOCK_SECOND)
-/* In the middle of an exec there is no mark: it is read again while a process is this young. */
+/* The job tag is unreadable during an exec, so it is read again while a process is this young. */
 #define YOUNG_US (10 * CLOCK_SECOND)
-/* Whom divvy.yaml expects has his part for himself when he uses more of its memory than this. */
+/* An expected process blocks its allocation if it uses more than this fraction of the memory. */
 #define BESIDE_JOBS_PPM 50000
 /* A window or an MPS server may use this much even on a small GPU, or one of unknown size. */
 #define SMALL_BYTES (UINT64_C(512) << 20)
 
-/* ---- what is seen of a process ---- */
+/* ---- classification ---- */
 
-/* /proc counts from the boot as CLOCK_BOOTTIME does; 0: not known. */
+/* Converts a start time from /proc to CLOCK_BOOTTIME; 0 if unknown. */
 static int64_t ticks_us(uint64_t ticks)
 {
     uint64_t a_second = (uint64_t)sysconf(_SC_CLK_TCK);
@@ -74,10 +74,12 @@ static void look_up(struct daemon *d, struct tracked_process *v)
     unmanaged_record_groups(d->unmanaged, o.uid, o.gid, take_ptr(o.groups), o.group_count);
 }
 
-/* The job whose mark it carries; only its owner's programs, or root's in a container, are its. */
+/*
+ * The job that the process is tagged with. Trusted only for the job's user, or root (containers).
+ */
 static uint64_t marked_job(const struct daemon *d, const struct tracked_process *v)
 {
-    uint64_t id = strtoull(v->attempt, NULL, 10); /* 0 without a mark */
+    uint64_t id = strtoull(v->attempt, NULL, 10); /* 0 without a tag */
     const struct job *j = id ? jobs_find(d, id) : NULL;
     return !j || j->uid == v->uid || v->uid == 0 ? id : 0;
 }
@@ -119,8 +121,8 @@ static bool is_leased(const struct daemon *d, const struct gpu_process *p,
     return false;
 }
 
-static void judge(struct daemon *d, const struct gpu_record *m, struct gpu_process *p,
-                  uint64_t owner, struct tracked_process *v)
+static void classify(struct daemon *d, const struct gpu_record *m, struct gpu_process *p,
+                     uint64_t owner, struct tracked_process *v)
 {
     uint64_t all = memory_of(&m->last, p);
     look_up(d, v);
@@ -166,7 +168,7 @@ static bool may_be_of_job(const struct daemon *d, const struct allocation *part,
     return false;
 }
 
-static void look_at_gpu(struct daemon *d, struct gpu_record *m, int64_t now_us)
+static void scan_gpu(struct daemon *d, struct gpu_record *m, int64_t now_us)
 {
     for (size_t i = 0; i < m->last.process_count; i++) {
         struct gpu_process *p = &m->last.processes[i];
@@ -181,11 +183,11 @@ static void look_at_gpu(struct daemon *d, struct gpu_record *m, int64_t now_us)
         int64_t began = ticks_us(p->start_ticks);
         struct tracked_process *v =
             process_tracker_observe(&d->unmanaged->visitors, &part, p, began, now_us);
-        judge(d, m, p, m->owners[i], v);
+        classify(d, m, p, m->owners[i], v);
     }
 }
 
-/* For those who listen; `change`: "seen", "warned", "ended" or "gone". */
+/* Emits an event. `change` is "seen", "warned", "ended" or "gone". */
 static void publish(struct daemon *d, const struct tracked_process *v, const char *change)
 {
     AUTO(text) struct text where = TEXT_INIT;
@@ -218,7 +220,7 @@ void unmanaged_snapshot(struct daemon *d)
     for (size_t i = 0; i < gpus_count(d); i++) {
         struct gpu_record *m = gpus_at(d, i);
         if (m->present && m->owners && m->last.health == GPU_OK)
-            look_at_gpu(d, m, now_us);
+            scan_gpu(d, m, now_us);
         else
             process_tracker_keep_gpu(&s->visitors, m->row.uuid);
     }
@@ -229,7 +231,7 @@ void unmanaged_snapshot(struct daemon *d)
             if (s->visitors.list[i]->left_us == now_us && s->visitors.list[i]->told_us)
                 publish(d, s->visitors.list[i], "gone");
     }
-    if (s->changed || (s->tab_count && now_us - s->booked_us >= BOOK_US))
+    if (s->changed || (s->tab_count && now_us - s->booked_us >= SAVE_US))
         unmanaged_save_usage(d);
     s->looked = true;
     gpus_invalidate(d);
@@ -252,18 +254,18 @@ static struct holder holder_of(const struct tracked_process *v)
     struct holder h = { .kind = HOLDER_UNMANAGED, .pid = v->pid, .since_boot_us = v->began_us };
     memcpy(h.name, v->name, sizeof v->name);
     (void)snprintf(h.user, sizeof h.user, "%d",
-                   (int)v->uid); /* a name is looked up for people only */
+                   (int)v->uid); /* resolved to a name only for display */
     return h;
 }
 
-/* What he uses of a card that is shared counts as promised while he stays; all, where unknown. */
+/* On a shared GPU, its memory counts as a share while it runs; the whole GPU's, if unknown. */
 static void share(struct inventory_gpu *c, const struct tracked_process *v)
 {
     struct holder h = holder_of(v);
     uint64_t bytes = sharing_capacity_bytes(&c->gpu);
     for (size_t i = 0; i < c->share_count; i++)
         if (c->shares[i].holder.kind == HOLDER_LEASE)
-            return; /* it is one of theirs */
+            return; /* assume that it belongs to one of the leases */
     for (size_t i = 0; i < c->gpu.process_count; i++)
         if (c->gpu.processes[i].pid == v->pid && c->gpu.processes[i].mem_bytes != UINT64_MAX)
             bytes = c->gpu.processes[i].mem_bytes;
@@ -297,34 +299,34 @@ void unmanaged_mark_allocations(struct daemon *d)
     }
 }
 
-/* ---- what follows ---- */
+/* ---- actions ---- */
 
-static void tell(struct daemon *d, const struct tracked_process *v, const char *state,
-                 const char *why)
+static void report(struct daemon *d, const struct tracked_process *v, const char *state,
+                   const char *why)
 {
     AUTO(text) struct text where = TEXT_INIT;
     const char *user = v->uid == (uid_t)-1 ? NULL : user_name(d, v->uid);
     allocation_add_text(&where, &v->part);
     log_line(LOG_NOTE, "%s: pid %d %s%s%s%s %s", where.buf, (int)v->pid, v->name, user ? " (" : "",
              user ? user : "", user ? ")" : "", why);
-    struct unmanaged_notification news = { .state = state,
-                                           .address = where.buf,
-                                           .user = user,
-                                           .program = v->name,
-                                           .uid = v->uid,
-                                           .pid = v->pid,
-                                           .why = why };
-    notify_unmanaged(d->notify, &news);
+    struct unmanaged_notification notification = { .state = state,
+                                                   .address = where.buf,
+                                                   .user = user,
+                                                   .program = v->name,
+                                                   .uid = v->uid,
+                                                   .pid = v->pid,
+                                                   .why = why };
+    notify_unmanaged(d->notify, &notification);
     publish(d, v, state);
 }
 
-static void tell_first(struct daemon *d, const struct tracked_process *v)
+static void report_first_seen(struct daemon *d, const struct tracked_process *v)
 {
     auto_free char *why =
         v->job_id
             ? text_fmt("was started by job #%" PRIu64 ", which does not have this part", v->job_id)
             : text_dup("is not a Divvy job");
-    tell(d, v, "seen", why);
+    report(d, v, "seen", why);
 }
 
 static bool may_end(struct daemon *d, const struct tracked_process *v)
@@ -335,12 +337,12 @@ static bool may_end(struct daemon *d, const struct tracked_process *v)
         return false; /* its GPU does not respond, so it may have left */
     const struct inventory_gpu *c =
         inventory_gpu_by_uuid(gpus_current_inventory(d), v->part.gpu_uuid);
-    /* In maintenance it is an administrator's. */
+    /* During maintenance the process is presumably an administrator's. */
     return c && c->pool == POOL_QUEUE && !c->reserved[0];
 }
 
-static struct unmanaged_observation see(struct daemon *d, const struct tracked_process *v,
-                                        int64_t now_us)
+static struct unmanaged_observation observe(struct daemon *d, const struct tracked_process *v,
+                                            int64_t now_us)
 {
     bool known = v->looked_up && users_check_known(d, v->uid, NULL) == 0;
     return (struct unmanaged_observation){
@@ -362,19 +364,19 @@ static void warn(struct daemon *d, const struct tracked_process *v)
     text_add(&why, "will be ended in ");
     text_add_duration(&why, d->config.unmanaged.end_after_us);
     text_addf(&why, "; its owner was told on %u terminal%s", terminals, terminals == 1 ? "" : "s");
-    tell(d, v, "warned", why.buf);
+    report(d, v, "warned", why.buf);
 }
 
-/* Does what is due about him. False: nothing is. */
-static bool follow(struct daemon *d, struct tracked_process *v, int64_t now_us)
+/* Takes the action that is due for the process. Returns false if none is. */
+static bool take_action(struct daemon *d, struct tracked_process *v, int64_t now_us)
 {
-    struct unmanaged_observation s = see(d, v, now_us);
+    struct unmanaged_observation s = observe(d, v, now_us);
     switch (unmanaged_next_action(&s)) {
     case UNMANAGED_KEEP:
         return false;
     case UNMANAGED_NOTIFY:
         v->told_us = now_us;
-        tell_first(d, v);
+        report_first_seen(d, v);
         break;
     case UNMANAGED_WARN:
         v->warned_us = now_us;
@@ -385,7 +387,7 @@ static bool follow(struct daemon *d, struct tracked_process *v, int64_t now_us)
         if (!unmanaged_terminate(v, SIGTERM))
             break;
         unmanaged_report_termination(v);
-        tell(d, v, "ended", "was sent SIGTERM: its time without a job is over");
+        report(d, v, "ended", "was sent SIGTERM: its time without a job is over");
         break;
     case UNMANAGED_KILL:
         v->killed_us = now_us;
@@ -406,7 +408,7 @@ void unmanaged_tick(struct daemon *d)
     s->looked = s->unnamed = false;
     for (size_t i = 0; i < s->visitors.count; i++) {
         struct tracked_process *v = s->visitors.list[i];
-        while (tracked_process_is_unmanaged(v) && follow(d, v, now_us))
+        while (tracked_process_is_unmanaged(v) && take_action(d, v, now_us))
             ;
         s->unnamed = s->unnamed || (tracked_process_is_unmanaged(v) && !v->told_us);
     }
@@ -421,10 +423,10 @@ void unmanaged_flush(struct daemon *d)
         return;
     unmanaged_save_usage(d);
     if (store_in_transaction(d->store) && store_commit(d->store, &e) < 0)
-        log_line(LOG_ERROR, "cannot save what was used without Divvy: %s", e.text);
+        log_line(LOG_ERROR, "cannot save unmanaged GPU usage: %s", e.text);
 }
 
-/* ---- for others ---- */
+/* ---- queries ---- */
 
 size_t unmanaged_count(const struct daemon *d)
 {
@@ -486,7 +488,7 @@ void unmanaged_add_warnings(const struct daemon *d, struct config_warnings *ret)
     }
 }
 
-/* ---- the store ---- */
+/* ---- persistence ---- */
 
 int unmanaged_load(struct daemon *d, struct err *e)
 {
@@ -494,7 +496,8 @@ int unmanaged_load(struct daemon *d, struct err *e)
     auto_json json_t *j = NULL;
     d->unmanaged = mem_new(sizeof *d->unmanaged);
     int r = store_meta(d->store, "strangers", &text, e);
-    if (r == 0 && text && json_parse(text, strlen(text), "the store's strangers", &j, NULL) == 0)
+    if (r == 0 && text &&
+        json_parse(text, strlen(text), "unmanaged processes in the database", &j, NULL) == 0)
         process_tracker_from_json(j, &d->unmanaged->visitors);
     return r;
 }

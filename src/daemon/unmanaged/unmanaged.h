@@ -1,22 +1,21 @@
 /*
- * unmanaged.h - programs on the cards that nobody started with Divvy.
+ * unmanaged.h - detects, charges and optionally terminates GPU processes outside any job or lease.
  *
- * With each snapshot every process is looked at that is not on a part of its own job. A lease
- * accounts for its holder's processes; display servers, small windows, MPS servers, known monitors
- * and what divvy.yaml expects need none. Whoever is left is a stranger:
+ * Each snapshot's processes are checked unless they are on their own job's allocation. A lease
+ * covers its holder's processes. Display servers, small windows, MPS servers, known monitors and
+ * programs that divvy.yaml lists as expected are exempt. Any other process is unmanaged, and:
  *
- *     he is named        in the inventory, the log, the event hook, and here
- *     his part is his    no job starts there; the rest of the card is free
- *     he pays            his share, and `outside` in the ledger, whatever the card's pool is
- *     he may be ended    where divvy.yaml says so: told on his terminals first
+ *     is reported          in the inventory, the log and the event hook
+ *     holds its slice      or GPU, so no job starts there; other slices stay available
+ *     is charged           to fair-share, and as `outside` in the ledger, in every pool
+ *     may be terminated    if divvy.yaml says so, after a warning on its user's terminals
  *
- * Whose a process is the kernel tells, not the process: in a user namespace it is whoever made
- * that. One in a container that a service made, as docker's, is the service's; like all
- * services it is named, and never ended. One that is there between two snapshots alone is not
- * seen. A zombie that the driver lists has its part still, so it is a stranger as any other.
+ * The owner comes from the kernel; in a user namespace it is the namespace's creator. A process in
+ * a container that a service such as Docker created counts as a service, which is reported but
+ * never terminated. A process that lives only between two snapshots is not seen. A zombie that the
+ * driver still lists holds its allocation, and is treated like any other process.
  *
- * What decides is pure: policy.h who is one and what is due, process_tracker.h since when. Logins that
- * land in a job, and cards that are closed to everybody else, would begin here, too.
+ * The decisions are pure functions: see policy.h and process_tracker.h.
  */
 #ifndef DIVVY_DAEMON_UNMANAGED_UNMANAGED_H
 #define DIVVY_DAEMON_UNMANAGED_UNMANAGED_H
@@ -30,15 +29,15 @@ struct daemon;
 int unmanaged_load(struct daemon *d, struct err *e);
 void unmanaged_done(struct daemon *d);
 
-/* Right after it is known whose the processes of a snapshot are. */
+/* Call for each snapshot, right after process_owners_resolve. */
 void unmanaged_snapshot(struct daemon *d);
-/* Says in a new inventory where they are, on what nobody else has. */
+/* Marks them as holders in a new inventory, on allocations that have no other holder. */
 void unmanaged_mark_allocations(struct daemon *d);
-/* Tells, warns and ends whom it is time for. */
+/* Sends the reports, warnings and signals that are due. */
 void unmanaged_tick(struct daemon *d);
-/* Before divvyd ends: books what they used so far, and commits. */
+/* Before divvyd exits: saves their usage so far and commits. */
 void unmanaged_flush(struct daemon *d);
-/* Adds what is not in the store yet. */
+/* Adds the usage that is not saved yet to the ledger `l`. */
 int unmanaged_usage(struct daemon *d, struct ledger *l, struct err *e);
 
 /* Warnings for `divvy status`: a system-wide MPS server, and PIDs that cannot be resolved. */
@@ -47,19 +46,19 @@ void unmanaged_add_warnings(const struct daemon *d, struct config_warnings *ret)
 /* The Slurm job of a GPU process that Divvy did not start; 0: none. */
 uint32_t unmanaged_slurm_job(const struct daemon *d, pid_t pid);
 
-/* One of them, for metrics and lists. Borrowed until the next turn. */
+/* One unmanaged process, for metrics and lists. Borrowed until the next loop iteration. */
 struct unmanaged_view {
     pid_t pid;
     uid_t uid;                     /* (uid_t)-1: not known */
-    const char *user;              /* his name, or his number */
-    const char *program;           /* as it calls itself; printable */
-    const struct allocation *part; /* where; allocation_add_text names it */
-    int64_t since_boot_us;         /* on that part */
-    uint64_t job_id;               /* a job that started it, and does not have this part; 0: none */
+    const char *user;              /* user name, or the UID as text */
+    const char *program;           /* its process name, made printable */
+    const struct allocation *part; /* its GPU or slice; format with allocation_add_text */
+    int64_t since_boot_us;         /* first seen on that allocation */
+    uint64_t job_id; /* the job that started it but does not hold this allocation; 0: none */
 };
 
 size_t unmanaged_count(const struct daemon *d);
-/* The i-th of unmanaged_count. */
+/* Requires i < unmanaged_count. */
 struct unmanaged_view unmanaged_at(struct daemon *d, size_t i);
 
 #endif

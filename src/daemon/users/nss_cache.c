@@ -1,3 +1,4 @@
+/* The cache of user and group lookups. */
 #include "daemon/users/nss_cache.h"
 
 #include <inttypes.h>
@@ -8,11 +9,11 @@
 #include "base/text.h"
 
 #define FRESH_US CLOCK_MINUTE
-#define NEWS_US CLOCK_SECOND        /* so long news of what is known are waited for */
-#define RETRY_US (2 * CLOCK_SECOND) /* a directory that was silent is left alone for so long */
-#define DOUBT_US (7 * CLOCK_DAY)
+#define REFRESH_WAIT_US CLOCK_SECOND /* how long a caller waits for the refresh of a known entry */
+#define RETRY_US (2 * CLOCK_SECOND)  /* delay before retrying a lookup that got no answer */
+#define KEEP_ON_ERROR_US (7 * CLOCK_DAY)
 
-static void fact_free(struct nss_entry *f)
+static void entry_free(struct nss_entry *f)
 {
     free(f->name);
     free(f);
@@ -22,15 +23,15 @@ void nss_cache_done(struct nss_cache *d)
 {
     struct nss_entry *f;
     for (size_t i = 0; (f = map_next(&d->users, &i));)
-        fact_free(f);
+        entry_free(f);
     for (size_t i = 0; (f = map_next(&d->groups, &i));)
-        fact_free(f);
+        entry_free(f);
     map_done(&d->users);
     map_done(&d->groups);
 }
 
-/* Whose question is open stays: its answer is on its way. */
-static void forget_one(struct nss_cache *d)
+/* Evicts the least recently used entry that has no lookup pending. */
+static void evict_one(struct nss_cache *d)
 {
     struct nss_entry *f, *oldest = NULL;
     for (size_t i = 0; (f = map_next(&d->users, &i));)
@@ -38,24 +39,24 @@ static void forget_one(struct nss_cache *d)
             oldest = f;
     if (!oldest)
         return;
-    (void)map_remove(&d->users, oldest->number); /* it is in our hands */
-    fact_free(oldest);
+    (void)map_remove(&d->users, oldest->number); /* we hold the pointer */
+    entry_free(oldest);
 }
 
-static struct nss_entry *user_fact(struct nss_cache *d, uint32_t uid)
+static struct nss_entry *user_entry(struct nss_cache *d, uint32_t uid)
 {
     struct nss_entry *f = map_get(&d->users, uid);
     if (f)
         return f;
     if (d->users.count >= NSS_CACHE_USERS_MAX)
-        forget_one(d);
+        evict_one(d);
     f = mem_new(sizeof *f);
     *f = (struct nss_entry){ .kind = LOOKUP_USER, .number = uid, .learnt_boot_us = INT64_MIN };
     map_put(&d->users, uid, f);
     return f;
 }
 
-/* Does the name of a group say its number? */
+/* Is the group name a numeric GID? */
 static bool is_number(const char *name, uint32_t *ret)
 {
     uint64_t n = 0;
@@ -65,7 +66,7 @@ static bool is_number(const char *name, uint32_t *ret)
     return true;
 }
 
-static struct nss_entry *group_fact(struct nss_cache *d, const char *name)
+static struct nss_entry *group_entry(struct nss_cache *d, const char *name)
 {
     struct nss_entry *f = map_get_name(&d->groups, name);
     if (f)
@@ -76,7 +77,7 @@ static struct nss_entry *group_fact(struct nss_cache *d, const char *name)
                              .learnt_boot_us = INT64_MIN };
     if (is_number(name, &f->number))
         f->state = LOOKUP_FOUND;
-    if (strlen(name) >= LOOKUP_NAME_SIZE) { /* no group has such a name: never asked */
+    if (strlen(name) >= LOOKUP_NAME_SIZE) { /* too long for a group name: never looked up */
         f->state = LOOKUP_NONE;
         f->learnt_boot_us = INT64_MAX;
     }
@@ -84,7 +85,7 @@ static struct nss_entry *group_fact(struct nss_cache *d, const char *name)
     return f;
 }
 
-static void line_up(struct nss_cache *d, struct nss_entry *f)
+static void enqueue(struct nss_cache *d, struct nss_entry *f)
 {
     f->next = NULL;
     if (d->last)
@@ -102,22 +103,22 @@ static struct nss_entry *use(struct nss_cache *d, struct nss_entry *f, int64_t n
     f->used_boot_us = now_us;
     if (old && !left_alone && !f->wanted_boot_us) {
         f->wanted_boot_us = now_us;
-        line_up(d, f);
+        enqueue(d, f);
     }
     return f;
 }
 
 struct nss_entry *nss_cache_user(struct nss_cache *d, uint32_t uid, struct now now)
 {
-    return use(d, user_fact(d, uid), now.boot_us);
+    return use(d, user_entry(d, uid), now.boot_us);
 }
 
 struct nss_entry *nss_cache_group(struct nss_cache *d, const char *name, struct now now)
 {
-    return use(d, group_fact(d, name), now.boot_us);
+    return use(d, group_entry(d, name), now.boot_us);
 }
 
-static bool is_in_line(const struct nss_cache *d, const struct nss_entry *f)
+static bool is_queued(const struct nss_cache *d, const struct nss_entry *f)
 {
     return f->next || d->last == f;
 }
@@ -127,14 +128,14 @@ bool nss_entry_is_resolved(struct nss_cache *d, struct nss_entry *f, struct now 
     bool known = f->state != LOOKUP_PENDING;
     if (!f->wanted_boot_us || (known && f->silent_boot_us))
         return true;
-    if (!f->urgent && is_in_line(d, f))
+    if (!f->urgent && is_queued(d, f))
         d->urgent++;
     f->urgent = true;
-    return now.boot_us - f->wanted_boot_us >= (known ? NEWS_US : NSS_TIMEOUT_US);
+    return now.boot_us - f->wanted_boot_us >= (known ? REFRESH_WAIT_US : NSS_TIMEOUT_US);
 }
 
-/* Takes the first one, or the first urgent one, out of the line. */
-static struct nss_entry *leave_line(struct nss_cache *d, bool urgent)
+/* Removes the first entry, or the first urgent one, from the queue. */
+static struct nss_entry *dequeue(struct nss_cache *d, bool urgent)
 {
     struct nss_entry *before = NULL, *f = d->first;
     for (; f && urgent && !f->urgent; f = f->next)
@@ -151,12 +152,13 @@ static struct nss_entry *leave_line(struct nss_cache *d, bool urgent)
 
 bool nss_cache_next_lookup(struct nss_cache *d, bool urgent, struct nss_lookup *ret)
 {
-    struct nss_entry *f = urgent && !d->urgent ? NULL : leave_line(d, d->urgent > 0);
+    struct nss_entry *f = urgent && !d->urgent ? NULL : dequeue(d, d->urgent > 0);
     if (!f)
         return false;
     *ret = (struct nss_lookup){ .kind = f->kind, .number = f->number };
     if (f->kind == LOOKUP_GROUP)
-        (void)snprintf(ret->name, sizeof ret->name, "%s", f->name); /* group_fact looked */
+        /* group_entry checked the length */
+        (void)snprintf(ret->name, sizeof ret->name, "%s", f->name);
     return true;
 }
 
@@ -182,14 +184,14 @@ static bool learn(struct nss_entry *f, const struct nss_lookup *l, struct now no
     return true;
 }
 
-/* Those that it left unanswered. */
-static void ask_again(struct nss_cache *d, const struct map *m, int64_t now_us)
+/* Queues the lookups that got no answer again. */
+static void retry_failed(struct nss_cache *d, const struct map *m, int64_t now_us)
 {
     struct nss_entry *f;
     for (size_t i = 0; (f = map_next(m, &i));)
         if (f->silent_boot_us && !f->wanted_boot_us) {
             f->wanted_boot_us = now_us;
-            line_up(d, f);
+            enqueue(d, f);
         }
 }
 
@@ -202,7 +204,7 @@ struct nss_entry *nss_cache_update(struct nss_cache *d, const struct nss_lookup 
     if (!f || !f->wanted_boot_us)
         return NULL;
     bool doubt = l->answer == LOOKUP_NONE && l->error && f->state == LOOKUP_FOUND &&
-                 now.wall_us - f->learnt_wall_us < DOUBT_US;
+                 now.wall_us - f->learnt_wall_us < KEEP_ON_ERROR_US;
     bool silent = l->answer == LOOKUP_UNAVAILABLE || doubt;
     bool back = d->away && f->silent_boot_us && !silent;
     d->wanted--;
@@ -211,8 +213,8 @@ struct nss_entry *nss_cache_update(struct nss_cache *d, const struct nss_lookup 
     f->urgent = false;
     d->away = (d->away || silent) && !back;
     if (back) {
-        ask_again(d, &d->users, now.boot_us);
-        ask_again(d, &d->groups, now.boot_us);
+        retry_failed(d, &d->users, now.boot_us);
+        retry_failed(d, &d->groups, now.boot_us);
     }
     if (!silent)
         *ret_changed = learn(f, l, now);
@@ -231,7 +233,7 @@ void nss_cache_restore(struct nss_cache *d, enum lookup_kind kind, const char *k
     if (learnt_wall_us <= 0 || (!what && *rest) ||
         (digits && text_parse_u64(digits, 0, UINT32_MAX, "number", &number, NULL) < 0))
         return;
-    struct nss_entry *f = user ? user_fact(d, (uint32_t)number) : group_fact(d, key);
+    struct nss_entry *f = user ? user_entry(d, (uint32_t)number) : group_entry(d, key);
     f->learnt_wall_us = f->saved_wall_us = learnt_wall_us;
     f->state = what ? LOOKUP_FOUND : LOOKUP_NONE;
     if (!user) {

@@ -1,28 +1,25 @@
 /*
- * nss_cache.h - what the machine's user directory said, and how long ago.
+ * nss_cache.h - cache of user names and group IDs that tolerates a slow or unavailable directory.
  *
- * A fact is the name of a user's number or the number of a group's name. It is
- * good for a minute, then the directory is asked again; until it answers, what
- * it said before holds, if need be for days. "There is no such group" is an
- * answer and replaces what was known; no answer replaces nothing. Where one part
- * of the directory was silent while the others knew nobody (sssd is restarted,
- * say), what was known holds for a week.
+ * An entry maps a UID to a name, or a group name to a GID. It is refreshed after a minute, and the
+ * old value is used until the lookup succeeds, for days if necessary. "Not found" is a result and
+ * replaces the old value; a failed lookup does not. If one NSS service failed and the others found
+ * nothing (as while sssd restarts), the old value is kept for a week.
  *
- * Whoever needs a fact for a decision asks nss_entry_is_resolved first, and again a
- * moment later while it says no. That is never for long: news of what is known
- * are waited for a second, and not at all once the directory is silent; what
- * nobody ever knew is waited for NSS_TIMEOUT_US.
+ * Before a decision, call nss_entry_is_resolved, and retry shortly if it returns false. The wait is
+ * bounded: a second for a refresh, none once a refresh has failed, and NSS_TIMEOUT_US for an entry
+ * that was never known.
  *
  *     struct nss_entry *f = nss_cache_group(&dir, "students", now);
  *     if (!nss_entry_is_resolved(&dir, f, now))
- *         come back later;
+ *         retry later;
  *     if (f->state == LOOKUP_PENDING)
- *         "the directory does not answer"
+ *         "the directory does not respond"
  *     else if (f->state == LOOKUP_FOUND)
  *         use(f->number);
  *
- * nss_cache_next_lookup hands out what is to be asked, nss_cache_update takes what
- * came of it. Pure: no I/O, the clock is handed in.
+ * nss_cache_next_lookup hands out the lookups to run, and nss_cache_update takes their results.
+ * This module does no I/O and does not read the clock.
  */
 #ifndef DIVVY_DAEMON_USERS_NSS_CACHE_H
 #define DIVVY_DAEMON_USERS_NSS_CACHE_H
@@ -33,58 +30,60 @@
 #include "base/map.h"
 #include "daemon/users/nss_lookup.h"
 
-#define NSS_TIMEOUT_US (25 * CLOCK_SECOND) /* less than clients wait for an answer */
-#define NSS_CACHE_USERS_MAX 65536u /* beyond it those asked for least recently are forgotten */
+#define NSS_TIMEOUT_US (25 * CLOCK_SECOND) /* less than the clients' timeout */
+#define NSS_CACHE_USERS_MAX 65536u         /* beyond this, the least recently used are evicted */
 
 struct nss_entry {
     enum lookup_kind kind;
-    enum lookup_result state; /* FOUND, NONE, or OPEN: never answered */
+    enum lookup_result state; /* FOUND, NONE, or PENDING if never resolved */
     uint32_t number;
-    char *name;             /* of a user only with FOUND; owned */
-    int64_t learnt_wall_us; /* the directory said so then */
-    int64_t learnt_boot_us; /* the same; INT64_MIN: before this divvyd began */
-    int64_t saved_wall_us;  /* learnt_wall_us as it is in the store; 0: it is not there */
+    char *name;             /* owned; for a user, set only if FOUND */
+    int64_t learnt_wall_us; /* time of the last successful lookup */
+    int64_t learnt_boot_us; /* the same; INT64_MIN: before this divvyd started */
+    int64_t saved_wall_us;  /* learnt_wall_us in the database; 0: not saved */
     int64_t used_boot_us;
-    int64_t wanted_boot_us; /* an answer is waited for since then; 0: none is */
-    int64_t silent_boot_us; /* the last try ended then without an answer; 0: with one */
+    int64_t wanted_boot_us; /* when the pending lookup was requested; 0: none */
+    int64_t silent_boot_us; /* when the last lookup failed; 0: it succeeded */
     bool urgent;            /* a request waits for it */
-    struct nss_entry *next; /* in the line of those that are to be asked about */
+    struct nss_entry *next; /* next in the lookup queue */
 };
 
 struct nss_cache {
     struct map users;               /* uid -> struct nss_entry */
     struct map groups;              /* name -> struct nss_entry */
-    struct nss_entry *first, *last; /* in line */
-    size_t wanted;                  /* facts that wait for an answer, in line or under way */
-    size_t urgent;                  /* of those in line */
-    bool away; /* a question went unanswered, and no such question was answered since */
+    struct nss_entry *first, *last; /* the lookup queue */
+    size_t wanted;                  /* lookups that are queued or running */
+    size_t urgent;                  /* queued lookups that are urgent */
+    bool away;                      /* a lookup has failed, and no failed one has succeeded since */
 };
 
 void nss_cache_done(struct nss_cache *d);
 
 /*
- * Never NULL; asks for news where what is known is old. A user's fact is valid
- * until the next call, a group's as long as the directory. A group that is a
- * number stands for itself until the directory knows one of that very name.
+ * Return the entry, never NULL, and queue a refresh if it is stale. A user entry is valid until the
+ * next call, a group entry as long as the cache. A numeric group name is taken as a GID unless a
+ * group with that name exists.
  */
 struct nss_entry *nss_cache_user(struct nss_cache *d, uint32_t uid, struct now now);
 struct nss_entry *nss_cache_group(struct nss_cache *d, const char *name, struct now now);
 
-/* May it be gone by? False: its answer is worth waiting for; ask again in a moment. */
+/* Can the entry be used now? False: its lookup is worth waiting for, so retry shortly. */
 bool nss_entry_is_resolved(struct nss_cache *d, struct nss_entry *f, struct now now);
 
-/* The next question; `urgent`: only one that somebody waits for. False: there is none. */
+/*
+ * Takes the next lookup; with `urgent`, only one that a request waits for. False if there is none.
+ */
 bool nss_cache_next_lookup(struct nss_cache *d, bool urgent, struct nss_lookup *ret);
-/* The fact that it was about; NULL: forgotten meanwhile. `ret_changed`: it says something else now. */
+/* Stores a result. Returns its entry, or NULL if evicted. *ret_changed: the value has changed. */
 struct nss_entry *nss_cache_update(struct nss_cache *d, const struct nss_lookup *l, struct now now,
                                    bool *ret_changed);
 
-/* What was written down (nss_entry_to_text) by an earlier divvyd; nonsense is left out. */
+/* Restores an entry that an earlier divvyd saved with nss_entry_to_text. Ignores invalid text. */
 void nss_cache_restore(struct nss_cache *d, enum lookup_kind kind, const char *key,
                        const char *value);
-/* What was written down is lost. */
+/* Marks all entries as unsaved. */
 void nss_cache_mark_unsaved(struct nss_cache *d);
-/* "1766543210000000 alice"; without a name where there is none. The caller frees. */
+/* Returns "1766543210000000 alice", or only the time if not found. The caller frees it. */
 char *nss_entry_to_text(const struct nss_entry *f);
 
 #endif

@@ -1,3 +1,4 @@
+/* Blocking user and group lookups, run in a worker process. */
 #include "daemon/users/nss_lookup.h"
 
 #include <errno.h>
@@ -15,35 +16,35 @@
 #include "base/text.h"
 
 /*
- * A group comes with the names of all its members. Each try may ask the
- * directory again, so the first one is large enough for nearly all.
+ * A group entry includes all member names. Each retry may query the directory again, so the first
+ * buffer is large enough for nearly every group.
  */
-#define ROOM_FIRST ((size_t)1 << 20)
-#define ROOM_MAX ((size_t)256 << 20)
+#define BUFFER_FIRST ((size_t)1 << 20)
+#define BUFFER_MAX ((size_t)256 << 20)
 
-/* 0: answered. ERANGE: more room, please. Else: why there is no answer. */
-static int ask_once(struct nss_lookup *l, char *room, size_t size)
+/* Returns 0 on a result, ERANGE if the buffer is too small, or another errno value. */
+static int lookup_once(struct nss_lookup *l, char *buffer, size_t size)
 {
     struct passwd pw, *user = NULL;
     struct group gr, *group = NULL;
-    int error = l->kind == LOOKUP_USER ? getpwuid_r(l->number, &pw, room, size, &user)
-                                       : getgrnam_r(l->name, &gr, room, size, &group);
+    int error = l->kind == LOOKUP_USER ? getpwuid_r(l->number, &pw, buffer, size, &user)
+                                       : getgrnam_r(l->name, &gr, buffer, size, &group);
     l->answer = LOOKUP_NONE;
     if (user || group)
         l->answer = LOOKUP_FOUND;
-    if (user) /* cut when longer: nobody's is */
+    if (user) /* real names are never truncated */
         (void)snprintf(l->name, sizeof l->name, "%s", user->pw_name);
     if (group)
         l->number = group->gr_gid;
     return error;
 }
 
-static int ask(struct nss_lookup *l)
+static int lookup(struct nss_lookup *l)
 {
     int error = ERANGE;
-    for (size_t size = ROOM_FIRST; error == ERANGE && size <= ROOM_MAX; size *= 4) {
-        auto_free char *room = mem_new(size);
-        error = ask_once(l, room, size);
+    for (size_t size = BUFFER_FIRST; error == ERANGE && size <= BUFFER_MAX; size *= 4) {
+        auto_free char *buffer = mem_new(size);
+        error = lookup_once(l, buffer, size);
     }
     return error;
 }
@@ -68,10 +69,10 @@ static char *services_of(const char *database)
 }
 
 /*
- * "No such user" is what the last service said. One before it may be away: where
- * sssd is being restarted, systemd answers for it. So each is asked by itself.
+ * "No such user" is only the last service's result. An earlier one may be down: while sssd
+ * restarts, systemd answers instead. So query each service separately for an error.
  */
-static int who_is_silent(const struct nss_lookup *l)
+static int find_failing_service(const struct nss_lookup *l)
 {
     const char *database = l->kind == LOOKUP_USER ? "passwd" : "group";
     auto_free char *all = services_of(database);
@@ -80,35 +81,35 @@ static int who_is_silent(const struct nss_lookup *l)
     char *rest = NULL;
     for (char *w = strtok_r(words, " \t", &rest); w && !error; w = strtok_r(NULL, " \t", &rest)) {
         struct nss_lookup again = *l;
-        if (w[0] == '[') { /* "[SUCCESS=merge]", maybe with blanks in it */
+        if (w[0] == '[') { /* "[SUCCESS=merge]", possibly with spaces */
             while (w && !strchr(w, ']'))
                 w = strtok_r(NULL, " \t", &rest);
             if (!w)
                 break;
         } else if (strcmp(w, "files") != 0 && __nss_configure_lookup(database, w) == 0) {
-            error = ask(&again);
+            error = lookup(&again);
         }
     }
     if (all)
-        (void)__nss_configure_lookup(database, all); /* as it was */
+        (void)__nss_configure_lookup(database, all); /* restore the configuration */
     return error;
 }
 
 void nss_lookup_run(struct nss_lookup *l)
 {
-    l->error = ask(l);
+    l->error = lookup(l);
     if (l->error)
         l->answer = LOOKUP_UNAVAILABLE;
     else if (l->answer == LOOKUP_NONE)
-        l->error = who_is_silent(l);
+        l->error = find_failing_service(l);
 }
 
 int nss_lookup_child_main(int sock)
 {
     struct nss_lookup l;
-    (void)prctl(PR_SET_PDEATHSIG, SIGKILL); /* beside the end of the socket */
+    (void)prctl(PR_SET_PDEATHSIG, SIGKILL); /* in addition to EOF on the socket */
     (void)prctl(PR_SET_NAME, "divvyd-people");
-    (void)signal(SIGCHLD, SIG_DFL); /* what the C library loads may have children */
+    (void)signal(SIGCHLD, SIG_DFL); /* NSS modules may fork and wait */
     while (recv(sock, &l, sizeof l, 0) == sizeof l) {
         nss_lookup_run(&l);
         if (send(sock, &l, sizeof l, MSG_NOSIGNAL) != sizeof l)

@@ -1,14 +1,13 @@
 /*
- * nss_lookup.h - one question to the machine's user directory, and who asks it.
+ * nss_lookup.h - a single user or group lookup, and the worker process that runs it.
  *
- * Behind getpwuid_r(3) and getgrnam_r(3) may stand a file or an LDAP server
- * that takes minutes, so divvyd does not call them. `divvyd --child people` does:
- * it reads one `struct nss_lookup` after the other from a SOCK_SEQPACKET socket,
- * fills in the answer and sends it back. Both ends are the same program, so the
- * struct itself is the message.
+ * getpwuid_r(3) and getgrnam_r(3) can block for minutes on an LDAP server, so divvyd does not call
+ * them. `divvyd --child people` does: it reads `struct nss_lookup` messages from a SOCK_SEQPACKET
+ * socket, fills in each result and sends it back. Both ends are the same program, so the struct
+ * itself is the wire format.
  *
  *     struct nss_lookup l = { .kind = LOOKUP_GROUP, .name = "students" };
- *     nss_lookup_run(&l);        in that process alone
+ *     nss_lookup_run(&l);        // only in the worker
  *     if (l.answer == LOOKUP_FOUND)
  *         use(l.number);
  */
@@ -18,18 +17,18 @@
 #include <stdint.h>
 
 #define LOOKUP_NAME_SIZE 256
-#define LOOKUP_FD 3 /* the child's end of the socket */
+#define LOOKUP_FD 3 /* the worker's end of the socket */
 
 enum lookup_kind {
-    LOOKUP_USER = 0, /* `number` is asked about, `name` is the answer */
-    LOOKUP_GROUP,    /* the other way round */
+    LOOKUP_USER = 0, /* `number` (UID) in, `name` out */
+    LOOKUP_GROUP,    /* `name` in, `number` (GID) out */
 };
 
 enum lookup_result {
     LOOKUP_PENDING = 0,
     LOOKUP_FOUND,
-    LOOKUP_NONE, /* there is none; with `error` set, one part of the directory did not answer */
-    LOOKUP_UNAVAILABLE, /* nobody could say; `error` tells why */
+    LOOKUP_NONE,        /* not found; if `error` is set, one NSS service failed */
+    LOOKUP_UNAVAILABLE, /* the lookup failed; see `error` */
 };
 
 struct nss_lookup {
@@ -40,10 +39,10 @@ struct nss_lookup {
     char name[LOOKUP_NAME_SIZE];
 };
 
-/* Blocks for as long as the directory takes. The size of a group does not matter. */
+/* Blocks for as long as the directory takes. Handles groups of any practical size. */
 void nss_lookup_run(struct nss_lookup *l);
 
-/* The child's whole life: answers until the other end closes. Returns the exit status. */
+/* The worker's main function: serves lookups until EOF. Returns the exit status. */
 int nss_lookup_child_main(int sock);
 
 #endif

@@ -1,3 +1,4 @@
+/* The pool of worker processes for user and group lookups. */
 #include "daemon/users/nss_workers.h"
 
 #include <errno.h>
@@ -13,17 +14,17 @@
 #include "base/subprocess.h"
 
 #define TICK_US (CLOCK_SECOND / 5)
-#define SLOW_US (CLOCK_SECOND / 10) /* then whoever waits gets a process of his own */
+#define SLOW_US (CLOCK_SECOND / 10) /* after this, urgent lookups get another worker */
 #define IDLE_US CLOCK_MINUTE
 
 static int on_readable(sd_event_source *s, int fd, uint32_t revents, void *user);
 
-static int asker_start(struct nss_worker *s, struct err *e)
+static int worker_start(struct nss_worker *s, struct err *e)
 {
     int pair[2];
     pid_t pid;
     if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) < 0)
-        return err_sys(e, "cannot make a socket for the process that asks the user directory");
+        return err_sys(e, "cannot create a socket for the user lookup process");
     auto_close int ours = pair[0];
     auto_close int theirs = pair[1];
     char *const argv[] = { (char *)(uintptr_t)s->owner->program, (char *)"--child",
@@ -33,32 +34,32 @@ static int asker_start(struct nss_worker *s, struct err *e)
     if (r < 0)
         return r;
     r = sd_event_add_io(s->owner->event, &s->io, ours, EPOLLIN, on_readable, s);
-    if (r < 0) /* it ends with its socket */
-        return err_set(e, r, "cannot watch a process: %s", strerror(-r));
-    s->pidfd = (int)syscall(SYS_pidfd_open, pid, 0); /* -1: it ended already */
+    if (r < 0) /* the worker exits when its socket closes */
+        return err_set(e, r, "cannot monitor the user lookup process: %s", strerror(-r));
+    s->pidfd = (int)syscall(SYS_pidfd_open, pid, 0); /* -1: it has already exited */
     s->sock = take_fd(ours);
     return 0;
 }
 
-/* The kernel reaps it. It may hang in a call and see neither its socket nor its parent end. */
-static void asker_stop(struct nss_worker *s)
+/* Kills the worker, since a hung one would not notice EOF. The kernel reaps it. */
+static void worker_stop(struct nss_worker *s)
 {
     if (s->sock < 0)
         return;
     s->io = sd_event_source_disable_unref(s->io);
-    (void)close(s->sock); /* nothing is promised on it */
+    (void)close(s->sock); /* no data to lose */
     if (s->pidfd >= 0) {
-        (void)syscall(SYS_pidfd_send_signal, s->pidfd, SIGKILL, NULL, 0); /* gone is fine, too */
+        (void)syscall(SYS_pidfd_send_signal, s->pidfd, SIGKILL, NULL, 0); /* it may have exited */
         (void)close(s->pidfd);
     }
     s->sock = s->pidfd = -1;
 }
 
-static void asker_failed(struct nss_worker *s, int error)
+static void worker_failed(struct nss_worker *s, int error)
 {
     struct nss_lookup l = s->asked;
     bool was_busy = s->busy;
-    asker_stop(s);
+    worker_stop(s);
     s->busy = false;
     l.answer = LOOKUP_UNAVAILABLE;
     l.error = error;
@@ -66,7 +67,7 @@ static void asker_failed(struct nss_worker *s, int error)
         s->owner->events->answered(s->owner->ctx, &l);
 }
 
-/* Those that a slow directory needed: one is enough to be ready. */
+/* Stops all idle workers but one. */
 static void stop_spare(struct nss_workers *a)
 {
     bool one = false;
@@ -75,7 +76,7 @@ static void stop_spare(struct nss_workers *a)
         if (s->sock < 0 || s->busy)
             continue;
         if (one)
-            asker_stop(s);
+            worker_stop(s);
         one = true;
     }
 }
@@ -84,13 +85,13 @@ static int on_readable(sd_event_source *source, int fd, uint32_t revents, void *
 {
     struct nss_worker *s = user;
     struct nss_lookup l;
-    (void)source, (void)revents; /* the asker knows them */
+    (void)source, (void)revents; /* unused */
     ssize_t n = recv(fd, &l, sizeof l, MSG_DONTWAIT);
     if (n < 0 && (errno == EAGAIN || errno == EINTR))
         return 0;
     l.name[sizeof l.name - 1] = '\0';
     if (n != sizeof l || !s->busy) {
-        asker_failed(s, EPIPE);
+        worker_failed(s, EPIPE);
     } else {
         s->busy = false;
         s->since_boot_us = clock_now().boot_us;
@@ -101,8 +102,8 @@ static int on_readable(sd_event_source *source, int fd, uint32_t revents, void *
     return 0;
 }
 
-/* Who may take a question: one that is idle, else one that is worth starting; NULL: nobody. */
-static struct nss_worker *who_is_free(struct nss_workers *a, int64_t now, bool *ret_urgent)
+/* Returns an idle worker, or else a slot in which to start one if that is worthwhile, or NULL. */
+static struct nss_worker *find_free_worker(struct nss_workers *a, int64_t now, bool *ret_urgent)
 {
     struct nss_worker *off = NULL;
     bool waits = false;
@@ -120,25 +121,26 @@ static struct nss_worker *who_is_free(struct nss_workers *a, int64_t now, bool *
     return waits || now < a->start_again_boot_us ? NULL : off;
 }
 
-/* Never calls back: where nobody could be asked, the next tick finds it busy and not there. */
-static void give(struct nss_worker *s, const struct nss_lookup *l, int64_t now)
+/* Never calls back. On failure, the next tick finds a busy slot without a process. */
+static void assign(struct nss_worker *s, const struct nss_lookup *l, int64_t now)
 {
     struct err e = ERR_INIT;
     s->asked = *l;
     s->busy = true;
     s->since_boot_us = now;
-    if (s->sock < 0 && asker_start(s, &e) < 0) {
+    if (s->sock < 0 && worker_start(s, &e) < 0) {
         log_line(LOG_ERROR, "%s", e.text);
         s->owner->start_again_boot_us = now + CLOCK_SECOND;
     } else if (send(s->sock, l, sizeof *l, MSG_DONTWAIT | MSG_NOSIGNAL) != sizeof *l) {
-        asker_stop(s);
+        worker_stop(s);
     }
 }
 
 static void set_timer(struct nss_workers *a, int64_t in_us)
 {
-    (void)sd_event_source_set_time_relative(a->timer, (uint64_t)in_us); /* a valid timer */
-    (void)sd_event_source_set_enabled(a->timer, SD_EVENT_ONESHOT);      /* the same */
+    /* cannot fail on a valid timer */
+    (void)sd_event_source_set_time_relative(a->timer, (uint64_t)in_us);
+    (void)sd_event_source_set_enabled(a->timer, SD_EVENT_ONESHOT); /* likewise */
 }
 
 void nss_workers_run(struct nss_workers *a)
@@ -148,8 +150,8 @@ void nss_workers_run(struct nss_workers *a)
     bool urgent = false;
     int64_t now = clock_now().boot_us;
     bool any = false;
-    while ((s = who_is_free(a, now, &urgent)) && a->events->next(a->ctx, urgent, &l)) {
-        give(s, &l, now);
+    while ((s = find_free_worker(a, now, &urgent)) && a->events->next(a->ctx, urgent, &l)) {
+        assign(s, &l, now);
         any = true;
     }
     if (any)
@@ -161,13 +163,13 @@ static int on_tick(sd_event_source *source, uint64_t usec, void *user)
     struct nss_workers *a = user;
     int64_t now = clock_now().boot_us;
     bool busy = false, there = false;
-    (void)source, (void)usec; /* the askers know them */
+    (void)source, (void)usec; /* unused */
     for (size_t i = 0; i < NSS_WORKERS_MAX; i++) {
         struct nss_worker *s = &a->list[i];
         if (s->busy && (s->sock < 0 || now - s->since_boot_us > a->limit_us))
-            asker_failed(s, s->sock < 0 ? EAGAIN : ETIMEDOUT);
+            worker_failed(s, s->sock < 0 ? EAGAIN : ETIMEDOUT);
         else if (!s->busy && now - s->since_boot_us > IDLE_US)
-            asker_stop(s);
+            worker_stop(s);
         busy = busy || s->busy;
         there = there || s->sock >= 0;
     }
@@ -187,12 +189,12 @@ int nss_workers_open(struct nss_workers *a, sd_event *event, const char *program
     for (size_t i = 0; i < NSS_WORKERS_MAX; i++)
         a->list[i] = (struct nss_worker){ .owner = a, .sock = -1, .pidfd = -1 };
     int r = sd_event_add_time_relative(event, &a->timer, CLOCK_BOOTTIME, TICK_US, 0, on_tick, a);
-    return r < 0 ? err_set(e, r, "cannot make a timer: %s", strerror(-r)) : 0;
+    return r < 0 ? err_set(e, r, "cannot create a timer: %s", strerror(-r)) : 0;
 }
 
 void nss_workers_close(struct nss_workers *a)
 {
     a->timer = sd_event_source_disable_unref(a->timer);
     for (size_t i = 0; a->events && i < NSS_WORKERS_MAX; i++)
-        asker_stop(&a->list[i]);
+        worker_stop(&a->list[i]);
 }

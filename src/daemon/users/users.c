@@ -1,3 +1,4 @@
+/* Resolves user names and groups through the cache and the lookup workers. */
 #include "daemon/users/users.h"
 
 #include <errno.h>
@@ -12,20 +13,20 @@
 #include "daemon/users/nss_cache.h"
 #include "core/sched/sched.h"
 
-#define SAVE_US CLOCK_DAY /* an answer that says the same is written down again after so long */
+#define SAVE_US CLOCK_DAY /* an unchanged entry is saved again after this long */
 #define USER_KEY "user "
 #define GROUP_KEY "group "
 
 struct user_resolver {
     struct daemon *daemon;
     struct nss_cache directory;
-    struct nss_workers askers;
-    char **groups;    /* those that divvy.yaml names */
-    char *trouble;    /* as the log has it; NULL: none */
+    struct nss_workers workers;
+    char **groups;    /* the groups named in divvy.yaml */
+    char *trouble;    /* the logged lookup error, or NULL */
     struct map words; /* interned */
 };
 
-/* ---- what others ask ---- */
+/* ---- queries ---- */
 
 const char *intern(struct daemon *d, const char *word)
 {
@@ -42,14 +43,14 @@ static const char *name_of(struct daemon *d, const struct nss_entry *f)
     char number[16];
     if (f->state == LOOKUP_FOUND)
         return intern(d, f->name);
-    (void)snprintf(number, sizeof number, "%u", f->number); /* fits */
+    (void)snprintf(number, sizeof number, "%u", f->number); /* always fits */
     return intern(d, number);
 }
 
 const char *user_name(struct daemon *d, uid_t uid)
 {
     const struct nss_entry *f = nss_cache_user(&d->people->directory, uid, clock_now());
-    nss_workers_run(&d->people->askers);
+    nss_workers_run(&d->people->workers);
     return name_of(d, f);
 }
 
@@ -64,8 +65,8 @@ int users_check_known(struct daemon *d, uid_t uid, struct err *e)
     if (nss_cache_user(&d->people->directory, uid, clock_now())->state != LOOKUP_PENDING)
         return 0;
     return err_set(e, -EIO,
-                   "the user directory of this machine does not answer, and Divvy does not know "
-                   "user %u yet; try again when 'id %u' works",
+                   "the user directory service is not responding, and Divvy does not know user %u "
+                   "yet; try again when 'id %u' works",
                    uid, uid);
 }
 
@@ -89,8 +90,8 @@ bool users_groups_resolved(struct daemon *d)
     bool settled = true;
     for (char **g = p->groups; g && *g; g++)
         if (!nss_entry_is_resolved(&p->directory, nss_cache_group(&p->directory, *g, now), now))
-            settled = false; /* the others are asked about meanwhile */
-    nss_workers_run(&p->askers);
+            settled = false; /* continue, to start the other lookups too */
+    nss_workers_run(&p->workers);
     return settled;
 }
 
@@ -104,7 +105,7 @@ bool users_caller_resolved(void *ctx, const struct api_caller *who)
     return users_groups_resolved(d) && known;
 }
 
-/* ---- what the directory says ---- */
+/* ---- lookup results ---- */
 
 static void save(struct daemon *d, struct nss_entry *f)
 {
@@ -112,7 +113,7 @@ static void save(struct daemon *d, struct nss_entry *f)
     char uid[16];
     if (!commit_begin_lazy_write(d))
         return;
-    (void)snprintf(uid, sizeof uid, "%u", f->number); /* fits */
+    (void)snprintf(uid, sizeof uid, "%u", f->number); /* always fits */
     bool user = f->kind == LOOKUP_USER;
     auto_free char *key = text_fmt("%s%s", user ? USER_KEY : GROUP_KEY, user ? uid : f->name);
     auto_free char *value = nss_entry_to_text(f);
@@ -139,7 +140,7 @@ static void changed(struct daemon *d, const struct nss_entry *f)
         sched_set_user_name(d->sched, f->number, f->name);
 }
 
-static void tell_absence(struct user_resolver *p, const struct nss_lookup *l)
+static void log_availability(struct user_resolver *p, const struct nss_lookup *l)
 {
     AUTO(text) struct text who = TEXT_INIT;
     if (p->directory.away == (p->trouble != NULL))
@@ -147,7 +148,7 @@ static void tell_absence(struct user_resolver *p, const struct nss_lookup *l)
     free(p->trouble);
     p->trouble = NULL;
     if (!p->directory.away) {
-        log_line(LOG_NOTE, "the user directory answers again");
+        log_line(LOG_NOTE, "the user directory service responds again");
         return;
     }
     if (l->kind == LOOKUP_USER)
@@ -155,7 +156,7 @@ static void tell_absence(struct user_resolver *p, const struct nss_lookup *l)
     else
         text_addf(&who, "group %s", l->name);
     p->trouble =
-        text_fmt("the user directory does not answer for %s (%s); its last answers are used",
+        text_fmt("the user directory service is not responding for %s (%s); using cached results",
                  who.buf, strerror(l->error));
     log_line(LOG_WARN, "%s", p->trouble);
 }
@@ -175,16 +176,16 @@ static void on_answered(void *ctx, const struct nss_lookup *l)
     struct user_resolver *p = ctx;
     struct daemon *d = p->daemon;
     struct now now = clock_now();
-    bool news = false;
-    struct nss_entry *f = nss_cache_update(&p->directory, l, now, &news);
+    bool value_changed = false;
+    struct nss_entry *f = nss_cache_update(&p->directory, l, now, &value_changed);
     if (!f)
         return;
-    tell_absence(p, l);
-    if (news)
+    log_availability(p, l);
+    if (value_changed)
         changed(d, f);
-    /* A number without a name that nobody ever had is not worth a line in the store. */
+    /* A UID that has never had a name is not worth saving. */
     bool known = f->state == LOOKUP_FOUND || f->kind == LOOKUP_GROUP || f->saved_wall_us;
-    if (known && (news || f->learnt_wall_us - f->saved_wall_us > SAVE_US))
+    if (known && (value_changed || f->learnt_wall_us - f->saved_wall_us > SAVE_US))
         save(d, f);
     api_recheck_callers(d->api);
 }
@@ -193,7 +194,7 @@ static bool on_tick(void *ctx)
 {
     struct user_resolver *p = ctx;
     if (p->directory.wanted)
-        api_recheck_callers(p->daemon->api); /* some may have waited long enough */
+        api_recheck_callers(p->daemon->api); /* their wait may have timed out */
     return p->directory.wanted > 0;
 }
 
@@ -232,8 +233,8 @@ int users_open(struct daemon *d, struct err *e)
     note_groups(p, &d->config);
     int r = store_each_meta(d->store, restore, &p->directory, e);
     if (r == 0)
-        r = nss_workers_open(&p->askers, d->event, d->paths.self, NSS_TIMEOUT_US, &events, p, e);
-    if (r == 0) { /* only to have them asked about */
+        r = nss_workers_open(&p->workers, d->event, d->paths.self, NSS_TIMEOUT_US, &events, p, e);
+    if (r == 0) { /* only to start the lookups */
         (void)user_name(d, geteuid());
         (void)users_groups_resolved(d);
     }
@@ -245,7 +246,7 @@ void users_close(struct daemon *d)
     struct user_resolver *p = d->people;
     if (!p)
         return;
-    nss_workers_close(&p->askers);
+    nss_workers_close(&p->workers);
     nss_cache_done(&p->directory);
     strv_free(p->groups);
     free(p->trouble);

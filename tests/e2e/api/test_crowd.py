@@ -14,7 +14,7 @@ def test_a_crowd_starts_a_few_at_a_time(box, machine):
     first = box.divvy.submit(*TASKS)
     box.divvy.submit("--dependency", f"afterany:{first}", *TASKS)
     harness.until(lambda: not box.divvy.json("queue")["jobs"], "all have ended")
-    turns = re.findall(r"(\d+) jobs start in this turn, with (\d+) looks at all cards", box.divvy.said())
+    turns = re.findall(r"started (\d+) jobs in this iteration, with (\d+) inventory rebuilds", box.divvy.said())
     starts = [int(n) for n, _ in turns]
     assert sum(starts) == 200
     assert max(starts) <= 16

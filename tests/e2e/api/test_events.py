@@ -77,5 +77,5 @@ def test_a_program_that_others_could_change_is_not_run(told, box):
     divvy = told()
     told.hook.chmod(0o777)
     divvy.wait(divvy.submit("--output", "/dev/null", "--", "true"))
-    until(lambda: "the event hook is not run" in divvy.said(), "the log tells")
+    until(lambda: "cannot run the event hook" in divvy.said(), "the log tells")
     assert told.lines() == []

@@ -76,11 +76,11 @@ def test_a_directory_that_is_away_takes_nobodys_account(box, directory):
         box.divvy.kill()
         box.divvy.start()  # and what was learnt is known to the next one
         assert charged(box, ANNA, LAB) == ("anna", "lab")
-    assert "does not answer" in charged(box, BERT, LAB)
-    assert "the user directory does not answer for" in box.divvy.run("status").stdout
+    assert "is not responding" in charged(box, BERT, LAB)
+    assert "the user directory service is not responding for" in box.divvy.run("status").stdout
     directory.set(None)
     harness.until(lambda: charged(box, BERT, LAB) == ("bert", "lab"), "bert is known")
-    assert "the user directory answers again" in box.divvy.said()
+    assert "the user directory service responds again" in box.divvy.said()
     harness.until(lambda: box.divvy.json("status")["directory_trouble"] is None, "nothing is left open")
 
 

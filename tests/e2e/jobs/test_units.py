@@ -155,7 +155,7 @@ def test_not_now_is_asked_again(room):
     room.manager_up("refuse org.freedesktop.systemd1.ShuttingDown")
     room.daemon_up()
     job = room.submit("--", "true")
-    until(lambda: "tried again" in room.said(), "the log tells")
+    until(lambda: "will retry" in room.said(), "the log tells")
     room.mode("start")
     assert room.ended(job)["state"] == "completed"
     assert len(room.asked()) >= 3
@@ -169,7 +169,7 @@ def test_a_bus_that_goes_away_with_its_manager_loses_no_job(room):
     room.bus.kill()
     room.bus.wait()
     room.manager.kill()
-    until(lambda: "the system bus went away" in room.said(), "divvyd noticed")
+    until(lambda: "lost the connection to the system bus" in room.said(), "divvyd noticed")
     room.bus_up()
     room.manager_up("start")
     seen = room.ended(job)

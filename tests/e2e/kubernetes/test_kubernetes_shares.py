@@ -49,7 +49,7 @@ def test_pods_share_a_card(divvy: harness.Divvy, kubelet: stand_in.Kubelet, plug
     kubelet.delete("ml/two")
     until(lambda: len(divvy.json("lease")["leases"]) == 1, "two are given back")
     refused = divvy.run("lease", "gpu0/shared.6gb", check=False)
-    assert "only pods can lease a share of a card" in refused.stderr
+    assert "only pods can lease a GPU share" in refused.stderr
 
 
 def test_shares_leave_when_the_scheduler_knows(divvy: harness.Divvy, kubelet: stand_in.Kubelet, plugin: Plugin) -> None:

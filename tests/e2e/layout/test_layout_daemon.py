@@ -124,7 +124,7 @@ def test_a_hang_in_a_change_is_waited_for_once(box, machine):
     said = change.communicate(timeout=harness.PATIENCE)[1]
     assert change.returncode == 1
     assert said.startswith("divvy: cannot tell whether") and "looked at again when it answers" in said
-    assert box.divvy.said().count("; the act process is abandoned") == 1
+    assert box.divvy.said().count("; abandoning the act worker") == 1
     machine.sim("fault", "gpu0", "none")
 
 
@@ -484,7 +484,7 @@ def test_a_reboot_is_asked_for_once_and_gone_on_with(box, divvy):
     """A guest's card: stored, told everywhere, kept over a crash, and done after the reboot."""
     box.machine.sim("fault", "gpu0", "passthrough")
     done = apply(box, KEPT_LAB, status=RESET)
-    assert "since no reset works here" in done.stderr and "by itself" in done.stdout
+    assert "since no reset works here" in done.stderr and "applies the rest automatically" in done.stdout
     waiting = change(divvy)
     assert waiting["outcome"] == "needs reboot" and waiting["reboots"][0]["gpu"] == 0
     assert modes(box)[0] == (False, True) and len(places(box)) == 3, "the other card is done"

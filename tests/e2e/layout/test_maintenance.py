@@ -53,7 +53,7 @@ def test_a_job_is_waited_for_and_named(box, told):
                                env=box.divvy.env, stdout=subprocess.PIPE, text=True)
     try:
         said = waiting.stdout.readline() + waiting.stdout.readline()
-        assert "waits for running jobs" in said and f"#{job} " in said and waiting.poll() is None
+        assert "waiting for running jobs" in said and f"#{job} " in said and waiting.poll() is None
         (held,) = box.divvy.json("maintenance", "status")["holders"]
         assert re.search(rf": #{job} \S+ \S+$", held), "no time in it: it would be told every second"
         let_go(box)
@@ -283,7 +283,7 @@ def test_a_fabric_manager_of_another_version_keeps_the_cards_out(box, told):
     box.machine.sim("reload")
     done = box.divvy.run("maintenance", "end", check=False)
     assert done.returncode == 1 and "535.104.05" in done.stderr and phase(box) == "away"
-    assert "fabric manager is not of the driver's version 550.163.01" in done.stderr
+    assert "fabric manager does not match driver version 550.163.01" in done.stderr
     manager.write_text("#!/bin/sh\necho 'Fabric Manager version is : 550.163.01'\n")
     box.divvy.run("maintenance", "end")
     assert places(box) == before

@@ -95,7 +95,7 @@ def test_one_that_does_not_start_again_is_named_until_it_runs(box, services):
     assert warned(box.divvy) is None
     box.divvy.wait(submit(box.divvy, "--slice", "1g.10gb"))
     said = harness.until(lambda: warned(box.divvy), "it is named")
-    assert said == ("dcgm was stopped while a card was changed and does not start again: "
+    assert said == ("dcgm was stopped to reconfigure a GPU and failed to restart: "
                     f"'{services.command} start dcgm' ended with 1: dcgm does not start; divvyd keeps trying")
     assert said in " ".join(box.divvy.run("status").stdout.split())
     box.divvy.kill()

@@ -106,7 +106,7 @@ def test_a_plan_is_taken_back(divvy):
 
 def test_what_cannot_be_planned_is_refused(divvy):
     assert "end after it begins" in refused(divvy, "plan", "now+2h", "now+1h")
-    assert "no such card" in refused(divvy, "plan", "now", "now+1h", "gpu7")
+    assert "no such GPU" in refused(divvy, "plan", "now", "now+1h", "gpu7")
     assert "already passed" in refused(divvy, "plan", "2020-01-01T00:00", "2020-01-02T00:00")
     assert "FROM" in refused(divvy, "plan", "soon", "now+1h")
     assert "cancel ID" in refused(divvy, "cancel", "first")

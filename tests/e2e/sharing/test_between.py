@@ -50,7 +50,7 @@ def test_compute_mode_and_clocks_become_as_they_were(divvy, box):
     assert divvy.wait(job)["state"] == "completed"
     assert nvml(box, "settings", 0) == before  # at once: the end is told after it
     assert card(divvy)["quarantine"] is None
-    assert "left gpu0 with another compute mode and other clocks" in divvy.said()
+    assert "changed a setting of gpu0 (compute mode and application clocks)" in divvy.said()
 
 
 @pytest.mark.root

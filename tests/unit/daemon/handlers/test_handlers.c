@@ -18,7 +18,7 @@
 #include "lib/store_dir.h"
 #include "lib/three_users.h"
 
-/* ---- people and the API, as far as they are asked; all other rooms are there ---- */
+/* ---- stubs for users and the API; other modules are real ---- */
 
 bool users_caller_resolved(void *ctx, const struct api_caller *who)
 {
@@ -60,8 +60,8 @@ void api_add_failure(json_t *failed, uint64_t id, const struct err *e)
 }
 
 struct api_jobs {
-    struct text lines; /* each job as people name it */
-    size_t silent;     /* wait, and nobody says why */
+    struct text lines; /* each job's display name */
+    size_t silent;     /* pending jobs without a reason */
 };
 
 struct api_jobs *api_jobs_new(uint32_t limit)
@@ -103,7 +103,7 @@ void api_jobs_older(struct api_jobs *out)
     (void)out;
 }
 
-/* ---- a server with one card, and a queue that its divvyd finds when it starts ---- */
+/* ---- fixture: one GPU, and a queue that divvyd loads at startup ---- */
 
 #define GPU "GPU-aaaaaaaa-0000-0000-0000-000000000000"
 
@@ -177,7 +177,7 @@ static uint64_t submit(uid_t uid, const char *array, const char *dependency)
     return id;
 }
 
-/* It has the card, since now. */
+/* The job holds the GPU from now on. */
 static struct now start(uint64_t id)
 {
     struct placement_item gpu = { .part = {
@@ -212,9 +212,9 @@ static struct job_view view_of(uint64_t id)
     return v;
 }
 
-/* ---- stories ---- */
+/* ---- tests ---- */
 
-static void a_job_that_waits_is_told_who_has_its_gpu_and_until_when(void **state)
+static void a_pending_job_shows_the_holder_and_its_end(void **state)
 {
     (void)state;
     uint64_t runs = submit(ALICE, NULL, NULL), waits = submit(BERT, NULL, NULL);
@@ -241,7 +241,7 @@ static const char *term(const struct why_view *v, const char *what)
     return "";
 }
 
-static void a_job_that_is_not_in_line_is_told_so(void **state)
+static void an_ineligible_job_is_shown_as_such(void **state)
 {
     (void)state;
     uint64_t runs = submit(ALICE, NULL, NULL), waits = submit(BERT, NULL, "afterok:1");
@@ -251,13 +251,13 @@ static void a_job_that_is_not_in_line_is_told_so(void **state)
     struct why_view why;
     ok(ask->why(&d, waits, &why, &err));
     assert_string_equal(why.summary, "#2 waits for #1 to complete");
-    assert_string_equal(term(&why, "order"), "not in line as long as that is so");
+    assert_string_equal(term(&why, "order"), "not eligible to start until that changes");
     assert_null(why.ahead);
     why_view_done(&why);
     assert_int_equal(ask->why(&d, 7, &why, &err), -ENOENT);
 }
 
-static void tasks_that_wait_alike_are_one_line_of_a_list(void **state)
+static void similar_pending_tasks_are_folded_into_one_row(void **state)
 {
     (void)state;
     struct job_filter filter = { .fold = true };
@@ -275,7 +275,7 @@ static void tasks_that_wait_alike_are_one_line_of_a_list(void **state)
     }
 }
 
-static void many_that_wait_for_others_keep_nobody_from_a_reason(void **state)
+static void dependent_jobs_do_not_use_up_the_explanations(void **state)
 {
     (void)state;
     struct job_filter filter = { .fold = false };
@@ -291,7 +291,7 @@ static void many_that_wait_for_others_keep_nobody_from_a_reason(void **state)
     api_jobs_free(list);
 }
 
-static void a_job_that_ended_is_told_from_the_store(void **state)
+static void an_ended_job_is_read_from_the_database(void **state)
 {
     (void)state;
     uint64_t id = submit(ALICE, NULL, NULL);
@@ -305,14 +305,14 @@ static void a_job_that_ended_is_told_from_the_store(void **state)
     assert_int_equal(v.state, JOB_FAILED);
     assert_int_equal(v.exit.value, 7);
     assert_string_equal(v.command.argv[1], "train.py");
-    assert_null(v.why); /* an older release wrote the words alone */
+    assert_null(v.why); /* an older release saved only the text */
     struct why_view why;
     ok(ask->why(&d, id, &why, &err));
     assert_string_equal(why.summary, "#1 is failed on gpu0: exit code 7");
     why_view_done(&why);
 }
 
-static void why_a_job_ended_is_its_exit_where_nothing_else_was_said(void **state)
+static void the_exit_is_the_default_reason(void **state)
 {
     (void)state;
     uint64_t id = submit(ALICE, NULL, NULL);
@@ -347,7 +347,7 @@ void *__wrap_map_next(const struct map *m, size_t *i)
     return next;
 }
 
-static void what_prometheus_is_told_costs_no_look_at_each_job(void **state)
+static void metrics_do_not_scan_all_jobs(void **state)
 {
     (void)state;
     AUTO(text) struct text page = TEXT_INIT;
@@ -372,13 +372,13 @@ static void what_prometheus_is_told_costs_no_look_at_each_job(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        STORY(a_job_that_waits_is_told_who_has_its_gpu_and_until_when),
-        STORY(a_job_that_is_not_in_line_is_told_so),
-        STORY(tasks_that_wait_alike_are_one_line_of_a_list),
-        STORY(many_that_wait_for_others_keep_nobody_from_a_reason),
-        STORY(a_job_that_ended_is_told_from_the_store),
-        STORY(why_a_job_ended_is_its_exit_where_nothing_else_was_said),
-        STORY(what_prometheus_is_told_costs_no_look_at_each_job),
+        STORY(a_pending_job_shows_the_holder_and_its_end),
+        STORY(an_ineligible_job_is_shown_as_such),
+        STORY(similar_pending_tasks_are_folded_into_one_row),
+        STORY(dependent_jobs_do_not_use_up_the_explanations),
+        STORY(an_ended_job_is_read_from_the_database),
+        STORY(the_exit_is_the_default_reason),
+        STORY(metrics_do_not_scan_all_jobs),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

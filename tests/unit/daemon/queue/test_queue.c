@@ -21,10 +21,10 @@
 #include "lib/store_dir.h"
 
 static struct daemon d;
-static struct reconfig *cut; /* what is made for a job */
+static struct reconfig *cut; /* the job's reconfiguration */
 static reconfig_finished_fn *cut_over;
 
-/* ---- the other rooms around it ---- */
+/* ---- stubs for other modules ---- */
 
 const struct inventory *gpus_current_inventory(struct daemon *of)
 {
@@ -110,7 +110,7 @@ void api_add_failure(json_t *failed, uint64_t id, const struct err *e)
     (void)failed, (void)id, (void)e;
 }
 
-/* ---- a server with two A100 cards, where alice and bert may submit ---- */
+/* ---- fixture: two A100 GPUs; alice and bert may submit ---- */
 
 static const char config[] = "default_time: 1h\nmax_time: 2d\n"
                              "accounts:\n  nlp: {users: [alice, bert], limits: {pending: 3}}\n";
@@ -152,9 +152,9 @@ static struct job_spec spec_of(struct request r)
     return s;
 }
 
-/* What the last one who asked is told. */
+/* The reply to the last request. */
 static struct {
-    uint64_t id; /* 0: no */
+    uint64_t id; /* 0: rejected */
     int code;
     char text[ERR_TEXT_MAX];
     json_t *json;
@@ -207,9 +207,9 @@ static enum job_state state_of(uint64_t id)
     return j->state;
 }
 
-/* ---- stories ---- */
+/* ---- tests ---- */
 
-static void what_may_not_or_cannot_be_is_refused_and_gets_no_number(void **state)
+static void a_rejected_job_gets_no_id(void **state)
 {
     (void)state;
     struct job_spec s = spec_of(gpus(1));
@@ -227,7 +227,7 @@ static void what_may_not_or_cannot_be_is_refused_and_gets_no_number(void **state
     assert_string_equal(jobs_find(&d, 1)->account, "nlp");
 }
 
-static void whoever_gets_another_size_or_a_limit_is_told(void **state)
+static void a_smaller_slice_and_a_default_limit_are_noted(void **state)
 {
     (void)state;
     struct job_spec s =
@@ -239,7 +239,7 @@ static void whoever_gets_another_size_or_a_limit_is_told(void **state)
                                    "set it with --time)");
 }
 
-static void of_many_those_before_the_first_refusal_come_in(void **state)
+static void a_batch_is_accepted_up_to_the_first_rejection(void **state)
 {
     (void)state;
     const struct api_caller who = { .uid = ALICE };
@@ -264,7 +264,7 @@ static void the_next_starts_when_there_is_room_for_it(void **state)
     assert_int_equal(state_of(2), JOB_PENDING);
     assert_true(job_cancel(jobs_find(&d, 1), "alice", &err));
     jobs_schedule(&d);
-    assert_int_equal(state_of(2), JOB_PENDING); /* it may still have its card */
+    assert_int_equal(state_of(2), JOB_PENDING); /* the first job may still hold the GPU */
     assert_true(job_transition(jobs_find(&d, 1), JOB_EV_CLEARED, NULL));
     jobs_schedule(&d);
     assert_int_equal(state_of(2), JOB_STARTING);
@@ -314,8 +314,8 @@ static void what_an_operator_holds_its_owner_cannot_release(void **state)
     assert_int_equal(act(ALICE, false, JOB_ACTION_HOLD), -EBUSY);
 }
 
-/* A job that waits may have cards kept for it, and others that were told when they start. */
-static void who_leaves_the_line_makes_room_at_once(void **state)
+/* A pending job may have a reservation, on which other jobs' start estimates depend. */
+static void leaving_the_queue_triggers_scheduling(void **state)
 {
     (void)state;
     submit(ALICE, spec_of(gpus(1)));
@@ -328,7 +328,7 @@ static void who_leaves_the_line_makes_room_at_once(void **state)
     assert_true(d.schedule);
 }
 
-/* At once: it may be back in the queue, and start again, before anybody can say the second word. */
+/* Atomically: otherwise the job could be requeued and start again before the hold arrives. */
 static void a_job_is_held_from_the_moment_it_is_requeued(void **state)
 {
     (void)state;
@@ -351,8 +351,8 @@ static void what_an_operator_requeued_and_held_its_owner_cannot_release(void **s
     assert_int_equal(act(ALICE, false, JOB_ACTION_RELEASE), -EPERM);
 }
 
-/* Tasks that may not run together do not, however long one takes to end. */
-static void a_task_is_one_of_its_array_until_it_has_ended(void **state)
+/* The array limit holds however long a task takes to end. */
+static void a_task_keeps_its_slot_until_it_has_ended(void **state)
 {
     (void)state;
     const struct api_caller alice = { .uid = ALICE };
@@ -380,16 +380,16 @@ static void a_task_is_one_of_its_array_until_it_has_ended(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        STORY(what_may_not_or_cannot_be_is_refused_and_gets_no_number),
-        STORY(whoever_gets_another_size_or_a_limit_is_told),
-        STORY(of_many_those_before_the_first_refusal_come_in),
+        STORY(a_rejected_job_gets_no_id),
+        STORY(a_smaller_slice_and_a_default_limit_are_noted),
+        STORY(a_batch_is_accepted_up_to_the_first_rejection),
         STORY(the_next_starts_when_there_is_room_for_it),
         STORY(a_job_whose_slice_cannot_be_made_waits_again),
         STORY(what_an_operator_holds_its_owner_cannot_release),
-        STORY(who_leaves_the_line_makes_room_at_once),
+        STORY(leaving_the_queue_triggers_scheduling),
         STORY(a_job_is_held_from_the_moment_it_is_requeued),
         STORY(what_an_operator_requeued_and_held_its_owner_cannot_release),
-        STORY(a_task_is_one_of_its_array_until_it_has_ended),
+        STORY(a_task_keeps_its_slot_until_it_has_ended),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
