@@ -16,7 +16,7 @@
 #include "lib/store_dir.h"
 #include "lib/three_users.h"
 
-/* ---- the API, and processes of a dead supervisor; all other rooms are there ---- */
+/* ---- stubs for the API and a dead supervisor's processes; other modules are real ---- */
 
 void api_job_changed(struct api *api, uint64_t id)
 {
@@ -34,7 +34,7 @@ int env_tracking_signal(const char *root, const char *attempt, int sig, struct e
     return 0;
 }
 
-/* ---- jobs without a GPU, which ran when this divvyd started ---- */
+/* ---- fixture: jobs without a GPU that were running when divvyd started ---- */
 
 static struct daemon d;
 
@@ -69,7 +69,7 @@ static int tear_down(void **state)
     return remove_dir(state);
 }
 
-/* Its folder, whose supervisor says what comes next. The caller closes it. */
+/* Opens the job directory, where the test plays the supervisor. The caller closes it. */
 static int run(bool requeue_on_fault, struct job **ret)
 {
     AUTO(job_spec) struct job_spec spec;
@@ -104,9 +104,9 @@ static struct jobdir_exit exit_of(enum exit_kind kind, int value)
     return (struct jobdir_exit){ .job = task, .tasks = &task, .task_count = 1 };
 }
 
-/* ---- stories ---- */
+/* ---- tests ---- */
 
-static void how_it_ended_decides_what_it_becomes(void **state)
+static void the_exit_decides_the_final_state(void **state)
 {
     (void)state;
     static const struct {
@@ -127,7 +127,7 @@ static void how_it_ended_decides_what_it_becomes(void **state)
     }
 }
 
-static void whoever_finished_before_he_made_room_has_finished(void **state)
+static void a_job_that_finishes_before_its_preemption_completes(void **state)
 {
     (void)state;
     for (int finished = 0; finished < 2; finished++) {
@@ -141,7 +141,7 @@ static void whoever_finished_before_he_made_room_has_finished(void **state)
     }
 }
 
-static void what_could_not_begin_yet_is_tried_again(void **state)
+static void a_transient_start_failure_is_retried(void **state)
 {
     (void)state;
     struct job *j;
@@ -159,7 +159,8 @@ static void what_could_not_begin_yet_is_tried_again(void **state)
 /* A supervisor that is gone and wrote no exit, in this boot or in the last. */
 static void vanish(int dir, const char *boot_id)
 {
-    const struct jobdir_process gone = { .pid = getpid(), .start_ticks = 1 }; /* another one */
+    /* a different process with this PID */
+    const struct jobdir_process gone = { .pid = getpid(), .start_ticks = 1 };
     struct jobdir_started_task task = { .process = gone };
     struct jobdir_started s = {
         .boot_us = 5, .wall_us = 5, .supervisor = gone, .tasks = &task, .task_count = 1
@@ -177,11 +178,11 @@ static void a_job_without_a_supervisor_is_lost(void **state)
     auto_close int dir = run(true, &j);
     vanish(dir, clock_boot_id());
     attempt_reconcile(j);
-    assert_int_equal(j->state, JOB_LOST); /* no fault of the machine's */
+    assert_int_equal(j->state, JOB_LOST); /* not a machine fault */
     assert_string_equal(j->attempt->exit.text, "its supervisor died");
 }
 
-static void what_went_down_with_the_machine_runs_again_if_its_owner_said_so(void **state)
+static void a_job_lost_in_a_reboot_is_requeued_on_request(void **state)
 {
     (void)state;
     for (int again = 0; again < 2; again++) {
@@ -201,11 +202,11 @@ static void what_went_down_with_the_machine_runs_again_if_its_owner_said_so(void
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        STORY(how_it_ended_decides_what_it_becomes),
-        STORY(whoever_finished_before_he_made_room_has_finished),
-        STORY(what_could_not_begin_yet_is_tried_again),
+        STORY(the_exit_decides_the_final_state),
+        STORY(a_job_that_finishes_before_its_preemption_completes),
+        STORY(a_transient_start_failure_is_retried),
         STORY(a_job_without_a_supervisor_is_lost),
-        STORY(what_went_down_with_the_machine_runs_again_if_its_owner_said_so),
+        STORY(a_job_lost_in_a_reboot_is_requeued_on_request),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

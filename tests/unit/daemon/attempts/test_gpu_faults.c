@@ -25,7 +25,7 @@ static bool concerns(enum allocation_kind kind, uint32_t gi, uint32_t ci, struct
     return faults_affects_placement(&p, &ev);
 }
 
-static void an_event_of_a_slice_is_about_that_slice_alone(void **state)
+static void a_slice_fault_affects_only_that_slice(void **state)
 {
     (void)state;
     assert_true(concerns(ALLOCATION_SLICE, 3, 0, event_on(GPU, 3, 0)));
@@ -35,7 +35,7 @@ static void an_event_of_a_slice_is_about_that_slice_alone(void **state)
     assert_false(concerns(ALLOCATION_SLICE, 3, 0, event_on("GPU-1", 3, 0)));
 }
 
-static void an_event_of_a_gpu_is_about_all_that_is_on_it(void **state)
+static void a_gpu_fault_affects_all_its_allocations(void **state)
 {
     (void)state;
     assert_true(concerns(ALLOCATION_SLICE, 3, 0, event_on(GPU, NOT_AN_INSTANCE, NOT_AN_INSTANCE)));
@@ -51,12 +51,13 @@ static void a_fault_explains_an_end_that_follows_soon(void **state)
     struct attempt_fault none = { .boot_us = 0 }, at_noon = { .boot_us = CLOCK_DAY, .xid = 79 };
     assert_false(faults_caused_exit(&none, CLOCK_MINUTE));
     assert_true(faults_caused_exit(&at_noon, CLOCK_DAY + CLOCK_SECOND));
-    assert_true(faults_caused_exit(&at_noon, CLOCK_DAY - CLOCK_SECOND)); /* told after the end */
+    /* reported after the exit */
+    assert_true(faults_caused_exit(&at_noon, CLOCK_DAY - CLOCK_SECOND));
     assert_true(faults_caused_exit(&at_noon, CLOCK_DAY + FAULTS_WINDOW_US));
     assert_false(faults_caused_exit(&at_noon, CLOCK_DAY + CLOCK_HOUR));
 }
 
-static void what_programs_do_wrong_is_no_fault_of_the_gpu(void **state)
+static void application_errors_are_not_hardware_faults(void **state)
 {
     (void)state;
     static const uint64_t programs[] = { 0, 13, 31, 43, 45, 63, 68, 92, 154 };
@@ -70,10 +71,10 @@ static void what_programs_do_wrong_is_no_fault_of_the_gpu(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_event_of_a_slice_is_about_that_slice_alone),
-        cmocka_unit_test(an_event_of_a_gpu_is_about_all_that_is_on_it),
+        cmocka_unit_test(a_slice_fault_affects_only_that_slice),
+        cmocka_unit_test(a_gpu_fault_affects_all_its_allocations),
         cmocka_unit_test(a_fault_explains_an_end_that_follows_soon),
-        cmocka_unit_test(what_programs_do_wrong_is_no_fault_of_the_gpu),
+        cmocka_unit_test(application_errors_are_not_hardware_faults),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -12,7 +12,7 @@
 
 #define GPU "GPU-00000000-0000-0000-0000-000000000000"
 
-/* A job on half a card, which was looked at until second 100, and saw a restart since. */
+/* A job on half a GPU, sampled until second 100, after which divvyd restarted. */
 struct world {
     struct daemon d;
     struct gpu_record gpu;
@@ -56,7 +56,7 @@ static void look(struct world *w, int64_t second)
     idle_accounting_update(&w->d, (struct now){ .boot_us = second * CLOCK_SECOND });
 }
 
-static void it_goes_on_from_what_was_written_down(void **state)
+static void accounting_resumes_from_the_saved_samples(void **state)
 {
     (void)state;
     struct world w;
@@ -74,7 +74,7 @@ static void it_goes_on_from_what_was_written_down(void **state)
     assert_int_equal(s->sampled_boot_us, 110 * CLOCK_SECOND);
 }
 
-static void what_nobody_looked_at_is_not_counted(void **state)
+static void unobserved_time_is_not_counted(void **state)
 {
     (void)state;
     struct world w;
@@ -99,8 +99,8 @@ static void time_without_a_process_list_is_not_counted_as_idle(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(it_goes_on_from_what_was_written_down),
-        cmocka_unit_test(what_nobody_looked_at_is_not_counted),
+        cmocka_unit_test(accounting_resumes_from_the_saved_samples),
+        cmocka_unit_test(unobserved_time_is_not_counted),
         cmocka_unit_test(time_without_a_process_list_is_not_counted_as_idle),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -37,7 +37,7 @@ static void answer(struct daemon *of, struct deferred_reply *o)
     refused += o->kind == DEFERRED_ERROR;
 }
 
-static void what_is_only_noted_may_wait_for_the_next_write(void **state)
+static void a_lazy_write_waits_for_the_next_commit(void **state)
 {
     (void)state;
     assert_int_equal(commit_due_us(&d), INT64_MAX);
@@ -48,7 +48,7 @@ static void what_is_only_noted_may_wait_for_the_next_write(void **state)
     assert_true(commit_due(&d));
 }
 
-static void nothing_is_tried_while_the_store_takes_no_write(void **state)
+static void no_write_is_tried_while_stalled(void **state)
 {
     (void)state;
     const struct err full = { .code = -ENOSPC, .text = "the disk is full" };
@@ -60,7 +60,7 @@ static void nothing_is_tried_while_the_store_takes_no_write(void **state)
     assert_string_equal(err.text, "nothing can be changed at the moment: the disk is full");
 }
 
-static void everybody_is_refused_when_nothing_was_kept(void **state)
+static void a_failed_commit_fails_all_replies(void **state)
 {
     (void)state;
     const struct err full = { .code = -ENOSPC, .text = "the disk is full" };
@@ -77,8 +77,8 @@ static void everybody_is_refused_when_nothing_was_kept(void **state)
     assert_int_equal(given, 4);
 }
 
-/* As somebody does who has it open in sqlite3. */
-static void a_turn_that_could_not_write_fails_as_a_whole(void **state)
+/* Like a user who has the database open in sqlite3. */
+static void an_iteration_that_cannot_write_fails_as_a_whole(void **state)
 {
     (void)state;
     sqlite3 *other = NULL;
@@ -87,7 +87,7 @@ static void a_turn_that_could_not_write_fails_as_a_whole(void **state)
     assert_int_equal(sqlite3_exec(other, "BEGIN IMMEDIATE", NULL, NULL, NULL), SQLITE_OK);
     assert_false(commit_begin_lazy_write(&d));
     assert_int_equal(store_set_meta(d.store, "seen", "once", &err), -EBUSY);
-    assert_true(commit_due(&d)); /* else what was seen would be missed for ever */
+    assert_true(commit_due(&d)); /* otherwise the event would be lost */
     assert_int_equal(store_commit(d.store, &err), -EBUSY);
     assert_non_null(strstr(err.text, "is locked by a program that is not divvyd"));
 
@@ -102,10 +102,10 @@ static void a_turn_that_could_not_write_fails_as_a_whole(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        STORY(what_is_only_noted_may_wait_for_the_next_write),
-        STORY(nothing_is_tried_while_the_store_takes_no_write),
-        STORY(everybody_is_refused_when_nothing_was_kept),
-        STORY(a_turn_that_could_not_write_fails_as_a_whole),
+        STORY(a_lazy_write_waits_for_the_next_commit),
+        STORY(no_write_is_tried_while_stalled),
+        STORY(a_failed_commit_fails_all_replies),
+        STORY(an_iteration_that_cannot_write_fails_as_a_whole),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -30,7 +30,7 @@ static void tells(const struct feed *f, uint64_t after, const char *text)
     assert_int_equal(len, strlen(text));
 }
 
-static void who_knows_the_last_one_is_told_what_came_after(void **state)
+static void a_listener_gets_the_events_after_its_last(void **state)
 {
     (void)state;
     struct feed *f = feed_new(7);
@@ -46,7 +46,7 @@ static void who_knows_the_last_one_is_told_what_came_after(void **state)
     feed_free(f);
 }
 
-static void who_knows_another_one_is_told_that_he_missed_some(void **state)
+static void an_unknown_number_reports_missed_events(void **state)
 {
     (void)state;
     struct feed *f = feed_new(7);
@@ -54,7 +54,7 @@ static void who_knows_another_one_is_told_that_he_missed_some(void **state)
     assert_true(feed_has(f, 0) && feed_has(f, 6) && feed_has(f, 8));
     tells(f, 0, gap);
     tells(f, 6, gap);
-    tells(f, 8, gap); /* the store is an older one, out of a backup */
+    tells(f, 8, gap); /* the database was restored from a backup */
     feed_free(f);
 }
 
@@ -86,7 +86,7 @@ static void only_the_newest_are_kept(void **state)
     feed_free(f);
 }
 
-/* ---- the room ---- */
+/* ---- the events module ---- */
 
 static struct daemon d;
 
@@ -118,7 +118,7 @@ static int tear_down(void **state)
     return remove_dir(state);
 }
 
-/* 0: he waits. */
+/* Returns 0 if the listener has to wait. */
 static uint64_t listen_after(uint64_t after, bool *ret_missed)
 {
     auto_free char *text = NULL;
@@ -141,13 +141,13 @@ static void turn(bool kept)
         store_rollback(d.store);
     if (!kept)
         events_on_commit_failed(&d);
-    (void)events_publish(&d); /* nobody is suspended here */
+    (void)events_publish(&d); /* no client is waiting here */
 }
 
 static uint64_t begin(void)
 {
     bool missed = false;
-    assert_int_equal(listen_after(0, &missed), 0); /* a number is put aside first */
+    assert_int_equal(listen_after(0, &missed), 0); /* numbers must be reserved first */
     turn(true);
     uint64_t last = listen_after(0, &missed);
     assert_true(last && missed);
@@ -165,7 +165,7 @@ static void nothing_is_kept_until_somebody_listens(void **state)
     assert_true(events_has_listeners(&d));
     events_emit(&d, EVENT_GPU, json_object());
     bool missed = true;
-    assert_int_equal(listen_after(last, &missed), 0); /* the turn is not over */
+    assert_int_equal(listen_after(last, &missed), 0); /* not published until the iteration ends */
     turn(true);
     assert_int_equal(listen_after(last, &missed), last + 1);
     assert_false(missed);
@@ -184,7 +184,7 @@ static void numbers_go_up_over_restarts(void **state)
     }
 }
 
-static void a_number_that_is_lost_is_passed_all_the_same(void **state)
+static void numbers_go_up_even_if_the_saved_one_is_lost(void **state)
 {
     (void)state;
     uint64_t last = begin();
@@ -196,7 +196,7 @@ static void a_number_that_is_lost_is_passed_all_the_same(void **state)
     assert_true(begin() > last);
 }
 
-static void what_the_store_did_not_keep_is_not_told(void **state)
+static void uncommitted_events_are_not_published(void **state)
 {
     (void)state;
     bool missed = false;
@@ -214,13 +214,13 @@ static void what_the_store_did_not_keep_is_not_told(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(who_knows_the_last_one_is_told_what_came_after),
-        cmocka_unit_test(who_knows_another_one_is_told_that_he_missed_some),
+        cmocka_unit_test(a_listener_gets_the_events_after_its_last),
+        cmocka_unit_test(an_unknown_number_reports_missed_events),
         cmocka_unit_test(only_the_newest_are_kept),
         STORY(nothing_is_kept_until_somebody_listens),
         STORY(numbers_go_up_over_restarts),
-        STORY(a_number_that_is_lost_is_passed_all_the_same),
-        STORY(what_the_store_did_not_keep_is_not_told),
+        STORY(numbers_go_up_even_if_the_saved_one_is_lost),
+        STORY(uncommitted_events_are_not_published),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -15,9 +15,9 @@
 #define B "GPU-bbbbbbbb-0000-0000-0000-000000000000"
 
 static struct daemon d;
-static size_t refreshes; /* how often a new picture was asked for */
+static size_t refreshes; /* number of snapshot requests */
 
-/* ---- the rooms around it, as far as it asks them ---- */
+/* ---- stubs for other modules ---- */
 
 void driver_workers_refresh(struct driver_workers *c)
 {
@@ -35,7 +35,7 @@ static void say_nothing(struct daemon *of)
     (void)of;
 }
 
-/* ---- a machine with two cards, which the queue has ---- */
+/* ---- fixture: two GPUs in pool queue ---- */
 
 static void begin(void)
 {
@@ -85,7 +85,7 @@ static struct gpu *add(struct snapshot *s, const char *uuid, const char *bus_id)
     return c;
 }
 
-/* The driver lists both, A first; `taken` after all that happened until now. */
+/* A snapshot of both GPUs, A first, taken after everything so far. */
 static struct snapshot both(void)
 {
     struct snapshot s = { .taken = clock_now() };
@@ -108,7 +108,7 @@ static const struct inventory_gpu *now(const char *uuid)
     return c;
 }
 
-/* ---- stories ---- */
+/* ---- tests ---- */
 
 static void a_gpu_that_vanishes_keeps_its_number_till_it_comes_back(void **state)
 {
@@ -133,15 +133,15 @@ static void a_gpu_that_vanishes_keeps_its_number_till_it_comes_back(void **state
     assert_int_equal(inventory_gpu_closed(now(A)), GPU_OPEN);
 }
 
-/* Jobs that need so much wait for it, and are not refused. */
-static void a_lost_gpu_is_what_it_was(void **state)
+/* Jobs that need this model must wait for it, not be rejected. */
+static void a_lost_gpu_keeps_its_model(void **state)
 {
     (void)state;
     see(both());
     for (int i = 0; i < 3; i++) {
         struct snapshot s = both();
         s.gpus[0].health = GPU_LOST;
-        s.gpus[0].gpu_model.mem_bytes = 0; /* it does not tell */
+        s.gpus[0].gpu_model.mem_bytes = 0; /* it reports no memory size */
         if (i == 1)
             s.gpus[0].gpu_model = (struct gpu_model){ .units = 0 }; /* nor anything else */
         see(s);
@@ -150,13 +150,13 @@ static void a_lost_gpu_is_what_it_was(void **state)
     }
     end();
     begin();
-    see((struct snapshot){ .taken = clock_now() }); /* after a restart nobody has seen it */
+    see((struct snapshot){ .taken = clock_now() }); /* not seen since the restart */
     assert_int_equal(now(A)->gpu.gpu_model.mem_bytes >> 30, 80);
     assert_string_equal(now(A)->gpu.gpu_model.name, gpu_model_a100_80().name);
     assert_int_equal(inventory_gpu_closed(now(A)), CLOSED_HEALTH);
 }
 
-static void a_vanished_gpu_is_of_interest_only_to_the_queue(void **state)
+static void a_vanished_gpu_in_pool_off_is_not_listed(void **state)
 {
     (void)state;
     see(both());
@@ -166,8 +166,8 @@ static void a_vanished_gpu_is_of_interest_only_to_the_queue(void **state)
     assert_non_null(inventory_gpu_by_uuid(gpus_current_inventory(&d), B));
 }
 
-/* The next job gets the card only when the last one has surely left it. */
-static void a_gpu_is_clear_when_a_younger_picture_shows_no_job_on_it(void **state)
+/* The next job gets the GPU only once the previous one has certainly left it. */
+static void a_gpu_is_vacant_when_a_newer_snapshot_shows_no_job(void **state)
 {
     (void)state;
     struct placement_item item = { .part = { .kind = ALLOCATION_GPU, .gpu_uuid = A } };
@@ -181,11 +181,11 @@ static void a_gpu_is_clear_when_a_younger_picture_shows_no_job_on_it(void **stat
     assert_false(gpus_placement_is_vacant(&d, &place, 7, taken - 1));
     assert_int_equal(gpus_job_of_process(&d, A, 700), 41);
     assert_int_equal(gpus_job_of_process(&d, A, 701), 0);
-    item.kind = ALLOCATION_SHARE; /* he has gone, and another is still there */
+    item.kind = ALLOCATION_SHARE; /* this job has left, and another remains */
     assert_true(gpus_placement_is_vacant(&d, &place, 7, taken - 1));
     assert_false(gpus_placement_is_vacant(&d, &place, 41, taken - 1));
     item.kind = ALLOCATION_GPU;
-    gpus_at(&d, 0)->owners[0] = 0; /* a stranger is not waited for */
+    gpus_at(&d, 0)->owners[0] = 0; /* an unmanaged process is not waited for */
     assert_true(gpus_placement_is_vacant(&d, &place, 7, taken - 1));
     assert_false(gpus_placement_is_vacant(&d, &place, 7, taken));
 }
@@ -201,7 +201,7 @@ static struct snapshot with_slice(uint32_t start)
     return s;
 }
 
-static void a_slice_that_others_made_again_is_another_one(void **state)
+static void a_manually_recreated_slice_gets_a_new_generation(void **state)
 {
     (void)state;
     see(with_slice(0));
@@ -211,7 +211,7 @@ static void a_slice_that_others_made_again_is_another_one(void **state)
     see(with_slice(0));
     assert_int_equal(gpus_slice_generation(&d, A, 3, 0), first);
     struct snapshot s = with_slice(0);
-    s.gpus[0].known = 0; /* the driver could not list them: that says nothing */
+    s.gpus[0].known = 0; /* a failed listing is no evidence */
     s.gpus[0].slice_count = 0;
     see(s);
     assert_int_equal(gpus_slice_generation(&d, A, 3, 0), first);
@@ -221,7 +221,7 @@ static void a_slice_that_others_made_again_is_another_one(void **state)
     assert_int_equal(gpus_slice_generation(&d, A, 3, 0), 0);
 }
 
-static void a_picture_from_before_a_step_does_not_undo_it(void **state)
+static void a_snapshot_from_before_a_step_does_not_undo_it(void **state)
 {
     (void)state;
     const struct mig_step off = { .kind = STEP_MIG_OFF, .gpu_uuid = A };
@@ -233,13 +233,13 @@ static void a_picture_from_before_a_step_does_not_undo_it(void **state)
     see(old);
     assert_false(now(A)->gpu.mig_pending);
     assert_int_equal(refreshes, 1);
-    see(with_slice(0)); /* younger: somebody turned it again */
+    see(with_slice(0)); /* newer: another program changed it back */
     assert_true(now(A)->gpu.mig_pending);
     assert_int_equal(refreshes, 1);
 }
 
-/* As after a commit that failed: the driver tells none of it again. */
-static void what_no_store_has_is_known_when_the_picture_is_read_anew(void **state)
+/* As after a failed commit: the driver does not report any of it again. */
+static void volatile_state_survives_a_reload(void **state)
 {
     (void)state;
     const struct fault fallen = {
@@ -252,7 +252,7 @@ static void what_no_store_has_is_known_when_the_picture_is_read_anew(void **stat
     for (int i = 0; i < 2; i++) {
         gpus_done(&d);
         ok(gpus_load(&d, &err));
-        struct snapshot one = { .taken = clock_now() }; /* a silent card is left out */
+        struct snapshot one = { .taken = clock_now() }; /* an unresponsive GPU is skipped */
         (void)add(&one, B, "00000000:0F:00.0");
         see(one);
         assert_int_equal(now(A)->gpu.health, GPU_UNRESPONSIVE);
@@ -282,12 +282,12 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         STORY(a_gpu_that_vanishes_keeps_its_number_till_it_comes_back),
-        STORY(a_lost_gpu_is_what_it_was),
-        STORY(a_vanished_gpu_is_of_interest_only_to_the_queue),
-        STORY(a_gpu_is_clear_when_a_younger_picture_shows_no_job_on_it),
-        STORY(a_slice_that_others_made_again_is_another_one),
-        STORY(a_picture_from_before_a_step_does_not_undo_it),
-        STORY(what_no_store_has_is_known_when_the_picture_is_read_anew),
+        STORY(a_lost_gpu_keeps_its_model),
+        STORY(a_vanished_gpu_in_pool_off_is_not_listed),
+        STORY(a_gpu_is_vacant_when_a_newer_snapshot_shows_no_job),
+        STORY(a_manually_recreated_slice_gets_a_new_generation),
+        STORY(a_snapshot_from_before_a_step_does_not_undo_it),
+        STORY(volatile_state_survives_a_reload),
         STORY(a_quarantine_outlives_a_restart_and_ends_by_hand),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -11,7 +11,7 @@
 
 static struct daemon d;
 
-/* ---- a queue that a divvyd finds when it starts ---- */
+/* ---- fixture: a queue that divvyd loads at startup ---- */
 
 static void begin(void)
 {
@@ -33,7 +33,7 @@ static int set_up(void **state)
     d = (struct daemon){ .cgroup_root = directory };
     ok(store_open(directory, clock_boot_id(), &d.store, &err));
     divvyd_config_init(&d.config);
-    d.config.half_life_us = 0; /* what was used stays used */
+    d.config.half_life_us = 0; /* no decay of usage */
     gpus_open(&d, &(struct inventory_callbacks){ .expect = NULL });
     jobs_open(&d);
     commit_open(&d);
@@ -74,14 +74,14 @@ static struct job *job(uint64_t id)
     return j;
 }
 
-/* Why it is not in line; REASON_NONE: it is. */
+/* Why the job is not eligible; REASON_NONE if it is. */
 static enum reason_code waits(uint64_t id)
 {
     struct reason r = { .count = 0 };
     return eligibility_reason(job(id), &r) ? r.clauses[0].code : REASON_NONE;
 }
 
-/* It runs on half a card, and has for ten seconds. */
+/* The job has been running on half a GPU for ten seconds. */
 static struct job *start(uint64_t id)
 {
     struct job *j = job(id);
@@ -112,9 +112,9 @@ static void end(struct job *j, enum job_state verdict)
     eligibility_tick(&d);
 }
 
-/* ---- stories ---- */
+/* ---- tests ---- */
 
-static void it_comes_in_line_when_what_it_waits_for_has_completed(void **state)
+static void a_job_becomes_eligible_when_its_dependency_completes(void **state)
 {
     (void)state;
     uint64_t first = submit(NULL, NULL, false);
@@ -131,7 +131,7 @@ static void it_comes_in_line_when_what_it_waits_for_has_completed(void **state)
     assert_int_equal(waits(then), REASON_NONE);
 }
 
-static void what_can_never_start_is_cancelled_unless_its_owner_keeps_it(void **state)
+static void an_unsatisfiable_dependency_cancels_unless_kept(void **state)
 {
     (void)state;
     uint64_t first = submit(NULL, NULL, false);
@@ -148,7 +148,7 @@ static void what_can_never_start_is_cancelled_unless_its_owner_keeps_it(void **s
     assert_int_equal(waits(kept), REASON_DEPENDENCY);
 }
 
-static void so_many_tasks_of_an_array_are_in_line_as_may_run(void **state)
+static void an_array_limit_bounds_the_eligible_tasks(void **state)
 {
     (void)state;
     uint64_t id = submit("0-4%2", NULL, false);
@@ -162,7 +162,7 @@ static void so_many_tasks_of_an_array_are_in_line_as_may_run(void **state)
     end(j, JOB_FAILED); /* however it ends */
     assert_int_equal(waits(id + 2), REASON_NONE);
     assert_int_equal(waits(id + 3), REASON_ARRAY);
-    job(id + 1)->hold = JOB_HOLD_USER; /* another one goes meanwhile */
+    job(id + 1)->hold = JOB_HOLD_USER; /* another task takes its slot */
     eligibility_on_hold_change(job(id + 1));
     eligibility_tick(&d);
     assert_int_equal(waits(id + 1), REASON_HELD_OWNER);
@@ -175,7 +175,7 @@ static void assert_used(int64_t gpu_us)
     assert_int_equal((int64_t)(sched_usage(d.sched, "nlp", ALICE, clock_now()) + 0.5), gpu_us);
 }
 
-static void its_account_pays_for_its_part_of_the_gpu(void **state)
+static void the_account_is_charged_for_the_gpu_fraction(void **state)
 {
     (void)state;
     uint64_t id = submit(NULL, NULL, false);
@@ -186,8 +186,8 @@ static void its_account_pays_for_its_part_of_the_gpu(void **state)
     assert_used(5 * CLOCK_SECOND);
 }
 
-/* Though its account had paid for it already, as the store has it. */
-static void nobody_pays_for_time_lost_to_a_fault(void **state)
+/* Even if the saved usage of its account already includes that time. */
+static void time_lost_to_a_fault_is_not_charged(void **state)
 {
     (void)state;
     uint64_t lost = submit(NULL, NULL, false), other = submit(NULL, NULL, false);
@@ -208,7 +208,7 @@ static void reopen(const char *boot_id)
     assert_true(commit_begin_write(&d));
 }
 
-static void nobody_pays_for_what_went_down_with_the_machine(void **state)
+static void an_attempt_lost_in_a_reboot_is_not_charged(void **state)
 {
     (void)state;
     ok(store_commit(d.store, &err));
@@ -216,7 +216,7 @@ static void nobody_pays_for_what_went_down_with_the_machine(void **state)
     uint64_t lost = submit(NULL, NULL, false), other = submit(NULL, NULL, false);
     begin();
     (void)start(lost);
-    end(start(other), JOB_COMPLETED); /* its account has paid for both by then */
+    end(start(other), JOB_COMPLETED); /* by then its account was charged for both */
     assert_true(sched_usage(d.sched, "nlp", ALICE, clock_now()) > 9 * CLOCK_SECOND);
     ok(store_commit(d.store, &err));
     jobs_done(&d);
@@ -230,10 +230,10 @@ static void nobody_pays_for_what_went_down_with_the_machine(void **state)
     assert_true(job_transition(j, JOB_EV_EXITED, NULL));
     assert_true(job_transition(j, JOB_EV_CLEARED, NULL));
     double left_us = sched_usage(d.sched, "nlp", ALICE, clock_now()) - 5 * CLOCK_SECOND;
-    assert_true(left_us > -1000 && left_us < 1000); /* two clocks are read one after the other */
+    assert_true(left_us > -1000 && left_us < 1000); /* the two clocks are not read atomically */
 }
 
-static void whoever_cancels_a_job_that_would_start_again_ends_it(void **state)
+static void cancelling_overrides_a_requeue(void **state)
 {
     (void)state;
     uint64_t id = submit(NULL, NULL, false);
@@ -261,7 +261,7 @@ static void whoever_cancels_a_job_that_would_start_again_ends_it(void **state)
     assert_string_equal(why.clauses[0].user, "alice");
 }
 
-static void what_the_store_does_not_take_did_not_happen(void **state)
+static void a_failed_write_changes_nothing(void **state)
 {
     (void)state;
     const struct err full = { .code = -ENOSPC, .text = "the disk is full" };
@@ -280,14 +280,14 @@ static void what_the_store_does_not_take_did_not_happen(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        STORY(it_comes_in_line_when_what_it_waits_for_has_completed),
-        STORY(what_can_never_start_is_cancelled_unless_its_owner_keeps_it),
-        STORY(so_many_tasks_of_an_array_are_in_line_as_may_run),
-        STORY(its_account_pays_for_its_part_of_the_gpu),
-        STORY(nobody_pays_for_time_lost_to_a_fault),
-        STORY(nobody_pays_for_what_went_down_with_the_machine),
-        STORY(whoever_cancels_a_job_that_would_start_again_ends_it),
-        STORY(what_the_store_does_not_take_did_not_happen),
+        STORY(a_job_becomes_eligible_when_its_dependency_completes),
+        STORY(an_unsatisfiable_dependency_cancels_unless_kept),
+        STORY(an_array_limit_bounds_the_eligible_tasks),
+        STORY(the_account_is_charged_for_the_gpu_fraction),
+        STORY(time_lost_to_a_fault_is_not_charged),
+        STORY(an_attempt_lost_in_a_reboot_is_not_charged),
+        STORY(cancelling_overrides_a_requeue),
+        STORY(a_failed_write_changes_nothing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -23,7 +23,7 @@ static struct daemon d;
 static struct gpu_record memory;
 static struct inventory_gpu shown;
 
-/* A card that the store knows, with a layout of its own. */
+/* A GPU in the database, with a persistent layout. */
 static int set_up(void **state)
 {
     struct gpu_row row;
@@ -60,7 +60,7 @@ static enum layouts_restore_state back(void)
     return layouts_restore_state(&d, "GPU-a", &why);
 }
 
-/* As the queue sees the card. */
+/* The GPU as the scheduler sees it. */
 static const struct inventory_gpu *mark(void)
 {
     shown = (struct inventory_gpu){ .pool = POOL_QUEUE };
@@ -76,19 +76,19 @@ static void restart(void)
     ok(layouts_load(&d, &err));
 }
 
-static void a_kept_layout_is_looked_for_at_a_start(void **state)
+static void a_persistent_layout_is_checked_at_startup(void **state)
 {
     (void)state;
     assert_true(memory.has_persistent_layout);
     assert_int_equal(back(), LAYOUTS_RESTORED);
-    assert_true(mark()->has_layout); /* jobs use its slices, and cut nothing */
+    assert_true(mark()->has_layout); /* jobs use its slices and create none */
     layouts_snapshot(&d);
     assert_int_equal(back(), LAYOUTS_RESTORING);
     assert_int_equal(inventory_gpu_closed(mark()), CLOSED_RESERVED);
     assert_string_equal(shown.reserved, "its layout is to be restored");
 }
 
-static void a_gpu_that_keeps_none_any_more_is_the_jobs(void **state)
+static void dropping_a_layout_frees_the_gpu_for_jobs(void **state)
 {
     (void)state;
     layouts_snapshot(&d);
@@ -101,7 +101,7 @@ static void a_gpu_that_keeps_none_any_more_is_the_jobs(void **state)
     }
 }
 
-static void a_mode_that_waits_for_a_reboot_keeps_no_job_away(void **state)
+static void a_mode_that_waits_for_a_reboot_blocks_no_job(void **state)
 {
     (void)state;
     AUTO(plan) struct plan aside = PLAN_INIT;
@@ -115,8 +115,8 @@ static void a_mode_that_waits_for_a_reboot_keeps_no_job_away(void **state)
     }
 }
 
-/* A directory's names may be longer than those of /etc/passwd. */
-static void who_asked_may_have_a_long_name(void **state)
+/* Names from a user directory may be longer than those in /etc/passwd. */
+static void the_requester_may_have_a_long_name(void **state)
 {
     char who[LOOKUP_NAME_SIZE];
     (void)state;
@@ -137,10 +137,10 @@ static void who_asked_may_have_a_long_name(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        STORY(a_kept_layout_is_looked_for_at_a_start),
-        STORY(a_gpu_that_keeps_none_any_more_is_the_jobs),
-        STORY(a_mode_that_waits_for_a_reboot_keeps_no_job_away),
-        STORY(who_asked_may_have_a_long_name),
+        STORY(a_persistent_layout_is_checked_at_startup),
+        STORY(dropping_a_layout_frees_the_gpu_for_jobs),
+        STORY(a_mode_that_waits_for_a_reboot_blocks_no_job),
+        STORY(the_requester_may_have_a_long_name),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -13,12 +13,12 @@ static void assert_next(enum maintenance_phase p, struct maintenance_observation
     assert_int_equal(maintenance_next_step(p, &s), e);
 }
 
-/* With two services, as one turn after the other sees it. */
+/* A full cycle with two services, one loop iteration at a time. */
 static void from_the_first_gpu_to_the_last_service(void **state)
 {
     (void)state;
     struct maintenance_observation s = { .services = 2, .drained = true };
-    assert_next(MAINTENANCE_DRAINING, s, MAINTENANCE_WAIT); /* no card was seen yet */
+    assert_next(MAINTENANCE_DRAINING, s, MAINTENANCE_WAIT); /* no snapshot yet */
     s.snapshot = true;
     s.drained = false;
     assert_next(MAINTENANCE_DRAINING, s, MAINTENANCE_WAIT);
@@ -41,7 +41,7 @@ static void from_the_first_gpu_to_the_last_service(void **state)
     assert_next(MAINTENANCE_NONE, s, MAINTENANCE_WAIT);
 }
 
-static void whoever_calls_it_off_gets_his_services_back(void **state)
+static void ending_early_restarts_the_services(void **state)
 {
     (void)state;
     struct maintenance_observation s = {
@@ -53,7 +53,7 @@ static void whoever_calls_it_off_gets_his_services_back(void **state)
     assert_next(MAINTENANCE_STARTING, s, MAINTENANCE_START_SERVICE);
 }
 
-static void a_list_that_lost_its_services_ends_all_the_same(void **state)
+static void maintenance_ends_after_the_service_list_shrinks(void **state)
 {
     (void)state;
     struct maintenance_observation s = { .snapshot = true, .drained = true, .stopped = 1 };
@@ -61,7 +61,7 @@ static void a_list_that_lost_its_services_ends_all_the_same(void **state)
     assert_next(MAINTENANCE_STARTING, s, MAINTENANCE_FINISH);
 }
 
-static void each_phase_has_a_word_that_is_read_back(void **state)
+static void phase_names_round_trip(void **state)
 {
     (void)state;
     enum maintenance_phase read = MAINTENANCE_NONE;
@@ -78,9 +78,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(from_the_first_gpu_to_the_last_service),
-        cmocka_unit_test(whoever_calls_it_off_gets_his_services_back),
-        cmocka_unit_test(a_list_that_lost_its_services_ends_all_the_same),
-        cmocka_unit_test(each_phase_has_a_word_that_is_read_back),
+        cmocka_unit_test(ending_early_restarts_the_services),
+        cmocka_unit_test(maintenance_ends_after_the_service_list_shrinks),
+        cmocka_unit_test(phase_names_round_trip),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -38,7 +38,7 @@ static void write_script(const char *name, const char *text)
     assert_int_equal(file_write_all(fd, text, strlen(text), NULL), 0);
 }
 
-/* A divvyd whose other self only writes down what it was told. */
+/* A fixture whose hook helper only records the events that it gets. */
 static int begin(void **state)
 {
     (void)state;
@@ -80,7 +80,7 @@ static void tell(enum notification_kind kind, int tells)
                            .kind = kind, .job = &job, .tells = tells, .attempt = 2 });
 }
 
-/* Until all that were begun have ended. */
+/* Waits until all started hooks have exited. */
 static void wait_for_all(void)
 {
     while (wait(NULL) > 0 || errno == EINTR)
@@ -104,7 +104,7 @@ static size_t lines(const char *text)
     return n;
 }
 
-static void what_is_committed_is_told_once(void **state)
+static void a_committed_event_is_delivered_once(void **state)
 {
     (void)state;
     tell(NOTIFICATION_START, 0);
@@ -115,7 +115,7 @@ static void what_is_committed_is_told_once(void **state)
     assert_string_equal(text, "start 41 --child hook:5000000:/etc/hook\n");
 }
 
-static void what_was_not_committed_is_told_to_nobody(void **state)
+static void an_uncommitted_event_is_dropped(void **state)
 {
     (void)state;
     tell(NOTIFICATION_START, 0);
@@ -126,7 +126,7 @@ static void what_was_not_committed_is_told_to_nobody(void **state)
     assert_string_equal(text, "");
 }
 
-static void what_was_committed_before_is_not_forgotten(void **state)
+static void a_failed_commit_keeps_earlier_events(void **state)
 {
     (void)state;
     for (int i = 0; i < 9; i++)
@@ -142,8 +142,8 @@ static void what_was_committed_before_is_not_forgotten(void **state)
     assert_null(strstr(text, "end"));
 }
 
-/* What the program finds in its environment. */
-static void the_program_is_told_who_ended_and_how(void **state)
+/* Checks the hook's environment. */
+static void the_hook_gets_the_job_and_its_exit(void **state)
 {
     (void)state;
     write_script("self", "#!/bin/sh\nenv | grep ^DIVVY_ | sort > \"${0%/*}/said\"\n");
@@ -174,7 +174,7 @@ static size_t owners(void)
     return count;
 }
 
-static void owners_are_told_of_what_they_asked_for(void **state)
+static void only_requested_owner_hooks_are_queued(void **state)
 {
     (void)state;
     tell(NOTIFICATION_START, JOB_NOTIFY_END);
@@ -187,7 +187,7 @@ static void owners_are_told_of_what_they_asked_for(void **state)
     assert_int_equal(owners(), 0);
 }
 
-static void an_owner_is_told_by_a_job_that_writes_where_his_own_did(void **state)
+static void an_owner_hook_appends_to_the_jobs_output(void **state)
 {
     (void)state;
     size_t count;
@@ -214,8 +214,8 @@ static void an_owner_is_told_by_a_job_that_writes_where_his_own_did(void **state
     assert_string_equal(s.argv[last], "mail -s began alice");
 }
 
-/* Run as the process over the hook: what hangs is killed with all that it began. */
-static void one_that_hangs_is_killed_with_its_children(void **state)
+/* Runs as the hook's helper process, which must kill a hung hook and all its children. */
+static void a_hung_hook_is_killed_with_its_children(void **state)
 {
     (void)state;
     write_script("hangs", "#!/bin/sh\nsleep 1000 & sleep 1000\n");
@@ -225,8 +225,8 @@ static void one_that_hangs_is_killed_with_its_children(void **state)
     assert_int_equal(errno, ECHILD);
 }
 
-/* divvyd ignores some; a hook whose pipeline ends early would fail for it. */
-static void it_begins_with_no_signal_ignored(void **state)
+/* divvyd ignores some signals, which would break a hook whose pipeline ends early. */
+static void a_hook_starts_with_no_signal_ignored(void **state)
 {
     (void)state;
     auto_free char *path = under("signals");
@@ -245,7 +245,7 @@ static void it_begins_with_no_signal_ignored(void **state)
     assert_string_equal(said, "SigIgn:\t0000000000000000\n");
 }
 
-static void one_that_others_can_change_is_not_run(void **state)
+static void a_hook_that_others_can_write_is_not_run(void **state)
 {
     (void)state;
     write_script("open", "#!/bin/sh\n");
@@ -260,15 +260,15 @@ static void one_that_others_can_change_is_not_run(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        WITH_DIR(what_is_committed_is_told_once),
-        WITH_DIR(what_was_not_committed_is_told_to_nobody),
-        WITH_DIR(what_was_committed_before_is_not_forgotten),
-        WITH_DIR(the_program_is_told_who_ended_and_how),
-        WITH_DIR(owners_are_told_of_what_they_asked_for),
-        WITH_DIR(an_owner_is_told_by_a_job_that_writes_where_his_own_did),
-        WITH_DIR(one_that_hangs_is_killed_with_its_children),
-        WITH_DIR(it_begins_with_no_signal_ignored),
-        WITH_DIR(one_that_others_can_change_is_not_run),
+        WITH_DIR(a_committed_event_is_delivered_once),
+        WITH_DIR(an_uncommitted_event_is_dropped),
+        WITH_DIR(a_failed_commit_keeps_earlier_events),
+        WITH_DIR(the_hook_gets_the_job_and_its_exit),
+        WITH_DIR(only_requested_owner_hooks_are_queued),
+        WITH_DIR(an_owner_hook_appends_to_the_jobs_output),
+        WITH_DIR(a_hung_hook_is_killed_with_its_children),
+        WITH_DIR(a_hook_starts_with_no_signal_ignored),
+        WITH_DIR(a_hook_that_others_can_write_is_not_run),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

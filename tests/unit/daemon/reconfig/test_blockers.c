@@ -14,7 +14,7 @@ static enum blocker_scope of(enum mig_step_kind kind, int code)
     return blocker_scope_of(&s, code);
 }
 
-static void what_stays_is_no_more_than_what_failed(void **state)
+static void the_scope_is_limited_to_what_failed(void **state)
 {
     (void)state;
     assert_int_equal(of(STEP_MIG_ON, -EBUSY), BLOCKER_MIG_MODE);
@@ -27,7 +27,7 @@ static void what_stays_is_no_more_than_what_failed(void **state)
     assert_int_equal(of(STEP_CI_CREATE, -EBUSY), BLOCKER_WHOLE_GPU);
 }
 
-static void what_goes_on_failing_is_tried_less_and_less(void **state)
+static void repeated_failures_back_off(void **state)
 {
     (void)state;
     assert_int_equal(blocker_backoff_us(1), 5 * CLOCK_SECOND);
@@ -40,8 +40,8 @@ static void what_goes_on_failing_is_tried_less_and_less(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(what_stays_is_no_more_than_what_failed),
-        cmocka_unit_test(what_goes_on_failing_is_tried_less_and_less),
+        cmocka_unit_test(the_scope_is_limited_to_what_failed),
+        cmocka_unit_test(repeated_failures_back_off),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

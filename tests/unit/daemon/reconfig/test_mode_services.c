@@ -10,7 +10,7 @@
 
 #define COUNT 3
 
-/* What is done until nothing is left, as "ask 0, ask 1, owe, …"; `runs`: bits of those that do. */
+/* Lists all actions, as "ask 0, ask 1, owe, …". `runs` is a bit mask of the running services. */
 static void assert_done(struct mode_service list[COUNT], bool away, unsigned *runs,
                         const char *expected)
 {
@@ -48,11 +48,11 @@ static void only_those_that_ran_are_stopped_and_started(void **state)
     assert_done(list, false, &runs, "");
 }
 
-static void after_a_kill_what_is_owed_is_started_unless_it_runs(void **state)
+static void after_a_kill_stopped_services_are_restarted(void **state)
 {
     (void)state;
     struct mode_service list[COUNT] = { { .owed = true }, { .owed = true }, { .owed = false } };
-    unsigned runs = 2; /* it came before the second was stopped */
+    unsigned runs = 2; /* killed before the second was stopped */
     assert_done(list, false, &runs, "ask 1, forget 1, ask 0, start 0, forget 0");
     assert_int_equal(runs, 3);
 }
@@ -66,7 +66,7 @@ static void after_a_kill_the_change_goes_on(void **state)
     assert_true(list[0].owed && list[1].owed && !list[2].owed);
 }
 
-static void one_that_does_not_start_keeps_no_other(void **state)
+static void a_failed_start_does_not_block_other_services(void **state)
 {
     (void)state;
     size_t at = 0;
@@ -80,9 +80,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_those_that_ran_are_stopped_and_started),
-        cmocka_unit_test(after_a_kill_what_is_owed_is_started_unless_it_runs),
+        cmocka_unit_test(after_a_kill_stopped_services_are_restarted),
         cmocka_unit_test(after_a_kill_the_change_goes_on),
-        cmocka_unit_test(one_that_does_not_start_keeps_no_other),
+        cmocka_unit_test(a_failed_start_does_not_block_other_services),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -15,13 +15,13 @@
 #include "daemon/store/jobs.h"
 #include "lib/store_dir.h"
 
-/* ---- the rooms around it, as far as it asks them ---- */
+/* ---- stubs for other modules ---- */
 
 static struct {
-    bool services_run;             /* monitors that are in the way */
-    int step_code;                 /* whether `act` takes a step */
-    size_t sent, releases;         /* steps that it got; how often `watch` was asked to let go */
-    size_t obstacles, quarantined; /* cards that are passed over from here on */
+    bool services_run;             /* blocking monitors are running */
+    int step_code;                 /* the result of sending a step to `act` */
+    size_t sent, releases;         /* steps sent to `act`; release requests to `watch` */
+    size_t obstacles, quarantined; /* GPUs that were blocked or quarantined */
     size_t recorded;               /* slices that became Divvy's own */
 } around;
 
@@ -114,7 +114,7 @@ bool mode_services_all_stopped(const struct daemon *of)
     return !around.services_run;
 }
 
-/* ---- a card, and a slice that is to be made on it ---- */
+/* ---- fixture: a GPU, and a plan that creates a slice on it ---- */
 
 static struct plan plan;
 static struct reconfig cut;
@@ -139,7 +139,7 @@ static int set_up(void **state)
     plan = (struct plan)PLAN_INIT;
     plan_add(&plan, STEP_GI_CREATE, &memory.last);
     struct mig_step *ci = plan_add(&plan, STEP_CI_CREATE, &memory.last);
-    struct mig_step *gi = &plan.steps[0]; /* the second one may have moved it */
+    struct mig_step *gi = &plan.steps[0]; /* adding the second step may have moved it */
     gi->start = ci->start = 4;
     gi->units = ci->units = 2;
     gi->profile_id = ci->profile_id = 14;
@@ -165,7 +165,7 @@ static int count_row(const struct journal_row *row, void *arg)
     return 0;
 }
 
-/* What the journal of the open cut says; -1: none is open. */
+/* The journal state of the open plan; -1 if none is open. */
 static int journal(void)
 {
     int last = -1;
@@ -173,7 +173,7 @@ static int journal(void)
     return last;
 }
 
-/* To the end of a turn: before the commit, and after it. */
+/* Runs the end of a loop iteration, before and after the commit. */
 static void turn(void)
 {
     reconfig_prepare(&d);
@@ -192,7 +192,7 @@ static void answer(int code)
     reconfig_on_step_result(&d, code, code ? NULL : &done, &why);
 }
 
-static void a_step_is_in_the_store_before_it_is_sent(void **state)
+static void a_step_is_committed_before_it_is_sent(void **state)
 {
     (void)state;
     struct placement_item item = { .part = {
@@ -222,7 +222,7 @@ static void a_step_is_in_the_store_before_it_is_sent(void **state)
     assert_string_equal(item.uuid, "MIG-a");
 }
 
-static void what_failed_is_undone_and_its_gpu_passed_over_for_jobs(void **state)
+static void a_failed_plan_is_rolled_back_and_blocks_its_gpu(void **state)
 {
     (void)state;
     const struct placement nowhere = { .count = 0 };
@@ -247,7 +247,7 @@ static void what_failed_is_undone_and_its_gpu_passed_over_for_jobs(void **state)
     assert_false(reconfig_affects_gpu(&d, NULL));
 }
 
-static void a_gpu_that_cannot_be_put_back_takes_nobody(void **state)
+static void a_failed_rollback_quarantines_the_gpu(void **state)
 {
     (void)state;
     assert_true(reconfig_begin_for(&d, &cut, &plan, "alice", on_over));
@@ -261,8 +261,8 @@ static void a_gpu_that_cannot_be_put_back_takes_nobody(void **state)
     assert_true(around.quarantined > 0);
 }
 
-/* `act` was killed in the middle: nobody knows what it did. */
-static void nothing_is_begun_before_a_lost_step_was_looked_up(void **state)
+/* `act` was killed during a step, so the outcome is unknown. */
+static void no_step_starts_until_a_lost_one_is_resolved(void **state)
 {
     (void)state;
     assert_true(reconfig_begin_for(&d, &cut, &plan, "alice", on_over));
@@ -272,18 +272,18 @@ static void nothing_is_begun_before_a_lost_step_was_looked_up(void **state)
     turn();
     assert_int_equal(around.sent, 1);
     memory.seen = memory.last.mig_now = memory.last.mig_pending = true;
-    reconfig_recover(&d); /* this picture is older */
+    reconfig_recover(&d); /* this snapshot is too old */
     assert_true(reconfig_outcome_unknown(&d));
     struct now later = clock_now();
     later.boot_us += CLOCK_SECOND;
     picture_taken(&d, later);
     reconfig_recover(&d);
     assert_false(reconfig_outcome_unknown(&d));
-    turn(); /* it was not done: once more */
+    turn(); /* the step had not happened, so it is repeated */
     assert_int_equal(around.sent, 2);
 }
 
-static void a_mode_waits_until_everybody_has_let_go(void **state)
+static void a_mode_change_waits_for_exclusive_access(void **state)
 {
     (void)state;
     AUTO(plan) struct plan mode = PLAN_INIT;
@@ -319,7 +319,7 @@ static bool is_alices(const struct journal_row *row, void *arg)
     return strcmp(row->who, "alice") == 0;
 }
 
-static void it_is_taken_up_by_whoever_knows_it_as_his(void **state)
+static void a_plan_is_resumed_by_its_owner(void **state)
 {
     (void)state;
     struct reconfig again = { .open = false };
@@ -392,13 +392,13 @@ static void an_unrelated_empty_instance_survives_a_hang(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        STORY(a_step_is_in_the_store_before_it_is_sent),
-        STORY(what_failed_is_undone_and_its_gpu_passed_over_for_jobs),
-        STORY(a_gpu_that_cannot_be_put_back_takes_nobody),
-        STORY(nothing_is_begun_before_a_lost_step_was_looked_up),
-        STORY(a_mode_waits_until_everybody_has_let_go),
+        STORY(a_step_is_committed_before_it_is_sent),
+        STORY(a_failed_plan_is_rolled_back_and_blocks_its_gpu),
+        STORY(a_failed_rollback_quarantines_the_gpu),
+        STORY(no_step_starts_until_a_lost_one_is_resolved),
+        STORY(a_mode_change_waits_for_exclusive_access),
         STORY(a_gpu_that_does_not_answer_is_not_waited_for),
-        STORY(it_is_taken_up_by_whoever_knows_it_as_his),
+        STORY(a_plan_is_resumed_by_its_owner),
         STORY(the_cleanup_after_a_hang_is_resumed_from_the_journal),
         STORY(a_slice_completed_during_a_hang_is_recorded),
         STORY(an_unrelated_empty_instance_survives_a_hang),

@@ -20,7 +20,7 @@
 #define GIB (UINT64_C(1) << 30)
 
 static struct daemon d;
-static size_t changes; /* that whoever watches a job was told */
+static size_t changes; /* job change notifications */
 
 void api_job_changed(struct api *api, uint64_t id)
 {
@@ -38,7 +38,7 @@ static void expect_nothing(const struct daemon *of, struct gpu *c)
     (void)of, (void)c;
 }
 
-/* ---- a card that two jobs share, 6 GiB each ---- */
+/* ---- fixture: two jobs with 6 GiB shares of one GPU ---- */
 
 static int set_up(void **state)
 {
@@ -106,7 +106,7 @@ static struct job *run(uint64_t share_limit_bytes)
     return jobs_find(&d, id);
 }
 
-/* What each of the jobs, from 1 on, holds at that second; UINT64_MAX: not told. */
+/* The memory use of each job, from ID 1 on, at that second. UINT64_MAX: not reported. */
 static void see(int second, const uint64_t *held, size_t count)
 {
     struct snapshot s = { .taken = later(second * CLOCK_SECOND) };
@@ -137,9 +137,9 @@ static bool is_told(const struct job *j, int second)
     return words != NULL;
 }
 
-/* ---- stories ---- */
+/* ---- tests ---- */
 
-static void who_takes_more_is_told_and_ended_and_his_neighbour_is_not(void **state)
+static void only_the_job_over_its_share_is_warned_and_killed(void **state)
 {
     (void)state;
     const uint64_t held[] = { 6 * GIB, 9 * GIB };
@@ -162,12 +162,12 @@ static void who_takes_more_is_told_and_ended_and_his_neighbour_is_not(void **sta
     assert_int_equal(over->attempt->stop_reason, JOBDIR_STOP_MEMORY);
     assert_string_equal(over->reason, "it had 9.0 GiB of gpu0's memory and was promised 6.0 GiB");
     assert_int_equal(kept->state, JOB_RUNNING);
-    for (; second < 40; second++) /* it takes its time to end */
+    for (; second < 40; second++) /* it is slow to exit */
         see(second, held, 2);
     assert_int_equal(kept->state, JOB_RUNNING);
 }
 
-static void what_the_driver_does_not_tell_is_held_against_nobody(void **state)
+static void unreported_memory_is_no_violation(void **state)
 {
     (void)state;
     const uint64_t held[] = { UINT64_MAX };
@@ -178,7 +178,7 @@ static void what_the_driver_does_not_tell_is_held_against_nobody(void **state)
     assert_false(is_told(j, 30));
 }
 
-static void who_gives_it_back_hears_no_more_of_it(void **state)
+static void freeing_memory_clears_the_warning(void **state)
 {
     (void)state;
     const uint64_t much[] = { 9 * GIB }, enough[] = { 6 * GIB };
@@ -190,10 +190,10 @@ static void who_gives_it_back_hears_no_more_of_it(void **state)
     assert_false(is_told(j, 8));
     for (int second = 9; second < 18; second++)
         see(second, much, 1);
-    assert_int_equal(j->state, JOB_RUNNING); /* the time begins anew */
+    assert_int_equal(j->state, JOB_RUNNING); /* the grace period restarts */
 }
 
-/* What a supervisor would have the output say; NULL: nothing new. */
+/* The note that a supervisor would write to the output; NULL if there is no new one. */
 static char *read_note(int64_t *last_us)
 {
     auto_close int dir = -1;
@@ -201,7 +201,7 @@ static char *read_note(int64_t *last_us)
     return jobdir_read_note(dir, last_us);
 }
 
-static void its_output_says_it_once_for_each_time(void **state)
+static void the_output_gets_one_warning_per_violation(void **state)
 {
     (void)state;
     const uint64_t much[] = { 9 * GIB }, enough[] = { 6 * GIB };
@@ -219,7 +219,7 @@ static void its_output_says_it_once_for_each_time(void **state)
     assert_string_equal(told,
                         "this job is using 9.0 GiB of gpu0's memory; it will be killed in 10s "
                         "unless it drops below 6.0 GiB");
-    sharing_close(&d); /* as another divvyd would find it */
+    sharing_close(&d); /* simulates a restart */
     ok(sharing_open(&d, &err));
     changes = 0;
     for (; second < 8; second++)
@@ -228,7 +228,7 @@ static void its_output_says_it_once_for_each_time(void **state)
     assert_null(read_note(&last_us));
     assert_int_equal(changes, 1);
     see(second++, enough, 1);
-    assert_int_equal(changes, 2); /* who watches it sees that it is fine again */
+    assert_int_equal(changes, 2); /* watchers see that the warning is gone */
     for (int end = second + 4; second < end; second++)
         see(second, much, 1);
     auto_free char *again = read_note(&last_us);
@@ -236,7 +236,7 @@ static void its_output_says_it_once_for_each_time(void **state)
     d.paths.jobs = NULL;
 }
 
-static void memory_is_held_when_it_is_for_all_of_them(void **state)
+static void limits_count_as_enforced_only_if_all_jobs_have_one(void **state)
 {
     (void)state;
     const uint64_t held[] = { GIB, UINT64_MAX };
@@ -250,7 +250,7 @@ static void memory_is_held_when_it_is_for_all_of_them(void **state)
         assert_true(c->shares[i].used_bytes ==
                     (c->shares[i].holder.job_id == 1 ? GIB : SHARE_USED_UNKNOWN));
     assert_false(c->share_limits_enforced);
-    gpus_find(&d, GPU)->share_limits_enforced = true; /* it was tried */
+    gpus_find(&d, GPU)->share_limits_enforced = true; /* the probe succeeded */
     one->attempt->started_boot_us = other->attempt->started_boot_us = 1;
     one->attempt->gpu_memory_enforced = true;
     gpus_invalidate(&d);
@@ -258,7 +258,7 @@ static void memory_is_held_when_it_is_for_all_of_them(void **state)
     other->attempt->gpu_memory_enforced = true;
     gpus_invalidate(&d);
     assert_true(gpus_current_inventory(&d)->gpus[0].share_limits_enforced);
-    gpus_find(&d, GPU)->row.pool = POOL_KUBERNETES; /* nobody sets a limit for pods */
+    gpus_find(&d, GPU)->row.pool = POOL_KUBERNETES; /* pods get no limit */
     gpus_changed(&d);
     assert_false(gpus_current_inventory(&d)->gpus[0].share_limits_enforced);
 }
@@ -266,13 +266,13 @@ static void memory_is_held_when_it_is_for_all_of_them(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(who_takes_more_is_told_and_ended_and_his_neighbour_is_not,
-                                        set_up, tear_down),
-        cmocka_unit_test_setup_teardown(what_the_driver_does_not_tell_is_held_against_nobody,
-                                        set_up, tear_down),
-        cmocka_unit_test_setup_teardown(who_gives_it_back_hears_no_more_of_it, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(its_output_says_it_once_for_each_time, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(memory_is_held_when_it_is_for_all_of_them, set_up,
+        cmocka_unit_test_setup_teardown(only_the_job_over_its_share_is_warned_and_killed, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(unreported_memory_is_no_violation, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(freeing_memory_clears_the_warning, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(the_output_gets_one_warning_per_violation, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(limits_count_as_enforced_only_if_all_jobs_have_one, set_up,
                                         tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

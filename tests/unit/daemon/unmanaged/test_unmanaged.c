@@ -19,9 +19,9 @@
 
 enum { ROOT = 0, GDM = 120, ALICE = 1001, BERT };
 
-/* ---- who is one ---- */
+/* ---- classification ---- */
 
-static void whoever_accounts_for_it_makes_it_none(void **state)
+static void a_process_that_is_accounted_for_is_not_unmanaged(void **state)
 {
     (void)state;
     struct process_observation s = { .uid = ALICE };
@@ -36,7 +36,7 @@ static void whoever_accounts_for_it_makes_it_none(void **state)
     assert_int_equal(process_class(&s), PROCESS_CLASS_JOB);
 }
 
-static void jobs_run_beside_what_leaves_them_room(void **state)
+static void jobs_run_beside_small_exempt_processes(void **state)
 {
     (void)state;
     assert_int_equal(process_standing(PROCESS_CLASS_UNMANAGED, false), OWNERSHIP_UNMANAGED);
@@ -46,7 +46,7 @@ static void jobs_run_beside_what_leaves_them_room(void **state)
     assert_int_equal(process_standing(PROCESS_CLASS_LEASE, false), OWNERSHIP_MANAGED);
 }
 
-/* Anybody can call his program Xorg; one that only draws is a display all the same. */
+/* Any user can name a program Xorg. One that only draws still counts as a display server. */
 static void a_name_alone_makes_no_service(void **state)
 {
     (void)state;
@@ -60,7 +60,7 @@ static void a_name_alone_makes_no_service(void **state)
     assert_int_equal(process_class(&s), PROCESS_CLASS_UNMANAGED);
 }
 
-static void persons_have_numbers_of_their_own(void **state)
+static void regular_users_are_recognized_by_uid(void **state)
 {
     (void)state;
     const uid_t persons[] = { 1000, 1001, 60000, 100000 };
@@ -71,7 +71,7 @@ static void persons_have_numbers_of_their_own(void **state)
         assert_false(uid_is_regular_user(others[i]));
 }
 
-static void the_cgroup_tells_who_started_it(void **state)
+static void the_cgroup_identifies_the_origin(void **state)
 {
     (void)state;
     assert_true(cgroup_is_service("0::/system.slice/jupyterhub.service\n"));
@@ -91,7 +91,7 @@ static void the_cgroup_tells_who_started_it(void **state)
     assert_int_equal(cgroup_slurm_job("0::/ci/job_7\n"), 0);
 }
 
-static void the_kernel_tells_whose_a_process_is(void **state)
+static void the_owner_comes_from_the_kernel(void **state)
 {
     (void)state;
     struct process_origin o;
@@ -101,29 +101,29 @@ static void the_kernel_tells_whose_a_process_is(void **state)
     siginfo_t ended;
     assert_int_equal(waitid(P_PID, (id_t)pid, &ended, WEXITED | WNOWAIT), 0);
     uint64_t start = jobdir_start_ticks(pid);
-    assert_true(process_origin_read(pid, start, &o)); /* a zombie may have a card still */
+    assert_true(process_origin_read(pid, start, &o)); /* a zombie may still hold a GPU */
     assert_int_equal(o.uid, geteuid());
     process_origin_done(&o);
-    assert_false(process_origin_read(pid, start + 1, &o)); /* its number came back */
+    assert_false(process_origin_read(pid, start + 1, &o)); /* a reused PID */
     assert_null(o.cgroups);
     (void)waitpid(pid, NULL, 0);
     assert_false(process_origin_read(pid, start, &o));
 }
 
-/* ---- what is due ---- */
+/* ---- actions ---- */
 
 static void next_is(const struct unmanaged_observation *s, enum unmanaged_action what)
 {
     assert_int_equal(unmanaged_next_action(s), what);
 }
 
-static void he_is_named_then_warned_then_ended(void **state)
+static void a_process_is_reported_then_warned_then_terminated(void **state)
 {
     (void)state;
     struct unmanaged_observation s = {
         .warned_us = -1, .ended_us = -1, .after_us = 10, .kill_wait_us = 3
     };
-    next_is(&s, UNMANAGED_KEEP); /* his name is being asked for */
+    next_is(&s, UNMANAGED_KEEP); /* the user name is being resolved */
     s.named = true;
     next_is(&s, UNMANAGED_NOTIFY);
     s.told = true;
@@ -142,7 +142,7 @@ static void he_is_named_then_warned_then_ended(void **state)
     next_is(&s, UNMANAGED_KEEP);
 }
 
-/* ---- from one look to the next ---- */
+/* ---- tracking across snapshots ---- */
 
 static struct process_tracker all;
 static const struct allocation gpu0 = { .kind = ALLOCATION_GPU,
@@ -166,7 +166,7 @@ static struct gpu_process process(pid_t pid, uint64_t start, uid_t uid, const ch
     return p;
 }
 
-/* One look at `second`, at a card with that process alone; NULL: with none. */
+/* One snapshot at `second`, of a GPU with only that process, or with none for NULL. */
 static struct tracked_process *look(int64_t second, const struct gpu_process *p, int64_t began)
 {
     struct tracked_process *v = NULL;
@@ -177,12 +177,12 @@ static struct tracked_process *look(int64_t second, const struct gpu_process *p,
     return v;
 }
 
-static void he_pays_from_when_he_came(void **state)
+static void a_process_is_charged_from_its_arrival(void **state)
 {
     (void)state;
     struct gpu_process p = process(7, 1, ALICE, "train"), q = process(8, 2, BERT, "train");
     struct tracked_process *v = look(100, &p, 40);
-    assert_int_equal(v->since_us, 40 * CLOCK_SECOND); /* there when divvyd began to look */
+    assert_int_equal(v->since_us, 40 * CLOCK_SECOND); /* already there at the first snapshot */
     assert_int_equal(v->unpaid_us, 100 * CLOCK_SECOND);
     v = look(102, &p, 40);
     assert_int_equal(v->unpaid_us, 100 * CLOCK_SECOND);
@@ -190,12 +190,12 @@ static void he_pays_from_when_he_came(void **state)
     assert_int_equal(v->unpaid_us, 103 * CLOCK_SECOND);
     assert_int_equal(all.count, 2); /* alice may come back */
     p = process(9, 3, BERT, "late");
-    v = look(106, &p, 50); /* it began long ago, and uses the card now */
+    v = look(106, &p, 50); /* it started long ago, and opens the GPU now */
     assert_int_equal(v->unpaid_us, 106 * CLOCK_SECOND);
     assert_int_equal(v->since_us, 106 * CLOCK_SECOND);
 }
 
-static void a_number_that_came_back_is_another_process(void **state)
+static void a_reused_pid_is_another_process(void **state)
 {
     (void)state;
     struct gpu_process p = process(7, 1, ALICE, "train"), q = process(7, 5, BERT, "other");
@@ -207,7 +207,7 @@ static void a_number_that_came_back_is_another_process(void **state)
     assert_false(tracked_process_is_unmanaged(all.list[0]));
 }
 
-static void whoever_starts_it_again_is_told_nothing_new(void **state)
+static void a_restarted_program_is_not_reported_again(void **state)
 {
     (void)state;
     struct gpu_process p = process(7, 1, ALICE, "train"), q = process(9, 5, ALICE, "train");
@@ -217,14 +217,14 @@ static void whoever_starts_it_again_is_told_nothing_new(void **state)
     (void)look(102, NULL, 0);
     v = look(300, &q, 299);
     assert_int_equal(v->warned_us, 100 * CLOCK_SECOND);
-    assert_int_equal(v->ended_us, 0); /* TERM went to the other one */
+    assert_int_equal(v->ended_us, 0); /* SIGTERM went to the previous process */
     assert_int_equal(v->pid, 9);
     (void)look(302, NULL, 0);
     (void)look(1000, NULL, 0);
     assert_int_equal(all.count, 0);
 }
 
-static void a_gpu_that_is_silent_keeps_them(void **state)
+static void an_unresponsive_gpu_keeps_its_processes(void **state)
 {
     (void)state;
     struct gpu_process p = process(7, 1, ALICE, "train");
@@ -236,14 +236,14 @@ static void a_gpu_that_is_silent_keeps_them(void **state)
     assert_int_equal(v->seen_us, 100 * CLOCK_SECOND);
 }
 
-static void a_name_harms_no_terminal(void **state)
+static void process_names_are_made_printable(void **state)
 {
     (void)state;
     struct gpu_process p = process(7, 1, ALICE, "a\033[2J\n");
     assert_string_equal(look(100, &p, 40)->name, "a?[2J?");
 }
 
-static void the_next_divvyd_knows_them(void **state)
+static void tracked_processes_survive_a_restart(void **state)
 {
     (void)state;
     struct gpu_process p = process(7, 1, ALICE, "train");
@@ -256,14 +256,15 @@ static void the_next_divvyd_knows_them(void **state)
     struct tracked_process *v = look(160, &p, 40);
     assert_int_equal(all.count, 1);
     assert_int_equal(v->told_us, 5);
-    assert_int_equal(v->unpaid_us, 100 * CLOCK_SECOND); /* while nobody looked, too */
+    /* including the time while divvyd was down */
+    assert_int_equal(v->unpaid_us, 100 * CLOCK_SECOND);
     process_tracker_done(&all);
     json_put_text(j, "boot", "another");
     process_tracker_from_json(j, &all);
     assert_int_equal(all.count, 0);
 }
 
-/* ---- what they use, and what they keep from others ---- */
+/* ---- usage and holders ---- */
 
 static struct tracked_process *add(struct process_tracker *to, struct allocation part, uid_t uid,
                                    pid_t pid)
@@ -272,7 +273,7 @@ static struct tracked_process *add(struct process_tracker *to, struct allocation
     return process_tracker_observe(to, &part, &p, 0, 10 * CLOCK_SECOND);
 }
 
-static void several_users_of_a_part_share_it(void **state)
+static void several_users_split_an_allocations_time(void **state)
 {
     (void)state;
     struct unmanaged_state s = { .booked_us = 0 };
@@ -295,7 +296,7 @@ static void several_users_of_a_part_share_it(void **state)
     gpus_close(&d);
 }
 
-static void his_slice_is_his_and_a_monitor_has_none(void **state)
+static void a_process_holds_its_slice_but_a_monitor_does_not(void **state)
 {
     (void)state;
     struct slice slices[3] = { { .gi = 3 }, { .gi = 4 }, { .gi = 5 } };
@@ -316,7 +317,7 @@ static void his_slice_is_his_and_a_monitor_has_none(void **state)
     assert_int_equal(parts[0].holder.kind, HOLDER_UNMANAGED);
     assert_int_equal(parts[0].holder.pid, 7);
     assert_int_equal(parts[1].holder.kind, HOLDER_NOBODY);
-    assert_true(parts[1].in_use); /* it cannot be destroyed under him */
+    assert_true(parts[1].in_use); /* it cannot be destroyed while it is open */
     assert_int_equal(parts[2].holder.kind, HOLDER_NOBODY);
     assert_int_equal(c.holder.kind, HOLDER_NOBODY);
     process_tracker_done(&s.visitors);
@@ -359,21 +360,21 @@ static void a_lease_excludes_only_known_other_users(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(whoever_accounts_for_it_makes_it_none),
-        cmocka_unit_test(jobs_run_beside_what_leaves_them_room),
+        cmocka_unit_test(a_process_that_is_accounted_for_is_not_unmanaged),
+        cmocka_unit_test(jobs_run_beside_small_exempt_processes),
         cmocka_unit_test(a_name_alone_makes_no_service),
-        cmocka_unit_test(persons_have_numbers_of_their_own),
-        cmocka_unit_test(the_cgroup_tells_who_started_it),
-        cmocka_unit_test(the_kernel_tells_whose_a_process_is),
-        cmocka_unit_test(he_is_named_then_warned_then_ended),
-        cmocka_unit_test_teardown(he_pays_from_when_he_came, forget),
-        cmocka_unit_test_teardown(a_number_that_came_back_is_another_process, forget),
-        cmocka_unit_test_teardown(whoever_starts_it_again_is_told_nothing_new, forget),
-        cmocka_unit_test_teardown(a_gpu_that_is_silent_keeps_them, forget),
-        cmocka_unit_test_teardown(a_name_harms_no_terminal, forget),
-        cmocka_unit_test_teardown(the_next_divvyd_knows_them, forget),
-        cmocka_unit_test(several_users_of_a_part_share_it),
-        cmocka_unit_test(his_slice_is_his_and_a_monitor_has_none),
+        cmocka_unit_test(regular_users_are_recognized_by_uid),
+        cmocka_unit_test(the_cgroup_identifies_the_origin),
+        cmocka_unit_test(the_owner_comes_from_the_kernel),
+        cmocka_unit_test(a_process_is_reported_then_warned_then_terminated),
+        cmocka_unit_test_teardown(a_process_is_charged_from_its_arrival, forget),
+        cmocka_unit_test_teardown(a_reused_pid_is_another_process, forget),
+        cmocka_unit_test_teardown(a_restarted_program_is_not_reported_again, forget),
+        cmocka_unit_test_teardown(an_unresponsive_gpu_keeps_its_processes, forget),
+        cmocka_unit_test_teardown(process_names_are_made_printable, forget),
+        cmocka_unit_test_teardown(tracked_processes_survive_a_restart, forget),
+        cmocka_unit_test(several_users_split_an_allocations_time),
+        cmocka_unit_test(a_process_holds_its_slice_but_a_monitor_does_not),
         cmocka_unit_test(windows_and_mps_servers_are_tolerated_while_small),
         cmocka_unit_test(a_lease_excludes_only_known_other_users),
     };

@@ -1,4 +1,4 @@
-/* nss_cache.h: a directory that answers, is away, comes back, and changes its mind. */
+/* Tests of nss_cache.h with a directory that responds, fails, recovers and changes. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -54,7 +54,7 @@ static bool settled(struct nss_entry *f)
     return nss_entry_is_resolved(&dir, f, now);
 }
 
-/* What is asked next gets this answer. False: nothing is asked, or it changes nothing. */
+/* Answers the next lookup. Returns false if there is none, or if nothing changes. */
 static bool answer(enum lookup_result what, uint32_t gid, const char *name)
 {
     struct nss_lookup l;
@@ -87,7 +87,7 @@ static void an_answer_is_good_for_a_minute(void **state)
     assert_int_equal(dir.wanted, 0);
 }
 
-static void a_directory_that_is_away_takes_nothing(void **state)
+static void a_failed_lookup_keeps_the_cached_value(void **state)
 {
     (void)state;
     (void)group("lab");
@@ -95,7 +95,7 @@ static void a_directory_that_is_away_takes_nothing(void **state)
     for (int i = 0; i < 10 * 24; i++) {
         pass(CLOCK_HOUR);
         bool first = i == 0;
-        assert_int_equal(settled(group("lab")), !first); /* news are waited for once */
+        assert_int_equal(settled(group("lab")), !first); /* a refresh is waited for only once */
         assert_false(answer(LOOKUP_UNAVAILABLE, 0, NULL));
         assert_true(dir.away);
         assert_int_equal(group("lab")->state, LOOKUP_FOUND);
@@ -103,12 +103,12 @@ static void a_directory_that_is_away_takes_nothing(void **state)
     }
     pass(CLOCK_HOUR);
     (void)group("lab");
-    assert_true(answer(LOOKUP_NONE, 0, NULL)); /* it is back, and knows better */
+    assert_true(answer(LOOKUP_NONE, 0, NULL)); /* it is back, with a different result */
     assert_int_equal(group("lab")->state, LOOKUP_NONE);
     assert_false(dir.away);
 }
 
-static void a_directory_that_is_back_is_asked_what_it_left_open(void **state)
+static void failed_lookups_are_retried_after_recovery(void **state)
 {
     (void)state;
     (void)group("lab");
@@ -116,7 +116,7 @@ static void a_directory_that_is_back_is_asked_what_it_left_open(void **state)
     (void)user(BOB);
     (void)answer(LOOKUP_UNAVAILABLE, 0, NULL);
     (void)answer(LOOKUP_UNAVAILABLE, 0, NULL);
-    assert_true(answer(LOOKUP_FOUND, 0, "bob")); /* who may stand in a file */
+    assert_true(answer(LOOKUP_FOUND, 0, "bob")); /* perhaps from a local file */
     assert_true(dir.away && !dir.wanted);
     pass(CLOCK_MINUTE);
     (void)group("lab");
@@ -126,7 +126,7 @@ static void a_directory_that_is_back_is_asked_what_it_left_open(void **state)
     assert_int_equal(dir.wanted, 0);
 }
 
-static void what_is_known_is_waited_for_a_second(void **state)
+static void a_refresh_is_waited_for_one_second(void **state)
 {
     (void)state;
     (void)user(ALICE);
@@ -138,7 +138,7 @@ static void what_is_known_is_waited_for_a_second(void **state)
     assert_string_equal(user(ALICE)->name, "alice");
 }
 
-static void who_was_never_known_is_waited_for_up_to_the_limit(void **state)
+static void an_unknown_user_is_waited_for_until_the_timeout(void **state)
 {
     (void)state;
     assert_false(settled(user(BOB)));
@@ -148,7 +148,7 @@ static void who_was_never_known_is_waited_for_up_to_the_limit(void **state)
     assert_true(settled(user(BOB)));
     assert_int_equal(user(BOB)->state, LOOKUP_PENDING);
     assert_false(answer(LOOKUP_UNAVAILABLE, 0, NULL));
-    assert_true(settled(user(BOB))); /* and is refused at once for a moment */
+    assert_true(settled(user(BOB))); /* then fails at once for a short while */
     pass(CLOCK_MINUTE);
     assert_false(settled(user(BOB)));
     assert_true(answer(LOOKUP_NONE, 0, NULL));
@@ -156,7 +156,7 @@ static void who_was_never_known_is_waited_for_up_to_the_limit(void **state)
     assert_int_equal(user(BOB)->state, LOOKUP_NONE);
 }
 
-static void those_that_somebody_waits_for_are_asked_first(void **state)
+static void urgent_lookups_go_first(void **state)
 {
     (void)state;
     struct nss_lookup l;
@@ -173,12 +173,12 @@ static void those_that_somebody_waits_for_are_asked_first(void **state)
     assert_true(nss_cache_next_lookup(&dir, false, &l));
     assert_int_equal(l.number, ALICE);
     assert_false(nss_cache_next_lookup(&dir, false, &l));
-    (void)user(ALICE); /* nobody asks twice */
+    (void)user(ALICE); /* no duplicate lookup */
     assert_false(nss_cache_next_lookup(&dir, false, &l));
 }
 
-/* sssd is restarted, and the files that are asked after it know no such user. */
-static void half_an_answer_takes_nothing_for_a_week(void **state)
+/* sssd is restarting, and the files that are consulted after it have no such user. */
+static void a_partial_failure_keeps_the_value_for_a_week(void **state)
 {
     (void)state;
     struct nss_lookup none = {
@@ -195,7 +195,7 @@ static void half_an_answer_takes_nothing_for_a_week(void **state)
         assert_non_null(nss_cache_update(&dir, &none, now, &changed));
         assert_int_equal(user(ALICE)->state, day < 7 ? LOOKUP_FOUND : LOOKUP_NONE);
     }
-    none.number = BOB; /* whom nobody knew: half an answer is one */
+    none.number = BOB; /* for an unknown user, a partial result counts */
     (void)user(BOB);
     assert_true(nss_cache_next_lookup(&dir, false, &l));
     assert_non_null(nss_cache_update(&dir, &none, now, &changed));
@@ -205,17 +205,17 @@ static void half_an_answer_takes_nothing_for_a_week(void **state)
 static void a_group_may_be_given_by_its_number(void **state)
 {
     (void)state;
-    assert_int_equal(group("50000")->state, LOOKUP_FOUND); /* before anybody was asked */
+    assert_int_equal(group("50000")->state, LOOKUP_FOUND); /* before any lookup */
     assert_int_equal(group("50000")->number, 50000);
     assert_false(answer(LOOKUP_NONE, 0, NULL));
     assert_int_equal(group("50000")->number, 50000);
     pass(CLOCK_HOUR);
     (void)group("50000");
-    assert_true(answer(LOOKUP_FOUND, 7, NULL)); /* one that is called so */
+    assert_true(answer(LOOKUP_FOUND, 7, NULL)); /* a group that has this name */
     assert_int_equal(group("50000")->number, 7);
 }
 
-static void what_was_written_down_is_known_again(void **state)
+static void saved_entries_are_restored(void **state)
 {
     (void)state;
     (void)user(ALICE);
@@ -236,10 +236,10 @@ static void what_was_written_down_is_known_again(void **state)
     assert_int_equal(user(ALICE)->learnt_wall_us, now.wall_us);
     assert_int_equal(group("lab")->number, 4711);
     assert_int_equal(group("gone")->state, LOOKUP_NONE);
-    assert_int_equal(dir.wanted, 3); /* and asked about again */
+    assert_int_equal(dir.wanted, 3); /* and refreshed */
 }
 
-static void nonsense_that_was_written_down_is_left_out(void **state)
+static void invalid_saved_entries_are_ignored(void **state)
 {
     (void)state;
     const char *const values[] = { "", " ", "alice", "-5 alice", "12x alice", "0 alice" };
@@ -260,7 +260,7 @@ static void memory_has_a_bound(void **state)
         (void)answer(LOOKUP_NONE, 0, NULL);
     }
     pass(1);
-    (void)user(0); /* the oldest, but asked for just now */
+    (void)user(0); /* the oldest, but used just now */
     (void)user(NSS_CACHE_USERS_MAX);
     assert_int_equal(dir.users.count, NSS_CACHE_USERS_MAX);
     assert_non_null(map_get(&dir.users, 0));
@@ -286,15 +286,15 @@ int main(void)
 #define TEST(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
     const struct CMUnitTest tests[] = {
         TEST(an_answer_is_good_for_a_minute),
-        TEST(a_directory_that_is_away_takes_nothing),
-        TEST(a_directory_that_is_back_is_asked_what_it_left_open),
-        TEST(what_is_known_is_waited_for_a_second),
-        TEST(who_was_never_known_is_waited_for_up_to_the_limit),
-        TEST(those_that_somebody_waits_for_are_asked_first),
-        TEST(half_an_answer_takes_nothing_for_a_week),
+        TEST(a_failed_lookup_keeps_the_cached_value),
+        TEST(failed_lookups_are_retried_after_recovery),
+        TEST(a_refresh_is_waited_for_one_second),
+        TEST(an_unknown_user_is_waited_for_until_the_timeout),
+        TEST(urgent_lookups_go_first),
+        TEST(a_partial_failure_keeps_the_value_for_a_week),
         TEST(a_group_may_be_given_by_its_number),
-        TEST(what_was_written_down_is_known_again),
-        TEST(nonsense_that_was_written_down_is_left_out),
+        TEST(saved_entries_are_restored),
+        TEST(invalid_saved_entries_are_ignored),
         TEST(memory_has_a_bound),
         TEST(names_of_any_length_are_asked_about_or_refused),
     };

@@ -1,4 +1,4 @@
-/* nss_lookup.h: the machine's own directory, which has root and surely not 4294967290. */
+/* Tests of nss_lookup.h against this host's directory, which has root but not UID 4294967290. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -29,7 +29,7 @@ static void users_and_groups(void **state)
     assert_int_equal(group.answer, LOOKUP_FOUND);
     assert_int_equal(group.number, 0);
     assert_int_equal(none.answer, LOOKUP_NONE);
-    nss_lookup_run(&root); /* after those that nobody knew */
+    nss_lookup_run(&root); /* still works after failed lookups */
     assert_int_equal(root.answer, LOOKUP_FOUND);
 }
 

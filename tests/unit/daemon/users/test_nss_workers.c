@@ -1,4 +1,4 @@
-/* nss_workers.h: a program that answers, one that hangs, and one that is not there. */
+/* Tests of nss_workers.h with workers that respond, hang, or cannot be started. */
 #include <errno.h>
 #include <setjmp.h>
 #include <signal.h>
@@ -15,16 +15,16 @@
 #include "base/clock.h"
 #include "daemon/users/nss_workers.h"
 
-#define HANGS 70 /* the number of a user about whom a call does not come back */
+#define HANGS 70 /* the UID whose lookup hangs */
 
-/* It is the program, too: cmocka's main is not reached with --child. */
+/* This binary is also the worker: with --child it never reaches cmocka. */
 static const char *self;
 
 struct desk {
     sd_event *event;
     struct nss_workers askers;
-    uint32_t next, last; /* questions are numbers */
-    uint32_t urgent;     /* somebody waits for those up to here */
+    uint32_t next, last; /* the UIDs to look up */
+    uint32_t urgent;     /* lookups up to this UID are urgent */
     size_t answers;
     struct nss_lookup got[32];
 };
@@ -84,7 +84,7 @@ static void end(struct desk *d)
     (void)sd_event_unref(d->event);
 }
 
-static void one_process_answers_them_in_turn(void **state)
+static void one_worker_serves_lookups_in_order(void **state)
 {
     (void)state;
     struct desk d;
@@ -98,8 +98,8 @@ static void one_process_answers_them_in_turn(void **state)
     end(&d);
 }
 
-/* Those for which somebody waits do not wait for it, nor does the rest for ever. */
-static void one_that_hangs_is_left_behind(void **state)
+/* Urgent lookups bypass a hung worker, and the others wait only until it times out. */
+static void a_hung_worker_is_abandoned(void **state)
 {
     (void)state;
     struct desk d;
@@ -118,7 +118,7 @@ static void one_that_hangs_is_left_behind(void **state)
     end(&d);
 }
 
-static void one_that_dies_or_is_not_there_gives_no_answer(void **state)
+static void a_dead_or_missing_worker_fails_the_lookup(void **state)
 {
     (void)state;
     struct desk d;
@@ -132,7 +132,7 @@ static void one_that_dies_or_is_not_there_gives_no_answer(void **state)
     end(&d);
 }
 
-/* What divvyd is with these words: everybody has a name but HANGS. */
+/* The fake worker: every UID has a name, except HANGS. */
 static int child(void)
 {
     struct nss_lookup l;
@@ -149,9 +149,9 @@ static int child(void)
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(one_process_answers_them_in_turn),
-        cmocka_unit_test(one_that_hangs_is_left_behind),
-        cmocka_unit_test(one_that_dies_or_is_not_there_gives_no_answer),
+        cmocka_unit_test(one_worker_serves_lookups_in_order),
+        cmocka_unit_test(a_hung_worker_is_abandoned),
+        cmocka_unit_test(a_dead_or_missing_worker_fails_the_lookup),
     };
     if (argc == 3 && strcmp(argv[1], "--child") == 0 && strcmp(argv[2], "people") == 0)
         return child();
