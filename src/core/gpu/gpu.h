@@ -137,9 +137,8 @@ struct slice {
 /* The link from this GPU to another. */
 struct gpu_peer {
     char bus_id[GPU_BUS_ID_SIZE];
-    uint32_t
-        /* direct links, or links that both have to NVSwitches; 0: none, or disabled by MIG */
-        nvlinks;
+    /* direct links, or links that both have to NVSwitches; 0: none, or disabled by MIG */
+    uint32_t nvlinks;
     uint32_t path; /* PCIe: 0 same board, 10 one switch, 20 several, 30 host bridge, 40 NUMA
                          node, 50 between nodes (NVML_TOPOLOGY_*) */
 };

@@ -59,9 +59,8 @@ struct profile {
     uint32_t start_count;
     uint8_t starts[GPU_MODEL_UNITS_MAX]; /* allowed first memory units, ascending */
     uint32_t order_count;
-    uint8_t
-        /* starts in the driver's order of preference, if known; used only by the simulator */
-        order[GPU_MODEL_UNITS_MAX];
+    /* starts in the driver's order of preference, if known; used only by the simulator */
+    uint8_t order[GPU_MODEL_UNITS_MAX];
     uint32_t ci_count;
     struct ci_profile cis[PROFILE_CI_MAX];
     bool unconfirmed; /* some values are inferred, not observed on hardware */

@@ -82,14 +82,13 @@ struct inventory_gpu {
     bool mig_mode_blocked; /* MIG mode cannot change now: the GPU is open, or a change failed */
     bool mig_refused;      /* the driver denied or does not support the last MIG change */
     bool changing;         /* being reconfigured; unaffected slices remain usable */
-    bool
-        /* no slices are created for now: a layout is pending, or a creation failed */
-        reconfig_paused;
-    char in_the_way
-        [200]; /* what blocks a reconfiguration: the process using the GPU, or the last error */
+    /* no slices are created for now: a layout is pending, or a creation failed */
+    bool reconfig_paused;
+    /* what blocks a reconfiguration: the process using the GPU, or the last error */
+    char in_the_way[200];
     char reserved[160]; /* why it temporarily accepts no jobs (maintenance, a new layout), or "" */
-    struct maintenance_window
-        planned[GPU_MAINTENANCE_WINDOWS_MAX]; /* upcoming; for display, not for planning */
+    /* upcoming; for display, not for planning */
+    struct maintenance_window planned[GPU_MAINTENANCE_WINDOWS_MAX];
     uint32_t planned_count;
     int64_t idle_since_boot_us; /* when its last holder left; 0: in use or unknown */
     union {
@@ -113,8 +112,8 @@ struct inventory {
     bool stops_services;
     struct inventory_gpu *gpus;
     size_t gpu_count;
-    struct counted_gpus
-        *counted_gpus; /* for replays (core/gpu/counted_gpus.h); owned; may be NULL */
+    /* for replays (core/gpu/counted_gpus.h); owned; may be NULL */
+    struct counted_gpus *counted_gpus;
 };
 
 void inventory_done(struct inventory *inv);

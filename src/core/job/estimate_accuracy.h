@@ -17,10 +17,10 @@
 #define ESTIMATE_ERROR_BUCKETS 8u
 
 struct estimate_accuracy {
-    uint64_t
-        jobs[ESTIMATE_ERROR_BUCKETS]; /* up to 10 s, 1 min, 5 min, 15 min, 1 h, 4 h, 1 d; more */
-    uint64_t late;                    /* jobs that started more than 10 s late */
-    double off_us;                    /* sum of absolute errors */
+    /* up to 10 s, 1 min, 5 min, 15 min, 1 h, 4 h, 1 d; more */
+    uint64_t jobs[ESTIMATE_ERROR_BUCKETS];
+    uint64_t late; /* jobs that started more than 10 s late */
+    double off_us; /* sum of absolute errors */
 };
 
 /* `off_us` is positive if the job started late. */

@@ -57,7 +57,7 @@ def test_faults_of_the_file_are_told_with_their_place(box, machine):
     done = layout(box, "plan", "cards:\n- card: gpu0\n  slices: [1g.10gb@x]\n", check=False)
     assert done.returncode == INVALID and "lab.yaml:3:12:" in done.stderr
     done = layout(box, "plan", "cards:\n- {card: gpu5, mode: whole}\n", check=False)
-    assert done.returncode == INVALID and "there is gpu0, gpu1" in done.stderr
+    assert done.returncode == INVALID and "this machine has gpu0, gpu1" in done.stderr
 
 
 def test_a_board_that_nobody_knows_is_told(box, machine):
@@ -65,7 +65,7 @@ def test_a_board_that_nobody_knows_is_told(box, machine):
     text = "cards:\n- {card: [a100-80g, b200-180gb, NVIDIA B200], mode: whole}\n"
     for word, options in (("plan", ()), ("check", ("--board", "a100-80gb"))):
         done = layout(box, word, text, *options)
-        assert "lab.yaml:2:11: 'a100-80g' is neither a card of this machine nor a known board" in done.stderr, done.stderr
+        assert "lab.yaml:2:11: 'a100-80g' is neither a GPU of this machine nor a known GPU model" in done.stderr, done.stderr
         assert "b200" not in done.stderr.lower()
 
 
