@@ -1,3 +1,4 @@
+/* Reconciles the node's ResourceSlices in the API server, one request at a time. */
 #include "kubernetes/dra/publish.h"
 
 #include <errno.h>
@@ -13,8 +14,8 @@
 #define SLICES DRA_API "/resourceslices"
 #define AGAIN_US CLOCK_SECOND
 #define AGAIN_MAX_US (30 * CLOCK_SECOND)
-#define EARLY_US CLOCK_SECOND /* its registration is told at once */
-#define EARLY_MAX 10u         /* then something is wrong */
+#define EARLY_US CLOCK_SECOND /* a fallback: registration triggers a step at once */
+#define EARLY_MAX 10u         /* polls before a warning */
 
 struct publisher {
     struct loop *loop;
@@ -22,21 +23,21 @@ struct publisher {
     struct publisher_callbacks user;
     struct resource_slices_format form;
     char *node_uid;
-    bool asked_node, sampled; /* both are known */
-    bool counters, taints;    /* are kept */
+    bool asked_node, sampled; /* the node's UID, and the server's features, are known */
+    bool counters, taints;    /* the server supports them */
     struct apiserver_watch *watch;
     struct apiserver_call *call; /* one at a time */
-    json_t *there;               /* by name */
+    json_t *observed;            /* the objects in the server, by name */
     bool listed;
-    json_t *wanted; /* NULL: not told yet */
-    char *writing;  /* the name of what is written now */
-    char *lost;     /* the uid of what was deleted meanwhile, before its answer came */
+    json_t *wanted; /* NULL before the first publish_set */
+    char *writing;  /* the name of the object being written */
+    char *lost;     /* its UID, if it was deleted before the response arrived */
     struct timer again;
-    struct timer early; /* the kubelet does not know its driver yet */
+    struct timer early; /* waits for the kubelet to register the driver */
     unsigned early_count;
     int64_t wait_us;
-    char trouble[256]; /* told already */
-    bool done;         /* nothing is left to be written */
+    char trouble[256]; /* the last error logged */
+    bool done;         /* nothing is left to write */
 };
 
 static void step(void *arg);
@@ -46,7 +47,7 @@ static const char *name_of(const json_t *object)
     return apiserver_text(object, "metadata.name");
 }
 
-/* The object of that name that is wanted, or NULL. */
+/* The wanted object of that name, or NULL. */
 static const json_t *wanted_of(const struct publisher *p, const char *name)
 {
     for (size_t i = 0; i < json_array_size(p->wanted); i++)
@@ -55,9 +56,9 @@ static const json_t *wanted_of(const struct publisher *p, const char *name)
     return NULL;
 }
 
-/* ---- what goes wrong ---- */
+/* ---- retries ---- */
 
-static void later(struct publisher *p)
+static void retry_later(struct publisher *p)
 {
     loop_after(p->loop, &p->again, p->wait_us);
     p->wait_us = p->wait_us * 2 < AGAIN_MAX_US ? p->wait_us * 2 : AGAIN_MAX_US;
@@ -66,62 +67,62 @@ static void later(struct publisher *p)
 static void fail(struct publisher *p, const char *why)
 {
     if (log_once_is_new(p->trouble, sizeof p->trouble, why))
-        log_line(LOG_WARN, "cannot publish the cards: %s", why);
-    later(p);
+        log_line(LOG_WARN, "cannot publish the GPUs: %s", why);
+    retry_later(p);
 }
 
-static void fine(struct publisher *p)
+static void note_success(struct publisher *p)
 {
     if (p->trouble[0])
-        log_line(LOG_NOTE, "the cards are published again");
+        log_line(LOG_NOTE, "the GPUs are published again");
     p->trouble[0] = '\0';
     p->wait_us = AGAIN_US;
 }
 
-/* ---- what the server keeps ---- */
+/* ---- server features ---- */
 
-static void learn(struct publisher *p, bool counters, bool taints)
+static void set_features(struct publisher *p, bool counters, bool taints)
 {
     if (p->counters && !counters)
-        log_line(LOG_WARN,
-                 "this API server keeps no counters (its feature gate "
-                 "DRAPartitionableDevices is off): only slices that are there are offered");
+        log_line(LOG_WARN, "the API server drops counters (feature gate DRAPartitionableDevices is "
+                           "off): only existing slices are offered");
     if (p->taints && !taints)
         log_line(LOG_NOTE, "the API server drops taints (feature gate DRADeviceTaints is off): "
-                           "sick slices are not offered");
+                           "unhealthy slices are not offered");
     p->counters = counters;
     p->taints = taints;
     p->sampled = true;
     p->user.known(p->user.arg);
 }
 
-static void told_sample(void *arg, int code, json_t *answer, const char *why)
+static void on_sample(void *arg, int code, json_t *answer, const char *why)
 {
     struct publisher *p = arg;
     p->call = NULL;
-    if (code == -EINVAL && !p->form.apart) { /* from Kubernetes 1.35 on */
+    /* Kubernetes 1.35 wants counters in a separate object */
+    if (code == -EINVAL && !p->form.apart) {
         p->form.apart = true;
         step(p);
     } else if (code == -ENOENT) {
         p->form.apart = false;
-        fail(p, "it has no resource.k8s.io/v1; DRA needs Kubernetes 1.34 or later");
+        fail(p, "the API server has no resource.k8s.io/v1; DRA needs Kubernetes 1.34 or later");
     } else if (code < 0) {
         p->form.apart = false;
         fail(p, why);
     } else {
-        fine(p);
-        learn(p, resource_slices_have_counters(answer), resource_slices_have_taints(answer));
+        note_success(p);
+        set_features(p, resource_slices_have_counters(answer), resource_slices_have_taints(answer));
         step(p);
     }
 }
 
-static void told_node(void *arg, int code, json_t *answer, const char *why)
+static void on_node(void *arg, int code, json_t *answer, const char *why)
 {
     struct publisher *p = arg;
     p->call = NULL;
     if (code == -ENOENT) {
         auto_free char *said =
-            text_fmt("the cluster has no node %s; name this machine with --node", p->form.node);
+            text_fmt("the cluster has no node %s; set the node name with --node", p->form.node);
         fail(p, said);
         return;
     }
@@ -129,7 +130,8 @@ static void told_node(void *arg, int code, json_t *answer, const char *why)
         fail(p, why);
         return;
     }
-    if (code == 0) { /* else they stay when the node is deleted, and its kubelet cannot clear up */
+    /* Without an owner, the objects outlive a deleted node whose kubelet cannot clean up. */
+    if (code == 0) {
         free(p->node_uid);
         p->node_uid = text_dup(apiserver_text(answer, "metadata.uid"));
         p->form.node_uid = p->node_uid;
@@ -138,7 +140,7 @@ static void told_node(void *arg, int code, json_t *answer, const char *why)
     step(p);
 }
 
-/* ---- what is there ---- */
+/* ---- observed objects ---- */
 
 static json_int_t generation(const json_t *object)
 {
@@ -147,24 +149,27 @@ static json_int_t generation(const json_t *object)
 
 static void keep(struct publisher *p, json_t *object)
 {
-    const json_t *old = json_object_get(p->there, name_of(object));
-    if (!old || generation(object) >= generation(old)) /* else it is told of the past */
-        (void)json_object_set(p->there, name_of(object), object);
+    const json_t *old = json_object_get(p->observed, name_of(object));
+    if (!old || generation(object) >= generation(old)) /* ignore stale events */
+        (void)json_object_set(p->observed, name_of(object), object);
 }
 
-/* Who deletes what is wanted may go on with that, as another machine of the same name does. */
+/*
+ * Backs off, because whoever deleted a wanted object may do so again, as another node of the same
+ * name would.
+ */
 static void lose(struct publisher *p, const json_t *object)
 {
-    (void)json_object_del(p->there, name_of(object)); /* it may be unknown */
+    (void)json_object_del(p->observed, name_of(object)); /* it may be unknown */
     if (wanted_of(p, name_of(object)) && !p->again.on)
-        later(p);
+        retry_later(p);
     if (!p->writing || strcmp(p->writing, name_of(object)) != 0)
         return;
     free(p->lost);
     p->lost = text_dup(apiserver_text(object, "metadata.uid"));
 }
 
-static void news(void *arg, enum apiserver_event what, json_t *object)
+static void on_event(void *arg, enum apiserver_event what, json_t *object)
 {
     struct publisher *p = arg;
     if (what == APISERVER_UPDATED)
@@ -177,9 +182,9 @@ static void news(void *arg, enum apiserver_event what, json_t *object)
         step(p);
 }
 
-/* ---- what is written ---- */
+/* ---- writing ---- */
 
-static void told_written(void *arg, int code, json_t *answer, const char *why)
+static void on_written(void *arg, int code, json_t *answer, const char *why)
 {
     struct publisher *p = arg;
     auto_free char *name = take_ptr(p->writing);
@@ -187,10 +192,10 @@ static void told_written(void *arg, int code, json_t *answer, const char *why)
     p->call = NULL;
     if (code == -ENOENT ||
         (code == 0 && lost && strcmp(lost, apiserver_text(answer, "metadata.uid")) == 0)) {
-        (void)json_object_del(p->there, name);
+        (void)json_object_del(p->observed, name);
         step(p);
     } else if (code == -EEXIST || code == -EAGAIN) {
-        later(p); /* the watch tells soon what is there */
+        retry_later(p); /* the watch will deliver the current object */
     } else if (code < 0) {
         fail(p, why);
     } else {
@@ -198,15 +203,15 @@ static void told_written(void *arg, int code, json_t *answer, const char *why)
         bool counters =
             !resource_slices_have_counters(asked) || resource_slices_have_counters(answer);
         bool taints = !resource_slices_have_taints(asked) || resource_slices_have_taints(answer);
-        fine(p);
+        note_success(p);
         keep(p, answer);
         if (!counters || !taints)
-            learn(p, p->counters && counters, p->taints && taints);
+            set_features(p, p->counters && counters, p->taints && taints);
         step(p);
     }
 }
 
-static void told_deleted(void *arg, int code, json_t *answer, const char *why)
+static void on_deleted(void *arg, int code, json_t *answer, const char *why)
 {
     struct publisher *p = arg;
     auto_free char *name = take_ptr(p->writing);
@@ -217,16 +222,16 @@ static void told_deleted(void *arg, int code, json_t *answer, const char *why)
         fail(p, why);
         return;
     }
-    (void)json_object_del(p->there, name);
+    (void)json_object_del(p->observed, name);
     step(p);
 }
 
-/* The newest generation of the pool that an object belongs to; all objects of a pool have the same. */
+/* The newest generation in the object's pool. All objects of a pool must have the same one. */
 static json_int_t newest(const struct publisher *p, const json_t *object)
 {
     const char *pool = apiserver_text(object, "spec.pool.name");
     json_int_t most = 0;
-    for (void *i = json_object_iter(p->there); i; i = json_object_iter_next(p->there, i)) {
+    for (void *i = json_object_iter(p->observed); i; i = json_object_iter_next(p->observed, i)) {
         const json_t *other = json_object_iter_value(i);
         if (strcmp(apiserver_text(other, "spec.pool.name"), pool) == 0 && generation(other) > most)
             most = generation(other);
@@ -236,7 +241,7 @@ static json_int_t newest(const struct publisher *p, const json_t *object)
 
 static bool write_one(struct publisher *p, const json_t *wanted)
 {
-    const json_t *old = json_object_get(p->there, name_of(wanted));
+    const json_t *old = json_object_get(p->observed, name_of(wanted));
     json_int_t most = newest(p, wanted);
     bool behind = old && generation(old) < most;
     if (old && resource_slices_equal(old, wanted) && !behind)
@@ -246,32 +251,32 @@ static bool write_one(struct publisher *p, const json_t *wanted)
              json_integer(behind || (!old && most) ? most : most + 1));
     p->writing = text_dup(name_of(wanted));
     if (!old) {
-        p->call = apiserver_request(p->api, "POST", SLICES, new, told_written, p);
+        p->call = apiserver_request(p->api, "POST", SLICES, new, on_written, p);
         return true;
     }
     auto_free char *path = text_fmt(SLICES "/%s", p->writing);
     json_put_text(json_object_get(new, "metadata"), "resourceVersion",
                   apiserver_text(old, "metadata.resourceVersion"));
-    p->call = apiserver_request(p->api, "PUT", path, new, told_written, p);
+    p->call = apiserver_request(p->api, "PUT", path, new, on_written, p);
     return true;
 }
 
 static void write_next(struct publisher *p)
 {
-    /* First what goes: it shall not be given to anybody. */
-    for (void *i = json_object_iter(p->there); i; i = json_object_iter_next(p->there, i)) {
+    /* Delete first, so that withdrawn devices are not allocated. */
+    for (void *i = json_object_iter(p->observed); i; i = json_object_iter_next(p->observed, i)) {
         const char *name = json_object_iter_key(i);
         if (wanted_of(p, name))
             continue;
         auto_free char *path = text_fmt(SLICES "/%s", name);
         p->writing = text_dup(name);
-        p->call = apiserver_request(p->api, "DELETE", path, NULL, told_deleted, p);
+        p->call = apiserver_request(p->api, "DELETE", path, NULL, on_deleted, p);
         return;
     }
     bool early = false;
     for (size_t i = 0; i < json_array_size(p->wanted); i++) {
         const json_t *wanted = json_array_get(p->wanted, i);
-        if (!json_object_get(p->there, name_of(wanted)) && !p->user.serves(p->user.arg))
+        if (!json_object_get(p->observed, name_of(wanted)) && !p->user.serves(p->user.arg))
             early = true;
         else if (write_one(p, wanted))
             return;
@@ -283,7 +288,7 @@ static void write_next(struct publisher *p)
     p->done = !early;
 }
 
-/* Whatever is to be done next; one question at a time. */
+/* Starts the next request, unless one is in progress. */
 static void step(void *arg)
 {
     struct publisher *p = arg;
@@ -291,24 +296,24 @@ static void step(void *arg)
         return;
     if (!p->asked_node) {
         auto_free char *path = text_fmt("/api/v1/nodes/%s", p->form.node);
-        p->call = apiserver_request(p->api, "GET", path, NULL, told_node, p);
+        p->call = apiserver_request(p->api, "GET", path, NULL, on_node, p);
     } else if (!p->sampled) {
         auto_json json_t *sample = resource_slices_sample(&p->form);
-        p->call = apiserver_request(p->api, "POST", SLICES "?dryRun=All", sample, told_sample, p);
+        p->call = apiserver_request(p->api, "POST", SLICES "?dryRun=All", sample, on_sample, p);
     } else if (p->listed && p->wanted) {
         write_next(p);
     }
 }
 
-static void still_early(void *arg)
+static void poll_registration(void *arg)
 {
     struct publisher *p = arg;
     if (++p->early_count == EARLY_MAX)
-        log_line(LOG_WARN, "the cards are not offered: the kubelet has not registered " DRA_DRIVER);
+        log_line(LOG_WARN, "the GPUs are not offered: the kubelet has not registered " DRA_DRIVER);
     step(p);
 }
 
-/* ---- its life ---- */
+/* ---- life cycle ---- */
 
 struct publisher *publish_new(struct loop *l, struct apiserver *api, const char *node, bool evict,
                               const struct publisher_callbacks *user)
@@ -322,11 +327,11 @@ struct publisher *publish_new(struct loop *l, struct apiserver *api, const char 
                              .form = { .node = node, .node_uid = "", .evict = evict },
                              .counters = true,
                              .taints = true,
-                             .there = json_object(),
+                             .observed = json_object(),
                              .again = { .due = step, .arg = p },
-                             .early = { .due = still_early, .arg = p },
+                             .early = { .due = poll_registration, .arg = p },
                              .wait_us = AGAIN_US };
-    p->watch = apiserver_watch_start(api, path, news, p);
+    p->watch = apiserver_watch_start(api, path, on_event, p);
     step(p);
     return p;
 }
@@ -339,7 +344,7 @@ void publish_free(struct publisher *p)
     apiserver_watch_stop(p->watch);
     loop_cancel_timer(p->loop, &p->again);
     loop_cancel_timer(p->loop, &p->early);
-    json_decref(p->there);
+    json_decref(p->observed);
     json_decref(p->wanted);
     free(p->node_uid);
     free(p->writing);
@@ -373,6 +378,8 @@ bool publish_is_done(const struct publisher *p)
 
 void publish_recheck_features(struct publisher *p)
 {
-    p->sampled = p->asked_node = p->form.apart = false;
+    if (p->sampled) /* otherwise a dry run may be in flight, and its result belongs to this form */
+        p->form.apart = false;
+    p->sampled = p->asked_node = false;
     step(p);
 }

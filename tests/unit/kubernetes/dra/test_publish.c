@@ -104,9 +104,29 @@ static void test_what_others_delete_is_not_made_again_at_once(void **state)
     loop_close(&loop);
 }
 
+/* Kubernetes 1.35 rejects the first dry run, and accepts one with the counters in their own object. */
+static void test_a_recheck_during_the_second_dry_run_keeps_its_format(void **state)
+{
+    (void)state;
+    struct loop loop;
+    const struct publisher_callbacks user = { .known = known, .serves = serves };
+    assert_int_equal(loop_open(&loop, NULL), 0);
+    struct publisher *p = publish_new(&loop, NULL, "n1", false, &user);
+    answer("GET");
+    take_ptr(api.told)(api.asker, -EINVAL, NULL, "invalid");
+    publish_recheck_features(p);
+    answer("POST");
+    assert_true(publish_format(p)->apart);
+    publish_free(p);
+    json_decref(take_ptr(api.body));
+    api.told = NULL;
+    loop_close(&loop);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_recheck_during_the_second_dry_run_keeps_its_format),
         cmocka_unit_test(test_what_others_delete_is_not_made_again_at_once),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
