@@ -2,7 +2,8 @@
 #
 #     rule_files: [/usr/share/divvy/prometheus/divvy.rules.yml]
 #
-# Each has a line that says what to do. The limits are a beginning: copy the file and change them.
+# Each alert has an 'action' annotation that says what to do. The thresholds are starting points:
+# copy this file and adjust them.
 groups:
   - name: divvy
     rules:
@@ -11,22 +12,22 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }}: Divvy does not answer; no new job starts there"
-          action: "On the server: systemctl status divvyd divvy-exporter. Running jobs go on without them."
+          summary: "{{ $labels.instance }}: Divvy is not responding; new jobs cannot start"
+          action: "On the server: systemctl status divvyd divvy-exporter. Running jobs are not affected."
 
       - alert: DivvyDriverDown
         expr: divvy_driver_up == 0
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }}: the NVIDIA driver does not answer"
-          action: "On the server: divvy doctor says why, and what to type."
+          summary: "{{ $labels.instance }}: the NVIDIA driver is not responding"
+          action: "On the server: divvy doctor shows the cause and how to fix it."
 
       - alert: DivvyCardsNotSeen
         expr: time() - divvy_cards_seen_timestamp_seconds > 300
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }}: nothing was heard of the cards for {{ $value | humanizeDuration }}"
+          summary: "{{ $labels.instance }}: the GPU state has not been updated for {{ $value | humanizeDuration }}"
           action: "On the server: divvy doctor, and dmesg | grep NVRM."
 
       - alert: DivvyCannotStore
@@ -34,8 +35,8 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }}: divvyd cannot write to its store; no new job starts"
-          action: "On the server: df -h /var/lib/divvy; journalctl -u divvyd. It goes on by itself when there is room."
+          summary: "{{ $labels.instance }}: divvyd cannot write to its database; new jobs cannot start"
+          action: "On the server: df -h /var/lib/divvy; journalctl -u divvyd. divvyd recovers automatically when disk space is available."
 
       - alert: DivvySlurmSyncDown
         expr: time() - divvy_slurm_sync_timestamp_seconds > 180
@@ -50,8 +51,8 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }}: writing to /var/lib/divvy takes long, and each submission waits for it"
-          action: "Look for what else uses that disk (iostat -x 5), or put /var/lib/divvy on another one."
+          summary: "{{ $labels.instance }}: writes to /var/lib/divvy are slow, which delays every submission"
+          action: "Check for other load on that disk (iostat -x 5), or move /var/lib/divvy to another disk."
 
       - alert: DivvyCardClosed
         expr: |
@@ -60,31 +61,31 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }}: gpu{{ $labels.gpu }} takes no jobs ({{ $labels.reason }})"
-          action: "On the server: divvy gpus says why; divvy doctor says what to do."
+          summary: "{{ $labels.instance }}: gpu{{ $labels.gpu }} accepts no jobs ({{ $labels.reason }})"
+          action: "On the server: divvy gpus shows the reason; divvy doctor shows how to fix it."
 
       - alert: DivvyCardNeedsReset
         expr: divvy_card_closed{reason="reset"} == 1
         for: 1h
         labels: {severity: info}
         annotations:
-          summary: "{{ $labels.instance }}: gpu{{ $labels.gpu }} waits for a reset or reboot"
-          action: "Plan one: divvy maintenance begin, reboot, divvy maintenance end."
+          summary: "{{ $labels.instance }}: gpu{{ $labels.gpu }} needs a reset or reboot"
+          action: "Schedule a reboot: divvy maintenance begin, reboot, divvy maintenance end."
 
       - alert: DivvyCardIll
         expr: divvy_health_problem{state=~"sick|lost"} == 1
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }}: gpu{{ $labels.gpu }}{{ with $labels.GPU_I_ID }}, GPU instance {{ . }},{{ end }} is {{ $labels.state }} ({{ $labels.cause }}{{ with $labels.xid }} {{ . }}{{ end }}) and takes no jobs"
-          action: "On the server: divvy health gpu{{ $labels.gpu }} says what happened and what clears it."
+          summary: "{{ $labels.instance }}: gpu{{ $labels.gpu }}{{ with $labels.GPU_I_ID }}, GPU instance {{ . }},{{ end }} is {{ $labels.state }} ({{ $labels.cause }}{{ with $labels.xid }} {{ . }}{{ end }}) and accepts no jobs"
+          action: "On the server: divvy health gpu{{ $labels.gpu }} shows the fault and how to clear it."
 
       - alert: DivvyCardUndecided
         expr: divvy_card_undecided == 1
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }}: gpu{{ $labels.gpu }} is sick and still takes jobs, because many GPUs failed at once"
+          summary: "{{ $labels.instance }}: gpu{{ $labels.gpu }} is sick and still accepts jobs, because many GPUs failed at once"
           action: "On the server: divvy health, then divvy health out or divvy health clear."
 
       - alert: DivvyCardSuspect
@@ -93,21 +94,21 @@ groups:
         labels: {severity: info}
         annotations:
           summary: "{{ $labels.instance }}: gpu{{ $labels.gpu }}{{ with $labels.GPU_I_ID }}, GPU instance {{ . }},{{ end }} is {{ $labels.state }} ({{ $labels.cause }}{{ with $labels.xid }} {{ . }}{{ end }})"
-          action: "Jobs still run there. On the server: divvy health gpu{{ $labels.gpu }} says what happened."
+          action: "Jobs still run there. On the server: divvy health gpu{{ $labels.gpu }} shows the details."
 
       - alert: DivvyStranger
         expr: divvy_stranger_seconds > 1800
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }}: a program that is not a Divvy job has been on gpu{{ $labels.gpu }} for {{ $value | humanizeDuration }}"
-          action: "On the server: divvy gpus shows the program and its user. Ask the user to submit it as a job."
+          summary: "{{ $labels.instance }}: a process that is not a Divvy job has been using gpu{{ $labels.gpu }} for {{ $value | humanizeDuration }}"
+          action: "On the server: divvy gpus shows the process and its user. Ask the user to submit it as a job."
 
       - alert: DivvyIdleHold
         expr: divvy_idle_seconds > 4 * 3600
         labels: {severity: info}
         annotations:
-          summary: "{{ $labels.instance }}: a job has done nothing on gpu{{ $labels.gpu }} for {{ $value | humanizeDuration }}"
-          action: "Ask its owner (divvy gpus), or let Divvy end such jobs: idle: in /etc/divvy/divvy.yaml."
+          summary: "{{ $labels.instance }}: a job has been idle on gpu{{ $labels.gpu }} for {{ $value | humanizeDuration }}"
+          action: "Ask its owner (divvy gpus), or have Divvy end idle jobs by setting idle: in /etc/divvy/divvy.yaml."
 
       - alert: DivvyJobsWaitBesideFreeCards
         expr: |
@@ -116,8 +117,8 @@ groups:
         for: 1h
         labels: {severity: info}
         annotations:
-          summary: "{{ $labels.instance }}: jobs wait although whole cards are free"
-          action: "divvy queue, then divvy why ID: they may be on hold, wait for other jobs, or have reached a limit."
+          summary: "{{ $labels.instance }}: jobs are pending although whole GPUs are free"
+          action: "Run divvy queue, then divvy why ID. The jobs may be held, waiting for other jobs, or at a limit."
 
       - alert: DivvyStartsLate
         expr: |
@@ -125,12 +126,12 @@ groups:
             and increase(divvy_start_error_seconds_count[1d]) > 10
         labels: {severity: info}
         annotations:
-          summary: "{{ $labels.instance }}: more than one in five jobs starts later than announced"
-          action: "Usual causes: jobs without a time limit (default_time:), cards that failed, urgent classes."
+          summary: "{{ $labels.instance }}: more than one in five jobs starts later than estimated"
+          action: "Usual causes: jobs without a time limit (default_time:), failed GPUs, jobs with a high-priority QOS."
 
       - alert: DivvyCardChangesFail
         expr: sum by (instance) (increase(divvy_card_changes_total{result="failed"}[1h])) > 3
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }}: slices cannot be made or removed"
-          action: "On the server: journalctl -u divvyd says which program is in the way; see also mode_services: in divvy.yaml."
+          summary: "{{ $labels.instance }}: slices cannot be created or destroyed"
+          action: "On the server: journalctl -u divvyd shows which process blocks the change; see also mode_services: in divvy.yaml."

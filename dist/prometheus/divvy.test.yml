@@ -4,7 +4,7 @@ evaluation_interval: 1m
 
 tests:
   - interval: 1m
-    name: a server that is well
+    name: a healthy server
     input_series:
       - {series: 'up{job="divvy", instance="a"}', values: '1x120'}
       - {series: 'divvy_driver_up{instance="a"}', values: '1x120'}
@@ -26,7 +26,7 @@ tests:
       - {eval_time: 110m, alertname: DivvyJobsWaitBesideFreeCards}
 
   - interval: 1m
-    name: a server whose driver and disk are gone
+    name: a server whose driver and disk have failed
     input_series:
       - {series: 'up{job="divvy", instance="a"}', values: '1x9 0x30'}
       - {series: 'divvy_driver_up{instance="a"}', values: '1x4 0x30'}
@@ -39,32 +39,32 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, instance: a}
             exp_annotations:
-              summary: "a: the NVIDIA driver does not answer"
-              action: "On the server: divvy doctor says why, and what to type."
+              summary: "a: the NVIDIA driver is not responding"
+              action: "On the server: divvy doctor shows the cause and how to fix it."
       - eval_time: 13m
         alertname: DivvyDown
         exp_alerts:
           - exp_labels: {severity: critical, instance: a, job: divvy}
             exp_annotations:
-              summary: "a: Divvy does not answer; no new job starts there"
-              action: "On the server: systemctl status divvyd divvy-exporter. Running jobs go on without them."
+              summary: "a: Divvy is not responding; new jobs cannot start"
+              action: "On the server: systemctl status divvyd divvy-exporter. Running jobs are not affected."
       - eval_time: 2m
         alertname: DivvyCannotStore
         exp_alerts:
           - exp_labels: {severity: critical, instance: a}
             exp_annotations:
-              summary: "a: divvyd cannot write to its store; no new job starts"
-              action: "On the server: df -h /var/lib/divvy; journalctl -u divvyd. It goes on by itself when there is room."
+              summary: "a: divvyd cannot write to its database; new jobs cannot start"
+              action: "On the server: df -h /var/lib/divvy; journalctl -u divvyd. divvyd recovers automatically when disk space is available."
       - eval_time: 10m
         alertname: DivvyCardsNotSeen
         exp_alerts:
           - exp_labels: {severity: warning, instance: a}
             exp_annotations:
-              summary: "a: nothing was heard of the cards for 10m 0s"
+              summary: "a: the GPU state has not been updated for 10m 0s"
               action: "On the server: divvy doctor, and dmesg | grep NVRM."
 
   - interval: 1m
-    name: cards that nobody gets
+    name: unavailable GPUs
     input_series:
       - {series: 'divvy_card_closed{instance="a", gpu="2", UUID="GPU-2", reason="health"}', values: '1x400'}
       - {series: 'divvy_card_closed{instance="a", gpu="7", UUID="GPU-7", reason="quarantine"}', values: '1x400'}
@@ -84,39 +84,39 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, instance: a, gpu: "2", UUID: GPU-2, reason: health}
             exp_annotations:
-              summary: "a: gpu2 takes no jobs (health)"
-              action: "On the server: divvy gpus says why; divvy doctor says what to do."
+              summary: "a: gpu2 accepts no jobs (health)"
+              action: "On the server: divvy gpus shows the reason; divvy doctor shows how to fix it."
       - eval_time: 70m
         alertname: DivvyCardNeedsReset
         exp_alerts:
           - exp_labels: {severity: info, instance: a, gpu: "4", UUID: GPU-4, reason: reset}
             exp_annotations:
-              summary: "a: gpu4 waits for a reset or reboot"
-              action: "Plan one: divvy maintenance begin, reboot, divvy maintenance end."
+              summary: "a: gpu4 needs a reset or reboot"
+              action: "Schedule a reboot: divvy maintenance begin, reboot, divvy maintenance end."
       - eval_time: 40m
         alertname: DivvyStranger
         exp_alerts:
           - exp_labels: {severity: warning, instance: a, gpu: "1", UUID: GPU-1}
             exp_annotations:
-              summary: "a: a program that is not a Divvy job has been on gpu1 for 40m 0s"
-              action: "On the server: divvy gpus shows the program and its user. Ask the user to submit it as a job."
+              summary: "a: a process that is not a Divvy job has been using gpu1 for 40m 0s"
+              action: "On the server: divvy gpus shows the process and its user. Ask the user to submit it as a job."
       - eval_time: 10m
         alertname: DivvyCardIll
         exp_alerts:
           - exp_labels: {severity: warning, instance: a, gpu: "5", UUID: GPU-5, GPU_I_ID: "3", state: sick, cause: xid, xid: "94"}
             exp_annotations:
-              summary: "a: gpu5, GPU instance 3, is sick (xid 94) and takes no jobs"
-              action: "On the server: divvy health gpu5 says what happened and what clears it."
+              summary: "a: gpu5, GPU instance 3, is sick (xid 94) and accepts no jobs"
+              action: "On the server: divvy health gpu5 shows the fault and how to clear it."
           - exp_labels: {severity: warning, instance: a, gpu: "7", UUID: GPU-7, state: lost, cause: gone}
             exp_annotations:
-              summary: "a: gpu7 is lost (gone) and takes no jobs"
-              action: "On the server: divvy health gpu7 says what happened and what clears it."
+              summary: "a: gpu7 is lost (gone) and accepts no jobs"
+              action: "On the server: divvy health gpu7 shows the fault and how to clear it."
       - eval_time: 10m
         alertname: DivvyCardUndecided
         exp_alerts:
           - exp_labels: {severity: warning, instance: a, gpu: "8", UUID: GPU-8}
             exp_annotations:
-              summary: "a: gpu8 is sick and still takes jobs, because many GPUs failed at once"
+              summary: "a: gpu8 is sick and still accepts jobs, because many GPUs failed at once"
               action: "On the server: divvy health, then divvy health out or divvy health clear."
       - eval_time: 70m
         alertname: DivvyCardSuspect
@@ -124,25 +124,25 @@ tests:
           - exp_labels: {severity: info, instance: a, gpu: "6", UUID: GPU-6, state: degraded, cause: remap_pending}
             exp_annotations:
               summary: "a: gpu6 is degraded (remap_pending)"
-              action: "Jobs still run there. On the server: divvy health gpu6 says what happened."
+              action: "Jobs still run there. On the server: divvy health gpu6 shows the details."
       - eval_time: 300m
         alertname: DivvyIdleHold
         exp_alerts:
           - exp_labels: {severity: info, instance: a, gpu: "0", UUID: GPU-0}
             exp_annotations:
-              summary: "a: a job has done nothing on gpu0 for 5h 0m 0s"
-              action: "Ask its owner (divvy gpus), or let Divvy end such jobs: idle: in /etc/divvy/divvy.yaml."
+              summary: "a: a job has been idle on gpu0 for 5h 0m 0s"
+              action: "Ask its owner (divvy gpus), or have Divvy end idle jobs by setting idle: in /etc/divvy/divvy.yaml."
       - {eval_time: 59m, alertname: DivvyJobsWaitBesideFreeCards}
       - eval_time: 61m
         alertname: DivvyJobsWaitBesideFreeCards
         exp_alerts:
           - exp_labels: {severity: info, instance: a}
             exp_annotations:
-              summary: "a: jobs wait although whole cards are free"
-              action: "divvy queue, then divvy why ID: they may be on hold, wait for other jobs, or have reached a limit."
+              summary: "a: jobs are pending although whole GPUs are free"
+              action: "Run divvy queue, then divvy why ID. The jobs may be held, waiting for other jobs, or at a limit."
 
   - interval: 10m
-    name: what is counted over a day
+    name: daily counters
     input_series:
       - {series: 'divvy_starts_late_total{instance="a"}', values: '0+1x150'}
       - {series: 'divvy_start_error_seconds_count{instance="a"}', values: '0+2x150'}
@@ -156,15 +156,15 @@ tests:
         exp_alerts:
           - exp_labels: {severity: info, instance: a}
             exp_annotations:
-              summary: "a: more than one in five jobs starts later than announced"
-              action: "Usual causes: jobs without a time limit (default_time:), cards that failed, urgent classes."
+              summary: "a: more than one in five jobs starts later than estimated"
+              action: "Usual causes: jobs without a time limit (default_time:), failed GPUs, jobs with a high-priority QOS."
       - eval_time: 24h
         alertname: DivvyCardChangesFail
         exp_alerts:
           - exp_labels: {severity: warning, instance: a}
             exp_annotations:
-              summary: "a: slices cannot be made or removed"
-              action: "On the server: journalctl -u divvyd says which program is in the way; see also mode_services: in divvy.yaml."
+              summary: "a: slices cannot be created or destroyed"
+              action: "On the server: journalctl -u divvyd shows which process blocks the change; see also mode_services: in divvy.yaml."
 
   - interval: 1m
     name: a slow disk
@@ -179,8 +179,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, instance: a}
             exp_annotations:
-              summary: "a: writing to /var/lib/divvy takes long, and each submission waits for it"
-              action: "Look for what else uses that disk (iostat -x 5), or put /var/lib/divvy on another one."
+              summary: "a: writes to /var/lib/divvy are slow, which delays every submission"
+              action: "Check for other load on that disk (iostat -x 5), or move /var/lib/divvy to another disk."
 
   - interval: 1m
     name: divvy slurm sync stops on one of two nodes

@@ -1,6 +1,6 @@
-# Units are always made (they are tested), and installed where systemd looks: pkg-config
-# says where, or -Dsystemdunitdir=. Where neither does, 'divvy setup' finds them in
-# the data folder.
+# The units are always generated, because tests use them. They are installed in the directory given
+# by -Dsystemdunitdir= or pkg-config. Without either they go in the data directory, where 'divvy
+# setup' finds them.
 unit_words = configuration_data({
   'bindir': get_option('prefix') / get_option('bindir'),
   'sbindir': get_option('prefix') / get_option('sbindir'),

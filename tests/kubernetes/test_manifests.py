@@ -173,7 +173,7 @@ def test_a_claim_has_its_slice_cut(site: Site) -> None:
     site.cluster.delete("b")
 
     driver = site.account("divvy-dra-driver")
-    for node, refusal in ("other", f"Divvy on node {NODE} may not change what node other offers"), (NODE, ""):
+    for node, refusal in ("other", f"Divvy on node {NODE} may not change the ResourceSlices of node other"), (NODE, ""):
         offer = {"apiVersion": "resource.k8s.io/v1", "kind": "ResourceSlice", "metadata": {"name": f"of-{node}"}, "spec": {
             "driver": "gpu.divvy", "nodeName": node, "pool": {"name": "x", "generation": 1, "resourceSliceCount": 1}}}
         said = site.refusal(driver, "create", "-f", site.cluster.write("offer.json", json.dumps(offer)))
@@ -194,11 +194,11 @@ def test_a_pod_of_divvy_changes_its_own_node_and_there_only_what_is_nvidias(site
     assert not refusal(NODE, {"metadata": {"labels": {"nvidia.com/mig.config.state": "success"}}})
     assert f"Divvy on node {NODE} may not change node other" in refusal("other", fewer, "--subresource=status")
     assert "may not change node other" in refusal("other", {"metadata": {"labels": {"nvidia.com/gpu.count": "1"}}})
-    assert "only labels of nvidia.com" in refusal(NODE, {"metadata": {"labels": {"zone": "a"}}})
-    assert "only labels of nvidia.com" in refusal(NODE, {"metadata": {"labels": {"kubernetes.io/hostname": None}}})
+    assert "only nvidia.com labels" in refusal(NODE, {"metadata": {"labels": {"zone": "a"}}})
+    assert "only nvidia.com labels" in refusal(NODE, {"metadata": {"labels": {"kubernetes.io/hostname": None}}})
     assert "the spec of a node" in refusal(NODE, {"spec": {"unschedulable": True}})
     for resources in {"allocatable": {"cpu": "1"}}, {"allocatable": {"cpu": None}}, {"capacity": {"memory": "1Gi"}}:
-        assert "only resources of nvidia.com" in refusal(NODE, {"status": resources}, "--subresource=status")
+        assert "only nvidia.com and divvy resources" in refusal(NODE, {"status": resources}, "--subresource=status")
     for other in {"conditions": []}, {"addresses": []}, {"daemonEndpoints": {"kubeletEndpoint": {"Port": 1}}}:
         assert "nothing but resources" in refusal(NODE, {"status": other}, "--subresource=status")
     assert "forbidden" in site.refusal(plugin, "get", "secrets")

@@ -15,7 +15,7 @@ import harness
 RULES = harness.SOURCE / "dist/prometheus"
 DASHBOARDS = sorted((harness.SOURCE / "dist/grafana").glob("*.json"))
 # Panels that are empty on a server where all is well.
-QUIET = {"Cards and slices that are not well", "Programs that are not Divvy jobs"}
+QUIET = {"Unhealthy GPUs and slices", "Unmanaged processes"}
 DCGM = ("DCGM_FI_DEV_FB_USED", "DCGM_FI_DEV_POWER_USAGE", "DCGM_FI_DEV_GPU_TEMP")
 
 

@@ -1,4 +1,4 @@
-# Two containers share one slice, which is cut when the pod starts.
+# Two containers share one slice, which is created when the pod starts.
 apiVersion: resource.k8s.io/v1
 kind: ResourceClaimTemplate
 metadata:

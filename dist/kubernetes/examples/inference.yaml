@@ -1,5 +1,5 @@
-# Two copies of a language model behind one address, each on a slice of its own. A new version
-# starts beside them, so it needs one free slice more; maxSurge: 0 does without.
+# Two replicas of a language model behind one Service, each on its own slice. A rolling update
+# starts a new pod first, so it needs one extra free slice unless maxSurge is 0.
 apiVersion: apps/v1
 kind: Deployment
 metadata:

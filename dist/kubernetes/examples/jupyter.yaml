@@ -1,5 +1,5 @@
-# A notebook on a slice of its own; the files outlive the pod.
-#   kubectl logs deployment/notebook          the address with its token
+# A notebook on a dedicated slice. Its files persist when the pod is deleted.
+#   kubectl logs deployment/notebook          shows the URL and its token
 #   kubectl port-forward deployment/notebook 8888
 apiVersion: v1
 kind: PersistentVolumeClaim
@@ -15,7 +15,7 @@ kind: Deployment
 metadata:
   name: notebook
 spec:
-  strategy: {type: Recreate} # the slice and the volume are for one pod
+  strategy: {type: Recreate} # only one pod at a time can use the slice and the volume
   selector:
     matchLabels: {app: notebook}
   template:

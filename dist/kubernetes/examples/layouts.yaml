@@ -1,5 +1,5 @@
-# The device plugin changes slices by itself: for the node's label nvidia.com/mig.config, which names
-# one of these layouts, and for pods that have waited two minutes for a slice. Then:
+# The device plugin repartitions GPUs when the node label nvidia.com/mig.config selects one of these
+# layouts, or when a pod has waited two minutes for a slice. After applying this file, run:
 #   kubectl -n divvy rollout restart daemonset/divvy-device-plugin
 #   kubectl label --overwrite node gpu01 nvidia.com/mig.config=small
 apiVersion: v1
@@ -17,7 +17,7 @@ metadata:
   name: divvy-layouts
   namespace: divvy
 data:
-  config.yaml: | # as NVIDIA's MIG manager has it
+  config.yaml: | # in the format of NVIDIA's MIG manager
     version: v1
     mig-configs:
       small:

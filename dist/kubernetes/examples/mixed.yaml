@@ -1,4 +1,4 @@
-# A job on one slice. Slices have names of their own: nvidia.com/mig-PROFILE.
+# A job on one slice. Each slice profile is a separate resource: nvidia.com/mig-PROFILE.
 apiVersion: batch/v1
 kind: Job
 metadata:

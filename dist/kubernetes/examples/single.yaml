@@ -1,5 +1,5 @@
 # With MIG_STRATEGY=single each slice is a nvidia.com/gpu, so that manifests for whole GPUs run
-# unchanged. Restart the plugin after this change of its settings:
+# unchanged. Restart the plugin after changing this setting:
 # kubectl -n divvy rollout restart daemonset/divvy-device-plugin
 apiVersion: v1
 kind: ConfigMap

@@ -1,5 +1,5 @@
 # Generated from ../chart/templates/dra-rights.yaml by scripts/manifests.
-# What the driver may do. own-slices.yaml restricts changes to the offers of the node that it runs on.
+# The driver's permissions. own-slices.yaml restricts changes to its own node's ResourceSlices.
 apiVersion: v1
 kind: ServiceAccount
 metadata:

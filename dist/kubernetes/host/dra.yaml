@@ -36,7 +36,7 @@ spec:
           capabilities: {drop: [ALL]}
           seLinuxOptions: {type: spc_t} # sockets of the kubelet and of divvyd
         volumeMounts:
-        - {name: device-plugins, mountPath: /var/lib/kubelet/device-plugins} # one plugin has its lock
+        - {name: device-plugins, mountPath: /var/lib/kubelet/device-plugins} # lock file: one plugin per node
         - {name: plugins, mountPath: /var/lib/kubelet/plugins}
         - {name: registry, mountPath: /var/lib/kubelet/plugins_registry}
         - {name: divvy, mountPath: /run/divvy}

@@ -1,6 +1,7 @@
-# Divvy on nodes that have its package. A node gets what its label nvidia.com/gpu.deploy.device-plugin
-# names: "divvy" the device plugin, "divvy-dra" the DRA driver. The GPU Operator runs NVIDIA's plugin
-# where it is "true", so a node has one of the three.
+# For nodes that have the Divvy package installed. The node label
+# nvidia.com/gpu.deploy.device-plugin selects what runs: "divvy" for the device plugin, "divvy-dra"
+# for the DRA driver, or "true" for the GPU Operator's NVIDIA plugin. A node therefore runs only one
+# of the three.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

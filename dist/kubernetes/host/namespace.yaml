@@ -3,4 +3,4 @@ kind: Namespace
 metadata:
   name: divvy
   labels:
-    pod-security.kubernetes.io/enforce: privileged # folders of the node
+    pod-security.kubernetes.io/enforce: privileged # for hostPath volumes

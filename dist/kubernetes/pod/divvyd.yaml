@@ -1,7 +1,7 @@
 # Generated from ../chart/templates/divvyd.yaml by scripts/manifests.
-# Uses the node's NVIDIA driver, which it sees below /host. The GPU Operator's driver container has
-# it in /run/nvidia/driver: set DIVVY_DRIVER_ROOT to /host/run/nvidia/driver and DIVVY_CDI_ROOT to
-# /run/nvidia/driver there.
+# Uses the node's NVIDIA driver, mounted under /host. The GPU Operator's driver container installs
+# it in /run/nvidia/driver: in that case, set DIVVY_DRIVER_ROOT to /host/run/nvidia/driver and
+# DIVVY_CDI_ROOT to /run/nvidia/driver.
 apiVersion: apps/v1
 kind: DaemonSet
 metadata:
@@ -18,7 +18,7 @@ spec:
       automountServiceAccountToken: false
       priorityClassName: system-node-critical
       tolerations: [{"operator":"Exists"}]
-      hostPID: true # who uses a card
+      hostPID: true # to identify the processes that use a GPU
       affinity:
         nodeAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
@@ -52,7 +52,7 @@ spec:
             cpu: 20m
             memory: 64Mi
         securityContext:
-          privileged: true # changes cards
+          privileged: true # to reconfigure GPUs
         volumeMounts:
         - {name: host, mountPath: /host, mountPropagation: HostToContainer}
         - {name: settings, mountPath: /etc/divvy/divvy.yaml, subPath: divvy.yaml}

@@ -1,4 +1,4 @@
-# The same with divvyd in a pod: nodes need nothing but the NVIDIA driver.
+# Like ../host, but runs divvyd in a pod, so nodes need only the NVIDIA driver.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

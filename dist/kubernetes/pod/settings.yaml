@@ -1,5 +1,5 @@
 # Generated from ../chart/templates/settings.yaml by scripts/manifests.
-# divvy.yaml of all nodes. After a change: kubectl -n divvy rollout restart daemonset/divvyd
+# divvy.yaml for all nodes. After a change: kubectl -n divvy rollout restart daemonset/divvyd
 apiVersion: v1
 kind: ConfigMap
 metadata:

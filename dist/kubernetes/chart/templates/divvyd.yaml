@@ -1,7 +1,7 @@
 {{- if .Values.divvyd.enabled -}}
-# Uses the node's NVIDIA driver, which it sees below /host. The GPU Operator's driver container has
-# it in /run/nvidia/driver: set DIVVY_DRIVER_ROOT to /host/run/nvidia/driver and DIVVY_CDI_ROOT to
-# /run/nvidia/driver there.
+# Uses the node's NVIDIA driver, mounted under /host. The GPU Operator's driver container installs
+# it in /run/nvidia/driver: in that case, set DIVVY_DRIVER_ROOT to /host/run/nvidia/driver and
+# DIVVY_CDI_ROOT to /run/nvidia/driver.
 apiVersion: apps/v1
 kind: DaemonSet
 metadata:
@@ -17,7 +17,7 @@ spec:
     spec:
       automountServiceAccountToken: false
       {{- include "divvy.pod" . | nindent 6 }}
-      hostPID: true # who uses a card
+      hostPID: true # to identify the processes that use a GPU
       {{- include "divvy.affinity" . | nindent 6 }}
       containers:
       - name: divvyd
@@ -40,7 +40,7 @@ spec:
         - {name: DIVVY_CDI_ROOT, value: {{ clean .Values.driverRoot }}}
         resources: {{- toYaml .Values.divvyd.resources | nindent 10 }}
         securityContext:
-          privileged: true # changes cards
+          privileged: true # to reconfigure GPUs
         volumeMounts:
         - {name: host, mountPath: /host, mountPropagation: HostToContainer}
         - {name: settings, mountPath: /etc/divvy/divvy.yaml, subPath: divvy.yaml}

@@ -1,4 +1,4 @@
-# What the driver may do. own-slices.yaml restricts changes to the offers of the node that it runs on.
+# The driver's permissions. own-slices.yaml restricts changes to its own node's ResourceSlices.
 apiVersion: v1
 kind: ServiceAccount
 metadata:

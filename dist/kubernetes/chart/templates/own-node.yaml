@@ -1,5 +1,5 @@
-# Roles cannot say "its own node". This policy does, for the service accounts of Divvy: a pod may
-# change only the node that it runs on, and there only what is NVIDIA's.
+# RBAC roles cannot restrict a pod to its own node, so this policy does. Divvy's service accounts
+# may change only the node that their pod runs on, and only its GPU labels and resources.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -32,11 +32,11 @@ spec:
       object.metadata.?labels.orValue({}).all(key, key.startsWith('nvidia.com/') ||
       key in oldObject.metadata.?labels.orValue({}) &&
       oldObject.metadata.labels[key] == object.metadata.labels[key])
-    message: Divvy may set only labels of nvidia.com on a node
+    message: Divvy may set only nvidia.com labels on a node
   - expression: >-
       oldObject.metadata.?labels.orValue({}).all(key, key.startsWith('nvidia.com/') ||
       key in object.metadata.?labels.orValue({}))
-    message: Divvy may remove only labels of nvidia.com from a node
+    message: Divvy may remove only nvidia.com labels from a node
   - expression: >-
       ['addresses', 'conditions', 'config', 'daemonEndpoints', 'features', 'images', 'nodeInfo', 'phase',
       'runtimeHandlers', 'volumesAttached', 'volumesInUse'].all(part, variables.old[?part] == variables.new[?part])
@@ -47,7 +47,7 @@ spec:
       variables.old[?part][?key] == variables.new[?part][?key]) &&
       variables.old[?part].orValue({}).all(key, key.matches('^(nvidia[.]com|divvy)/') ||
       variables.new[?part][?key].hasValue()))
-    message: Divvy may set only resources of nvidia.com and its own on a node
+    message: Divvy may set only nvidia.com and divvy resources on a node
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

@@ -24,7 +24,7 @@ spec:
   validations:
   - expression: variables.node == variables.own
     messageExpression: >-
-      'Divvy on node ' + variables.own + ' may not change what node ' + variables.node + ' offers'
+      'Divvy on node ' + variables.own + ' may not change the ResourceSlices of node ' + variables.node
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

@@ -1,4 +1,4 @@
-# What the plugin may do. own-node.yaml restricts changes to the node that it runs on.
+# The plugin's permissions. own-node.yaml restricts changes to the node that it runs on.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -36,7 +36,7 @@ subjects:
   name: divvy-device-plugin
   namespace: {{ .Release.Namespace }}
 ---
-# One node takes each pod that waits for a slice.
+# Ensures that only one node creates a slice for each pending pod.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:

@@ -1,5 +1,5 @@
 {{- if .Values.divvyd.enabled -}}
-# divvy.yaml of all nodes. After a change: kubectl -n divvy rollout restart daemonset/divvyd
+# divvy.yaml for all nodes. After a change: kubectl -n divvy rollout restart daemonset/divvyd
 apiVersion: v1
 kind: ConfigMap
 metadata:
