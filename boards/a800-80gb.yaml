@@ -1,6 +1,6 @@
 # NVIDIA A800 SXM4 80GB
 # Memory and power: published nvidia-smi output. The rest is that of the A100 80GB,
-# whose board file also lists this device ID.
+# whose GPU model file also lists this device ID.
 board: a800-80gb
 name: NVIDIA A800-SXM4-80GB
 pci_device: 0x20F3

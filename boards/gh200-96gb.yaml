@@ -1,7 +1,7 @@
 # NVIDIA GH200 96GB (also H100 96GB, H20 96GB, PG506-232 use these names)
-# H20 (78 SM) and PG506-232 (GA100) share the profile NAMES but certainly not
+# H20 (78 SM) and PG506-232 (GA100) have the same profile names but not
 # these SM counts.
-# Same geometry by name: NVIDIA GH200 120GB (0x2342), NVIDIA PG506-232 (0x20B6).
+# Same geometry, going by name: NVIDIA GH200 120GB (0x2342), NVIDIA PG506-232 (0x20B6).
 board: gh200-96gb
 name: NVIDIA GH200 480GB
 pci_device: 0x2342

@@ -1,5 +1,5 @@
 # NVIDIA H100 NVL 94GB (and H100 SXM5 94GB, H800 NVL)
-# Same geometry by name: NVIDIA H800 NVL (0x233A), NVIDIA H100 (0x2339).
+# Same geometry, going by name: NVIDIA H800 NVL (0x233A), NVIDIA H100 (0x2339).
 board: h100-94gb-nvl
 name: NVIDIA H100 NVL
 pci_device: 0x2321

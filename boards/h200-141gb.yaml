@@ -1,5 +1,5 @@
 # NVIDIA H200 141GB (SXM / NVL)
-# Same geometry by name: NVIDIA H200 NVL (0x233B).
+# Same geometry, going by name: NVIDIA H200 NVL (0x233B).
 board: h200-141gb
 name: NVIDIA H200
 pci_device: 0x2335

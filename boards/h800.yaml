@@ -1,6 +1,6 @@
 # NVIDIA H800 SXM5 80GB
 # Memory and power: published nvidia-smi output. The rest is that of the H100 SXM5,
-# whose board file also lists this device ID.
+# whose GPU model file also lists this device ID.
 board: h800
 name: NVIDIA H800
 pci_device: 0x2324

@@ -1,7 +1,7 @@
 # NVIDIA RTX PRO 6000 Blackwell (Server / Workstation / Max-Q)
 # Workstation/Max-Q boards need the display mode switched to compute
 # (displaymodeselector) before MIG can be enabled (UG/NVIDIA release notes).
-# Same geometry by name: NVIDIA RTX PRO 6000 Blackwell Workstation Edition
+# Same geometry, going by name: NVIDIA RTX PRO 6000 Blackwell Workstation Edition
 # (0x2BB1), NVIDIA RTX PRO 6000 Blackwell Max-Q Workstation Edition (0x2BB4).
 board: rtx-pro-6000
 name: NVIDIA RTX PRO 6000 Blackwell Server Edition

@@ -1,4 +1,4 @@
-/* Runs a command on a slice of a GPU and waits for its end.
+/* Runs a command on a GPU slice and waits for it to finish.
  *     cc job.c $(pkg-config --cflags --libs libdivvy) -o job */
 #include <divvy.h>
 #include <errno.h>
@@ -18,7 +18,7 @@ int main(void)
         r = divvy_call(d, "POST", "/v1/jobs", job, 0, &answer, why, sizeof why);
     if (r == 0 && divvy_value(answer, "id", id, sizeof id) > 0) {
         snprintf(path, sizeof path, "/v1/jobs/%s/wait", id);
-        do /* each of these answers after a minute at the latest */
+        do /* each call returns within a minute */
             r = divvy_call(d, "GET", path, NULL, 90000, &answer, why, sizeof why);
         while (r == 0 && divvy_value(answer, "exit_status", end, sizeof end) == -ENODATA);
     }
