@@ -1,50 +1,51 @@
 /*
- * bench_acceptance [ARRIVALS] - how much of what is asked is accepted?
+ * bench_acceptance [ARRIVALS] - compares placement rules by the fraction of requests accepted.
  *
- * A100-80GB, 100 cards, 8 and 1; requests for one slice of six profiles come
- * as a Poisson process at the rate where the memory units they offer equal the
- * capacity, and stay for exponential times of one mean for all. What does not
- * fit is refused; nothing is ever moved. 1.5 million arrivals, of which the
- * first tenth do not count. Printed is the share of the requested memory units
- * that was accepted, in percent, for each mix of profiles.
+ * Simulates 100, 8 and 1 A100-80GB GPUs. Each request is for one slice of one of six profiles.
+ * Requests arrive as a Poisson process, at the rate where the offered load in memory units equals
+ * the capacity. Run times are exponential, with the same mean for all profiles. A request that does
+ * not fit is rejected, and slices are never moved. There are 1.5 million arrivals, of which the
+ * first tenth are warm-up. The output is the percentage of requested memory units that was
+ * accepted, for each mix of profiles.
  *
- * Every rule has two halves: where on a card (once for each state of a card)
- * and on which card. `place_request` is what the scheduler does: the place on a
- * card is asked of it, the card is compared by occupancy_score, and before the
- * table is printed it is run itself, on eight cards, against the same arrivals.
+ * A rule makes two choices: the placement within a GPU (precomputed for each GPU state), and the
+ * GPU. The `place_request` row models the scheduler: place_request() chooses the placement, and
+ * GPUs are compared by occupancy_score(). Before the table is printed, the row is checked against
+ * place_request() itself on eight GPUs.
  *
- * What was tried, on 100 cards (uniform, small, big, bimodal; ± 0.2):
- *   fewest places lost, each counting 1               87.2  88.9  89.2  88.7
- *   places of larger profiles count by their units    90.9  91.9  90.5  89.8
- *   by units and each profile's share in the mix      90.9  88.9  90.4  89.6
- *   by units, as a share of what the card had         89.5  90.8  89.8  88.9
- *   by how scarce a profile's places are on all cards 91.0  91.9  90.5  89.7
- *   is there any place left for the profile           77.1  85.1  76.4  77.4
- *   by units, when some of those there will have left 89.9  91.5  89.9  89.7
- *   value of a state, policy iteration on one card    90.8  84.0  90.3  89.7
- *   by units, and 3 for each unit that can be filled  91.1  92.4  90.5  90.0
- *   the same, and ties to the card losing few places  88.2  89.8  89.5  89.3
- *   the same for the place on the card, too           91.2  92.4  90.5  90.0
- *   by u (u + 4), and 20 for each unit to be filled   91.2  92.3  90.4  89.8
- *   the same, ties by worth when one slice has gone   91.3  92.6  90.5  89.9
- *   the same, ties by worth when any of them may have 91.3  92.5  90.5  90.2
- * The last but one is what core/plan/occupancy.h and core/plan/search.c do; the last has
- * to look at every set of slices that may go. Any weight from 20 to 30 is as
- * good. By worth on the card, too, 24 of 113 orders of slices on an empty card
- * fail instead of 15. Weights of 8 and of 22 numbers about a card, found by
- * random search on the figure itself, came to 91.4 92.6 90.6 90.2: little is
- * left in comparing cards one by one. On one card all rules are nearly equal.
+ * Rules that were tried, on 100 GPUs (uniform, small, big, bimodal; ± 0.2):
  *
- * Two rules that look at all cards together were tried, too. The value of the
- * whole server as a sum over its cards and over how many of them have a place
- * for each profile, learned from the losses that follow (least squares temporal
- * differences; 723 states of a card, or 80 numbers about it), came to 62 to 86 on
- * uniform: it knows too little of states that the rule it learned from avoids.
- * And a look ahead: each of the six best places is tried in up to 200 futures
- * of 250 arrivals, the same for all six, in which this rule goes on, and one
- * that loses plainly less is taken. Over 8,000 arrivals of the big mix that
- * accepted 0.1 more (90.9 beside 90.8), half a million times as slowly: little
- * is left in making a single choice better.
+ *   fewest placements lost, each with weight 1          87.2  88.9  89.2  88.7
+ *   placements weighted by their units                  90.9  91.9  90.5  89.8
+ *   by units and each profile's frequency in the mix    90.9  88.9  90.4  89.6
+ *   by units, relative to the GPU's previous total      89.5  90.8  89.8  88.9
+ *   by scarcity of the profile's placements on all GPUs 91.0  91.9  90.5  89.7
+ *   whether the profile has any placement left          77.1  85.1  76.4  77.4
+ *   by units, after some of the current slices end      89.9  91.5  89.9  89.7
+ *   state values from policy iteration on one GPU       90.8  84.0  90.3  89.7
+ *   by units, plus 3 for each fillable unit             91.1  92.4  90.5  90.0
+ *   the same, ties to the GPU losing fewest placements  88.2  89.8  89.5  89.3
+ *   the same, also for the placement within the GPU     91.2  92.4  90.5  90.0
+ *   by u (u + 4), plus 20 for each fillable unit        91.2  92.3  90.4  89.8
+ *   the same, ties by score after one slice ends        91.3  92.6  90.5  89.9
+ *   the same, ties by score after any subset ends       91.3  92.5  90.5  90.2
+ *
+ * core/plan/occupancy.h and core/plan/search.c implement the second to last rule; the last must
+ * examine every subset of slices. Any weight from 20 to 30 does equally well. Using the score for
+ * the placement within the GPU too makes 24 of the 113 creation orders on an empty GPU fail instead
+ * of 15. Weights for 8 and for 22 features of a GPU, fitted to the result by random search, reached
+ * 91.4 92.6 90.6 90.2, so scoring GPUs individually has little left to gain. On one GPU all rules
+ * are nearly equal.
+ *
+ * Two rules that consider all GPUs together were also tried. The first values the server as a sum
+ * over its GPUs and over the number of GPUs with a free placement for each profile. It was learned
+ * from the subsequent losses (least-squares temporal differences; 723 GPU states, or 80 features)
+ * and reached 62 to 86 on the uniform mix, because it knows too little about states that the
+ * training rule avoids. The second is a lookahead: it simulates each of the six best placements in
+ * up to 200 futures of 250 arrivals, identical for all six and placed by the current rule, and
+ * switches to a placement that loses clearly less. Over 8,000 arrivals of the big mix it accepted
+ * 0.1 more (90.9 against 90.8) and was half a million times slower, so improving a single choice
+ * has little left to gain either.
  */
 #include <math.h>
 #include <stdint.h>
@@ -64,7 +65,7 @@
 
 struct kind {
     const char *name;
-    const char *order; /* starts as the driver picks them, one letter each: a is 0 */
+    const char *order; /* the driver's order of starts, one letter each: a is 0 */
 };
 
 static const struct kind kinds[KINDS] = { { "1g.10gb", "gefabcd" }, { "1g.20gb", "geac" },
@@ -90,7 +91,7 @@ struct spot {
     uint32_t start;
 };
 
-/* What is on a card, as a set of spots, and what follows when one is taken or left. */
+/* A GPU state: its set of occupied spots, and the states reached by adding or removing one. */
 struct state {
     uint32_t set;
     struct occupancy o;
@@ -105,8 +106,8 @@ static int state_count;
 
 struct rule {
     const char *name;
-    int spot[STATES_MAX][KINDS];     /* where on a card in this state; or NOWHERE */
-    double merit[STATES_MAX][KINDS]; /* of that card among the others */
+    int spot[STATES_MAX][KINDS];     /* the spot chosen in this state, or NOWHERE */
+    double merit[STATES_MAX][KINDS]; /* the GPU with the highest merit is chosen */
 };
 
 static uint64_t random_state;
@@ -124,7 +125,7 @@ static double draw_exponential(void)
     return -log(draw());
 }
 
-/* ---- the states of a card ---- */
+/* ---- GPU states ---- */
 
 static void list_spots(void)
 {
@@ -157,7 +158,7 @@ static int state_of(uint32_t set)
 
 static void list_states(void)
 {
-    (void)state_of(0); /* the first: nothing there */
+    (void)state_of(0); /* state 0 is the empty GPU */
     for (int i = 0; i < state_count; i++)
         for (int k = 0; k < PLACES; k++) {
             bool fits = occupancy_fits(&states[i].o, &gpu_model, spots[k].profile, spots[k].start);
@@ -214,7 +215,7 @@ static int spot_of_least_lost(const struct state *s, int kind)
     return best;
 }
 
-/* The inventory of one card in this state, everything busy. */
+/* Fills in an inventory GPU from this state, with every slice busy. */
 static void fill_gpu(struct inventory_gpu *c, const struct state *s)
 {
     gpu_turn(c, true);
@@ -223,8 +224,8 @@ static void fill_gpu(struct inventory_gpu *c, const struct state *s)
             (void)gpu_cut(c, spots[i].profile->name, spots[i].start, 1);
 }
 
-/* The card and spot that place_request gives; NOWHERE. */
-static int ask_place(const struct inventory *inv, int kind, uint32_t *ret_gpu)
+/* Returns the spot that place_request() chooses, or NOWHERE; the GPU is in *ret_gpu. */
+static int call_place_request(const struct inventory *inv, int kind, uint32_t *ret_gpu)
 {
     struct request r = { .kind = REQUEST_SLICES, .count = 1 };
     struct placement place;
@@ -244,7 +245,7 @@ static int spot_of_place_request(const struct state *s, int kind)
     struct inventory inv = { .gpus = NULL };
     uint32_t gpu;
     fill_gpu(inventory_add(&inv, gpu_model), s);
-    int spot = ask_place(&inv, kind, &gpu);
+    int spot = call_place_request(&inv, kind, &gpu);
     inventory_done(&inv);
     return spot;
 }
@@ -270,8 +271,11 @@ static double merit_capability(const struct state *before, const struct state *a
     return units_of_places(&after->o) - units_of_places(&before->o);
 }
 
-/* Sixteen times the mean of its worth now, five times, and when any one slice has gone. */
-static uint32_t worth_later(const struct state *s)
+/*
+ * Returns 16 times the weighted mean of the current score (weight 5) and the score after each
+ * single slice is removed (weight 1).
+ */
+static uint32_t expected_score(const struct state *s)
 {
     uint32_t sum = 5 * occupancy_score(&s->o, &gpu_model), n = 5;
     for (int i = 0; i < PLACES; i++)
@@ -282,11 +286,11 @@ static uint32_t worth_later(const struct state *s)
     return 16 * sum / n;
 }
 
-static double merit_worth(const struct state *before, const struct state *after)
+static double merit_score(const struct state *before, const struct state *after)
 {
     double now =
         (double)occupancy_score(&after->o, &gpu_model) - occupancy_score(&before->o, &gpu_model);
-    return 1e6 * now + (double)worth_later(after) - worth_later(before);
+    return 1e6 * now + (double)expected_score(after) - expected_score(before);
 }
 
 static void fill_rule(struct rule *r, const char *name, spot_fn *where, merit_fn *merit)
@@ -307,7 +311,7 @@ struct departure {
     int gpu, spot;
 };
 
-/* A heap, the soonest first. */
+/* A heap, ordered by earliest departure. */
 struct departures {
     struct departure list[GPUS_MAX * 8];
     int count;
@@ -336,7 +340,7 @@ static struct departure pop(struct departures *d)
 }
 
 struct world {
-    int gpus[GPUS_MAX]; /* their states */
+    int gpus[GPUS_MAX]; /* the state of each GPU */
     int count;
     struct departures leaving;
     double now;
@@ -371,14 +375,14 @@ static int best_gpu(const struct world *w, const struct rule *r, int kind)
     return best;
 }
 
-/* What place_request says, which must be the card and spot of the rule. */
+/* Exits unless place_request() chooses the same GPU and spot as the rule. */
 static void check_place(const struct world *w, const struct rule *r, int kind)
 {
     struct inventory inv = { .gpus = NULL };
     uint32_t gpu = 0;
     for (int i = 0; i < w->count; i++)
         fill_gpu(inventory_add(&inv, gpu_model), &states[w->gpus[i]]);
-    int spot = ask_place(&inv, kind, &gpu);
+    int spot = call_place_request(&inv, kind, &gpu);
     int expected = best_gpu(w, r, kind);
     bool same = expected == NOWHERE
                     ? spot == NOWHERE
@@ -386,12 +390,12 @@ static void check_place(const struct world *w, const struct rule *r, int kind)
     inventory_done(&inv);
     if (same)
         return;
-    (void)fprintf(stderr, "bench: place_request puts %s elsewhere than the rule\n",
+    (void)fprintf(stderr, "bench: place_request and the rule place %s differently\n",
                   kinds[kind].name);
     exit(1);
 }
 
-/* One arrival, after the departures before it. Returns the card, or NOWHERE. */
+/* Processes the departures that are due, then one arrival. Returns the GPU, or NOWHERE. */
 static int arrive(struct world *w, const struct rule *r, int kind, double interval)
 {
     w->now += interval;
@@ -400,7 +404,7 @@ static int arrive(struct world *w, const struct rule *r, int kind, double interv
         w->gpus[d.gpu] = states[w->gpus[d.gpu]].without[d.spot];
     }
     int gpu = best_gpu(w, r, kind);
-    double stay = draw_exponential(); /* drawn in any case: all rules see the same arrivals */
+    double stay = draw_exponential(); /* always drawn, so that all rules see the same arrivals */
     if (gpu == NOWHERE)
         return NOWHERE;
     int spot = r->spot[w->gpus[gpu]][kind];
@@ -428,7 +432,7 @@ static double simulate(int gpus, const struct mix *m, const struct rule *r, long
     return 100 * accepted / asked;
 }
 
-/* The daemon's own function, on eight cards and arrivals of its own. */
+/* Checks the rule against place_request() on eight GPUs, with separate arrivals. */
 static void check_rule(const struct rule *r, long arrivals)
 {
     static struct world w;
@@ -440,12 +444,12 @@ static void check_rule(const struct rule *r, long arrivals)
         (void)arrive(&w, r, kind, draw_exponential() * mean_units(m) / 64);
         check_place(&w, r, draw_kind(m));
     }
-    printf("place_request agreed with its row %ld times on 8 cards\n", arrivals);
+    printf("place_request agreed with its row %ld times on 8 GPUs\n", arrivals);
 }
 
 /*
- * Kaufman-Roberts: the occupation of `cards` × 8 units when everything is repacked at every
- * arrival, and starts and compute slices are no matter.
+ * Kaufman-Roberts bound: the utilization of `gpus` × 8 units if all slices are repacked at every
+ * arrival, ignoring allowed starts and compute slices.
  */
 static double bound(int gpus, const struct mix *m)
 {
@@ -491,10 +495,10 @@ int main(int argc, char **argv)
     gpu_model = gpu_model_a100_80();
     list_spots();
     list_states();
-    fill_rule(&rules[0], "first card, the driver's place", spot_of_driver, merit_none);
-    fill_rule(&rules[1], "fullest card, the driver's place", spot_of_driver, merit_full);
+    fill_rule(&rules[0], "first GPU, driver's placement", spot_of_driver, merit_none);
+    fill_rule(&rules[1], "fullest GPU, driver's placement", spot_of_driver, merit_full);
     fill_rule(&rules[2], "least lost capability", spot_of_least_lost, merit_capability);
-    fill_rule(&rules[3], "place_request", spot_of_place_request, merit_worth);
+    fill_rule(&rules[3], "place_request", spot_of_place_request, merit_score);
     check_rule(&rules[3], 2000);
     for (size_t i = 0; i < 3; i++) {
         printf("%3d A100-80GB, %% of units accepted       ", sizes[i]);

@@ -1,10 +1,9 @@
 /*
- * bench_philly [FILE] - the jobs of Microsoft's Philly cluster on 512 cards,
- * policy beside policy.
+ * bench_philly [FILE] - compares scheduling policies on Microsoft's Philly trace, with 512 GPUs.
  *
- * FILE, or what DIVVY_PHILLY names, is a plain trace (core/replay/trace.h): submit
- * time, duration, cards, virtual cluster. Built with
- * `ninja -C BUILD bench/bench_philly`. Seconds are the processor's.
+ * FILE (default: $DIVVY_PHILLY) is a plain trace (core/replay/trace.h): submit time, duration, GPU
+ * count, virtual cluster. Build with `ninja -C BUILD bench/bench_philly`. The last column is CPU
+ * time.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -56,9 +55,9 @@ static struct replay_policy plain(void)
     return p;
 }
 
-/* ---- what nobody can know ---------------------------------------------------- */
+/* ---- oracle ---- */
 
-/* All that wait or run, the least time left first; the first that fit run. */
+/* Pending and running jobs, by shortest remaining time. The first jobs that fit run. */
 struct oracle {
     struct {
         size_t job;
@@ -83,7 +82,7 @@ static void oracle_add(struct oracle *o, const struct trace *t, size_t job)
     o->list[at].runs = false;
 }
 
-/* What runs comes nearer to its end, and so past what does not. */
+/* Advances time: running jobs finish or move ahead of pending ones in the list. */
 static void oracle_pass(struct oracle *o, const struct trace *t, int64_t at_us)
 {
     size_t kept = 0;
@@ -103,7 +102,7 @@ static void oracle_pass(struct oracle *o, const struct trace *t, int64_t at_us)
     o->now_us = at_us;
 }
 
-/* Chooses who runs; the moment at which the first of them ends. */
+/* Chooses the jobs to run, and returns the time at which the first of them ends. */
 static int64_t oracle_choose(struct oracle *o, const struct trace *t)
 {
     uint32_t free_gpus = GPUS;
@@ -131,7 +130,7 @@ static void oracle(const struct trace *t)
         for (; next < t->count && t->jobs[next].submit_us <= o.now_us; next++)
             oracle_add(&o, t, next);
     }
-    printf("%-44s %9.0f %64.1f s\n", "shortest remaining time, by an oracle",
+    printf("%-44s %9.0f %64.1f s\n", "shortest remaining time (oracle)",
            o.completion_s / (double)t->count, seconds_now() - begun);
     free(o.list);
 }
@@ -143,29 +142,29 @@ static void all(const struct trace *t)
     p.inside = ACCOUNT_POLICY_FIFO;
     p.pooled = true;
     p.sched.strict = true;
-    run(t, "first come, first served, strictly", &p);
+    run(t, "strict FIFO", &p);
     p.sched.strict = false;
-    run(t, "what does not fit is skipped", &p);
+    run(t, "FIFO, jobs that do not fit are skipped", &p);
     p.inside = ACCOUNT_POLICY_LAS;
     p.sched.preempt_las = true;
-    run(t, "las over all, preemption", &p);
+    run(t, "LAS over all jobs, preemption", &p);
     p = plain();
     p.inside = ACCOUNT_POLICY_FIFO;
-    run(t, "fair between accounts, fifo inside, skipping", &p);
+    run(t, "fair-share, FIFO inside, skipping", &p);
     p.sched.preempt_shares = true;
-    run(t, "fair, fifo inside, preemption", &p);
+    run(t, "fair-share, FIFO inside, preemption", &p);
     p.sched.preempt_shares = false;
     p.inside = ACCOUNT_POLICY_LAS;
-    run(t, "fair between accounts, las inside, skipping", &p);
+    run(t, "fair-share, LAS inside, skipping", &p);
     p.sched.preempt_las = true;
-    run(t, "fair, las inside, preemption inside", &p);
+    run(t, "fair-share, LAS inside, preemption inside", &p);
     p.sched.preempt_shares = true;
-    run(t, "fair, las inside, preemption", &p);
+    run(t, "fair-share, LAS inside, preemption", &p);
     p.sched.half_life_us = CLOCK_DAY;
-    run(t, "the same, half-life a day", &p);
+    run(t, "the same, with a half-life of one day", &p);
 }
 
-/* ---- who waits --------------------------------------------------------------- */
+/* ---- wait times by job size ---- */
 
 #define HOUR_US (3600 * INT64_C(1000000))
 
@@ -180,7 +179,7 @@ static int by_time(const void *a, const void *b)
     return x->at_us < y->at_us ? -1 : x->at_us > y->at_us;
 }
 
-/* Cards that are idle while somebody waits, on the average. Without preemption. */
+/* Returns the mean number of idle GPUs while a job is pending. Assumes no preemption. */
 static double idle_gpus(const struct trace *t, const struct replay_result *res)
 {
     struct change *list = mem_new((3 * t->count + 1) * sizeof *list);
@@ -224,14 +223,14 @@ static double mean_wait_s(const struct trace *t, const struct replay_result *res
     return n ? sum / (double)n : 0;
 }
 
-/* Where backfill differs from skipping: docs/admin/scheduling.md. */
-static void who_waits(const struct trace *t, const char *name, const struct replay_policy *policy)
+/* Shows how backfill differs from skipping; see docs/admin/scheduling.md. */
+static void print_waits(const struct trace *t, const char *name, const struct replay_policy *policy)
 {
     struct counted_gpus counted_gpus = { .gpus = GPUS, .free = GPUS };
     struct inventory inv = { .counted_gpus = &counted_gpus };
     AUTO(replay_result) struct replay_result res = REPLAY_RESULT_INIT;
     replay_run(t, &inv, policy, &res);
-    printf("%-44s %5.1f cards idle; waits: 1 card %.0f and longer %.0f, above 8 %.0f and longer "
+    printf("%-44s %5.1f GPUs idle; waits (up to 1 h, longer): 1 GPU %.0f, %.0f; over 8 GPUs %.0f, "
            "%.0f\n",
            name, idle_gpus(t, &res), mean_wait_s(t, &res, 1, 1, false),
            mean_wait_s(t, &res, 1, 1, true), mean_wait_s(t, &res, 9, GPUS, false),
@@ -244,19 +243,19 @@ static void waits(struct trace *t)
     p.sched.order.share = 0;
     p.inside = ACCOUNT_POLICY_FIFO;
     p.pooled = true;
-    who_waits(t, "what does not fit is skipped", &p);
+    print_waits(t, "FIFO, jobs that do not fit are skipped", &p);
     p.sched.strict = true;
-    who_waits(t, "strictly", &p);
+    print_waits(t, "strict FIFO", &p);
     p.sched.strict = false;
     p.sched.reservations = 1;
     for (int most = 1; most <= 4; most += 3) {
         trace_guess_limits(t, most, 1);
-        who_waits(t, most == 1 ? "1 reservation, limits x 1" : "1 reservation, limits x 1 to 4",
-                  &p);
+        print_waits(t, most == 1 ? "1 reservation, limits x 1" : "1 reservation, limits x 1 to 4",
+                    &p);
     }
 }
 
-/* People guess limits on the safe side; what nobody stops has to wait for somebody's end. */
+/* Backfill without preemption, with time limits overestimated as users do. */
 static void backfill(struct trace *t)
 {
     struct replay_policy p = plain();
@@ -265,14 +264,14 @@ static void backfill(struct trace *t)
     p.pooled = true;
     p.sched.order.share = 0;
     p.sched.reservations = 1;
-    run(t, "one line, 1 reservation, limits x 1 to 4", &p);
+    run(t, "FIFO, 1 reservation, limits x 1 to 4", &p);
     p.sched.reservations = 8;
-    run(t, "one line, 8 reservations, limits x 1 to 4", &p);
+    run(t, "FIFO, 8 reservations, limits x 1 to 4", &p);
     p = plain();
     p.inside = ACCOUNT_POLICY_FIFO;
-    run(t, "fair, fifo inside, 8 reservations", &p);
+    run(t, "fair-share, FIFO inside, 8 reservations", &p);
     p.inside = ACCOUNT_POLICY_LAS;
-    run(t, "fair, las inside, 8 reservations", &p);
+    run(t, "fair-share, LAS inside, 8 reservations", &p);
 }
 
 int main(int argc, char **argv)
@@ -283,7 +282,7 @@ int main(int argc, char **argv)
     size_t len;
     AUTO(trace) struct trace t = TRACE_INIT;
     if (!path) {
-        puts("bench_philly: no trace; name one, or set DIVVY_PHILLY");
+        puts("bench_philly: no trace; give a file or set DIVVY_PHILLY");
         return 77;
     }
     if (file_read(AT_FDCWD, path, TRACE_BYTES_MAX, &text, &len, &e) < 0 ||
@@ -291,7 +290,7 @@ int main(int argc, char **argv)
         (void)fprintf(stderr, "bench_philly: %s\n", e.text);
         return 1;
     }
-    printf("%zu jobs of %zu accounts on %d cards\n", t.count, t.accounts.count, GPUS);
+    printf("%zu jobs of %zu accounts on %d GPUs\n", t.count, t.accounts.count, GPUS);
     printf("%-44s %9s %9s %8s %8s %6s %6s %8s\n", "", "completed", "waited", "slowdown", "worst",
            "Jain", "busy", "preempt");
     oracle(&t);

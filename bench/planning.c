@@ -1,16 +1,16 @@
 /*
- * bench_planning - what planning costs, and that no order of creation fails.
+ * bench_planning - measures planning time, and checks that no creation order fails.
  *
- * 1. All 113 orders in which sets of 1g, 2g, 3g, 4g and 7g can be wished on an
- *    empty A100: as a layout, one by one where place_request puts them, and one
- *    by one where the driver would.
- * 2. place_request on eight A100-80GB that are full to different degrees, with
- *    everything busy, and with half of the slices idle.
- * 3. The plan of eight cards at once, for the wish and the card that take
- *    longest of many random ones.
+ * 1. All 113 orders in which sets of 1g, 2g, 3g, 4g and 7g slices can be requested on an empty
+ * A100: as a layout, one by one with place_request(), and one by one with the driver's placement.
  *
- * Each time is the least of 25, of a plan of 5, of the same question, since
- * others use the machine as well: the worst is the worst question.
+ * 2. place_request() on eight A100-80GB GPUs filled to different degrees, with all slices busy and
+ * with half of them idle.
+ *
+ * 3. A layout plan for eight GPUs, using the slowest of many random layouts and GPU states.
+ *
+ * To filter out other load on the machine, each time is the minimum of 25 repetitions (5 for a
+ * plan). "Worst" therefore means the slowest input.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -54,11 +54,11 @@ static int by_size(const void *a, const void *b)
 static void print_times(const char *what, double *took, size_t n)
 {
     qsort(took, n, sizeof *took, by_size);
-    printf("%-46s %8.1f us median %8.1f us at 99 %% %8.1f us worst of %zu\n", what, took[n / 2],
+    printf("%-46s %8.1f us median %8.1f us p99 %8.1f us worst of %zu\n", what, took[n / 2],
            took[n * 99 / 100], took[n - 1], n);
 }
 
-/* ---- one request on eight cards ---- */
+/* ---- one request on eight GPUs ---- */
 
 struct placing {
     struct inventory inv;
@@ -76,7 +76,7 @@ static void place_one(void *arg)
     plan_done(&plan);
 }
 
-/* Up to `tries` slices where they happen to fit; one in `idle` is idle, none where that is 0. */
+/* Adds up to `tries` slices at random placements. One in `idle` is idle; none if `idle` is 0. */
 static void fill_at_random(struct dice *d, struct inventory_gpu *c, uint64_t tries, uint64_t idle)
 {
     const struct gpu_model *b = &c->gpu.gpu_model;
@@ -115,7 +115,7 @@ static void placing_times(const char *what, uint64_t idle)
 
 struct hard {
     struct inventory inv;
-    struct layout layout; /* one wish */
+    struct layout layout; /* has one rule */
     size_t gpus;
 };
 
@@ -128,8 +128,8 @@ static void plan_gpus(void *arg)
     }
 }
 
-/* Half of the wishes are counted against what fits an empty card, or few would be possible. */
-static char *wish_at_random(struct dice *d, const struct gpu_model *b)
+/* Half of the layouts are built to fit an empty GPU; otherwise few would be feasible. */
+static char *random_layout(struct dice *d, const struct gpu_model *b)
 {
     struct text t = TEXT_INIT;
     struct occupancy o = { 0 };
@@ -148,14 +148,14 @@ static char *wish_at_random(struct dice *d, const struct gpu_model *b)
     return text_take(&t);
 }
 
-static void hard_begin(struct hard *h, struct dice *d, const char *gpu_model, char **ret_wish)
+static void hard_begin(struct hard *h, struct dice *d, const char *gpu_model, char **ret_layout)
 {
     struct err e = ERR_INIT;
     *h = (struct hard){ .gpus = 1 };
     struct inventory_gpu *c = layouts_gpu(&h->inv, gpu_model);
     fill_at_random(d, c, dice_below(d, 16), 2);
-    *ret_wish = wish_at_random(d, &c->gpu.gpu_model);
-    auto_free char *text = text_fmt("cards: [{card: gpu0, %s}]", *ret_wish);
+    *ret_layout = random_layout(d, &c->gpu.gpu_model);
+    auto_free char *text = text_fmt("cards: [{card: gpu0, %s}]", *ret_layout);
     if (layout_parse("wish", text, strlen(text), &h->layout, &e) < 0) {
         (void)fprintf(stderr, "bench: %s\n", e.text);
         exit(1);
@@ -187,8 +187,8 @@ static void hardest_of(const char *gpu_model)
     hard_begin(&h, &d, gpu_model, &wish);
     auto_free char *there = layouts_text(&h.inv.gpus[0].gpu);
     h.gpus = 8;
-    printf("%-16s 8 cards %8.3f ms   %s on %s\n", gpu_model,
-           us_of(plan_gpus, &h, REPEAT_PLAN) / 1e3, wish, *there ? there : "nothing");
+    printf("%-16s 8 GPUs %8.3f ms   %s on %s\n", gpu_model, us_of(plan_gpus, &h, REPEAT_PLAN) / 1e3,
+           wish, *there ? there : "nothing");
     (void)fflush(stdout);
     hard_done(&h);
 }
@@ -202,7 +202,7 @@ struct orders {
     size_t order[8], depth, count, layout_fails, place_fails, driver_fails;
 };
 
-static bool whole_wish(const struct orders *o)
+static bool fits_as_layout(const struct orders *o)
 {
     AUTO(inventory) struct inventory inv = { .gpus = NULL };
     AUTO(layout_change) struct layout_change ch = LAYOUT_CHANGE_INIT;
@@ -249,7 +249,7 @@ static bool by_the_driver(const struct orders *o)
     return true;
 }
 
-/* Could the set be there at all? Trying every start, since the planner is what is measured. */
+/* Returns whether the set fits at all. Uses brute force, because the planner is under test. */
 static bool holds(const struct orders *o, const struct gpu_model *b, const struct occupancy *there,
                   size_t from)
 {
@@ -274,7 +274,7 @@ static void all_orders(struct orders *o, const struct gpu_model *b)
         o->order[o->depth++] = i;
         if (holds(o, b, &empty, 0)) {
             o->count++;
-            o->layout_fails += !whole_wish(o);
+            o->layout_fails += !fits_as_layout(o);
             o->place_fails += !one_by_one(o);
             o->driver_fails += !by_the_driver(o);
             all_orders(o, b);
@@ -290,11 +290,11 @@ int main(void)
     struct orders o = { .depth = 0 };
     struct gpu_model b = gpu_model_a100_80();
     all_orders(&o, &b);
-    printf("%zu orders on an empty A100: as a layout %zu fail; one by one, place_request %zu, "
+    printf("%zu orders on an empty A100; failures: as a layout %zu, with place_request %zu, with "
            "the driver %zu\n",
            o.count, o.layout_fails, o.place_fails, o.driver_fails);
-    placing_times("place_request, 8 cards, all that is there busy", 0);
-    placing_times("place_request, 8 cards, half of it idle", 2);
+    placing_times("place_request, 8 GPUs, all slices busy", 0);
+    placing_times("place_request, 8 GPUs, half of the slices idle", 2);
     for (size_t i = 0; i < sizeof gpu_models / sizeof *gpu_models; i++)
         hardest_of(gpu_models[i]);
     return 0;

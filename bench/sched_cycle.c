@@ -1,15 +1,16 @@
 /*
- * bench_sched_cycle [JOBS[:USERS[:KINDS]]...] - what a scheduling cycle costs, and memory a job.
+ * bench_sched_cycle [JOBS[:USERS[:KINDS]]...] - measures scheduling cycle time and memory per job.
  *
- * Eight A100 full of slices; the jobs are of up to 1,000 users, who ask for
- * eight different things with limits of their own. Each turn one job ends and
- * a cycle is run, which starts one or a few. Built with
- * `ninja -C BUILD bench/bench_sched_cycle`. USERS default to 1,000 and KINDS to
- * eight; of more kinds the others are sizes of memory. Without JOBS there are
- * 1,000 to 1,000,000, and then 100,000 in fewer and more shapes (a user's jobs
- * that ask the same), which is what the cost grows with; then as many held ones
- * beside them, and jobs of two thousand sizes instead of eight kinds. Times are
- * of the processor, since others use the machine as well.
+ * Eight A100 GPUs are full of slices. The jobs belong to USERS users (default 1,000), and have
+ * random time limits and one of KINDS requests (default 8; kinds beyond eight are memory sizes). In
+ * each iteration one job ends and a cycle runs, which starts one or a few jobs.
+ *
+ * Without arguments it runs 1,000 to 1,000,000 jobs; then 100,000 jobs with varying numbers of
+ * shapes (a shape is one user's jobs with the same request), which determine the cost; then with as
+ * many held jobs in addition; and last with 2,000 memory sizes instead of eight kinds.
+ *
+ * Times are CPU times, to filter out other load. Build with `ninja -C BUILD
+ * bench/bench_sched_cycle`.
  */
 #include <malloc.h>
 #include <stdio.h>
@@ -21,7 +22,7 @@
 
 #define TURNS 300
 #define KINDS 8
-#define SIZES 2000 /* kinds from KINDS on: so much memory, in steps of 32 MiB */
+#define SIZES 2000 /* kinds from KINDS up are memory sizes, in steps of 32 MiB */
 
 struct bench {
     struct inventory inv;
@@ -29,7 +30,7 @@ struct bench {
     struct now now;
     struct dice dice;
     uint64_t last_id;
-    uint64_t running[64]; /* a card has seven slices at most */
+    uint64_t running[64]; /* a GPU has at most seven slices */
     size_t running_count;
     size_t starts;
 };
@@ -68,7 +69,7 @@ static void cycle(struct bench *b)
     while (sched_next(b->queue, &b->inv, b->now, &d) > 0) {
         const char *wrong = server_apply(&b->inv, &d, CLOCK_HOUR, b->now);
         if (wrong || b->running_count == sizeof b->running / sizeof *b->running) {
-            (void)fprintf(stderr, "bench: %s\n", wrong ? wrong : "too many run");
+            (void)fprintf(stderr, "bench: %s\n", wrong ? wrong : "too many running jobs");
             exit(1);
         }
         b->running[b->running_count++] = d.job_id;
@@ -99,14 +100,14 @@ static int by_size(const void *a, const void *b)
     return x < y ? -1 : x > y;
 }
 
-/* What the program has on its heap. */
+/* Returns the program's heap usage. */
 static double mib_used(void)
 {
     struct mallinfo2 m = mallinfo2();
     return (double)(m.uordblks + m.hblkhd) / (1024 * 1024);
 }
 
-static void take_turns(struct bench *b, uint64_t users, uint64_t kinds, double *ret_took)
+static void time_cycles(struct bench *b, uint64_t users, uint64_t kinds, double *ret_took)
 {
     cycle(b);
     b->starts = 0;
@@ -122,7 +123,7 @@ static void take_turns(struct bench *b, uint64_t users, uint64_t kinds, double *
     qsort(ret_took, TURNS, sizeof *ret_took, by_size);
 }
 
-/* Elements of arrays that may not run yet: they wait beside the others. */
+/* Adds held jobs, like array tasks that may not run yet. */
 static void hold_more(struct bench *b, size_t jobs)
 {
     for (size_t i = 0; i < jobs; i++) {
@@ -145,10 +146,9 @@ static void run(size_t jobs, uint64_t users, uint64_t kinds, size_t held)
     double bytes = (double)sched_bytes(b.queue) / (double)jobs;
     double mib = mib_used() - before;
     hold_more(&b, held);
-    take_turns(&b, users, kinds, took);
-    printf("%8zu pending %6zu held %5u users %5u shapes   "
-           "cycle %7.3f ms median %7.3f worst   "
-           "%.2f starts   %6.1f MiB   %5.1f bytes a job\n",
+    time_cycles(&b, users, kinds, took);
+    printf("%8zu pending %6zu held %5u users %5u shapes   cycle %7.3f ms median %7.3f worst   %.2f "
+           "starts   %6.1f MiB   %5.1f bytes per job\n",
            jobs, held, (unsigned int)users, (unsigned int)(users * kinds), took[TURNS / 2],
            took[TURNS - 1], (double)b.starts / TURNS, mib, bytes);
     (void)fflush(stdout);
@@ -177,7 +177,7 @@ static uint64_t next_number(char **at, uint64_t without)
     return *at == from ? without : n;
 }
 
-static void run_said(char *arg)
+static void run_argument(char *arg)
 {
     uint64_t jobs = next_number(&arg, 0);
     uint64_t users = next_number(&arg, 1000);
@@ -187,7 +187,7 @@ static void run_said(char *arg)
 int main(int argc, char **argv)
 {
     for (int i = 1; i < argc; i++)
-        run_said(argv[i]);
+        run_argument(argv[i]);
     if (argc < 2)
         run_all();
     return 0;
