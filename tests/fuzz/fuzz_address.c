@@ -1,4 +1,4 @@
-/* Addresses, and the two small languages of a request. */
+/* Fuzzes GPU addresses, and the slice and fraction syntax of requests. */
 #include <assert.h>
 #include <string.h>
 

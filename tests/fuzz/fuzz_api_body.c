@@ -1,4 +1,4 @@
-/* What anybody may send to the daemon: bodies, and what stands behind the "?". */
+/* Fuzzes the API's request bodies and query strings. */
 #include <assert.h>
 #include <string.h>
 
@@ -17,7 +17,7 @@ static void try_submit(const char *data, size_t size)
     assert(spec.name && spec.cwd[0] == '/' && spec.argv[0][0]);
     auto_json json_t *j = job_spec_to_json(&spec, true);
     auto_free char *text = json_dumps(j, JSON_COMPACT);
-    assert(text); /* what was read can be written */
+    assert(text); /* anything that was parsed can be serialized */
     job_spec_done(&spec);
 }
 
@@ -56,10 +56,10 @@ static void try_gpu(const char *data, size_t size)
     int mode = -1;
     if (api_read_set_gpu(data, size, &pool, &mode, NULL) == 0)
         assert((pool >= 0 || mode >= 0) && pool <= POOL_KUBERNETES && mode <= MODE_SHARED);
-    (void)api_read_empty_body(data, size, NULL); /* any answer will do: it must only come back */
+    (void)api_read_empty_body(data, size, NULL); /* any result is fine, as long as it returns */
 }
 
-/* What was asked for comes back whole from the store's form. */
+/* A lease request must survive a round trip through its stored form. */
 static void try_lease(const char *data, size_t size)
 {
     struct err e = ERR_INIT;

@@ -1,4 +1,4 @@
-/* A stored change, and the journal of one: what is accepted can be carried to an end. */
+/* Fuzzes stored MIG changes and their journals: any accepted change must run to completion. */
 #include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -14,7 +14,7 @@
 #include "fuzz.h"
 #include "base/parse/json_fields.h"
 
-/* Every third step fails; whatever the plan, that ends. */
+/* Every third step fails. The run must terminate for any plan. */
 static void carry_to_the_end(struct apply *a)
 {
     size_t most = 4 * (a->plan.count + a->back.count) + 4;
@@ -61,7 +61,7 @@ static void try_journal(const uint8_t *data, size_t size)
     } else {
         assert(e.text[0]);
         assert(code != -ENOENT || access(path, F_OK) < 0);
-        (void)unlink(path); /* gone already where there was nothing to resume */
+        (void)unlink(path); /* already removed if there was nothing to resume */
     }
     assert(rmdir(dir) == 0);
 }

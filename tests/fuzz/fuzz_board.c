@@ -1,4 +1,4 @@
-/* Board files: what is accepted must also survive its JSON form. */
+/* Fuzzes GPU model files: any accepted model must survive a JSON round trip. */
 #include <assert.h>
 
 #include "base/cleanup.h"

@@ -1,4 +1,4 @@
-/* What the kubelet says of claims, and what the API server does: 'm' and a message, or else JSON. */
+/* Fuzzes DRA claims: 'm' followed by a kubelet message, or else JSON from the API server. */
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>

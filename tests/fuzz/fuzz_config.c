@@ -1,4 +1,4 @@
-/* divvy.yaml. */
+/* Fuzzes divvy.yaml. */
 #include <assert.h>
 
 #include "config/divvyd_config.h"

@@ -1,4 +1,4 @@
-/* dcgm-exporter's counters file. */
+/* Fuzzes dcgm-exporter's counters file. */
 #include <assert.h>
 
 #include "base/cleanup.h"

@@ -1,4 +1,4 @@
-/* Any bytes as a script, a log, files of Slurm and the kubelet, and as what is to have no names. */
+/* Fuzzes the doctor's inputs: scripts, logs, Slurm and kubelet files, and text to anonymize. */
 #include <assert.h>
 #include <string.h>
 
@@ -18,7 +18,7 @@ static void read_files(const char *text)
     slurm_lines_parse("slurm.conf", text, &lines);
     slurm_facts_read(&lines, &lines, "node7", &f.slurm);
     kubelet_parse_checkpoint(text, &f.kubelet);
-    (void)container_from_cgroup(text, &k); /* as is the next: only that it ends */
+    (void)container_from_cgroup(text, &k); /* this and the next call only have to return */
     (void)module_listed(text);
     module_version(text, version, sizeof version);
     assert(strlen(version) < sizeof version);

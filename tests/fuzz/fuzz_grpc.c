@@ -1,4 +1,4 @@
-/* What comes on the kubelet's sockets: 's' and calls, or 'c' and the answer to a question. */
+/* Fuzzes gRPC on the kubelet's sockets: 's' followed by calls, or 'c' followed by a response. */
 #include <assert.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -13,12 +13,12 @@
 struct far {
     struct loop loop;
     struct grpc_server server;
-    struct grpc_call *kept[KEPT_MAX]; /* containers that wait */
+    struct grpc_call *kept[KEPT_MAX]; /* pending PreStartContainer calls */
     struct devices devices;
-    unsigned told; /* how often the question was answered */
+    unsigned told; /* number of times the client's callback ran */
 };
 
-/* ---- a server, which answers as the plugin does ---- */
+/* ---- server, responding like the plugin ---- */
 
 static void gone(void *arg)
 {
@@ -65,7 +65,7 @@ static void asked(void *arg, struct grpc_call *c, const char *path, const void *
         grpc_stream(c, "list", 4);
         grpc_stream(c, "newer list", 10);
         return;
-    } else { /* who waits may start */
+    } else { /* let the waiting containers start */
         for (size_t i = 0; i < KEPT_MAX; i++) {
             struct grpc_call *waits = take_ptr(f->kept[i]);
             if (waits)
@@ -79,7 +79,7 @@ static void asked(void *arg, struct grpc_call *c, const char *path, const void *
         grpc_respond(c, answer.buf, answer.len);
 }
 
-/* ---- a question ---- */
+/* ---- client ---- */
 
 static void told(void *arg, enum grpc_status status, const char *text, const void *message,
                  size_t len)
@@ -89,7 +89,7 @@ static void told(void *arg, enum grpc_status status, const char *text, const voi
     f->told++;
 }
 
-/* ---- the other side ---- */
+/* ---- peer ---- */
 
 static bool is_over(const struct far *f, bool client)
 {
@@ -103,7 +103,7 @@ static void send_all(struct far *f, int fd, bool client, const uint8_t *data, si
     for (size_t at = 0; at < size && !is_over(f, client); at += piece) {
         ssize_t n = send(fd, data + at, size - at < piece ? size - at : piece, MSG_NOSIGNAL);
         if (n > 0 || !is_over(f, client))
-            loop_iterate(&f->loop); /* there is something to read, or the end */
+            loop_iterate(&f->loop); /* data or EOF is ready, so this does not block */
         while (recv(fd, answer, sizeof answer, MSG_DONTWAIT) > 0)
             ;
     }

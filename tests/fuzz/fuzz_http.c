@@ -1,4 +1,4 @@
-/* The answers that the command reads from the daemon's socket, whoever sits there. */
+/* Fuzzes the HTTP responses that the client reads from the daemon's socket. */
 #include <assert.h>
 #include <string.h>
 

@@ -1,5 +1,7 @@
-/* The files of a job folder, and what a driver child sends: another program, maybe of another
- * release, wrote them. */
+/*
+ * Fuzzes job directory files and driver child messages. Both are written by another program,
+ * possibly of another release.
+ */
 #include <assert.h>
 
 #include "base/text.h"
@@ -15,7 +17,7 @@ static void assert_same(json_t *take_a, json_t *take_b)
     json_decref(take_b);
 }
 
-/* What was read and written is read as the same. */
+/* Parsed input must survive a JSON round trip. */
 #define TRY(name)                                                                                  \
     static void try_##name(json_t *j)                                                              \
     {                                                                                              \

@@ -1,4 +1,4 @@
-/* Records of the kernel's log: other modules and programs write there, too. */
+/* Fuzzes kernel log records, which other modules and programs can also write. */
 #include <assert.h>
 #include <string.h>
 

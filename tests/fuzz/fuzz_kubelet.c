@@ -1,6 +1,6 @@
 /*
- * What the kubelet's messages say, below gRPC: 'a' Allocate, 'p' GetPreferredAllocation, 's'
- * PreStartContainer, 'l' the list of pods.
+ * Fuzzes the kubelet's protobuf messages. The first byte selects one: 'a' Allocate, 'p'
+ * GetPreferredAllocation, 's' PreStartContainer, 'l' the list of pods.
  */
 #include <assert.h>
 #include <errno.h>
@@ -19,7 +19,7 @@ static void refused(int r, const struct err *e, const struct text *answer)
     assert(r == -EPROTO && e->text[0] && !answer->len);
 }
 
-/* Each container gets an answer with devices, of which several may be parts of one card. */
+/* Each container gets a response with devices; several requested IDs may be on the same GPU. */
 static void allocate(const uint8_t *data, size_t size, struct devices *d)
 {
     const struct settings s = { .lists = LIST_CDI_CRI };
@@ -49,7 +49,7 @@ static size_t count_in(char *const *ids, size_t count, const char *id)
     return found;
 }
 
-/* Not more than were wanted, and none that was not offered or demanded. */
+/* The response has at most the requested number of devices, each one available or required. */
 static void prefer(const uint8_t *data, size_t size, const struct devices *d)
 {
     const struct settings s = { .spread = size % 2 };
@@ -88,7 +88,7 @@ static void start(const uint8_t *data, size_t size)
     device_ids_free(ids);
 }
 
-/* Each device that is there gets one lease, in the name of whoever has it. */
+/* Each known device gets one lease, in the name of the pod that holds it. */
 static void list(const uint8_t *data, size_t size, const struct devices *d)
 {
     AUTO(pods) struct pods pods = PODS_INIT;

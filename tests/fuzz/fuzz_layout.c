@@ -1,4 +1,4 @@
-/* Any bytes as a layout or mig-parted file, and what was read against a card. */
+/* Fuzzes layout and mig-parted files, and plans the accepted ones for a GPU. */
 #include <assert.h>
 #include <string.h>
 

@@ -1,4 +1,4 @@
-/* The linker cache of a container image. */
+/* Fuzzes the linker cache of a container image. */
 #include <assert.h>
 
 #include "base/cleanup.h"

@@ -1,4 +1,4 @@
-/* Any bytes as a hooks file and as a checkpoint of mig-parted, and what was read against a card. */
+/* Fuzzes mig-parted hooks files and checkpoints, and plans accepted checkpoints for a GPU. */
 #include <assert.h>
 #include <stdio.h>
 #include <string.h>

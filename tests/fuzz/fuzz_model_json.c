@@ -1,4 +1,4 @@
-/* What was read from JSON and written again is read as the same, whatever it is. */
+/* Fuzzes the JSON readers: any accepted value must survive a round trip. */
 #include <assert.h>
 
 #include "fuzz.h"
@@ -8,8 +8,8 @@
 #include "core/job/job_json.h"
 
 /*
- * first is what a reader made of the input; second, what it makes of first.
- * Both references are taken.
+ * `take_first` is the input after one round trip, and `take_second` after two. Takes both
+ * references.
  */
 static void assert_settled(json_t *take_first, json_t *take_second)
 {
@@ -21,7 +21,7 @@ static void assert_settled(json_t *take_first, json_t *take_second)
     json_decref(take_second);
 }
 
-/* T read by T_from_json, written by T_to_json, ended by T_done. */
+/* Defines a round-trip check with NAME_from_json() and NAME_to_json(); `done` releases a value. */
 #define TRY(name, type, done)                                                                      \
     static void try_##name(json_t *j)                                                              \
     {                                                                                              \

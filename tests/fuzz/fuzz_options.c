@@ -1,4 +1,4 @@
-/* The options of a job, as a script's lines or anybody's command line may have them. */
+/* Fuzzes job options, as given in a script or on the command line. */
 #include <assert.h>
 #include <string.h>
 
@@ -8,7 +8,7 @@
 
 #define WORDS_MAX 64
 
-/* One word a line. */
+/* One argument per line. */
 static size_t split(char *text, char *words[WORDS_MAX], unsigned lines[WORDS_MAX])
 {
     size_t n = 0;

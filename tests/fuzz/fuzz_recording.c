@@ -1,4 +1,6 @@
-/* Bundles and recordings: whatever is accepted becomes a machine, and equals itself. */
+/*
+ * Fuzzes bundles and recordings: any accepted one can be simulated, and compares equal to itself.
+ */
 #include <assert.h>
 
 #include "fuzz.h"

@@ -1,4 +1,4 @@
-/* What somebody may ask for, against boards that real cards have. */
+/* Fuzzes GPU requests, and matches them against real GPU models. */
 #include <assert.h>
 #include <string.h>
 
@@ -6,7 +6,7 @@
 #include "fuzz.h"
 #include "core/gpu/gpu_request.h"
 
-/* Each way is a profile of the board or the whole card; the whole card is the last. */
+/* Each fit is a profile of the model or the whole GPU, which comes last. */
 static void hold_fits(const struct request *r, const struct gpu_model *b)
 {
     struct request_fit fits[GPU_MODEL_PROFILES_MAX + 1];
@@ -43,7 +43,7 @@ static void hold_request(const struct request *r)
     assert(request_tasks(r) >= 1 && request_tasks(r) <= REQUEST_TASKS_MAX);
 }
 
-/* Bytes that are a request: kind, count, flags, memory, compute, and a name. */
+/* Interprets the bytes as a request: kind, count, flags, memory, compute and profile name. */
 static void try_bytes(const uint8_t *data, size_t size)
 {
     struct request r = { .kind = REQUEST_NOTHING };

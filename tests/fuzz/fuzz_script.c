@@ -1,4 +1,4 @@
-/* Any bytes as a job script. */
+/* Fuzzes job scripts. */
 #include <assert.h>
 
 #include "base/cleanup.h"

@@ -1,4 +1,4 @@
-/* Values that libdivvy reads out of JSON texts, and how answers begin: a path, a NUL, the text. */
+/* Fuzzes libdivvy's extraction of values from JSON. The input is a path, a NUL and the text. */
 #include <assert.h>
 #include <errno.h>
 #include <stdlib.h>
@@ -9,7 +9,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    char *text = calloc(1, size + 2); /* a path and a text, whatever it is */
+    char *text = calloc(1, size + 2); /* two NULs, so that any input has a path and a text */
     if (!text)
         return 0;
     if (size)

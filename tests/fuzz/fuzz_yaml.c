@@ -1,4 +1,4 @@
-/* Any bytes as a YAML tree: accepted trees are linked as yaml.h says. */
+/* Fuzzes the YAML parser: accepted trees must have the structure that yaml.h describes. */
 #include <assert.h>
 #include <string.h>
 
@@ -23,7 +23,7 @@ static size_t walk(const struct yaml_node *n, unsigned depth)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    if (size > 4096) /* yaml_node_get is a walk: long maps would only cost time */
+    if (size > 4096) /* yaml_node_get is linear, so long maps would only waste time */
         return 0;
     AUTO_PTR(yaml_tree_free) struct yaml_tree *t = NULL;
     struct err e = ERR_INIT;

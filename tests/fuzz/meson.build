@@ -1,6 +1,6 @@
-# One line a parser: fuzz_<name>.c (LLVMFuzzerTestOneInput) and the room it
-# tries; its seeds lie in corpus/<name>/. Without libFuzzer each replays its
-# seeds, so that every input that once broke something is tried in each build.
+# One line per parser: fuzz_<name>.c (LLVMFuzzerTestOneInput) and the module that it tests. Seeds
+# are in corpus/<name>/. Without libFuzzer each target replays its seeds, so every input that once
+# caused a failure is a regression test.
 fuzz_targets = {
   'api_body': api_dep,
   'http': rpc_dep,

@@ -1,6 +1,7 @@
 /*
- * around_jobs.h - the rooms that jobs/ asks, as far as it asks them: three people, and cards
- * that nobody remembers. For one program that has jobs/ without a daemon.
+ * around_jobs.h - stubs of the modules that daemon/jobs calls, for testing it without a daemon.
+ *
+ * It has the users of three_users.h and no GPUs. Include it in only one file of a program.
  */
 #ifndef DIVVY_TESTS_AROUND_JOBS_H
 #define DIVVY_TESTS_AROUND_JOBS_H
@@ -10,7 +11,7 @@
 #include "daemon/jobs/jobs.h"
 #include "lib/three_users.h"
 
-static size_t told[NOTIFICATION_IDENTITY + 1]; /* of each kind of news */
+static size_t told[NOTIFICATION_IDENTITY + 1]; /* number of notifications of each kind */
 
 struct gpu_record *gpus_find(const struct daemon *of, const char *uuid)
 {

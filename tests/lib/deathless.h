@@ -1,12 +1,12 @@
 /*
- * deathless.h - a program that KILL does not end, as one that hangs in the kernel.
+ * deathless.h - a process that SIGKILL cannot end, like one that hangs in the kernel.
  *
  *     struct deathless d;
- *     assert_true(deathless_begin(&d));      // only root can do that
+ *     assert_true(deathless_begin(&d));      // needs root
  *     run DEATHLESS("echo $$; exec sleep 60") …
- *     deathless_end(&d);                     // from here on it can be killed
+ *     deathless_end(&d);                     // it can be killed again
  *
- * The program becomes another user, and the caller may not kill others' processes.
+ * The process switches to another user, and the caller drops CAP_KILL.
  */
 #ifndef DIVVY_UNIT_DEATHLESS_H
 #define DIVVY_UNIT_DEATHLESS_H
@@ -42,7 +42,7 @@ static inline bool deathless_begin(struct deathless *d)
 
 static inline void deathless_end(const struct deathless *d)
 {
-    (void)deathless_set(d->before); /* it had them a moment ago */
+    (void)deathless_set(d->before); /* only restores earlier capabilities */
 }
 
 #endif

@@ -1,7 +1,8 @@
 /*
- * geometry.h - three boards as their cards tell them: seven slices in eight
- * units, four in four, four in twelve. Numbers as nvidia-smi mig -lgip and
- * -lgipp print them; independent of boards/ and its reader.
+ * geometry.h - three GPU models, as their drivers report them.
+ *
+ * They have seven compute slices in eight memory units, four in four, and four in twelve. The
+ * numbers are from nvidia-smi mig -lgip and -lgipp, and are independent of boards/ and its parser.
  *
  *     struct gpu_model *b = gpu_model_a100_80gb();
  *     ...
@@ -24,10 +25,10 @@
 struct geometry_row {
     const char *name;
     uint32_t id, index, slices, units, mem_mib, jpegs, ofas, max;
-    const char *starts; /* a digit each */
+    const char *starts; /* one digit per start */
 };
 
-/* Compute instances of 1, 2, 3, 4 and 7 slices have ids 0 to 4 on every board. */
+/* Compute instances of 1, 2, 3, 4 and 7 slices have IDs 0 to 4 on every GPU model. */
 static inline void geometry_add_cis(struct profile *p)
 {
     static const uint32_t sizes[] = { 1, 2, 3, 4, 7 };
@@ -60,7 +61,7 @@ static inline void geometry_add(struct gpu_model *b, const struct geometry_row *
     geometry_add_cis(p);
 }
 
-/* Heap, zeroed but for what is given; the caller frees. */
+/* Allocates a GPU model with all other fields zero. The caller frees it. */
 static inline struct gpu_model *geometry_new(const char *name, uint32_t slices, uint32_t units,
                                              uint64_t mem_mib, const struct geometry_row *rows,
                                              size_t n)

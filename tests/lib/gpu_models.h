@@ -1,5 +1,5 @@
 /*
- * gpu_models.h - boards and inventories for tests, with the values of real cards.
+ * gpu_models.h - GPU models and inventories for tests, with values from real GPUs.
  */
 #ifndef DIVVY_TESTS_BOARDS_H
 #define DIVVY_TESTS_BOARDS_H
@@ -93,7 +93,7 @@ static inline struct gpu_model gpu_model_rtx4090(void)
     return gpu_model_of("NVIDIA GeForce RTX 4090", MIG_NONE, 24, 0, 0, NULL, 0);
 }
 
-/* A healthy card of pool queue in mode auto, MIG off, empty since boot + 1 µs. */
+/* Adds a healthy GPU in the queue pool, in mode auto with MIG off, idle since boot + 1 µs. */
 static inline struct inventory_gpu *inventory_add(struct inventory *inv, struct gpu_model b)
 {
     struct inventory_gpu *gpus = mem_new((inv->gpu_count + 1) * sizeof *gpus);
@@ -124,7 +124,7 @@ static inline void gpu_turn(struct inventory_gpu *c, bool on)
     c->gpu.known |= KNOWN_SLICES;
 }
 
-/* A slice with its one compute instance; job 0 is idle. Kept in order of starts. */
+/* Adds a slice with one compute instance, idle if `job` is 0. Slices stay sorted by start. */
 static inline struct inventory_allocation *gpu_cut(struct inventory_gpu *c, const char *profile,
                                                    uint32_t start, uint64_t job)
 {

@@ -1,5 +1,5 @@
 /*
- * layouts.h - wishes in one line, and cards after a plan, for tests.
+ * layouts.h - test helpers that plan a one-line layout and predict the resulting GPU.
  */
 #ifndef DIVVY_TESTS_LAYOUTS_H
 #define DIVVY_TESTS_LAYOUTS_H
@@ -11,7 +11,7 @@
 #include "core/gpu/predict_step.h"
 #include "core/plan/layout.h"
 
-/* A card of boards/KEY.yaml, MIG on, nothing on it. */
+/* Adds an empty GPU of the model in boards/KEY.yaml, with MIG on if it is supported. */
 static inline struct inventory_gpu *layouts_gpu(struct inventory *inv, const char *key)
 {
     struct gpu_model *b = mem_new(sizeof *b);
@@ -26,7 +26,7 @@ static inline struct inventory_gpu *layouts_gpu(struct inventory *inv, const cha
     return c;
 }
 
-/* Plans "slices: WISH" for the card; the caller ends `ret`. */
+/* Plans the rule `wish`, such as "slices: [...]", for the GPU. The caller releases `ret`. */
 static inline void layouts_plan(const struct inventory_gpu *c, const char *wish,
                                 struct layout_change *ret)
 {
@@ -40,7 +40,7 @@ static inline void layouts_plan(const struct inventory_gpu *c, const char *wish,
     layout_plan(c, &l.rules[0], ret);
 }
 
-/* "1g.10gb@6 2g.20gb@4": what the card holds, by start. Caller frees. */
+/* Returns the GPU's slices by start, as in "2g.20gb@4 1g.10gb@6". The caller frees it. */
 static inline char *layouts_text(const struct gpu *c)
 {
     struct text t = TEXT_INIT;
@@ -52,7 +52,7 @@ static inline char *layouts_text(const struct gpu *c)
     return text_take(&t);
 }
 
-/* The card as the steps leave it; the caller ends it. */
+/* Predicts the GPU after the plan's steps. Release `ret` with layouts_after_done(). */
 static inline void layouts_after(const struct inventory_gpu *c, const struct plan *p,
                                  struct inventory_gpu *ret)
 {

@@ -1,5 +1,5 @@
 /*
- * maximal_layouts.h - every maximal layout of a board, to none of which a slice could be added, for tests.
+ * maximal_layouts.h - enumeration of a GPU model's maximal layouts, to which no slice can be added.
  */
 #ifndef DIVVY_TESTS_MAXIMAL_H
 #define DIVVY_TESTS_MAXIMAL_H
@@ -11,13 +11,13 @@ struct maximal {
     const struct gpu_model *gpu_model;
     const struct profile *profiles[GPU_MODEL_UNITS_MAX];
     uint32_t starts[GPU_MODEL_UNITS_MAX]; /* ascending */
-    size_t count;                         /* of slices */
-    size_t found;                         /* layouts before this one */
+    size_t count;                         /* number of slices */
+    size_t found;                         /* number of layouts found before this one */
     void (*fn)(const struct maximal *m, void *arg);
     void *arg;
 };
 
-/* "1g.10gb@6 2g.20gb@4", with `between` for the space. Caller frees. */
+/* Returns text like "2g.20gb@4 1g.10gb@6", with `between` as separator. The caller frees it. */
 static inline char *maximal_text(const struct maximal *m, const char *between)
 {
     struct text t = TEXT_INIT;
@@ -47,7 +47,7 @@ static inline void maximal_walk(struct maximal *m, const struct occupancy *o, ui
         }
 }
 
-/* Calls fn for each, by first unit; how many there are. */
+/* Calls fn for each maximal layout, ordered by first unit. Returns their number. */
 static inline size_t maximal_each(const struct gpu_model *b,
                                   void (*fn)(const struct maximal *m, void *arg), void *arg)
 {

@@ -1,5 +1,5 @@
 /*
- * option_line.h - options of a job from one line of words, as a script has them.
+ * option_line.h - job options parsed from one line, as in a job script.
  */
 #ifndef DIVVY_TESTS_OPTION_LINE_H
 #define DIVVY_TESTS_OPTION_LINE_H
@@ -14,10 +14,10 @@
 
 #include "client/submit/job_options.h"
 
-/* Options given as a line of words, each "--name=value" or "-Xvalue", in line 3 of train.sh. */
+/* Parses options of the form "--name=value" or "-Xvalue" as line 3 of train.sh. */
 static inline int parse_line(const char *line, struct job_options *ret, struct err *e)
 {
-    static char words_of_test[1024]; /* values stay borrowed from it until the next call */
+    static char words_of_test[1024]; /* parsed values point into it until the next call */
     char *words[32];
     unsigned lines[32];
     size_t n = 0;

@@ -1,9 +1,9 @@
 /*
- * picture.h - the picture of cards that a room sees, set by hand: for one program that has
- * a room of the daemon without cards/.
+ * picture.h - manual setup of the daemon's in-memory GPU state, for testing one daemon module
+ * without polling GPUs.
  *
- *     picture_show(&d, &memory);                 // a card that the daemon remembers
- *     picture_taken(&d, clock_now());            // and saw just now
+ *     picture_show(&d, &record);                 // a GPU that the daemon knows
+ *     picture_taken(&d, clock_now());            // and has just polled
  */
 #ifndef DIVVY_TESTS_PICTURE_H
 #define DIVVY_TESTS_PICTURE_H
@@ -12,7 +12,7 @@
 
 static const struct inventory_callbacks picture_events;
 
-/* `m` is borrowed; the caller ends the list with picture_done. */
+/* `m` is borrowed. Release the list with picture_done(). */
 static inline void picture_show(struct daemon *d, struct gpu_record *m)
 {
     gpus_open(d, &picture_events);

@@ -1,7 +1,8 @@
 /*
- * queued_server.h - a server of cards (server.h) with a queue in front of it:
- * cycles that carry out what the queue decides, and the list of what they
- * started. One for each program that includes it.
+ * queued_server.h - an in-memory GPU server (server.h) with a scheduler.
+ *
+ * Cycles apply the scheduler's decisions and record the jobs that they start. The state is static,
+ * so each test program has one server.
  */
 #ifndef DIVVY_TESTS_QUEUED_SERVER_H
 #define DIVVY_TESTS_QUEUED_SERVER_H
@@ -17,24 +18,24 @@
 #include "lib/server.h"
 #include "core/messages/reason.h"
 
-#define QUEUED_MOST 512u /* starts, and numbers of jobs that are told limits */
+#define QUEUED_MOST 512u /* bound on the number of starts and on job IDs */
 
 static struct inventory inv;
 static struct sched *queue;
 static struct now now;
-static uint64_t started[QUEUED_MOST]; /* in order */
-static bool backfilled[QUEUED_MOST];  /* each of these */
+static uint64_t started[QUEUED_MOST]; /* job IDs, in order of start */
+static bool backfilled[QUEUED_MOST];  /* parallel to `started` */
 static size_t start_count;
-static int64_t limits[QUEUED_MOST]; /* each job's; 0: none */
+static int64_t limits[QUEUED_MOST]; /* time limit by job ID; 0: none */
 
-/* Another queue in the place of the last. */
+/* Replaces the queue with an empty one. */
 static inline void begin_queue(const struct sched_policy *policy)
 {
     sched_free(queue);
     queue = sched_new(policy);
 }
 
-/* No card yet, and nobody waits. */
+/* Resets to a server with no GPUs and no jobs. */
 static inline void begin_server(const struct sched_policy *policy)
 {
     inv = (struct inventory){ .gpus = NULL };
@@ -65,7 +66,7 @@ static inline const char *hold_counted(uint64_t id)
     return counted_gpus_hold(inv.counted_gpus, &hold) ? NULL : "takes more cards than there are";
 }
 
-/* All that can start do; where cards are only counted, each takes one. */
+/* Starts every job that can start. With counted GPUs, each job takes one. */
 static inline void cycle(void)
 {
     struct sched_decision d;
@@ -90,7 +91,7 @@ static inline void end(uint64_t id)
     sched_end(queue, id, now.boot_us);
 }
 
-/* As people read it. */
+/* An explanation with its formatted text. */
 struct told {
     struct sched_explanation;
     char text[1024];
@@ -108,7 +109,7 @@ static inline struct told why(uint64_t id)
     return told;
 }
 
-/* May it be handed in? The refusal as people read it. */
+/* Checks whether the job may be submitted. A rejection is formatted into `e`. */
 static inline int hand_in(const struct sched_job *job, struct err *e)
 {
     struct reason why;
@@ -116,7 +117,7 @@ static inline int hand_in(const struct sched_job *job, struct err *e)
     return r < 0 ? format_reason_to_err(e, r, &why, now) : r;
 }
 
-/* These and no others have started since it was asked last, in this order. */
+/* Asserts that exactly these jobs have started since the last check, in this order. */
 #define assert_starts(...)                                                                         \
     do {                                                                                           \
         static const uint64_t expected[] = { 0, __VA_ARGS__ };                                     \

@@ -1,6 +1,5 @@
 /*
- * random.h - random numbers that come again: the seed is printed, and
- * DIVVY_TEST_SEED=N sets another one.
+ * random.h - reproducible random numbers. The seed is printed; DIVVY_TEST_SEED=N overrides it.
  *
  *     struct dice d = dice_new(1);
  *     uint64_t side = dice_below(&d, 6);
@@ -51,7 +50,7 @@ static inline bool dice_bool(struct dice *d)
     return dice_roll(d) & 1;
 }
 
-/* A text of 0 to size - 1 bytes, letters of one and of two bytes. */
+/* Generates a string of 0 to size - 1 bytes, with one-byte and two-byte characters. */
 static inline void dice_text(struct dice *d, char *buf, size_t size)
 {
     static const char *const letters[] = { "a", "B", "7", ".", "-", " ", "\"", "\\", "/", "ü" };

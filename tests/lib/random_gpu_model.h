@@ -1,5 +1,5 @@
 /*
- * random_gpu_model.h - boards with a random value in every field, over a socket and back, for tests.
+ * random_gpu_model.h - GPU models with random values in every field, for JSON round-trip tests.
  */
 #ifndef DIVVY_TESTS_RANDOM_BOARD_H
 #define DIVVY_TESTS_RANDOM_BOARD_H
@@ -10,7 +10,7 @@
 #include "lib/random.h"
 #include "core/proto/gpu_model_json.h"
 
-/* Written out and parsed again, as it crosses a socket. */
+/* Serializes the value and parses it again, as if it had crossed a socket. */
 static inline json_t *over_the_wire(json_t *take_json)
 {
     struct err e = ERR_INIT;

@@ -1,6 +1,7 @@
 /*
- * server.h - a server of cards in memory on which decisions are carried out,
- * with every step checked: nothing busy is cut, nothing is held twice.
+ * server.h - an in-memory GPU server that applies scheduling decisions.
+ *
+ * Every step is checked: nothing busy is reconfigured, and nothing is allocated twice.
  */
 #ifndef DIVVY_TESTS_SERVER_H
 #define DIVVY_TESTS_SERVER_H
@@ -38,7 +39,7 @@ static inline bool server_overlaps(const struct inventory_gpu *c, uint32_t start
     return false;
 }
 
-/* NULL: carried out; else what is wrong with the step. */
+/* Applies a step. Returns NULL, or a description of why it is invalid. */
 static inline const char *server_step(struct inventory_gpu *c, const struct mig_step *step)
 {
     size_t at = server_slice_at(c, step->start);
@@ -73,7 +74,7 @@ static inline const char *server_step(struct inventory_gpu *c, const struct mig_
     return NULL;
 }
 
-/* One share of a card for a job, and never more promised than it has. */
+/* Gives a job a GPU share, checking that the memory limits do not exceed the GPU's capacity. */
 static inline const char *server_share(struct inventory_gpu *c, const struct placement_item *item,
                                        const struct holder *hold)
 {
@@ -119,7 +120,7 @@ static inline bool server_mixes(const struct inventory *inv, const struct placem
     return false;
 }
 
-/* NULL: carried out, and its holds are in the inventory; else what is wrong with it. */
+/* Applies a decision and records its holders. Returns NULL, or why the decision is invalid. */
 static inline const char *server_apply(struct inventory *inv, const struct sched_decision *d,
                                        int64_t limit_us, struct now now)
 {
@@ -156,7 +157,7 @@ static inline void server_end(struct inventory *inv, uint64_t job_id, struct now
     }
 }
 
-/* Has an administrator the card while a job of that limit (0: none), started now, would be on it? */
+/* Returns whether a job started now with this limit (0: none) overlaps maintenance of the GPU. */
 static inline bool server_is_closed(const struct sched_maintenance *closed, size_t count,
                                     uint32_t gpu, int64_t limit_us, struct now now)
 {

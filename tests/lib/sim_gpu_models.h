@@ -1,5 +1,5 @@
 /*
- * sim_gpu_models.h - boards of real cards for tests of the simulated driver.
+ * sim_gpu_models.h - models of real GPUs, for tests of the simulated driver.
  */
 #ifndef DIVVY_TESTS_SIM_BOARDS_H
 #define DIVVY_TESTS_SIM_BOARDS_H
@@ -15,7 +15,7 @@ struct sim_row {
     uint32_t id, index, slices, units, memory_mib, sm;
     uint32_t decoder, encoder, jpeg, ofa, max;
     uint32_t last;     /* highest start; starts are multiples of `units` up to it */
-    const char *order; /* default starts, one digit each; NULL: the board says none */
+    const char *order; /* default starts, one digit each; NULL: unspecified */
 };
 
 static const struct sim_row a100_rows[] = {

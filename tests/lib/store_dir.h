@@ -1,5 +1,5 @@
 /*
- * store_dir.h - a store in a folder of its own, for the tests of store/.
+ * store_dir.h - a database in a temporary directory, for the tests of daemon/store.
  */
 #ifndef DIVVY_TESTS_STORE_FOLDER_H
 #define DIVVY_TESTS_STORE_FOLDER_H
@@ -65,7 +65,7 @@ static inline void fill_spec(struct job_spec *spec, const char *name)
     spec->cwd = text_dup("/home/alice");
 }
 
-/* One pending job of uid 1001, in a transaction that is open. */
+/* Adds a pending job of uid 1001. The caller must have opened a transaction. */
 static inline uint64_t add_job(struct store *s, const char *name)
 {
     static const gid_t groups[] = { 27, 4000000000u };

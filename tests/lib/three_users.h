@@ -1,6 +1,6 @@
 /*
- * three_users.h - the room people/ of a server that knows alice, bert and carol, and no
- * group. For one program that has a room of the daemon without a daemon.
+ * three_users.h - a stub of the daemon's user lookup, with users alice, bert and carol and no
+ * groups. For testing one daemon module on its own.
  */
 #ifndef DIVVY_TESTS_THREE_PEOPLE_H
 #define DIVVY_TESTS_THREE_PEOPLE_H

@@ -1,4 +1,4 @@
-# One line a model: model_<name>.c and the rooms it drives. Each prints its seed.
+# One line per model test: model_<name>.c and the modules that it links. Each prints its seed.
 model_tests = {
   'behind': [sched_dep, messages_dep],
   'layout': [plan_dep, config_dep],
@@ -8,7 +8,7 @@ model_tests = {
   'shares': replay_dep,
 }
 
-# Through the simulated driver.
+# Uses the simulated driver.
 test('model boards',
   executable('model_boards', 'model_boards.c', dependencies: [apply_dep, config_dep, test_dep]),
   suite: 'model', protocol: 'tap', timeout: 300, depends: [nvidia_ml, divvy_sim],
@@ -20,19 +20,19 @@ foreach name, rooms : model_tests
     suite: 'model', protocol: 'tap', env: ['CMOCKA_MESSAGE_OUTPUT=TAP'], timeout: 300)
 endforeach
 
-# Hears what cycles ask of line.c, on its way.
+# Intercepts the scheduler's calls to the priority queue.
 test('model line',
   executable('model_line', 'model_line.c', dependencies: [sched_dep, test_dep],
     link_args: ['-Wl,--wrap=priority_next', '-Wl,--wrap=priority_first_of_query']),
   suite: 'model', protocol: 'tap', env: ['CMOCKA_MESSAGE_OUTPUT=TAP'], timeout: 300)
 
-# Hears how often a choice asks what a card serves, on its way.
+# Counts the calls to place_count_tasks() during victim selection.
 test('model victims',
   executable('model_victims', 'model_victims.c', dependencies: [sched_dep, test_dep],
     link_args: ['-Wl,--wrap=place_count_tasks']),
   suite: 'model', protocol: 'tap', env: ['CMOCKA_MESSAGE_OUTPUT=TAP'], timeout: 300)
 
-# Hears how often a cycle goes round, on its way.
+# Counts the passes of a scheduling cycle.
 test('model ends',
   executable('model_ends', 'model_ends.c', dependencies: [sched_dep, messages_dep, test_dep],
     link_args: '-Wl,--wrap=node_refresh'),

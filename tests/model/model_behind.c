@@ -1,24 +1,24 @@
 /*
- * Nobody starts later, or is promised a later start, than if those behind him did not
- * exist. Random lists of jobs, first come, first served, run twice: all of them, and
- * each time without those that come after one; he must not notice.
+ * Checks that jobs behind a job in the queue never delay its start or its start estimate.
  *
- * And where one start is kept and the others are only told, that is in nobody's way.
+ * Random job lists run in FIFO order, once in full and once truncated after each job; that job must
+ * not be worse off in the full list. Also checks that computing start estimates for jobs without a
+ * reservation changes no start time.
  *
- * Every job runs until its limit: who ends early leaves room that somebody behind may
- * have filled by then, which nobody could know.
+ * Every job runs until its limit, because an early end frees resources in a way that backfill
+ * cannot foresee.
  *
- *     DIVVY_TEST_SEED=N model_behind    the same lists again
+ *     DIVVY_TEST_SEED=N model_behind    repeats a run
  */
 #include "lib/random.h"
 #include "lib/queued_server.h"
 
 #define LISTS 1500
-#define JOBS 9             /* at most eight of them wait, and for each a start is kept */
+#define JOBS 9             /* at most eight are pending, so each gets a reservation */
 #define BEGIN_US CLOCK_DAY /* as begin_server sets it */
 
 struct listed {
-    int64_t submit_us; /* after the begin; ascending */
+    int64_t submit_us; /* since BEGIN_US; ascending */
     int64_t limit_us;
     struct request request;
 };
@@ -26,15 +26,15 @@ struct listed {
 struct list {
     struct listed jobs[JOBS];
     size_t count;
-    size_t a100s, others; /* cards */
+    size_t a100s, others; /* GPU counts */
     int64_t mode_hold_us;
     uint32_t reservations;
-    bool tells; /* after each cycle those behind are told a start */
+    bool tells; /* compute start estimates after each cycle */
 };
 
-/* Of each job, after the begin; INT64_MAX: never. */
+/* Times by job ID, since BEGIN_US; INT64_MAX: never. */
 struct outcome {
-    int64_t promised_us[JOBS + 1]; /* when it was first heard of */
+    int64_t promised_us[JOBS + 1]; /* the first estimate that was given */
     int64_t started_us[JOBS + 1];
 };
 
@@ -112,7 +112,7 @@ static void note_starts(struct outcome *o)
             o->promised_us[r.job_id] = r.when_us - BEGIN_US;
 }
 
-/* When one comes or ends; INT64_MAX: all is over. */
+/* Returns the time of the next submission or job end; INT64_MAX: none. */
 static int64_t next_us(const struct list *l, size_t count, size_t come, const struct outcome *o)
 {
     int64_t next = come < count ? l->jobs[come].submit_us : INT64_MAX;
@@ -124,7 +124,7 @@ static int64_t next_us(const struct list *l, size_t count, size_t come, const st
     return next;
 }
 
-/* The first `count` of them, until all have ended. */
+/* Runs the first `count` jobs until all have ended. */
 static void play(const struct list *l, size_t count, struct outcome *ret)
 {
     size_t come = 0;
@@ -164,7 +164,7 @@ static void tell(const struct list *l, const struct outcome *all)
     }
 }
 
-/* Somebody in front of him found a sooner start: that may push him back. */
+/* Returns whether a job ahead of job n started earlier, which may legitimately delay n. */
 static bool is_pushed(const struct outcome *all, const struct outcome *less, size_t n)
 {
     bool pushed = false;
@@ -173,7 +173,7 @@ static bool is_pushed(const struct outcome *all, const struct outcome *less, siz
     return pushed;
 }
 
-/* He starts as he would have without them, or as he was promised then. */
+/* Returns whether later jobs delayed job n beyond its start or estimate without them. */
 static bool notices(const struct outcome *all, const struct outcome *less, size_t n)
 {
     if (is_pushed(all, less, n))
@@ -184,7 +184,7 @@ static bool notices(const struct outcome *all, const struct outcome *less, size_
     return all->started_us[n] > by_us || all->promised_us[n] > less->promised_us[n];
 }
 
-/* Who notices those behind him; 0: nobody. */
+/* Returns the first job that later jobs delay, or 0. */
 static size_t who_notices(const struct list *l, struct outcome *all, struct outcome *less)
 {
     play(l, l->count, all);
@@ -196,7 +196,7 @@ static size_t who_notices(const struct list *l, struct outcome *all, struct outc
     return 0;
 }
 
-/* Leaves out whoever can be left out. */
+/* Removes the jobs that are not needed to reproduce the failure. */
 static void shrink(struct list *l)
 {
     struct outcome all, less;
@@ -230,7 +230,7 @@ static void nobody_notices_who_is_behind_him(void **state)
         for (size_t k = 0; k < l.count; k++)
             waited += all.started_us[k + 1] > l.jobs[k].submit_us;
     }
-    assert_true(waited > LISTS); /* else there was nothing to notice */
+    assert_true(waited > LISTS); /* otherwise the test proved nothing */
 }
 
 static void starts_that_are_told_change_none(void **state)
@@ -250,7 +250,7 @@ static void starts_that_are_told_change_none(void **state)
         for (size_t k = 1; k <= l.count; k++)
             more += told.promised_us[k] != INT64_MAX && silent.promised_us[k] == INT64_MAX;
     }
-    assert_true(more > LISTS / 2); /* else nobody was told anything */
+    assert_true(more > LISTS / 2); /* otherwise too few estimates were given */
 }
 
 int main(void)

@@ -1,6 +1,8 @@
 /*
- * Every board through the driver's door: one maximal layout after the other is planned, carried
- * out and read back, and what fails half-way is as it was. DIVVY_TEST_BIN is the build's src/.
+ * Applies the maximal layouts of every GPU model in turn, through the simulated driver.
+ *
+ * Each layout is planned, applied and read back, and a change that fails halfway must be rolled
+ * back. DIVVY_TEST_BIN is the build's src/ directory.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -21,13 +23,13 @@
 #include "base/file.h"
 
 #ifdef __SANITIZE_ADDRESS__
-#define TAKE_NTH 9u /* of a large board's maximal layouts: all of them take minutes then */
+#define TAKE_NTH 9u /* test every Nth layout of a large model; all would take minutes */
 #else
 #define TAKE_NTH 1u
 #endif
-#define FAIL_NTH 4u /* of those */
+#define FAIL_NTH 4u /* inject failures into every Nth tested layout */
 
-static char *bin; /* folder of divvy-sim */
+static char *bin; /* directory of divvy-sim */
 
 static void sim(const char *words)
 {
@@ -63,7 +65,7 @@ static void assert_same(const struct gpu *a, const struct gpu *b)
     }
 }
 
-/* The third creation, and the compute instance of the second: all is as it was before. */
+/* Fails the third creation, then the fourth (a compute instance); the GPU must be unchanged. */
 static void fail_first(struct walk *w, const struct plan *p, const struct snapshot *before)
 {
     size_t creations = 0;

@@ -1,9 +1,10 @@
 /*
- * Every cycle comes to an end, whatever jobs wait and whatever happens to their cards meanwhile.
- * A cycle goes round again when what it keeps for somebody changes what others get; the linker
- * counts the rounds (--wrap), of which there are a few. One that would never end is given up.
+ * Checks that every scheduling cycle terminates, for any pending jobs and GPU events.
  *
- *     DIVVY_TEST_SEED=N model_ends    the same servers again
+ * A cycle makes another pass when a reservation changes what other jobs get. The passes are counted
+ * with --wrap, and there must be only a few. A cycle that does not converge must be abandoned.
+ *
+ *     DIVVY_TEST_SEED=N model_ends    repeats a run
  */
 #include "lib/random.h"
 #include "lib/queued_server.h"

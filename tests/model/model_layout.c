@@ -1,8 +1,9 @@
 /*
- * Random cards and wishes against a brute-force oracle that knows nothing of
- * the solver: every choice of starts is tried, and counted by hand. The answer
- * must be as good as the best of them in every number; its steps must lead to
- * the wish, touch nothing that is held, and leave nothing to do.
+ * Compares layout planning on random GPUs and layouts with a brute-force oracle.
+ *
+ * The oracle is independent of the solver: it tries every combination of starts and computes its
+ * costs. The plan must equal the best combination in every cost. Its steps must produce the layout,
+ * touch no held slice, and leave nothing to do.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -19,7 +20,7 @@
 #define WANTS_MAX 6
 
 struct want {
-    uint32_t profile; /* position on the board */
+    uint32_t profile; /* index into the GPU model's profiles */
     uint32_t start;   /* or LAYOUT_ANYWHERE */
 };
 
@@ -29,7 +30,7 @@ struct oracle {
     size_t count;
     uint32_t starts[WANTS_MAX];
     bool possible;
-    uint32_t best[4]; /* busy lost, idle destroyed, moved, room missing */
+    uint32_t best[4]; /* busy slices lost, idle destroyed, moved, 1000 - free placements */
 };
 
 static bool kept(const struct oracle *o, const struct slice *s)
@@ -108,7 +109,7 @@ static void random_gpu(struct dice *d, struct inventory_gpu *c)
     }
 }
 
-/* Half of the wishes have something of what is there, or hardly any would be possible. */
+/* Half of the entries copy an existing slice's profile; otherwise few layouts would be feasible. */
 static size_t random_wish(struct dice *d, const struct inventory_gpu *c, struct want *ret)
 {
     const struct gpu_model *b = &c->gpu.gpu_model;
@@ -204,7 +205,7 @@ static void round_of(struct dice *d, const char *gpu_model, size_t *ret_seen)
     check_after(c, &ch, wish, o.count);
 }
 
-/* Of all boards there are. */
+/* Returns the keys of all GPU models that support MIG. */
 static struct field_strings cut_gpu_models(void)
 {
     struct field_strings all = { .words = NULL };

@@ -1,9 +1,10 @@
 /*
- * Random accounts, classes and limits, random streams of jobs: no limit is
- * exceeded at any instant, as counted here from what runs; and when nothing
- * more is handed in, everything that was taken runs to its end.
+ * Runs random job streams under random accounts, QOS and limits.
  *
- *     DIVVY_TEST_SEED=N model_limits    the same streams again
+ * No limit may be exceeded at any time, as counted independently from the running jobs. Once
+ * submissions stop, every accepted job must run to completion.
+ *
+ *     DIVVY_TEST_SEED=N model_limits    repeats a run
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -22,7 +23,7 @@
 #define USERS 3
 #define CLASSES 2
 
-/* A set of limits, whose jobs they are about, and what was counted. */
+/* A set of limits and the jobs that it applies to. */
 struct guard {
     struct limits limits;
     int account, class; /* -1: any */
@@ -31,7 +32,7 @@ struct guard {
 
 struct job {
     bool runs, over;
-    bool is_long; /* and so it leaves alone what is kept for others */
+    bool is_long; /* may not use the capacity reserved for short jobs */
     int account, user, class;
     struct placement place;
     int64_t limit_us, ends_us;
@@ -245,7 +246,7 @@ static void submit(struct world *w, struct dice *d)
     w->last++;
 }
 
-/* To the next end; false: nothing runs. */
+/* Advances to the next job end. Returns false if no job is running. */
 static bool next_end(struct world *w, struct dice *d)
 {
     uint64_t first = 0;
@@ -270,7 +271,7 @@ static bool next_end(struct world *w, struct dice *d)
     return true;
 }
 
-/* Who waits for a limit is told one that is used up, and by whom. */
+/* Checks the explanations of pending jobs, and counts those that wait for a limit. */
 static void check_reasons(struct world *w)
 {
     for (uint64_t id = 1; id <= w->last; id++) {
@@ -279,7 +280,7 @@ static void check_reasons(struct world *w)
             continue;
         sched_explain(w->queue, &w->inv, id, w->now, &x);
         w->waited += x.why == WHY_LIMIT;
-        /* 0: what frees up need not be what the limit is about; now: its time is over */
+        /* 0: the next job to end may not affect this limit; now: its time limit has passed */
         if (x.limit_frees_us)
             assert_true(x.limit_frees_us >= w->now.boot_us);
     }
@@ -333,13 +334,13 @@ static void no_limit_is_exceeded_and_nobody_waits_for_ever(void **state)
     printf("# seed %llu\n", (unsigned long long)seed);
     for (uint64_t i = 0; i < STREAMS; i++)
         waited += run(seed + i);
-    assert_true(waited > STREAMS); /* else the limits were too wide to prove anything */
+    assert_true(waited > STREAMS); /* otherwise the limits were too loose to prove anything */
 }
 
 /*
- * A user who has used least waits, whatever he asks for and however many jobs
- * of others wait, at most as long as one job may run for each reservation that
- * was made before he came, and one more for those on the place that is then kept for him.
+ * The user with the lowest usage has a bounded wait, for any request and queue length: one maximum
+ * run time for each reservation that existed at submission, plus one for the jobs on the placement
+ * that is then reserved for them.
  */
 static void who_used_least_waits_for_those_with_reservations_at_most(void **state)
 {
@@ -383,14 +384,12 @@ static void who_used_least_waits_for_those_with_reservations_at_most(void **stat
     }
 }
 
-/*
- * Everybody asks for single cards, so whoever waits could have had the one that was given out.
- */
+/* A server on which every job requests one GPU, so any pending job could use any allocation. */
 struct street {
     struct inventory inv;
     struct sched *queue;
     struct now now;
-    uint64_t gpus, most; /* that a user may have while somebody else waits */
+    uint64_t gpus, most; /* `most`: a user's limit while others are waiting */
     uint64_t has[USERS], waits[USERS];
     int whose[JOBS + 1];
     uint64_t runs[8], running, last, over;
@@ -467,7 +466,8 @@ static void nobody_is_over_his_part_before_one_who_is_not(void **state)
                 begin(&st, &s);
                 sched_decision_done(&s);
             }
-            assert_true(st.running == st.gpus || !sched_pending(st.queue)); /* all is lent */
+            /* no GPU is idle while a job waits */
+            assert_true(st.running == st.gpus || !sched_pending(st.queue));
             st.now.boot_us += CLOCK_MINUTE;
             if (st.running)
                 leave(&st, &d);

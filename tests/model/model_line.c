@@ -1,10 +1,11 @@
 /*
- * Whose turn it is, against somebody who goes through all that wait: random
- * queues of users, pooled and layered accounts, classes, limits and weights,
- * on cards and on counted ones. Each time that a cycle asks line.c who is next, the
- * linker asks here as well (--wrap), and the two must name the same job.
+ * Compares the scheduler's choice of the next job with a linear scan of all pending jobs.
  *
- *     DIVVY_TEST_SEED=N model_line    the same streams again
+ * The queues are random, with users, pooled and nested accounts, QOS, limits and weights, on
+ * modelled and on counted GPUs. Each call to priority_next() or priority_first_of_query() is
+ * intercepted with --wrap, and the scan must return the same job.
+ *
+ *     DIVVY_TEST_SEED=N model_line    repeats a run
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -43,7 +44,7 @@ static void differs(const char *what)
     what_differs = what;
 }
 
-/* ---- who goes through all ----------------------------------------------------- */
+/* ---- linear scan ---- */
 
 struct candidate {
     struct entry *entry;
@@ -51,7 +52,7 @@ struct candidate {
     bool compared; /* by attained service, inside a leaf */
 };
 
-/* Those that ask this alone, of that limit at most, whatever was answered. */
+/* Selects the jobs with this fit query and at most this time limit, whatever the query's result. */
 struct asked_for {
     const struct fit_query *question;
     int64_t limit_us;
@@ -66,7 +67,7 @@ static bool entry_may(const struct sched *s, const struct entry *e, const struct
            (answer == FIT_SHORT_ONLY && e->limit_us <= e->group->query->short_us);
 }
 
-/* The first in line below this node of those that may be tried. */
+/* Returns the first eligible job in the subtree `t`, in queue order. */
 static struct entry *first_below(const struct sched *s, const struct asked_for *f, struct entry *t,
                                  struct entry *first)
 {
@@ -104,7 +105,7 @@ static bool inside_before(const struct candidate *a, const struct candidate *b)
     return entry_before(a->entry, b->entry);
 }
 
-/* `by_id`: among those that ask the same, where two have the same place in line. */
+/* `by_id`: break ties in queue order by job ID, as is done among jobs with the same request. */
 static bool across_before(const struct candidate *a, const struct candidate *b, bool by_id)
 {
     if (a->turn.tier != b->turn.tier)
@@ -118,7 +119,9 @@ static bool across_before(const struct candidate *a, const struct candidate *b, 
     return a->entry->group->leaf->index < b->entry->group->leaf->index;
 }
 
-/* The best of a leaf; `f`: of those alone; NULL: of all that may be tried. */
+/*
+ * Returns a leaf's best job among those that match `f`, or among all eligible jobs if it is NULL.
+ */
 static struct candidate first_of_leaf(struct sched *s, const struct inventory *inv,
                                       const struct fairshare_leaf *l, const struct asked_for *f,
                                       int64_t now_us)
@@ -135,8 +138,8 @@ static struct candidate first_of_leaf(struct sched *s, const struct inventory *i
 }
 
 /*
- * An account that goes by service, or whoever has nice jobs, may get a better candidate
- * than it had, and is not looked for before its turn: `mine` alone of those is compared.
+ * A leaf with LAS order or nice jobs may gain a better candidate, which the scheduler finds only
+ * when the leaf's turn comes. Of such leaves, only the one that contains `mine` is compared.
  */
 static bool is_compared(const struct fairshare_leaf *l, const struct entry *mine)
 {
@@ -146,7 +149,7 @@ static bool is_compared(const struct fairshare_leaf *l, const struct entry *mine
     return (l->account->inside != ACCOUNT_POLICY_LAS && !nice) || !mine || mine->group->leaf == l;
 }
 
-/* Of all leaves; `f`: as above; `mine`: NULL, or see is_compared. */
+/* Returns the best job of all leaves. See first_of_leaf() for `f` and is_compared() for `mine`. */
 static struct entry *first_of_all(struct sched *s, const struct inventory *inv,
                                   const struct asked_for *f, const struct entry *mine,
                                   struct now now)
@@ -162,7 +165,7 @@ static struct entry *first_of_all(struct sched *s, const struct inventory *inv,
     return best.entry;
 }
 
-/* The tree as it stands must be what ranking it from nothing gives. */
+/* The incrementally updated tree must equal one ranked from scratch. */
 static void check_ranks(const struct sched *s)
 {
     size_t n = s->account_count + s->leaf_count;
@@ -208,7 +211,7 @@ struct entry *__wrap_priority_first_of_query(struct sched *s, const struct inven
     return got;
 }
 
-/* ---- the world ---------------------------------------------------------------- */
+/* ---- simulation ---- */
 
 enum phase { UNBORN = 0, WAITS, HELD, RUNS, OVER };
 
@@ -224,9 +227,9 @@ struct world {
     struct now now;
     struct job jobs[JOBS_MAX];
     uint64_t last;
-    uint32_t widest; /* whole cards asked for */
-    bool ages;       /* age counts */
-    uint64_t digest; /* of all that was decided */
+    uint32_t widest; /* largest number of whole GPUs in a request */
+    bool ages;       /* age affects priority */
+    uint64_t digest; /* hash of all decisions */
 };
 
 static const char *const accounts[ACCOUNTS] = { "lab", "nlp", "vision", "guests", "sims", "las" };
@@ -349,14 +352,16 @@ static void submit(struct world *w)
     struct sched_job job = { .id = ++w->last, .uid = 1000 + who, .user = user, .request = r };
     job.account = accounts[roll(w, ACCOUNTS)];
     job.qos = classes[roll(w, 3) ? 0 : roll(w, CLASSES)];
-    job.order = w->ages || roll(w, 6) ? 0 : 1 + roll(w, w->last); /* who is older is before */
+    /* with aging, order must follow age */
+    job.order = w->ages || roll(w, 6) ? 0 : 1 + roll(w, w->last);
     job.limit_us = roll(w, 4) ? (int64_t)(1 + roll(w, 90)) * CLOCK_MINUTE : 0;
     job.submit_us = w->now.boot_us;
     job.attached = roll(w, 5) == 0;
     job.nice = roll(w, 10) ? 0 : (uint32_t)roll(w, 4);
     job.attained_gpu_us = roll(w, 3) ? 0 : (double)roll(w, 12) * (double)CLOCK_HOUR;
     w->jobs[job.id] = (struct job){ .phase = WAITS, .limit_us = job.limit_us };
-    w->jobs[job.id].ends_us = 1 + (int64_t)roll(w, 60) * CLOCK_MINUTE; /* takes so long */
+    /* run time, until the job starts */
+    w->jobs[job.id].ends_us = 1 + (int64_t)roll(w, 60) * CLOCK_MINUTE;
     sched_add(w->queue, &job);
 }
 

@@ -1,9 +1,9 @@
 /*
- * Random cards, holders and requests against place_request. After each answer:
- * the place is valid and touches nothing that is busy, its steps lead to
- * exactly the place, and taken back in reverse they restore what was. Where
- * the answer is "not now", trying every start of every fitting profile by hand
- * on an otherwise untouched card finds nothing either.
+ * Checks place_request() on random GPUs, holders and requests.
+ *
+ * Each placement must be valid and touch nothing that is busy. Its steps must produce exactly that
+ * placement, and reversing them must restore the original state. If the result is "not now", a
+ * brute-force search over every start of the profile must find nothing either.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -26,7 +26,7 @@
 static struct gpu_model random_gpu_model(struct dice *d)
 {
     switch (dice_below(d, 6)) {
-    case 2: /* cut like an A100, and no A100 */
+    case 2: /* A100 geometry, but another model */
         return gpu_model_of("NVIDIA H100 80GB HBM3", MIG_IMMEDIATE, 80, 8, 7, a100_80_rows, 7);
     case 0:
         return gpu_model_rtx4090();
@@ -37,7 +37,7 @@ static struct gpu_model random_gpu_model(struct dice *d)
     }
 }
 
-/* Random slices that fit, some held, some found. */
+/* Adds random slices; some are held and some are adopted. */
 static void random_cuts(struct dice *d, struct inventory_gpu *c)
 {
     const struct gpu_model *b = &c->gpu.gpu_model;
@@ -106,7 +106,7 @@ static void copy_inventory(const struct inventory *inv, struct inventory *ret)
     }
 }
 
-/* No two slices share a unit, and no sum is beyond the board. */
+/* Slices must not overlap or exceed the GPU model's totals. */
 static void check_gpu(const struct gpu *c)
 {
     struct occupancy o = { 0 };
@@ -250,7 +250,7 @@ static void check_now(const struct inventory *before, const struct request *r,
     check_same(before, &after);
 }
 
-/* One slice of a profile could be had by destroying idle ones on a card that is cut. */
+/* Returns whether destroying idle slices on a MIG-enabled GPU would make room for the profile. */
 static bool could_be_cut(const struct inventory *inv, const char *profile)
 {
     for (size_t i = 0; i < inv->gpu_count; i++) {

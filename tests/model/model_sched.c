@@ -1,11 +1,10 @@
 /*
- * Random streams of submits, cancels, ends and maintenance windows against
- * sched/ and plan/ on a server of two to eight cards, with every step carried
- * out and checked.
+ * Runs random streams of submissions, cancellations, job ends and maintenance windows against
+ * core/sched and core/plan, on servers with two to eight GPUs. Every step is applied and checked.
  *
- *     DIVVY_TEST_SEED=N model_sched    the same streams again
+ *     DIVVY_TEST_SEED=N model_sched    repeats a run
  *
- * A stream that fails is shrunk to the fewest events that still fail, and told.
+ * A failing stream is shrunk to a minimal set of events and printed.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -29,22 +28,25 @@ enum event_kind {
     EV_REQUEUE,
     EV_HOLD,
     EV_PASS,
-    EV_CLOSE,  /* a window is planned */
-    EV_REOPEN, /* one is called off */
-    EV_MOVE,   /* one begins and ends at another time */
+    EV_CLOSE,  /* schedule a maintenance window */
+    EV_REOPEN, /* cancel a window */
+    EV_MOVE,   /* reschedule a window */
 };
 
 struct event {
     enum event_kind kind;
     uint32_t account;
     struct request request;
-    uint64_t mem_bytes; /* for each task; 0: not said */
+    uint64_t mem_bytes; /* per task; 0: unspecified */
     uint32_t cpu_milli;
-    bool aside;       /* it needs no place among those without a card */
+    bool aside;       /* exempt from the limit on jobs without GPUs */
     int64_t limit_us; /* of the job; 0: none */
-    int64_t us;       /* how long the job runs, or how much time passes, or the hold; how far off
-                         a window is, and then its length is the limit */
-    uint32_t which;   /* job to cancel, requeue or hold, card or window, modulo those there are */
+    /*
+     * The job's run time, the time to pass, the length of a hold, or the time until a window begins
+     * (its length is then `limit_us`).
+     */
+    int64_t us;
+    uint32_t which; /* selects a job, GPU or window, modulo their number */
 };
 
 struct stream {
@@ -53,8 +55,8 @@ struct stream {
     size_t count;
 };
 
-static bool some_are_nice;   /* in the streams that are played */
-static bool some_are_shared; /* cards, by several jobs at once */
+static bool some_are_nice;   /* streams include nice jobs */
+static bool some_are_shared; /* servers include shared GPUs */
 
 enum phase { UNBORN = 0, WAITS, HELD, RUNS, OVER };
 
@@ -63,15 +65,15 @@ struct job {
     uint32_t account;
     uint64_t order;
     struct request request;
-    uint64_t mem_bytes; /* said, for each task */
+    uint64_t mem_bytes; /* requested, per task */
     uint32_t cpu_milli;
     bool aside;
     uint32_t nice;
-    struct sched_amount has; /* of the machine, while it runs */
+    struct sched_amount has; /* node resources held while it runs */
     int64_t limit_us, runs_us, ends_us, promised_us, held_until_us;
     bool reserved; /* it had a reservation after the last cycle */
-    size_t turn;   /* and stood there in the list of them, from 1; 0: nobody knows when it starts */
-    uint64_t kept; /* where and when: a digest */
+    size_t turn;   /* its position among the reservations, from 1; 0: start unknown */
+    uint64_t kept; /* hash of the reservation's placement and time */
 };
 
 struct world {
@@ -81,19 +83,19 @@ struct world {
     struct now now;
     struct job jobs[JOBS_MAX];
     uint64_t last_id, last_order;
-    uint64_t digest; /* of all starts */
+    uint64_t digest; /* hash of all starts */
     const char *wrong;
     uint64_t wrong_id;
     struct sched_maintenance closed[WINDOWS];
     size_t closed_count;
-    bool loud; /* tell what happens */
+    bool loud; /* print every event */
 };
 
 static const char *const account_names[ACCOUNTS] = { "alice", "bob", "carol" };
 
 /* ---- streams ---------------------------------------------------------------- */
 
-/* Of memory, small and large: on slices and on cards that several have. */
+/* Returns a request by memory size, small or large, for slices or shared GPUs. */
 static struct request roll_need(struct dice *d)
 {
     return (struct request){ .kind = REQUEST_BY_SIZE,
@@ -152,7 +154,7 @@ static void roll_stream(uint64_t seed, struct stream *st)
         st->events[i] = roll_event(&d, endless, windows, crowd);
 }
 
-/* ---- the world --------------------------------------------------------------- */
+/* ---- simulation ---- */
 
 static void world_init(struct world *w, uint64_t seed, bool loud)
 {
@@ -182,7 +184,7 @@ static void world_init(struct world *w, uint64_t seed, bool loud)
         bool old = dice_below(&d, 6) == 0;
         struct inventory_gpu *c =
             inventory_add(&w->inv, old ? gpu_model_rtx4090() : gpu_model_a100_80());
-        if (!old && mixed && i % 3 == 2) /* cut alike, and another kind */
+        if (!old && mixed && i % 3 == 2) /* same geometry, different GPU type */
             (void)snprintf(c->gpu.gpu_model.name, sizeof c->gpu.gpu_model.name,
                            "NVIDIA H100 80GB HBM3");
         c->mode = old ? MODE_WHOLE : modes[dice_below(&d, 5)];
@@ -212,13 +214,13 @@ static void tell(const struct world *w, uint64_t id, const char *what, const cha
                (double)(w->now.boot_us - CLOCK_DAY) / (double)CLOCK_MINUTE, (int)id, what, more);
 }
 
-/* Places for jobs without a card that it needs. */
+/* Returns how much the job counts against the limit on jobs without GPUs. */
 static uint64_t places_of(const struct world *w, const struct job *j)
 {
     return w->policy.node.jobs && j->request.kind == REQUEST_NOTHING && !j->aside;
 }
 
-/* As far as it is counted. */
+/* Compares two jobs' requests, ignoring resources that the node does not count. */
 static bool asks_same(const struct world *w, const struct job *a, const struct job *b)
 {
     const struct sched_node *node = &w->policy.node;
@@ -227,7 +229,7 @@ static bool asks_same(const struct world *w, const struct job *a, const struct j
            (!node->cpu_milli || a->cpu_milli == b->cpu_milli);
 }
 
-/* Of the whole machine; what is not counted is 0. */
+/* Returns the node resources that the job needs on this placement; uncounted resources are 0. */
 static struct sched_amount amount_on(const struct world *w, const struct job *j,
                                      const struct placement *p)
 {
@@ -280,14 +282,14 @@ static struct sched_amount granted_on(struct world *w, const struct job *j,
     return a;
 }
 
-/* Beside all that run, and all for whom something is kept. */
+/* Returns whether `n` fits next to all running jobs and reservations. */
 static bool machine_has(const struct world *w, struct sched_amount n)
 {
     struct sched_reservation r;
     struct sched_amount sum = used(w);
     uint64_t any_mem = n.mem_bytes, any_cpu = n.cpu_milli;
     for (size_t i = 0; sched_reservation(w->queue, i, &r); i++) {
-        if (!r.place) /* who knows how much that will be */
+        if (!r.place) /* its needs are not known yet */
             return !any_mem && !any_cpu && !n.jobs;
         struct sched_amount kept = amount_on(w, &w->jobs[r.job_id], r.place);
         sum.cpu_milli += kept.cpu_milli;
@@ -299,13 +301,13 @@ static bool machine_has(const struct world *w, struct sched_amount n)
            (!n.jobs || sum.jobs + n.jobs <= w->policy.node.jobs);
 }
 
-/* But for what is rounded, once for each of them at most. */
+/* Equal except for rounding, by at most one per job. */
 static bool near(uint64_t a, uint64_t b)
 {
     return a < b + JOBS_MAX && b < a + JOBS_MAX;
 }
 
-static void config_check_host(struct world *w, uint64_t id)
+static void check_node_usage(struct world *w, uint64_t id)
 {
     struct sched_amount mine = used(w), told = sched_node_used(w->queue, &w->inv);
     const struct sched_node *node = &w->policy.node;
@@ -313,7 +315,8 @@ static void config_check_host(struct world *w, uint64_t id)
         wrong(w, id, "makes those that run need more than the machine has");
     if (node->jobs && mine.jobs > node->jobs)
         wrong(w, id, "is one more without a card than may run at once");
-    unsigned coarse = node->shrink ? 16 : 0; /* a default shrinks in millionths of a GPU's part */
+    /* defaults shrink in steps of a millionth of one GPU's portion */
+    unsigned coarse = node->shrink ? 16 : 0;
     if (!near(told.mem_bytes >> coarse, mine.mem_bytes >> coarse) ||
         !near(told.cpu_milli, mine.cpu_milli) || told.jobs != mine.jobs)
         wrong(w, id, "is counted for another part of the machine than its own");
@@ -344,7 +347,7 @@ static void check_windows(struct world *w, const struct sched_decision *d)
             wrong(w, d->job_id, "started where it would still be in a maintenance window");
 }
 
-/* A promise is the request's: whose turn it is takes it over from an equal. */
+/* A reservation belongs to a request: the next job in turn inherits it from an identical job. */
 static void pass_promises_on(struct world *w, const struct sched_decision *d)
 {
     for (uint64_t id = 1; id <= w->last_id && !d->backfill; id++) {
@@ -354,7 +357,7 @@ static void pass_promises_on(struct world *w, const struct sched_decision *d)
     }
 }
 
-/* Who is in front of them goes first, and sooner than was thought: so they may go later. */
+/* A job ahead of these started earlier than planned, so their reservations may move later. */
 static void push_back(struct world *w, size_t turn)
 {
     for (uint64_t id = 1; id <= w->last_id; id++)
@@ -362,7 +365,9 @@ static void push_back(struct world *w, size_t turn)
             w->jobs[id].promised_us = 0;
 }
 
-/* It may have taken it over from an equal. */
+/*
+ * Returns the position of the job's reservation, which it may have inherited from an identical job.
+ */
 static size_t turn_of(const struct world *w, const struct job *j)
 {
     size_t turn = SIZE_MAX;
@@ -399,7 +404,7 @@ static void start(struct world *w, const struct sched_decision *d)
     j->ends_us = w->now.boot_us + j->runs_us;
     j->has = granted_on(w, j, &d->place);
     sched_start(w->queue, d->job_id, &d->place, charge_dominant_ppm(&d->place), w->now.boot_us);
-    config_check_host(w, d->job_id);
+    check_node_usage(w, d->job_id);
 }
 
 static void forget_promise(struct world *w, uint64_t id)
@@ -440,7 +445,10 @@ static bool is_news(const struct world *w, const struct sched_reservation *r)
     return !w->jobs[r->job_id].reserved || w->jobs[r->job_id].kept != digest_of(r);
 }
 
-/* Another one whose start nobody knows: he is told last, and yet may be in front of all. */
+/*
+ * Returns whether there is a new reservation with an unknown start. It is listed last, but may be
+ * ahead of all others.
+ */
 static bool another_undated(const struct world *w)
 {
     struct sched_reservation r;
@@ -450,7 +458,10 @@ static bool another_undated(const struct world *w)
     return news;
 }
 
-/* A reservation may come nearer, never go away; and later only when one in front of it changes. */
+/*
+ * A reservation may move earlier but must not disappear. It may move later only if one ahead of it
+ * changes.
+ */
 static void check_promise(struct world *w)
 {
     struct sched_reservation r;
@@ -476,10 +487,10 @@ static void check_promise(struct world *w)
         wrong(w, 0, "there are more reservations than the policy says");
     for (uint64_t id = 1; id <= w->last_id; id++)
         if (w->jobs[id].reserved && !has[id])
-            forget_promise(w, id); /* gave it up: held, cancelled, or came second */
+            forget_promise(w, id); /* held, cancelled or overtaken */
 }
 
-/* Would both be on the same part of a card at some moment? */
+/* Returns whether both reservations would use the same part of a GPU at the same time. */
 static bool in_the_way(const struct world *w, const struct sched_reservation *a,
                        const struct sched_reservation *b)
 {
@@ -493,7 +504,7 @@ static bool in_the_way(const struct world *w, const struct sched_reservation *a,
     return false;
 }
 
-/* What those behind the reservation are told would come true if nobody came. */
+/* The estimates of jobs without a reservation must be achievable if no new job arrives. */
 static void check_foreseen(struct world *w)
 {
     struct sched_reservation r, other;
@@ -548,7 +559,10 @@ static void check_nothing_idles(struct world *w)
         wrong(w, 0, "the queue counts wrongly");
 }
 
-/* Whoever asks is told what is so: after a cycle nobody starts next, or would by what he has. */
+/*
+ * Explanations must be accurate: after a cycle, no job is about to start or could start with its
+ * current time limit.
+ */
 static void check_reasons(struct world *w)
 {
     for (uint64_t id = 1; id <= w->last_id; id++) {
@@ -614,14 +628,15 @@ static void finish(struct world *w, uint64_t id, bool requeue)
     forget_promise(w, id);
 }
 
-/* The next moment at which something happens by itself; INT64_MAX: never. */
+/* Returns the time of the next timed event; INT64_MAX: none. */
 static int64_t next_moment(const struct world *w)
 {
     int64_t next = sched_wake_us(w->queue);
     for (uint64_t id = 1; id <= w->last_id; id++)
         if (w->jobs[id].phase == RUNS && w->jobs[id].ends_us < next)
             next = w->jobs[id].ends_us;
-    for (size_t i = 0; i < w->closed_count; i++) /* whoever says them knows when they end */
+    /* the caller must wake the scheduler when a window ends */
+    for (size_t i = 0; i < w->closed_count; i++)
         if (w->closed[i].until_us > w->now.boot_us && w->closed[i].until_us < next)
             next = w->closed[i].until_us;
     return next;
@@ -646,7 +661,7 @@ static void pass(struct world *w, int64_t us)
         go_to(w, until);
 }
 
-/* Ids rise; only the one test that goes on for long sets old ones free. */
+/* IDs increase, except in the one long-running test, which reuses those of finished jobs. */
 static uint64_t free_id(struct world *w)
 {
     for (uint64_t id = 1; id <= w->last_id; id++)
@@ -698,7 +713,7 @@ static void submit(struct world *w, const struct event *ev)
     sched_add(w->queue, &job);
 }
 
-/* The n-th job of that phase, 0 when there is none. */
+/* Returns the nth job in this phase, or 0 if there is none. */
 static uint64_t pick(const struct world *w, enum phase phase, uint32_t n)
 {
     uint32_t count = 0;
@@ -730,7 +745,7 @@ static void hold(struct world *w, uint64_t id, int64_t us)
     sched_hold(w->queue, id, w->now.boot_us + us);
 }
 
-/* Those that are over are said no more. */
+/* Passes the windows to the scheduler, dropping those that are over. */
 static void say_windows(struct world *w)
 {
     size_t n = 0;
@@ -741,7 +756,7 @@ static void say_windows(struct world *w)
     sched_set_maintenance(w->queue, w->closed, n);
 }
 
-/* What a window takes, nobody can be promised: those that were begin anew. */
+/* A new window can invalidate any reservation, so all expected start times are reset. */
 static void close_gpu(struct world *w, size_t at, uint32_t gpu, const struct event *ev)
 {
     int64_t from_us = w->now.boot_us + ev->us;
@@ -794,7 +809,7 @@ static void happen(struct world *w, const struct event *ev)
     cycle(w);
 }
 
-/* Nobody submits any more: everybody must get his turn, and the server be free again. */
+/* After the last submission, every job must run and the server must become free. */
 static void drain(struct world *w)
 {
     for (int64_t next; !w->wrong && (next = next_moment(w)) != INT64_MAX;)
@@ -807,7 +822,7 @@ static void drain(struct world *w)
             wrong(w, 0, "a card is held by nobody");
 }
 
-/* NULL, or what went wrong; gives the digest of the schedule. */
+/* Returns NULL, or a description of the failure. Also returns a hash of the schedule. */
 static const char *play(const struct stream *st, bool loud, uint64_t *ret_digest)
 {
     static struct world w;
@@ -823,7 +838,7 @@ static const char *play(const struct stream *st, bool loud, uint64_t *ret_digest
     return w.wrong;
 }
 
-/* Leaves out what can be left out, in halves, quarters … single events. */
+/* Removes events that are not needed for the failure: halves, quarters, down to single events. */
 static void shrink(struct stream *st)
 {
     uint64_t digest;
@@ -863,7 +878,7 @@ static void random_streams_keep_every_promise(void **state)
         check_stream(dice_roll(&d));
 }
 
-/* Whoever puts some of his jobs behind gives up what was promised to those, and to nobody else. */
+/* Making jobs nice may cost those jobs their reservations, but no other job. */
 static void nice_jobs_cost_nobody_else_his_promise(void **state)
 {
     (void)state;
@@ -874,7 +889,7 @@ static void nice_jobs_cost_nobody_else_his_promise(void **state)
     some_are_nice = false;
 }
 
-/* On cards that several jobs have at once no more is promised than there is, now or later. */
+/* The memory limits on a shared GPU never exceed its capacity, now or in reservations. */
 static void what_is_promised_of_a_gpu_fits_it(void **state)
 {
     (void)state;
@@ -885,17 +900,18 @@ static void what_is_promised_of_a_gpu_fits_it(void **state)
     some_are_shared = false;
 }
 
-/* Each found what hundreds of others do not. */
+/* Each of these seeds found a bug that hundreds of others miss. */
 static void rare_streams_keep_every_promise(void **state)
 {
     (void)state;
-    check_stream(UINT64_C(0x9a7aa72430f9ca55)); /* room beside one for whom cards were kept */
-    check_stream(UINT64_C(0xf2ea628332162922)); /* such cards, lent as soon as they may be */
+    check_stream(UINT64_C(0x9a7aa72430f9ca55)); /* free room next to a job's reserved GPUs */
+    check_stream(UINT64_C(0xf2ea628332162922)); /* reserved GPUs backfilled as early as allowed */
 }
 
 /*
- * A job of all cards behind a stream of small ones: it has its turn when the longest of them is
- * over, and its cards have turned; every second time no later than that after a window.
+ * A job that needs all GPUs, behind a stream of small jobs, must start once the longest of them has
+ * ended and the GPUs have changed mode. Every second round adds a maintenance window, after which
+ * the same bound applies.
  */
 static void a_wide_job_does_not_starve_behind_small_ones(void **state)
 {
@@ -941,11 +957,11 @@ static void a_wide_job_does_not_starve_behind_small_ones(void **state)
     }
 }
 
-/* ---- shares ------------------------------------------------------------------ */
+/* ---- fair-share ---- */
 
 static const double weights[ACCOUNTS] = { 1, 2, 4 };
 
-/* Each account has something waiting at any time: jobs of its own size, longer ones for the later. */
+/* Keeps jobs pending for every account, each with its own size; later accounts have longer jobs. */
 static void keep_waiting(struct world *w, struct dice *d)
 {
     static const char *const profiles[ACCOUNTS] = { "3g.40gb", "1g.10gb", "2g.20gb" };
@@ -985,7 +1001,7 @@ static void share_server(struct world *w, uint64_t seed)
         sched_set_weight(w->queue, account_names[a], weights[a]);
 }
 
-/* What each gets of a full server is as its weight, whatever lengths and sizes its jobs have. */
+/* On a full server each account's usage follows its weight, whatever its job sizes and lengths. */
 static void a_full_server_is_shared_by_weight(void **state)
 {
     (void)state;

@@ -1,10 +1,11 @@
 /*
- * What a queue promises to those who share a server, on random streams of jobs
- * through replay/: the very calls that divvyd makes, on a clock that costs
- * nothing. Cards are counted, so that a thousand streams take seconds.
+ * Checks the fair-share guarantees on random job streams.
  *
- *     DIVVY_TEST_SEED=N model_shares       the same streams again
- *     DIVVY_TEST_STREAMS=N model_shares    so many of each kind
+ * The streams run through core/replay, which makes the same calls as divvyd on a simulated clock.
+ * GPUs are only counted, so a thousand streams take seconds.
+ *
+ *     DIVVY_TEST_SEED=N model_shares       repeats a run
+ *     DIVVY_TEST_STREAMS=N model_shares    sets the number of streams per test
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -48,7 +49,7 @@ static void add(struct trace *t, int64_t submit_s, int64_t run_s, int64_t limit_
     trace_add(t, &j);
 }
 
-/* Limits are exact where `exact`; else runs end at up to a third of them. */
+/* If `exact`, run times equal the limits; otherwise they are random, up to the limit. */
 static void roll_stream(struct dice *d, bool exact, uint32_t most_gpus, struct stream *st)
 {
     int64_t at = 0;
@@ -83,7 +84,7 @@ static struct replay_policy one_line(uint32_t reservations)
     return p;
 }
 
-/* As many cards as jobs, and no two jobs ask for as many. */
+/* As many GPUs as jobs, and every job requests a different number. */
 static void roll_sizes(struct dice *d, struct stream *st)
 {
     roll_stream(d, true, 0, st);
@@ -98,9 +99,8 @@ static void roll_sizes(struct dice *d, struct stream *st)
 }
 
 /*
- * When limits are what jobs take, nobody with a reservation starts later for
- * what was handed in after him: not by a moment. The first of each request
- * that waits has one, and here all are of their own kind.
+ * With exact time limits, a job with a reservation is never delayed by a later submission. The
+ * first pending job of each distinct request has one, and here all requests differ.
  */
 static void nobody_is_delayed_by_who_came_later(void **state)
 {
@@ -125,8 +125,8 @@ static void nobody_is_delayed_by_who_came_later(void **state)
 }
 
 /*
- * In one line with one reservation, nobody waits longer than all before him
- * would take one after another, and the longest limit of those behind.
+ * In FIFO order with one reservation, no job waits longer than the jobs ahead of it would take in
+ * series, plus the longest limit of the jobs behind it.
  */
 static void nobody_starves(void **state)
 {
@@ -136,7 +136,7 @@ static void nobody_starves(void **state)
     for (int i = 0; i < streams(); i++) {
         struct stream st;
         AUTO(replay_result) struct replay_result res = REPLAY_RESULT_INIT;
-        int64_t serial = 0; /* the end of a line of one after another */
+        int64_t serial = 0; /* when the earlier jobs would end if run in series */
         roll_stream(&d, false, 0, &st);
         replay(&st.trace, st.gpus, &p, &res);
         for (size_t k = 0; k < st.trace.count; k++) {
@@ -158,7 +158,10 @@ static struct replay_policy fair(bool preempt)
     return p;
 }
 
-/* Whoever had nothing gets his part of what others were lent: at once, or when one of them ends. */
+/*
+ * An account with no usage gets its share back from borrowers: immediately with preemption,
+ * otherwise when their jobs end.
+ */
 static void what_is_lent_comes_back(void **state)
 {
     (void)state;
@@ -177,7 +180,8 @@ static void what_is_lent_comes_back(void **state)
             AUTO(replay_result) struct replay_result res = REPLAY_RESULT_INIT;
             struct replay_policy p = fair(preempt);
             replay(&t, 2 * part, &p, &res);
-            assert_true(res.jobs[2 * part - 1].start_us == 0); /* all of it was lent */
+            /* the whole server was in use by the other account */
+            assert_true(res.jobs[2 * part - 1].start_us == 0);
             for (size_t k = t.count - part; k < t.count; k++)
                 if (res.jobs[k].start_us > (at + (preempt ? 0 : LONGEST_S)) * CLOCK_SECOND)
                     fail_msg("stream %d: %zu s for what was lent", i,
@@ -186,7 +190,7 @@ static void what_is_lent_comes_back(void **state)
     }
 }
 
-/* The jobs of one account alone; `ret` borrows nothing. */
+/* Copies one account's jobs into `ret`, which borrows nothing. */
 static void only(const struct trace *t, uint32_t account, struct trace *ret)
 {
     *ret = (struct trace)TRACE_INIT;
@@ -210,8 +214,8 @@ static double completion_s(const struct trace *t, const struct replay_result *r,
 }
 
 /*
- * Against a part of his own (cards / accounts), nobody's jobs of one card end
- * later on the average by more than one of the longest takes, with preemption or without.
+ * Compared with a dedicated partition (GPUs / accounts), an account's single-GPU jobs end on
+ * average at most one maximum run time later, with or without preemption.
  */
 static void nobody_is_worse_off_than_with_a_part_of_his_own(void **state)
 {

@@ -1,11 +1,11 @@
 /*
- * Random servers full of jobs, and one that may push others out: those chosen
- * are, of all sets that the rules allow, the ones that trying every set gives;
- * what they leave is kept for whom they go for; and what is in a window is not
- * counted on. Some have no cards, and in half of the servers the CPUs and the
- * memory of the machine are counted.
+ * Checks the choice of preemption victims on random full servers.
  *
- *     DIVVY_TEST_SEED=N model_victims    the same servers again
+ * The victims must be the set that a brute-force search over all allowed sets finds. The resources
+ * that they free must be reserved for the preempting job, and GPUs with a maintenance window must
+ * not be counted on. Some jobs have no GPUs, and half of the servers also count CPUs and memory.
+ *
+ *     DIVVY_TEST_SEED=N model_victims    repeats a run
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -22,7 +22,7 @@
 
 #define SERVERS 3000
 #define JOBS 40
-#define MOST 12 /* candidates; of more, not every set is tried */
+#define MOST 12 /* with more candidates, not every set is tried */
 #define ACCOUNTS 3
 
 enum phase { UNBORN = 0, WAITS, RUNS, OVER };
@@ -31,9 +31,9 @@ struct job {
     enum phase phase;
     int class, account;
     struct request request;
-    uint64_t mem_bytes; /* said, for each task */
+    uint64_t mem_bytes; /* requested, per task */
     uint32_t cpu_milli;
-    struct node_need has; /* of the machine, while it runs */
+    struct node_need has; /* node resources held while it runs */
     int64_t limit_us, since_us;
     uint64_t held_ppm;
 };
@@ -47,7 +47,7 @@ struct world {
     uint64_t last;
     struct sched_maintenance closed[2];
     size_t closed_count;
-    bool shares; /* accounts push each other out, not classes */
+    bool shares; /* preemption by fair-share instead of QOS */
     const char *wrong;
 };
 
@@ -56,7 +56,7 @@ static const char *const classes[] = { "spare", "cheap", "kept", "urgent" };
 static const uint32_t tiers[] = { 0, 1, 0, 10 };
 enum { SPARE = 0, CHEAP, KEPT, URGENT };
 
-/* What one choice asked. */
+/* Number of fit queries made by one victim selection. */
 static size_t questions;
 
 uint32_t __real_place_count_tasks(const struct inventory *inv, const struct request *r,
@@ -70,7 +70,7 @@ uint32_t __wrap_place_count_tasks(const struct inventory *inv, const struct requ
     return __real_place_count_tasks(inv, r, rules);
 }
 
-/* ---- the world ------------------------------------------------------------------ */
+/* ---- simulation ---- */
 
 static void set_class(struct world *w, int at)
 {
@@ -90,7 +90,7 @@ static void set_class(struct world *w, int at)
 static void add_gpus(struct world *w, struct dice *d)
 {
     static const enum gpu_mode modes[] = { MODE_AUTO, MODE_AUTO, MODE_SLICES, MODE_WHOLE };
-    uint64_t kind = dice_below(d, 4); /* all alike, or of each something */
+    uint64_t kind = dice_below(d, 4); /* identical or mixed GPU models */
     for (uint64_t i = 2 + dice_below(d, 3); i > 0; i--) {
         uint64_t gpu_model = kind < 2 ? 0 : dice_below(d, 4);
         struct inventory_gpu *c = inventory_add(&w->inv, gpu_model == 3   ? gpu_model_rtx4090()
@@ -100,7 +100,7 @@ static void add_gpus(struct world *w, struct dice *d)
     }
 }
 
-/* In half of all servers the machine matters, too. */
+/* Half of the servers also count CPUs and memory. */
 static struct sched_node roll_machine(struct dice *d)
 {
     struct sched_node n = { .mem_bytes = 64 * GIB, .cpu_milli = 16000 };
@@ -144,7 +144,7 @@ static bool is_closed(const struct world *w, uint32_t gpu, int64_t limit_us)
     return server_is_closed(w->closed, w->closed_count, gpu, limit_us, w->now);
 }
 
-/* ---- the machine ------------------------------------------------------------------- */
+/* ---- node resources ---- */
 
 static struct node_need need_on(const struct world *w, const struct job *j,
                                 const struct placement *p)
@@ -159,7 +159,7 @@ static struct node_need need_on(const struct world *w, const struct job *j,
     return n;
 }
 
-/* What it needs nothing of may be used up. */
+/* A resource that the job does not need may be exhausted. */
 static bool machine_has(const struct world *w, const struct node_need *used,
                         const struct node_need *n)
 {
@@ -202,7 +202,7 @@ static void start(struct world *w, const struct sched_decision *d)
     sched_start(w->queue, d->job_id, &d->place, j->held_ppm, w->now.boot_us);
 }
 
-/* Goes on with the cycle. */
+/* Continues the current cycle. */
 static void go_on(struct world *w)
 {
     struct sched_decision d;
@@ -225,7 +225,7 @@ static void pass(struct world *w, int64_t us)
     w->now.wall_us += us;
 }
 
-/* Pushed out: it is back in the queue. */
+/* Preempts the job, which is requeued. */
 static void stop(struct world *w, uint64_t id)
 {
     server_end(&w->inv, id, w->now);
@@ -294,7 +294,7 @@ static uint64_t running(const struct world *w, uint64_t n)
     return 0;
 }
 
-/* A server in use. */
+/* Fills the server with jobs. */
 static void fill(struct world *w, struct dice *d)
 {
     for (uint64_t i = 6 + dice_below(d, 14); i > 0 && !w->wrong; i--) {
@@ -320,7 +320,7 @@ static void roll_windows(struct world *w, struct dice *d)
     sched_set_maintenance(w->queue, w->closed, w->closed_count);
 }
 
-/* ---- by trying every set ------------------------------------------------------------ */
+/* ---- brute force ---- */
 
 static uint64_t candidates[JOBS];
 static size_t candidate_count;
@@ -334,7 +334,7 @@ static int by_going(const void *x, const void *y, const struct world *w)
         return ta < tb ? -1 : 1;
     if (ja->since_us != jb->since_us)
         return ja->since_us > jb->since_us ? -1 : 1;
-    return a > b ? -1 : 1; /* their places in line are their ids */
+    return a > b ? -1 : 1; /* queue order equals ID order */
 }
 
 static struct sched_account of(struct world *w, int account)
@@ -353,7 +353,7 @@ static double held_of(const struct world *w, int account)
     return (double)sum;
 }
 
-/* The least of a card that it could take, on any board here. */
+/* Returns the smallest GPU fraction, in ppm, that the request could take on any GPU here. */
 static double need_of(const struct world *w, const struct request *r)
 {
     struct request_fit fits[GPU_MODEL_PROFILES_MAX + 1];
@@ -368,7 +368,9 @@ static double need_of(const struct world *w, const struct request *r)
     return (double)(least * r->count);
 }
 
-/* With these gone, do the shares of who loses and who gains not change places? */
+/*
+ * Returns whether preempting `set` keeps the losing accounts' usage at or above the gaining one's.
+ */
 static bool shares_allow(struct world *w, uint64_t id, uint32_t set)
 {
     const struct job *j = &w->jobs[id];
@@ -419,7 +421,7 @@ static bool fits_without(struct world *w, uint64_t id, uint32_t set)
     return machine_has(w, &others, &need);
 }
 
-/* Those that may go alone, in the order in which they should. */
+/* Lists the jobs that may be preempted individually, in order of preference. */
 static void list_candidates(struct world *w, uint64_t id)
 {
     candidate_count = 0;
@@ -449,7 +451,10 @@ static void list_candidates(struct world *w, uint64_t id)
     candidate_count = n;
 }
 
-/* 0: none does. Of as few the lowest number: who should go last counts most. */
+/*
+ * Returns the smallest sufficient set as a bit mask, or 0. Ties go to the lowest mask, which avoids
+ * the least preferred victims.
+ */
 static uint32_t fewest(struct world *w, uint64_t id)
 {
     for (int size = 1; size <= (int)candidate_count; size++)
@@ -461,11 +466,11 @@ static uint32_t fewest(struct world *w, uint64_t id)
 
 /* ---- one server ------------------------------------------------------------------------ */
 
-/* What there was to be seen, over all servers. */
+/* Coverage counts over all servers. */
 static struct {
     size_t choices, of_several, in_vain, most_questions, second_starts;
-    size_t kept; /* it would have fitted, but for what is kept for others or is to turn */
-    size_t cardless, for_cardless; /* who went without cards; for whom */
+    size_t kept; /* the job would have fitted, but for a reservation or a pending mode change */
+    size_t cardless, for_cardless; /* victims without GPUs; preempting jobs without GPUs */
 } seen;
 
 static void compare(struct world *w, const struct sched_preemption *p, uint32_t best)
@@ -477,7 +482,7 @@ static void compare(struct world *w, const struct sched_preemption *p, uint32_t 
                 got |= 1u << i;
     if (__builtin_popcount(got) != (int)p->count)
         w->wrong = "somebody goes whom the rules forbid";
-    else if (fits_without(w, p->job_id, 0)) /* it is kept for others, or has not turned yet */
+    else if (fits_without(w, p->job_id, 0)) /* reserved for others, or awaiting a mode change */
         seen.kept++;
     else if (__builtin_popcount(got) != __builtin_popcount(best))
         w->wrong = "more go than need be";
@@ -491,13 +496,13 @@ static void compare(struct world *w, const struct sched_preemption *p, uint32_t 
 }
 
 /*
- * They leave, one after the other, while others come who would like the room; one that was there
- * before may end by itself. At the end it starts, at the latest when its card may turn.
+ * The victims leave one by one while new jobs compete for the freed resources. The preempting job
+ * must start in the end, at the latest when its GPU may change mode.
  */
 static void carry_out(struct world *w, struct dice *d, const struct sched_preemption *p)
 {
     uint64_t before = w->last;
-    go_on(w); /* the same cycle, asked once more */
+    go_on(w); /* continue the same cycle */
     for (size_t i = 0; i < p->count && !w->wrong; i++) {
         if (!w->closed_count)
             pass(w, (int64_t)dice_below(d, 2) * CLOCK_MINUTE);
@@ -516,7 +521,8 @@ static void carry_out(struct world *w, struct dice *d, const struct sched_preemp
         cycle(w);
     }
     if (!w->wrong && w->jobs[p->job_id].phase != RUNS &&
-        !(w->closed_count && w->policy.mode_hold_us)) /* then the window may have come nearer */
+        /* the wait may have brought a window too close */
+        !(w->closed_count && w->policy.mode_hold_us))
         w->wrong = "does not start when those have gone that were to go for it";
 }
 
