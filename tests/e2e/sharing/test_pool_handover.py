@@ -43,16 +43,16 @@ def test_interrupted_it_changes_nothing(divvy: harness.Divvy) -> None:
     until(lambda: divvy.json("pool")["gpu1"]["pool"] == "slurm", "gpu1 was free")
     mover.send_signal(signal.SIGINT)
     said = mover.communicate(timeout=harness.PATIENCE)[1]
-    assert mover.returncode == 128 + signal.SIGINT and "gpu0 stays where it was" in said
+    assert mover.returncode == 128 + signal.SIGINT and "gpu0 stays in its current pool" in said
     assert divvy.json("pool")["gpu0"]["pool"] == "queue"
     assert gpu_of(divvy, start(divvy)) == 0
 
 
 def test_what_it_could_not_undo_is_refused(divvy: harness.Divvy) -> None:
     divvy.run("health", "out", "gpu0")
-    assert "gpu0 is out already" in divvy.run("pool", "gpu0", "slurm", "--when-free", check=False).stderr
+    assert "gpu0 is already out of service" in divvy.run("pool", "gpu0", "slurm", "--when-free", check=False).stderr
     divvy.run("mode", "gpu1", "whole")
     divvy.run("pool", "gpu1", "slurm")
     done = divvy.run("pool", "gpu1", "queue", "--when-free", check=False)
-    assert done.returncode and "without asking" in done.stderr
+    assert done.returncode and "without consulting Divvy" in done.stderr
     assert divvy.json("pool")["gpu1"]["pool"] == "slurm"

@@ -1,3 +1,4 @@
+/* `divvy cdi`: prints a CDI specification of the GPUs and slices. */
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
@@ -15,22 +16,22 @@ struct cdi_call {
 };
 
 static const char doc[] =
-    "Cards and slices as a specification of the Container Device Interface (CDI " CDI_VERSION
-    "), for podman, docker, containerd and CRI-O.\vEach has two names: its address, written as CDI "
-    "allows, and its UUID. Of a card with MIG on, only the slices are listed. It names device "
-    "nodes and files of the driver, and gives nobody a right to open them. With 'cdi: on' in "
-    "divvy.yaml divvyd keeps one up to date by itself.\n\n"
-    "  divvy cdi --output /etc/cdi/divvy.json\n"
-    "  podman run --device " CDI_KIND "=gpu0:2g.20gb:4 IMAGE nvidia-smi -L";
+    "Describe GPUs and slices in a Container Device Interface (CDI " CDI_VERSION
+    ") specification, for podman, docker, containerd and CRI-O.\vEach device has two names: its "
+    "address, in CDI syntax, and its UUID. For a GPU with MIG enabled, only the slices are listed. "
+    "The specification names the driver's device nodes and files; it grants no permission to open "
+    "them. With 'cdi: on' in divvy.yaml, divvyd keeps a specification up to date.\n\n  divvy cdi "
+    "--output /etc/cdi/divvy.json\n  podman run --device " CDI_KIND
+    "=gpu0:2g.20gb:4 IMAGE nvidia-smi -L";
 
 static const struct argp_option options[] = {
-    { "output", 'o', "FILE", 0, "write it to this file (default: standard output)", 1 },
+    { "output", 'o', "FILE", 0, "write to this file (default: standard output)", 1 },
     { "kind", KEY_KIND, "VENDOR/CLASS", 0,
-      "of another kind than " CDI_KIND "; nvidia.com/gpu collides with what NVIDIA's toolkit "
-      "writes",
+      "CDI kind (default: " CDI_KIND "); nvidia.com/gpu conflicts with NVIDIA's container toolkit",
       1 },
     { "driver-root", KEY_DRIVER_ROOT, "DIR", 0,
-      "the folder that has the driver's /dev and /proc (default: DIVVY_DRIVER_ROOT, or /)", 1 },
+      "the directory that contains the driver's /dev and /proc (default: DIVVY_DRIVER_ROOT, or /)",
+      1 },
     { 0 },
 };
 
@@ -58,19 +59,18 @@ static int write_file(const char *path, const struct text *t, struct err *e)
     const char *name = slash ? slash + 1 : path;
     auto_free char *dir = slash ? text_fmt("%.*s/", (int)(slash - path), path) : text_dup(".");
     if (!name[0])
-        return err_set(e, -EINVAL, "--output: %.200s names a folder; name the file", path);
-    (void)mkdir(dir, 0755); /* /etc/cdi comes with the first file in it */
+        return err_set(e, -EINVAL, "--output: %.200s is a directory; specify a file", path);
+    (void)mkdir(dir, 0755); /* /etc/cdi may not exist yet */
     return file_rewrite(path, t->buf, t->len, 0644, e);
 }
 
-static void tell_missing(const struct cdi_facts *f)
+static void warn_of_missing_files(const struct cdi_facts *f)
 {
     if (!f->numbers.uvm_major)
-        subcommand_note(
-            "the module nvidia-uvm is not loaded, so its nodes are left out, and CUDA does "
-            "not work without them; modprobe nvidia-uvm");
+        subcommand_note("the nvidia-uvm module is not loaded, so its device nodes are omitted and "
+                        "CUDA will not work; run modprobe nvidia-uvm");
     if (!f->file_count)
-        subcommand_note("no libraries of the driver were found, so none are mounted");
+        subcommand_note("no driver libraries were found, so none are mounted");
 }
 
 static int print_spec(const struct session *s, const struct cdi_call *call, json_t *j)
@@ -103,11 +103,10 @@ int subcommand_cdi(struct session *s, int argc, char **argv)
         return subcommand_fail(s, &e);
     auto_json json_t *j = cdi_spec(&inv, &facts, call.kind);
     if (!j) {
-        subcommand_note(
-            "there is nothing to describe: no healthy card without MIG, and no slices; see "
-            "'divvy gpus'");
+        subcommand_note("there is nothing to describe: no healthy GPU without MIG, and no slices; "
+                        "see 'divvy gpus'");
         return STATUS_REFUSED;
     }
-    tell_missing(&facts);
+    warn_of_missing_files(&facts);
     return print_spec(s, &call, j);
 }

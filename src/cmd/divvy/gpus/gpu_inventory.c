@@ -7,11 +7,11 @@
 #include "host/driver/driver.h"
 #include "core/gpu/gpu_address.h"
 
-/* Geometry where an old driver does not tell it: the board file of the same name. */
+/* An old driver does not report the MIG geometry; take it from the matching GPU model file. */
 static bool gpu_model_by_name(const char *name, uint32_t pci_device_id, struct gpu_model *ret,
                               void *arg)
 {
-    (void)arg; /* none is needed */
+    (void)arg; /* unused */
     return gpu_model_find_device(name, pci_device_id, ret, NULL) == 0;
 }
 
@@ -22,7 +22,7 @@ int gpu_inventory_open_driver(struct driver **ret, struct err *e)
     return driver_open(&gpu_inventory_driver_options, ret, e);
 }
 
-static int ask_driver(struct inventory *ret, struct err *e)
+static int read_from_driver(struct inventory *ret, struct err *e)
 {
     AUTO_PTR(driver_close) struct driver *d = NULL;
     AUTO(snapshot) struct snapshot snapshot = SNAPSHOT_INIT;
@@ -34,8 +34,8 @@ static int ask_driver(struct inventory *ret, struct err *e)
     return r;
 }
 
-/* A daemon without cards may know why. */
-static void tell_trouble(struct client *c)
+/* If the daemon lists no GPUs, its status may have the cause. */
+static void report_driver_problem(struct client *c)
 {
     struct daemon_view v = { .version = NULL };
     if (client_daemon_status(c, &v, NULL) < 0)
@@ -45,9 +45,9 @@ static void tell_trouble(struct client *c)
     daemon_view_done(&v);
 }
 
-static int now_by(const struct session *s,
-                  int (*ask)(struct client *c, struct inventory *ret, struct err *e),
-                  struct inventory *ret)
+static int fetch_with(const struct session *s,
+                      int (*ask)(struct client *c, struct inventory *ret, struct err *e),
+                      struct inventory *ret)
 {
     struct client *c = NULL;
     struct err e = ERR_INIT;
@@ -55,14 +55,14 @@ static int now_by(const struct session *s,
     if (r == 0)
         r = ask(c, ret, &e);
     if (r == 0 && !ret->gpu_count)
-        tell_trouble(c);
+        report_driver_problem(c);
     client_close(c);
     if (r == 0)
         return STATUS_OK;
     if (r != -EHOSTDOWN)
         return subcommand_fail(s, &e);
     struct err from_driver = ERR_INIT;
-    if (ask_driver(ret, &from_driver) < 0) {
+    if (read_from_driver(ret, &from_driver) < 0) {
         subcommand_note("%s", e.text);
         return subcommand_fail(s, &from_driver);
     }
@@ -72,19 +72,19 @@ static int now_by(const struct session *s,
 
 int gpu_inventory_get(const struct session *s, struct inventory *ret)
 {
-    return now_by(s, client_inventory, ret);
+    return fetch_with(s, client_inventory, ret);
 }
 
 int gpu_inventory_refresh(const struct session *s, struct inventory *ret)
 {
-    return now_by(s, client_refresh_inventory, ret);
+    return fetch_with(s, client_refresh_inventory, ret);
 }
 
 bool gpu_index_parse(const struct session *s, const char *word, uint32_t *ret_ordinal)
 {
     struct address a;
     uint64_t n = 0;
-    if (text_parse_u64(word, 0, UINT32_MAX, "card", &n, NULL) == 0) {
+    if (text_parse_u64(word, 0, UINT32_MAX, "GPU", &n, NULL) == 0) {
         *ret_ordinal = (uint32_t)n;
         return true;
     }
@@ -93,10 +93,7 @@ bool gpu_index_parse(const struct session *s, const char *word, uint32_t *ret_or
         return true;
     }
     (void)subcommand_usage_error(
-        s,
-        "'%.64s' is not a card; cards are called gpu0, gpu1 and so on, as 'divvy gpus' "
-        "shows them",
-        word);
+        s, "'%.64s' is not a GPU; use gpu0, gpu1 and so on, as listed by 'divvy gpus'", word);
     return false;
 }
 

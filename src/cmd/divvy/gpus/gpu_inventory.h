@@ -1,6 +1,6 @@
 /*
- * gpu_inventory.h - the cards as they are now: from the daemon, or from the driver
- * itself where no daemon answers.
+ * gpu_inventory.h - the current GPU inventory, from divvyd or, if it is not running, directly from
+ * the driver.
  */
 #ifndef DIVVY_CMD_DIVVY_GPUS_GPU_INVENTORY_H
 #define DIVVY_CMD_DIVVY_GPUS_GPU_INVENTORY_H
@@ -9,20 +9,23 @@
 #include "host/driver/driver.h"
 
 /*
- * Fills `ret` (inventory_done). Without a daemon owners are unknown, and
- * standard error says so. On failure prints, and returns the exit status.
+ * Fills `ret`; free it with inventory_done. Without a daemon the holders are unknown, and a note on
+ * standard error says so. Prints errors and returns the exit status.
  */
 int gpu_inventory_get(const struct session *s, struct inventory *ret);
-/* The same once a daemon has asked the driver anew: for what is compared with a file, or kept in one. */
+/*
+ * Like gpu_inventory_get, but makes divvyd query the driver first. Use it when the result is
+ * compared with a file or saved to one.
+ */
 int gpu_inventory_refresh(const struct session *s, struct inventory *ret);
 
-/* How the driver is opened: with board files for what it does not tell. */
+/* Driver options that use GPU model files for data that the driver does not report. */
 extern const struct driver_options gpu_inventory_driver_options;
 
-/* The driver itself, with board files for what it does not tell. Codes as driver_open. */
+/* Opens the driver with gpu_inventory_driver_options. Returns the codes of driver_open. */
 int gpu_inventory_open_driver(struct driver **ret, struct err *e);
 
-/* "gpu0" or "0"; prints and returns false for anything else. */
+/* Parses "gpu0" or "0". For anything else, prints a usage error and returns false. */
 bool gpu_index_parse(const struct session *s, const char *word, uint32_t *ret_ordinal);
 
 /* "gpu0, gpu1 and gpu2", or "none". Caller frees. */

@@ -1,3 +1,4 @@
+/* `divvy gpus`: shows the GPUs, their slices and their holders. */
 #include <pwd.h>
 
 #include "cmd/divvy/gpus/gpu_inventory.h"
@@ -5,8 +6,8 @@
 #include "core/proto/gpu_json.h"
 
 static const char doc[] =
-    "The cards of this server, their slices at their true places, and who has them.\vWhen divvyd "
-    "is not running, this comes from the NVIDIA driver, without the jobs.";
+    "Show the GPUs of this server, the positions of their slices, and who uses them.\vIf divvyd is "
+    "not running, the data comes from the NVIDIA driver and does not include jobs.";
 
 static const struct argp_option options[] = {
     { "long", 'l', NULL, 0, "also show UUIDs, bus addresses and the memory of each slice", 1 },
@@ -15,7 +16,7 @@ static const struct argp_option options[] = {
 
 static error_t parse(int key, char *arg, struct argp_state *state)
 {
-    (void)arg; /* no option here has one */
+    (void)arg; /* no option takes an argument */
     if (key == 'l')
         *(bool *)state->input = true;
     return key == 'l' ? 0 : ARGP_ERR_UNKNOWN;
@@ -23,7 +24,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 
 static const char *user_name(uid_t uid, void *arg)
 {
-    (void)arg; /* the system knows */
+    (void)arg; /* unused */
     const struct passwd *user = getpwuid(uid);
     return user ? user->pw_name : NULL;
 }

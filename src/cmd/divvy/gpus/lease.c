@@ -1,4 +1,4 @@
-/* `divvy lease`: a card or a slice for somebody whom the queue does not serve. */
+/* `divvy lease`: allocates a GPU or slice outside the job queue. */
 #include <ctype.h>
 #include <errno.h>
 #include <inttypes.h>
@@ -17,31 +17,24 @@
 #include "core/proto/lease.h"
 
 static const char doc[] =
-    "Give a card or a slice to somebody outside the queue.\v"
-    "  WHAT [-- REASON]  a card (gpu3), a slice at its place (gpu0/2g.20gb@4),\n"
-    "                    any slice of a profile (2g.20gb), or one with that\n"
-    "                    much memory (18G)\n"
-    "  list              all leases, as without any word\n"
-    "  env ID...         shell commands, after which programs use them\n"
-    "  end ID...         give them back\n"
-    "\n"
-    "No job starts there until the lease ends: when its time is over, when the process "
-    "named with --pid has ended, or with divvy lease end. A program that still uses it then "
-    "keeps it, and the lease is shown as overdue, unless --end was given.\n"
-    "\n"
-    "  divvy lease gpu3 --for bob --until Fri -- paper deadline\n"
-    "  divvy lease 2g.20gb --time 3h\n"
-    "  eval \"$(divvy lease env 7)\" && python3 train.py\n"
-    "\n"
-    "For operators and the users under lease_users: in divvy.yaml.";
+    "Allocate a GPU or a slice to a user outside the queue.\v  WHAT [-- REASON]  a GPU (gpu3), a "
+    "specific slice (gpu0/2g.20gb@4), any\n                    slice of a profile (2g.20gb), or "
+    "one with this much\n                    memory (18G)\n  list              list all leases "
+    "(the default)\n  env ID...         print shell commands that select the leased devices\n  end "
+    "ID...         end leases\n\nNo job starts on a leased device. A lease ends when its time is "
+    "up, when the process given with --pid exits, or with divvy lease end. A program that is still "
+    "running then keeps the device and the lease is shown as overdue, unless --end was given.\n\n  "
+    "divvy lease gpu3 --for bob --until Fri -- paper deadline\n  divvy lease 2g.20gb --time 3h\n  "
+    "eval \"$(divvy lease env 7)\" && python3 train.py\n\nFor operators and the users under "
+    "lease_users: in divvy.yaml.";
 
 static const struct argp_option options[] = {
-    { "for", 'f', "USER", 0, "who it is for; you, if you name nobody", 1 },
-    { "until", 'u', "WHEN", 0, "when it ends: 18:00, tomorrow, Fri, 2026-11-30T08:00", 1 },
-    { "time", 't', "TIME", 0, "how long it lasts: 90m, 3h, 2d", 1 },
-    { "pid", 'p', "PID", 0, "it ends with this process", 1 },
-    { "end", 'e', NULL, 0, "end the programs that use it when its time is over", 1 },
-    { "account", 'A', "ACCOUNT", 0, "the account that is charged", 1 },
+    { "for", 'f', "USER", 0, "the user who gets the lease (default: you)", 1 },
+    { "until", 'u', "WHEN", 0, "end time: 18:00, tomorrow, Fri, 2026-11-30T08:00", 1 },
+    { "time", 't', "TIME", 0, "duration: 90m, 3h, 2d", 1 },
+    { "pid", 'p', "PID", 0, "end the lease when this process exits", 1 },
+    { "end", 'e', NULL, 0, "terminate programs that use it when its time is up", 1 },
+    { "account", 'A', "ACCOUNT", 0, "the account to charge", 1 },
     { 0 },
 };
 
@@ -50,7 +43,7 @@ struct lease_call {
     size_t count;
     struct text reason;
     const char *user, *account;
-    int64_t until_wall_us, duration_us; /* the last option given counts */
+    int64_t until_wall_us, duration_us; /* the last option given wins */
     uint64_t pid;
     bool end;
 };
@@ -84,7 +77,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     case 'A':
         c->account = arg;
         return 0;
-    case ARGP_KEY_ARG: /* what stands behind -- is the reason */
+    case ARGP_KEY_ARG: /* the arguments after -- are the reason */
         if (state->quoted && state->next > state->quoted) {
             text_addf(&c->reason, "%s%s", c->reason.len ? " " : "", arg);
             return 0;
@@ -97,14 +90,14 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     }
 }
 
-static const char *word_of(json_t *j, const char *key)
+static const char *string_field(json_t *j, const char *key)
 {
     return json_string_value(json_object_get(j, key));
 }
 
-/* ---- one is made ---- */
+/* ---- creating a lease ---- */
 
-/* Whoever asks for it, and not root, where he came by sudo. */
+/* The holder is the --for user, or else the caller. Under sudo that is SUDO_USER, not root. */
 static int put_holder(const struct session *s, const struct lease_call *c, json_t *body)
 {
     const char *sudo = getuid() == 0 ? getenv("SUDO_USER") : NULL;
@@ -123,7 +116,7 @@ static int put_holder(const struct session *s, const struct lease_call *c, json_
     return STATUS_OK;
 }
 
-static int put_what(const struct session *s, const char *what, json_t *body)
+static int put_request(const struct session *s, const char *what, json_t *body)
 {
     struct err e = ERR_INIT;
     struct request r = { .kind = REQUEST_BY_SIZE, .count = 1 };
@@ -132,12 +125,12 @@ static int put_what(const struct session *s, const char *what, json_t *body)
         return STATUS_OK;
     }
     if (isdigit((unsigned char)what[0]) && !what[strspn(what, "0123456789")])
-        return subcommand_usage_error(s, "%s what? gpu%s is a card, %sG an amount of GPU memory",
-                                      what, what, what);
+        return subcommand_usage_error(
+            s, "%s is ambiguous: write gpu%s for a GPU, or %sG for GPU memory", what, what, what);
     bool size = text_parse_size(what, "divvy lease", &r.mem_bytes, NULL) == 0;
     if (!size && !strcasestr(what, "gb"))
         return subcommand_usage_error(
-            s, "'%s' is not a card (gpu3), a slice (2g.20gb) or a size (18G)", what);
+            s, "'%s' is not a GPU (gpu3), a slice (2g.20gb) or a size (18G)", what);
     int code = size ? job_spec_parse_gpu_mem(what, "GPU memory", &r.mem_bytes, &e)
                     : request_parse_slice(what, &r, &e);
     if (code < 0)
@@ -146,23 +139,23 @@ static int put_what(const struct session *s, const char *what, json_t *body)
     return STATUS_OK;
 }
 
-static void add_parts(struct text *t, json_t *lease)
+static void add_allocations(struct text *t, json_t *lease)
 {
     json_t *parts = json_object_get(lease, "parts");
     for (size_t i = 0; i < json_array_size(parts); i++)
-        text_addf(t, "%s%s", i ? ", " : "", word_of(json_array_get(parts, i), "address"));
+        text_addf(t, "%s%s", i ? ", " : "", string_field(json_array_get(parts, i), "address"));
 }
 
-static int tell_made(const struct session *s, json_t *lease)
+static int print_created(const struct session *s, json_t *lease)
 {
     AUTO(text) struct text t = TEXT_INIT;
     json_t *until = json_object_get(lease, "until_wall_us");
-    const char *user = word_of(json_object_get(lease, "holder"), "user");
+    const char *user = string_field(json_object_get(lease, "holder"), "user");
     if (s->json)
         return subcommand_print_json(lease);
     text_addf(&t, "Lease %" PRIu64 ": %s has ",
               (uint64_t)json_integer_value(json_object_get(lease, "id")), user ? user : "its user");
-    add_parts(&t, lease);
+    add_allocations(&t, lease);
     if (json_is_integer(until)) {
         text_add(&t, " until ");
         screen_add_timestamp(&t, json_integer_value(until), clock_now().wall_us);
@@ -171,11 +164,11 @@ static int tell_made(const struct session *s, json_t *lease)
     return subcommand_print(&t);
 }
 
-static int make(const struct session *s, struct client *c, const struct lease_call *call)
+static int create(const struct session *s, struct client *c, const struct lease_call *call)
 {
     struct err e = ERR_INIT;
     auto_json json_t *body = json_object(), *answer = NULL;
-    int status = put_what(s, call->words[0], body);
+    int status = put_request(s, call->words[0], body);
     if (status == STATUS_OK)
         status = put_holder(s, call, body);
     if (status != STATUS_OK)
@@ -193,10 +186,10 @@ static int make(const struct session *s, struct client *c, const struct lease_ca
         json_put(body, "while", lives);
     }
     return client_post(c, "/v1/leases", body, &answer, &e) < 0 ? subcommand_fail(s, &e)
-                                                               : tell_made(s, answer);
+                                                               : print_created(s, answer);
 }
 
-/* ---- those that are there ---- */
+/* ---- list ---- */
 
 static void add_row(struct table *t, json_t *lease, struct now now)
 {
@@ -204,10 +197,10 @@ static void add_row(struct table *t, json_t *lease, struct now now)
     struct text parts = TEXT_INIT, since = TEXT_INIT, until = TEXT_INIT, what = TEXT_INIT;
     json_t *holder = json_object_get(lease, "holder");
     json_t *end = json_object_get(lease, "until_wall_us");
-    const char *user = word_of(holder, "user"), *kind = word_of(holder, "kind");
-    const char *words[] = { word_of(holder, "name"), word_of(lease, "reason"),
-                            word_of(lease, "trouble") };
-    add_parts(&parts, lease);
+    const char *user = string_field(holder, "user"), *kind = string_field(holder, "kind");
+    const char *words[] = { string_field(holder, "name"), string_field(lease, "reason"),
+                            string_field(lease, "trouble") };
+    add_allocations(&parts, lease);
     screen_add_elapsed(&since, json_integer_value(json_object_get(lease, "since_wall_us")),
                        now.wall_us);
     if (json_is_true(json_object_get(lease, "overdue")))
@@ -215,7 +208,8 @@ static void add_row(struct table *t, json_t *lease, struct now now)
     else if (json_is_integer(end))
         screen_add_timestamp(&until, json_integer_value(end), now.wall_us);
     if (!text_same(kind, LEASE_KIND_MANUAL))
-        text_addf(&what, "%s %s", kind, word_of(holder, "id") ? word_of(holder, "id") : "");
+        text_addf(&what, "%s %s", kind,
+                  string_field(holder, "id") ? string_field(holder, "id") : "");
     for (size_t i = 0; i < sizeof words / sizeof *words; i++)
         if (words[i])
             text_addf(&what, "%s%s", what.len ? ": " : "", words[i]);
@@ -251,7 +245,7 @@ static int list(const struct session *s, struct client *c)
     return subcommand_print(&out);
 }
 
-/* ---- one of them ---- */
+/* ---- end and env ---- */
 
 static int end_one(const struct session *s, struct client *c, uint64_t id)
 {
@@ -267,7 +261,7 @@ static void merge_variable(json_t *all, const char *assignment)
     if (!value)
         return;
     auto_free char *name = text_fmt("%.*s", (int)(value++ - assignment), assignment);
-    const char *before = strstr(name, "_VISIBLE_DEVICES") ? word_of(all, name) : NULL;
+    const char *before = strstr(name, "_VISIBLE_DEVICES") ? string_field(all, name) : NULL;
     if (before && strstr(before, value))
         return;
     auto_free char *joined = before ? text_fmt("%s,%s", before, value) : text_dup(value);
@@ -277,12 +271,12 @@ static void merge_variable(json_t *all, const char *assignment)
 static int print_env(json_t *all)
 {
     AUTO(text) struct text t = TEXT_INIT;
-    const char *devices = word_of(all, "CUDA_VISIBLE_DEVICES");
+    const char *devices = string_field(all, "CUDA_VISIBLE_DEVICES");
     if (devices && strchr(devices, ',') && strstr(devices, "MIG-"))
         subcommand_note(
             "a CUDA process may see only one of these devices, because they include a MIG "
             "slice; run one process for each");
-    /* UUIDs and plain words: nothing to quote */
+    /* The values are UUIDs and plain words, which need no quoting. */
     for (void *at = json_object_iter(all); at; at = json_object_iter_next(all, at))
         text_addf(&t, "export %s=%s\n", json_object_iter_key(at),
                   json_string_value(json_object_iter_value(at)));
@@ -304,14 +298,14 @@ static int env_of(const struct session *s, struct client *c, uint64_t id, json_t
     return STATUS_OK;
 }
 
-static int each(const struct session *s, struct client *c, const struct lease_call *call)
+static int end_or_env(const struct session *s, struct client *c, const struct lease_call *call)
 {
     int status = STATUS_OK;
     auto_json json_t *env = json_object();
     bool ends = strcmp(call->words[0], "end") == 0;
     if (call->count < 2)
         return subcommand_usage_error(
-            s, "say which lease: divvy lease %s ID, as divvy lease lists them", call->words[0]);
+            s, "specify a lease: divvy lease %s ID; divvy lease lists the IDs", call->words[0]);
     for (size_t i = 1; i < call->count; i++) {
         struct err e = ERR_INIT;
         uint64_t id = 0;
@@ -325,7 +319,7 @@ static int each(const struct session *s, struct client *c, const struct lease_ca
     return status == STATUS_OK ? printed : status;
 }
 
-static int call_it(const struct session *s, const struct lease_call *call)
+static int dispatch(const struct session *s, const struct lease_call *call)
 {
     int status = STATUS_OK;
     const char *word = call->count ? call->words[0] : "list";
@@ -333,14 +327,12 @@ static int call_it(const struct session *s, const struct lease_call *call)
     bool is_list = strcmp(word, "list") == 0 || strcmp(word, "status") == 0;
     if (call->count > 1 && !is_each)
         return subcommand_usage_error(
-            s,
-            "one card or slice at a time, not '%s' as well; write a reason "
-            "after --",
+            s, "unexpected '%s': lease one GPU or slice at a time, and put a reason after --",
             call->words[1]);
     AUTO_PTR(client_close) struct client *c = subcommand_connect(s, &status);
     if (!c)
         return status;
-    return is_each ? each(s, c, call) : is_list ? list(s, c) : make(s, c, call);
+    return is_each ? end_or_env(s, c, call) : is_list ? list(s, c) : create(s, c, call);
 }
 
 int subcommand_lease(struct session *s, int argc, char **argv)
@@ -352,7 +344,7 @@ int subcommand_lease(struct session *s, int argc, char **argv)
                                        .doc = doc,
                                        .flags = ARGP_IN_ORDER };
     subcommand_parse(s, &words, argc, argv, &call);
-    int status = call_it(s, &call);
+    int status = dispatch(s, &call);
     strv_free(call.words);
     text_done(&call.reason);
     return status;

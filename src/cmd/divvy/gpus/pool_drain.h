@@ -1,5 +1,5 @@
 /*
- * pool_drain.h - cards that go to another scheduler once nobody is on them.
+ * pool_drain.h - `divvy pool --when-free`: drains GPUs before they move to another pool.
  */
 #ifndef DIVVY_CMD_DIVVY_GPUS_POOL_DRAIN_H
 #define DIVVY_CMD_DIVVY_GPUS_POOL_DRAIN_H
@@ -7,8 +7,9 @@
 #include "client/command/subcommand.h"
 
 /*
- * Takes the cards out, so that no job starts there, waits for the running ones, and puts each into
- * `pool` as soon as it is free. Interrupted it puts the others back where they were.
+ * Takes the GPUs out of service so that no job starts on them, waits for the running jobs, and
+ * moves each GPU to `pool` as soon as it is free. If interrupted, returns the remaining GPUs to
+ * service in their old pool. Prints errors and returns the exit status.
  */
 int pool_drain_and_move(const struct session *s, struct client *c, const uint32_t *gpus,
                         size_t count, const char *pool);

@@ -1,4 +1,4 @@
-/* `divvy pool` and `divvy mode`: who may hand a card out, and what it may become. */
+/* `divvy pool` and `divvy mode`: set which scheduler allocates a GPU, and in what form. */
 #include <string.h>
 
 #include "cmd/divvy/gpus/pool_drain.h"
@@ -13,7 +13,8 @@ struct gpu_call {
 };
 
 static const struct argp_option pool_options[] = {
-    { "when-free", 'w', NULL, 0, "take no new jobs, and go when the running ones have ended", 1 },
+    { "when-free", 'w', NULL, 0, "accept no new jobs, and move when the running ones have ended",
+      1 },
     { 0 },
 };
 
@@ -27,7 +28,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     if (key != ARGP_KEY_ARG)
         return ARGP_ERR_UNKNOWN;
     if (c->count == sizeof c->words / sizeof *c->words)
-        subcommand_reject_args("too many cards; 'all' means every one");
+        subcommand_reject_args("too many GPUs; use 'all' for every GPU");
     c->words[c->count++] = arg;
     return 0;
 }
@@ -57,7 +58,7 @@ static int show(const struct session *s, const struct inventory *inv)
         const struct inventory_gpu *c = &inv->gpus[i];
         table_cellf(&t, "gpu%u", c->gpu.ordinal);
         table_cell(&t, gpu_model_short_name(&c->gpu.gpu_model));
-        /* Without a daemon nobody knows. */
+        /* Only the daemon knows the pool and the mode. */
         table_cell(&t, c->owners_known ? gpu_pool_name(c->pool) : "n/a");
         table_cell(&t, c->owners_known ? gpu_mode_name(c->mode) : "n/a");
         table_cell(&t, gpus_sharing_text(c));
@@ -92,7 +93,7 @@ static int change_all(const struct session *s, struct client *c, bool is_pool, c
     return status;
 }
 
-/* "gpu0,gpu1" is two cards; "" is none, and not nothing to do. */
+/* Validates "all" or a list such as "gpu0,gpu1". An empty list is an error. */
 static bool are_gpus(const struct session *s, const char *gpus)
 {
     auto_free char *copy = text_dup(gpus);
@@ -108,8 +109,8 @@ static bool are_gpus(const struct session *s, const char *gpus)
     return true;
 }
 
-/* Of a word that are_gpus. */
-static int change_word(const struct session *s, struct client *c, const char *gpus, bool is_pool,
+/* `gpus` has been validated by are_gpus. */
+static int change_list(const struct session *s, struct client *c, const char *gpus, bool is_pool,
                        const char *word)
 {
     auto_free char *copy = text_dup(gpus);
@@ -119,7 +120,7 @@ static int change_word(const struct session *s, struct client *c, const char *gp
         return change_all(s, c, is_pool, word);
     for (char *w = strtok_r(copy, ",", &save); w; w = strtok_r(NULL, ",", &save)) {
         uint32_t ordinal = 0;
-        (void)gpu_index_parse(s, w, &ordinal); /* as it did before */
+        (void)gpu_index_parse(s, w, &ordinal); /* already validated */
         int one = change_one(s, c, ordinal, is_pool, word);
         status = status == STATUS_OK ? one : status;
     }
@@ -137,7 +138,7 @@ static void add_gpu(struct gpu_list *l, uint32_t ordinal)
     l->list[l->count++] = ordinal;
 }
 
-/* Of "gpu0,gpu1", which are_gpus, or "all". */
+/* Appends the GPUs of "all", or of a list that are_gpus has validated. */
 static int add_gpus(const struct session *s, struct client *c, const char *gpus,
                     struct gpu_list *ret)
 {
@@ -157,8 +158,8 @@ static int add_gpus(const struct session *s, struct client *c, const char *gpus,
     return STATUS_OK;
 }
 
-static int go_when_free(const struct session *s, struct client *c, const struct gpu_call *call,
-                        const char *pool)
+static int move_when_free(const struct session *s, struct client *c, const struct gpu_call *call,
+                          const char *pool)
 {
     struct gpu_list gpus = { .list = NULL };
     int status = STATUS_OK;
@@ -170,14 +171,14 @@ static int go_when_free(const struct session *s, struct client *c, const struct 
     return status;
 }
 
-static bool is_word(bool is_pool, const char *word)
+static bool is_valid_value(bool is_pool, const char *word)
 {
     enum gpu_pool pool;
     enum gpu_mode mode;
     return (is_pool ? gpu_pool_parse(word, &pool, NULL) : gpu_mode_parse(word, &mode, NULL)) >= 0;
 }
 
-static int check_word(const struct session *s, bool is_pool, const char *word)
+static int check_value(const struct session *s, bool is_pool, const char *word)
 {
     struct err e = ERR_INIT;
     enum gpu_pool pool;
@@ -204,15 +205,15 @@ static int subcommand_gpu(struct session *s, int argc, char **argv, bool is_pool
     subcommand_parse(s, &words, argc, argv, &call);
     if (!call.count)
         return show_now(s);
-    if (call.count == 1 && is_word(is_pool, call.words[0]))
-        return subcommand_usage_error(s, "which card? divvy %s gpu0 %s", s->subcommand,
+    if (call.count == 1 && is_valid_value(is_pool, call.words[0]))
+        return subcommand_usage_error(s, "specify a GPU: divvy %s gpu0 %s", s->subcommand,
                                       call.words[0]);
     if (call.count == 1)
         return subcommand_usage_error(
-            s, "which %s? divvy %s %s %s", s->subcommand, s->subcommand, call.words[0],
+            s, "specify a %s: divvy %s %s %s", s->subcommand, s->subcommand, call.words[0],
             is_pool ? "queue|slurm|kubernetes|off" : "whole|slices|auto|shared");
     const char *word = call.words[--call.count];
-    status = check_word(s, is_pool, word);
+    status = check_value(s, is_pool, word);
     for (size_t i = 0; status == STATUS_OK && i < call.count; i++)
         if (!are_gpus(s, call.words[i]))
             status = STATUS_USAGE;
@@ -220,38 +221,36 @@ static int subcommand_gpu(struct session *s, int argc, char **argv, bool is_pool
         return status;
     AUTO_PTR(client_close) struct client *c = subcommand_connect(s, &status);
     if (c && call.when_free)
-        status = go_when_free(s, c, &call, word);
+        status = move_when_free(s, c, &call, word);
     for (size_t i = 0; c && !call.when_free && i < call.count; i++) {
-        int one = change_word(s, c, call.words[i], is_pool, word);
+        int one = change_list(s, c, call.words[i], is_pool, word);
         status = status == STATUS_OK ? one : status;
     }
-    /* People see that it worked; scripts have the status. */
+    /* Show the result on a terminal; scripts use the exit status. */
     return status == STATUS_OK && s->screen.tty && !s->json ? show_now(s) : status;
 }
 
 int subcommand_pool(struct session *s, int argc, char **argv)
 {
     return subcommand_gpu(
-        s, argc, argv, true, "\nCARD... queue|slurm|kubernetes|off",
-        "Who may give out a card: Divvy's queue, Slurm, Kubernetes, or nobody (off: "
-        "watched, not touched). Without arguments: show it.\vFor operators. Running "
-        "jobs stay; the change applies to the next one. With --when-free the card first "
-        "empties, so that jobs of two schedulers never share it.\n\n"
-        "  divvy pool gpu0,gpu1 queue\n  divvy pool gpu3 slurm --when-free\n  divvy pool all off");
+        s, argc, argv, true, "\nGPU... queue|slurm|kubernetes|off",
+        "Assign GPUs to a scheduler: Divvy's queue, Slurm, Kubernetes, or none (off: only "
+        "monitored). Without arguments, show the assignment.\vFor operators. Running jobs "
+        "continue; the change applies to new jobs. With --when-free the GPU is drained first, so "
+        "that jobs of two schedulers never share it.\n\n  divvy pool gpu0,gpu1 queue\n  divvy pool "
+        "gpu3 slurm --when-free\n  divvy pool all off");
 }
 
 int subcommand_mode(struct session *s, int argc, char **argv)
 {
     return subcommand_gpu(
-        s, argc, argv, false, "\nCARD... whole|slices|auto|shared",
-        "What a card may become: whole, slices, auto (as jobs need it), or shared by "
-        "several jobs. Without arguments: show it.\vFor operators. Only auto cards "
-        "change their MIG mode for a job. They do so as soon as nobody uses them, "
-        "unless another job will soon start there and needs them as they are "
-        "(mode_hold).\n\nA shared card runs several jobs at the same time. Each gets "
-        "the memory it asks for with --gpu-mem, and they take turns computing. They "
-        "are not isolated from each other: one job's fault can end the others. With "
-        "another mode it takes no new share, and changes when the last one has "
-        "ended.\n\n"
-        "  divvy mode gpu0 auto\n  divvy mode gpu2 shared");
+        s, argc, argv, false, "\nGPU... whole|slices|auto|shared",
+        "Set how GPUs are allocated: whole, as slices, auto (as jobs need), or shared by several "
+        "jobs. Without arguments, show the modes.\vFor operators. Only a GPU in mode auto changes "
+        "its MIG mode for a job. It does so as soon as it is idle, unless another job that needs "
+        "the current MIG mode will start on it soon (mode_hold).\n\nA shared GPU runs several jobs "
+        "at once. Each gets the memory that it requests with --gpu-mem, and compute is "
+        "time-sliced. The jobs are not isolated: a fault in one can terminate the others. A shared "
+        "GPU that is set to another mode accepts no new shares, and changes when the last one has "
+        "ended.\n\n  divvy mode gpu0 auto\n  divvy mode gpu2 shared");
 }

@@ -1,3 +1,4 @@
+/* `divvy profiles`: lists the MIG profiles of a GPU or GPU model. */
 #include <string.h>
 
 #include "cmd/divvy/gpus/gpu_inventory.h"
@@ -11,14 +12,11 @@ struct profiles_call {
 };
 
 static const char doc[] =
-    "How a card can be cut: its profiles, where each may begin, and how many are free now.\v"
-    "  SLICES  compute slices that it has, of 7 or 4 on a card\n"
-    "  UNITS   places that it takes on the card; STARTS: where it may begin\n"
-    "  MAX     how many an empty card has room for\n"
-    "  FREE    how many jobs could get now; none on cards outside the pool queue\n"
-    "\n"
-    "--board shows the same for a GPU model that is not in this server.\n\n"
-    "  divvy profiles gpu0\n  divvy profiles --board h100-80gb-sxm";
+    "List the MIG profiles of a GPU, their possible positions, and how many are free.\v  SLICES  "
+    "compute slices in the profile; a GPU has 7 or 4\n  UNITS   positions that it occupies; "
+    "STARTS: where it can begin\n  MAX     how many fit on an empty GPU\n  FREE    how many jobs "
+    "could get now; none on GPUs outside the pool queue\n\n--board shows the same for a GPU model "
+    "that is not in this server.\n\n  divvy profiles gpu0\n  divvy profiles --board h100-80gb-sxm";
 
 static const struct argp_option options[] = {
     { "board", 'b', "NAME", 0, "show this GPU model; no hardware needed", 1 },
@@ -35,7 +33,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     if (key != ARGP_KEY_ARG)
         return ARGP_ERR_UNKNOWN;
     if (c->gpu)
-        subcommand_reject_args("one card at a time, not '%s' as well", arg);
+        subcommand_reject_args("unexpected '%s': specify only one GPU", arg);
     c->gpu = arg;
     return 0;
 }
@@ -51,18 +49,18 @@ static int print_gpu_model(const struct session *s, const char *key)
         auto_json json_t *j = gpu_model_to_json(b);
         return subcommand_print_json(j);
     }
-    text_addf(&t, "%s (board file %s)\n", b->name, b->key);
+    text_addf(&t, "%s (GPU model file %s)\n", b->name, b->key);
     profiles_draw(b, NULL, 0, &s->screen, &t);
     return subcommand_print(&t);
 }
 
-/* Cards of the same model and driver are told of together. */
+/* GPUs with the same model and profiles share one table. */
 static bool same_gpu_model(const struct gpu_model *a, const struct gpu_model *b)
 {
     return strcmp(a->name, b->name) == 0 && a->profile_count == b->profile_count;
 }
 
-static bool told_before(const struct inventory_gpu *const *gpus, size_t i)
+static bool is_model_listed(const struct inventory_gpu *const *gpus, size_t i)
 {
     for (size_t k = 0; k < i; k++)
         if (same_gpu_model(&gpus[k]->gpu.gpu_model, &gpus[i]->gpu.gpu_model))
@@ -111,15 +109,16 @@ static int print_gpus(const struct session *s, const struct inventory_gpu *const
         json_t *list = json_array();
         for (size_t i = 0; i < count; i++)
             (void)json_array_append_new(list,
-                                        model_json(gpus[i])); /* out of memory: a short list */
+                                        /* out of memory: the list is shorter */
+                                        model_json(gpus[i]));
         json_put(j, "cards", list);
         return subcommand_print_json(j);
     }
     for (size_t i = 0; i < count; i++)
-        if (!told_before(gpus, i))
+        if (!is_model_listed(gpus, i))
             draw_model(s, gpus, count, i, &t);
     if (!count)
-        text_add(&t, "There is no NVIDIA card here.\n");
+        text_add(&t, "There is no NVIDIA GPU here.\n");
     return subcommand_print(&t);
 }
 
@@ -129,11 +128,11 @@ int subcommand_profiles(struct session *s, int argc, char **argv)
     struct profiles_call call = { .gpu_model = NULL };
     uint32_t ordinal = 0;
     struct subcommand_syntax words = {
-        .options = options, .parser = parse, .args = "[CARD]", .doc = doc
+        .options = options, .parser = parse, .args = "[GPU]", .doc = doc
     };
     subcommand_parse(s, &words, argc, argv, &call);
     if (call.gpu_model && call.gpu)
-        return subcommand_usage_error(s, "either a card or --board; %s is here, %s need not be",
+        return subcommand_usage_error(s, "specify either a GPU (%s) or --board (%s), not both",
                                       call.gpu, call.gpu_model);
     if (call.gpu_model)
         return print_gpu_model(s, call.gpu_model);
@@ -149,7 +148,7 @@ int subcommand_profiles(struct session *s, int argc, char **argv)
             gpus[n++] = &inv.gpus[i];
     if (call.gpu && !n) {
         auto_free char *all = gpu_list_text(&inv);
-        subcommand_note("there is no gpu%u here; there is %s", ordinal, all);
+        subcommand_note("there is no gpu%u here; the GPUs are: %s", ordinal, all);
         return STATUS_NOT_FOUND;
     }
     return print_gpus(s, gpus, n);
