@@ -206,7 +206,7 @@ def test_jobs_never_cut_a_layout(box, divvy):
     apply(box, "cards:\n- {card: gpu0, mode: slices, slices: [3g.40gb@0, 3g.40gb@4]}\n")
     before = slices(box)
     done = divvy.run("submit", "--slice", "1g.10gb", "--", "true", check=False)
-    assert done.returncode == 1 and "keeps the slices of its layout" in done.stderr
+    assert done.returncode == 1 and "has a fixed layout" in done.stderr
     jobs = [divvy.submit("--slice", "3g.40gb", "-o", "/dev/null", "--", "true") for _ in range(3)]
     assert [divvy.wait(job)["state"] for job in jobs] == ["completed"] * 3
     assert slices(box) == before

@@ -219,7 +219,7 @@ def test_its_variables_stand_for_its_options(parted, box, machine):
     assert parted.run("assert", "-c", "sevenths", env={**env, "MIG_PARTED_VALID_CONFIG": "1"}
                       ).stdout == "Selected MIG configuration is valid\n"
     done = parted.run("assert", env={**env, "MIG_PARTED_VALID_CONFIG": "maybe"}, status=1)
-    assert "MIG_PARTED_VALID_CONFIG is true or false, not 'maybe'" in done.stderr
+    assert "MIG_PARTED_VALID_CONFIG must be true or false, not 'maybe'" in done.stderr
 
 
 def test_one_label_need_not_be_chosen_and_a_file_may_come_from_a_pipe(parted, box, machine):
@@ -371,10 +371,10 @@ def test_where_no_reset_works_the_next_apply_after_the_reboot_goes_on(parted, bo
 
 
 @pytest.mark.parametrize("words, said", [
-    (["aply"], "there is no 'aply'"),
+    (["aply"], "unknown subcommand 'aply'"),
     (["apply"], "--config-file is missing"),
     (["apply", "--wait"], "there is no option --wait for apply"),
-    (["--mode-only", "apply"], "there is no option --mode-only before the word"),
+    (["--mode-only", "apply"], "there is no option --mode-only before the subcommand"),
     (["apply", "-c"], "--selected-config needs a value"),
     (["apply", "x"], "apply takes no argument 'x'"),
     (["apply", "-f", "/nowhere/x"], "/nowhere/x"),

@@ -19,11 +19,11 @@ struct marking {
 static void hold(struct holder *h, const struct jobdir_spec *s)
 {
     *h = (struct holder){ .kind = HOLDER_JOB, .job_id = s->job_id, .attempt = s->attempt };
-    (void)snprintf(h->user, sizeof h->user, "%s", s->user ? s->user : ""); /* a longer one is cut */
+    (void)snprintf(h->user, sizeof h->user, "%s", s->user ? s->user : ""); /* truncation is fine */
     (void)snprintf(h->name, sizeof h->name, "%s", s->job.name ? s->job.name : "");
 }
 
-/* By place: ids of instances come again after a re-cut. */
+/* Slices are matched by position, because instance IDs are reused after a reconfiguration. */
 static void mark_item(struct inventory *inv, const struct placement_item *item,
                       const struct jobdir_spec *s)
 {
@@ -69,5 +69,5 @@ int holders_mark_from_jobdirs(const char *root, struct inventory *inv, struct er
     if (access(jobs, F_OK) < 0 && errno == ENOENT)
         return 0;
     int code = jobdir_scan(jobs, mark, NULL, &m, e);
-    return code < 0 ? err_wrap(e, code, "cannot tell what running jobs hold") : 0;
+    return code < 0 ? err_wrap(e, code, "cannot determine which GPUs running jobs hold") : 0;
 }

@@ -1,8 +1,8 @@
 /*
- * jobdir_holders.h - what running jobs hold, where no daemon says so.
+ * jobdir_holders.h - finds the allocations of running jobs when divvyd is not running.
  *
- * A job outlives its daemon, and may hold a slice that no process of it has
- * opened yet. Its folder tells.
+ * A job outlives the daemon, and may hold a slice that none of its processes has opened yet. Only
+ * its job directory records that.
  */
 #ifndef DIVVY_CMD_DIVVY_LAYOUT_JOBDIR_HOLDERS_H
 #define DIVVY_CMD_DIVVY_LAYOUT_JOBDIR_HOLDERS_H
@@ -10,9 +10,9 @@
 #include "core/gpu/inventory.h"
 
 /*
- * Marks the slices and cards of all attempts below ROOT/var/lib/divvy/jobs that
- * have not ended as held by these jobs. No such folder: nobody. A folder that
- * cannot be read is an error: what it holds is not known.
+ * Marks the GPUs, slices and shares of every unfinished attempt under ROOT/var/lib/divvy/jobs as
+ * held by its job. A missing directory means that there are no jobs. An unreadable one is an error,
+ * because its allocations are unknown.
  */
 int holders_mark_from_jobdirs(const char *root, struct inventory *inv, struct err *e);
 

@@ -1,4 +1,4 @@
-/* `divvy layout`: what the cards should be, from a file. */
+/* `divvy layout`: argument parsing, and the subcommands check, plan and export. */
 #include "cmd/divvy/layout/layout.h"
 
 #include <errno.h>
@@ -14,29 +14,23 @@
 #include "core/messages/reason.h"
 
 static const char doc[] =
-    "What the cards should be, from a file: layout(5).\v"
-    "  check FILE    is it possible? Needs no hardware: checks --board, or every\n"
-    "                known board\n"
-    "  plan FILE     show what would change, and who uses the cards\n"
-    "  apply FILE    change the cards, completely or not at all\n"
-    "  export        print the present layout as a file\n"
-    "  save [WHERE]  write it to a file, or under a name (default: boot)\n"
-    "  restore [WHERE]  make the same slices again, in the same places\n"
-    "  status        show the change in progress, and the layouts that cards keep\n"
-    "  stop          cancel the change in progress and undo it\n"
-    "\n"
-    "  divvy layout check lab.yaml --board a100-80gb:2\n"
-    "  divvy layout plan lab.yaml\n"
-    "\n"
-    "Files of mig-parted work, too; --label chooses one of their layouts.\n"
-    "Exit status: 0 done or as wanted, 10 differs, 11 invalid, 12 impossible, 13 busy,\n"
-    "14 needs a reset, 15 partly done.";
+    "Partition GPUs as described in a layout file; see layout(5).\v  check FILE    check that the "
+    "layout is possible on the --board model, or on\n                any known model; needs no "
+    "hardware\n  plan FILE     show what would change, and who uses the GPUs\n  apply FILE    "
+    "change the GPUs, completely or not at all\n  export        print the current layout as a "
+    "file\n  save [WHERE]  save it to a file, or under a name (default: boot)\n  restore [WHERE]  "
+    "re-create the saved slices at the same positions\n  status        show the change in "
+    "progress, and the layouts that GPUs keep\n  stop          cancel the change in progress and "
+    "undo it\n\n  divvy layout check lab.yaml --board a100-80gb:2\n  divvy layout plan "
+    "lab.yaml\n\nmig-parted files are also accepted; --label selects one of their layouts.\nExit "
+    "status: 0 done or no change needed, 10 differs, 11 invalid,\n12 impossible, 13 busy, 14 needs "
+    "a reset, 15 partly done.";
 
 static const struct argp_option options[] = {
-    { "board", 'b', "NAME[:N]", 0, "check: for N cards of this board, without hardware", 1 },
-    { "label", 'l', "LABEL", 0, "which layout of a mig-parted file", 1 },
-    { "wait", 'w', NULL, 0, "apply: wait for cards that are in use", 1 },
-    { "yes", 'y', NULL, 0, "apply: do not ask", 1 },
+    { "board", 'b', "NAME[:N]", 0, "check: use N GPUs of this model, without hardware", 1 },
+    { "label", 'l', "LABEL", 0, "the layout to use from a mig-parted file", 1 },
+    { "wait", 'w', NULL, 0, "apply: wait for GPUs that are in use", 1 },
+    { "yes", 'y', NULL, 0, "apply: do not ask for confirmation", 1 },
     { "allow-move-idle", 'm', NULL, 0, "apply: allow idle slices to move", 1 },
     { 0 },
 };
@@ -48,7 +42,7 @@ static void take_argument(struct layout_args *c, char *arg)
     else if (!c->file)
         c->file = arg;
     else
-        subcommand_reject_args("one file at a time, not '%s' as well", arg);
+        subcommand_reject_args("unexpected '%s': specify only one file", arg);
 }
 
 static error_t parse(int key, char *arg, struct argp_state *state)
@@ -57,7 +51,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     switch (key) {
     case 'b':
         if (c->gpu_model_count == sizeof c->gpu_models / sizeof *c->gpu_models)
-            subcommand_reject_args("more boards than a server has");
+            subcommand_reject_args("too many --board options");
         c->gpu_models[c->gpu_model_count++] = arg;
         return 0;
     case 'l':
@@ -80,9 +74,9 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     }
 }
 
-/* ---- a file and the cards ---- */
+/* ---- reading and planning ---- */
 
-static void forget_changes(struct layout_work *w)
+static void free_changes(struct layout_work *w)
 {
     for (size_t i = 0; w->changes && i < w->inv.gpu_count; i++)
         layout_change_done(&w->changes[i]);
@@ -98,7 +92,7 @@ static void forget_changes(struct layout_work *w)
 
 void layout_work_reset(struct layout_work *w)
 {
-    forget_changes(w);
+    free_changes(w);
     inventory_done(&w->inv);
 }
 
@@ -112,7 +106,7 @@ void layout_work_done(struct layout_work *w)
 
 static int fail_file(const struct session *s, const struct err *e)
 {
-    (void)subcommand_fail(s, e); /* its status is for requests */
+    (void)subcommand_fail(s, e); /* its exit status is meant for failed requests */
     return e->code == -ENOENT ? STATUS_NOT_FOUND : LAYOUT_STATUS_INVALID;
 }
 
@@ -140,7 +134,7 @@ int layout_work_read(struct layout_work *w, const struct session *s, const struc
     struct err e = ERR_INIT;
     size_t len = 0;
     if (!call->file)
-        return subcommand_usage_error(s, "say which file: divvy layout %s FILE", call->word);
+        return subcommand_usage_error(s, "specify a file: divvy layout %s FILE", call->word);
     bool input = strcmp(call->file, "-") == 0;
     const char *name = input ? "standard input" : call->file;
     if (text_file_read(AT_FDCWD, input ? "/dev/stdin" : call->file, YAML_BYTES_MAX, &w->text, &len,
@@ -161,15 +155,15 @@ static int find_slice(const struct inventory *inv, const char *word,
     const struct inventory_gpu *c = inventory_gpu(inv, a.ordinal);
     const struct slice *slice = c && a.has_slice ? address_find(&a, &c->gpu) : NULL;
     if (!slice)
-        return err_set(e, -ENOENT, "there is no slice %.64s; divvy gpus shows what there is", word);
+        return err_set(e, -ENOENT, "there is no slice %.64s; divvy gpus lists the slices", word);
     *ret_gpu = c;
     ret->without = (size_t)(slice - c->gpu.slices);
     return 0;
 }
 
-static int find_place(const struct inventory *inv, const char *word,
-                      const struct inventory_gpu **ret_gpu, struct layout_write_options *ret,
-                      struct err *e)
+static int find_placement(const struct inventory *inv, const char *word,
+                          const struct inventory_gpu **ret_gpu, struct layout_write_options *ret,
+                          struct err *e)
 {
     struct address a;
     struct layout_slice piece;
@@ -183,7 +177,7 @@ static int find_place(const struct inventory *inv, const char *word,
     *ret_gpu = inventory_gpu(inv, a.ordinal);
     ret->with = slash + 1;
     return *ret_gpu ? 0
-                    : err_set(e, -ENOENT, "there is no gpu%u here; divvy gpus shows what there is",
+                    : err_set(e, -ENOENT, "there is no gpu%u here; divvy gpus lists the GPUs",
                               a.ordinal);
 }
 
@@ -194,7 +188,7 @@ int layout_work_slice(struct layout_work *w, const struct session *s,
     AUTO(text) struct text t = TEXT_INIT;
     const struct inventory_gpu *c = NULL;
     struct layout_write_options how = { .without = SIZE_MAX };
-    int r = call->make ? find_place(&w->inv, call->make, &c, &how, &e)
+    int r = call->make ? find_placement(&w->inv, call->make, &c, &how, &e)
                        : find_slice(&w->inv, call->unmake, &c, &how, &e);
     if (r < 0)
         return subcommand_fail(s, &e);
@@ -215,30 +209,31 @@ static bool covers_one(const struct layout_selector *claim, const struct invento
     return false;
 }
 
-/* By key or by name, of any board file. */
+/* True if the selector matches the key or name in any GPU model file. */
 static bool is_known_gpu_model(const struct layout_selector *claim)
 {
     AUTO(field_strings) struct field_strings keys = { .words = NULL };
     auto_free struct gpu *c = mem_new(sizeof *c);
-    bool known = gpu_model_keys(&keys, NULL) < 0; /* nobody can say */
+    bool known = gpu_model_keys(&keys, NULL) < 0; /* cannot be checked, so do not warn */
     for (size_t i = 0; !known && i < keys.count; i++)
         known = gpu_model_find(keys.words[i], &c->gpu_model, NULL) == 0 &&
                 layout_selector_matches(claim, c);
     return known;
 }
 
-/* A board that is not here is no error; a name that is a slip would do nothing in silence. */
-static void tell_unknown_gpu_models(struct layout_work *w)
+/*
+ * A model that this machine lacks is not an error, but a misspelled name would silently do nothing.
+ */
+static void warn_of_unknown_gpu_models(struct layout_work *w)
 {
     const struct layout *l = w->layout;
     for (size_t i = 0; !w->unknown_models_reported && i < l->rule_count; i++)
         for (size_t k = 0; k < l->rules[i].claim_count; k++) {
             const struct layout_selector *c = &l->rules[i].claims[k];
             if (c->kind == SELECTOR_GPU_MODEL && !covers_one(c, &w->inv) && !is_known_gpu_model(c))
-                subcommand_note(
-                    "%s:%u:%u: '%s' is neither a card of this machine nor a known board, so "
-                    "this entry does nothing",
-                    l->file, c->line, c->column, c->word);
+                subcommand_note("%s:%u:%u: '%s' is neither a GPU of this machine nor a known GPU "
+                                "model, so this entry has no effect",
+                                l->file, c->line, c->column, c->word);
         }
     w->unknown_models_reported = true;
 }
@@ -253,13 +248,13 @@ static void plan_gpu(const struct inventory_gpu *c, const struct layout_rule *w,
 int layout_work_plan(struct layout_work *w, const struct session *s)
 {
     struct err e = ERR_INIT;
-    forget_changes(w);
+    free_changes(w);
     layout_resolve_gpu_models(&w->inv);
     w->rules = mem_new((w->inv.gpu_count + 1) * sizeof *w->rules);
     w->changes = mem_new((w->inv.gpu_count + 1) * sizeof *w->changes);
     if (layout_assign(w->layout, &w->inv, w->rules, &e) < 0)
         return fail_file(s, &e);
-    tell_unknown_gpu_models(w);
+    warn_of_unknown_gpu_models(w);
     for (size_t i = 0; i < w->inv.gpu_count; i++)
         if (w->rules[i])
             plan_gpu(&w->inv.gpus[i], w->rules[i], &w->changes[i]);
@@ -283,7 +278,7 @@ void layout_add_no_match(const struct layout_work *w, struct text *ret)
         if (!strstr(here.buf, one))
             text_addf(&here, "%s%s", here.len ? ", " : "", one);
     }
-    text_addf(ret, "None of it is for a card of this machine, which has %s; nothing was changed.\n",
+    text_addf(ret, "No entry matches a GPU of this machine, which has %s; nothing was changed.\n",
               here.len ? here.buf : "none");
 }
 
@@ -305,7 +300,7 @@ int layout_work_status(const struct layout_work *w)
     return statuses[layout_work_worst_verdict(w)];
 }
 
-/* What a driver does not tell; what it tells stays. */
+/* The GPU model file only fills gaps; values from the driver are kept. */
 void layout_resolve_gpu_models(struct inventory *inv)
 {
     auto_free struct gpu_model *b = mem_new(sizeof *b);
@@ -318,7 +313,7 @@ void layout_resolve_gpu_models(struct inventory *inv)
 
 /* ---- check ---- */
 
-/* Room for so many cards more; each is some 17 KiB, so not one by one. */
+/* Makes room for `more` GPUs in one step, because each takes about 17 KiB. */
 static void make_room(struct inventory *inv, size_t more)
 {
     struct inventory_gpu *gpus = mem_new((inv->gpu_count + more) * sizeof *gpus);
@@ -339,7 +334,7 @@ static void add_gpu(struct inventory *inv, const struct gpu_model *b)
     c->slices = mem_new(1);
 }
 
-/* "a100-80gb:2" */
+/* Adds empty GPUs for a --board argument such as "a100-80gb:2". */
 static int add_gpu_models(const struct session *s, const char *word, struct inventory *inv)
 {
     struct err e = ERR_INIT;
@@ -349,7 +344,7 @@ static int add_gpu_models(const struct session *s, const char *word, struct inve
     char *colon = strchr(key, ':');
     if (colon)
         *colon = '\0';
-    if (colon && text_parse_u64(colon + 1, 1, 64, "the number of cards", &n, &e) < 0)
+    if (colon && text_parse_u64(colon + 1, 1, 64, "the number of GPUs", &n, &e) < 0)
         return subcommand_usage_error(s, "%s", e.text);
     if (gpu_model_find(key, b, &e) < 0)
         return subcommand_usage_error(s, "%s", e.text);
@@ -359,7 +354,7 @@ static int add_gpu_models(const struct session *s, const char *word, struct inve
     return STATUS_OK;
 }
 
-/* On the boards that were named: the screen of plan, on empty cards. */
+/* With --board: prints the plan for empty GPUs of those models. */
 static int check_gpu_models(struct layout_work *w, const struct session *s,
                             const struct layout_args *call)
 {
@@ -373,7 +368,7 @@ static int check_gpu_models(struct layout_work *w, const struct session *s,
         return status;
     status = layout_work_status(w);
     if (status == LAYOUT_STATUS_DIFFERS)
-        status = STATUS_OK; /* on empty cards everything is to be done */
+        status = STATUS_OK; /* empty GPUs always differ */
     if (s->json) {
         auto_json json_t *j = layout_json(w);
         int printed = subcommand_print_json(j);
@@ -384,14 +379,14 @@ static int check_gpu_models(struct layout_work *w, const struct session *s,
     return printed == STATUS_OK ? status : printed;
 }
 
-/* One wish on every board that it may be for. */
-struct everywhere {
-    struct text fits, not_there; /* boards; the reason where it comes nearest */
+/* The result of checking one rule against every GPU model that it can apply to. */
+struct rule_result {
+    struct text fits, miss; /* models that fit; the reason for the closest miss */
     enum layout_verdict best;
     size_t tried;
 };
 
-static bool may_be_for(const struct layout_rule *w, const struct gpu *c)
+static bool may_apply_to(const struct layout_rule *w, const struct gpu *c)
 {
     bool may = false;
     for (size_t i = 0; i < w->claim_count; i++)
@@ -409,26 +404,26 @@ static bool has_profiles(const struct layout_rule *w, const struct gpu_model *b)
 }
 
 static void try_gpu_model(const struct layout_rule *w, const struct inventory_gpu *c,
-                          struct everywhere *ret)
+                          struct rule_result *ret)
 {
     AUTO(layout_change) struct layout_change ch = LAYOUT_CHANGE_INIT;
-    if (!may_be_for(w, &c->gpu))
+    if (!may_apply_to(w, &c->gpu))
         return;
     ret->tried++;
-    if (ret->not_there.len && !has_profiles(w, &c->gpu.gpu_model))
-        return; /* one such reason is enough; most boards are told apart by their profiles */
+    if (ret->miss.len && !has_profiles(w, &c->gpu.gpu_model))
+        return; /* one such reason is enough: most models lack some profile */
     plan_gpu(c, w, &ch);
     if (ch.verdict <= LAYOUT_TO_DO)
         text_addf(&ret->fits, "%s%s", ret->fits.len ? ", " : "", c->gpu.gpu_model.key);
-    else if (ch.verdict < ret->best || !ret->not_there.len) {
-        text_clear(&ret->not_there);
-        text_addf(&ret->not_there, "%s: %s", c->gpu.gpu_model.key, ch.why);
+    else if (ch.verdict < ret->best || !ret->miss.len) {
+        text_clear(&ret->miss);
+        text_addf(&ret->miss, "%s: %s", c->gpu.gpu_model.key, ch.why);
     }
     if (ch.verdict < ret->best)
         ret->best = ch.verdict;
 }
 
-/* An empty card of every board that is known. */
+/* Adds one empty GPU of every known model. */
 static int add_all_gpu_models(struct inventory *inv, struct err *e)
 {
     AUTO(field_strings) struct field_strings keys = { .words = NULL };
@@ -442,19 +437,19 @@ static int add_all_gpu_models(struct inventory *inv, struct err *e)
     return r;
 }
 
-static enum layout_verdict check_wish(const struct layout *l, const struct layout_rule *w,
+static enum layout_verdict check_rule(const struct layout *l, const struct layout_rule *w,
                                       const struct inventory *known, struct table *t, json_t *list)
 {
-    struct everywhere all = { TEXT_INIT, TEXT_INIT, LAYOUT_INVALID, 0 };
+    struct rule_result all = { TEXT_INIT, TEXT_INIT, LAYOUT_INVALID, 0 };
     for (size_t i = 0; i < known->gpu_count; i++)
         try_gpu_model(w, &known->gpus[i], &all);
     if (all.best == LAYOUT_INVALID && all.tried > 1) {
-        text_clear(&all.not_there);
-        text_add(&all.not_there, "no board that is known here has such slices");
+        text_clear(&all.miss);
+        text_add(&all.miss, "no board that is known here has such slices");
     }
-    const char *words = all.fits.len        ? all.fits.buf
-                        : all.not_there.len ? all.not_there.buf
-                                            : "no board of that name or id is known";
+    const char *words = all.fits.len   ? all.fits.buf
+                        : all.miss.len ? all.miss.buf
+                                       : "no board of that name or id is known";
     table_cell(t, l->label ? l->label : l->file);
     table_cellf(t, "line %u", w->line);
     table_cell(t, all.fits.len ? "fits" : "fits no board");
@@ -465,14 +460,14 @@ static enum layout_verdict check_wish(const struct layout *l, const struct layou
     json_put_u64(j, "line", w->line);
     json_put_text(j, "verdict", all.fits.len ? "possible" : layout_verdict_name(all.best));
     json_put_text(j, all.fits.len ? "boards" : "why", words);
-    (void)json_array_append_new(list, j); /* out of memory: a short list */
+    (void)json_array_append_new(list, j); /* out of memory: the list is shorter */
     text_done(&all.fits);
-    text_done(&all.not_there);
+    text_done(&all.miss);
     return all.best;
 }
 
-static int check_everywhere(const struct layout_work *w, const struct session *s,
-                            const struct layout_args *call)
+static int check_all_gpu_models(const struct layout_work *w, const struct session *s,
+                                const struct layout_args *call)
 {
     AUTO(inventory) struct inventory known = { .gpus = NULL };
     AUTO(table) struct table table = { .untitled = true };
@@ -493,7 +488,7 @@ static int check_everywhere(const struct layout_work *w, const struct session *s
             const struct layout *l = &w->list.layouts[i];
             if (call->label && !text_same(l->label, call->label))
                 continue;
-            enum layout_verdict v = check_wish(l, &l->rules[k], &known, &table, list);
+            enum layout_verdict v = check_rule(l, &l->rules[k], &known, &table, list);
             worst = v > worst ? v : worst;
         }
     table_draw(&table, &s->screen, &t);
@@ -509,7 +504,8 @@ static int check(struct session *s, const struct layout_args *call)
     int status = layout_work_read(&w, s, call);
     if (status != STATUS_OK)
         return status;
-    return call->gpu_model_count ? check_gpu_models(&w, s, call) : check_everywhere(&w, s, call);
+    return call->gpu_model_count ? check_gpu_models(&w, s, call)
+                                 : check_all_gpu_models(&w, s, call);
 }
 
 /* ---- plan, export ---- */
@@ -585,12 +581,10 @@ int subcommand_layout(struct session *s, int argc, char **argv)
         if (strcmp(words[i].word, call.word) == 0)
             return words[i].run(s, &call);
     if (!call.word)
-        return subcommand_usage_error(
-            s, "say what: divvy layout check, plan, apply, export, save, restore, "
-               "status or stop");
-    return subcommand_usage_error(
-        s,
-        "there is no 'layout %.32s'; there is check, plan, apply, export, save, "
-        "restore, status and stop",
-        call.word);
+        return subcommand_usage_error(s, "specify a subcommand: divvy layout check, plan, apply, "
+                                         "export, save, restore, status or stop");
+    return subcommand_usage_error(s,
+                                  "unknown subcommand 'layout %.32s'; use check, plan, apply, "
+                                  "export, save, restore, status or stop",
+                                  call.word);
 }

@@ -1,6 +1,8 @@
 /*
- * layout.h - what the words of `divvy layout` share: a file, the cards, and
- * what the file would change on them.
+ * layout.h - state and functions shared by the subcommands of `divvy layout` and `divvy slice`.
+ *
+ * A layout_work holds a layout file, the GPU inventory, and the changes that the file requires on
+ * each GPU. Functions that take a session print their errors and return an exit status.
  */
 #ifndef DIVVY_CMD_DIVVY_LAYOUT_LAYOUT_H
 #define DIVVY_CMD_DIVVY_LAYOUT_LAYOUT_H
@@ -11,14 +13,14 @@
 #include "host/driver/gpu_openers.h"
 #include "core/plan/layout.h"
 
-/* Exit statuses beside those of subcommand.h; layout(5) and divvy(1) list them. */
+/* Exit statuses in addition to those of subcommand.h; see divvy-layout(1). */
 enum layout_status {
-    LAYOUT_STATUS_DIFFERS = 10,    /* plan: there is something to do */
-    LAYOUT_STATUS_INVALID = 11,    /* the file, or a wish for a card that has no such thing */
-    LAYOUT_STATUS_IMPOSSIBLE = 12, /* no arrangement holds it */
-    LAYOUT_STATUS_BUSY = 13,       /* somebody is in the way */
-    LAYOUT_STATUS_RESET = 14,      /* a card needs a reset that it did not get */
-    LAYOUT_STATUS_PARTIAL = 15,    /* apply: some cards are done, others were in use */
+    LAYOUT_STATUS_DIFFERS = 10,    /* plan: changes are needed */
+    LAYOUT_STATUS_INVALID = 11,    /* invalid file, or a rule that the GPU does not support */
+    LAYOUT_STATUS_IMPOSSIBLE = 12, /* no placement fits all slices */
+    LAYOUT_STATUS_BUSY = 13,       /* a GPU or slice is in use */
+    LAYOUT_STATUS_RESET = 14,      /* a GPU needs a reset that did not happen */
+    LAYOUT_STATUS_PARTIAL = 15,    /* apply: some GPUs were changed, others were in use */
 };
 
 struct layout_args {
@@ -27,107 +29,114 @@ struct layout_args {
     const char *label;
     const char *gpu_models[32];
     size_t gpu_model_count;
-    const char *make;   /* slice create: "gpu0/2g.20gb@4"; no file then */
+    const char *make;   /* slice create: "gpu0/2g.20gb@4"; replaces the file */
     const char *unmake; /* slice destroy: the address */
     bool wait, yes, move_idle;
 };
 
-/* A layout against the cards. */
+/* A layout and its plan for the current GPUs. */
 struct layout_work {
-    char *text; /* of the file */
+    char *text; /* contents of the file */
     struct layout_list list;
-    const struct layout *layout;  /* the one that was chosen */
-    bool unknown_models_reported; /* names of boards that nobody knows, once */
+    const struct layout *layout;  /* the selected entry of `list` */
+    bool unknown_models_reported; /* the warning about unknown GPU models was printed */
     struct inventory inv;
-    const struct layout_rule **rules; /* of each card; NULL: none */
-    struct layout_change *changes;    /* of each card with a wish */
-    struct openers *holders; /* of each card, once layout_work_find_holders looked; else NULL */
+    const struct layout_rule **rules; /* per GPU; NULL if no rule applies */
+    struct layout_change *changes;    /* per GPU; valid if it has a rule */
+    struct openers *holders;          /* per GPU; NULL before layout_work_find_holders */
 };
 
 void layout_work_done(struct layout_work *w);
-/* Lets go of the cards and of what was planned; the file stays. */
+/* Frees the inventory and the plan, and keeps the file. */
 void layout_work_reset(struct layout_work *w);
 
-/* Reads the file; chooses one of its layouts. On failure prints, and returns the exit status. */
+/* layout_work_read parses the file; layout_work_choose selects one of its layouts. */
 int layout_work_read(struct layout_work *w, const struct session *s,
                      const struct layout_args *call);
 int layout_work_choose(struct layout_work *w, const struct session *s,
                        const struct layout_args *call);
 
-/* Plans for `w->inv` (again, when the cards have changed). The same on failure. */
+/* Plans the changes for `w->inv`. Call it again when the inventory has changed. */
 int layout_work_plan(struct layout_work *w, const struct session *s);
 
 /*
- * Finds out who is on the cards that are busy or whose MIG mode changes (host/driver/gpu_openers.h). Where
- * a mode change needs the card to itself and somebody has it open, its verdict becomes busy, too.
+ * Finds the processes on GPUs that are busy or will change their MIG mode (see
+ * host/driver/gpu_openers.h). If a mode change needs exclusive access and a process has the GPU
+ * open, the verdict becomes LAYOUT_BUSY.
  */
 void layout_work_find_holders(struct layout_work *w);
 /*
- * Gives the verdict LAYOUT_NEEDS_REBOOT to cards whose MIG mode is stored as the wish wants it and
- * was found to wait for a reboot. The second takes what is kept from the file, where this user may
- * read it.
+ * Sets the verdict LAYOUT_NEEDS_REBOOT for GPUs whose pending MIG mode matches their rule and is
+ * known to need a reboot. layout_work_find_reboots gets that list from divvyd or, without a daemon,
+ * from the state file if this user can read it.
  */
 void layout_work_mark_reboots(struct layout_work *w, const struct reboot *r);
 void layout_work_find_reboots(struct layout_work *w, const struct session *s);
-/* The same from divvyd, which answers on `c`. */
+/* Like layout_work_find_reboots, on an open connection to divvyd. */
 void layout_work_fetch_reboots(struct layout_work *w, struct client *c);
-/* A user's name for messages; NULL: not known. */
+/* Returns a user name for messages, or NULL if the UID is unknown. */
 const char *layout_user_name(uid_t uid, void *arg);
 
-/* The worst verdict of all cards with a wish. */
+/* Returns the worst verdict among the GPUs that have a rule. */
 enum layout_verdict layout_work_worst_verdict(const struct layout_work *w);
-/* What the worst card asks for: of LAYOUT_STATUS_…, STATUS_REFUSED, STATUS_OK. */
+/* Returns the exit status for the worst verdict: LAYOUT_STATUS_*, STATUS_REFUSED or STATUS_OK. */
 int layout_work_status(const struct layout_work *w);
 
-/* Is there no card that the layout is for? */
+/* True if no rule of the layout applies to any GPU. */
 bool layout_matches_no_gpu(const struct layout_work *w);
-/* The sentence that says so, with the boards that are here and their PCI ids. */
+/* Appends the message for that case, with this machine's GPU models and their PCI IDs. */
 void layout_add_no_match(const struct layout_work *w, struct text *ret);
 
-/* Names boards by their files, since layouts and filters know them by these. */
+/* Completes each GPU's model from its model file, whose key layouts and filters refer to. */
 void layout_resolve_gpu_models(struct inventory *inv);
 
-/* The screen of `plan`, and its JSON. */
+/* The output of `divvy layout plan`, as text and as JSON. */
 void layout_draw(const struct layout_work *w, const struct screen *s, struct text *ret);
 json_t *layout_json(const struct layout_work *w);
 
 /*
- * `slice create`, `slice destroy`: the layout that keeps all else of the card as
- * w->inv shows it, instead of a file. The same on failure.
+ * For `slice create` and `slice destroy`: builds, in place of a file, a layout that adds or removes
+ * one slice and keeps the rest of the GPU as it is in `w->inv`.
  */
 int layout_work_slice(struct layout_work *w, const struct session *s,
                       const struct layout_args *call);
 
-/* Nothing is begun while any card's wish can never be. */
+/* True if some GPU's rule cannot be satisfied by waiting. No GPU is changed in that case. */
 bool layout_is_refused(const struct layout_work *w);
-/* Has, or gives, whoever calls the agreement that it takes? STATUS_OK, or why not. */
+/*
+ * Checks that the user has agreed to destructive changes, and prompts on a terminal if needed.
+ * Returns STATUS_OK or STATUS_REFUSED.
+ */
 int layout_confirm(const struct layout_work *w, const struct layout_args *call);
-/* The last words: what is there now. `changed`: cards. The exit status. */
+/* Prints the result of an apply that changed `changed` GPUs, and returns the exit status. */
 int layout_report(const struct layout_work *w, const struct session *s, uint64_t changed);
 
 int layout_apply(struct session *s, const struct layout_args *call);
 /*
- * Gives divvyd an order (core/proto/layout_request.h) and waits until it is over. `*ret_change` is the
- * change as GET /v1/layout tells it then; NULL before.
+ * Sends a layout request (core/proto/layout_request.h) to divvyd and waits until it has finished.
+ * `*ret_change` must be NULL on entry; it receives the change as GET /v1/layout reports it.
  */
 int layout_request_post(struct client *c, json_t *order, json_t **ret_change, struct err *e);
 
-/* The same through divvyd, which answers on `c`; `w` has the file. */
+/* Like layout_apply, through the divvyd connected on `c`. `w` holds the parsed file. */
 int layout_apply_via_daemon(struct layout_work *w, struct session *s,
                             const struct layout_args *call, struct client *c);
-/* layout save, layout restore: to a file or a name, and back. */
+/* `divvy layout save` and `divvy layout restore`. The target is a file or a name. */
 int layout_save(struct session *s, const struct layout_args *call);
 int layout_restore(struct session *s, const struct layout_args *call);
-/* Slices that the wish knows by another UUID than they have, a sentence or an object each. */
+/* Report each slice whose UUID differs from the one in the layout, as a line or a JSON object. */
 void layout_add_uuid_changes(const struct layout_work *w, struct text *ret);
 json_t *layout_uuid_changes_json(const struct layout_work *w);
-/* A sentence for each card that waits for a reboot, of GET /v1/layout. */
+/* Appends a line for each GPU in the `reboots` list of GET /v1/layout. */
 void layout_add_reboots(struct text *t, json_t *list);
-/* Of its `kept`: cards that have not got their layout back, and slices with another UUID now. */
+/*
+ * Appends lines for the `kept` list of GET /v1/layout: GPUs whose layout has not been restored, and
+ * slices whose UUID has changed.
+ */
 void layout_add_restores(struct text *t, json_t *kept);
-/* The same of slices that other programs removed or made; of GET /v1/layout. */
+/* Appends lines for the slices that other programs removed or created, from GET /v1/layout. */
 void layout_add_external_changes(struct text *t, json_t *layout);
-/* layout status, layout stop: of the change that divvyd has. */
+/* `divvy layout status` and `divvy layout stop`: show or cancel divvyd's current change. */
 int layout_show_change(struct session *s, const struct layout_args *call);
 int layout_stop_change(struct session *s, const struct layout_args *call);
 

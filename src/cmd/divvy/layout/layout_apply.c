@@ -1,4 +1,6 @@
-/* `divvy layout apply` without a daemon: locks, journal, steps, and a look at what came of it. */
+/*
+ * `divvy layout apply` without a daemon: locks the GPUs, runs journaled steps, reports the result.
+ */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,7 +17,7 @@
 #include "cmd/divvy/layout/layout_apply.h"
 #include "core/gpu/gpu_address.h"
 
-#define LOOK_AGAIN_S 1 /* --wait */
+#define POLL_INTERVAL_S 1 /* poll interval of --wait */
 
 void direct_apply_done(struct direct_apply *a)
 {
@@ -29,7 +31,7 @@ void direct_apply_done(struct direct_apply *a)
     layout_work_done(&a->work);
 }
 
-/* The status of a change that failed and was undone. */
+/* Prints the error of a change that was rolled back, and returns its exit status. */
 static int status_of(const struct session *s, const struct err *e)
 {
     int status = subcommand_fail(s, e);
@@ -61,10 +63,13 @@ int direct_apply_replan(struct direct_apply *a)
     return STATUS_OK;
 }
 
-/* ---- a change that was cut short ---- */
+/* ---- resuming an interrupted change ---- */
 
-/* What was set aside is kept before the journal goes that knows of it, too. */
-static int keep_aside(struct direct_apply *a, const struct apply *change, struct err *e)
+/*
+ * Saves the steps deferred to a reboot. Must precede the removal of the journal, their only other
+ * record.
+ */
+static int save_deferred(struct direct_apply *a, const struct apply *change, struct err *e)
 {
     if (change->state != APPLY_DONE || !change->aside.count ||
         change->resets != APPLY_RESET_OR_DEFER)
@@ -83,11 +88,11 @@ static int finish(struct direct_apply *a, struct journal *take_journal, struct a
         r = apply_recover(change, &snapshot, e);
     if (r == 0 || r == -ESTALE)
         r = apply_run(change, a->driver, take_journal, e);
-    if (apply_next(change)) { /* not over: the next start goes on */
+    if (apply_next(change)) { /* unfinished: the next run resumes it */
         journal_close(take_journal);
         return r;
     }
-    int kept = keep_aside(a, change, r < 0 ? NULL : e);
+    int kept = save_deferred(a, change, r < 0 ? NULL : e);
     if (kept < 0) {
         journal_close(take_journal);
         return r < 0 ? r : kept;
@@ -113,8 +118,8 @@ static bool destroys(const struct mig_step *st, const struct gpu *c, size_t slic
 }
 
 /*
- * Since it was cut short a daemon may have run, and jobs may hold what a step that is left would
- * destroy, without any process on it that the driver would refuse for.
+ * True if a remaining step would destroy a slice that a job holds. A daemon may have started jobs
+ * since the interruption, and the driver only protects slices that a process has open.
  */
 static bool is_held(const struct direct_apply *a, const struct apply *change)
 {
@@ -129,17 +134,16 @@ static bool is_held(const struct direct_apply *a, const struct apply *change)
                     !destroys(&list->steps[n], &c->gpu, k))
                     continue;
                 address_add_text(&t, &c->gpu, &c->gpu.slices[k]);
-                subcommand_note(
-                    "an earlier change was interrupted; to finish it, %s must be destroyed, "
-                    "which is in use now. It is finished when that ends",
-                    t.buf);
+                subcommand_note("an earlier change was interrupted; finishing it destroys %s, "
+                                "which is in use now. Try again when the slice is free",
+                                t.buf);
                 return true;
             }
         }
     return false;
 }
 
-/* Cards of a change that was cut short, first: the wish is then planned on what came of it. */
+/* Finishes an interrupted change first, so that the layout is planned on its result. */
 static int resume(struct direct_apply *a)
 {
     struct err e = ERR_INIT;
@@ -155,7 +159,7 @@ static int resume(struct direct_apply *a)
         journal_close(j);
         return LAYOUT_STATUS_BUSY;
     }
-    subcommand_note("an earlier change was interrupted; it is finished first");
+    subcommand_note("an earlier change was interrupted; finishing it first");
     r = finish(a, j, &change, &e);
     apply_done(&change);
     if (r == -ENOTRECOVERABLE)
@@ -167,7 +171,7 @@ static int resume(struct direct_apply *a)
     return STATUS_OK;
 }
 
-/* ---- this one ---- */
+/* ---- applying the requested layout ---- */
 
 static int lock_gpus(struct direct_apply *a)
 {
@@ -196,7 +200,7 @@ int direct_apply_open(struct direct_apply *a)
     if (status == STATUS_OK)
         status = resume(a);
     if (status == STATUS_OK)
-        status = direct_apply_replan(a); /* as it is under the locks */
+        status = direct_apply_replan(a); /* the state may have changed before locking */
     a->settled = true;
     return status == STATUS_OK ? direct_apply_resume_after_reboot(a) : status;
 }
@@ -218,7 +222,7 @@ static void collect(const struct direct_apply *a, struct plan *ret, size_t *ret_
     }
 }
 
-static bool said_yes(void)
+static bool prompt_yes(void)
 {
     char answer[16] = "";
     (void)fputs("Apply? [y/N] ", stderr);
@@ -229,14 +233,14 @@ static bool said_yes(void)
 int layout_confirm(const struct layout_work *w, const struct layout_args *call)
 {
     uint32_t destroyed = 0, moved = 0;
-    bool turns = false;
+    bool changes_mode = false;
     for (size_t i = 0; i < w->inv.gpu_count; i++) {
         const struct layout_change *ch = &w->changes[i];
         if (!w->rules[i] || ch->verdict != LAYOUT_TO_DO)
             continue;
         destroyed += ch->destroyed;
         moved += ch->moved;
-        turns = turns || ch->turn >= 0;
+        changes_mode = changes_mode || ch->turn >= 0;
     }
     if (moved && !call->move_idle) {
         subcommand_note(
@@ -244,20 +248,20 @@ int layout_confirm(const struct layout_work *w, const struct layout_args *call)
             moved, moved == 1 ? "" : "s");
         return STATUS_REFUSED;
     }
-    if (call->yes || call->unmake || (!destroyed && !turns))
+    if (call->yes || call->unmake || (!destroyed && !changes_mode))
         return STATUS_OK;
     if (!isatty(STDIN_FILENO)) {
-        subcommand_note("this %s, and there is no terminal to ask at; to agree: --yes",
-                        destroyed ? "destroys idle slices" : "changes a card's MIG mode");
+        subcommand_note("this %s, and there is no terminal for a prompt; confirm with --yes",
+                        destroyed ? "destroys idle slices" : "changes a GPU's MIG mode");
         return STATUS_REFUSED;
     }
-    if (said_yes())
+    if (prompt_yes())
         return STATUS_OK;
     subcommand_note("nothing was changed");
     return STATUS_REFUSED;
 }
 
-static size_t aside_count(const struct apply *change)
+static size_t deferred_count(const struct apply *change)
 {
     size_t n = 0;
     for (size_t i = 0; i < change->aside.count; i++)
@@ -276,16 +280,16 @@ int direct_apply_execute(struct direct_apply *a, const struct plan *p, size_t *r
     if (r == 0)
         r = apply_run_with(&change, a->driver, j, a->before, a->before_arg, &e);
     bool over = j && !apply_next(&change);
-    if (over && keep_aside(a, &change, r < 0 ? NULL : &e) < 0) {
+    if (over && save_deferred(a, &change, r < 0 ? NULL : &e) < 0) {
         over = false;
         r = r < 0 ? r : e.code;
     }
     if (over)
         r = journal_finish(j, r < 0 ? NULL : &e) < 0 && r == 0 ? e.code : r;
     else
-        journal_close(j); /* it could not be written: the next start goes on */
+        journal_close(j); /* a write failed: the next run resumes the change */
     bool reset = change.reset_failed;
-    *ret_aside = aside_count(&change);
+    *ret_aside = deferred_count(&change);
     apply_done(&change);
     if (r == 0)
         return STATUS_OK;
@@ -297,12 +301,12 @@ static void draw(const struct direct_apply *a)
 {
     AUTO(text) struct text t = TEXT_INIT;
     if (a->session->json)
-        return; /* once, at the end */
+        return; /* JSON is printed once, at the end */
     layout_draw(&a->work, &a->session->screen, &t);
-    (void)subcommand_print(&t); /* the change is worth more than its picture */
+    (void)subcommand_print(&t); /* an output error must not stop the change */
 }
 
-/* One go: what can be done now. STATUS_OK: look again at what is left. */
+/* Applies all changes that are possible now, and replans on success. */
 static int change_now(struct direct_apply *a)
 {
     AUTO(plan) struct plan p = PLAN_INIT;
@@ -353,11 +357,11 @@ int layout_report(const struct layout_work *w, const struct session *s, uint64_t
             left == LAYOUT_STATUS_RESET
                 ? (w->inv.from_daemon
                        ? "The layout is not complete: this machine must be rebooted. Divvy then "
-                         "makes the rest by itself."
+                         "applies the rest automatically."
                        : "The layout is not complete: reboot this machine, then apply it again.")
-            : left != STATUS_OK ? "The layout is not complete: the other cards are in use."
+            : left != STATUS_OK ? "The layout is not complete: the other GPUs are in use."
             : changed           ? "Done."
-                                : "The cards already have this layout; nothing was changed.");
+                                : "The GPUs already have this layout; nothing was changed.");
         printed = subcommand_print(&t);
     }
     if (printed != STATUS_OK || left == STATUS_OK)
@@ -367,12 +371,12 @@ int layout_report(const struct layout_work *w, const struct session *s, uint64_t
 
 static int wait_and_change(struct direct_apply *a)
 {
-    const struct timespec pause = { .tv_sec = LOOK_AGAIN_S };
+    const struct timespec pause = { .tv_sec = POLL_INTERVAL_S };
     int status = change_now(a);
     while (status == STATUS_OK && a->call->wait &&
            layout_work_status(&a->work) == LAYOUT_STATUS_BUSY) {
-        driver_release(a->driver);     /* whoever waits must not hold a card himself */
-        (void)nanosleep(&pause, NULL); /* woken early: looked early */
+        driver_release(a->driver);     /* do not keep the GPUs open while waiting */
+        (void)nanosleep(&pause, NULL); /* an interrupted sleep is harmless */
         status = direct_apply_replan(a);
         if (status == STATUS_OK)
             status = change_now(a);
@@ -389,7 +393,8 @@ static int without_daemon(struct direct_apply *a)
     status = layout_work_status(&a->work);
     if (layout_is_refused(&a->work)) {
         if (a->session->json)
-            (void)layout_report(&a->work, a->session, 0); /* the status says more */
+            /* the refusal's status takes precedence */
+            (void)layout_report(&a->work, a->session, 0);
         subcommand_note("nothing was changed");
         return status;
     }

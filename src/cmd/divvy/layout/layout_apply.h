@@ -1,15 +1,15 @@
 /*
- * layout_apply.h - changing cards without a daemon: what `divvy layout apply`
- * and `divvy mig-parted` share.
+ * layout_apply.h - MIG reconfiguration without a daemon, shared by `divvy layout apply` and `divvy
+ * mig-parted`.
  *
- *     AUTO(applying) struct direct_apply a = { .session = s, .call = c, .who = "…" };
- *     … no divvyd answers; a.work: its list and layout are chosen …
- *     status = direct_apply_open(&a);          // driver, locks, what was cut short; then a look
- *     … a.work.changes …
+ *     AUTO(direct_apply) struct direct_apply a = { .session = s, .call = c, .who = "…" };
+ *     … divvyd is not running; the layout in a.work is read and selected …
+ *     status = direct_apply_open(&a);     // lock, resume an interrupted change, plan
+ *     … build a plan from a.work.changes …
  *     status = direct_apply_execute(&a, &plan, &aside);
- *     status = direct_apply_replan(&a);          // what came of it
+ *     status = direct_apply_replan(&a);   // read the result
  *
- * All of them print what is wrong, and return an exit status.
+ * All functions print their errors and return an exit status.
  */
 #ifndef DIVVY_CMD_DIVVY_LAYOUT_LAYOUT_APPLY_H
 #define DIVVY_CMD_DIVVY_LAYOUT_LAYOUT_APPLY_H
@@ -17,40 +17,43 @@
 #include "host/apply/gpu_lock.h"
 #include "cmd/divvy/layout/layout.h"
 
-/* Everything that is open while cards are changed. */
+/* The state and open resources of one reconfiguration. */
 struct direct_apply {
     struct session *session;
     const struct layout_args *call;
-    const char *who; /* for the locks */
+    const char *who; /* owner name recorded in the GPU locks */
     enum apply_reset_policy resets;
-    apply_before_fn before; /* NULL: none; called with before_arg */
+    apply_before_fn before; /* called with before_arg before each step; may be NULL */
     void *before_arg;
     struct layout_work work;
     struct driver *driver;
     char *root;
-    char *state;          /* where the journal lies */
-    struct reboot reboot; /* cards that wait for one */
+    char *state;          /* the directory of the journal */
+    struct reboot reboot; /* GPUs that wait for a reboot */
     struct gpu_lock *locks;
     size_t lock_count;
-    bool settled;   /* slice create, destroy: the wish is made, whatever comes of the cards */
-    size_t changed; /* cards that were done */
+    bool settled;   /* slice create, destroy: the layout is final, do not rebuild it */
+    size_t changed; /* number of GPUs changed */
 };
 
 void direct_apply_done(struct direct_apply *a);
 
 /*
- * Opens the driver, takes the locks of all cards, finishes a change that was cut short, and goes
- * on with cards that have waited for a reboot. Afterwards `work` is planned on what is there.
+ * Opens the driver, locks all GPUs, finishes an interrupted change, and runs steps that waited for
+ * a reboot. On success `work` is planned for the resulting state.
  */
 int direct_apply_open(struct direct_apply *a);
 
-/* A new snapshot, and a new plan on it. */
+/* Takes a new snapshot of the GPUs and plans again. */
 int direct_apply_replan(struct direct_apply *a);
 
-/* Does it with a journal, all or nothing. `ret_aside`: cards that were set aside instead. */
+/*
+ * Runs `p` with a journal: all steps, or none. `ret_aside` receives the number of GPUs whose steps
+ * were deferred until a reset or reboot.
+ */
 int direct_apply_execute(struct direct_apply *a, const struct plan *p, size_t *ret_aside);
 
-/* Cards whose reboot has come and that the wish does not name: does the rest on them. */
+/* After a reboot, runs the deferred steps of the GPUs that the current layout has no rule for. */
 int direct_apply_resume_after_reboot(struct direct_apply *a);
 
 #endif

@@ -1,4 +1,4 @@
-/* Who is on the cards that a layout would change. */
+/* Finds the processes that use the GPUs that a layout would change. */
 #include <stdio.h>
 
 #include "cmd/divvy/layout/layout.h"
@@ -17,7 +17,7 @@ static void add_all(struct openers *to, const struct openers *from)
     to->hidden = from->hidden;
 }
 
-/* Where the mode stays, only slices that somebody has are of interest. */
+/* If the MIG mode does not change, only slices with a holder matter. */
 static void find_on_slices(const struct inventory_gpu *c, struct openers *ret)
 {
     for (size_t i = 0; i < c->gpu.slice_count; i++) {
@@ -29,14 +29,14 @@ static void find_on_slices(const struct inventory_gpu *c, struct openers *ret)
     }
 }
 
-/* With a mode that is changed by a reset the card must be nobody's. */
-static bool needs_the_gpu_alone(const struct inventory_gpu *c, const struct layout_change *ch)
+/* A mode change that takes a reset requires that no process has the GPU open. */
+static bool needs_exclusive_access(const struct inventory_gpu *c, const struct layout_change *ch)
 {
     return ch->turn >= 0 && ch->verdict == LAYOUT_TO_DO &&
            c->gpu.gpu_model.activation != MIG_IMMEDIATE;
 }
 
-static void become_busy(struct layout_change *ch)
+static void mark_busy(struct layout_change *ch)
 {
     ch->verdict = LAYOUT_BUSY;
     (void)snprintf(ch->why, sizeof ch->why,
@@ -51,14 +51,14 @@ void layout_work_find_holders(struct layout_work *w)
     for (size_t i = 0; i < w->inv.gpu_count; i++) {
         const struct inventory_gpu *c = &w->inv.gpus[i];
         struct layout_change *ch = &w->changes[i];
-        bool turns = w->rules[i] && ch->turn >= 0 &&
-                     (ch->verdict == LAYOUT_TO_DO || ch->verdict == LAYOUT_BUSY);
-        if (turns)
+        bool changes_mode = w->rules[i] && ch->turn >= 0 &&
+                            (ch->verdict == LAYOUT_TO_DO || ch->verdict == LAYOUT_BUSY);
+        if (changes_mode)
             openers_find(NULL, &c->gpu, NOT_AN_INSTANCE, &w->holders[i]);
         else if (w->rules[i] && ch->verdict == LAYOUT_BUSY)
             find_on_slices(c, &w->holders[i]);
-        if (turns && needs_the_gpu_alone(c, ch) && !w->inv.stops_services &&
+        if (changes_mode && needs_exclusive_access(c, ch) && !w->inv.stops_services &&
             openers_block(&w->holders[i]))
-            become_busy(ch);
+            mark_busy(ch);
     }
 }

@@ -1,4 +1,4 @@
-/* `divvy layout apply` through divvyd: it changes the cards, this waits and tells. */
+/* `divvy layout apply` through divvyd: submits the change, waits for it and reports the result. */
 #include <errno.h>
 #include <inttypes.h>
 #include <string.h>
@@ -9,10 +9,10 @@
 #include "core/messages/timestamp.h"
 
 #define POLL_NS (100L * 1000 * 1000)
-#define AWAY_US (10 * CLOCK_MINUTE) /* a daemon that is being upgraded comes back */
+#define RECONNECT_US (10 * CLOCK_MINUTE) /* how long to wait for a restarting daemon */
 
-static int look(struct layout_work *w, const struct session *s, const struct layout_args *call,
-                struct client *c, bool first)
+static int fetch_and_plan(struct layout_work *w, const struct session *s,
+                          const struct layout_args *call, struct client *c, bool first)
 {
     struct err e = ERR_INIT;
     layout_work_reset(w);
@@ -30,7 +30,7 @@ static int look(struct layout_work *w, const struct session *s, const struct lay
     return status;
 }
 
-static json_t *order_json(const struct layout_work *w, const struct layout_args *call)
+static json_t *request_json(const struct layout_work *w, const struct layout_args *call)
 {
     json_t *j = json_object();
     json_put_text(j, "text", w->text);
@@ -39,23 +39,23 @@ static json_t *order_json(const struct layout_work *w, const struct layout_args 
     json_put_text(j, "make", call->make);
     json_put_text(j, "unmake", call->unmake);
     json_put_bool(j, "wait", call->wait);
-    json_put_bool(j, "agreed", true); /* layout_confirm */
+    json_put_bool(j, "agreed", true); /* checked by layout_confirm */
     json_put_bool(j, "move_idle", call->move_idle);
     return j;
 }
 
-/* The change is in divvyd's store: one that was killed meanwhile goes on with it. */
+/* The change is in divvyd's database, so a restarted daemon resumes it. */
 static int poll_once(struct client *c, json_t **ret, int64_t *seen_us, struct err *e)
 {
     int r = client_get(c, "/v1/layout", ret, e);
     int64_t now = clock_now().boot_us;
     if (r == 0)
         *seen_us = now;
-    bool away = (r == -EHOSTDOWN || r == -EREMOTEIO) && now - *seen_us < AWAY_US;
+    bool away = (r == -EHOSTDOWN || r == -EREMOTEIO) && now - *seen_us < RECONNECT_US;
     return away ? 0 : r;
 }
 
-static bool is_over(json_t *j, uint64_t id)
+static bool is_finished(json_t *j, uint64_t id)
 {
     const char *outcome = json_string_value(json_object_get(j, "outcome"));
     return (uint64_t)json_integer_value(json_object_get(j, "id")) != id ||
@@ -67,9 +67,9 @@ static int wait_for(struct client *c, json_t **change, struct err *e)
     const struct timespec pause = { .tv_nsec = POLL_NS };
     uint64_t id = (uint64_t)json_integer_value(json_object_get(*change, "id"));
     int64_t seen_us = clock_now().boot_us;
-    while (!is_over(*change, id)) {
+    while (!is_finished(*change, id)) {
         json_t *now = NULL;
-        (void)nanosleep(&pause, NULL); /* shorter is as good */
+        (void)nanosleep(&pause, NULL); /* an interrupted sleep is harmless */
         int r = poll_once(c, &now, &seen_us, e);
         if (r < 0)
             return r;
@@ -80,8 +80,8 @@ static int wait_for(struct client *c, json_t **change, struct err *e)
     }
     if ((uint64_t)json_integer_value(json_object_get(*change, "id")) != id)
         return err_set(e, -EREMOTEIO,
-                       "somebody has asked for another layout since; divvy gpus shows the cards as "
-                       "they are now");
+                       "another layout has been requested in the meantime; divvy gpus shows the "
+                       "current state");
     return 0;
 }
 
@@ -127,7 +127,7 @@ static void warn_of_pools(const struct layout_work *w, struct client *c)
 {
     auto_json json_t *j = NULL;
     if (client_get(c, "/v1/layout", &j, NULL) < 0)
-        return; /* the order that follows reports the error */
+        return; /* the request that follows reports the error */
     json_t *warnings = json_object_get(j, "pool_warnings");
     for (size_t i = 0; i < w->inv.gpu_count; i++) {
         const struct layout_change *ch = &w->changes[i];
@@ -137,7 +137,7 @@ static void warn_of_pools(const struct layout_work *w, struct client *c)
             !(ch->destroyed || ch->moved || ch->turn >= 0 || ch->verdict == LAYOUT_BUSY))
             continue;
         subcommand_note("warning: %s", warning);
-        (void)json_object_del(warnings, pool); /* it is there */
+        (void)json_object_del(warnings, pool); /* the key exists */
     }
 }
 
@@ -146,17 +146,17 @@ int layout_apply_via_daemon(struct layout_work *w, struct session *s,
 {
     struct err e = ERR_INIT;
     AUTO(text) struct text t = TEXT_INIT;
-    int status = look(w, s, call, c, true);
+    int status = fetch_and_plan(w, s, call, c, true);
     if (status != STATUS_OK)
         return status;
     if (!s->json) {
         layout_draw(w, &s->screen, &t);
-        (void)subcommand_print(&t); /* the change is worth more than its picture */
+        (void)subcommand_print(&t); /* an output error must not stop the change */
     }
     status = layout_work_status(w);
     if (layout_is_refused(w)) {
         if (s->json)
-            (void)layout_report(w, s, 0); /* the status says more */
+            (void)layout_report(w, s, 0); /* the refusal's status takes precedence */
         subcommand_note("nothing was changed");
         return status;
     }
@@ -164,11 +164,11 @@ int layout_apply_via_daemon(struct layout_work *w, struct session *s,
     status = layout_confirm(w, call);
     if (status != STATUS_OK)
         return status;
-    auto_json json_t *body = order_json(w, call);
+    auto_json json_t *body = request_json(w, call);
     auto_json json_t *change = NULL;
     if (layout_request_post(c, body, &change, &e) < 0)
         return subcommand_fail(s, &e);
-    status = look(w, s, call, c, false);
+    status = fetch_and_plan(w, s, call, c, false);
     return status == STATUS_OK ? finish(w, s, change) : status;
 }
 
@@ -186,7 +186,7 @@ static void add_gpus(struct text *t, json_t *gpus)
     }
 }
 
-static void add_identities(struct text *t, json_t *list)
+static void add_uuid_changes(struct text *t, json_t *list)
 {
     for (size_t i = 0; i < json_array_size(list); i++) {
         json_t *j = json_array_get(list, i);
@@ -212,12 +212,12 @@ void layout_add_restores(struct text *t, json_t *kept)
                       "gpu%" PRIu64 " does not have its layout any more: another program changed "
                       "it; 'divvy layout apply' or a restart of divvyd makes it again\n",
                       gpu);
-        add_identities(t, json_object_get(k, "identities"));
+        add_uuid_changes(t, json_object_get(k, "identities"));
     }
 }
 
 /* "gpu0/1g.10gb@0 gpu0/2g.20gb@4" */
-static void add_words(struct text *t, json_t *list)
+static void add_strings(struct text *t, json_t *list)
 {
     for (size_t i = 0; i < json_array_size(list); i++)
         text_addf(t, "%s%s", i ? " " : "", json_string_value(json_array_get(list, i)));
@@ -237,7 +237,7 @@ void layout_add_external_changes(struct text *t, json_t *layout)
         json_t *j = json_array_get(found, i), *slices = json_object_get(j, "slices");
         text_addf(t, "gpu%" PRIu64 " keeps slices that Divvy did not make: ",
                   (uint64_t)json_integer_value(json_object_get(j, "gpu")));
-        add_words(t, slices);
+        add_strings(t, slices);
         text_add(t, "; 'divvy slice destroy ADDRESS' removes one\n");
     }
 }
@@ -258,7 +258,7 @@ static void add_kept(struct text *t, json_t *kept)
                   : json_is_true(json_object_get(k, "changed")) ? " (another program changed that)"
                                                                 : "",
                   trouble ? ": " : "", trouble ? trouble : "");
-        add_identities(t, json_object_get(k, "identities"));
+        add_uuid_changes(t, json_object_get(k, "identities"));
     }
 }
 
@@ -272,7 +272,7 @@ void layout_add_reboots(struct text *t, json_t *list)
                   (uint64_t)json_integer_value(json_object_get(j, "gpu")),
                   json_is_true(json_object_get(j, "mig")) ? "on" : "off");
         if (steps)
-            text_addf(t, ", and %" PRIu64 " more steps follow by themselves", steps);
+            text_addf(t, ", and %" PRIu64 " more steps will follow automatically", steps);
         text_addf(t, "%s%s%s\n", who ? " (" : "", who ? who : "", who ? ")" : "");
     }
 }

@@ -1,4 +1,4 @@
-/* Cards whose MIG mode waits for a reboot: told once, not touched meanwhile, and finished after. */
+/* GPUs whose MIG mode change needs a reboot: left alone until then, and finished afterwards. */
 #include <stdio.h>
 #include <string.h>
 
@@ -13,7 +13,7 @@ void layout_work_mark_reboots(struct layout_work *w, const struct reboot *r)
             plan_done(&w->changes[i].steps);
 }
 
-/* Of a card that waits, what reboot_check asks: which mode is stored. */
+/* Adds a waiting GPU with the only data that reboot_check needs: its pending mode. */
 static void add_waiting(struct reboot *r, json_t *j)
 {
     struct gpu c = { .ordinal = (uint32_t)json_integer_value(json_object_get(j, "gpu")) };
@@ -28,7 +28,7 @@ void layout_work_fetch_reboots(struct layout_work *w, struct client *c)
     AUTO(reboot) struct reboot r = REBOOT_INIT;
     auto_json json_t *j = NULL;
     if (client_get(c, "/v1/layout", &j, NULL) < 0)
-        return; /* then it is shown as to be done, and divvyd knows better */
+        return; /* the change is shown as possible; divvyd decides */
     json_t *list = json_object_get(j, "reboots");
     for (size_t i = 0; i < json_array_size(list); i++)
         add_waiting(&r, json_array_get(list, i));
@@ -45,12 +45,15 @@ void layout_work_find_reboots(struct layout_work *w, const struct session *s)
     AUTO(reboot) struct reboot r = REBOOT_INIT;
     auto_free char *root = client_root(s->root);
     auto_free char *state = file_under(root, PATH_STATE_DIR);
-    if (reboot_load(state, &r, NULL) == 0) /* not for this user: then it is shown as to be done */
+    if (reboot_load(state, &r, NULL) == 0) /* if unreadable, the change is shown as possible */
         layout_work_mark_reboots(w, &r);
 }
 
-/* What is left for the card at `i`, where it is for us to do; says what is not. */
-static bool take_rest(struct direct_apply *a, size_t i, struct plan *ret)
+/*
+ * Appends the deferred steps of GPU `i` if they can run now, and reports those that cannot. Returns
+ * true if the GPU was removed from the reboot list.
+ */
+static bool take_deferred_steps(struct direct_apply *a, size_t i, struct plan *ret)
 {
     const struct gpu *c = &a->work.inv.gpus[i].gpu;
     enum reboot_state state = reboot_check(&a->reboot, c);
@@ -63,10 +66,9 @@ static bool take_rest(struct direct_apply *a, size_t i, struct plan *ret)
     if (!a->work.rules[i] && state == REBOOT_DONE)
         reboot_remaining_steps(&a->reboot, c->uuid, ret);
     if (!a->work.rules[i] && state == REBOOT_LOST)
-        subcommand_note(
-            "somebody has reset the new MIG mode of gpu%u, which waited for a reboot; the "
-            "rest of that change is dropped",
-            c->ordinal);
+        subcommand_note("the pending MIG mode of gpu%u, which waited for a reboot, has been "
+                        "reverted; the rest of that change is dropped",
+                        c->ordinal);
     reboot_drop(&a->reboot, c->uuid);
     return true;
 }
@@ -79,14 +81,14 @@ int direct_apply_resume_after_reboot(struct direct_apply *a)
     bool changed = false;
     int status = STATUS_OK;
     for (size_t i = 0; i < a->work.inv.gpu_count; i++)
-        changed = take_rest(a, i, &rest) || changed;
+        changed = take_deferred_steps(a, i, &rest) || changed;
     if (!changed)
         return STATUS_OK;
     if (rest.count) {
-        subcommand_note("an earlier change waited for this reboot; it is finished first");
+        subcommand_note("an earlier change waited for this reboot; finishing it first");
         status = direct_apply_execute(a, &rest, &aside);
     }
-    /* Also when it failed: it was told, and is not tried for ever. */
+    /* Save after a failure too: it has been reported, and must not be retried forever. */
     if (reboot_save(a->state, &a->reboot, &e) < 0)
         return subcommand_fail(a->session, &e);
     return status == STATUS_OK ? direct_apply_replan(a) : status;

@@ -1,4 +1,4 @@
-/* `divvy layout save` and `restore`: what the cards are, and that again. */
+/* `divvy layout save` and `restore`: store the current layout, and re-create it. */
 #include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -11,17 +11,17 @@
 #include "cmd/divvy/layout/layout.h"
 #include "core/gpu/gpu_address.h"
 
-#define BOOT_NAME "boot" /* what dist/systemd/divvy-layout.service restores */
-#define NAME_SIGNS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-"
+#define BOOT_NAME "boot" /* restored by dist/systemd/divvy-layout.service */
+#define NAME_CHARS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-"
 
-/* A word is a name below Divvy's own folder; what has a '/' or a '.' is a file. */
+/* An argument with '/' or '.' is a path; any other is a name in Divvy's layout directory. */
 static int find_path(const struct session *s, const char *word, char **ret)
 {
     if (strpbrk(word, "/.") || strcmp(word, "-") == 0) {
         *ret = text_dup(word);
         return STATUS_OK;
     }
-    if (!word[0] || strspn(word, NAME_SIGNS) != strlen(word) || strlen(word) > 64)
+    if (!word[0] || strspn(word, NAME_CHARS) != strlen(word) || strlen(word) > 64)
         return subcommand_usage_error(
             s, "'%.64s' is neither a file nor a name; write ./lab.yaml, or lab", word);
     auto_free char *root = client_root(s->root);
@@ -43,7 +43,7 @@ int layout_save(struct session *s, const struct layout_args *call)
 {
     AUTO(inventory) struct inventory inv = { .gpus = NULL };
     AUTO(text) struct text t = TEXT_INIT;
-    AUTO(text) struct text told = TEXT_INIT;
+    AUTO(text) struct text message = TEXT_INIT;
     auto_free char *path = NULL;
     struct err e = ERR_INIT;
     int status = find_path(s, call->file ? call->file : BOOT_NAME, &path);
@@ -64,8 +64,8 @@ int layout_save(struct session *s, const struct layout_args *call)
         json_put(j, "layout", layout_export_json(&inv));
         return subcommand_print_json(j);
     }
-    text_addf(&told, "Saved to %s\n", path);
-    return subcommand_print(&told);
+    text_addf(&message, "Saved to %s\n", path);
+    return subcommand_print(&message);
 }
 
 int layout_restore(struct session *s, const struct layout_args *call)
@@ -76,11 +76,11 @@ int layout_restore(struct session *s, const struct layout_args *call)
     if (status != STATUS_OK)
         return status;
     again.file = path;
-    again.move_idle = true; /* the places are what is asked for */
+    again.move_idle = true; /* the saved positions are part of the request */
     return layout_apply(s, &again);
 }
 
-/* ---- what came back as something else ---- */
+/* ---- slices whose UUID has changed ---- */
 
 static const struct slice *slice_at(const struct gpu *c, const struct layout_slice *p)
 {
@@ -94,9 +94,9 @@ static const struct slice *slice_at(const struct gpu *c, const struct layout_sli
     return NULL;
 }
 
-typedef void (*identity_fn)(const char *address, const char *was, const char *is, void *arg);
+typedef void (*uuid_change_fn)(const char *address, const char *was, const char *is, void *arg);
 
-static void each_identity(const struct layout_work *w, identity_fn fn, void *arg)
+static void each_uuid_change(const struct layout_work *w, uuid_change_fn fn, void *arg)
 {
     for (size_t i = 0; i < w->inv.gpu_count; i++) {
         const struct gpu *c = &w->inv.gpus[i].gpu;
@@ -119,7 +119,7 @@ static void add_sentence(const char *address, const char *was, const char *is, v
 
 void layout_add_uuid_changes(const struct layout_work *w, struct text *ret)
 {
-    each_identity(w, add_sentence, ret);
+    each_uuid_change(w, add_sentence, ret);
 }
 
 static void add_object(const char *address, const char *was, const char *is, void *arg)
@@ -128,12 +128,12 @@ static void add_object(const char *address, const char *was, const char *is, voi
     json_put_text(j, "address", address);
     json_put_text(j, "old", was);
     json_put_text(j, "new", is);
-    (void)json_array_append_new(arg, j); /* out of memory: a short list */
+    (void)json_array_append_new(arg, j); /* out of memory: the list is shorter */
 }
 
 json_t *layout_uuid_changes_json(const struct layout_work *w)
 {
     json_t *list = json_array();
-    each_identity(w, add_object, list);
+    each_uuid_change(w, add_object, list);
     return list;
 }

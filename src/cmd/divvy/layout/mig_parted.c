@@ -1,3 +1,4 @@
+/* `divvy mig-parted`: the options and subcommands of nvidia-mig-parted. */
 #include "cmd/divvy/layout/mig_parted.h"
 
 #include <errno.h>
@@ -25,7 +26,7 @@ enum subcommand_bit {
 };
 #define EVERY 63
 
-/* As mig-parted has them: some have another variable with another verb. */
+/* As in mig-parted, one letter can mean different options in different subcommands. */
 static const struct mig_option {
     const char *name;
     char letter;
@@ -40,32 +41,32 @@ static const struct mig_option {
         name, letter, flag, subcommands, offsetof(struct mig_parted_args, field),                  \
             "MIG_PARTED_" variable, help                                                           \
     }
-    OPTION("debug", 'd', true, EVERY, debug, "DEBUG", "show what hooks say, and more of why"),
+    OPTION("debug", 'd', true, EVERY, debug, "DEBUG", "show the output of hooks, and more detail"),
     OPTION("config-file", 'f', false, APPLY | ASSERT, config_file, "CONFIG_FILE",
-           "the configuration; - is standard input"),
+           "configuration file; - is standard input"),
     OPTION("selected-config", 'c', false, APPLY | ASSERT, selected_config, "SELECTED_CONFIG",
-           "which label of it"),
+           "label of the configuration to use"),
     OPTION("hooks-file", 'k', false, APPLY | RESTORE, hooks_file, "HOOKS_FILE",
            "commands to run around a change"),
     OPTION("skip-reset", 's', true, APPLY, skip_reset, "SKIP_RESET",
-           "store the mode, and leave the reset to others"),
+           "set the mode, but do not reset the GPU"),
     OPTION("mode-only", 'm', true, APPLY | ASSERT | RESTORE, mode_only, "MODE_CHANGE_ONLY",
-           "only the mode, not the slices"),
+           "only the MIG mode, not the slices"),
     OPTION("valid-config", 'a', true, ASSERT, valid_config, "VALID_CONFIG",
-           "only whether file and label are valid"),
+           "only check that file and label are valid"),
     OPTION("output-format", 'o', false, EXPORT | GENERATE, output_format, "OUTPUT_FORMAT",
            "yaml or json"),
     OPTION("config-label", 'l', false, EXPORT, config_label, "CONFIG_LABEL",
            "the label to export under"),
-    OPTION("output-file", 'f', false, GENERATE, output_file, "OUTPUT_FILE", "where to write it"),
+    OPTION("output-file", 'f', false, GENERATE, output_file, "OUTPUT_FILE", "file to write"),
     OPTION("checkpoint-file", 'f', false, CHECKPOINT | RESTORE, checkpoint_file, "CHECKPOINT_FILE",
-           "the checkpoint"),
+           "checkpoint file"),
 #undef OPTION
 };
 #define OPTION_COUNT (sizeof options / sizeof *options)
 
-/* The truths of the original's language. */
-static bool parse_truth(const char *word, bool *ret)
+/* Accepts the spellings of Go's strconv.ParseBool, as mig-parted does. */
+static bool parse_bool(const char *word, bool *ret)
 {
     static const char *const yes[] = { "1", "t", "T", "true", "TRUE", "True" };
     static const char *const no[] = { "0", "f", "F", "false", "FALSE", "False" };
@@ -82,7 +83,7 @@ static bool put(struct mig_parted_args *c, const struct mig_option *o, const cha
 {
     char *place = (char *)c + o->place;
     if (o->flag)
-        return parse_truth(value, (bool *)(void *)place);
+        return parse_bool(value, (bool *)(void *)place);
     *(const char **)(void *)place = value;
     return true;
 }
@@ -99,19 +100,19 @@ static const struct mig_option *find_option(const char *word, size_t len, unsign
     return NULL;
 }
 
-static int wrong(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
-static int wrong(const char *fmt, ...)
+static int usage_error(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
+static int usage_error(const char *fmt, ...)
 {
     va_list args;
     char text[512];
     va_start(args, fmt);
-    (void)vsnprintf(text, sizeof text, fmt, args); /* a longer one is cut */
+    (void)vsnprintf(text, sizeof text, fmt, args); /* truncation is fine */
     va_end(args);
-    subcommand_note("mig-parted: %s; 'divvy mig-parted --help' lists what there is", text);
+    subcommand_note("mig-parted: %s; see 'divvy mig-parted --help'", text);
     return STATUS_REFUSED;
 }
 
-/* "--name=value", "--name value", "-n value"; one dash will do, as in the original. */
+/* "--name=value", "--name value" or "-n value". As in mig-parted, one dash is enough. */
 static int take_option(struct mig_parted_args *c, unsigned bits, int argc, char **argv, int *at)
 {
     const char *word = argv[*at] + 1 + (argv[*at][1] == '-');
@@ -119,16 +120,17 @@ static int take_option(struct mig_parted_args *c, unsigned bits, int argc, char 
     const struct mig_option *o = find_option(word, len, bits);
     const char *value = word[len] ? word + len + 1 : NULL;
     if (!o)
-        return wrong("there is no option %.64s for %s", argv[*at],
-                     c->subcommand ? c->subcommand : "this");
+        return usage_error("there is no option %.64s for %s", argv[*at],
+                           c->subcommand ? c->subcommand : "this");
     if (!value && o->flag)
         value = "true";
     if (!value && *at + 1 < argc)
         value = argv[++*at];
     if (!value)
-        return wrong("--%s needs a value", o->name);
-    return put(c, o, value) ? STATUS_OK
-                            : wrong("--%s is true or false, not '%.32s'", o->name, value);
+        return usage_error("--%s needs a value", o->name);
+    return put(c, o, value)
+               ? STATUS_OK
+               : usage_error("--%s must be true or false, not '%.32s'", o->name, value);
 }
 
 static int read_environment(struct mig_parted_args *c, unsigned subcommand)
@@ -137,14 +139,14 @@ static int read_environment(struct mig_parted_args *c, unsigned subcommand)
         const struct mig_option *o = &options[i];
         const char *value = o->subcommands & subcommand ? getenv(o->variable) : NULL;
         if (value && value[0] && !put(c, o, value))
-            return wrong("%s is true or false, not '%.32s'", o->variable, value);
+            return usage_error("%s must be true or false, not '%.32s'", o->variable, value);
     }
     return STATUS_OK;
 }
 
-/* ---- the cards ---- */
+/* ---- GPUs ---- */
 
-/* The driver is asked itself: numbers in these files are PCI order, not a daemon's. */
+/* Queries the driver directly: mig-parted files index GPUs in PCI order, which divvyd may not. */
 int mig_parted_read_gpus(const struct session *s, struct inventory *ret)
 {
     AUTO_PTR(driver_close) struct driver *d = NULL;
@@ -154,7 +156,7 @@ int mig_parted_read_gpus(const struct session *s, struct inventory *ret)
     if (r == 0)
         r = driver_snapshot(d, NULL, 0, &snapshot, &e);
     if (r < 0) {
-        (void)subcommand_fail(s, &e); /* its status is for other verbs */
+        (void)subcommand_fail(s, &e); /* mig-parted only exits with 0 or 1 */
         return STATUS_REFUSED;
     }
     inventory_from_snapshot(&snapshot, ret);
@@ -171,7 +173,7 @@ static int print_line(const char *line)
 
 /* ---- apply, assert ---- */
 
-/* One file serves many machines, so it is no failure that nothing in it is for this one. */
+/* One file serves many machines, so it is not an error if no entry matches this one. */
 static int print_done(const struct layout_work *w, const char *line)
 {
     AUTO(text) struct text t = TEXT_INIT;
@@ -181,19 +183,19 @@ static int print_done(const struct layout_work *w, const char *line)
     return subcommand_print(&t);
 }
 
-/* Reads the file and chooses; the label is known afterwards, also when it was the only one. */
+/* Reads the file and selects a layout. Sets selected_config even if the file has only one label. */
 static int read_config(struct session *s, struct mig_parted_args *c, struct layout_work *w)
 {
     struct layout_args call = { .word = "apply",
                                 .file = c->config_file,
                                 .label = c->selected_config };
     if (!c->config_file)
-        return wrong("--config-file is missing");
+        return usage_error("--config-file is missing");
     if (layout_work_read(w, s, &call) != STATUS_OK)
         return STATUS_REFUSED;
     if (w->list.count > 1 && !c->selected_config)
-        return wrong("%.200s has %zu labels; choose one with --selected-config", c->config_file,
-                     w->list.count);
+        return usage_error("%.200s has %zu labels; choose one with --selected-config",
+                           c->config_file, w->list.count);
     if (layout_work_choose(w, s, &call) != STATUS_OK)
         return STATUS_REFUSED;
     c->selected_config = w->layout->label;
@@ -265,13 +267,13 @@ static int format(const struct mig_parted_args *c, const json_t *j, struct text 
         return STATUS_OK;
     }
     if (strcmp(word, "json") != 0)
-        return wrong("there is no output format '%.32s'; write yaml or json", word);
+        return usage_error("there is no output format '%.32s'; write yaml or json", word);
     auto_free char *data = json_dumps(j, JSON_INDENT(2));
     text_addf(ret, "%s\n", data ? data : "");
     return data ? STATUS_OK : STATUS_REFUSED;
 }
 
-/* Never half of it. */
+/* Replaces the file atomically. */
 static int write_file(const char *path, const struct text *t)
 {
     struct err e = ERR_INIT;
@@ -285,16 +287,16 @@ static int run_export(struct session *s, struct mig_parted_args *c)
 {
     AUTO(inventory) struct inventory inv = { .gpus = NULL };
     AUTO(text) struct text t = TEXT_INIT;
-    size_t unsaid = 0;
+    size_t omitted = 0;
     if (mig_parted_read_gpus(s, &inv) != STATUS_OK)
         return STATUS_REFUSED;
     auto_json json_t *j =
-        mig_state_export(&inv, c->config_label ? c->config_label : "current", &unsaid);
-    if (unsaid)
+        mig_state_export(&inv, c->config_label ? c->config_label : "current", &omitted);
+    if (omitted)
         subcommand_note(
             "%zu instance%s left out: this format cannot describe GPU instances without a "
             "compute instance; 'divvy layout export' lists them all",
-            unsaid, unsaid == 1 ? " is" : "s are");
+            omitted, omitted == 1 ? " is" : "s are");
     return format(c, j, &t) == STATUS_OK ? subcommand_print(&t) : STATUS_REFUSED;
 }
 
@@ -317,7 +319,7 @@ static int run_checkpoint(struct session *s, struct mig_parted_args *c)
     AUTO(inventory) struct inventory inv = { .gpus = NULL };
     AUTO(text) struct text t = TEXT_INIT;
     if (!c->checkpoint_file)
-        return wrong("--checkpoint-file is missing");
+        return usage_error("--checkpoint-file is missing");
     if (mig_parted_read_gpus(s, &inv) != STATUS_OK)
         return STATUS_REFUSED;
     auto_json json_t *j = mig_state_checkpoint(&inv);
@@ -362,14 +364,14 @@ static int run_restore(struct session *s, struct mig_parted_args *c)
         .session = s, .who = "divvy mig-parted", .settled = true, .resets = APPLY_RESET_OR_DEFER
     };
     if (!c->checkpoint_file)
-        return wrong("--checkpoint-file is missing");
+        return usage_error("--checkpoint-file is missing");
     if (read_checkpoint(s, c, &a.work) != STATUS_OK || read_hooks(c, &hooks) != STATUS_OK ||
         mig_parted_apply(&a, c, &hooks) != STATUS_OK)
         return STATUS_REFUSED;
     return print_line("MIG configuration restored successfully");
 }
 
-/* ---- the verb ---- */
+/* ---- subcommands ---- */
 
 static const struct word {
     const char *name;
@@ -377,30 +379,31 @@ static const struct word {
     int (*run)(struct session *s, struct mig_parted_args *c);
     const char *help;
 } words[] = {
-    { "apply", APPLY, run_apply, "make the cards as a configuration has them" },
-    { "assert", ASSERT, run_assert, "are they so?" },
-    { "export", EXPORT, run_export, "what they are, as a configuration" },
-    { "generate-config", GENERATE, run_generate, "all that these cards could be" },
-    { "checkpoint", CHECKPOINT, run_checkpoint, "what they are, exactly, into a file" },
-    { "restore", RESTORE, run_restore, "exactly so again" },
+    { "apply", APPLY, run_apply, "apply a MIG configuration" },
+    { "assert", ASSERT, run_assert, "check that a configuration is applied" },
+    { "export", EXPORT, run_export, "print the current configuration" },
+    { "generate-config", GENERATE, run_generate,
+      "print the configurations that these GPUs support" },
+    { "checkpoint", CHECKPOINT, run_checkpoint, "save the exact MIG state to a file" },
+    { "restore", RESTORE, run_restore, "restore the state from a checkpoint" },
 };
-#define WORD_COUNT (sizeof words / sizeof *words)
+#define SUBCOMMAND_COUNT (sizeof words / sizeof *words)
 
 static int help(void)
 {
     AUTO(text) struct text t = TEXT_INIT;
-    text_add(
-        &t, "Usage: divvy mig-parted [--debug] WORD [OPTION...]\n"
-            "The words, files, hooks and variables of nvidia-mig-parted. Cards that already match\n"
-            "are not touched; what is impossible is refused before any card changes.\n\n");
-    for (size_t i = 0; i < WORD_COUNT; i++) {
+    text_add(&t,
+             "Usage: divvy mig-parted [--debug] SUBCOMMAND [OPTION...]\nAccepts the subcommands, "
+             "files, hooks and variables of nvidia-mig-parted. GPUs\nthat already match are not "
+             "touched. An impossible configuration is refused\nbefore any GPU changes.\n\n");
+    for (size_t i = 0; i < SUBCOMMAND_COUNT; i++) {
         text_addf(&t, "  %-16s %s\n", words[i].name, words[i].help);
         for (size_t k = 1; k < OPTION_COUNT; k++)
             if (options[k].subcommands & words[i].bit)
                 text_addf(&t, "    -%c, --%-18s %s\n%29s%s\n", options[k].letter, options[k].name,
                           options[k].help, "", options[k].variable);
     }
-    text_add(&t, "\nExit status: 0, or 1 for everything else.\n");
+    text_add(&t, "\nExit status: 0 on success, otherwise 1.\n");
     return subcommand_print(&t);
 }
 
@@ -410,16 +413,16 @@ static bool asks_for_help(const char *word)
            strcmp(word, "h") == 0;
 }
 
-static const struct word *find_word(const char *name)
+static const struct word *find_subcommand(const char *name)
 {
-    for (size_t i = 0; i < WORD_COUNT; i++)
+    for (size_t i = 0; i < SUBCOMMAND_COUNT; i++)
         if (strcmp(words[i].name, name) == 0)
             return &words[i];
     return NULL;
 }
 
-static int run_word(struct session *s, struct mig_parted_args *c, const struct word *w, int argc,
-                    char **argv)
+static int run_subcommand(struct session *s, struct mig_parted_args *c, const struct word *w,
+                          int argc, char **argv)
 {
     bool debug = c->debug;
     int status = read_environment(c, w->bit);
@@ -428,13 +431,13 @@ static int run_word(struct session *s, struct mig_parted_args *c, const struct w
         if (asks_for_help(argv[i]))
             return help();
         if (argv[i][0] != '-' || !argv[i][1])
-            return wrong("%s takes no argument '%.64s'", w->name, argv[i]);
+            return usage_error("%s takes no argument '%.64s'", w->name, argv[i]);
         status = take_option(c, w->bit, argc, argv, &i);
     }
     return status == STATUS_OK ? w->run(s, c) : status;
 }
 
-/* Those before the word are for all words. */
+/* Parses a global option, which precedes the subcommand. */
 static int take_global(struct session *s, struct mig_parted_args *c, int argc, char **argv, int *at)
 {
     const char *word = argv[*at] + 1 + (argv[*at][1] == '-');
@@ -444,7 +447,7 @@ static int take_global(struct session *s, struct mig_parted_args *c, int argc, c
         return STATUS_OK;
     }
     if (find_option(word, strcspn(word, "="), EVERY) != &options[0])
-        return wrong("there is no option %.64s before the word", argv[*at]);
+        return usage_error("there is no option %.64s before the subcommand", argv[*at]);
     return take_option(c, EVERY, argc, argv, at);
 }
 
@@ -461,12 +464,12 @@ int subcommand_mig_parted(struct session *s, int argc, char **argv)
                 return STATUS_REFUSED;
             continue;
         }
-        const struct word *w = find_word(argv[i]);
+        const struct word *w = find_subcommand(argv[i]);
         if (!w)
-            return wrong("there is no '%.32s'", argv[i]);
+            return usage_error("unknown subcommand '%.32s'", argv[i]);
         c.subcommand = w->name;
-        return run_word(s, &c, w, argc - i - 1, argv + i + 1);
+        return run_subcommand(s, &c, w, argc - i - 1, argv + i + 1);
     }
-    (void)help(); /* no word at all is a failure in any case */
+    (void)help(); /* a missing subcommand fails in any case */
     return STATUS_REFUSED;
 }

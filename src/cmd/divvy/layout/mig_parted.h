@@ -1,10 +1,9 @@
 /*
- * mig_parted.h - `divvy mig-parted`: what its files share.
+ * mig_parted.h - internal interface of `divvy mig-parted`.
  *
- * A drop-in for nvidia-mig-parted: its words, options, environment variables,
- * files, success lines, hooks and exit statuses (0 or 1). What the original does
- * to a card in silence is refused with a message instead, before anything is
- * touched.
+ * A drop-in replacement for nvidia-mig-parted, with the same subcommands, options, environment
+ * variables, files, success messages, hooks and exit statuses (0 or 1). Where the original would
+ * silently disturb a GPU, this refuses with a message before anything is changed.
  */
 #ifndef DIVVY_CMD_DIVVY_LAYOUT_MIG_PARTED_H
 #define DIVVY_CMD_DIVVY_LAYOUT_MIG_PARTED_H
@@ -12,7 +11,7 @@
 #include "cmd/divvy/layout/layout_apply.h"
 #include "config/mig_parted_hooks.h"
 
-/* What was asked; words are borrowed from the command line and the environment. */
+/* The parsed arguments. Strings are borrowed from the command line and the environment. */
 struct mig_parted_args {
     const char *subcommand;
     const char *config_file, *selected_config, *hooks_file, *checkpoint_file;
@@ -20,31 +19,34 @@ struct mig_parted_args {
     bool debug, skip_reset, mode_only, valid_config;
 };
 
-/* Leaves the modes of a layout and forgets its slices, for --mode-only. */
+/* Removes the slices from a layout and keeps its MIG modes, for --mode-only. */
 void mig_parted_keep_modes_only(struct layout *l);
 
 /*
- * Makes the cards as `layout` (of a->work.list) has it, with the hooks around it.
- * 0 or 1; prints what was wrong, and nothing on success.
+ * Applies a->work.layout and runs the hooks around the change. Returns 0 or 1. Prints errors, and
+ * nothing on success.
  */
 int mig_parted_apply(struct direct_apply *a, const struct mig_parted_args *c,
                      const struct mig_hooks *hooks);
 
-/* The same through divvyd, with modes and slices in one order: pre-apply-config comes before both. */
+/*
+ * Like mig_parted_apply, through divvyd. Modes and slices change in one request, so the
+ * pre-apply-config hook runs before both.
+ */
 int mig_parted_apply_via_daemon(struct direct_apply *a, const struct mig_parted_args *c,
                                 const struct mig_hooks *hooks, struct client *client);
 
-/* Says of each card that is in the way why. 1. */
+/* Prints why each GPU that blocks the change does so. Returns 1. */
 int mig_parted_report_blockers(const struct layout_work *w);
-/* Does the MIG mode of any card change? */
+/* True if the MIG mode of any GPU changes. */
 bool mig_parted_changes_mode(const struct layout_work *w);
-/* The cards as the driver itself shows them, in PCI order, as numbers in these files mean them. */
+/* Reads the GPUs from the driver in PCI order, which the indexes in mig-parted files refer to. */
 int mig_parted_read_gpus(const struct session *s, struct inventory *ret);
 
 /*
- * Runs a point's commands, each in its own folder and with its own environment: what the file
- * gives, and on top the MIG_PARTED_ variables of this call. Output is shown with --debug. Stops at
- * the first that fails, with its name.
+ * Runs the commands of one hook point, each in its own working directory. Their environment is the
+ * one in the hooks file, overridden by this call's MIG_PARTED_ variables. Output is shown with
+ * --debug. Stops at the first command that fails, and names it in `e`.
  */
 int mig_parted_run_hooks(const struct mig_hooks *hooks, enum mig_hook_point p,
                          const struct mig_parted_args *c, struct err *e);

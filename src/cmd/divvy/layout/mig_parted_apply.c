@@ -1,15 +1,15 @@
-/* `divvy mig-parted apply` and `restore`: the change, with the hooks around it. */
+/* `divvy mig-parted apply` and `restore`: runs the change and its hooks. */
 #include <errno.h>
 #include <string.h>
 
 #include "cmd/divvy/layout/mig_parted.h"
 
-/* One apply on its way. */
-struct running {
+/* The state of one apply. */
+struct apply_context {
     struct direct_apply *a;
     const struct mig_parted_args *call;
     const struct mig_hooks *hooks;
-    size_t mode_steps; /* of the plan: the others come after pre-apply-config */
+    size_t mode_steps; /* leading steps of the plan; the rest follow pre-apply-config */
     bool config_ran;
 };
 
@@ -21,9 +21,9 @@ void mig_parted_keep_modes_only(struct layout *l)
     }
 }
 
-static int hook(struct running *r, enum mig_hook_point p, struct err *e)
+static int hook(struct apply_context *r, enum mig_hook_point p, struct err *e)
 {
-    driver_release(r->a->driver); /* whoever the hook stops for us must not find us there */
+    driver_release(r->a->driver); /* the hook must not find this process using the GPUs */
     return mig_parted_run_hooks(r->hooks, p, r->call, e);
 }
 
@@ -33,7 +33,7 @@ static int fail(const struct err *e)
     return STATUS_REFUSED;
 }
 
-/* ---- what is to be done ---- */
+/* ---- planning ---- */
 
 bool mig_parted_changes_mode(const struct layout_work *w)
 {
@@ -43,7 +43,7 @@ bool mig_parted_changes_mode(const struct layout_work *w)
     return false;
 }
 
-static void tell_holders(const struct layout_work *w, size_t i)
+static void report_holders(const struct layout_work *w, size_t i)
 {
     AUTO(text) struct text t = TEXT_INIT;
     if (!w->holders)
@@ -53,7 +53,6 @@ static void tell_holders(const struct layout_work *w, size_t i)
         subcommand_note("on gpu%u: %s", w->inv.gpus[i].gpu.ordinal, t.buf);
 }
 
-/* Says of each card that is in the way why; nothing is changed then. */
 int mig_parted_report_blockers(const struct layout_work *w)
 {
     for (size_t i = 0; i < w->inv.gpu_count; i++) {
@@ -64,13 +63,16 @@ int mig_parted_report_blockers(const struct layout_work *w)
                         gpu_model_short_name(&w->inv.gpus[i].gpu.gpu_model),
                         layout_verdict_name(ch->verdict), ch->why,
                         ch->nearest[0] ? ". What fits: " : "", ch->nearest);
-        tell_holders(w, i);
+        report_holders(w, i);
     }
     subcommand_note("nothing was changed");
     return STATUS_REFUSED;
 }
 
-/* Of each card that turns, what leads to its new mode; then all the rest. */
+/*
+ * Orders the steps: first those up to each GPU's mode change, then the rest. Returns the number in
+ * the first group.
+ */
 static size_t collect(const struct layout_work *w, struct plan *ret)
 {
     size_t mode_steps = 0;
@@ -92,15 +94,15 @@ static size_t collect(const struct layout_work *w, struct plan *ret)
 static int before_step(const struct apply *change, const struct mig_step *s, void *arg,
                        struct err *e)
 {
-    struct running *r = arg;
-    (void)s; /* which one it is says its place */
+    struct apply_context *r = arg;
+    (void)s; /* change->at identifies the step */
     if (r->config_ran || change->at < r->mode_steps)
         return 0;
     r->config_ran = true;
     return hook(r, MIG_HOOK_CONFIG, e);
 }
 
-static int carry_out(struct running *r)
+static int execute(struct apply_context *r)
 {
     AUTO(plan) struct plan p = PLAN_INIT;
     struct direct_apply *a = r->a;
@@ -118,24 +120,24 @@ static int carry_out(struct running *r)
     if (layout_work_worst_verdict(&a->work) == LAYOUT_AS_WANTED)
         return STATUS_OK;
     if (aside && r->call->skip_reset && r->call->mode_only)
-        return STATUS_OK; /* stored, which is all that was asked */
+        return STATUS_OK; /* only the pending mode was requested */
     if (aside && r->call->skip_reset)
-        subcommand_note("the MIG mode of %zu card%s is stored and needs a reset, because of "
-                        "--skip-reset; reset, then apply again to make the slices",
+        subcommand_note("the MIG mode of %zu GPU%s is stored and needs a reset, because of "
+                        "--skip-reset; reset, then apply again to create the slices",
                         aside, aside == 1 ? "" : "s");
     else if (!aside)
-        subcommand_note(
-            "the cards do not match the configuration: somebody else has changed them since");
+        subcommand_note("the GPUs do not match the configuration: another program has changed them "
+                        "in the meantime");
     return STATUS_REFUSED;
 }
 
-/* Between apply-start and apply-exit. */
-static int change(struct running *r)
+/* Runs between the apply-start and apply-exit hooks. */
+static int change(struct apply_context *r)
 {
     struct err e = ERR_INIT;
-    bool turns = mig_parted_changes_mode(&r->a->work);
-    r->config_ran = !turns;
-    if (hook(r, turns ? MIG_HOOK_MODE : MIG_HOOK_CONFIG, &e) < 0)
+    bool changes_mode = mig_parted_changes_mode(&r->a->work);
+    r->config_ran = !changes_mode;
+    if (hook(r, changes_mode ? MIG_HOOK_MODE : MIG_HOOK_CONFIG, &e) < 0)
         return fail(&e);
     if (direct_apply_replan(r->a) != STATUS_OK)
         return STATUS_REFUSED;
@@ -143,10 +145,10 @@ static int change(struct running *r)
         return STATUS_OK;
     if (layout_work_worst_verdict(&r->a->work) > LAYOUT_TO_DO)
         return mig_parted_report_blockers(&r->a->work);
-    return carry_out(r);
+    return execute(r);
 }
 
-static int with_hooks(struct running *r)
+static int with_hooks(struct apply_context *r)
 {
     struct err e = ERR_INIT;
     if (hook(r, MIG_HOOK_START, &e) < 0)
@@ -160,7 +162,7 @@ static int with_hooks(struct running *r)
 int mig_parted_apply(struct direct_apply *a, const struct mig_parted_args *c,
                      const struct mig_hooks *hooks)
 {
-    struct running r = { .a = a, .call = c, .hooks = hooks };
+    struct apply_context r = { .a = a, .call = c, .hooks = hooks };
     AUTO_PTR(client_close) struct client *client = NULL;
     struct err e = ERR_INIT;
     int code = client_open(a->session->root, &client, &e);
@@ -172,8 +174,8 @@ int mig_parted_apply(struct direct_apply *a, const struct mig_parted_args *c,
         return STATUS_REFUSED;
     enum layout_verdict worst = layout_work_worst_verdict(&a->work);
     if (worst == LAYOUT_AS_WANTED)
-        return STATUS_OK; /* no write, and no hook */
+        return STATUS_OK; /* nothing to change, so no hook runs */
     if (worst > LAYOUT_BUSY || worst == LAYOUT_NEEDS_REBOOT)
         return mig_parted_report_blockers(&a->work);
-    return with_hooks(&r); /* a hook may stop who is in the way */
+    return with_hooks(&r); /* a hook may stop the processes that block the change */
 }

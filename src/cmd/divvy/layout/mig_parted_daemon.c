@@ -1,11 +1,11 @@
-/* `divvy mig-parted apply` and `restore` while divvyd has the cards. */
+/* `divvy mig-parted apply` and `restore` while divvyd manages the GPUs. */
 #include <inttypes.h>
 #include <string.h>
 
 #include "cmd/divvy/layout/mig_parted.h"
 
-/* "1g.5gb@0", as often as it is wanted. */
-static void add_piece(struct text *t, const struct layout_slice *p)
+/* Appends a list item such as "1g.5gb@0" for each requested slice. */
+static void add_slices(struct text *t, const struct layout_slice *p)
 {
     for (uint32_t i = 0; i < p->count; i++) {
         text_addf(t, "      - %s", p->profile);
@@ -23,16 +23,19 @@ static void add_gpu(struct text *t, const struct gpu *c, const struct layout_rul
         return;
     text_add(t, w->piece_count ? "    slices:\n" : "    slices: []\n");
     for (size_t i = 0; i < w->piece_count; i++)
-        add_piece(t, &w->pieces[i]);
+        add_slices(t, &w->pieces[i]);
 }
 
-/* The wish by UUIDs: divvyd keeps a card's number when others go, these files count what is here. */
+/*
+ * Rewrites the layout with UUIDs. divvyd keeps a GPU's index when others disappear, whereas
+ * mig-parted files count the GPUs that are present.
+ */
 static int name_gpus(struct layout_work *w, const struct session *s, struct text *ret,
                      struct err *e)
 {
     AUTO(inventory) struct inventory inv = { .gpus = NULL };
     if (mig_parted_read_gpus(s, &inv) != STATUS_OK)
-        return err_set(e, -EIO, "the cards cannot be counted");
+        return err_set(e, -EIO, "cannot list the GPUs");
     auto_free const struct layout_rule **rules = mem_new((inv.gpu_count + 1) * sizeof *rules);
     int r = layout_assign(w->layout, &inv, rules, e);
     text_add(ret, "cards:\n");
@@ -46,7 +49,9 @@ static int name_gpus(struct layout_work *w, const struct session *s, struct text
     return r;
 }
 
-/* From here on the wish is the one with UUIDs; names and files of the old one are still in use. */
+/*
+ * Switches to the layout with UUIDs. `ret_old` keeps the old list, whose strings are still in use.
+ */
 static int choose_named(struct layout_work *w, const struct text *t, struct layout_list *ret_old,
                         struct err *e)
 {
@@ -57,7 +62,7 @@ static int choose_named(struct layout_work *w, const struct text *t, struct layo
     return r;
 }
 
-static int look(struct direct_apply *a, struct client *c)
+static int fetch_and_plan(struct direct_apply *a, struct client *c)
 {
     struct err e = ERR_INIT;
     layout_work_reset(&a->work);
@@ -72,7 +77,7 @@ static int look(struct direct_apply *a, struct client *c)
     return STATUS_OK;
 }
 
-static int order(struct client *c, const struct text *t, struct err *e)
+static int send_request(struct client *c, const struct text *t, struct err *e)
 {
     auto_json json_t *body = json_object();
     auto_json json_t *change = NULL;
@@ -88,11 +93,12 @@ static int order(struct client *c, const struct text *t, struct err *e)
     const char *reason = json_string_value(json_object_get(change, "reason"));
     if (outcome && strcmp(outcome, "done") == 0)
         return 0;
-    return err_set(e, -ECANCELED, "divvyd did not do it (%s)%s%s", outcome ? outcome : "no answer",
-                   reason && reason[0] ? ": " : "", reason ? reason : "");
+    return err_set(e, -ECANCELED, "divvyd did not apply the configuration (%s)%s%s",
+                   outcome ? outcome : "no answer", reason && reason[0] ? ": " : "",
+                   reason ? reason : "");
 }
 
-/* Between apply-start and apply-exit. */
+/* Runs between the apply-start and apply-exit hooks. */
 static int change(struct direct_apply *a, const struct mig_parted_args *c,
                   const struct mig_hooks *hooks, struct client *client, const struct text *t)
 {
@@ -105,11 +111,11 @@ static int change(struct direct_apply *a, const struct mig_parted_args *c,
         subcommand_note("%s", e.text);
         return STATUS_REFUSED;
     }
-    if (look(a, client) != STATUS_OK)
+    if (fetch_and_plan(a, client) != STATUS_OK)
         return STATUS_REFUSED;
     if (layout_work_worst_verdict(&a->work) > LAYOUT_TO_DO)
         return mig_parted_report_blockers(&a->work);
-    if (order(client, t, &e) < 0) {
+    if (send_request(client, t, &e) < 0) {
         subcommand_note("%s", e.text);
         return STATUS_REFUSED;
     }
@@ -123,20 +129,19 @@ int mig_parted_apply_via_daemon(struct direct_apply *a, const struct mig_parted_
     AUTO(text) struct text t = TEXT_INIT;
     AUTO(layout_list) struct layout_list old = LAYOUT_LIST_INIT;
     if (c->skip_reset) {
-        subcommand_note(
-            "--skip-reset works only while divvyd is stopped; divvyd resets cards by itself: "
-            "'divvy layout apply'");
+        subcommand_note("--skip-reset works only while divvyd is stopped; divvyd resets GPUs "
+                        "itself: use 'divvy layout apply'");
         return STATUS_REFUSED;
     }
     if (name_gpus(&a->work, a->session, &t, &e) < 0 || choose_named(&a->work, &t, &old, &e) < 0) {
         subcommand_note("%s", e.text);
         return STATUS_REFUSED;
     }
-    if (look(a, client) != STATUS_OK)
+    if (fetch_and_plan(a, client) != STATUS_OK)
         return STATUS_REFUSED;
     enum layout_verdict worst = layout_work_worst_verdict(&a->work);
     if (worst == LAYOUT_AS_WANTED)
-        return STATUS_OK; /* no write, and no hook */
+        return STATUS_OK; /* nothing to change, so no hook runs */
     if (worst > LAYOUT_BUSY || worst == LAYOUT_NEEDS_REBOOT)
         return mig_parted_report_blockers(&a->work);
     int r = mig_parted_run_hooks(hooks, MIG_HOOK_START, c, &e);

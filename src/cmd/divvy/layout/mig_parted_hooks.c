@@ -1,11 +1,11 @@
-/* The commands of a hooks file. */
+/* Runs the commands of a mig-parted hooks file. */
 #include <string.h>
 
 #include "base/subprocess.h"
 #include "base/strv.h"
 #include "cmd/divvy/layout/mig_parted.h"
 
-#define SAID_BYTES 4096 /* of what it says, for the message when it fails */
+#define OUTPUT_BYTES 4096 /* output kept for the error message */
 
 static void add_value(char ***envs, const char *name, const char *value)
 {
@@ -13,7 +13,7 @@ static void add_value(char ***envs, const char *name, const char *value)
     strv_add(envs, entry);
 }
 
-static const char *truth(bool b)
+static const char *bool_text(bool b)
 {
     return b ? "true" : "false";
 }
@@ -21,14 +21,14 @@ static const char *truth(bool b)
 static void add_ours(char ***envs, const struct mig_parted_args *c)
 {
     add_value(envs, "MIG_PARTED_HOOKS_FILE", c->hooks_file);
-    add_value(envs, "MIG_PARTED_MODE_CHANGE_ONLY", truth(c->mode_only));
+    add_value(envs, "MIG_PARTED_MODE_CHANGE_ONLY", bool_text(c->mode_only));
     if (strcmp(c->subcommand, "restore") == 0) {
         add_value(envs, "MIG_PARTED_CHECKPOINT_FILE", c->checkpoint_file);
         return;
     }
     add_value(envs, "MIG_PARTED_CONFIG_FILE", c->config_file);
     add_value(envs, "MIG_PARTED_SELECTED_CONFIG", c->selected_config);
-    add_value(envs, "MIG_PARTED_SKIP_RESET", truth(c->skip_reset));
+    add_value(envs, "MIG_PARTED_SKIP_RESET", bool_text(c->skip_reset));
 }
 
 static bool is_given(char *const *envs, const char *entry)
@@ -40,7 +40,7 @@ static bool is_given(char *const *envs, const char *entry)
     return false;
 }
 
-/* Ours win over the file's; nothing else is there, not even a PATH. */
+/* Our variables override the file's. Nothing is inherited, not even PATH. */
 static char **environment_of(const struct mig_hook *h, const struct mig_parted_args *c)
 {
     char **envs = NULL;
@@ -51,7 +51,7 @@ static char **environment_of(const struct mig_hook *h, const struct mig_parted_a
     return envs;
 }
 
-/* Services that it starts and leaves behind run on. */
+/* Background processes that the hook starts keep running. */
 static int run_one(const struct mig_hook *h, const struct mig_parted_args *c, struct err *e)
 {
     AUTO(subprocess_result) struct subprocess_result end = SUBPROCESS_RESULT_INIT;
@@ -63,7 +63,7 @@ static int run_one(const struct mig_hook *h, const struct mig_parted_args *c, st
     struct subprocess run = { .argv = argv,
                               .env = envs,
                               .dir = h->workdir && h->workdir[0] ? h->workdir : NULL,
-                              .keep_bytes = SAID_BYTES,
+                              .keep_bytes = OUTPUT_BYTES,
                               .shown = c->debug,
                               .tied = true };
     int code = subprocess_run(&run, &end, e);

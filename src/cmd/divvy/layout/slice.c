@@ -1,20 +1,18 @@
-/* `divvy slice`: one slice made or destroyed, everything else as it is. */
+/* `divvy slice`: creates or destroys one slice, and leaves the others unchanged. */
 #include <string.h>
 
 #include "cmd/divvy/layout/layout.h"
 
 static const char doc[] =
-    "Make or destroy one slice; nothing else on the card changes.\v"
-    "  create CARD PROFILE[@START]   at that place, or where it leaves most room\n"
-    "  destroy ADDRESS               as 'divvy gpus' shows it\n\n"
-    "  divvy slice create gpu0 2g.20gb\n"
-    "  divvy slice create gpu0 1c.3g.40gb@4.0\n"
-    "  divvy slice destroy gpu0/2g.20gb@4\n\n"
-    "For operators. Exit status as of divvy layout apply.";
+    "Create or destroy one slice; nothing else on the GPU changes.\v  create GPU PROFILE[@START]   "
+    " at START, or where it leaves the most room\n  destroy ADDRESS               the address "
+    "shown by 'divvy gpus'\n\n  divvy slice create gpu0 2g.20gb\n  divvy slice create gpu0 "
+    "1c.3g.40gb@4.0\n  divvy slice destroy gpu0/2g.20gb@4\n\nFor operators. The exit status is "
+    "that of divvy layout apply.";
 
 static const struct argp_option options[] = {
-    { "wait", 'w', NULL, 0, "wait until it is free", 1 },
-    { "yes", 'y', NULL, 0, "create: turn MIG on without asking", 1 },
+    { "wait", 'w', NULL, 0, "wait if the GPU or slice is in use", 1 },
+    { "yes", 'y', NULL, 0, "create: enable MIG without confirmation", 1 },
     { 0 },
 };
 
@@ -36,7 +34,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
         return 0;
     case ARGP_KEY_ARG:
         if (c->count == sizeof c->words / sizeof *c->words)
-            subcommand_reject_args("one slice at a time, not '%s' as well", arg);
+            subcommand_reject_args("unexpected '%s': specify only one slice", arg);
         c->words[c->count++] = arg;
         return 0;
     default:
@@ -49,7 +47,7 @@ int subcommand_slice(struct session *s, int argc, char **argv)
     struct slice_call c = { .count = 0 };
     struct subcommand_syntax words = { .options = options,
                                        .parser = parse,
-                                       .args = "create CARD PROFILE[@START]\ndestroy ADDRESS",
+                                       .args = "create GPU PROFILE[@START]\ndestroy ADDRESS",
                                        .doc = doc };
     subcommand_parse(s, &words, argc, argv, &c);
     c.layout.word = "slice";
@@ -64,6 +62,5 @@ int subcommand_slice(struct session *s, int argc, char **argv)
         return layout_apply(s, &c.layout);
     }
     return subcommand_usage_error(
-        s, "say what: divvy slice create gpu0 2g.20gb, or divvy slice destroy "
-           "gpu0/2g.20gb@4");
+        s, "expected divvy slice create gpu0 2g.20gb, or divvy slice destroy gpu0/2g.20gb@4");
 }

@@ -1,4 +1,4 @@
-/* cmd/divvy/layout/layout.h: what `divvy status` says of layouts that cards keep. */
+/* cmd/divvy/layout/layout.h: the lines of `divvy status` about persistent layouts. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -17,7 +17,7 @@ static void expect(const char *kept, const char *wanted)
     assert_string_equal(t.buf, wanted);
 }
 
-static void a_gpu_without_its_layout_is_told_with_the_reason(void **state)
+static void a_gpu_without_its_layout_is_reported_with_the_reason(void **state)
 {
     (void)state;
     expect("[{\"gpu\": 0, \"restoring\": true}]", "gpu0 does not have its layout back yet\n");
@@ -27,7 +27,7 @@ static void a_gpu_without_its_layout_is_told_with_the_reason(void **state)
            "gpu1 does not have its layout back: it has no MIG\n");
 }
 
-static void a_gpu_that_has_it_needs_no_word(void **state)
+static void a_gpu_with_its_layout_is_not_reported(void **state)
 {
     (void)state;
     expect("[{\"gpu\": 0}]", "");
@@ -36,8 +36,8 @@ static void a_gpu_that_has_it_needs_no_word(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_gpu_without_its_layout_is_told_with_the_reason),
-        cmocka_unit_test(a_gpu_that_has_it_needs_no_word),
+        cmocka_unit_test(a_gpu_without_its_layout_is_reported_with_the_reason),
+        cmocka_unit_test(a_gpu_with_its_layout_is_not_reported),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
