@@ -18,13 +18,16 @@
 #include "core/proto/gpu_json.h"
 
 #define DIR "divvy-doctor/"
-#define PEOPLE_FROM 1000u /* lower ones are the system's own */
-#define PEOPLE_TO 65533u
+#define USER_UID_MIN 1000u /* lower UIDs are system accounts */
+#define USER_UID_MAX 65533u
 #define CONFIG_MAX (1u << 20)
 
 #define FILES 12u
 
-/* All is read before the first name is replaced: one file may show whom another one names. */
+/*
+ * All files are read before any name is replaced, because one file can reveal a name used in
+ * another.
+ */
 struct bundle {
     struct anonymizer masks;
     struct {
@@ -47,11 +50,12 @@ static void add_passwd(struct anonymizer *m, const char *path)
         for (size_t i = 0; i < 5; i++)
             fields[i] = strsep(&line, ":");
         uint64_t uid = 0;
-        if (!fields[4] || text_parse_u64(fields[2], PEOPLE_FROM, PEOPLE_TO, "uid", &uid, NULL) < 0)
+        if (!fields[4] ||
+            text_parse_u64(fields[2], USER_UID_MIN, USER_UID_MAX, "uid", &uid, NULL) < 0)
             continue;
         fields[4][strcspn(fields[4], ",")] = '\0';
         anonymizer_add(m, "person", fields[0]);
-        anonymizer_add(m, "person", fields[4]); /* his full name */
+        anonymizer_add(m, "person", fields[4]); /* the full name */
     }
 }
 
@@ -75,8 +79,8 @@ static void add_hosts(struct anonymizer *m)
     }
 }
 
-/* Everybody whom divvyd knows, wherever his account is. */
-static void add_shares(const struct session *s, struct anonymizer *m)
+/* Adds every user and account known to divvyd, including users who are not in /etc/passwd. */
+static void add_fairshare_names(const struct session *s, struct anonymizer *m)
 {
     struct client *c = NULL;
     struct fairshare_report v = { .rows = NULL };
@@ -106,7 +110,7 @@ static void learn_names(const struct session *s, const struct facts *f, struct a
     for (size_t i = 0; i < f->managed.gpu_count; i++)
         for (size_t k = 0; inventory_allocation(&f->managed.gpus[i], k); k++)
             anonymizer_add(m, "person", inventory_allocation(&f->managed.gpus[i], k)->holder.user);
-    add_shares(s, m);
+    add_fairshare_names(s, m);
     add_hosts(m);
 }
 
@@ -206,7 +210,7 @@ static void add_machine(struct bundle *b, const struct facts *f)
     add_file(b, "machine.txt", t.buf);
 }
 
-/* Jobs have names, too: they say more of people than of cards. */
+/* Job names are removed: they can identify people, and do not help with a GPU problem. */
 static void add_managed(struct bundle *b, const struct facts *f)
 {
     for (size_t i = 0; i < f->managed.gpu_count; i++)
@@ -216,7 +220,7 @@ static void add_managed(struct bundle *b, const struct facts *f)
         add_json(b, "divvyd.json", inventory_to_json(&f->managed));
 }
 
-/* Of divvy.yaml only what is about cards: other keys name people. */
+/* Keeps only the GPU-related keys of divvy.yaml; the others can name people. */
 static void add_config(const struct session *s, struct bundle *b)
 {
     static const char *const keys[] = { "cards",       "mode_hold",   "mode_services", "isolation",
@@ -259,7 +263,8 @@ static void add_logs(struct bundle *b)
     AUTO(subprocess_result) struct subprocess_result end = SUBPROCESS_RESULT_INIT;
     gather_kernel_log(NULL, &kernel);
     add_file(b, "kernel.log", kernel.buf);
-    if (subprocess_run(&r, &end, NULL) == 0 && end.status == 0) /* there need not be a journal */
+    /* the machine may have no journal */
+    if (subprocess_run(&r, &end, NULL) == 0 && end.status == 0)
         log_filter_gpu_lines(end.said, &own);
     add_file(b, "divvyd.log", own.buf);
 }
@@ -271,21 +276,20 @@ static int write_out(const struct session *s, const char *path, const struct tex
     auto_close int fd =
         output ? dup(STDOUT_FILENO) : open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     if (fd < 0) {
-        int code = errno == EEXIST ? err_set(&e, -EEXIST, "%s exists; name a new file", path)
+        int code = errno == EEXIST ? err_set(&e, -EEXIST, "%s exists; specify a new file", path)
                                    : err_sys(&e, "cannot write %s", path);
-        (void)code; /* its text is what counts */
+        (void)code; /* only the message is used */
         return subcommand_fail(s, &e);
     }
     if (file_write_all(fd, tar->buf, tar->len, &e) < 0) {
         if (!output)
-            (void)unlink(path); /* half of it is of no use */
+            (void)unlink(path); /* a partial archive is useless */
         return subcommand_fail(s, &e);
     }
     if (!output)
         subcommand_note(
-            "%s has no names of people or machines; look into it before you send it: tar "
-            "-xf %s",
-            path, path);
+            "%s has no names of people or machines; review it before you send it: tar -xf %s", path,
+            path);
     return STATUS_OK;
 }
 

@@ -1,10 +1,11 @@
 /*
- * doctor_bundle.h - what a maintainer needs to help, in one file without names of people.
+ * doctor_bundle.h - the anonymized support bundle of `divvy doctor --bundle`.
  *
- * Users, their folders, accounts and machines have stand-ins (doctor/anonymize.h), the same ones in
- * all files of a bundle. Names of jobs, and who may use what, are left out.
- * The recording of driver calls holds no such names and is not masked: a host called "h100" or a
- * user called "code" would corrupt it.
+ * Users, home directories, accounts and hosts are replaced by pseudonyms (doctor/anonymize.h),
+ * which are consistent across the files of a bundle. Job names and access rules are omitted.
+ *
+ * The recording of driver calls contains no such names and is not anonymized: a host called "h100"
+ * or a user called "code" would corrupt it.
  */
 #ifndef DIVVY_CMD_DIVVY_VERIFY_DOCTOR_BUNDLE_H
 #define DIVVY_CMD_DIVVY_VERIFY_DOCTOR_BUNDLE_H

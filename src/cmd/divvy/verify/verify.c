@@ -1,4 +1,4 @@
-/* `divvy verify`: does this machine keep what the manual promises about a job's GPU? */
+/* `divvy verify`: tests on this machine the guarantees that the manual gives for a job's GPU. */
 #include <errno.h>
 #include <string.h>
 #include <time.h>
@@ -10,30 +10,30 @@
 #include "cmd/divvy/verify/verify_maintenance.h"
 #include "cmd/divvy/verify/verify_run.h"
 
-#define AGAIN_S 2
+#define RETRY_S 2
 
 enum { KEY_RECORD = 0x200, KEY_ROOT_ABBREVIATION };
 
 static const char doc[] =
-    "Proves on this machine what the manual promises about a job's GPU.\vIt runs jobs of a few "
-    "seconds, as you, on every card and slice that is idle: each looks what it sees, how much "
-    "memory it gets and what else it can open. They go after all other jobs, do not begin while "
-    "somebody waits for a card, and end as soon as somebody does. No card changes its MIG mode.\n\n"
-    "Exit status: 0 all is proved, 16 a promise is broken, 17 not all could be proved.";
+    "Test on this machine the guarantees that the manual gives for a job's GPU.\vRuns a job of a "
+    "few seconds, as you, on every idle GPU and slice. Each checks which devices it sees, how much "
+    "memory it gets, and which other devices it can open. These jobs have the lowest priority, do "
+    "not start while another job waits for a GPU, and end as soon as one does. No GPU changes its "
+    "MIG mode.\n\nExit status: 0 all proved, 16 a guarantee is broken, 17 not all could be proved.";
 
 static const struct argp_option options[] = {
-    { "wait", 'w', NULL, 0, "try again until nobody waits for a card, and all could be tried", 1 },
+    { "wait", 'w', NULL, 0, "retry until no job waits for a GPU and everything can be tested", 1 },
     { "first", 'f', NULL, 0,
-      "for a new kind of card or a new driver: cut an idle card into slices, use all of them at "
-      "once, and clear it again (operators); without CARD, one of each untested model",
+      "for a new GPU model or driver: partition an idle GPU, use all its slices at once, and "
+      "remove them (operators); without GPU, one of each untested model",
       1 },
     { "record", KEY_RECORD, "FILE", 0,
       "create each MIG profile once on an idle GPU, and write a bundle with the driver's responses "
-      "(root); without CARD, on one GPU of each model",
+      "(root); without GPU, on one GPU of each model",
       1 },
     { "r", KEY_ROOT_ABBREVIATION, "DIR", OPTION_HIDDEN, NULL,
       1 }, /* released as short for --root */
-    { "yes", 'y', NULL, 0, "--first, --record: do not ask", 1 },
+    { "yes", 'y', NULL, 0, "--first, --record: do not ask for confirmation", 1 },
     { 0 },
 };
 
@@ -41,7 +41,7 @@ struct verify_call {
     struct session *session;
     bool wait, yes, first;
     const char *record; /* the bundle to write, or NULL */
-    const char *gpu;    /* for `first`; NULL: those that are new here */
+    const char *gpu;    /* for --first and --record; NULL: chosen automatically */
 };
 
 static error_t parse(int key, char *arg, struct argp_state *state)
@@ -66,7 +66,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
         return 0;
     case ARGP_KEY_ARG:
         if (c->gpu)
-            subcommand_reject_args("one card at a time");
+            subcommand_reject_args("specify only one GPU");
         c->gpu = arg;
         return 0;
     default:
@@ -134,29 +134,29 @@ static int show(const struct session *s, const struct verify_finding *all)
     return subcommand_print(&out);
 }
 
-/* Again and again, as long as only others were in the way. */
+/* With `wait`, retries for as long as other jobs are the only obstacle. */
 static int try_all(const struct session *s, struct verify_client *v, bool wait,
                    struct verify_finding *all, struct err *e)
 {
-    bool told = false;
+    bool reported = false;
     for (;;) {
         for (int i = 0; i < VERIFY_CHECK_COUNT; i++)
             verify_finding_clear_missed(&all[i]);
         int r = verify_run(v, VERIFY_ALL_GPUS, &interrupted, all, e);
         if (r != VERIFY_LATER || !wait || !count_of(all, VERIFY_NOT_PROVED))
             return r;
-        if (!told && !s->json)
-            subcommand_note(
-                "others use the cards or wait for them; this goes on when some are idle");
-        told = true;
-        (void)nanosleep(&(struct timespec){ .tv_sec = AGAIN_S }, NULL); /* a signal ends it */
+        if (!reported && !s->json)
+            subcommand_note("other jobs use or wait for the GPUs; continuing when some are idle");
+        reported = true;
+        /* a signal ends the sleep */
+        (void)nanosleep(&(struct timespec){ .tv_sec = RETRY_S }, NULL);
         if (interrupted)
             return VERIFY_INTERRUPTED;
     }
 }
 
-/* Idle cards of kinds that nobody has cut here with this driver, one of each. */
-static int find_new(struct client *c, json_t **ret, struct err *e)
+/* Lists one idle GPU of each model on which MIG has not been tested with this driver. */
+static int find_untested(struct client *c, json_t **ret, struct err *e)
 {
     auto_json json_t *now = NULL;
     int r = client_get(c, "/v1/maintenance", &now, e);
@@ -164,11 +164,11 @@ static int find_new(struct client *c, json_t **ret, struct err *e)
     return r;
 }
 
-/* To who may do something about it. */
-static void tell_new(const struct session *s, struct client *c)
+/* The hint is only for root, who can act on it. */
+static void report_untested(const struct session *s, struct client *c)
 {
     auto_json json_t *gpus = NULL;
-    if (s->json || geteuid() != 0 || find_new(c, &gpus, NULL) < 0 || !json_array_size(gpus))
+    if (s->json || geteuid() != 0 || find_untested(c, &gpus, NULL) < 0 || !json_array_size(gpus))
         return;
     subcommand_note("MIG is untested on this model (%s); to test it: divvy verify --first",
                     json_string_value(json_object_get(json_array_get(gpus, 0), "kind")));
@@ -188,42 +188,41 @@ static int verify(const struct session *s, struct client *c, const struct verify
     else if (status == STATUS_OK && count_of(all, VERIFY_NOT_PROVED))
         status = VERIFY_STATUS_NOT_PROVED;
     if (status == VERIFY_STATUS_NOT_PROVED && r == VERIFY_LATER)
-        subcommand_note("to try the rest when cards are idle: divvy verify --wait");
+        subcommand_note("to test the rest when GPUs are idle: divvy verify --wait");
     if (r >= 0 && !interrupted)
-        tell_new(s, c);
+        report_untested(s, c);
     for (int i = 0; i < VERIFY_CHECK_COUNT; i++)
         verify_finding_done(&all[i]);
     verify_client_done(&v);
     return status;
 }
 
-static bool said_yes(uint32_t gpu)
+static bool confirm_partition(uint32_t gpu)
 {
     char answer[16] = "";
     if (isatty(STDIN_FILENO) != 1) {
         subcommand_note(
-            "gpu%u would be cut into slices, and there is no terminal to ask at; to agree: "
-            "--yes",
+            "gpu%u would be partitioned, and there is no terminal for a prompt; confirm with --yes",
             gpu);
         return false;
     }
-    (void)fprintf(stderr, "gpu%u takes no jobs while it is cut, tried and cleared. Go on? [y/N] ",
-                  gpu);
+    (void)fprintf(
+        stderr, "gpu%u accepts no jobs while it is partitioned and tested. Continue? [y/N] ", gpu);
     return fgets(answer, sizeof answer, stdin) && (answer[0] == 'y' || answer[0] == 'Y');
 }
 
 static int try_first(const struct session *s, struct client *c, const struct verify_call *call,
                      uint32_t gpu)
 {
-    return call->yes || said_yes(gpu) ? verify_first_partition(s, c, gpu) : STATUS_REFUSED;
+    return call->yes || confirm_partition(gpu) ? verify_first_partition(s, c, gpu) : STATUS_REFUSED;
 }
 
-static int try_new(const struct session *s, struct client *c, const struct verify_call *call)
+static int try_untested(const struct session *s, struct client *c, const struct verify_call *call)
 {
     struct err e = ERR_INIT;
     auto_json json_t *gpus = NULL;
     int status = STATUS_OK;
-    if (find_new(c, &gpus, &e) < 0)
+    if (find_untested(c, &gpus, &e) < 0)
         return subcommand_fail(s, &e);
     if (!json_array_size(gpus))
         subcommand_note("no idle GPU has an untested model or driver; to test one "
@@ -239,7 +238,7 @@ int subcommand_verify(struct session *s, int argc, char **argv)
 {
     struct verify_call call = { .session = s };
     struct subcommand_syntax words = {
-        .options = options, .parser = parse, .args = "[CARD]", .doc = doc
+        .options = options, .parser = parse, .args = "[GPU]", .doc = doc
     };
     int status = STATUS_OK;
     uint32_t gpu = VERIFY_ALL_GPUS;
@@ -247,17 +246,17 @@ int subcommand_verify(struct session *s, int argc, char **argv)
     if (call.record && (call.first || call.wait))
         return subcommand_usage_error(s, "--record cannot be combined with --first or --wait");
     if (call.gpu && !call.first && !call.record)
-        return subcommand_usage_error(
-            s, "a card goes with --first or --record; else all that are idle are tried");
+        return subcommand_usage_error(s, "a GPU can be specified only with --first or --record; "
+                                         "otherwise all idle GPUs are tested");
     if (call.gpu && !gpu_index_parse(s, call.gpu, &gpu))
         return STATUS_USAGE;
     if (call.record)
         return verify_record(
-            s, &(struct record_request){ call.record, gpu, call.yes ? NULL : said_yes });
+            s, &(struct record_request){ call.record, gpu, call.yes ? NULL : confirm_partition });
     AUTO_PTR(client_close) struct client *c = subcommand_connect(s, &status);
     if (!c)
         return status;
     if (!call.first)
         return verify(s, c, &call);
-    return call.gpu ? try_first(s, c, &call, gpu) : try_new(s, c, &call);
+    return call.gpu ? try_first(s, c, &call, gpu) : try_untested(s, c, &call);
 }

@@ -5,11 +5,11 @@
 #include "base/strv.h"
 #include "base/parse/json_fields.h"
 
-#define MEMORY_PERCENT 85 /* the driver and a program's own context take some of it */
+#define MEMORY_PERCENT 85 /* the driver and the CUDA context use the rest */
 
-/* ---- words ---- */
+/* ---- names ---- */
 
-static const struct verify_check_info words[VERIFY_CHECK_COUNT] = {
+static const struct verify_check_info check_infos[VERIFY_CHECK_COUNT] = {
     [VERIFY_VISIBLE_DEVICES] = { "sees", "sees this GPU and no other", "docs/user/jobs.md" },
     [VERIFY_MEMORY] = { "memory", "gets all of its memory", "docs/user/jobs.md" },
     [VERIFY_MEMORY_LIMIT] = { "no-more", "gets no more than that", "docs/user/jobs.md" },
@@ -20,7 +20,7 @@ static const struct verify_check_info words[VERIFY_CHECK_COUNT] = {
 
 const struct verify_check_info *verify_check_info(enum verify_check p)
 {
-    return &words[p];
+    return &check_infos[p];
 }
 
 const char *verify_result_text(enum verify_result r)
@@ -83,14 +83,14 @@ static void notef(struct verify_finding *f, enum verify_result r, const char *fm
     verify_finding_record(f, r, text ? text : "no memory");
 }
 
-/* ---- a report ---- */
+/* ---- the probe's report ---- */
 
 struct report {
     json_t *devices, *nodes;
     bool library, names_slices, refused;
     bool limited;        /* the probe did not try to take all memory */
     uint32_t sms;        /* 0: not reported */
-    const char *trouble; /* NULL */
+    const char *trouble; /* NULL: none */
     uint64_t taken_bytes;
 };
 
@@ -123,8 +123,8 @@ static bool is_own(const struct verify_allocation *g, const struct report *r, js
     return strcmp(uuid, g->uuid) == 0 || (!r->names_slices && strcmp(uuid, g->gpu_uuid) == 0);
 }
 
-static void judge_sight(const struct verify_allocation *g, const struct report *r,
-                        struct verify_finding *f)
+static void check_visible_devices(const struct verify_allocation *g, const struct report *r,
+                                  struct verify_finding *f)
 {
     size_t own = 0, others = 0;
     size_t i;
@@ -150,7 +150,7 @@ static void judge_sight(const struct verify_allocation *g, const struct report *
         verify_finding_record(f, VERIFY_PROVED, g->address);
 }
 
-static void judge_memory(const struct verify_allocation *g, const struct report *r,
+static void check_memory(const struct verify_allocation *g, const struct report *r,
                          struct verify_finding *gets, struct verify_finding *no_more)
 {
     AUTO(text) struct text took = TEXT_INIT;
@@ -187,8 +187,8 @@ static bool may_open(const struct grant *g, const char *path)
 }
 
 /*
- * These two are for administrators, and nobody's GPU. But the gate closes them, too: where there
- * is no other card, that it did says that it works. A file's mode says nothing.
+ * cap1 and cap2 are the MIG administration nodes, not GPUs. The device filter blocks them too, so
+ * on a single-GPU machine EPERM on them proves that it works. A denial by file mode proves nothing.
  */
 static bool is_gpu(const char *path)
 {
@@ -196,8 +196,8 @@ static bool is_gpu(const char *path)
            strcmp(path, "/dev/nvidia-caps/nvidia-cap2") != 0;
 }
 
-static void judge_nodes(const struct verify_allocation *g, const struct report *r,
-                        struct verify_finding *f)
+static void check_isolation(const struct verify_allocation *g, const struct report *r,
+                            struct verify_finding *f)
 {
     size_t closed = 0, open = 0;
     size_t i;
@@ -239,15 +239,15 @@ void verify_check_report(const struct verify_allocation *g, json_t *report,
             notef(&all[i], VERIFY_NOT_PROVED, "%s: %s", g->address, e.text);
         return;
     }
-    judge_nodes(g, &r, &all[VERIFY_ISOLATION]);
-    if (!r.library) { /* nothing of CUDA can be tried */
+    check_isolation(g, &r, &all[VERIFY_ISOLATION]);
+    if (!r.library) { /* no CUDA check is possible */
         for (int i = VERIFY_VISIBLE_DEVICES; i <= VERIFY_MEMORY_LIMIT; i++)
             notef(&all[i], VERIFY_NOT_PROVED, "CUDA cannot be used here: %s",
                   r.trouble ? r.trouble : "there is no libcuda.so.1");
         return;
     }
-    judge_sight(g, &r, &all[VERIFY_VISIBLE_DEVICES]);
-    judge_memory(g, &r, &all[VERIFY_MEMORY], &all[VERIFY_MEMORY_LIMIT]);
+    check_visible_devices(g, &r, &all[VERIFY_VISIBLE_DEVICES]);
+    check_memory(g, &r, &all[VERIFY_MEMORY], &all[VERIFY_MEMORY_LIMIT]);
 }
 
 void verify_check_share(uint32_t gpu, bool enforced, json_t *report, struct verify_finding *f)
@@ -276,7 +276,7 @@ void verify_check_share(uint32_t gpu, bool enforced, json_t *report, struct veri
     }
 }
 
-/* ---- the next job ---- */
+/* ---- the competing job ---- */
 
 enum verify_wait verify_wait_of(const char *code)
 {

@@ -11,11 +11,11 @@
 #include "cmd/divvy/verify/verify_checks.h"
 #include "client/rpc/attach.h"
 
-#define LIMIT "60s"                   /* of each job; they end in a few seconds */
-#define PATIENCE (10 * CLOCK_MINUTE)  /* one that nobody can cancel any more leaves the queue */
-#define SOCKET_US (10 * CLOCK_SECOND) /* until the supervisor has made its socket */
+#define TIME_LIMIT "60s"                /* time limit of each job; they need a few seconds */
+#define DEADLINE_US (10 * CLOCK_MINUTE) /* deadline, so that an orphaned job leaves the queue */
+#define SOCKET_US (10 * CLOCK_SECOND)   /* how long to wait for the supervisor's socket */
 
-/* ---- the program and the class ---- */
+/* ---- the probe and the QOS ---- */
 
 char *verify_probe_path(void)
 {
@@ -32,7 +32,7 @@ void verify_client_init(struct verify_client *v, const struct session *s, struct
     AUTO(divvyd_config) struct divvyd_config config;
     auto_free char *root = client_root(s->root);
     auto_free char *path = file_under(root, PATH_CONFIG_FILE);
-    if (divvyd_config_read(path, &config, NULL) < 0) /* none, or not for us: no class is known */
+    if (divvyd_config_read(path, &config, NULL) < 0) /* missing or unreadable: no QOS is known */
         divvyd_config_init(&config);
     *v = (struct verify_client){ .session = s,
                                  .client = c,
@@ -46,9 +46,9 @@ void verify_client_done(struct verify_client *v)
     free(v->qos);
 }
 
-/* ---- a job ---- */
+/* ---- jobs ---- */
 
-static void forget_view(struct verify_job *j)
+static void clear_view(struct verify_job *j)
 {
     job_view_done(&j->view);
     j->view = (struct job_view){ .id = 0 };
@@ -57,12 +57,12 @@ static void forget_view(struct verify_job *j)
 static void close_pipe(int *fd)
 {
     auto_close int closed = take_fd(*fd);
-    (void)closed; /* here */
+    (void)closed; /* closed on return */
 }
 
 void verify_job_done(struct verify_job *j)
 {
-    forget_view(j);
+    clear_view(j);
     close_pipe(&j->in);
     close_pipe(&j->out);
     close_pipe(&j->sock);
@@ -71,14 +71,14 @@ void verify_job_done(struct verify_job *j)
     *j = (struct verify_job)VERIFY_JOB_INIT;
 }
 
-/* Strings of a spec are its own. */
-static void forget(const char **text)
+/* A job spec owns its strings. */
+static void free_string(const char **text)
 {
     free((void *)(uintptr_t)*text);
     *text = NULL;
 }
 
-/* The probe's --mem; 0 is all that it can get. */
+/* Returns the probe's --mem argument; "0" means as much as possible. */
 static char *memory_to_take(const struct inventory *inv, const struct request *r)
 {
     if (!verify_targets_may_fill(inv, r))
@@ -95,17 +95,17 @@ static int make_spec(const struct verify_client *v, const struct inventory *inv,
     struct submission one = { .command = argv, .quoted = true, .quiet = true };
     one.options = (struct job_options)JOB_OPTIONS_INIT;
     one.options.values[OPT_NAME].words = "verify";
-    one.options.values[OPT_TIME].words = LIMIT;
+    one.options.values[OPT_TIME].words = TIME_LIMIT;
     one.options.values[OPT_CHDIR].words = "/";
     int code = submission_make(v->session, &one, ret, e);
     if (code < 0)
         return code;
-    forget(&ret->output);
+    free_string(&ret->output);
     ret->attached = true;
     ret->request = *r;
     ret->nice = JOB_NICE_MAX;
     ret->no_requeue = true;
-    ret->deadline_wall_us = clock_now().wall_us + PATIENCE;
+    ret->deadline_wall_us = clock_now().wall_us + DEADLINE_US;
     return 0;
 }
 
@@ -114,10 +114,10 @@ void verify_job_cancel(struct verify_client *v, struct verify_job *j)
     auto_free char *note = NULL;
     if (j->id)
         (void)client_job_action(v->client, j->id, JOB_ACTION_CANCEL, NULL, &note,
-                                NULL); /* ended already, or it ends with its client */
+                                NULL); /* on failure it has ended, or ends with this process */
 }
 
-/* It was submitted held, and leaves the queue where it cannot start. */
+/* Starts the held job on a GPU that is out of service. Cancels it if it cannot start. */
 static int start_on(struct verify_client *v, uint32_t gpu, struct verify_job *j, struct err *e)
 {
     auto_json json_t *body = json_object();
@@ -144,9 +144,9 @@ int verify_job_submit(struct verify_client *v, const struct inventory *inv, cons
     spec.qos = text_dup(v->qos);
     spec.hold = gpu == VERIFY_ALL_GPUS ? JOB_HOLD_NONE : JOB_HOLD_USER;
     code = client_submit(v->client, &spec, &job, e);
-    if (code < 0 && v->qos) { /* a class that is not for him */
+    if (code < 0 && v->qos) { /* this user may not be allowed to use the QOS */
         free(take_ptr(v->qos));
-        forget(&spec.qos);
+        free_string(&spec.qos);
         code = client_submit(v->client, &spec, &job, e);
     }
     ret->id = code < 0 ? 0 : job.id;
@@ -157,7 +157,7 @@ static int make_pipe(int *ret_read, int *ret_write, struct err *e)
 {
     int fds[2];
     if (pipe2(fds, O_CLOEXEC) < 0)
-        return err_sys(e, "cannot make a pipe");
+        return err_sys(e, "cannot create a pipe");
     *ret_read = fds[0];
     *ret_write = fds[1];
     return 0;
@@ -182,13 +182,13 @@ static int attach(struct verify_client *v, struct verify_job *j, struct err *e)
     return r < 0 ? r : attach_pass_streams(j->sock, (int[3]){ in, out, errors }, e);
 }
 
-static int look(struct verify_client *v, struct verify_job *j, struct err *e)
+static int fetch_view(struct verify_client *v, struct verify_job *j, struct err *e)
 {
     struct job_view now = { .id = 0 };
     int r = client_job(v->client, j->id, &now, e);
     if (r < 0)
         return r;
-    forget_view(j);
+    clear_view(j);
     j->view = now;
     return 0;
 }
@@ -209,7 +209,7 @@ int verify_job_poll(struct verify_client *v, struct verify_job *j, struct err *e
 {
     int r = j->sock >= 0 && !j->report ? take_output(j, e) : 0;
     if (r == 0)
-        r = look(v, j, e);
+        r = fetch_view(v, j, e);
     if (r == 0 && j->sock < 0 && j->view.state >= JOB_STARTING && j->view.state < JOB_ENDING)
         r = attach(v, j, e);
     return r;

@@ -1,13 +1,13 @@
 /*
- * verify_job.h - one job of `divvy verify`: a probe on a part, and what it reports.
+ * verify_job.h - one probe job of `divvy verify`, and its report.
  *
- * The probe holds its part until it is let go. It is attached to this process by pipes, so it
- * ends with it, however that ends; and it has a short time limit.
+ * The probe holds its allocation until it is released. It is attached to this process by pipes, so
+ * it exits when this process does, for whatever reason. It also has a short time limit.
  *
  *     AUTO(verify_job) struct verify_job j = VERIFY_JOB_INIT;
- *     verify_job_submit(&who, &inv, &request, VERIFY_ALL_GPUS, &j, e);
+ *     verify_job_submit(&client, &inv, &request, VERIFY_ALL_GPUS, &j, e);
  *     while (!j.report)
- *         verify_job_poll(&who, &j, e);           // returns at once
+ *         verify_job_poll(&client, &j, e);           // does not wait for the job
  *     verify_job_release(&j);
  */
 #ifndef DIVVY_CMD_DIVVY_VERIFY_VERIFY_JOB_H
@@ -20,42 +20,44 @@ struct verify_client {
     const struct session *session;
     struct client *client;
     char *probe; /* path of divvy-probe */
-    char *qos;   /* the class that goes last; NULL: the usual one */
-    bool cut;    /* an empty card is cut into as many slices as it can have, and cleared again */
+    char *qos;   /* the lowest-priority QOS; NULL: the default */
+    bool cut;    /* --first: fill an empty GPU with slices, and remove them afterwards */
 };
 
-/* Beside this program in a build tree, else where it is installed. The caller frees it. */
+/*
+ * Returns the path of divvy-probe: next to this program, or else the installed one. Caller frees.
+ */
 char *verify_probe_path(void);
 
-/* Finds the program and the class. `client` stays the caller's. */
+/* Finds the probe and the QOS. `c` is borrowed. */
 void verify_client_init(struct verify_client *v, const struct session *s, struct client *c);
 void verify_client_done(struct verify_client *v);
 
 struct verify_job {
-    uint64_t id;          /* 0: none */
-    struct job_view view; /* as of the last look */
+    uint64_t id;          /* 0: not submitted */
+    struct job_view view; /* as of the last poll */
     int sock, in, out;    /* -1: not attached */
     struct text said;
-    json_t *report; /* NULL: not yet */
+    json_t *report; /* NULL: not received yet */
 };
 #define VERIFY_JOB_INIT                                                                            \
     {                                                                                              \
         .sock = -1, .in = -1, .out = -1, .said = TEXT_INIT                                         \
     }
-/* Whoever still runs is hung up. */
+/* Frees the job. A probe that is still running gets a hangup. */
 void verify_job_done(struct verify_job *j);
 
 /*
- * `gpu`: a card that is out after maintenance, where it starts at once (-EBUSY: it has no room);
- * VERIFY_ALL_GPUS: it waits for its turn, wherever that is.
+ * Submits a probe job. `gpu` is a GPU that is out of service after maintenance, where the job
+ * starts at once (-EBUSY: it does not fit), or VERIFY_ALL_GPUS to queue it normally.
  */
 int verify_job_submit(struct verify_client *v, const struct inventory *inv, const struct request *r,
                       uint32_t gpu, struct verify_job *ret, struct err *e);
-/* Looks how far it is, and reads what it says. Blocks no longer than an answer of divvyd takes. */
+/* Updates the job's state and reads its output. Blocks only for divvyd's response. */
 int verify_job_poll(struct verify_client *v, struct verify_job *j, struct err *e);
-/* The probe ends now, as any program that has done its work. */
+/* Lets the probe exit normally. */
 void verify_job_release(struct verify_job *j);
-/* Takes it out of the queue, or stops it. One that has ended is fine. */
+/* Cancels the job, whether pending or running. Does nothing if it has ended. */
 void verify_job_cancel(struct verify_client *v, struct verify_job *j);
 
 #endif

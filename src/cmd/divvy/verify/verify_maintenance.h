@@ -1,5 +1,6 @@
 /*
- * verify_maintenance.h - `divvy maintenance end --verify`: cards come back when they have been tried.
+ * verify_maintenance.h - tests a GPU before it returns to service, for `divvy maintenance end
+ * --verify` and `divvy verify --first`.
  */
 #ifndef DIVVY_CMD_DIVVY_VERIFY_VERIFY_MAINTENANCE_H
 #define DIVVY_CMD_DIVVY_VERIFY_VERIFY_MAINTENANCE_H
@@ -7,15 +8,16 @@
 #include "client/command/subcommand.h"
 
 /*
- * Tries each card of `out` (as GET /v1/maintenance has it) that waits for it. One that breaks no
- * promise is put back to work, the others stay out with the reason. Prints what became of each.
- * STATUS_OK: all of them are back; LAYOUT_STATUS_PARTIAL; or why it could not go on.
+ * Tests each GPU in `out` (from GET /v1/maintenance) that waits for verification. A GPU that breaks
+ * no guarantee returns to service; the others stay out, with the reason. Prints each result.
+ * Returns STATUS_OK if all are back, LAYOUT_STATUS_PARTIAL if not, or the status of an error.
  */
 int verify_after_maintenance(const struct session *s, struct client *c, json_t *out);
 
 /*
- * `divvy verify --first`: takes an idle card out, cuts it into slices, tries all of them at once,
- * clears it and puts it back to work; or it stays out with the reason. Prints which.
+ * `divvy verify --first`: takes an idle GPU out of service, partitions it, tests all slices at
+ * once, removes them, and returns the GPU to service. On failure it stays out, with the reason.
+ * Prints the result and returns the exit status.
  */
 int verify_first_partition(const struct session *s, struct client *c, uint32_t gpu);
 

@@ -26,7 +26,7 @@ static int check_path(const char *path, struct err *e)
     if (strcmp(path, "-") == 0)
         return 0;
     if (access(path, F_OK) == 0)
-        return err_set(e, -EEXIST, "%s exists; name a new file", path);
+        return err_set(e, -EEXIST, "%s exists; specify a new file", path);
     return !path[0] || access(dirname(copy), W_OK) < 0 ? err_sys(e, "cannot write '%s'", path) : 0;
 }
 
@@ -76,7 +76,8 @@ static int take_lock(const struct gpu *c, int tries, struct gpu_lock *ret, struc
         int r = gpu_lock_take(ret, NULL, c->uuid, "divvy verify --record", e);
         if (r != -EBUSY || --tries == 0 || interrupted)
             return r;
-        (void)nanosleep(&(struct timespec){ .tv_nsec = LOCK_STEP_NS }, NULL); /* shorter is fine */
+        /* an interrupted sleep is harmless */
+        (void)nanosleep(&(struct timespec){ .tv_nsec = LOCK_STEP_NS }, NULL);
     }
 }
 

@@ -9,13 +9,13 @@
 #include "cmd/divvy/verify/verify_targets.h"
 
 #define STEP_NS 50000000L
-#define REPORT_US (40 * CLOCK_SECOND) /* a program's first use of a real card may take ten */
-#define PLACE_US (5 * CLOCK_SECOND)   /* a job that is not placed by then has no place here */
-#define CLEAR_US (40 * CLOCK_SECOND)  /* until a job has ended and its part was looked at */
+#define REPORT_US (40 * CLOCK_SECOND) /* CUDA initialization on a real GPU can take 10 s */
+#define PLACE_US (5 * CLOCK_SECOND)   /* a job that is not placed by then does not fit */
+#define CLEAR_US (40 * CLOCK_SECOND)  /* for a job to end and its allocation to be checked */
 
 struct round {
     struct verify_client *v;
-    uint32_t gpu; /* VERIFY_ALL_GPUS, or the only one */
+    uint32_t gpu; /* the GPU to test, or VERIFY_ALL_GPUS */
     const volatile int *stop;
     struct verify_finding *all;
     struct inventory inv;
@@ -23,8 +23,8 @@ struct round {
     bool numbers_known;
     struct verify_job jobs[VERIFY_TARGETS_MAX];
     size_t count;
-    struct verify_job next; /* that has to wait */
-    bool others;            /* somebody waits */
+    struct verify_job next; /* the competing job, which must wait */
+    bool others;            /* another job waits for a GPU */
 };
 
 static void round_done(struct round *r)
@@ -41,12 +41,13 @@ static void round_done(struct round *r)
     device_numbers_done(&r->numbers);
 }
 
-static void rest(void)
+static void sleep_step(void)
 {
-    (void)nanosleep(&(struct timespec){ .tv_nsec = STEP_NS }, NULL); /* shorter is as good */
+    /* an interrupted sleep is harmless */
+    (void)nanosleep(&(struct timespec){ .tv_nsec = STEP_NS }, NULL);
 }
 
-/* ---- others ---- */
+/* ---- other jobs ---- */
 
 static bool is_ours(const struct round *r, uint64_t id)
 {
@@ -62,8 +63,8 @@ static bool waits_for_gpu(const struct job_view *v)
     return v->request.kind != REQUEST_NOTHING && verify_wait_of(code) != WAIT_OTHERWISE;
 }
 
-/* Does anybody else wait for a card? In doubt nobody is kept waiting. */
-static int look_for_others(struct round *r, struct err *e)
+/* Sets r->others if another job waits for a GPU, or might: a truncated list counts as waiting. */
+static int check_other_jobs(struct round *r, struct err *e)
 {
     struct job_filter f = { .states = 1u << JOB_PENDING, .fold = true };
     struct job_list list = { .jobs = NULL };
@@ -75,28 +76,28 @@ static int look_for_others(struct round *r, struct err *e)
     return more < 0 ? more : 0;
 }
 
-/* 1: stop now. */
+/* Returns 1 if the round must stop now. */
 static int must_stop(struct round *r, struct err *e)
 {
-    int code = r->gpu == VERIFY_ALL_GPUS ? look_for_others(r, e) : 0;
+    int code = r->gpu == VERIFY_ALL_GPUS ? check_other_jobs(r, e) : 0;
     return code < 0 ? code : *r->stop || r->others;
 }
 
-/* ---- the parts ---- */
+/* ---- probe jobs ---- */
 
 static bool is_placed(const struct verify_job *j)
 {
     return j->view.state != JOB_PENDING;
 }
 
-/* Has it said what it will ever say? divvyd tells a job's isolation once it runs. */
-static bool is_through(const struct verify_job *j, int64_t since_us)
+/* True if no more data will come from the job. divvyd reports its isolation only once it runs. */
+static bool is_settled(const struct verify_job *j, int64_t since_us)
 {
     return (j->report && j->view.state >= JOB_RUNNING) || job_state_ended(j->view.state) ||
            (!is_placed(j) && clock_now().boot_us > since_us + PLACE_US);
 }
 
-/* Until each has reported, or will not. 1: stopped. */
+/* Polls until every job has reported or never will. Returns 1 if stopped. */
 static int gather(struct round *r, struct err *e)
 {
     int64_t since_us = clock_now().boot_us;
@@ -104,15 +105,15 @@ static int gather(struct round *r, struct err *e)
         bool all = true;
         for (size_t i = 0; i < r->count; i++) {
             struct verify_job *j = &r->jobs[i];
-            int code = is_through(j, since_us) ? 0 : verify_job_poll(r->v, j, e);
+            int code = is_settled(j, since_us) ? 0 : verify_job_poll(r->v, j, e);
             if (code < 0)
                 return code;
-            all = all && is_through(j, since_us);
+            all = all && is_settled(j, since_us);
         }
         int stop = must_stop(r, e);
         if (stop || all || clock_now().boot_us > since_us + REPORT_US)
             return stop;
-        rest();
+        sleep_step();
     }
 }
 
@@ -127,14 +128,14 @@ static uint64_t memory_of(const struct inventory_gpu *c, const struct allocation
     return cut ? cut->mem_bytes : p->kind == ALLOCATION_GPU ? c->gpu.mem_total_bytes : 0;
 }
 
-/* While MIG is off, the profiles can be a board file's estimates. */
+/* While MIG is off, the profiles can be estimates from a GPU model file. */
 static uint32_t multiprocessors_of(const struct inventory_gpu *c, const struct allocation *p)
 {
     const struct profile *profile = gpu_model_profile_by_id(&c->gpu.gpu_model, p->profile_id);
     return p->kind == ALLOCATION_SLICE && c->gpu.mig_now && profile ? profile->sms : 0;
 }
 
-static void judge(struct round *r, const struct inventory *inv, const struct verify_job *j)
+static void check_job(struct round *r, const struct inventory *inv, const struct verify_job *j)
 {
     AUTO(text) struct text address = TEXT_INIT;
     AUTO(grant) struct grant nodes = GRANT_INIT;
@@ -155,27 +156,27 @@ static void judge(struct round *r, const struct inventory *inv, const struct ver
     verify_check_report(&given, j->report, r->all);
 }
 
-/* What kept a job from reporting speaks for all that it was to show. */
-static void note_silent(struct round *r, const struct verify_job *j)
+/* The reason why a job did not report applies to every check. */
+static void record_missing_report(struct round *r, const struct verify_job *j)
 {
     const char *why = j->view.reason ? j->view.reason : "its job did not report in time";
     for (int i = 0; i < VERIFY_CHECK_COUNT; i++)
         verify_finding_record(&r->all[i], VERIFY_NOT_PROVED, why);
 }
 
-static int submit_all(struct round *r, const struct request *rules, size_t n, struct err *e)
+static int submit_all(struct round *r, const struct request *requests, size_t n, struct err *e)
 {
     for (size_t i = 0; i < n && !*r->stop; i++) {
         r->jobs[i] = (struct verify_job)VERIFY_JOB_INIT;
-        int code = verify_job_submit(r->v, &r->inv, &rules[i], r->gpu, &r->jobs[i], e);
+        int code = verify_job_submit(r->v, &r->inv, &requests[i], r->gpu, &r->jobs[i], e);
         r->count = i + 1;
         if (code < 0)
-            return i && code != -EHOSTDOWN ? 0 : code; /* a limit on how many may wait */
+            return i && code != -EHOSTDOWN ? 0 : code; /* a limit on pending jobs */
     }
     return 0;
 }
 
-/* ---- the next one ---- */
+/* ---- the competing job ---- */
 
 static struct verify_job *find_holder(struct round *r)
 {
@@ -189,7 +190,7 @@ static struct verify_job *find_holder(struct round *r)
     return NULL;
 }
 
-static void judge_next(struct round *r, const struct allocation *held)
+static void check_competing_job(struct round *r, const struct allocation *held)
 {
     AUTO(text) struct text address = TEXT_INIT;
     AUTO(text) struct text got = TEXT_INIT;
@@ -207,7 +208,7 @@ static void judge_next(struct round *r, const struct allocation *held)
     verify_check_exclusive(&n, &r->all[VERIFY_EXCLUSIVE]);
 }
 
-/* On a card of its own a job does not wait: there is room, or there is none. */
+/* A job for one specific GPU does not wait: it is refused if there is no room. */
 static void note_refused(struct round *r, const struct allocation *held, const struct err *why)
 {
     AUTO(text) struct text address = TEXT_INIT;
@@ -217,8 +218,8 @@ static void note_refused(struct round *r, const struct allocation *held, const s
                           full ? address.buf : why->text);
 }
 
-/* 1: stopped. */
-static int try_next(struct round *r, struct err *e)
+/* Submits the competing job and checks that it waits. Returns 1 if stopped. */
+static int run_competing_job(struct round *r, struct err *e)
 {
     struct err why = ERR_INIT;
     struct request wish;
@@ -243,14 +244,14 @@ static int try_next(struct round *r, struct err *e)
         int stop = must_stop(r, e);
         if (stop)
             return stop;
-        rest();
+        sleep_step();
     }
-    judge_next(r, held);
+    check_competing_job(r, held);
     verify_job_cancel(r->v, &r->next);
     return 0;
 }
 
-/* ---- and back ---- */
+/* ---- release ---- */
 
 static int wait_until_clear(struct round *r, struct err *e)
 {
@@ -264,19 +265,19 @@ static int wait_until_clear(struct round *r, struct err *e)
         if (!r->jobs[i].id || job_state_ended(r->jobs[i].view.state))
             i++;
         else
-            rest();
+            sleep_step();
     }
     return *r->stop;
 }
 
-/* Was it out before, for the same reason? */
-static bool was_out(const struct round *r, const struct inventory_gpu *c)
+/* True if the GPU was already quarantined, for the same reason, before this round. */
+static bool was_quarantined(const struct round *r, const struct inventory_gpu *c)
 {
     const struct inventory_gpu *before = inventory_gpu_by_uuid(&r->inv, c->gpu.uuid);
     return before && before->quarantined && strcmp(before->quarantine, c->quarantine) == 0;
 }
 
-static void judge_back(struct round *r, const struct inventory *now, const struct verify_job *j)
+static void check_released(struct round *r, const struct inventory *now, const struct verify_job *j)
 {
     AUTO(text) struct text address = TEXT_INIT;
     AUTO(text) struct text why = TEXT_INIT;
@@ -287,7 +288,7 @@ static void judge_back(struct round *r, const struct inventory *now, const struc
         text_addf(&why, "%s: its job does not end", address.buf);
     else if (!c)
         text_addf(&why, "%s: its card is gone", address.buf);
-    else if (c->quarantined && !was_out(r, c))
+    else if (c->quarantined && !was_quarantined(r, c))
         text_addf(&why, "%s: %s", address.buf, c->quarantine);
     else if (c->gpu.health != GPU_OK)
         text_addf(&why, "%s: its card is %s", address.buf, gpu_health_name(c->gpu.health));
@@ -295,7 +296,7 @@ static void judge_back(struct round *r, const struct inventory *now, const struc
                           why.len ? why.buf : address.buf);
 }
 
-static int look_back(struct round *r, struct err *e)
+static int release_and_check(struct round *r, struct err *e)
 {
     AUTO(inventory) struct inventory now = { .gpus = NULL };
     int code = wait_until_clear(r, e);
@@ -303,12 +304,12 @@ static int look_back(struct round *r, struct err *e)
         code = client_refresh_inventory(r->v->client, &now, e);
     for (size_t i = 0; code == 0 && i < r->count; i++)
         if (r->jobs[i].report && r->jobs[i].view.place.count)
-            judge_back(r, &now, &r->jobs[i]);
+            check_released(r, &now, &r->jobs[i]);
     return code;
 }
 
-/* Takes the slices away that were cut for it. */
-static int clear_cut(struct round *r, struct err *e)
+/* Destroys the slices that were created for the test. */
+static int destroy_slices(struct round *r, struct err *e)
 {
     int code = 0;
     for (size_t i = 0; code == 0 && i < r->count; i++) {
@@ -360,7 +361,7 @@ static int try_share(struct round *r, const struct inventory_gpu *c, json_t **re
 }
 
 /* Every shared GPU is judged; none is tried once `code` says to stop. Returns the new code. */
-static int judge_shares(struct round *r, int code, struct err *e)
+static int check_shares(struct round *r, int code, struct err *e)
 {
     for (size_t i = 0; r->gpu == VERIFY_ALL_GPUS && code >= 0 && i < r->inv.gpu_count; i++) {
         const struct inventory_gpu *c = &r->inv.gpus[i];
@@ -375,42 +376,43 @@ static int judge_shares(struct round *r, int code, struct err *e)
     return code;
 }
 
-/* ---- all of it ---- */
+/* ---- one round ---- */
 
-static int later(struct round *r, const char *why)
+static int postpone(struct round *r, const char *why)
 {
     for (int i = 0; i < VERIFY_CHECK_COUNT; i++)
         verify_finding_record(&r->all[i], VERIFY_NOT_PROVED, why);
     return VERIFY_LATER;
 }
 
-static int try_parts(struct round *r, const struct request *rules, size_t n, struct err *e)
+static int test_allocations(struct round *r, const struct request *requests, size_t n,
+                            struct err *e)
 {
     AUTO(inventory) struct inventory sliced = { .gpus = NULL };
-    int stop = submit_all(r, rules, n, e);
+    int stop = submit_all(r, requests, n, e);
     if (stop == 0)
         stop = gather(r, e);
     if (stop == 0 && r->v->cut)
         stop = client_refresh_inventory(r->v->client, &sliced, e);
     for (size_t i = 0; stop >= 0 && i < r->count; i++) {
         if (r->jobs[i].report)
-            judge(r, sliced.gpus ? &sliced : &r->inv, &r->jobs[i]);
+            check_job(r, sliced.gpus ? &sliced : &r->inv, &r->jobs[i]);
         else if (!stop && r->jobs[i].id)
-            note_silent(r, &r->jobs[i]);
+            record_missing_report(r, &r->jobs[i]);
     }
     if (stop == 0)
-        stop = try_next(r, e);
+        stop = run_competing_job(r, e);
     if (stop == 0)
-        stop = look_back(r, e);
+        stop = release_and_check(r, e);
     if (stop == 0 && r->v->cut)
-        stop = clear_cut(r, e);
+        stop = destroy_slices(r, e);
     return stop;
 }
 
 int verify_run(struct verify_client *v, uint32_t gpu, const volatile int *stop,
                struct verify_finding all[VERIFY_CHECK_COUNT], struct err *e)
 {
-    struct request rules[VERIFY_TARGETS_MAX];
+    struct request requests[VERIFY_TARGETS_MAX];
     size_t busy = 0;
     AUTO(round)
     struct round r = { .v = v,
@@ -425,29 +427,30 @@ int verify_run(struct verify_client *v, uint32_t gpu, const volatile int *stop,
         code = must_stop(&r, e);
     if (code < 0)
         return code;
-    size_t n = v->cut ? verify_targets_smallest_slices(&r.inv, gpu, rules)
-                      : verify_targets_choose(&r.inv, gpu, rules, &busy);
+    size_t n = v->cut ? verify_targets_smallest_slices(&r.inv, gpu, requests)
+                      : verify_targets_choose(&r.inv, gpu, requests, &busy);
     if (code == 0 && !n && v->cut)
-        return err_set(e, -EINVAL,
-                       "gpu%u cannot be cut: it has slices, is in mode whole, or has no MIG", gpu);
+        return err_set(
+            e, -EINVAL,
+            "gpu%u cannot be partitioned: it has slices, is in mode whole, or has no MIG", gpu);
     if (code == 0 && !n && !busy)
-        return err_set(e, -ENODEV, "no card here takes jobs; divvy gpus shows why");
+        return err_set(e, -ENODEV, "no GPU here accepts jobs; divvy gpus shows why");
     r.numbers_known = device_numbers_read(driver_root ? driver_root : "/", &r.numbers, NULL) == 0;
     if (code == 0 && !n)
-        return later(&r, "all cards are in use");
+        return postpone(&r, "all cards are in use");
     if (code == 0)
-        code = try_parts(&r, rules, n, e);
-    code = judge_shares(&r, code, e);
+        code = test_allocations(&r, requests, n, e);
+    code = check_shares(&r, code, e);
     if (code < 0)
         return code;
     if (*stop)
         return VERIFY_INTERRUPTED;
-    return r.others ? later(&r, "others wait for a card") : VERIFY_DONE;
+    return r.others ? postpone(&r, "others wait for a card") : VERIFY_DONE;
 }
 
 int verify_other_jobs_pending(struct verify_client *v, struct err *e)
 {
     struct round r = { .v = v };
-    int code = look_for_others(&r, e);
+    int code = check_other_jobs(&r, e);
     return code < 0 ? code : r.others;
 }

@@ -1,11 +1,12 @@
 /*
- * verify_run.h - one time that `divvy verify` tries what is idle.
+ * verify_run.h - one round of `divvy verify` on the idle GPUs and slices.
  *
- * Each idle part gets a job that takes it, looks around and holds it; one more job has to wait
- * for one of them; then all are let go, and the parts have to be free again.
+ * Each idle GPU or slice gets a probe job, which checks its environment and keeps the allocation.
+ * One more job must then wait for one of them. Finally all probes exit, and their allocations must
+ * be free again.
  *
- * Nobody is kept waiting: nothing begins while somebody waits for a card, and all is let go as
- * soon as somebody does.
+ * Other jobs are never delayed: the round does not start while one waits for a GPU, and it releases
+ * everything as soon as one does.
  */
 #ifndef DIVVY_CMD_DIVVY_VERIFY_VERIFY_RUN_H
 #define DIVVY_CMD_DIVVY_VERIFY_VERIFY_RUN_H
@@ -13,24 +14,25 @@
 #include "cmd/divvy/verify/verify_job.h"
 #include "cmd/divvy/verify/verify_checks.h"
 
-/* Exit statuses beside those of subcommand.h; divvy(1) lists them. */
+/* Exit statuses in addition to those of subcommand.h; see divvy-verify(1). */
 enum { VERIFY_STATUS_BROKEN = 16, VERIFY_STATUS_NOT_PROVED = 17 };
 
 enum verify_end {
-    VERIFY_DONE = 0,    /* all was tried that can be */
-    VERIFY_LATER,       /* others need the cards, or have all of them: it may work later */
+    VERIFY_DONE = 0,    /* everything possible was tested */
+    VERIFY_LATER,       /* other jobs use or wait for the GPUs; retry later */
     VERIFY_INTERRUPTED, /* *stop became true */
 };
 
 /*
- * Tries all cards that take jobs (VERIFY_ALL_GPUS), or one that is out after maintenance, where nobody
- * else waits. Adds to `all` what was seen. `stop` is looked at several times a second. Negative: divvyd does
- * not answer, or refuses; nothing of it runs then.
+ * Tests all GPUs that accept jobs (VERIFY_ALL_GPUS), or one GPU that is out of service after
+ * maintenance and therefore delays no job. Adds the results to `all`. `stop` is polled several
+ * times a second. Returns an enum verify_end, or a negative code if divvyd does not respond or
+ * refuses; no probe is left running then.
  */
 int verify_run(struct verify_client *v, uint32_t gpu, const volatile int *stop,
                struct verify_finding all[VERIFY_CHECK_COUNT], struct err *e);
 
-/* 1: somebody waits for a card now; 0: nobody does. */
+/* Returns 1 if a job is waiting for a GPU, 0 if none is, or a negative code. */
 int verify_other_jobs_pending(struct verify_client *v, struct err *e);
 
 #endif

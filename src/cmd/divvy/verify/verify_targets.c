@@ -6,8 +6,8 @@
 #include "core/gpu/gpu_address.h"
 #include "core/gpu/unified_memory.h"
 
-/* Where cards differ, the kind is named. */
-static void name_kind(const struct inventory *inv, const struct gpu_model *b, struct request *r)
+/* Sets the request's GPU type if the machine has several models. */
+static void set_gpu_type(const struct inventory *inv, const struct gpu_model *b, struct request *r)
 {
     for (size_t i = 0; i < inv->gpu_count; i++)
         if (strcmp(inv->gpus[i].gpu.gpu_model.name, b->name) != 0)
@@ -39,7 +39,7 @@ static bool take_slice(const struct inventory *inv, const struct inventory_gpu *
         return false;
     *ret = (struct request){ .kind = REQUEST_SLICES, .count = 1 };
     memcpy(ret->profile, profile, strlen(profile) + 1);
-    name_kind(inv, &c->gpu.gpu_model, ret);
+    set_gpu_type(inv, &c->gpu.gpu_model, ret);
     return true;
 }
 
@@ -96,7 +96,7 @@ size_t verify_targets_choose(const struct inventory *inv, uint32_t gpu,
             n += take_slices(inv, c, ret + n, VERIFY_TARGETS_MAX - n);
         } else if (inventory_gpu_free(c) && n < VERIFY_TARGETS_MAX) {
             ret[n] = (struct request){ .kind = REQUEST_GPUS, .count = 1 };
-            name_kind(inv, &c->gpu.gpu_model, &ret[n++]);
+            set_gpu_type(inv, &c->gpu.gpu_model, &ret[n++]);
         }
         *ret_busy += n == before;
     }
@@ -123,7 +123,7 @@ bool verify_targets_full_gpu(const struct inventory *inv, const struct inventory
     if (c->gpu.mig_now)
         return most && take_slice(inv, c, most->name, ret);
     *ret = (struct request){ .kind = REQUEST_GPUS, .count = 1 };
-    name_kind(inv, &c->gpu.gpu_model, ret);
+    set_gpu_type(inv, &c->gpu.gpu_model, ret);
     return true;
 }
 
@@ -132,7 +132,7 @@ bool verify_targets_share(const struct inventory *inv, const struct inventory_gp
 {
     struct request_fit fits[GPU_MODEL_PROFILES_MAX + 1];
     struct request r = { .kind = REQUEST_BY_SIZE, .count = 1, .mem_bytes = bytes };
-    name_kind(inv, &c->gpu.gpu_model, &r);
+    set_gpu_type(inv, &c->gpu.gpu_model, &r);
     for (size_t i = 0; i < inv->gpu_count; i++) {
         const struct inventory_gpu *other = &inv->gpus[i];
         if (other->mode == MODE_SHARED && request_fits(&r, &other->gpu.gpu_model, fits) &&

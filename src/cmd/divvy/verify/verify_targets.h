@@ -1,14 +1,14 @@
 /*
- * verify_targets.h - which cards and slices `divvy verify` tries, and as whom.
+ * verify_targets.h - selects the GPUs and slices that `divvy verify` tests, and its QOS.
  *
- * Only what is idle and open to jobs, as it is: no card changes its MIG mode for it. Where a
- * card in MIG mode has no slice, its smallest one is tried, or its largest if another GPU could
- * take the smallest.
+ * Only idle devices that accept jobs are selected, and no GPU changes its MIG mode. On a
+ * MIG-enabled GPU without slices, the smallest profile is tested, or the largest if the smallest
+ * could be placed on another GPU.
  *
- *     struct request parts[VERIFY_TARGETS_MAX];
- *     size_t n = verify_targets_choose(&inv, VERIFY_ALL_GPUS, parts, &busy);
+ *     struct request targets[VERIFY_TARGETS_MAX];
+ *     size_t n = verify_targets_choose(&inv, VERIFY_ALL_GPUS, targets, &busy);
  *
- * Pure.
+ * No I/O.
  */
 #ifndef DIVVY_CMD_DIVVY_VERIFY_VERIFY_TARGETS_H
 #define DIVVY_CMD_DIVVY_VERIFY_VERIFY_TARGETS_H
@@ -17,22 +17,26 @@
 #include "core/gpu/inventory.h"
 
 #define VERIFY_TARGETS_MAX 64u
-#define VERIFY_ALL_GPUS UINT32_MAX /* as `gpu` */
+#define VERIFY_ALL_GPUS UINT32_MAX /* value for the `gpu` parameters */
 
 /*
- * Requests that together have just the idle parts of the cards that take jobs, or of card `gpu`,
- * whether it takes any or not. Returns how many. *ret_busy: so many cards have no idle part now.
+ * Fills `ret` with requests that together cover the idle devices of all GPUs that accept jobs, or
+ * of GPU `gpu` whether or not it accepts jobs. Returns their number. `*ret_busy` is the number of
+ * GPUs with nothing idle.
  */
 size_t verify_targets_choose(const struct inventory *inv, uint32_t gpu,
                              struct request ret[VERIFY_TARGETS_MAX], size_t *ret_busy);
 
-/* As many of its smallest slice as the card can have. 0: it has slices, or cannot have any. */
+/*
+ * Fills `ret` with as many requests for the smallest profile as the GPU can hold. Returns their
+ * number: 0 if the GPU already has slices or cannot have any.
+ */
 size_t verify_targets_smallest_slices(const struct inventory *inv, uint32_t gpu,
                                       struct request ret[VERIFY_TARGETS_MAX]);
 
 /*
- * A request that fits on no card that has a job: a whole card, or the slice that fills one.
- * False: this card's board knows none.
+ * Builds a request that only fits on an idle GPU: a whole GPU, or the slice that fills one. False
+ * if MIG is enabled and the model has no known profile.
  */
 bool verify_targets_full_gpu(const struct inventory *inv, const struct inventory_gpu *c,
                              struct request *ret);
@@ -47,7 +51,7 @@ bool verify_targets_share(const struct inventory *inv, const struct inventory_gp
 /* False if `r` can get a whole GPU that uses system memory, or may: it reports no total. */
 bool verify_targets_may_fill(const struct inventory *inv, const struct request *r);
 
-/* The class that goes last; NULL: that of every job. Borrowed. */
+/* Returns the name of the lowest-priority QOS, or NULL if that is the default. Borrowed. */
 const char *verify_lowest_qos(const struct divvyd_config *config);
 
 #endif

@@ -1,4 +1,6 @@
-/* cmd/divvy/verify/verify_checks.h: each promise is broken by one report, and kept by another. */
+/*
+ * cmd/divvy/verify/verify_checks.h: each guarantee is broken by one report and proved by another.
+ */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -26,7 +28,7 @@ static int forget(void **state)
     return 0;
 }
 
-/* A job on gpu0/1g.10gb@0 with 10 KiB, which may open its card's node. */
+/* A job on gpu0/1g.10gb@0 with 10 KiB, which may open its GPU's device node. */
 static void judge_as(const char *report, const char *isolation)
 {
     struct grant_node own = { .path = "/dev/nvidia0" };
@@ -65,7 +67,7 @@ static void a_good_report_proves_all(void **state)
     (void)state;
     AUTO(text) struct text t = TEXT_INIT;
     judge("{" GOOD NODES "}");
-    judge("{" GOOD NODES "}"); /* the same part again is told once */
+    judge("{" GOOD NODES "}"); /* a repeated allocation is listed once */
     for (int i = VERIFY_VISIBLE_DEVICES; i <= VERIFY_ISOLATION; i++)
         assert_int_equal(all[i].result, VERIFY_PROVED);
     verify_finding_add_text(&t, &all[VERIFY_VISIBLE_DEVICES]);
@@ -96,7 +98,7 @@ static void a_share_is_judged_by_its_enforcement(void **state)
     assert_int_equal(all[VERIFY_MEMORY_LIMIT].result, VERIFY_NOT_PROVED);
 }
 
-static void a_neighbour_in_sight_breaks_sight_alone(void **state)
+static void a_visible_neighbor_breaks_only_the_visibility_check(void **state)
 {
     (void)state;
     judge("{'devices': [{'name': 'A100', 'uuid': 'MIG-1'}, {'name': 'A100', 'uuid': 'MIG-2'}], "
@@ -140,7 +142,7 @@ static void without_a_neighbour_or_a_device_filter_nothing_is_proved_of_it(void 
                                "kept from other GPUs: divvy.yaml says so");
 }
 
-static void on_the_only_gpu_the_device_filter_is_seen_by_what_else_it_closes(void **state)
+static void with_one_gpu_the_admin_nodes_prove_the_device_filter(void **state)
 {
     (void)state;
     judge("{" GOOD "'nodes': [{'path': '/dev/nvidia0', 'error': null}, {'path': "
@@ -173,7 +175,7 @@ static void an_old_driver_names_the_gpu_of_a_slice(void **state)
     assert_int_equal(all[VERIFY_VISIBLE_DEVICES].result, VERIFY_PROVED);
 }
 
-static void what_is_no_report_proves_nothing(void **state)
+static void an_invalid_report_proves_nothing(void **state)
 {
     (void)state;
     judge("{'devices': 7}");
@@ -202,18 +204,17 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(a_share_is_judged_by_its_enforcement, forget),
         cmocka_unit_test_teardown(a_good_report_proves_all, forget),
-        cmocka_unit_test_teardown(a_neighbour_in_sight_breaks_sight_alone, forget),
+        cmocka_unit_test_teardown(a_visible_neighbor_breaks_only_the_visibility_check, forget),
         cmocka_unit_test_teardown(half_of_the_memory_breaks_memory_alone, forget),
         cmocka_unit_test_teardown(memory_of_others_breaks_the_limit_alone, forget),
         cmocka_unit_test_teardown(an_open_neighbour_breaks_isolation_alone, forget),
         cmocka_unit_test_teardown(without_a_neighbour_or_a_device_filter_nothing_is_proved_of_it,
                                   forget),
-        cmocka_unit_test_teardown(on_the_only_gpu_the_device_filter_is_seen_by_what_else_it_closes,
-                                  forget),
+        cmocka_unit_test_teardown(with_one_gpu_the_admin_nodes_prove_the_device_filter, forget),
         cmocka_unit_test_teardown(without_cuda_only_the_nodes_are_judged, forget),
         cmocka_unit_test_teardown(a_job_that_sees_nothing_was_given_nothing, forget),
         cmocka_unit_test_teardown(an_old_driver_names_the_gpu_of_a_slice, forget),
-        cmocka_unit_test_teardown(what_is_no_report_proves_nothing, forget),
+        cmocka_unit_test_teardown(an_invalid_report_proves_nothing, forget),
         cmocka_unit_test_teardown(the_next_job_has_to_wait_for_the_gpu, forget),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

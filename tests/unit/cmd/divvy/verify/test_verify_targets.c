@@ -1,4 +1,4 @@
-/* cmd/divvy/verify/verify_targets.h: what is tried, and as whom. */
+/* cmd/divvy/verify/verify_targets.h: the selection of GPUs, slices and the QOS. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -62,7 +62,7 @@ static void gpus_that_take_no_jobs_are_left_alone_unless_named(void **state)
     assert_int_equal(verify_targets_choose(&inv, 1, r, &busy), 1);
 }
 
-static void the_kind_is_named_where_gpus_differ(void **state)
+static void the_gpu_type_is_set_where_models_differ(void **state)
 {
     (void)state;
     struct request r[VERIFY_TARGETS_MAX];
@@ -72,7 +72,7 @@ static void the_kind_is_named_where_gpus_differ(void **state)
     assert_string_equal(r[2].gpu, "H100 PCIe");
 }
 
-static void a_new_gpu_is_cut_into_as_much_as_it_can_be(void **state)
+static void an_untested_gpu_is_filled_with_its_smallest_slices(void **state)
 {
     (void)state;
     struct request r[VERIFY_TARGETS_MAX];
@@ -92,7 +92,7 @@ static void assert_last(const char *yaml, const char *name)
     divvyd_config_done(&c);
 }
 
-static void the_class_that_goes_last_is_found(void **state)
+static void the_lowest_priority_qos_is_found(void **state)
 {
     (void)state;
     assert_last("", "none");
@@ -107,9 +107,9 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(idle_gpus_are_tried_as_they_are, set_up),
         cmocka_unit_test_setup(gpus_that_take_no_jobs_are_left_alone_unless_named, set_up),
-        cmocka_unit_test_setup(the_kind_is_named_where_gpus_differ, set_up),
-        cmocka_unit_test_setup(a_new_gpu_is_cut_into_as_much_as_it_can_be, set_up),
-        cmocka_unit_test(the_class_that_goes_last_is_found),
+        cmocka_unit_test_setup(the_gpu_type_is_set_where_models_differ, set_up),
+        cmocka_unit_test_setup(an_untested_gpu_is_filled_with_its_smallest_slices, set_up),
+        cmocka_unit_test(the_lowest_priority_qos_is_found),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
