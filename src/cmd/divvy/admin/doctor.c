@@ -1,3 +1,4 @@
+/* `divvy doctor`: diagnoses the machine, or checks commands, scripts and logs against its GPUs. */
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -17,38 +18,35 @@
 #include "doctor/command_check.h"
 #include "host/driver/ipc/child.h"
 
-#define STATUS_FINDINGS 10 /* as `divvy layout plan`: there is something to do */
+#define STATUS_FINDINGS 10 /* as for `divvy layout plan`: action is needed */
 #define CHILD "--child"
 #define TEXT_BYTES_MAX (64u << 20)
 
 static const char doc[] =
-    "What is wrong with the GPUs of this machine, why, and the next command. It only reads, and "
-    "needs neither divvyd nor root; as root it sees more.\v"
-    "A command, an error message, or scripts and logs are held against the cards that are here; "
-    "nothing of them is run:\n"
-    "  divvy doctor -- nvidia-smi mig -cgi 3,2,2\n"
-    "  divvy doctor -- 'CUDA error: invalid device ordinal'\n"
-    "  divvy doctor setup.sh; dmesg | divvy doctor -\n"
-    "Exit status: 0 nothing found, 10 findings.";
+    "Diagnose GPU problems on this machine, with their causes and fixes. Changes nothing, and "
+    "needs neither divvyd nor root; as root it can check more.\vIt can also check a command, an "
+    "error message, scripts or logs against the GPUs of this machine, without running anything:\n  "
+    "divvy doctor -- nvidia-smi mig -cgi 3,2,2\n  divvy doctor -- 'CUDA error: invalid device "
+    "ordinal'\n  divvy doctor setup.sh; dmesg | divvy doctor -\nExit status: 0 nothing found, 10 "
+    "findings.";
 
 static const struct argp_option options[] = {
-    { "bundle", 'b', "FILE", 0,
-      "also write a tar archive for those who help you, without names of people", 1 },
-    { "board", 'B', "NAME", 0, "judge commands for this kind of card, which need not be here", 1 },
-    { "verbose", 'v', NULL, 0, "also list what could not be looked at", 1 },
+    { "bundle", 'b', "FILE", 0, "also write an anonymized tar archive for a support request", 1 },
+    { "board", 'B', "NAME", 0, "check commands against this GPU model, which need not be installed",
+      1 },
+    { "verbose", 'v', NULL, 0, "also list what could not be checked", 1 },
     { "wait", 'w', "TIME", 0,
-      "how long the driver may take to answer (default 10s per GPU, 2m to start)", 1 },
+      "how long the driver may take to respond (default 10s per GPU, 2m to start)", 1 },
     { 0 },
 };
 
 struct doctor_call {
     bool verbose;
-    const char *bundle; /* a file to write; NULL */
-    const char
-        *gpu_model; /* a board's key, for commands that are meant for another machine; NULL */
+    const char *bundle;    /* the file to write, or NULL */
+    const char *gpu_model; /* GPU model key, to check commands for another machine; or NULL */
     int64_t patience_us, start_us;
-    char *const *words; /* what is to be judged instead of the machine; NULL: nothing is */
-    bool quoted;        /* it came after --, and is a command */
+    char *const *words; /* command or files to check instead of the machine, or NULL */
+    bool quoted;        /* `words` followed --, so it is a command */
 };
 
 static const struct doctor_call defaults = { .patience_us = 10 * CLOCK_SECOND,
@@ -73,7 +71,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
         if (text_parse_duration(arg, "--wait", &c->patience_us, &e) < 0)
             subcommand_reject_args("%s", e.text);
         return 0;
-    case ARGP_KEY_ARGS: /* all that is left */
+    case ARGP_KEY_ARGS: /* all remaining arguments */
         c->words = state->argv + state->next;
         c->quoted = state->quoted != 0;
         state->next = state->argc;
@@ -83,7 +81,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     }
 }
 
-static void ask_state(struct client *c, struct facts *f)
+static void fetch_daemon_status(struct client *c, struct facts *f)
 {
     struct daemon_view v = { .version = NULL };
     if (client_daemon_status(c, &v, NULL) < 0)
@@ -94,8 +92,8 @@ static void ask_state(struct client *c, struct facts *f)
     daemon_view_done(&v);
 }
 
-/* What divvyd knows beside it; it need not run. */
-static void ask_daemon(const struct session *s, struct facts *f)
+/* Adds what divvyd knows, if it is running. */
+static void query_daemon(const struct session *s, struct facts *f)
 {
     struct client *c = NULL;
     struct err e = ERR_INIT;
@@ -103,18 +101,19 @@ static void ask_daemon(const struct session *s, struct facts *f)
     if (r == 0)
         r = client_inventory(c, &f->managed, &e);
     if (r == 0)
-        ask_state(c, f);
+        fetch_daemon_status(c, f);
     f->daemon = r == 0 ? FACT_YES : r == -EHOSTDOWN ? FACT_NO : FACT_UNKNOWN;
     client_close(c);
     auto_free char *root = client_root(s->root);
     auto_free char *state = file_under(root, PATH_STATE_DIR);
     f->disk_shortage = disk_shortage(state);
-    bool whole = !root[0] || strcmp(root, "/") == 0; /* a private one runs when its user likes */
+    /* a private instance is not expected to be running */
+    bool whole = !root[0] || strcmp(root, "/") == 0;
     f->configured = whole && access("/etc/divvy/divvy.yaml", F_OK) == 0 ? FACT_YES : FACT_NO;
 }
 
-/* In which order the driver fills a card stands in the board files alone. */
-static void know_orders(struct inventory *inv)
+/* Only GPU model files record the order in which the driver places slices. */
+static void load_placement_orders(struct inventory *inv)
 {
     for (size_t i = 0; i < inv->gpu_count; i++) {
         struct gpu_model *own = &inv->gpus[i].gpu.gpu_model;
@@ -133,7 +132,7 @@ static void know_orders(struct inventory *inv)
     }
 }
 
-static void look(const struct session *s, const struct doctor_call *c, struct facts *ret)
+static void collect_facts(const struct session *s, const struct doctor_call *c, struct facts *ret)
 {
     char self[PATH_MAX];
     ssize_t len = readlink("/proc/self/exe", self, sizeof self - 1);
@@ -143,18 +142,18 @@ static void look(const struct session *s, const struct doctor_call *c, struct fa
                                 .patience_us = c->patience_us,
                                 .start_us = c->start_us };
     gather(&o, ret);
-    ask_daemon(s, ret);
+    query_daemon(s, ret);
     facts_name_gpus(ret);
-    know_orders(&ret->inv);
+    load_placement_orders(&ret->inv);
 }
 
 void doctor_collect(const struct session *s, struct facts *ret)
 {
-    look(s, &defaults, ret);
+    collect_facts(s, &defaults, ret);
 }
 
-/* Nothing but one empty card of that board, in MIG mode where it has that. */
-static int imagine(const struct session *s, const char *key, struct facts *ret)
+/* Builds the facts of a machine with one empty GPU of model `key`, in MIG mode if it has one. */
+static int facts_for_model(const struct session *s, const char *key, struct facts *ret)
 {
     AUTO(snapshot) struct snapshot one = SNAPSHOT_INIT;
     struct err e = ERR_INIT;
@@ -179,9 +178,9 @@ static int read_text(const char *name, const struct facts *f, struct findings *r
     return r;
 }
 
-/* Files, unless it was said or can be seen that it is a command. */
-static int judge(const struct session *s, const struct doctor_call *c, const struct facts *f,
-                 struct findings *ret)
+/* The arguments are files, unless they follow -- or look like a command. */
+static int check_arguments(const struct session *s, const struct doctor_call *c,
+                           const struct facts *f, struct findings *ret)
 {
     struct err e = ERR_INIT;
     const char *first = c->words[0];
@@ -226,7 +225,8 @@ int subcommand_doctor(struct session *s, int argc, char **argv)
                                        .args = "[FILE...]\n-- COMMAND...",
                                        .doc = doc,
                                        .flags = ARGP_IN_ORDER };
-    if (argc == 2 && strcmp(argv[1], CHILD) == 0) /* by ourselves: asks the driver, and may hang */
+    /* our own child: queries the driver, which may hang */
+    if (argc == 2 && strcmp(argv[1], CHILD) == 0)
         return driver_child_main(DRIVER_CHILD_WATCH, DRIVER_CHILD_FD, &gpu_inventory_driver_options,
                                  -1);
     subcommand_parse(s, &words, argc, argv, &c);
@@ -236,13 +236,13 @@ int subcommand_doctor(struct session *s, int argc, char **argv)
             "--board is for a command or a file: divvy doctor --board %.32s -- "
             "nvidia-smi mig -cgi 3g.40gb -C",
             c.gpu_model);
-    int status = c.gpu_model ? imagine(s, c.gpu_model, &f) : STATUS_OK;
+    int status = c.gpu_model ? facts_for_model(s, c.gpu_model, &f) : STATUS_OK;
     if (c.bundle)
         doctor_bundle_begin();
     if (!c.gpu_model)
-        look(s, &c, &f);
+        collect_facts(s, &c, &f);
     if (status == STATUS_OK && c.words)
-        status = judge(s, &c, &f, &found);
+        status = check_arguments(s, &c, &f, &found);
     if (!c.words)
         doctor_diagnose(&f, &found);
     if (status == STATUS_OK && c.bundle)

@@ -1,4 +1,4 @@
-/* `divvy kubernetes`: for nodes whose pods get cards and slices. */
+/* `divvy kubernetes`: diagnoses GPU problems on a Kubernetes node. */
 #include <string.h>
 
 #include "base/cleanup.h"
@@ -6,25 +6,21 @@
 #include "client/render/doctor_view.h"
 #include "doctor/kubernetes/gather.h"
 
-#define STATUS_FINDINGS 10 /* as `divvy slurm check` */
+#define STATUS_FINDINGS 10 /* as for `divvy slurm check` */
 
 static const char doc[] =
-    "For a node whose pods get cards and slices.\v"
-    "  check    what keeps pods of this node from its cards\n"
-    "\n"
-    "It looks at the cards, the container runtime and its CDI settings, at the device plugins that "
-    "run here, and, with kubectl, at the labels of the node and the features of the cluster. Each "
-    "finding has the lines to write or the commands that help.\n"
-    "\n"
-    "Exit status of check: 0 nothing found, 10 findings.";
+    "Commands for a Kubernetes node.\v  check    find out why pods on this node cannot use its "
+    "GPUs\n\ncheck examines the GPUs, the container runtime and its CDI settings, the device "
+    "plugins on this node and, with kubectl, the node's labels and the cluster's feature gates. "
+    "Each finding includes the lines or commands that fix it.\n\nExit status of check: 0 nothing "
+    "found, 10 findings.";
 
 static const struct argp_option options[] = {
-    { "kubelet", 'k', "DIR", 0, "the kubelet's folder (default: /var/lib/kubelet)", 1 },
-    { "node", 'n', "NAME", 0, "this node as Kubernetes calls it, if not by the name of the host",
-      1 },
+    { "kubelet", 'k', "DIR", 0, "the kubelet's directory (default: /var/lib/kubelet)", 1 },
+    { "node", 'n', "NAME", 0, "the node's name in Kubernetes (default: the host name)", 1 },
     { "input", 'i', "FILE", 0,
-      "where there is no kubectl, as in a pod: the output of 'kubectl get node NAME -o json', then "
-      "of 'kubectl get --raw /metrics'; - is standard input",
+      "without kubectl, as in a pod: a file with the output of 'kubectl get node NAME -o json', "
+      "then of 'kubectl get --raw /metrics'; - is standard input",
       1 },
     { 0 },
 };
@@ -49,15 +45,16 @@ static error_t parse(int key, char *arg, struct argp_state *state)
         return 0;
     case ARGP_KEY_ARG:
         if (c->subcommand)
-            subcommand_reject_args("what is '%s' here? divvy kubernetes %s takes no further word",
-                                   arg, c->subcommand);
+            subcommand_reject_args("unexpected '%s': divvy kubernetes %s takes no arguments", arg,
+                                   c->subcommand);
         if (strcmp(arg, "check") != 0)
-            subcommand_reject_args("there is no divvy kubernetes %s; there is check", arg);
+            subcommand_reject_args("unknown subcommand '%s'; use divvy kubernetes check", arg);
         c->subcommand = arg;
         return 0;
     case ARGP_KEY_END:
         if (!c->subcommand)
-            subcommand_reject_args("what is to be done? divvy kubernetes check looks at this node");
+            subcommand_reject_args(
+                "specify a subcommand: divvy kubernetes check examines this node");
         return 0;
     default:
         return ARGP_ERR_UNKNOWN;

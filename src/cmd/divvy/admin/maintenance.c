@@ -1,4 +1,4 @@
-/* `divvy maintenance`: give cards to the administrator, and take them back. */
+/* `divvy maintenance`: takes GPUs out of service for an administrator, and returns them. */
 #include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
@@ -12,33 +12,27 @@
 #include "base/parse/time_parse.h"
 
 static const char doc[] =
-    "Give cards to an administrator: for a new driver, a reset, a screwdriver.\v  begin [CARD...]  "
-    "start no new jobs; when the running ones have ended, stop\n"
-    "                   the services named in divvy.yaml, wait until no program\n"
-    "                   has the cards open, and release the driver. Without\n"
-    "                   cards: all\n"
-    "  end              open the driver again, check its versions, and put the\n"
-    "                   cards back to work one by one, with their layouts; start\n"
-    "                   the services. Repeat it for cards that did not come back\n"
-    "  plan FROM UNTIL [CARD...]\n"
-    "                   keep cards free in this time: no job starts there that\n"
-    "                   may still be running then. Afterwards they take jobs again\n"
-    "  cancel ID        cancel a plan\n"
-    "  status           how far it is, what it waits for, which cards stay out,\n"
-    "                   and what is planned\n"
-    "\n"
-    "begin and end wait until they are done; --wait limits that, --no-wait does not wait. Either "
-    "way the work continues, and no job is stopped for it.\n"
-    "\n"
-    "  divvy maintenance plan 'tomorrow' now+30h gpu0 --reason 'new riser'\n"
-    "  divvy maintenance begin && apt install … && divvy maintenance end";
+    "Take GPUs out of service for a driver update, a reset or hardware work.\v  begin [GPU...]   "
+    "start no new jobs; when the running ones have ended, stop\n                   the services "
+    "named in divvy.yaml, wait until no program\n                   has the GPUs open, and release "
+    "the driver (default: all\n                   GPUs)\n  end              reopen the driver, "
+    "check its versions, return the GPUs to\n                   service one by one with their "
+    "layouts, and start the\n                   services. Repeat it for GPUs that did not come "
+    "back\n  plan FROM UNTIL [GPU...]\n                   schedule a maintenance window: no job "
+    "starts that could\n                   run into it. Afterwards the GPUs accept jobs again\n  "
+    "cancel ID        cancel a planned window\n  status           show the progress, what blocks "
+    "it, which GPUs are out of\n                   service, and the planned windows\n\nbegin and "
+    "end wait until they are done; --wait limits the wait and --no-wait skips it. Either way the "
+    "operation continues, and no job is stopped for it.\n\n  divvy maintenance plan 'tomorrow' "
+    "now+30h gpu0 --reason 'new riser'\n  divvy maintenance begin && apt install … && divvy "
+    "maintenance end";
 
 static const struct argp_option options[] = {
     { "no-wait", 'n', NULL, 0, "do not wait", 1 },
     { "wait", 'w', "TIME", 0, "wait at most this long (90s, 10m), then exit with status 13", 1 },
-    { "reason", 'r', "TEXT", 0, "plan: what for", 1 },
+    { "reason", 'r', "TEXT", 0, "plan: the reason for the window", 1 },
     { "verify", 'V', NULL, 0,
-      "end: try each card in jobs of seconds (see divvy verify) before others get it", 1 },
+      "end: test each GPU with short jobs (see divvy verify) before it returns to service", 1 },
     { 0 },
 };
 
@@ -46,7 +40,7 @@ struct maintenance_call {
     const char *words[67];
     size_t count;
     bool no_wait, verify;
-    int64_t limit_us; /* 0: none */
+    int64_t limit_us; /* 0: no limit */
     const char *reason;
 };
 
@@ -70,7 +64,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
         return 0;
     case ARGP_KEY_ARG:
         if (c->count == sizeof c->words / sizeof *c->words)
-            subcommand_reject_args("more cards than a server has");
+            subcommand_reject_args("too many GPUs specified");
         c->words[c->count++] = arg;
         return 0;
     default:
@@ -78,7 +72,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     }
 }
 
-static const char *word_of(json_t *j, const char *key)
+static const char *string_field(json_t *j, const char *key)
 {
     return json_string_value(json_object_get(j, key));
 }
@@ -110,8 +104,8 @@ static void add_window(struct text *t, json_t *w, int64_t now_us)
     screen_add_timestamp(t, json_integer_value(json_object_get(w, "from_wall_us")), now_us);
     text_add(t, " until ");
     screen_add_timestamp(t, json_integer_value(json_object_get(w, "until_wall_us")), now_us);
-    text_addf(t, ", by %s%s%s\n", word_of(w, "who"), word_of(w, "reason") ? ": " : "",
-              word_of(w, "reason") ? word_of(w, "reason") : "");
+    text_addf(t, ", by %s%s%s\n", string_field(w, "who"), string_field(w, "reason") ? ": " : "",
+              string_field(w, "reason") ? string_field(w, "reason") : "");
     for (size_t i = 0; i < json_array_size(holders); i++)
         text_addf(t, "  may still be running then: %s\n",
                   json_string_value(json_array_get(holders, i)));
@@ -129,27 +123,29 @@ void maintenance_add_unavailable_gpus(struct text *t, json_t *out)
     for (size_t i = 0; i < json_array_size(out); i++) {
         json_t *gpu = json_array_get(out, i);
         text_addf(t, "  gpu%" PRIu64 " stays out: %s\n",
-                  (uint64_t)json_integer_value(json_object_get(gpu, "gpu")), word_of(gpu, "why"));
+                  (uint64_t)json_integer_value(json_object_get(gpu, "gpu")),
+                  string_field(gpu, "why"));
     }
 }
 
-/* The administrator may begin. */
+/* True once the driver is released and the administrator can start work. */
 static bool is_released(json_t *j)
 {
-    return text_same(word_of(j, "phase"), "away") && !json_is_true(json_object_get(j, "ending")) &&
+    return text_same(string_field(j, "phase"), "away") &&
+           !json_is_true(json_object_get(j, "ending")) &&
            json_array_size(json_object_get(j, "gpus"));
 }
 
-/* What goes on in a phase; another one's name is told as it is. */
-static const char *phase_words(const char *phase)
+/* Describes a phase. An unknown phase is returned unchanged. */
+static const char *phase_text(const char *phase)
 {
     static const char *const words[][2] = {
-        { "draining", "waits for running jobs" },
-        { "stopping", "stops the services that use the driver" },
-        { "waiting", "waits until no program has the cards open" },
-        { "away", "opens the driver again" },
-        { "returning", "checks the cards" },
-        { "starting", "starts the services again" },
+        { "draining", "waiting for running jobs" },
+        { "stopping", "stopping the services that use the driver" },
+        { "waiting", "waiting until no program has the GPUs open" },
+        { "away", "reopening the driver" },
+        { "returning", "checking the GPUs" },
+        { "starting", "restarting the services" },
     };
     for (size_t i = 0; i < sizeof words / sizeof *words; i++)
         if (strcmp(words[i][0], phase) == 0)
@@ -161,22 +157,22 @@ void maintenance_add_state(struct text *t, json_t *j)
 {
     json_t *gpus = json_object_get(j, "gpus");
     json_t *holders = json_object_get(j, "holders");
-    const char *phase = word_of(j, "phase");
+    const char *phase = string_field(j, "phase");
     if (phase && strcmp(phase, "none") != 0) {
         if (is_released(j)) {
             text_add(t, "Divvy has released ");
             add_list(t, gpus);
-            text_addf(t, " for maintenance by %s\n", word_of(j, "who"));
+            text_addf(t, " for maintenance by %s\n", string_field(j, "who"));
         } else {
-            text_addf(t, "Maintenance by %s%s", word_of(j, "who"),
+            text_addf(t, "Maintenance by %s%s", string_field(j, "who"),
                       json_array_size(gpus) ? " of " : "");
             add_list(t, gpus);
-            text_addf(t, ": %s\n", phase_words(phase));
+            text_addf(t, ": %s\n", phase_text(phase));
         }
         for (size_t i = 0; i < json_array_size(holders); i++)
-            text_addf(t, "  in the way: %s\n", json_string_value(json_array_get(holders, i)));
-        if (word_of(j, "trouble"))
-            text_addf(t, "  %s\n", word_of(j, "trouble"));
+            text_addf(t, "  blocked by: %s\n", json_string_value(json_array_get(holders, i)));
+        if (string_field(j, "trouble"))
+            text_addf(t, "  %s\n", string_field(j, "trouble"));
     } else if (json_array_size(json_object_get(j, "out"))) {
         text_add(t, "Maintenance has ended.\n");
     }
@@ -197,18 +193,18 @@ static int show(const struct session *s, json_t *j)
     return subcommand_print(&t);
 }
 
-/* Whoever is in the way, whenever others are than before: the wait is worth more. */
-static void tell_holders(const struct session *s, json_t *now, json_t **told)
+/* Prints the holders that block maintenance whenever they change. Output errors are ignored. */
+static void print_new_holders(const struct session *s, json_t *now, json_t **shown_holders)
 {
     json_t *holders = json_object_get(now, "holders");
-    if (s->json || !json_array_size(holders) || json_equal(holders, *told))
+    if (s->json || !json_array_size(holders) || json_equal(holders, *shown_holders))
         return;
     (void)show(s, now);
-    json_decref(*told);
-    *told = json_incref(holders);
+    json_decref(*shown_holders);
+    *shown_holders = json_incref(holders);
 }
 
-static int tell_over(json_t *gpus)
+static int print_finished(json_t *gpus)
 {
     AUTO(text) struct text t = TEXT_INIT;
     text_add(&t, "Maintenance is over: ");
@@ -217,23 +213,26 @@ static int tell_over(json_t *gpus)
     return subcommand_print(&t);
 }
 
-/* It has ended, or time is up. `gpus`: the cards that it was about. */
+/*
+ * Prints the final state, or the current one if the wait timed out (`late`). `gpus` lists the GPUs
+ * under maintenance.
+ */
 static int show_end(const struct session *s, json_t *now, bool late, json_t *gpus)
 {
     bool over = !late && !s->json && json_array_size(gpus) &&
-                text_same(word_of(now, "phase"), "none") &&
+                text_same(string_field(now, "phase"), "none") &&
                 !json_array_size(json_object_get(now, "out"));
-    int status = over ? tell_over(gpus) : show(s, now);
+    int status = over ? print_finished(gpus) : show(s, now);
     if (late)
         return LAYOUT_STATUS_BUSY;
-    bool ended = text_same(word_of(now, "phase"), "none");
+    bool ended = text_same(string_field(now, "phase"), "none");
     return status == STATUS_OK && ended && json_array_size(json_object_get(now, "out"))
                ? LAYOUT_STATUS_PARTIAL
                : status;
 }
 
-/* All is as it was before, but for cards that wait to be tried. */
-static int end_with_trial(const struct session *s, struct client *c, json_t *now)
+/* Maintenance has ended, except for the GPUs that wait for verification. */
+static int end_with_verification(const struct session *s, struct client *c, json_t *now)
 {
     int status = verify_after_maintenance(s, c, json_object_get(now, "out"));
     auto_json json_t *after = NULL;
@@ -246,46 +245,46 @@ static int end_with_trial(const struct session *s, struct client *c, json_t *now
     return status == STATUS_OK ? shown : status;
 }
 
-/* Until it stands there, or something is to be told. */
+/* Polls until maintenance reaches `phase`, reports a problem, or the time limit expires. */
 static int wait_for(const struct session *s, struct client *c, const char *phase, json_t *j,
                     const struct maintenance_call *m)
 {
     int64_t limit_us = m->limit_us;
     const struct timespec pause = { .tv_nsec = 100L * 1000 * 1000 };
     int64_t until_us = limit_us ? clock_now().boot_us + limit_us : INT64_MAX;
-    auto_json json_t *told = NULL;
+    auto_json json_t *shown_holders = NULL;
     auto_json json_t *now = json_incref(j);
     auto_json json_t *gpus = json_incref(json_object_get(j, "gpus"));
-    while (word_of(now, "phase") && strcmp(word_of(now, "phase"), phase) != 0) {
+    while (string_field(now, "phase") && strcmp(string_field(now, "phase"), phase) != 0) {
         struct err e = ERR_INIT;
         json_t *next = NULL;
-        tell_holders(s, now, &told);
+        print_new_holders(s, now, &shown_holders);
         if (clock_now().boot_us > until_us)
             return show_end(s, now, true, gpus);
-        (void)nanosleep(&pause, NULL); /* shorter is as good */
+        (void)nanosleep(&pause, NULL); /* an interrupted sleep is harmless */
         int r = client_get(c, "/v1/maintenance", &next, &e);
         if (r < 0 && r != -EHOSTDOWN && r != -EREMOTEIO)
             return subcommand_fail(s, &e);
         if (!next)
-            continue; /* divvyd is coming back */
+            continue; /* divvyd is restarting */
         json_decref(now);
         now = next;
-        bool back = strcmp(phase, "none") == 0 && text_same(word_of(now, "phase"), "away") &&
+        bool back = strcmp(phase, "none") == 0 && text_same(string_field(now, "phase"), "away") &&
                     !json_is_true(json_object_get(now, "ending"));
-        if (back || word_of(now, "trouble")) {
-            subcommand_note("%s", word_of(now, "trouble")
-                                      ? word_of(now, "trouble")
-                                      : "maintenance has not ended: Divvy has not taken the "
-                                        "cards back");
+        if (back || string_field(now, "trouble")) {
+            subcommand_note("%s",
+                            string_field(now, "trouble")
+                                ? string_field(now, "trouble")
+                                : "maintenance has not ended: the GPUs are still out of service");
             return STATUS_REFUSED;
         }
     }
     return m->verify && json_array_size(json_object_get(now, "out"))
-               ? end_with_trial(s, c, now)
+               ? end_with_verification(s, c, now)
                : show_end(s, now, false, gpus);
 }
 
-/* Cards from that word on. False: one is none. */
+/* Adds the GPUs named from argument `first` on. Returns false if one is invalid. */
 static bool put_gpus(struct session *s, const struct maintenance_call *m, size_t first,
                      json_t *body)
 {
@@ -295,7 +294,7 @@ static bool put_gpus(struct session *s, const struct maintenance_call *m, size_t
         uint32_t ordinal = 0;
         if (!gpu_index_parse(s, m->words[i], &ordinal))
             return false;
-        (void)json_array_append_new(gpus, json_integer(ordinal)); /* divvyd counts them */
+        (void)json_array_append_new(gpus, json_integer(ordinal)); /* divvyd checks the count */
     }
     return true;
 }
@@ -332,7 +331,7 @@ static int plan(struct session *s, const struct maintenance_call *m)
     auto_json json_t *body = json_object();
     if (m->count < 3)
         return subcommand_usage_error(
-            s, "say from when to when: divvy maintenance plan 22:00 now+12h gpu0");
+            s, "specify a start and an end: divvy maintenance plan 22:00 now+12h gpu0");
     if (timestamp_parse(m->words[1], now_us, "FROM", &from_us, &e) < 0 ||
         timestamp_parse_end(m->words[2], now_us, from_us, "UNTIL", &until_us, &e) < 0)
         return subcommand_usage_error(s, "%s", e.text);
@@ -351,8 +350,7 @@ static int cancel(struct session *s, const struct maintenance_call *m)
     auto_json json_t *body = json_object();
     if (!id || *end || id > INT64_MAX)
         return subcommand_usage_error(
-            s, "say which plan: divvy maintenance cancel ID, as divvy maintenance "
-               "lists them");
+            s, "specify a plan: divvy maintenance cancel ID; divvy maintenance lists the IDs");
     json_put_text(body, "action", "cancel");
     json_put_u64(body, "id", id);
     return send(s, m, body);
@@ -364,7 +362,7 @@ int subcommand_maintenance(struct session *s, int argc, char **argv)
     struct subcommand_syntax words = {
         .options = options,
         .parser = parse,
-        .args = "begin [CARD...]\nend [--verify]\nplan FROM UNTIL [CARD...]\ncancel ID\nstatus",
+        .args = "begin [GPU...]\nend [--verify]\nplan FROM UNTIL [GPU...]\ncancel ID\nstatus",
         .doc = doc
     };
     subcommand_parse(s, &words, argc, argv, &m);
@@ -378,7 +376,8 @@ int subcommand_maintenance(struct session *s, int argc, char **argv)
         return change(s, &m);
     if (m.count != 0 && (m.count > 1 || strcmp(m.words[0], "status") != 0))
         return subcommand_usage_error(
-            s, "say what: divvy maintenance begin [CARD...], end, plan, cancel or status");
+            s,
+            "specify a subcommand: divvy maintenance begin [GPU...], end, plan, cancel or status");
     int status = STATUS_OK;
     struct err e = ERR_INIT;
     auto_json json_t *j = NULL;

@@ -1,14 +1,20 @@
 /*
- * maintenance.h - what `divvy status` tells of maintenance beside `divvy maintenance`.
+ * maintenance.h - formatting of the maintenance state, for `divvy maintenance` and `divvy status`.
  */
 #ifndef DIVVY_CMD_DIVVY_ADMIN_MAINTENANCE_H
 #define DIVVY_CMD_DIVVY_ADMIN_MAINTENANCE_H
 
 #include "client/command/subcommand.h"
 
-/* A line for each card of GET /v1/maintenance that did not come back, and what would bring it. */
+/*
+ * Appends a line with the reason for each GPU in `out`, the list in GET /v1/maintenance of GPUs
+ * that did not return to service.
+ */
 void maintenance_add_unavailable_gpus(struct text *t, json_t *out);
-/* What GET /v1/maintenance answered, in lines; nothing when none is under way and no card is out. */
+/*
+ * Appends the response of GET /v1/maintenance as lines of text. Appends nothing if no maintenance
+ * is in progress and no GPU is out of service.
+ */
 void maintenance_add_state(struct text *t, json_t *j);
 
 #endif

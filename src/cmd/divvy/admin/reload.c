@@ -1,3 +1,4 @@
+/* `divvy reload`: makes a running divvyd apply divvy.yaml. */
 #include "cmd/divvy/admin/reload.h"
 
 #include <errno.h>

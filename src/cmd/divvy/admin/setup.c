@@ -1,3 +1,4 @@
+/* `divvy setup`: prepares a machine for Divvy. */
 #include "cmd/divvy/admin/setup.h"
 
 #include <errno.h>
@@ -17,13 +18,13 @@
 #define OPERATORS "divvy"
 
 static const char doc[] =
-    "Makes a machine ready for Divvy: group, folders, units and a first divvy.yaml, each only "
-    "where it is missing. A running divvyd applies the file. No card is touched: all are in pool "
-    "off until 'divvy pool' changes that. "
-    "With --root DIR everything is made below DIR, for a trial.";
+    "Prepare a machine for Divvy: create the group, directories, systemd units and an initial "
+    "divvy.yaml, if they are missing. A running divvyd applies the file. No GPU is changed: all "
+    "are in pool off until you run 'divvy pool'. With --root DIR, everything is created under DIR, "
+    "for a trial.";
 
 static const struct argp_option options[] = {
-    { "group", 'g', "NAME", 0, "an account for this Unix group (may be given again)", 1 },
+    { "group", 'g', "NAME", 0, "create an account for this Unix group (repeatable)", 1 },
     { "dry-run", 'n', NULL, 0, "only show what would be done", 1 },
     { 0 },
 };
@@ -75,10 +76,12 @@ static void setup_done(struct setup *s)
     strv_free(s->groups);
 }
 
-/* ---- asking ---- */
+/* ---- prompting for groups ---- */
 
-/* Has members of its own: not the private group of one user, nor one of the system. */
-static bool is_for_people(const struct group *g)
+/*
+ * True for a group with explicit members that is neither a system group nor a user's private one.
+ */
+static bool is_user_group(const struct group *g)
 {
     return g->gr_gid >= 1000 && g->gr_gid < 60000 && g->gr_mem && g->gr_mem[0];
 }
@@ -88,12 +91,12 @@ static void list_groups(struct text *t)
     const struct group *g;
     setgrent();
     while ((g = getgrent()))
-        if (is_for_people(g))
+        if (is_user_group(g))
             text_addf(t, " %s", g->gr_name);
     endgrent();
 }
 
-/* Only at a terminal, and only when there is something to choose. */
+/* Prompts only on a terminal, and only if there are groups to choose from. */
 static void ask_groups(struct setup *s)
 {
     AUTO(text) struct text found = TEXT_INIT;
@@ -106,9 +109,8 @@ static void ask_groups(struct setup *s)
     if (!found.len)
         return;
     (void)fprintf(stderr,
-                  "Unix groups with members:%s\n"
-                  "Which of them share the GPUs, each as one account? (names, or nothing: every "
-                  "user is a separate account)\n> ",
+                  "Unix groups with members:%s\nWhich of them share the GPUs? Each becomes one "
+                  "account. (Enter names, or nothing to give every user a separate account.)\n> ",
                   found.buf);
     if (getline(&line, &size, stdin) < 0)
         return;
@@ -118,13 +120,14 @@ static void ask_groups(struct setup *s)
             strv_add(&s->groups, word);
 }
 
-/* ---- the list ---- */
+/* ---- steps ---- */
 
 static int make_group(struct setup *s, struct err *e)
 {
     char *const add[] = { (char *)"groupadd", (char *)"--system", (char *)OPERATORS, NULL };
     if (!s->whole) {
-        setup_report(s, SETUP_SKIP, "group " OPERATORS, "a trial changes no groups of the machine");
+        setup_report(s, SETUP_SKIP, "group " OPERATORS,
+                     "a trial does not change the machine's groups");
         return 0;
     }
     if (getgrnam(OPERATORS)) {
@@ -133,8 +136,7 @@ static int make_group(struct setup *s, struct err *e)
     }
     int r = s->dry ? 0 : setup_run(add, e);
     if (r == 0)
-        setup_report(s, SETUP_DONE, "group " OPERATORS,
-                     "its members may change all jobs and cards");
+        setup_report(s, SETUP_DONE, "group " OPERATORS, "its members can manage all jobs and GPUs");
     return r;
 }
 
@@ -169,11 +171,11 @@ static int apply_config(struct setup *s, struct err *e)
     return 0;
 }
 
-static int carry_out(struct setup *s, struct err *e)
+static int run_steps(struct setup *s, struct err *e)
 {
     if (s->whole && !s->dry && geteuid() != 0)
         return err_set(e, -EPERM,
-                       "setup changes this machine and needs root: sudo divvy setup; or look first "
+                       "setup changes this machine and needs root: sudo divvy setup; or preview it "
                        "with --dry-run, or try it with --root DIR");
     ask_groups(s);
     int r = setup_check_groups(s->groups, e);
@@ -188,7 +190,7 @@ static int carry_out(struct setup *s, struct err *e)
     return r < 0 ? r : apply_config(s, e);
 }
 
-/* ---- telling ---- */
+/* ---- output ---- */
 
 static const char *state_word(const struct setup *s, enum setup_state state)
 {
@@ -198,7 +200,7 @@ static const char *state_word(const struct setup *s, enum setup_state state)
                                  : "made";
 }
 
-/* For a shell: as it is where that is one word, else in quotes. */
+/* Appends `word` for a shell, in quotes if it needs them. */
 static void add_shell(struct text *t, const char *word)
 {
     if (!word[strspn(word,
@@ -212,7 +214,7 @@ static void add_shell(struct text *t, const char *word)
     text_add(t, "'");
 }
 
-/* A block of lines that is pasted goes on only when it answers. */
+/* `divvy status --wait` keeps a pasted block of commands from continuing before divvyd responds. */
 static void next_start(const struct setup *s, char ***ret)
 {
     strv_add(ret, s->whole ? "setsid divvyd >>/var/log/divvyd.log 2>&1 &" : "divvyd &");
@@ -237,13 +239,12 @@ static void next_steps(const struct setup *s, char ***ret)
     if (!units && !s->running)
         next_start(s, ret);
     strv_add(ret,
-             "divvy gpus              the GPUs; new ones are in pool off: watched, not touched");
-    strv_add(ret, "divvy pool gpu0 queue   hand a card to the queue");
-    strv_add(ret, "divvy mode gpu0 slices  and say what it may become: whole, slices, auto or "
-                  "shared");
+             "divvy gpus              list the GPUs; new ones are in pool off (only monitored)");
+    strv_add(ret, "divvy pool gpu0 queue   add a GPU to the queue");
+    strv_add(ret, "divvy mode gpu0 slices  set its mode: whole, slices, auto or shared");
     if (s->whole)
         strv_add(ret, "usermod -aG " OPERATORS
-                      " NAME  makes NAME an operator: may change all jobs and cards");
+                      " NAME  make NAME an operator, who can manage all jobs and GPUs");
 }
 
 static int print_text(const struct setup *s, char *const *next)
@@ -272,7 +273,7 @@ static int print_json(const struct setup *s, char *const *next)
         json_put_text(line, "thing", s->lines[i].thing);
         json_put_text(line, "state", state_word(s, s->lines[i].state));
         json_put_text(line, "note", s->lines[i].note);
-        (void)json_array_append_new(lines, line); /* no memory: shorter */
+        (void)json_array_append_new(lines, line); /* out of memory: the list is shorter */
     }
     for (; next && *next; next++)
         (void)json_array_append_new(steps, json_string(*next)); /* as above */
@@ -300,7 +301,7 @@ int subcommand_setup(struct session *session, int argc, char **argv)
     s.root = root_of(session);
     s.whole = text_same(s.root, "/");
     char **next = NULL;
-    int r = carry_out(&s, &e);
+    int r = run_steps(&s, &e);
     if (r == 0)
         next_steps(&s, &next);
     int status = STATUS_OK;

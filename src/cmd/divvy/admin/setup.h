@@ -1,11 +1,9 @@
 /*
- * setup.h - what `divvy setup` makes of a fresh machine.
+ * setup.h - the steps of `divvy setup`, which prepares a new machine.
  *
- * A setup is a list of things that ought to be there. Each is looked at, made
- * where it is missing (never changed where it is there), and told in one line:
- * that makes it the same to call it once or twice, and a dry run is the same
- * list with nothing made. What fails ends it; the lines so far tell how far it
- * came.
+ * Each step checks one item, creates it if it is missing, and reports the result in one line.
+ * Existing items are left alone, so setup is idempotent; a dry run prints the same report and
+ * creates nothing. The first failure ends setup, and the lines reported so far show how far it got.
  */
 #ifndef DIVVY_CMD_DIVVY_ADMIN_SETUP_H
 #define DIVVY_CMD_DIVVY_ADMIN_SETUP_H
@@ -14,49 +12,55 @@
 #include "client/command/subcommand.h"
 
 enum setup_state {
-    SETUP_DONE,   /* made now; in a dry run: would be made */
-    SETUP_EXISTS, /* was there */
-    SETUP_SKIP,   /* cannot be, or need not be, here */
+    SETUP_DONE,   /* created, or would be created in a dry run */
+    SETUP_EXISTS, /* already existed */
+    SETUP_SKIP,   /* not possible or not needed on this machine */
 };
 
 struct setup_line {
     enum setup_state state;
     char *thing; /* "group divvy" */
-    char *note;  /* "" or more about it */
+    char *note;  /* details, or "" */
 };
 
 struct setup {
-    char *root; /* "/" or a root for a trial */
+    char *root; /* "/", or the root directory of a trial */
     bool whole; /* root is "/" */
     bool dry;
-    bool running;  /* divvyd answers at this root */
+    bool running;  /* divvyd responds under this root */
     char **groups; /* --group */
     struct setup_line *lines;
     size_t count, alloc;
 };
 
-/* Adds a line. */
+/* Adds a line to the report. */
 void setup_report(struct setup *s, enum setup_state state, const char *thing, const char *fmt, ...)
     __attribute__((format(printf, 4, 5)));
 
-/* Are they groups of this machine? -ENOENT names the one that is not. */
+/* Checks that all Unix groups exist. -ENOENT: one does not, and `e` names it. */
 int setup_check_groups(char *const *groups, struct err *e);
 
-/* ROOT/etc/divvy/divvy.yaml: each group an account, every card in pool off. */
+/*
+ * Writes ROOT/etc/divvy/divvy.yaml, with an account for each group and every GPU in pool off. An
+ * existing file is changed only to add groups, and only if it is still as setup wrote it.
+ */
 int setup_config(struct setup *s, struct err *e);
-/* The file's text; `shared`: with limits that leave others their part. Caller frees. */
+/*
+ * Returns the text of a new divvy.yaml. `shared` enables the limits for a multi-user server. Caller
+ * frees.
+ */
 char *setup_config_text(char *const *groups, bool shared);
 
 /*
- * The line of divvy.yaml for the monitors that are installed below `root` and would keep
- * cards from being cut: "mode_services: [nvidia-dcgm]". NULL: none are. Caller frees.
+ * Returns the divvy.yaml line that lists the monitoring agents installed under `root`, which would
+ * block MIG reconfiguration: "mode_services: [nvidia-dcgm]". NULL if there are none. Caller frees.
  */
 char *setup_monitors(const char *root);
 
-/* Units, where no package brought them. */
+/* Installs the systemd units that no package has installed. */
 int setup_units(struct setup *s, struct err *e);
 
-/* Runs a program to its end. Negative when it cannot be run or does not end with 0. */
+/* Runs a program and waits for it. Negative if it cannot be run or does not exit with 0. */
 int setup_run(char *const argv[], struct err *e);
 
 #endif

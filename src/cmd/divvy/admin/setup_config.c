@@ -1,4 +1,4 @@
-/* divvy.yaml as `divvy setup` begins it. */
+/* Writes the initial divvy.yaml for `divvy setup`. */
 #include "cmd/divvy/admin/setup.h"
 
 #include <errno.h>
@@ -12,43 +12,135 @@
 #include "base/strv.h"
 #include "config/divvyd_config.h"
 
-#define UNTOUCHED_BYTES_MAX (256 * 1024) /* what setup writes, with many groups */
+#define UNTOUCHED_BYTES_MAX (256 * 1024) /* enough for a generated file with many groups */
 
-static const char head[] =
-    "# Divvy on this machine. divvy.yaml(5) explains every key and its default; lines\n"
-    "# with a # in front are examples. After a change: divvyd --check, then ";
+/* The sections of the file whose wording has changed between releases. */
+struct template_text {
+    const char *head, *gpus, *sharing, *for_trial, *rest, *monitors;
+};
 
-static const char gpus[] =
-    " (jobs keep running).\n"
-    "\n"
-    "# New cards are watched, not touched. To use one: 'divvy pool gpu0 queue', and\n"
-    "# 'divvy mode gpu0 slices' to choose what it may become.\n"
-    "cards:\n"
-    "  default: {pool: off, mode: auto}\n"
-    "\n"
-    "# An empty card in mode auto changes its MIG mode as soon as a job needs that, unless\n"
-    "# another job starts there within this time and needs the card as it is.\n"
-    "#mode_hold: 10m\n"
-    "\n";
+static const struct template_text current_text = {
+    .head = "# Divvy's configuration. divvy.yaml(5) explains every key and its default; settings\n"
+            "# that are commented out are examples. After a change, run 'divvyd --check' and then\n"
+            "# ",
+    .gpus =
+        " (running jobs continue).\n"
+        "\n"
+        "# New GPUs are only monitored. To use one, run 'divvy pool gpu0 queue'. To choose how\n"
+        "# it is allocated, run for example 'divvy mode gpu0 slices'.\n"
+        "cards:\n"
+        "  default: {pool: off, mode: auto}\n"
+        "\n"
+        "# An idle GPU in mode auto changes its MIG mode as soon as a job needs that, unless\n"
+        "# another job that needs the current mode will start on it within this time.\n"
+        "#mode_hold: 10m\n"
+        "\n",
+    .sharing =
+        "# The time limit of jobs that specify none. Time limits make backfill and start\n"
+        "# estimates possible.\n"
+        "default_time: 1d\n"
+        "\n"
+        "# The longest time limit that a job may request, so that nobody keeps a GPU forever.\n"
+        "# Longer work must write checkpoints and continue in another job.\n"
+        "max_time: 7d\n"
+        "\n"
+        "# While others wait, one user gets at most this fraction of the GPUs, but at least\n"
+        "# one. GPUs that nobody else can use are still allocated, and no job is rejected.\n"
+        "user_limits: {compute: 50%}\n"
+        "\n"
+        "# 'divvy queue' marks jobs that have not used their GPU for this long; most are\n"
+        "# forgotten notebooks. 'then: end' would terminate them.\n"
+        "idle: {after: 30m, then: warn}\n"
+        "\n",
+    .for_trial =
+        "# The time limit of jobs that specify none, and the longest that a job may request.\n"
+        "# Without these lines there is no limit: fine for a trial, not for a shared server.\n"
+        "#default_time: 1d\n"
+        "#max_time: 7d\n"
+        "\n",
+    .rest =
+        "# Members of this Unix group are operators: they can manage all jobs and GPUs.\n"
+        "#operators: divvy\n"
+        "\n"
+        "# auto: jobs cannot open each other's GPUs, if the machine can enforce that;\n"
+        "# require: divvyd does not start on a machine that cannot.\n"
+        "#isolation: auto\n"
+        "\n"
+        "# Fair-share accounts. The one with the least usage relative to its share goes first.\n",
+    .monitors =
+        "\n"
+        "# These monitoring agents are installed here. They keep every GPU open, which blocks\n"
+        "# MIG reconfiguration, so Divvy stops them for a few seconds during a change.\n",
+};
 
-static const char sharing[] =
-    "# The time limit of jobs that name none. Limits make room for others, and show them\n"
-    "# when their turn comes.\n"
-    "default_time: 1d\n"
-    "\n"
-    "# The longest time limit that a job may ask for, so that nobody keeps a card for\n"
-    "# ever. Longer work saves its state and continues in another job.\n"
-    "max_time: 7d\n"
-    "\n"
-    "# While others wait, one user gets at most this part of the cards, but at least one.\n"
-    "# Cards that nobody else can use are still given out, and no job is refused.\n"
-    "user_limits: {compute: 50%}\n"
-    "\n"
-    "# 'divvy queue' marks jobs that have not used their card for this long; most are\n"
-    "# forgotten notebooks. 'then: end' would end the job.\n"
-    "idle: {after: 30m, then: warn}\n"
-    "\n";
+/* Do not edit: an unmodified file from an earlier release is recognized by its exact text. */
+static const struct template_text earlier_text = {
+    .head = "# Divvy on this machine. divvy.yaml(5) explains every key and its default; lines\n"
+            "# with a # in front are examples. After a change: divvyd --check, then ",
+    .gpus =
+        " (jobs keep running).\n"
+        "\n"
+        "# New cards are watched, not touched. To use one: 'divvy pool gpu0 queue', and\n"
+        "# 'divvy mode gpu0 slices' to choose what it may become.\n"
+        "cards:\n"
+        "  default: {pool: off, mode: auto}\n"
+        "\n"
+        "# An empty card in mode auto changes its MIG mode as soon as a job needs that, unless\n"
+        "# another job starts there within this time and needs the card as it is.\n"
+        "#mode_hold: 10m\n"
+        "\n",
+    .sharing =
+        "# The time limit of jobs that name none. Limits make room for others, and show them\n"
+        "# when their turn comes.\n"
+        "default_time: 1d\n"
+        "\n"
+        "# The longest time limit that a job may ask for, so that nobody keeps a card for\n"
+        "# ever. Longer work saves its state and continues in another job.\n"
+        "max_time: 7d\n"
+        "\n"
+        "# While others wait, one user gets at most this part of the cards, but at least one.\n"
+        "# Cards that nobody else can use are still given out, and no job is refused.\n"
+        "user_limits: {compute: 50%}\n"
+        "\n"
+        "# 'divvy queue' marks jobs that have not used their card for this long; most are\n"
+        "# forgotten notebooks. 'then: end' would end the job.\n"
+        "idle: {after: 30m, then: warn}\n"
+        "\n",
+    .for_trial =
+        "# The time limit of jobs that name none, and the longest that a job may ask for.\n"
+        "# Without these lines there is no limit: right for a trial, wrong for a shared server.\n"
+        "#default_time: 1d\n"
+        "#max_time: 7d\n"
+        "\n",
+    .rest =
+        "# Members of this Unix group are operators: they may change all jobs and cards.\n"
+        "#operators: divvy\n"
+        "\n"
+        "# auto: jobs cannot open each other's GPUs, where the machine can enforce that;\n"
+        "# require: divvyd does not start on a machine that cannot.\n"
+        "#isolation: auto\n"
+        "\n"
+        "# Who shares the cards. The account that has used the least of its share goes first.\n",
+    .monitors =
+        "\n"
+        "# These monitors are installed here. They keep every card open, and no open card can\n"
+        "# be cut into slices, so Divvy stops them for a few seconds during a change.\n",
+};
 
+struct config_template {
+    const struct template_text *text;
+    const char *apply_command;
+    bool has_long_jobs_and_bind;
+};
+
+/* Newest first. A file keeps its template when groups are added, so no other setting changes. */
+static const struct config_template templates[] = {
+    { &current_text, "'divvy reload'", true },
+    { &earlier_text, "divvy\n# reload", true },
+    { &earlier_text, "systemctl\n# restart divvyd", false },
+};
+
+/* The following sections are shared by several templates; changing one needs a new template. */
 static const char long_jobs_comment[] =
     "# One user's jobs with a time limit over 4h may hold half of the GPUs (of a single\n"
     "# GPU: those over 1d), even on an idle server, so that a sweep cannot lock others out\n"
@@ -62,28 +154,11 @@ static const char long_jobs[] =
     "#qos: {normal: {priority: 1, preempts: [spot]}, spot: {preempt: requeue}}\n"
     "\n";
 
-static const char for_trial[] =
-    "# The time limit of jobs that name none, and the longest that a job may ask for.\n"
-    "# Without these lines there is no limit: right for a trial, wrong for a shared server.\n"
-    "#default_time: 1d\n"
-    "#max_time: 7d\n"
-    "\n";
-
 static const char binding[] =
     "# auto: CUDA_VISIBLE_DEVICES is 0,1,... where a job cannot open other GPUs, as vLLM and\n"
     "# DeepSpeed expect, and holds UUIDs elsewhere; uuid: always UUIDs.\n"
     "bind: auto\n"
     "\n";
-
-static const char rest[] =
-    "# Members of this Unix group are operators: they may change all jobs and cards.\n"
-    "#operators: divvy\n"
-    "\n"
-    "# auto: jobs cannot open each other's GPUs, where the machine can enforce that;\n"
-    "# require: divvyd does not start on a machine that cannot.\n"
-    "#isolation: auto\n"
-    "\n"
-    "# Who shares the cards. The account that has used the least of its share goes first.\n";
 
 static const char no_accounts[] = "# Without accounts every user is a separate account.\n"
                                   "#accounts:\n"
@@ -91,7 +166,7 @@ static const char no_accounts[] = "# Without accounts every user is a separate a
                                   "#  vision: {users: [alice, bob], limits: {cards: 4}}\n"
                                   "#  guests: {users: [\"*\"]}\n";
 
-/* JSON's rules for a quoted word are YAML's, too. */
+/* A JSON string is also a valid YAML string. */
 static void add_quoted(struct text *t, const char *word)
 {
     auto_json json_t *j = json_string(word);
@@ -99,17 +174,16 @@ static void add_quoted(struct text *t, const char *word)
     text_add(t, quoted ? quoted : "\"\"");
 }
 
-/* `legacy`: as earlier releases wrote it. Adding a group to such a file changes no other setting. */
-static char *config_text(char *const *groups, bool shared, bool legacy)
+static char *config_text(char *const *groups, bool shared, const struct config_template *tpl)
 {
     AUTO(text) struct text t = TEXT_INIT;
-    text_add(&t, head);
-    text_add(&t, legacy ? "systemctl\n# restart divvyd" : "divvy\n# reload");
-    text_add(&t, gpus);
-    text_add(&t, shared ? sharing : for_trial);
-    if (!legacy)
+    text_add(&t, tpl->text->head);
+    text_add(&t, tpl->apply_command);
+    text_add(&t, tpl->text->gpus);
+    text_add(&t, shared ? tpl->text->sharing : tpl->text->for_trial);
+    if (tpl->has_long_jobs_and_bind)
         text_addf(&t, "%s%s%s%s", long_jobs_comment, shared ? "" : "#", long_jobs, binding);
-    text_add(&t, rest);
+    text_add(&t, tpl->text->rest);
     if (!groups || !groups[0]) {
         text_add(&t, no_accounts);
         return text_take(&t);
@@ -127,7 +201,7 @@ static char *config_text(char *const *groups, bool shared, bool legacy)
 
 char *setup_config_text(char *const *groups, bool shared)
 {
-    return config_text(groups, shared, false);
+    return config_text(groups, shared, &templates[0]);
 }
 
 int setup_check_groups(char *const *groups, struct err *e)
@@ -135,34 +209,28 @@ int setup_check_groups(char *const *groups, struct err *e)
     for (; groups && *groups; groups++)
         if (!getgrnam(*groups))
             return err_set(e, -ENOENT,
-                           "there is no Unix group '%.64s' on this machine; make it with groupadd "
-                           "%.64s, and put people into it with usermod -aG %.64s NAME",
+                           "there is no Unix group '%.64s' on this machine; create it with "
+                           "groupadd %.64s, and add users with usermod -aG %.64s NAME",
                            *groups, *groups, *groups);
     return 0;
 }
 
-static void add_monitors(struct text *t, const char *root)
+static void add_monitors(struct text *t, const struct config_template *tpl, const char *root)
 {
     auto_free char *line = setup_monitors(root);
     if (line)
-        text_addf(
-            t,
-            "\n"
-            "# These monitors are installed here. They keep every card open, and no open card can\n"
-            "# be cut into slices, so Divvy stops them for a few seconds during a change.\n"
-            "%s\n",
-            line);
+        text_addf(t, "%s%s\n", tpl->text->monitors, line);
 }
 
-static int write_config(const struct setup *s, char *const *groups, bool legacy, const char *file,
-                        struct err *e)
+static int write_config(const struct setup *s, char *const *groups,
+                        const struct config_template *tpl, const char *file, struct err *e)
 {
-    auto_free char *text = config_text(groups, s->whole, legacy);
+    auto_free char *text = config_text(groups, s->whole, tpl);
     struct divvyd_config c;
     AUTO(text) struct text all = TEXT_INIT;
     text_add(&all, text);
-    add_monitors(&all, s->root);
-    /* What the daemon would refuse is not written. */
+    add_monitors(&all, tpl, s->root);
+    /* Never write a file that the daemon would reject. */
     int r = divvyd_config_parse(file, all.buf, all.len, &c, e);
     if (r < 0)
         return r;
@@ -172,19 +240,19 @@ static int write_config(const struct setup *s, char *const *groups, bool legacy,
     return file_rewrite(file, all.buf, all.len, 0644, e);
 }
 
-static void tell_monitors(struct setup *s, const struct divvyd_config *c)
+static void report_monitors(struct setup *s, const struct divvyd_config *c)
 {
     auto_free char *line = setup_monitors(s->root);
     if (line && !c->mode_services.count)
-        setup_report(
-            s, SETUP_SKIP, "mode_services",
-            "monitors keep every card open, so no card can be cut into slices; this line in "
-            "divvy.yaml stops them for a few seconds during a change: %s",
-            line);
+        setup_report(s, SETUP_SKIP, "mode_services",
+                     "monitoring agents keep every GPU open, which blocks MIG reconfiguration; "
+                     "this line in divvy.yaml stops them for a few seconds during a change: %s",
+                     line);
 }
 
-/* Whose accounts the file lacks; it is its owner's to change. */
-static void tell_missing(struct setup *s, const char *file, const struct divvyd_config *c)
+/* Reports the groups that have no account in the file. Adding them is left to the administrator. */
+static void report_missing_accounts(struct setup *s, const char *file,
+                                    const struct divvyd_config *c)
 {
     AUTO(text) struct text missing = TEXT_INIT;
     for (size_t i = 0; s->groups && s->groups[i]; i++)
@@ -192,29 +260,30 @@ static void tell_missing(struct setup *s, const char *file, const struct divvyd_
             text_addf(&missing, "%s%s", missing.len ? ", " : "", s->groups[i]);
     if (missing.len)
         setup_report(s, SETUP_EXISTS, file,
-                     "it is yours and was left alone; it has no account for %s: add one under "
-                     "accounts:",
+                     "it has been edited, so it was left alone; it has no account for %s: add one "
+                     "under accounts:",
                      missing.buf);
     else
         setup_report(s, SETUP_EXISTS, file, "%s", "");
 }
 
-/* Is the file still as an earlier setup wrote it for these groups? */
-static bool is_untouched(const struct setup *s, const char *file, char *const *groups, bool legacy)
+/* True if the file is exactly what setup writes for these groups with this template. */
+static bool is_untouched(const struct setup *s, const char *file, char *const *groups,
+                         const struct config_template *tpl)
 {
     AUTO(text) struct text first = TEXT_INIT;
-    auto_free char *plain = config_text(groups, s->whole, legacy);
+    auto_free char *plain = config_text(groups, s->whole, tpl);
     auto_free char *now = NULL;
     size_t len = 0;
     text_add(&first, plain);
-    add_monitors(&first, s->root);
+    add_monitors(&first, tpl, s->root);
     return file_read(AT_FDCWD, file, UNTOUCHED_BYTES_MAX, &now, &len, NULL) == 0 &&
            (text_same(now, plain) || text_same(now, first.buf));
 }
 
 /*
- * Setup is run again, with groups this time: they come into a file that nobody has changed.
- * 1: done; 0: nothing to add, or the file is its administrator's.
+ * Adds the groups of a repeated setup to a file that nobody has edited. Returns 1 if it added any,
+ * or 0 if there are none to add or the file has been edited.
  */
 static int add_groups(struct setup *s, const struct divvyd_config *c, const char *file,
                       struct err *e)
@@ -223,16 +292,18 @@ static int add_groups(struct setup *s, const struct divvyd_config *c, const char
     int r = 0;
     for (size_t i = 0; i < c->account_count; i++)
         strv_add(&groups, c->accounts[i].name);
-    bool legacy = is_untouched(s, file, groups, true);
-    bool untouched = s->groups && (legacy || is_untouched(s, file, groups, false));
+    const struct config_template *tpl = NULL;
+    for (size_t i = 0; s->groups && !tpl && i < sizeof templates / sizeof *templates; i++)
+        if (is_untouched(s, file, groups, &templates[i]))
+            tpl = &templates[i];
     AUTO(text) struct text added = TEXT_INIT;
-    for (size_t i = 0; untouched && s->groups[i]; i++)
+    for (size_t i = 0; tpl && s->groups[i]; i++)
         if (!divvyd_config_account(c, s->groups[i])) {
             strv_add(&groups, s->groups[i]);
             text_addf(&added, "%s%s", added.len ? ", " : "", s->groups[i]);
         }
     if (added.len)
-        r = write_config(s, groups, legacy, file, e);
+        r = write_config(s, groups, tpl, file, e);
     if (added.len && r == 0) {
         setup_report(s, SETUP_DONE, file, "%s added under accounts:", added.buf);
         r = 1;
@@ -250,16 +321,16 @@ int setup_config(struct setup *s, struct err *e)
     if (r == 0) {
         r = add_groups(s, &c, file, e);
         if (r == 0) {
-            tell_missing(s, file, &c);
-            tell_monitors(s, &c);
+            report_missing_accounts(s, file, &c);
+            report_monitors(s, &c);
         }
         divvyd_config_done(&c);
         return r < 0 ? r : 0;
     }
     if (r == -ENOENT)
-        r = write_config(s, s->groups, false, file, e);
+        r = write_config(s, s->groups, &templates[0], file, e);
     if (r == 0)
-        setup_report(s, SETUP_DONE, file, "%zu account%s, every card in pool off",
+        setup_report(s, SETUP_DONE, file, "%zu account%s, every GPU in pool off",
                      strv_count(s->groups), strv_count(s->groups) == 1 ? "" : "s");
     return r;
 }

@@ -1,4 +1,4 @@
-/* Services that have every card open, for divvy.yaml's mode_services. */
+/* Finds installed services that keep every GPU open, for mode_services in divvy.yaml. */
 #include "cmd/divvy/admin/setup.h"
 
 #include <sys/stat.h>
@@ -6,16 +6,16 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 
-/* Whoever asks another of them stands before it: it is stopped first and started last. */
+/* A client precedes the service that it uses, so it is stopped first and started last. */
 static const char *const monitors[] = { "dcgm-exporter", "nvidia-dcgm-exporter", "nvsm",
                                         "nvidia-dcgm" };
 
-/* Where units lie: systemd.unit(5). */
+/* The unit search path; see systemd.unit(5). */
 static const char *const dirs[] = { "/etc/systemd/system", "/usr/local/lib/systemd/system",
                                     "/usr/lib/systemd/system", "/lib/systemd/system" };
 
-/* A unit that is masked is a link to /dev/null. */
-static bool is_there(const char *root, const char *name)
+/* A masked unit is a link to /dev/null, and counts as not installed. */
+static bool is_installed(const char *root, const char *name)
 {
     for (size_t i = 0; i < sizeof dirs / sizeof *dirs; i++) {
         struct stat st;
@@ -31,7 +31,7 @@ char *setup_monitors(const char *root)
 {
     AUTO(text) struct text t = TEXT_INIT;
     for (size_t i = 0; i < sizeof monitors / sizeof *monitors; i++)
-        if (is_there(root, monitors[i]))
+        if (is_installed(root, monitors[i]))
             text_addf(&t, "%s%s", t.len ? ", " : "mode_services: [", monitors[i]);
     if (!t.len)
         return NULL;

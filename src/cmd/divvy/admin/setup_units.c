@@ -1,4 +1,4 @@
-/* Unit files, where neither a package nor meson install put them where systemd looks. */
+/* Installs the unit files, unless a package or `meson install` has put them on systemd's path. */
 #include "cmd/divvy/admin/setup.h"
 
 #include <errno.h>
@@ -27,8 +27,8 @@ int setup_run(char *const argv[], struct err *e)
     return r < 0 ? r : subprocess_check_result(&end, who, e);
 }
 
-/* Where systemd finds it already; NULL: nowhere. */
-static char *unit_known(const struct setup *s, const char *name)
+/* Returns the path of the installed unit, or NULL. Caller frees. */
+static char *find_unit(const struct setup *s, const char *name)
 {
     for (size_t i = 0; i < sizeof dirs / sizeof *dirs; i++) {
         auto_free char *dir = file_under(s->root, dirs[i]);
@@ -39,7 +39,7 @@ static char *unit_known(const struct setup *s, const char *name)
     return NULL;
 }
 
-/* Tried from its build folder, a program installs the units of that build. */
+/* A program run from its build directory installs the units of that build. */
 static char *unit_source(const char *name)
 {
     char self[4096];
@@ -51,7 +51,7 @@ static char *unit_source(const char *name)
 
 static int install_unit(struct setup *s, const char *name, struct err *e)
 {
-    auto_free char *known = unit_known(s, name);
+    auto_free char *known = find_unit(s, name);
     if (known) {
         setup_report(s, SETUP_EXISTS, known, "%s", "");
         return 0;
@@ -80,7 +80,7 @@ int setup_units(struct setup *s, struct err *e)
     bool made = false;
     int r = 0;
     if (s->whole && !booted) {
-        setup_report(s, SETUP_SKIP, "units", "systemd does not run this machine");
+        setup_report(s, SETUP_SKIP, "units", "systemd is not running on this machine");
         return 0;
     }
     for (size_t i = 0; r == 0 && i < sizeof names / sizeof *names; i++)

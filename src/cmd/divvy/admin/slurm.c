@@ -1,4 +1,4 @@
-/* `divvy slurm`: for nodes whose jobs Slurm gives out. */
+/* `divvy slurm`: commands for a Slurm compute node. */
 #include <string.h>
 
 #include "cmd/divvy/gpus/gpu_inventory.h"
@@ -6,34 +6,27 @@
 #include "cmd/divvy/admin/slurm.h"
 #include "slurm/conf/site_read.h"
 
-#define STATUS_FINDINGS 10 /* as `divvy layout plan`: there is something to do */
+#define STATUS_FINDINGS 10 /* as for `divvy layout plan`: action is needed */
 
 static const char doc[] =
-    "For a node whose jobs Slurm gives out.\v"
-    "  check    what is wrong with Slurm's files for the GPUs of this node\n"
-    "  conf     files with which Slurm's jobs get slices that Divvy cuts\n"
-    "  sync     tell Slurm what can be cut, after every change\n"
-    "\n"
-    "check reads slurm.conf, gres.conf, cgroup.conf and plugstack.conf, with "
-    "all that they include, "
-    "and what the driver shows. Each finding names file and line, what "
-    "happens, and what to write.\n"
-    "\n"
-    "conf prints the files for the cards of pool slurm (divvy pool gpu0 "
-    "slurm), or writes them into "
-    "an empty folder with --dir. At a site that already runs Slurm, use --diff.\n"
-    "\n"
-    "Exit status of check: 0 nothing found, 10 findings.";
+    "Commands for a Slurm compute node.\v  check    find errors in Slurm's configuration for this "
+    "node's GPUs\n  conf     generate the configuration that gives Slurm jobs slices on demand\n  "
+    "sync     update the node's slice counts in Slurm after every change\n\ncheck reads "
+    "slurm.conf, gres.conf, cgroup.conf and plugstack.conf with their includes, and compares them "
+    "with the driver's GPUs. Each finding gives the file and line, the effect, and the "
+    "fix.\n\nconf prints the files for the GPUs in pool slurm (divvy pool gpu0 slurm), or writes "
+    "them to an empty directory with --dir. At a site that already runs Slurm, use --diff.\n\nExit "
+    "status of check: 0 nothing found, 10 findings.";
 
 enum { KEY_DIFF = 0x200, KEY_DIR };
 
 static const struct argp_option options[] = {
-    { "dir", 'd', "DIR", 0, "where Slurm's files are; as a rule it is found", 1 },
+    { "dir", 'd', "DIR", 0, "Slurm's configuration directory (usually detected)", 1 },
     { "node", 'n', "NAME", 0,
-      "this node as slurm.conf calls it, if not by its short name; conf takes several "
-      "with the same cards, as node[1-8]",
+      "the node's name in slurm.conf (default: the short host name); conf accepts several nodes "
+      "with the same GPUs, such as node[1-8]",
       1 },
-    { "once", 'o', NULL, 0, "sync: tell it once, and end", 1 },
+    { "once", 'o', NULL, 0, "sync: update once, then exit", 1 },
     { "diff", KEY_DIFF, NULL, 0, "conf: print the changes to this site's files as a patch", 1 },
     { "d", KEY_DIR, "DIR", OPTION_HIDDEN, NULL, 1 }, /* abbreviations released before --diff */
     { "di", KEY_DIR, "DIR", OPTION_HIDDEN, NULL, 1 },
@@ -64,16 +57,16 @@ static error_t parse(int key, char *arg, struct argp_state *state)
         return 0;
     case ARGP_KEY_ARG:
         if (c->subcommand)
-            subcommand_reject_args("what is '%s' here? divvy slurm %s takes no further word", arg,
+            subcommand_reject_args("unexpected '%s': divvy slurm %s takes no arguments", arg,
                                    c->subcommand);
         if (!is_known(arg))
-            subcommand_reject_args("there is no divvy slurm %s; there are check, conf and sync",
+            subcommand_reject_args("unknown subcommand '%s'; use divvy slurm check, conf or sync",
                                    arg);
         c->subcommand = arg;
         return 0;
     case ARGP_KEY_END:
         if (!c->subcommand)
-            subcommand_reject_args("what is to be done? divvy slurm check looks at Slurm's files");
+            subcommand_reject_args("specify a subcommand: divvy slurm check, conf or sync");
         if (c->diff && !text_same(c->subcommand, "conf"))
             subcommand_reject_args("--diff is an option of divvy slurm conf");
         return 0;
@@ -95,7 +88,7 @@ static int check(const struct session *s, const struct slurm_args *c)
     if (status != STATUS_OK)
         return status;
     (void)device_numbers_read(root ? root : "/", &site.numbers,
-                              NULL); /* then slices are not judged */
+                              NULL); /* on failure, slices are not checked */
     slurm_site_check_files(&site, root);
     if (slurm_check(&site, &found, &e) < 0)
         return subcommand_fail(s, &e);

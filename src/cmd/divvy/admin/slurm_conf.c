@@ -1,4 +1,4 @@
-/* `divvy slurm conf` */
+/* `divvy slurm conf`: generates Slurm's configuration for this node. */
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -13,9 +13,9 @@
 #include "cmd/divvy/admin/slurm.h"
 #include "slurm/conf/site_read.h"
 
-#define KEPT_MIB 1024u /* of the machine's memory, for the system itself */
+#define RESERVED_MIB 1024u /* host memory reserved for the operating system */
 
-/* "slurm-wlm 22.05.8": 2205; 0: Slurm is not here. */
+/* Returns 2205 for "slurm-wlm 22.05.8", or 0 if Slurm is not installed. */
 static uint32_t find_release(void)
 {
     char *argv[] = { (char *)"slurmd", (char *)"-V", NULL };
@@ -37,13 +37,13 @@ static bool is_empty(const char *dir)
     return true;
 }
 
-/* All of them, or none: whoever merges them into his own has his own still. */
+/* Writes only to an empty directory, so that the site's own files are never overwritten. */
 static int write_files(const struct session *s, const char *dir, const struct slurm_file *files)
 {
     struct err e = ERR_INIT;
     if (!is_empty(dir)) {
         err_set(&e, -EEXIST,
-                "%s has files already; name a new folder, and take from it what yours lack", dir);
+                "%s is not empty; specify a new directory, and merge its files into yours", dir);
         return subcommand_fail(s, &e);
     }
     int r = file_mkdirs(dir, 0755, &e);
@@ -55,20 +55,19 @@ static int write_files(const struct session *s, const char *dir, const struct sl
     return r < 0 ? subcommand_fail(s, &e) : STATUS_OK;
 }
 
-/* What is left to do by hand. */
+/* Appends the remaining manual steps. */
 static void add_steps(const struct slurm_host *n, const struct slurm_counts *c, const char *plugin,
                       struct text *t)
 {
     text_add(t, "\nslurm.conf needs these lines:\n\n");
     slurm_add_conf_lines(t, n, c);
-    if (!c->units_max) { /* whole cards alone: nothing is cut, counted or asked for */
+    if (!c->units_max) { /* only whole GPUs: no plugin or sync service is needed */
         text_add(t, "\nThen, on each such node, restart slurmd:\n    systemctl restart slurmd\n");
         return;
     }
-    text_add(t, "\nThen, on each such node, restart slurmd and let the counts follow each cut:\n"
-                "    systemctl restart slurmd\n"
-                "    systemctl enable --now divvy-slurm-sync\n"
-                "`could-be` is not a machine: leave it out of alarms and reports.\n");
+    text_add(t, "\nThen, on each such node, restart slurmd and enable the sync service:\n    "
+                "systemctl restart slurmd\n    systemctl enable --now divvy-slurm-sync\n`could-be` "
+                "is a placeholder node: exclude it from alerts and reports.\n");
     if (access(plugin, F_OK) < 0)
         text_addf(t,
                   "There is no plugin for this Slurm yet. With its headers installed:\n"
@@ -105,7 +104,7 @@ static int print_files(const struct session *s, const struct slurm_args *c,
     return status == STATUS_OK ? subcommand_print(&t) : status;
 }
 
-/* Without --diff, a site that has no files or lacks the node yet gets them from scratch. */
+/* Without --diff, the files are generated from scratch if the site has none or lacks this node. */
 static int configure(const struct session *s, const struct slurm_args *c, struct slurm_site *site,
                      struct slurm_host *n)
 {
@@ -144,7 +143,7 @@ int slurm_conf(const struct session *s, const struct slurm_args *c)
     if (status != STATUS_OK)
         return status;
     if (!has_gpu(&site.inv)) {
-        err_set(&e, -ENOENT, "no card is in pool slurm; give it one: divvy pool gpu0 slurm");
+        err_set(&e, -ENOENT, "no GPU is in pool slurm; add one with: divvy pool gpu0 slurm");
         return subcommand_fail(s, &e);
     }
     const char *driver = getenv("DIVVY_DRIVER_ROOT");
@@ -155,7 +154,7 @@ int slurm_conf(const struct session *s, const struct slurm_args *c)
                 : text_dup(DIVVY_SLURM_PLUGINS "/slice.so");
     uint64_t mib = sysinfo(&machine) < 0 ? 0 : machine.totalram * machine.mem_unit >> 20;
     struct slurm_host n = { .cpus = (uint32_t)sysconf(_SC_NPROCESSORS_ONLN),
-                            .mem_mib = mib > 2 * KEPT_MIB ? mib - KEPT_MIB : mib,
+                            .mem_mib = mib > 2 * RESERVED_MIB ? mib - RESERVED_MIB : mib,
                             .plugin = plugin,
                             .root = s->root ? s->root : getenv("DIVVY_ROOT"),
                             .release = release };

@@ -16,7 +16,10 @@
 #include "slurm/conf/generate.h"
 
 #define WAIT_MS 5000 /* for the next event */
-/* A restarted slurmctld has the counts of its files again. Constant counts rarely differ. */
+/*
+ * A restarted slurmctld reverts to the counts in its files. Constant counts rarely differ from
+ * those, so they are verified less often.
+ */
 #define VERIFY_LIVE_US (10 * CLOCK_SECOND)
 #define VERIFY_CONSTANT_US (30 * CLOCK_SECOND)
 #define DRAIN_REASON "divvy: unhealthy "
@@ -35,8 +38,8 @@ int sync_command(char *const *argv, char **ret_output, struct err *e)
     return code;
 }
 
-/* Once until it works again. */
-static void complain(struct slurm_sync_state *s, const struct err *e)
+/* Reports an error once per outage. */
+static void report_once(struct slurm_sync_state *s, const struct err *e)
 {
     if (!s->quiet)
         subcommand_note("%s", e->text);
@@ -45,7 +48,7 @@ static void complain(struct slurm_sync_state *s, const struct err *e)
 
 /* ---- counts ---- */
 
-/* The file first: slurmctld reads it again when it starts, or somebody tells it to. */
+/* Written before the update is sent: slurmctld rereads the file on restart and on reconfigure. */
 static int write_file(const struct slurm_sync_state *s, const char *gres, struct err *e)
 {
     auto_free char *text = NULL;
@@ -179,7 +182,7 @@ static int sync_node(struct slurm_sync_state *s, struct err *e)
     return inv.gpu_count ? send_node(s, gres.buf, unhealthy.buf, e) : 0;
 }
 
-/* ---- until it is ended ---- */
+/* ---- main loop ---- */
 
 static int wait_for_change(struct slurm_sync_state *s, struct err *e)
 {
@@ -202,16 +205,16 @@ static void record_success(const struct slurm_sync_state *s)
         (void)close(fd); /* nothing was written */
 }
 
-static int round_of(struct slurm_sync_state *s, struct err *e)
+static int sync_once(struct slurm_sync_state *s, struct err *e)
 {
     int r = sync_node(s, e);
     return r < 0 ? r : sync_jobs(s, e);
 }
 
-static int go_on(struct slurm_sync_state *s)
+static int run_iteration(struct slurm_sync_state *s)
 {
     struct err e = ERR_INIT;
-    int r = round_of(s, &e);
+    int r = sync_once(s, &e);
     if (r == 0)
         record_success(s);
     if (r == 0 && !s->call->once) {
@@ -221,17 +224,17 @@ static int go_on(struct slurm_sync_state *s)
     if (s->call->once)
         return r < 0 ? subcommand_fail(s->session, &e) : STATUS_OK;
     if (r < 0) {
-        complain(s, &e);
+        report_once(s, &e);
         s->reconciled_boot_us = 0; /* epilogs may have found no divvyd */
-        (void)sleep(1);            /* whoever is away comes back */
+        (void)sleep(1);            /* wait for divvyd or slurmctld to return */
     }
     return -1;
 }
 
 /*
- * Which file has the line? On a node without files it is slurmd's own copy, and a line for several
- * nodes has the counts of none: neither is ours to write. With constant counts there is no need
- * to write to a file of the site either.
+ * Finds the file with this node's NodeName line, if sync should write to it. It should not if the
+ * file is slurmd's cached copy (configless Slurm), if the line covers several nodes, or if the
+ * counts are constant and the file is the site's own.
  */
 static int find_file(struct slurm_sync_state *s, struct err *e)
 {
@@ -261,11 +264,11 @@ int slurm_sync(const struct session *session, const struct slurm_args *c)
         return subcommand_fail(session, &e);
     while (status < 0) {
         if (client_open(session->root, &s.client, &e) == 0)
-            status = go_on(&s);
+            status = run_iteration(&s);
         else if (c->once)
             status = subcommand_fail(session, &e);
         else
-            complain(&s, &e);
+            report_once(&s, &e);
         client_close(take_ptr(s.client));
         if (status < 0 && s.quiet)
             (void)sleep(1); /* as above */

@@ -1,3 +1,4 @@
+/* `divvy status`: a summary of the daemon, the driver, the GPUs and the queue. */
 #include <inttypes.h>
 #include <string.h>
 
@@ -6,11 +7,11 @@
 #include "client/render/table.h"
 #include "client/command/subcommand.h"
 
-static const char doc[] = "The daemon, the driver, the cards and the queue in a few lines.\v"
-                          "After divvyd has been started: divvy status --wait 10s";
+static const char doc[] = "Show a summary of the daemon, the driver, the GPUs and the "
+                          "queue.\vAfter starting divvyd: divvy status --wait 10s";
 
 static const struct argp_option options[] = {
-    { "wait", 'w', "TIME", 0, "wait until divvyd answers, at most this long (10s, 1m)", 1 },
+    { "wait", 'w', "TIME", 0, "wait at most this long for divvyd to respond (10s, 1m)", 1 },
     { 0 },
 };
 
@@ -65,7 +66,7 @@ static void row_isolation(struct table *t, const struct daemon_view *v)
 {
     AUTO(text) struct text words = TEXT_INIT;
     text_add(&words, v->isolation ? v->isolation : "n/a");
-    if (v->isolation_why && v->private_root) /* as it has to be; --json has the cause */
+    if (v->isolation_why && v->private_root) /* expected; --json has the cause */
         text_add(&words, " (private Divvy: jobs can open every GPU that you can)");
     else if (v->isolation_why)
         text_addf(&words, ": %s", v->isolation_why);
@@ -99,7 +100,7 @@ static void row_jobs(struct table *t, const struct daemon_view *v)
     row(t, "jobs", words.buf);
 }
 
-/* What jobs were promised of it, whether they use it or not. */
+/* Host memory and CPUs allocated to jobs, whether or not they use them. */
 static void row_machine(struct table *t, const struct daemon_view *v)
 {
     AUTO(text) struct text words = TEXT_INIT;
@@ -118,7 +119,7 @@ static void row_machine(struct table *t, const struct daemon_view *v)
     row(t, "machine", words.buf);
 }
 
-static void row_promises(struct table *t, const struct daemon_view *v)
+static void row_estimates(struct table *t, const struct daemon_view *v)
 {
     AUTO(text) struct text words = TEXT_INIT;
     const struct estimate_accuracy *p = &v->promises;
@@ -137,7 +138,7 @@ static void row_promises(struct table *t, const struct daemon_view *v)
     row(t, "starts", words.buf);
 }
 
-/* Lines with a newline each; none: no row. */
+/* Adds a row for each newline-terminated line; only the first has the label. */
 static void row_lines(struct table *t, const char *what, struct text *lines)
 {
     char *rest = lines->len ? lines->buf : NULL;
@@ -147,20 +148,20 @@ static void row_lines(struct table *t, const char *what, struct text *lines)
     }
 }
 
-/* What an administrator has under way, when there is something. */
+/* Adds pending reboots, layout restores and changes by other programs, if there are any. */
 static void row_layouts(struct table *t, struct client *c)
 {
     AUTO(text) struct text words = TEXT_INIT;
     auto_json json_t *j = NULL;
     if (client_get(c, "/v1/layout", &j, NULL) < 0)
-        return; /* the other lines tell how it is */
+        return; /* the other rows are still useful */
     layout_add_reboots(&words, json_object_get(j, "reboots"));
     layout_add_restores(&words, json_object_get(j, "kept"));
     layout_add_external_changes(&words, j);
     row_lines(t, "layouts", &words);
 }
 
-/* What of the configuration is hardly meant as it is. */
+/* Adds warnings about settings that are probably unintended. */
 static void row_warnings(struct table *t, const struct daemon_view *v)
 {
     AUTO(text) struct text words = TEXT_INIT;
@@ -207,7 +208,7 @@ int subcommand_status(struct session *s, int argc, char **argv)
     row_gpus(&t, &v);
     row_jobs(&t, &v);
     row_machine(&t, &v);
-    row_promises(&t, &v);
+    row_estimates(&t, &v);
     row_layouts(&t, c);
     row_maintenance(&t, c);
     row_warnings(&t, &v);

@@ -44,8 +44,7 @@ static void each_group_is_an_account(void **state)
     divvyd_config_done(&c);
 }
 
-/* The examples in comments are what the daemon takes, with their marks removed. */
-/* Half of the cards for each while others wait, and an end of everything: nothing to ask about. */
+/* A shared server gets per-user and time limits, and its file causes no warning. */
 static void a_shared_server_has_limits_and_a_trial_has_none(void **state)
 {
     struct divvyd_config c;
@@ -71,7 +70,7 @@ static void a_shared_server_has_limits_and_a_trial_has_none(void **state)
     divvyd_config_done(&c);
 }
 
-static void what_is_commented_out_is_right(void **state)
+static void commented_out_examples_are_valid(void **state)
 {
     struct err e = ERR_INIT;
     struct divvyd_config c;
@@ -97,7 +96,7 @@ int main(void)
         cmocka_unit_test(first_file_touches_no_gpu),
         cmocka_unit_test(each_group_is_an_account),
         cmocka_unit_test(a_shared_server_has_limits_and_a_trial_has_none),
-        cmocka_unit_test(what_is_commented_out_is_right),
+        cmocka_unit_test(commented_out_examples_are_valid),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
