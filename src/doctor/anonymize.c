@@ -54,14 +54,14 @@ void anonymizer_add(struct anonymizer *m, const char *kind, const char *name)
     ARRAY_ROOM(m->list, m->alloc, m->count + 1);
     struct pseudonym new = { .name = text_dup(name) };
     (void)snprintf(new.replacement, sizeof new.replacement, "%s%zu", kind,
-                   same); /* kinds are short */
+                   same); /* `kind` is short */
     size_t at = m->count++;
     for (; at && strlen(m->list[at - 1].name) < strlen(name); at--)
         m->list[at] = m->list[at - 1];
     m->list[at] = new;
 }
 
-/* Bytes of a login name at `s`, which may have dots and dashes inside. */
+/* Returns the length of the login name at `s`, which may contain dots and dashes. */
 static size_t name_len(const char *s)
 {
     size_t len = 0;
@@ -76,7 +76,7 @@ static void add_part(struct anonymizer *m, const char *from, size_t len)
     anonymizer_add(m, "person", name);
 }
 
-/* "example.org"; but "getty@tty1.service" is one of systemd's units. */
+/* True for "example.org", false for a systemd unit as in "getty@tty1.service". */
 static bool is_domain(const char *s)
 {
     static const char *const units[] = { ".service", ".socket", ".scope", ".slice",
@@ -104,7 +104,8 @@ void anonymizer_learn(struct anonymizer *m, const char *text)
     }
 }
 
-static const struct pseudonym *mask_at(const struct anonymizer *m, const char *s, size_t *ret_len)
+static const struct pseudonym *pseudonym_at(const struct anonymizer *m, const char *s,
+                                            size_t *ret_len)
 {
     for (size_t i = 0; i < m->count; i++) {
         size_t len = strlen(m->list[i].name);
@@ -121,7 +122,7 @@ void anonymizer_apply(const struct anonymizer *m, const char *text, struct text 
     bool begins = true;
     while (*text) {
         size_t len = 1;
-        const struct pseudonym *found = begins ? mask_at(m, text, &len) : NULL;
+        const struct pseudonym *found = begins ? pseudonym_at(m, text, &len) : NULL;
         if (found)
             text_add(ret, found->replacement);
         else

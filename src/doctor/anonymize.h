@@ -1,13 +1,13 @@
 /*
- * anonymize.h - names of people and machines, replaced by stand-ins that stay the same. Pure.
+ * anonymize.h - replaces user and host names with consistent pseudonyms. No I/O.
  *
  *     anonymizer_add(&m, "person", "alice");
  *     anonymizer_add(&m, "host", "node07");
  *     anonymizer_apply(&m, "node07: pid 812 of alice, /home/alice/x", &t);
- *                                         // "host1: pid 812 of person1, /home/person1/x"
+ *     // "host1: pid 812 of person1, /home/person1/x"
  *
- * Whole words are replaced, in capitals or not. anonymizer_learn finds more of them: whoever has a
- * folder in /home is a person, and so is whoever has a mail address.
+ * Whole words are replaced, ignoring case. anonymizer_learn finds further user names in paths under
+ * /home and in mail addresses.
  */
 #ifndef DIVVY_DOCTOR_ANONYMIZE_H
 #define DIVVY_DOCTOR_ANONYMIZE_H
@@ -22,7 +22,7 @@ struct pseudonym {
 };
 
 struct anonymizer {
-    struct pseudonym *list; /* the longest name first */
+    struct pseudonym *list; /* sorted by length, longest first */
     size_t count, alloc;
 };
 
@@ -34,15 +34,15 @@ struct anonymizer {
 void anonymizer_done(struct anonymizer *m);
 
 /*
- * Nothing happens for NULL, a name that is there, one letter or none, and accounts that are
- * called like a product ("nvidia").
+ * Registers a name; `kind` is the prefix of its pseudonym. Ignores NULL, duplicates, names of one
+ * character or without a letter, and product names such as "nvidia".
  */
 void anonymizer_add(struct anonymizer *m, const char *kind, const char *name);
 
-/* Adds whoever shows himself in a text. For all texts before the first is masked. */
+/* Registers the user names found in `text`. Call it for all texts before anonymizing any. */
 void anonymizer_learn(struct anonymizer *m, const char *text);
 
-/* Appends the text with stand-ins. */
+/* Appends `text` to `ret`, with the names replaced. */
 void anonymizer_apply(const struct anonymizer *m, const char *text, struct text *ret);
 
 #endif

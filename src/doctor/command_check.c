@@ -31,8 +31,8 @@ const struct line_rule *line_rule(size_t n)
     return NULL;
 }
 
-static void sign(struct findings *f, size_t from, const char *id, enum severity severity,
-                 const char *file, unsigned line)
+static void label_findings(struct findings *f, size_t from, const char *id, enum severity severity,
+                           const char *file, unsigned line)
 {
     for (; from < f->count; from++) {
         struct finding *x = &f->list[from];
@@ -43,35 +43,36 @@ static void sign(struct findings *f, size_t from, const char *id, enum severity 
     }
 }
 
-/* ssh node7 "nvidia-smi -L": the words of a command that are commands themselves. */
-static void add_inner(struct commands *all, size_t at)
+/* Parses commands that are nested in arguments, as in: ssh node7 "nvidia-smi -L". */
+static void add_nested(struct commands *all, size_t at)
 {
     static const char *const shells[] = { "ssh", "bash", "sh", "su", "pdsh", "clush" };
     bool runs = false;
     for (size_t i = 0; i < sizeof shells / sizeof *shells; i++)
         runs = runs || command_args_after(&all->list[at], shells[i]);
     for (size_t i = 0; runs && i < all->list[at].count; i++) {
-        const char *word = all->list[at].words[i]; /* the list may move, its words do not */
+        const char *word = all->list[at].words[i]; /* stays valid if the list is reallocated */
         if (strchr(word, ' '))
             shell_read(word, strlen(word), all->list[at].line, all);
     }
 }
 
-static void look_at_commands(const struct facts *f, const char *file, struct commands *all,
-                             struct findings *ret)
+static void check_commands(const struct facts *f, const char *file, struct commands *all,
+                           struct findings *ret)
 {
     const struct command_rule *r;
     for (size_t i = 0; i < all->count; i++)
-        add_inner(all, i);
+        add_nested(all, i);
     for (struct command_context p = { .all = all }; p.at < all->count; p.at++)
         for (size_t i = 0; (r = command_rule(i)); i++) {
             size_t before = ret->count;
             r->look(f, &p, ret);
-            sign(ret, before, r->id, r->severity, file, command_context_current(&p)->line);
+            label_findings(ret, before, r->id, r->severity, file,
+                           command_context_current(&p)->line);
         }
 }
 
-/* Logs say the same thing a thousand times: once is enough. Each wrong setting counts. */
+/* Reports a repeated error message only once. Wrong settings are reported on every line. */
 static void drop_repeated(struct findings *f, size_t from, const char *id)
 {
     struct finding *last = f->count > from ? &f->list[f->count - 1] : NULL;
@@ -82,8 +83,8 @@ static void drop_repeated(struct findings *f, size_t from, const char *id)
         }
 }
 
-static void look_at_lines(const struct facts *f, const char *file, const char *text,
-                          struct findings *ret)
+static void check_lines(const struct facts *f, const char *file, const char *text,
+                        struct findings *ret)
 {
     const struct line_rule *r;
     size_t first = ret->count;
@@ -98,7 +99,7 @@ static void look_at_lines(const struct facts *f, const char *file, const char *t
                 continue;
             r->look(f, &line, ret);
             drop_repeated(ret, first, r->id);
-            sign(ret, before, r->id, r->severity, file, number);
+            label_findings(ret, before, r->id, r->severity, file, number);
         }
         at += len + (at[len] == '\n');
     }
@@ -110,25 +111,25 @@ void command_check_text(const struct facts *f, const char *file, const char *tex
     AUTO(commands) struct commands all = COMMANDS_INIT;
     auto_free char *copy = mem_new(len + 1);
     for (size_t i = 0; i < len; i++)
-        copy[i] = text[i] ? text[i] : ' '; /* a log has NULs where the machine went down */
+        copy[i] = text[i] ? text[i] : ' '; /* a log can contain NULs after a crash */
     shell_read(copy, len, 1, &all);
-    look_at_commands(f, file, &all, ret);
-    look_at_lines(f, file, copy, ret);
+    check_commands(f, file, &all, ret);
+    check_lines(f, file, copy, ret);
 }
 
 void command_check_args(const struct facts *f, char *const *words, struct findings *ret)
 {
     AUTO(commands) struct commands all = COMMANDS_INIT;
     const char *first = words[0];
-    first += text_starts(first, "# "); /* the prompt of root */
+    first += text_starts(first, "# "); /* a pasted root prompt */
     if (!words[1] && strchr(first, ' '))
         shell_read(first, strlen(first), 1, &all);
     else
         commands_add(&all, words, 1);
-    look_at_commands(f, NULL, &all, ret);
+    check_commands(f, NULL, &all, ret);
     AUTO(text) struct text line = TEXT_INIT;
     for (size_t i = 0; words[i]; i++)
         text_addf(&line, "%s%s", i ? " " : "", words[i]);
-    look_at_lines(f, NULL, line.buf, ret);
+    check_lines(f, NULL, line.buf, ret);
     findings_finalize(ret, f->root);
 }

@@ -1,12 +1,12 @@
 /*
- * command_check.h - commands that somebody pasted, or that stand in a script: what would happen,
- * and what to type instead. Nothing is run.
+ * command_check.h - checks pasted commands, scripts and logs: predicts what would go wrong and
+ * suggests a fix. Nothing is executed.
  *
- *     command_check_args(&facts, words, &found);                     // divvy doctor -- nvidia-smi …
- *     command_check_text(&facts, "setup.sh", text, len, &found);      // with file and line
+ *     command_check_args(&facts, words, &found);                  // divvy doctor -- nvidia-smi …
+ *     command_check_text(&facts, "setup.sh", text, len, &found);  // with file and line
  *
- * Rules are as in doctor.h: they speak when it is certain. Some know it by the command alone;
- * others hold it against the cards that are here, and are silent where there are none.
+ * As in doctor.h, a rule reports only what is certain. Some rules need only the command. Others
+ * compare it with this machine's GPUs, and report nothing if there are none.
  */
 #ifndef DIVVY_DOCTOR_COMMAND_CHECK_H
 #define DIVVY_DOCTOR_COMMAND_CHECK_H
@@ -14,7 +14,7 @@
 #include "doctor/doctor.h"
 #include "doctor/shell_parse.h"
 
-/* A command and those around it: what is missing may follow, or have been done before. */
+/* The command at index `at` and its neighbors, which may supply a step that seems missing. */
 struct command_context {
     const struct commands *all;
     size_t at;
@@ -26,17 +26,17 @@ struct command_rule {
     void (*look)(const struct facts *f, const struct command_context *p, struct findings *ret);
 };
 
-/* The n-th of all; NULL behind the last. */
+/* Returns the n-th command rule, or NULL past the last. */
 const struct command_rule *command_rule(size_t n);
 
-/* A command whose words a shell has made already; one word with blanks is a line of shell. */
+/* Checks an argument vector. A single argument that contains spaces is parsed as a shell line. */
 void command_check_args(const struct facts *f, char *const *words, struct findings *ret);
 
-/* A file. Call findings_finalize when all are read. */
+/* Checks the contents of a file. Call findings_finalize after the last file. */
 void command_check_text(const struct facts *f, const char *file, const char *text, size_t len,
                         struct findings *ret);
 
-/* ---- for the files with rules; each list ends with an id NULL ---- */
+/* ---- for the rule files; each list ends with a NULL id ---- */
 
 extern const struct command_rule smi_rules[];
 extern const struct command_rule mig_create_rules[];

@@ -1,16 +1,16 @@
 /*
- * doctor.h - what is wrong with the GPUs of this machine?
+ * doctor.h - diagnoses GPU problems on this machine.
  *
- * Pure: facts in, findings out. Each kind of finding is a rule, a small function with an
- * id. A rule says something only when the facts prove it: what is not known is no reason to
- * worry anybody, and on a healthy server all of them are silent.
+ * No I/O: facts go in, findings come out. Each kind of finding comes from a rule, a small function
+ * with an ID. A rule reports only what the facts prove, so unknown facts cause no finding and a
+ * healthy server has none.
  *
  *     AUTO(findings) struct findings found = FINDINGS_INIT;
  *     doctor_diagnose(&facts, &found);
  *
- * A new rule: its function in the file of its subject, its line in the list there, and in
- * tests/unit/doctor/test_doctor.c a machine on which it speaks and one on which it does not (the
- * test misses them).
+ * To add a rule, write its function in the matching file in rules/ and add it to the list there. In
+ * tests/unit/doctor/test_doctor.c, add one machine that triggers it and one that does not; the test
+ * fails if they are missing.
  */
 #ifndef DIVVY_DOCTOR_DOCTOR_H
 #define DIVVY_DOCTOR_DOCTOR_H
@@ -24,10 +24,10 @@ struct rule {
     void (*look)(const struct facts *f, struct findings *ret);
 };
 
-/* The n-th rule of all; NULL behind the last. */
+/* Returns the n-th rule, or NULL past the last. */
 const struct rule *doctor_rule(size_t n);
 
-/* Everything that the facts prove, the worst first. */
+/* Runs all rules. The findings are sorted by severity, worst first. */
 void doctor_diagnose(const struct facts *f, struct findings *ret);
 
 #endif

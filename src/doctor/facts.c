@@ -12,9 +12,9 @@ const char *const facts_tools[] = { "nvidia-smi",     "nvidia-modprobe", "nvidia
 
 void facts_done(struct facts *f)
 {
-    for (size_t i = 0; f->keepers && i < f->inv.gpu_count; i++)
-        free(f->keepers[i].list);
-    free(f->keepers);
+    for (size_t i = 0; f->clients && i < f->inv.gpu_count; i++)
+        free(f->clients[i].list);
+    free(f->clients);
     inventory_done(&f->inv);
     inventory_done(&f->managed);
     free(f->devices);
@@ -66,7 +66,7 @@ size_t facts_count_pci_gpus(const struct facts *f, const char *driver)
 unsigned facts_driver_branch(const struct facts *f)
 {
     const char *version = f->inv.driver_version[0] ? f->inv.driver_version : f->module;
-    return (unsigned)strtoul(version, NULL, 10); /* "": 0 */
+    return (unsigned)strtoul(version, NULL, 10); /* "" gives 0 */
 }
 
 bool facts_is_managed(const struct facts *f, const struct gpu *c)
@@ -104,7 +104,7 @@ void facts_name_gpus(struct facts *f)
         if (own)
             c->ordinal = own->gpu.ordinal;
         else if (nameless)
-            c->ordinal = c->index; /* NVML counts in the same order */
+            c->ordinal = c->index; /* NVML uses the same order */
     }
 }
 

@@ -1,9 +1,9 @@
 /*
- * facts.h - what was seen of a machine, for doctor.h to judge.
+ * facts.h - data collected about a machine: the input of the rules in doctor.h.
  *
- * Plain values: whoever looks (gather.h, or a test) fills them in, and nobody asks the
- * machine again afterwards. What could not be looked at is FACT_UNKNOWN, 0, "" or NULL,
- * never a guess, and `unseen` has a sentence about it.
+ * A collector (gather.h, or a test) fills in these plain values; the rules never query the machine.
+ * A value that could not be collected is FACT_UNKNOWN, 0, "" or NULL, never a guess, and `unseen`
+ * describes what is missing.
  */
 #ifndef DIVVY_DOCTOR_FACTS_H
 #define DIVVY_DOCTOR_FACTS_H
@@ -17,15 +17,15 @@ enum fact { FACT_UNKNOWN = 0, FACT_NO, FACT_YES };
 struct pci_device {
     char bus_id[16];    /* "0000:07:00.0" */
     uint32_t pci_class; /* 0x0302 3D controller, 0x0300 display, 0x0680 NVSwitch */
-    char driver[24];    /* kernel driver that has it; "": none, or not known */
+    char driver[24];    /* the bound kernel driver; "": none or unknown */
 };
 
-/* Why somebody has a card open. */
+/* The kind of process that has a GPU open. */
 enum gpu_client_kind {
     GPU_CLIENT_PROCESS = 0,
-    GPU_CLIENT_JOB,       /* of Divvy: `id` is "41" */
-    GPU_CLIENT_CONTAINER, /* `id` is its short id */
-    GPU_CLIENT_SERVICE,   /* a monitor, or another daemon that is known */
+    GPU_CLIENT_JOB,       /* a Divvy job: `id` is "41" */
+    GPU_CLIENT_CONTAINER, /* `id` is the short container ID */
+    GPU_CLIENT_SERVICE,   /* a monitoring agent or another known daemon */
     GPU_CLIENT_DISPLAY,
 };
 
@@ -34,92 +34,92 @@ struct gpu_client {
     pid_t pid;
     char name[64]; /* comm */
     char id[32];
-    char title[48];  /* "DCGM", "the display"; "" */
-    char engine[16]; /* of a container: "docker", "podman"; "" */
-    char stop[96];   /* the command that ends it; "" */
+    char title[48];  /* "DCGM", "the display", or "" */
+    char engine[16]; /* container engine: "docker", "podman", or "" */
+    char stop[96];   /* the command that stops it, or "" */
 };
 
-/* Everybody who has one card open. */
+/* The processes that have one GPU open. */
 struct gpu_clients {
     struct gpu_client *list;
     size_t count, alloc;
-    bool seen; /* false: the caller may not look at the processes of others */
-    bool drm;  /* nvidia_drm drives the display and holds every card */
+    bool seen; /* false: the caller cannot inspect other users' processes */
+    bool drm;  /* nvidia_drm drives the display and keeps every GPU open */
 };
 
-/* What Slurm's files say of this node (slurm_facts.h). */
+/* This node's Slurm configuration (slurm_facts.h). */
 struct slurm_facts {
-    bool known;        /* slurm.conf has it */
-    bool autodetect;   /* gres.conf asks NVML */
-    uint32_t gpus;     /* that slurm.conf promises */
-    uint32_t listed;   /* that gres.conf lists */
+    bool known;        /* slurm.conf defines this node */
+    bool autodetect;   /* gres.conf detects GPUs with NVML */
+    uint32_t gpus;     /* GPU count in slurm.conf */
+    uint32_t listed;   /* GPU count in gres.conf */
     char **files;      /* their device files */
-    char **missing;    /* those of them that are not there */
+    char **missing;    /* the files that do not exist */
     char **gres_types; /* GresTypes= */
 };
 
-/* What the kubelet has been given by device plugins. */
+/* The devices that device plugins have registered with the kubelet. */
 struct kubelet_facts {
     bool known;
-    char **devices; /* UUIDs under nvidia.com/…, each once */
+    char **devices; /* unique UUIDs under nvidia.com/… */
 };
 
-/* What this session's programs are told. */
+/* The caller's environment variables. All strings are borrowed. */
 struct session_facts {
-    const char *cuda_visible; /* the variable; NULL: not set. Borrowed, as all here */
+    const char *cuda_visible; /* CUDA_VISIBLE_DEVICES; NULL: not set */
     const char *cuda_order;
     const char *library_path;
-    bool in_job; /* of Divvy or Slurm, which set these themselves */
+    bool in_job; /* inside a Divvy or Slurm job, whose scheduler sets these */
 };
 
 struct facts {
-    bool root;           /* the caller */
-    enum fact contained; /* in a container, or another PID namespace: others are not seen */
+    bool root;           /* the caller is root */
+    enum fact contained; /* in a container or PID namespace that hides other processes */
     char kernel[80];
 
     /* the driver */
-    bool asked;                  /* false: `driver_code` and `inv` say nothing */
-    int driver_code;             /* 0, or as driver_open; -ETIMEDOUT: it does not answer */
-    char driver_error_text[512]; /* its words; "" */
-    int64_t patience_us;         /* how long it was waited for */
-    char module[32];             /* version of the loaded kernel module; "" */
-    char library[32];            /* version of the installed library; "" */
-    enum fact module_built;      /* is there one for this kernel? */
+    bool asked;      /* false: `driver_code` and `inv` are not valid */
+    int driver_code; /* 0, a code of driver_open, or -ETIMEDOUT if it does not respond */
+    char driver_error_text[512]; /* its error message, or "" */
+    int64_t patience_us;         /* the timeout that applied */
+    char module[32];             /* version of the loaded kernel module, or "" */
+    char library[32];            /* version of the installed library, or "" */
+    enum fact module_built;      /* a module exists for the running kernel */
     enum fact secure_boot;
-    struct pci_device *devices; /* NVIDIA's */
+    struct pci_device *devices; /* NVIDIA devices only */
     size_t device_count, device_alloc;
     bool devices_known;
-    char **bound;         /* bus ids of cards that the module has; NULL: not known */
-    char **missing_nodes; /* device files that cards or slices here need */
-    uint32_t ctl_mode;    /* of /dev/nvidiactl; 0: not known */
+    char **bound;         /* bus IDs of the GPUs bound to the module; NULL: unknown */
+    char **missing_nodes; /* missing device files that GPUs or slices need */
+    uint32_t ctl_mode;    /* permissions of /dev/nvidiactl; 0: unknown */
     char ctl_group[32];
-    char cuda[16]; /* version of the CUDA toolkit in /usr/local/cuda; "" */
+    char cuda[16]; /* version of the CUDA toolkit in /usr/local/cuda, or "" */
 
-    /* cards, as the driver shows them to this caller */
+    /* the GPUs as the driver reports them to this caller */
     struct inventory inv;
-    struct gpu_clients *keepers; /* one a card, in its order; NULL: not looked */
+    struct gpu_clients *clients; /* one per GPU of `inv`; NULL: not collected */
 
-    /* the same as divvyd has them, with who may give them out; without divvyd no card */
+    /* the GPUs as divvyd reports them, with their pools; empty without divvyd */
     struct inventory managed;
-    enum fact daemon;     /* divvyd answers */
-    enum fact configured; /* and somebody has set it up */
-    bool jobs_wait;       /* in its queue */
-    char *config_warning; /* why divvy.yaml is not in force; NULL */
-    char *daemon_error;   /* why it has no driver; NULL */
-    char *disk_shortage;  /* of its state directory (base/disk.h); NULL: none */
+    enum fact daemon;     /* divvyd responds */
+    enum fact configured; /* /etc/divvy/divvy.yaml exists, and this is not a private instance */
+    bool jobs_wait;       /* divvyd has pending jobs */
+    char *config_warning; /* why divvy.yaml is not in force, or NULL */
+    char *daemon_error;   /* why divvyd cannot reach the driver, or NULL */
+    char *disk_shortage;  /* lack of space for its state directory (base/disk.h), or NULL */
 
-    char **programs; /* that run, as /proc/PID/comm has them */
+    char **programs; /* names of the running programs, from /proc/PID/comm */
     bool programs_known;
-    char **tools; /* that could be run: those of facts_tools that are installed */
+    char **tools; /* the installed programs among facts_tools */
 
-    char *cdi;      /* NVIDIA's specifications for containers, one after the other; NULL: none */
-    char *cdi_path; /* of the first */
-    bool cdi_known; /* its folders could be read */
+    char *cdi;      /* NVIDIA's CDI specifications, concatenated; NULL: none */
+    char *cdi_path; /* path of the first one */
+    bool cdi_known; /* the CDI directories could be read */
     struct slurm_facts slurm;
     struct kubelet_facts kubelet;
     struct session_facts session;
 
-    char **unseen; /* "the processes of other users: only root may look at them" */
+    char **unseen; /* descriptions of the facts that could not be collected */
 };
 
 #define FACTS_INIT                                                                                 \
@@ -129,31 +129,31 @@ struct facts {
 
 void facts_done(struct facts *f);
 
-/* Programs whose presence matters here; ends with NULL. */
+/* Programs whose presence the rules check; NULL-terminated. */
 extern const char *const facts_tools[];
 
 bool strv_has(char *const *v, const char *word);
 bool facts_is_running(const struct facts *f, const char *comm);
 bool facts_installed(const struct facts *f, const char *tool);
 
-/* Graphics cards on the bus, whoever has them; `driver` NULL: all. */
+/* Counts the GPUs on the PCI bus that are bound to `driver`, or all of them if it is NULL. */
 size_t facts_count_pci_gpus(const struct facts *f, const char *driver);
 
-/* The branch of the loaded driver: 550; 0: not known. */
+/* Returns the branch of the loaded driver, such as 550, or 0 if it is unknown. */
 unsigned facts_driver_branch(const struct facts *f);
 
-/* Does divvyd cut and hand out this card? */
+/* True if divvyd manages this GPU, that is, its pool is not off. */
 bool facts_is_managed(const struct facts *f, const struct gpu *c);
 
-/* And to its own queue's jobs, of which one may have a slice that no process has opened yet? */
+/* True if the GPU is in pool queue, where a job may hold a slice that no process has opened yet. */
 bool facts_is_in_queue_pool(const struct facts *f, const struct gpu *c);
 
-/* Cards and slices that a program could be given now. */
+/* Counts the GPUs and slices that a program could use now. */
 size_t facts_count_usable_devices(const struct facts *f);
 
 /*
- * Names cards as Divvy does: after divvyd, where it knows them, else by their order. One that
- * hangs may have no address, and must not shift the names of the others.
+ * Sets each GPU's ordinal to divvyd's, if it knows the GPU, and otherwise by enumeration order. A
+ * hung GPU may have no bus address, and must not shift the ordinals of the others.
  */
 void facts_name_gpus(struct facts *f);
 

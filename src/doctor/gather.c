@@ -12,7 +12,7 @@
 
 #define FIRST_PID_NAMESPACE "pid:[4026531836]"
 
-static void see_caller(struct facts *f)
+static void collect_caller(struct facts *f)
 {
     char link[64] = "";
     ssize_t len = readlink("/proc/self/ns/pid", link, sizeof link - 1);
@@ -27,7 +27,7 @@ static void see_caller(struct facts *f)
     };
 }
 
-static void see_programs(struct facts *f)
+static void collect_programs(struct facts *f)
 {
     auto_dir DIR *d = opendir("/proc");
     for (struct dirent *entry; d && (entry = readdir(d));) {
@@ -38,15 +38,16 @@ static void see_programs(struct facts *f)
             file_read(AT_FDCWD, path, 4096, &comm, NULL, NULL) < 0)
             continue;
         comm[strcspn(comm, "\n")] = '\0';
-        f->programs_known = f->programs_known || pid == 1; /* else they are hidden from him */
+        /* without PID 1, /proc hides processes */
+        f->programs_known = f->programs_known || pid == 1;
         if (!strv_has(f->programs, comm))
             strv_add(&f->programs, comm);
     }
     if (!f->programs_known)
-        strv_add(&f->unseen, "which programs run");
+        strv_add(&f->unseen, "the running programs");
 }
 
-static void see_tools(struct facts *f)
+static void collect_tools(struct facts *f)
 {
     const char *path = getenv("PATH");
     auto_free char *all = text_fmt("%s:/usr/sbin:/usr/bin:/sbin:/bin", path ? path : "");
@@ -61,9 +62,9 @@ void gather(const struct gather_options *o, struct facts *ret)
 {
     const char *root = o->driver_root ? o->driver_root : getenv("DIVVY_DRIVER_ROOT");
     root = root && root[0] ? root : "/";
-    see_caller(ret);
-    see_programs(ret);
-    see_tools(ret);
+    collect_caller(ret);
+    collect_programs(ret);
+    collect_tools(ret);
     gather_driver(o, ret);
     gather_gpu_clients(root, ret);
     gather_system(root, ret);

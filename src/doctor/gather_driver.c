@@ -1,4 +1,4 @@
-/* The driver is asked by a child, which may hang in the kernel for ever. */
+/* Queries the driver in a child process, because a call can hang in the kernel forever. */
 #include <errno.h>
 #include <poll.h>
 #include <stdio.h>
@@ -11,13 +11,13 @@
 #include "core/job/job.h"
 
 #define CHILD_END_MS 500
-#define HANGING_MAX 4u /* cards; then it is the driver */
+#define HANGING_MAX 4u /* GPUs; with more, the driver itself hangs */
 
-struct asking {
+struct driver_query {
     const struct gather_options *options;
     struct driver_skip skips[HANGING_MAX];
     size_t skip_count;
-    int64_t limit_us; /* that applied to the last call */
+    int64_t limit_us; /* the timeout of the last call */
 };
 
 static int64_t limit_us(const struct driver_child *c, const struct gather_options *o)
@@ -37,11 +37,11 @@ static int wait_reply(struct driver_child *c, const struct gather_options *o,
             return n;
         if (left <= 0)
             return -ETIMEDOUT;
-        (void)poll(&p, 1, (int)(left / 1000) + 1); /* whatever it says, the loop looks */
+        (void)poll(&p, 1, (int)(left / 1000) + 1); /* the loop rechecks anyway */
     }
 }
 
-/* One that hangs in the kernel is not waited for: it ends when the call returns. */
+/* A child that hangs in the kernel is not waited for; it exits when the call returns. */
 static void end_child(struct driver_child *c, bool hangs)
 {
     pid_t pid = hangs ? driver_child_abandon(c) : driver_child_stop(c, CHILD_END_MS);
@@ -50,10 +50,10 @@ static void end_child(struct driver_child *c, bool hangs)
 }
 
 /*
- * 0; -EAGAIN: a card hangs, and is left out the next time; -ECHILD: it could not be asked;
- * or how the driver failed.
+ * Returns 0, -EAGAIN if a GPU hangs and will be skipped on the next attempt, -ECHILD if the child
+ * could not be started, or the driver's error code.
  */
-static int ask_once(struct asking *a, struct snapshot *ret, struct err *e)
+static int query_once(struct driver_query *a, struct snapshot *ret, struct err *e)
 {
     struct driver_child *c = NULL;
     struct driver_reply reply = { .code = 0 };
@@ -71,7 +71,7 @@ static int ask_once(struct asking *a, struct snapshot *ret, struct err *e)
     bool hangs = r == -EAGAIN || r == -ETIMEDOUT;
     end_child(c, hangs);
     if (r < 0)
-        return hangs ? r : -EIO; /* the library took its process with it */
+        return hangs ? r : -EIO; /* -EIO: the library crashed the child */
     if (reply.code == 0) {
         *ret = reply.snapshot;
         return 0;
@@ -81,7 +81,7 @@ static int ask_once(struct asking *a, struct snapshot *ret, struct err *e)
     return reply.code == -EAGAIN ? -EIO : reply.code;
 }
 
-/* Rules know these; others are as good as "it does not start". */
+/* Maps codes that no rule distinguishes to -EIO, "the driver does not start". */
 static int known_code(int code)
 {
     static const int known[] = { 0, -ENOENT, -ENODEV, -EPROTO, -ELIBBAD, -EACCES, -ETIMEDOUT };
@@ -93,12 +93,12 @@ static int known_code(int code)
 
 void gather_driver(const struct gather_options *o, struct facts *f)
 {
-    struct asking a = { .options = o };
+    struct driver_query a = { .options = o };
     AUTO(snapshot) struct snapshot s = SNAPSHOT_INIT;
     struct err e = ERR_INIT;
     int r;
     do
-        r = ask_once(&a, &s, &e);
+        r = query_once(&a, &s, &e);
     while (r == -EAGAIN);
     if (r == -ECHILD) {
         strv_add(&f->unseen, "the driver: its process could not be started");

@@ -1,4 +1,4 @@
-/* Who has a card open, and what would end him. */
+/* Collects the processes that have a GPU open, and the commands that stop them. */
 #include <ctype.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -47,7 +47,7 @@ static bool in_container(pid_t pid, struct gpu_client *ret)
            container_from_cgroup(text, ret);
 }
 
-static void say_stop(struct gpu_client *k, const struct opener *o)
+static void set_stop_command(struct gpu_client *k, const struct opener *o)
 {
     if (k->kind == GPU_CLIENT_JOB)
         (void)snprintf(k->stop, sizeof k->stop, "divvy cancel %s", k->id);
@@ -75,25 +75,25 @@ static void add(struct gpu_clients *list, const struct opener *o)
         bool display = strcmp(o->service->name, "the display") == 0;
         k->kind = display ? GPU_CLIENT_DISPLAY : GPU_CLIENT_SERVICE;
     }
-    say_stop(k, o);
+    set_stop_command(k, o);
 }
 
 void gather_gpu_clients(const char *root, struct facts *f)
 {
     size_t hidden = 0;
-    f->keepers = mem_new(f->inv.gpu_count * sizeof *f->keepers);
+    f->clients = mem_new(f->inv.gpu_count * sizeof *f->clients);
     for (size_t i = 0; i < f->inv.gpu_count; i++) {
         AUTO(openers) struct openers o = OPENERS_INIT;
         openers_find(root, &f->inv.gpus[i].gpu, NOT_AN_INSTANCE, &o);
         for (size_t k = 0; k < o.count; k++)
-            add(&f->keepers[i], &o.list[k]);
-        f->keepers[i].seen = !o.hidden;
-        f->keepers[i].drm = o.drm;
+            add(&f->clients[i], &o.list[k]);
+        f->clients[i].seen = !o.hidden;
+        f->clients[i].drm = o.drm;
         hidden = o.hidden > hidden ? o.hidden : hidden;
     }
     if (hidden) {
         auto_free char *said =
-            text_fmt("what %zu processes of other users have open; root sees that", hidden);
+            text_fmt("the open files of %zu processes of other users; root can read them", hidden);
         strv_add(&f->unseen, said);
     }
 }

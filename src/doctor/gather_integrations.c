@@ -1,4 +1,4 @@
-/* Files of others who give GPUs away: container runtimes, Slurm, the kubelet. */
+/* Reads the GPU configuration of container runtimes, Slurm and the kubelet. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
@@ -17,14 +17,14 @@
 #define FILE_MAX (4u << 20)
 #define KUBELET "/var/lib/kubelet/device-plugins/kubelet_internal_checkpoint"
 
-/* 0 and the text, or why not. Caller frees. */
+/* Reads `path` under `root`. Returns 0 or a negative code. Caller frees `*ret`. */
 static int read_below(const char *root, const char *path, char **ret)
 {
     auto_free char *whole = file_under(root, path);
     return file_read(AT_FDCWD, whole, FILE_MAX, ret, NULL, NULL);
 }
 
-/* False: there is such a folder, and it may not be read. */
+/* Returns false if the directory exists but cannot be read completely. */
 static bool add_cdi(const char *root, const char *dir, struct text *all, struct facts *f)
 {
     auto_free char *path = file_under(root, dir);
@@ -46,7 +46,7 @@ static bool add_cdi(const char *root, const char *dir, struct text *all, struct 
     return complete;
 }
 
-static void see_cdi(const char *root, struct facts *f)
+static void collect_cdi(const char *root, struct facts *f)
 {
     AUTO(text) struct text all = TEXT_INIT;
     bool fixed = add_cdi(root, "/etc/cdi", &all, f);
@@ -54,10 +54,10 @@ static void see_cdi(const char *root, struct facts *f)
     if (all.len)
         f->cdi = text_take(&all);
     if (!f->cdi_known)
-        strv_add(&f->unseen, "descriptions of GPUs for containers (CDI); root may read them");
+        strv_add(&f->unseen, "the CDI specifications for containers; root can read them");
 }
 
-static void see_slurm(const char *root, struct facts *f)
+static void collect_slurm(const char *root, struct facts *f)
 {
     static const char *const dirs[] = { "/etc/slurm", "/etc/slurm-llnl", "/run/slurm/conf" };
     bool found = false;
@@ -92,26 +92,26 @@ void kubelet_parse_checkpoint(const char *text, struct kubelet_facts *ret)
         {
             const char *id = json_is_string(one) ? json_string_value(one) : "";
             auto_free char *uuid =
-                text_fmt("%.*s", (int)strcspn(id, ":"), id); /* shared: UUID::3 */
+                text_fmt("%.*s", (int)strcspn(id, ":"), id); /* a shared device is UUID::3 */
             if (uuid[0] && !strv_has(ret->devices, uuid))
                 strv_add(&ret->devices, uuid);
         }
     }
 }
 
-static void see_kubelet(const char *root, struct facts *f)
+static void collect_kubelet(const char *root, struct facts *f)
 {
     auto_free char *text = NULL;
     int r = read_below(root, KUBELET, &text);
     if (r == 0)
         kubelet_parse_checkpoint(text, &f->kubelet);
     else if (r != -ENOENT)
-        strv_add(&f->unseen, "what the kubelet gives out; root may read it");
+        strv_add(&f->unseen, "the kubelet's device list; root can read it");
 }
 
 void gather_integrations(const char *root, struct facts *f)
 {
-    see_cdi(root, f);
-    see_slurm(root, f);
-    see_kubelet(root, f);
+    collect_cdi(root, f);
+    collect_slurm(root, f);
+    collect_kubelet(root, f);
 }

@@ -1,4 +1,4 @@
-/* What logs say of GPUs. */
+/* Extracts the GPU-related lines from logs. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
@@ -10,7 +10,7 @@
 #include "doctor/gather.h"
 
 #define LOG_MAX (8u << 20)
-#define RECORD_MAX 8192u /* as the kernel has it */
+#define RECORD_MAX 8192u /* the kernel's limit */
 
 void log_filter_gpu_lines(const char *text, struct text *ret)
 {
@@ -28,7 +28,7 @@ void log_filter_gpu_lines(const char *text, struct text *ret)
     }
 }
 
-/* "4,1203,98765432,-;NVRM: Xid …": level, number, microseconds since boot, and then the line. */
+/* A record is "4,1203,98765432,-;NVRM: Xid …": level, sequence, microseconds since boot, text. */
 void gather_kernel_log(const char *root, struct text *ret)
 {
     const char *given = root ? root : getenv("DIVVY_DRIVER_ROOT");
@@ -39,7 +39,7 @@ void gather_kernel_log(const char *root, struct text *ret)
     while (fd >= 0 && all.len < LOG_MAX) {
         ssize_t n = read(fd, record, sizeof record);
         if (n < 0 && errno == EPIPE)
-            continue; /* some were overwritten meanwhile */
+            continue; /* records were overwritten while reading */
         if (n <= 0)
             break;
         text_addn(&all, record, (size_t)n);

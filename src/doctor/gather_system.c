@@ -1,4 +1,4 @@
-/* What Linux says of the driver: devices, modules, versions, device files. */
+/* Collects the kernel's view of the driver: PCI devices, modules, versions and device files. */
 #include <errno.h>
 #include <fcntl.h>
 #include <grp.h>
@@ -54,7 +54,7 @@ static void add_device(const char *root, const char *name, struct facts *f)
     text_fit(d->driver, sizeof d->driver, slash ? slash + 1 : link);
 }
 
-static void see_devices(const char *root, struct facts *f)
+static void collect_devices(const char *root, struct facts *f)
 {
     auto_free char *path = file_under(root, "/sys/bus/pci/devices");
     auto_dir DIR *d = opendir(path);
@@ -64,8 +64,8 @@ static void see_devices(const char *root, struct facts *f)
             add_device(root, entry->d_name, f);
 }
 
-/* Cards that the module has; those that it was told to leave alone are not missed. */
-static void see_bound(const char *root, struct facts *f)
+/* Lists the GPUs bound to the module, except those that are excluded on purpose. */
+static void collect_bound(const char *root, struct facts *f)
 {
     auto_free char *path = file_under(root, "/proc/driver/nvidia/gpus");
     auto_dir DIR *d = opendir(path);
@@ -89,7 +89,7 @@ void module_version(const char *text, char *ret, size_t size)
         at += strspn(at, " ");
         size_t len = strspn(at, "0123456789.");
         if (len > 3 && memchr(at, '.', len) && (at[len] == ' ' || at[len] == '\n' || !at[len])) {
-            (void)snprintf(ret, size, "%.*s", (int)len, at); /* a longer one is cut */
+            (void)snprintf(ret, size, "%.*s", (int)len, at); /* truncation is fine */
             return;
         }
     }
@@ -114,7 +114,7 @@ bool module_listed(const char *modules_dep)
     return false;
 }
 
-static void see_modules(const char *root, struct facts *f)
+static void collect_modules(const char *root, struct facts *f)
 {
     struct utsname u;
     if (uname(&u) == 0)
@@ -128,11 +128,11 @@ static void see_modules(const char *root, struct facts *f)
         f->module_built = module_listed(listed) ? FACT_YES : FACT_NO;
     if (version)
         module_version(version, f->module, sizeof f->module);
-    if (boot && len == 5) /* four bytes of attributes before it */
+    if (boot && len == 5) /* four attribute bytes precede the value */
         f->secure_boot = boot[4] == 1 ? FACT_YES : FACT_NO;
 }
 
-static void see_library(const char *root, struct facts *f)
+static void collect_library(const char *root, struct facts *f)
 {
     static const char *const dirs[] = { "/usr/lib/x86_64-linux-gnu", "/usr/lib/aarch64-linux-gnu",
                                         "/usr/lib64", "/usr/lib" };
@@ -146,7 +146,7 @@ static void see_library(const char *root, struct facts *f)
     }
 }
 
-static void see_cuda(const char *root, struct facts *f)
+static void collect_cuda(const char *root, struct facts *f)
 {
     size_t len = 0;
     auto_free char *text = read_below(root, "/usr/local/cuda/version.json", &len);
@@ -158,7 +158,7 @@ static void see_cuda(const char *root, struct facts *f)
 
 /* ---- device files ---- */
 
-static void see_ctl(const char *root, struct facts *f)
+static void collect_ctl(const char *root, struct facts *f)
 {
     struct stat st;
     auto_free char *path = file_under(root, "/dev/nvidiactl");
@@ -170,7 +170,7 @@ static void see_ctl(const char *root, struct facts *f)
         text_fit(f->ctl_group, sizeof f->ctl_group, g->gr_name);
 }
 
-static void see_nodes(const char *root, struct facts *f)
+static void collect_nodes(const char *root, struct facts *f)
 {
     AUTO(device_numbers) struct device_numbers n = DEVICE_NUMBERS_INIT;
     AUTO(grant) struct grant g = GRANT_INIT;
@@ -189,7 +189,7 @@ static void see_nodes(const char *root, struct facts *f)
     }
     for (size_t i = 0; i < g.count; i++) {
         auto_free char *path = file_under(root, g.nodes[i].path);
-        bool needed = !strstr(path, "uvm-tools"); /* only profilers open that */
+        bool needed = !strstr(path, "uvm-tools"); /* only profilers use that node */
         if (needed && access(path, F_OK) < 0 && errno == ENOENT)
             strv_add(&f->missing_nodes, g.nodes[i].path);
     }
@@ -197,11 +197,11 @@ static void see_nodes(const char *root, struct facts *f)
 
 void gather_system(const char *root, struct facts *f)
 {
-    see_devices(root, f);
-    see_bound(root, f);
-    see_modules(root, f);
-    see_library(root, f);
-    see_cuda(root, f);
-    see_ctl(root, f);
-    see_nodes(root, f);
+    collect_devices(root, f);
+    collect_bound(root, f);
+    collect_modules(root, f);
+    collect_library(root, f);
+    collect_cuda(root, f);
+    collect_ctl(root, f);
+    collect_nodes(root, f);
 }

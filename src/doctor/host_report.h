@@ -1,6 +1,7 @@
 /*
- * host_report.h - the driver's surroundings, for a support bundle. Only reads; /dev, /proc/devices and
- * /proc/meminfo are looked up under DIVVY_DRIVER_ROOT.
+ * host_report.h - describes the host environment for a support bundle.
+ *
+ * It only reads. /dev, /proc/devices and /proc/meminfo are looked up under DIVVY_DRIVER_ROOT.
  */
 #ifndef DIVVY_DOCTOR_HOST_REPORT_H
 #define DIVVY_DOCTOR_HOST_REPORT_H

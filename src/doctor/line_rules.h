@@ -1,13 +1,13 @@
 /*
- * line_rules.h - lines that are not commands: what programs say when a GPU does not work, in a log
- * or pasted, and settings of monitoring and Kubernetes that guides get wrong.
+ * line_rules.h - doctor rules for lines that are not commands: GPU error messages, pasted or in a
+ * log, and monitoring and Kubernetes settings that guides often get wrong.
  */
 #ifndef DIVVY_DOCTOR_LINE_RULES_H
 #define DIVVY_DOCTOR_LINE_RULES_H
 
 #include "doctor/doctor.h"
 
-/* One line, and all of the text that it stands in. */
+/* One line, and the whole text that contains it. */
 struct line {
     const char *text;
     const char *whole;
@@ -17,10 +17,10 @@ struct line_rule {
     const char *id;
     enum severity severity;
     void (*look)(const struct facts *f, const struct line *l, struct findings *ret);
-    const char *phrase; /* a line must have it, in capitals or not, to be looked at */
+    const char *phrase; /* the rule runs only on lines that contain this, ignoring case */
 };
 
-/* The n-th of all; NULL behind the last. */
+/* Returns the n-th line rule, or NULL past the last. */
 const struct line_rule *line_rule(size_t n);
 
 extern const struct line_rule setting_rules[];

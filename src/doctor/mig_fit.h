@@ -1,9 +1,9 @@
 /*
- * mig_fit.h - would these GPU instances fit on a card, and if not, what is in the way?
+ * mig_fit.h - predicts whether GPU instances fit on a GPU, and finds what blocks them.
  *
- * As the driver does it when nobody names places: one after the other, each at the first
- * free place of the driver's own order. So a small one may end up where a large one needs
- * to be, though all would fit in another order.
+ * Without explicit placements, the driver creates instances one by one, each at the first free
+ * position in its own order. A small instance can therefore take the position that a large one
+ * needs, although all would fit in another order.
  */
 #ifndef DIVVY_DOCTOR_MIG_FIT_H
 #define DIVVY_DOCTOR_MIG_FIT_H
@@ -12,29 +12,29 @@
 #include "core/gpu/gpu.h"
 #include "core/plan/occupancy.h"
 
-#define MIG_FIT_MAX 16u /* instances in one command, or on a card */
+#define MIG_FIT_MAX 16u /* instances in one command, or on a GPU */
 #define MIG_FIT_ANYWHERE UINT32_MAX
 
 struct mig_fit_request {
     const struct profile *profile;
-    uint32_t start; /* where it is to be; MIG_FIT_ANYWHERE */
+    uint32_t start; /* the requested position, or MIG_FIT_ANYWHERE */
 };
 
 struct mig_fit_result {
-    bool known;          /* false: the driver's order is not known, and it matters */
-    bool fits;           /* as it is typed */
-    bool fits_elsewhere; /* all of them, at `starts`, and nothing has to go */
+    bool known;          /* false: the result depends on the driver's order, which is unknown */
+    bool fits;           /* they fit as requested, in the given order */
+    bool fits_elsewhere; /* they fit at `starts`, without destroying anything */
     uint32_t starts[MIG_FIT_MAX];
-    bool fits_without_idle;     /* once these instances are gone, which nobody uses */
-    uint32_t idle[MIG_FIT_MAX]; /* their ids */
+    bool fits_without_idle;     /* they fit once the unused instances in `idle` are destroyed */
+    uint32_t idle[MIG_FIT_MAX]; /* GPU instance IDs */
     size_t idle_count;
 };
 
-/* `empty`: as if nothing were on the card. At most MIG_FIT_MAX wants. */
+/* Checks at most MIG_FIT_MAX requests. With `empty`, the GPU's existing instances are ignored. */
 void mig_fit_check(const struct gpu *c, const struct mig_fit_request *wants, size_t count,
                    bool empty, struct mig_fit_result *ret);
 
-/* "1g.10gb and 2g.20gb": what could still be made, one at a time; "nothing". */
+/* Appends the profiles that still fit, each on its own: "1g.10gb, 2g.20gb", or "nothing". */
 void mig_fit_format_free(struct text *t, const struct gpu *c);
 
 #endif

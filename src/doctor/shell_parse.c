@@ -12,8 +12,8 @@ struct reader {
     const char *at, *end;
     unsigned line;
     struct text word;
-    bool in_word; /* '' is a word, too */
-    bool dropped; /* the next word is a file that something is written to or read from */
+    bool in_word; /* an empty '' is also a word */
+    bool dropped; /* the next word is the target of a redirection */
     struct command now;
     struct commands *ret;
 };
@@ -73,7 +73,7 @@ static void take(struct reader *r, const char *from, size_t len)
     r->in_word = true;
 }
 
-/* "it's": as no shell would have it, but as guides are written. */
+/* Treats the quote in "it's" as an apostrophe. A shell would not, but guides contain prose. */
 static bool is_apostrophe(const struct reader *r)
 {
     bool inside =
@@ -81,7 +81,7 @@ static bool is_apostrophe(const struct reader *r)
     return inside && r->at[1 + strcspn(r->at + 1, "'\n")] != '\'';
 }
 
-/* Commands are written as lists, too: ["nvidia-smi", "-L"] */
+/* Handles commands written as lists: ["nvidia-smi", "-L"] */
 static void end_item(struct reader *r)
 {
     size_t len = strspn(r->at, ",]");
@@ -91,7 +91,7 @@ static void end_item(struct reader *r)
     }
 }
 
-/* A quote that is never closed is an apostrophe, too. */
+/* A quote that is never closed is ignored, like an apostrophe. */
 static void take_quoted(struct reader *r, char quote)
 {
     const char *from = ++r->at;
@@ -140,12 +140,12 @@ static void read_one(struct reader *r)
         end_word(r);
         r->at++;
     } else if (c == '\\' && r->at + 1 < r->end) {
-        size_t skip = r->at[1] == '\r' ? 3 : 2; /* a line that goes on */
-        bool goes_on = r->at[skip - 1] == '\n';
-        if (!goes_on)
+        size_t skip = r->at[1] == '\r' ? 3 : 2; /* line continuation */
+        bool continues = r->at[skip - 1] == '\n';
+        if (!continues)
             take(r, r->at + 1, 1);
-        r->line += goes_on;
-        r->at += goes_on ? skip : 2;
+        r->line += continues;
+        r->at += continues ? skip : 2;
     } else if (c == '#' && !r->in_word && !text_starts(r->at, "#SBATCH ")) {
         skip_comment(r);
     } else if (c == '\n' || strchr(";|()`", c)) {
@@ -167,7 +167,7 @@ static void read_one(struct reader *r)
 
 void shell_read(const char *text, size_t len, unsigned line, struct commands *ret)
 {
-    auto_free char *copy = text_fmt("%.*s", (int)len, text); /* ends with a NUL */
+    auto_free char *copy = text_fmt("%.*s", (int)len, text); /* NUL-terminated */
     struct reader r = {
         .at = copy, .end = copy + strlen(copy), .line = line, .word = TEXT_INIT, .ret = ret
     };
@@ -178,7 +178,7 @@ void shell_read(const char *text, size_t len, unsigned line, struct commands *re
 }
 
 /* "/usr/bin/nvidia-smi", "ExecStart=/usr/bin/nvidia-smi", "ExecStart=-/usr/bin/…" */
-static bool names(const char *word, const char *program)
+static bool names_program(const char *word, const char *program)
 {
     const char *slash = strrchr(word, '/');
     const char *equals = strchr(word, '=');
@@ -189,7 +189,7 @@ static bool names(const char *word, const char *program)
 char *const *command_args_after(const struct command *c, const char *program)
 {
     for (size_t i = 0; i < c->count; i++)
-        if (names(c->words[i], program))
+        if (names_program(c->words[i], program))
             return c->words + i + 1;
     return NULL;
 }

@@ -1,12 +1,13 @@
 /*
- * shell_parse.h - the commands in a piece of shell text, one by one. Nothing is run or expanded.
+ * shell_parse.h - splits shell text into commands. Nothing is executed or expanded.
  *
  *     sudo nvidia-smi -i 0 -mig 1 && \
- *       docker run --gpus '"device=0,1"' image     # two commands, of lines 1 and 2
+ *         docker run --gpus '"device=0,1"' image     # two commands, on lines 1 and 2
  *
- * Guides and settings can be read as well: their prose gives commands that nobody knows, and a
- * list such as ["nvidia-smi", "-L"] is a command. Words are as the program would get them: quotes, comments, redirections and line breaks are
- * gone. What a shell would put in for $X or $(…) nobody knows here: such a word is not plain.
+ * Guides and configuration files can be parsed too: prose yields commands that no rule matches, and
+ * a list such as ["nvidia-smi", "-L"] is a command. Words are as the program would receive them,
+ * without quotes, comments, redirections and line continuations. The value of $X or $(…) is
+ * unknown, so a word that contains one is not literal.
  */
 #ifndef DIVVY_DOCTOR_SHELL_PARSE_H
 #define DIVVY_DOCTOR_SHELL_PARSE_H
@@ -17,9 +18,9 @@
 #include "base/text.h"
 
 struct command {
-    char **words; /* NULL-terminated; assignments in front are words, too */
+    char **words; /* NULL-terminated; includes leading assignments */
     size_t count, alloc;
-    unsigned line; /* of its first word, from 1 */
+    unsigned line; /* line of the first word, counted from 1 */
 };
 
 struct commands {
@@ -34,28 +35,28 @@ struct commands {
 
 void commands_done(struct commands *c);
 
-/* Appends the commands of `text`; its first line has the number `line`. */
+/* Appends the commands of `text`, whose first line has the number `line`. */
 void shell_read(const char *text, size_t len, unsigned line, struct commands *ret);
 
-/* Appends one command whose words are known already. */
+/* Appends one command that is already split into words. */
 void commands_add(struct commands *c, char *const *words, unsigned line);
 
 /*
- * The words behind a program, whatever stands in front of it (sudo, env, ExecStart=, a path);
- * NULL: the command does not run it.
+ * Returns the arguments that follow `program`, whatever precedes it (sudo, env, ExecStart=, a
+ * directory). NULL if the command does not run it.
  */
 char *const *command_args_after(const struct command *c, const char *program);
 
 /*
- * What a variable is set to: "X=1 prog", "export X=1", "-e X=1", and as others write it,
- * os.environ["X"] = "1" and X: "1". NULL: it is not.
+ * Returns the value that the command assigns to `variable`, or NULL. Recognizes "X=1 prog", "export
+ * X=1", "-e X=1", Python's os.environ["X"] = "1" and YAML's X: "1".
  */
 const char *command_variable_value(const struct command *c, const char *variable);
 
-/* Does a program get this word as it stands here? */
+/* True if the word is not empty and a shell would pass it on without expansion. */
 bool shell_word_is_literal(const char *word);
 
-/* Appends words as they may be typed. */
+/* Appends the words, quoted for a shell where necessary. */
 void shell_format_args(struct text *t, char *const *words);
 
 #endif

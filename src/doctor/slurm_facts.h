@@ -1,10 +1,10 @@
 /*
- * slurm_facts.h - what slurm.conf and gres.conf say of one node's GPUs. Pure.
+ * slurm_facts.h - extracts one node's GPU configuration from slurm.conf and gres.conf. No I/O.
  *
  *     slurm_facts_read(&site.conf, &site.gres, "node07", &f.slurm);
  *
- * Only what doctor asks is read: how many GPUs the node's line promises, and how many, by
- * which device files, gres.conf lists. `divvy slurm check` says more (slurm/conf/check.h).
+ * Only what the doctor needs is read: the GPU count on the node's line, and the count and device
+ * files in gres.conf. `divvy slurm check` checks more (slurm/conf/check.h).
  */
 #ifndef DIVVY_DOCTOR_SLURM_FACTS_H
 #define DIVVY_DOCTOR_SLURM_FACTS_H

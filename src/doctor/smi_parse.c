@@ -7,13 +7,13 @@
 
 #include "base/cleanup.h"
 
-enum takes { NOTHING = 0, VALUE, PERHAPS };
+enum takes { NOTHING = 0, VALUE, OPTIONAL_VALUE };
 
-/* One that has no place in struct smi is known, and does not matter. */
+/* An option without a field in struct smi is recognized and ignored. */
 static const struct smi_option {
     const char *brief, *full;
     enum takes takes;
-    size_t place; /* 0: none (`mig` is there) */
+    size_t place; /* field offset; 0: none (`mig` is at offset 0) */
 } main_options[] = {
     { "-i", "--id", VALUE, offsetof(struct smi, gpus) },
     { "-mig", "--multi-instance-gpu", VALUE, offsetof(struct smi, mode) },
@@ -23,7 +23,7 @@ static const struct smi_option {
     { "-gi", "--gpu-instance-id", VALUE, offsetof(struct smi, gi) },
     { "-ci", "--compute-instance-id", VALUE, 0 },
     { "-cgi", "--create-gpu-instance", VALUE, offsetof(struct smi, cgi) },
-    { "-cci", "--create-compute-instance", PERHAPS, offsetof(struct smi, cci) },
+    { "-cci", "--create-compute-instance", OPTIONAL_VALUE, offsetof(struct smi, cci) },
     { "-dgi", "--destroy-gpu-instance", NOTHING, offsetof(struct smi, dgi) },
     { "-dci", "--destroy-compute-instance", NOTHING, offsetof(struct smi, dci) },
     { "-C", "--default-compute-instance", NOTHING, offsetof(struct smi, with_compute) },
@@ -47,8 +47,8 @@ static const struct smi_option *find(const struct smi_option *list, size_t n, co
     return NULL;
 }
 
-/* nvidia-smi has a hundred others; these are known from guides, and not among them. */
-static bool is_invented(const char *word)
+/* Options that appear in guides but do not exist. nvidia-smi has too many real ones to list. */
+static bool is_known_mistake(const char *word)
 {
     static const char *const invented[] = { "--mig-mode",   "-mig-mode",    "--mig",
                                             "--enable-mig", "--mig-enable", "--lgip",
@@ -78,7 +78,7 @@ void smi_read(char *const *words, struct smi *ret)
     for (words += ret->mig; *words; words++) {
         const struct smi_option *o = find(list, n, *words);
         const char *equals = strchr(*words, '=');
-        bool unknown = !o && (*words)[0] == '-' && (ret->mig || is_invented(*words));
+        bool unknown = !o && (*words)[0] == '-' && (ret->mig || is_known_mistake(*words));
         if (unknown && !ret->unknown)
             ret->unknown = *words;
         if (!o)
@@ -91,8 +91,8 @@ void smi_read(char *const *words, struct smi *ret)
     }
 }
 
-/* "0", "GPU-…", "00000000:07:00.0", "07:00.0" */
-static bool means(const char *word, size_t len, const struct gpu *c)
+/* Matches an index, UUID or bus ID: "0", "GPU-…", "00000000:07:00.0", "07:00.0". */
+static bool identifies_gpu(const char *word, size_t len, const struct gpu *c)
 {
     auto_free char *one = text_fmt("%.*s", (int)len, word);
     auto_free char *index = text_fmt("%u", c->index);
@@ -101,11 +101,11 @@ static bool means(const char *word, size_t len, const struct gpu *c)
            (strchr(one, ':') && strcasecmp(c->bus_id + more, one) == 0);
 }
 
-static bool is_meant(const struct smi *s, const struct gpu *c)
+static bool is_selected(const struct smi *s, const struct gpu *c)
 {
     for (const char *at = s->gpus; *at;) {
         size_t len = strcspn(at, ",");
-        if (means(at, len, c))
+        if (identifies_gpu(at, len, c))
             return true;
         at += len + (at[len] == ',');
     }
@@ -120,7 +120,7 @@ size_t smi_gpus(const struct facts *f, const struct smi *s, size_t *ret, size_t 
         any_on = any_on || f->inv.gpus[i].gpu.mig_now;
     for (size_t i = 0; i < f->inv.gpu_count && n < max; i++) {
         const struct gpu *c = &f->inv.gpus[i].gpu;
-        bool meant = s->gpus   ? is_meant(s, c)
+        bool meant = s->gpus   ? is_selected(s, c)
                      : !s->mig ? true
                      : any_on  ? c->mig_now
                                : c->mig_capable;

@@ -1,7 +1,7 @@
 /*
- * smi_parse.h - what a command line of nvidia-smi asks for.
+ * smi_parse.h - parses the MIG-related options of an nvidia-smi command line.
  *
- *     nvidia-smi mig -i 0 -cgi 9,14:2 -C      mig, cards "0", cgi "9,14:2", with_compute
+ *     nvidia-smi mig -i 0 -cgi 9,14:2 -C      mig, gpus "0", cgi "9,14:2", with_compute
  */
 #ifndef DIVVY_DOCTOR_SMI_PARSE_H
 #define DIVVY_DOCTOR_SMI_PARSE_H
@@ -9,24 +9,25 @@
 #include "doctor/facts.h"
 
 struct smi {
-    bool mig;            /* its subcommand */
+    bool mig;            /* the subcommand `mig` */
     const char *gpus;    /* -i; NULL: all */
     const char *gi;      /* -gi */
     const char *mode;    /* -mig 1 */
     const char *compute; /* -c EXCLUSIVE_PROCESS */
     const char *cgi;     /* -cgi LIST */
-    bool cci, dci, dgi;  /* makes compute instances; destroys these, or GPU instances */
+    bool cci, dci, dgi;  /* create compute instances; destroy compute or GPU instances */
     bool with_compute;   /* -C */
     bool lists_compute;  /* -lcip */
-    const char *unknown; /* the first option that nvidia-smi does not have; NULL */
+    const char *unknown; /* the first option that nvidia-smi does not have, or NULL */
 };
 
-/* `words` stand behind nvidia-smi; the strings are borrowed from them. */
+/* `words` are the arguments after nvidia-smi. The strings in `ret` are borrowed from them. */
 void smi_read(char *const *words, struct smi *ret);
 
 /*
- * The cards that a command is about, as places in f->inv: at most `max`. Without -i `mig` means
- * those in MIG mode, or where none is, all that could be.
+ * Stores the indexes in f->inv of at most `max` GPUs that the command addresses, and returns their
+ * number. Without -i, `mig` addresses the GPUs in MIG mode or, if there are none, all MIG-capable
+ * GPUs.
  */
 size_t smi_gpus(const struct facts *f, const struct smi *s, size_t *ret, size_t max);
 

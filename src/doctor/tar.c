@@ -33,7 +33,7 @@ void tar_add(struct text *tar, const char *name, const char *data, size_t len, i
     (void)snprintf(h.mtime, sizeof h.mtime, "%011" PRIo64, (uint64_t)mtime_s);
     memcpy(h.magic, "ustar", 6);
     memcpy(h.version, "00", 2);
-    memset(h.sum, ' ', sizeof h.sum); /* as it counts itself */
+    memset(h.sum, ' ', sizeof h.sum); /* the checksum field counts as spaces */
     for (size_t i = 0; i < sizeof h; i++)
         sum += ((const unsigned char *)&h)[i];
     (void)snprintf(h.sum, sizeof h.sum, "%06o", sum);

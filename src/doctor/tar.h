@@ -1,5 +1,5 @@
 /*
- * tar.h - files in memory, one after the other, as `tar` reads them (POSIX ustar). Pure.
+ * tar.h - builds a tar archive (POSIX ustar) in memory. No I/O.
  *
  *     tar_add(&t, "divvy-doctor/findings.json", text, len, mtime);
  *     tar_end(&t);
@@ -11,7 +11,7 @@
 
 #include "base/text.h"
 
-/* `name` has at most 99 bytes; the file belongs to nobody in particular, mode 0644. */
+/* Appends a file with UID and GID 0 and mode 0644. `name` has at most 99 bytes. */
 void tar_add(struct text *tar, const char *name, const char *data, size_t len, int64_t mtime_s);
 void tar_end(struct text *tar);
 

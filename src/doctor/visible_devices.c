@@ -6,14 +6,14 @@
 #include "base/cleanup.h"
 #include "doctor/shell_parse.h"
 
-#define SEVERAL_SINCE 570u /* a process may use several slices */
+#define SEVERAL_SINCE 570u /* first driver on which a process can use several slices */
 
 static bool is_number(const char *word)
 {
     return word[0] && !word[strspn(word, "0123456789")];
 }
 
-/* All cards answered, and those in MIG mode said what slices they have. */
+/* True if every GPU responded and its slices are known, and the caller is not inside a job. */
 static bool all_seen(const struct facts *f)
 {
     for (size_t i = 0; i < f->inv.gpu_count; i++) {
@@ -24,8 +24,8 @@ static bool all_seen(const struct facts *f)
     return f->inv.gpu_count > 0 && !f->session.in_job;
 }
 
-/* CUDA takes the first letters of a card's UUID, too. */
-static bool is_here(const struct facts *f, const char *word)
+/* CUDA also accepts a prefix of a GPU's UUID. */
+static bool is_known_uuid(const struct facts *f, const char *word)
 {
     bool old = text_starts(word, "MIG-GPU-");
     for (size_t i = 0; i < f->inv.gpu_count; i++) {
@@ -55,29 +55,29 @@ static bool gpu_models_differ(const struct facts *f)
     return false;
 }
 
-static enum visible_problem judge_word(const struct facts *f, const char *word)
+static enum visible_problem check_entry(const struct facts *f, const char *word)
 {
     bool uuid = text_starts(word, "GPU-") || text_starts(word, "MIG-");
     if (strcmp(word, "-1") == 0 || strcmp(word, "NoDevFiles") == 0)
-        return VISIBLE_OK; /* on purpose */
+        return VISIBLE_OK; /* hides the GPUs on purpose */
     if (!uuid && !is_number(word))
         return VISIBLE_BAD_SYNTAX;
     if (uuid)
-        return all_seen(f) && !is_here(f, word) ? VISIBLE_UNKNOWN_UUID : VISIBLE_OK;
+        return all_seen(f) && !is_known_uuid(f, word) ? VISIBLE_UNKNOWN_UUID : VISIBLE_OK;
     if (all_seen(f) && !any_mig(f) && strtoul(word, NULL, 10) >= f->inv.gpu_count)
         return VISIBLE_OUT_OF_RANGE;
     bool by_bus = f->session.cuda_order && strcmp(f->session.cuda_order, "PCI_BUS_ID") == 0;
     return gpu_models_differ(f) && !by_bus ? VISIBLE_AMBIGUOUS_ORDER : VISIBLE_OK;
 }
 
-/* *ret_word: what is meant; the caller frees it. */
-static enum visible_problem judge(const struct facts *f, const char *value, char **ret_word)
+/* `*ret_word` receives the offending entry; the caller frees it. */
+static enum visible_problem find_problem(const struct facts *f, const char *value, char **ret_word)
 {
     size_t slices = 0;
     for (const char *at = value; at && shell_word_is_literal(value) && *at;) {
         size_t len = strcspn(at, ",");
         auto_free char *word = text_fmt("%.*s", (int)len, at);
-        enum visible_problem fault = judge_word(f, word);
+        enum visible_problem fault = check_entry(f, word);
         slices += text_starts(word, "MIG-");
         if (fault != VISIBLE_OK) {
             *ret_word = take_ptr(word);
@@ -89,52 +89,52 @@ static enum visible_problem judge(const struct facts *f, const char *value, char
     return slices > 1 && branch && branch < SEVERAL_SINCE ? VISIBLE_SEVERAL_SLICES : VISIBLE_OK;
 }
 
-static void say_form(const char *word, struct findings *ret)
+static void report_bad_syntax(const char *word, struct findings *ret)
 {
     struct finding *x = finding_add(ret, "CUDA does not know '%s' in CUDA_VISIBLE_DEVICES", word);
     finding_why(x,
-                "It takes numbers and UUIDs, and ignores this word and all behind it, so "
+                "It accepts indexes and UUIDs, and ignores this entry and all after it, so "
                 "programs find fewer GPUs, or none.%s",
                 strchr(word, ':') ? " The form 0:1 is for NVIDIA_VISIBLE_DEVICES." : "");
     finding_next(x, "nvidia-smi -L");
 }
 
-static void say_gone(const char *word, struct findings *ret)
+static void report_unknown_uuid(const char *word, struct findings *ret)
 {
     struct finding *x = finding_add(ret, "there is no %s here", word);
-    finding_why(x, "CUDA_VISIBLE_DEVICES names a slice or card that is gone, so programs find no "
-                   "GPU. The UUID of a slice changes when cards are cut in another way.");
+    finding_why(x, "CUDA_VISIBLE_DEVICES names a slice or GPU that no longer exists, so programs "
+                   "find no GPU. A slice's UUID changes when the GPU is partitioned differently.");
     finding_next(x, "nvidia-smi -L");
 }
 
-static void say_beyond(const struct facts *f, const char *word, struct findings *ret)
+static void report_out_of_range(const struct facts *f, const char *word, struct findings *ret)
 {
     size_t n = f->inv.gpu_count;
     struct finding *x = finding_add(ret, "there is no GPU number %s here", word);
-    finding_why(x,
-                "CUDA_VISIBLE_DEVICES may name 0 to %zu. Programs that count on more say "
-                "'invalid device ordinal'. Inside a program the GPUs that it sees are numbered "
-                "from 0 again.",
-                n - 1);
+    finding_why(
+        x,
+        "CUDA_VISIBLE_DEVICES may name 0 to %zu. Programs that expect more fail with 'invalid "
+        "device ordinal'. Inside a program, the visible GPUs are renumbered from 0.",
+        n - 1);
     finding_next(x, "nvidia-smi -L");
 }
 
-static void say_several(const struct facts *f, struct findings *ret)
+static void report_several_slices(const struct facts *f, struct findings *ret)
 {
     struct finding *x = finding_add(ret, "a program sees only the first of these slices");
     finding_why(x,
-                "With driver %u a process can use one slice; PyTorch then counts one GPU. Start "
-                "a process for each slice, or take a larger slice:",
+                "With driver %u a process can use only one slice, so PyTorch counts one GPU. Start "
+                "a process for each slice, or use a larger slice:",
                 facts_driver_branch(f));
     finding_next(x, "nvidia-smi mig -lgip");
 }
 
-static void say_order(const char *word, struct findings *ret)
+static void report_ambiguous_order(const char *word, struct findings *ret)
 {
     struct finding *x =
-        finding_add(ret, "GPU %s may be another card for CUDA than for nvidia-smi", word);
-    finding_why(x, "The cards here are of several kinds. CUDA counts the fastest first, and "
-                   "nvidia-smi by their place on the bus. This makes them agree:");
+        finding_add(ret, "GPU %s may be a different GPU for CUDA than for nvidia-smi", word);
+    finding_why(x, "This machine has several GPU models. CUDA numbers the fastest first, and "
+                   "nvidia-smi numbers them in PCI bus order. To make them agree:");
     finding_next(x, "export CUDA_DEVICE_ORDER=PCI_BUS_ID");
 }
 
@@ -142,25 +142,25 @@ void visible_devices_check(const struct facts *f, const char *value, enum visibl
                            struct findings *ret)
 {
     auto_free char *word = NULL;
-    if (judge(f, value, &word) != what)
+    if (find_problem(f, value, &word) != what)
         return;
     switch (what) {
     case VISIBLE_OK:
         break;
     case VISIBLE_BAD_SYNTAX:
-        say_form(word, ret);
+        report_bad_syntax(word, ret);
         break;
     case VISIBLE_UNKNOWN_UUID:
-        say_gone(word, ret);
+        report_unknown_uuid(word, ret);
         break;
     case VISIBLE_OUT_OF_RANGE:
-        say_beyond(f, word, ret);
+        report_out_of_range(f, word, ret);
         break;
     case VISIBLE_SEVERAL_SLICES:
-        say_several(f, ret);
+        report_several_slices(f, ret);
         break;
     case VISIBLE_AMBIGUOUS_ORDER:
-        say_order(word, ret);
+        report_ambiguous_order(word, ret);
         break;
     }
 }

@@ -1,8 +1,8 @@
 /*
- * visible_devices.h - what CUDA makes of a value of CUDA_VISIBLE_DEVICES on this machine.
+ * visible_devices.h - checks a value of CUDA_VISIBLE_DEVICES against this machine.
  *
- * It takes numbers and UUIDs, separated by commas, and stops at the first that it does not
- * know, without a word. So a slip leaves a program with fewer cards than were named.
+ * CUDA accepts a comma-separated list of indexes and UUIDs, and silently stops at the first invalid
+ * entry. A typo therefore leaves a program with fewer GPUs than intended.
  */
 #ifndef DIVVY_DOCTOR_VISIBLE_DEVICES_H
 #define DIVVY_DOCTOR_VISIBLE_DEVICES_H
@@ -11,14 +11,14 @@
 
 enum visible_problem {
     VISIBLE_OK = 0,
-    VISIBLE_BAD_SYNTAX,      /* "0:1", "gpu0", "all": other programs take these */
-    VISIBLE_UNKNOWN_UUID,    /* a UUID that no card or slice here has */
-    VISIBLE_OUT_OF_RANGE,    /* a number that is too high */
-    VISIBLE_SEVERAL_SLICES,  /* slices of which only the first counts */
-    VISIBLE_AMBIGUOUS_ORDER, /* a number that may mean another card than in nvidia-smi */
+    VISIBLE_BAD_SYNTAX,      /* "0:1", "gpu0", "all": the syntax of other programs */
+    VISIBLE_UNKNOWN_UUID,    /* a UUID that no GPU or slice here has */
+    VISIBLE_OUT_OF_RANGE,    /* an index that is too high */
+    VISIBLE_SEVERAL_SLICES,  /* several slices, of which CUDA uses only the first */
+    VISIBLE_AMBIGUOUS_ORDER, /* an index that may mean a different GPU than in nvidia-smi */
 };
 
-/* Adds a finding when that is what is wrong with `value` (NULL: the variable is not set). */
+/* Adds a finding if `what` is the first problem of `value` (NULL: the variable is not set). */
 void visible_devices_check(const struct facts *f, const char *value, enum visible_problem what,
                            struct findings *ret);
 

@@ -1,4 +1,4 @@
-/* The node itself: its cards, its container runtime, and the programs that run on it. */
+/* Rules about the node itself: its GPUs, its container runtime and its processes. */
 #include "doctor/kubernetes/check.h"
 
 #include <stdarg.h>
@@ -31,7 +31,7 @@ void kubelet_node_done(struct kubelet_node *s)
     *s = (struct kubelet_node)KUBELET_NODE_INIT;
 }
 
-/* ---- what the rules share ---- */
+/* ---- helpers for the rules ---- */
 
 struct finding *kubelet_add_finding(struct findings *ret, enum severity severity, const char *id,
                                     const char *fmt, ...)
@@ -77,26 +77,29 @@ char *toml_value(const char *toml, const char *key)
         at = equals + 1 + strspn(equals + 1, " \t");
         const char *end = at + strcspn(at, *at == '[' ? "]" : "\n#");
         for (; at < end; at++)
-            if (!strchr(" \t\r\n", *at)) /* of lists over several lines, too */
+            if (!strchr(" \t\r\n", *at)) /* a list may span lines */
                 text_addn(&value, at, 1);
         return text_take(&value);
     }
     return NULL;
 }
 
-/* ---- cards ---- */
+/* ---- GPUs ---- */
 
 static void no_gpus(const struct kubelet_node *s, struct findings *ret)
 {
     if (kubelet_count_gpus(s) || !s->inv.gpu_count)
         return;
-    struct finding *x = kubelet_add_finding(ret, SEVERITY_TROUBLE, "no-cards",
-                                            "no card is set aside for Kubernetes");
-    finding_why(x, "Only cards of pool kubernetes are offered to pods.");
+    struct finding *x =
+        kubelet_add_finding(ret, SEVERITY_TROUBLE, "no-cards", "no GPU is assigned to Kubernetes");
+    finding_why(x, "Only GPUs in pool kubernetes are offered to pods.");
     finding_next(x, "sudo divvy pool gpu%u kubernetes", s->inv.gpus[0].gpu.ordinal);
 }
 
-/* Cut by hand or by a layout; the DRA driver cuts by itself. */
+/*
+ * With the device plugin, slices are created by hand or by a layout. The DRA driver creates its
+ * own.
+ */
 static void empty_gpus(const struct kubelet_node *s, struct findings *ret)
 {
     for (size_t i = 0; i < s->inv.gpu_count && !s->driver; i++) {
@@ -179,10 +182,10 @@ static void old_runtime(const struct kubelet_node *s, struct findings *ret)
                    : s->runtime != RUNTIME_CRIO || !kubelet_is_older(s->runtime_version, 1, 23))
         return;
     struct finding *x =
-        kubelet_add_finding(ret, SEVERITY_BROKEN, "old-runtime", "%s %s does not know CDI",
+        kubelet_add_finding(ret, SEVERITY_BROKEN, "old-runtime", "%s %s does not support CDI",
                             containerd ? "containerd" : "CRI-O", s->runtime_version);
     finding_why(x,
-                "Containers get their devices by CDI. Install %s or later, or use NVIDIA's "
+                "Containers get their devices through CDI. Install %s or later, or use NVIDIA's "
                 "container runtime and this setting in /etc/divvy/kubernetes.env:",
                 containerd ? "containerd 1.7" : "CRI-O 1.23");
     finding_next(x, "DEVICE_LIST_STRATEGY=envvar");
@@ -229,15 +232,15 @@ static void cdi_is_off(const struct kubelet_node *s, struct findings *ret)
         kubelet_is_older(s->runtime_version, 1, 7))
         return;
     auto_free char *on = toml_value(s->runtime_config, "enable_cdi");
-    /* Off by default before 2.0; and from 2.1 on it cannot be switched off. */
+    /* CDI is off by default before 2.0, and cannot be disabled from 2.1 on. */
     if (on ? strcmp(on, "false") != 0 : !kubelet_is_older(s->runtime_version, 2, 0))
         return;
     AUTO(runtime_settings) struct runtime_settings settings = runtime_settings_of(s);
     struct finding *x = kubelet_add_finding(ret, SEVERITY_BROKEN, "cdi-off",
                                             "containerd gives no CDI devices to containers");
     finding_why(x,
-                "Pods stay in CreateContainerError: unresolvable CDI devices. Write this into %s, "
-                "and restart containerd; pods run on:",
+                "Pods stay in CreateContainerError: unresolvable CDI devices. Add this to %s, and "
+                "restart containerd; pods keep running:",
                 settings.file);
     if (settings.create)
         finding_next(x, "%s", settings.create);
@@ -248,7 +251,7 @@ static void cdi_is_off(const struct kubelet_node *s, struct findings *ret)
     finding_next(x, "%s", settings.restart);
 }
 
-/* /run and /var/run are one. */
+/* /var/run is a link to /run. */
 static const char *without_var(const char *path)
 {
     return text_starts(path, "/var/run/") ? path + strlen("/var") : path;
@@ -275,8 +278,8 @@ static void other_dir(const struct kubelet_node *s, struct findings *ret)
     struct finding *x = kubelet_add_finding(ret, SEVERITY_BROKEN, "cdi-folder",
                                             "%s does not look for Divvy's CDI file",
                                             s->runtime == RUNTIME_CRIO ? "CRI-O" : "containerd");
-    finding_why(x, "It is %s; cdi_spec_dirs is %s]. Add the folder there, and restart %s.", s->cdi,
-                list, s->runtime == RUNTIME_CRIO ? "CRI-O" : "containerd");
+    finding_why(x, "The file is %s; cdi_spec_dirs is %s]. Add its directory there, and restart %s.",
+                s->cdi, list, s->runtime == RUNTIME_CRIO ? "CRI-O" : "containerd");
 }
 
 kubelet_rule *const kubelet_node_rules[] = {

@@ -1,14 +1,15 @@
 /*
- * check.h - what keeps the pods of this node from cards and slices?
+ * check.h - diagnoses why pods on a Kubernetes node cannot use its GPUs and slices.
  *
- * Pure: what was seen of the node goes in, findings come out, the worst first. Each has the
- * lines to write, or the commands that help. What is not known is no finding.
+ * No I/O: the facts about the node go in, and findings come out, worst first. Each finding has the
+ * lines or commands that fix it. Unknown facts cause no finding.
  *
- *     AUTO(kubelet_site) struct kubelet_node site = KUBELET_NODE_INIT;
- *     kubelet_check(&site, &found);
+ *     AUTO(kubelet_node) struct kubelet_node node = KUBELET_NODE_INIT;
+ *     … fill it in with gather.h …
+ *     kubelet_check(&node, &found);
  *
- * A new rule is a function in check.c or check_cluster.c, its line in the list there, and a site in
- * tests/unit/doctor/kubernetes/test_check.c on which it speaks.
+ * To add a rule, write its function in check.c or check_cluster.c, add it to the list there, and
+ * add a node that triggers it to tests/unit/doctor/kubernetes/test_check.c.
  */
 #ifndef DIVVY_DOCTOR_KUBERNETES_CHECK_H
 #define DIVVY_DOCTOR_KUBERNETES_CHECK_H
@@ -18,25 +19,25 @@
 
 enum kubelet_runtime { RUNTIME_UNKNOWN = 0, RUNTIME_CONTAINERD, RUNTIME_CRIO };
 
-/* What was seen of a node. Texts that are not known are NULL. */
+/* The facts about a node. Unknown strings are NULL. */
 struct kubelet_node {
-    char *node; /* this machine, as Kubernetes calls it */
+    char *node; /* this machine's name in Kubernetes */
     enum kubelet_runtime runtime;
     char *runtime_version; /* "1.7.24" */
-    char *runtime_config;  /* all settings, as the runtime itself prints them (TOML) */
-    char *runtime_file;    /* where people change them */
+    char *runtime_config;  /* the effective configuration that the runtime prints (TOML) */
+    char *runtime_file;    /* its configuration file */
     char *cdi;             /* path of Divvy's CDI specification; NULL: there is none */
-    char *cdi_content;     /* of that file */
+    char *cdi_content;     /* contents of that file */
     char *root_dir;        /* the kubelet's --root-dir, if it has that option */
     bool wrong_root;       /* Divvy's plugin or driver uses another directory */
     char *allocatable;     /* of the node, as JSON */
-    bool theirs;           /* NVIDIA's device plugin runs */
-    bool plugin, driver;   /* Divvy's device plugin, its DRA driver */
+    bool theirs;           /* NVIDIA's device plugin is running */
+    bool plugin, driver;   /* Divvy's device plugin or DRA driver is running */
     char *labels;          /* of the node, as JSON */
-    char *version;         /* of its kubelet: "v1.34.3" */
-    char *gates;           /* of the API server, as it tells Prometheus */
+    char *version;         /* kubelet version: "v1.34.3" */
+    char *gates;           /* the API server's feature gates, in Prometheus format */
     struct inventory inv;
-    char **unseen; /* what could not be looked at, for people */
+    char **unseen; /* descriptions of the facts that could not be collected */
 };
 
 #define KUBELET_NODE_INIT                                                                          \
@@ -48,8 +49,8 @@ void kubelet_node_done(struct kubelet_node *s);
 void kubelet_check(const struct kubelet_node *s, struct findings *ret);
 
 /*
- * The value of `key = …` in TOML, wherever it stands, as it is written there, in one line; NULL: it is
- * not there, or only in a comment. Caller frees.
+ * Returns the value of the first `key = …` in any TOML section, verbatim but without whitespace.
+ * NULL if the key is missing or commented out. Caller frees.
  */
 char *toml_value(const char *toml, const char *key);
 

@@ -1,4 +1,4 @@
-/* The node in its cluster: who offers its cards there, labels, and what the API server can do. */
+/* Rules about the node in its cluster: device plugins, labels and feature gates. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -17,30 +17,30 @@ static char *label(const struct kubelet_node *s, const char *name)
     return text_dup(value ? value : "");
 }
 
-static void take_node(const struct kubelet_node *s, struct finding *x)
+static void suggest_labels(const struct kubelet_node *s, struct finding *x)
 {
     finding_next(x,
                  "kubectl label --overwrite node %s " PLUGIN_LABEL "=divvy " MANAGER_LABEL "=divvy",
                  s->node);
 }
 
-/* ---- who offers the cards ---- */
+/* ---- device plugins ---- */
 
 static void two_plugins(const struct kubelet_node *s, struct findings *ret)
 {
     auto_free char *value = label(s, PLUGIN_LABEL);
     if (!s->theirs || !kubelet_count_gpus(s))
         return;
-    struct finding *x =
-        kubelet_add_finding(ret, SEVERITY_TROUBLE, "two-plugins",
-                            "NVIDIA's device plugin runs on this node, and offers its "
-                            "cards in Divvy's place");
+    struct finding *x = kubelet_add_finding(
+        ret, SEVERITY_TROUBLE, "two-plugins",
+        "NVIDIA's device plugin runs on this node, and offers its GPUs instead of Divvy");
     if (strcmp(value, "true") == 0) {
-        finding_why(x, "The GPU Operator runs it where a label says so. Give the node to Divvy:");
-        take_node(s, x);
+        finding_why(x,
+                    "The GPU Operator runs it on nodes with its label. Assign the node to Divvy:");
+        suggest_labels(s, x);
         return;
     }
-    finding_why(x, "Keep it away from nodes that Divvy serves, by the name of its daemon set:");
+    finding_why(x, "Exclude Divvy's nodes from its DaemonSet (adjust the name if necessary):");
     finding_next(x, "kubectl -n kube-system patch daemonset nvidia-device-plugin-daemonset -p "
                     "'{\"spec\":{\"template\":{\"spec\":{\"affinity\":{\"nodeAffinity\":{"
                     "\"requiredDuringSchedulingIgnoredDuringExecution\":{\"nodeSelectorTerms\":[{"
@@ -54,17 +54,17 @@ static void no_plugin(const struct kubelet_node *s, struct findings *ret)
     if (s->plugin || s->driver || s->theirs || !kubelet_count_gpus(s))
         return;
     struct finding *x = kubelet_add_finding(ret, SEVERITY_TROUBLE, "no-plugin",
-                                            "nobody offers this node's cards to pods");
+                                            "no plugin offers this node's GPUs to pods");
     if (text_starts(value, "divvy")) {
-        finding_why(x, "The node has the label for it. Why does the pod not run?");
+        finding_why(x, "The node has Divvy's label. Check why the plugin's pod is not running:");
         finding_next(x, "kubectl -n divvy get pods --field-selector spec.nodeName=%s", s->node);
         finding_next(x, "kubectl apply -k /usr/share/divvy/kubernetes/host");
         return;
     }
-    finding_why(x, "Start Divvy's device plugin on the node, or by a label where the cluster has "
-                   "Divvy's manifests:");
+    finding_why(x, "Start Divvy's device plugin on the node or, if the cluster has Divvy's "
+                   "manifests, label the node:");
     finding_next(x, "sudo systemctl enable --now divvy-device-plugin");
-    take_node(s, x);
+    suggest_labels(s, x);
 }
 
 static void two_managers(const struct kubelet_node *s, struct findings *ret)
@@ -74,14 +74,13 @@ static void two_managers(const struct kubelet_node *s, struct findings *ret)
         return;
     struct finding *x =
         kubelet_add_finding(ret, SEVERITY_TROUBLE, "two-managers",
-                            "the GPU Operator's mig-manager would cut the cards of this "
-                            "node as well");
-    finding_why(x, "It follows the label nvidia.com/mig.config, and then starts NVIDIA's device "
-                   "plugin again. Leave the node to Divvy:");
+                            "the GPU Operator's mig-manager would also partition this node's GPUs");
+    finding_why(x, "It acts on the label nvidia.com/mig.config, and then restarts NVIDIA's device "
+                   "plugin. Assign the node to Divvy:");
     finding_next(x, "kubectl label --overwrite node %s " MANAGER_LABEL "=divvy", s->node);
 }
 
-/* ---- what the cluster can do ---- */
+/* ---- cluster features ---- */
 
 static void old_kubelet(const struct kubelet_node *s, struct findings *ret)
 {
@@ -89,8 +88,8 @@ static void old_kubelet(const struct kubelet_node *s, struct findings *ret)
         return;
     struct finding *x =
         kubelet_add_finding(ret, SEVERITY_BROKEN, "old-kubelet",
-                            "kubelet %s does not hand CDI devices on to the runtime", s->version);
-    finding_why(x, "That begins with 1.29. Until then annotations do it; write this into "
+                            "kubelet %s does not pass CDI devices to the runtime", s->version);
+    finding_why(x, "That requires 1.29. With older versions, use annotations; add this to "
                    "/etc/divvy/kubernetes.env:");
     finding_next(x, "DEVICE_LIST_STRATEGY=cdi-annotations");
     finding_next(x, "sudo systemctl restart divvy-device-plugin");
@@ -110,10 +109,10 @@ static void gates(const struct kubelet_node *s, struct findings *ret)
         const char *id, *name, *without;
     } all[] = {
         { "gate-partitionable", "DRAPartitionableDevices",
-          "slices are not cut for pods; only those that exist are offered" },
+          "slices are not created on demand; only existing ones are offered" },
         { "gate-extended", "DRAExtendedResource",
-          "pods that ask for nvidia.com/mig-… get nothing; only claims work" },
-        { "gate-taints", "DRADeviceTaints", "pods are sent to sick cards as well" },
+          "pods that request nvidia.com/mig-… get nothing; only claims work" },
+        { "gate-taints", "DRADeviceTaints", "pods are also scheduled on unhealthy GPUs" },
     };
     for (size_t i = 0; s->driver && i < sizeof all / sizeof *all; i++) {
         if (!is_off(s, all[i].name))

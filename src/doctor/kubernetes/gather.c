@@ -21,16 +21,16 @@
 #define INPUT_MAX (64u << 20)
 #define DEFAULT_ROOT "/var/lib/kubelet"
 #define K3S "/var/lib/rancher/k3s"
-#define PATIENCE_US (10 * CLOCK_SECOND)
+#define TIMEOUT_US (10 * CLOCK_SECOND)
 
 /* ---- programs ---- */
 
-/* What it prints; NULL: it failed, or there is no such program. */
-static char *ask(char *const *argv)
+/* Runs a program and returns its output, or NULL if it fails or does not exist. Caller frees. */
+static char *run_for_output(char *const *argv)
 {
     AUTO(subprocess_result) struct subprocess_result end = SUBPROCESS_RESULT_INIT;
     struct subprocess r = { .argv = argv,
-                            .limit_us = PATIENCE_US,
+                            .limit_us = TIMEOUT_US,
                             .keep_bytes = SUBPROCESS_OUTPUT_MAX,
                             .tied = true,
                             .swept = true };
@@ -38,9 +38,9 @@ static char *ask(char *const *argv)
 }
 
 /* "containerd github.com/containerd/containerd 1.7.24 88bf19b" */
-static char *version_in(const char *said)
+static char *version_in(const char *output)
 {
-    for (const char *at = said; at && *at;
+    for (const char *at = output; at && *at;
          at += strcspn(at, " \n") + (at[strcspn(at, " \n")] != 0)) {
         const char *number = at + (*at == 'v');
         if (isdigit((unsigned char)*number))
@@ -51,18 +51,18 @@ static char *version_in(const char *said)
 
 /* ---- processes ---- */
 
-struct found {
-    char *containerd, *crio; /* how they were started, with NULs between the words */
+struct processes {
+    char *containerd, *crio; /* their command lines, with NUL-separated arguments */
     size_t containerd_len;
-    char *program; /* of the runtime */
-    char *root;    /* its "/", where that is not ours: divvy may run in a container */
+    char *program; /* the runtime's executable */
+    char *root;    /* its root directory, if different: divvy may run in a container */
     bool kubelet;
-    char *node; /* as the kubelet was told */
+    char *node; /* the kubelet's --hostname-override */
     char *kubelet_pid, *plugin_pid;
     bool k3s; /* its containerd hides its options */
 };
 
-static void found_done(struct found *f)
+static void processes_done(struct processes *f)
 {
     free(f->containerd);
     free(f->crio);
@@ -77,11 +77,12 @@ static char *read_of(const char *pid, const char *name, size_t *ret_len)
 {
     auto_free char *path = text_fmt("/proc/%s/%s", pid, name);
     char *text = NULL;
-    (void)file_read(AT_FDCWD, path, FILE_MAX, &text, ret_len, NULL); /* it may have ended */
+    /* the process may have exited */
+    (void)file_read(AT_FDCWD, path, FILE_MAX, &text, ret_len, NULL);
     return text;
 }
 
-/* The value of an option, as "--config=x" or in the next word. Borrowed; NULL: it is not there. */
+/* Returns the value of "--config=x" or "--config x", or NULL if it is missing. Borrowed. */
 static const char *option(const char *words, size_t len, const char *name)
 {
     size_t size = strlen(name);
@@ -96,7 +97,7 @@ static const char *option(const char *words, size_t len, const char *name)
     return NULL;
 }
 
-/* Not in a container: there another node may be played. */
+/* True if the process is in our PID namespace. A container may be running another node. */
 static bool is_of_this_node(const char *pid)
 {
     char own[64] = "", its[64] = "";
@@ -114,7 +115,7 @@ static char *root_of(const char *pid)
     return other ? take_ptr(path) : NULL;
 }
 
-/* It may have been started by its name alone, from a folder that is not on our PATH. */
+/* The program may have been started by name, from a directory that is not on our PATH. */
 static char *program_of(const char *pid, const char *words)
 {
     char real[PATH_MAX];
@@ -126,7 +127,8 @@ static char *program_of(const char *pid, const char *words)
     return same ? text_fmt("%.*s", (int)len, real) : text_dup(words);
 }
 
-static void see_runtime_process(const char *pid, char **place, size_t *ret_len, struct found *f)
+static void collect_runtime_process(const char *pid, char **place, size_t *ret_len,
+                                    struct processes *f)
 {
     if (*place)
         return;
@@ -140,8 +142,8 @@ static void see_runtime_process(const char *pid, char **place, size_t *ret_len, 
     f->k3s = readlink(link, real, sizeof real - 1) > 0 && text_starts(real, K3S "/");
 }
 
-/* The kernel keeps 15 letters of a name. */
-static void see_process(const char *pid, struct kubelet_node *s, struct found *f)
+/* The kernel truncates process names to 15 characters. */
+static void collect_process(const char *pid, struct kubelet_node *s, struct processes *f)
 {
     size_t len = 0;
     auto_free char *name = read_of(pid, "comm", NULL);
@@ -155,10 +157,10 @@ static void see_process(const char *pid, struct kubelet_node *s, struct found *f
         f->plugin_pid = text_dup(pid);
     if (name[0] == 'n' || name[0] == 'd' || !is_of_this_node(pid))
         return;
-    if (strcmp(name, "containerd") == 0 && !f->crio) /* beside CRI-O it is docker's */
-        see_runtime_process(pid, &f->containerd, &f->containerd_len, f);
+    if (strcmp(name, "containerd") == 0 && !f->crio) /* next to CRI-O, it belongs to docker */
+        collect_runtime_process(pid, &f->containerd, &f->containerd_len, f);
     if (strcmp(name, "crio") == 0)
-        see_runtime_process(pid, &f->crio, &len, f);
+        collect_runtime_process(pid, &f->crio, &len, f);
     if (strcmp(name, "kubelet") == 0 && !f->kubelet) {
         f->kubelet = true;
         auto_free char *words = read_of(pid, "cmdline", &len);
@@ -169,16 +171,16 @@ static void see_process(const char *pid, struct kubelet_node *s, struct found *f
     }
 }
 
-static void see_processes(struct kubelet_node *s, struct found *f)
+static void collect_processes(struct kubelet_node *s, struct processes *f)
 {
     auto_dir DIR *d = opendir("/proc");
     for (struct dirent *entry; d && (entry = readdir(d));)
         if (isdigit((unsigned char)entry->d_name[0]))
-            see_process(entry->d_name, s, f);
+            collect_process(entry->d_name, s, f);
 }
 
 /* Compares inodes, because a pod can mount the right directory under any name. */
-static bool uses_wrong_root(const struct kubelet_node *s, const struct found *f)
+static bool uses_wrong_root(const struct kubelet_node *s, const struct processes *f)
 {
     struct stat wanted, used;
     size_t len = 0;
@@ -199,8 +201,8 @@ static bool uses_wrong_root(const struct kubelet_node *s, const struct found *f)
 
 /* ---- the runtime ---- */
 
-/* The one that runs, else the one that is installed. */
-static void see_runtime(struct kubelet_node *s, const struct found *f)
+/* Uses the running runtime, or else the installed one. */
+static void collect_runtime(struct kubelet_node *s, const struct processes *f)
 {
     const char *path = getenv("PATH");
     auto_free char *installed = file_find_program(path ? path : "", "containerd");
@@ -218,7 +220,7 @@ static void see_runtime(struct kubelet_node *s, const struct found *f)
     s->runtime_file = text_dup(crio   ? "/etc/crio/crio.conf.d/divvy.conf"
                                : file ? file
                                       : "/etc/containerd/config.toml");
-    /* The first two words are for a runtime that has other files than we. */
+    /* The first two arguments are used only if the runtime has a different root directory. */
     char *there = f->root ? f->root : (char *)"/";
     char *version[] = { (char *)"chroot", there, program, (char *)"--version", NULL };
     char *crio_config[] = { (char *)"chroot", there, program, (char *)"config", NULL };
@@ -227,14 +229,14 @@ static void see_runtime(struct kubelet_node *s, const struct found *f)
                        s->runtime_file,  (char *)"config",
                        (char *)"dump",   NULL };
     size_t skip = f->root ? 0 : 2;
-    auto_free char *said = ask(version + skip);
-    s->runtime_version = version_in(said);
-    s->runtime_config = ask((crio ? crio_config : config) + skip);
+    auto_free char *output = run_for_output(version + skip);
+    s->runtime_version = version_in(output);
+    s->runtime_config = run_for_output((crio ? crio_config : config) + skip);
 }
 
 /* ---- Divvy's CDI file ---- */
 
-static void see_dir(struct kubelet_node *s, const char *root, const char *dir)
+static void find_cdi_file(struct kubelet_node *s, const char *root, const char *dir)
 {
     auto_free char *where = file_under(root, dir);
     auto_dir DIR *d = opendir(where);
@@ -252,7 +254,10 @@ static void see_dir(struct kubelet_node *s, const char *root, const char *dir)
 
 /* ---- the cluster ---- */
 
-/* Of an administrator, or the kubelet's own, which may read its node. */
+/*
+ * Returns an administrator's kubeconfig, or the kubelet's, which can read its own node. NULL: use
+ * kubectl's default.
+ */
 static char *find_kubeconfig(void)
 {
     static const char *const files[] = { "/etc/kubernetes/admin.conf", "/etc/rancher/k3s/k3s.yaml",
@@ -268,7 +273,7 @@ static char *find_kubeconfig(void)
     return NULL;
 }
 
-static void see_cluster(struct kubelet_node *s)
+static void query_cluster(struct kubelet_node *s)
 {
     auto_free char *file = find_kubeconfig();
     auto_free char *with = text_fmt("--kubeconfig=%s", file ? file : "");
@@ -282,7 +287,7 @@ static void see_cluster(struct kubelet_node *s)
                              "{\"\\n\"}{.status.allocatable}",
                      file ? with : NULL,
                      NULL };
-    /* The answer has thousands of lines. */
+    /* The response has thousands of lines. */
     char *gates[] = { (char *)"sh",
                       (char *)"-c",
                       (char *)"kubectl --request-timeout=5s get --raw /metrics \"$@\" | "
@@ -290,8 +295,8 @@ static void see_cluster(struct kubelet_node *s)
                       (char *)"sh",
                       file ? with : NULL,
                       NULL };
-    auto_free char *said = ask(node);
-    char *labels = said ? strchr(said, '\n') : NULL;
+    auto_free char *output = run_for_output(node);
+    char *labels = output ? strchr(output, '\n') : NULL;
     if (!labels)
         return;
     *labels = '\0';
@@ -299,9 +304,9 @@ static void see_cluster(struct kubelet_node *s)
     if (allocatable)
         *allocatable++ = '\0';
     s->allocatable = text_dup(allocatable);
-    s->version = text_dup(said);
+    s->version = text_dup(output);
     s->labels = text_dup(labels + 1);
-    s->gates = s->driver ? ask(gates) : NULL;
+    s->gates = s->driver ? run_for_output(gates) : NULL;
 }
 
 static int read_cluster(const char *input, struct kubelet_node *s, struct err *e)
@@ -332,12 +337,12 @@ static int read_cluster(const char *input, struct kubelet_node *s, struct err *e
     return 0;
 }
 
-/* ---- all of it ---- */
+/* ---- entry point ---- */
 
 static char *host_name(void)
 {
     char name[256] = "";
-    (void)gethostname(name, sizeof name - 1); /* "" is no node, and is told */
+    (void)gethostname(name, sizeof name - 1); /* "" matches no node, which is reported */
     for (char *p = name; *p; p++)
         *p = (char)tolower((unsigned char)*p);
     return text_dup(name);
@@ -347,25 +352,25 @@ int kubelet_node_gather(const struct kubelet_options *place, struct kubelet_node
                         struct err *e)
 {
     const char *dir = place->dir ? place->dir : DEFAULT_ROOT;
-    const char *node = place->node ? place->node : getenv("NODE_NAME"); /* of our manifests */
-    AUTO(found) struct found f = { .node = NULL };
-    see_processes(ret, &f);
+    const char *node = place->node ? place->node : getenv("NODE_NAME"); /* set by our manifests */
+    AUTO(processes) struct processes f = { .node = NULL };
+    collect_processes(ret, &f);
     if ((place->dir || !(f.kubelet || f.k3s)) && access(dir, F_OK) < 0 && errno == ENOENT)
-        return err_set(e, -ENOENT,
-                       "there is no kubelet here: %s does not exist; --kubelet DIR names another "
-                       "folder",
-                       dir);
+        return err_set(
+            e, -ENOENT,
+            "there is no kubelet here: %s does not exist; specify its directory with --kubelet DIR",
+            dir);
     ret->node = node ? text_dup(node) : f.node ? take_ptr(f.node) : host_name();
-    see_runtime(ret, &f);
-    see_dir(ret, place->root ? place->root : "/", "/run/cdi");
-    see_dir(ret, "/", "/run/cdi");
-    see_dir(ret, "/", "/etc/cdi");
+    collect_runtime(ret, &f);
+    find_cdi_file(ret, place->root ? place->root : "/", "/run/cdi");
+    find_cdi_file(ret, "/", "/run/cdi");
+    find_cdi_file(ret, "/", "/etc/cdi");
     ret->wrong_root = uses_wrong_root(ret, &f);
     int r = place->input ? read_cluster(place->input, ret, e) : 0;
     if (r < 0)
         return r;
     if (!place->input)
-        see_cluster(ret);
+        query_cluster(ret);
     if (ret->driver && ret->labels && !ret->gates)
         strv_add(&ret->unseen, "the feature gates, which 'kubectl get --raw /metrics' lists");
     if (!ret->runtime_config)

@@ -1,12 +1,12 @@
 /*
- * gather.h - looks at this node, for check.h.
+ * gather.h - collects the facts about this Kubernetes node for check.h.
  *
- *     AUTO(kubelet_site) struct kubelet_node s = KUBELET_NODE_INIT;
- *     r = kubelet_node_gather(&(struct kubelet_options){ .folder = "/var/lib/kubelet" }, &s, e);
+ *     AUTO(kubelet_node) struct kubelet_node s = KUBELET_NODE_INIT;
+ *     r = kubelet_node_gather(&(struct kubelet_options){ .dir = "/var/lib/kubelet" }, &s, e);
  *
- * Reads files and the list of processes, and starts the container runtime's program and
- * kubectl to ask for their settings and for the node. Changes nothing. What does not answer
- * stays unknown. The cards are the caller's to fill in (`inv`).
+ * It reads files and the process list, and runs the container runtime and kubectl to get the
+ * runtime's settings and the node object. It changes nothing. Facts that cannot be collected stay
+ * unknown. The caller fills in the GPUs (`inv`).
  */
 #ifndef DIVVY_DOCTOR_KUBERNETES_GATHER_H
 #define DIVVY_DOCTOR_KUBERNETES_GATHER_H
@@ -14,9 +14,9 @@
 #include "doctor/kubernetes/check.h"
 
 struct kubelet_options {
-    const char *dir;  /* the kubelet's; NULL: /var/lib/kubelet */
-    const char *node; /* its name in the cluster; NULL: as the kubelet was told, else the host's */
-    const char *root; /* Divvy's; NULL: "/" */
+    const char *dir;  /* the kubelet's directory; NULL: /var/lib/kubelet */
+    const char *node; /* node name; NULL: NODE_NAME, the kubelet's, or the host name */
+    const char *root; /* Divvy's root directory; NULL: "/" */
     /* Read instead of running kubectl: the node as JSON, then the API server's metrics. "-": stdin */
     const char *input;
 };

@@ -1,4 +1,4 @@
-/* Containers: the files that tell runtimes what an NVIDIA GPU is (CDI). */
+/* Rules about the CDI specifications that describe NVIDIA GPUs to container runtimes. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -7,24 +7,24 @@
 
 #define GENERATE "sudo nvidia-ctk cdi generate --output=%s"
 
-static bool works(const struct facts *f)
+static bool driver_works(const struct facts *f)
 {
     return f->asked && !f->driver_code && f->inv.gpu_count;
 }
 
-/* docker --gpus does without; Podman has no other way. */
+/* docker --gpus works without CDI; Podman requires it. */
 static void cdi_missing(const struct facts *f, struct findings *ret)
 {
-    if (!works(f) || !f->cdi_known || f->cdi || !facts_installed(f, "podman") ||
+    if (!driver_works(f) || !f->cdi_known || f->cdi || !facts_installed(f, "podman") ||
         !facts_installed(f, "nvidia-ctk"))
         return;
-    struct finding *x = finding_add(ret, "containers of Podman cannot get a GPU yet");
-    finding_why(x, "The NVIDIA Container Toolkit is here, but not the file that describes the GPUs "
-                   "(CDI). 'podman run --device nvidia.com/gpu=all' needs it.");
+    struct finding *x = finding_add(ret, "Podman containers cannot get a GPU yet");
+    finding_why(x, "The NVIDIA Container Toolkit is installed, but there is no CDI file that "
+                   "describes the GPUs. 'podman run --device nvidia.com/gpu=all' needs one.");
     finding_next(x, GENERATE, "/etc/cdi/nvidia.yaml");
 }
 
-/* The driver's version in a name such as libcuda.so.550.163.01; false: there is none. */
+/* Extracts the driver version from a name such as libcuda.so.550.163.01. False if there is none. */
 static bool version_in(const char *cdi, char *ret, size_t size)
 {
     const char *at = strstr(cdi, "libcuda.so.");
@@ -43,21 +43,21 @@ static bool version_in(const char *cdi, char *ret, size_t size)
 static void cdi_old_driver(const struct facts *f, struct findings *ret)
 {
     char version[32];
-    if (!works(f) || !f->cdi || !f->module[0] || !version_in(f->cdi, version, sizeof version) ||
-        strcmp(version, f->module) == 0)
+    if (!driver_works(f) || !f->cdi || !f->module[0] ||
+        !version_in(f->cdi, version, sizeof version) || strcmp(version, f->module) == 0)
         return;
     struct finding *x =
-        finding_add(ret, "%s is of driver %s, and %s is loaded", f->cdi_path, version, f->module);
+        finding_add(ret, "%s is for driver %s, but %s is loaded", f->cdi_path, version, f->module);
     finding_why(x, "It names files that an update has removed, so containers that get a GPU "
-                   "through it do not start. Make it again:");
+                   "through it do not start. Regenerate it:");
     finding_next(x, GENERATE, f->cdi_path);
 }
 
-/* Does the file call slices by UUID at all, and has it other ones than the cards? */
+/* Reports a slice that is missing from a specification that names devices by UUID. */
 static void cdi_old_slices(const struct facts *f, struct findings *ret)
 {
     const char *missing = NULL;
-    if (!works(f) || !f->cdi || !strstr(f->cdi, "GPU-"))
+    if (!driver_works(f) || !f->cdi || !strstr(f->cdi, "GPU-"))
         return;
     for (size_t i = 0; i < f->inv.gpu_count; i++) {
         const struct gpu *c = &f->inv.gpus[i].gpu;
@@ -68,8 +68,7 @@ static void cdi_old_slices(const struct facts *f, struct findings *ret)
     if (!missing)
         return;
     struct finding *x = finding_add(ret, "containers cannot get the slice %s", missing);
-    finding_why(x,
-                "%s was made before the cards were cut as they are. Make it again:", f->cdi_path);
+    finding_why(x, "%s is older than the current slices. Regenerate it:", f->cdi_path);
     finding_next(x, GENERATE, f->cdi_path);
 }
 

@@ -1,4 +1,4 @@
-/* The driver itself: is it there, does it start, does it see every card? */
+/* Rules about the driver: it must be installed, start, and report every GPU. */
 #include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
@@ -9,13 +9,13 @@
 
 #define LOG "sudo dmesg | grep -iE 'nvrm|xid' | tail"
 
-/* The driver was asked, and this is how it failed. */
+/* True if the driver was queried and failed with `code`. */
 static bool failed(const struct facts *f, int code)
 {
     return f->asked && f->driver_code == code;
 }
 
-/* Is there a card for a driver at all? In doubt there is. */
+/* True if the PCI bus has an NVIDIA GPU, or could not be read. */
 static bool has_gpu(const struct facts *f)
 {
     return !f->devices_known || facts_count_pci_gpus(f, NULL);
@@ -26,8 +26,8 @@ static void no_gpu(const struct facts *f, struct findings *ret)
     if (!f->asked || !f->driver_code || has_gpu(f))
         return;
     struct finding *x = finding_add(ret, "Linux sees no NVIDIA GPU on this machine");
-    finding_why(x, "In a virtual machine the host has to pass a card through. On a real one the "
-                   "card has no power, sits loosely, or is switched off in the firmware.");
+    finding_why(x, "In a virtual machine, the host must pass a GPU through. On a physical machine, "
+                   "the GPU has no power, is badly seated, or is disabled in the firmware.");
     finding_next(x, "lspci -d 10de:");
 }
 
@@ -37,31 +37,31 @@ static void passed_through(const struct facts *f, struct findings *ret)
     if (!f->asked || !f->driver_code || !away || away != facts_count_pci_gpus(f, NULL))
         return;
     struct finding *x = finding_add(ret, "all NVIDIA GPUs are reserved for virtual machines");
-    finding_why(x, "The kernel driver vfio-pci has them, so programs on this machine cannot use "
-                   "them.");
+    finding_why(x, "They are bound to the kernel driver vfio-pci, so programs on this machine "
+                   "cannot use them.");
     finding_next(x, "lspci -nnk -d 10de:");
 }
 
-static bool theirs(const struct facts *f)
+static bool all_passed_through(const struct facts *f)
 {
     return facts_count_pci_gpus(f, "vfio-pci") &&
            facts_count_pci_gpus(f, "vfio-pci") == facts_count_pci_gpus(f, NULL);
 }
 
-/* A container has of the driver what its runtime puts into it, and cannot load anything. */
+/* A container has only the driver files that its runtime mounts, and cannot load modules. */
 static void container_without_gpu(const struct facts *f, struct findings *ret)
 {
     if (f->contained != FACT_YES || !has_gpu(f) || !(failed(f, -ENOENT) || failed(f, -ENODEV)))
         return;
     struct finding *x = finding_add(ret, "this container has no GPU");
-    finding_why(x, "It gets one when it is started, on the host, with one of these:");
+    finding_why(x, "Start it on the host with one of these options:");
     finding_next(x, "docker run --gpus all …");
     finding_next(x, "podman run --device nvidia.com/gpu=all …");
 }
 
 static void no_driver(const struct facts *f, struct findings *ret)
 {
-    if (!failed(f, -ENOENT) || !has_gpu(f) || theirs(f) || f->contained == FACT_YES)
+    if (!failed(f, -ENOENT) || !has_gpu(f) || all_passed_through(f) || f->contained == FACT_YES)
         return;
     struct finding *x = finding_add(ret, "the NVIDIA driver is not installed");
     finding_why(x, "There is no libnvidia-ml.so.1.");
@@ -78,19 +78,19 @@ static void nouveau(const struct facts *f, struct findings *ret)
     if (!f->asked || !f->driver_code || failed(f, -ENOENT) || !facts_count_pci_gpus(f, "nouveau"))
         return;
     struct finding *x =
-        finding_add(ret, "the driver nouveau has the GPU, so NVIDIA's driver cannot use it");
-    finding_why(x, "Linux loads nouveau at boot unless it is told not to.");
+        finding_add(ret, "the GPU is bound to nouveau, so NVIDIA's driver cannot use it");
+    finding_why(x, "Linux loads nouveau at boot unless it is blacklisted.");
     finding_next(x, "echo blacklist nouveau | sudo tee /etc/modprobe.d/no-nouveau.conf");
     finding_next(x,
                  facts_installed(f, "dracut") ? "sudo dracut --force" : "sudo update-initramfs -u");
     finding_next(x, "sudo reboot");
 }
 
-/* The kernel module is what is missing, and nothing above says why. */
+/* True if the kernel module is not loaded, and no earlier rule explains why. */
 static bool lacks_module(const struct facts *f)
 {
-    return failed(f, -ENODEV) && has_gpu(f) && !theirs(f) && !facts_count_pci_gpus(f, "nouveau") &&
-           f->contained != FACT_YES && !f->module[0];
+    return failed(f, -ENODEV) && has_gpu(f) && !all_passed_through(f) &&
+           !facts_count_pci_gpus(f, "nouveau") && f->contained != FACT_YES && !f->module[0];
 }
 
 static void module_not_built(const struct facts *f, struct findings *ret)
@@ -121,13 +121,13 @@ static void module_not_loaded(const struct facts *f, struct findings *ret)
         finding_next(x, "mokutil --list-enrolled | grep Subject:");
 }
 
-/* The module is there, and nobody can reach it. */
+/* The module is loaded but cannot be reached. */
 static void no_device_files(const struct facts *f, struct findings *ret)
 {
     if (!failed(f, -ENODEV) || !f->module[0] || f->contained != FACT_NO || f->ctl_mode)
         return;
-    struct finding *x = finding_add(ret, "the driver is loaded, and its device files are missing");
-    finding_why(x, "There is no /dev/nvidiactl. This makes it and the others:");
+    struct finding *x = finding_add(ret, "the driver is loaded, but its device files are missing");
+    finding_why(x, "There is no /dev/nvidiactl. To create the device files:");
     finding_next(x, "sudo nvidia-modprobe -c 0 -u");
 }
 
@@ -135,8 +135,8 @@ static void version_mismatch(const struct facts *f, struct findings *ret)
 {
     if (!failed(f, -EPROTO))
         return;
-    struct finding *x =
-        finding_add(ret, "no GPU program starts: kernel module and library of the driver differ");
+    struct finding *x = finding_add(
+        ret, "GPU programs cannot start: the driver's module and library versions differ");
     if (f->module[0] && f->library[0] && strcmp(f->module, f->library) != 0)
         finding_why(x, "The loaded module is %s, the library %s.", f->module, f->library);
     finding_why(x, "%s",
@@ -157,8 +157,8 @@ static void stub_library(const struct facts *f, struct findings *ret)
     struct finding *x =
         finding_add(ret, "programs find a libnvidia-ml.so.1 that is not the driver's");
     if (path && strstr(path, "stubs")) {
-        finding_why(x, "LD_LIBRARY_PATH names a folder 'stubs' of the CUDA toolkit. The files in "
-                       "it are for linking programs, not for running them.");
+        finding_why(x, "LD_LIBRARY_PATH includes the CUDA toolkit's 'stubs' directory. Its files "
+                       "are for linking programs, not for running them.");
         finding_next(x, "unset LD_LIBRARY_PATH");
     } else {
         finding_why(x, "%s.", f->driver_error_text);
@@ -172,15 +172,15 @@ static void driver_closed(const struct facts *f, struct findings *ret)
         return;
     struct finding *x = finding_add(ret, "you may not open the NVIDIA driver (/dev/nvidiactl)");
     if (f->ctl_mode && !(f->ctl_mode & 06) && f->ctl_group[0]) {
-        finding_why(x, "Only root and the group %s may. Log in again after the change.",
+        finding_why(x, "Only root and the group %s have access. Log in again after this change.",
                     f->ctl_group);
         finding_next(x, "sudo usermod -aG %s \"$USER\"", f->ctl_group);
     } else if (f->daemon == FACT_YES) {
-        finding_why(x, "On this machine GPUs are for jobs; a job may open the card that it got.");
+        finding_why(x, "On this machine only jobs can open GPUs, each the ones allocated to it.");
         finding_next(x, "divvy run --gpus 1 -- nvidia-smi -L");
     } else if (f->ctl_mode) {
-        finding_why(x, "Its permissions allow it, so a device cgroup keeps this session out, as "
-                       "Slurm's and those of containers do.");
+        finding_why(x, "Its permissions allow it, so a device cgroup blocks this session, as in "
+                       "Slurm or a container.");
         finding_next(x, "cat /proc/self/cgroup");
     }
 }
@@ -189,11 +189,11 @@ static void driver_hangs(const struct facts *f, struct findings *ret)
 {
     if (!failed(f, -ETIMEDOUT))
         return;
-    struct finding *x = finding_add(ret, "the NVIDIA driver does not answer");
+    struct finding *x = finding_add(ret, "the NVIDIA driver does not respond");
     finding_why(x,
-                "A call had not come back after %" PRId64 " s. Without persistence mode a healthy "
-                "driver can be that slow to start. Reboot only if it also hangs with "
-                "nvidia-persistenced running.",
+                "A call had not returned after %" PRId64
+                " s. Without persistence mode a healthy driver can be that slow to start. Reboot "
+                "only if it also hangs with nvidia-persistenced running.",
                 f->patience_us / CLOCK_SECOND);
     if (!facts_is_running(f, "nvidia-persiste"))
         finding_next(x, "sudo systemctl start nvidia-persistenced");
@@ -201,17 +201,17 @@ static void driver_hangs(const struct facts *f, struct findings *ret)
     finding_next(x, "sudo reboot");
 }
 
-/* The module is there and its device files are, and still it says that it is not. */
-static bool denies_itself(const struct facts *f)
+/* True if the driver reports "not loaded" although its module and device files exist. */
+static bool reports_not_loaded(const struct facts *f)
 {
-    return failed(f, -ENODEV) && has_gpu(f) && !theirs(f) && !facts_count_pci_gpus(f, "nouveau") &&
-           f->module[0] && f->contained != FACT_YES &&
+    return failed(f, -ENODEV) && has_gpu(f) && !all_passed_through(f) &&
+           !facts_count_pci_gpus(f, "nouveau") && f->module[0] && f->contained != FACT_YES &&
            (f->ctl_mode || f->contained == FACT_UNKNOWN);
 }
 
 static void driver_fails(const struct facts *f, struct findings *ret)
 {
-    if (!failed(f, -EIO) && !denies_itself(f))
+    if (!failed(f, -EIO) && !reports_not_loaded(f))
         return;
     struct finding *x = finding_add(ret, "the NVIDIA driver does not start");
     if (f->driver_error_text[0])
@@ -222,15 +222,14 @@ static void driver_fails(const struct facts *f, struct findings *ret)
 static void nodes_missing(const struct facts *f, struct findings *ret)
 {
     if (!f->missing_nodes || facts_installed(f, "nvidia-modprobe"))
-        return; /* that makes them for whoever needs one */
+        return; /* it creates them on demand */
     size_t n = 0;
     while (f->missing_nodes[n])
         n++;
     struct finding *x = finding_add(ret, "%s%s", f->missing_nodes[0],
                                     n > 1 ? " and other device files are missing" : " is missing");
-    finding_why(x, "CUDA then says 'no CUDA-capable device is detected'. The program "
-                   "nvidia-modprobe makes these files when they are needed, and is not "
-                   "installed.");
+    finding_why(x, "CUDA then fails with 'no CUDA-capable device is detected'. nvidia-modprobe "
+                   "creates these files on demand, but is not installed.");
     if (facts_installed(f, "apt"))
         finding_next(x, "sudo apt install nvidia-modprobe");
     else if (facts_installed(f, "dnf"))
@@ -244,7 +243,7 @@ static bool is_shown(const struct facts *f, const char *bus_id)
         const char *own = f->inv.gpus[i].gpu.bus_id;
         size_t more = strlen(own) > strlen(bus_id) ? strlen(own) - strlen(bus_id) : 0;
         if (!own[0] || strcasecmp(own + more, bus_id) == 0)
-            return true; /* one without an address may be any */
+            return true; /* a GPU without an address could be this one */
     }
     return false;
 }
@@ -262,13 +261,13 @@ static void gpu_not_shown(const struct facts *f, struct findings *ret)
         return;
     struct finding *x =
         finding_add(ret, "the driver has %s at %s and does not show %s",
-                    ONE_OR_MORE(count, "a card", "cards"), t.buf, ONE_OR_MORE(count, "it", "them"));
-    finding_why(x, "It could not start %s; the kernel's log has the reason.",
+                    ONE_OR_MORE(count, "a GPU", "GPUs"), t.buf, ONE_OR_MORE(count, "it", "them"));
+    finding_why(x, "It could not initialize %s; the kernel log has the reason.",
                 ONE_OR_MORE(count, "it", "them"));
     finding_next(x, LOG);
 }
 
-/* Old mainboards have bridges of NVIDIA, too; but no cards that an NVSwitch connects. */
+/* Old mainboards also have NVIDIA bridges, so a GPU that supports NVSwitch is required too. */
 static bool has_switches(const struct facts *f)
 {
     bool bridge = false, gpu = false;
@@ -287,14 +286,13 @@ static void fabric_manager(const struct facts *f, struct findings *ret)
         return;
     struct finding *x = finding_add(ret, "the fabric manager is not running");
     finding_why(x,
-                "The cards here are connected by NVSwitches. Until it has set them up, CUDA "
-                "says 'system not yet initialized' (802). It has to be of exactly the driver's "
-                "version, %s.",
+                "The GPUs are connected by NVSwitches. Until it has configured them, CUDA fails "
+                "with 'system not yet initialized' (802). Its version must match the driver's, %s.",
                 f->inv.driver_version);
     finding_next(x, "sudo systemctl enable --now nvidia-fabricmanager");
 }
 
-/* A toolkit needs a driver of its own major version or a later one. */
+/* Each major CUDA version requires a minimum driver branch. */
 static void cuda_too_new(const struct facts *f, struct findings *ret)
 {
     static const struct {

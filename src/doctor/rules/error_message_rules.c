@@ -1,4 +1,4 @@
-/* What programs say when a GPU does not work. */
+/* Rules that explain the error messages of GPU programs. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -10,43 +10,44 @@
 #include "core/health/xid.h"
 #include "core/messages/health.h"
 
-#define SAYS(name)                                                                                 \
+#define MESSAGE_RULE(name)                                                                         \
     static void name(const struct facts *f, const struct line *l, struct findings *ret)
 #define UNUSED(f, l) (void)(f), (void)(l)
 
-SAYS(mismatch)
+MESSAGE_RULE(mismatch)
 {
     UNUSED(f, l);
-    struct finding *x = finding_add(ret, "kernel module and library of the driver differ");
+    struct finding *x = finding_add(ret, "the driver's module and library versions differ");
     finding_why(x, "The driver was updated, and the old module stays loaded until the next boot.");
     finding_next(x, "sudo reboot");
 }
 
-SAYS(unreachable)
+MESSAGE_RULE(unreachable)
 {
     UNUSED(f, l);
     struct finding *x = finding_add(ret, "the NVIDIA kernel module is not loaded");
-    finding_why(x, "Often after a kernel update, for which it was not built. This tells more:");
+    finding_why(x, "This often follows a kernel update for which it was not rebuilt. For details:");
     finding_next(x, "divvy doctor");
     finding_next(x, "sudo modprobe nvidia");
 }
 
-SAYS(ordinal)
+MESSAGE_RULE(ordinal)
 {
     UNUSED(f, l);
-    struct finding *x = finding_add(ret, "the program asks for a GPU number that it does not have");
-    finding_why(x, "Programs count the GPUs that they see from 0, whatever their number is on the "
+    struct finding *x = finding_add(ret, "the program requests a GPU index that it does not have");
+    finding_why(x, "Programs number their visible GPUs from 0, whatever the indexes on the "
                    "machine. With one GPU or one slice there is only cuda:0.");
     if (f->inv.gpu_count)
         finding_why(x, "This machine has %zu.", facts_count_usable_devices(f));
     finding_next(x, "echo $CUDA_VISIBLE_DEVICES; nvidia-smi -L");
 }
 
-SAYS(insufficient)
+MESSAGE_RULE(insufficient)
 {
     UNUSED(f, l);
-    struct finding *x = finding_add(ret, "there is no room for that slice on the card");
-    finding_why(x, "Other slices are in the way, or small ones lie where a large one has to be.");
+    struct finding *x = finding_add(ret, "there is no room for that slice on the GPU");
+    finding_why(
+        x, "Other slices use the space, or small ones occupy positions that a large one needs.");
     for (size_t i = 0; i < f->inv.gpu_count; i++) {
         const struct gpu *c = &f->inv.gpus[i].gpu;
         AUTO(text) struct text t = TEXT_INIT;
@@ -71,7 +72,7 @@ static double capacity(const char *text)
     return then ? strtod(then, NULL) : 0;
 }
 
-SAYS(memory)
+MESSAGE_RULE(memory)
 {
     const struct gpu *larger = NULL;
     double gib = capacity(l->text);
@@ -84,15 +85,15 @@ SAYS(memory)
     if (gib > 0)
         finding_why(x, "Its GPU has %.1f GiB.", gib);
     if (larger && larger->mig_capable)
-        finding_why(x, "That is a slice; the memory of the whole card is not there for it. Take a "
+        finding_why(x, "That is a slice, which cannot use the rest of the GPU's memory. Use a "
                        "larger slice, or a smaller batch:");
     else
-        finding_why(x, "Take a smaller batch, or a GPU with more:");
+        finding_why(x, "Use a smaller batch, or a GPU with more memory:");
     finding_next(x, "divvy submit --gpu-mem %uG -- COMMAND", gib > 0 ? (unsigned)(gib * 2) : 40u);
 }
 
 /* "Free memory on device cuda:0 (3.25/23.43 GiB) on startup is less than desired …" */
-SAYS(vllm_memory)
+MESSAGE_RULE(vllm_memory)
 {
     UNUSED(f, l);
     const char *start = strcasestr(l->text, "Free memory on device");
@@ -112,33 +113,33 @@ SAYS(vllm_memory)
     finding_next(x, "divvy submit --gpus 1 -- COMMAND");
 }
 
-SAYS(busy)
+MESSAGE_RULE(busy)
 {
     UNUSED(f, l);
-    struct finding *x = finding_add(ret, "the GPU takes no other program now");
-    finding_why(x, "Its compute mode is Exclusive_Process and somebody is there, or it is "
-                   "Prohibited, or the card is in MIG mode without a slice.");
+    struct finding *x = finding_add(ret, "the GPU does not accept another program now");
+    finding_why(x, "Its compute mode is Exclusive_Process and it is in use, or the mode is "
+                   "Prohibited, or the GPU is in MIG mode without a slice.");
     finding_next(x, "nvidia-smi --query-gpu=index,compute_mode,mig.mode.current --format=csv");
 }
 
-SAYS(no_device)
+MESSAGE_RULE(no_device)
 {
     UNUSED(f, l);
     struct finding *x = finding_add(ret, "the program sees no GPU");
-    finding_why(x, "CUDA_VISIBLE_DEVICES names none that is here, a container got none, the card "
-                   "has no slice, or this session may not open it. This tells which:");
+    finding_why(x, "CUDA_VISIBLE_DEVICES names no existing GPU, a container was given none, the "
+                   "GPU has no slice, or this session may not open it. To find out which:");
     finding_next(x, "divvy doctor");
 }
 
-SAYS(fabric)
+MESSAGE_RULE(fabric)
 {
     UNUSED(f, l);
     struct finding *x = finding_add(ret, "the fabric manager has not set up the NVSwitches");
-    finding_why(x, "It has to run, and to be of exactly the driver's version.");
+    finding_why(x, "It must be running, and its version must match the driver's.");
     finding_next(x, "sudo systemctl enable --now nvidia-fabricmanager");
 }
 
-SAYS(no_toolkit)
+MESSAGE_RULE(no_toolkit)
 {
     UNUSED(f, l);
     struct finding *x = finding_add(ret, "docker does not find the NVIDIA Container Toolkit");
@@ -148,7 +149,7 @@ SAYS(no_toolkit)
     finding_next(x, "sudo systemctl restart docker");
 }
 
-SAYS(cdi)
+MESSAGE_RULE(cdi)
 {
     UNUSED(f, l);
     struct finding *x = finding_add(ret, "the file that describes GPUs for containers is missing, "
@@ -156,24 +157,23 @@ SAYS(cdi)
     finding_next(x, "sudo nvidia-ctk cdi generate --output=/etc/cdi/nvidia.yaml");
 }
 
-SAYS(lost_in_container)
+MESSAGE_RULE(lost_in_container)
 {
     UNUSED(f, l);
     struct finding *x = finding_add(ret, "the container has lost its GPU");
-    finding_why(x,
-                "It happens when 'systemctl daemon-reload' runs on the host, often by an update. "
-                "Start the container again. This keeps it from happening, until the next boot:");
+    finding_why(x, "This happens when 'systemctl daemon-reload' runs on the host, often during an "
+                   "update. Restart the container. To prevent it until the next boot:");
     finding_next(x, "sudo nvidia-ctk system create-dev-char-symlinks --create-all");
 }
 
-SAYS(in_use)
+MESSAGE_RULE(in_use)
 {
     UNUSED(f, l);
-    struct finding *x = finding_add(ret, "somebody has the card or the slice open");
-    finding_why(x, "A monitor is enough, though nvidia-smi lists no process of it.");
-    for (size_t i = 0; f->keepers && i < f->inv.gpu_count; i++)
-        for (size_t k = 0; k < f->keepers[i].count && k < 3; k++) {
-            const struct gpu_client *o = &f->keepers[i].list[k];
+    struct finding *x = finding_add(ret, "a process has the GPU or slice open");
+    finding_why(x, "A monitoring agent is enough, although nvidia-smi does not list it.");
+    for (size_t i = 0; f->clients && i < f->inv.gpu_count; i++)
+        for (size_t k = 0; k < f->clients[i].count && k < 3; k++) {
+            const struct gpu_client *o = &f->clients[i].list[k];
             finding_why(x, "gpu%u: pid %d %s.", f->inv.gpus[i].gpu.ordinal, (int)o->pid, o->name);
             if (o->stop[0] && !strv_has(x->next, o->stop))
                 finding_next(x, "%s", o->stop);
@@ -182,39 +182,39 @@ SAYS(in_use)
         finding_next(x, "sudo fuser -v /dev/nvidia*");
 }
 
-SAYS(no_mig)
+MESSAGE_RULE(no_mig)
 {
     UNUSED(f, l);
-    struct finding *x = finding_add(ret, "no card is in MIG mode");
+    struct finding *x = finding_add(ret, "no GPU is in MIG mode");
     finding_next(x, "sudo nvidia-smi -i 0 -mig 1");
 }
 
-SAYS(old_program)
+MESSAGE_RULE(old_program)
 {
     UNUSED(f, l);
-    struct finding *x = finding_add(ret, "the program was built before this kind of GPU");
-    finding_why(x, "It has no code for the card. Install a newer build; for PyTorch this lists "
-                   "which cards its build knows:");
+    struct finding *x = finding_add(ret, "the program was not built for this GPU architecture");
+    finding_why(x, "It has no code for this GPU. Install a newer build. For PyTorch, this lists "
+                   "the supported architectures:");
     finding_next(x, "python3 -c 'import torch; print(torch.cuda.get_arch_list())'");
 }
 
-SAYS(old_driver)
+MESSAGE_RULE(old_driver)
 {
     UNUSED(f, l);
     struct finding *x = finding_add(ret, "the program needs a newer driver");
     finding_why(x, "CUDA 13 needs driver 580 or later, CUDA 12 needs 525.");
     if (f->inv.driver_version[0])
-        finding_why(x, "Here is %s. Update it, or install the program for an older CUDA.",
+        finding_why(x, "This machine has %s. Update it, or install a build for an older CUDA.",
                     f->inv.driver_version);
     finding_next(x, "nvidia-smi --query-gpu=driver_version --format=csv");
 }
 
-SAYS(gpu_gone)
+MESSAGE_RULE(gpu_gone)
 {
     UNUSED(f, l);
     struct finding *x = finding_add(ret, "a GPU has fallen off the bus");
-    finding_why(x, "Heat, power or the slot; the healthy cards work on. If a reboot does not bring "
-                   "it back, switch the machine off and on.");
+    finding_why(x, "Check cooling, power and the slot; the other GPUs keep working. If a reboot "
+                   "does not bring it back, power-cycle the machine.");
     finding_next(x, "sudo dmesg | grep -iE 'nvrm|xid' | tail");
 }
 
@@ -225,7 +225,7 @@ static const struct gpu *gpu_of(const struct facts *f, const char *line)
     size_t len = at ? strcspn(at + 4, "): .") : 0;
     for (size_t i = 0; at && i < f->inv.gpu_count; i++) {
         const struct gpu *c = &f->inv.gpus[i].gpu;
-        const char *colon = strchr(c->bus_id, ':'); /* domains differ in their zeros */
+        const char *colon = strchr(c->bus_id, ':'); /* skip the domain, whose width differs */
         const char *theirs = strchr(at + 4, ':');
         if (colon && theirs && len && strncasecmp(colon, theirs, strlen(":07:00")) == 0)
             return c;
@@ -244,7 +244,7 @@ static void add_switch_error(uint64_t number, struct findings *ret)
 }
 
 /* "NVRM: Xid (PCI:0000:07:00): 79, pid=812, …" */
-SAYS(xid)
+MESSAGE_RULE(xid)
 {
     const char *at = strstr(l->text, "): ");
     uint64_t number = at ? strtoul(at + 3, NULL, 10) : 0;
@@ -258,24 +258,24 @@ SAYS(xid)
     if (nvswitch || (xid_has_severity(number) && severity == EVENT_NONFATAL))
         return;
     if (!number || known->class == XID_NOTE)
-        return; /* another one beside it says more */
+        return; /* it accompanies a more informative XID */
     format_fault(&t, FAULT_XID, number);
     struct finding *x =
         c ? finding_add(ret, "gpu%u: %s", c->ordinal, t.buf) : finding_add(ret, "%s", t.buf);
     switch (known->class) {
     case XID_PROGRAM:
-        finding_why(x, "A program did something wrong; the card is well. This finds where:");
+        finding_why(x, "A program caused the error; the GPU is healthy. To find the bug:");
         finding_next(x, "compute-sanitizer COMMAND");
         break;
     case XID_CONTAINED:
-        finding_why(x, "The card failed and ended one program, which can be started again.");
+        finding_why(x, "A GPU fault terminated one program, which can be restarted.");
         break;
     case XID_RESET:
-        finding_why(x, "The card is of no use before a reset.");
+        finding_why(x, "The GPU is unusable until it is reset.");
         finding_next(x, "sudo nvidia-smi --gpu-reset -i %s", c ? c->uuid : "0");
         break;
     case XID_REBOOT:
-        finding_why(x, "Only a reboot helps; if not, switch the machine off and on.");
+        finding_why(x, "A reboot is required; if that does not help, power-cycle the machine.");
         finding_next(x, "sudo reboot");
         break;
     case XID_NOTE:
@@ -286,12 +286,12 @@ SAYS(xid)
     }
 }
 
-SAYS(fewer_for_slurm)
+MESSAGE_RULE(fewer_for_slurm)
 {
     UNUSED(f, l);
-    struct finding *x = finding_add(ret, "Slurm found fewer GPUs than slurm.conf promises");
-    finding_why(x, "It drains the node. Slices are gone after a reboot, or a card is lost. Make "
-                   "them again, or correct Gres= of the node; then:");
+    struct finding *x = finding_add(ret, "Slurm found fewer GPUs than slurm.conf specifies");
+    finding_why(x, "It drains the node. Slices were lost in a reboot, or a GPU is missing. "
+                   "Re-create them, or correct the node's Gres=; then:");
     finding_next(x, "sudo systemctl restart slurmd");
     finding_next(x, "sudo scontrol update nodename=$(hostname -s) state=resume");
 }

@@ -1,4 +1,4 @@
-/* One card or several: lost, hidden, worn, slow, full or closed. */
+/* Rules about individual GPUs: lost, inaccessible, faulty, throttled or blocked. */
 #include <inttypes.h>
 #include <string.h>
 
@@ -30,14 +30,14 @@ static void gpu_lost(const struct facts *f, struct findings *ret)
         return;
     struct finding *x = finding_add(ret, "%s %s fallen off the bus", s.names.buf,
                                     ONE_OR_MORE(s.count, "has", "have"));
-    finding_why(x, "The driver has lost the connection (Xid 79): heat, power or the slot. "
-                   "nvidia-smi then hides the healthy cards, too. If a reboot does not bring it "
-                   "back, switch the machine off and on.");
+    finding_why(x, "The driver has lost the connection (Xid 79); check cooling, power and the "
+                   "slot. nvidia-smi then hides the healthy GPUs too. If a reboot does not bring "
+                   "it back, power-cycle the machine.");
     finding_next(x, LOG);
     finding_next(x, "sudo reboot");
 }
 
-static bool is_silent(const struct facts *f, size_t i)
+static bool is_unresponsive(const struct facts *f, size_t i)
 {
     return gpu_at(f, i)->health == GPU_UNRESPONSIVE;
 }
@@ -45,10 +45,10 @@ static bool is_silent(const struct facts *f, size_t i)
 static void gpu_hangs(const struct facts *f, struct findings *ret)
 {
     AUTO(gpu_selection) struct gpu_selection s = GPU_SELECTION_INIT;
-    if (!gpu_selection_find(f, is_silent, &s))
+    if (!gpu_selection_find(f, is_unresponsive, &s))
         return;
-    struct finding *x = finding_add(ret, "the driver does not answer for %s", s.names.buf);
-    finding_why(x, "Programs that ask for all cards, as nvidia-smi does, may hang, too.");
+    struct finding *x = finding_add(ret, "the driver does not respond for %s", s.names.buf);
+    finding_why(x, "Programs that query all GPUs, such as nvidia-smi, may also hang.");
     if (!facts_is_running(f, "nvidia-persiste")) {
         finding_why(x, "Without persistence mode a healthy GPU can be slow to start.");
         finding_next(x, "sudo systemctl start nvidia-persistenced");
@@ -57,7 +57,7 @@ static void gpu_hangs(const struct facts *f, struct findings *ret)
     finding_next(x, "sudo reboot");
 }
 
-static bool wants_reset(const struct facts *f, size_t i)
+static bool needs_reset(const struct facts *f, size_t i)
 {
     return gpu_at(f, i)->health == GPU_RESET_REQUIRED;
 }
@@ -65,12 +65,12 @@ static bool wants_reset(const struct facts *f, size_t i)
 static void reset_required(const struct facts *f, struct findings *ret)
 {
     AUTO(gpu_selection) struct gpu_selection s = GPU_SELECTION_INIT;
-    if (!gpu_selection_find(f, wants_reset, &s))
+    if (!gpu_selection_find(f, needs_reset, &s))
         return;
     struct finding *x = finding_add(ret, "%s %s to be reset before anything else works",
                                     s.names.buf, ONE_OR_MORE(s.count, "has", "have"));
-    finding_why(x, "The driver asks for it after a fault. A reset ends nobody's program: it is "
-                   "refused while one is there.");
+    finding_why(x, "The driver requires this after a fault. A reset terminates no program: it is "
+                   "refused while one is running.");
     finding_next(x, "sudo nvidia-smi --gpu-reset -i %s", s.numbers.buf);
 }
 
@@ -79,7 +79,7 @@ static bool is_hidden(const struct facts *f, size_t i)
     return gpu_at(f, i)->health == GPU_HIDDEN;
 }
 
-/* Some hidden cards are how a scheduler or a container should be; all of them are a problem. */
+/* A scheduler or container normally hides some GPUs. It is a problem only if all are hidden. */
 static void gpus_closed(const struct facts *f, struct findings *ret)
 {
     AUTO(gpu_selection) struct gpu_selection s = GPU_SELECTION_INIT;
@@ -87,16 +87,15 @@ static void gpus_closed(const struct facts *f, struct findings *ret)
         return;
     struct finding *x = finding_add(ret, "you may not open any GPU here");
     if (f->daemon == FACT_YES) {
-        finding_why(x, "On this machine GPUs are for jobs; a job may open the card that it got.");
+        finding_why(x, "On this machine only jobs can open GPUs, each the ones allocated to it.");
         finding_next(x, "divvy run --gpus 1 -- nvidia-smi -L");
     } else {
-        finding_why(x, "The permissions of /dev/nvidia0, or a device cgroup, keep this session "
-                       "out.");
+        finding_why(x, "The permissions of /dev/nvidia0, or a device cgroup, block this session.");
         finding_next(x, "ls -l /dev/nvidia*");
     }
 }
 
-static bool rows_wait(const struct facts *f, size_t i)
+static bool has_pending_remap(const struct facts *f, size_t i)
 {
     const struct gpu *c = gpu_at(f, i);
     return (c->known & KNOWN_REMAP) && c->indicators.remap_pending && !c->indicators.remap_failed;
@@ -105,15 +104,16 @@ static bool rows_wait(const struct facts *f, size_t i)
 static void rows_pending(const struct facts *f, struct findings *ret)
 {
     AUTO(gpu_selection) struct gpu_selection s = GPU_SELECTION_INIT;
-    if (!gpu_selection_find(f, rows_wait, &s))
+    if (!gpu_selection_find(f, has_pending_remap, &s))
         return;
     struct finding *x = finding_add(ret, "%s %s a reset to replace faulty memory", s.names.buf,
                                     ONE_OR_MORE(s.count, "needs", "need"));
-    finding_why(x, "Until then a program that meets the faulty row is ended (Xid 63, 94 or 95).");
+    finding_why(
+        x, "Until then a program that accesses the faulty row is terminated (Xid 63, 94 or 95).");
     finding_next(x, "sudo nvidia-smi --gpu-reset -i %s", s.numbers.buf);
 }
 
-static bool rows_gone(const struct facts *f, size_t i)
+static bool has_failed_remap(const struct facts *f, size_t i)
 {
     const struct gpu *c = gpu_at(f, i);
     return (c->known & KNOWN_REMAP) && c->indicators.remap_failed;
@@ -122,15 +122,15 @@ static bool rows_gone(const struct facts *f, size_t i)
 static void rows_failed(const struct facts *f, struct findings *ret)
 {
     AUTO(gpu_selection) struct gpu_selection s = GPU_SELECTION_INIT;
-    if (!gpu_selection_find(f, rows_gone, &s))
+    if (!gpu_selection_find(f, has_failed_remap, &s))
         return;
     struct finding *x = finding_add(ret, "the memory of %s is worn out", s.names.buf);
-    finding_why(x, "There are no spare rows left to replace faulty ones (Xid 64). The card has to "
-                   "be exchanged; its maker asks for this report.");
+    finding_why(x, "There are no spare rows left to replace faulty ones (Xid 64). The GPU must be "
+                   "replaced; the vendor will ask for this report.");
     finding_next(x, "sudo nvidia-bug-report.sh");
 }
 
-static bool is_asked_for(const struct facts *f, size_t i)
+static bool needs_recovery(const struct facts *f, size_t i)
 {
     const struct gpu *c = gpu_at(f, i);
     return (c->known & KNOWN_RECOVERY) && c->indicators.recovery != RECOVERY_NONE;
@@ -140,13 +140,13 @@ static void recovery(const struct facts *f, struct findings *ret)
 {
     AUTO(gpu_selection) struct gpu_selection s = GPU_SELECTION_INIT;
     AUTO(text) struct text t = TEXT_INIT;
-    if (!gpu_selection_find(f, is_asked_for, &s))
+    if (!gpu_selection_find(f, needs_recovery, &s))
         return;
     uint32_t action = gpu_at(f, s.first)->indicators.recovery;
     format_fault(&t, FAULT_RECOVERY, action);
     struct finding *x = finding_add(ret, "%s %s not recovered from a fault: %s", s.names.buf,
                                     ONE_OR_MORE(s.count, "has", "have"), t.buf);
-    finding_why(x, "The kernel's log says what happened.");
+    finding_why(x, "The kernel log has the details.");
     finding_next(x, LOG);
     struct health h = { .cause = FAULT_RECOVERY, .number = action };
     if (action == RECOVERY_IMEX_DOMAIN)
@@ -211,8 +211,8 @@ static void memory_errors(const struct facts *f, struct findings *ret)
         return;
     struct finding *x =
         finding_add(ret, "the memory of %s had errors that could not be corrected", s.names.buf);
-    finding_why(x, "Each ended a program. One in a while is normal; more on the same card mean "
-                   "that it wears out.");
+    finding_why(x, "Each one terminated a program. An occasional error is normal; repeated errors "
+                   "on one GPU mean that it is wearing out.");
     finding_next(x, "nvidia-smi -q -d ECC,ROW_REMAPPER -i %s", s.numbers.buf);
 }
 
@@ -232,7 +232,7 @@ static void too_hot(const struct facts *f, struct findings *ret)
         finding_add(ret, "%s %s slower than %s could be, because of heat", s.names.buf,
                     ONE_OR_MORE(s.count, "is", "are"), ONE_OR_MORE(s.count, "it", "they"));
     if (c->known & KNOWN_TEMPERATURE)
-        finding_why(x, "gpu%u has %u °C. Look at fans, filters and the room.", c->ordinal,
+        finding_why(x, "gpu%u is at %u °C. Check the fans, filters and room cooling.", c->ordinal,
                     c->temperature_c);
     finding_next(x, "nvidia-smi -q -d TEMPERATURE,PERFORMANCE -i %s", s.numbers.buf);
 }
@@ -249,7 +249,7 @@ static void power_brake(const struct facts *f, struct findings *ret)
     if (!gpu_selection_find(f, is_braked, &s))
         return;
     struct finding *x = finding_add(ret, "the machine's power supply slows %s down", s.names.buf);
-    finding_why(x, "It signals that it cannot deliver more: a supply failed, is not plugged in, or "
+    finding_why(x, "It signals that it cannot deliver more: a supply has failed, is unplugged, or "
                    "is too small.");
     finding_next(x, "nvidia-smi -q -d POWER,PERFORMANCE -i %s", s.numbers.buf);
 }
@@ -270,9 +270,9 @@ static void compute_prohibited(const struct facts *f, struct findings *ret)
     AUTO(gpu_selection) struct gpu_selection s = GPU_SELECTION_INIT;
     if (!gpu_selection_find(f, is_prohibited, &s))
         return;
-    struct finding *x = finding_add(ret, "CUDA programs are switched off on %s", s.names.buf);
-    finding_why(x, "The compute mode is Prohibited. Programs say 'all CUDA-capable devices are "
-                   "busy or unavailable'.");
+    struct finding *x = finding_add(ret, "CUDA programs are disabled on %s", s.names.buf);
+    finding_why(x, "The compute mode is Prohibited. Programs fail with 'all CUDA-capable devices "
+                   "are busy or unavailable'.");
     finding_next(x, "sudo nvidia-smi -i %s -c DEFAULT", s.numbers.buf);
 }
 
@@ -304,7 +304,7 @@ static void compute_exclusive(const struct facts *f, struct findings *ret)
 static bool leaks(const struct facts *f, size_t i)
 {
     const struct gpu *c = gpu_at(f, i);
-    const struct gpu_clients *k = f->keepers ? &f->keepers[i] : NULL;
+    const struct gpu_clients *k = f->clients ? &f->clients[i] : NULL;
     unsigned need = KNOWN_MEMORY | KNOWN_PROCESSES;
     return k && k->seen && !k->count && !k->drm && (c->known & need) == need &&
            c->health == GPU_OK && !c->process_count && !c->mig_now && gpu_memory_attributable(c) &&
@@ -318,7 +318,8 @@ static void memory_leak(const struct facts *f, struct findings *ret)
     if (!f->root || f->contained != FACT_NO || !gpu_selection_find(f, leaks, &s))
         return;
     text_add_size(&used, gpu_at(f, s.first)->mem_used_bytes);
-    struct finding *x = finding_add(ret, "memory of %s is in use, and by no process", s.names.buf);
+    struct finding *x =
+        finding_add(ret, "memory of %s is in use, but no process owns it", s.names.buf);
     finding_why(x, "%s of gpu%u are left over from a program that was killed. A reset frees them.",
                 used.buf, gpu_at(f, s.first)->ordinal);
     finding_next(x, "sudo nvidia-smi --gpu-reset -i %s", s.numbers.buf);

@@ -1,11 +1,11 @@
-/* Commands that give GPUs to programs: docker, podman, Slurm, CUDA_VISIBLE_DEVICES. */
+/* Rules about commands that give GPUs to programs: docker, podman, Slurm, CUDA_VISIBLE_DEVICES. */
 #include <string.h>
 
 #include "base/cleanup.h"
 #include "doctor/command_check.h"
 #include "doctor/visible_devices.h"
 
-/* The value of an option, "--gpus all" or "--gpus=all"; NULL: it is not there. */
+/* Returns the value of an option such as "--gpus all" or "--gpus=all", or NULL if it is missing. */
 static const char *value_of(char *const *words, const char *option)
 {
     size_t len = strlen(option);
@@ -25,19 +25,19 @@ static const char *docker_gpus(const struct command_context *p)
     return value && shell_word_is_literal(value) ? value : NULL;
 }
 
-/* "device=0,1": a comma ends the value, unless quotes are inside. */
+/* In "device=0,1", docker ends the value at the comma unless the argument contains quotes. */
 static void docker_list(const struct facts *f, const struct command_context *p,
                         struct findings *ret)
 {
     const char *value = docker_gpus(p);
     const char *comma = value && text_starts(value, "device=") ? strchr(value, ',') : NULL;
-    (void)f; /* the command is enough */
+    (void)f; /* unused */
     if (!comma || comma[1 + strcspn(comma + 1, ",=")] == '=')
         return;
     struct finding *x =
         finding_add(ret, "docker says 'cannot set both Count and DeviceIDs on device request'");
-    finding_why(x, "It reads a comma as the end of the list, unless it gets quotes, too. The shell "
-                   "takes one pair away, so write two:");
+    finding_why(x, "It ends the list at the comma unless the argument itself contains quotes. The "
+                   "shell removes one pair, so write two:");
     finding_next(x, "docker run --gpus '\"%s\"' …", value);
 }
 
@@ -45,7 +45,7 @@ static void docker_uuid(const struct facts *f, const struct command_context *p,
                         struct findings *ret)
 {
     const char *value = docker_gpus(p);
-    (void)f; /* the command is enough */
+    (void)f; /* unused */
     if (!value || !(text_starts(value, "GPU-") || text_starts(value, "MIG-")))
         return;
     struct finding *x = finding_add(ret, "docker takes a number of GPUs here, not a UUID");
@@ -59,11 +59,11 @@ static void docker_none(const struct facts *f, const struct command_context *p,
                         struct findings *ret)
 {
     const char *value = docker_gpus(p);
-    (void)f; /* the command is enough */
+    (void)f; /* unused */
     if (!value || strcmp(value, "0") != 0)
         return;
     struct finding *x = finding_add(ret, "--gpus 0 asks for no GPU, not for GPU 0");
-    finding_why(x, "The number is how many; 1 is always GPU 0. To choose one:");
+    finding_why(x, "The number is a count; 1 always gives GPU 0. To choose a GPU:");
     finding_next(x, "docker run --gpus device=0 …");
 }
 
@@ -72,11 +72,11 @@ static void podman_gpus(const struct facts *f, const struct command_context *p,
 {
     const char *value =
         value_of(command_args_after(command_context_current(p), "podman"), "--gpus");
-    (void)f; /* the command is enough */
+    (void)f; /* unused */
     if (!value)
         return;
     struct finding *x = finding_add(ret, "many versions of Podman ignore --gpus");
-    finding_why(x, "The container then starts without a GPU. All versions since 4.1 take:");
+    finding_why(x, "The container then starts without a GPU. All versions since 4.1 accept:");
     finding_next(x, "podman run --device nvidia.com/gpu=all …");
 }
 
@@ -91,15 +91,15 @@ static void no_specification(const struct facts *f, const struct command_context
         !(command_args_after(c, "podman") || command_args_after(c, "docker")))
         return;
     struct finding *x = finding_add(ret, "this fails with 'unresolvable CDI devices'");
-    finding_why(x, "Nothing in /etc/cdi or /var/run/cdi says what nvidia.com/gpu is. Make that "
-                   "file, and again after each change of driver or slices:");
+    finding_why(x, "Nothing in /etc/cdi or /var/run/cdi defines nvidia.com/gpu. Generate the file "
+                   "now, and after each change of driver or slices:");
     finding_next(x, "sudo nvidia-ctk cdi generate --output=/etc/cdi/nvidia.yaml");
 }
 
 static void nvidia_docker(const struct facts *f, const struct command_context *p,
                           struct findings *ret)
 {
-    (void)f; /* the command is enough */
+    (void)f; /* unused */
     if (!command_args_after(command_context_current(p), "nvidia-docker"))
         return;
     struct finding *x = finding_add(ret, "nvidia-docker has been replaced by an option of docker");
@@ -115,8 +115,8 @@ static void slurm_mig(const struct facts *f, const struct command_context *p, st
         if (!mig || !strchr("=,", mig[-1]))
             continue;
         struct finding *x = finding_add(ret, "Slurm has no resource 'mig'");
-        finding_why(x, "Slices are GPUs of a type that is called like their profile. What a node "
-                       "has, with its types, shows: sinfo -o '%%n %%G'");
+        finding_why(x, "Slices are GPUs whose type is their profile name. To list each node's "
+                       "types: sinfo -o '%%n %%G'");
         finding_next(x, "sbatch --gres=gpu:%.*s …", (int)strcspn(mig + 4, ","), mig + 4);
         return;
     }

@@ -1,4 +1,4 @@
-/* nvidia-smi mig -cgi LIST: names, numbers, room and order. */
+/* Rules about `nvidia-smi mig -cgi LIST`: profile names and IDs, free space, and order. */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -12,19 +12,19 @@
 #define GPUS_MAX 64u
 
 struct past {
-    bool mode, cut, cleared;
+    bool mode, created, cleared;
 };
 
-/* One -cgi, held against the first card that it is about. */
+/* One -cgi command, checked against the first GPU that it addresses. */
 struct reconfig {
     struct smi smi;
-    const struct gpu *gpu; /* NULL: no card here tells how it can be cut */
+    const struct gpu *gpu; /* NULL: no such GPU, or its profiles are unknown */
     struct mig_fit_request wants[MIG_FIT_MAX];
     char words[MIG_FIT_MAX][PROFILE_NAME_SIZE];
     size_t count;
-    bool numbers;     /* all are numbers */
-    size_t unknown;   /* so many are not profiles of the card */
-    struct past past; /* what the commands before this one do to the cards */
+    bool numbers;     /* all items are numeric */
+    size_t unknown;   /* number of items that are not profiles of the GPU */
+    struct past past; /* the effect of the preceding commands */
 };
 
 static bool is_number(const char *word)
@@ -32,13 +32,14 @@ static bool is_number(const char *word)
     return word[0] && !word[strspn(word, "0123456789")];
 }
 
-static void add_want(struct reconfig *c, const char *item, size_t len)
+static void add_request(struct reconfig *c, const char *item, size_t len)
 {
     struct mig_fit_request *w = &c->wants[c->count];
     char *word = c->words[c->count++];
     const char *colon = memchr(item, ':', len);
     size_t name = colon ? (size_t)(colon - item) : len;
-    (void)snprintf(word, PROFILE_NAME_SIZE, "%.*s", (int)name, item); /* a longer one is none */
+    /* a longer name is no profile */
+    (void)snprintf(word, PROFILE_NAME_SIZE, "%.*s", (int)name, item);
     *w = (struct mig_fit_request){ .start = colon ? (uint32_t)strtoul(colon + 1, NULL, 10)
                                                   : MIG_FIT_ANYWHERE };
     bool number = is_number(word);
@@ -61,14 +62,15 @@ static struct past past_of(const struct command_context *p)
             continue;
         smi_read(words, &s);
         past.mode = past.mode || s.mode;
-        past.cut = past.cut || s.cgi;
+        past.created = past.created || s.cgi;
         past.cleared = past.cleared || s.dgi || s.mode;
     }
     return past;
 }
 
-/* False: this command cuts nothing, or says what only a shell knows. */
-static bool cut_here(const struct facts *f, const struct command_context *p, struct reconfig *ret)
+/* Returns false if the command creates no instance, or if its list needs shell expansion. */
+static bool parse_create(const struct facts *f, const struct command_context *p,
+                         struct reconfig *ret)
 {
     size_t gpus[GPUS_MAX];
     char *const *words = command_args_after(command_context_current(p), "nvidia-smi");
@@ -78,14 +80,14 @@ static bool cut_here(const struct facts *f, const struct command_context *p, str
     smi_read(words, &ret->smi);
     if (!ret->smi.cgi || !shell_word_is_literal(ret->smi.cgi))
         return false;
-    ret->past = past_of(p); /* not sooner: every line of a long log is a command */
+    ret->past = past_of(p); /* slow, so done late: every log line is a command */
     if (smi_gpus(f, &ret->smi, gpus, GPUS_MAX)) {
         const struct gpu *c = &f->inv.gpus[gpus[0]].gpu;
         ret->gpu = c->gpu_model.profile_count ? c : NULL;
     }
     for (const char *at = ret->smi.cgi; *at && ret->count < MIG_FIT_MAX;) {
         size_t len = strcspn(at, ",");
-        add_want(ret, at, len);
+        add_request(ret, at, len);
         at += len + (at[len] == ',');
     }
     return ret->count > 0;
@@ -96,14 +98,14 @@ static bool is_off(const struct reconfig *c)
     return c->gpu && !c->gpu->mig_now && !c->past.mode;
 }
 
-static void next_cut(struct finding *x, const struct reconfig *c, const char *list)
+static void suggest_create(struct finding *x, const struct reconfig *c, const char *list)
 {
     if (is_off(c))
         finding_next(x, "sudo nvidia-smi -i %u -mig 1", c->gpu->index);
     finding_next(x, "sudo nvidia-smi mig -i %s -cgi %s -C", c->smi.gpus ? c->smi.gpus : "0", list);
 }
 
-/* The usual one with so many compute slices: no extras, and the least memory. */
+/* Returns the standard profile with this many compute slices: no extras, and the least memory. */
 static const struct profile *plain_profile(const struct gpu_model *b, uint32_t slices)
 {
     const struct profile *best = NULL;
@@ -115,12 +117,13 @@ static const struct profile *plain_profile(const struct gpu_model *b, uint32_t s
     return best;
 }
 
-/* "3g.40gb,2g.20gb": what was meant, large ones first; "" when that is not sure. */
-static void add_meant(const struct reconfig *c, struct text *t)
+/* Appends the intended profiles, largest first ("3g.40gb,2g.20gb"), or nothing if unsure. */
+static void add_intended(const struct reconfig *c, struct text *t)
 {
     const struct profile *meant[MIG_FIT_MAX];
     for (size_t i = 0; i < c->count; i++) {
-        uint32_t slices = (uint32_t)strtoul(c->words[i], NULL, 10); /* of "3" and of "3g.20gb" */
+        /* works for "3" and "3g.20gb" */
+        uint32_t slices = (uint32_t)strtoul(c->words[i], NULL, 10);
         const struct profile *p = c->numbers || !c->wants[i].profile
                                       ? plain_profile(&c->gpu->gpu_model, slices)
                                       : c->wants[i].profile;
@@ -135,8 +138,10 @@ static void add_meant(const struct reconfig *c, struct text *t)
         text_addf(t, "%s%s", i ? "," : "", meant[i]->name);
 }
 
-/* No card has had these numbers; those of A100 are 0, 5, 9, 14, 15, 19 and 20. */
-static bool never_ids(const struct reconfig *c)
+/*
+ * True if an item looks like a slice count. The A100's profile IDs are 0, 5, 9, 14, 15, 19 and 20.
+ */
+static bool looks_like_slice_counts(const struct reconfig *c)
 {
     bool some = false;
     for (size_t i = 0; i < c->count; i++)
@@ -151,17 +156,18 @@ static void slice_counts(const struct facts *f, const struct command_context *p,
 {
     struct reconfig c;
     AUTO(text) struct text meant = TEXT_INIT;
-    if (!cut_here(f, p, &c) || !c.numbers || (c.gpu ? !c.unknown : !never_ids(&c)))
+    if (!parse_create(f, p, &c) || !c.numbers ||
+        (c.gpu ? !c.unknown : !looks_like_slice_counts(&c)))
         return;
     struct finding *x =
-        finding_add(ret, "the numbers behind -cgi are ids of profiles, not numbers of slices");
+        finding_add(ret, "the numbers after -cgi are profile IDs, not slice counts");
     if (c.gpu)
-        add_meant(&c, &meant);
+        add_intended(&c, &meant);
     if (meant.len) {
-        finding_why(x, "Names can be used as well, and the largest has to come first:");
-        next_cut(x, &c, meant.buf);
+        finding_why(x, "You can also use names, with the largest first:");
+        suggest_create(x, &c, meant.buf);
     } else {
-        finding_why(x, "Each card has its own; this lists them:");
+        finding_why(x, "The IDs depend on the GPU model; to list them:");
         finding_next(x, "nvidia-smi mig -lgip");
     }
 }
@@ -171,26 +177,26 @@ static void other_gpu_model(const struct facts *f, const struct command_context 
 {
     struct reconfig c;
     AUTO(text) struct text meant = TEXT_INIT;
-    if (!cut_here(f, p, &c) || c.numbers || !c.gpu || !c.unknown)
+    if (!parse_create(f, p, &c) || c.numbers || !c.gpu || !c.unknown)
         return;
     size_t i = 0;
     while (c.wants[i].profile)
         i++;
     auto_free char *there = gpu_model_profiles_text(&c.gpu->gpu_model);
-    struct finding *x = finding_add(ret, "there is no %s on this card", c.words[i]);
-    finding_why(x, "The same slice has other names on cards with more or less memory. %s.", there);
-    add_meant(&c, &meant);
+    struct finding *x = finding_add(ret, "there is no %s on this GPU", c.words[i]);
+    finding_why(x, "Profile names depend on the GPU's memory size. %s.", there);
+    add_intended(&c, &meant);
     if (meant.len)
-        next_cut(x, &c, meant.buf);
+        suggest_create(x, &c, meant.buf);
 }
 
-/* Is there something to say of room at all? */
+/* True if the command is certain to fail for lack of space. */
 static bool lacks_room(const struct facts *f, const struct command_context *p, struct reconfig *ret,
                        struct mig_fit_result *ret_answer)
 {
-    if (!cut_here(f, p, ret) || !ret->gpu || ret->unknown)
+    if (!parse_create(f, p, ret) || !ret->gpu || ret->unknown)
         return false;
-    if (ret->past.cut)
+    if (ret->past.created)
         return false;
     mig_fit_check(ret->gpu, ret->wants, ret->count, ret->past.cleared || is_off(ret), ret_answer);
     ret_answer->fits_without_idle =
@@ -203,13 +209,13 @@ static void mode_is_off(const struct facts *f, const struct command_context *p,
 {
     struct reconfig c;
     struct mig_fit_result a;
-    if (lacks_room(f, p, &c, &a) || !cut_here(f, p, &c) || c.unknown || !is_off(&c))
-        return; /* what does not fit has its own finding, with the way there */
+    if (lacks_room(f, p, &c, &a) || !parse_create(f, p, &c) || c.unknown || !is_off(&c))
+        return; /* lack of space has its own finding, which includes enabling MIG */
     struct finding *x =
-        finding_add(ret, "MIG is off on gpu%u, so nothing can be made there", c.gpu->ordinal);
+        finding_add(ret, "MIG is off on gpu%u, so no slice can be created there", c.gpu->ordinal);
     finding_why(x, "nvidia-smi says 'No MIG-enabled devices found'.%s",
-                c.smi.with_compute ? "" : " And without -C no program can use what is made.");
-    next_cut(x, &c, c.smi.cgi);
+                c.smi.with_compute ? "" : " Also, without -C no program can use the slices.");
+    suggest_create(x, &c, c.smi.cgi);
 }
 
 static void small_first(const struct facts *f, const struct command_context *p,
@@ -224,9 +230,9 @@ static void small_first(const struct facts *f, const struct command_context *p,
         text_addf(&list, "%s%u:%u", i ? "," : "", c.wants[i].profile->id, a.starts[i]);
     struct finding *x = finding_add(ret, "this fails with 'Insufficient Resources', though all of "
                                          "it fits");
-    finding_why(x, "The driver puts small slices where the large one has to be. Say where each "
-                   "begins:");
-    next_cut(x, &c, list.buf);
+    finding_why(x, "The driver puts small slices at positions that the large one needs. Specify "
+                   "the positions:");
+    suggest_create(x, &c, list.buf);
 }
 
 /* "3g.40gb@4 and 2g.20gb@0" */
@@ -273,13 +279,13 @@ static void no_room(const struct facts *f, const struct command_context *p, stru
     struct finding *x =
         finding_add(ret, "this fails with 'Insufficient Resources' on gpu%u", c.gpu->ordinal);
     if (!alone.fits_elsewhere) {
-        finding_why(x, "So much does not fit on one card, even an empty one.");
+        finding_why(x, "These slices do not fit on one GPU, even an empty one.");
         finding_next(x, "nvidia-smi mig -lgip");
         return;
     }
     mig_fit_format_free(&room, c.gpu);
     add_holders(c.gpu, x);
-    finding_why(x, "What fits beside the slices that are there: %s.", room.buf);
+    finding_why(x, "What fits next to the existing slices: %s.", room.buf);
     for (size_t i = 0; i < a.idle_count; i++)
         text_addf(&ids, "%s%u", i ? "," : "", a.idle[i]);
     if (!a.fits_without_idle) {
@@ -291,15 +297,15 @@ static void no_room(const struct facts *f, const struct command_context *p, stru
                 a.idle_count == 1 ? "it" : "them");
     finding_next(x, "sudo nvidia-smi mig -i %u -gi %s -dci", c.gpu->index, ids.buf);
     finding_next(x, "sudo nvidia-smi mig -i %u -gi %s -dgi", c.gpu->index, ids.buf);
-    next_cut(x, &c, c.smi.cgi);
+    suggest_create(x, &c, c.smi.cgi);
 }
 
 static void without_compute(const struct facts *f, const struct command_context *p,
                             struct findings *ret)
 {
     struct reconfig c;
-    if (!cut_here(f, p, &c) || c.unknown || is_off(&c) || c.smi.with_compute || c.smi.cci ||
-        (!c.gpu && c.numbers && never_ids(&c)))
+    if (!parse_create(f, p, &c) || c.unknown || is_off(&c) || c.smi.with_compute || c.smi.cci ||
+        (!c.gpu && c.numbers && looks_like_slice_counts(&c)))
         return;
     for (size_t i = p->at + 1; i < p->all->count; i++) {
         char *const *words = command_args_after(&p->all->list[i], "nvidia-smi");
@@ -310,8 +316,8 @@ static void without_compute(const struct facts *f, const struct command_context 
             return;
     }
     struct finding *x = finding_add(ret, "without -C no program can use these slices");
-    finding_why(x, "A GPU instance needs a compute instance in it. -C makes both:");
-    next_cut(x, &c, c.smi.cgi);
+    finding_why(x, "A GPU instance needs a compute instance in it. -C creates both:");
+    suggest_create(x, &c, c.smi.cgi);
 }
 
 const struct command_rule mig_create_rules[] = {

@@ -1,26 +1,26 @@
 /*
- * A MIG mode that was set and is not current. What keeps the card decides what to do:
- * a display, a service, a container, a program; with nobody there, a reset.
+ * Rules about a MIG mode that is pending but not in effect. The fix depends on what keeps the GPU
+ * open: a display, a service, a container or a program. If nothing does, it needs a reset.
  */
 #include <string.h>
 
 #include "base/cleanup.h"
 #include "doctor/rules/rules.h"
 
-/* What the first keeper that counts is; -1: nobody keeps it, or nobody is seen. */
-static int keeper_of(const struct facts *f, size_t i)
+/* Returns the most important kind of client that has GPU `i` open, or -1 if none is known. */
+static int blocking_client_kind(const struct facts *f, size_t i)
 {
-    const struct gpu_clients *k = f->keepers ? &f->keepers[i] : NULL;
+    const struct gpu_clients *k = f->clients ? &f->clients[i] : NULL;
     if (!k || (!k->count && !k->drm))
         return -1;
     int kind = k->drm ? GPU_CLIENT_DISPLAY : -1;
-    for (size_t n = 0; n < k->count; n++) /* programs first: they lose work */
+    for (size_t n = 0; n < k->count; n++) /* programs first: stopping them loses work */
         if (kind < 0 || (int)k->list[n].kind < kind)
             kind = (int)k->list[n].kind;
     return kind;
 }
 
-static bool waits(const struct facts *f, size_t i)
+static bool mode_is_pending(const struct facts *f, size_t i)
 {
     const struct gpu *c = &f->inv.gpus[i].gpu;
     const struct inventory_gpu *own = inventory_gpu_by_uuid(&f->managed, c->uuid);
@@ -30,7 +30,7 @@ static bool waits(const struct facts *f, size_t i)
 #define WAITS_FOR(name, what)                                                                      \
     static bool name(const struct facts *f, size_t i)                                              \
     {                                                                                              \
-        return waits(f, i) && keeper_of(f, i) == (what);                                           \
+        return mode_is_pending(f, i) && blocking_client_kind(f, i) == (what);                      \
     }
 WAITS_FOR(waits_for_nobody, -1)
 WAITS_FOR(waits_for_process, GPU_CLIENT_PROCESS)
@@ -39,21 +39,21 @@ WAITS_FOR(waits_for_container, GPU_CLIENT_CONTAINER)
 WAITS_FOR(waits_for_service, GPU_CLIENT_SERVICE)
 WAITS_FOR(waits_for_display, GPU_CLIENT_DISPLAY)
 
-/* Has somebody seen to that command already? */
+/* Adds the stop command of each client, without duplicates. */
 static void add_stops(const struct facts *f, gpu_test_fn test, struct finding *x)
 {
     for (size_t i = 0; i < f->inv.gpu_count; i++) {
-        const struct gpu_clients *k = test(f, i) ? &f->keepers[i] : NULL;
+        const struct gpu_clients *k = test(f, i) ? &f->clients[i] : NULL;
         for (size_t n = 0; k && n < k->count; n++)
             if (k->list[n].stop[0] && !strv_has(x->next, k->list[n].stop))
                 finding_next(x, "%s", k->list[n].stop);
     }
 }
 
-static void add_keepers(const struct facts *f, size_t gpu, struct finding *x)
+static void add_clients(const struct facts *f, size_t gpu, struct finding *x)
 {
     AUTO(text) struct text t = TEXT_INIT;
-    const struct gpu_clients *k = &f->keepers[gpu];
+    const struct gpu_clients *k = &f->clients[gpu];
     for (size_t n = 0; n < k->count && n < 3; n++) {
         const struct gpu_client *o = &k->list[n];
         text_addf(&t, "%spid %d %s", n ? ", " : "", (int)o->pid, o->name);
@@ -70,7 +70,7 @@ static void add_keepers(const struct facts *f, size_t gpu, struct finding *x)
         finding_why(x, "gpu%u is open in %s.", f->inv.gpus[gpu].gpu.ordinal, t.buf);
 }
 
-/* All that differs between the kinds is what keeps them, and what ends it. */
+/* Adds the finding for one kind of client, with the clients and their stop commands. */
 static struct finding *mode_waits(const struct facts *f, gpu_test_fn test, const char *for_what,
                                   struct findings *ret)
 {
@@ -78,10 +78,10 @@ static struct finding *mode_waits(const struct facts *f, gpu_test_fn test, const
     if (!gpu_selection_find(f, test, &s))
         return NULL;
     const struct gpu *c = &f->inv.gpus[s.first].gpu;
-    struct finding *x = finding_add(ret, "MIG of %s is still %s: the change waits for %s",
+    struct finding *x = finding_add(ret, "MIG on %s is still %s: the change waits for %s",
                                     s.names.buf, c->mig_now ? "on" : "off", for_what);
-    if (f->keepers)
-        add_keepers(f, s.first, x);
+    if (f->clients)
+        add_clients(f, s.first, x);
     add_stops(f, test, x);
     return x;
 }
@@ -93,10 +93,10 @@ static void add_reset(const struct facts *f, gpu_test_fn test, struct finding *x
         finding_next(x, "sudo nvidia-smi --gpu-reset -i %s", s.numbers.buf);
 }
 
-static bool all_looked_at(const struct facts *f)
+static bool all_clients_visible(const struct facts *f)
 {
     for (size_t i = 0; i < f->inv.gpu_count; i++)
-        if (!f->keepers[i].seen)
+        if (!f->clients[i].seen)
             return false;
     return true;
 }
@@ -106,9 +106,10 @@ static void mode_reset(const struct facts *f, struct findings *ret)
     struct finding *x = mode_waits(f, waits_for_nobody, "a reset", ret);
     if (!x)
         return;
-    if (f->keepers && !all_looked_at(f))
-        finding_why(x, "If the reset is refused, somebody has the card open; 'sudo divvy doctor' "
-                       "names them.");
+    if (f->clients && !all_clients_visible(f))
+        finding_why(
+            x,
+            "If the reset is refused, a process has the GPU open; 'sudo divvy doctor' names it.");
     else
         finding_why(x, "In a virtual machine a reset may be refused; then reboot it.");
     add_reset(f, waits_for_nobody, x);
@@ -142,7 +143,7 @@ static void mode_service(const struct facts *f, struct findings *ret)
     struct finding *x = mode_waits(f, waits_for_service, "a service", ret);
     if (!x)
         return;
-    finding_why(x, "A monitor is enough, though it computes nothing. Start it again afterwards.");
+    finding_why(x, "Even an idle monitoring agent blocks the change. Restart it afterwards.");
     add_reset(f, waits_for_service, x);
 }
 
@@ -153,8 +154,9 @@ static void mode_display(const struct facts *f, struct findings *ret)
         return;
     if (!x->next)
         finding_next(x, "sudo systemctl stop display-manager");
-    if (f->keepers[0].drm) { /* it is one module for all cards */
-        finding_why(x, "The kernel module nvidia_drm holds every card while there is a display.");
+    if (f->clients[0].drm) { /* one module serves all GPUs */
+        finding_why(x,
+                    "The kernel module nvidia_drm keeps every GPU open while there is a display.");
         finding_next(x, "sudo rmmod nvidia_drm");
     }
     add_reset(f, waits_for_display, x);

@@ -1,5 +1,5 @@
 /*
- * rules.h - what the files with rules share. Each list ends with an id NULL.
+ * rules.h - the rule lists of doctor.h, and helpers for the rules. Each list ends with a NULL id.
  */
 #ifndef DIVVY_DOCTOR_RULES_RULES_H
 #define DIVVY_DOCTOR_RULES_RULES_H
@@ -14,12 +14,12 @@ extern const struct rule session_rules[];
 extern const struct rule container_rules[];
 extern const struct rule scheduler_rules[];
 
-/* Cards for which something is true. */
+/* The GPUs that pass a test. */
 struct gpu_selection {
     struct text names;   /* "gpu0, gpu1 and gpu3" */
     struct text numbers; /* "0,1,3", as nvidia-smi -i takes them */
     size_t count;
-    size_t first; /* its place in f->inv */
+    size_t first; /* index of the first one in f->inv */
 };
 #define GPU_SELECTION_INIT                                                                         \
     {                                                                                              \
@@ -28,11 +28,11 @@ struct gpu_selection {
 
 typedef bool (*gpu_test_fn)(const struct facts *f, size_t gpu);
 
-/* True when there is one; the caller ends `ret`. */
+/* Returns true if any GPU passes `test`. Free `ret` with gpu_selection_done. */
 bool gpu_selection_find(const struct facts *f, gpu_test_fn test, struct gpu_selection *ret);
 void gpu_selection_done(struct gpu_selection *s);
 
-/* The word for one, or for several. */
+/* Selects the singular or the plural. */
 #define ONE_OR_MORE(count, one, more) ((count) == 1 ? (one) : (more))
 
 #endif

@@ -1,11 +1,11 @@
-/* Slurm, Kubernetes and Divvy: do they know the cards that are here, and only one of them each? */
+/* Rules about Slurm, Kubernetes and divvyd: each must know its GPUs, and no two may share one. */
 #include <string.h>
 
 #include "base/cleanup.h"
 #include "doctor/rules/rules.h"
 #include "core/messages/health.h"
 
-/* All cards are well, and this caller sees all of them: then counts can be compared. */
+/* True if all GPUs are healthy and visible to the caller, so that counts can be compared. */
 static bool all_seen(const struct facts *f)
 {
     bool seen = f->asked && !f->driver_code && f->contained == FACT_NO && f->inv.gpu_count;
@@ -22,11 +22,10 @@ static void slurm_device(const struct facts *f, struct findings *ret)
 {
     if (!f->slurm.known || !f->slurm.missing || f->contained != FACT_NO)
         return;
-    struct finding *x = finding_add(ret,
-                                    "slurmd does not start: gres.conf names %s, which is "
-                                    "not there",
-                                    f->slurm.missing[0]);
-    finding_why(x, "A card is lost, slices were cut in another way, or the driver is not loaded.");
+    struct finding *x =
+        finding_add(ret, "slurmd does not start: gres.conf names %s, which does not exist",
+                    f->slurm.missing[0]);
+    finding_why(x, "A GPU is missing, the slices have changed, or the driver is not loaded.");
     finding_next(x, "ls -l /dev/nvidia*");
     finding_next(x, "sudo slurmd -G");
 }
@@ -46,13 +45,12 @@ static void slurm_too_many(const struct facts *f, struct findings *ret)
     uint32_t found = slurm_finds(f);
     if (!slurm_counts(f) || f->slurm.gpus <= found)
         return;
-    struct finding *x = finding_add(ret,
-                                    "Slurm drains this node: slurm.conf promises %u GPUs, and "
-                                    "slurmd finds %u",
-                                    f->slurm.gpus, found);
-    finding_why(x, "It says 'gres/gpu count reported lower than configured'. Slices are gone after "
-                   "a reboot; make them again, or correct Gres= of the node. This shows what is "
-                   "found:");
+    struct finding *x = finding_add(
+        ret, "Slurm drains this node: slurm.conf specifies %u GPUs, but slurmd finds %u",
+        f->slurm.gpus, found);
+    finding_why(x,
+                "It reports 'gres/gpu count reported lower than configured'. Slices are lost in a "
+                "reboot; re-create them, or correct the node's Gres=. To see what slurmd finds:");
     finding_next(x, "sudo slurmd -G");
 }
 
@@ -61,8 +59,8 @@ static void slurm_too_few(const struct facts *f, struct findings *ret)
     uint32_t found = slurm_finds(f);
     if (!slurm_counts(f) || f->slurm.gpus >= found || f->daemon == FACT_YES)
         return;
-    struct finding *x = finding_add(ret, "Slurm gives out %u of %u GPUs", f->slurm.gpus, found);
-    finding_why(x, "Gres= of this node in slurm.conf says so.");
+    struct finding *x = finding_add(ret, "Slurm uses only %u of %u GPUs", f->slurm.gpus, found);
+    finding_why(x, "The node's Gres= in slurm.conf limits it.");
     finding_next(x, "scontrol show node $(hostname -s) | grep -i gres");
 }
 
@@ -83,7 +81,8 @@ static bool is_gpu_or_slice(const struct facts *f, const char *uuid)
 
 static void restart_plugin(struct finding *x)
 {
-    finding_why(x, "Delete the pod of the device plugin on this node; the next one looks again:");
+    finding_why(x,
+                "Delete the device plugin's pod on this node; its replacement rescans the GPUs:");
     finding_next(x, "kubectl get pods -A -o wide | grep device-plugin");
 }
 
@@ -95,15 +94,15 @@ static void kubelet_gone(const struct facts *f, struct findings *ret)
         const char *uuid = f->kubelet.devices[i];
         if (is_gpu_or_slice(f, uuid))
             continue;
-        struct finding *x = finding_add(ret, "Kubernetes gives out %s, which is gone", uuid);
+        struct finding *x = finding_add(ret, "Kubernetes offers %s, which no longer exists", uuid);
         finding_why(x, "Pods that get it do not start.");
         restart_plugin(x);
         return;
     }
 }
 
-/* With a strategy that knows no slices the whole card stands for them. */
-static bool is_given(const struct facts *f, size_t i)
+/* With the MIG strategy "none", the whole GPU is registered instead of its slices. */
+static bool is_registered(const struct facts *f, size_t i)
 {
     const struct gpu *c = &f->inv.gpus[i].gpu;
     bool all = c->mig_now;
@@ -114,7 +113,7 @@ static bool is_given(const struct facts *f, size_t i)
 
 static bool is_left_out(const struct facts *f, size_t i)
 {
-    return !is_given(f, i) && !facts_is_managed(f, &f->inv.gpus[i].gpu);
+    return !is_registered(f, i) && !facts_is_managed(f, &f->inv.gpus[i].gpu);
 }
 
 static void kubelet_misses(const struct facts *f, struct findings *ret)
@@ -123,11 +122,11 @@ static void kubelet_misses(const struct facts *f, struct findings *ret)
     if (!f->kubelet.known || !f->kubelet.devices || !all_seen(f) ||
         !gpu_selection_find(f, is_left_out, &s))
         return;
-    struct finding *x = finding_add(ret, "Kubernetes does not give out %s", s.names.buf);
-    finding_why(x,
-                "The device plugin takes %s for broken, or has not looked since the cards were "
-                "cut.",
-                ONE_OR_MORE(s.count, "it", "them"));
+    struct finding *x = finding_add(ret, "Kubernetes does not offer %s", s.names.buf);
+    finding_why(
+        x,
+        "The device plugin considers %s unhealthy, or has not rescanned since the slices changed.",
+        ONE_OR_MORE(s.count, "it", "them"));
     restart_plugin(x);
 }
 
@@ -163,17 +162,17 @@ static void disk_full(const struct facts *f, struct findings *ret)
     finding_next(x, "df -h --output=target,avail,iavail");
 }
 
-static void daemon_blind(const struct facts *f, struct findings *ret)
+static void daemon_without_driver(const struct facts *f, struct findings *ret)
 {
     if (!f->daemon_error || !f->asked || f->driver_code)
-        return; /* the driver's own finding says it */
-    struct finding *x = finding_add(ret, "the driver works, and divvyd cannot reach it");
+        return; /* a driver rule reports the cause */
+    struct finding *x = finding_add(ret, "the driver works, but divvyd cannot reach it");
     finding_why(x, "divvyd says: %s.", f->daemon_error);
     finding_next(x, "sudo systemctl restart divvyd");
 }
 
-/* What happened to it is a finding of its own. */
-static bool is_told(const struct inventory_gpu *c)
+/* True if the GPU's fault has its own finding. */
+static bool has_own_finding(const struct inventory_gpu *c)
 {
     return !health_accepts_jobs(c->health.state) && c->health.cause != FAULT_MANUAL;
 }
@@ -182,15 +181,17 @@ static void quarantined(const struct facts *f, struct findings *ret)
 {
     for (size_t i = 0; i < f->managed.gpu_count; i++) {
         const struct inventory_gpu *c = &f->managed.gpus[i];
-        if (!c->quarantined || is_told(c))
+        if (!c->quarantined || has_own_finding(c))
             continue;
         struct finding *x = finding_add(ret, "gpu%u takes no jobs", c->gpu.ordinal);
-        finding_why(x, "%s. When that is mended:", c->quarantine);
+        finding_why(x, "%s. When that is fixed:", c->quarantine);
         finding_next(x, "divvy pool gpu%u queue", c->gpu.ordinal);
     }
 }
 
-/* What a card says itself has its own finding; divvyd remembers what happened, too. */
+/*
+ * Reports XIDs that divvyd has recorded. Faults that the GPU itself reports have their own rules.
+ */
 static void unhealthy(const struct facts *f, struct findings *ret)
 {
     for (size_t i = 0; i < f->managed.gpu_count; i++) {
@@ -201,10 +202,10 @@ static void unhealthy(const struct facts *f, struct findings *ret)
         format_health(&t, &c->health);
         struct finding *x = finding_add(ret, "gpu%u %s", c->gpu.ordinal,
                                         health_accepts_jobs(c->health.state)
-                                            ? "had a fault that somebody should look at"
+                                            ? "had a fault that should be investigated"
                                             : "takes no jobs after a fault");
         finding_why(x, "What happened: %s.", t.buf);
-        if (health_cleared_by(&c->health) == CLEARED_BY_RESET) { /* divvyd has it open, too */
+        if (health_cleared_by(&c->health) == CLEARED_BY_RESET) { /* divvyd must close it */
             finding_next(x, "sudo divvy maintenance begin gpu%u", c->gpu.ordinal);
             finding_next(x, "sudo nvidia-smi --gpu-reset -i %s", c->gpu.uuid);
             finding_next(x, "sudo divvy maintenance end");
@@ -222,8 +223,8 @@ static void no_pool(const struct facts *f, struct findings *ret)
     for (size_t i = 0; i < f->managed.gpu_count; i++)
         if (f->managed.gpus[i].pool == POOL_QUEUE)
             return;
-    struct finding *x = finding_add(ret, "jobs wait, and Divvy may not give out any card");
-    finding_why(x, "A new card is in pool off until somebody decides who gives it out.");
+    struct finding *x = finding_add(ret, "jobs are waiting, but no GPU is in pool queue");
+    finding_why(x, "A new GPU stays in pool off until an operator assigns it to a scheduler.");
     finding_next(x, "divvy pool gpu%u queue", f->managed.gpus[0].gpu.ordinal);
 }
 
@@ -243,10 +244,10 @@ static void two_schedulers(const struct facts *f, struct findings *ret)
             continue;
         const char *other = slurm ? "Slurm" : "Kubernetes";
         struct finding *x =
-            finding_add(ret, "Divvy and %s both give out gpu%u", other, c->gpu.ordinal);
+            finding_add(ret, "Divvy and %s both allocate gpu%u", other, c->gpu.ordinal);
         finding_why(x,
-                    "Neither knows of the other's jobs, so two can get the same card. Leave it "
-                    "to %s, or take it out of its configuration:",
+                    "Neither knows the other's jobs, so two jobs can get the same GPU. Assign it "
+                    "to %s, or remove it from that scheduler's configuration:",
                     other);
         finding_next(x, "divvy pool gpu%u %s", c->gpu.ordinal, slurm ? "slurm" : "kubernetes");
     }
@@ -261,7 +262,7 @@ const struct rule scheduler_rules[] = {
     { "two-schedulers", SEVERITY_TROUBLE, two_schedulers },
     { "disk-full", SEVERITY_TROUBLE, disk_full },
     { "divvyd-down", SEVERITY_TROUBLE, daemon_down },
-    { "divvyd-without-driver", SEVERITY_TROUBLE, daemon_blind },
+    { "divvyd-without-driver", SEVERITY_TROUBLE, daemon_without_driver },
     { "config-changed", SEVERITY_TROUBLE, config_changed },
     { "quarantined", SEVERITY_TROUBLE, quarantined },
     { "unhealthy", SEVERITY_TROUBLE, unhealthy },

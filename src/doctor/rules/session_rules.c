@@ -1,4 +1,4 @@
-/* What this shell tells the programs that are started in it. */
+/* Rules about CUDA_VISIBLE_DEVICES in the caller's environment. */
 #include <string.h>
 
 #include "doctor/rules/rules.h"

@@ -1,4 +1,4 @@
-/* Settings of monitoring and Kubernetes that guides get wrong. */
+/* Rules about monitoring and Kubernetes settings that guides often get wrong. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -7,12 +7,12 @@
 
 static void metrics_label(const struct facts *f, const struct line *l, struct findings *ret)
 {
-    (void)f; /* the line is enough */
+    (void)f; /* unused */
     if (!strstr(l->text, "mig=") && !strstr(l->text, "mig ="))
         return;
-    struct finding *x = finding_add(ret, "metrics of DCGM have no label 'mig'");
-    finding_why(x, "A slice is told by GPU_I_PROFILE and GPU_I_ID. And GPU_UTIL does not exist for "
-                   "slices; this does:");
+    struct finding *x = finding_add(ret, "DCGM metrics have no label 'mig'");
+    finding_why(
+        x, "GPU_I_PROFILE and GPU_I_ID identify a slice. GPU_UTIL does not exist for slices; use:");
     finding_next(x, "DCGM_FI_PROF_GR_ENGINE_ACTIVE{gpu=\"0\",GPU_I_PROFILE=\"1g.10gb\"}");
 }
 
@@ -27,17 +27,17 @@ static bool is_single(const char *text)
 
 static void strategy(const struct facts *f, const struct line *l, struct findings *ret)
 {
-    (void)f; /* the text is enough */
+    (void)f; /* unused */
     if (!is_single(l->whole))
         return;
     struct finding *x =
         finding_add(ret, "with the MIG strategy 'single' there is no " RESOURCE "…");
-    finding_why(x, "It calls slices nvidia.com/gpu, and needs all slices of a node to be of one "
-                   "profile. For names with profiles choose the strategy 'mixed':");
+    finding_why(x, "It exposes slices as nvidia.com/gpu, and requires one profile for all slices "
+                   "of a node. For resource names with profiles, use the strategy 'mixed':");
     finding_next(x, "helm upgrade --reuse-values --set mig.strategy=mixed …");
 }
 
-/* "1g.10gb" of "nvidia.com/mig-1g.10gb.me: 1", where "+" is ".". */
+/* Extracts "1g.10gb" from "nvidia.com/mig-1g.10gb.me: 1"; resource names write "+" as ".". */
 static void other_profile(const struct facts *f, const struct line *l, struct findings *ret)
 {
     const char *at = strcasestr(l->text, RESOURCE) + strlen(RESOURCE);
@@ -55,19 +55,19 @@ static void other_profile(const struct facts *f, const struct line *l, struct fi
         return;
     auto_free char *there = gpu_model_profiles_text(&first->gpu_model);
     struct finding *x =
-        finding_add(ret, "no card of this node has %s, so the pod stays pending", name);
+        finding_add(ret, "no GPU of this node has %s, so the pod stays pending", name);
     finding_why(x, "%s.", there);
     finding_next(x, "kubectl describe node $(hostname) | grep nvidia.com");
 }
 
-/* mig-parted compares PCI device and vendor as one number, and is silent when none is equal. */
+/* mig-parted compares PCI device and vendor ID as one number, and is silent if no GPU matches. */
 static void device_filter(const struct facts *f, const struct line *l, struct findings *ret)
 {
     const char *at = strstr(l->text, "device-filter");
     const char *value = at ? strchr(at, ':') : NULL;
-    (void)f; /* the line is enough */
+    (void)f; /* unused */
     if (!value || !value[1 + strspn(value + 1, " \t\r")] || text_starts(value, "::"))
-        return; /* a list that follows */
+        return; /* the list follows on the next lines */
     value += 1 + strspn(value + 1, " \t[\"'");
     size_t len = strcspn(value, " ,\"']}:");
     auto_free char *word = text_fmt("%.*s", (int)len, value);
@@ -75,14 +75,13 @@ static void device_filter(const struct facts *f, const struct line *l, struct fi
     unsigned long id = strtoul(word, &end, 0);
     if (!len || (!*end && (id & 0xffff) == 0x10de) || strpbrk(word, "$<{"))
         return;
-    struct finding *x =
-        finding_add(ret, "the device-filter '%s' matches no card, without a word", word);
-    finding_why(x, "It is the PCI device and then NVIDIA's number, as in 0x20B210DE for an "
-                   "A100-80GB. This shows yours:");
+    struct finding *x = finding_add(ret, "the device-filter '%s' silently matches no GPU", word);
+    finding_why(x, "Write the PCI device ID followed by NVIDIA's vendor ID, as in 0x20B210DE for "
+                   "an A100-80GB. To see yours:");
     finding_next(x, "nvidia-smi --query-gpu=name,pci.device_id --format=csv");
 }
 
-/* "all-1g.5gb", where the cards here have 1g.10gb. */
+/* Reports a label such as "all-1g.5gb" when the GPUs here have 1g.10gb instead. */
 static void config_label(const struct facts *f, const struct line *l, struct findings *ret)
 {
     const char *at = strstr(l->text, "all-");
@@ -102,8 +101,8 @@ static void config_label(const struct facts *f, const struct line *l, struct fin
         return;
     auto_free char *there = gpu_model_profiles_text(&first->gpu_model);
     struct finding *x =
-        finding_add(ret, "no card here has %s, so all-%s makes no slices", name, name);
-    finding_why(x, "It may end with 'success' all the same. %s.", there);
+        finding_add(ret, "no GPU here has %s, so all-%s creates no slices", name, name);
+    finding_why(x, "It may still report 'success'. %s.", there);
     finding_next(x, "nvidia-smi mig -lgip");
 }
 

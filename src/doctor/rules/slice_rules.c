@@ -1,4 +1,4 @@
-/* Cards in MIG mode: slices that are missing, or that no program can use. */
+/* Rules about GPUs in MIG mode whose slices are missing or unusable. */
 #include "base/cleanup.h"
 #include "doctor/rules/rules.h"
 
@@ -11,7 +11,7 @@ static bool is_empty(const struct facts *f, size_t i)
            !c->slice_count && !facts_is_managed(f, c);
 }
 
-/* The largest profile that fits twice, as nvidia-smi takes it: "9,9". */
+/* Appends the largest profile that fits twice, as a list for -cgi: "3g.40gb,3g.40gb". */
 static void add_halves(const struct gpu_model *b, struct text *t)
 {
     const struct profile *best = NULL;
@@ -29,22 +29,23 @@ static void mig_empty(const struct facts *f, struct findings *ret)
     AUTO(gpu_selection) struct gpu_selection s = GPU_SELECTION_INIT;
     AUTO(text) struct text halves = TEXT_INIT;
     if (f->daemon == FACT_YES && !f->managed.gpu_count)
-        return; /* divvyd may have it, and does not say */
+        return; /* divvyd listed no GPUs, but may manage this one */
     if (!gpu_selection_find(f, is_empty, &s))
         return;
     struct finding *x =
         finding_add(ret, "%s %s in MIG mode and %s no slices, so nobody can use %s", s.names.buf,
                     ONE_OR_MORE(s.count, "is", "are"), ONE_OR_MORE(s.count, "has", "have"),
                     ONE_OR_MORE(s.count, "it", "them"));
-    finding_why(x, "Slices are gone after a reboot or a reset; the mode stays. Make slices, or "
-                   "switch MIG off:");
+    finding_why(
+        x,
+        "A reboot or reset removes the slices but keeps the mode. Create slices, or disable MIG:");
     add_halves(&f->inv.gpus[s.first].gpu.gpu_model, &halves);
     if (halves.len)
         finding_next(x, "sudo nvidia-smi mig -i %s -cgi %s -C", s.numbers.buf, halves.buf);
     finding_next(x, "sudo nvidia-smi -i %s -mig 0", s.numbers.buf);
 }
 
-/* One finding for each card: the ids of instances are its own. */
+/* One finding per GPU, because instance IDs are per GPU. */
 static void no_compute(const struct facts *f, struct findings *ret)
 {
     for (size_t i = 0; i < f->inv.gpu_count; i++) {
@@ -62,7 +63,7 @@ static void no_compute(const struct facts *f, struct findings *ret)
             continue;
         struct finding *x = finding_add(ret, "no program can use %s", names.buf);
         finding_why(x, "A GPU instance needs a compute instance in it, which 'nvidia-smi mig -cgi' "
-                       "only makes with -C.");
+                       "creates only with -C.");
         finding_next(x, "sudo nvidia-smi mig -i %u -gi %s -cci", c->index, ids.buf);
     }
 }

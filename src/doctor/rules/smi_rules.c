@@ -1,4 +1,4 @@
-/* nvidia-smi with options that guides get wrong. */
+/* Rules about nvidia-smi options that guides often get wrong. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -31,12 +31,12 @@ static void lists_compute(const struct facts *f, const struct command_context *p
                           struct findings *ret)
 {
     struct smi s;
-    (void)f; /* the command is enough */
+    (void)f; /* unused */
     if (!smi_here(p, &s) || !s.lists_compute || s.gi)
         return;
-    struct finding *x = finding_add(ret, "-lcip does not list how a card can be cut");
-    finding_why(x, "It lists how one slice that is there can be divided further; their numbers "
-                   "(0, 1, 2 …) mean something else to -cgi. Profiles of slices are listed by:");
+    struct finding *x = finding_add(ret, "-lcip does not list how a GPU can be partitioned");
+    finding_why(x, "It lists how an existing slice can be subdivided; its IDs (0, 1, 2 …) are not "
+                   "those of -cgi. To list the slice profiles:");
     finding_next(x, "nvidia-smi mig -lgip");
 }
 
@@ -44,7 +44,7 @@ static void no_such_option(const struct facts *f, const struct command_context *
                            struct findings *ret)
 {
     struct smi s;
-    (void)f; /* the command is enough */
+    (void)f; /* unused */
     if (!smi_here(p, &s) || !s.unknown)
         return;
     struct finding *x = finding_add(ret, "nvidia-smi%s has no option %.*s", s.mig ? " mig" : "",
@@ -79,9 +79,9 @@ static void exclusive_mode(const struct facts *f, const struct command_context *
     size_t n = smi_gpus(f, &s, gpus, GPUS_MAX);
     struct finding *x = finding_add(ret, "MIG does not need the exclusive compute mode");
     if (n && f->inv.gpus[gpus[0]].gpu.mig_now)
-        finding_why(x, "On a card in MIG mode it cannot even be set.");
-    finding_why(x, "It lets one process at a time use a card; the next one gets 'all CUDA-capable "
-                   "devices are busy or unavailable'. Leave this command out, or undo it:");
+        finding_why(x, "On a GPU in MIG mode it cannot even be set.");
+    finding_why(x, "It lets only one process at a time use a GPU; the next one gets 'all "
+                   "CUDA-capable devices are busy or unavailable'. Omit this command, or undo it:");
     finding_next(x, "sudo nvidia-smi -i %s -c DEFAULT", gpus_of(&s));
 }
 
@@ -96,7 +96,7 @@ static void cannot_mig(const struct facts *f, const struct command_context *p, s
     size_t gpus[GPUS_MAX];
     if (!smi_here(p, &s) || (!turns_on(&s) && !s.cgi))
         return;
-    s.mig = false; /* all cards are meant, not those in MIG mode */
+    s.mig = false; /* select all GPUs, not only those in MIG mode */
     size_t n = smi_gpus(f, &s, gpus, GPUS_MAX);
     for (size_t i = 0; i < n; i++) {
         const struct gpu *c = &f->inv.gpus[gpus[i]].gpu;
@@ -105,15 +105,16 @@ static void cannot_mig(const struct facts *f, const struct command_context *p, s
     }
     if (!n)
         return;
-    struct finding *x = finding_add(ret, "%s cannot be cut: it has no MIG",
+    struct finding *x = finding_add(ret, "%s cannot be partitioned: it has no MIG",
                                     gpu_model_short_name(&f->inv.gpus[gpus[0]].gpu.gpu_model));
-    finding_why(x, "Only some data centre cards have it, such as A30, A100, H100, H200 and B200. "
-                   "Others can be shared by taking turns:");
+    finding_why(x, "Only some data center GPUs have it, such as A30, A100, H100, H200 and B200. "
+                   "Others can be shared through the queue:");
     finding_next(x, "divvy submit --gpus 1 -- COMMAND");
 }
 
-/* Only cards whose mode would change matter. */
-static void turns_all(const struct facts *f, const struct command_context *p, struct findings *ret)
+/* Considers only GPUs whose mode would change. */
+static void changes_all_gpus(const struct facts *f, const struct command_context *p,
+                             struct findings *ret)
 {
     struct smi s;
     const struct gpu *used = NULL, *idle = NULL;
@@ -131,16 +132,17 @@ static void turns_all(const struct facts *f, const struct command_context *p, st
     if (!used)
         return;
     struct finding *x =
-        finding_add(ret, "without -i this changes all cards, and gpu%u is in use", used->ordinal);
-    finding_why(x, "Its change waits until pid %d %s has ended, and then takes a reset.",
+        finding_add(ret, "without -i this changes all GPUs, and gpu%u is in use", used->ordinal);
+    finding_why(x, "Its change waits until pid %d %s has exited, and then needs a reset.",
                 (int)used->processes[0].pid, used->processes[0].name);
     if (!idle)
         return;
-    finding_why(x, "Name a card that is idle:");
+    finding_why(x, "Specify an idle GPU:");
     finding_next(x, "sudo nvidia-smi -i %u -mig %s", idle->index, s.mode);
 }
 
-static void by_hand(const struct facts *f, const struct command_context *p, struct findings *ret)
+static void bypasses_divvy(const struct facts *f, const struct command_context *p,
+                           struct findings *ret)
 {
     struct smi s;
     size_t gpus[GPUS_MAX];
@@ -152,10 +154,9 @@ static void by_hand(const struct facts *f, const struct command_context *p, stru
         c = facts_is_in_queue_pool(f, &f->inv.gpus[gpus[i]].gpu) ? &f->inv.gpus[gpus[i]].gpu : NULL;
     if (!c)
         return;
-    struct finding *x = finding_add(ret, "gpu%u is cut by Divvy, as jobs need it", c->ordinal);
-    finding_why(x,
-                "A job may have a slice there before the driver shows it. This asks Divvy, which "
-                "touches nothing that is in use:");
+    struct finding *x = finding_add(ret, "Divvy partitions gpu%u as jobs need it", c->ordinal);
+    finding_why(x, "A job may hold a slice that the driver shows as idle. Use Divvy instead, which "
+                   "never touches a slice in use:");
     if (s.mode)
         finding_next(x, "divvy mode gpu%u %s", c->ordinal, turns_on(&s) ? "slices" : "whole");
     else if (s.cgi)
@@ -172,13 +173,13 @@ static void no_such_gpu(const struct facts *f, const struct command_context *p,
     if (!f->inv.gpu_count || !smi_here(p, &s) || !s.gpus || !shell_word_is_literal(s.gpus) ||
         smi_gpus(f, &s, gpus, GPUS_MAX))
         return;
-    struct finding *x = finding_add(ret, "there is no card %s here", s.gpus);
-    finding_why(x, "%zu %s there; numbers begin with 0.", f->inv.gpu_count,
+    struct finding *x = finding_add(ret, "there is no GPU %s here", s.gpus);
+    finding_why(x, "%zu %s installed; indexes start at 0.", f->inv.gpu_count,
                 ONE_OR_MORE(f->inv.gpu_count, "is", "are"));
     finding_next(x, "nvidia-smi -L");
 }
 
-/* Compute instances that are there, and which nothing before this command destroys. */
+/* Reports -dgi on a GPU instance whose compute instances no earlier command destroys. */
 static void destroys_full(const struct facts *f, const struct command_context *p,
                           struct findings *ret)
 {
@@ -211,7 +212,7 @@ static void destroys_full(const struct facts *f, const struct command_context *p
     finding_next(x, "sudo nvidia-smi mig%s -dgi", which.buf);
 }
 
-/* -C, and -cci without a profile, make one compute instance that takes all of its GPU instance. */
+/* -C, and -cci without a profile, create one compute instance that fills its GPU instance. */
 static void fills_full(const struct facts *f, const struct command_context *p, struct findings *ret)
 {
     struct smi s, before;
@@ -229,8 +230,8 @@ static void fills_full(const struct facts *f, const struct command_context *p, s
             continue;
         struct finding *x = finding_add(ret, "this fails with 'Insufficient Resources'");
         finding_why(x,
-                    "One compute instance takes all of GPU instance %u already. To divide it, "
-                    "destroy that first:",
+                    "One compute instance already fills GPU instance %u. To subdivide it, destroy "
+                    "that first:",
                     sl->gi);
         finding_next(x, "sudo nvidia-smi mig -i %u -gi %u -dci", c->index, sl->gi);
         finding_next(x, "nvidia-smi mig -i %u -gi %u -lcip", c->index, sl->gi);
@@ -244,9 +245,9 @@ const struct command_rule smi_rules[] = {
     { "no-such-card", SEVERITY_TROUBLE, no_such_gpu },
     { "cannot-mig", SEVERITY_TROUBLE, cannot_mig },
     { "exclusive-mode", SEVERITY_NOTE, exclusive_mode },
-    { "changes-all-cards", SEVERITY_NOTE, turns_all },
+    { "changes-all-cards", SEVERITY_NOTE, changes_all_gpus },
     { "destroys-full-instance", SEVERITY_TROUBLE, destroys_full },
     { "instance-is-full", SEVERITY_TROUBLE, fills_full },
-    { "cut-by-hand", SEVERITY_NOTE, by_hand },
+    { "cut-by-hand", SEVERITY_NOTE, bypasses_divvy },
     { NULL },
 };

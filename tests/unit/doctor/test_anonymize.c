@@ -26,7 +26,7 @@ static void expect(const char *text, const char *expected)
     assert_string_equal(t.buf, expected);
 }
 
-static void test_names_have_stand_ins(void **state)
+static void test_names_are_replaced_by_pseudonyms(void **state)
 {
     (void)state;
     expect("anna and Ben, ANNA", "person1 and person2, person1");
@@ -37,7 +37,7 @@ static void test_names_have_stand_ins(void **state)
     expect("", "");
 }
 
-static void test_people_show_themselves(void **state)
+static void test_user_names_are_learned_from_text(void **state)
 {
     (void)state;
     expect("carl ran /home/carl/x.py", "person3 ran /home/person3/x.py");
@@ -62,8 +62,8 @@ static void test_an_archive_has_whole_blocks(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_names_have_stand_ins),
-        cmocka_unit_test(test_people_show_themselves),
+        cmocka_unit_test(test_names_are_replaced_by_pseudonyms),
+        cmocka_unit_test(test_user_names_are_learned_from_text),
         cmocka_unit_test(test_an_archive_has_whole_blocks),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,7 @@
-/* Commands, settings and messages that people paste: each with one that is wrong, and one that is not. */
+/*
+ * Tests of the rules for pasted commands, settings and messages, each with a wrong and a right
+ * example.
+ */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -11,15 +14,15 @@
 #include "core/job/job.h"
 
 enum server {
-    NONE = 0, /* no card, no driver */
+    NONE = 0, /* no GPU, no driver */
     WHOLE,    /* two A100-80GB, MIG off; gpu1 is in use */
     CUT,      /* one, with 3g.40gb@4 in use and 2g.20gb@0 idle */
     EMPTY,    /* one in MIG mode without slices */
     GAMING,   /* an RTX 4090 */
-    QUEUED,   /* as WHOLE, and gpu0 is for jobs of Divvy */
+    QUEUED,   /* like WHOLE, with gpu0 in pool queue */
 };
 
-/* As the driver of an A100 does it. */
+/* The placement order of an A100's driver. */
 static void know_order(struct gpu_model *b)
 {
     static const char *const orders[][2] = { { "1g.10gb", "6450123" },
@@ -47,7 +50,7 @@ static void set_up(struct facts *f, enum server server)
     struct inventory_gpu *c =
         inventory_add(&f->inv, server == GAMING ? gpu_model_rtx4090() : gpu_model_a100_80());
     if (server == QUEUED)
-        (void)inventory_add(&f->managed, gpu_model_a100_80()); /* of the same UUID */
+        (void)inventory_add(&f->managed, gpu_model_a100_80()); /* with the same UUID */
     if (server == WHOLE || server == QUEUED) {
         c = inventory_add(&f->inv, gpu_model_a100_80());
         c->gpu.index = 1;
@@ -72,7 +75,7 @@ static const struct example {
     const char *id;
     enum server server;
     const char *wrong, *right;
-    const char *next; /* the first command that is proposed; NULL: not looked at */
+    const char *next; /* the first suggested command; NULL: not checked */
 } examples[] = {
     { "lists-compute-profiles", NONE, "nvidia-smi mig -lcip", "nvidia-smi mig -gi 1 -lcip",
       "nvidia-smi mig -lgip" },
@@ -194,7 +197,7 @@ static const struct example {
 };
 #define EXAMPLE_COUNT (sizeof examples / sizeof *examples)
 
-/* The command that is proposed, "" when there is none; NULL: nothing is found. Caller frees. */
+/* Returns the suggested command, "" if there is none, or NULL if nothing is found. Caller frees. */
 static char *ask(const struct example *x, const char *text)
 {
     AUTO(facts) struct facts f = FACTS_INIT;
@@ -246,8 +249,8 @@ static void test_every_finding_has_an_example(void **state)
             fail_msg("%s has no example", line_rule(i)->id);
 }
 
-/* What a careful guide says, from the first command to the last. */
-static void test_a_right_guide_is_left_alone(void **state)
+/* A complete, correct guide causes no finding. */
+static void test_a_correct_guide_has_no_findings(void **state)
 {
     (void)state;
     static const char guide[] =
@@ -303,7 +306,7 @@ static void test_a_finding_names_its_line(void **state)
     assert_int_equal(found.list[1].line, 8);
 }
 
-static void test_findings_of_a_file_come_by_line(void **state)
+static void test_findings_of_a_file_are_sorted_by_line(void **state)
 {
     (void)state;
     static const char guide[] =
@@ -320,7 +323,7 @@ static void test_findings_of_a_file_come_by_line(void **state)
     }
 }
 
-static void test_nuls_of_a_crash_end_no_log(void **state)
+static void test_nul_bytes_do_not_end_a_log(void **state)
 {
     (void)state;
     static const char log[] = "step 1\0\0\0\0\ninvalid device ordinal\n";
@@ -344,8 +347,8 @@ static void expect_words(const char *line, const char *expected)
     assert_string_equal(t.buf, expected);
 }
 
-/* Each line is a command for what it knows: who looks at all of them for each never ends here. */
-static void test_a_long_log_is_read_in_no_time(void **state)
+/* Every log line is parsed as a command, so a quadratic rule would not finish. */
+static void test_a_long_log_is_checked_quickly(void **state)
 {
     (void)state;
     AUTO(text) struct text log = TEXT_INIT;
@@ -358,7 +361,7 @@ static void test_a_long_log_is_read_in_no_time(void **state)
     text_add(&log, "]\nnvidia-smi -i 0 -mig 1\nnvidia-smi mig -i 0 -cgi 9\n");
     set_up(&f, WHOLE);
     command_check_text(&f, "dmesg", log.buf, log.len, &found);
-    assert_int_equal(found.count, 1); /* and what was typed before still counts */
+    assert_int_equal(found.count, 1); /* earlier commands are still taken into account */
     assert_string_equal(found.list[0].id, "without-compute");
     assert_int_equal(found.list[0].line, 40003);
 }
@@ -387,12 +390,12 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_each_mistake_is_found_and_the_right_form_is_not),
         cmocka_unit_test(test_every_finding_has_an_example),
-        cmocka_unit_test(test_a_right_guide_is_left_alone),
+        cmocka_unit_test(test_a_correct_guide_has_no_findings),
         cmocka_unit_test(test_commands_are_found_wherever_people_write_them),
         cmocka_unit_test(test_a_finding_names_its_line),
-        cmocka_unit_test(test_findings_of_a_file_come_by_line),
-        cmocka_unit_test(test_nuls_of_a_crash_end_no_log),
-        cmocka_unit_test(test_a_long_log_is_read_in_no_time),
+        cmocka_unit_test(test_findings_of_a_file_are_sorted_by_line),
+        cmocka_unit_test(test_nul_bytes_do_not_end_a_log),
+        cmocka_unit_test(test_a_long_log_is_checked_quickly),
         cmocka_unit_test(test_words_are_as_a_program_gets_them),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-/* Each finding: a machine on which it speaks, and nearly the same one on which it does not. */
+/* Tests each rule with a machine that triggers it, and a nearly identical one that does not. */
 #include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -25,12 +25,12 @@ static void add_device(struct facts *f, const char *bus_id, uint32_t class)
 
 static void add_keeper(struct facts *f, size_t gpu, enum gpu_client_kind kind, const char *stop)
 {
-    struct gpu_client *k = gpu_clients_add(&f->keepers[gpu]);
+    struct gpu_client *k = gpu_clients_add(&f->clients[gpu]);
     *k = (struct gpu_client){ .kind = kind, .pid = 812, .name = "someone", .id = "41" };
     snprintf(k->stop, sizeof k->stop, "%s", stop);
 }
 
-/* Two A100, an RTX 4090 and a cut A30, all well; root looks, and sees everything. */
+/* Two A100, an RTX 4090 and a partitioned A30, all healthy, as collected by root. */
 static void healthy(struct facts *f)
 {
     static const char *const tools[] = { "nvidia-smi", "apt", "nvidia-modprobe", "nvidia-ctk" };
@@ -64,9 +64,9 @@ static void healthy(struct facts *f)
     snprintf(f->inv.driver_version, sizeof f->inv.driver_version, "550.163.01");
     snprintf(f->module, sizeof f->module, "550.163.01");
     snprintf(f->kernel, sizeof f->kernel, "6.1.0-28-amd64");
-    f->keepers = mem_new(f->inv.gpu_count * sizeof *f->keepers);
+    f->clients = mem_new(f->inv.gpu_count * sizeof *f->clients);
     for (size_t i = 0; i < f->inv.gpu_count; i++)
-        f->keepers[i].seen = true;
+        f->clients[i].seen = true;
     strv_add(&f->programs, "systemd");
     for (size_t i = 0; i < sizeof tools / sizeof *tools; i++)
         strv_add(&f->tools, tools[i]);
@@ -113,7 +113,7 @@ static void no_driver(struct facts *f, bool wrong)
 
 static void nouveau(struct facts *f, bool wrong)
 {
-    f->driver_code = wrong ? -ENODEV : 0; /* on another card it harms nobody */
+    f->driver_code = wrong ? -ENODEV : 0; /* harmless on another GPU */
     snprintf(f->devices[0].driver, sizeof f->devices[0].driver, "nouveau");
 }
 
@@ -146,7 +146,7 @@ static void module_not_loaded(struct facts *f, bool wrong)
 static void version_mismatch(struct facts *f, bool wrong)
 {
     f->driver_code = wrong ? -EPROTO : 0;
-    snprintf(f->library, sizeof f->library, "560.35.03"); /* beside another that is used */
+    snprintf(f->library, sizeof f->library, "560.35.03"); /* next to another GPU that is usable */
 }
 
 static void stub_library(struct facts *f, bool wrong)
@@ -189,7 +189,7 @@ static void nodes_missing(struct facts *f, bool wrong)
 static void gpu_not_shown(struct facts *f, bool wrong)
 {
     strv_add(&f->bound, "0000:a0:00.0");
-    f->contained = wrong ? FACT_NO : FACT_YES; /* where others may be meant not to be seen */
+    f->contained = wrong ? FACT_NO : FACT_YES; /* where other GPUs may be hidden on purpose */
 }
 
 static void cuda_too_new(struct facts *f, bool wrong)
@@ -197,7 +197,7 @@ static void cuda_too_new(struct facts *f, bool wrong)
     snprintf(f->cuda, sizeof f->cuda, wrong ? "13.0.1" : "12.8.1");
 }
 
-/* ---- cards ---- */
+/* ---- GPUs ---- */
 
 static void gpus_closed(struct facts *f, bool wrong)
 {
@@ -240,7 +240,7 @@ static void pages_pending(struct facts *f, bool wrong)
 static void rows_pending(struct facts *f, bool wrong)
 {
     gpu(f, 1)->indicators.remap_pending = wrong;
-    gpu(f, 1)->indicators.rows_correctable = 3; /* replaced, and done */
+    gpu(f, 1)->indicators.rows_correctable = 3; /* remapping has finished */
 }
 
 static void compute_prohibited(struct facts *f, bool wrong)
@@ -276,7 +276,7 @@ static void memory_errors(struct facts *f, bool wrong)
 
 static void power_brake(struct facts *f, bool wrong)
 {
-    gpu(f, 1)->indicators.slowdown = wrong ? 0x80 : 0x4; /* a power limit that somebody chose */
+    gpu(f, 1)->indicators.slowdown = wrong ? 0x80 : 0x4; /* a configured power limit */
 }
 
 static void too_hot(struct facts *f, bool wrong)
@@ -320,7 +320,7 @@ static void mode_service(struct facts *f, bool wrong)
 static void mode_display(struct facts *f, bool wrong)
 {
     mode_waits(f, wrong);
-    f->keepers[0].drm = f->keepers[1].drm = true;
+    f->clients[0].drm = f->clients[1].drm = true;
 }
 
 /* ---- slices ---- */
@@ -331,7 +331,7 @@ static void mig_empty(struct facts *f, bool wrong)
     if (wrong)
         return;
     struct inventory_gpu *own =
-        inventory_add(&f->managed, gpu_model_a100_80()); /* cuts on demand */
+        inventory_add(&f->managed, gpu_model_a100_80()); /* divvyd creates slices on demand */
     memcpy(own->gpu.uuid, gpu(f, 1)->uuid, sizeof own->gpu.uuid);
 }
 
@@ -345,7 +345,7 @@ static void no_compute(struct facts *f, bool wrong)
 static void visible_none(struct facts *f, bool wrong)
 {
     f->session.cuda_visible = "";
-    f->session.in_job = !wrong; /* one without a GPU */
+    f->session.in_job = !wrong; /* a job without a GPU */
 }
 
 static void visible_form(struct facts *f, bool wrong)
@@ -360,7 +360,7 @@ static void visible_gone(struct facts *f, bool wrong)
 
 static void visible_beyond(struct facts *f, bool wrong)
 {
-    gpu(f, IDLE)->mig_now = !wrong; /* with slices nobody knows how they are counted */
+    gpu(f, IDLE)->mig_now = !wrong; /* with slices, the numbering is unknown */
     f->session.cuda_visible = "4";
 }
 
@@ -453,7 +453,7 @@ static void kubelet_misses(struct facts *f, bool wrong)
         strv_add(&f->kubelet.devices, gpu(f, i)->uuid);
 }
 
-/* gpu0 as divvyd has it. */
+/* gpu0 as divvyd reports it. */
 static struct inventory_gpu *manage(struct facts *f)
 {
     struct inventory_gpu *own = inventory_add(&f->managed, gpu_model_a100_80());
@@ -594,7 +594,7 @@ static bool speaks(const struct example *x, bool wrong)
     return find(&found, x->id) != NULL;
 }
 
-static void test_each_finding_speaks_when_it_is_so_and_only_then(void **state)
+static void test_each_rule_reports_only_its_problem(void **state)
 {
     (void)state;
     for (size_t i = 0; i < EXAMPLE_COUNT; i++) {
@@ -631,7 +631,7 @@ static void test_nothing_is_found_on_a_healthy_server(void **state)
         fail_msg("%s: %s", found.list[0].id, found.list[0].what);
 }
 
-/* Whatever the rest of the machine looks like: a driver that fails is never "nothing found". */
+/* A failing driver always causes a finding, whatever the other facts are. */
 static void test_a_driver_that_fails_is_always_a_finding(void **state)
 {
     (void)state;
@@ -655,7 +655,7 @@ static void test_a_driver_that_fails_is_always_a_finding(void **state)
     }
 }
 
-/* Nobody is worried by what nobody knows. */
+/* Unknown facts cause no finding. */
 static void test_nothing_is_found_where_nothing_is_known(void **state)
 {
     (void)state;
@@ -665,7 +665,7 @@ static void test_nothing_is_found_where_nothing_is_known(void **state)
     assert_int_equal(found.count, 0);
 }
 
-static void test_a_sick_gpu_is_told_once_with_a_reset_that_works(void **state)
+static void test_an_unhealthy_gpu_is_reported_once_with_a_working_reset(void **state)
 {
     (void)state;
     AUTO(facts) struct facts f = FACTS_INIT;
@@ -695,13 +695,13 @@ static void test_the_worst_comes_first_and_names_its_gpus(void **state)
     doctor_diagnose(&f, &found);
     assert_int_equal(found.count, 3);
     assert_string_equal(found.list[0].id, "fabric-manager");
-    assert_string_equal(found.list[1].what, "MIG of gpu0 and gpu1 is still off: the change waits "
+    assert_string_equal(found.list[1].what, "MIG on gpu0 and gpu1 is still off: the change waits "
                                             "for a reset");
     assert_string_equal(found.list[1].next[0], "sudo nvidia-smi --gpu-reset -i 0,1");
     assert_string_equal(found.list[2].id, "too-hot");
 }
 
-/* The module is unloaded where it drives the display, and not for a program of that name alone. */
+/* The module is unloaded only if it drives the display, not because of a program's name. */
 static void test_a_display_is_stopped_before_the_reset(void **state)
 {
     (void)state;
@@ -711,7 +711,7 @@ static void test_a_display_is_stopped_before_the_reset(void **state)
         healthy(&f);
         gpu(&f, 1)->mig_pending = true;
         add_keeper(&f, 1, GPU_CLIENT_DISPLAY, "sudo systemctl stop display-manager");
-        f.keepers[0].drm = f.keepers[1].drm = drm;
+        f.clients[0].drm = f.clients[1].drm = drm;
         doctor_diagnose(&f, &found);
         assert_int_equal(found.count, 1);
         assert_string_equal(found.list[0].next[0], "systemctl stop display-manager");
@@ -720,7 +720,7 @@ static void test_a_display_is_stopped_before_the_reset(void **state)
     }
 }
 
-static void test_gpus_are_called_as_divvyd_calls_them(void **state)
+static void test_gpus_have_the_ordinals_of_divvyd(void **state)
 {
     (void)state;
     AUTO(facts) struct facts f = FACTS_INIT;
@@ -808,7 +808,7 @@ static void test_slurms_files_are_read_for_one_node(void **state)
     assert_false(s.known);
 }
 
-static void test_what_the_kubelet_has_is_read_from_its_file(void **state)
+static void test_kubelet_devices_are_read_from_its_checkpoint(void **state)
 {
     (void)state;
     struct kubelet_facts k = { .known = false };
@@ -829,20 +829,20 @@ static void test_what_the_kubelet_has_is_read_from_its_file(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_each_finding_speaks_when_it_is_so_and_only_then),
+        cmocka_unit_test(test_each_rule_reports_only_its_problem),
         cmocka_unit_test(test_every_finding_has_an_example),
         cmocka_unit_test(test_nothing_is_found_on_a_healthy_server),
         cmocka_unit_test(test_a_driver_that_fails_is_always_a_finding),
         cmocka_unit_test(test_nothing_is_found_where_nothing_is_known),
-        cmocka_unit_test(test_a_sick_gpu_is_told_once_with_a_reset_that_works),
+        cmocka_unit_test(test_an_unhealthy_gpu_is_reported_once_with_a_working_reset),
         cmocka_unit_test(test_the_worst_comes_first_and_names_its_gpus),
         cmocka_unit_test(test_a_display_is_stopped_before_the_reset),
-        cmocka_unit_test(test_gpus_are_called_as_divvyd_calls_them),
+        cmocka_unit_test(test_gpus_have_the_ordinals_of_divvyd),
         cmocka_unit_test(test_containers_are_known_by_their_cgroup),
         cmocka_unit_test(test_versions_are_read_from_both_kinds_of_module),
         cmocka_unit_test(test_other_modules_of_nvidia_are_not_the_driver),
         cmocka_unit_test(test_slurms_files_are_read_for_one_node),
-        cmocka_unit_test(test_what_the_kubelet_has_is_read_from_its_file),
+        cmocka_unit_test(test_kubelet_devices_are_read_from_its_checkpoint),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

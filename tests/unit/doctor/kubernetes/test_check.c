@@ -1,4 +1,4 @@
-/* Healthy nodes of Kubernetes, and what may be wrong with each. */
+/* Tests the Kubernetes rules on healthy nodes, and on nodes with one fault each. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
