@@ -27,7 +27,7 @@ class Exporter:
 
     def listens(self):
         assert self.process.poll() is None, self.log.read_text()
-        found = re.search(r"listens on port (\d+)", self.log.read_text())
+        found = re.search(r"listening on port (\d+)", self.log.read_text())
         return found and int(found[1])
 
     def curl(self, path="/metrics", *words, scheme="http"):

@@ -9,21 +9,21 @@
 
 #define NAME_AND_PASSWORD_MAX 1024u
 
-/* Of no password: for names that nobody has, so that they take as long as others. */
-#define NOBODYS "$2y$10$QOauhQNbBCuQDKes6eFzPeMqBSjb7Mr5DUmpZ/VcEd00UAV/LDeSi"
+/* A hash that no password matches. Unknown users are checked against it, to take equally long. */
+#define DUMMY_HASH "$2y$10$QOauhQNbBCuQDKes6eFzPeMqBSjb7Mr5DUmpZ/VcEd00UAV/LDeSi"
 
 void basic_auth_init(struct basic_auth *g, const struct web_config *w)
 {
     *g = (struct basic_auth){ .web = w, .work = mem_new(sizeof *g->work) };
     g->known = mem_new((w->user_count + 1) * sizeof *g->known);
-    (void)gnutls_rnd(GNUTLS_RND_KEY, g->salt, sizeof g->salt); /* it ends the program, or works */
+    (void)gnutls_rnd(GNUTLS_RND_KEY, g->salt, sizeof g->salt); /* succeeds or aborts */
     (void)pthread_mutex_init(&g->lock, NULL);                  /* cannot fail on Linux */
     (void)pthread_mutex_init(&g->slow, NULL);
 }
 
 void basic_auth_done(struct basic_auth *g)
 {
-    (void)pthread_mutex_destroy(&g->lock); /* nobody has them any more */
+    (void)pthread_mutex_destroy(&g->lock); /* no thread holds them any more */
     (void)pthread_mutex_destroy(&g->slow);
     free(g->known);
     free(g->work);
@@ -60,11 +60,11 @@ static void digest(const struct basic_auth *g, const char *password,
 {
     memset(ret, 0, BASIC_AUTH_DIGEST_SIZE);
     (void)gnutls_hmac_fast(GNUTLS_MAC_SHA256, g->salt, sizeof g->salt, password, strlen(password),
-                           ret); /* zeros are never taken for known, see below */
+                           ret); /* on failure it stays zero, which is_cached rejects */
 }
 
-static bool is_known(struct basic_auth *g, size_t user,
-                     const unsigned char mine[BASIC_AUTH_DIGEST_SIZE])
+static bool is_cached(struct basic_auth *g, size_t user,
+                      const unsigned char mine[BASIC_AUTH_DIGEST_SIZE])
 {
     static const unsigned char none[BASIC_AUTH_DIGEST_SIZE];
     (void)pthread_mutex_lock(&g->lock);
@@ -73,7 +73,7 @@ static bool is_known(struct basic_auth *g, size_t user,
     return same && memcmp(mine, none, BASIC_AUTH_DIGEST_SIZE) != 0;
 }
 
-static bool fits(struct basic_auth *g, const char *password, const char *hash)
+static bool matches_hash(struct basic_auth *g, const char *password, const char *hash)
 {
     (void)pthread_mutex_lock(&g->slow);
     const char *mine = crypt_rn(password, hash, g->work, sizeof *g->work);
@@ -96,13 +96,13 @@ bool basic_auth_allows(struct basic_auth *g, const char *authorization)
     while (user < g->web->user_count && strcmp(g->web->users[user].name, name) != 0)
         user++;
     if (user == g->web->user_count) {
-        (void)fits(g, password, NOBODYS); /* whatever it says */
+        (void)matches_hash(g, password, DUMMY_HASH); /* only for the timing */
         return false;
     }
     digest(g, password, mine);
-    if (is_known(g, user, mine))
+    if (is_cached(g, user, mine))
         return true;
-    if (!fits(g, password, g->web->users[user].hash))
+    if (!matches_hash(g, password, g->web->users[user].hash))
         return false;
     (void)pthread_mutex_lock(&g->lock);
     memcpy(g->known[user], mine, BASIC_AUTH_DIGEST_SIZE);

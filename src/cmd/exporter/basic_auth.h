@@ -1,12 +1,12 @@
 /*
- * basic_auth.h - who may ask: a name with its password (HTTP's basic way).
+ * basic_auth.h - HTTP basic authentication with bcrypt hashes.
  *
- * A bcrypt hash is meant to be slow, so one is computed at a time, and a password that
- * was right is known again at once: guesses of strangers do not keep Prometheus waiting.
+ * bcrypt is slow by design, so only one hash is computed at a time. Each user's last correct
+ * password is cached as a salted digest, so that password guessing cannot delay Prometheus.
  *
- *     if (!basic_auth_allows(&guard, header)) …401
+ *     if (!basic_auth_allows(&guard, header)) … respond with 401 …
  *
- * Called from many threads.
+ * Thread-safe.
  */
 #ifndef DIVVY_CMD_EXPORTER_BASIC_AUTH_H
 #define DIVVY_CMD_EXPORTER_BASIC_AUTH_H
@@ -21,19 +21,22 @@
 struct basic_auth {
     const struct web_config *web; /* borrowed */
     unsigned char (
-        *known)[BASIC_AUTH_DIGEST_SIZE];        /* of each user: the password that was right last */
-    unsigned char salt[BASIC_AUTH_DIGEST_SIZE]; /* of these digests */
+        *known)[BASIC_AUTH_DIGEST_SIZE];        /* per user: digest of the last correct password */
+    unsigned char salt[BASIC_AUTH_DIGEST_SIZE]; /* for these digests */
     pthread_mutex_t lock, slow;
-    struct crypt_data *work; /* under `slow` */
+    struct crypt_data *work; /* protected by `slow` */
 };
 
 void basic_auth_init(struct basic_auth *g, const struct web_config *w);
 void basic_auth_done(struct basic_auth *g);
 
-/* The value of the header Authorization; NULL: there was none. Without users everybody may. */
+/* Checks the value of the Authorization header (NULL: absent). With no users, allows everyone. */
 bool basic_auth_allows(struct basic_auth *g, const char *authorization);
 
-/* "Basic YWxpY2U6eA==": the name; *ret_password points behind it. NULL: it is not that. Caller frees. */
+/*
+ * Decodes "Basic YWxpY2U6eA==". Returns the user name, which the caller frees, or NULL if the
+ * header is invalid. `*ret_password` points into the same buffer.
+ */
 char *basic_auth_parse_header(const char *authorization, const char **ret_password);
 
 #endif

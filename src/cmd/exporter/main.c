@@ -1,4 +1,4 @@
-/* divvy-exporter: divvyd's metrics on the network. Options, the socket, and a loop that looks after it. */
+/* divvy-exporter: serves divvyd's metrics on the network. Options, socket and main loop. */
 #include <argp.h>
 #include <errno.h>
 #include <netdb.h>
@@ -11,7 +11,7 @@
 #include "cmd/exporter/server.h"
 
 #define ADDRESS ":9838"
-#define FILES_US (5 * CLOCK_SECOND) /* between looks whether a certificate was renewed */
+#define FILE_CHECK_US (5 * CLOCK_SECOND) /* interval of checks for changed files */
 
 const char *argp_program_version = "divvy-exporter " DIVVY_VERSION;
 
@@ -24,13 +24,14 @@ enum { OPT_CONFIG = 256, OPT_ADDRESS, OPT_CHECK };
 
 static const struct argp_option options[] = {
     { "web.config.file", OPT_CONFIG, "FILE", 0,
-      "TLS and passwords, as Prometheus' exporters have them; an empty file: plain HTTP for all",
+      "TLS and passwords, in the format of Prometheus exporters; an empty file means plain HTTP "
+      "for everyone",
       0 },
-    { "web.listen-address", OPT_ADDRESS, "[HOST]:PORT", 0, "Where to listen (default: " ADDRESS ")",
-      0 },
-    { "root", 'r', "DIR", 0, "Ask the private Divvy in DIR (default: DIVVY_ROOT, else /)", 0 },
+    { "web.listen-address", OPT_ADDRESS, "[HOST]:PORT", 0,
+      "Address to listen on (default: " ADDRESS ")", 0 },
+    { "root", 'r', "DIR", 0, "Use the private instance in DIR (default: DIVVY_ROOT, else /)", 0 },
     { "check", OPT_CHECK, NULL, 0, "Check the file, and exit", 0 },
-    { "verbose", 'v', NULL, 0, "Tell more", 0 },
+    { "verbose", 'v', NULL, 0, "Log more detail", 0 },
     { 0 },
 };
 
@@ -58,7 +59,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
         return EINVAL;
     case ARGP_KEY_END:
         if (!a->config)
-            argp_error(state, "--web.config.file is needed: it says who may read the metrics");
+            argp_error(state, "--web.config.file is required: it defines who may read the metrics");
         return 0;
     default:
         return ARGP_ERR_UNKNOWN;
@@ -68,12 +69,12 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 static const struct argp argp = {
     .options = options,
     .parser = parse,
-    .doc = "Serves the metrics of this machine's divvyd to Prometheus, by HTTP or HTTPS.\v"
-           "It needs no rights and runs as a user of its own. A changed file or a renewed "
-           "certificate counts within seconds.",
+    .doc = "Serve the metrics of this machine's divvyd to Prometheus, over HTTP or HTTPS.\vIt "
+           "needs no privileges and runs as its own user. A changed file or a renewed certificate "
+           "takes effect within seconds.",
 };
 
-/* ---- where it listens ---- */
+/* ---- the listening socket ---- */
 
 static int listen_at(const struct addrinfo *a)
 {
@@ -81,16 +82,18 @@ static int listen_at(const struct addrinfo *a)
     auto_close int fd = socket(a->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
     if (fd < 0)
         return -errno;
-    (void)setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on); /* or bind says so */
+    (void)setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on); /* bind reports any problem */
     if (a->ai_family == AF_INET6)
-        (void)setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off,
-                         sizeof off); /* IPv4 comes there, too */
+        (void)setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof off); /* accept IPv4 too */
     if (bind(fd, a->ai_addr, a->ai_addrlen) < 0 || listen(fd, SOMAXCONN) < 0)
         return -errno;
     return take_fd(fd);
 }
 
-/* "[::1]:9838", "gpu01:9838", ":9838"; the host without its brackets. NULL: it is not that. */
+/*
+ * Splits "[::1]:9838", "gpu01:9838" or ":9838". Returns the host without brackets, or NULL if the
+ * address is invalid. Caller frees.
+ */
 static char *split(const char *address, const char **ret_port)
 {
     const char *colon = strrchr(address, ':');
@@ -114,7 +117,7 @@ static int open_socket(const char *address, struct err *e)
     int r = getaddrinfo(host[0] ? host : NULL, port, &hints, &list);
     if (r != 0)
         return err_set(e, -EINVAL, "--web.listen-address: %.64s: %s", address, gai_strerror(r));
-    for (int family = AF_INET6; fd < 0; family = AF_INET) { /* the one that has both, first */
+    for (int family = AF_INET6; fd < 0; family = AF_INET) { /* IPv6 first: it accepts both */
         for (const struct addrinfo *a = list; a && fd < 0; a = a->ai_next)
             if (a->ai_family == family)
                 fd = listen_at(a);
@@ -122,7 +125,7 @@ static int open_socket(const char *address, struct err *e)
             break;
     }
     freeaddrinfo(list);
-    return fd < 0 ? err_set(e, fd, "cannot listen at %.64s: %s", address, strerror(-fd)) : fd;
+    return fd < 0 ? err_set(e, fd, "cannot listen on %.64s: %s", address, strerror(-fd)) : fd;
 }
 
 static unsigned port_of(int fd)
@@ -134,15 +137,15 @@ static unsigned port_of(int fd)
     if (getsockname(fd, (struct sockaddr *)&at, &len) == 0 &&
         getnameinfo((const struct sockaddr *)&at, len, NULL, 0, port, sizeof port,
                     NI_NUMERICSERV) == 0)
-        (void)text_parse_u64(port, 0, 65535, "port", &n, NULL); /* or 0 */
+        (void)text_parse_u64(port, 0, 65535, "port", &n, NULL); /* 0 on failure */
     return (unsigned)n;
 }
 
-/* ---- its life ---- */
+/* ---- main loop ---- */
 
-static void tell(const struct web_config *w, unsigned port)
+static void log_listening(const struct web_config *w, unsigned port)
 {
-    log_line(LOG_NOTE, "listens on port %u: %s, %s", port, w->cert ? "HTTPS" : "plain HTTP",
+    log_line(LOG_NOTE, "listening on port %u: %s, %s", port, w->cert ? "HTTPS" : "plain HTTP",
              w->user_count                             ? "with a password"
              : w->client_auth == WEB_CLIENTS_CERTIFIED ? "for clients with a certificate"
                                                        : "for everybody");
@@ -178,13 +181,13 @@ static int check_protection(const struct web_config *old, const struct web_confi
     return 0;
 }
 
-/* What it runs with, by its files. */
+/* The state of configuration reloading. */
 struct state {
-    uint64_t stamp;             /* 0: what stands there now is no good, or cannot be read yet */
-    char trouble[ERR_TEXT_MAX]; /* told already */
+    uint64_t stamp;             /* 0: the current files are invalid or not readable yet */
+    char trouble[ERR_TEXT_MAX]; /* the last error logged */
 };
 
-/* The old configuration stays where the new one is no good. */
+/* Keeps the old configuration if the new one is invalid. */
 static struct server *reload(struct server *old, const char *config, struct scrape *scrape,
                              struct state *state)
 {
@@ -194,7 +197,7 @@ static struct server *reload(struct server *old, const char *config, struct scra
     if (web_config_read(config, &w, &e) < 0 ||
         check_protection(server_web_config(old), &w, config, &e) < 0 || server_check(&w, &e) < 0) {
         if (strcmp(state->trouble, e.text) != 0)
-            log_line(LOG_ERROR, "goes on as before: %s", e.text);
+            log_line(LOG_ERROR, "keeping the previous configuration: %s", e.text);
         text_fit(state->trouble, sizeof state->trouble, e.text);
         state->stamp = 0;
         return old;
@@ -203,7 +206,7 @@ static struct server *reload(struct server *old, const char *config, struct scra
     int fd = server_stop(old);
     unsigned port = port_of(fd);
     if (server_start(fd, &w, scrape, &s, &e) == 0) {
-        tell(server_web_config(s), port);
+        log_listening(server_web_config(s), port);
         return s;
     }
     log_line(LOG_ERROR, "%s", e.text);
@@ -222,18 +225,19 @@ static int serve(struct server *s, const char *config, struct scrape *scrape,
 {
     const struct timespec second = { .tv_sec = 1 };
     struct state state = { .stamp = server_web_config(s)->stamp };
-    int64_t looked_us = clock_now().boot_us;
-    int told = 0;
-    while (s && told != SIGTERM && told != SIGINT) {
-        told = sigtimedwait(signals, NULL, &second);
+    int64_t checked_us = clock_now().boot_us;
+    int signo = 0;
+    while (s && signo != SIGTERM && signo != SIGINT) {
+        signo = sigtimedwait(signals, NULL, &second);
         int64_t now_us = clock_now().boot_us;
         server_expire_connections(s);
-        if (told == SIGHUP)
+        if (signo == SIGHUP)
             state.trouble[0] = '\0';
-        if (told == SIGHUP || (now_us - looked_us > FILES_US && has_changed(config, s, &state)))
+        if (signo == SIGHUP ||
+            (now_us - checked_us > FILE_CHECK_US && has_changed(config, s, &state)))
             s = reload(s, config, scrape, &state);
-        if (now_us - looked_us > FILES_US)
-            looked_us = now_us;
+        if (now_us - checked_us > FILE_CHECK_US)
+            checked_us = now_us;
     }
     int fd = server_stop(s);
     if (fd >= 0)
@@ -255,7 +259,7 @@ int main(int argc, char **argv)
     struct server *s = NULL;
     AUTO(web_config) struct web_config w = { .cert_file = NULL };
     sigset_t signals;
-    (void)argp_parse(&argp, argc, argv, 0, NULL, &a); /* ends the program on a mistake */
+    (void)argp_parse(&argp, argc, argv, 0, NULL, &a); /* exits on a usage error */
     log_init("divvy-exporter", a.verbose ? LOG_INFO : LOG_NOTE);
     if (web_config_read(a.config, &w, &e) < 0)
         return fail(&e);
@@ -265,7 +269,7 @@ int main(int argc, char **argv)
     (void)sigaddset(&signals, SIGTERM);
     (void)sigaddset(&signals, SIGINT);
     (void)sigaddset(&signals, SIGHUP);
-    (void)sigprocmask(SIG_BLOCK, &signals, NULL); /* before there are threads: they inherit it */
+    (void)sigprocmask(SIG_BLOCK, &signals, NULL); /* before any thread starts, so all inherit it */
     (void)signal(SIGPIPE, SIG_IGN);
     int fd = open_socket(a.address, &e);
     if (fd < 0)
@@ -273,7 +277,7 @@ int main(int argc, char **argv)
     scrape_init(&scrape, a.root);
     if (server_start(fd, &w, &scrape, &s, &e) < 0)
         return fail(&e);
-    tell(server_web_config(s), port_of(fd));
+    log_listening(server_web_config(s), port_of(fd));
     int status = serve(s, a.config, &scrape, &signals);
     scrape_done(&scrape);
     return status;

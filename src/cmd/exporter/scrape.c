@@ -4,9 +4,9 @@
 
 struct scrape_response {
     unsigned readers;
-    bool there;
+    bool ready;
     struct text page;
-    struct err err; /* code 0: `page` is it */
+    struct err err; /* code 0: `page` is valid */
 };
 
 void scrape_init(struct scrape *s, const char *root)
@@ -18,11 +18,11 @@ void scrape_init(struct scrape *s, const char *root)
 
 void scrape_done(struct scrape *s)
 {
-    (void)pthread_cond_destroy(&s->ended); /* nobody waits any more */
+    (void)pthread_cond_destroy(&s->ended); /* no thread is waiting */
     (void)pthread_mutex_destroy(&s->lock);
 }
 
-static void ask_divvyd(const struct scrape *s, bool dcgm, struct scrape_response *a)
+static void request_metrics(const struct scrape *s, bool dcgm, struct scrape_response *a)
 {
     AUTO_PTR(client_close) struct client *c = NULL;
     if (client_open(s->root, &c, &a->err) == 0)
@@ -30,7 +30,7 @@ static void ask_divvyd(const struct scrape *s, bool dcgm, struct scrape_response
                               &a->err); /* its code is in a->err */
 }
 
-/* With the lock held. */
+/* Copies the response; the last reader frees it. Call with the lock held. */
 static int take(struct scrape_response *a, struct text *ret, struct err *e)
 {
     int code = a->err.code;
@@ -51,15 +51,15 @@ int scrape_fetch(struct scrape *s, bool dcgm, struct text *ret, struct err *e)
     struct scrape_response *a = s->open[dcgm];
     if (a) {
         a->readers++;
-        while (!a->there)
+        while (!a->ready)
             (void)pthread_cond_wait(&s->ended, &s->lock);
     } else {
         a = s->open[dcgm] = mem_new(sizeof *a);
         *a = (struct scrape_response){ .readers = 1, .page = TEXT_INIT };
         (void)pthread_mutex_unlock(&s->lock);
-        ask_divvyd(s, dcgm, a);
+        request_metrics(s, dcgm, a);
         (void)pthread_mutex_lock(&s->lock);
-        a->there = true;
+        a->ready = true;
         s->open[dcgm] = NULL;
         (void)pthread_cond_broadcast(&s->ended);
     }

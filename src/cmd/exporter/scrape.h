@@ -1,8 +1,8 @@
 /*
- * scrape.h - asks divvyd for its metrics, once for all who want them at that moment.
+ * scrape.h - fetches metrics from divvyd, with one request for all concurrent scrapes.
  *
- * Whoever comes while a question is open waits for its answer and gets the same; whoever
- * comes later has divvyd asked anew. Nothing is kept. Called from many threads.
+ * A caller that arrives while a request is in flight waits for it and gets the same response. A
+ * later caller starts a new request; nothing is cached. Thread-safe.
  */
 #ifndef DIVVY_CMD_EXPORTER_SCRAPE_H
 #define DIVVY_CMD_EXPORTER_SCRAPE_H
@@ -11,21 +11,24 @@
 
 #include "base/text.h"
 
-#define SCRAPE_TIMEOUT_MS 8000 /* Prometheus gives up after 10 s if not told otherwise */
+#define SCRAPE_TIMEOUT_MS 8000 /* Prometheus times out after 10 s by default */
 
 struct scrape_response;
 
 struct scrape {
-    const char *root;     /* as client_open takes it */
-    pthread_mutex_t lock; /* of all below, and of the answers */
+    const char *root;     /* passed to client_open */
+    pthread_mutex_t lock; /* protects the fields below and the responses */
     pthread_cond_t ended;
-    struct scrape_response *open[2]; /* being asked for, by `dcgm`; NULL: nobody asks */
+    struct scrape_response *open[2]; /* the request in flight, indexed by `dcgm`; NULL: none */
 };
 
 void scrape_init(struct scrape *s, const char *root);
-void scrape_done(struct scrape *s); /* no thread may be in it */
+void scrape_done(struct scrape *s); /* no thread may be in scrape_fetch */
 
-/* Adds the page to `ret`; `dcgm`: with the names of dcgm-exporter. Codes of client.h. */
+/*
+ * Appends the metrics to `ret`, with dcgm-exporter's names if `dcgm`. Returns the codes of
+ * client.h.
+ */
 int scrape_fetch(struct scrape *s, bool dcgm, struct text *ret, struct err *e);
 
 #endif

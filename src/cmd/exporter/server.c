@@ -17,10 +17,10 @@
 static const char front_page[] =
     "<!DOCTYPE html><title>Divvy</title><p><a href=\"/metrics\">Metrics of Divvy</a></p>\n";
 
-struct visitor {
+struct connection {
     int fd;
-    int64_t since_boot_us; /* of the present step */
-    struct visitor *prev, *next;
+    int64_t since_boot_us; /* start of the current step */
+    struct connection *prev, *next;
 };
 
 struct server {
@@ -28,8 +28,8 @@ struct server {
     struct web_config web;
     struct basic_auth guard;
     struct scrape *scrape;
-    pthread_mutex_t lock; /* of the visitors */
-    struct visitor *visitors;
+    pthread_mutex_t lock; /* protects the connection list */
+    struct connection *connections;
 };
 
 static void log_mhd(void *ctx, const char *fmt, va_list ap) __attribute__((format(printf, 2, 0)));
@@ -37,14 +37,14 @@ static void log_mhd(void *ctx, const char *fmt, va_list ap)
 {
     char line[512];
     (void)ctx;
-    (void)vsnprintf(line, sizeof line, fmt, ap); /* cut is good enough */
+    (void)vsnprintf(line, sizeof line, fmt, ap); /* truncation is fine */
     line[strcspn(line, "\r\n")] = '\0';
     log_line(LOG_INFO, "%s", line);
 }
 
 /* ---- connections ---- */
 
-static void step(struct server *s, struct visitor *v)
+static void restart_timeout(struct server *s, struct connection *v)
 {
     (void)pthread_mutex_lock(&s->lock);
     v->since_boot_us = clock_now().boot_us;
@@ -55,23 +55,23 @@ static void on_connection(void *ctx, struct MHD_Connection *mhd, void **context,
                           enum MHD_ConnectionNotificationCode what)
 {
     struct server *s = ctx;
-    struct visitor *v = *context;
+    struct connection *v = *context;
     (void)pthread_mutex_lock(&s->lock);
     if (what == MHD_CONNECTION_NOTIFY_STARTED) {
         const union MHD_ConnectionInfo *info =
             MHD_get_connection_info(mhd, MHD_CONNECTION_INFO_CONNECTION_FD);
         v = mem_new(sizeof *v);
-        *v = (struct visitor){ .fd = info->connect_fd,
-                               .since_boot_us = clock_now().boot_us,
-                               .next = s->visitors };
+        *v = (struct connection){ .fd = info->connect_fd,
+                                  .since_boot_us = clock_now().boot_us,
+                                  .next = s->connections };
         if (v->next)
             v->next->prev = v;
-        s->visitors = v;
+        s->connections = v;
         *context = v;
     } else if (v) {
         if (v->next)
             v->next->prev = v->prev;
-        *(v->prev ? &v->prev->next : &s->visitors) = v->next;
+        *(v->prev ? &v->prev->next : &s->connections) = v->next;
         free(v);
         *context = NULL;
     }
@@ -82,20 +82,20 @@ void server_expire_connections(struct server *s)
 {
     int64_t oldest_us = clock_now().boot_us - SERVER_STEP_S * CLOCK_SECOND;
     (void)pthread_mutex_lock(&s->lock);
-    for (struct visitor *v = s->visitors; v; v = v->next)
+    for (struct connection *v = s->connections; v; v = v->next)
         if (v->since_boot_us < oldest_us)
-            (void)shutdown(v->fd, SHUT_RDWR); /* its thread sees that and ends it */
+            (void)shutdown(v->fd, SHUT_RDWR); /* its thread notices and closes it */
     (void)pthread_mutex_unlock(&s->lock);
 }
 
-static struct visitor *visitor_of(struct MHD_Connection *mhd)
+static struct connection *connection_of(struct MHD_Connection *mhd)
 {
     const union MHD_ConnectionInfo *info =
         MHD_get_connection_info(mhd, MHD_CONNECTION_INFO_SOCKET_CONTEXT);
     return info ? info->socket_context : NULL;
 }
 
-/* ---- answers ---- */
+/* ---- responses ---- */
 
 struct reply {
     unsigned status;
@@ -110,7 +110,7 @@ static enum MHD_Result send_reply(const struct server *s, struct MHD_Connection 
         MHD_create_response_from_buffer(r->body.len, r->body.buf, MHD_RESPMEM_MUST_COPY);
     if (!answer)
         return MHD_NO;
-    /* What cannot be added for want of memory is missing from one answer. */
+    /* Out of memory only drops a header from this response. */
     (void)MHD_add_response_header(answer, MHD_HTTP_HEADER_CONTENT_TYPE, r->type);
     if (r->status == MHD_HTTP_UNAUTHORIZED)
         (void)MHD_add_response_header(answer, MHD_HTTP_HEADER_WWW_AUTHENTICATE,
@@ -124,27 +124,27 @@ static enum MHD_Result send_reply(const struct server *s, struct MHD_Connection 
     return done;
 }
 
-static void say(struct reply *r, unsigned status, const char *words)
+static void reply_text(struct reply *r, unsigned status, const char *words)
 {
     r->status = status;
     r->type = PLAIN;
     text_addf(&r->body, "%s\n", words);
 }
 
-static void give_metrics(struct server *s, struct MHD_Connection *mhd, struct reply *r)
+static void reply_metrics(struct server *s, struct MHD_Connection *mhd, struct reply *r)
 {
     struct err e = ERR_INIT;
     const char *dcgm = MHD_lookup_connection_value(mhd, MHD_GET_ARGUMENT_KIND, "dcgm");
     if (scrape_fetch(s->scrape, dcgm && strcmp(dcgm, "1") == 0, &r->body, &e) < 0) {
         log_line(LOG_WARN, "%s", e.text);
-        say(r, MHD_HTTP_SERVICE_UNAVAILABLE, e.text);
+        reply_text(r, MHD_HTTP_SERVICE_UNAVAILABLE, e.text);
         return;
     }
     r->status = MHD_HTTP_OK;
     r->type = "text/plain; version=0.0.4; charset=utf-8";
 }
 
-/* With a certificate that the file's authority has given to a client. */
+/* True if the client's certificate, or the lack of one, satisfies client_auth_type. */
 static bool is_certified(const struct server *s, struct MHD_Connection *mhd)
 {
     unsigned count = 0, faults = 0;
@@ -168,17 +168,17 @@ static void route(struct server *s, struct MHD_Connection *mhd, const char *url,
     const char *who =
         MHD_lookup_connection_value(mhd, MHD_HEADER_KIND, MHD_HTTP_HEADER_AUTHORIZATION);
     if (!is_certified(s, mhd))
-        say(r, MHD_HTTP_FORBIDDEN, "this server wants a certificate of a client that it knows");
+        reply_text(r, MHD_HTTP_FORBIDDEN, "a trusted client certificate is required");
     else if (!basic_auth_allows(&s->guard, who))
-        say(r, MHD_HTTP_UNAUTHORIZED, "this server wants a name and its password");
+        reply_text(r, MHD_HTTP_UNAUTHORIZED, "a user name and password are required");
     else if (strcmp(method, "GET") != 0 && strcmp(method, "HEAD") != 0)
-        say(r, MHD_HTTP_METHOD_NOT_ALLOWED, "there is nothing here but to read");
+        reply_text(r, MHD_HTTP_METHOD_NOT_ALLOWED, "only GET and HEAD are allowed");
     else if (strcmp(url, "/metrics") == 0)
-        give_metrics(s, mhd, r);
+        reply_metrics(s, mhd, r);
     else if (strcmp(url, "/-/healthy") == 0 || strcmp(url, "/health") == 0)
-        say(r, MHD_HTTP_OK, "OK");
+        reply_text(r, MHD_HTTP_OK, "OK");
     else if (strcmp(url, "/") != 0)
-        say(r, MHD_HTTP_NOT_FOUND, "there is nothing here but /metrics");
+        reply_text(r, MHD_HTTP_NOT_FOUND, "not found; the metrics are at /metrics");
     else {
         r->status = MHD_HTTP_OK;
         r->type = "text/html; charset=utf-8";
@@ -186,23 +186,23 @@ static void route(struct server *s, struct MHD_Connection *mhd, const char *url,
     }
 }
 
-/* Called once the headers are there: no request here needs a body, so none is waited for. */
+/* Called when the headers have arrived. No request needs a body, so none is read. */
 static enum MHD_Result on_request(void *ctx, struct MHD_Connection *mhd, const char *url,
                                   const char *method, const char *version, const char *upload,
                                   size_t *upload_size, void **context)
 {
     struct server *s = ctx;
     struct reply r = { .status = 0, .body = TEXT_INIT };
-    struct visitor *v = visitor_of(mhd);
+    struct connection *v = connection_of(mhd);
     (void)version;
     (void)upload;
     (void)upload_size;
     (void)context;
     if (v)
-        step(s, v);
+        restart_timeout(s, v);
     route(s, mhd, url, method, &r);
     if (v)
-        step(s, v);
+        restart_timeout(s, v);
     enum MHD_Result done = send_reply(s, mhd, &r);
     text_done(&r.body);
     return done;
@@ -211,11 +211,11 @@ static enum MHD_Result on_request(void *ctx, struct MHD_Connection *mhd, const c
 static void on_completed(void *ctx, struct MHD_Connection *mhd, void **context,
                          enum MHD_RequestTerminationCode how)
 {
-    struct visitor *v = visitor_of(mhd);
+    struct connection *v = connection_of(mhd);
     (void)context;
     (void)how;
     if (v)
-        step(ctx, v);
+        restart_timeout(ctx, v);
 }
 
 /* ---- TLS ---- */
@@ -225,7 +225,7 @@ static gnutls_datum_t datum(const char *text)
     return (gnutls_datum_t){ .data = (unsigned char *)text, .size = (unsigned)strlen(text) };
 }
 
-/* libmicrohttpd would only say that it cannot start. */
+/* libmicrohttpd would only report that it cannot start. */
 int server_check(const struct web_config *w, struct err *e)
 {
     gnutls_certificate_credentials_t c = NULL;
@@ -258,7 +258,7 @@ static char *priorities(const struct web_config *w)
     return text_take(&t);
 }
 
-/* ---- its life ---- */
+/* ---- starting and stopping ---- */
 
 static struct MHD_Daemon *start_mhd(struct server *s, int listen_fd)
 {
@@ -304,9 +304,9 @@ int server_start(int listen_fd, struct web_config *take_web, struct scrape *scra
     basic_auth_init(&s->guard, &s->web);
     s->mhd = start_mhd(s, listen_fd);
     if (!s->mhd) {
-        s->web = (struct web_config){ .cert_file = NULL }; /* the caller's still */
+        s->web = (struct web_config){ .cert_file = NULL }; /* still owned by the caller */
         server_free(s);
-        return err_set(e, -EIO, "the HTTP server cannot start; --verbose tells more");
+        return err_set(e, -EIO, "the HTTP server cannot start; use --verbose for details");
     }
     *take_web = (struct web_config){ .cert_file = NULL };
     *ret = s;

@@ -1,11 +1,11 @@
 /*
- * server.h - HTTP and HTTPS for the metrics, and nothing else.
+ * server.h - the HTTP and HTTPS server of divvy-exporter.
  *
- *     GET /metrics          what divvyd says; with ?dcgm=1 in the names of dcgm-exporter
- *     GET /-/healthy        200 while this program works, whatever divvyd does
+ *     GET /metrics      divvyd's metrics; with ?dcgm=1, under dcgm-exporter's names
+ *     GET /-/healthy    200 while this program works, regardless of divvyd
  *
- * A connection has a thread of its own, of which there are SERVER_CONNECTIONS_MAX at most,
- * and SERVER_STEP_S for each step: a request, its answer, the next request.
+ * Each connection has its own thread, up to SERVER_CONNECTIONS_MAX. It has SERVER_STEP_S seconds
+ * for each step: sending a request, receiving the response, and starting the next request.
  */
 #ifndef DIVVY_CMD_EXPORTER_SERVER_H
 #define DIVVY_CMD_EXPORTER_SERVER_H
@@ -19,25 +19,25 @@
 
 struct server;
 
-/* Do certificate, key and authority fit? -EINVAL. */
+/* Checks that the certificate matches the key and that the CA file is usable. -EINVAL if not. */
 int server_check(const struct web_config *w, struct err *e);
 
 /*
- * Serves on a listening socket, which is the server's while it runs. `scrape` is borrowed;
- * `web` is taken on success. -EINVAL as server_check.
+ * Starts serving on a listening socket, which the server owns until server_stop. `scrape` is
+ * borrowed; `take_web` is taken on success. -EINVAL as for server_check.
  */
 int server_start(int listen_fd, struct web_config *take_web, struct scrape *scrape,
                  struct server **ret, struct err *e);
 
-/* Hangs up on those who take too long. To be called every second. */
+/* Closes connections that have exceeded SERVER_STEP_S. Call it every second. */
 void server_expire_connections(struct server *s);
 
-/* The configuration it runs with; borrowed. */
+/* Returns the configuration in use. Borrowed. */
 const struct web_config *server_web_config(const struct server *s);
 
 /*
- * Stops accepting, ends all connections, and gives the socket back, which listens on: who
- * connects meanwhile is served by the next one. NULL is fine and gives -1.
+ * Stops accepting, closes all connections, and returns the socket. It keeps listening, so the next
+ * server serves clients that connect in between. Returns -1 for NULL.
  */
 int server_stop(struct server *s);
 

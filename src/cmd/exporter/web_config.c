@@ -17,7 +17,7 @@ static const struct field_choice versions[] = { { "TLS10", WEB_TLS_10 },
                                                 { "TLS12", WEB_TLS_12 },
                                                 { "TLS13", WEB_TLS_13 },
                                                 { NULL } };
-/* RequestClientCert asks for one and takes anything, which is as good as not to ask. */
+/* RequestClientCert accepts any certificate or none, so it is equivalent to NoClientCert. */
 static const struct field_choice client_auths[] = {
     { "NoClientCert", WEB_CLIENTS_ALL },
     { "RequestClientCert", WEB_CLIENTS_ALL },
@@ -47,19 +47,18 @@ void web_config_done(struct web_config *w)
     *w = (struct web_config){ .cert_file = NULL };
 }
 
-/* A key that other exporters know. */
+/* Rejects a key that other exporters support and this one does not. */
 static int refuse(const struct yaml_node *n, const struct field *f, void *place, struct err *e)
 {
     (void)place;
     return yaml_node_fail_key(
         n, e,
-        "%s: divvy-exporter cannot do that; leave it out, or put a proxy that "
-        "can in front",
+        "%s: not supported by divvy-exporter; remove it, or use a reverse proxy that supports it",
         f->key);
 }
 
-/* Of protocols that it does not speak it can only do without. */
-static int pass_over(const struct yaml_node *n, const struct field *f, void *place, struct err *e)
+/* Accepts and ignores the switch for a protocol that this server never uses. */
+static int ignore_bool(const struct yaml_node *n, const struct field *f, void *place, struct err *e)
 {
     bool said;
     (void)f;
@@ -110,7 +109,7 @@ static int read_tls(const struct yaml_node *n, const struct field *f, void *plac
     if (!w->client_ca_file != (w->client_auth == WEB_CLIENTS_ALL))
         return yaml_node_fail(n, e,
                               "client_ca_file and a client_auth_type that verifies "
-                              "(RequireAndVerifyClientCert) need each other");
+                              "(RequireAndVerifyClientCert) must be set together");
     return 0;
 }
 
@@ -133,10 +132,9 @@ static int read_users(const struct yaml_node *n, const struct field *f, void *pl
         if (r < 0)
             return r;
         if (!u->key[0] || strchr(u->key, ':') || !is_bcrypt(hash))
-            return yaml_node_fail(u, e,
-                                  "%.64s: this is not a bcrypt hash; htpasswd -nBC 10 NAME "
-                                  "makes one",
-                                  u->key);
+            return yaml_node_fail(
+                u, e, "%.64s: this is not a bcrypt hash; create one with htpasswd -nBC 10 NAME",
+                u->key);
         ARRAY_ROOM(w->users, w->user_alloc, w->user_count + 1);
         w->users[w->user_count++] =
             (struct web_user){ .name = text_dup(u->key), .hash = text_dup(hash) };
@@ -165,7 +163,7 @@ static const struct field header_fields[] = {
 };
 
 static const struct field http_fields[] = {
-    { "http2", pass_over },
+    { "http2", ignore_bool },
     { "headers", field_map, .sub = header_fields },
     { NULL },
 };
@@ -217,8 +215,8 @@ int web_config_read(const char *path, struct web_config *ret, struct err *e)
         r = field_read_map(t->root, fields, &w, e);
     w.empty = r == 0 && !t->root->first;
     if (r == 0)
-        w.stamp = web_config_stamp(
-            path, &w); /* before they are read: what is written meanwhile is seen */
+        w.stamp =
+            web_config_stamp(path, &w); /* before loading, so that a concurrent write is noticed */
     if (r == 0)
         r = load(w.cert_file, "cert_file", &w.cert, e);
     if (r == 0)

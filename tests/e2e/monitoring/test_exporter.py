@@ -119,7 +119,7 @@ def test_a_renewed_certificate_counts_without_a_restart(stand_in, exporter, cert
     one = exporter()
     one.config.write_text("tls_server_config: {cert_file: server.crt, key_file: server.key}\n")
     one.process.send_signal(signal.SIGHUP)
-    harness.until(lambda: "goes on as before" in one.log.read_text(), "there is no certificate yet")
+    harness.until(lambda: "keeping the previous configuration" in one.log.read_text(), "there is no certificate yet")
     for end in ("crt", "key"):
         (one.folder / f"server.{end}").write_bytes((certificates / f"server.{end}").read_bytes())
     trust = ("--cacert", certificates / "ca.crt", "--verbose")
@@ -221,7 +221,7 @@ def test_who_sends_too_much_or_never_ends_is_hung_up_on(stand_in, exporter):
     ("tls_server_config: {cert_file: none.crt, key_file: none.key}\n", "none.crt"),
     ("tls_server_config: {cert_file: web.yml, key_file: web.yml}\n", "cannot be used together"),
     ("basic_auth_users: {alice: secret}\n", "web.yml:1:27: alice: this is not a bcrypt hash"),
-    ("rate_limit: {burst: 3}\n", "divvy-exporter cannot do that"),
+    ("rate_limit: {burst: 3}\n", "not supported by divvy-exporter"),
 ])
 def test_a_file_that_says_nothing_good_is_refused(box, config, told):
     (box.folder / "web.yml").write_text(config)
@@ -233,4 +233,4 @@ def test_a_file_that_says_nothing_good_is_refused(box, config, told):
 
 def test_without_a_file_it_does_not_start():
     done = harness.run(PROGRAM, check=False)
-    assert done.returncode != 0 and "--web.config.file is needed" in done.stderr
+    assert done.returncode != 0 and "--web.config.file is required" in done.stderr

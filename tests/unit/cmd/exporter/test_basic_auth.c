@@ -1,4 +1,4 @@
-/* Names and passwords, as HTTP brings them. */
+/* Tests of HTTP basic authentication. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -47,7 +47,7 @@ static void test_other_headers_have_none(void **state)
         assert_null(basic_auth_parse_header(others[i], &password));
 }
 
-static void test_who_knows_the_password_gets_in(void **state)
+static void test_the_correct_password_is_accepted(void **state)
 {
     (void)state;
     struct web_user users[] = { { (char *)"bob", (char *)HASH },
@@ -78,7 +78,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_header_has_a_name_and_a_password),
         cmocka_unit_test(test_other_headers_have_none),
-        cmocka_unit_test(test_who_knows_the_password_gets_in),
+        cmocka_unit_test(test_the_correct_password_is_accepted),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
