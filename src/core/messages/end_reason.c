@@ -62,11 +62,11 @@ static void say_out_of_memory(struct reason_formatter *s, const struct reason_cl
 static void say_over_share(struct reason_formatter *s, const struct reason_clause *c)
 {
     (void)follows(s, c);
-    text_add(s->t, WORDED(s->wording, "it had ", "GPU memory limit exceeded: it used "));
+    text_add(s->t, WORDED(s->wording, "it had ", "it used "));
     text_add_size(s->t, c->used);
     text_addf(s->t,
               WORDED(s->wording, " of gpu%" PRIu64 "'s memory and was promised ",
-                     " on gpu%" PRIu64 " with a limit of "),
+                     " of gpu%" PRIu64 "'s memory with a limit of "),
               c->gpu);
     text_add_size(s->t, c->max);
 }
@@ -146,7 +146,7 @@ static void say_deadline_lost(struct reason_formatter *s, const struct reason_cl
     text_add(s->t, ")");
 }
 
-static void say_uncut(struct reason_formatter *s, const struct reason_clause *c)
+static void say_reconfig_failed(struct reason_formatter *s, const struct reason_clause *c)
 {
     (void)follows(s, c);
     text_addf(
@@ -179,6 +179,6 @@ const format_clause_fn end_formatters[REASON_CODES] = {
     [REASON_IDLE] = say_idle,
     [REASON_NEVER] = say_text,
     [REASON_DEADLINE_LOST] = say_deadline_lost,
-    [REASON_RECONFIG_FAILED] = say_uncut,
-    [REASON_REBOOT] = say_uncut,
+    [REASON_RECONFIG_FAILED] = say_reconfig_failed,
+    [REASON_REBOOT] = say_reconfig_failed,
 };

@@ -134,7 +134,7 @@ static void say_reset_first(struct reason_formatter *s, const struct reason_clau
                                 "the driver requires a GPU reset first"));
 }
 
-static void say_gpu_ill(struct reason_formatter *s, const struct reason_clause *c)
+static void say_gpu_unhealthy(struct reason_formatter *s, const struct reason_clause *c)
 {
     text_addf(s->t, WORDED(s->wording, "the card is %s%s%s", "the GPU is %s%s%s"), c->name,
               c->text[0] ? ": " : "", c->text);
@@ -173,7 +173,7 @@ const format_clause_fn layout_formatters[REASON_CODES] = {
     [REASON_PROFILE_START] = say_profile_start,
     [REASON_SLICE_UNKNOWN] = say_slice_unknown,
     [REASON_RESET_FIRST] = say_reset_first,
-    [REASON_GPU_UNHEALTHY] = say_gpu_ill,
+    [REASON_GPU_UNHEALTHY] = say_gpu_unhealthy,
     [REASON_GPU_NO_MIG] = say_gpu_no_mig,
     [REASON_SLICES_HIDDEN] = say_slices_hidden,
 };

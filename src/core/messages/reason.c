@@ -46,7 +46,7 @@ void formatter_add_gpu(struct reason_formatter *s, const struct reason_clause *c
 
 /* ---- main clauses ---- */
 
-static void say_told(struct reason_formatter *s, const struct reason_clause *c)
+static void say_verbatim(struct reason_formatter *s, const struct reason_clause *c)
 {
     text_add(s->t, c > s->reason->clauses ? "; " : "");
     text_add(s->t, c->text);
@@ -71,7 +71,7 @@ static void say_next(struct reason_formatter *s, const struct reason_clause *c)
 }
 
 /* The following clauses list the suitable GPUs. */
-static void say_kept(struct reason_formatter *s, const struct reason_clause *c)
+static void say_gpus_reserved(struct reason_formatter *s, const struct reason_clause *c)
 {
     if (!c->job) {
         text_add(s->t, WORDED(s->wording, "what would do is kept for others",
@@ -85,7 +85,7 @@ static void say_kept(struct reason_formatter *s, const struct reason_clause *c)
               gpus == 1 ? "is" : "are", formatter_job_label(c, c->job).text);
 }
 
-static void say_machine_kept(struct reason_formatter *s, const struct reason_clause *c)
+static void say_node_reserved(struct reason_formatter *s, const struct reason_clause *c)
 {
     text_addf(s->t,
               WORDED(s->wording, "the machine has room for it now, but that is kept for %s",
@@ -386,7 +386,7 @@ static void add_node_shortage(struct text *t, const struct reason_clause *c, boo
     text_add(t, " already allocated");
 }
 
-static void say_machine(struct reason_formatter *s, const struct reason_clause *c)
+static void say_node(struct reason_formatter *s, const struct reason_clause *c)
 {
     bool memory = c->code == REASON_MEMORY;
     if (s->wording == WORDING_STANDARD) {
@@ -434,7 +434,7 @@ static void say_job_has(struct reason_formatter *s, const struct reason_clause *
     }
 }
 
-static void say_machine_never(struct reason_formatter *s, const struct reason_clause *c)
+static void say_node_never(struct reason_formatter *s, const struct reason_clause *c)
 {
     bool memory = c->code == REASON_MEMORY_NEVER;
     text_add(s->t, WORDED(s->wording, "asks for ", "requests "));
@@ -447,7 +447,7 @@ static void say_machine_never(struct reason_formatter *s, const struct reason_cl
     text_add(s->t, " for jobs");
 }
 
-static void say_machine_asked(struct reason_formatter *s, const struct reason_clause *c)
+static void say_node_asked(struct reason_formatter *s, const struct reason_clause *c)
 {
     bool memory = c->code == REASON_MEMORY_ASKED;
     const char *option = memory ? "--mem" : "--cpus";
@@ -495,7 +495,7 @@ static void say_gpu(struct reason_formatter *s, const struct reason_clause *c)
         text_add(s->t, c->text);
 }
 
-static void say_gpu_shut(struct reason_formatter *s, const struct reason_clause *c)
+static void say_gpu_unavailable(struct reason_formatter *s, const struct reason_clause *c)
 {
     formatter_add_gpu(s, c);
     text_addf(s->t, " %s (%s)",
@@ -567,7 +567,7 @@ static void say_job_before(struct reason_formatter *s, const struct reason_claus
                  : WORDED(s->wording, " go there first", " have earlier reservations there"));
 }
 
-static void say_service(struct reason_formatter *s, const struct reason_clause *c)
+static void say_gpu_maintenance(struct reason_formatter *s, const struct reason_clause *c)
 {
     text_addf(s->t, "; maintenance on gpu%" PRIu64 " until ", c->gpu);
     format_timestamp(s->t, c->until_wall_us, s->now);
@@ -597,19 +597,19 @@ static void say_shorter(struct reason_formatter *s, const struct reason_clause *
 }
 
 static const format_clause_fn says[REASON_CODES] = {
-    [REASON_VERBATIM] = say_told,
+    [REASON_VERBATIM] = say_verbatim,
     [REASON_NO_ROOM] = say_waits,
     [REASON_RESERVED] = say_waits,
     [REASON_NEXT] = say_next,
-    [REASON_GPUS_RESERVED] = say_kept,
-    [REASON_NODE_RESERVED] = say_machine_kept,
+    [REASON_GPUS_RESERVED] = say_gpus_reserved,
+    [REASON_NODE_RESERVED] = say_node_reserved,
     [REASON_MAINTENANCE] = say_maintenance,
     [REASON_HELD] = say_held,
     [REASON_HELD_OWNER] = say_held_owner,
     [REASON_HELD_OPERATOR] = say_held_operator,
     [REASON_BEGINS] = say_begins,
-    [REASON_DEPENDENCY] = say_told,
-    [REASON_DEPENDENCY_ANY] = say_told,
+    [REASON_DEPENDENCY] = say_verbatim,
+    [REASON_DEPENDENCY_ANY] = say_verbatim,
     [REASON_TO_START] = say_term,
     [REASON_TO_COMPLETE] = say_term,
     [REASON_TO_FAIL] = say_term,
@@ -620,25 +620,25 @@ static const format_clause_fn says[REASON_CODES] = {
     [REASON_DEADLINE] = say_deadline,
     [REASON_LIMIT] = say_limit,
     [REASON_OVER_LIMIT] = say_over_limit,
-    [REASON_MEMORY] = say_machine,
-    [REASON_CPUS] = say_machine,
+    [REASON_MEMORY] = say_node,
+    [REASON_CPUS] = say_node,
     [REASON_JOBS] = say_jobs,
-    [REASON_MEMORY_NEVER] = say_machine_never,
-    [REASON_CPUS_NEVER] = say_machine_never,
-    [REASON_MEMORY_ASKED] = say_machine_asked,
-    [REASON_CPUS_ASKED] = say_machine_asked,
+    [REASON_MEMORY_NEVER] = say_node_never,
+    [REASON_CPUS_NEVER] = say_node_never,
+    [REASON_MEMORY_ASKED] = say_node_asked,
+    [REASON_CPUS_ASKED] = say_node_asked,
     [REASON_GPU_FREE] = say_gpu,
     [REASON_GPU_RESERVED_FOR_IT] = say_gpu,
-    [REASON_GPU_FITS] = NULL, /* listed by say_kept */
+    [REASON_GPU_FITS] = NULL, /* listed by say_gpus_reserved */
     [REASON_GPU_HELD] = say_gpu_held,
     [REASON_GPU_HEALTH] = say_gpu,
-    [REASON_GPU_CLOSED] = say_gpu_shut,
+    [REASON_GPU_CLOSED] = say_gpu_unavailable,
     [REASON_GPU_MIG_ON] = say_gpu,
     [REASON_GPU_MIG_OFF] = say_gpu,
-    [REASON_GPU_STUCK] = say_gpu_shut,
+    [REASON_GPU_STUCK] = say_gpu_unavailable,
     [REASON_MORE_GPUS] = say_more_gpus,
     [REASON_JOB_BEFORE] = say_job_before,
-    [REASON_GPU_MAINTENANCE] = say_service,
+    [REASON_GPU_MAINTENANCE] = say_gpu_maintenance,
     [REASON_JOB_HAS] = say_job_has,
     [REASON_ROOM_BY] = say_room_by,
     [REASON_NO_END] = say_no_end,
@@ -681,7 +681,7 @@ void format_wait_predicate(struct text *t, const char *reason, enum wording w)
 {
     if (text_starts(reason, "waits "))
         text_add(t, reason);
-    else if (text_starts(reason, "waiting "))
+    else if (w == WORDING_STANDARD && text_starts(reason, "waiting "))
         text_addf(t, "is %s", reason);
     else
         text_addf(t, "%s%s%s", WORDED(w, "waits", "is waiting"), reason[0] ? ": " : "", reason);

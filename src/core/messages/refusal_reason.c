@@ -128,7 +128,7 @@ static void say_few_slices(struct reason_formatter *s, const struct reason_claus
                          : "");
 }
 
-static void say_one_kind(struct reason_formatter *s, const struct reason_clause *c)
+static void say_one_type(struct reason_formatter *s, const struct reason_clause *c)
 {
     (void)c;
     text_add(s->t, WORDED(s->wording, ". All tasks of a job run on one kind of card",
@@ -176,7 +176,7 @@ static void say_no_slices(struct reason_formatter *s, const struct reason_clause
                     "GPU model"));
 }
 
-static void say_kept(struct reason_formatter *s, const struct reason_clause *c)
+static void say_fixed_slices(struct reason_formatter *s, const struct reason_clause *c)
 {
     text_addf(s->t,
               c->code == REASON_GPU_LAYOUT
@@ -297,11 +297,11 @@ const format_clause_fn refusal_formatters[REASON_CODES] = {
     [REASON_FEW_WHOLE] = say_few_whole,
     [REASON_FEW_OF_ONE_TYPE] = say_few_alike,
     [REASON_FEW_SLICES] = say_few_slices,
-    [REASON_ONE_GPU_TYPE] = say_one_kind,
+    [REASON_ONE_GPU_TYPE] = say_one_type,
     [REASON_MODE] = say_mode,
     [REASON_NO_SLICES] = say_no_slices,
-    [REASON_GPU_LAYOUT] = say_kept,
-    [REASON_GPU_FOUND] = say_kept,
+    [REASON_GPU_LAYOUT] = say_fixed_slices,
+    [REASON_GPU_FOUND] = say_fixed_slices,
     [REASON_BUSY] = say_busy,
     [REASON_BUSY_ONE_TYPE] = say_busy,
     [REASON_GPU_QUARANTINE] = say_state_why,

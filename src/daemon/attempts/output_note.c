@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/log.h"
+#include "core/messages/reason.h"
 #include "daemon/attempts/attempts.h"
 #include "daemon/jobs/jobs.h"
 
@@ -47,7 +48,11 @@ void attempt_end_note(const struct job *j, struct jobdir_notice *n)
 {
     if (j->attempt->stop_reason != JOBDIR_STOP_MEMORY || !j->reason)
         return;
-    auto_free char *text =
-        text_fmt("this job was killed: GPU memory limit exceeded (%s)", j->reason);
+    AUTO(text) struct text cause = TEXT_INIT;
+    struct reason why;
+    if (reason_from_json(j->why, &why, NULL) == 0)
+        format_reason_as(&cause, &why, WORDING_STANDARD, clock_now());
+    auto_free char *text = text_fmt("this job was killed: GPU memory limit exceeded (%s)",
+                                    cause.len ? cause.buf : j->reason);
     text_fit(n->note, sizeof n->note, text);
 }

@@ -10,9 +10,9 @@ def on_terminal(divvy, *args):
 
 def test_a_pending_reason_is_reworded_only_on_a_terminal(divvy):
     gpus = divvy.json("status")["cards_queue"]
-    divvy.submit("--gpus", gpus, "--", "sleep", "600")
+    first = divvy.submit("--gpus", gpus, "--time", "1h", "--", "sleep", "600")
+    harness.until(lambda: divvy.show(first)["state"] == "running", "the first job runs")
     job = divvy.submit("--gpus", "2", "--", "true")
-    harness.until(lambda: "until" in (divvy.show(job)["reason"] or ""), "the first job runs")
     released = "waits for 2 whole cards"
 
     assert divvy.show(job)["reason"].startswith(released)

@@ -90,7 +90,7 @@ def test_the_machine_itself_is_the_default(box, machine):
     assert node["cpu_milli"] == 1000 * len(os.sched_getaffinity(0))
     assert 0.94 < node["mem_bytes"] / whole <= 0.95
     done = box.divvy.run("submit", "--mem", str(whole), "--", "true", check=False)
-    assert done.returncode != 0 and "of memory for jobs" in done.stderr
+    assert done.returncode != 0 and "of RAM for jobs" in done.stderr
 
 
 @pytest.mark.root

@@ -121,7 +121,7 @@ def test_what_no_card_gives_at_present_may_be_asked_for_later(divvy):
     """Cards that are cut by day are whole at night."""
     for card in ("gpu0", "gpu1"):
         divvy.run("mode", card, "slices")
-    assert "only slices are given there" in refused(divvy, "submit", "--gpus", "1", "--", "true")
+    assert "the mode there allows only slices" in refused(divvy, "submit", "--gpus", "1", "--", "true")
     job = divvy.submit("--begin", "now+1s", "--gpus", "1", "--", "true")
     divvy.run("mode", "gpu0", "whole")
     assert divvy.wait(job)["state"] == "completed"

@@ -101,10 +101,10 @@ def test_its_output_says_once_that_it_has_too_much_and_how_it_ended(box: harness
     box.divvy.start()
     follow(box.divvy, clock, lambda: box.divvy.show(over)["state"] != "running")
     assert box.divvy.wait(over)["state"] == "oom"
-    had = "6.1 GiB of gpu0's memory and was promised 4.0 GiB"
+    used = "6.1 GiB of gpu0's memory with a limit of 4.0 GiB"
     assert out.read_text() == ("epoch 3\n"
                                f"{WARNING}\n"
-                               f"divvy: this job was killed: GPU memory limit exceeded (it had {had})\n")
+                               f"divvy: this job was killed: GPU memory limit exceeded (it used {used})\n")
 
 
 @pytest.mark.parametrize("terminal", [False, True])
@@ -127,10 +127,9 @@ def test_who_is_attached_reads_it_where_he_is(box: harness.Box, terminal: bool) 
         harness.until(lambda: held(box.divvy) > 6 * 1024, "it has its memory")
         follow(box.divvy, clock, lambda: box.divvy.show(1)["state"] != "running")
         said = client.result().splitlines()
-    had = "6.1 GiB of gpu0's memory and was promised 4.0 GiB"
-    assert [line for line in said if "6.1 GiB of gpu0" in line] == [
+    assert [line for line in said if "6.1 GiB" in line] == [
         WARNING,
-        f"divvy: #1 was killed: it had {had}"]
+        "divvy: #1 was killed: it used 6.1 GiB of gpu0's memory with a limit of 4.0 GiB"]
 
 
 def test_memory_that_is_not_known_is_held_against_nobody(box: harness.Box) -> None:
