@@ -78,7 +78,7 @@ int steps_allocate_gpus(struct steps *s, struct job_step *own, uint32_t want, ui
     if (own->gpu_count)
         return 0;
     if (!want || want > available)
-        return err_set(e, -EINVAL, "this step asks for %" PRIu32 " GPUs, and the job has %" PRIu32,
+        return err_set(e, -EINVAL, "this step requests %" PRIu32 " GPUs, but the job has %" PRIu32,
                        want, available);
     auto_free uint32_t *uses = count_uses(s, available);
     if (!overlap && count_of(uses, available, 0) < want)

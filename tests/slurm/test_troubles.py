@@ -102,7 +102,7 @@ def test_a_sick_slice_leaves_the_counts(node: Node) -> None:
 def test_slices_that_are_only_counted_are_found(node: Node) -> None:
     (node.dir / "etc/plugstack.conf").write_text("")
     done = node.run("divvy", "slurm", "check", "--node", "node1", check=False)
-    assert done.returncode == 10 and "a job that gets one may open every slice" in " ".join(done.stdout.split())
+    assert done.returncode == 10 and "a job may open every slice" in " ".join(done.stdout.split())
 
 
 @pytest.mark.parametrize("node", [("slices", "slices")], indirect=True)

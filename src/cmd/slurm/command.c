@@ -11,15 +11,15 @@
 #include "slurm/conf/parser.h"
 #include "slurm/format/job_values.h"
 
-#define STARTS_US (10 * CLOCK_SECOND) /* so long a daemon that is restarted may take */
+#define CONNECT_TIMEOUT_US (10 * CLOCK_SECOND) /* how long to wait for a restarting daemon */
 
 const char *command_name = "slurm";
 
-static void tell(const char *kind, const char *fmt, va_list ap)
+static void report(const char *kind, const char *fmt, va_list ap)
     __attribute__((format(printf, 2, 0)));
-static void tell(const char *kind, const char *fmt, va_list ap)
+static void report(const char *kind, const char *fmt, va_list ap)
 {
-    /* Nobody reads: nothing to be done. */
+    /* Errors on stderr cannot be reported. */
     (void)fprintf(stderr, "%s: %s", command_name, kind);
     (void)vfprintf(stderr, fmt, ap);
     (void)fputc('\n', stderr);
@@ -29,7 +29,7 @@ int command_fail(const char *fmt, ...)
 {
     va_list ap;
     va_start(ap, fmt);
-    tell("error: ", fmt, ap);
+    report("error: ", fmt, ap);
     va_end(ap);
     return EXIT_FAILURE;
 }
@@ -38,7 +38,7 @@ void command_note(const char *fmt, ...)
 {
     va_list ap;
     va_start(ap, fmt);
-    tell("", fmt, ap);
+    report("", fmt, ap);
     va_end(ap);
 }
 
@@ -73,7 +73,7 @@ struct client *command_connect(void)
 {
     struct client *c = NULL;
     struct err e = ERR_INIT;
-    if (client_open_until(NULL, clock_now().boot_us + STARTS_US, &c, &e) == 0)
+    if (client_open_until(NULL, clock_now().boot_us + CONNECT_TIMEOUT_US, &c, &e) == 0)
         return c;
     (void)command_fail("%s", e.text);
     return NULL;
@@ -105,7 +105,7 @@ const char *command_group(gid_t gid)
     static struct {
         gid_t gid;
         char name[64];
-    } known[64]; /* a long list has few, and the directory may be slow */
+    } known[64]; /* a cache: lookups can be slow, and jobs share few groups */
     size_t at = gid % (sizeof known / sizeof *known);
     if (!known[at].name[0] || known[at].gid != gid) {
         const struct group *group = getgrgid(gid);
@@ -115,12 +115,12 @@ const char *command_group(gid_t gid)
     return known[at].name;
 }
 
-/* As a part of something that is `deep` blanks further in. */
-static void print_deeper(const char *json, int deep)
+/* Prints JSON with every line after the first indented by `deep` spaces. */
+static void print_indented(const char *json, int deep)
 {
     for (const char *p = json; *p; p += *p == '\n') {
         size_t len = strcspn(p, "\n");
-        (void)printf("%.*s", (int)len, p); /* the stream keeps its error */
+        (void)printf("%.*s", (int)len, p); /* the caller checks ferror */
         p += len;
         if (*p)
             (void)printf("\n%*s", deep, "");
@@ -139,7 +139,7 @@ int command_print_list(json_t *take_answer, json_t *(*next)(void *arg), void *ar
         auto_free char *json = json_dumps(one, JSON_INDENT(2));
         json_decref(one);
         (void)fputs(some ? ",\n    " : "\n    ", stdout);
-        print_deeper(json, 4);
+        print_indented(json, 4);
     }
     (void)printf("%s%s\n", some ? "\n  " : "", end);
     return fflush(stdout) == 0 && !ferror(stdout) ? EXIT_SUCCESS : command_fail("cannot write: %m");

@@ -1,10 +1,10 @@
 /*
- * command.h - what Slurm's commands share here.
+ * command.h - shared code of the Slurm-compatible commands.
  *
- * They are one program, which is called by their names: squeue, scancel, sbatch, sinfo,
- * scontrol, sacct and others, each a function of its name. They write what Slurm 22.05 writes
- * (slurm/format/job_values.h, slurm/format/output_format.h) and exit as it does, since programs compare both. What asks
- * for something that one machine does not have is told on standard error and does no harm.
+ * squeue, scancel, sbatch, sinfo, scontrol, sacct and the others are one program that dispatches on
+ * argv[0] to the command_* function of that name. Their output (slurm/format) and exit codes match
+ * Slurm 22.05, because programs depend on both. An option that has no meaning on a single node is
+ * ignored with a warning on standard error.
  */
 #ifndef DIVVY_CMD_SLURM_COMMAND_H
 #define DIVVY_CMD_SLURM_COMMAND_H
@@ -23,43 +23,44 @@ int command_sacct(int argc, char **argv);
 int command_sshare(int argc, char **argv);
 int command_sacctmgr(int argc, char **argv);
 int command_salloc(int argc, char **argv);
-int command_srun(int argc, char **argv); /* of src/srun, where there is no job */
+int command_srun(int argc, char **argv); /* srun outside a job; see srun/ for inside */
 
-extern const char *command_name; /* by which it was called */
+extern const char *command_name; /* the name that the program was invoked as */
 
-/* "squeue: error: text" on standard error; always 1. */
+/* Prints "squeue: error: text" to standard error. Returns 1. */
 int command_fail(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
-/* "squeue: text" */
+/* Prints "squeue: text" to standard error. */
 void command_note(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
-/* getopt has told what is wrong with an option; always 1. */
+/* Prints the --help hint after getopt has reported a bad option. Returns 1. */
 int command_usage(void);
-/* Does a list of machines have this one? Jobs that have not begun are on none. */
+/* Does the host list include this host? */
 bool command_nodelist_has_host(const char *names);
-/* An option that has no meaning here; told, unless its value is right anyway. */
+/* Warns that the current option is ignored, unless its value is this host or the partition. */
 void command_warn_ignored(const struct option *options, int index, int letter);
-/* "slurm 22.05.8 …", as --version has it; always 0. */
+/* Prints "slurm 22.05.8 …" for --version. Returns 0. */
 int command_version(void);
 
 /*
- * Adds what variables as SBATCH_TIMELIMIT say of a job, where the words in `ret`, all of line 0, say
- * nothing of it. `prefix`: "SBATCH_". Gives "SBATCH_TIMELIMIT=5", those that were taken, with a blank
- * between them; NULL: none. Caller frees.
+ * Adds options from environment variables such as SBATCH_TIMELIMIT (`prefix` "SBATCH_"), unless the
+ * command-line options in `ret` already have that setting. Returns the variables used, separated by
+ * spaces ("SBATCH_TIMELIMIT=5"), or NULL. Caller frees.
  */
 char *command_add_env_options(const char *prefix, struct script_options *ret);
 
-/* Connects, and waits for a daemon that just starts; NULL: it was told. */
+/* Connects to divvyd, waiting if it is starting. On failure, prints the error and returns NULL. */
 struct client *command_connect(void);
-/* The name of this machine, as jobs have it in SLURM_JOB_NODELIST. */
+/* This host's name, as in SLURM_JOB_NODELIST. */
 const char *command_host(void);
-/* The name of whoever calls, or his number. */
+/* The caller's user name, or else their UID. */
 const char *command_user(void);
-/* The name of a group, for as long as no other is asked for. */
+/* The name of a group; valid until the next call. */
 const char *command_group(gid_t gid);
-/* Writes to standard output; 1 when that fails. */
+/* Writes to standard output. Returns 0, or 1 on failure. */
 int command_print(const struct text *t);
 /*
- * The same with `answer`, whose last value is an empty list, and what `next` makes for that list until
- * it is NULL: one after the other, since all of them together would take much memory. Both are decrefed.
+ * Prints `take_answer`, whose last member is an empty list, filling that list with the values that
+ * `next` returns until NULL. The values are streamed to save memory. Takes the references to all of
+ * them. Returns 0, or 1 on failure.
  */
 int command_print_list(json_t *take_answer, json_t *(*next)(void *arg), void *arg);
 

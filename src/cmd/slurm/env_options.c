@@ -1,10 +1,10 @@
-/* What people keep in their environment for all of their jobs. */
+/* Default job options from environment variables such as SBATCH_TIMELIMIT. */
 #include <string.h>
 
 #include "slurm/options/sbatch.h"
 #include "cmd/slurm/command.h"
 
-/* Those of options that mean something here; flags have no value. */
+/* Only options that Divvy supports. The value of a flag's variable is ignored. */
 static const struct {
     const char *name, *option;
     bool flag;

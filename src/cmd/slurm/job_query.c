@@ -14,7 +14,7 @@ void jobs_done(struct job_query *l)
     *l = (struct job_query){ .list = NULL };
 }
 
-/* Its place by number: lists come in that order, so it is nearly always the last. */
+/* Inserts in job ID order. Lists arrive sorted, so this nearly always appends. */
 static void add(struct job_query *l, struct job_view *take)
 {
     size_t at = l->count;
@@ -33,8 +33,8 @@ static void add(struct job_query *l, struct job_view *take)
 }
 
 /*
- * Puts those of `more` between them, which are in order, too: of what ended there may be as many as of
- * what waits, and each has a lower number. One that is in both is as `more` has it.
+ * Merges the sorted list `more` into `l` in linear time. Inserting one by one would be quadratic,
+ * since finished jobs can be many and have lower IDs. For a job in both lists, `more` wins.
  */
 static void merge(struct job_query *l, struct job_query *more)
 {
@@ -79,7 +79,7 @@ int jobs_parse_id(const char *word, size_t len, uint64_t *ret_id, char **ret_ind
     char *indices = strchr(id, '_');
     if (indices)
         *indices++ = '\0';
-    id[strcspn(id, ".+")] = '\0'; /* a step of it, or a part of a job elsewhere */
+    id[strcspn(id, ".+")] = '\0'; /* drop a step or heterogeneous job suffix */
     if (text_parse_u64(id, 1, INT64_MAX, "job", ret_id, NULL) < 0)
         return err_set(e, -EINVAL, "Invalid job id %.*s", (int)(len > 64 ? 64 : len), word);
     *ret_indices = NULL;
@@ -93,11 +93,11 @@ int jobs_parse_id(const char *word, size_t len, uint64_t *ret_id, char **ret_ind
     return 0;
 }
 
-/* All of an array that is in the list of jobs, which is much faster than one by one. */
+/* Fetches an array's tasks from the job list, which is much faster than one by one. */
 static int add_listed(struct client *c, const struct job_view *first, size_t count, bool fold,
                       struct job_query *ret, struct err *e)
 {
-    static const uint32_t both[] = { 0, JOB_STATES_ENDED }; /* those that have not ended first */
+    static const uint32_t both[] = { 0, JOB_STATES_ENDED }; /* unfinished jobs first */
     int r = 0;
     for (size_t i = 0; i < 2 && r >= 0; i++) {
         struct job_filter f = { .after = first->array_id - 1,
@@ -136,7 +136,7 @@ static bool has(const struct job_query *l, uint64_t id)
     return false;
 }
 
-/* Tasks of an array. Of a long list those that ended long ago are missing. */
+/* Adds tasks of an array. The job list omits old finished tasks; they are fetched singly. */
 static int add_tasks(struct client *c, const struct job_view *first, const char *indices, bool fold,
                      struct job_query *ret, struct err *e)
 {
@@ -224,16 +224,16 @@ struct slurm_job jobs_row(const struct job_view *v, int64_t now_wall_us)
     };
 }
 
-struct told {
+struct json_cursor {
     const struct job_query *jobs;
     size_t count;
     int64_t now_wall_us;
     json_t *(*make)(const struct slurm_job *row);
 };
 
-static json_t *tell_next(void *arg)
+static json_t *next_json(void *arg)
 {
-    struct told *t = arg;
+    struct json_cursor *t = arg;
     if (t->count == t->jobs->count)
         return NULL;
     struct slurm_job row = jobs_row(&t->jobs->list[t->count++], t->now_wall_us);
@@ -243,8 +243,8 @@ static json_t *tell_next(void *arg)
 int jobs_print_json(const struct job_query *l, int64_t now_wall_us, json_t *take_answer,
                     json_t *(*make)(const struct slurm_job *row))
 {
-    struct told t = { .jobs = l, .now_wall_us = now_wall_us, .make = make };
-    return command_print_list(take_answer, tell_next, &t);
+    struct json_cursor t = { .jobs = l, .now_wall_us = now_wall_us, .make = make };
+    return command_print_list(take_answer, next_json, &t);
 }
 
 static void add_indices(struct text *t, const struct job_view *v)
@@ -255,7 +255,7 @@ static void add_indices(struct text *t, const struct job_view *v)
         text_addf(t, "%u", v->array_index);
 }
 
-/* Puts the tasks of `more` to those of `v`. */
+/* Adds the task indices of `more` to those of `v`. */
 static void join(struct job_view *v, const struct job_view *more)
 {
     AUTO(job_array) struct job_array a = { .indices = NULL };
@@ -267,7 +267,8 @@ static void join(struct job_view *v, const struct job_view *more)
     if (job_array_parse(all.buf, &a, NULL) < 0)
         return;
     job_array_add_text(&words, a.indices, a.count);
-    (void)json_object_set_new(v->json, "joined", json_string(words.buf)); /* which owns its texts */
+    /* v->json owns the view's strings */
+    (void)json_object_set_new(v->json, "joined", json_string(words.buf));
     v->indices = json_string_value(json_object_get(v->json, "joined"));
 }
 

@@ -1,3 +1,4 @@
+/* Entry point of the Slurm-compatible commands: dispatches on the program name. */
 #include "cmd/slurm/command.h"
 
 #include <signal.h>
@@ -25,7 +26,7 @@ static int run(int argc, char **argv)
             command_name = commands[i].name;
             return commands[i].run(argc, argv);
         }
-    (void)fputs("This is called by the names of Slurm's commands:", stderr);
+    (void)fputs("Run this program under the name of a Slurm command:", stderr);
     for (size_t i = 0; i < COMMANDS; i++)
         (void)fprintf(stderr, " %s", commands[i].name);
     (void)fputc('\n', stderr);

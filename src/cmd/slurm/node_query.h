@@ -1,5 +1,5 @@
 /*
- * node_query.h - this machine, as sinfo and scontrol show it.
+ * node_query.h - fetches this node's state for sinfo and scontrol.
  */
 #ifndef DIVVY_CMD_SLURM_NODE_QUERY_H
 #define DIVVY_CMD_SLURM_NODE_QUERY_H
@@ -7,7 +7,7 @@
 #include "client/rpc/client.h"
 #include "slurm/format/columns.h"
 
-/* Fills `ret`, which is slurm_node_done's. 1: it was told why not. */
+/* Fills `ret`; release it with slurm_node_done. On failure, prints the error and returns 1. */
 int node_query(struct client *c, struct slurm_node *ret);
 
 #endif

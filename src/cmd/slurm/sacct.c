@@ -1,3 +1,4 @@
+/* sacct: job accounting records. */
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
@@ -9,7 +10,7 @@
 #include "slurm/format/json.h"
 #include "slurm/format/job_values.h"
 
-#define USUAL "JobID,JobName,Partition,Account,AllocCPUS,State,ExitCode"
+#define DEFAULT_FORMAT "JobID,JobName,Partition,Account,AllocCPUS,State,ExitCode"
 #define LONG                                                                                       \
     "JobID,JobIDRaw,JobName,Partition,MaxRSS,AllocCPUS,Elapsed,State,ExitCode,ReqMem,ReqTRES,"     \
     "AllocTRES"
@@ -74,11 +75,11 @@ static const struct option options[] = {
 
 static const char help[] =
     "Usage: sacct [OPTIONS]\n"
-    "Jobs of Divvy's queue, those that have ended too, in the form of Slurm's sacct.\n"
+    "Lists Divvy's jobs, including finished ones, in the format of Slurm's sacct.\n"
     "  -j, --jobs IDS      --name NAMES  -u, --user NAMES  -A, --accounts NAMES  -a, --allusers\n"
     "  -S, --starttime T   -E, --endtime T      -s, --state STATES\n"
     "  -o, --format FIELDS -e, --helpformat     -n -P -p --delimiter=TEXT -X -B --json\n"
-    "divvy history shows the same for people, and divvy history --json for programs.\n";
+    "See also divvy history, and divvy history --json for programs.\n";
 
 struct call {
     const char *fields, *jobs, *names, *users, *accounts, *delimiter, *from, *to, *qos;
@@ -150,13 +151,13 @@ static int take(struct call *c, int key, int index)
         return command_usage();
     else if (key == 'N' && command_nodelist_has_host(optarg))
         c->here = true;
-    else if (strchr("CFgiIkKrRNWx", key)) /* filters; the others ask for what is so anyway */
+    else if (strchr("CFgiIkKrRNWx", key)) /* filters; the other options have no effect */
         command_warn_ignored(options, index, key);
     return 0;
 }
 
-/* Without -S those of today, and of numbers all. */
-static int settle(struct call *c)
+/* Sets the time range. It starts at midnight by default, and is unlimited with -j. */
+static int resolve_time_range(struct call *c)
 {
     struct err e = ERR_INIT;
     int r = 0;
@@ -169,7 +170,7 @@ static int settle(struct call *c)
     return r < 0 ? command_fail("%s", e.text) : 0;
 }
 
-/* It was there in that time: submitted before its end, and not over before it began. */
+/* A job is in the time range if it was submitted before its end and was not over at its start. */
 static bool is_wanted(const struct job_view *v, const void *arg)
 {
     const struct call *c = arg;
@@ -181,7 +182,7 @@ static bool is_wanted(const struct job_view *v, const void *arg)
            jobs_list_has(c->qos, v->qos) && jobs_match_user(c->users, v);
 }
 
-/* Those that run come first: one that ends meanwhile is then found among the others. */
+/* Fetches unfinished jobs first, so that one which ends meanwhile is in the second list. */
 static int find(struct client *client, const struct call *c, struct job_query *ret)
 {
     struct err e = ERR_INIT;
@@ -232,7 +233,7 @@ static json_t *without_steps(const struct slurm_job *row)
     return slurm_json_sacct_job(row, false);
 }
 
-/* Of the jobs that were named: the text that was submitted, where its caller may see it. */
+/* Prints the jobs' batch scripts, if the caller may see them. */
 static int print_scripts(struct client *client, const struct job_query *l)
 {
     AUTO(text) struct text t = TEXT_INIT;
@@ -258,7 +259,8 @@ static int run(struct call *c)
     AUTO(text) struct text t = TEXT_INIT;
     AUTO(jobs) struct job_query jobs = { .list = NULL };
     const char *fields = c->fields ? c->fields : getenv("SACCT_FORMAT");
-    slurm_format_parse_names(fields ? fields : USUAL, '%', slurm_sacct_fields, &form, &unknown);
+    slurm_format_parse_names(fields ? fields : DEFAULT_FORMAT, '%', slurm_sacct_fields, &form,
+                             &unknown);
     if (unknown.len)
         return command_fail("Invalid field requested: \"%s\"", unknown.buf);
     form.accounting = true;
@@ -267,7 +269,7 @@ static int run(struct call *c)
     form.delimiter_ends = c->ends;
     if (c->scripts && !c->jobs)
         return command_fail("--batch-script needs a job, as in: sacct -B -j 41");
-    if (settle(c))
+    if (resolve_time_range(c))
         return EXIT_FAILURE;
     jobs.details = c->json || slurm_format_wants_details(&form);
     AUTO_PTR(client_close) struct client *client = command_connect();

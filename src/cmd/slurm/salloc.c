@@ -1,4 +1,4 @@
-/* salloc, and srun where no job is yet: both are a `divvy run`. */
+/* salloc, and srun outside a job. Both are translated to `divvy run`. */
 #include <stdio.h>
 #include <string.h>
 
@@ -9,22 +9,23 @@
 
 static const char help_salloc[] =
     "Usage: salloc [OPTIONS] [COMMAND [ARGUMENT...]]\n"
-    "Runs a command, or your shell, in this terminal with the GPUs that the options of sbatch ask\n"
-    "for; srun in it starts tasks. divvy run does the same.\n";
+    "Runs a command, or your shell, in this terminal with the requested GPUs. It takes sbatch's\n"
+    "options. Inside the job, srun starts tasks. See also divvy run.\n";
 
 static const char help_srun[] =
     "Usage: srun [OPTIONS] COMMAND [ARGUMENT...]\n"
-    "In a job: starts a process for each task. Elsewhere: a job of its own, with the options of\n"
-    "sbatch, in this terminal. srun --gpus=1 --pty bash is a shell with a GPU, and\n"
-    "srun --jobid=41 --pty bash one in job 41, which runs already.\n";
+    "Inside a job, starts one process per task. Outside, runs a new job in this terminal and "
+    "takes\n"
+    "sbatch's options. srun --gpus=1 --pty bash opens a shell with a GPU, and\n"
+    "srun --jobid=41 --pty bash opens one in the running job 41.\n";
 
-#define JOBID "--jobid" /* of a job that runs: no new one is made */
+#define JOBID "--jobid" /* attaches to a running job instead of creating one */
 
-/* What is about the processes and not about the job: it is left to the srun inside. */
+/* Step options. They are left to the srun that runs inside the job. */
 static const struct {
     const char *name;
     bool value;
-} inside[] = {
+} step_options[] = {
     { "--pty", false },
     { "--label", false },
     { "-l", false },
@@ -72,7 +73,7 @@ static const struct {
     { "--threads", true },
     { "-T", true },
     { "--whole", false },
-    { "--wait", true }, /* seconds after the first task has ended; sbatch means another thing */
+    { "--wait", true }, /* seconds after the first task exits; not sbatch's --wait */
     { "-W", true },
     { "--async", false },
     { "--bcast-exclude", true },
@@ -90,17 +91,17 @@ static const struct {
     { JOBID, true },
 };
 
-/* How many words it has; 0: it is none of them. */
-static size_t length_inside(char *const *words)
+/* The number of arguments that a step option occupies; 0: not a step option. */
+static size_t step_option_arg_count(char *const *words)
 {
-    for (size_t i = 0; i < sizeof inside / sizeof *inside; i++) {
-        size_t len = strlen(inside[i].name);
-        if (strncmp(words[0], inside[i].name, len) != 0)
+    for (size_t i = 0; i < sizeof step_options / sizeof *step_options; i++) {
+        size_t len = strlen(step_options[i].name);
+        if (strncmp(words[0], step_options[i].name, len) != 0)
             continue;
         bool whole = !words[0][len];
         if (whole)
-            return 1 + inside[i].value;
-        if (words[0][len] == '=' || (len == 2 && inside[i].value))
+            return 1 + step_options[i].value;
+        if (words[0][len] == '=' || (len == 2 && step_options[i].value))
             return 1;
     }
     return 0;
@@ -108,23 +109,23 @@ static size_t length_inside(char *const *words)
 
 struct call {
     struct script_options options;
-    int command; /* where it begins */
+    int command; /* its index in argv */
     bool pty;
-    const char *job; /* NULL: a new one */
+    const char *job; /* NULL: create a job */
 };
 
 static int take_options(struct call *c, int argc, char **argv)
 {
     int i = 1;
-    /* So that srun is there, whatever else was said. */
+    /* At least one Slurm option is needed for the job to get srun. */
     script_options_add(&c->options, 0, text_dup("--nodes=1"));
     while (i < argc && argv[i][0] == '-' && strcmp(argv[i], "--") != 0) {
         if (text_same(sbatch_submit_flag(argv[i]), "test-only"))
             return command_fail("to check a job without running it: sbatch --test-only");
         if (strcmp(argv[i], "--no-shell") == 0)
-            return command_fail("GPUs are given back when the command ends; to keep them: sbatch "
+            return command_fail("GPUs are released when the command ends; to keep them: sbatch "
                                 "--wrap 'sleep infinity', and srun --jobid=ID enters that job");
-        size_t n = length_inside(argv + i);
+        size_t n = step_option_arg_count(argv + i);
         c->pty |= strcmp(argv[i], "--pty") == 0;
         if (n && i + (int)n <= argc && text_starts(argv[i], JOBID))
             c->job = n == 2 ? argv[i + 1] : argv[i] + strlen(JOBID "=");
@@ -143,7 +144,7 @@ static int take_options(struct call *c, int argc, char **argv)
     return 0;
 }
 
-/* `divvy run` with options of ours, and `command` in front of the words that follow. */
+/* Calls `divvy run` with the translated options; the job runs `command` followed by `words`. */
 static int run(struct call *c, const char *const *command, char **words)
 {
     static const char each[] = "--srun=each";
@@ -158,7 +159,7 @@ static int run(struct call *c, const char *const *command, char **words)
         command_note("%s", note);
     strv_add(&line, "run");
     for (size_t i = 0; i < ours.count; i++) {
-        bool alone = c->pty && text_starts(ours.argv[i], each); /* one that srun started knows it */
+        bool alone = c->pty && text_starts(ours.argv[i], each); /* as under srun: one task */
         auto_free char *word =
             text_fmt("%s%s", alone ? "--srun=1" : "", ours.argv[i] + (alone ? strlen(each) : 0));
         strv_add(&line, word);
@@ -174,7 +175,7 @@ static int run(struct call *c, const char *const *command, char **words)
     return status;
 }
 
-/* A process beside those of a job that runs already: `divvy attach`. */
+/* Starts a process in a running job with `divvy attach`. */
 static int enter(const struct call *c, char **words)
 {
     struct session s = { .subcommand = "attach", .caller_name = command_user };
@@ -192,7 +193,7 @@ static int enter(const struct call *c, char **words)
     return status;
 }
 
-static bool asks(int argc, char **argv, const char *letter, const char *word)
+static bool first_arg_is(int argc, char **argv, const char *letter, const char *word)
 {
     return argc > 1 && (strcmp(argv[1], letter) == 0 || strcmp(argv[1], word) == 0);
 }
@@ -207,9 +208,9 @@ int command_salloc(int argc, char **argv)
     struct call c = { .options = SCRIPT_OPTIONS_INIT };
     char *shell = getenv("SHELL");
     char *usual[] = { shell ? shell : (char *)"/bin/sh", NULL };
-    if (asks(argc, argv, "-V", "--version"))
+    if (first_arg_is(argc, argv, "-V", "--version"))
         return command_version();
-    if (asks(argc, argv, "-h", "--help"))
+    if (first_arg_is(argc, argv, "-h", "--help"))
         return fputs(help_salloc, stdout) < 0;
     int status = take_options(&c, argc, argv);
     if (!status && c.job)
@@ -223,7 +224,7 @@ int command_salloc(int argc, char **argv)
     return status;
 }
 
-/* As the command, where no option says another: Lightning knows an interactive bash by it. */
+/* The default job name is the command. Lightning detects an interactive bash by it. */
 static int name_job(struct call *c, int argc, char **argv)
 {
     struct call first = { .options = SCRIPT_OPTIONS_INIT };
@@ -239,10 +240,11 @@ static int name_job(struct call *c, int argc, char **argv)
 
 int command_srun(int argc, char **argv)
 {
-    static const char *const tasks[] = { "srun", "--quiet", NULL }; /* the job took its options */
+    /* the job has applied the options */
+    static const char *const tasks[] = { "srun", "--quiet", NULL };
     static const char *const alone[] = { NULL };
     struct call c = { .options = SCRIPT_OPTIONS_INIT };
-    if (asks(argc, argv, "-h", "--help"))
+    if (first_arg_is(argc, argv, "-h", "--help"))
         return fputs(help_srun, stdout) < 0;
     int status = name_job(&c, argc, argv);
     if (!status)
@@ -251,7 +253,7 @@ int command_srun(int argc, char **argv)
         status = command_fail("No command given to execute.");
     else if (!status && c.job)
         status = enter(&c, argv + c.command);
-    else if (!status) /* the srun of the job reads all of the options once more */
+    else if (!status) /* the srun inside the job parses all options again */
         status = run(&c, c.pty ? alone : tasks, argv + (c.pty ? c.command : 1));
     script_options_done(&c.options);
     return status;

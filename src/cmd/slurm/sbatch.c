@@ -1,3 +1,4 @@
+/* sbatch: submits a batch script. */
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -14,22 +15,22 @@
 #include "core/job/array.h"
 #include "slurm/format/job_values.h"
 
-#define SCRIPT_MAX (256u * 1024u) /* as divvy submit takes it */
-#define STATUS_VALUE 255          /* Slurm's, for an option's value that cannot be read */
+#define SCRIPT_MAX (256u * 1024u) /* the limit of divvy submit */
+#define STATUS_VALUE 255          /* Slurm's exit code for an invalid option value */
 
 static const char help[] =
     "Usage: sbatch [OPTIONS] SCRIPT [ARGUMENT...]\n"
-    "Puts a script for Slurm into Divvy's queue. Options of sbatch and #SBATCH lines mean what\n"
-    "they mean there; what one machine does not have is named and left out.\n"
-    "  --wrap COMMAND   a command instead of a script     --parsable   print the number alone\n"
-    "  -W, --wait       until it has ended                --test-only  check it, queue nothing\n"
-    "The other options are those of divvy submit --help under Slurm's names.\n";
+    "Submits a Slurm batch script to Divvy's queue. Options and #SBATCH lines work as in Slurm;\n"
+    "those without meaning on a single node are ignored with a warning.\n"
+    "  --wrap COMMAND   run a command, not a script       --parsable   print only the job ID\n"
+    "  -W, --wait       wait until the job ends           --test-only  check without submitting\n"
+    "The other options are those of divvy submit --help, under Slurm's names.\n";
 
 struct call {
     const char *wrap;
     bool parsable, wait, test_only, quiet;
-    struct script_options options; /* what is for the job */
-    char *variables;               /* that said some of it; owned, or NULL */
+    struct script_options options; /* the job's options */
+    char *variables;               /* environment variables that set options; owned, or NULL */
 };
 
 static bool take_flag(struct call *c, const char *word)
@@ -45,7 +46,7 @@ static bool take_flag(struct call *c, const char *word)
     return flag;
 }
 
-/* A script may say such things, too. What is wrong with its lines is told later. */
+/* Submission flags can also be in the script. Its syntax errors are reported later. */
 static void take_flags_of_script(struct call *c, const char *text)
 {
     AUTO(script_options) struct script_options found = SCRIPT_OPTIONS_INIT;
@@ -53,12 +54,12 @@ static void take_flags_of_script(struct call *c, const char *text)
         return;
     for (size_t i = 0; i < found.count; i++) {
         size_t n = sbatch_option_arg_count(found.argv + i);
-        (void)take_flag(c, found.argv[i]); /* or it is for the job */
+        (void)take_flag(c, found.argv[i]); /* false: a job option */
         i += n == 2;
     }
 }
 
-/* One that is about how to submit: how many words it has; 0: it is none of them. */
+/* Handles a submission option. Returns the number of arguments consumed; 0: it is not one. */
 static int take_own(struct call *c, char **words)
 {
     static const char wrap[] = "--wrap";
@@ -74,11 +75,11 @@ static int take_own(struct call *c, char **words)
     return take_flag(c, word);
 }
 
-/* Up to the first word that is no option: where that is, or -1. */
+/* Returns the index of the first non-option argument, or -1 on error. */
 static int take_options(struct call *c, int argc, char **argv)
 {
     int i = 1;
-    /* So that the job is one for srun, whatever else was said. */
+    /* At least one Slurm option is needed for the job to get srun. */
     script_options_add(&c->options, 0, text_dup("--nodes=1"));
     while (i < argc && argv[i][0] == '-' && argv[i][1]) {
         if (strcmp(argv[i], "--") == 0)
@@ -103,7 +104,7 @@ static int take_options(struct call *c, int argc, char **argv)
     return i;
 }
 
-/* The script's text; NULL: it was told why there is none. */
+/* Returns the script's text. On failure, prints the error and returns NULL. */
 static char *read_script(const struct call *c, const char *path)
 {
     char *text = NULL;
@@ -112,7 +113,7 @@ static char *read_script(const struct call *c, const char *path)
         return text_fmt("#!/bin/sh\n# This script was created by sbatch --wrap.\n\n%s\n", c->wrap);
     int r = text_file_read(AT_FDCWD, path ? path : "/dev/stdin", SCRIPT_MAX, &text, &len, NULL);
     if (r == -EFBIG)
-        (void)command_fail("%.200s has more than 256 KiB; call what is long from a short script",
+        (void)command_fail("%.200s is larger than 256 KiB; submit a short script that calls it",
                            path ? path : "the script");
     else if (r < 0)
         (void)command_fail("Unable to open file %.200s", path ? path : "standard input");
@@ -134,12 +135,12 @@ static int wait_for(struct client *c, uint64_t id, struct err *e)
     int r = client_wait(c, id, CLIENT_UNTIL_ENDED, -1, &v, e);
     int status = r < 0 ? command_fail("%s", e->text) : EXIT_FAILURE;
     if (r == 0 && v.exit.kind == EXIT_CODE && (v.exit.value || v.state == JOB_COMPLETED))
-        status = v.exit.value; /* a signal is a 1, other than with srun */
+        status = v.exit.value; /* a signal gives 1, unlike in srun */
     job_view_done(&v);
     return status;
 }
 
-/* As the worst of an array's tasks. */
+/* Returns the highest exit status among an array's tasks. */
 static int wait_for_all(struct client *c, const struct job_spec *spec, uint64_t id)
 {
     AUTO(job_array) struct job_array a = { .indices = NULL };
@@ -153,11 +154,11 @@ static int wait_for_all(struct client *c, const struct job_spec *spec, uint64_t 
     return worst;
 }
 
-/* What is refused may stand in no line that its reader has written today. */
-static void tell_variables(const struct call *c)
+/* The rejected option may come from a variable that the user has forgotten. */
+static void report_variables(const struct call *c)
 {
     if (c->variables)
-        command_note("the environment says %s", c->variables);
+        command_note("options from the environment: %s", c->variables);
 }
 
 static int submit(const struct call *c, const struct job_spec *spec)
@@ -170,7 +171,7 @@ static int submit(const struct call *c, const struct job_spec *spec)
         return EXIT_FAILURE;
     if (client_submit(client, spec, &job, &e) < 0) {
         (void)command_fail("Batch job submission failed: %s", e.text);
-        tell_variables(c);
+        report_variables(c);
         return EXIT_FAILURE;
     }
     if (job.note && !c->quiet)
@@ -186,8 +187,8 @@ static int submit(const struct call *c, const struct job_spec *spec)
     return status == EXIT_SUCCESS && c->wait ? wait_for_all(client, spec, job.id) : status;
 }
 
-/* As Slurm has it in squeue and scontrol; and $0 is right wherever the job begins. */
-static void name_whole(struct job_spec *spec)
+/* Makes the script's path absolute, as Slurm shows it, so that $0 is valid in any directory. */
+static void make_script_path_absolute(struct job_spec *spec)
 {
     auto_free char *here = getcwd(NULL, 0);
     const char *name = spec->argv[0];
@@ -212,7 +213,7 @@ static int run(struct call *c, int argc, char **argv, int at)
         return EXIT_FAILURE;
     take_flags_of_script(c, text);
     char *alone[] = { (char *)(c->wrap ? SLURM_WRAP : "sbatch"), NULL };
-    if (input && at < argc) /* its arguments follow */
+    if (input && at < argc) /* the script's arguments follow */
         argv[at] = alone[0];
     struct submission job = { .command = at < argc ? argv + at : alone,
                               .text = text,
@@ -220,11 +221,11 @@ static int run(struct call *c, int argc, char **argv, int at)
     subcommand_message_prefix = "sbatch";
     int status = submission_spec(&s, &job, true, &spec);
     if (status != STATUS_OK) {
-        tell_variables(c);
+        report_variables(c);
         return status == STATUS_USAGE ? STATUS_VALUE : status;
     }
     if (!input)
-        name_whole(&spec);
+        make_script_path_absolute(&spec);
     if (!c->test_only)
         return submit(c, &spec);
     command_note(

@@ -1,3 +1,4 @@
+/* scancel: cancels or signals jobs. */
 #include <errno.h>
 #include <inttypes.h>
 #include <signal.h>
@@ -42,27 +43,28 @@ static const struct option options[] = {
 
 static const char help[] =
     "Usage: scancel [OPTIONS] [ID...]\n"
-    "Cancels jobs of Divvy's queue: 41, 41_7 or 41_[3-9] of an array.\n"
-    "  --me  -u NAME  -A ACCOUNT  -q CLASS  -n NAME  -t STATES   which of them\n"
+    "Cancels Divvy jobs. An ID is 41, or 41_7 or 41_[3-9] for array tasks.\n"
+    "  --me  -u NAME  -A ACCOUNT  -q QOS  -n NAME  -t STATES   select jobs\n"
     "  -s SIGNAL   only send this signal to the programs of running jobs;\n"
     "              with -b to the shell that runs the script, with -f to all\n"
-    "  -v    name each on standard error\n";
+    "  -v    report each job on standard error\n";
 
 struct call {
     const char *user, *account, *name, *qos;
     uint32_t states;
     bool me, here, chosen, verbose, quiet;
     bool signals, batch, full;
-    struct job_signal signal; /* with `signals` */
-    json_t *ends;             /* those that are to end, for POST /v1/cancel; NULL: none */
+    struct job_signal signal; /* valid if `signals` is set */
+    json_t *ends;             /* jobs collected for POST /v1/cancel; NULL: none */
 };
 
-#define AT_ONCE 500u /* in one transaction: no job starts in the room of one that ends with it */
+#define CANCEL_BATCH_MAX                                                                           \
+    500u /* per transaction, so that none of them starts on GPUs that another frees */
 
-/* It would spare some jobs, and there is no telling which. */
+/* Rejects an unsupported filter: ignoring it would cancel jobs that it should exclude. */
 static int refuse(int key, int index)
 {
-    return command_fail("jobs here cannot be chosen by %s%s; use --name, --account or --state",
+    return command_fail("jobs cannot be selected by %s%s; use --name, --account or --state",
                         index >= 0 ? "--" : "-",
                         index >= 0 ? options[index].name : (char[]){ (char)key, '\0' });
 }
@@ -72,7 +74,7 @@ static int take(struct call *c, int key, int index)
     struct err e = ERR_INIT;
     bool named = key < ME && strchr("uAntqpw", key);
     c->chosen |= named || key == ME;
-    if (named && !optarg[0]) /* a variable that is not set would mean every job */
+    if (named && !optarg[0]) /* an unset shell variable would select every job */
         return command_fail("-%c has an empty value; nothing was cancelled", key);
     switch (key) {
     case 's':
@@ -107,7 +109,7 @@ static int take(struct call *c, int key, int index)
         c->quiet = true;
         return 0;
     case 'i':
-        return command_fail("-i asks nobody here; leave it out");
+        return command_fail("-i (interactive) is not supported; leave it out");
     case 'q':
         c->qos = optarg;
         return 0;
@@ -122,17 +124,17 @@ static int take(struct call *c, int key, int index)
     case '?':
         return command_usage();
     default:
-        return 0; /* others tell how to ask, or which of several clusters */
+        return 0; /* options about the protocol or the cluster */
     }
 }
 
-/* KILL for a whole job is its end. */
+/* SIGKILL for a whole job cancels it. */
 static bool is_cancel(const struct call *c, const char *step)
 {
     return !step && (!c->signals || c->signal.signal == SIGKILL);
 }
 
-/* "0" of 41.0; NULL: the job. What it says of whom counts before -b and -f. */
+/* `step` is the "0" of 41.0, or NULL for the job. It takes precedence over -b and -f. */
 static int send_signal(struct client *client, const struct call *c, uint64_t id,
                        const char *indices, const char *step, struct err *e)
 {
@@ -152,8 +154,8 @@ static int send_signal(struct client *client, const struct call *c, uint64_t id,
     return client_signal(client, id, &s, indices, &note, e);
 }
 
-/* One that has ended, or that nobody knows, is as it should be. */
-static int judge(const struct call *c, uint64_t id, int code, const char *why)
+/* A job that has ended or is unknown is not an error. */
+static int report_result(const struct call *c, uint64_t id, int code, const char *why)
 {
     if (code == 0 || code == -ENOENT || code == -EALREADY)
         return EXIT_SUCCESS;
@@ -161,8 +163,8 @@ static int judge(const struct call *c, uint64_t id, int code, const char *why)
                     : command_fail("Kill job error on job id %" PRIu64 ": %s", id, why);
 }
 
-/* Ends all that were noted. */
-static int end_noted(struct client *client, struct call *c)
+/* Cancels the collected jobs. */
+static int flush_cancels(struct client *client, struct call *c)
 {
     struct err e = ERR_INIT;
     auto_json json_t *body = json_object();
@@ -171,7 +173,7 @@ static int end_noted(struct client *client, struct call *c)
     if (!c->ends)
         return EXIT_SUCCESS;
     json_put(body, "jobs", take_ptr(c->ends));
-    if (getenv("DIVVY_JOB_ID"))         /* this may be one of them, and is to learn how it went */
+    if (getenv("DIVVY_JOB_ID")) /* scancel may be in one of these jobs, and must see the result */
         (void)signal(SIGTERM, SIG_IGN); /* cannot fail */
     if (client_post(client, "/v1/cancel", body, &answer, &e) < 0)
         return command_fail("%s", e.text);
@@ -179,13 +181,14 @@ static int end_noted(struct client *client, struct call *c)
     for (size_t i = 0; i < json_array_size(failed); i++) {
         const json_t *one = json_array_get(failed, i);
         const char *why = json_string_value(json_object_get(one, "message"));
-        status |= judge(c, (uint64_t)json_integer_value(json_object_get(one, "id")),
-                        (int)json_integer_value(json_object_get(one, "code")), why ? why : "");
+        status |=
+            report_result(c, (uint64_t)json_integer_value(json_object_get(one, "id")),
+                          (int)json_integer_value(json_object_get(one, "code")), why ? why : "");
     }
     return status;
 }
 
-static int note_end(struct client *client, struct call *c, uint64_t id, const char *indices)
+static int queue_cancel(struct client *client, struct call *c, uint64_t id, const char *indices)
 {
     json_t *one = json_object();
     json_put_u64(one, "id", id);
@@ -194,7 +197,7 @@ static int note_end(struct client *client, struct call *c, uint64_t id, const ch
     if (!c->ends)
         c->ends = json_array();
     json_add(c->ends, one);
-    return json_array_size(c->ends) < AT_ONCE ? EXIT_SUCCESS : end_noted(client, c);
+    return json_array_size(c->ends) < CANCEL_BATCH_MAX ? EXIT_SUCCESS : flush_cancels(client, c);
 }
 
 static int cancel(struct client *client, struct call *c, uint64_t id, const char *indices,
@@ -208,8 +211,9 @@ static int cancel(struct client *client, struct call *c, uint64_t id, const char
         command_note("Terminating job %" PRIu64 "_%s", id, indices);
     else if (c->verbose)
         command_note("Terminating job %" PRIu64, id);
-    return is_cancel(c, step) ? note_end(client, c, id, indices)
-                              : judge(c, id, send_signal(client, c, id, indices, step, &e), e.text);
+    return is_cancel(c, step)
+               ? queue_cancel(client, c, id, indices)
+               : report_result(c, id, send_signal(client, c, id, indices, step, &e), e.text);
 }
 
 static int cancel_named(struct client *client, struct call *c, char **words)
@@ -243,21 +247,21 @@ static bool is_chosen(const struct job_view *v, const void *arg)
            jobs_list_has(c->qos, v->qos);
 }
 
-/* Of the numbers that were given, or of all. */
+/* Fetches the jobs with the given IDs, or all jobs if there are none. */
 static int find(struct client *client, const struct call *c, char **words, struct job_query *ret,
                 struct err *e)
 {
     struct job_filter f = { .has_uid = c->me || (!c->user && getuid() != 0),
                             .uid = getuid(),
                             .fold = true };
-    jobs_filter_by_user(c->user, &f); /* an operator may mean somebody else's */
+    jobs_filter_by_user(c->user, &f); /* an operator may select another user's jobs */
     int r = *words ? 0 : jobs_add_by_filter(client, &f, ret, e);
     for (; *words && (r == 0 || r == -ENOENT); words++)
         r = jobs_add_by_id(client, *words, true, ret, e);
     return r == -ENOENT ? 0 : r;
 }
 
-/* Those that wait go first: the room of the others is not for them. */
+/* Cancels pending jobs first, so that they do not start on the GPUs of the others. */
 static int cancel_chosen(struct client *client, struct call *c, char **words)
 {
     AUTO(jobs) struct job_query jobs = { .list = NULL };
@@ -301,5 +305,5 @@ int command_scancel(int argc, char **argv)
         return EXIT_FAILURE;
     int status = call.chosen ? cancel_chosen(client, &call, argv + optind)
                              : cancel_named(client, &call, argv + optind);
-    return status | end_noted(client, &call);
+    return status | flush_cancels(client, &call);
 }

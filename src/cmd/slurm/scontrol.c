@@ -1,3 +1,4 @@
+/* scontrol: argument parsing and the commands other than update. */
 #include "cmd/slurm/scontrol.h"
 
 #include <errno.h>
@@ -35,13 +36,13 @@ static const char help[] =
     "  write batch_script ID [FILE|-]\n"
     "  update JobId=ID TimeLimit=… Nice=… Dependency=… Gres=… Account=… QOS=… StartTime=…\n"
     "         ArrayTaskThrottle=…\n"
-    "Of Divvy's queue, in the form of Slurm's scontrol. See also divvy show and divvy why.\n";
+    "Shows and changes Divvy's jobs like Slurm's scontrol. See also divvy show and divvy why.\n";
 
 struct call {
     bool one_line, quiet;
 };
 
-static bool is(const char *word, const char *whole, size_t least)
+static bool abbreviates(const char *word, const char *whole, size_t least)
 {
     size_t len = strlen(word);
     return len >= least && strncasecmp(word, whole, len) == 0 && len <= strlen(whole);
@@ -61,7 +62,8 @@ static int show_hostnames(const char *list)
     const char *own = getenv("SLURM_JOB_NODELIST");
     if (!list && !own)
         return command_fail("host list is empty");
-    (void)slurm_hostlist_for_each(list ? list : own, print_name, &t); /* print_name never ends it */
+    /* print_name never stops it */
+    (void)slurm_hostlist_for_each(list ? list : own, print_name, &t);
     return command_print(&t);
 }
 
@@ -75,7 +77,7 @@ static int show_hostlist(const char *names)
     return command_print(&t);
 }
 
-/* Ended ones are known for some minutes, as Slurm knows them. */
+/* As in Slurm, finished jobs stay visible for a few minutes. */
 static bool is_known(const struct job_view *v, const void *arg)
 {
     const int64_t *now_wall_us = arg;
@@ -118,9 +120,9 @@ static int show_machine(const struct call *c, const char *what, const char *name
     AUTO_PTR(client_close) struct client *client = command_connect();
     if (!client || node_query(client, &node))
         return EXIT_FAILURE;
-    if (is(what, "config", 1)) {
+    if (abbreviates(what, "config", 1)) {
         scontrol_add_config(&t, &node);
-    } else if (is(what, "partitions", 1)) {
+    } else if (abbreviates(what, "partitions", 1)) {
         if (name && strcmp(name, SLURM_PARTITION) != 0)
             return command_fail("Partition %.64s not found; the only one is " SLURM_PARTITION,
                                 name);
@@ -143,18 +145,19 @@ static int show(const struct call *c, char **words)
     const char *name = inside ? inside + 1 : words[1];
     if (inside)
         *inside = '\0';
-    if (is(what, "hostnames", 5) && !is(what, "hostlist", 5))
+    if (abbreviates(what, "hostnames", 5) && !abbreviates(what, "hostlist", 5))
         return show_hostnames(name);
-    if (is(what, "hostlistsorted", 5))
+    if (abbreviates(what, "hostlistsorted", 5))
         return show_hostlist(name);
-    if (is(what, "jobs", 1) || is(what, "jobid", 4))
+    if (abbreviates(what, "jobs", 1) || abbreviates(what, "jobid", 4))
         return show_jobs(c, name);
-    if (is(what, "reservations", 3) || is(what, "licenses", 2)) {
+    if (abbreviates(what, "reservations", 3) || abbreviates(what, "licenses", 2)) {
         (void)puts(what[0] == 'r' ? "No reservations in the system"
                                   : "No licenses configured in Slurm.");
         return EXIT_SUCCESS;
     }
-    if (is(what, "config", 1) || is(what, "partitions", 1) || is(what, "nodes", 1))
+    if (abbreviates(what, "config", 1) || abbreviates(what, "partitions", 1) ||
+        abbreviates(what, "nodes", 1))
         return show_machine(c, what, name);
     return command_fail(
         "invalid entity:%.64s for keyword:show; jobs, nodes, partitions, config and "
@@ -162,13 +165,13 @@ static int show(const struct call *c, char **words)
         what);
 }
 
-/* ---- change ---- */
+/* ---- job actions ---- */
 
 static int act(const struct call *c, enum job_action what, char **words)
 {
     int status = EXIT_SUCCESS;
     if (!words[0])
-        return command_fail("too few arguments: which job?");
+        return command_fail("too few arguments: a job ID is required");
     AUTO_PTR(client_close) struct client *client = command_connect();
     for (; client && *words; words++) {
         for (char *p = *words, *end; *p; p = end) {
@@ -195,7 +198,7 @@ static int act(const struct call *c, enum job_action what, char **words)
     return client ? status : EXIT_FAILURE;
 }
 
-/* Into `path`, or to standard output for "-". */
+/* Writes the script to `path`, or to standard output for "-". */
 static int save(const char *script, const char *path, const char *id, bool quiet)
 {
     AUTO(text) struct text t = TEXT_INIT;
@@ -220,9 +223,8 @@ static int write_script(const struct call *c, char **words)
     struct err e = ERR_INIT;
     auto_free char *indices = NULL;
     uint64_t id = 0;
-    if (!words[0] || !is(words[0], "batch_script", 5) || !words[1])
-        return command_fail(
-            "what can be written is a job's script: write batch_script ID [FILE|-]");
+    if (!words[0] || !abbreviates(words[0], "batch_script", 5) || !words[1])
+        return command_fail("only a job's script can be written: write batch_script ID [FILE|-]");
     if (jobs_parse_id(words[1], strlen(words[1]), &id, &indices, &e) < 0)
         return command_fail("%s", e.text);
     AUTO_PTR(client_close) struct client *client = command_connect();
@@ -237,31 +239,31 @@ static int write_script(const struct call *c, char **words)
     else if (!v.argv)
         (void)command_fail("job script retrieval failed: job %s belongs to %s", words[1], v.user);
     else if (!v.script)
-        (void)command_fail("job script retrieval failed: job %s runs a command, which divvy show "
-                           "%s tells",
-                           words[1], words[1]);
+        (void)command_fail(
+            "job script retrieval failed: job %s runs a command, not a script; see divvy show %s",
+            words[1], words[1]);
     else
         status = save(v.script, words[2] ? words[2] : usual, words[1], c->quiet);
     job_view_done(&v);
     return status;
 }
 
-/* What Slurm can do with a job and Divvy cannot, and the way there is. */
+/* Rejects a job action that Divvy lacks, and suggests an alternative. */
 static int refuse(const char *subcommand, const char *id)
 {
     id = id ? id : "ID";
-    if (is(subcommand, "top", 3))
+    if (abbreviates(subcommand, "top", 3))
         return command_fail("a job cannot be moved to the top; let your others start after it: "
                             "scontrol update JobId=OTHER Nice=100");
-    if (is(subcommand, "resume", 3))
-        return command_fail("no job is suspended here; one that is held: scontrol release %.64s",
-                            id);
+    if (abbreviates(subcommand, "resume", 3))
+        return command_fail(
+            "jobs are never suspended here; to release a held job: scontrol release %.64s", id);
     return command_fail("a job cannot be suspended, because it would keep its GPU memory; to let "
                         "it start again later: scontrol requeuehold %.64s",
                         id);
 }
 
-/* "jobname=train" of hold and release: all of the caller's that are called so. */
+/* hold or release with "jobname=train": acts on the caller's pending jobs of that name. */
 static int act_on_named(const struct call *c, enum job_action what, const char *name)
 {
     AUTO(jobs) struct job_query jobs = { .list = NULL };
@@ -284,7 +286,7 @@ static int act_on_named(const struct call *c, enum job_action what, const char *
         status |= act(c, what, (char *[]){ id.buf, NULL });
         found++;
     }
-    return found ? status : command_fail("no job of yours that waits is called %.64s", name);
+    return found ? status : command_fail("you have no pending job named %.64s", name);
 }
 
 static int hold_or_release(const struct call *c, enum job_action what, char **words)
@@ -306,27 +308,28 @@ static int ping(void)
 static int run(const struct call *c, char **words)
 {
     const char *subcommand = words[0];
-    if (is(subcommand, "show", 2))
+    if (abbreviates(subcommand, "show", 2))
         return show(c, words + 1);
-    if (is(subcommand, "hold", 4) || is(subcommand, "uhold", 5))
+    if (abbreviates(subcommand, "hold", 4) || abbreviates(subcommand, "uhold", 5))
         return hold_or_release(c, JOB_ACTION_HOLD, words + 1);
-    if (is(subcommand, "release", 3))
+    if (abbreviates(subcommand, "release", 3))
         return hold_or_release(c, JOB_ACTION_RELEASE, words + 1);
-    if (is(subcommand, "requeuehold", 8))
+    if (abbreviates(subcommand, "requeuehold", 8))
         return act(c, JOB_ACTION_REQUEUE_HOLD, words + 1);
-    if (is(subcommand, "requeue", 3))
+    if (abbreviates(subcommand, "requeue", 3))
         return act(c, JOB_ACTION_REQUEUE, words + 1);
-    if (is(subcommand, "ping", 3))
+    if (abbreviates(subcommand, "ping", 3))
         return ping();
-    if (is(subcommand, "version", 4))
+    if (abbreviates(subcommand, "version", 4))
         return command_version();
-    if (is(subcommand, "update", 3))
+    if (abbreviates(subcommand, "update", 3))
         return scontrol_update(words + 1);
-    if (is(subcommand, "write", 5))
+    if (abbreviates(subcommand, "write", 5))
         return write_script(c, words + 1);
-    if (is(subcommand, "suspend", 2) || is(subcommand, "resume", 3) || is(subcommand, "top", 3))
+    if (abbreviates(subcommand, "suspend", 2) || abbreviates(subcommand, "resume", 3) ||
+        abbreviates(subcommand, "top", 3))
         return refuse(subcommand, words[1]);
-    return command_fail("invalid keyword: %.64s; scontrol --help lists what there is", subcommand);
+    return command_fail("invalid keyword: %.64s; scontrol --help lists the commands", subcommand);
 }
 
 int command_scontrol(int argc, char **argv)

@@ -1,24 +1,24 @@
 /*
- * scontrol.h - what `scontrol show` writes of jobs, this machine and its queue.
+ * scontrol.h - the output of `scontrol show`, and `scontrol update`.
  *
- * Records of Key=Value words: a blank or a new line with three blanks between them, and with -o one
- * line a record. Programs split them at blanks and at the first =.
+ * A record consists of Key=Value pairs, separated by a space or by a newline and three spaces. With
+ * -o (`one_line`), each record is one line. Programs split records at spaces and at the first =.
  */
 #ifndef DIVVY_CMD_SLURM_SCONTROL_H
 #define DIVVY_CMD_SLURM_SCONTROL_H
 
 #include "slurm/format/columns.h"
 
-/* A record of a job, with folder and command where its caller may see them. */
+/* Appends a job record. It has the directory and command only if the caller may see them. */
 void scontrol_add_job(struct text *t, const struct slurm_job *j, bool one_line);
 void scontrol_add_node(struct text *t, const struct slurm_node *n, bool one_line);
 void scontrol_add_partition(struct text *t, const struct slurm_node *n, bool one_line);
 void scontrol_add_config(struct text *t, const struct slurm_node *n);
 
-/* "node[1-3]" for "node1,node2,node3"; what has no number at its end stays as it is. */
+/* Compresses "node1,node2,node3" to "node[1-3]". Names without a trailing number are unchanged. */
 void scontrol_add_hostlist(struct text *t, const char *p);
 
-/* "JobId=41 TimeLimit=60 Nice=10", as scontrol update takes them; gives the exit status. */
+/* Runs `scontrol update JobId=41 TimeLimit=60 Nice=10`. Returns the exit status. */
 int scontrol_update(char **words);
 
 #endif

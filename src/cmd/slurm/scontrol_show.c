@@ -7,7 +7,7 @@
 #include "core/job/array.h"
 #include "slurm/format/job_values.h"
 
-/* Written with its line ends, and put into one line where that is wanted. */
+/* Appends a multi-line record, joining its lines if `one_line` is set. */
 static void add_record(struct text *t, const struct text *record, bool one_line)
 {
     for (const char *p = record->buf; *p; p++) {
@@ -21,7 +21,7 @@ static void add_record(struct text *t, const struct text *record, bool one_line)
     text_add(t, one_line ? "\n" : "\n\n");
 }
 
-/* What people typed: it may have line ends, and worse for a terminal. */
+/* Appends user-supplied text, which may contain newlines or terminal control characters. */
 static void add_word(struct text *t, const char *words)
 {
     auto_free char *word = text_dup(words);
@@ -144,7 +144,7 @@ void scontrol_add_job(struct text *t, const struct slurm_job *j, bool one_line)
     add_record(t, &r, one_line);
 }
 
-/* ---- the machine ---- */
+/* ---- node, partition and configuration ---- */
 
 void scontrol_add_node(struct text *t, const struct slurm_node *n, bool one_line)
 {
@@ -214,9 +214,9 @@ void scontrol_add_config(struct text *t, const struct slurm_node *n)
     text_add(t, "\n");
 }
 
-/* ---- lists of hosts ---- */
+/* ---- host lists ---- */
 
-/* "node" and 12 of "node12" with two digits; digits 0: it ends in none that can be counted. */
+/* The trailing number of a name: 12, with 2 digits, for "node12". 0 digits: there is none. */
 static uint64_t number_of(const char *name, size_t len, size_t *ret_digits)
 {
     size_t digits = 0;
@@ -227,7 +227,7 @@ static uint64_t number_of(const char *name, size_t len, size_t *ret_digits)
     return digits ? strtoull(name + len - digits, NULL, 10) : 0;
 }
 
-/* How many names from `p` on count up by one, with the same word before the number. */
+/* The length of the run of names at `p` with the same prefix and consecutive numbers. */
 static size_t run_of(const char *p, const char **ret_end, uint64_t *ret_last)
 {
     size_t len = strcspn(p, ","), digits = 0, count = 1;
@@ -257,7 +257,7 @@ void scontrol_add_hostlist(struct text *t, const char *p)
         size_t len = strcspn(p, ","), digits = 0;
         uint64_t last = 0;
         size_t count = run_of(p, &end, &last);
-        (void)number_of(p, len, &digits); /* for its digits alone */
+        (void)number_of(p, len, &digits); /* only `digits` is needed */
         text_add(t, first ? "" : ",");
         if (count == 1)
             text_addn(t, p, len);

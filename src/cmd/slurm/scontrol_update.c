@@ -10,10 +10,10 @@
 #include "cmd/slurm/scontrol.h"
 #include "core/job/array.h"
 
-/* What can be updated, and the option of sbatch that says the same. */
+/* The keys of scontrol update, and the equivalent sbatch options. */
 static const struct {
     const char *key;
-    const char *option; /* NULL: it has no meaning here */
+    const char *option; /* NULL: ignored */
 } keys[] = {
     { "Account", "account" },
     { "ArrayTaskThrottle", "array" },
@@ -44,14 +44,14 @@ static const struct {
 };
 #define KEYS (sizeof keys / sizeof *keys)
 
-/* What was said, as options of sbatch's and then as ours. */
+/* The update as sbatch options (`said`), and translated to Divvy options (`ours`). */
 struct update {
     const char *jobs;
     struct script_options said, ours;
     struct job_options options;
 };
 
-/* The only one that begins so. */
+/* The index of the key that `word` names or uniquely abbreviates; KEYS: none. */
 static size_t find(const char *word, size_t len)
 {
     size_t found = KEYS;
@@ -65,8 +65,8 @@ static size_t find(const char *word, size_t len)
     return found < KEYS ? found : KEYS;
 }
 
-/* An empty value takes away; those words are ours, and sbatch's have no such. */
-static int take_away(struct update *u, size_t at)
+/* An empty value clears the setting. sbatch has no syntax for that, so emit a Divvy option. */
+static int clear_setting(struct update *u, size_t at)
 {
     auto_free char *word = text_fmt("--%s", keys[at].option);
     const char *ours = sbatch_suggest_divvy_option(word);
@@ -108,7 +108,7 @@ static int take(struct update *u, const char *word)
     else if (strcmp(keys[at].option, "array") == 0)
         return take_throttle(u, value);
     else if (!*value || endless)
-        return take_away(u, at);
+        return clear_setting(u, at);
     else if (limit && (value[0] == '+' || value[0] == '-'))
         script_options_add(&u->ours, 0, text_fmt("--time=%s", value));
     else
@@ -116,7 +116,7 @@ static int take(struct update *u, const char *word)
     return 0;
 }
 
-/* A script's number of tasks for srun, and variables, are none of a change. */
+/* srun's task count and the SLURM_ variables apply only at submission. */
 static bool is_for_scripts(const char *word)
 {
     return text_starts(word, "--srun=") || text_starts(word, "--env=SLURM_");
@@ -192,7 +192,7 @@ int scontrol_update(char **words)
     for (; *words && !status; words++)
         status = take(&u, *words);
     if (!status && !u.jobs)
-        status = command_fail("which job? Jobs alone can be updated here: JobId=41");
+        status = command_fail("only jobs can be updated; specify one, as in JobId=41");
     if (!status)
         status = translate(&u);
     if (!status)

@@ -1,3 +1,4 @@
+/* sinfo: node and partition state. */
 #include <stdio.h>
 #include <string.h>
 
@@ -28,9 +29,9 @@ static const struct option options[] = {
 
 static const char help[] =
     "Usage: sinfo [OPTIONS]\n"
-    "This machine as Slurm's sinfo would show it: one node in one partition.\n"
+    "Shows this machine in the format of Slurm's sinfo: one node in one partition.\n"
     "  -o, --format FORMAT  -O, --Format FIELDS  -h, --noheader  -N  -l  -s  -R  --json\n"
-    "divvy gpus shows the cards and slices.\n";
+    "divvy gpus shows the GPUs and slices.\n";
 
 struct call {
     const char *format, *fields, *nodes, *states;
@@ -81,7 +82,7 @@ static int take(struct call *c, int key, int index)
         command_warn_ignored(options, index, key);
         return 0;
     default:
-        return 0; /* it is so anyway */
+        return 0; /* no effect on a single node */
     }
 }
 
@@ -100,7 +101,7 @@ static const char *format_of(const struct call *c)
                       : "%9P %.5a %.10l %.6D %.6t %N";
 }
 
-/* Nothing is down here while this answers, and no reason is given. */
+/* While divvyd responds, the node is not down and has no reason, so -R and -d list nothing. */
 static bool is_shown(const struct call *c, const struct slurm_node *n)
 {
     return !c->reasons && !c->dead && (!c->nodes || slurm_hostlist_has(c->nodes, n->host)) &&
@@ -108,7 +109,7 @@ static bool is_shown(const struct call *c, const struct slurm_node *n)
             slurm_list_has(c->states, slurm_node_state(n, false)));
 }
 
-/* There is one. */
+/* Yields the only node once. */
 static json_t *next_json(void *arg)
 {
     const struct slurm_node **n = arg;
@@ -149,7 +150,7 @@ int command_sinfo(int argc, char **argv)
         slurm_format_parse_letters(format_of(&call), slurm_sinfo_fields, &form, &unknown);
     if (unknown.len)
         (void)command_fail("Invalid node format specification: %s",
-                           unknown.buf); /* the others are */
+                           unknown.buf); /* the valid fields are still printed */
     AUTO_PTR(client_close) struct client *client = command_connect();
     if (!client || node_query(client, &node))
         return EXIT_FAILURE;

@@ -1,3 +1,4 @@
+/* squeue: running and pending jobs. */
 #include <errno.h>
 #include <pwd.h>
 #include <stdio.h>
@@ -11,7 +12,7 @@
 #include "slurm/format/sort.h"
 #include "slurm/format/job_values.h"
 
-#define USUAL "%.18i %.9P %.8j %.8u %.2t %.10M %.6D %R"
+#define DEFAULT_FORMAT "%.18i %.9P %.8j %.8u %.2t %.10M %.6D %R"
 #define LONG "%.18i %.9P %.8j %.8u %.8T %.10M %.9l %.6D %R"
 
 enum { ME = 0x100, ONLY_IGNORED, STATES_ALL, HELP, START, JSON };
@@ -61,17 +62,17 @@ static const struct option options[] = {
 
 static const char help[] =
     "Usage: squeue [OPTIONS]\n"
-    "Jobs that run and wait in Divvy's queue, in the form of Slurm's squeue.\n"
-    "  -u, --user NAMES    -A, --account NAMES   --me          whose\n"
+    "Lists Divvy's running and pending jobs in the format of Slurm's squeue.\n"
+    "  -u, --user NAMES    -A, --account NAMES   --me\n"
     "  -j, --jobs IDS      -n, --name NAMES      -t, --states STATES\n"
     "  -o, --format FORMAT -O, --Format FIELDS   -h, --noheader  -l, --long  -r, --array\n"
     "  -S, --sort LETTERS  -i, --iterate SECONDS --json\n"
-    "divvy queue shows the same for people, and divvy queue --json for programs.\n";
+    "See also divvy queue, and divvy queue --json for programs.\n";
 
 struct call {
     const char *format, *fields, *users, *accounts, *names, *jobs, *qos, *order;
     uint64_t every_s; /* 0: once */
-    uint32_t states;  /* 0: those that have not ended */
+    uint32_t states;  /* 0: all unfinished states */
     bool me, here, headless, each, json, dated;
     int64_t now_wall_us;
 };
@@ -126,7 +127,7 @@ static int take(struct call *c, int key, int index)
         return 0;
     case 'a':
     case 'v':
-        return 0; /* it is so anyway */
+        return 0; /* no effect */
     case 'S':
         c->order = optarg;
         return 0;
@@ -149,8 +150,8 @@ static int take(struct call *c, int key, int index)
     }
 }
 
-/* Such a one has no jobs, and the list is empty. */
-static void name_unmanaged(const char *users)
+/* An unknown user is reported but not fatal: the list is simply empty. */
+static void report_unknown_users(const char *users)
 {
     for (const char *p = users ? users : ""; *p;) {
         size_t len = strcspn(p, ",");
@@ -161,7 +162,7 @@ static void name_unmanaged(const char *users)
     }
 }
 
-/* What ended is known for some minutes, as Slurm knows it. */
+/* As in Slurm, finished jobs stay visible for a few minutes. */
 static bool is_wanted(const struct job_view *v, const void *arg)
 {
     const struct call *c = arg;
@@ -181,7 +182,7 @@ static int find(struct client *client, const struct call *c, struct job_query *r
     struct job_filter f = { .has_uid = c->me, .uid = getuid(), .fold = !c->each };
     if (c->jobs) {
         int r = jobs_add_by_id(client, c->jobs, !c->each, ret, &e);
-        /* Several of them are looked for in the list of all, where it does not matter. */
+        /* As in Slurm, an unknown ID is an error only if it is the only one. */
         if (r == -ENOENT && !strchr(c->jobs, ',')) {
             (void)fputs("slurm_load_jobs error: Invalid job id specified\n", stderr);
             return EXIT_FAILURE;
@@ -196,7 +197,7 @@ static int find(struct client *client, const struct call *c, struct job_query *r
     return r < 0 ? command_fail("%s", e.text) : 0;
 }
 
-/* Those that wait come first, where no order was asked for. */
+/* Without --sort, pending jobs come first. */
 static void add_rows(const struct slurm_format *form, const struct job_query *l,
                      const struct call *c, struct text *t)
 {
@@ -214,7 +215,7 @@ static int show(struct client *client, struct call *c, const struct slurm_format
     AUTO(jobs) struct job_query jobs = { .list = NULL };
     bool files = slurm_format_has(form, "StdOut") || slurm_format_has(form, "StdErr");
     jobs.details = c->json || slurm_format_wants_details(form);
-    c->each |= files; /* each task has its own */
+    c->each |= files; /* each array task has its own files */
     c->now_wall_us = clock_now().wall_us;
     if (find(client, c, &jobs))
         return EXIT_FAILURE;
@@ -234,7 +235,7 @@ static int show(struct client *client, struct call *c, const struct slurm_format
     return command_print(&t);
 }
 
-/* Until it is ended, or nobody reads it any more. */
+/* With --iterate, repeats until killed or until standard output is closed. */
 static int repeat(struct client *client, struct call *c, const struct slurm_format *form)
 {
     int status = show(client, c, form);
@@ -266,12 +267,12 @@ int command_squeue(int argc, char **argv)
     if (call.fields)
         slurm_format_parse_names(call.fields, ':', slurm_squeue_fields, &form, &unknown);
     else
-        slurm_format_parse_letters(call.format ? call.format : USUAL, slurm_squeue_fields, &form,
-                                   &unknown);
+        slurm_format_parse_letters(call.format ? call.format : DEFAULT_FORMAT, slurm_squeue_fields,
+                                   &form, &unknown);
     if (unknown.len)
         (void)command_fail("Invalid job format specification: %s",
-                           unknown.buf); /* the others are */
-    name_unmanaged(call.users);
+                           unknown.buf); /* the valid fields are still printed */
+    report_unknown_users(call.users);
     AUTO_PTR(client_close) struct client *client = command_connect();
     return client ? repeat(client, &call, &form) : EXIT_FAILURE;
 }

@@ -1,4 +1,4 @@
-/* sshare and sacctmgr: accounts, as divvy.yaml has them and as they are used. */
+/* sshare and sacctmgr: the accounts of divvy.yaml and their fair-share usage. */
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
@@ -27,7 +27,7 @@ static int make_form(const struct call *c, const char *usual, const struct slurm
     return 0;
 }
 
-static int ask(struct fairshare_report *ret)
+static int fetch_report(struct fairshare_report *ret)
 {
     struct err e = ERR_INIT;
     AUTO_PTR(client_close) struct client *client = command_connect();
@@ -56,7 +56,7 @@ static const struct option share_options[] = {
 
 static const char share_help[] =
     "Usage: sshare [OPTIONS]\n"
-    "Shares of accounts and users, in the form of Slurm's sshare. divvy shares explains them.\n"
+    "Shows fair-share usage in the format of Slurm's sshare. divvy shares explains it.\n"
     "  -a all users   -u NAMES   -U only you   -A ACCOUNTS   -o FIELDS   -n -P -p\n";
 
 static int print_shares(const struct call *c)
@@ -66,7 +66,7 @@ static int print_shares(const struct call *c)
     AUTO(text) struct text t = TEXT_INIT;
     if (make_form(c, "Account,User,RawShares,NormShares,RawUsage,EffectvUsage,FairShare",
                   slurm_sshare_fields, &form) ||
-        ask(&v))
+        fetch_report(&v))
         return EXIT_FAILURE;
     if (!c->headless)
         slurm_format_header(&form, &t);
@@ -126,7 +126,7 @@ int command_sshare(int argc, char **argv)
 
 static const char manager_help[] =
     "Usage: sacctmgr [-n] [-P] show account|user|association [user=NAME] [format=FIELDS]\n"
-    "Accounts of Divvy's queue, in the form of Slurm's sacctmgr. They are changed in divvy.yaml.\n";
+    "Lists Divvy's accounts in the format of Slurm's sacctmgr. To change them, edit divvy.yaml.\n";
 
 static const struct option manager_options[] = {
     { "noheader", no_argument, NULL, 'n' },  { "parsable", no_argument, NULL, 'p' },
@@ -152,8 +152,8 @@ static void take_word(struct call *c, const char *word, bool of_users)
 }
 
 /*
- * Whom an account lets in is decided when he submits, and may be a group's matter: so of a user
- * who is named all accounts are listed.
+ * Account membership is checked at submission and can depend on Unix groups, so all accounts are
+ * listed for a named user.
  */
 static void add_members(const struct call *c, const struct slurm_format *form,
                         const struct fairshare_report *v, bool of_users, struct text *t)
@@ -185,7 +185,7 @@ static int show(struct call *c, const char *what, char **words)
     const char *usual = !of_users        ? "Account,Descr,Org"
                         : what[0] == 'u' ? "User,DefaultAccount,AdminLevel"
                                          : "Cluster,Account,User,Share,QOS";
-    if (make_form(c, usual, slurm_sacctmgr_fields, &form) || ask(&v))
+    if (make_form(c, usual, slurm_sacctmgr_fields, &form) || fetch_report(&v))
         return EXIT_FAILURE;
     if (!c->headless)
         slurm_format_header(&form, &t);

@@ -17,7 +17,7 @@ struct rewrite {
     struct slurm_adoption *ret;
 };
 
-/* A line without NodeName holds for all nodes; those that matter are the ones with GPUs. */
+/* A line without NodeName applies to all nodes; only those that have its GRES matter. */
 static char *nodes_of(const struct slurm_site *s, const struct slurm_line *line)
 {
     struct text t = TEXT_INIT;
@@ -34,8 +34,8 @@ static char *nodes_of(const struct slurm_site *s, const struct slurm_line *line)
 }
 
 /*
- * `files` NULL: as they are. Links has one column per GPU, so it cannot stay when GPUs leave.
- * `without` is another key to leave out, or NULL.
+ * Appends a copy of `line` for `nodes`. `files` replaces its device files unless NULL; Links has
+ * one column per GPU, so it is then dropped. `without` is another key to drop, or NULL.
  */
 static void add_line(struct text *t, const struct slurm_line *line, const char *nodes,
                      const char *files, const char *without)

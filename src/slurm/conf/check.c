@@ -26,7 +26,7 @@ void slurm_site_done(struct slurm_site *s)
     *s = (struct slurm_site)SLURM_SITE_INIT;
 }
 
-/* ---- what the rules share ---- */
+/* ---- helpers for the rules ---- */
 
 /* `slurm conf` needs a GPU in pool slurm, and sets up slices only if one is partitioned. */
 static bool diff_fixes(const struct inventory *inv, const char *id)
@@ -59,7 +59,7 @@ void slurm_add_finding(const struct slurm_rule_context *l, enum severity severit
         finding_next(x, "or apply the patch from: divvy slurm conf --diff");
 }
 
-static bool is_ours(const struct slurm_line *line, const char *node)
+static bool applies_to_node(const struct slurm_line *line, const char *node)
 {
     const char *nodes = slurm_value(line, "NodeName");
     return !nodes || slurm_hostlist_has(nodes, node);
@@ -70,7 +70,7 @@ const struct slurm_line *slurm_gres_line(const struct slurm_rule_context *l, siz
     const struct slurm_lines *all = &l->site->gres;
     while (*i < all->count) {
         const struct slurm_line *line = &all->lines[(*i)++];
-        if (slurm_value(line, "Name") && is_ours(line, l->site->node))
+        if (slurm_value(line, "Name") && applies_to_node(line, l->site->node))
             return line;
     }
     return NULL;
@@ -159,7 +159,7 @@ const struct slurm_line *slurm_duplicate_line(const struct slurm_site *s)
     const struct slurm_line *own = slurm_node_line(s);
     for (size_t i = 0; i < s->conf.count; i++) {
         const struct slurm_line *line = &s->conf.lines[i];
-        if (line != own && slurm_value(line, "NodeName") && is_ours(line, s->node))
+        if (line != own && slurm_value(line, "NodeName") && applies_to_node(line, s->node))
             return line;
     }
     return NULL;
@@ -191,7 +191,7 @@ static const struct slurm_line *detection_line(const struct slurm_site *s)
             continue;
         if (strcasecmp(line->words[0].key, "AutoDetect") == 0)
             global = line;
-        else if (slurm_value(line, "NodeName") && is_ours(line, s->node))
+        else if (slurm_value(line, "NodeName") && applies_to_node(line, s->node))
             return line;
     }
     return global;

@@ -1,15 +1,16 @@
 /*
- * check.h - what is wrong with Slurm's files on a node with GPUs?
+ * check.h - checks a GPU node's Slurm configuration, for `divvy slurm check`.
  *
- * Pure: the files, the cards and what else was seen go in, findings come out, those that do
- * most harm first. A finding names file and line (0: the file lacks it), what happens, and the
- * lines to write. What is not known is no finding.
+ * The input is the parsed files, the GPU inventory and a few facts about the host; the output is a
+ * list of findings, most severe first. A finding gives the file and line (0: the setting is
+ * missing), the consequence, and the lines to write. Missing information never causes a finding. No
+ * I/O.
  *
  *     AUTO(findings) struct findings found = FINDINGS_INIT;
- *     slurm_check(&site, &found);
+ *     r = slurm_check(&site, &found, e);
  *
- * A new rule is a function in check_devices.c or check_jobs.c, its line in the list there, and
- * a site in tests/unit/slurm/conf/test_check.c on which it speaks.
+ * To add a rule, write a function in check_devices.c or check_jobs.c, add it to the table there,
+ * and add a site that triggers it to tests/unit/slurm/conf/test_check.c.
  */
 #ifndef DIVVY_SLURM_CONF_CHECK_H
 #define DIVVY_SLURM_CONF_CHECK_H
@@ -19,17 +20,17 @@
 #include "core/gpu/inventory.h"
 #include "slurm/conf/parser.h"
 
-/* What was seen of a site from one of its nodes. */
+/* A Slurm site as seen from one of its nodes. */
 struct slurm_site {
-    char *node; /* this machine, as Slurm calls it */
+    char *node; /* this host's NodeName */
     struct slurm_lines conf, gres, cgroup, plugstack;
-    char *conf_name, *gres_name, *cgroup_name, *plugstack_name; /* paths, for people */
+    char *conf_name, *gres_name, *cgroup_name, *plugstack_name; /* paths, for messages */
     struct inventory inv;
     struct device_numbers numbers;
-    /* Files that gres.conf and plugstack.conf name and that are not there; of a list the first. */
+    /* Paths in gres.conf and plugstack.conf that do not exist; only the first of each list. */
     char **missing;
-    bool no_nvml_link; /* libnvidia-ml.so is not there without its version, and .so.1 is */
-    bool hybrid;       /* control groups of both versions are mounted */
+    bool no_nvml_link; /* libnvidia-ml.so.1 exists, but libnvidia-ml.so does not */
+    bool hybrid;       /* both cgroup v1 and cgroup v2 are mounted */
 };
 
 #define SLURM_SITE_INIT                                                                            \
@@ -38,7 +39,7 @@ struct slurm_site {
     }
 void slurm_site_done(struct slurm_site *s);
 
-/* The line of slurm.conf that has this node and its Gres=; NULL: none. */
+/* The line of slurm.conf that defines this node and its Gres=; NULL: none. */
 const struct slurm_line *slurm_node_line(const struct slurm_site *s);
 
 /* Is the file one that a configless slurmd fetched from its controller? */
@@ -53,7 +54,7 @@ bool slurm_plugin_has_busy_wait(const struct slurm_site *s);
 /* Is there a placeholder node that is always down and lists the possible slices? */
 bool slurm_has_placeholder_node(const struct slurm_site *s);
 
-/* -ENOENT: slurm.conf has no line for this node, so nothing can be said of it. */
+/* Appends the findings to `ret`. -ENOENT: slurm.conf does not define this node. */
 int slurm_check(const struct slurm_site *s, struct findings *ret, struct err *e);
 
 #endif

@@ -1,4 +1,6 @@
-/* Rules about gres.conf: does Slurm hand out the GPUs that there are, each once? */
+/*
+ * Rules for gres.conf: Slurm must allocate exactly the GPUs that exist, and none that Divvy does.
+ */
 #include <ctype.h>
 #include <inttypes.h>
 #include <stdlib.h>
@@ -21,7 +23,7 @@ char *slurm_detected_name(const struct gpu *c, const char *profile)
 }
 
 /* The lines of gres.conf for all GPUs that Divvy does not allocate. */
-static char *lines_of_all(const struct slurm_rule_context *l)
+static char *gres_lines_for_slurm(const struct slurm_rule_context *l)
 {
     struct text t = TEXT_INIT;
     for (size_t i = 0; i < l->site->inv.gpu_count; i++)
@@ -31,16 +33,16 @@ static char *lines_of_all(const struct slurm_rule_context *l)
                  : text_dup("list no gpu for this node, in gres.conf or in its Gres=");
 }
 
-/* All that is there now, as it would be written without AutoDetect. */
-static char *all_lines(const struct slurm_rule_context *l)
+/* The gres.conf that replaces AutoDetect for the current devices. */
+static char *gres_without_autodetect(const struct slurm_rule_context *l)
 {
-    auto_free char *lines = lines_of_all(l);
+    auto_free char *lines = gres_lines_for_slurm(l);
     return text_fmt("AutoDetect=off\n%s", lines);
 }
 
 /* ---- AutoDetect=nvml ---- */
 
-static void finds_what_others_have(const struct slurm_rule_context *l)
+static void detects_other_pools(const struct slurm_rule_context *l)
 {
     AUTO(text) struct text t = TEXT_INIT;
     for (size_t i = 0; l->autodetect && i < l->site->inv.gpu_count; i++) {
@@ -49,15 +51,14 @@ static void finds_what_others_have(const struct slurm_rule_context *l)
             text_addf(&t, "%sgpu%u", t.len ? ", " : "", c->gpu.ordinal);
     }
     if (t.len)
-        slurm_add_finding(
-            l, SEVERITY_TROUBLE, "two_masters", GRES, l->autodetect,
-            text_fmt("Slurm takes every GPU that it finds, also %s, which Divvy gives to "
-                     "others: two jobs would meet there",
-                     t.buf),
-            all_lines(l));
+        slurm_add_finding(l, SEVERITY_TROUBLE, "two_masters", GRES, l->autodetect,
+                          text_fmt("Slurm allocates every GPU that it detects, including %s, which "
+                                   "Divvy assigns elsewhere: two jobs could get the same GPU",
+                                   t.buf),
+                          gres_without_autodetect(l));
 }
 
-static void cannot_follow_a_cut(const struct slurm_rule_context *l)
+static void misses_reconfiguration(const struct slurm_rule_context *l)
 {
     for (size_t i = 0; l->autodetect && i < l->site->inv.gpu_count; i++) {
         const struct inventory_gpu *c = &l->site->inv.gpus[i];
@@ -65,16 +66,16 @@ static void cannot_follow_a_cut(const struct slurm_rule_context *l)
             continue;
         slurm_add_finding(
             l, SEVERITY_TROUBLE, "autodetect", GRES, l->autodetect,
-            text_fmt("Slurm finds slices when slurmd starts, and gpu%u may be cut at any "
-                     "time; the restart that it needs then ends and requeues all GPU jobs "
-                     "of this node",
-                     c->gpu.ordinal),
-            all_lines(l));
+            text_fmt(
+                "Slurm detects slices only when slurmd starts, but gpu%u can be partitioned at any "
+                "time; the required restart terminates and requeues all GPU jobs on this node",
+                c->gpu.ordinal),
+            gres_without_autodetect(l));
         return;
     }
 }
 
-/* A slice whose long name has this type in it though it is not what the type says; NULL: none. */
+/* The detected name of a slice that `type` unintentionally matches as a substring; NULL: none. */
 static char *wrong_slice(const struct slurm_rule_context *l, const char *type)
 {
     for (size_t i = 0; i < l->site->inv.gpu_count; i++) {
@@ -93,7 +94,7 @@ static char *wrong_slice(const struct slurm_rule_context *l, const char *type)
     return NULL;
 }
 
-static void type_fits_another(const struct slurm_rule_context *l)
+static void type_matches_slice(const struct slurm_rule_context *l)
 {
     struct slurm_gres g;
     bool detects = slurm_detection(l->site) == SLURM_DETECT_SLICES;
@@ -104,10 +105,10 @@ static void type_fits_another(const struct slurm_rule_context *l)
             continue;
         slurm_add_finding(
             l, SEVERITY_TROUBLE, "type_fits_slice", l->site->conf_name, l->node,
-            text_fmt("a type fits every GPU whose long name has it in it: %s fits the slice "
-                     "%s, too, and whoever asks for a whole card gets that slice",
+            text_fmt("a type matches every GPU whose full name contains it: %s also matches the "
+                     "slice %s, so a request for a whole GPU can get that slice",
                      g.type, slice),
-            all_lines(l));
+            gres_without_autodetect(l));
         return;
     }
 }
@@ -144,7 +145,7 @@ uint64_t slurm_line_devices(const struct slurm_line *line)
     if (slurm_value(line, "MultipleFiles"))
         return 1;
     if (files[0])
-        (void)slurm_hostlist_for_each(files, count_name, &n); /* counts */
+        (void)slurm_hostlist_for_each(files, count_name, &n); /* never stops early */
     else if (count)
         n = strtoull(count, NULL, 10);
     return files[0] || count ? n : 1;
@@ -173,49 +174,47 @@ static void counts_differ(const struct slurm_rule_context *l)
                                    ", but no File= or AutoDetect applies to it: "
                                    "slurmd ignores GPUs without device files",
                                    l->site->node, says),
-                          lines_of_all(l));
+                          gres_lines_for_slurm(l));
         return;
     }
     const char *where = l->autodetect ? "on this node" : "in gres.conf";
-    char *wrong =
-        !says       ? text_fmt("Slurm hands out none of the %" PRIu64 " GPUs here: the line has no "
-                                     "Gres=gpu",
-                               is)
-        : says > is ? text_fmt("the line counts %" PRIu64 " GPUs, and there are %" PRIu64
-                               " %s: Slurm takes "
-                               "the node out of service",
-                               says, is, where)
-                    : text_fmt("the line counts %" PRIu64 " GPUs, and there are %" PRIu64
-                               " %s: the rest is "
-                               "given to nobody, and every job may open it",
-                               says, is, where);
+    char *wrong = !says ? text_fmt("Slurm allocates none of this node's %" PRIu64
+                                   " GPUs: the line has no Gres=gpu",
+                                   is)
+                  : says > is
+                      ? text_fmt("the line counts %" PRIu64 " GPUs, but there are %" PRIu64
+                                 " %s: Slurm takes the node out of service",
+                                 says, is, where)
+                      : text_fmt("the line counts %" PRIu64 " GPUs, but there are %" PRIu64
+                                 " %s: the rest are never allocated, and every job may open them",
+                                 says, is, where);
     slurm_add_finding(l, SEVERITY_TROUBLE, "count", l->site->conf_name, l->node, wrong,
                       text_fmt("NodeName=%s … Gres=gpu:%" PRIu64, l->site->node, is));
 }
 
 /* ---- files ---- */
 
-struct file_look {
+struct file_check {
     const struct slurm_rule_context *look;
     const struct slurm_line *line;
 };
 
-static bool look_at_file(const char *path, void *arg)
+static bool check_file(const char *path, void *arg)
 {
-    const struct file_look *f = arg;
+    const struct file_check *f = arg;
     const struct slurm_rule_context *l = f->look;
     const struct inventory_gpu *c = slurm_gpu_of(l, path);
     if (slurm_is_missing(l, path))
         slurm_add_finding(
             l, SEVERITY_TROUBLE, "no_such_file", GRES, f->line,
-            text_fmt("%s is not there, so slurmd does not start, or takes the node out of "
-                     "service",
-                     path),
-            lines_of_all(l));
+            text_fmt(
+                "%s does not exist, so slurmd does not start, or takes the node out of service",
+                path),
+            gres_lines_for_slurm(l));
     else if (c && (c->pool == POOL_QUEUE || c->pool == POOL_KUBERNETES))
         slurm_add_finding(
             l, SEVERITY_TROUBLE, "two_masters", GRES, f->line,
-            text_fmt("gpu%u is in Divvy's pool %s: two jobs would meet there", c->gpu.ordinal,
+            text_fmt("gpu%u is in Divvy's pool %s: two jobs could get the same GPU", c->gpu.ordinal,
                      gpu_pool_name(c->pool)),
             text_fmt("leave %s out, or: divvy pool gpu%u slurm", path, c->gpu.ordinal));
     else if (c && slurm_is_divvy_managed(c))
@@ -228,12 +227,13 @@ static bool look_at_file(const char *path, void *arg)
     return false;
 }
 
-static void look_at_files(const struct slurm_rule_context *l)
+static void check_files(const struct slurm_rule_context *l)
 {
     const struct slurm_line *line;
     for (size_t i = 0; (line = slurm_gres_line(l, &i));) {
-        struct file_look f = { .look = l, .line = line };
-        (void)slurm_hostlist_for_each(slurm_line_files(line), look_at_file, &f); /* all of them */
+        struct file_check f = { .look = l, .line = line };
+        /* never stops early */
+        (void)slurm_hostlist_for_each(slurm_line_files(line), check_file, &f);
     }
 }
 
@@ -261,7 +261,7 @@ static bool find_node_of_grant(const char *path, void *arg)
     return false;
 }
 
-/* Do the files of a line belong to a slice of that type which is there? */
+/* Are `files` the device files of an existing slice of this type? */
 static bool is_slice(const struct slurm_rule_context *l, const struct inventory_gpu *c,
                      const char *type, const char *files)
 {
@@ -272,14 +272,14 @@ static bool is_slice(const struct slurm_rule_context *l, const struct inventory_
         if ((slurm_type_is_slice(type) && !strcasestr(type, p.profile)) ||
             grant_allocation(&l->site->numbers, &c->gpu, &p, &g, NULL) < 0)
             continue;
-        (void)slurm_hostlist_for_each(files, find_node_of_grant, &w); /* counts */
+        (void)slurm_hostlist_for_each(files, find_node_of_grant, &w); /* never stops early */
         if (w.found == g.count)
             return true;
     }
     return false;
 }
 
-static void slices_are_others(const struct slurm_rule_context *l)
+static void slice_files_are_stale(const struct slurm_rule_context *l)
 {
     const struct slurm_line *line;
     for (size_t i = 0; l->site->numbers.caps_major && (line = slurm_gres_line(l, &i));) {
@@ -296,12 +296,14 @@ static void slices_are_others(const struct slurm_rule_context *l)
         slurm_add_gres_lines(l, w.gpu, &right);
         uint32_t gpu = w.gpu->gpu.ordinal;
         char *wrong =
-            !slice ? text_fmt("gpu%u is in MIG mode: a job that may open its file alone can "
-                              "use nothing of it",
-                              gpu)
+            !slice
+                ? text_fmt(
+                      "gpu%u is in MIG mode: a job cannot use it with only the GPU's device file",
+                      gpu)
             : !w.gpu->gpu.mig_now
-                ? text_fmt("gpu%u is not cut: a job that asks for %s gets all of it", gpu, type)
-                : text_fmt("these are not the files of a %s that gpu%u has now: a job gets "
+                ? text_fmt("gpu%u is not partitioned: a job that requests %s gets the whole GPU",
+                           gpu, type)
+                : text_fmt("these are not the device files of a %s that gpu%u has now: a job gets "
                            "another slice, or none",
                            type, gpu);
         slurm_add_finding(l, SEVERITY_TROUBLE, "slice_files", GRES, line, wrong, text_take(&right));
@@ -314,14 +316,20 @@ static void library_has_no_link(const struct slurm_rule_context *l)
         l->site->no_nvml_link)
         slurm_add_finding(
             l, SEVERITY_NOTE, "nvml_link", GRES, l->autodetect,
-            text_dup("Slurm opens libnvidia-ml.so, and here is only libnvidia-ml.so.1: it "
-                     "finds no GPU"),
+            text_dup(
+                "Slurm opens libnvidia-ml.so, but only libnvidia-ml.so.1 exists: it finds no GPU"),
             text_dup("sudo ln -s libnvidia-ml.so.1 "
                      "/usr/lib/" ARCH_NAME "-linux-gnu/libnvidia-ml.so"));
 }
 
 slurm_rule *const slurm_device_rules[] = {
-    finds_what_others_have, cannot_follow_a_cut,     type_fits_another,
-    counts_differ,          look_at_files,           slices_are_others,
-    library_has_no_link,    slices_are_not_detected, NULL,
+    detects_other_pools,
+    misses_reconfiguration,
+    type_matches_slice,
+    counts_differ,
+    check_files,
+    slice_files_are_stale,
+    library_has_no_link,
+    slices_are_not_detected,
+    NULL,
 };

@@ -1,4 +1,4 @@
-/* Rules about what a job may open and how long it waits: slurm.conf, cgroup.conf, plugstack.conf. */
+/* Rules for device confinement and scheduling: slurm.conf, cgroup.conf and plugstack.conf. */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -31,7 +31,7 @@ static void node_is_defined_twice(const struct slurm_rule_context *l)
                           text_fmt("remove %s from one of the two lines", l->site->node));
 }
 
-/* ---- who may open what ---- */
+/* ---- device confinement ---- */
 
 static void devices_are_open(const struct slurm_rule_context *l)
 {
@@ -52,18 +52,17 @@ static void tasks_are_not_confined(const struct slurm_rule_context *l)
     if (has_gpus(l) && !slurm_list_has(task, "task/cgroup") && !slurm_list_has(task, "cgroup"))
         slurm_add_finding(
             l, SEVERITY_TROUBLE, "task_plugin", CONF, at,
-            text_dup("ConstrainDevices works with task/cgroup alone: without it every job may "
-                     "open every GPU"),
+            text_dup(
+                "ConstrainDevices requires task/cgroup: without it every job may open every GPU"),
             text_fmt("TaskPlugin=%s%stask/cgroup", some ? task : "", some ? "," : ""));
     const char *track = value_of(&l->site->conf, "ProctrackType", &at);
     if (has_gpus(l) && track && !slurm_list_has("proctrack/cgroup,proctrack/cray_aries", track))
-        slurm_add_finding(
-            l, SEVERITY_TROUBLE, "proctrack", CONF, at,
-            text_fmt("with %s a program that a job leaves behind keeps its GPU", track),
-            text_dup("ProctrackType=proctrack/cgroup"));
+        slurm_add_finding(l, SEVERITY_TROUBLE, "proctrack", CONF, at,
+                          text_fmt("with %s, a process that outlives its job keeps the GPU", track),
+                          text_dup("ProctrackType=proctrack/cgroup"));
 }
 
-/* Has gres.conf a file for it? */
+/* Does gres.conf list device files for this GRES? */
 static bool has_files(const struct slurm_rule_context *l, const struct slurm_gres *g)
 {
     const struct slurm_line *line;
@@ -89,17 +88,16 @@ static void slices_are_only_counted(const struct slurm_rule_context *l)
         AUTO(text) struct text right = TEXT_INIT;
         for (size_t i = 0; i < l->site->inv.gpu_count; i++)
             slurm_add_gres_lines(l, &l->site->inv.gpus[i], &right);
-        slurm_add_finding(
-            l, SEVERITY_TROUBLE, "only_counted", CONF, l->node,
-            text_fmt("%s%s%s is a number without files: a job that gets one may open every "
-                     "slice, and is told of none",
-                     g.name, g.type[0] ? ":" : "", g.type),
-            text_take(&right));
+        slurm_add_finding(l, SEVERITY_TROUBLE, "only_counted", CONF, l->node,
+                          text_fmt("%s%s%s is a count without device files: a job may open every "
+                                   "slice, and is not told which is its own",
+                                   g.name, g.type[0] ? ":" : "", g.type),
+                          text_take(&right));
         return;
     }
 }
 
-/* ---- can it be asked for? ---- */
+/* ---- GPU requests ---- */
 
 static void type_is_not_known(const struct slurm_rule_context *l)
 {
@@ -112,25 +110,26 @@ static void type_is_not_known(const struct slurm_rule_context *l)
         if (!slurm_list_has(all.buf, g.name))
             text_addf(&all, "%s%s", all.len ? "," : "", g.name);
     if (!text_same(all.buf, types ? types : ""))
-        slurm_add_finding(l, SEVERITY_TROUBLE, "gres_types", CONF, at,
-                          text_dup("Slurm does not start with a Gres= whose name GresTypes lacks"),
-                          text_fmt("GresTypes=%s", all.buf));
+        slurm_add_finding(
+            l, SEVERITY_TROUBLE, "gres_types", CONF, at,
+            text_dup("Slurm does not start if a name in Gres= is missing from GresTypes"),
+            text_fmt("GresTypes=%s", all.buf));
 }
 
 static void gpus_cannot_be_asked_for(const struct slurm_rule_context *l)
 {
     const struct slurm_line *at;
     if (slurm_list_has(value_of(&l->site->conf, "SelectTypeParameters", &at), "other_cons_tres"))
-        return; /* select/cray_aries on top of it */
+        return; /* select/cray_aries layered on cons_tres */
     const char *select = value_of(&l->site->conf, "SelectType", &at);
     if (has_gpus(l) && select && strcasecmp(select, "select/cons_tres") != 0)
         slurm_add_finding(
             l, SEVERITY_TROUBLE, "select_type", CONF, at,
-            text_fmt("with %s --gpus, --gpus-per-task and --gpus-per-node are refused", select),
+            text_fmt("with %s, Slurm rejects --gpus, --gpus-per-task and --gpus-per-node", select),
             text_dup("SelectType=select/cons_tres"));
 }
 
-/* Of the first of two synonyms that is set; 0: neither is. */
+/* The value of `key`, or else of `synonym`; 0: neither is set. */
 static uint64_t node_number(const struct slurm_rule_context *l, const char *key,
                             const char *synonym)
 {
@@ -153,14 +152,14 @@ static void one_job_takes_all_memory(const struct slurm_rule_context *l)
     if (gpus > 1 && how && strcasestr(how, "memory") && mb > 1)
         slurm_add_finding(
             l, SEVERITY_TROUBLE, "default_memory", CONF, at,
-            text_dup("a job that names no memory is given all of the node's: the other GPUs "
-                     "stay empty"),
+            text_dup(
+                "a job that requests no memory gets all of the node's: the other GPUs stay idle"),
             text_fmt("DefMemPerCPU=%" PRIu64, n && mb / n ? mb / n : 1000));
 }
 
 /* ---- Divvy's plugin ---- */
 
-static void plugin_can_take_the_node(const struct slurm_rule_context *l)
+static void plugin_can_drain_the_node(const struct slurm_rule_context *l)
 {
     const struct slurm_lines *all = &l->site->plugstack;
     for (size_t i = 0; i < all->count; i++) {
@@ -177,7 +176,7 @@ static void plugin_can_take_the_node(const struct slurm_rule_context *l)
         if (slurm_is_missing(l, path))
             slurm_add_finding(
                 l, SEVERITY_TROUBLE, "plugin_missing", l->site->plugstack_name, line,
-                text_fmt("%s is not there: jobs start without their slice", path),
+                text_fmt("%s does not exist: jobs start without their slice", path),
                 text_dup("install the package divvy-slurm for this release of Slurm"));
     }
 }
@@ -201,28 +200,25 @@ static void slices_cannot_be_waited_for(const struct slurm_rule_context *l)
     if (!l->plugin || !slurm_gres_sum(l->has, "mig", NULL))
         return;
     if (!slurm_has_placeholder_node(l->site) && !slurm_plugin_has_busy_wait(l->site))
-        slurm_add_finding(
-            l, SEVERITY_NOTE, "no_could_be", CONF, NULL,
-            text_dup("a slice that is not cut now is refused, or waited for in vain: Slurm has "
-                     "no node that says what could be"),
-            text_dup("divvy slurm conf prints the line"));
+        slurm_add_finding(l, SEVERITY_NOTE, "no_could_be", CONF, NULL,
+                          text_dup("a job for a slice that does not exist yet is rejected or never "
+                                   "starts: no placeholder node lists the possible slices"),
+                          text_dup("divvy slurm conf prints the line"));
     if (!slurm_gres_sum(l->has, "unit", NULL))
-        slurm_add_finding(
-            l, SEVERITY_NOTE, "no_units", CONF, l->node,
-            text_dup("two jobs that start in the same moment can be given the same room: the "
-                     "memory units of the cards are not counted"),
-            text_dup("divvy slurm conf prints the line"));
+        slurm_add_finding(l, SEVERITY_NOTE, "no_units", CONF, l->node,
+                          text_dup("two jobs that start at the same time can get overlapping "
+                                   "slices: the GPUs' memory units are not counted"),
+                          text_dup("divvy slurm conf prints the line"));
 }
 
-static void groups_of_both_versions(const struct slurm_rule_context *l)
+static void hybrid_cgroups(const struct slurm_rule_context *l)
 {
     const struct slurm_line *at;
     const char *plugin = value_of(&l->site->cgroup, "CgroupPlugin", &at);
     if (l->site->hybrid && plugin && strcasecmp(plugin, "cgroup/v2") == 0)
         slurm_add_finding(
             l, SEVERITY_NOTE, "hybrid_cgroups", l->site->cgroup_name, at,
-            text_dup("this machine has control groups of version 1, too, and slurmd refuses "
-                     "to start"),
+            text_dup("cgroup v1 is also mounted on this machine, so slurmd refuses to start"),
             text_dup("CgroupPlugin=cgroup/v1"));
 }
 
@@ -234,8 +230,8 @@ slurm_rule *const slurm_job_rules[] = {
     type_is_not_known,
     gpus_cannot_be_asked_for,
     one_job_takes_all_memory,
-    plugin_can_take_the_node,
+    plugin_can_drain_the_node,
     slices_cannot_be_waited_for,
-    groups_of_both_versions,
+    hybrid_cgroups,
     NULL,
 };

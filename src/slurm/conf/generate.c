@@ -10,7 +10,7 @@
 #include "slurm/conf/job_submit.h"
 #include "slurm/conf/parser.h"
 
-#define MADE "# made by divvy slurm conf\n"
+#define GENERATED_MARK "# made by divvy slurm conf\n"
 
 void slurm_files_done(struct slurm_file *files)
 {
@@ -30,9 +30,8 @@ static char *node_file(const struct slurm_host *n, const struct slurm_counts *c)
     AUTO(text) struct text now = TEXT_INIT, could = TEXT_INIT;
     slurm_add_gres(&now, c);
     slurm_add_placeholder_gres(&could, c);
-    text_add(&t,
-             MADE "# slurm.conf includes this file. `divvy slurm sync` keeps the counts of this "
-                  "node right.\n");
+    text_add(&t, GENERATED_MARK "# slurm.conf includes this file. `divvy slurm sync` keeps this "
+                                "node's counts up to date.\n");
     if (n->node_lines)
         text_add(&t, n->node_lines);
     else
@@ -43,22 +42,21 @@ static char *node_file(const struct slurm_host *n, const struct slurm_counts *c)
     if (could.len)
         text_addf(
             &t,
-            "# Not a machine: it is always down, and tells Slurm what may be asked for though it "
-            "is "
-            "not cut now.\n# One is enough for a site, with the most that any node can give.\n"
+            "# Placeholder node: always down. It lets jobs request slices that do not exist yet.\n"
+            "# One per site is enough, with the highest counts of any node.\n"
             "NodeName=could-be NodeHostname=%s Port=7000 CPUs=%u RealMemory=%" PRIu64
             " Gres=%s State=DOWN Reason=\"what cards can be cut into\"\n",
             host ? host : n->name, n->cpus, n->mem_mib, could.buf);
     return text_take(&t);
 }
 
-/* Each line names its node: one file may serve a whole site, and other nodes are left alone. */
+/* Each line names its node, so that a file shared by the whole site does not affect others. */
 static char *gres_file(const struct slurm_host *n, const struct inventory *inv)
 {
     struct text t = TEXT_INIT;
     text_addf(&t,
-              MADE "# Slurm would find slices only when slurmd starts.\nNodeName=%s "
-                   "AutoDetect=off\n",
+              GENERATED_MARK
+              "# Slurm would detect slices only when slurmd starts.\nNodeName=%s AutoDetect=off\n",
               n->name);
     text_add(&t, n->gres_lines ? n->gres_lines : "");
     for (size_t i = 0; !n->gres_lines && i < inv->gpu_count; i++) {
@@ -87,15 +85,17 @@ void slurm_write_files(const struct slurm_host *n, const struct inventory *inv,
     size_t i = 0;
     ret[i++] = (struct slurm_file){ "divvy-node.conf", node_file(n, c) };
     ret[i++] = (struct slurm_file){ "gres.conf", gres_file(n, inv) };
-    ret[i++] =
-        (struct slurm_file){ "cgroup.conf",
-                             text_dup(MADE "# A job opens the GPUs that it has, and no others.\n"
-                                           "ConstrainDevices=yes\n") };
+    ret[i++] = (struct slurm_file){
+        "cgroup.conf",
+        text_dup(GENERATED_MARK
+                 "# A job can open only its allocated GPUs.\nConstrainDevices=yes\n")
+    };
     if (c->units_max) {
         ret[i++] = (struct slurm_file){
             "plugstack.conf",
-            text_fmt(MADE "# Optional: a required plugin that fails would take the node out of "
-                          "service.\n%s",
+            text_fmt(GENERATED_MARK
+                     "# Optional: a required plugin that fails would take the node out of "
+                     "service.\n%s",
                      plugin)
         };
         ret[i++] = (struct slurm_file){ "job_submit.lua", slurm_job_submit_script(n, c, "") };
@@ -105,36 +105,32 @@ void slurm_write_files(const struct slurm_host *n, const struct inventory *inv,
 
 void slurm_add_conf_lines(struct text *t, const struct slurm_host *n, const struct slurm_counts *c)
 {
-    bool cuts = c->units_max; /* else there is no job_submit.lua, and no could-be */
+    bool partitioned = c->units_max; /* otherwise no Lua script or placeholder node */
     struct slurm_gres g;
-    text_add(t, cuts
-                    ? "# GPUs, slices, and the memory units that keep two jobs from the same room\n"
-                      "GresTypes=gpu,mig,unit"
-                    : "GresTypes=gpu");
+    text_add(t, partitioned ? "# GPUs, slices, and the memory units that prevent overlapping "
+                              "slices\nGresTypes=gpu,mig,unit"
+                            : "GresTypes=gpu");
     for (const char *at = n->gres_types; at && slurm_gres_next(&at, &g);)
-        if (!slurm_list_has(cuts ? "gpu,mig,unit" : "gpu", g.name))
+        if (!slurm_list_has(partitioned ? "gpu,mig,unit" : "gpu", g.name))
             text_addf(t, ",%s", g.name);
-    text_add(t, "\n# ConstrainDevices works with these alone\n"
-                "TaskPlugin=task/cgroup\nProctrackType=proctrack/cgroup\n"
-                "# --gpus and its kin need it\n"
-                "SelectType=select/cons_tres\n");
-    if (cuts)
-        text_add(t, "# job_submit.lua; on the machine of slurmctld alone\n"
-                    "JobSubmitPlugins=lua\n");
-    text_add(t, "# without a path, so that nodes without files of their own get it, too\n"
-                "include divvy-node.conf\n");
-    if (cuts)
+    text_add(t, "\n# required by "
+                "ConstrainDevices\nTaskPlugin=task/cgroup\nProctrackType=proctrack/cgroup\n# "
+                "required by --gpus and related options\nSelectType=select/cons_tres\n");
+    if (partitioned)
+        text_add(t,
+                 "# job_submit.lua is needed only on the slurmctld host\nJobSubmitPlugins=lua\n");
+    text_add(t, "# without a path, so that configless nodes get it too\ninclude divvy-node.conf\n");
+    if (partitioned)
         text_addf(t,
-                  "# the counts of a node change while slurmctld runs: no reason to warn of other "
-                  "files\n"
-                  "DebugFlags=NO_CONF_HASH\n"
-                  "# and could-be beside the nodes of the partition: Nodes=%s,could-be\n",
+                  "# node counts change while slurmctld runs: do not warn that the files "
+                  "differ\nDebugFlags=NO_CONF_HASH\n# and add could-be to the nodes of the "
+                  "partition: Nodes=%s,could-be\n",
                   n->name);
 }
 
-/* ---- one line changed ---- */
+/* ---- updating Gres= ---- */
 
-/* Where the value of Gres= begins in a line of this node; NULL: it is another line. */
+/* The start of the Gres= value if the line defines `node`; otherwise NULL. */
 static const char *gres_of(const char *line, size_t len, const char *node)
 {
     AUTO(slurm_lines) struct slurm_lines l = SLURM_LINES_INIT;
@@ -149,7 +145,7 @@ static const char *gres_of(const char *line, size_t len, const char *node)
     return NULL;
 }
 
-/* With the lines that a backslash at its end adds. */
+/* Includes continuation lines. */
 static size_t line_length(const char *line)
 {
     size_t len = strcspn(line, "\n");

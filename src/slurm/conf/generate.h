@@ -1,8 +1,8 @@
 /*
- * generate.h - Slurm's files for a node whose slices Divvy cuts.
+ * generate.h - generates the Slurm configuration for a node whose GPUs Divvy partitions.
  *
- * Each line has its reason beside it, so that whoever merges them into his own files knows
- * which he needs. Pure.
+ * Generated settings come with a comment that gives their purpose, for administrators who merge
+ * them into existing files. No I/O.
  */
 #ifndef DIVVY_SLURM_CONF_GENERATE_H
 #define DIVVY_SLURM_CONF_GENERATE_H
@@ -10,14 +10,14 @@
 #include "slurm/conf/gres_counts.h"
 
 struct slurm_host {
-    const char *name; /* or several with the same cards: "node[1-8]" */
+    const char *name; /* or a host list of identical nodes: "node[1-8]" */
     uint32_t cpus;
     uint64_t mem_mib;
     const char *plugin; /* path of slice.so */
-    const char *root;   /* of a private Divvy; NULL: the machine's */
-    uint32_t release;   /* 2205, 2411; 0: not known */
+    const char *root;   /* DIVVY_ROOT of a private instance, or NULL */
+    uint32_t release;   /* Slurm release: 2205, 2411; 0: unknown */
     bool fixed_slices;  /* some node of the site has a type such as gpu:2g.20gb */
-    /* From the files of a site that has these nodes already (adopt.h); else NULL: */
+    /* Set if the site already defines these nodes (adopt.h); otherwise NULL. */
     const char *node_lines, *gres_lines, *gres_types;
 };
 
@@ -26,7 +26,10 @@ struct slurm_file {
     char *text; /* owned */
 };
 
-/* Files for this node in slurmd's folder, the last one with name NULL. `ret` has room for 8. */
+/*
+ * Generates the files for Slurm's configuration directory. `ret` must hold SLURM_FILES_MAX entries,
+ * and is terminated by one whose name is NULL. Release it with slurm_files_done.
+ */
 #define SLURM_FILES_MAX 8u
 void slurm_write_files(const struct slurm_host *n, const struct inventory *inv,
                        const struct slurm_counts *c, struct slurm_file *ret);
@@ -35,7 +38,7 @@ void slurm_files_done(struct slurm_file *files);
 /* The plugin's line for plugstack.conf. Caller frees. */
 char *slurm_plugstack_line(const struct slurm_host *n);
 
-/* What slurm.conf itself needs, for a person who puts it there. */
+/* Appends the lines that the administrator must add to slurm.conf. */
 void slurm_add_conf_lines(struct text *t, const struct slurm_host *n, const struct slurm_counts *c);
 
 /*

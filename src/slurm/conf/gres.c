@@ -35,10 +35,10 @@ uint64_t slurm_gres_sum(const char *list, const char *name, const char *type)
     return sum;
 }
 
-bool slurm_gres_matches(const char *shown, const char *told)
+bool slurm_gres_matches(const char *shown, const char *expected)
 {
     struct slurm_gres g;
-    for (const char *at = told; slurm_gres_next(&at, &g);)
+    for (const char *at = expected; slurm_gres_next(&at, &g);)
         if (strcmp(g.type, "none") != 0 && slurm_gres_sum(shown, g.name, g.type) != g.count)
             return false;
     return true;
@@ -89,7 +89,7 @@ bool slurm_type_is_slice(const char *type)
     return false;
 }
 
-/* The first word with a digit in it, and RTX before it: that is how people call a card. */
+/* The common name of a GPU is the first word that has a digit, prefixed by "rtx" if applicable. */
 void slurm_add_type(struct text *t, const struct gpu_model *b)
 {
     const char *name = gpu_model_short_name(b), *p = name;

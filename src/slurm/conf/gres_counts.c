@@ -25,7 +25,7 @@ static struct slurm_count_row *row_of(struct slurm_counts *c, const char *name)
     return row;
 }
 
-/* What Slurm hands out by itself. */
+/* Does Slurm allocate this GPU itself, as a whole? */
 static bool is_whole(const struct inventory_gpu *c)
 {
     return !gpu_mode_allows_slices(c->mode) || !c->gpu.mig_capable;
@@ -61,11 +61,11 @@ static void count_whole(const struct inventory_gpu *c, struct slurm_counts *ret)
     slurm_add_type(&type, &c->gpu.gpu_model);
     struct slurm_count_row *row = row_of(ret, type.buf);
     row->max++;
-    row->now++; /* Slurm cannot take one of several away: see slurm_add_unhealthy */
+    row->now++; /* Slurm cannot drain a single GPU: see slurm_add_unhealthy */
 }
 
-/* Idle slices are room, unless they are sick: then nobody gets what they lie on. */
-static struct occupancy held(const struct inventory_gpu *c, bool constant)
+/* The occupied memory units. An idle slice counts as free space unless it is unhealthy. */
+static struct occupancy occupied(const struct inventory_gpu *c, bool constant)
 {
     struct occupancy o = { .units = 0 };
     for (size_t i = 0; i < c->gpu.slice_count; i++) {
@@ -83,7 +83,7 @@ static struct occupancy held(const struct inventory_gpu *c, bool constant)
     return o;
 }
 
-/* Slurm's jobs have leases. Others may still be there when the card has just come to it. */
+/* Slurm jobs hold leases. Other holders can remain if the GPU has just moved to pool slurm. */
 static uint32_t in_use(const struct inventory_gpu *c, const struct profile *p)
 {
     uint32_t n = 0;
@@ -108,7 +108,7 @@ static uint32_t units_of(const struct inventory_gpu *c)
     return others < n ? n - others : 0;
 }
 
-/* How many could be made one after the other, each where it fits first. */
+/* How many slices of this profile fit, placing each at the first free position. */
 static uint32_t would_fit(struct occupancy o, const struct gpu_model *b, const struct profile *p)
 {
     uint32_t n = 0;
@@ -120,10 +120,10 @@ static uint32_t would_fit(struct occupancy o, const struct gpu_model *b, const s
     return n;
 }
 
-static void count_cut(const struct inventory_gpu *c, struct slurm_counts *ret)
+static void count_partitioned(const struct inventory_gpu *c, struct slurm_counts *ret)
 {
     const struct gpu_model *b = &c->gpu.gpu_model;
-    struct occupancy o = held(c, ret->constant);
+    struct occupancy o = occupied(c, ret->constant);
     bool ours = c->pool == POOL_SLURM;
     bool open = ours && works(c) && counts_as_free(&c->holder, ret->constant);
     ret->units_total += b->units;
@@ -131,7 +131,7 @@ static void count_cut(const struct inventory_gpu *c, struct slurm_counts *ret)
     ret->units += units_of(c);
     for (uint32_t i = 0; i < b->profile_count; i++) {
         const struct profile *p = &b->profiles[i];
-        if (strpbrk(p->name, "+")) /* Slurm's types have no such sign in every release */
+        if (strpbrk(p->name, "+")) /* not every Slurm release allows + in a type */
             continue;
         struct slurm_count_row *row = row_of(ret, p->name);
         if (!row->units || p->units < row->units) /* models differ: see job_submit.c */
@@ -145,11 +145,11 @@ static void count_cut(const struct inventory_gpu *c, struct slurm_counts *ret)
 
 void slurm_count_gres(const struct inventory *inv, struct slurm_counts *ret)
 {
-    for (int cut = 0; cut < 2; cut++)
+    for (int partitioned = 0; partitioned < 2; partitioned++)
         for (size_t i = 0; i < inv->gpu_count; i++) {
             const struct inventory_gpu *c = &inv->gpus[i];
-            if (is_whole(c) == !cut && (cut || c->pool == POOL_SLURM))
-                (cut ? count_cut : count_whole)(c, ret);
+            if (is_whole(c) == !partitioned && (partitioned || c->pool == POOL_SLURM))
+                (partitioned ? count_partitioned : count_whole)(c, ret);
         }
 }
 

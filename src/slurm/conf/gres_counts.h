@@ -1,22 +1,23 @@
 /*
- * gres_counts.h - what Slurm may hand out of this node's cards, as it counts it.
+ * gres_counts.h - computes the GRES counts that Slurm may allocate on this node.
  *
- * Each job asks for its profile and for memory units (`unit`). The profiles' counts overlap: a GPU
- * that could give three of one or two of another counts both. The units prevent overbooking.
+ * A job requests its MIG profile (`mig`) and memory units (`unit`). The profile counts overlap: a
+ * GPU that can hold three of one profile or two of another counts for both. The units prevent
+ * overbooking.
  *
- * With `constant`, a profile counts what would fit without Slurm's own jobs. Slurm can then plan
- * ahead for a large slice, and a job whose units are fragmented waits on the node (busy=wait).
- * Otherwise it counts the slices in use plus those that fit now.
+ * With `constant`, a profile's count is what would fit without Slurm's own jobs. Slurm can then
+ * plan ahead for a large slice, and a job whose units are fragmented waits on the node (busy=wait).
+ * Otherwise the count is the slices in use plus those that fit now.
  *
- * The sum of all counts never changes, since slurmctld would take the node out of service at the
- * next restart: `none` fills it up, also by what cards of other pools could give, so that a card may
- * go from one scheduler to the other while both work.
+ * The total of each GRES must never change, or slurmctld would drain the node at its next restart.
+ * The type `none` pads it. The padding includes the GPUs of other pools, so that a GPU can move
+ * between schedulers while both run.
  *
  *     AUTO(slurm_counts) struct slurm_counts c = SLURM_COUNTS_INIT;
  *     slurm_count_gres(&inventory, &c);
  *     slurm_add_gres(&t, &c);       // "gpu:h100:1,unit:mem:8,unit:none:0,mig:1g.10gb:3,…"
  *
- * Pure.
+ * No I/O.
  */
 #ifndef DIVVY_SLURM_CONF_GRES_COUNTS_H
 #define DIVVY_SLURM_CONF_GRES_COUNTS_H
@@ -26,17 +27,17 @@
 #define SLURM_COUNT_NAME 40u
 
 struct slurm_count_row {
-    char name[SLURM_COUNT_NAME]; /* a profile, or a kind of whole card */
-    uint32_t now, max;           /* what could be given; at most, on an empty node */
-    uint32_t total;              /* and if all cards were Slurm's */
-    uint32_t units;              /* of one; 0: a whole card */
+    char name[SLURM_COUNT_NAME]; /* a MIG profile, or the type of a whole GPU */
+    uint32_t now, max;           /* the current count, and that of an idle node */
+    uint32_t total;              /* `max` if all GPUs were in pool slurm */
+    uint32_t units;              /* memory units per slice; 0: a whole GPU */
 };
 
 struct slurm_counts {
     bool constant;                /* set by the caller, before slurm_count_gres */
-    struct slurm_count_row *rows; /* whole cards first, then profiles, in the boards' order */
+    struct slurm_count_row *rows; /* whole GPUs, then profiles in GPU model order */
     size_t count, alloc;
-    uint32_t units, units_max, units_total; /* of cards that can be cut */
+    uint32_t units, units_max, units_total; /* of partitionable GPUs: now, max and total */
 };
 
 #define SLURM_COUNTS_INIT                                                                          \
@@ -45,15 +46,18 @@ struct slurm_counts {
     }
 void slurm_counts_done(struct slurm_counts *c);
 
-/* Cards of pool slurm alone. Those in mode whole are Slurm's own GPUs, the others are cut. */
+/*
+ * Counts the GPUs of pool slurm. Those in mode whole or without MIG are plain gpu GRES; the others
+ * are counted as slices.
+ */
 void slurm_count_gres(const struct inventory *inv, struct slurm_counts *ret);
 
 /* Adds the whole GPUs of pool slurm that must get no job: "gpu2,gpu5". */
 void slurm_add_unhealthy(struct text *t, const struct inventory *inv);
 
-/* The value of Gres= now; "" where no card could be Slurm's. */
+/* Appends the node's current Gres= value; nothing if no GPU could be Slurm's. */
 void slurm_add_gres(struct text *t, const struct slurm_counts *c);
-/* And that of the node which is always down: the most that there could be. */
+/* Appends the Gres= value of the placeholder node, which is always down: the maximum counts. */
 void slurm_add_placeholder_gres(struct text *t, const struct slurm_counts *c);
 
 #endif

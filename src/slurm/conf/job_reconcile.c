@@ -9,7 +9,7 @@
 #include "base/text.h"
 #include "slurm/conf/parser.h"
 
-#define SETTLED_US CLOCK_MINUTE /* until then a job may be on its way */
+#define SETTLED_US CLOCK_MINUTE /* grace period for a job that is starting */
 #define UNCOUNTED_WAIT_US (10 * CLOCK_SECOND)
 
 void slurm_actions_done(struct slurm_actions *a)
@@ -21,9 +21,10 @@ void slurm_actions_done(struct slurm_actions *a)
 const char *slurm_action_text(enum slurm_action_kind a)
 {
     static const char *const words[] = {
-        [SLURM_RETURN_LEASE] = "its slice is given back, since it has ended",
-        [SLURM_REQUEUE] = "starts again, because it lost its slice while that was being cut",
-        [SLURM_RELEASE] = "waits again for its slice, which can be cut now",
+        [SLURM_RETURN_LEASE] = "has ended, so its slice is released",
+        [SLURM_REQUEUE] =
+            "is requeued, because it lost its slice while the slice was being created",
+        [SLURM_RELEASE] = "is pending again, because its slice can now be created",
     };
     return words[a];
 }
@@ -34,7 +35,7 @@ static void add(struct slurm_actions *a, enum slurm_action_kind kind, uint64_t j
     a->list[a->count++] = (struct slurm_action){ kind, job };
 }
 
-/* The n-th field of a line, from 0. Caller frees. */
+/* Field `n` (from 0) of a line. Caller frees. */
 static char *field(const char *line, size_t n)
 {
     for (; n; n--) {
@@ -56,7 +57,7 @@ static const char *find_line(const char *squeue, const char *job)
     return NULL;
 }
 
-/* While it completes, its epilog may be about to give it back. */
+/* COMPLETING does not count: the epilog may be about to release the lease. */
 static bool has_ended(const char *state)
 {
     static const char *const lives[] = { "PENDING",  "RUNNING",     "SUSPENDED", "COMPLETING",
@@ -111,8 +112,8 @@ int64_t slurm_time_extension_minutes(json_t *lease, int64_t from_wall_us, int64_
     return minutes_due(to_wall_us - since) - minutes_due(from_wall_us - since);
 }
 
-static void judge_lease(const char *squeue, json_t *lease, const char *node, int64_t now_wall_us,
-                        struct slurm_actions *ret)
+static void reconcile_lease(const char *squeue, json_t *lease, const char *node,
+                            int64_t now_wall_us, struct slurm_actions *ret)
 {
     int64_t since = json_integer_value(json_object_get(lease, "since_wall_us"));
     uint64_t id = slurm_lease_job(lease);
@@ -135,7 +136,7 @@ void slurm_jobs_reconcile(const char *squeue, json_t *leases, const char *node, 
 {
     json_t *list = json_object_get(leases, "leases");
     for (size_t i = 0; i < json_array_size(list); i++)
-        judge_lease(squeue, json_array_get(list, i), node, now_wall_us, ret);
+        reconcile_lease(squeue, json_array_get(list, i), node, now_wall_us, ret);
     for (const char *line = squeue; *line; line += strcspn(line, "\n"), line += *line == '\n') {
         auto_free char *state = field(line, 1), *reason = field(line, 2), *gres = field(line, 3);
         if (strcmp(state, "PENDING") == 0 && strcmp(reason, "BadConstraints") == 0 &&

@@ -1,11 +1,11 @@
 /*
- * job_reconcile.h - do Slurm's jobs and their leases still know of each other?
+ * job_reconcile.h - reconciles Slurm's jobs with their leases.
  *
- * The plugin asks for a lease before a job's first process, and gives it back after its last. A
- * slurmd that is killed between the two leaves a lease without a job, or a job that runs without
- * a process; a type that was away for a moment leaves jobs that wait for ever. Pure: what squeue
- * prints and the leases go in, and what is to be done comes out. A job without a lease is never
- * touched, but for one that waits in vain.
+ * The SPANK plugin acquires a lease before a job's first process and releases it after the last. If
+ * slurmd is killed in between, a lease can outlive its job, or a job can be RUNNING without a
+ * process. A GRES type that was briefly unavailable leaves jobs pending forever. The input is
+ * squeue's output and the leases; the output is a list of actions. Except for those stuck pending
+ * jobs, a job without a lease is never touched. No I/O.
  */
 #ifndef DIVVY_SLURM_CONF_JOB_RECONCILE_H
 #define DIVVY_SLURM_CONF_JOB_RECONCILE_H
@@ -18,9 +18,9 @@
 #define SLURM_JOBS_FORMAT "%A|%T|%r|%b|%B|%i|%N"
 
 enum slurm_action_kind {
-    SLURM_RETURN_LEASE, /* its job has ended or left the node: the lease is given back */
-    SLURM_REQUEUE,      /* its script runs here for a minute, and never asked for its slice */
-    SLURM_RELEASE,      /* it waits for a slice that was not there when it was looked at */
+    SLURM_RETURN_LEASE, /* the job has ended or left the node: release the lease */
+    SLURM_REQUEUE,      /* its batch host is this node, but the lease is unused after a minute */
+    SLURM_RELEASE,      /* pending with BadConstraints, because its slice was unavailable */
 };
 
 struct slurm_action {
@@ -39,7 +39,7 @@ struct slurm_actions {
     }
 void slurm_actions_done(struct slurm_actions *a);
 
-/* "its lease is given back, since it has ended" */
+/* Describes the action for a log line about the job: "has ended, so its slice is released". */
 const char *slurm_action_text(enum slurm_action_kind a);
 
 /* The ID of the Slurm job that holds a lease of GET /v1/leases; 0: it is not Slurm's. */
@@ -55,9 +55,9 @@ char *slurm_job_name(const char *squeue, uint64_t job);
 int64_t slurm_time_extension_minutes(json_t *lease, int64_t from_wall_us, int64_t to_wall_us);
 
 /*
- * `leases` as GET /v1/leases of the node has them. A job may have nodes on which it starts nothing,
- * and a person may hold one without a command: only a script that should run on `node` is judged by
- * whether it does.
+ * `leases` is the response of GET /v1/leases on `node`. A job may start nothing on some of its
+ * nodes, and salloc may hold a node without a command, so an unused lease causes a requeue only on
+ * the job's batch host.
  */
 void slurm_jobs_reconcile(const char *squeue, json_t *leases, const char *node, int64_t now_wall_us,
                           struct slurm_actions *ret);

@@ -8,7 +8,7 @@
 
 #define MARK "-- made by divvy slurm conf\n"
 #define ROW "\n  [\""
-#define GRES_WITH_SLASH 2311u /* from this release on a plugin writes gres/mig, not gres:mig */
+#define GRES_WITH_SLASH 2311u /* since this release, plugins write gres/mig, not gres:mig */
 
 /* clang-format off */
 static const char functions[] =

@@ -27,7 +27,7 @@ void slurm_lines_done(struct slurm_lines *l)
 
 /* ---- lines ---- */
 
-/* Up to a `#` that no backslash stands before; without blanks at the end. */
+/* The length up to the first unescaped `#`, without trailing whitespace. */
 static size_t without_comment(const char *s, size_t len)
 {
     size_t n = 0;
@@ -38,7 +38,7 @@ static size_t without_comment(const char *s, size_t len)
     return n;
 }
 
-/* One line, with those that its backslashes add; *at moves behind them. */
+/* Reads one line with its continuation lines, and advances *at past them. */
 static void join(const char **at, unsigned *line, struct text *ret)
 {
     bool goes_on = true;
@@ -61,7 +61,7 @@ static void add_word(struct slurm_line *l, const char *key, size_t key_len, cons
                                 .value = text_fmt("%.*s", (int)value_len, value) };
 }
 
-/* Its value, in quotes or not, from *at on. */
+/* The length of the value at *at. Advances *at past an opening quote. */
 static size_t value_length(const char **at)
 {
     if (**at != '"')
@@ -70,7 +70,7 @@ static size_t value_length(const char **at)
     return strcspn(*at, "\"");
 }
 
-/* "Name = gpu", "Name=gpu", "+=": where the value begins; NULL: it is a word alone. */
+/* Skips "=" or "+=" and the spaces around it. Returns the value; NULL: there is no "=". */
 static const char *after_equals(const char *p)
 {
     p += strspn(p, " \t");
@@ -123,7 +123,7 @@ void slurm_lines_parse(const char *file, const char *text, struct slurm_lines *r
     }
 }
 
-/* ---- asking ---- */
+/* ---- lookup ---- */
 
 const char *slurm_value(const struct slurm_line *l, const char *key)
 {
@@ -153,18 +153,18 @@ bool slurm_list_has(const char *list, const char *word)
     return false;
 }
 
-/* ---- names with brackets ---- */
+/* ---- host list expansion ---- */
 
 struct names {
     bool (*each)(const char *name, void *arg);
     void *arg;
-    uint32_t left;  /* names that may still come */
-    uint32_t tries; /* "[0-999999999][]" gives no name, however long it is tried */
+    uint32_t left;  /* limit on the remaining names */
+    uint32_t tries; /* limit on iterations: "[0-999999999][]" yields no name */
 };
 
 static bool expand(struct names *n, const char *head, const char *rest);
 
-/* "01-03" or "7" at `range`: each number with as many digits as the first has. */
+/* Expands "01-03" or "7", zero-padded to the width of the first number. */
 static bool expand_range(struct names *n, const char *head, const char *range, size_t len,
                          const char *tail)
 {
@@ -184,7 +184,7 @@ static bool expand_range(struct names *n, const char *head, const char *range, s
     return false;
 }
 
-/* `head` is settled; the brackets of `rest` are not. */
+/* `head` is already expanded; `rest` may contain brackets. */
 static bool expand(struct names *n, const char *head, const char *rest)
 {
     size_t plain = strcspn(rest, "[");
@@ -205,7 +205,7 @@ static bool expand(struct names *n, const char *head, const char *rest)
     return false;
 }
 
-/* Where a name ends: at a comma outside brackets. */
+/* A name ends at a comma outside brackets. */
 static size_t name_len(const char *s)
 {
     size_t len = 0;
@@ -229,11 +229,11 @@ bool slurm_hostlist_for_each(const char *list, bool (*each)(const char *name, vo
     return false;
 }
 
-/* ---- is one of them there? ---- */
+/* ---- host list matching ---- */
 
 static bool matches(const char *pattern, const char *end, const char *name);
 
-/* Does `name` begin with a number of this range, "01-03", and go on as behind the bracket? */
+/* Does `name` start with a number in `range` ("01-03"), followed by a match for `rest`? */
 static bool range_matches(const char *range, const char *rest, const char *end, const char *name)
 {
     size_t least = strspn(range, "0123456789"), most = strspn(name, "0123456789");
@@ -265,7 +265,7 @@ static bool matches(const char *pattern, const char *end, const char *name)
     return false;
 }
 
-/* Names are not expanded for this: a line may stand for a hundred thousand. */
+/* Matches without expanding, since one line can cover 100,000 names. */
 bool slurm_hostlist_has(const char *names, const char *host)
 {
     while (*names) {

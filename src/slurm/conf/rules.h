@@ -5,46 +5,46 @@
 #include "slurm/conf/check.h"
 #include "slurm/conf/gres.h"
 
-/* The site with what every rule asks. */
+/* The site, and values that most rules need. */
 struct slurm_rule_context {
     const struct slurm_site *site;
-    const struct slurm_line *node;       /* its line in slurm.conf */
-    const char *has;                     /* Gres= of it; "" */
-    const struct slurm_line *autodetect; /* asks NVML for this node; NULL: it does not */
+    const struct slurm_line *node;       /* this node's line in slurm.conf */
+    const char *has;                     /* its Gres= value, or "" */
+    const struct slurm_line *autodetect; /* see slurm_autodetect_line */
     bool plugin;                         /* Divvy's plugin is in plugstack.conf */
     struct findings *ret;
 };
 
 typedef void slurm_rule(const struct slurm_rule_context *l);
 
-extern slurm_rule *const slurm_device_rules[]; /* end with NULL */
+extern slurm_rule *const slurm_device_rules[]; /* NULL-terminated */
 extern slurm_rule *const slurm_job_rules[];
 
 /*
- * `at` NULL: the file lacks it. `take_write`: the lines that are right, or a command. The texts
- * are taken over.
+ * Adds a finding for the line `at`, or for `file` if `at` is NULL (a missing setting). `take_wrong`
+ * describes the problem; `take_write` is the correct lines or a command. Frees both.
  */
 void slurm_add_finding(const struct slurm_rule_context *l, enum severity severity, const char *id,
                        const char *file, const struct slurm_line *at, char *take_wrong,
                        char *take_write);
 
-/* The lines of gres.conf that hold for this node: the next one from *i on; NULL: no more. */
+/* The next Name= line of gres.conf for this node, starting at index *i; NULL: no more. */
 const struct slurm_line *slurm_gres_line(const struct slurm_rule_context *l, size_t *i);
 
-/* The card of /dev/nvidiaN; NULL: none. */
+/* The GPU whose device file is `path` (/dev/nvidiaN); NULL: none. */
 const struct inventory_gpu *slurm_gpu_of(const struct slurm_rule_context *l, const char *path);
 
-/* Lines of gres.conf for what a card is now; nothing where the driver does not say. */
+/* Appends gres.conf lines for the GPU or its current slices; nothing if its devices are unknown. */
 void slurm_add_gres_lines(const struct slurm_rule_context *l, const struct inventory_gpu *c,
                           struct text *t);
 
-/* Is it Divvy's plugin? */
+/* Is this the path of Divvy's plugin? */
 bool slurm_is_plugin(const char *path);
 
-/* A file that is named and not there. */
+/* Is `path` in the site's list of missing files? */
 bool slurm_is_missing(const struct slurm_rule_context *l, const char *path);
 
-/* Does Divvy cut this card for somebody? */
+/* Can Divvy partition this GPU, for any scheduler? */
 bool slurm_is_partitioned(const struct inventory_gpu *c);
 
 /* Does Divvy allocate this GPU, so that it must not be in gres.conf? */

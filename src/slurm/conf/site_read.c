@@ -20,13 +20,13 @@
 #define FILE_MAX (16u << 20)
 #define DEPTH_MAX 8
 
-/* Where slurmd keeps what it got from its controller, and where packages and sources put theirs. */
+/* The directories of packages, of a configless slurmd's cache, and of source builds. */
 static const char *const dirs[] = { "/etc/slurm", "/run/slurm/conf", "/etc/slurm-llnl",
                                     "/usr/local/etc", "/opt/slurm/etc" };
 
-/* One file with all that it includes. */
+/* Reads one file and the files that it includes. */
 struct reader {
-    const char *dir; /* that relative includes start from; NULL: that of the including file */
+    const char *dir; /* base of relative includes; NULL: the including file's directory */
     struct slurm_lines *lines;
 };
 
@@ -58,7 +58,7 @@ static char *include_path(const struct reader *rd, const char *from, const char 
     return text_fmt("%.*s%s", slash ? (int)(slash - from + 1) : 0, from, name);
 }
 
-/* "include FILE", a name or a pattern. */
+/* Follows "include FILE", where FILE can be a glob pattern. */
 static int follow(const struct reader *rd, const char *from, const char *name, int depth,
                   struct err *e)
 {
@@ -81,7 +81,7 @@ static int read_one(const struct reader *rd, const char *path, int depth, struct
     auto_free char *text = NULL;
     size_t len = 0, first = all->count;
     if (depth > DEPTH_MAX)
-        return err_set(e, -EINVAL, "%s: files that include each other", path);
+        return err_set(e, -EINVAL, "%s: includes are nested too deeply, or form a cycle", path);
     int r = file_read(AT_FDCWD, path, FILE_MAX, &text, &len, e);
     if (r < 0)
         return r;
@@ -104,9 +104,9 @@ static int read_one(const struct reader *rd, const char *path, int depth, struct
     return r;
 }
 
-/* One that need not be there. */
-static int read_beside(const char *dir, const char *name, struct reader rd, char **ret_path,
-                       struct err *e)
+/* Reads an optional file, relative to `dir`. */
+static int read_optional(const char *dir, const char *name, struct reader rd, char **ret_path,
+                         struct err *e)
 {
     *ret_path = name[0] == '/' ? text_dup(name) : text_fmt("%s/%s", dir, name);
     int r = read_one(&rd, *ret_path, 0, e);
@@ -180,29 +180,29 @@ int slurm_site_read(const char *dir, const char *node, struct slurm_site *ret, s
     else
         name_this_node(ret);
     if (r == -ENOENT && ret->conf.count == 0)
-        return err_set(e, r, "there is no slurm.conf in %s; where are Slurm's files? --dir DIR",
-                       where);
+        return err_set(
+            e, r, "there is no slurm.conf in %s; specify Slurm's directory with --dir DIR", where);
     const struct slurm_line *plug = slurm_find(&ret->conf, "PlugStackConfig");
     if (r == 0)
-        r = read_beside(where, "gres.conf", (struct reader){ where, &ret->gres }, &ret->gres_name,
-                        e);
+        r = read_optional(where, "gres.conf", (struct reader){ where, &ret->gres }, &ret->gres_name,
+                          e);
     if (r == 0)
-        r = read_beside(where, "cgroup.conf", (struct reader){ where, &ret->cgroup },
-                        &ret->cgroup_name, e);
+        r = read_optional(where, "cgroup.conf", (struct reader){ where, &ret->cgroup },
+                          &ret->cgroup_name, e);
     if (r == 0)
-        r = read_beside(where, plug ? slurm_value(plug, "PlugStackConfig") : "plugstack.conf",
-                        (struct reader){ NULL, &ret->plugstack }, &ret->plugstack_name, e);
+        r = read_optional(where, plug ? slurm_value(plug, "PlugStackConfig") : "plugstack.conf",
+                          (struct reader){ NULL, &ret->plugstack }, &ret->plugstack_name, e);
     return r;
 }
 
-/* ---- what is there ---- */
+/* ---- checks of the file system ---- */
 
 struct missing {
     struct slurm_site *site;
     const char *driver_root;
 };
 
-/* The first of a list is enough: what to write instead is the same for all. */
+/* Stops at the first missing file of a list: the suggested fix is the same for all. */
 static bool note_missing(const char *path, void *arg)
 {
     struct missing *m = arg;
@@ -213,7 +213,7 @@ static bool note_missing(const char *path, void *arg)
     return gone;
 }
 
-/* The loader's usual places; Slurm asks for the name without a version. */
+/* Searches the usual library directories. Slurm loads the unversioned name. */
 static bool lacks_nvml_link(const char *root)
 {
     static const char *const libs[] = { "/usr/lib/x86_64-linux-gnu", "/usr/lib/aarch64-linux-gnu",
@@ -229,7 +229,7 @@ static bool lacks_nvml_link(const char *root)
     return versioned;
 }
 
-static bool has_both_groups(void)
+static bool has_hybrid_cgroups(void)
 {
     auto_free char *mounts = NULL;
     size_t len;
@@ -246,11 +246,11 @@ void slurm_site_check_files(struct slurm_site *s, const char *driver_root)
         if (nodes && !slurm_hostlist_has(nodes, s->node))
             continue;
         (void)slurm_hostlist_for_each(slurm_line_files(&s->gres.lines[i]), note_missing,
-                                      &m); /* noted */
+                                      &m); /* collects the results */
     }
     for (size_t i = 0; i < s->plugstack.count; i++)
         if (s->plugstack.lines[i].count > 1)
             (void)note_missing(s->plugstack.lines[i].words[1].value, &m);
     s->no_nvml_link = lacks_nvml_link("");
-    s->hybrid = has_both_groups();
+    s->hybrid = has_hybrid_cgroups();
 }

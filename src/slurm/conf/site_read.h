@@ -1,11 +1,11 @@
 /*
- * site_read.h - Slurm's files as they lie on this machine, for check.h.
+ * site_read.h - reads this host's Slurm configuration files, for check.h and adopt.h.
  *
  *     AUTO(slurm_site) struct slurm_site s = SLURM_SITE_INIT;
- *     r = slurm_site_read(NULL, NULL, &s, e);             // where Slurm has them
+ *     r = slurm_site_read(NULL, NULL, &s, e);             // from the default location
  *
- * Follows `Include`, and changes nothing. The cards and their numbers (`inv`, `numbers`) are
- * the caller's to fill, before slurm_site_check_files says which files are missing.
+ * It follows `Include` and writes nothing. The caller fills in the GPUs and device numbers (`inv`,
+ * `numbers`), then calls slurm_site_check_files to find missing files.
  */
 #ifndef DIVVY_SLURM_CONF_SITE_READ_H
 #define DIVVY_SLURM_CONF_SITE_READ_H
@@ -13,13 +13,16 @@
 #include "slurm/conf/check.h"
 
 /*
- * `dir` NULL: SLURM_CONF's, else /etc/slurm, else what slurmd got from its controller.
- * `node` NULL: this machine's NodeName, else its short name.
- * -ENOENT: there is no slurm.conf; -EFBIG, -EINVAL.
+ * `dir` NULL: the directory of SLURM_CONF, else /etc/slurm, else a configless slurmd's cache or
+ * another usual location. `node` NULL: this host's NodeName, else its short host name. -ENOENT:
+ * there is no slurm.conf; -EFBIG, -EINVAL.
  */
 int slurm_site_read(const char *dir, const char *node, struct slurm_site *ret, struct err *e);
 
-/* What else there is: files that are named, below `driver_root` where it is a device. */
+/*
+ * Sets `missing`, `no_nvml_link` and `hybrid`. Paths in /dev are looked up under `driver_root`
+ * (NULL: /).
+ */
 void slurm_site_check_files(struct slurm_site *s, const char *driver_root);
 
 #endif

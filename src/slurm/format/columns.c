@@ -1,3 +1,4 @@
+/* The common fields of squeue and sacct. */
 #include "slurm/format/columns.h"
 
 #include <inttypes.h>
@@ -45,7 +46,7 @@ static void one(struct text *t, const void *row)
     text_add(t, "1");
 }
 
-/* ---- of jobs ---- */
+/* ---- job fields ---- */
 
 static void job_id(struct text *t, const void *row)
 {
@@ -129,14 +130,14 @@ static void state_short(struct text *t, const void *row)
     text_add(t, slurm_state_short(v->state));
 }
 
-/* By a signal, its own or that of a time limit or scancel. */
+/* Did the job end by a signal, including those of a time limit or scancel? */
 static bool ended_from_outside(const struct job_view *v)
 {
     enum job_state now = slurm_sacct_state(v);
     return now == JOB_TIMEOUT || now == JOB_CANCELLED || v->exit.kind == EXIT_SIGNAL;
 }
 
-/* "CANCELLED by 1500" where he did it himself; a step that was ended from outside is CANCELLED. */
+/* "CANCELLED by 1500" if the owner cancelled it. A batch step that was killed is CANCELLED. */
 static void state_long(struct text *t, const void *row)
 {
     ROW;
@@ -311,7 +312,7 @@ static void memory_asked(struct text *t, const void *row)
         slurm_add_size(t, slurm_memory(j->v));
 }
 
-/* Of steps alone, as programs look for it there. */
+/* Only on step rows, which is where programs look for it. */
 static void memory_peak(struct text *t, const void *row)
 {
     ROW;

@@ -1,6 +1,6 @@
 /*
- * Fields that Slurm has and hardly anybody reads. A program that asks for one among others is to
- * find its column; what one machine does not have is there as Slurm's nothing.
+ * Rarely used Slurm fields. They exist so that a format which includes one still works. Those
+ * without meaning on a single node print Slurm's empty value.
  */
 #include <inttypes.h>
 
@@ -9,29 +9,29 @@
 
 #define ROW const struct slurm_job *j = row
 #define VIEW const struct job_view *v = ((const struct slurm_job *)row)->v
-#define SAYS(name, words)                                                                          \
+#define CONSTANT_FIELD(name, words)                                                                \
     static void name(struct text *t, const void *row)                                              \
     {                                                                                              \
         (void)row;                                                                                 \
         text_add(t, words);                                                                        \
     }
 
-SAYS(nothing, "")
-SAYS(null, "(null)")
-SAYS(not_applicable, "N/A")
-SAYS(not_available, "NA")
-SAYS(zero, "0")
-SAYS(one, "1")
-SAYS(any, "*")
-SAYS(no_time, "00:00:00")
-SAYS(no_input, "/dev/null")
-SAYS(unlimited, "UNLIMITED")
-SAYS(off, "OFF")
-SAYS(all, "all")
-SAYS(unknown, "Unknown")
-SAYS(version, SLURM_EMULATED_VERSION)
+CONSTANT_FIELD(nothing, "")
+CONSTANT_FIELD(null, "(null)")
+CONSTANT_FIELD(not_applicable, "N/A")
+CONSTANT_FIELD(not_available, "NA")
+CONSTANT_FIELD(zero, "0")
+CONSTANT_FIELD(one, "1")
+CONSTANT_FIELD(any, "*")
+CONSTANT_FIELD(no_time, "00:00:00")
+CONSTANT_FIELD(no_input, "/dev/null")
+CONSTANT_FIELD(unlimited, "UNLIMITED")
+CONSTANT_FIELD(off, "OFF")
+CONSTANT_FIELD(all, "all")
+CONSTANT_FIELD(unknown, "Unknown")
+CONSTANT_FIELD(version, SLURM_EMULATED_VERSION)
 
-/* ---- of jobs ---- */
+/* ---- job fields ---- */
 
 static void group(struct text *t, const void *row)
 {
@@ -106,7 +106,7 @@ static void preempted(struct text *t, const void *row)
     slurm_add_timestamp(t, v->preempted.wall_us, "N/A");
 }
 
-/* From when it could have started until it did. */
+/* The time from becoming eligible to starting. */
 static int64_t waited_us(const struct slurm_job *j)
 {
     const struct job_view *v = j->v;
@@ -129,7 +129,7 @@ static void waited(struct text *t, const void *row)
         slurm_add_sacct_duration(t, waited_us(j));
 }
 
-/* Of steps alone: there is one task. */
+/* Only on step rows. The step has one task, so the mean is the total. */
 static void cpu_mean(struct text *t, const void *row)
 {
     ROW;
@@ -293,7 +293,7 @@ const struct slurm_field slurm_sacct_rare_fields[] = {
     { 0, NULL, NULL, 0, NULL },
 };
 
-/* ---- of the machine ---- */
+/* ---- node fields ---- */
 
 static void memory_used(struct text *t, const void *row)
 {

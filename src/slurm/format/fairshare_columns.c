@@ -13,7 +13,7 @@ static void account(struct text *t, const void *row)
     text_add(t, s->row->account);
 }
 
-/* A blank for each account above it, as sshare draws its tree. */
+/* Indents by one space per parent account, as sshare does. */
 static void account_in_tree(struct text *t, const void *row)
 {
     SHARE;
@@ -59,7 +59,7 @@ static void level(struct text *t, const void *row)
         text_add(t, "inf");
 }
 
-/* Accounts have none in Slurm either. */
+/* Empty for accounts, as in Slurm. */
 static void factor(struct text *t, const void *row)
 {
     SHARE;

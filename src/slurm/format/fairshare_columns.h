@@ -1,7 +1,7 @@
 /*
- * fairshare_columns.h - what sshare and sacctmgr can show of accounts and their users.
+ * fairshare_columns.h - the account and user fields of sshare and sacctmgr.
  *
- * Tables for output_format.h; a row is a struct slurm_fairshare_row. Pure.
+ * These are field tables for output_format.h; a row is a struct slurm_fairshare_row. No I/O.
  */
 #ifndef DIVVY_SLURM_FORMAT_FAIRSHARE_COLUMNS_H
 #define DIVVY_SLURM_FORMAT_FAIRSHARE_COLUMNS_H
@@ -14,7 +14,7 @@ struct slurm_fairshare_row {
     const char *user; /* "": the account itself */
 };
 
-extern const struct slurm_field slurm_sshare_fields[];   /* of sshare */
-extern const struct slurm_field slurm_sacctmgr_fields[]; /* of sacctmgr */
+extern const struct slurm_field slurm_sshare_fields[];
+extern const struct slurm_field slurm_sacctmgr_fields[];
 
 #endif

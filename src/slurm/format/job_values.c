@@ -11,9 +11,9 @@
 #include "core/job/array.h"
 
 #define BIT(s) (1u << JOB_##s)
-#define NO_JOB (1u << 31) /* beside all states: a list of such words alone is not an empty one */
+#define NO_JOB (1u << 31) /* matches no state, but keeps the mask nonzero */
 
-/* The first that has a state's bit is its word; those without one are of jobs elsewhere. */
+/* A state's name is the first row with its bit. Rows without bits are states that Divvy lacks. */
 static const struct {
     const char *name, *brief;
     uint32_t states;
@@ -49,7 +49,7 @@ static const struct {
 static size_t row_of(enum job_state s)
 {
     size_t i = 0;
-    while (!(words[i].states >> s & 1)) /* "ALL" has each of them */
+    while (!(words[i].states >> s & 1)) /* terminates at "ALL" */
         i++;
     return i;
 }
@@ -307,7 +307,7 @@ static uint32_t tasks_of(const struct job_view *v)
     return v->tasks ? v->tasks : 1;
 }
 
-/* Where the machine counts nothing, what each task asked for is all that is known. */
+/* If the node does not track this resource, fall back to the per-task request. */
 uint64_t slurm_cpus(const struct job_view *v)
 {
     uint64_t milli = v->needs_cpu_milli ? v->needs_cpu_milli : (uint64_t)v->cpu_milli * tasks_of(v);
@@ -360,7 +360,7 @@ void slurm_add_tres(struct text *t, const struct job_view *v)
         text_addf(t, ",gres/gpu=%u", gpus(&v->request));
 }
 
-/* ---- moments that are typed ---- */
+/* ---- parsing timestamps ---- */
 
 /* "-1hour", "+30minutes", "-90": seconds without a unit. */
 static int add_offset(const char *p, int64_t *wall_us)
@@ -390,7 +390,7 @@ static int add_offset(const char *p, int64_t *wall_us)
     return 0;
 }
 
-/* What the words leave open is of today, at midnight. */
+/* Omitted fields default to today at midnight. */
 static bool read_date(const char *from, struct tm *tm)
 {
     static const char *const forms[] = { "%Y-%m-%dT%H:%M:%S",
@@ -427,7 +427,7 @@ int slurm_timestamp_parse(const char *from, int64_t now_wall_us, int64_t *ret_wa
         return 0;
     }
     if (!localtime_r(&s, &tm))
-        return err_set(e, -EINVAL, "this machine's clock shows no date");
+        return err_set(e, -EINVAL, "cannot convert the current time to a local date");
     tm.tm_hour = tm.tm_min = tm.tm_sec = 0;
     tm.tm_isdst = -1;
     if (strcasecmp(from, "noon") == 0)

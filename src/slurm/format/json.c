@@ -9,7 +9,7 @@
 #include "base/parse/json_fields.h"
 #include "slurm/format/job_values.h"
 
-static json_t *nothing_said(void)
+static json_t *empty_string(void)
 {
     return json_string("");
 }
@@ -19,7 +19,7 @@ static json_t *zero(void)
     return json_integer(0);
 }
 
-/* The same for each of some keys, which have a blank between them. */
+/* Sets each of the space-separated `keys` to value(). */
 static void put_each(json_t *j, const char *keys, json_t *(*value)(void))
 {
     for (const char *p = keys; *p; p += strspn(p, " ")) {
@@ -63,7 +63,7 @@ json_t *slurm_json_envelope(enum slurm_json what)
 
 /* ---- squeue ---- */
 
-static void put_whose(json_t *j, const struct slurm_job *row)
+static void put_owner(json_t *j, const struct slurm_job *row)
 {
     const struct job_view *v = row->v;
     json_put_text(j, "account", v->account ? v->account : "");
@@ -176,7 +176,7 @@ static void put_needs(json_t *j, const struct slurm_job *row)
         json_put(j, "job_resources", resources_of(row));
 }
 
-/* Nobody but owner and operators is told. */
+/* Empty unless the caller is the owner or an operator. */
 static void put_files(json_t *j, const struct job_view *v)
 {
     AUTO(text) struct text output = TEXT_INIT;
@@ -203,7 +203,7 @@ json_t *slurm_json_job(const struct slurm_job *row)
     json_put_text(j, "cluster", row->host);
     json_put_bool(j, "batch_flag", !v->attached);
     json_put_bool(j, "requeue", true);
-    put_whose(j, row);
+    put_owner(j, row);
     put_array(j, v);
     put_state(j, v);
     put_times(j, v);
@@ -216,7 +216,7 @@ json_t *slurm_json_job(const struct slurm_job *row)
         "federation_siblings_active federation_siblings_viable het_job_id_set licenses "
         "mcs_label memory_per_tres prefer required_nodes resv_name state_description "
         "system_comment tres_bind tres_freq tres_per_job tres_per_socket tres_per_task wckey",
-        nothing_said);
+        empty_string);
     put_each(j,
              "association_id delay_boot het_job_id het_job_offset last_sched_evaluation max_cpus "
              "max_nodes minimum_tmp_disk_per_node pre_sus_time resize_time sockets_per_board "
@@ -283,7 +283,7 @@ json_t *slurm_json_node(const struct slurm_node *n)
     put_each(j,
              "burstbuffer_network_address comment extra features active_features gres_drained "
              "mcs_label operating_system reason",
-             nothing_said);
+             empty_string);
     put_each(j, "cpu_binding port reason_changed_at temporary_disk", zero);
     put_each(j, "boot_time cpu_load last_busy owner reason_set_by_user slurmd_start_time",
              json_null);

@@ -1,14 +1,14 @@
 /*
- * json.h - what squeue, sinfo and sacct write with --json.
+ * json.h - the --json output of squeue, sinfo and sacct.
  *
- * Keys and types are those of Slurm 22.05 (its API v0.0.38), every one of them, since programs
- * take them for granted: what one machine does not have is there as Slurm's nothing, which is "",
- * 0 or null by key. A number that is not known is null.
+ * All keys of Slurm 22.05 (API v0.0.38) are present with the same types, because programs rely on
+ * them. A key without meaning on a single node has Slurm's empty value: "", 0 or null, depending on
+ * the key. An unknown number is null.
  *
- *     json_t *answer = slurm_json_envelope(SLURM_JSON_JOBS);   {"meta": …, "errors": [], "jobs": []}
- *     json_t *one = slurm_json_job(&row);                    for that last list
+ *     json_t *doc = slurm_json_envelope(SLURM_JSON_JOBS); // {"meta": …, "errors": [], "jobs": []}
+ *     json_t *one = slurm_json_job(&row);                 // an element of "jobs"
  *
- * Pure.
+ * No I/O.
  */
 #ifndef DIVVY_SLURM_FORMAT_JSON_H
 #define DIVVY_SLURM_FORMAT_JSON_H
@@ -19,14 +19,14 @@
 
 enum slurm_json { SLURM_JSON_JOBS, SLURM_JSON_NODES, SLURM_JSON_ACCOUNTS };
 
-/* What is around a list, which is empty and the last of it. */
+/* The top-level object. Its last member is the list of results, initially empty. */
 json_t *slurm_json_envelope(enum slurm_json what);
 
-/* A job of squeue's. */
+/* A job for squeue. */
 json_t *slurm_json_job(const struct slurm_job *row);
-/* One of sacct's; with its script as a step, where it has begun and `steps` are wanted. */
+/* A job for sacct. With `steps`, a job that has started includes its batch step. */
 json_t *slurm_json_sacct_job(const struct slurm_job *row, bool steps);
-/* The machine, for sinfo. */
+/* The node, for sinfo. */
 json_t *slurm_json_node(const struct slurm_node *n);
 
 #endif

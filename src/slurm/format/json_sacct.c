@@ -1,4 +1,4 @@
-/* Jobs as sacct --json has them: nested, and with their script as a step. */
+/* The nested job objects of sacct --json, with the script as a batch step. */
 #include <signal.h>
 #include <string.h>
 
@@ -8,7 +8,7 @@
 #include "slurm/format/json.h"
 #include "slurm/format/job_values.h"
 
-/* "time/total/seconds": the innermost object, made where it is missing, and what is left of it. */
+/* Walks "time/total/seconds", creating objects. Returns the innermost; *path is the last key. */
 static json_t *reach(json_t *j, const char **path)
 {
     for (const char *slash; (slash = strchr(*path, '/')); *path = slash + 1) {
@@ -37,7 +37,7 @@ static void put_number(json_t *j, const char *path, int64_t n)
     put(j, path, json_integer(n));
 }
 
-/* ---- parts of both ---- */
+/* ---- shared by jobs and steps ---- */
 
 static void put_exit(json_t *j, const char *key, const struct job_exit *x)
 {
@@ -58,7 +58,7 @@ static void put_exit(json_t *j, const char *key, const struct job_exit *x)
     put(j, key, exit);
 }
 
-/* Of processor time only the sum is known. */
+/* Only the total CPU time is known, not its user and system parts. */
 static void put_time(json_t *j, const struct slurm_job *row)
 {
     const struct job_view *v = row->v;
@@ -75,8 +75,8 @@ static void put_time(json_t *j, const struct slurm_job *row)
         put(j, unknown[i], json_null());
 }
 
-/* Slurm's numbers of what can be counted. */
-static json_t *counted(const char *type, const char *name, int id, uint64_t count)
+/* A TRES object; `id` is Slurm's TRES ID. */
+static json_t *tres_object(const char *type, const char *name, int id, uint64_t count)
 {
     json_t *j = json_object();
     put_text(j, "type", type);
@@ -90,26 +90,26 @@ static json_t *tres_of(const struct job_view *v)
 {
     json_t *list = json_array();
     uint64_t mem = slurm_memory(v);
-    json_add(list, counted("cpu", NULL, 1, slurm_cpus(v)));
+    json_add(list, tres_object("cpu", NULL, 1, slurm_cpus(v)));
     if (mem)
-        json_add(list, counted("mem", NULL, 2, mem >> 20));
-    json_add(list, counted("node", NULL, 4, 1));
-    json_add(list, counted("billing", NULL, 5, slurm_cpus(v)));
+        json_add(list, tres_object("mem", NULL, 2, mem >> 20));
+    json_add(list, tres_object("node", NULL, 4, 1));
+    json_add(list, tres_object("billing", NULL, 5, slurm_cpus(v)));
     if (v->request.kind != REQUEST_NOTHING)
-        json_add(list, counted("gres", "gpu", 1001, v->request.count));
+        json_add(list, tres_object("gres", "gpu", 1001, v->request.count));
     return list;
 }
 
-/* ---- its script ---- */
+/* ---- the batch step ---- */
 
 /* Processor time in ms and memory in bytes, as the kernel counted them. */
 static json_t *used(const struct slurm_job *row, bool where)
 {
     const struct job_exit *x = &row->v->exit;
     json_t *list = json_array();
-    json_add(list, counted("cpu", NULL, 1, (uint64_t)x->cpu_us / 1000));
+    json_add(list, tres_object("cpu", NULL, 1, (uint64_t)x->cpu_us / 1000));
     if (x->mem_peak_bytes)
-        json_add(list, counted("mem", NULL, 2, x->mem_peak_bytes));
+        json_add(list, tres_object("mem", NULL, 2, x->mem_peak_bytes));
     for (size_t i = 0; where && i < json_array_size(list); i++) {
         put_text(json_array_get(list, i), "node", row->host);
         put_number(json_array_get(list, i), "task", 0);
@@ -164,7 +164,7 @@ static void put_array(json_t *j, const struct job_view *v)
         v->array_id && !v->indices ? json_integer(v->array_index) : json_null());
 }
 
-static void put_whose(json_t *j, const struct slurm_job *row)
+static void put_owner(json_t *j, const struct slurm_job *row)
 {
     const struct job_view *v = row->v;
     put_text(j, "account", v->account);
@@ -179,8 +179,8 @@ static void put_whose(json_t *j, const struct slurm_job *row)
     put_text(j, "kill_request_user", slurm_cancelled_by(v));
 }
 
-/* What one machine does not have. */
-static void put_nothing(json_t *j)
+/* Keys without meaning on a single node. */
+static void put_empty_keys(json_t *j)
 {
     static const char *const texts[] = { "comment/administrator", "comment/job", "comment/system",
                                          "constraints",           "container",   "mcs/label",
@@ -207,7 +207,7 @@ json_t *slurm_json_sacct_job(const struct slurm_job *row, bool steps)
     put_number(j, "allocation_nodes", v->start_wall_us != 0);
     put_text(j, "working_directory", v->cwd ? v->cwd : "");
     put_number(j, "priority", 1);
-    put_whose(j, row);
+    put_owner(j, row);
     put_array(j, v);
     put_text(j, "state/current", slurm_state(slurm_sacct_state(v)));
     put_text(j, "state/reason", slurm_reason(v));
@@ -224,6 +224,6 @@ json_t *slurm_json_sacct_job(const struct slurm_job *row, bool steps)
     if (steps && v->start_wall_us)
         json_add(list, step_of(row));
     put(j, "steps", list);
-    put_nothing(j);
+    put_empty_keys(j);
     return j;
 }

@@ -1,3 +1,4 @@
+/* The node's state and the common fields of sinfo. */
 #include <inttypes.h>
 #include <string.h>
 
@@ -13,22 +14,22 @@ void slurm_node_done(struct slurm_node *n)
     text_done(&n->gres_used);
 }
 
-/* "gpu:a100:2,gpu:h100:1": cards of one kind together, in the order of the first of each. */
-static void add_kinds(const struct inventory *inv, bool used, struct text *ret)
+/* "gpu:a100:2,gpu:h100:1": GPUs grouped by type, in order of first appearance. */
+static void add_gpu_types(const struct inventory *inv, bool used, struct text *ret)
 {
     for (size_t i = 0; i < inv->gpu_count; i++) {
         const struct gpu_model *b = &inv->gpus[i].gpu.gpu_model;
         uint32_t count = 0;
-        bool told = false;
+        bool listed = false;
         for (size_t k = 0; k < inv->gpu_count; k++) {
             const struct inventory_gpu *c = &inv->gpus[k];
             if (c->pool != POOL_QUEUE ||
                 strcmp(gpu_model_short_name(b), gpu_model_short_name(&c->gpu.gpu_model)) != 0)
                 continue;
-            told = told || k < i;
+            listed = listed || k < i;
             count += !used || !inventory_gpu_free(c);
         }
-        if (inv->gpus[i].pool != POOL_QUEUE || told)
+        if (inv->gpus[i].pool != POOL_QUEUE || listed)
             continue;
         text_add(ret, ret->len ? ",gpu:" : "gpu:");
         slurm_add_type(ret, b);
@@ -50,8 +51,8 @@ void slurm_node_read(const struct inventory *inv, const struct daemon_view *d,
         ret->gpus++;
         ret->gpus_used += !inventory_gpu_free(&inv->gpus[i]);
     }
-    add_kinds(inv, false, &ret->gres);
-    add_kinds(inv, true, &ret->gres_used);
+    add_gpu_types(inv, false, &ret->gres);
+    add_gpu_types(inv, true, &ret->gres_used);
 }
 
 void slurm_add_node_tres(struct text *t, const struct slurm_node *n, bool used, const char *nodes)
@@ -205,7 +206,7 @@ static void memory_free(struct text *t, const void *row)
     text_addf(t, "%" PRIu64, rest >> 20);
 }
 
-static void moment(struct text *t, const void *row)
+static void timestamp(struct text *t, const void *row)
 {
     NODE;
     slurm_add_timestamp(t, n->now_wall_us, "Unknown");
@@ -239,7 +240,7 @@ const struct slurm_field slurm_sinfo_fields[] = {
     { 'f', "Features", "AVAIL_FEATURES", 0, null },
     { 'b', "features_act", "ACTIVE_FEATURES", 0, null },
     { 'E', "Reason", "REASON", 0, none },
-    { 'H', "Timestamp", "TIMESTAMP", 0, moment },
+    { 'H', "Timestamp", "TIMESTAMP", 0, timestamp },
     { 'u', "User", "USER", 0, none },
     { 'p', "PriorityTier", "PRIO_TIER", 0, one },
     { 's', "Size", "JOB_SIZE", 0, one },

@@ -4,7 +4,7 @@
 #include <string.h>
 #include <strings.h>
 
-#define WIDTH_OF_NAMES 20u /* where squeue -O is told none */
+#define WIDTH_OF_NAMES 20u /* the default width of squeue -O */
 #define WIDTH_MAX 4096u
 
 void slurm_format_done(struct slurm_format *f)
@@ -71,7 +71,7 @@ void slurm_format_parse_letters(const char *p, const struct slurm_field *fields,
     ret->end = text_take(&before);
 }
 
-/* Whole names first, then the first that begins so, as Slurm does. */
+/* An exact match, or else the first prefix match, as in Slurm. */
 static const struct slurm_field *by_name(const struct slurm_field *fields, const char *name,
                                          size_t len)
 {
@@ -123,9 +123,9 @@ void slurm_format_parse_names(const char *p, char mark, const struct slurm_field
     }
 }
 
-/* ---- a line ---- */
+/* ---- output ---- */
 
-/* Bytes of the first `width` characters, and how many there are. */
+/* Returns the byte length of the first `width` characters, and stores their count. */
 static size_t measure(const char *s, unsigned width, unsigned *ret_characters)
 {
     size_t i = 0;
@@ -197,7 +197,7 @@ void slurm_format_row(const struct slurm_format *f, const void *row, struct text
         text_add(t, c->before ? c->before : "");
         text_clear(&value);
         c->field->add(&value, row);
-        text_make_printable(value.buf); /* folders are called as anybody likes */
+        text_make_printable(value.buf); /* paths can contain control characters */
         add_value(f, c, value.buf, t);
         add_between(f, i, t);
     }

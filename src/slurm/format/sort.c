@@ -11,7 +11,7 @@ struct order {
     int64_t now_wall_us;
 };
 
-/* What is not known, or has no end, comes last. */
+/* Unknown and unlimited values (0) sort last. */
 static int64_t or_last(int64_t n)
 {
     return n ? n : INT64_MAX;

@@ -1,16 +1,15 @@
 /*
- * sort.h - the order that squeue is asked for: "S,-M" is by start, and of those that start
- * together whoever has run longest comes first. Letters are those of a format; one by which nobody
- * can be told apart on one machine changes nothing.
+ * sort.h - sorts jobs for squeue --sort.
  *
- * Pure.
+ * "S,-M" sorts by start time, then by descending run time. The letters are those of squeue's
+ * format. A letter whose value is the same for all jobs on a single node has no effect. No I/O.
  */
 #ifndef DIVVY_SLURM_FORMAT_SORT_H
 #define DIVVY_SLURM_FORMAT_SORT_H
 
 #include "core/job/api_views.h"
 
-/* Jobs that are alike stay in their order. */
+/* Ties are ordered by job ID. */
 void slurm_sort_jobs(struct job_view *list, size_t count, const char *words, int64_t now_wall_us);
 
 #endif

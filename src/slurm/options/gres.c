@@ -15,8 +15,8 @@
 
 #define SLICE_LINE "#SBATCH --gres=gpu:1g.10gb:1"
 
-/* Letters and digits up to the next sign. */
-static size_t part_length(const char *s, const char *end)
+/* The length of the leading run of letters and digits. */
+static size_t token_length(const char *s, const char *end)
 {
     size_t len = 0;
     while (s + len < end && isalnum((unsigned char)s[len]))
@@ -43,7 +43,7 @@ bool gres_is_gpu(const char *word, size_t len)
     if (gres_type_profile(word, end) < end)
         return true;
     for (const char *p = word; p < end;) {
-        size_t n = part_length(p, end);
+        size_t n = token_length(p, end);
         bool without = is_one_of(p, n, (const char *const[]){ "nogpu", "nogpus", NULL });
         for (size_t i = 0; !without && i + 3 <= n; i++)
             if (strncasecmp(p + i, "gpu", 3) == 0 || (i == 0 && strncasecmp(p, "rtx", 3) == 0))
@@ -96,12 +96,12 @@ static int check_count(struct gres_entry *g, struct err *e)
 static int copy(const char *s, const char *end, char ret[GRES_TOKEN_MAX], struct err *e)
 {
     if (end - s >= GRES_TOKEN_MAX)
-        return err_set(e, -EINVAL, "'%.64s…' is too long for a kind of GPU", s);
+        return err_set(e, -EINVAL, "'%.64s…' is too long for a GPU type", s);
     (void)snprintf(ret, GRES_TOKEN_MAX, "%.*s", (int)(end - s), s);
     return 0;
 }
 
-/* "a100_mig_1g.10gb": a slice of such a card. */
+/* Splits a type such as "a100_mig_1g.10gb" into GPU type and MIG profile. */
 static int take_type(const struct gres_entry *i, struct gres_request *ret, struct err *e)
 {
     const char *profile = gres_type_profile(i->type.s, i->type.end);
@@ -120,19 +120,19 @@ static int take_type(const struct gres_entry *i, struct gres_request *ret, struc
                         ret->gpu, e);
 }
 
-/* The larger slice serves both. */
+/* Rejects a request for two types. For slices, suggests the larger profile, which fits both. */
 static int refuse_two(const struct gres_entry *i, const struct gres_request *a,
                       const struct gres_request *b, struct err *e)
 {
     bool first = strtoul(a->profile, NULL, 10) >= strtoul(b->profile, NULL, 10);
     if (a->profile[0] && b->profile[0])
         return err_set(e, -EINVAL,
-                       "a job has slices of one size; write the larger one for all, as in #SBATCH "
+                       "a job's slices must all have one size; use the larger one, as in #SBATCH "
                        "--gres=gpu:%s:%" PRIu32 ", or submit a job for each size",
                        first ? a->profile : b->profile, a->count + b->count);
     return err_set(e, -EINVAL,
-                   "a job has GPUs of one kind; write one of them, as in #SBATCH --gres=%.*s, or "
-                   "submit a job for each kind",
+                   "a job's GPUs must all have one type; choose one, as in #SBATCH --gres=%.*s, or "
+                   "submit a job for each type",
                    gres_span_len(i->text), i->text.s);
 }
 
@@ -151,8 +151,8 @@ static int take_gpu(const struct gres_entry *i, struct gres_request *ret, struct
     return 0;
 }
 
-/* Parts of a GPU that Slurm counts without saying how large they are. */
-static int refuse_part(const struct gres_entry *i, struct err *e)
+/* Rejects GRES such as shard and mps, which count GPU fractions of an unspecified size. */
+static int refuse_fraction(const struct gres_entry *i, struct err *e)
 {
     return err_set(
         e, -EINVAL,
@@ -168,7 +168,7 @@ static int read_entry(struct gres_entry g, struct gres_request *ret, struct text
         "shard", "mps", "vgpu", "gpu_mem", "gpumem", "gpu-mem", NULL
     };
     if (name_is_one_of(&g, parts))
-        return refuse_part(&g, e);
+        return refuse_fraction(&g, e);
     if (!name_is_one_of(&g, gpu)) {
         struct gres_span name = g.name;
         if (!gres_is_gpu(name.s, (size_t)gres_span_len(name))) {
@@ -185,7 +185,7 @@ static int read_entry(struct gres_entry g, struct gres_request *ret, struct text
 static int read_unnamed(struct gres_span text, struct gres_request *ret, struct err *e)
 {
     if (!gres_span_len(text))
-        return err_set(e, -EINVAL, "how many GPUs? As in --gpus=1");
+        return err_set(e, -EINVAL, "the number of GPUs is missing, as in --gpus=1");
     struct gres_entry g = gres_parse_unnamed(text);
     int r = check_count(&g, e);
     return r < 0 ? r : take_gpu(&g, ret, e);
@@ -213,9 +213,9 @@ int gres_parse(const char *words, enum gres_syntax form, struct gres_request *re
     return r;
 }
 
-/* ---- several ---- */
+/* ---- combining requests ---- */
 
-static bool same_kind(const struct gres_request *a, const struct gres_request *b)
+static bool same_type(const struct gres_request *a, const struct gres_request *b)
 {
     bool gpu = !a->gpu[0] || !b->gpu[0] || strcasecmp(a->gpu, b->gpu) == 0;
     return gpu && strcmp(a->profile, b->profile) == 0;
@@ -227,8 +227,8 @@ static int contradict(const struct gres_request *a, const struct gres_request *b
     auto_free char *where = a->line ? text_fmt(" in line %u", a->line) : text_dup("");
     *ret_line = b->line;
     return err_set(e, -EINVAL,
-                   "a GPU was asked for%s already, by --%s, and this asks for something else; keep "
-                   "one of the two",
+                   "a GPU was already requested%s by --%s, and this option requests something "
+                   "else; keep one of the two",
                    where, a->option);
 }
 
@@ -240,7 +240,7 @@ static int merge(struct gres_request *a, const struct gres_request *b, unsigned 
         *a = *b;
         return 0;
     }
-    if (b->count && (a->count != b->count || !same_kind(a, b)))
+    if (b->count && (a->count != b->count || !same_type(a, b)))
         return contradict(a, b, ret_line, e);
     if (!a->gpu[0])
         memcpy(a->gpu, b->gpu, sizeof a->gpu);
@@ -259,11 +259,11 @@ int gres_combine(const struct gres_request *asks, size_t n, uint32_t *tasks,
     if (each.count && all.count && !*tasks && all.count % each.count == 0)
         *tasks = all.count / each.count;
     uint64_t sum = (uint64_t)each.count * (*tasks ? *tasks : 1);
-    if (all.count && each.count && (sum > all.count || !same_kind(&all, &each)))
+    if (all.count && each.count && (sum > all.count || !same_type(&all, &each)))
         return contradict(&all, &each, ret_line, e);
     if (sum > REQUEST_TASKS_MAX) {
         *ret_line = each.line;
-        return err_set(e, -EINVAL, "%" PRIu64 " GPUs are too many, %d work", sum,
+        return err_set(e, -EINVAL, "%" PRIu64 " GPUs are too many; the maximum is %d", sum,
                        REQUEST_TASKS_MAX);
     }
     *ret = all.count ? all : each;

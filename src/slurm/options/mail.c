@@ -11,7 +11,7 @@ enum { BEGIN = 1, END = 2, FAIL = 4, TASKS = 8 };
 
 static const struct {
     const char *word;
-    int types; /* 0: there is no such event here */
+    int types; /* 0: accepted, but Divvy has no such event */
 } words[] = {
     { "NONE", 0 },          { "BEGIN", BEGIN },       { "START", BEGIN },
     { "END", END },         { "FAIL", FAIL },         { "ALL", BEGIN | END | FAIL },
@@ -32,7 +32,7 @@ static int read_type(const char *word, int *types, struct err *e)
         "--mail-type: '%.32s' is not an event; BEGIN, END, FAIL, ALL and ARRAY_TASKS are", word);
 }
 
-/* No character of it means anything to a shell or begins another line of the mail's head. */
+/* Allows no character that is special to a shell or could start another mail header. */
 static bool is_address(const char *s)
 {
     static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
@@ -53,8 +53,9 @@ static const char encode_subject[] =
     "do echo \" =?utf-8?B?$(printf %s \"$w\" | base64)?=\"; done; else printf ' %s' \"$s\"; fi)\n";
 
 /*
- * A head in ASCII, whatever the job is called. `what`: for the shell, what is the matter.
- * Of an array that is told as one, DIVVY_ARRAY_ID is there.
+ * Appends shell code that sends one mail. The headers are ASCII whatever the job name. `what`
+ * describes the event and is expanded by the shell. DIVVY_ARRAY_ID is set if one mail covers a
+ * whole array.
  */
 static void add_mail(struct text *t, const char *to, const char *what)
 {

@@ -1,13 +1,13 @@
 /*
- * mail.h - --mail-type and --mail-user: mail when a job starts or has ended.
+ * mail.h - implements --mail-type and --mail-user as job hooks.
  *
- * They become what --on-start and --on-end of the job run: a few lines for sh that hand a
- * mail to the machine's sendmail. So it is sent by a small job of its owner's, and divvyd
- * sends nothing. What --on-start and --on-end say themselves is run after it.
+ * The options become the job's --on-start and --on-end commands: a few lines of sh that pass a
+ * message to the local sendmail. The mail is thus sent by a small job that runs as the owner, never
+ * by divvyd. The user's own --on-start and --on-end commands run afterwards.
  *
  *     mail_add_hooks("END,FAIL", "ann@example.org", &spec, e);
  *
- * Pure.
+ * No I/O.
  */
 #ifndef DIVVY_SLURM_OPTIONS_MAIL_H
 #define DIVVY_SLURM_OPTIONS_MAIL_H
@@ -15,8 +15,8 @@
 #include "core/job/job.h"
 
 /*
- * `types`: words of sbatch's --mail-type in any case; `to`: addresses with commas between
- * them, NULL: whoever the job runs as. -EINVAL.
+ * `types`: the value of sbatch's --mail-type, case-insensitive. `to`: comma-separated addresses, or
+ * NULL for the job's user. -EINVAL: either is invalid.
  */
 int mail_add_hooks(const char *types, const char *to, struct job_spec *ret, struct err *e);
 

@@ -42,14 +42,16 @@ static int take_amount(struct translation *t, const struct sbatch_option *k, con
     return 0;
 }
 
-/* "gup:1" and "gpus:1": Slurm refuses them, too, and no machine has anything called so. */
+/* Detects typos such as "gup:1". Slurm rejects them too, and no site has such a GRES. */
 static bool is_misspelled_gpu(const char *others)
 {
     size_t len = strcspn(others, ":=,");
     return len > 1 && len < 5 && strspn(others, "GPUSgpus") == len;
 }
 
-/* "cpu=4" of --tres-per-task is --cpus-per-task; what else is no GPU is named as left out. */
+/*
+ * Handles entries that are not GPUs: --tres-per-task=cpu=4 is --cpus-per-task; others are ignored.
+ */
 static int take_others(struct translation *t, const struct sbatch_option *k, const char *others)
 {
     const char *cpu = k->how == TASK_GRES ? strstr(others, "cpu") : NULL;
@@ -58,12 +60,12 @@ static int take_others(struct translation *t, const struct sbatch_option *k, con
     if (only) {
         static const struct sbatch_option cpus = { .name = "tres-per-task", .how = CPUS };
         int r = take_amount(t, &cpus, others + 4);
-        t->cpus.words = k->name; /* others go */
+        t->cpus.words = k->name; /* `others` is about to be freed */
         return r;
     }
     if (is_misspelled_gpu(others)) {
-        auto_free char *why = text_fmt(
-            "%s names nothing that is here; to ask for a GPU write #SBATCH --gpus=1", word);
+        auto_free char *why =
+            text_fmt("%s is not a known resource; to ask for a GPU write #SBATCH --gpus=1", word);
         return translation_unusable_gpu(t, word, why);
     }
     translation_ignore(t, word);
@@ -101,7 +103,7 @@ static int take_gpus(struct translation *t, const struct sbatch_option *k, const
 static void take_signal(struct translation *t, const char *value)
 {
     const char *at = strchr(value, '@');
-    size_t letters = strspn(value, "BbRr"); /* R: is about reservations, which are none of ours */
+    size_t letters = strspn(value, "BbRr"); /* R: concerns Slurm reservations and is ignored */
     bool shell = false;
     if (letters && value[letters] == ':') {
         shell = strcspn(value, "Bb") < letters;
@@ -111,14 +113,14 @@ static void take_signal(struct translation *t, const char *value)
                                  at && is_number(at + 1) ? "s" : ""));
 }
 
-static int take_one(struct translation *t, const char *value)
+static int take_nodes(struct translation *t, const char *value)
 {
     return strcmp(value, "1") == 0 || text_starts(value, "1-")
                ? 0
                : translation_fail(t, "this is one machine: --nodes can only be 1");
 }
 
-/* Ours knows neither a number of seconds without a unit, nor dates with the month first. */
+/* Divvy's --begin accepts neither seconds without a unit nor month-first dates. */
 static void take_begin(struct translation *t, const struct sbatch_option *k, const char *value)
 {
     unsigned month, day, year;
@@ -133,7 +135,7 @@ static void take_begin(struct translation *t, const struct sbatch_option *k, con
             t, text_fmt("%s=%s%s", k->ours, value, plus && is_number(plus + 1) ? "s" : ""));
 }
 
-/* One word is an option of ours, the other what happens without it. */
+/* For an option with two values: `ours` emits the Divvy option, and `usual` is the default. */
 static int take_either(struct translation *t, const struct sbatch_option *k, const char *value,
                        const char *ours, const char *usual)
 {
@@ -167,7 +169,7 @@ static int take_tasks(struct translation *t, const struct sbatch_option *k, cons
         return translation_fail(t,
                                 "--ntasks and --ntasks-per-node differ, and this is one machine");
     t->tasks = n;
-    if (!k->ours) /* for this one node: programs compare it with their GPUs */
+    if (!k->ours) /* programs compare this with their GPU count */
         translation_set_env(t, "NTASKS_PER_NODE", value);
     return 0;
 }
@@ -185,8 +187,8 @@ static void take_time(struct translation *t, const struct sbatch_option *k, cons
     translation_emit(t, text_fmt("%s=%s", k->ours, most ? JOB_TIME_LIMIT_MAX_TEXT : value));
 }
 
-/* What one machine does not have; where it names a GPU, somebody may have meant to ask for one. */
-static int take_nothing(struct translation *t, const struct sbatch_option *k, const char *value)
+/* Ignores an option. If its value names a GPU, the user may have meant to request one. */
+static int ignore_option(struct translation *t, const struct sbatch_option *k, const char *value)
 {
     auto_free char *word = text_fmt("--%s", k->name);
     if (value && k->how == IGNORED_OPTION && gres_is_gpu(value, strlen(value)))
@@ -223,7 +225,7 @@ static int take_mail(struct translation *t, const struct sbatch_option *k, const
 static int take_nice(struct translation *t, const struct sbatch_option *k, const char *value)
 {
     if (value && (t->by_sbatch ? value[0] == '-' : !is_number(value)))
-        return take_nothing(t, k, value);
+        return ignore_option(t, k, value);
     translation_emit(t, text_fmt("%s=%s", k->ours, value ? value : "100"));
     return 0;
 }
@@ -285,18 +287,18 @@ static int take_option(struct translation *t, const struct sbatch_option *k, con
         take_signal(t, value);
         return 0;
     case ONE:
-        return take_one(t, value);
+        return take_nodes(t, value);
     case OPEN_MODE:
         return take_either(t, k, value, "append", "truncate");
     case INVALID_DEPENDENCY:
         return take_either(t, k, value, "no", "yes");
     case SUBMIT_FLAG:
-        return t->by_sbatch ? 0 : take_nothing(t, k, value);
+        return t->by_sbatch ? 0 : ignore_option(t, k, value);
     case IGNORED_OPTION:
     case IGNORED_FLAG:
         break;
     }
-    return take_nothing(t, k, value);
+    return ignore_option(t, k, value);
 }
 
 const char *sbatch_suggest_divvy_option(const char *word)
@@ -306,7 +308,7 @@ const char *sbatch_suggest_divvy_option(const char *word)
     return k && k->ours ? k->ours + strlen("--") : NULL;
 }
 
-/* An option that sbatch does not have either, "--gre=gpu:1" or "--GRES gpu:1". */
+/* Does an unknown option look like a GPU request, as "--gre=gpu:1" and "--GRES gpu:1" do? */
 static bool unknown_asks_gpu(const char *word, const char *value)
 {
     size_t name = strcspn(word, "=");
@@ -340,7 +342,7 @@ static bool has_separate_value(const struct script_options *found, size_t i)
            found->lines[i + 1] == found->lines[i];
 }
 
-/* One that nobody knows: how many words it has. */
+/* Handles an unknown option. Returns the number of arguments consumed, or a negative errno. */
 static int take_unknown(struct translation *t, const struct script_options *found, size_t i)
 {
     const char *word = found->argv[i];
@@ -358,7 +360,7 @@ static int take_unknown(struct translation *t, const struct script_options *foun
     return r < 0 ? r : apart ? 2 : 1;
 }
 
-/* A script's option that sbatch itself was told, too. */
+/* Does sbatch's command line override this option of the script? */
 static bool is_overridden(const struct script_options *found, const struct sbatch_option *k)
 {
     const char *value;
@@ -371,7 +373,7 @@ static bool is_overridden(const struct script_options *found, const struct sbatc
     return false;
 }
 
-/* How many words were used, or negative. */
+/* Translates one option. Returns the number of arguments consumed, or a negative errno. */
 static int take_word(struct translation *t, const struct script_options *found, size_t i)
 {
     const char *word = found->argv[i];
@@ -379,7 +381,7 @@ static int take_word(struct translation *t, const struct script_options *found, 
     int used = 1;
     t->line = found->lines[i];
     if (word[0] != '-' || !word[1]) {
-        auto_free char *why = text_fmt("'%.64s' is not an option; write values without blanks, as "
+        auto_free char *why = text_fmt("'%.64s' is not an option; write values without spaces, as "
                                        "in --mem=4G, and the command in the script itself",
                                        word);
         return translation_fail(t, why);
@@ -496,7 +498,7 @@ size_t sbatch_translate_option(char *const *words, char **ret_ours)
         sbatch_translate("", &found, false, &ours, &note, NULL) < 0)
         return 0;
     for (size_t i = 0; i < ours.count; i++)
-        if (!text_starts(ours.argv[i], "--srun=")) /* scripts alone have it */
+        if (!text_starts(ours.argv[i], "--srun=")) /* valid only in scripts */
             shell_quote_args(&t, ours.argv + i, 1);
     *ret_ours = t.len ? text_take(&t) : NULL;
     return used;

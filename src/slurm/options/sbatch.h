@@ -1,15 +1,15 @@
 /*
- * sbatch.h - options of Slurm's sbatch, as ours.
+ * sbatch.h - translates sbatch options into Divvy options.
  *
- * What has a counterpart becomes that; what has none is named in a note and
- * left out; what asks for another machine, for two things at once or for a GPU
- * that is not given in that way (gres.h) is refused with file and line.
+ * An option that has no Divvy equivalent is ignored and listed in a warning. A request for several
+ * nodes, conflicting options and GPU requests that cannot be translated (gres.h) are rejected with
+ * file and line.
  *
  *     script_parse_sbatch("train.sh", text, len, &found, e);
  *     sbatch_translate("train.sh", &found, false, &ours, &note, e);
  *     job_options_parse_directives("train.sh", ours.argv, ours.lines, ours.count, &options, e);
  *
- * Pure.
+ * No I/O.
  */
 #ifndef DIVVY_SLURM_OPTIONS_SBATCH_H
 #define DIVVY_SLURM_OPTIONS_SBATCH_H
@@ -17,41 +17,41 @@
 #include "config/script_directives.h"
 
 /*
- * Words of line 0 are those of sbatch's command line, in front of the script's: they count where
- * both say the same thing.
- * `own_gpu`: the job's GPU is said by options of ours, and what these lines ask for is not
- * looked at. `ret` is script_options_done's. *ret_note (owned) names what was left out; NULL: nothing.
+ * Translates `found`. Arguments with line 0 are from sbatch's command line; they come first and
+ * override the script's. With `own_gpu`, Divvy options specify the job's GPUs, and the GPU requests
+ * in `found` are ignored. Release `ret` with script_options_done. *ret_note lists the ignored
+ * options, or is NULL; the caller frees it.
  */
 int sbatch_translate(const char *file, const struct script_options *found, bool own_gpu,
                      struct script_options *ret, char **ret_note, struct err *e);
 
-/* How many words the option of sbatch's at words[0] has; 0: it has none of that name. */
+/* The number of arguments that the sbatch option at words[0] occupies; 0: unknown option. */
 size_t sbatch_option_arg_count(char *const *words);
 
 /*
- * "test-only" of "--test-only", "--test" or such a letter: a flag that says how to submit and nothing
- * of the job. NULL: it is none.
+ * The full name ("test-only") if `word` ("--test-only", "--test", or a short option) is a flag that
+ * controls the submission and not the job; otherwise NULL.
  */
 const char *sbatch_submit_flag(const char *word);
 
-/* Do sbatch's own words (of line 0) say what `word`, an option of its, is about? */
+/* Does sbatch's command line (line 0) have the same setting as the option `word`? */
 bool sbatch_is_given(const struct script_options *said, const char *word);
 
-/* "unrecognized option '--tme=1h'; did you mean --time?", of such a word. Caller frees. */
+/* Formats "unrecognized option '--tme=1h'; did you mean --time?". Caller frees. */
 char *sbatch_unknown_option_text(const char *word);
-/* sbatch refuses a misspelled option in a script (-EINVAL), but not another site's own. */
+/* Rejects misspelled options in a script (-EINVAL), but allows site-specific plugin options. */
 int sbatch_check_names(const char *file, const struct script_options *found, struct err *e);
 
 /*
- * Our option ("cpus") for a word that names one of sbatch's ("--cpus-per-task=4", "-c"), or the
- * nearest where none is the same; NULL: none is near, or that is no option of sbatch.
+ * The equivalent or closest Divvy option ("cpus") for an sbatch option ("--cpus-per-task=4", "-c").
+ * NULL: there is none, or `word` is not an sbatch option.
  */
 const char *sbatch_suggest_divvy_option(const char *word);
 
 /*
- * One option of sbatch's on a command line (NULL-terminated), as ours: "--gres=gpu:1" is
- * "--gpus=1". How many words it took; 0: sbatch has none of that name, or its value cannot be.
- * *ret_ours is the caller's; NULL: it has no counterpart.
+ * Translates the first sbatch option of a NULL-terminated argument list: "--gres=gpu:1" becomes
+ * "--gpus=1". Returns the number of arguments consumed; 0: unknown option or invalid value.
+ * *ret_ours is NULL if there is no equivalent; the caller frees it.
  */
 size_t sbatch_translate_option(char *const *words, char **ret_ours);
 

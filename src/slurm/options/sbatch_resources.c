@@ -8,7 +8,7 @@
 #include "base/cleanup.h"
 #include "core/job/job.h"
 
-#define CPU 1000u /* thousandths */
+#define CPU 1000u /* millicores per CPU */
 
 int resource_parse_mem(const char *words, struct resource_amount *ret, struct err *e)
 {
@@ -41,10 +41,10 @@ static int needs_gpu(const struct resource_amount *a, const struct resource_coun
     if (!a->words || a->per != PER_GPU || of->gpus)
         return 0;
     return err_set(e, -EINVAL,
-                   "this is for each GPU, and no line asks for one; write #SBATCH --gpus=1, too");
+                   "this option is per GPU, but no GPU is requested; write #SBATCH --gpus=1, too");
 }
 
-/* Thousandths, of the whole job; one for each task where nothing is said, as there. */
+/* Millicores of the whole job. As in Slurm, the default is one CPU per task. */
 static uint64_t all_cpus(const struct resource_amount *cpus, const struct resource_counts *of)
 {
     if (!cpus->words)

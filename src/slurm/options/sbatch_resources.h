@@ -1,13 +1,13 @@
 /*
- * sbatch_resources.h - memory and CPUs, as sbatch is asked for them. Inside slurm/options/sbatch.c.
+ * sbatch_resources.h - converts sbatch's memory and CPU options. Private to slurm/options.
  *
- * Slurm counts them for the node, for each of its CPUs or GPUs, or for each task that srun starts;
- * Divvy for each of its own tasks, of which a script has one, or one for each slice.
+ * Slurm counts them per node, CPU, GPU or srun task. Divvy counts them per Divvy task, and a script
+ * has one such task, or one per slice.
  *
  *     --ntasks=4 --cpus-per-task=2 --mem-per-cpu=1G --gres=gpu:1g.10gb:2
- *     // 8 CPUs and 8 GiB; each of two slices has 4 and 4 GiB
+ *     // 8 CPUs and 8 GiB in total; each of the two slices gets 4 CPUs and 4 GiB
  *
- * Pure.
+ * No I/O.
  */
 #ifndef DIVVY_SLURM_OPTIONS_SBATCH_RESOURCES_H
 #define DIVVY_SLURM_OPTIONS_SBATCH_RESOURCES_H
@@ -20,25 +20,28 @@
 enum resource_basis { PER_NODE = 0, PER_TASK, PER_CPU, PER_GPU };
 
 struct resource_amount {
-    const char *words;       /* as it stood; NULL: not said */
-    enum resource_basis per; /* of what */
-    uint64_t n;              /* MiB, or thousandths of a CPU */
+    const char *words;       /* as written; NULL: not given */
+    enum resource_basis per; /* what the amount applies to */
+    uint64_t n;              /* MiB, or millicores */
     unsigned line;
 };
 
-/* For how many: all at least 1, but for the GPUs. */
+/* Multipliers. All are at least 1, except `gpus`. */
 struct resource_counts {
-    uint32_t tasks;  /* of srun */
+    uint32_t tasks;  /* srun tasks */
     uint32_t gpus;   /* 0: none */
-    uint32_t slices; /* tasks of ours */
+    uint32_t slices; /* Divvy tasks */
 };
 
-/* "4G", or "4000" for so many MiB; 0 for all that the machine has. -EINVAL, -ERANGE. */
+/* Parses "4G", "4000" (MiB) or "0" (all of the node's memory). -EINVAL, -ERANGE. */
 int resource_parse_mem(const char *words, struct resource_amount *ret, struct err *e);
-/* "4", "1.5". -EINVAL. */
+/* Parses "4" or "1.5". -EINVAL. */
 int resource_parse_cpus(const char *words, struct resource_amount *ret, struct err *e);
 
-/* What our --mem and --cpus are to say; NULL: nothing. Caller frees. -EINVAL: for GPUs, without one. */
+/*
+ * The value for Divvy's --mem or --cpus, or NULL if none is needed. Caller frees. -EINVAL: the
+ * amount is per GPU, and the job has none.
+ */
 int resource_translate_mem(const struct resource_amount *mem, const struct resource_amount *cpus,
                            const struct resource_counts *of, char **ret, struct err *e);
 int resource_translate_cpus(const struct resource_amount *cpus, const struct resource_counts *of,

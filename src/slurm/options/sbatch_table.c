@@ -111,7 +111,7 @@ static const struct sbatch_option known[] = {
 };
 #define KNOWN (sizeof known / sizeof *known)
 
-/* These are known by their whole names alone, so that abbreviations of the others stay clear. */
+/* Matched only by full name, so that abbreviations of the other options stay unambiguous. */
 static const struct sbatch_option rare[] = {
     { "cluster", 0, NULL, IGNORED_OPTION },
     { "consolidate-segments", 0, NULL, IGNORED_FLAG },
@@ -140,8 +140,8 @@ bool sbatch_takes_value(const struct sbatch_option *k)
            k->how != SUBMIT_FLAG;
 }
 
-/* The only one that begins so, as getopt takes it. */
-static const struct sbatch_option *find_short(const char *name, size_t len)
+/* The option with this unique prefix, as in getopt. */
+static const struct sbatch_option *find_by_prefix(const char *name, size_t len)
 {
     const struct sbatch_option *found = NULL;
     for (size_t i = 0; i < KNOWN; i++)
@@ -188,13 +188,13 @@ const struct sbatch_option *sbatch_find(const char *word, const char **ret_value
     }
     const struct sbatch_option *k = word[1] == '-' ? find_rare(word + 2, len) : NULL;
     if (!k && word[1] == '-')
-        k = find_short(word + 2, len);
+        k = find_by_prefix(word + 2, len);
     *ret_value = k && word[2 + len] ? word + 3 + len : NULL;
     return k;
 }
 
-/* The first of all options that say the same. */
-static enum sbatch_conversion matter_of(enum sbatch_conversion how)
+/* Maps options that control the same setting to one representative. */
+static enum sbatch_conversion setting_of(enum sbatch_conversion how)
 {
     switch (how) {
     case GRES:
@@ -215,8 +215,8 @@ static enum sbatch_conversion matter_of(enum sbatch_conversion how)
 
 bool sbatch_same_setting(const struct sbatch_option *a, const struct sbatch_option *b)
 {
-    enum sbatch_conversion matter = matter_of(a->how);
+    enum sbatch_conversion matter = setting_of(a->how);
     bool shared =
         matter == GPUS || matter == MEM || matter == CPUS || matter == TASKS || matter == REQUEUE;
-    return a == b || (shared && matter == matter_of(b->how));
+    return a == b || (shared && matter == setting_of(b->how));
 }

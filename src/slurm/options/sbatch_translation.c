@@ -17,7 +17,7 @@ void translation_emit(struct translation *t, char *take_word)
 int translation_fail(const struct translation *t, const char *why)
 {
     return t->line ? err_set(t->e, -EINVAL, "%s:%u: %s", t->file, t->line, why)
-                   : err_set(t->e, -EINVAL, "%s", why); /* of the command line */
+                   : err_set(t->e, -EINVAL, "%s", why); /* from the command line */
 }
 
 void translation_ignore(struct translation *t, const char *word)
@@ -71,7 +71,7 @@ static int emit_gpus(struct translation *t, const struct gres_request *gpu)
     return 0;
 }
 
-static void tell_number(struct translation *t, const char *name, uint64_t n)
+static void set_env_number(struct translation *t, const char *name, uint64_t n)
 {
     auto_free char *number = text_fmt("%" PRIu64, n);
     translation_set_env(t, name, number);
@@ -87,7 +87,7 @@ static int emit_amounts(struct translation *t, const struct gres_request *gpu)
                                   .slices = gpu->profile[0] ? gpu->count : 1 };
     struct err e = ERR_INIT;
     auto_free char *mem = NULL, *cpus = NULL;
-    if (t->own_gpu) /* how many there are stands elsewhere */
+    if (t->own_gpu) /* the GPU count is not known here */
         of.gpus = 1;
     t->line = t->cpus.line;
     if (resource_translate_cpus(&t->cpus, &of, &cpus, &e) < 0)
@@ -102,12 +102,12 @@ static int emit_amounts(struct translation *t, const struct gres_request *gpu)
     if (mem)
         translation_emit(t, text_fmt("--mem=%s", mem));
     if (mem && t->mem.n)
-        tell_number(t, names[t->mem.per], t->mem.n);
+        set_env_number(t, names[t->mem.per], t->mem.n);
     return 0;
 }
 
-/* There is one machine, and how many sockets it has is said beside it. */
-static int settle_sockets(struct translation *t)
+/* Multiplies per-socket GPU requests by the number of sockets that another option gives. */
+static int resolve_per_socket(struct translation *t)
 {
     for (size_t i = 0; i < t->ask_count; i++) {
         struct gres_request *a = &t->asks[i];
@@ -120,19 +120,19 @@ static int settle_sockets(struct translation *t)
             return -EINVAL;
         a->count *= a->per_socket ? t->sockets : 1;
         if (a->count > REQUEST_TASKS_MAX)
-            return translation_fail(t, "these are too many GPUs");
+            return translation_fail(t, "too many GPUs are requested");
     }
     return 0;
 }
 
-/* --ntasks-per-gpu tells the number of tasks by the GPUs, or that of GPUs by the tasks. */
-static int settle_per_gpu(struct translation *t, struct gres_request *gpu)
+/* --ntasks-per-gpu derives the task count from the GPU count, or the reverse. */
+static int resolve_tasks_per_gpu(struct translation *t, struct gres_request *gpu)
 {
     uint32_t per_gpu = t->tasks_per_gpu;
     t->line = t->tasks_per_gpu_line;
     if (!per_gpu || t->own_gpu)
         return 0;
-    tell_number(t, "NTASKS_PER_GPU", per_gpu);
+    set_env_number(t, "NTASKS_PER_GPU", per_gpu);
     if (gpu->count && !t->tasks)
         t->tasks = gpu->count * per_gpu;
     else if (!gpu->count && !t->tasks)
@@ -141,23 +141,23 @@ static int settle_per_gpu(struct translation *t, struct gres_request *gpu)
     if (!gpu->count)
         *gpu =
             (struct gres_request){ .line = t->line, .count = (t->tasks + per_gpu - 1) / per_gpu };
-    return t->tasks <= REQUEST_TASKS_MAX ? 0 : translation_fail(t, "these are too many tasks");
+    return t->tasks <= REQUEST_TASKS_MAX ? 0 : translation_fail(t, "too many tasks are requested");
 }
 
-/* A script that was written for sbatch runs once, and srun in it starts the others. */
+/* An sbatch script runs once; srun inside it starts the tasks. */
 int translation_finish(struct translation *t)
 {
     struct gres_request gpu = { .count = 0 };
     struct err e = ERR_INIT;
-    int r = settle_sockets(t);
+    int r = resolve_per_socket(t);
     if (r == 0 && gres_combine(t->asks, t->ask_count, &t->tasks, &gpu, &t->line, &e) < 0)
         return translation_fail(t, e.text);
     if (r == 0)
-        r = settle_per_gpu(t, &gpu);
+        r = resolve_tasks_per_gpu(t, &gpu);
     if (r == 0)
         r = emit_gpus(t, &gpu);
     if (r == 0 && t->gpus_per_task && !t->own_gpu)
-        tell_number(t, "GPUS_PER_TASK", t->gpus_per_task);
+        set_env_number(t, "GPUS_PER_TASK", t->gpus_per_task);
     if (r == 0)
         r = emit_amounts(t, &gpu);
     t->line = t->requeue_line;

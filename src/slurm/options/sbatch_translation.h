@@ -1,8 +1,8 @@
 /*
- * sbatch_translation.h - what the options of sbatch come to, while they are read. Inside slurm/options/sbatch.c.
+ * sbatch_translation.h - state of an sbatch option translation. Private to slurm/options.
  *
- * One option may say what another means: GPUs for each task need the number of tasks, memory for
- * each CPU that of CPUs. What stands alone is written at once, the rest by translation_finish.
+ * Some options depend on others: GPUs per task need the task count, and memory per CPU needs the
+ * CPU count. Independent options are emitted immediately, the rest by translation_finish.
  */
 #ifndef DIVVY_SLURM_OPTIONS_SBATCH_TRANSLATION_H
 #define DIVVY_SLURM_OPTIONS_SBATCH_TRANSLATION_H
@@ -19,18 +19,18 @@ struct translation {
     unsigned line;
     struct script_options *ret;
     struct text left_out;
-    const char *requeue; /* --requeue-on-fault or --no-requeue; NULL: neither was said */
+    const char *requeue; /* --requeue-on-fault or --no-requeue; NULL: neither */
     unsigned requeue_line;
-    bool own_gpu;   /* said elsewhere, which counts */
-    bool by_sbatch; /* which looks itself for what is about how to submit */
+    bool own_gpu;   /* Divvy options specify the GPUs and take precedence */
+    bool by_sbatch; /* called by sbatch, which handles SUBMIT_FLAG options */
     struct gres_request *asks;
     size_t ask_count, ask_alloc;
     struct resource_amount mem, cpus;
-    struct text told;       /* what the job finds of it in its environment: ",NAME=VALUE" */
-    uint32_t tasks;         /* 0: not said */
-    uint32_t sockets;       /* the same */
-    uint32_t gpus_per_task; /* 0: not said */
-    uint32_t tasks_per_gpu; /* 0: not said */
+    struct text told;       /* variables for the job's environment: ",NAME=VALUE" */
+    uint32_t tasks;         /* 0: not given */
+    uint32_t sockets;       /* 0: not given */
+    uint32_t gpus_per_task; /* 0: not given */
+    uint32_t tasks_per_gpu; /* 0: not given */
     unsigned tasks_per_gpu_line;
     char *gpu_error; /* see translation_unusable_gpu; owned; NULL: none */
     unsigned gpu_error_line;
@@ -38,10 +38,10 @@ struct translation {
     struct err *e;
 };
 
-/* One more word of ours, of the line that is read. */
+/* Appends a Divvy option for the current line. Takes ownership of `take_word`. */
 void translation_emit(struct translation *t, char *take_word);
 
-/* -EINVAL with the line, if it has one. */
+/* Returns -EINVAL. The message starts with file and line if the option is from a script. */
 int translation_fail(const struct translation *t, const char *why);
 
 /* Adds an option to the warning about ignored options. */
@@ -55,10 +55,10 @@ int translation_unusable_gpu(struct translation *t, const char *word, const char
 /* Leaves `word` out; `why` becomes an error if nothing else requests a GPU. */
 void translation_maybe_gpu(struct translation *t, const char *word, const char *why);
 
-/* The job finds SLURM_NAME in its environment. Only what was asked for: programs go by that. */
+/* Sets SLURM_<name> in the job's environment. Only for options given: programs test for them. */
 void translation_set_env(struct translation *t, const char *name, const char *value);
 
-/* Writes what several lines say together. -EINVAL. */
+/* Emits the options that depend on several lines. -EINVAL. */
 int translation_finish(struct translation *t);
 
 #endif

@@ -1,22 +1,23 @@
 /*
- * sbatch_values.h - values of sbatch's that we write in another way. Inside slurm/options/sbatch.c. Pure.
+ * sbatch_values.h - converts option values from sbatch's syntax to Divvy's. Private to
+ * slurm/options. No I/O.
  */
 #ifndef DIVVY_SLURM_OPTIONS_SBATCH_VALUES_H
 #define DIVVY_SLURM_OPTIONS_SBATCH_VALUES_H
 
 /*
- * The name of an output file: signs that say of sbatch's own script what is always the same
- * (%s %n %J) are replaced, the others are ours, too. With a backslash in it all of them stay as
- * they are, and the backslash goes. Caller frees.
+ * Converts a filename pattern. %s, %n and %J are replaced by what they mean for a batch script;
+ * Divvy understands the other specifiers. As in Slurm, a backslash anywhere disables all specifiers
+ * and is removed. Caller frees.
  */
 char *sbatch_translate_output(const char *words);
 
-/* "7,8" is "afterany:7,afterany:8". Caller frees. */
+/* "7,8" becomes "afterany:7,afterany:8". Caller frees. */
 char *sbatch_translate_dependency(const char *words);
 
 /*
- * Of --export what our --env is to say: without ALL, what a login sets and what is named. Names
- * that are not set do no harm. Caller frees.
+ * Converts --export to a value for --env. Without ALL, the job gets the login variables and those
+ * named; names that are not set are skipped. Caller frees.
  */
 char *sbatch_translate_export(const char *words);
 

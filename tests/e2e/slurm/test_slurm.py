@@ -97,7 +97,7 @@ def test_no_job_of_a_busy_cluster_loses_its_slice(box: harness.Box, site: pathli
             "request": {"kind": "slices", "profile": "1g.10gb", "count": 1}})
         assert status == 200, answer
     said = divvy.run("slurm", "sync", "--once", "--dir", site, env={"PATH": f"{site}:{divvy.env['PATH']}"}).stdout
-    assert "job 6: its slice is given back" in said and "job 5" not in said
+    assert "job 6: has ended, so its slice is released" in said and "job 5" not in said
     assert [one["holder"]["id"] for one in divvy.json("lease")["leases"]] == ["5"]
 
 
@@ -126,7 +126,7 @@ def test_it_says_why_it_cannot_look(box: harness.Box, site: pathlib.Path) -> Non
         return done.stderr
     assert "has no NodeName line for elsewhere" in refused("--dir", site, "--node", "elsewhere")
     (site / "nodes.conf").write_text("include slurm.conf\n")
-    assert "include each other" in refused("--dir", site)
+    assert "form a cycle" in refused("--dir", site)
     (site / "nodes.conf").unlink()
     assert "nodes.conf" in refused("--dir", site)
     assert f"there is no slurm.conf in {site / 'none'}" in refused("--dir", site / "none")

@@ -74,7 +74,7 @@ def test_each_task_of_an_array_has_its_file(slurm, divvy, box):
     ("--gres=gpu:9 --wrap true", 1, "Batch job submission failed: "), ("-t soon --wrap true", 255, "soon"),
     ("nofile.sh", 1, "error: Unable to open file nofile.sh"), ("--nodes=2 --wrap true", 255, "one machine"),
     ("--nosuch --wrap true", 255, "--nosuch"), ("--wrap 'exit 7' --wait", 7, ""),
-    ("--wrap 'kill -9 $$' --wait", 1, ""), ("--gpus=1 --gres=gpu:2 --wrap true", 255, "asked for already, by --gpus"),
+    ("--wrap 'kill -9 $$' --wait", 1, ""), ("--gpus=1 --gres=gpu:2 --wrap true", 255, "already requested by --gpus"),
 ])
 def test_how_sbatch_exits(slurm, words, status, said):
     assert said in slurm(f"sbatch {words}", status).stderr
@@ -95,7 +95,7 @@ def test_variables_count_before_the_script_and_after_the_command_line(slurm, div
     for words, limit, asks in ("", 5, "2 whole cards"), ("-t 7 --gpus=1", 7, "1 whole card"):
         seen = divvy.show(int(slurm(f"{said} sbatch --parsable {words} job.sh").stdout))
         assert (seen["name"], seen["limit_us"], seen["asks"]) == ("mine", limit * 60 * 10**6, asks)
-    assert "sbatch: the environment says SBATCH_GRES=gpu:9\n" in slurm("SBATCH_GRES=gpu:9 sbatch job.sh", 1).stderr
+    assert "sbatch: options from the environment: SBATCH_GRES=gpu:9\n" in slurm("SBATCH_GRES=gpu:9 sbatch job.sh", 1).stderr
     assert slurm("SALLOC_GRES=gpu:1 SALLOC_JOB_NAME=ours salloc bash -c "
                  "'echo ${CUDA_VISIBLE_DEVICES:0:4} $SLURM_JOB_NAME'").stdout == "GPU- ours\n"
 
@@ -276,7 +276,7 @@ def test_a_job_is_put_back_and_held(slurm, divvy):
     tasks = submitted(slurm, f"-J many -d afterok:{job} --array=1-3 --wrap true")
     slurm("scontrol hold jobname=many")
     assert slurm(f"squeue -h -j {tasks} -o %r").stdout == "JobHeldUser\n"
-    assert "is called nobody" in slurm("scontrol hold jobname=nobody", 1).stderr
+    assert "no pending job named nobody" in slurm("scontrol hold jobname=nobody", 1).stderr
     assert "\nsleep 60\n" in slurm(f"sacct -B -j {job}").stdout
 
 

@@ -79,7 +79,7 @@ def test_each_step_and_each_process_has_cards_of_its_own(divvy, box):
     assert lines_of(log, "pair") == [["0", "0"], ["1", "0"], ["2", "1"], ["3", "1"]]
     assert lines_of(log, "all") == [["0,1"]] * 2
     assert lines_of(log, "none") == [["[]"]] and lines_of(log, "status") == [["125"]]
-    assert "asks for 3 GPUs, and the job has 2" in log.read_text() and "taken" not in log.read_text()
+    assert "requests 3 GPUs, but the job has 2" in log.read_text() and "taken" not in log.read_text()
 
 
 def test_one_process_can_have_several_slices(divvy, box):
@@ -172,7 +172,7 @@ def test_labelled_output_that_is_lost_is_no_success(divvy, box):
     assert divvy.wait(job)["state"] == "completed"
     said = log.read_text()
     assert [line for line in said.splitlines() if line.startswith("got")] == ["got 1", "got 0"], said
-    assert "what process 3 wrote could not be passed on: No space left on device" in said
+    assert "cannot forward the output of task 3: No space left on device" in said
 
 
 def test_labels_wait_for_a_reader_whatever_the_pipe_says(divvy, box):
@@ -223,7 +223,7 @@ def test_what_srun_cannot_do_it_says(divvy, box):
     assert divvy.wait(job)["state"] == "failed"
     said = log.read_text()
     assert "got 125" in said and "SLURM_PROCID" in said and "one machine" in said
-    assert "which command" in said and "--nonsense" in said
+    assert "the command is missing" in said and "--nonsense" in said
 
 
 def test_several_slices_in_a_container_are_refused(divvy, box):

@@ -10,7 +10,7 @@
 #include "base/text.h"
 #include "core/job/job.h"
 
-/* Names of the job's own, and those that a login sets. */
+/* The job's own variables and the login variables are always exported. */
 static bool is_kept(const char *entry)
 {
     static const char *const names[] = { "SLURM", "DIVVY_",   "CUDA_", "NVIDIA_", "SPANK_", "PATH=",

@@ -1,10 +1,10 @@
 /*
- * env.h - the environment of a process of srun: that of srun, and what Slurm tells each process.
+ * env.h - the environment of an srun task: srun's own, plus Slurm's per-task variables.
  *
  *     env = srun_env(environ, "ALL,EPOCHS=3", &(struct srun_process){ 2, 4, "node1", NULL });
  *     // SLURM_PROCID=2, SLURM_NTASKS=4, …
  *
- * Pure.
+ * No I/O.
  */
 #ifndef DIVVY_CMD_SLURM_SRUN_ENV_H
 #define DIVVY_CMD_SLURM_SRUN_ENV_H
@@ -17,12 +17,13 @@
 struct srun_process {
     uint32_t number, count;
     const char *host;
-    const char *gpus; /* CUDA_VISIBLE_DEVICES; NULL: as it is */
+    const char *gpus; /* CUDA_VISIBLE_DEVICES; NULL: unchanged */
 };
 
 /*
- * `words` is what --export says; NULL: all. Without "ALL" it is what is named, and what the job and
- * a login set, for without PATH no program is found. Caller frees with strv_free.
+ * `words` is the value of --export; NULL means ALL. Without ALL, the result has the named variables
+ * plus the job's and the login variables, since no program is found without PATH. The caller frees
+ * it with strv_free.
  */
 char **srun_env(char *const *env, const char *words, const struct srun_process *p);
 

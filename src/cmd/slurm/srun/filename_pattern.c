@@ -7,10 +7,10 @@
 #include "base/text.h"
 #include "core/job/filename_pattern.h"
 
-static void add_one(struct text *t, const char *at, const struct filename_specifier *sign,
+static void add_one(struct text *t, const char *at, const struct filename_specifier *spec,
                     const struct srun_pattern_values *n)
 {
-    char letter = sign->letter;
+    char letter = spec->letter;
     const char *words = letter == 'N'   ? n->host
                         : letter == 'u' ? n->user
                         : letter == 'x' ? n->name
@@ -21,13 +21,13 @@ static void add_one(struct text *t, const char *at, const struct filename_specif
                       : letter == 'a'                ? n->index
                       : letter == 't'                ? n->process
                       : letter == 's'                ? n->step
-                                                     : 0; /* of %n */
+                                                     : 0; /* %n: node 0 */
     if (words)
         text_add(t, words);
     else if (letter && strchr("jJAatsn", letter))
-        text_addf(t, "%0*" PRIu64, sign->width, number);
+        text_addf(t, "%0*" PRIu64, spec->width, number);
     else
-        text_addn(t, at, sign->len);
+        text_addn(t, at, spec->len);
     if (letter == 'J')
         text_addf(t, ".%" PRIu32, n->step);
 }
@@ -35,27 +35,27 @@ static void add_one(struct text *t, const char *at, const struct filename_specif
 char *srun_expand_pattern(const char *words, const struct srun_pattern_values *n)
 {
     struct text t = TEXT_INIT;
-    struct filename_specifier sign;
+    struct filename_specifier spec;
     if (strchr(words, '\\')) {
         for (const char *p = words; *p; p++)
             text_addn(&t, p, *p != '\\');
         return t.buf ? text_take(&t) : text_dup("");
     }
-    for (const char *p = words; *p; p += sign.len) {
-        sign = filename_specifier(p);
-        add_one(&t, p, &sign, n);
+    for (const char *p = words; *p; p += spec.len) {
+        spec = filename_specifier(p);
+        add_one(&t, p, &spec, n);
     }
     return text_take(&t);
 }
 
 bool srun_pattern_has_step(const char *words)
 {
-    struct filename_specifier sign;
+    struct filename_specifier spec;
     if (words && strchr(words, '\\'))
         return false;
-    for (const char *p = words; p && *p; p += sign.len) {
-        sign = filename_specifier(p);
-        if (sign.letter == 's' || sign.letter == 'J')
+    for (const char *p = words; p && *p; p += spec.len) {
+        spec = filename_specifier(p);
+        if (spec.letter == 's' || spec.letter == 'J')
             return true;
     }
     return false;

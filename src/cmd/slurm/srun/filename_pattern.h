@@ -1,11 +1,11 @@
 /*
- * filename_pattern.h - the files that srun's -o, -e and -i name: "%A_%a_%t.log", "out-%3t".
+ * filename_pattern.h - filename patterns of srun's -o, -e and -i: "%A_%a_%t.log", "out-%3t".
  *
- *     %j job   %A %a array and index   %J job.step   %s step   %t process   %n node (0)
- *     %N host   %u user   %x the job's name   %% a percent sign
+ *     %j job   %A %a array and index   %J job.step   %s step   %t task   %n node (0)
+ *     %N host   %u user   %x job name   %% a percent sign
  *
- * Numbers take a width up to 10: "%3t" is 007. Other signs stay as they are. In a name with a
- * backslash all do, and the backslash goes. Pure.
+ * Numbers take a width of up to 10: "%3t" gives 007. Other specifiers are kept literally. A
+ * backslash anywhere disables all specifiers and is removed. No I/O.
  */
 #ifndef DIVVY_CMD_SLURM_SRUN_FILENAME_PATTERN_H
 #define DIVVY_CMD_SLURM_SRUN_FILENAME_PATTERN_H
@@ -15,7 +15,7 @@
 
 /* All borrowed. */
 struct srun_pattern_values {
-    uint64_t job, array, index; /* array: the job itself where there is none */
+    uint64_t job, array, index; /* array: the job ID if it is not an array task */
     uint32_t step, process;
     const char *host, *user, *name;
 };
@@ -23,12 +23,12 @@ struct srun_pattern_values {
 /* Caller frees. */
 char *srun_expand_pattern(const char *words, const struct srun_pattern_values *n);
 
-/* Has a name the step's number? NULL has none. */
+/* Does the pattern use the step ID? False for NULL. */
 bool srun_pattern_has_step(const char *words);
 
 /*
- * "none" is no file, "all" is that of srun, and a number means the one process that has it. The name
- * that is left for `process`; NULL: it has that of srun. `words` may be NULL.
+ * The pattern for task `process`, or NULL if it inherits srun's stream. "none" means /dev/null,
+ * "all" or NULL means srun's stream, and a number gives srun's stream to that task only.
  */
 const char *srun_pattern_for_task(const char *words, uint32_t process);
 

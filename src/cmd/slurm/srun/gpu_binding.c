@@ -36,14 +36,14 @@ uint32_t srun_count_gpus(const char *visible)
     return n;
 }
 
-/* "single:2": so many; 0: it is another word. */
+/* The number after the prefix `how`: 2 for "single:2". 0: another binding. */
 static uint32_t bound(const char *bind, const char *how)
 {
     const char *p = bind && text_starts(bind, "verbose,") ? bind + strlen("verbose,") : bind;
     return p && text_starts(p, how) ? (uint32_t)strtoul(p + strlen(how), NULL, 10) : 0;
 }
 
-/* The `i`th of "map_gpu:0,1", which begins anew behind its end. */
+/* Entry `i` of "map_gpu:0,1", wrapping around at the end. */
 static uint32_t mapped(const char *bind, uint32_t i)
 {
     const char *list = bind + strlen("map_gpu:");
@@ -52,8 +52,8 @@ static uint32_t mapped(const char *bind, uint32_t i)
     return (uint32_t)strtoul(list, NULL, 0);
 }
 
-static struct attach_gpus share(const struct srun_gpus *g, uint32_t i, uint32_t count,
-                                uint32_t there)
+static struct attach_gpus gpus_for_task(const struct srun_gpus *g, uint32_t i, uint32_t count,
+                                        uint32_t there)
 {
     uint32_t each = g->per_task ? g->per_task : bound(g->bind, "per_task:");
     uint32_t tasks = g->tasks_per ? g->tasks_per : bound(g->bind, "single:");
@@ -79,20 +79,21 @@ static struct attach_gpus share(const struct srun_gpus *g, uint32_t i, uint32_t 
 int srun_bind_gpus(const struct srun_gpus *g, uint32_t i, uint32_t count, uint32_t there,
                    struct attach_gpus *ret, struct err *e)
 {
-    struct attach_gpus c = share(g, i, count, there);
+    struct attach_gpus c = gpus_for_task(g, i, count, there);
     bool fits = c.all <= there && (uint64_t)c.from + c.count <= c.all;
     *ret = fits ? c : (struct attach_gpus){ .all = 0 };
     if (fits || g->of_job)
         return 0;
     if (c.all > there)
-        return err_set(e, -EINVAL, "this step asks for %" PRIu32 " GPUs, and the job has %" PRIu32,
+        return err_set(e, -EINVAL, "this step requests %" PRIu32 " GPUs, but the job has %" PRIu32,
                        c.all, there);
     return err_set(e, -EINVAL,
-                   "process %" PRIu32 " is to have GPU %" PRIu32 ", and the step has %" PRIu32, i,
-                   c.from + c.count - 1, c.all);
+                   "task %" PRIu32 " is bound to GPU %" PRIu32
+                   ", but the step's GPU count is %" PRIu32,
+                   i, c.from + c.count - 1, c.all);
 }
 
-/* Where the `n`th word after `s` begins. */
+/* Skips `n` comma-separated entries. */
 static const char *after(const char *s, uint32_t n)
 {
     for (; n && *s; n--) {

@@ -1,8 +1,8 @@
 /*
- * srun - what scripts that were written for Slurm call to start their tasks.
+ * srun - starts the tasks of a job step, for scripts written for Slurm.
  *
- * Inside a job it starts nothing itself: the job's supervisor does, a process
- * in the task of each slice. Elsewhere it becomes a job of its own.
+ * Inside a job, srun forks nothing itself: it asks the job's supervisor to start each process in
+ * the task of a slice. Outside a job, it creates one.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -29,24 +29,24 @@
 #include "cmd/slurm/srun/options.h"
 
 #define STATUS_DIVVY_FAILED 125
-#define AGAIN_NS 20000000
-#define TELL_AFTER 100 /* tries: two seconds */
+#define RETRY_NS 20000000
+#define REPORT_AFTER 100 /* retries before reporting the wait: two seconds */
 
 struct process {
-    int sock; /* -1: it has ended */
+    int sock; /* -1: it has exited */
     struct job_exit end;
-    struct label labels[2]; /* of its output and its error, with --label */
+    struct label labels[2]; /* for stdout and stderr, with --label */
 };
 
 struct step {
     const struct srun_options *words;
-    char *door; /* of the supervisor */
+    char *socket_path; /* the supervisor's socket */
     char *cwd;
     uint64_t job_id;
-    uint32_t job_tasks; /* slices, or 1 */
-    uint32_t first;     /* of them, where the first process goes */
-    bool nested;        /* srun is in a step, or in a task, that has a slice already */
-    uint32_t number;    /* of the step, where names of files have it */
+    uint32_t job_tasks; /* the number of slices, or 1 */
+    uint32_t first;     /* the job task that runs the first process */
+    bool nested;        /* srun runs in a step or task that already has a slice */
+    uint32_t number;    /* step ID; set only if a filename pattern uses it */
     struct process *all;
     uint32_t count, running;
     int signals, worst;
@@ -54,7 +54,7 @@ struct step {
 
 static void say(const char *text)
 {
-    (void)fprintf(stderr, "srun: %s\n", text); /* nobody reads: nothing to be done */
+    (void)fprintf(stderr, "srun: %s\n", text); /* errors on stderr cannot be reported */
 }
 
 static uint64_t number_of(const char *name, uint64_t fallback)
@@ -66,7 +66,7 @@ static uint64_t number_of(const char *name, uint64_t fallback)
     return n;
 }
 
-/* Where the job is, as its environment tells. */
+/* Locates the job from the environment. */
 static int find_job(struct step *s, struct err *e)
 {
     const char *attempt = getenv("DIVVY_ATTEMPT");
@@ -76,17 +76,17 @@ static int find_job(struct step *s, struct err *e)
             e, -ESRCH,
             "this is no job of Divvy; srun works only in a script that divvy submit runs");
     auto_free char *below = text_fmt(PATH_ATTACH_DIR "/%s.sock", attempt);
-    s->door = file_under(root, below);
+    s->socket_path = file_under(root, below);
     s->job_id = strtoull(attempt, NULL, 10);
     s->job_tasks = (uint32_t)number_of("DIVVY_SRUN_TASKS", 1);
     s->nested = getenv("SLURM_STEP_ID") || !getenv("DIVVY_SRUN_TASKS");
     s->first = s->nested ? (uint32_t)number_of("DIVVY_TASK_ID", 0) : 0;
     if (srun_pattern_has_step(s->words->output) || srun_pattern_has_step(s->words->error) ||
         srun_pattern_has_step(s->words->input))
-        s->number = step_next_id(s->door);
+        s->number = step_next_id(s->socket_path);
     s->count = s->words->tasks ? s->words->tasks : (uint32_t)number_of("SLURM_NTASKS", 1);
     if (s->count > REQUEST_TASKS_MAX)
-        return err_set(e, -EINVAL, "%u processes are too many, %d work", s->count,
+        return err_set(e, -EINVAL, "%u tasks are too many; the maximum is %d", s->count,
                        REQUEST_TASKS_MAX);
     auto_free char *here = getcwd(NULL, 0);
     if (!here)
@@ -122,13 +122,16 @@ static const char *env_or(const char *name, const char *fallback)
     return value ? value : fallback;
 }
 
-/* What it is to see, and that word by word where no other step is to be asked. */
+/*
+ * Selects the GPUs of process `i`. Also sets *ret_words to its CUDA_VISIBLE_DEVICES if the
+ * supervisor need not coordinate with other steps.
+ */
 static int find_gpus(const struct step *s, uint32_t i, struct attach_gpus *ret, char **ret_words,
                      struct err *e)
 {
     const char *visible = getenv("CUDA_VISIBLE_DEVICES");
     struct srun_gpus g = s->words->gpus;
-    if (s->job_tasks > 1 || !visible) /* each has a slice, and its name */
+    if (s->job_tasks > 1 || !visible) /* each task already sees only its own slice */
         return 0;
     if (g.said && !g.step) {
         *ret_words = text_dup("");
@@ -159,7 +162,7 @@ static char *file_name(const struct step *s, const char *words, uint32_t i)
     return srun_expand_pattern(words, &names);
 }
 
-/* Has each process a file of its own? */
+/* Does the pattern give each process its own file? */
 static bool by_process(const struct step *s, const char *words)
 {
     auto_free char *first = words ? file_name(s, words, 0) : NULL;
@@ -167,7 +170,7 @@ static bool by_process(const struct step *s, const char *words)
     return !text_same(first, second);
 }
 
-/* The file that `words` names for process `i`; -1: none is named. */
+/* Opens the file that the pattern gives for process `i`; leaves *ret_fd unchanged if none. */
 static int open_file(const struct step *s, const char *words, uint32_t i, int flags, int *ret_fd,
                      struct err *e)
 {
@@ -188,27 +191,27 @@ static void files_done(struct files *f)
     const int all[] = { f->in, f->out, f->error };
     for (size_t i = 0; i < 3; i++)
         if (all[i] >= 0)
-            (void)close(all[i]); /* the process has its own */
+            (void)close(all[i]); /* the process has its own copy */
 }
 
 static int files_open(const struct step *s, uint32_t i, struct files *f, struct err *e)
 {
-    /* Several that write one file add to it; each empties it only before any has written. */
+    /* Processes that share a file append to it; only the first truncates it. */
     int flags = O_WRONLY | O_CREAT | O_APPEND;
     int truncate = s->words->append ? 0 : O_TRUNC;
-    int anew = i == 0 || by_process(s, s->words->output) ? truncate : 0;
-    int anew_error = i == 0 || by_process(s, s->words->error) ? truncate : 0;
-    /* One input cannot be read by several. */
+    int truncate_output = i == 0 || by_process(s, s->words->output) ? truncate : 0;
+    int truncate_error = i == 0 || by_process(s, s->words->error) ? truncate : 0;
+    /* Only the first process inherits standard input. */
     int r = open_file(s, i > 0 && !s->words->input ? "/dev/null" : s->words->input, i, O_RDONLY,
                       &f->in, e);
     if (r == 0)
-        r = open_file(s, s->words->output, i, flags | anew, &f->out, e);
+        r = open_file(s, s->words->output, i, flags | truncate_output, &f->out, e);
     if (r == 0)
-        r = open_file(s, s->words->error, i, flags | anew_error, &f->error, e);
+        r = open_file(s, s->words->error, i, flags | truncate_error, &f->error, e);
     return r;
 }
 
-/* Puts a pipe before each of the two; what they were is where it leads. */
+/* Replaces stdout and stderr with pipes whose labelled lines go to the original files. */
 static int add_labels(struct step *s, uint32_t i, struct files *f, struct err *e)
 {
     int out = f->out >= 0 ? f->out : STDOUT_FILENO;
@@ -226,30 +229,31 @@ static int add_labels(struct step *s, uint32_t i, struct files *f, struct err *e
     return 0;
 }
 
-static void take_labels(const struct step *s)
+static void forward_labels(const struct step *s)
 {
     for (uint32_t i = 0; i < s->count; i++)
         for (size_t k = 0; k < 2; k++)
             label_forward(&s->all[i].labels[k]);
 }
 
-/* Waits for as long as it may work later. */
+/* Retries for as long as the supervisor returns -EAGAIN. */
 static int start_when_free(const struct step *s, const struct step_request *ask, int *ret_sock,
                            struct err *e)
 {
     for (unsigned tries = 1;; tries++) {
         struct signalfd_siginfo info;
-        int r = step_start(s->door, ask, ret_sock, e);
+        int r = step_start(s->socket_path, ask, ret_sock, e);
         if (r != -EAGAIN)
             return r;
-        if (tries == TELL_AFTER) {
-            auto_free char *text = text_fmt("waits: %s", e->text);
+        if (tries == REPORT_AFTER) {
+            auto_free char *text = text_fmt("waiting: %s", e->text);
             say(text);
         }
         if (read(s->signals, &info, sizeof info) == (ssize_t)sizeof info)
-            return err_set(e, -EINTR, "ended by a signal before all of its processes had begun");
-        take_labels(s);
-        (void)nanosleep(&(struct timespec){ .tv_nsec = AGAIN_NS }, NULL); /* short is fine */
+            return err_set(e, -EINTR, "interrupted by a signal before all tasks had started");
+        forward_labels(s);
+        /* an early wakeup is harmless */
+        (void)nanosleep(&(struct timespec){ .tv_nsec = RETRY_NS }, NULL);
     }
 }
 
@@ -291,7 +295,7 @@ static int start_one(struct step *s, uint32_t i, struct err *e)
     return r;
 }
 
-/* ---- all of them ---- */
+/* ---- the whole step ---- */
 
 static void signal_all(const struct step *s, int sig)
 {
@@ -300,22 +304,23 @@ static void signal_all(const struct step *s, int sig)
             step_signal(s->all[i].sock, sig);
 }
 
-/* What the supervisor sends it sends to every process of the job, ours too. */
-static void take_signals(const struct step *s)
+/* Forwards signals, except the supervisor's, which already reach every process of the job. */
+static void forward_signals(const struct step *s)
 {
     struct signalfd_siginfo info;
     while (read(s->signals, &info, sizeof info) == (ssize_t)sizeof info) {
         pid_t from = (pid_t)info.ssi_pid;
-        bool told = false;
-        for (uint32_t i = 0; i < s->count && !told; i++)
-            told = s->all[i].sock >= 0 && from && step_supervisor_pid(s->all[i].sock) == from;
-        if (!told)
+        bool from_supervisor = false;
+        for (uint32_t i = 0; i < s->count && !from_supervisor; i++)
+            from_supervisor =
+                s->all[i].sock >= 0 && from && step_supervisor_pid(s->all[i].sock) == from;
+        if (!from_supervisor)
             signal_all(s, (int)info.ssi_signo);
     }
 }
 
-/* In Slurm's words, since people look for them in logs. */
-static void tell_end(uint32_t i, const struct job_exit *x)
+/* Uses Slurm's wording, because users search logs for it. */
+static void report_exit(uint32_t i, const struct job_exit *x)
 {
     if (x->kind == EXIT_CODE && x->value == 0)
         return;
@@ -328,22 +333,22 @@ static void tell_end(uint32_t i, const struct job_exit *x)
     say(text);
 }
 
-/* That nobody reads is no failure: then it is not missed. */
-static bool lost_some(uint32_t i, const struct process *p)
+/* Reports lost output. A reader that closed the pipe (EPIPE) is not a failure. */
+static bool lost_output(uint32_t i, const struct process *p)
 {
     for (size_t k = 0; k < 2; k++) {
         int r = p->labels[k].failed;
         if (r == 0 || r == -EPIPE)
             continue;
         auto_free char *text =
-            text_fmt("what process %" PRIu32 " wrote could not be passed on: %s", i, strerror(-r));
+            text_fmt("cannot forward the output of task %" PRIu32 ": %s", i, strerror(-r));
         say(text);
         return true;
     }
     return false;
 }
 
-static void take_end(struct step *s, uint32_t i)
+static void handle_exit(struct step *s, uint32_t i)
 {
     struct process *p = &s->all[i];
     struct err e = ERR_INIT;
@@ -353,14 +358,14 @@ static void take_end(struct step *s, uint32_t i)
         return;
     if (r > 0) {
         status = job_exit_status(&p->end);
-        tell_end(i, &p->end);
+        report_exit(i, &p->end);
     } else {
         say(e.text);
     }
-    (void)close(take_fd_from(&p->sock)); /* nothing more comes */
+    (void)close(take_fd_from(&p->sock)); /* no more messages follow */
     label_done(&p->labels[0]);
     label_done(&p->labels[1]);
-    if (lost_some(i, p) && !status)
+    if (lost_output(i, p) && !status)
         status = EXIT_FAILURE;
     s->running--;
     if (status > s->worst)
@@ -386,11 +391,11 @@ static int wait_all(struct step *s, struct err *e)
         if (poll(fds, 1 + 3 * s->count, -1) < 0 && errno != EINTR)
             return err_sys(e, "cannot wait");
         if (fds[0].revents)
-            take_signals(s);
-        take_labels(s);
+            forward_signals(s);
+        forward_labels(s);
         for (uint32_t i = 0; i < s->count; i++)
             if (fds[1 + 3 * i].revents && s->all[i].sock >= 0)
-                take_end(s, i);
+                handle_exit(s, i);
     }
     return 0;
 }
@@ -404,25 +409,26 @@ static int run(struct step *s, struct err *e)
         r = start_one(s, i, e);
         s->running += r == 0;
     }
-    return r == 0 ? wait_all(s, e) : r; /* those that have begun are hung up when we end */
+    /* on error, started processes are hung up when srun exits */
+    return r == 0 ? wait_all(s, e) : r;
 }
 
-/* Outside of a job the program beside this one makes one (src/commands). Comes back if it cannot. */
-static void run_elsewhere(char **argv)
+/* Outside a job, executes the salloc next to this program (../salloc.c). Returns on failure. */
+static void exec_as_new_job(char **argv)
 {
     char self[4096];
     ssize_t n = readlink("/proc/self/exe", self, sizeof self - 1);
     self[n > 0 ? n : 0] = '\0';
     char *slash = strrchr(self, '/');
     auto_free char *other = text_fmt("%.*ssalloc", slash ? (int)(slash - self) + 1 : 0, self);
-    (void)execv(other, argv); /* it looks at argv[0] */
+    (void)execv(other, argv); /* it dispatches on argv[0] */
 }
 
 int main(int argc, char **argv)
 {
     if (!getenv("DIVVY_ATTEMPT") && argc > 1 && strcmp(argv[1], "--version") != 0 &&
         strcmp(argv[1], "-V") != 0)
-        run_elsewhere(argv);
+        exec_as_new_job(argv);
     struct srun_options words;
     struct err e = ERR_INIT;
     struct step s = { .words = &words, .signals = -1 };
@@ -432,7 +438,7 @@ int main(int argc, char **argv)
         return STATUS_DIVVY_FAILED;
     }
     if (words.version) {
-        /* As Slurm's other commands say it; nobody reads: nothing to be done. */
+        /* The same format as the other Slurm commands; write errors are ignored. */
         (void)puts("slurm 22.05.8 (srun of divvy " DIVVY_VERSION ")");
         return EXIT_SUCCESS;
     }
@@ -445,7 +451,7 @@ int main(int argc, char **argv)
     if (r < 0)
         say(e.text);
     srun_options_done(&words);
-    free(s.door);
+    free(s.socket_path);
     free(s.cwd);
     free(s.all);
     return r < 0 ? STATUS_DIVVY_FAILED : s.worst;

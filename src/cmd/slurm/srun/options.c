@@ -23,7 +23,7 @@ enum {
     OVERLAP,
     LABEL,
     SILENT,
-    QUIET, /* it is so anyway */
+    QUIET, /* accepted silently; no effect */
 };
 
 #define NOTHING no_argument, NULL
@@ -155,7 +155,7 @@ static const struct option table[] = {
     { "container", VALUE, IGNORED_OPTION },
     { "container-id", VALUE, IGNORED_OPTION },
     { "context", VALUE, IGNORED_OPTION },
-    { "cpu_bind", VALUE, IGNORED_OPTION }, /* as it was written for long */
+    { "cpu_bind", VALUE, IGNORED_OPTION }, /* the old spelling */
     { "external-launcher", MAYBE, IGNORED_OPTION },
     { "extra", VALUE, IGNORED_OPTION },
     { "gid", VALUE, IGNORED_OPTION },
@@ -178,7 +178,7 @@ static const struct option table[] = {
     { 0 },
 };
 
-/* A letter, and what it is short for. */
+/* Short options and their long names. */
 static const struct {
     char letter;
     const char *name;
@@ -241,7 +241,7 @@ static int take_count(const char *name, const char *value, uint32_t *ret, struct
     return r < 0 ? -EINVAL : 0;
 }
 
-/* A kind of card says nothing new: the job has its cards already. */
+/* Only the count matters: the job's GPUs, and so their type, are already fixed. */
 static int take_gpus(const struct option *o, const char *value, struct srun_options *w,
                      struct err *e)
 {
@@ -250,7 +250,7 @@ static int take_gpus(const struct option *o, const char *value, struct srun_opti
     auto_free char *words = text_fmt("%s%s", list ? "" : "gpu:", value);
     uint32_t n = 0;
     if (!srun_parse_gpu_count(words, &n)) {
-        leave_out(w, o->name); /* what else there is of a machine */
+        leave_out(w, o->name); /* other GRES */
         return 0;
     }
     if (per_task && !n)
@@ -275,7 +275,8 @@ static int take(const struct option *o, const char *value, struct srun_options *
     case TASKS_PER_GPU:
         return take_count(o->name, value, &w->gpus.tasks_per, e);
     case GPU_BIND:
-        w->gpus.bind = strcmp(value, "closest") == 0 ? NULL : value; /* they all are near */
+        /* no GPU is closer than another */
+        w->gpus.bind = strcmp(value, "closest") == 0 ? NULL : value;
         return 0;
     case EXPORT:
         w->exported = value;
@@ -345,7 +346,7 @@ int srun_options_parse(int argc, char **argv, struct srun_options *ret, struct e
 {
     int r = 0;
     *ret = (struct srun_options){ .left_out = TEXT_INIT };
-    optind = 0; /* anew, also in tests */
+    optind = 0; /* reset getopt, for repeated calls in tests */
     opterr = 0;
     while (r == 0) {
         int index = -1;
@@ -359,6 +360,6 @@ int srun_options_parse(int argc, char **argv, struct srun_options *ret, struct e
         return r;
     ret->command = argv + optind;
     if (optind >= argc && !ret->version)
-        return err_set(e, -EINVAL, "which command? srun ./train");
+        return err_set(e, -EINVAL, "the command is missing, as in: srun ./train");
     return 0;
 }

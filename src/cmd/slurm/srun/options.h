@@ -1,11 +1,9 @@
 /*
- * options.h - what was said to srun.
+ * options.h - parses srun's command line.
  *
- * Slurm's options that have a meaning on one machine are taken, those that
- * have none here are named in a note and left out, what cannot be done is
- * refused. Options end at the first word that is none: the command.
- *
- * Pure but for getopt's own state.
+ * Slurm options that are meaningful on a single node are applied, other known options are ignored
+ * and listed in a warning, and unsupported ones are rejected. The first non-option argument starts
+ * the command. No I/O, but it uses getopt's global state.
  */
 #ifndef DIVVY_CMD_SLURM_SRUN_OPTIONS_H
 #define DIVVY_CMD_SLURM_SRUN_OPTIONS_H
@@ -17,23 +15,23 @@
 #include "cmd/slurm/srun/gpu_binding.h"
 
 struct srun_options {
-    uint32_t tasks;             /* 0: as many as the job says */
-    struct srun_gpus gpus;      /* nothing said: as the job says */
-    const char *output, *error; /* files; NULL: those of srun */
-    const char *input, *cwd;    /* NULL: those of srun */
-    const char *exported;       /* of the environment; NULL: all */
-    bool append;                /* to its files */
-    bool overlap;               /* a slice that has a step is as good as a free one */
-    bool kill_on_bad_exit;      /* one that fails ends the others */
-    bool label;                 /* number of the process before each line */
-    bool silent;                /* about what is left out */
-    bool version;               /* say which, and no more */
+    uint32_t tasks;             /* 0: the job's task count */
+    struct srun_gpus gpus;      /* zeroed: the job's settings */
+    const char *output, *error; /* filename patterns; NULL: inherited from srun */
+    const char *input, *cwd;    /* NULL: inherited from srun */
+    const char *exported;       /* --export; NULL: all */
+    bool append;                /* --open-mode=append */
+    bool overlap;               /* may use a slice that already runs a step */
+    bool kill_on_bad_exit;      /* a failing task terminates the others */
+    bool label;                 /* prefix each line with the task number */
+    bool silent;                /* do not warn about ignored options */
+    bool version;               /* print the version and exit */
     char *const *command;       /* borrowed, at least one word */
-    struct text left_out;       /* "--mpi, --cpu-bind"; "": nothing */
+    struct text left_out;       /* ignored options: "--mpi, --cpu-bind" */
 };
 
 void srun_options_done(struct srun_options *w);
-/* -EINVAL with a sentence. `ret` is srun_options_done's either way. */
+/* -EINVAL with a message. Release `ret` with srun_options_done, also after an error. */
 int srun_options_parse(int argc, char **argv, struct srun_options *ret, struct err *e);
 
 #endif

@@ -38,7 +38,7 @@ int label_open(struct label *l, uint32_t number, uint32_t count, int to, int *re
     return 0;
 }
 
-/* Whoever shares the output may have said that it is not to wait. */
+/* Another process that shares the output may have made it non-blocking. */
 static int write_out(int fd, const char *p, size_t len)
 {
     struct pollfd ready = { .fd = fd, .events = POLLOUT };
@@ -47,7 +47,7 @@ static int write_out(int fd, const char *p, size_t len)
         if (n < 0 && errno != EINTR && errno != EAGAIN)
             return -errno;
         if (n < 0 && errno == EAGAIN)
-            (void)poll(&ready, 1, -1); /* a signal: it is tried again */
+            (void)poll(&ready, 1, -1); /* retried if interrupted */
         if (n > 0) {
             p += n;
             len -= (size_t)n;
@@ -56,7 +56,7 @@ static int write_out(int fd, const char *p, size_t len)
     return 0;
 }
 
-static void hand_on(struct label *l, const char *line, size_t len)
+static void emit_line(struct label *l, const char *line, size_t len)
 {
     AUTO(text) struct text t = TEXT_INIT;
     text_addf(&t, "%*u: ", (int)l->wide, l->number);
@@ -65,22 +65,22 @@ static void hand_on(struct label *l, const char *line, size_t len)
     text_add(&t, "\n");
     text_clear(&l->line);
     int r = write_out(l->to, t.buf, t.len);
-    if (r < 0 && !l->failed) /* the process goes on all the same */
+    if (r < 0 && !l->failed) /* the process keeps running */
         l->failed = r;
 }
 
 static void take_bytes(struct label *l, const char *p, size_t n)
 {
     for (const char *end; (end = memchr(p, '\n', n)); p = end + 1) {
-        hand_on(l, p, (size_t)(end - p));
+        emit_line(l, p, (size_t)(end - p));
         n -= (size_t)(end + 1 - p);
     }
     text_addn(&l->line, p, n);
     if (l->line.len >= LABEL_LINE_MAX)
-        hand_on(l, "", 0);
+        emit_line(l, "", 0);
 }
 
-/* What it read; 0: nothing is there, or nothing more comes. */
+/* Returns the number of bytes read; 0: none available, or end of file. */
 static size_t take_some(struct label *l)
 {
     char bytes[LABEL_FORWARD_MAX];
@@ -96,14 +96,14 @@ static size_t take_some(struct label *l)
     }
     if (n < 0 && errno == EAGAIN)
         return 0;
-    (void)close(l->from); /* its end; an error is no other */
+    (void)close(l->from); /* end of file; an error counts as one */
     l->from = -1;
     return 0;
 }
 
 void label_forward(struct label *l)
 {
-    (void)take_some(l); /* poll tells when there is more */
+    (void)take_some(l); /* poll reports any remaining data */
 }
 
 void label_done(struct label *l)
@@ -114,11 +114,11 @@ void label_done(struct label *l)
     for (size_t n, left = (size_t)there; left > 0 && (n = take_some(l)) > 0;)
         left -= n < left ? n : left;
     if (l->line.len)
-        hand_on(l, "", 0);
+        emit_line(l, "", 0);
     if (l->from >= 0)
-        (void)close(l->from); /* a child that lives on has it still */
+        (void)close(l->from); /* a surviving child may still hold the write end */
     if (l->to >= 0)
-        (void)close(l->to); /* a copy */
+        (void)close(l->to); /* a duplicate */
     text_done(&l->line);
     l->from = l->to = -1;
 }

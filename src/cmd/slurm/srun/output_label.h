@@ -1,15 +1,15 @@
 /*
- * output_label.h - `srun --label`: each line of a process with its number before it.
+ * output_label.h - `srun --label`: prefixes each output line with its task number.
  *
- * The process writes into a pipe; what comes out goes on line by line, so that
- * lines of several processes never mix. The last line gets the end that it
- * lacks, and one of more than LABEL_LINE_MAX bytes is cut into several.
+ * The task writes to a pipe, which is forwarded line by line, so that lines of different tasks
+ * never mix. A missing final newline is added, and a line longer than LABEL_LINE_MAX bytes is
+ * split.
  *
  *     int into;
- *     label_open(&l, 3, 12, STDOUT_FILENO, &into, e);  // " 3: " before each
- *     … hand `into` to the process and close it; poll l.from …
- *     label_forward(&l);                                  // whenever it is readable
- *     label_done(&l);                                  // the process has ended
+ *     label_open(&l, 3, 12, STDOUT_FILENO, &into, e);  // prefix " 3: "
+ *     … pass `into` to the process and close it; poll l.from …
+ *     label_forward(&l);                               // whenever it is readable
+ *     label_done(&l);                                  // after the process has exited
  */
 #ifndef DIVVY_CMD_SLURM_SRUN_OUTPUT_LABEL_H
 #define DIVVY_CMD_SLURM_SRUN_OUTPUT_LABEL_H
@@ -19,13 +19,13 @@
 #include "base/text.h"
 
 #define LABEL_LINE_MAX 65536
-#define LABEL_FORWARD_MAX 65536 /* what a pipe holds */
+#define LABEL_FORWARD_MAX 65536 /* the capacity of a pipe */
 
 struct label {
-    int from, to; /* both owned; -1: none, or nothing more comes */
+    int from, to; /* both owned; -1: closed */
     uint32_t number, wide;
-    struct text line; /* of which no end was seen yet */
-    int failed;       /* 0, or why some of it could not be handed on: a negative errno */
+    struct text line; /* the incomplete last line */
+    int failed;       /* the first write error as a negative errno, or 0 */
 };
 
 #define LABEL_INIT                                                                                 \
@@ -33,15 +33,15 @@ struct label {
         .from = -1, .to = -1, .line = TEXT_INIT                                                    \
     }
 
-/* For process `number` of `count`, onto what `to` is. The caller closes *ret_into. */
+/* Labels task `number` of `count`, writing to a duplicate of `to`. The caller closes *ret_into. */
 int label_open(struct label *l, uint32_t number, uint32_t count, int to, int *ret_into,
                struct err *e);
 /*
- * Hands on up to LABEL_FORWARD_MAX bytes of what is there, so that whoever writes without end keeps
- * nobody from the others and from signals. Waits only for who reads it.
+ * Forwards at most LABEL_FORWARD_MAX bytes, so that a task that writes continuously cannot starve
+ * other tasks or signal handling. Blocks only on the output.
  */
 void label_forward(struct label *l);
-/* All that is there by now, and the line without an end. What a child writes later is lost. */
+/* Flushes the pipe and any incomplete line, then closes. Later output of a child is lost. */
 void label_done(struct label *l);
 
 #endif

@@ -77,8 +77,8 @@ static const struct {
     { "lscratch:20,gres/shard:1", "shard:1 asks for a part of a GPU" },
     { "mig:1", "mig:1 does not say which slice; write its profile" },
     { "gpu:mig:1", "gpu:mig:1 does not say which slice" },
-    { "gpu:1g.10gb:1,gpu:2g.20gb:1", "the larger one for all, as in #SBATCH --gres=gpu:2g.20gb:2" },
-    { "gpu:a100:1,gpu:2g.20gb:1", "GPUs of one kind; write one of them" },
+    { "gpu:1g.10gb:1,gpu:2g.20gb:1", "the larger one, as in #SBATCH --gres=gpu:2g.20gb:2" },
+    { "gpu:a100:1,gpu:2g.20gb:1", "GPUs must all have one type; choose one" },
     { "gpu:many:x", "'x' is not a number of GPUs" },
     { "gpu:999999999999", "number of GPUs" },
 };
@@ -102,7 +102,7 @@ static void a_count_may_name_the_kind(void **state)
     assert_string_equal(two, "2 cards");
     assert_string_equal(a100, "2 cards of a100");
     assert_string_equal(slice, "2 1g.10gb of a100");
-    assert_non_null(strstr(both, "GPUs of one kind"));
+    assert_non_null(strstr(both, "GPUs must all have one type"));
 }
 
 static void other_words_are_no_gpus(void **state)

@@ -178,7 +178,7 @@ static void gpus_are_gpus_or_slices(void **state)
     becomes("--gpus-per-task=1g.10gb:1 --ntasks=3", "--slice=1g.10gb:3 --srun=3");
     becomes("--gpus-per-task=2 --ntasks=2", "--gpus=4 --srun=2");
     says("--gres=gpu:999999999999", "s.sh:2: ");
-    says("--gres=gpu:2 --gpus=1", "s.sh:2: a GPU was asked for in line 2 already");
+    says("--gres=gpu:2 --gpus=1", "s.sh:2: a GPU was already requested in line 2");
     becomes("--gres=gpu:2 --gpus=2 --gpus-per-node=a100:2", "--card=a100 --gpus=2");
 }
 
@@ -201,7 +201,7 @@ static void no_gpu_is_left_out(void **state)
     for (size_t i = 0; i < sizeof slips / sizeof *slips; i++)
         says(slips[i], "s.sh:2: this is not an option of sbatch; to ask for a GPU write");
     says("--container-image=nvidia/gpu:1", "left out: --container-image=nvidia/gpu:1 (line 2)");
-    says("--gres=gup:1", "s.sh:2: --gres=gup:1 names nothing that is here; to ask for a GPU write");
+    says("--gres=gup:1", "s.sh:2: --gres=gup:1 is not a known resource; to ask for a GPU write");
     says("--gres=ssd:1", "left out: --gres=ssd:1 (line 2)");
     says("--constraint=a100", "the job gets no GPU, #SBATCH --gpus=1 asks for one");
     says("--gpu_cmode=shared --gres=gpu:1", "left out: --gpu_cmode=shared (line 2)");
@@ -219,7 +219,7 @@ static void gpus_for_each_task_and_for_all_agree(void **state)
     (void)state;
     becomes("--gres=gpu:4 --ntasks-per-node=4 --gpus-per-task=1", "--gpus=4 --srun=4");
     becomes("--gpus=4 --gpus-per-task=2", "--gpus=4 --srun=2");
-    says("--gpus=2 --ntasks=4 --gpus-per-task=1", "s.sh:2: a GPU was asked for");
+    says("--gpus=2 --ntasks=4 --gpus-per-task=1", "s.sh:2: a GPU was already requested");
     becomes("--ntasks-per-gpu=2 --gpus=2", "--gpus=2 --srun=4");
     becomes("--ntasks-per-gpu=2 --ntasks=4", "--gpus=2 --srun=4");
     says("--ntasks-per-gpu=1", "write #SBATCH --gpus=1, too");
@@ -247,7 +247,7 @@ static void memory_and_cpus_are_those_of_the_node(void **state)
     becomes("--mem-per-cpu=500 -n 2 -c 2", "--cpus=4 --mem=2000M --srun=2");
     becomes("--mem-per-gpu=8G --gpus=2", "--gpus=2 --mem=16384M");
     becomes("--mem-per-gpu=8G --gpus=1", "--gpus=1 --mem=8G");
-    says("--mem-per-gpu=8G", "s.sh:2: this is for each GPU, and no line asks for one");
+    says("--mem-per-gpu=8G", "s.sh:2: this option is per GPU, but no GPU is requested");
     says("--cpus-per-gpu=8", "write #SBATCH --gpus=1, too");
     says("--mem=much", "s.sh:2: --mem: ");
     says("-c many", "s.sh:2: --cpus-per-task: 'many' is not a number of CPUs");
@@ -291,7 +291,7 @@ static void what_means_nothing_here_is_named(void **state)
     says("--nodes=2", "s.sh:2: this is one machine");
     says("--time", "s.sh:2: this option needs a value");
     says("train.py", "s.sh:2: 'train.py' is not an option");
-    says("--mem=4 G", "s.sh:2: 'G' is not an option; write values without blanks, as in --mem=4G");
+    says("--mem=4 G", "s.sh:2: 'G' is not an option; write values without spaces, as in --mem=4G");
 }
 
 static void an_option_of_sbatch_leads_to_ours(void **state)

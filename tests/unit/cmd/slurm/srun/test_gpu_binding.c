@@ -53,9 +53,9 @@ static void a_step_has_what_it_says(void **state)
     sees(&(struct srun_gpus){ .bind = "none" }, 1, 2, "all");
     sees(&(struct srun_gpus){ .per_task = 1, .bind = "none" }, 1, 2, "GPU-a,GPU-b");
     sees(&(struct srun_gpus){ .said = true, .step = 5 }, 0, 1,
-         "this step asks for 5 GPUs, and the job has 4");
+         "this step requests 5 GPUs, but the job has 4");
     sees(&(struct srun_gpus){ .bind = "map_gpu:7" }, 0, 1,
-         "process 0 is to have GPU 7, and the step has 4");
+         "task 0 is bound to GPU 7, but the step's GPU count is 4");
 }
 
 static void what_the_job_was_asked_for_may_not_fit_a_step(void **state)

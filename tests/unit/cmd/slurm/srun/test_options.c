@@ -76,7 +76,7 @@ static void what_cannot_be_is_refused_in_words(void **state)
     REFUSED("needs a value", "-n");
     REFUSED("--frob", "--frob", "true");
     REFUSED("-Z", "-Z", "true");
-    REFUSED("which command", "-n", "2");
+    REFUSED("the command is missing", "-n", "2");
     REFUSED("SLURM_PROCID", "--multi-prog", "file");
 }
 
