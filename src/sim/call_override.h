@@ -1,7 +1,7 @@
 /*
  * call_override.h - overrides for driver calls: an error code, a delay, or a missing function.
  *
- * The table is part of the machine's state. `divvy-sim answer` and the `answers:` map of board
+ * The table is part of the machine's state. `divvy-sim answer` and the `answers:` map of GPU model
  * files fill it; sim/lib/entry_points.h applies it. At most one entry matches a function and a GPU.
  *
  *     struct sim_override a;
@@ -38,16 +38,16 @@ struct sim_overrides {
 int sim_override_parse(const char *function, const char *text, struct sim_override *ret,
                        struct err *e);
 
-/* Appends the answer in the form that sim_override_parse reads. */
+/* Appends the override in the form that sim_override_parse reads. */
 void sim_override_format(const struct sim_override *a, struct text *ret);
 
-/* Replaces the function's answer on a->gpus; without a code or a delay, removes it. -ENOSPC. */
+/* Replaces the function's override on a->gpus; without a code or a delay, removes it. -ENOSPC. */
 int sim_overrides_set(struct sim_overrides *all, const struct sim_override *a, struct err *e);
 
-/* Removes the answers of `function` (NULL: of every function) on these GPUs. */
+/* Removes the overrides of `function` (NULL: of every function) on these GPUs. */
 void sim_overrides_remove(struct sim_overrides *all, const char *function, uint32_t gpus);
 
-/* The answer for `function` on any of these GPUs, or NULL. */
+/* The override for `function` on any of these GPUs, or NULL. */
 const struct sim_override *sim_overrides_find(const struct sim_overrides *all, const char *function,
                                               uint32_t gpus);
 

@@ -13,8 +13,7 @@
 #include "base/text.h"
 #include "sim/driver_root_host.h"
 
-#define CAP_MINORS                                                                                 \
-    4324u /* config, monitor and 32 cards of 15 instances with 8 parts each, from 0 */
+#define CAP_MINORS 4324u /* config, monitor, and 32 GPUs x 15 GIs with 8 CIs each */
 #define CAPS "dev/nvidia-caps"
 #define CAPABILITIES "proc/driver/nvidia/capabilities"
 
@@ -28,7 +27,7 @@ uint32_t sim_cap_ci_minor(uint32_t gpu_minor, uint32_t gi, uint32_t ci)
     return sim_cap_gi_minor(gpu_minor, gi) + 1 + ci;
 }
 
-/* ---- small writes below a folder ---- */
+/* ---- writing files under the root ---- */
 
 static int make_dirs(int root, const char *path, struct err *e)
 {
@@ -38,7 +37,7 @@ static int make_dirs(int root, const char *path, struct err *e)
         if (slash)
             *slash = '\0';
         if (mkdirat(root, copy, 0755) < 0 && errno != EEXIST)
-            return err_sys(e, "cannot make the folder %s of the simulated machine", copy);
+            return err_sys(e, "cannot create the directory %s of the simulated machine", copy);
         if (!slash)
             break;
     }
@@ -67,7 +66,7 @@ static int putf(int root, const char *path, mode_t mode, struct err *e, const ch
     auto_free char *content = NULL;
     int n = vasprintf(&content, fmt, args);
     va_end(args);
-    return n < 0 ? err_set(e, -ENOMEM, "no memory") : put(root, path, mode, content, e);
+    return n < 0 ? err_set(e, -ENOMEM, "out of memory") : put(root, path, mode, content, e);
 }
 
 /* ---- device numbers ---- */
@@ -76,15 +75,14 @@ struct majors {
     unsigned nvidia, uvm, caps; /* 0: not found */
 };
 
-/* A number at the beginning of `s`, blanks before it allowed; NULL when there is none, else what
-   follows. */
+/* Parses a number after optional spaces. Returns the text after it; NULL: there is no number. */
 static const char *read_number(const char *s, unsigned *ret)
 {
     s += strspn(s, " ");
     if (*s < '0' || *s > '9')
         return NULL;
     char *end;
-    *ret = (unsigned)strtoul(s, &end, 10); /* the kernel's, or our own: small */
+    *ret = (unsigned)strtoul(s, &end, 10); /* trusted input; small */
     return end;
 }
 
@@ -101,11 +99,11 @@ static bool is_taken(const char *devices, unsigned major)
     return false;
 }
 
-/* The kernel's range of numbers for drivers that have none of their own. */
+/* The kernel's range for dynamically assigned major numbers. */
 #define DYNAMIC_MIN 384u
 #define DYNAMIC_MAX 511u
 
-/* Downwards, as the kernel gives them out, and then from the top again. */
+/* Searches downwards, as the kernel does, and wraps around. */
 static unsigned free_major(const char *devices, unsigned from)
 {
     for (unsigned i = DYNAMIC_MIN; i <= DYNAMIC_MAX && is_taken(devices, from); i++)
@@ -114,13 +112,13 @@ static unsigned free_major(const char *devices, unsigned from)
 }
 
 /*
- * Never those of a real driver. And each machine begins elsewhere: a process is told to have a card
- * open by the number of its node, and would be in the way on all simulated machines at once.
+ * Avoids the majors of real drivers. Each machine starts at a different number: Divvy detects GPU
+ * users by device number, so with equal majors a process would block all simulated machines.
  */
 static void choose_majors(int root, const char *devices, struct majors *ret)
 {
     struct stat st = { .st_ino = 0 };
-    (void)fstat(root, &st); /* an open directory */
+    (void)fstat(root, &st); /* cannot fail on an open directory */
     unsigned spread = (unsigned)(st.st_ino * 3 % (DYNAMIC_MAX - DYNAMIC_MIN - 2));
     ret->caps = free_major(devices, DYNAMIC_MAX - spread);
     ret->uvm = free_major(devices, ret->caps - 1);
@@ -177,9 +175,9 @@ static int put_proc_devices(int root, const struct sim_state *st, struct majors 
     return put(root, "proc/devices", 0444, t.buf, e);
 }
 
-/* ---- nodes ---- */
+/* ---- device nodes ---- */
 
-/* An open that ends for want of a driver has passed all questions of permission. */
+/* An open that fails only for lack of a driver has passed all permission checks. */
 static bool open_is_allowed(int error)
 {
     return error == 0 || error == ENXIO || error == ENODEV;
@@ -192,14 +190,14 @@ static int try_open(int dir, const char *path, int flags)
     return open_is_allowed(error) ? 0 : -error;
 }
 
-/* Can a character device be made here and opened afterwards? Not on nodev, not in most containers. */
+/* Can character devices be created and opened here? Not on nodev or in most containers. */
 static bool real_nodes_work(int root, const struct majors *majors)
 {
     const char *probe = "dev/.probe";
     if (mknodat(root, probe, S_IFCHR | 0600, makedev(majors->nvidia, 253)) < 0)
         return false;
     int rc = try_open(root, probe, O_RDWR);
-    (void)unlinkat(root, probe, 0); /* left behind it would only be clutter */
+    (void)unlinkat(root, probe, 0); /* a leftover is harmless */
     return rc == 0;
 }
 
@@ -211,7 +209,7 @@ static int put_node(int root, const char *path, bool real, dev_t number, mode_t 
     if (!real)
         return put(root, path, mode, "", e);
     if (mknodat(root, path, S_IFCHR | 0600, number) < 0)
-        return err_sys(e, "cannot make the device node %s", path);
+        return err_sys(e, "cannot create the device node %s", path);
     if (fchmodat(root, path, mode, 0) < 0) /* mknod obeys the umask */
         return err_sys(e, "cannot set the mode of %s", path);
     return 0;
@@ -277,7 +275,7 @@ static int put_mig_minors(int root, struct err *e)
 
 #define VERSION "proc/driver/nvidia/version"
 
-/* It changes with the driver, and nobody but root may write to a file of mode 0444. */
+/* Replaced by rename: it changes with the driver, and only root can write a 0444 file. */
 static int put_version(int root, const struct sim_state *st, struct err *e)
 {
     int rc = putf(root, VERSION ".new", 0444, e,
@@ -392,7 +390,7 @@ static int put_all(int root, const struct machine *m, const struct sim_state *st
     return rc;
 }
 
-/* A divvyd that waits for its cards locks them again in a root that is taken away: then once more. */
+/* Retries, because a waiting divvyd can recreate its GPU lock files in the root being removed. */
 static int put_root_in_place(int dir, const struct machine *m, struct err *e)
 {
     for (int tries = 0; tries < 10; tries++) {
@@ -404,7 +402,7 @@ static int put_root_in_place(int dir, const struct machine *m, struct err *e)
         if (errno != ENOTEMPTY && errno != EEXIST)
             break;
     }
-    return err_sys(e, "cannot put %s/root in its place", machine_dir(m));
+    return err_sys(e, "cannot replace %s/root", machine_dir(m));
 }
 
 int sim_root_make(const struct machine *m, struct err *e)
@@ -432,15 +430,15 @@ int sim_root_make(const struct machine *m, struct err *e)
     return rc < 0 ? rc : sim_root_sync(m, e);
 }
 
-/* ---- what follows the state ---- */
+/* ---- files that depend on the state ---- */
 
 struct wanted {
     int root;
     bool caps[CAP_MINORS];
-    bool open_to_all[SIM_GPUS_MAX]; /* by the card's minor */
+    bool open_to_all[SIM_GPUS_MAX]; /* by GPU minor number */
 };
 
-/* Removes entries "prefixN" of a folder unless keep[N]; ids are below `max`. */
+/* Removes the entries "prefixN" of a directory unless N < max and keep[N]. */
 static int remove_others(int root, const char *dir, const char *prefix, const bool *keep,
                          unsigned max, struct err *e)
 {
@@ -504,7 +502,7 @@ static int sync_gpu(struct wanted *w, const struct sim_gpu *gpu, struct err *e)
     return rc < 0 ? rc : remove_others(w->root, mig, "gi", keep, SIM_GI_MAX, e);
 }
 
-/* A device's node where `real`, else a plain file: the other kind is taken away. */
+/* Removes the file unless its type matches: a device node if `real`, otherwise a regular file. */
 static int renew_node(int root, const char *path, bool real, struct err *e)
 {
     struct stat st;
@@ -530,7 +528,7 @@ static int sync_gpu_nodes(const struct wanted *w, const struct sim_state *st, st
     return rc;
 }
 
-/* Whose capability is it? */
+/* Does this capability minor belong to a GPU with the open-to-all fault? */
 static bool is_open_to_all(const struct wanted *w, uint32_t minor)
 {
     return minor >= sim_cap_gi_minor(0, 0) &&
@@ -564,7 +562,7 @@ int sim_root_sync(const struct machine *m, struct err *e)
     auto_close int root = open(path, O_DIRECTORY | O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
     if (root < 0)
         return err_sys(e, "cannot open %s", path);
-    while (flock(root, LOCK_EX) < 0) /* the state is read under it, so the last one wins */
+    while (flock(root, LOCK_EX) < 0) /* read the state under the lock: the last sync wins */
         if (errno != EINTR)
             return err_sys(e, "cannot lock %s", path);
     machine_read(m, st);
@@ -591,7 +589,7 @@ int sim_root_version(const struct machine *m, struct err *e)
     return st->host.wsl2 ? 0 : put_version(root, st, e);
 }
 
-/* ---- asking ---- */
+/* ---- access checks ---- */
 
 char *sim_root_path(const struct machine *m)
 {

@@ -1,10 +1,11 @@
 /*
- * driver_root.h - what stands in for /dev, /proc and /sys of a simulated machine:
- * the folder root/ in its directory, where DIVVY_DRIVER_ROOT points.
+ * driver_root.h - the /dev, /proc and /sys files of a simulated machine.
+ *
+ * They are in root/ in the machine's directory, which DIVVY_DRIVER_ROOT points to:
  *
  *     dev/nvidia0 nvidiactl nvidia-modeset nvidia-uvm nvidia-uvm-tools
  *     dev/nvidia-caps/nvidia-capMINOR
- *     dev/kmsg                      a plain file that sim/kernel_log.h appends to
+ *     dev/kmsg                      a regular file that sim/kernel_log.h appends to
  *     proc/devices
  *     proc/driver/nvidia/version params gpus/0000:07:00.0/information
  *     proc/driver/nvidia/capabilities/mig/config mig/monitor
@@ -12,49 +13,47 @@
  *     proc/driver/nvidia-caps/mig-minors
  *     sys/bus/pci/devices/0000:07:00.0/vendor device class numa_node local_cpulist
  *
- * Most of it never changes. The giG and ciC entries and their nodes exist only
- * while the instance does, so they follow the state: whoever commits a change
- * calls sim_root_sync() after it. That is a comparison with the present state
- * under a lock of its own, so a caller that was killed before or in the middle
- * of it is made up for by the next one, in any order.
+ * Most files never change. The giG and ciC entries and their nodes exist only while the MIG
+ * instance does, so call sim_root_sync() after committing a change. It compares the files with the
+ * current state under its own lock, so the next call repairs an interrupted or missed one.
  *
- * The nodes are real character devices where mknod(2) is allowed and such a
- * node can be opened (nobody drives its number: opening ends in ENXIO, after
- * permissions and device cgroups were asked); else they are empty files with
- * the same modes. Formats and minor numbers: Linux driver 535 to 595.
+ * The nodes are character devices if mknod(2) is allowed and such a node can be opened. No driver
+ * has their major number, so open(2) fails with ENXIO, but only after the permission and device
+ * cgroup checks. Otherwise they are empty files with the same modes. Formats and minor numbers
+ * follow the Linux drivers 535 to 595.
  */
 #ifndef DIVVY_SIM_DRIVER_ROOT_H
 #define DIVVY_SIM_DRIVER_ROOT_H
 
 #include "sim/machine.h"
 
-/* Minor numbers below nvidia-caps, as /proc/driver/nvidia-caps/mig-minors lists them. */
+/* Minor numbers of nvidia-caps, as listed in /proc/driver/nvidia-caps/mig-minors. */
 #define SIM_CAP_CONFIG 1u
 #define SIM_CAP_MONITOR 2u
 uint32_t sim_cap_gi_minor(uint32_t gpu_minor, uint32_t gi);
 uint32_t sim_cap_ci_minor(uint32_t gpu_minor, uint32_t gi, uint32_t ci);
 
 /*
- * Makes root/ anew, whole: built beside and renamed; an older one is removed.
- * For divvy-sim up, by the owner.
+ * Builds root/ under a temporary name and replaces any existing one. For `divvy-sim up`; the caller
+ * must own the machine.
  */
 int sim_root_make(const struct machine *m, struct err *e);
 
-/* The version that the kernel module tells: that of the driver which is loaded. */
+/* Rewrites proc/driver/nvidia/version for the loaded driver. */
 int sim_root_version(const struct machine *m, struct err *e);
-/* Makes what follows the state agree with it. Only the machine's owner can; -EACCES. */
+/* Updates the state-dependent files. -EACCES: the caller does not own the machine. */
 int sim_root_sync(const struct machine *m, struct err *e);
 
 /* DIVVY_DRIVER_ROOT, else the machine's root/. Caller frees. */
 char *sim_root_path(const struct machine *m);
 
 /*
- * May this process open the node "dev/…" below `root`? 0; -EACCES or -EPERM
- * (file mode or device cgroup); -ENOENT. It is opened for that, as the real
- * libraries do, read-only for capabilities and read-write for others.
+ * May this process open the node "dev/…" under `root`? Returns 0, -EACCES or -EPERM (file mode or
+ * device cgroup), or -ENOENT. Like the real libraries it opens the node: capabilities read-only,
+ * others read-write.
  */
 int sim_root_may_open(const char *root, const char *node);
-/* The same for a card, and for an instance: its GI node and (unless SIM_NO_INSTANCE) CI node. */
+/* The same for a GPU, and for an instance's GI node and (unless SIM_NO_INSTANCE) CI node. */
 int sim_root_may_use_gpu(const char *root, uint32_t gpu_minor);
 int sim_root_may_use_instance(const char *root, uint32_t gpu_minor, uint32_t gi, uint32_t ci);
 

@@ -1,4 +1,4 @@
-/* The words of `divvy-sim fault`, what each does to a card, and what mends it. */
+/* Fault injection for `divvy-sim fault`: parsing, effects on a GPU, and recovery. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -59,19 +59,19 @@ static const char *const fabric_words[] = {
     [SIM_FABRIC_FAILED] = "fabric:failed",
 };
 
-/* Where an error was, and whose: "@3.0,pid=4711" behind its number. */
+/* The instance and process that an error affects: the "@3.0,pid=4711" after its number. */
 struct victim {
-    uint32_t gi, ci; /* SIM_NO_INSTANCE: the whole card, the whole GPU instance */
+    uint32_t gi, ci; /* SIM_NO_INSTANCE: the whole GPU, or the whole GPU instance */
     uint32_t pid;
     enum sim_severity severity;
 };
 
 static int unknown_fault(const char *words, struct err *e)
 {
-    return err_set(e, -EINVAL, "no fault is called \"%.40s\"; there are " SIM_FAULT_NAMES, words);
+    return err_set(e, -EINVAL, "unknown fault \"%.40s\"; the faults are " SIM_FAULT_NAMES, words);
 }
 
-/* Digits at `*s`, up to `max`; moves behind them. */
+/* Parses a number of at most `max` and advances *s. */
 static bool take_number(const char **s, uint32_t max, uint32_t *ret_n)
 {
     size_t n = strspn(*s, "0123456789");
@@ -91,7 +91,7 @@ static bool take_word(const char **s, const char *word)
     return is;
 }
 
-/* "word:N" with 1 <= N <= max, and a victim where `ret_victim` is given. */
+/* Parses "word:N" with 1 <= N <= max, and an optional target if `ret_victim` is not NULL. */
 static bool takes_number(const char *words, const char *word, uint32_t max, uint32_t *ret_n,
                          struct victim *ret_victim)
 {
@@ -124,8 +124,8 @@ static int check_victim(const struct sim_gpu *c, uint32_t gpu, const struct vict
         return 0;
     if (v->gi >= SIM_GI_MAX || !c->gi[v->gi].used)
         return err_set(e, -EINVAL,
-                       "gpu%u has no GPU instance %u; divvy-sim status shows those that it has",
-                       gpu, v->gi);
+                       "gpu%u has no GPU instance %u; divvy-sim status lists its instances", gpu,
+                       v->gi);
     if (v->ci != SIM_NO_INSTANCE && (v->ci >= SIM_CI_MAX || !c->gi[v->gi].ci[v->ci].used))
         return err_set(e, -EINVAL, "GPU instance %u of gpu%u has no compute instance %u", v->gi,
                        gpu, v->ci);
@@ -244,7 +244,7 @@ int sim_fault_set(struct sim_state *st, uint32_t gpu, const char *words, struct 
     return 0;
 }
 
-static void tell_number(struct text *t, const char *word, uint32_t n)
+static void add_number(struct text *t, const char *word, uint32_t n)
 {
     if (n)
         text_addf(t, "%s%s:%u", t->len ? " " : "", word, n);
@@ -255,13 +255,13 @@ void sim_fault_format(const struct sim_gpu *c, struct text *ret)
     for (size_t i = 0; i < sizeof fault_words / sizeof fault_words[0]; i++)
         if (c->faults & fault_words[i].bit)
             text_addf(ret, "%s%s", ret->len ? " " : "", fault_words[i].word);
-    tell_number(ret, "slow", c->slow_ms);
-    tell_number(ret, "leak", c->leak_mib);
-    tell_number(ret, "create-fails", c->fail_create_nth);
-    tell_number(ret, "ecc", c->errors.memory);
-    tell_number(ret, "sram", c->errors.sram);
-    tell_number(ret, "slow-start", c->slow_start_ms);
-    tell_number(ret, "host-pids", c->host_pid);
+    add_number(ret, "slow", c->slow_ms);
+    add_number(ret, "leak", c->leak_mib);
+    add_number(ret, "create-fails", c->fail_create_nth);
+    add_number(ret, "ecc", c->errors.memory);
+    add_number(ret, "sram", c->errors.sram);
+    add_number(ret, "slow-start", c->slow_start_ms);
+    add_number(ret, "host-pids", c->host_pid);
     if (c->fabric)
         text_addf(ret, "%s%s", ret->len ? " " : "", fabric_words[c->fabric]);
     if (c->errors.recovery)
@@ -284,7 +284,7 @@ void sim_fault_clear_after(struct sim_gpu *c, enum sim_recovery how)
     if (how == SIM_RECOVERY_RESET)
         c->faults &=
             ~(uint32_t)(SIM_FAULT_LOST | SIM_FAULT_RESET_REQUIRED | SIM_FAULT_REMAP_PENDING);
-    if (how == SIM_RECOVERY_REBOOT) /* how the machine is made, and what only a hand can mend */
+    if (how == SIM_RECOVERY_REBOOT) /* host properties and hardware defects survive */
         c->faults &= SIM_FAULT_PASSTHROUGH | SIM_FAULT_NVLINK | SIM_FAULT_REMAP_FAILED |
                      SIM_FAULT_HOT | SIM_FAULT_POWER_BRAKE | SIM_FAULT_HOST_PIDS |
                      SIM_FAULT_NO_ADMIN | SIM_FAULT_NVSWITCH;

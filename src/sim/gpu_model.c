@@ -44,8 +44,8 @@ static bool has_start(const struct sim_profile *p, uint32_t start)
     return false;
 }
 
-/* A whole, a half, a quarter or an eighth: instance ids are made from that. */
-static bool span_is_sound(const struct sim_gpu_model *b, struct sim_span s)
+/* A span must be an aligned whole, half, quarter or eighth, since instance IDs derive from it. */
+static bool span_is_valid(const struct sim_gpu_model *b, struct sim_span s)
 {
     if (s.size == 0 || s.size > b->units || b->units % s.size != 0)
         return false;
@@ -84,7 +84,7 @@ static int check_profile(const struct sim_gpu_model *b, struct sim_profile *p, s
         return err_set(e, -EINVAL, "board %s: %s has %u placements, not 1 to %d", b->key, p->name,
                        p->placement_count, SIM_PLACEMENTS_MAX);
     for (uint32_t i = 0; i < p->placement_count; i++)
-        if (!span_is_sound(b, p->placements[i]))
+        if (!span_is_valid(b, p->placements[i]))
             return err_set(e, -EINVAL,
                            "board %s: placement %u:%u of %s is not an even part of %u memory units",
                            b->key, p->placements[i].start, p->placements[i].size, p->name,
@@ -105,8 +105,8 @@ int sim_gpu_model_check(struct sim_gpu_model *b, struct err *e)
         b->reserved_mib >= b->memory_mib)
         return err_set(e, -EINVAL, "board \"%s\" needs a key, a name and memory", b->key);
     if (b->profile_count > SIM_PROFILES_MAX)
-        return err_set(e, -EINVAL, "board %s has %u profiles; %d fit", b->key, b->profile_count,
-                       SIM_PROFILES_MAX);
+        return err_set(e, -EINVAL, "board %s has %u profiles; the maximum is %d", b->key,
+                       b->profile_count, SIM_PROFILES_MAX);
     bool mig = b->mig_enable != SIM_MIG_NONE;
     if (mig != (b->profile_count > 0) || (mig && (b->units == 0 || b->units > SIM_UNITS_MAX)))
         return err_set(e, -EINVAL,

@@ -1,13 +1,12 @@
 /*
- * gpu_model.h - what a GPU model can be cut into, as the simulated driver knows it.
+ * gpu_model.h - the simulated driver's description of a GPU model and its MIG profiles.
  *
- * A board is compiled from boards/KEY.yaml when a machine is made and never
- * changes afterwards; the driver library reads no YAML. Counts say how much of
- * an array is used. A figure that is not known is 0 and the library answers
- * NOT_SUPPORTED for it, rather than make one up.
+ * A model is compiled from boards/KEY.yaml when a machine is created and never changes; the driver
+ * library reads no YAML. Each *_count field is the used length of its array. An unknown value is 0,
+ * for which the library returns NOT_SUPPORTED instead of inventing one.
  *
- * Units: memory units are what MIG placements are counted in (8 on A100 and
- * later, 4 on A30, 12 on RTX PRO 6000); slices are compute slices (7 or 4).
+ * MIG placements are measured in memory units (8 on A100 and later, 4 on A30, 12 on RTX PRO 6000).
+ * `slices` are NVIDIA's compute slices (7 or 4), not MIG instances.
  */
 #ifndef DIVVY_SIM_GPU_MODEL_H
 #define DIVVY_SIM_GPU_MODEL_H
@@ -36,18 +35,18 @@ struct sim_engines {
 };
 
 struct sim_ci_profile {
-    char name[48];  /* "1c.3g.40gb"; the full-size one is named as its GPU instance profile */
-    uint32_t id;    /* what calls take */
+    char name[48];  /* "1c.3g.40gb"; at full size, the GPU instance profile's name */
+    uint32_t id;    /* the ID that NVML calls take */
     uint32_t index; /* NVML_COMPUTE_INSTANCE_PROFILE_* */
     uint32_t slices;
     uint32_t sm;
     uint32_t max_instances;
-    bool is_default; /* the one that takes the whole GPU instance */
+    bool is_default; /* spans the whole GPU instance */
 };
 
 struct sim_profile {
-    char name[32];  /* "2g.20gb", without the "MIG " that some drivers put in front */
-    uint32_t id;    /* 19, 14, 9: what nvidia-smi prints and calls take */
+    char name[32];  /* "2g.20gb", without the "MIG " prefix of some drivers */
+    uint32_t id;    /* 19, 14, 9: as in nvidia-smi and NVML calls */
     uint32_t index; /* NVML_GPU_INSTANCE_PROFILE_* */
     uint32_t slices;
     uint32_t memory_mib;
@@ -55,10 +54,10 @@ struct sim_profile {
     struct sim_engines engines;
     uint32_t max_instances;
     bool graphics;    /* +gfx */
-    bool unconfirmed; /* some figure of this profile has only weak sources */
+    bool unconfirmed; /* some value has no reliable source */
     uint32_t placement_count;
     struct sim_span placements[SIM_PLACEMENTS_MAX];
-    /* The order in which the driver tries starts when nobody names one. */
+    /* The order in which the driver tries placements if the caller specifies none. */
     uint32_t start_count;
     uint32_t start_order[SIM_PLACEMENTS_MAX];
     uint32_t ci_count;
@@ -66,9 +65,9 @@ struct sim_profile {
 };
 
 enum sim_mig_enable {
-    SIM_MIG_NONE,      /* no MIG on this board */
-    SIM_MIG_GPU_RESET, /* Ampere: the switch resets the card; the mode outlives a reboot */
-    SIM_MIG_IMMEDIATE, /* Hopper and later: at once; the mode is lost on reboot */
+    SIM_MIG_NONE,      /* no MIG support */
+    SIM_MIG_GPU_RESET, /* Ampere: a mode change resets the GPU; survives a reboot */
+    SIM_MIG_IMMEDIATE, /* Hopper and later: immediate; lost on reboot */
 };
 
 enum sim_memory_kind {
@@ -84,22 +83,22 @@ struct sim_gpu_model {
     uint32_t arch;      /* NVML_DEVICE_ARCH_* */
     uint32_t brand;     /* nvmlBrandType_t: 0 unknown, 5 GeForce, 14 NVIDIA RTX, 16 NVIDIA … */
     uint32_t cc_major;  /* CUDA compute capability */
-    uint32_t cc_minor;  /*  */
+    uint32_t cc_minor;
     uint32_t pci_device_id;     /* 0x20B210DE: device and vendor as nvmlPciInfo_t has them */
-    uint32_t pci_subsys_id;     /* 0: not known */
-    uint32_t memory_mib;        /* with the reserved part */
-    uint32_t reserved_mib;      /* what the driver keeps for itself */
-    uint32_t sm;                /* multiprocessors of the whole card */
-    uint32_t cores_per_sm;      /* 0: not known */
+    uint32_t pci_subsys_id;     /* 0: unknown */
+    uint32_t memory_mib;        /* including reserved_mib */
+    uint32_t reserved_mib;      /* reserved by the driver */
+    uint32_t sm;                /* multiprocessors of the whole GPU */
+    uint32_t cores_per_sm;      /* 0: unknown */
     uint32_t units;             /* memory units; 0 without MIG */
     uint32_t slices;            /* compute slices; 0 without MIG */
-    struct sim_engines engines; /* all there are; sim_gpu_model_check fills 0s from the profiles */
+    struct sim_engines engines; /* totals; sim_gpu_model_check derives those that are 0 */
     enum sim_mig_enable mig_enable;
     enum sim_memory_kind memory_kind;
     bool ecc;               /* memory with ECC */
-    bool passive;           /* no fan of its own */
-    bool unconfirmed;       /* some figure of this board has only weak sources */
-    uint32_t power_idle_mw; /* 0 in any of these: not known, not reported */
+    bool passive;           /* passively cooled: no fan */
+    bool unconfirmed;       /* some value has no reliable source */
+    uint32_t power_idle_mw; /* here and below, 0: unknown and not reported */
     uint32_t power_limit_mw;
     uint32_t power_min_mw;
     uint32_t clock_sm_max_mhz;
@@ -114,15 +113,13 @@ struct sim_gpu_model {
 };
 
 /*
- * Checks a board that was read from a file and fills what follows from the
- * rest: engine totals that are 0 (the largest of any profile), start orders
- * that are empty (high starts first), CI placements need nothing. -EINVAL
- * with the profile and field named; the board is then half filled and of no
- * use.
+ * Validates a model that was read from a file, and fills in defaults: engine totals of 0 become the
+ * maximum over all profiles, and an empty start order becomes highest start first. -EINVAL names
+ * the profile and field; the model is then partly modified and unusable.
  */
 int sim_gpu_model_check(struct sim_gpu_model *b, struct err *e);
 
-/* The profile with this id, or with this NVML index; NULL when the board has none. */
+/* The profile with this ID, or with this NVML index; NULL: none. */
 const struct sim_profile *sim_gpu_model_profile(const struct sim_gpu_model *b, uint32_t id);
 const struct sim_profile *sim_gpu_model_profile_at(const struct sim_gpu_model *b, uint32_t index);
 /* By name ("2g.20gb"), for tools. */

@@ -26,7 +26,7 @@ static const struct {
     { 119, "Timeout after 6s of waiting for RPC response from GPU GSP!" },
 };
 
-static const char *words_of(uint64_t xid)
+static const char *xid_message(uint64_t xid)
 {
     for (size_t i = 0; i < sizeof messages / sizeof *messages; i++)
         if (messages[i].xid == xid)
@@ -34,7 +34,7 @@ static const char *words_of(uint64_t xid)
     return "Ch 00000008";
 }
 
-/* The name of a process; one that is gone has none. */
+/* The command name of a process, or "<unknown>" if it has exited. */
 static char *name_of(uint32_t pid)
 {
     auto_free char *path = text_fmt("/proc/%" PRIu32 "/comm", pid);
@@ -45,19 +45,19 @@ static char *name_of(uint32_t pid)
     return name;
 }
 
-/* The file grows with each line, and so do these numbers. */
-struct writing {
+/* Sequence numbers are file offsets, so they increase with each line. */
+struct log_writer {
     struct text t;
-    off_t size; /* of the file, before what is in `t` */
+    off_t size; /* of the file, before `t` is appended */
 };
 
-static void begin(struct writing *w, const char *module)
+static void begin(struct log_writer *w, const char *module)
 {
     text_addf(&w->t, "4,%" PRId64 ",%" PRId64 ",-;%s: ", (int64_t)w->size + (int64_t)w->t.len + 1,
               clock_now().boot_us, module);
 }
 
-static void add_xid(struct writing *w, const struct sim_gpu *c, const struct sim_event *ev)
+static void add_xid(struct log_writer *w, const struct sim_gpu *c, const struct sim_event *ev)
 {
     auto_free char *name = name_of(ev->pid);
     begin(w, "NVRM");
@@ -79,24 +79,24 @@ static void add_xid(struct writing *w, const struct sim_gpu *c, const struct sim
         text_addf(&w->t, "pid=%" PRIu32, ev->pid);
     else
         text_add(&w->t, "pid='<unknown>'");
-    text_addf(&w->t, ", name=%s, %s\n", name, words_of(ev->data));
+    text_addf(&w->t, ", name=%s, %s\n", name, xid_message(ev->data));
 }
 
-static void add_sxid(struct writing *w, const struct sim_event *ev)
+static void add_sxid(struct log_writer *w, const struct sim_event *ev)
 {
     begin(w, "nvidia-nvswitch0");
     text_addf(&w->t, "SXid (PCI:0000:f0:00.0): %" PRIu64 ", %s, Link %02u simulated error\n",
               ev->data, ev->severity == SIM_SEVERITY_FATAL ? "Fatal" : "Non-fatal", ev->gpu);
 }
 
-static void add_lost(struct writing *w, const struct sim_gpu *c)
+static void add_lost(struct log_writer *w, const struct sim_gpu *c)
 {
     begin(w, "NVRM");
     text_addf(&w->t, "GPU %04x:%02x:%02x.0: GPU has fallen off the bus.\n", c->pci_domain,
               c->pci_bus, c->pci_device);
 }
 
-static void add_all(struct writing *w, const struct sim_state *before,
+static void add_all(struct log_writer *w, const struct sim_state *before,
                     const struct sim_state *after)
 {
     for (uint64_t seq = before->last_event + 1; seq <= after->last_event; seq++) {
@@ -115,7 +115,7 @@ int kernel_log_faults(const struct machine *m, const struct sim_state *before,
                       const struct sim_state *after, struct err *e)
 {
     struct stat st;
-    struct writing w = { .t = TEXT_INIT };
+    struct log_writer w = { .t = TEXT_INIT };
     auto_free char *path = text_fmt("%s/root/dev/kmsg", machine_dir(m));
     auto_close int log = open(path, O_WRONLY | O_APPEND | O_CLOEXEC);
     if (log < 0 || fstat(log, &st) < 0)

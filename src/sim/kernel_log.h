@@ -1,8 +1,8 @@
 /*
- * kernel_log.h - what the driver's kernel module would log: lines in the file that
- * stands in for /dev/kmsg, in the form of that device ("4,12,34567,-;NVRM: Xid …").
+ * kernel_log.h - the simulated kernel module's log messages.
  *
- * As on a real machine a line is there before the event that is about the same.
+ * They are appended to the machine's dev/kmsg file, in the format of /dev/kmsg ("4,12,34567,-;NVRM:
+ * Xid …"). As on a real machine, a line appears before its NVML event.
  */
 #ifndef DIVVY_SIM_KERNEL_LOG_H
 #define DIVVY_SIM_KERNEL_LOG_H
@@ -10,8 +10,8 @@
 #include "sim/machine.h"
 
 /*
- * Logs what happened between the two: XIDs, and cards that fell off the bus. To be called right
- * before `after` is committed.
+ * Logs the XIDs, SXids and lost GPUs that are new in `after`. Call it immediately before committing
+ * `after`.
  */
 int kernel_log_faults(const struct machine *m, const struct sim_state *before,
                       const struct sim_state *after, struct err *e);

@@ -18,7 +18,7 @@
 #include "base/text.h"
 #include "sim/machine_file.h"
 
-#define HANG_LOOK_MS 100U
+#define HANG_POLL_MS 100U
 
 struct machine {
     char *dir;
@@ -44,8 +44,8 @@ static int check_file(const char *dir, const struct sim_file *f, struct err *e)
     if (f->magic != SIM_FILE_MAGIC || f->size != sizeof *f ||
         f->gpu_model_count > SIM_GPU_MODELS_MAX || f->gpu_count > SIM_GPUS_MAX)
         return err_set(e, -EINVAL,
-                       "%s/state is not a simulated machine of this version; take it down and up "
-                       "again (divvy-sim down, divvy-sim up)",
+                       "%s/state is not a simulated machine of this version; recreate it "
+                       "(divvy-sim down, divvy-sim up)",
                        dir);
     return 0;
 }
@@ -59,18 +59,18 @@ static int map_state(int dir_fd, const char *dir, const struct sim_file **ret_fi
         return err_sys(e, "cannot open %s/state", dir);
     struct stat st;
     if (fstat(fd, &st) < 0)
-        return err_sys(e, "cannot look at %s/state", dir);
+        return err_sys(e, "cannot stat %s/state", dir);
     if (!S_ISREG(st.st_mode) || st.st_size != (off_t)sizeof(struct sim_file))
         return err_set(e, -EINVAL,
-                       "%s/state has another size than this version makes; take the machine down "
-                       "and up again (divvy-sim down, divvy-sim up)",
+                       "%s/state has the wrong size for this version; recreate the machine "
+                       "(divvy-sim down, divvy-sim up)",
                        dir);
     void *map = mmap(NULL, sizeof(struct sim_file), PROT_READ, MAP_SHARED, fd, 0);
     if (map == MAP_FAILED)
         return err_sys(e, "cannot map %s/state", dir);
     int rc = check_file(dir, map, e);
     if (rc < 0)
-        (void)munmap(map, sizeof(struct sim_file)); /* cannot fail for a mapping just made */
+        (void)munmap(map, sizeof(struct sim_file)); /* cannot fail on a valid mapping */
     else
         *ret_file = map;
     return rc;
@@ -100,7 +100,7 @@ void machine_close(struct machine *m)
     if (!m)
         return;
     (void)munmap((void *)(uintptr_t)m->file, sizeof *m->file); /* our own mapping */
-    (void)close(m->dir_fd);                                    /* O_PATH: nothing to lose */
+    (void)close(m->dir_fd);                                    /* O_PATH: no data to lose */
     free(m->dir);
     free(m);
 }
@@ -146,8 +146,8 @@ uint64_t machine_version(const struct machine *m)
 }
 
 /*
- * Copies from the active slot until nobody could have written there meanwhile:
- * its slot is written again only after `active` has moved on.
+ * A seqlock read: copies from the active slot, and retries if `active` changed meanwhile. A slot is
+ * rewritten only after `active` has moved on.
  */
 static void read_slot(const struct machine *m, size_t offset, size_t len, void *ret)
 {
@@ -247,7 +247,7 @@ void machine_wait(const struct machine *m, uint64_t version, uint32_t timeout_ms
     struct timespec t = { .tv_sec = timeout_ms / 1000, .tv_nsec = (timeout_ms % 1000) * 1000000L };
     if (machine_version(m) != version)
         return;
-    /* Woken, timed out or interrupted: the caller looks again either way. */
+    /* Woken, timed out or interrupted: the caller checks again in any case. */
     (void)syscall(SYS_futex, &m->file->active, FUTEX_WAIT, (uint32_t)version, &t, NULL, 0);
 }
 
@@ -265,7 +265,7 @@ void machine_apply_delay_faults(const struct machine *m, uint32_t ordinal, struc
     if (ret_gpu->slow_ms > 0)
         machine_sleep(ret_gpu->slow_ms);
     while ((ret_gpu->faults & SIM_FAULT_HANG) && !machine_is_gone(m)) {
-        machine_wait(m, version, HANG_LOOK_MS);
+        machine_wait(m, version, HANG_POLL_MS);
         version = machine_version(m);
         machine_gpu(m, ordinal, ret_gpu);
     }
@@ -322,11 +322,11 @@ int machine_edit_begin(struct machine *m, struct machine_edit *ret_edit, struct 
 int machine_edit_commit(struct machine_edit *edit)
 {
     struct sim_file *f = edit->map;
-    uint64_t next = f->active + 1; /* only the holder of the lock writes it */
+    uint64_t next = f->active + 1; /* only the lock holder writes it */
     memcpy(&f->slots[next & 1], edit->state, sizeof *edit->state);
     __atomic_store_n(&f->active, next, __ATOMIC_RELEASE);
     (void)syscall(SYS_futex, &f->active, FUTEX_WAKE, 0x7fffffff, NULL, NULL,
-                  0); /* count of woken */
+                  0); /* returns the number of waiters */
     machine_edit_done(edit);
     return 0;
 }
@@ -337,6 +337,6 @@ void machine_edit_done(struct machine_edit *edit)
         return;
     free(edit->state);
     (void)munmap(edit->map, sizeof *edit->map); /* our own mapping */
-    (void)close(edit->lock_fd);                 /* which gives the lock back */
+    (void)close(edit->lock_fd);                 /* releases the lock */
     *edit = (struct machine_edit)MACHINE_EDIT_INIT;
 }

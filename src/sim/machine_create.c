@@ -1,3 +1,4 @@
+/* Creates and removes a simulated machine's directory; see machine.h. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stddef.h>
@@ -17,29 +18,29 @@
 #include "sim/uuid.h"
 
 #define FIRST_BUS 0x07U
-#define BUS_STEP 7U /* 32 cards end at bus 0xE0 */
+#define BUS_STEP 7U /* 32 GPUs end at bus 0xE0 */
 
 static int check_plan(const struct machine_spec *p, struct err *e)
 {
     if (p->gpu_count == 0 || p->gpu_count > SIM_GPUS_MAX)
-        return err_set(e, -EINVAL, "a simulated machine has 1 to %d cards, not %u", SIM_GPUS_MAX,
+        return err_set(e, -EINVAL, "a simulated machine has 1 to %d GPUs, not %u", SIM_GPUS_MAX,
                        p->gpu_count);
     if (p->host.first_minor + p->gpu_count > SIM_GPUS_MAX)
         return err_set(e, -EINVAL, "the highest minor number is %d; start at a lower one",
                        SIM_GPUS_MAX - 1);
     if (p->gpu_model_count == 0 || p->gpu_model_count > SIM_GPU_MODELS_MAX)
-        return err_set(e, -EINVAL, "a simulated machine has 1 to %d kinds of boards, not %u",
+        return err_set(e, -EINVAL, "a simulated machine has 1 to %d GPU models, not %u",
                        SIM_GPU_MODELS_MAX, p->gpu_model_count);
     for (uint32_t i = 0; i < p->gpu_count; i++)
         if (p->gpus[i] >= p->gpu_model_count)
-            return err_set(e, -EINVAL, "card %u has board %u of %u", i, p->gpus[i],
-                           p->gpu_model_count);
+            return err_set(e, -EINVAL, "GPU %u has model index %u, but there are %u models", i,
+                           p->gpus[i], p->gpu_model_count);
     return 0;
 }
 
 static void name_gpu(struct sim_gpu *c, uint64_t seed, uint32_t ordinal)
 {
-    char identity[80];
+    char identity[80]; /* its format determines the UUIDs, so it must not change */
     (void)snprintf(identity, sizeof identity, "divvy-sim card %llu/%u", (unsigned long long)seed,
                    ordinal); /* fits */
     char uuid[UUID_TEXT_SIZE];
@@ -71,7 +72,8 @@ static void fill(struct sim_file *f, const struct machine_spec *p)
     memcpy(f->gpu_models, p->gpu_models, p->gpu_model_count * sizeof f->gpu_models[0]);
     struct sim_state *st = &f->slots[0];
     (void)snprintf(st->driver_version, sizeof st->driver_version, "%s",
-                   p->driver_version ? p->driver_version : "550.163.01"); /* cut is all right */
+                   /* truncation is harmless */
+                   p->driver_version ? p->driver_version : "550.163.01");
     st->cuda_version = p->cuda_version ? p->cuda_version : 12040;
     memcpy(st->installed.version, st->driver_version, sizeof st->installed.version);
     st->installed.cuda_version = st->cuda_version;
@@ -84,13 +86,13 @@ static void fill(struct sim_file *f, const struct machine_spec *p)
         plug_gpu(&st->gpus[i], p, i);
 }
 
-/* Sticky and for everybody, whatever the umask. */
+/* Sticky and world-writable, regardless of the umask. */
 static int make_procs(int dir_fd, const char *dir, struct err *e)
 {
     if (mkdirat(dir_fd, "procs", 0700) < 0 && errno != EEXIST)
-        return err_sys(e, "cannot make %s/procs", dir);
+        return err_sys(e, "cannot create %s/procs", dir);
     if (fchmodat(dir_fd, "procs", 01777, 0) < 0)
-        return err_sys(e, "cannot open %s/procs for everybody", dir);
+        return err_sys(e, "cannot make %s/procs writable for all users", dir);
     return 0;
 }
 
@@ -100,7 +102,7 @@ static int take_lock(int dir_fd, const char *dir, struct err *e)
     if (fd < 0)
         return err_sys(e, "cannot open %s/lock", dir);
     if (fchmod(fd, 0644) < 0)
-        return err_sys(e, "cannot open %s/lock for everybody", dir);
+        return err_sys(e, "cannot make %s/lock readable for all users", dir);
     while (flock(fd, LOCK_EX) < 0)
         if (errno != EINTR)
             return err_sys(e, "cannot lock %s/lock", dir);
@@ -138,11 +140,11 @@ int machine_create(const char *dir, const struct machine_spec *plan, struct err 
     if (rc == 0)
         rc = file_replace(dir_fd, "state", f, sizeof *f, 0644, e);
     if (rc == 0 && fchmodat(dir_fd, "state", 0644, 0) < 0)
-        rc = err_sys(e, "cannot open %s/state for everybody", dir);
+        rc = err_sys(e, "cannot make %s/state readable for all users", dir);
     return rc;
 }
 
-/* A foreign process may hold an old handle: it must see that this is over. */
+/* Other processes may still have the state mapped, and must see that the machine is down. */
 static int mark_gone(int dir_fd, const char *dir, struct err *e)
 {
     auto_close int fd = openat(dir_fd, "state", O_RDWR | O_CLOEXEC | O_NOFOLLOW);
@@ -173,8 +175,8 @@ int machine_remove(const char *dir, struct err *e)
         return rc;
     if (unlinkat(dir_fd, "state", 0) < 0)
         return err_sys(e, "cannot remove %s/state", dir);
-    (void)unlinkat(dir_fd, "turns", 0);  /* the next machine begins with its own */
-    (void)unlinkat(dir_fd, "limits", 0); /* mostly there are none */
+    (void)unlinkat(dir_fd, "turns", 0);  /* the next machine recreates it */
+    (void)unlinkat(dir_fd, "limits", 0); /* usually absent */
     rc = file_remove_tree(dir_fd, "procs", e);
     if (rc == 0 && unlinkat(dir_fd, "lock", 0) < 0 && errno != ENOENT)
         rc = err_sys(e, "cannot remove %s/lock", dir);

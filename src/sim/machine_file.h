@@ -1,28 +1,26 @@
 /*
- * machine_file.h - the bytes of the `state` file; only for machine.c and
- * machine_create.c.
+ * machine_file.h - the layout of the `state` file. Private to machine.c and machine_create.c.
  *
- * Everything before `active` is written once. `active` counts changes; slot
- * (active & 1) is the state. Slot (active + 1) & 1 belongs to whoever holds
- * the lock.
+ * The fields before `active` are written once. `active` counts commits, and slot (active & 1) is
+ * the current state. The other slot belongs to the lock holder.
  */
 #ifndef DIVVY_SIM_MACHINE_FILE_H
 #define DIVVY_SIM_MACHINE_FILE_H
 
 #include "sim/machine.h"
 
-_Static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "the low half is taken to come first");
+_Static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "the futex is the low half of `active`");
 
 #define SIM_FILE_MAGIC 0x314d495359565644ULL /* "DVVYSIM1" */
 
 struct sim_file {
     uint64_t magic;
-    uint64_t size; /* sizeof(struct sim_file): another layout has another size */
+    uint64_t size; /* sizeof(struct sim_file), to detect another layout */
     int64_t up_us;
     uint32_t gpu_model_count;
     uint32_t gpu_count;
-    uint64_t active; /* atomic; its low half is also what machine_wait sleeps on */
-    uint64_t gone;   /* atomic; not 0: the machine was taken down */
+    uint64_t active; /* atomic; its low half is machine_wait's futex */
+    uint64_t gone;   /* atomic; nonzero: the machine was taken down */
     struct sim_gpu_model gpu_models[SIM_GPU_MODELS_MAX];
     struct sim_state slots[2];
 };

@@ -40,7 +40,7 @@ void sim_limits_read(const struct machine *m, struct sim_limits *ret)
     auto_free char *text = NULL;
     *ret = (struct sim_limits){ .list = NULL };
     if (file_read(AT_FDCWD, path, FILE_MAX, &text, NULL, NULL) < 0)
-        return; /* mostly there is none */
+        return; /* usually absent */
     for (char *line = text, *end; *line && (end = strchr(line, '\n')); line = end + 1) {
         struct sim_limit one;
         int at = 0;
@@ -99,8 +99,8 @@ static bool is_same(const char *path, const char *cgroup)
 }
 
 /*
- * A process is in one cgroup of each hierarchy. "0::/a" is /sys/fs/cgroup/a, or below `unified`
- * where controllers have hierarchies of their own.
+ * A process is in one cgroup per hierarchy. "0::/a" is /sys/fs/cgroup/a, or
+ * /sys/fs/cgroup/unified/a on a hybrid system.
  */
 static bool process_is(pid_t pid, const char *cgroup, match_fn match)
 {
@@ -157,7 +157,7 @@ static int check_used(const struct machine *m, uint32_t gpu, const char *cgroup,
     int rc = sim_procs_read(m, &list, &count, e);
     auto_free struct sim_proc *procs = list;
     if (rc == 0 && sim_limit_used(procs, count, gpu, cgroup) > hard_bytes)
-        return err_set(e, -EINVAL, "more than that is in use in %s", cgroup);
+        return err_set(e, -EINVAL, "%s already uses more than that", cgroup);
     return rc;
 }
 
@@ -184,7 +184,7 @@ int sim_limit_set(const struct machine *m, uint32_t gpu, const char *cgroup, uin
     int rc = check_cgroup(cgroup, e);
     if (rc < 0)
         return rc;
-    auto_close int lock_fd = machine_lock(m, e); /* nobody takes memory meanwhile */
+    auto_close int lock_fd = machine_lock(m, e); /* blocks concurrent allocations */
     rc = lock_fd < 0 ? lock_fd : check_used(m, gpu, cgroup, hard_bytes, e);
     if (rc < 0)
         return rc;
@@ -210,7 +210,7 @@ const struct sim_limit *sim_limit_of(const struct sim_limits *l, uint32_t gpu, c
     return found;
 }
 
-/* ---- holding ---- */
+/* ---- enforcement ---- */
 
 int sim_limits_check(const struct machine *m, uint32_t gpu, uint64_t wanted,
                      const struct sim_proc *procs, uint32_t count, struct err *e)
@@ -224,7 +224,7 @@ int sim_limits_check(const struct machine *m, uint32_t gpu, uint64_t wanted,
         if (procs[i].pid == getpid())
             have = sim_memory_used(&procs[i], 1, gpu, SIM_NO_INSTANCE);
     if (wanted <= have)
-        return 0; /* what is given back is never refused */
+        return 0; /* freeing memory always succeeds */
     for (size_t i = 0; i < all.count; i++) {
         const struct sim_limit *l = &all.list[i];
         if (l->gpu != gpu || sim_limit_is_orphaned(l) || !process_is(getpid(), l->cgroup, is_below))

@@ -1,16 +1,16 @@
 /*
- * memory_limits.h - how much of a card's memory a cgroup may have: what drivers from 615 on hold.
+ * memory_limits.h - per-cgroup GPU memory limits, as enforced by driver 615 and later.
  *
- * Every process is charged to the cgroup that it is in, and to those above. What would go past
- * a hard limit of one of them is refused, as CUDA's "out of memory". The limit of a process's
- * own cgroup is also what it is shown as the whole memory; one further up is held and not shown.
+ * A process is charged to its cgroup and all ancestors. An allocation that would exceed one of
+ * their hard limits fails with CUDA's "out of memory". The limit of the process's own cgroup is
+ * also reported to it as the total memory; an ancestor's limit is enforced but not shown.
  *
- * A limit is of a cgroup and not of its name: when that is removed with its limit, the limit
- * stays behind (a real driver goes on reserving that memory), and nothing can take it back but
- * a reboot. `divvy-sim status` shows such ones.
+ * A limit belongs to the cgroup's inode, not its path. If the cgroup is removed first, the limit is
+ * orphaned until a reboot (a real driver keeps that memory reserved). `divvy-sim status` shows
+ * orphaned limits.
  *
- * They stand in the file `limits`, a line each: "CARD INODE SOFT HARD PATH". Without any, there
- * is no file.
+ * The file `limits` has one line per limit, "GPU INODE SOFT HARD PATH", and is absent if there are
+ * none.
  */
 #ifndef DIVVY_SIM_MEMORY_LIMITS_H
 #define DIVVY_SIM_MEMORY_LIMITS_H
@@ -21,7 +21,7 @@
 
 struct sim_limit {
     uint32_t gpu;
-    uint64_t inode; /* of the cgroup's folder */
+    uint64_t inode; /* of the cgroup's directory */
     uint64_t soft_bytes, hard_bytes;
     char *cgroup; /* "/sys/fs/cgroup/…" */
 };
@@ -31,32 +31,32 @@ struct sim_limits {
     size_t count, alloc;
 };
 
-/* Those that are set. The caller ends `ret`. */
+/* Reads all limits. Release `ret` with sim_limits_done. */
 void sim_limits_read(const struct machine *m, struct sim_limits *ret);
 void sim_limits_done(struct sim_limits *l);
-/* Its cgroup is gone. */
+/* Has the limit's cgroup been removed? */
 bool sim_limit_is_orphaned(const struct sim_limit *l);
 
 /*
  * Sets the limit of a cgroup; soft 0 and hard SIM_NO_LIMIT remove it. Nothing changes on failure:
- *   -EACCES  neither the machine's owner nor root
- *   -EINVAL  no cgroup, or the root of all; soft above hard; hard below what is in use there
+ *     -EACCES  the caller is neither the machine's owner nor root
+ *     -EINVAL  not a cgroup, or the root cgroup; soft above hard; hard below the current use
  */
 int sim_limit_set(const struct machine *m, uint32_t gpu, const char *cgroup, uint64_t soft_bytes,
                   uint64_t hard_bytes, struct err *e);
 
-/* The limit that counts for a cgroup, its own or the nearest above; NULL: none. Borrowed. */
+/* The effective limit of a cgroup: its own or its nearest ancestor's; NULL: none. Borrowed. */
 const struct sim_limit *sim_limit_of(const struct sim_limits *l, uint32_t gpu, const char *cgroup);
 
-/* What processes in that cgroup and below have of the card. */
+/* The bytes of the GPU's memory that the cgroup and its descendants use. */
 uint64_t sim_limit_used(const struct sim_proc *procs, uint32_t count, uint32_t gpu,
                         const char *cgroup);
 
-/* May this process have `wanted` bytes of the card in all? -ENOMEM: a limit is in the way. */
+/* May this process use `wanted` bytes of the GPU in total? -ENOMEM: that exceeds a limit. */
 int sim_limits_check(const struct machine *m, uint32_t gpu, uint64_t wanted,
                      const struct sim_proc *procs, uint32_t count, struct err *e);
 
-/* What this process is shown as the card's memory, and how much of that is in use; false: no limit. */
+/* The total and used memory that this process is shown; false: its cgroup has no limit. */
 bool sim_limit_shown(const struct machine *m, uint32_t gpu, const struct sim_proc *procs,
                      uint32_t count, uint64_t *ret_total, uint64_t *ret_used);
 

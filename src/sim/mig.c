@@ -24,10 +24,10 @@ static const struct sim_span *placement_at(const struct sim_profile *p, uint32_t
     return NULL;
 }
 
-/* What the instances of a card take together. */
+/* The resources that a GPU's instances use together. */
 struct taken {
     uint32_t slices;
-    uint32_t instances; /* of the profile asked about */
+    uint32_t instances; /* of the given profile */
     struct sim_engines engines;
 };
 
@@ -49,7 +49,7 @@ static struct taken sum_taken(const struct sim_gpu_model *b, const struct sim_gp
     return t;
 }
 
-/* Copy engines are shared out, not counted: 8 on a card whose slices name 7. */
+/* Copy engines are not checked: a GPU can have 8 while its profiles account for 7. */
 static bool sums_allow(const struct sim_gpu_model *b, const struct taken *t,
                        const struct sim_profile *p)
 {
@@ -84,7 +84,7 @@ bool mig_gi_fits(const struct sim_gpu_model *b, const struct sim_gpu *c,
     return true;
 }
 
-/* Placements of one profile never overlap each other, so taking any is as good as another. */
+/* Placements of one profile never overlap, so a greedy count is exact. */
 uint32_t mig_gi_remaining(const struct sim_gpu_model *b, const struct sim_gpu *c,
                           const struct sim_profile *p, uint32_t branch)
 {
@@ -151,7 +151,7 @@ int mig_gi_destroy(struct sim_state *st, uint32_t gpu, uint32_t gi, bool busy)
     return 0;
 }
 
-/* Starts are multiples of the size; three slices lie in steps of four. */
+/* Starts are multiples of the size, except that three-slice instances are aligned to four. */
 uint32_t mig_ci_placements(const struct sim_profile *p, const struct sim_ci_profile *cp,
                            struct sim_span ret_spans[SIM_CI_MAX])
 {
@@ -183,7 +183,7 @@ uint32_t mig_ci_remaining(const struct sim_profile *p, const struct sim_gi *g,
     return free_ones;
 }
 
-/* 0 and the span; -EINVAL: `start` is no placement; -ENOSPC: taken. */
+/* -EINVAL: `start` is not a valid placement; -ENOSPC: it is occupied. */
 static int choose_ci_span(const struct sim_profile *p, const struct sim_gi *g,
                           const struct sim_ci_profile *cp, uint32_t start,
                           struct sim_span *ret_span)

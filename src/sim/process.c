@@ -28,7 +28,7 @@ struct record {
     struct sim_use uses[SIM_USES_MAX];
 };
 
-/* ---- what /proc says ---- */
+/* ---- reading /proc ---- */
 
 static bool read_small(const char *path, char *buf, size_t size)
 {
@@ -46,7 +46,7 @@ bool sim_process_start_time(pid_t pid, uint64_t *ret_ticks)
 {
     char path[48];
     struct proc_stat st;
-    /* The main thread's file: qemu-user makes up the start time in a process's own stat. */
+    /* Use the main thread's file: qemu-user fakes the start time in a process's own stat. */
     (void)snprintf(path, sizeof path, "/proc/%d/task/%d/stat", (int)pid, (int)pid); /* fits */
     if (!proc_stat_read(AT_FDCWD, path, &st))
         return false;
@@ -54,7 +54,7 @@ bool sim_process_start_time(pid_t pid, uint64_t *ret_ticks)
     return true;
 }
 
-/* From status, not the folder's owner: that is root's for a process that changed its user. */
+/* Read from status: /proc/PID is owned by root once a process has changed its UID. */
 static bool effective_uid(pid_t pid, uid_t *ret_uid)
 {
     char path[48], buf[2048];
@@ -65,7 +65,7 @@ static bool effective_uid(pid_t pid, uid_t *ret_uid)
     if (!line)
         return false;
     char *end;
-    (void)strtoul(line + strlen("\nUid:"), &end, 10); /* the real one comes first */
+    (void)strtoul(line + strlen("\nUid:"), &end, 10); /* skip the real UID */
     *ret_uid = (uid_t)strtoul(end, &end, 10);
     return *end == '\t';
 }
@@ -77,10 +77,10 @@ static void read_name(pid_t pid, char *ret_name, size_t size)
     if (!read_small(path, buf, sizeof buf) || buf[0] == '\0') {
         (void)snprintf(path, sizeof path, "/proc/%d/comm", (int)pid); /* fits */
         if (!read_small(path, buf, sizeof buf))
-            buf[0] = '\0'; /* it just ended */
+            buf[0] = '\0'; /* it has just exited */
         buf[strcspn(buf, "\n")] = '\0';
     }
-    (void)snprintf(ret_name, size, "%s", buf); /* cut is all right */
+    (void)snprintf(ret_name, size, "%s", buf); /* truncation is harmless */
 }
 
 /* ---- PID namespaces ---- */
@@ -95,7 +95,7 @@ static unsigned long pid_namespace(const char *pid)
     return stat(path, &st) < 0 ? 0 : st.st_ino;
 }
 
-static bool calls_itself(const char *pid, pid_t inner)
+static bool has_inner_pid(const char *pid, pid_t inner)
 {
     char buf[4096];
     auto_free char *path = text_fmt("/proc/%s/status", pid);
@@ -112,7 +112,7 @@ static pid_t translate_pid(pid_t inner, unsigned long namespace)
     auto_dir DIR *dir = opendir("/proc");
     for (struct dirent *d; dir && (d = readdir(dir));)
         if (isdigit((unsigned char)d->d_name[0]) && pid_namespace(d->d_name) == namespace &&
-            calls_itself(d->d_name, inner))
+            has_inner_pid(d->d_name, inner))
             return (pid_t)strtol(d->d_name, NULL, 10);
     return 0;
 }
@@ -135,7 +135,7 @@ static bool record_is_sane(const struct record *r, const struct machine *m)
     return true;
 }
 
-/* Reads procs/PID; false when there is none or it cannot be believed. */
+/* Reads a file of procs/; false if it is missing or invalid. */
 static bool read_record(const struct machine *m, int procs_fd, const char *name, uid_t *ret_uid,
                         struct record *ret)
 {
@@ -148,8 +148,8 @@ static bool read_record(const struct machine *m, int procs_fd, const char *name,
 }
 
 /*
- * Names are "PID.UID": a number that comes round again under another user meets no old file.
- * Outside of the host's PID namespace, "@NAMESPACE" follows.
+ * Names are "PID.UID", so that a PID reused by another user does not collide with an old file.
+ * Outside the host's PID namespace, "@NAMESPACE" is appended.
  */
 static void record_name(char *ret_name, size_t size, const char *before)
 {
@@ -180,7 +180,7 @@ static bool record_is_live(const struct record *r, pid_t pid, uid_t owner, uint3
 static void clear_dead(int procs_fd, const char *name, pid_t pid)
 {
     if (kill(pid, 0) < 0 && errno == ESRCH)
-        (void)unlinkat(procs_fd, name, 0); /* not ours to remove: whoever may will */
+        (void)unlinkat(procs_fd, name, 0); /* if denied, its owner or root removes it later */
 }
 
 static int by_pid(const void *a, const void *b)
@@ -202,7 +202,7 @@ static bool read_proc(const struct machine *m, int procs_fd, const char *name, u
     unsigned long own = pid_namespace("self"),
                   theirs = at ? strtoul(at + 1, NULL, 10) : HOST_PID_NAMESPACE;
     if (theirs != own && !(pid = translate_pid(pid, theirs))) {
-        if (own == HOST_PID_NAMESPACE) /* only there is an invisible process a dead one */
+        if (own == HOST_PID_NAMESPACE) /* only the host can conclude that it is dead */
             (void)unlinkat(procs_fd, name, 0);
         return false;
     }
@@ -246,11 +246,11 @@ static bool instance_exists(const struct sim_gpu *c, const struct sim_use *u)
            c->gi[u->gi].ci[u->ci].used;
 }
 
-static int check_place(const struct machine *m, const struct sim_use *u, struct sim_gpu *ret_gpu,
-                       struct err *e)
+static int check_target(const struct machine *m, const struct sim_use *u, struct sim_gpu *ret_gpu,
+                        struct err *e)
 {
     if (u->gpu >= machine_gpu_count(m))
-        return err_set(e, -ENODEV, "there is no gpu%u; the machine has %u cards", u->gpu,
+        return err_set(e, -ENODEV, "there is no gpu%u; the machine has %u GPUs", u->gpu,
                        machine_gpu_count(m));
     machine_gpu(m, u->gpu, ret_gpu);
     if (ret_gpu->faults & SIM_FAULT_LOST)
@@ -293,8 +293,8 @@ static int check_memory(const struct machine *m, const struct sim_use *uses, uin
         if (procs[i].pid != getpid())
             taken += sim_memory_used(&procs[i], 1, u->gpu, u->gi);
     if (taken > usable || wanted > usable - taken)
-        return err_set(e, -ENOMEM, "gpu%u has %llu MiB free there, %llu MiB were asked for", u->gpu,
-                       (unsigned long long)(taken > usable ? 0 : (usable - taken) >> 20),
+        return err_set(e, -ENOMEM, "gpu%u has %llu MiB free there, but %llu MiB were requested",
+                       u->gpu, (unsigned long long)(taken > usable ? 0 : (usable - taken) >> 20),
                        (unsigned long long)(wanted >> 20));
     return 0;
 }
@@ -308,7 +308,7 @@ static int check_uses(const struct machine *m, const struct sim_use *uses, uint3
     auto_free struct sim_proc *procs = list;
     for (uint32_t i = 0; rc == 0 && i < n; i++) {
         struct sim_gpu c;
-        rc = check_place(m, &uses[i], &c, e);
+        rc = check_target(m, &uses[i], &c, e);
         if (rc == 0 && c.compute_mode == NVML_COMPUTEMODE_PROHIBITED)
             rc = err_set(e, -EACCES, "gpu%u is in compute mode PROHIBITED", uses[i].gpu);
         if (rc == 0 && c.compute_mode == NVML_COMPUTEMODE_EXCLUSIVE_PROCESS &&
@@ -336,7 +336,7 @@ static int write_record(int procs_fd, const struct record *r, struct err *e)
     if (fchmod(fd, 0644) < 0 || write(fd, r, sizeof *r) != sizeof *r ||
         renameat(procs_fd, temporary, procs_fd, name) < 0) {
         int rc = err_sys(e, "cannot register this process");
-        (void)unlinkat(procs_fd, temporary, 0); /* the first error is the one to tell */
+        (void)unlinkat(procs_fd, temporary, 0); /* report the first error */
         return rc;
     }
     return 0;
@@ -347,7 +347,7 @@ static int end_registration(int procs_fd, struct err *e)
     char name[64];
     record_name(name, sizeof name, "");
     if (unlinkat(procs_fd, name, 0) < 0 && errno != ENOENT)
-        return err_sys(e, "cannot end the registration of this process");
+        return err_sys(e, "cannot unregister this process");
     return 0;
 }
 
@@ -379,14 +379,14 @@ int sim_use_set(struct machine *m, const struct sim_use *uses, uint32_t count, s
     return write_record(procs_fd, &r, e);
 }
 
-/* ---- sums ---- */
+/* ---- totals ---- */
 
 static bool any_use(const struct machine *m, uint32_t gpu, uint32_t gi, uint32_t ci)
 {
     struct sim_proc *list = NULL;
     uint32_t count = 0;
     if (sim_procs_read(m, &list, &count, NULL) < 0)
-        return true; /* not known to be free */
+        return true; /* unknown counts as busy */
     auto_free struct sim_proc *procs = list;
     for (uint32_t i = 0; i < count; i++)
         for (uint32_t j = 0; j < procs[i].use_count; j++) {
@@ -421,7 +421,7 @@ uint64_t sim_memory_used(const struct sim_proc *procs, uint32_t count, uint32_t 
             const struct sim_use *u = &procs[i].uses[j];
             if (u->gpu == gpu && (gi == SIM_NO_INSTANCE || u->gi == gi) &&
                 __builtin_add_overflow(sum, u->memory_bytes, &sum))
-                return UINT64_MAX; /* somebody lies; no sum of theirs wraps to a small one */
+                return UINT64_MAX; /* a forged record must not wrap the sum */
         }
     return sum;
 }
@@ -434,8 +434,8 @@ uint64_t sim_memory_usable(const struct sim_gpu_model *gpu_model, const struct s
     return (uint64_t)(gpu_model->memory_mib - gpu_model->reserved_mib) << 20;
 }
 
-/* A compute instance's part of its GPU instance, or that one's of the card, in ppm. */
-static uint64_t part_ppm(uint32_t slices, uint32_t of)
+/* slices / of, in ppm: a CI's fraction of its GI, or a GI's fraction of the GPU. */
+static uint64_t fraction_ppm(uint32_t slices, uint32_t of)
 {
     return of == 0 ? 1000000 : (uint64_t)slices * 1000000 / of;
 }
@@ -444,7 +444,7 @@ static uint64_t ci_ppm_of_gi(const struct sim_profile *p, const struct sim_gi *g
 {
     if (ci >= SIM_CI_MAX || !g->ci[ci].used)
         return 0;
-    return part_ppm(g->ci[ci].span.size, p->slices);
+    return fraction_ppm(g->ci[ci].span.size, p->slices);
 }
 
 uint32_t sim_gi_load(const struct sim_gpu_model *gpu_model, const struct sim_gpu *c,
@@ -477,7 +477,7 @@ uint32_t sim_gpu_load(const struct sim_gpu_model *gpu_model, const struct sim_gp
     for (uint32_t gi = 0; c->mig_current && gi < SIM_GI_MAX; gi++)
         if (c->gi[gi].used)
             sum += sim_gi_load(gpu_model, c, procs, count, gpu, gi) *
-                   part_ppm(gpu_model->profiles[c->gi[gi].profile].slices, gpu_model->slices) /
+                   fraction_ppm(gpu_model->profiles[c->gi[gi].profile].slices, gpu_model->slices) /
                    1000000;
     return sum > 100 ? 100 : (uint32_t)sum;
 }

@@ -19,7 +19,7 @@ struct sim_server {
 /* -EINVAL with the names that exist. */
 int sim_server_find(const char *name, const struct sim_server **ret, struct err *e);
 
-/* Sets faults, MIG mode and persistence mode in a new machine that has the server's boards. */
+/* Sets faults, MIG mode and persistence mode in a new machine that has the server's GPUs. */
 int sim_server_apply(const struct sim_server *s, struct sim_state *st, struct err *e);
 
 /* Adds a comma-separated list of features, such as "drm,minor:3". -EINVAL, -ERANGE. */

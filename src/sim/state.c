@@ -152,7 +152,7 @@ void sim_mig_uuid(const struct sim_gpu *c, uint32_t gi, uint32_t ci, char ret_uu
     char text[UUID_TEXT_SIZE];
     (void)snprintf(identity, sizeof identity, "%s/%u/%u", c->uuid, gi, ci); /* fits: 48 + 22 */
     if (c->uuid_series)
-        (void)snprintf(identity + strlen(identity), 16, "/%u", c->uuid_series); /* fits, too */
+        (void)snprintf(identity + strlen(identity), 16, "/%u", c->uuid_series); /* also fits */
     uuid_v5(identity, text);
     (void)snprintf(ret_uuid, 48, "MIG-%s", text); /* 40 characters */
 }

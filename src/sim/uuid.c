@@ -74,7 +74,7 @@ void sha1(const void *data, size_t len, uint8_t ret_digest[20])
 
 void uuid_v5(const char *name, char ret_text[UUID_TEXT_SIZE])
 {
-    /* RFC 4122 names the DNS namespace; ours need only be the same every time. */
+    /* The DNS namespace of RFC 4122; any constant would work. */
     static const uint8_t space[16] = { 0x6b, 0xa7, 0xb8, 0x10, 0x9d, 0xad, 0x11, 0xd1,
                                        0x80, 0xb4, 0x00, 0xc0, 0x4f, 0xd4, 0x30, 0xc8 };
     uint8_t input[16 + 256];

@@ -1,5 +1,5 @@
 /*
- * uuid.h - names that come out the same each time (RFC 4122, version 5).
+ * uuid.h - deterministic, name-based UUIDs (RFC 4122, version 5).
  *
  *     char text[37];
  *     uuid_v5("some identity", text);   // "xxxxxxxx-xxxx-5xxx-yxxx-xxxxxxxxxxxx"

@@ -1,3 +1,4 @@
+/* divvy-sim: the subcommand table, option parsing and main. */
 #include "sim/command/command.h"
 
 #include <argp.h>
@@ -31,15 +32,15 @@ enum option_key {
 
 #define DIR_OPTION                                                                                 \
     {                                                                                              \
-        "dir", OPT_DIR, "DIR", 0, "the machine's folder (default: $DIVVY_SIM, see divvy-sim(1))",  \
-            0                                                                                      \
+        "dir", OPT_DIR, "DIR", 0,                                                                  \
+            "the machine's directory (default: $DIVVY_SIM, see divvy-sim(1))", 0                   \
     }
 #define JSON_OPTION                                                                                \
     {                                                                                              \
         "json", OPT_JSON, NULL, 0, "print JSON", 0                                                 \
     }
 
-/* --help is argp's. */
+/* argp provides --help, but not -h. */
 #define HELP_LETTER                                                                                \
     {                                                                                              \
         NULL, 'h', NULL, OPTION_HIDDEN, NULL, 0                                                    \
@@ -58,7 +59,7 @@ static const struct argp_option up_options[] = {
     DIR_OPTION,
     { "driver", OPT_DRIVER, "VERSION", 0,
       "the driver's version, like 535.309.01 (default: 550.163.01, or what the boards need)", 0 },
-    { "seed", OPT_SEED, "N", 0, "another seed gives the cards other UUIDs and serials", 0 },
+    { "seed", OPT_SEED, "N", 0, "a different seed gives the GPUs different UUIDs and serials", 0 },
     { "s", OPT_SEED, "N", OPTION_HIDDEN, NULL, 0 }, /* abbreviations older than --server */
     { "se", OPT_SEED, "N", OPTION_HIDDEN, NULL, 0 },
     { "server", OPT_SERVER, "NAME", 0,
@@ -71,25 +72,25 @@ static const struct argp_option up_options[] = {
 };
 static const struct argp_option down_options[] = { DIR_OPTION,
                                                    { "force", OPT_FORCE, NULL, 0,
-                                                     "kill the processes that use its cards", 0 },
+                                                     "kill the processes that use its GPUs", 0 },
                                                    HELP_LETTER,
                                                    { 0 } };
 static const struct argp_option reboot_options[] = {
     DIR_OPTION,
-    { "kill", OPT_KILL, NULL, 0, "kill the processes that use its cards, too", 0 },
+    { "kill", OPT_KILL, NULL, 0, "also kill the processes that use its GPUs", 0 },
     HELP_LETTER,
     { 0 }
 };
 
 static const struct subcommand subcommands[] = {
     { "up", command_up_or_restore, up_options, "BOARD[:N]...",
-      "Make a machine with these cards, in PCI order.\v"
-      "divvy-sim boards lists the boards. Exits with 1 when one is up there already." },
+      "Create a machine with these GPUs, in PCI order.\vdivvy-sim boards lists the GPU models. "
+      "Exits with 1 if a machine is already up." },
     { "down", command_down, down_options, "", "Take the machine down and remove its files." },
     { "status", command_status, json_options, "",
-      "Show cards, slices, processes and faults of the machine." },
+      "Show the machine's GPUs, slices, processes and faults." },
     { "boards", command_gpu_models, gpu_models_options, "",
-      "List the boards that can be simulated." },
+      "List the GPU models (boards) that can be simulated." },
     { "board", command_gpu_model, gpu_model_options, "BUNDLE",
       "Write board files for the GPUs of a recorded machine.\v"
       "BUNDLE comes from divvy doctor --bundle or divvy verify --record." },
@@ -99,49 +100,47 @@ static const struct subcommand subcommands[] = {
     { "env", command_env, plain_options, "",
       "Print the shell commands that point NVML and CUDA programs at the machine.\v"
       "Use it as: eval \"$(divvy-sim env)\"" },
-    { "fault", command_fault, plain_options, "CARD FAULT...",
-      "Break a card, or repair it.\v"
-      "FAULT is one of\n"
-      "  lost             it fell off the bus\n"
-      "  in-use           an unnamed client holds it\n"
-      "  slices-in-use    an unnamed client holds its slices\n"
+    { "fault", command_fault, plain_options, "GPU FAULT...",
+      "Inject or clear GPU faults.\vFAULT is one of\n"
+      "  lost             the GPU has fallen off the bus\n"
+      "  in-use           an unlisted client holds the GPU\n"
+      "  slices-in-use    an unlisted client holds its slices\n"
       "  reset-required   mode changes wait for a reset\n"
       "  create-fails:N   the Nth next creation of an instance fails\n"
-      "  destroy-lies     destroying says it worked, and did not\n"
+      "  destroy-lies     destroying an instance reports success but does nothing\n"
       "  slow:MS          every call takes this much longer\n"
-      "  hang             calls block until the fault is removed\n"
-      "  passthrough      a virtual machine's: a reset does nothing, a reboot does\n"
-      "  nvlink           linked to the others that have this: reset only together\n"
-      "  leak:MIB         memory of it and its slices is in use by no process\n"
-      "  xid:N            an XID event; 79 loses the card, too\n"
-      "  xid:N@INSTANCE   the same, of one GPU instance\n"
-      "  seen-by-all      CUDA programs see it, whatever they were given\n"
-      "  open-to-all      jobs can open its device nodes, whatever they were given\n"
+      "  hang             calls block until the fault is cleared\n"
+      "  passthrough      in a virtual machine: cannot be reset, only rebooted\n"
+      "  nvlink           can be reset only with all GPUs that have this fault\n"
+      "  leak:MIB         memory is in use without a process, also on each slice\n"
+      "  xid:N            an XID event; 79 also makes the GPU lost\n"
+      "  xid:N@INSTANCE   the same, for one GPU instance\n"
+      "  seen-by-all      CUDA programs see it regardless of their allocation\n"
+      "  open-to-all      every job can open its device nodes\n"
       "  half-memory      programs get half of its memory\n"
       "  extra-memory     programs get twice its memory\n"
-      "  no-events        NVML reports no events of it; set it before programs look\n"
-      "  none             repair everything\n"
-      "divvy-sim(1) lists more. CARD can be all." },
+      "  no-events        NVML reports no events; set it before programs start\n"
+      "  none             clear all faults\n"
+      "divvy-sim(1) lists more. GPU can be all." },
     { "answer", command_answer, plain_options, "GPU|all FUNCTION=ANSWER...",
       "Make an NVML or CUDA function fail, take longer, or be missing.\v"
       "ANSWER is an error (NOT_SUPPORTED, NO_PERMISSION, 999), delay:MS, both with a comma between "
       "them, missing, or default. To remove all answers: divvy-sim answer all none" },
     { "reboot", command_reboot, reboot_options, "",
-      "Reboot the machine.\v"
-      "Instances, faults and processes are gone; Ampere cards keep their MIG mode, later ones come "
-      "back with MIG off." },
+      "Reboot the machine.\vInstances, faults and processes are lost. Ampere GPUs keep their MIG "
+      "mode; later ones come back with MIG disabled." },
     { "install", command_install, plain_options, "VERSION [OLD=NEW | uuids]...",
-      "Install another driver, as a package does: its libraries are there at once.\v"
-      "The kernel module stays the old one until divvy-sim reload or reboot; until then, new NVML "
-      "and CUDA programs fail with a version mismatch. OLD=NEW: the new driver renames a profile, "
-      "as in 7g.80gb=7g.79gb. uuids: it gives slices other UUIDs." },
+      "Install another driver version, as a package upgrade does.\vThe libraries change at once, "
+      "but the old kernel module stays until divvy-sim reload or reboot; until then, new NVML and "
+      "CUDA programs fail with a version mismatch. OLD=NEW: the new driver renames a profile, as "
+      "in 7g.80gb=7g.79gb. uuids: it gives slices different UUIDs." },
     { "reload", command_reload, reboot_options, "",
-      "Load the driver again, as modprobe -r nvidia and modprobe nvidia do.\v"
-      "Instances are gone; Ampere cards keep their MIG mode, later ones come back with MIG off. "
-      "Refused while a process uses a card." },
-    { "reset", command_reset, plain_options, "CARD...",
-      "Reset cards, as nvidia-smi --gpu-reset does.\v"
-      "A pending MIG mode becomes current, instances are gone. Refused while the card is in use." },
+      "Reload the driver, as modprobe -r nvidia and modprobe nvidia do.\vInstances are lost. "
+      "Ampere GPUs keep their MIG mode; later ones come back with MIG disabled. Fails while a "
+      "process uses a GPU." },
+    { "reset", command_reset, plain_options, "GPU...",
+      "Reset GPUs, as nvidia-smi --gpu-reset does.\vA pending MIG mode takes effect, and instances "
+      "are lost. Fails while the GPU is in use." },
 };
 #define SUBCOMMAND_COUNT (sizeof subcommands / sizeof *subcommands)
 
@@ -185,11 +184,11 @@ static error_t take_option(int key, char *arg, struct argp_state *state)
         c->kill = true;
         return 0;
     case 'h':
-        argp_state_help(state, stdout, ARGP_HELP_STD_HELP); /* ends the program */
+        argp_state_help(state, stdout, ARGP_HELP_STD_HELP); /* exits */
         return 0;
     case ARGP_KEY_ARG:
         if (c->count == COMMAND_ARGS_MAX)
-            argp_error(state, "more than %d words", COMMAND_ARGS_MAX);
+            argp_error(state, "more than %d arguments", COMMAND_ARGS_MAX);
         c->words[c->count++] = arg;
         return 0;
     default:
@@ -199,16 +198,16 @@ static error_t take_option(int key, char *arg, struct argp_state *state)
 
 static void print_help(FILE *to)
 {
-    fprintf(to, "Usage: divvy-sim VERB [OPTION...]\n"
-                "A machine with simulated NVIDIA GPUs, for programs that use NVML or CUDA.\n\n");
+    fprintf(to, "Usage: divvy-sim COMMAND [OPTION...]\n"
+                "Simulates a machine with NVIDIA GPUs, for programs that use NVML or CUDA.\n\n");
     for (size_t i = 0; i < SUBCOMMAND_COUNT; i++)
         fprintf(to, "  %-8s %.*s\n", subcommands[i].name, (int)strcspn(subcommands[i].doc, "\v"),
                 subcommands[i].doc);
-    fprintf(to, "\n'divvy-sim VERB --help' lists the options of a verb. First steps:\n"
+    fprintf(to, "\n'divvy-sim COMMAND --help' lists a command's options. First steps:\n"
                 "  divvy-sim up a100-80gb:2 rtx4090\n"
                 "  eval \"$(divvy-sim env)\"\n"
                 "  divvy-probe\n"
-                "Exit: 0 done, 1 refused or failed, 2 wrong usage.\n");
+                "Exit status: 0 success, 1 refused or failed, 2 usage error.\n");
 }
 
 static const struct subcommand *find_subcommand(const char *name)
@@ -220,7 +219,7 @@ static const struct subcommand *find_subcommand(const char *name)
         names[i] = subcommands[i].name;
     }
     const char *near = suggest_name(name, names, SUBCOMMAND_COUNT);
-    fprintf(stderr, "divvy-sim: there is no verb '%.64s'%s%s%s\n", name,
+    fprintf(stderr, "divvy-sim: unknown command '%.64s'%s%s%s\n", name,
             near ? "; did you mean " : "; divvy-sim --help lists them", near ? near : "",
             near ? "?" : "");
     return NULL;
@@ -233,7 +232,7 @@ static int run(const struct subcommand *v, int argc, char **argv)
     const struct argp argp = { v->options, take_option, v->args, v->doc, NULL, NULL, NULL };
     auto_free char *name = text_fmt("divvy-sim %s", v->name);
     argv[0] = name;
-    (void)setenv("ARGP_HELP_FMT", "no-dup-args-note", 0); /* a sentence that helps nobody */
+    (void)setenv("ARGP_HELP_FMT", "no-dup-args-note", 0); /* omit argp's boilerplate note */
     if (argp_parse(&argp, argc, argv, 0, NULL, &c) != 0)
         return 2;
     if (!*v->args && c.count) {
@@ -251,7 +250,7 @@ static int run(const struct subcommand *v, int argc, char **argv)
 int main(int argc, char **argv)
 {
     argp_err_exit_status = 2;
-    umask(022); /* other users must be able to look at the machine */
+    umask(022); /* other users must be able to read the machine */
     if (argc < 2 || strcmp(argv[1], "--help") == 0 || strcmp(argv[1], "-h") == 0 ||
         strcmp(argv[1], "help") == 0) {
         print_help(argc < 2 ? stderr : stdout);

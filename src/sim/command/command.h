@@ -1,8 +1,8 @@
 /*
- * command.h - divvy-sim: one file per group of verbs behind one table.
+ * command.h - the subcommands of divvy-sim.
  *
- * Each verb gets its words and options as a struct call, prints to standard
- * output and returns 0, or a negative code with a sentence for the user.
+ * Each subcommand gets its arguments and options in a struct call and prints to standard output. It
+ * returns 0, or a negative errno with a message for the user.
  */
 #ifndef DIVVY_SIM_COMMAND_COMMAND_H
 #define DIVVY_SIM_COMMAND_COMMAND_H
@@ -32,7 +32,7 @@ struct call {
     bool json;
     bool force;
     bool kill;
-    char *words[COMMAND_ARGS_MAX]; /* after the verb */
+    char *words[COMMAND_ARGS_MAX]; /* the arguments after the subcommand */
     size_t count;
 };
 
@@ -53,18 +53,18 @@ int command_reload(const struct call *c, struct err *e);
 int command_reset(const struct call *c, struct err *e);
 
 /*
- * A board file's board as the simulated driver takes it, checked. -EINVAL when
- * it has more profiles than the driver's state has room for.
+ * Converts a parsed GPU model file to the simulated driver's form, and validates it. -EINVAL: it is
+ * invalid, or has more profiles than the driver's state can hold.
  */
 int command_compile_gpu_model(const struct gpu_model *b, struct sim_gpu_model *ret, struct err *e);
 
-/* "gpu0", "0" or its UUID: a card of the machine. -EINVAL with the cards there are. */
+/* Parses "gpu0", "0" or a UUID into an ordinal. -EINVAL, with the valid range in the message. */
 int command_parse_gpu(const struct machine *m, const char *word, uint32_t *ret_gpu, struct err *e);
 /* The same, or "all", as a mask of ordinals. */
 int command_parse_gpu_mask(const struct machine *m, const char *word, uint32_t *ret_gpus,
                            struct err *e);
 
-/* Adds a board file's `answers:` (NULL: none) for these GPUs. -EINVAL with file:line:column. */
+/* Adds a GPU model file's `answers:` (NULL: none) for these GPUs. -EINVAL with file:line:column. */
 int command_read_overrides(const struct yaml_node *map, uint32_t gpus, struct sim_overrides *all,
                            struct err *e);
 

@@ -1,4 +1,4 @@
-/* Fills the table of sim/call_override.h from the command line and from board files. */
+/* Fills the table of sim/call_override.h from the command line and from GPU model files. */
 #include <dlfcn.h>
 #include <string.h>
 

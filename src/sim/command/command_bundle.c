@@ -78,7 +78,7 @@ static int set_variable(const char *name, const char *value, struct err *e)
     return setenv(name, value, 1) < 0 ? err_sys(e, "cannot set %s", name) : 0;
 }
 
-/* Creates the machine from the board files in the scratch directory. */
+/* Creates the machine from the GPU model files in the scratch directory. */
 static int create_machine(struct bundle *b, struct call up, struct err *e)
 {
     up.bundle = NULL;
@@ -105,7 +105,7 @@ int command_up_or_restore(const struct call *c, struct err *e)
 
 /* ---- conform ---- */
 
-/* Replaces a generated board by the existing file of that name, or of its model. 0: none exists. */
+/* Replaces a generated GPU model file by the existing one of that name or model. 0: none exists. */
 static int use_existing_gpu_model(const char *scratch, struct recorded_model_file *b, struct err *e)
 {
     auto_free char *from = NULL;
@@ -123,7 +123,7 @@ static int use_existing_gpu_model(const char *scratch, struct recorded_model_fil
     return rc < 0 ? rc : 1;
 }
 
-/* Returns the number of GPUs without a board file. */
+/* Returns the number of GPUs without a GPU model file. */
 static int use_existing_gpu_models(struct bundle *b, struct err *e)
 {
     int unknown = 0;

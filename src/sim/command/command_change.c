@@ -1,3 +1,4 @@
+/* The subcommands for a running machine: fault, reboot, reload, reset and env. */
 #include <inttypes.h>
 #include <signal.h>
 #include <string.h>
@@ -22,9 +23,9 @@ int command_parse_gpu(const struct machine *m, const char *word, uint32_t *ret_g
             return 0;
         }
     }
-    if (text_parse_u64(digits, 0, UINT32_MAX, "card", &n, NULL) < 0 || n >= count)
-        return err_set(e, -EINVAL, "there is no card '%.32s'; this machine has %s%u%s", word,
-                       count > 1 ? "gpu0 to gpu" : "gpu", count - 1, count > 1 ? "" : " alone");
+    if (text_parse_u64(digits, 0, UINT32_MAX, "GPU", &n, NULL) < 0 || n >= count)
+        return err_set(e, -EINVAL, "there is no GPU '%.32s'; this machine has %s%u%s", word,
+                       count > 1 ? "gpu0 to gpu" : "gpu", count - 1, count > 1 ? "" : " only");
     *ret_gpu = (uint32_t)n;
     return 0;
 }
@@ -43,7 +44,7 @@ int command_parse_gpu_mask(const struct machine *m, const char *word, uint32_t *
 static int need_gpu(const struct call *c, const struct machine *m, uint32_t *ret_gpu, struct err *e)
 {
     if (c->count == 0)
-        return err_set(e, -EINVAL, "say which card: gpu0");
+        return err_set(e, -EINVAL, "specify a GPU, such as gpu0");
     return command_parse_gpu(m, c->words[0], ret_gpu, e);
 }
 
@@ -55,9 +56,9 @@ int command_fault(const struct call *c, struct err *e)
     int rc = machine_open(c->dir, &m, e);
     if (rc >= 0)
         rc = c->count ? command_parse_gpu_mask(m, c->words[0], &gpus, e)
-                      : err_set(e, -EINVAL, "say which card: gpu0, or all");
+                      : err_set(e, -EINVAL, "specify a GPU, such as gpu0, or all");
     if (rc >= 0 && c->count < 2)
-        rc = err_set(e, -EINVAL, "say which fault; there are " SIM_FAULT_NAMES);
+        rc = err_set(e, -EINVAL, "specify a fault: " SIM_FAULT_NAMES);
     if (rc >= 0)
         rc = machine_edit_begin(m, &edit, e);
     if (rc < 0)
@@ -71,7 +72,7 @@ int command_fault(const struct call *c, struct err *e)
         rc = kernel_log_faults(m, before, edit.state, e);
     if (rc >= 0)
         rc = machine_edit_commit(&edit);
-    return rc < 0 ? rc : sim_root_sync(m, e); /* a fault can be about its device nodes */
+    return rc < 0 ? rc : sim_root_sync(m, e); /* a fault can change device nodes */
 }
 
 static int kill_users(struct machine *m, struct err *e)
@@ -81,7 +82,7 @@ static int kill_users(struct machine *m, struct err *e)
     int rc = sim_procs_read(m, &procs, &count, e);
     for (uint32_t i = 0; rc >= 0 && i < count; i++)
         (void)kill(procs[i].pid,
-                   SIGKILL); /* gone already, or another user's: the boot forgets it */
+                   SIGKILL); /* if it fails, the new boot still voids the process's record */
     free(procs);
     return rc;
 }
@@ -89,7 +90,7 @@ static int kill_users(struct machine *m, struct err *e)
 struct restart {
     const char *noun, *done;
     void (*apply)(struct sim_state *st, const struct sim_gpu_model *gpu_models);
-    bool while_used; /* else refused while a process uses a card */
+    bool while_used; /* allowed while a process uses a GPU */
 };
 
 static int need_idle(struct machine *m, const struct sim_state *st, struct err *e)
@@ -98,7 +99,7 @@ static int need_idle(struct machine *m, const struct sim_state *st, struct err *
         if (sim_gpu_busy(m, i))
             return err_set(e, -EBUSY,
                            "gpu%u is in use, so the driver cannot be unloaded; divvy-sim status "
-                           "shows by whom, and --kill ends them",
+                           "lists the processes, and --kill terminates them",
                            i);
     return 0;
 }
@@ -109,7 +110,7 @@ static int restart_machine(const struct call *c, const struct restart *how, stru
     AUTO(machine_edit) struct machine_edit edit = MACHINE_EDIT_INIT;
     int rc = machine_open(c->dir, &m, e);
     if (rc >= 0 && c->count)
-        rc = err_set(e, -EINVAL, "%s is for the whole machine; divvy-sim reset takes a card",
+        rc = err_set(e, -EINVAL, "%s is for the whole machine; for one GPU, use divvy-sim reset",
                      how->noun);
     if (rc >= 0)
         rc = machine_edit_begin(m, &edit, e);
@@ -141,7 +142,7 @@ int command_reload(const struct call *c, struct err *e)
     return restart_machine(c, &how, e);
 }
 
-/* Linked cards, none of which may be left out; names those that are. */
+/* NVLink-connected GPUs must be reset together. The error lists the missing ones. */
 static int check_links(const struct sim_state *st, uint32_t named, struct err *e)
 {
     AUTO(text) struct text left = TEXT_INIT;
@@ -195,7 +196,7 @@ int command_reset(const struct call *c, struct err *e)
     return rc < 0 ? rc : sim_root_sync(m, e);
 }
 
-/* Beside the program in a build tree, else where they are installed. */
+/* Next to the program in a build tree, otherwise the installation directory. */
 char *command_library_dir(void)
 {
     const char *env = getenv("DIVVY_SIM_LIB");
@@ -246,15 +247,14 @@ int command_env(const struct call *c, struct err *e)
     auto_free char *nvml = text_fmt("%s/libnvidia-ml.so.1", lib);
     auto_free char *root = text_fmt("%s/root", dir);
     if (access(nvml, R_OK) < 0)
-        return err_set(e, -ENOENT,
-                       "the simulated libraries are not in %s; DIVVY_SIM_LIB can name "
-                       "their folder",
-                       lib);
+        return err_set(
+            e, -ENOENT,
+            "the simulated libraries are not in %s; set DIVVY_SIM_LIB to their directory", lib);
     print_export("DIVVY_SIM", dir, "");
     print_export("LD_LIBRARY_PATH", lib, "\"${LD_LIBRARY_PATH:+:$LD_LIBRARY_PATH}\"");
     print_export("DIVVY_NVML", nvml, "");
     print_export("DIVVY_DRIVER_ROOT", root, "");
-    if (self) { /* where a real machine has nvidia-smi --gpu-reset */
+    if (self) { /* replaces nvidia-smi --gpu-reset */
         auto_free char *reset = text_fmt("%s reset {uuid}", self);
         print_export("DIVVY_RESET_COMMAND", reset, "");
     }

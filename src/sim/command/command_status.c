@@ -1,3 +1,4 @@
+/* The subcommands status and boards. */
 #include <inttypes.h>
 #include <jansson.h>
 #include <pwd.h>
@@ -20,10 +21,10 @@ struct view {
     uint32_t proc_count;
 };
 
-static const char *mig_word(const struct sim_gpu_model *b, const struct sim_gpu *c)
+static const char *mig_mode_text(const struct sim_gpu_model *b, const struct sim_gpu *c)
 {
     if (b->mig_enable == SIM_MIG_NONE)
-        return "not on this board";
+        return "not supported";
     if (c->mig_current != c->mig_pending)
         return c->mig_pending ? "off, on after reset" : "on, off after reset";
     return c->mig_current ? "on" : "off";
@@ -131,7 +132,7 @@ static void print_gpu(const struct view *v, uint32_t gpu)
     char bus[32];
     bus_id(c, bus);
     printf("gpu%-2u %-15s %-16s %s  %s\n", gpu, b->key, bus, c->uuid, b->name);
-    printf("      MIG %s%s%s\n", mig_word(b, c), faults.len ? ", FAULT " : "", faults.buf);
+    printf("      MIG %s%s%s\n", mig_mode_text(b, c), faults.len ? ", FAULT " : "", faults.buf);
     print_answers(v, gpu);
     print_procs(v, gpu, SIM_NO_INSTANCE, SIM_NO_INSTANCE);
     print_limits(v, gpu);
@@ -232,7 +233,7 @@ static void print_json(const struct view *v)
     json_t *all = json_pack("{s:s, s:s, s:i, s:i, s:o}", "dir", machine_dir(v->machine),
                             "driver_version", v->state->driver_version, "cuda_version",
                             v->state->cuda_version, "boot", v->state->boot, "cards", gpus);
-    (void)json_dumpf(all, stdout, JSON_INDENT(2)); /* main looks at standard output's error */
+    (void)json_dumpf(all, stdout, JSON_INDENT(2)); /* main checks for write errors */
     putchar('\n');
 }
 
@@ -241,7 +242,7 @@ static void print_text(const struct view *v)
     const struct sim_state *st = v->state;
     AUTO(text) struct text up = TEXT_INIT;
     text_add_duration(&up, clock_now().boot_us - machine_up_us(v->machine));
-    printf("%s: driver %s, CUDA %u.%u, %u card%s, boot %u, up %s\n", machine_dir(v->machine),
+    printf("%s: driver %s, CUDA %u.%u, %u GPU%s, boot %u, up %s\n", machine_dir(v->machine),
            st->driver_version, st->cuda_version / 1000, st->cuda_version % 1000 / 10, st->gpu_count,
            st->gpu_count == 1 ? "" : "s", st->boot, up.buf);
     for (uint32_t i = 0; i < st->gpu_count; i++)
@@ -255,8 +256,7 @@ int command_status(const struct call *c, struct err *e)
     if (rc < 0)
         return rc;
     if (machine_is_writable(m))
-        (void)sim_root_sync(m,
-                            NULL); /* mends what a killed process left; the state is shown anyway */
+        (void)sim_root_sync(m, NULL); /* best effort: repairs an interrupted sync */
     struct view v = { .machine = m, .state = mem_new(sizeof *v.state) };
     machine_read(m, v.state);
     rc = sim_procs_read(m, &v.procs, &v.proc_count, e);
@@ -316,7 +316,7 @@ int command_gpu_models(const struct call *c, struct err *e)
             print_gpu_model(b);
     }
     if (rc >= 0 && c->json) {
-        (void)json_dumpf(list, stdout, JSON_INDENT(2)); /* main looks at standard output's error */
+        (void)json_dumpf(list, stdout, JSON_INDENT(2)); /* main checks for write errors */
         putchar('\n');
     }
     field_strings_done(&keys);

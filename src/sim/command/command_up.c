@@ -1,3 +1,4 @@
+/* The subcommands up, install and down. */
 #include <fcntl.h>
 #include <ftw.h>
 #include <grp.h>
@@ -21,7 +22,7 @@ struct version {
     unsigned part[3];
 };
 
-/* CUDA driver API version that each branch brought; the newest not above it counts. */
+/* The CUDA version of each driver branch. A branch that is not listed has the next older one's. */
 static const struct {
     unsigned branch;
     uint32_t cuda;
@@ -32,7 +33,7 @@ static const struct {
                        { 565, 12070 }, { 570, 12080 }, { 575, 12090 }, { 580, 13000 },
                        { 590, 13010 }, { 595, 13020 }, { 610, 13030 } };
 
-/* Two or three numbers of at most four digits, with dots between. */
+/* Two or three dot-separated numbers of at most four digits. */
 static bool split_version(const char *s, struct version *ret)
 {
     size_t parts = 0;
@@ -58,7 +59,7 @@ static int parse_version(const char *s, struct version *ret, struct err *e)
         return err_set(e, -EINVAL, "'%.32s' is not a driver version; write it like %s", s,
                        DEFAULT_DRIVER);
     if (v.part[0] < 450 || v.part[0] > 699)
-        return err_set(e, -EINVAL, "driver branch %u is not simulated; 450 to 699 work", v.part[0]);
+        return err_set(e, -EINVAL, "driver branch %u is not simulated; use 450 to 699", v.part[0]);
     *ret = v;
     return 0;
 }
@@ -86,7 +87,7 @@ static uint32_t cuda_version(const char *driver)
     return cuda;
 }
 
-struct order {
+struct up_request {
     struct sim_gpu_model gpu_models[SIM_GPU_MODELS_MAX];
     uint32_t gpu_model_count;
     uint32_t gpus[SIM_GPUS_MAX];
@@ -97,21 +98,21 @@ struct order {
     struct sim_host host;
 };
 
-/* Without --driver the machine gets the oldest that all its boards work with, from the default up. */
-static int check_driver(struct order *o, const struct call *c, const struct gpu_model *b,
+/* Without --driver, raises the default version to the minimum that every GPU model needs. */
+static int check_driver(struct up_request *o, const struct call *c, const struct gpu_model *b,
                         struct err *e)
 {
     if (c->recording || !b->min_driver[0] || !is_older(o->driver, b->min_driver))
         return 0;
     if (c->driver)
-        return err_set(e, -EINVAL, "driver %s does not know %s; it needs %s or newer", c->driver,
+        return err_set(e, -EINVAL, "driver %s does not support %s; it needs %s or newer", c->driver,
                        b->key, b->min_driver);
     memcpy(o->driver, b->min_driver, sizeof o->driver);
     return 0;
 }
 
-static int gpu_model_position(struct order *o, const struct call *c, const char *key, uint32_t *ret,
-                              struct err *e)
+static int gpu_model_position(struct up_request *o, const struct call *c, const char *key,
+                              uint32_t *ret, struct err *e)
 {
     for (uint32_t i = 0; i < o->gpu_model_count; i++) {
         if (strcmp(o->gpu_models[i].key, key) == 0) {
@@ -120,8 +121,7 @@ static int gpu_model_position(struct order *o, const struct call *c, const char 
         }
     }
     if (o->gpu_model_count == SIM_GPU_MODELS_MAX)
-        return err_set(e, -EINVAL, "one machine has at most %d kinds of boards",
-                       SIM_GPU_MODELS_MAX);
+        return err_set(e, -EINVAL, "one machine has at most %d GPU models", SIM_GPU_MODELS_MAX);
     auto_free struct gpu_model *b = mem_new(sizeof *b);
     int rc = gpu_model_find(key, b, e);
     if (rc >= 0)
@@ -135,7 +135,7 @@ static int gpu_model_position(struct order *o, const struct call *c, const char 
 }
 
 /* "a100-80gb:2" */
-static int add_gpus(struct order *o, const struct call *c, const char *word, struct err *e)
+static int add_gpus(struct up_request *o, const struct call *c, const char *word, struct err *e)
 {
     const char *colon = strchr(word, ':');
     auto_free char *key = text_fmt("%.*s", (int)(colon ? colon - word : (long)strlen(word)), word);
@@ -151,7 +151,7 @@ static int add_gpus(struct order *o, const struct call *c, const char *word, str
     if (rc < 0)
         return rc;
     if (o->gpu_count + n > SIM_GPUS_MAX)
-        return err_set(e, -EINVAL, "one machine has at most %d cards", SIM_GPUS_MAX);
+        return err_set(e, -EINVAL, "one machine has at most %d GPUs", SIM_GPUS_MAX);
     while (n--)
         o->gpus[o->gpu_count++] = position;
     return 0;
@@ -164,8 +164,8 @@ static const struct field_choice memory_kinds[] = { { "dedicated", SIM_MEMORY_DE
 static const struct field memory_kind_field = { "memory_kind", field_enum,
                                                 .choices = memory_kinds };
 
-/* Reads the keys of a board file that only the simulator uses. */
-static int read_behavior(struct order *o, uint32_t gpu_model, struct err *e)
+/* Reads the keys of a GPU model file that only the simulator uses. */
+static int read_behavior(struct up_request *o, uint32_t gpu_model, struct err *e)
 {
     AUTO_PTR(yaml_tree_free) struct yaml_tree *t = NULL;
     auto_free char *path = NULL;
@@ -185,7 +185,7 @@ static int read_behavior(struct order *o, uint32_t gpu_model, struct err *e)
     return command_read_overrides(yaml_node_get(t->root, "answers"), gpus, &o->answers, e);
 }
 
-static int read_host(struct order *o, const struct call *c, struct err *e)
+static int read_host(struct up_request *o, const struct call *c, struct err *e)
 {
     if (c->server && c->count)
         return err_set(e, -EINVAL, "--server has its own GPUs; give either a server or boards");
@@ -195,12 +195,12 @@ static int read_host(struct order *o, const struct call *c, struct err *e)
     return rc >= 0 && c->with ? sim_host_parse(c->with, &o->host, e) : rc;
 }
 
-static int read_order(struct order *o, const struct call *c, struct err *e)
+static int read_request(struct up_request *o, const struct call *c, struct err *e)
 {
     if (c->count == 0 && !o->server)
         return err_set(e, -EINVAL,
-                       "say which cards: divvy-sim up a100-80gb:2 rtx4090; divvy-sim boards lists "
-                       "them");
+                       "specify the GPUs, as in divvy-sim up a100-80gb:2 rtx4090; divvy-sim boards "
+                       "lists the models");
     const char *driver = c->driver ? c->driver : o->server ? o->server->driver : DEFAULT_DRIVER;
     struct version v;
     int rc = parse_version(driver, &v, e);
@@ -225,40 +225,40 @@ static int find_owner(const char *name, uid_t *ret_uid, gid_t *ret_gid, struct e
     if (!pw)
         return err_set(e, -ENOENT, "--owner: there is no user '%.64s'", name);
     if (geteuid() != 0 && pw->pw_uid != geteuid())
-        return err_set(e, -EPERM, "--owner: only root can make a machine for somebody else");
+        return err_set(e, -EPERM, "--owner: only root can create a machine for another user");
     *ret_uid = pw->pw_uid;
     *ret_gid = pw->pw_gid;
     return 0;
 }
 
-static uid_t give_uid; /* nftw takes no argument for its callback */
-static gid_t give_gid;
+static uid_t owner_uid; /* nftw takes no argument for its callback */
+static gid_t owner_gid;
 
-static int give_one(const char *path, const struct stat *st, int kind, struct FTW *ftw)
+static int chown_one(const char *path, const struct stat *st, int kind, struct FTW *ftw)
 {
     (void)st;
     (void)kind;
     (void)ftw;
-    return lchown(path, give_uid, give_gid);
+    return lchown(path, owner_uid, owner_gid);
 }
 
-static int give_away(const char *dir, uid_t uid, gid_t gid, struct err *e)
+static int chown_tree(const char *dir, uid_t uid, gid_t gid, struct err *e)
 {
-    give_uid = uid;
-    give_gid = gid;
-    if (nftw(dir, give_one, 16, FTW_PHYS) != 0)
-        return err_sys(e, "cannot give %s to its owner", dir);
+    owner_uid = uid;
+    owner_gid = gid;
+    if (nftw(dir, chown_one, 16, FTW_PHYS) != 0)
+        return err_sys(e, "cannot change the owner of %s", dir);
     return 0;
 }
 
-static int clear_away(const char *dir, struct err *e)
+static int remove_machine(const char *dir, struct err *e)
 {
     auto_free char *root = text_fmt("%s/root", dir);
     int rc = machine_remove(dir, e);
     if (rc >= 0)
         rc = file_remove_tree(AT_FDCWD, root, e);
     if (rc >= 0)
-        (void)rmdir(dir); /* stays when somebody keeps other things in it */
+        (void)rmdir(dir); /* fails if it contains other files */
     return rc;
 }
 
@@ -281,7 +281,7 @@ static int apply_recording(struct machine *m, const struct recording *r, struct 
     return machine_edit_commit(&edit);
 }
 
-static int finish(const char *dir, const struct order *o, const struct call *c, uid_t uid,
+static int finish(const char *dir, const struct up_request *o, const struct call *c, uid_t uid,
                   gid_t gid, struct err *e)
 {
     struct machine *m = NULL;
@@ -293,14 +293,14 @@ static int finish(const char *dir, const struct order *o, const struct call *c, 
     if (rc >= 0)
         rc = sim_root_make(m, e);
     if (rc >= 0 && c->owner)
-        rc = give_away(dir, uid, gid, e);
+        rc = chown_tree(dir, uid, gid, e);
     machine_close(m);
     return rc;
 }
 
-static void print_up(const struct call *c, const char *dir, const struct order *o)
+static void print_up(const struct call *c, const char *dir, const struct up_request *o)
 {
-    printf("A simulated machine is up in %s: driver %s, %u card%s.\n", dir, o->driver, o->gpu_count,
+    printf("A simulated machine is up in %s: driver %s, %u GPU%s.\n", dir, o->driver, o->gpu_count,
            o->gpu_count == 1 ? "" : "s");
     for (uint32_t i = 0; i < o->gpu_count; i++)
         printf("  gpu%u  %s\n", i, o->gpu_models[o->gpus[i]].name);
@@ -312,13 +312,13 @@ static void print_up(const struct call *c, const char *dir, const struct order *
 
 int command_up(const struct call *c, struct err *e)
 {
-    auto_free struct order *o = mem_new(sizeof *o);
+    auto_free struct up_request *o = mem_new(sizeof *o);
     auto_free char *dir = c->dir ? text_dup(c->dir) : machine_default_dir();
     uid_t uid = 0;
     gid_t gid = 0;
     int rc = read_host(o, c, e);
     if (rc >= 0)
-        rc = read_order(o, c, e);
+        rc = read_request(o, c, e);
     if (rc >= 0 && c->owner)
         rc = find_owner(c->owner, &uid, &gid, e);
     if (rc < 0)
@@ -339,7 +339,7 @@ int command_up(const struct call *c, struct err *e)
         return rc;
     rc = finish(dir, o, c, uid, gid, e);
     if (rc < 0) {
-        (void)clear_away(dir, NULL); /* the first error is the one to tell */
+        (void)remove_machine(dir, NULL); /* report the first error */
         return rc;
     }
     if (!c->quiet)
@@ -377,7 +377,7 @@ int command_install(const struct call *c, struct err *e)
     struct version v;
     struct sim_driver_package p = { .rename_count = 0 };
     int rc = c->count ? parse_version(c->words[0], &v, e)
-                      : err_set(e, -EINVAL, "say which version: divvy-sim install 570.86.15");
+                      : err_set(e, -EINVAL, "specify a version, as in divvy-sim install 570.86.15");
     if (rc >= 0)
         rc = machine_open(c->dir, &m, e);
     if (rc >= 0)
@@ -393,12 +393,12 @@ int command_install(const struct call *c, struct err *e)
         edit.state->installed = p;
         rc = machine_edit_commit(&edit);
     }
-    machine_edit_done(&edit); /* before the machine that it belongs to */
+    machine_edit_done(&edit); /* must precede machine_close */
     machine_close(m);
     return rc;
 }
 
-/* Whoever still uses a card is named; --force ends them. */
+/* Fails with a list of the processes that still use a GPU; --force kills them instead. */
 static int check_users(struct machine *m, const struct call *c, struct err *e)
 {
     AUTO(text) struct text who = TEXT_INIT;
@@ -409,13 +409,14 @@ static int check_users(struct machine *m, const struct call *c, struct err *e)
         return rc;
     for (uint32_t i = 0; i < count; i++) {
         if (c->force)
-            (void)kill(procs[i].pid, SIGKILL); /* gone already, or not ours: then it stays */
+            /* best effort: it may have exited, or be another user's */
+            (void)kill(procs[i].pid, SIGKILL);
         else if (i < 8)
             text_addf(&who, "%s%d %s", i ? ", " : "", procs[i].pid, procs[i].name);
     }
     free(procs);
     if (who.len)
-        return err_set(e, -EBUSY, "processes use its cards: %s%s; end them, or use --force",
+        return err_set(e, -EBUSY, "processes use its GPUs: %s%s; terminate them, or use --force",
                        who.buf, count > 8 ? ", …" : "");
     return 0;
 }
@@ -424,9 +425,9 @@ int command_down(const struct call *c, struct err *e)
 {
     struct machine *m = NULL;
     int rc = machine_open(c->dir, &m, e);
-    if (rc == -EINVAL) { /* of another version: it can still be cleared away */
+    if (rc == -EINVAL) { /* a machine of another version can still be removed */
         auto_free char *dir = c->dir ? text_dup(c->dir) : machine_default_dir();
-        return clear_away(dir, e);
+        return remove_machine(dir, e);
     }
     if (rc < 0)
         return rc;
@@ -439,5 +440,5 @@ int command_down(const struct call *c, struct err *e)
     if (rc >= 0)
         rc = check_users(m, c, e);
     machine_close(m);
-    return rc < 0 ? rc : clear_away(dir, e);
+    return rc < 0 ? rc : remove_machine(dir, e);
 }

@@ -1,3 +1,4 @@
+/* Converts a parsed GPU model file to the simulated driver's struct sim_gpu_model. */
 #include <string.h>
 #include <strings.h>
 
@@ -58,7 +59,7 @@ static void compile_profile(const struct profile *p, struct sim_profile *ret)
         compile_ci(p, &p->cis[i], &ret->ci[i]);
 }
 
-static int check_room(const struct gpu_model *b, struct err *e)
+static int check_capacity(const struct gpu_model *b, struct err *e)
 {
     if (b->profile_count > SIM_PROFILES_MAX)
         return err_set(e, -EINVAL, "board %s: %u profiles are more than the simulated driver's %d",
@@ -88,7 +89,7 @@ static int copy_names(const struct gpu_model *b, struct sim_gpu_model *ret, stru
 
 int command_compile_gpu_model(const struct gpu_model *b, struct sim_gpu_model *ret, struct err *e)
 {
-    int rc = check_room(b, e);
+    int rc = check_capacity(b, e);
     if (rc < 0)
         return rc;
     *ret = (struct sim_gpu_model){

@@ -8,7 +8,7 @@
 
 DEFINE_AUTO_PTR(struct machine, machine_close);
 
-/* NULL when there are none. The caller frees them. */
+/* The call overrides, or NULL if there are none. The caller frees them. */
 static struct sim_overrides *read_answers(void)
 {
     AUTO_PTR(machine_close) struct machine *own = NULL;

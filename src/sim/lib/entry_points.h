@@ -1,7 +1,8 @@
 /*
- * entry_points.h - the exported entry points of both simulated libraries, which apply sim/call_override.h.
+ * entry_points.h - the exported entry points of both simulated libraries, which apply
+ * sim/call_override.h.
  *
- * ENTRY(symbol, body) exports a function that looks up its answer and then calls `body`. Every
+ * ENTRY(symbol, body) exports a function that looks up its override and then calls `body`. Every
  * NVML and CUDA parameter is an integer or a pointer, so on x86-64 and AArch64 one signature
  * forwards them all; a body ignores the arguments that it does not declare. Bodies have private
  * symbols, so calls inside a library are not overridden.
@@ -36,7 +37,7 @@ struct entry_call {
     }
 /* NOLINTEND(readability-function-size) */
 
-/* Applies the call's answer, if it has one, and runs the body unless the answer is an error. */
+/* Applies the call's override, if any, and runs the body unless the override is an error. */
 int entry_dispatch(const struct entry_call *call);
 /* Runs the body only. */
 int entry_run(const struct entry_call *call);

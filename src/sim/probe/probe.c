@@ -1,7 +1,9 @@
 /*
- * divvy-probe: what a CUDA program sees and may take, through the CUDA driver
- * API alone. The library is opened at run time, so one program serves real
- * and simulated cards.
+ * divvy-probe - reports the devices and memory that a CUDA program can use, and optionally uses
+ * them.
+ *
+ * It needs only the CUDA driver API and loads libcuda at run time, so it works on both real and
+ * simulated GPUs.
  */
 #include <argp.h>
 #include <dlfcn.h>
@@ -18,12 +20,12 @@
 
 DEFINE_AUTO_PTR(json_t, json_decref);
 
-#define PERIOD_NS INT64_C(100000000) /* one turn of busy and idle */
+#define PERIOD_NS INT64_C(100000000) /* one busy/idle cycle */
 #define ATTRIBUTE_MULTIPROCESSORS 16
 #define ATTRIBUTE_INTEGRATED 18
 #define CUDA_OUT_OF_MEMORY 2
 #define CUDA_NO_DEVICE 100
-#define PIECE_MIN (UINT64_C(16) << 20) /* --check: what is smaller than this is not looked for */
+#define PIECE_MIN (UINT64_C(16) << 20)            /* --check: the smallest allocation to try */
 #define SYSTEM_MEMORY_TAKEN (UINT64_C(256) << 20) /* --check on a GPU that uses system memory */
 
 enum {
@@ -37,7 +39,7 @@ typedef struct {
     unsigned char bytes[16];
 } uuid_t;
 
-/* Spins until the card's own clock says that the time is over. */
+/* A kernel that spins for duration_ns, measured by the GPU's own clock. */
 static const char spin_ptx[] = ".version 6.0\n"
                                ".target sm_50\n"
                                ".address_size 64\n"
@@ -55,7 +57,7 @@ static const char spin_ptx[] = ".version 6.0\n"
                                "  ret;\n"
                                "}\n";
 
-/* The functions that are used, by the names that the library exports. */
+/* The CUDA functions in use, resolved through `symbols`. */
 static struct {
     int (*init)(unsigned flags);
     int (*driver_version)(int *version);
@@ -63,7 +65,7 @@ static struct {
     int (*device_get)(int *device, int ordinal);
     int (*device_name)(char *name, int len, int device);
     int (*device_uuid)(uuid_t *uuid, int device);
-    int (*part_uuid)(uuid_t *uuid, int device); /* NULL before driver 470 */
+    int (*mig_uuid)(uuid_t *uuid, int device); /* NULL before driver 470 */
     int (*device_total)(size_t *bytes, int device);
     int (*device_attribute)(int *value, int attribute, int device);
     int (*context_create)(void **context, unsigned flags, int device);
@@ -91,7 +93,7 @@ static const struct {
     { &cuda.device_get, "cuDeviceGet", false },
     { &cuda.device_name, "cuDeviceGetName", false },
     { &cuda.device_uuid, "cuDeviceGetUuid", false },
-    { &cuda.part_uuid, "cuDeviceGetUuid_v2", true },
+    { &cuda.mig_uuid, "cuDeviceGetUuid_v2", true },
     { &cuda.device_total, "cuDeviceTotalMem_v2", false },
     { &cuda.device_attribute, "cuDeviceGetAttribute", false },
     { &cuda.context_create, "cuCtxCreate_v2", false },
@@ -124,7 +126,7 @@ struct seen {
     size_t free_bytes;
 };
 
-static char trouble[256]; /* what was told last; "" */
+static char last_error[256]; /* the last error message, or "" */
 
 static int exit_code(int error)
 {
@@ -133,18 +135,18 @@ static int exit_code(int error)
                                          : EXIT_OTHER;
 }
 
-/* Tells of a CUDA error and returns the exit code for it; 0 for no error. */
+/* Reports a CUDA error and returns its exit code; 0 if there is no error. */
 static int check(int error, const char *doing)
 {
     const char *name = NULL;
     const char *text = NULL;
     if (error == 0)
         return 0;
-    (void)cuda.error_name(error, &name); /* NULL for an error that it does not know */
+    (void)cuda.error_name(error, &name); /* NULL for an unknown error */
     (void)cuda.error_text(error, &text);
-    (void)snprintf(trouble, sizeof trouble, "CUDA error %d (%s) while %s: %s", error,
-                   name ? name : "?", doing, text ? text : "no description"); /* cut when longer */
-    fprintf(stderr, "divvy-probe: %s\n", trouble);
+    (void)snprintf(last_error, sizeof last_error, "CUDA error %d (%s) while %s: %s", error,
+                   name ? name : "?", doing, text ? text : "no description"); /* may truncate */
+    fprintf(stderr, "divvy-probe: %s\n", last_error);
     return exit_code(error);
 }
 
@@ -152,11 +154,11 @@ static int open_library(void)
 {
     void *library = dlopen("libcuda.so.1", RTLD_NOW | RTLD_LOCAL);
     if (!library) {
-        (void)snprintf(trouble, sizeof trouble, "%s", dlerror()); /* cut when longer */
+        (void)snprintf(last_error, sizeof last_error, "%s", dlerror()); /* may truncate */
         fprintf(stderr,
                 "divvy-probe: %s; it comes with the NVIDIA driver, or from: eval "
                 "\"$(divvy-sim env)\"\n",
-                trouble);
+                last_error);
         return EXIT_NO_LIBRARY;
     }
     for (size_t i = 0; i < sizeof symbols / sizeof *symbols; i++) {
@@ -170,7 +172,7 @@ static int open_library(void)
     return 0;
 }
 
-/* Where the two calls differ, the device is a MIG device. */
+/* The two UUID calls differ only for a MIG device. */
 static int read_uuid(int device, char ret[64])
 {
     uuid_t gpu;
@@ -179,8 +181,8 @@ static int read_uuid(int device, char ret[64])
     if (rc)
         return rc;
     part = gpu;
-    if (cuda.part_uuid)
-        rc = check(cuda.part_uuid(&part, device), "asking for a UUID");
+    if (cuda.mig_uuid)
+        rc = check(cuda.mig_uuid(&part, device), "asking for a UUID");
     AUTO(text) struct text t = TEXT_INIT;
     text_add(&t, memcmp(&gpu, &part, sizeof gpu) ? "MIG-" : "GPU-");
     for (size_t i = 0; i < sizeof part.bytes; i++)
@@ -189,7 +191,7 @@ static int read_uuid(int device, char ret[64])
     return rc;
 }
 
-static int look_at(int ordinal, struct seen *ret)
+static int query_device(int ordinal, struct seen *ret)
 {
     int device;
     void *context;
@@ -228,7 +230,7 @@ static json_t *seen_to_json(const struct seen *seen, int count, const struct opt
     const char *visible = getenv("CUDA_VISIBLE_DEVICES");
     int version = 0;
     if (cuda.driver_version)
-        (void)cuda.driver_version(&version); /* 0 says that it is not known */
+        (void)cuda.driver_version(&version); /* stays 0 if unknown */
     json_t *devices = json_array();
     for (int i = 0; i < count; i++)
         json_array_append_new(devices, json_pack("{s:i, s:s, s:s, s:I, s:I}", "index", i, "name",
@@ -243,11 +245,11 @@ static json_t *seen_to_json(const struct seen *seen, int count, const struct opt
 static void print_json(const struct seen *seen, int count, const struct options *o)
 {
     AUTO_PTR(json_decref) json_t *all = seen_to_json(seen, count, o);
-    (void)json_dumpf(all, stdout, 0); /* main looks at standard output's error */
+    (void)json_dumpf(all, stdout, 0); /* main checks for write errors */
     putchar('\n');
 }
 
-static int look_at_all(const struct options *o)
+static int list_devices(const struct options *o)
 {
     int count;
     int rc = check(cuda.device_count(&count), "counting devices");
@@ -255,14 +257,14 @@ static int look_at_all(const struct options *o)
         return rc;
     auto_free struct seen *seen = mem_new((size_t)count * sizeof *seen);
     for (int i = 0; i < count && !rc; i++)
-        rc = look_at(i, &seen[i]);
+        rc = query_device(i, &seen[i]);
     if (rc || o->quiet)
         return rc;
     if (o->json)
         print_json(seen, count, o);
     else
         print_seen(seen, count);
-    (void)fflush(stdout); /* whoever watches wants it before we hold; main looks at the error */
+    (void)fflush(stdout); /* flush before holding the device; main checks for errors */
     return 0;
 }
 
@@ -321,12 +323,12 @@ static int hold(const struct options *o)
         sleep_ns((int64_t)(o->seconds * 1e9));
     if (!rc && address)
         rc = check(cuda.memory_free(address), "giving memory back");
-    return rc; /* the context ends with the process */
+    return rc; /* the context is destroyed at exit */
 }
 
-/* ---- --check: what `divvy verify` wants to know ---- */
+/* ---- --check: the report for `divvy verify` ---- */
 
-/* The one that this program was given, should it see others, too. */
+/* The index of the allocated device, in case others are visible too. */
 static int own_device(const struct seen *seen, int count)
 {
     const char *visible = getenv("CUDA_VISIBLE_DEVICES");
@@ -346,7 +348,7 @@ static int attribute_of(int ordinal, int attribute)
 }
 
 /*
- * --mem, or else enough above the total to show that a limit does not hold. Filling system memory
+ * --mem, or else enough above the total to show that a limit is not enforced. Filling system memory
  * (GB10, Jetson) can hang the machine instead of failing.
  */
 static uint64_t bytes_to_take(const struct options *o, uint64_t total_bytes, bool system_memory)
@@ -356,8 +358,8 @@ static uint64_t bytes_to_take(const struct options *o, uint64_t total_bytes, boo
 }
 
 /*
- * Takes memory in ever smaller pieces until there is none left, or it has `most` bytes.
- * All of it stays taken until the process ends.
+ * Allocates ever smaller blocks until memory runs out or `most` bytes are allocated. They stay
+ * allocated until the process exits.
  */
 static int take_all(int ordinal, uint64_t most, uint64_t *ret_taken, bool *ret_refused)
 {
@@ -380,7 +382,7 @@ static int take_all(int ordinal, uint64_t most, uint64_t *ret_taken, bool *ret_r
     return rc;
 }
 
-/* Until whoever gave us our standard input closes it, or time is up. */
+/* Waits until standard input is closed or the time is up. */
 static void wait_for_end_of_input(double seconds)
 {
     int64_t end = now_ns() + (int64_t)(seconds * 1e9);
@@ -394,7 +396,7 @@ static void wait_for_end_of_input(double seconds)
     }
 }
 
-/* One line of JSON, whatever fails: that is what is to be known. */
+/* Always prints one line of JSON: a failure is part of the result. */
 static int report(const struct options *o)
 {
     int count = 0;
@@ -406,7 +408,7 @@ static int report(const struct options *o)
         rc = check(cuda.device_count(&count), "counting devices");
     auto_free struct seen *seen = mem_new(((size_t)count + 1) * sizeof *seen);
     for (int i = 0; i < count && !rc; i++)
-        (void)look_at(i, &seen[i]); /* of others the name is enough; its own is used next */
+        (void)query_device(i, &seen[i]); /* errors are ignored; its own device is checked next */
     uint64_t taken = 0;
     bool refused = false;
     int own = own_device(seen, count);
@@ -418,14 +420,14 @@ static int report(const struct options *o)
             take_all(own, bytes_to_take(o, seen[own].total_bytes, system_memory), &taken, &refused);
     AUTO_PTR(json_decref) json_t *all = seen_to_json(seen, count, o);
     json_object_set_new(all, "library", json_boolean(library));
-    json_object_set_new(all, "names_slices", json_boolean(cuda.part_uuid != NULL));
-    json_object_set_new(all, "trouble", rc ? json_string(trouble) : json_null());
+    json_object_set_new(all, "names_slices", json_boolean(cuda.mig_uuid != NULL));
+    json_object_set_new(all, "trouble", rc ? json_string(last_error) : json_null());
     json_object_set_new(all, "taken_bytes", json_integer((json_int_t)taken));
     json_object_set_new(all, "refused", json_boolean(refused));
     json_object_set_new(all, "system_memory", json_boolean(system_memory));
     json_object_set_new(all, "multiprocessors", json_integer(multiprocessors));
     json_object_set_new(all, "nodes", probe_nodes(getenv("DIVVY_DRIVER_ROOT")));
-    (void)json_dumpf(all, stdout, 0); /* main looks at standard output's error */
+    (void)json_dumpf(all, stdout, 0); /* main checks for write errors */
     putchar('\n');
     (void)fflush(stdout); /* as above */
     wait_for_end_of_input(o->seconds);
@@ -440,21 +442,21 @@ static int probe(const struct options *o)
     if (!rc)
         rc = check(cuda.init(0), "starting CUDA");
     if (!rc)
-        rc = look_at_all(o);
+        rc = list_devices(o);
     if (!rc && (o->mem_bytes || o->seconds > 0))
         rc = hold(o);
     return rc;
 }
 
 static const struct argp_option option_table[] = {
-    { "mem", 'm', "SIZE", 0, "take this much memory, like 6G", 0 },
+    { "mem", 'm', "SIZE", 0, "allocate this much memory, like 6G", 0 },
     { "seconds", 's', "N", 0, "hold it for N seconds", 0 },
-    { "load", 'l', "PERCENT", 0, "keep the device busy for this part of the time", 0 },
-    { "device", 'd', "N", 0, "of the devices seen, the one to use (default: 0)", 0 },
+    { "load", 'l', "PERCENT", 0, "keep the device busy for this percentage of the time", 0 },
+    { "device", 'd', "N", 0, "the visible device to use (default: 0)", 0 },
     { "json", 'j', NULL, 0, "print JSON, one line", 0 },
     { "quiet", 'q', NULL, 0, "print nothing but errors", 0 },
     { "check", 'c', NULL, 0,
-      "take all memory (or --mem), try to open every GPU, and print what came of it as JSON; then "
+      "allocate all memory (or --mem), try to open every GPU, and print the results as JSON; then "
       "hold the memory until the end of standard input or for --seconds",
       0 },
     { 0 }
@@ -512,17 +514,17 @@ int main(int argc, char **argv)
         option_table,
         take_option,
         "",
-        "Show the GPUs that a CUDA program sees here, and use one for a while.\v"
-        "Without options it only looks. Errors are CUDA's own.\n\n"
-        "Exit: 0 done, 1 a CUDA error, 2 out of memory (CUDA error 2), 3 no device (CUDA error "
-        "100), 4 no libcuda.so.1, 64 wrong usage.",
+        "Show the GPUs that a CUDA program sees here, and optionally use one.\vWithout options it "
+        "only lists them. Error numbers are CUDA's own.\n\nExit status: 0 success, 1 a CUDA error, "
+        "2 out of memory (CUDA error 2), 3 no device (CUDA error 100), 4 no libcuda.so.1, 64 usage "
+        "error.",
         NULL,
         NULL,
         NULL
     };
     struct options o = { .seconds = 0 };
     argp_program_version = "divvy-probe " DIVVY_VERSION;
-    (void)setenv("ARGP_HELP_FMT", "no-dup-args-note", 0); /* a sentence that helps nobody */
+    (void)setenv("ARGP_HELP_FMT", "no-dup-args-note", 0); /* omit argp's boilerplate note */
     if (argp_parse(&argp, argc, argv, 0, NULL, &o) != 0)
         return EXIT_OTHER;
     int rc = probe(&o);

@@ -27,7 +27,7 @@ static const char *try_to_open(const char *path, int flags)
     return error == 0 || error == ENXIO || error == ENODEV ? NULL : error_name(error);
 }
 
-/* Names are `prefix` and a number: nvidiactl and others are everybody's. */
+/* Only `prefix` plus a number: nvidiactl and similar nodes are shared by all jobs. */
 static void add_dir(json_t *list, const char *root, const char *directory, const char *prefix,
                     int flags)
 {

@@ -1,8 +1,8 @@
 /*
- * probe_nodes.h - which of the NVIDIA driver's device nodes this process may open.
+ * probe_nodes.h - tests which NVIDIA device nodes this process may open.
  *
- * Each is opened and closed at once. A node that nobody drives (a simulated one) counts as open:
- * all questions of permission come before that.
+ * Each node is opened and closed again. A node without a driver (a simulated one) counts as
+ * accessible, because the kernel checks permissions first.
  */
 #ifndef DIVVY_SIM_PROBE_PROBE_NODES_H
 #define DIVVY_SIM_PROBE_PROBE_NODES_H
@@ -10,8 +10,9 @@
 #include <jansson.h>
 
 /*
- * Of all cards and capabilities below `driver_root` (NULL: "/"), in no order:
- * [{"path": "/dev/nvidia1", "error": "EPERM"}, …]; null: it can be opened. New reference.
+ * All GPU and capability nodes under `driver_root` (NULL: "/"), unordered: [{"path":
+ * "/dev/nvidia1", "error": "EPERM"}, …]. "error" is null if the node can be opened. Returns a new
+ * reference.
  */
 json_t *probe_nodes(const char *driver_root);
 

@@ -10,7 +10,7 @@ static const char *const varying_functions[] = {
     "EccErrors", "ErrorCounter", "RunningProcess", "NumaNodeId",  NULL
 };
 static const char *const varying_members[] = { "used", "busId", "pid", "nvml_pid", NULL };
-/* Board files have whole MiB. */
+/* GPU model files have whole MiB. */
 static const char *const byte_members[] = { "total", "reserved", "total_bytes", "left_bytes",
                                             NULL };
 

@@ -5,7 +5,7 @@
 
 #include "host/nvml/nvml.h"
 
-/* For values that are neither recorded nor in a board file. A sensor that is 0 is unsupported. */
+/* For values that are neither recorded nor in a GPU model file. A sensor of 0 is unsupported. */
 static const struct gpu_model placeholder = {
     .name = "Unknown GPU",
     .pci_device_id = 0xffff10de,
@@ -205,7 +205,7 @@ static void add_placements(struct profile *p, json_t *list)
                 p->starts[p->start_count++] = start;
 }
 
-/* Board files cannot express the profiles after 1_SLICE_REV1; `conform` shows them. */
+/* GPU model files cannot express the profiles after 1_SLICE_REV1; `conform` shows them. */
 static void add_compute_profile(struct gpu_model *b, const char *on, uint32_t index, json_t *info)
 {
     unsigned int id;

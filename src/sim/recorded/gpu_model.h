@@ -1,8 +1,8 @@
 /*
- * gpu_model.h - the board file of one GPU of a recording. Pure.
+ * gpu_model.h - derives a GPU model file from one GPU of a recording. No I/O.
  *
- * Recorded values come first. Geometry is also taken from other GPUs of the same model, because
- * only one of them is surveyed. The rest comes from the model's existing board file, or is a
+ * Recorded values take precedence. MIG geometry is also taken from other GPUs of the same model,
+ * because only one of them is surveyed. The rest comes from the model's existing file, or is a
  * placeholder; both are listed under `unconfirmed`.
  */
 #ifndef DIVVY_SIM_RECORDED_GPU_MODEL_H
@@ -19,11 +19,11 @@ struct recorded_model {
     uint32_t gpus;                          /* all of this model, one bit per index */
 };
 
-/* `known` is the model's existing board, or NULL. The values are not validated. */
+/* `known` is the model's existing description, or NULL. The values are not validated. */
 void recorded_model_derive(const struct recording *r, uint32_t gpu, const struct gpu_model *known,
                            struct recorded_model *ret);
 
-/* Appends the board file without its `board:` line. gpu_model_parse validates the result. */
+/* Appends the GPU model file without its `board:` line. gpu_model_parse validates the result. */
 void recorded_model_format(const struct recorded_model *m, struct text *ret);
 
 /*

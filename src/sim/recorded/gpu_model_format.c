@@ -9,7 +9,7 @@
 #define SLOW_MS 500
 #define DELAY_STEP_MS 100
 
-/* ---- the board ---- */
+/* ---- the GPU model ---- */
 
 static void add_quoted(struct text *t, const char *s)
 {
@@ -19,7 +19,7 @@ static void add_quoted(struct text *t, const char *s)
     text_add(t, "\"");
 }
 
-/* The key is left out if board files have no word for the value. */
+/* The key is omitted if GPU model files have no name for the value. */
 static void add_choice(struct text *t, const char *key, const struct field_choice *c,
                        uint32_t value)
 {
@@ -80,7 +80,7 @@ void recorded_model_format(const struct recorded_model *m, struct text *ret)
         add_profile(ret, &b->profiles[i]);
 }
 
-/* ---- answers ---- */
+/* ---- call overrides ---- */
 
 struct outcome {
     bool called, succeeded;

@@ -23,7 +23,7 @@ char *recorded_model_file_text(const struct recorded_model_file *b)
                     b->body);
 }
 
-/* A model's own file goes before one that lists it under `also`. */
+/* A model's own file takes precedence over one that lists it under `also`. */
 static bool find_known(const struct recording *r, uint32_t gpu, struct gpu_model *ret)
 {
     AUTO(field_strings) struct field_strings keys = { .words = NULL };

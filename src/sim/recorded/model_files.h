@@ -1,5 +1,5 @@
 /*
- * model_files.h - the board files of all GPUs of a recording. Equal GPUs share one file.
+ * model_files.h - the GPU model files for all GPUs of a recording. Identical GPUs share one file.
  */
 #ifndef DIVVY_SIM_RECORDED_MODEL_FILES_H
 #define DIVVY_SIM_RECORDED_MODEL_FILES_H
@@ -10,7 +10,7 @@
 
 struct recorded_model_file {
     char key[GPU_MODEL_KEY_SIZE];   /* "rec-h100-80gb-hbm3"; safe as a file name and in a shell */
-    char known[GPU_MODEL_KEY_SIZE]; /* the model's existing board file, or "" */
+    char known[GPU_MODEL_KEY_SIZE]; /* the key of the model's existing file, or "" */
     char *body;                     /* the file after its `board:` line */
     bool lacks_profiles;            /* it supports MIG, but no profile is recorded or known */
 };
@@ -21,8 +21,9 @@ struct recorded_model_files {
 };
 
 /*
- * Reads the existing board files. `ret` starts zeroed and is ended by recorded_model_files_done, also
- * after a failure. -EINVAL: the recorded values describe no GPU that can be simulated.
+ * Reads the existing GPU model files. `ret` must be zeroed; release it with
+ * recorded_model_files_done, also after a failure. -EINVAL: the recorded values describe no GPU
+ * that can be simulated.
  */
 int recorded_model_files_derive(const struct recording *r, struct recorded_model_files *ret,
                                 struct err *e);

@@ -211,7 +211,7 @@ void recording_restore(const struct recording *r, const struct sim_gpu_model *gp
         if (has_host_pids(r))
             st->gpus[i].faults |= SIM_FAULT_HOST_PIDS;
     }
-    /* Each board file speaks for its own GPUs, but a symbol is missing for the whole machine. */
+    /* Each GPU model file covers its own GPUs, but a missing symbol affects the whole machine. */
     for (uint32_t i = 0; i < st->answers.count; i++)
         if (st->answers.list[i].missing)
             st->answers.list[i].gpus = SIM_ALL_GPUS;

@@ -140,8 +140,8 @@ def test_an_ordinary_user_boots_and_reloads_his_machine(box):
     (["up", "a100-8gb"], "did you mean a100-80gb?"),
     (["up", "a100-80gb:0"], "1 to 32"),
     (["up", "a100-80gb:33"], "1 to 32"),
-    (["up", "a100-80gb:20", "t4:20"], "at most 32 cards"),
-    (["up"], "say which cards"),
+    (["up", "a100-80gb:20", "t4:20"], "at most 32 GPUs"),
+    (["up"], "specify the GPUs"),
     (["up", "b200-180gb", "--driver", "535.309.01"], "needs 570.133.20 or newer"),
     (["up", "a30", "--driver", "latest"], "is not a driver version"),
     (["up", "../boards/a30"], "there is no GPU model"),
@@ -436,7 +436,7 @@ def test_the_probe_says_what_is_missing(machine):
     if "libcuda.so.1 " in harness.run("/sbin/ldconfig", "-p").stdout:
         pytest.skip("a real libcuda.so.1 is installed here")
     assert done.returncode == 4 and "libcuda.so.1" in done.stderr
-    assert "Exit: 0 done" in harness.run(harness.PROGRAMS / "divvy-probe", "--help").stdout
+    assert "Exit status: 0 success" in harness.run(harness.PROGRAMS / "divvy-probe", "--help").stdout
     assert probe(machine, "--load", "101", check=False).returncode == 64
 
 

@@ -1,3 +1,4 @@
+/* CUDA contexts and device memory. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -5,13 +6,13 @@
 #include "sim/lib/cuda/cuda.h"
 #include "sim/memory_limits.h"
 
-#define CONTEXT_BYTES (UINT64_C(128) << 20) /* a context takes memory before anything is asked */
-#define PAGE_BYTES (UINT64_C(2) << 20)      /* memory is taken in pages of 2 MiB */
+#define CONTEXT_BYTES (UINT64_C(128) << 20) /* the memory that an empty context uses */
+#define PAGE_BYTES (UINT64_C(2) << 20)      /* allocation granularity */
 
 struct memory_block {
     CUdeviceptr address;
-    uint64_t bytes; /* asked */
-    uint64_t taken; /* whole pages */
+    uint64_t bytes; /* requested */
+    uint64_t taken; /* rounded up to whole pages */
 };
 
 struct cuda_context {
@@ -22,7 +23,7 @@ struct cuda_context {
     uint64_t memory_bytes;
     struct memory_block *allocations;
     size_t allocation_count, allocation_alloc;
-    int64_t asked_us; /* kernel_queue_locked's word for its last kernel */
+    int64_t asked_us; /* kernel_queue_locked's result for its last kernel */
 };
 
 static struct cuda_context *contexts;
@@ -72,11 +73,11 @@ CUresult context_register_locked(void)
 static __attribute__((destructor)) void leave(void)
 {
     if (device_machine() && contexts)
-        (void)sim_use_set(device_machine(), NULL, 0, NULL); /* we end: nobody to tell */
+        (void)sim_use_set(device_machine(), NULL, 0, NULL); /* exiting: errors cannot be reported */
     kernel_queue_leave();
 }
 
-/* ---- is it still there? ---- */
+/* ---- context validity ---- */
 
 static CUresult check_place(const struct device *d, const struct sim_gpu *gpu)
 {
@@ -100,7 +101,7 @@ static uint32_t boot_now(void)
     return boot;
 }
 
-/* The boot number costs a copy of everything, so it is read only after a change. */
+/* Reading the boot number copies the whole state, so it is cached per state version. */
 static bool was_rebooted(void)
 {
     static uint64_t seen_version;
@@ -141,9 +142,9 @@ CUresult context_current_locked(CUcontext *ret)
     return context_check_locked(current);
 }
 
-/* ---- making and ending ---- */
+/* ---- creation and destruction ---- */
 
-static CUresult make_locked(CUdevice device, struct cuda_context **ret)
+static CUresult create_locked(CUdevice device, struct cuda_context **ret)
 {
     if (!device_at(device))
         return device_count() ? CUDA_ERROR_INVALID_DEVICE : CUDA_ERROR_NOT_INITIALIZED;
@@ -164,7 +165,7 @@ static CUresult make_locked(CUdevice device, struct cuda_context **ret)
     return CUDA_SUCCESS;
 }
 
-static void end_locked(struct cuda_context *c)
+static void destroy_locked(struct cuda_context *c)
 {
     struct cuda_context **at = &contexts;
     while (*at != c)
@@ -174,7 +175,7 @@ static void end_locked(struct cuda_context *c)
         current = NULL;
     free(c->allocations);
     free(c);
-    (void)context_register_locked(); /* giving back cannot fail for lack of room */
+    (void)context_register_locked(); /* releasing memory cannot hit a limit */
 }
 
 CUDA(cuCtxCreate_v2, CUcontext *ret_context, unsigned int flags, CUdevice device)
@@ -183,7 +184,7 @@ CUDA(cuCtxCreate_v2, CUcontext *ret_context, unsigned int flags, CUdevice device
     if (!ret_context)
         return CUDA_ERROR_INVALID_VALUE;
     device_lock();
-    CUresult rc = make_locked(device, ret_context);
+    CUresult rc = create_locked(device, ret_context);
     if (rc == CUDA_SUCCESS)
         current = *ret_context;
     device_unlock();
@@ -195,7 +196,7 @@ CUDA(cuCtxDestroy_v2, CUcontext context)
     device_lock();
     bool ours = context && is_ours(context) && !context->primary;
     if (ours)
-        end_locked(context);
+        destroy_locked(context);
     device_unlock();
     return ours ? CUDA_SUCCESS : CUDA_ERROR_INVALID_CONTEXT;
 }
@@ -214,7 +215,7 @@ CUDA(cuDevicePrimaryCtxRetain, CUcontext *ret_context, CUdevice device)
         return CUDA_ERROR_INVALID_VALUE;
     device_lock();
     struct cuda_context *c = primary_of(device);
-    CUresult rc = c ? CUDA_SUCCESS : make_locked(device, &c);
+    CUresult rc = c ? CUDA_SUCCESS : create_locked(device, &c);
     if (rc == CUDA_SUCCESS) {
         c->primary = true;
         c->primary_refs++;
@@ -229,7 +230,7 @@ CUDA(cuDevicePrimaryCtxRelease_v2, CUdevice device)
     device_lock();
     struct cuda_context *c = primary_of(device);
     if (c && --c->primary_refs == 0)
-        end_locked(c);
+        destroy_locked(c);
     device_unlock();
     return c ? CUDA_SUCCESS : CUDA_ERROR_INVALID_CONTEXT;
 }
@@ -269,7 +270,7 @@ CUDA(cuCtxGetDevice, CUdevice *ret_device)
 
 /* ---- memory ---- */
 
-static CUresult take_locked(struct cuda_context *c, size_t bytes, CUdeviceptr *ret)
+static CUresult alloc_locked(struct cuda_context *c, size_t bytes, CUdeviceptr *ret)
 {
     if (bytes > UINT64_MAX / 4)
         return CUDA_ERROR_OUT_OF_MEMORY;
@@ -296,12 +297,12 @@ CUDA(cuMemAlloc_v2, CUdeviceptr *ret_address, size_t bytes)
     device_lock();
     CUresult rc = context_current_locked(&c);
     if (rc == CUDA_SUCCESS)
-        rc = take_locked(c, bytes, ret_address);
+        rc = alloc_locked(c, bytes, ret_address);
     device_unlock();
     return rc;
 }
 
-static CUresult give_locked(struct cuda_context *c, CUdeviceptr address)
+static CUresult free_locked(struct cuda_context *c, CUdeviceptr address)
 {
     for (size_t i = 0; i < c->allocation_count; i++) {
         if (c->allocations[i].address != address)
@@ -321,7 +322,7 @@ CUDA(cuMemFree_v2, CUdeviceptr address)
     device_lock();
     CUresult rc = context_current_locked(&c);
     if (rc == CUDA_SUCCESS)
-        rc = give_locked(c, address);
+        rc = free_locked(c, address);
     device_unlock();
     return rc;
 }
@@ -377,7 +378,7 @@ CUDA(cuCtxSynchronize, void)
     if (rc != CUDA_SUCCESS)
         return rc;
     machine_apply_delay_faults(device_machine(), device_at(device)->place.ordinal, &gpu);
-    subprocess_run(device, asked_us);
+    kernel_wait(device, asked_us);
     device_lock();
     rc = context_current_locked(&c);
     device_unlock();

@@ -1,17 +1,14 @@
 /*
- * cuda.h - the part of the CUDA driver API that the simulated libcuda.so.1
- * has, and what its files share.
+ * cuda.h - the CUDA driver API subset of the simulated libcuda.so.1, and its internal interfaces.
  *
- * Names, types and codes are CUDA's (cuda.h of toolkit 12). Each exported
- * function is declared and defined by CUDA(name, arguments).
+ * Names, types and codes are those of cuda.h in toolkit 12. CUDA(name, arguments) declares and
+ * defines an exported function.
  *
- * The library is a guest of the simulated machine: a context registers the
- * process there (sim/process.h), with the memory it holds and the load its
- * kernels make, so that NVML lists it and an instance in use stays. A reboot,
- * a destroyed instance or a lost card end the context: its calls then fail.
+ * A context registers the process with the simulated machine (sim/process.h), along with its memory
+ * and kernel load, so that NVML lists it and its instance cannot be destroyed. After a reboot, or
+ * the loss of its instance or GPU, the context's calls fail.
  *
- * One lock, device_lock(), guards all of the library's state; functions that
- * end in _locked want it held.
+ * device_lock() guards all of the library's state. Functions ending in _locked require it.
  */
 #ifndef DIVVY_SIM_CUDA_CUDA_H
 #define DIVVY_SIM_CUDA_CUDA_H
@@ -65,7 +62,7 @@ struct device {
     const struct sim_gpu_model *gpu_model;
     struct sim_gpu gpu;   /* as it was at cuInit */
     char uuid[48];        /* "MIG-..." or "GPU-..." */
-    uint64_t total_bytes; /* what programs can have there */
+    uint64_t total_bytes; /* allocatable memory */
 };
 
 void device_lock(void);
@@ -81,24 +78,24 @@ uint32_t device_boot(void);
 /* CUDA's code for a negative code of sim_use_set. */
 CUresult device_code(int rc);
 
-/* The current context of this thread, alive; else the error that its calls get. */
+/* This thread's current context if it is valid; otherwise the error for its calls. */
 CUresult context_current_locked(CUcontext *ret);
-/* Which device it is on, and that it is one of ours. */
+/* Checks that the context's machine, GPU and instance still exist. */
 CUresult context_check_locked(CUcontext c);
-/* Registers all contexts of the process with the machine as they are now. */
+/* Registers the current state of all of the process's contexts with the machine. */
 CUresult context_register_locked(void);
-/* A kernel of so many nanoseconds is queued behind those that run. */
+/* Queues a kernel of the given duration. */
 CUresult context_launch_locked(CUcontext c, uint64_t duration_ns);
 
-/* ---- kernel_timing.c: the time of a device, which other processes want, too (sim/time_slicing.h) ---- */
+/* ---- kernel_timing.c: GPU time, shared with other processes (sim/time_slicing.h) ---- */
 
-/* Queues so much work; the answer is for subprocess_run. */
+/* Queues work. Pass the result to kernel_wait. */
 int64_t kernel_queue_locked(CUdevice device, int64_t length_us);
-/* Until that work has been done. The lock is not held. */
-void subprocess_run(CUdevice device, int64_t asked_us);
-/* Part of the last second that kernels of this process ran there, 0 to 100. */
+/* Blocks until that work is complete. Call it without the lock. */
+void kernel_wait(CUdevice device, int64_t asked_us);
+/* The percentage of about the last second in which this process's kernels ran on the device. */
 uint32_t kernel_load_percent(CUdevice device);
-/* The process ends: what it has queued goes. */
+/* Discards the process's queued work, at exit. */
 void kernel_queue_leave(void);
 
 #endif

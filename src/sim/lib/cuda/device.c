@@ -1,3 +1,4 @@
+/* CUDA initialization, device enumeration and device queries. */
 #include <ctype.h>
 #include <pthread.h>
 #include <stdio.h>
@@ -24,7 +25,7 @@ static struct {
 
 void device_lock(void)
 {
-    (void)pthread_mutex_lock(&lock); /* a plain mutex of ours: cannot fail */
+    (void)pthread_mutex_lock(&lock); /* a default mutex: cannot fail */
 }
 
 void device_unlock(void)
@@ -71,7 +72,7 @@ CUresult device_code(int rc)
 
 /* ---- enumeration ---- */
 
-static void look_at_parts(const struct sim_gpu *c, const char *root, struct visible_gpu *ret)
+static void list_mig_devices(const struct sim_gpu *c, const char *root, struct visible_gpu *ret)
 {
     uint32_t gi, ci;
     for (uint32_t i = 0; mig_device_at(c, i, &gi, &ci); i++) {
@@ -86,7 +87,7 @@ static void look_at_parts(const struct sim_gpu *c, const char *root, struct visi
     }
 }
 
-static void look_at_gpus(const struct sim_state *st, const char *root, struct visible_machine *w)
+static void list_gpus(const struct sim_state *st, const char *root, struct visible_machine *w)
 {
     for (uint32_t i = 0; i < st->gpu_count; i++) {
         const struct sim_gpu *c = &st->gpus[i];
@@ -101,7 +102,7 @@ static void look_at_gpus(const struct sim_state *st, const char *root, struct vi
         };
         memcpy(v->uuid, c->uuid, sizeof v->uuid);
         if (c->mig_current)
-            look_at_parts(c, root, v);
+            list_mig_devices(c, root, v);
     }
 }
 
@@ -118,7 +119,7 @@ static void fill_device(struct device *d, const struct visible_device *place,
         sim_mig_uuid(&d->gpu, place->gi, place->ci, d->uuid);
 }
 
-/* What the fault seen-by-all adds to what a program was given. */
+/* Adds the devices of GPUs with the seen-by-all fault, regardless of CUDA_VISIBLE_DEVICES. */
 static size_t add_seen_by_all(const struct sim_state *st, struct visible_device *found,
                               size_t count)
 {
@@ -147,7 +148,7 @@ static CUresult enumerate(const struct sim_state *st)
     auto_free struct visible_gpu *gpus = mem_new(SIM_GPUS_MAX * sizeof *gpus);
     struct visible_machine world = { .branch = sim_branch(st), .gpus = gpus };
     struct visible_device found[VISIBLE_MAX];
-    look_at_gpus(st, root, &world);
+    list_gpus(st, root, &world);
     size_t count =
         visible_devices(&world, getenv("CUDA_VISIBLE_DEVICES"), getenv("CUDA_DEVICE_ORDER"), found);
     count = add_seen_by_all(st, found, count);
@@ -156,7 +157,7 @@ static CUresult enumerate(const struct sim_state *st)
     for (size_t i = 0; i < count; i++)
         if (st->gpus[found[i].ordinal].fabric != SIM_FABRIC_READY)
             return CUDA_ERROR_SYSTEM_NOT_READY;
-    free(cuda.devices); /* of a cuInit that failed */
+    free(cuda.devices); /* left by a failed cuInit */
     cuda.devices = mem_new(count * sizeof *cuda.devices);
     cuda.count = count;
     for (size_t i = 0; i < count; i++)
@@ -235,7 +236,7 @@ CUDA(cuDriverGetVersion, int *ret_version)
     return CUDA_SUCCESS;
 }
 
-/* ---- questions ---- */
+/* ---- queries ---- */
 
 static CUresult find_device(CUdevice ordinal, const void *ret, const struct device **ret_device)
 {
@@ -277,11 +278,11 @@ CUDA(cuDeviceGetName, char *ret_name, int len, CUdevice device)
     const char *profile = d->place.gi == VISIBLE_WHOLE_GPU
                               ? NULL
                               : mig_device_profile(d->gpu_model, &d->gpu, d->place.gi, d->place.ci);
-    char told[64] = "";
+    char renamed[64] = "";
     if (profile)
-        machine_profile_name(cuda.machine, profile, told);
+        machine_profile_name(cuda.machine, profile, renamed);
     (void)snprintf(ret_name, (size_t)len, "%s%s%s", d->gpu_model->name, profile ? " MIG " : "",
-                   told); /* CUDA cuts, too */
+                   renamed); /* CUDA also truncates */
     return CUDA_SUCCESS;
 }
 
@@ -300,7 +301,7 @@ static void uuid_bytes(const char *text, CUuuid *ret)
     }
 }
 
-/* The first version tells the card's UUID, the second that of the MIG device. */
+/* Version 1 returns the GPU's UUID, and version 2 the MIG device's. */
 CUDA(cuDeviceGetUuid, CUuuid *ret_uuid, CUdevice device)
 {
     const struct device *d;
@@ -319,7 +320,7 @@ CUDA(cuDeviceGetUuid_v2, CUuuid *ret_uuid, CUdevice device)
     return rc;
 }
 
-/* Programs size themselves by it: a limit of their cgroup is all that there is for them. */
+/* Programs size their allocations by this value, so it reflects their cgroup's limit. */
 CUDA(cuDeviceTotalMem_v2, size_t *ret_bytes, CUdevice device)
 {
     const struct device *d;

@@ -1,3 +1,4 @@
+/* CUDA's error names and descriptions. */
 #include "sim/lib/cuda/cuda.h"
 
 static const struct {

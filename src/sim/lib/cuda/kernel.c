@@ -1,7 +1,7 @@
 /*
- * Kernels are not run: one takes the time that its parameter says. A PTX entry
- * whose first parameter is a .u64 with a name ending in "duration_ns" runs for
- * that many nanoseconds; any other ends at once.
+ * Modules and kernel launches. Kernels are not executed; only their duration is simulated. A PTX
+ * entry whose first parameter is a .u64 with a name ending in "duration_ns" takes that many
+ * nanoseconds, and any other completes immediately.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -175,7 +175,7 @@ CUDA(cuLaunchKernel, CUfunction f, unsigned int grid_x, unsigned int grid_y, uns
      unsigned int block_x, unsigned int block_y, unsigned int block_z, unsigned int shared_bytes,
      CUstream stream, void **params, void **extra)
 {
-    (void)shared_bytes; /* nothing of what a kernel does is simulated but its time */
+    (void)shared_bytes; /* only a kernel's duration is simulated */
     (void)stream;
     (void)extra;
     if (!grid_x || !grid_y || !grid_z || !block_x || !block_y || !block_z)

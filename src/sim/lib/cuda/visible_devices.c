@@ -5,7 +5,7 @@
 #include <string.h>
 #include <strings.h>
 
-#define BRANCH_SEVERAL_PARTS 570 /* first driver that gives a process more than one MIG device */
+#define BRANCH_MULTI_MIG 570 /* first driver that gives a process more than one MIG device */
 #define ENTRY_MAX 127
 
 struct found {
@@ -32,7 +32,7 @@ static void add(struct found *f, const struct visible_gpu *c, const struct visib
         };
 }
 
-/* The card itself, or the first MIG device it is cut into; false when there is none. */
+/* Adds the GPU, or in MIG mode its first MIG device; false if it has none. */
 static bool add_gpu(struct found *f, const struct visible_gpu *c)
 {
     if (c->mig && c->part_count == 0)
@@ -123,7 +123,7 @@ static bool add_entry(struct found *f, const struct visible_machine *w, const ch
     return add_ordinal(f, w, entry);
 }
 
-static bool last_is_double(const struct found *f)
+static bool last_is_duplicate(const struct found *f)
 {
     const struct visible_device *last = &f->devices[f->count - 1];
     for (size_t i = 0; i + 1 < f->count; i++)
@@ -147,7 +147,7 @@ static void add_list(struct found *f, const struct visible_machine *w, const cha
         entry[used] = '\0';
         if (!add_entry(f, w, entry))
             return;
-        if (last_is_double(f)) {
+        if (last_is_duplicate(f)) {
             f->count = 0;
             return;
         }
@@ -168,16 +168,16 @@ static void add_all(struct found *f, const struct visible_machine *w)
     }
 }
 
-static bool is_part(const struct visible_device *d)
+static bool is_mig_device(const struct visible_device *d)
 {
     return d->gi != VISIBLE_WHOLE_GPU;
 }
 
-/* Only the first MIG device when there is one, and then no card. */
-static void keep_one_part(struct found *f)
+/* If there is a MIG device, keeps only the first one, and no whole GPU. */
+static void keep_one_mig_device(struct found *f)
 {
     for (size_t i = 0; i < f->count; i++) {
-        if (is_part(&f->devices[i])) {
+        if (is_mig_device(&f->devices[i])) {
             f->devices[0] = f->devices[i];
             f->count = 1;
             return;
@@ -191,7 +191,7 @@ static void keep_one_of_each_instance(struct found *f)
     for (size_t i = 0; i < f->count; i++) {
         const struct visible_device d = f->devices[i];
         bool again = false;
-        for (size_t k = 0; k < kept && is_part(&d); k++)
+        for (size_t k = 0; k < kept && is_mig_device(&d); k++)
             again |= f->devices[k].ordinal == d.ordinal && f->devices[k].gi == d.gi;
         if (!again)
             f->devices[kept++] = d;
@@ -209,8 +209,8 @@ size_t visible_devices(struct visible_machine *w, const char *list, const char *
         add_list(&f, w, list);
     else
         add_all(&f, w);
-    if (w->branch < BRANCH_SEVERAL_PARTS)
-        keep_one_part(&f);
+    if (w->branch < BRANCH_MULTI_MIG)
+        keep_one_mig_device(&f);
     else
         keep_one_of_each_instance(&f);
     memcpy(ret, f.devices, f.count * sizeof *ret);

@@ -1,17 +1,15 @@
 /*
- * visible_devices.h - which devices a CUDA process sees: CUDA_VISIBLE_DEVICES,
- * CUDA_DEVICE_ORDER, and what MIG and the driver's branch add to that.
+ * visible_devices.h - applies CUDA_VISIBLE_DEVICES and CUDA_DEVICE_ORDER as CUDA does.
  *
- * Pure: the caller says what cards and instances there are and which of them
- * this process may open. Rules (MIG User Guide, CUDA Programming Guide):
- *  - unset: every card; empty: none; the list is cut at its first entry that
- *    names nothing, and an entry that comes twice leaves no device at all;
- *  - an entry is an ordinal, "GPU-..." or "MIG-..." or a prefix of one that
- *    fits only one device, or "MIG-GPU-.../gi/ci" as before driver 470;
- *  - a card with MIG on is never a device itself: its ordinal and UUID stand
- *    for its first MIG device;
- *  - before driver 570 one MIG device, the first, is all a process gets, and
- *    no card beside it; from 570 on several, one of each GPU instance.
+ * No I/O: the caller lists the GPUs and MIG devices that the process may open. The rules (MIG User
+ * Guide, CUDA Programming Guide):
+ * - Unset means all GPUs, and empty means none. The list ends at its first invalid entry, and a
+ *   duplicate entry leaves no device at all.
+ * - An entry is an ordinal, "GPU-..." or "MIG-..." (or a unique prefix of one), or
+ *   "MIG-GPU-.../gi/ci" as before driver 470.
+ * - A GPU in MIG mode is never a device itself: its ordinal and UUID select its first MIG device.
+ * - Before driver 570, a process that has a MIG device gets only the first, and no whole GPU. From
+ *   570, it can get one per GPU instance.
  */
 #ifndef DIVVY_SIM_LIB_CUDA_VISIBLE_DEVICES_H
 #define DIVVY_SIM_LIB_CUDA_VISIBLE_DEVICES_H
@@ -21,22 +19,22 @@
 #include <stdint.h>
 
 #define VISIBLE_MAX 64
-#define VISIBLE_MIG_DEVICES_MAX 64    /* MIG devices of one card */
-#define VISIBLE_WHOLE_GPU 0xFFFFFFFFU /* gi and ci of a whole card */
+#define VISIBLE_MIG_DEVICES_MAX 64    /* per GPU */
+#define VISIBLE_WHOLE_GPU 0xFFFFFFFFU /* gi and ci of a whole GPU */
 
 struct visible_mig_device {
     uint32_t gi, ci;
     char uuid[48]; /* "MIG-..." */
 };
 
-/* A card that this process may open. */
+/* A GPU that this process may open. */
 struct visible_gpu {
     uint32_t ordinal; /* in PCI order */
     char uuid[48];    /* "GPU-..." */
     uint64_t speed;   /* for the order "fastest first" */
     bool mig;         /* MIG is on */
     uint32_t part_count;
-    struct visible_mig_device parts[VISIBLE_MIG_DEVICES_MAX]; /* those that it may open */
+    struct visible_mig_device parts[VISIBLE_MIG_DEVICES_MAX]; /* only accessible ones */
 };
 
 struct visible_machine {
@@ -47,7 +45,7 @@ struct visible_machine {
 
 struct visible_device {
     uint32_t ordinal;
-    uint32_t gi, ci; /* VISIBLE_WHOLE_GPU: the whole card */
+    uint32_t gi, ci; /* VISIBLE_WHOLE_GPU: the whole GPU */
 };
 
 /*

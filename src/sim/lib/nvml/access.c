@@ -7,7 +7,7 @@
 #include "base/cleanup.h"
 #include "sim/driver_root.h"
 
-/* Only a refusal closes: a node without a driver behind it, or none at all, does not. */
+/* Only a permission error denies access; a missing node or driver does not. */
 static bool is_refusal(int rc)
 {
     return rc == -EACCES || rc == -EPERM;

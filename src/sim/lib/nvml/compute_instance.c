@@ -11,8 +11,8 @@ static uint32_t known_indexes(uint32_t branch)
 }
 
 /*
- * Two equal profiles that take the whole instance would leave nvidia-smi -C to pick
- * either; real logs always show the plain one, so its REV1 twin is not offered.
+ * With two identical full-size profiles, nvidia-smi -C could pick either. Real logs always show the
+ * plain one, so its REV1 twin is not offered.
  */
 static bool is_twin(const struct sim_profile *p, const struct sim_ci_profile *c)
 {
@@ -135,7 +135,7 @@ NVML(nvmlGpuInstanceGetComputeInstancePossiblePlacements, nvmlGpuInstance_t inst
 
 /* ---- create and destroy ---- */
 
-/* Is the GPU instance of the view still the same one, now that the lock is held? */
+/* Rechecks under the lock that the view's GPU instance has not been replaced. */
 static bool still_there(const struct machine_edit *edit, const struct view *v)
 {
     const struct sim_gi *g = &edit->state->gpus[v->ordinal].gi[v->gi];
@@ -147,7 +147,7 @@ static nvmlReturn_t create_in(struct machine_edit *edit, struct view *v, unsigne
 {
     struct sim_gpu *c = &edit->state->gpus[v->ordinal];
     if (sim_create_fails(c)) {
-        (void)core_commit(v->machine, edit); /* cannot fail; the create's failure is told */
+        (void)core_commit(v->machine, edit); /* cannot fail; saves the fault's countdown */
         return NVML_ERROR_INSUFFICIENT_RESOURCES;
     }
     nvmlReturn_t rc = code_of(mig_ci_create(edit->state, machine_gpu_models(v->machine), v->ordinal,
@@ -217,7 +217,7 @@ NVML(nvmlComputeInstanceDestroy, nvmlComputeInstance_t instance)
     return rc == NVML_SUCCESS ? core_commit(v.machine, &edit) : rc;
 }
 
-/* ---- finding ---- */
+/* ---- lookup ---- */
 
 NVML(nvmlGpuInstanceGetComputeInstances, nvmlGpuInstance_t instance, unsigned int id,
      nvmlComputeInstance_t *instances, unsigned int *count)
@@ -256,7 +256,7 @@ NVML(nvmlGpuInstanceGetComputeInstanceById, nvmlGpuInstance_t instance, unsigned
     return NVML_SUCCESS;
 }
 
-static nvmlReturn_t give_info(nvmlComputeInstance_t instance, void *ret, size_t size)
+static nvmlReturn_t copy_out_info(nvmlComputeInstance_t instance, void *ret, size_t size)
 {
     struct view v;
     nvmlReturn_t rc = view_ci(instance, &v);
@@ -277,11 +277,11 @@ static nvmlReturn_t give_info(nvmlComputeInstance_t instance, void *ret, size_t 
 
 NVML(nvmlComputeInstanceGetInfo_v2, nvmlComputeInstance_t instance, nvmlComputeInstanceInfo_t *info)
 {
-    return give_info(instance, info, sizeof *info);
+    return copy_out_info(instance, info, sizeof *info);
 }
 
 /* Version 1 had no placement. */
 NVML(nvmlComputeInstanceGetInfo, nvmlComputeInstance_t instance, nvmlComputeInstanceInfo_t *info)
 {
-    return give_info(instance, info, offsetof(nvmlComputeInstanceInfo_t, placement));
+    return copy_out_info(instance, info, offsetof(nvmlComputeInstanceInfo_t, placement));
 }

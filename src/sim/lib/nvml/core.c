@@ -12,7 +12,7 @@
 static pthread_mutex_t init_lock = PTHREAD_MUTEX_INITIALIZER;
 static unsigned int init_count;
 static struct machine *machine;
-static char library_version[40]; /* this library stays what it was when it was mapped */
+static char library_version[40]; /* fixed when the library first opens the machine */
 
 static nvmlReturn_t open_machine(void)
 {
@@ -65,11 +65,11 @@ nvmlReturn_t core_shutdown(void)
     return rc;
 }
 
-/* Unloaded: whoever opens the library again and again must not find its mappings still there. */
+/* Unmaps the machine, so that repeated dlopen and dlclose do not leak mappings. */
 __attribute__((destructor)) static void core_unload(void)
 {
     if (init_count > 0)
-        return; /* the program ends inside: its threads may still be */
+        return; /* exiting while initialized: other threads may be in a call */
     machine_close(machine);
     machine = NULL;
 }
@@ -84,11 +84,11 @@ struct machine *core_machine(void)
 
 void core_profile_name(const char *name, char *ret, size_t size)
 {
-    char told[64];
+    char renamed[64];
     struct machine *m = core_machine();
     if (m)
-        machine_profile_name(m, name, told);
-    (void)snprintf(ret, size, "MIG %s", m ? told : name); /* fits */
+        machine_profile_name(m, name, renamed);
+    (void)snprintf(ret, size, "MIG %s", m ? renamed : name); /* fits */
 }
 
 /* ---- handles ---- */
@@ -97,7 +97,7 @@ void core_profile_name(const char *name, char *ret, size_t size)
 
 enum handle_kind { KIND_GPU = 1, KIND_MIG, KIND_GI, KIND_CI };
 
-struct meaning {
+struct handle_fields {
     enum handle_kind kind;
     uint32_t gpu;
     uint32_t gi;
@@ -113,14 +113,14 @@ static void *pack(enum handle_kind kind, uint32_t gpu, uint32_t gi, uint32_t ci,
     return (void *)(uintptr_t)bits;
 }
 
-static bool unpack(const void *value, struct meaning *ret)
+static bool unpack(const void *value, struct handle_fields *ret)
 {
     uint64_t bits = (uint64_t)(uintptr_t)value;
-    *ret = (struct meaning){ .kind = (enum handle_kind)(bits >> 52 & 0xF),
-                             .gpu = (uint32_t)(bits >> 44 & 0xFF),
-                             .gi = (uint32_t)(bits >> 36 & 0xFF),
-                             .ci = (uint32_t)(bits >> 32 & 0xF),
-                             .incarnation = (uint32_t)bits };
+    *ret = (struct handle_fields){ .kind = (enum handle_kind)(bits >> 52 & 0xF),
+                                   .gpu = (uint32_t)(bits >> 44 & 0xFF),
+                                   .gi = (uint32_t)(bits >> 36 & 0xFF),
+                                   .ci = (uint32_t)(bits >> 32 & 0xF),
+                                   .incarnation = (uint32_t)bits };
     return bits >> 56 == HANDLE_MARK && ret->kind >= KIND_GPU && ret->kind <= KIND_CI;
 }
 
@@ -146,7 +146,7 @@ nvmlComputeInstance_t handle_ci(const struct view *v, uint32_t gi, uint32_t ci)
 
 bool handle_is_device(const void *value)
 {
-    struct meaning h;
+    struct handle_fields h;
     return unpack(value, &h) && (h.kind == KIND_GPU || h.kind == KIND_MIG);
 }
 
@@ -157,7 +157,7 @@ struct machine *entry_machine(void)
 
 uint32_t entry_gpus(const struct entry_call *call)
 {
-    struct meaning h;
+    struct handle_fields h;
     void *handle = call->args[0];
     if (text_starts(call->function, "nvmlInit") || text_same(call->function, "nvmlShutdown"))
         return SIM_ALL_GPUS; /* no argument: the register may still hold a handle */
@@ -174,7 +174,7 @@ uint32_t entry_gpus(const struct entry_call *call)
 
 /* ---- views ---- */
 
-static bool is_current(const struct meaning *h, const struct sim_gpu *c)
+static bool is_current(const struct handle_fields *h, const struct sim_gpu *c)
 {
     if (h->kind == KIND_GPU)
         return true;
@@ -186,7 +186,7 @@ static bool is_current(const struct meaning *h, const struct sim_gpu *c)
     return h->ci < SIM_CI_MAX && g->ci[h->ci].used && g->ci[h->ci].incarnation == h->incarnation;
 }
 
-static nvmlReturn_t look(const struct meaning *h, struct view *ret)
+static nvmlReturn_t make_view(const struct handle_fields *h, struct view *ret)
 {
     struct machine *m = core_machine();
     if (!m)
@@ -208,17 +208,17 @@ static nvmlReturn_t look(const struct meaning *h, struct view *ret)
     return is_current(h, &ret->gpu) ? NVML_SUCCESS : NVML_ERROR_INVALID_ARGUMENT;
 }
 
-static nvmlReturn_t not_ours(void)
+static nvmlReturn_t invalid_handle(void)
 {
     return core_machine() ? NVML_ERROR_INVALID_ARGUMENT : NVML_ERROR_UNINITIALIZED;
 }
 
 nvmlReturn_t view_any(nvmlDevice_t device, struct view *ret)
 {
-    struct meaning h;
+    struct handle_fields h;
     if (!unpack(device, &h) || (h.kind != KIND_GPU && h.kind != KIND_MIG))
-        return not_ours();
-    return look(&h, ret);
+        return invalid_handle();
+    return make_view(&h, ret);
 }
 
 nvmlReturn_t view_gpu(nvmlDevice_t device, struct view *ret)
@@ -239,32 +239,32 @@ nvmlReturn_t view_parent(nvmlDevice_t device, struct view *ret)
 
 nvmlReturn_t view_gi(nvmlGpuInstance_t gi, struct view *ret)
 {
-    struct meaning h;
-    return unpack(gi, &h) && h.kind == KIND_GI ? look(&h, ret) : not_ours();
+    struct handle_fields h;
+    return unpack(gi, &h) && h.kind == KIND_GI ? make_view(&h, ret) : invalid_handle();
 }
 
 nvmlReturn_t view_ci(nvmlComputeInstance_t ci, struct view *ret)
 {
-    struct meaning h;
-    return unpack(ci, &h) && h.kind == KIND_CI ? look(&h, ret) : not_ours();
+    struct handle_fields h;
+    return unpack(ci, &h) && h.kind == KIND_CI ? make_view(&h, ret) : invalid_handle();
 }
 
-nvmlReturn_t view_number(nvmlDevice_t device, unsigned int *ret, query_number_fn ask)
+nvmlReturn_t view_number(nvmlDevice_t device, unsigned int *ret, query_number_fn query)
 {
     struct view v;
     nvmlReturn_t rc = view_gpu(device, &v);
     if (rc != NVML_SUCCESS)
         return rc;
-    return ret ? ask(&v, ret) : NVML_ERROR_INVALID_ARGUMENT;
+    return ret ? query(&v, ret) : NVML_ERROR_INVALID_ARGUMENT;
 }
 
-nvmlReturn_t view_parent_number(nvmlDevice_t device, unsigned int *ret, query_number_fn ask)
+nvmlReturn_t view_parent_number(nvmlDevice_t device, unsigned int *ret, query_number_fn query)
 {
     struct view v;
     nvmlReturn_t rc = view_parent(device, &v);
     if (rc != NVML_SUCCESS)
         return rc;
-    return ret ? ask(&v, ret) : NVML_ERROR_INVALID_ARGUMENT;
+    return ret ? query(&v, ret) : NVML_ERROR_INVALID_ARGUMENT;
 }
 
 const struct sim_gi *view_instance(const struct view *v)
@@ -291,7 +291,7 @@ nvmlReturn_t core_procs(const struct view *v, struct sim_proc **ret_procs, uint3
 nvmlReturn_t core_commit(const struct machine *m, struct machine_edit *edit)
 {
     (void)machine_edit_commit(edit); /* cannot fail */
-    (void)sim_root_sync(m, NULL);    /* the state is what counts; the next sync makes up for it */
+    (void)sim_root_sync(m, NULL);    /* best effort: the next sync repairs a failure */
     return NVML_SUCCESS;
 }
 

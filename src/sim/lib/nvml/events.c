@@ -1,4 +1,4 @@
-/* Event sets: XIDs and changes of MIG configuration, waited for without polling the driver. */
+/* Event sets: blocking waits for XIDs and MIG configuration changes. */
 #include <pthread.h>
 #include <stdlib.h>
 #include <time.h>
@@ -7,16 +7,16 @@
 #include "base/text.h"
 #include "sim/lib/nvml/core.h"
 
-#define LOOK_AGAIN_MS 500U /* a writer killed before it woke anybody is noticed by then */
+#define POLL_MS 500U /* in case a writer is killed before it wakes waiters */
 
 struct nvmlEventSet_st {
     struct nvmlEventSet_st *next;
-    uint64_t types[SIM_GPUS_MAX]; /* asked for, by card */
+    uint64_t types[SIM_GPUS_MAX]; /* the registered types, per GPU */
     uint64_t since[SIM_GPUS_MAX]; /* only events after this one count */
-    uint64_t last;                /* last one looked at */
+    uint64_t last;                /* seq of the last event examined */
 };
 
-/* Sets are known by address: a caller's rubbish is refused, not followed. */
+/* Live sets are listed, so that an invalid pointer is rejected and never dereferenced. */
 static pthread_mutex_t sets_lock = PTHREAD_MUTEX_INITIALIZER;
 static struct nvmlEventSet_st *sets;
 
@@ -103,11 +103,11 @@ NVML(nvmlEventSetFree, nvmlEventSet_t set)
     return rc;
 }
 
-/* Takes the set's next event, if there is one. With the lock held. */
+/* Takes the set's next event, if any. The caller holds sets_lock. */
 static bool take_next(struct nvmlEventSet_st *set, const struct sim_state *st,
                       struct sim_event *ret)
 {
-    /* Older ones were overwritten while nobody waited. */
+    /* Skip events that were overwritten in the ring. */
     if (st->last_event > SIM_EVENTS_MAX && set->last < st->last_event - SIM_EVENTS_MAX)
         set->last = st->last_event - SIM_EVENTS_MAX;
     while (set->last < st->last_event) {
@@ -121,7 +121,7 @@ static bool take_next(struct nvmlEventSet_st *set, const struct sim_state *st,
     return false;
 }
 
-static nvmlReturn_t look(const struct machine *m, nvmlEventSet_t set, struct sim_event *ret)
+static nvmlReturn_t poll_set(const struct machine *m, nvmlEventSet_t set, struct sim_event *ret)
 {
     auto_free struct sim_state *st = mem_new(sizeof *st);
     machine_read(m, st);
@@ -150,7 +150,7 @@ static nvmlReturn_t wait_for(nvmlEventSet_t set, unsigned int timeout_ms, struct
     int64_t end = now_ms() + timeout_ms;
     for (;;) {
         uint64_t version = machine_version(m);
-        nvmlReturn_t rc = look(m, set, ret);
+        nvmlReturn_t rc = poll_set(m, set, ret);
         if (rc != NVML_ERROR_TIMEOUT)
             return rc;
         if (machine_is_gone(m))
@@ -158,7 +158,7 @@ static nvmlReturn_t wait_for(nvmlEventSet_t set, unsigned int timeout_ms, struct
         int64_t left = end - now_ms();
         if (left <= 0)
             return NVML_ERROR_TIMEOUT;
-        machine_wait(m, version, left < LOOK_AGAIN_MS ? (uint32_t)left : LOOK_AGAIN_MS);
+        machine_wait(m, version, left < POLL_MS ? (uint32_t)left : POLL_MS);
     }
 }
 
@@ -177,7 +177,7 @@ NVML(nvmlEventSetWait_v2, nvmlEventSet_t set, nvmlEventData_t *data, unsigned in
     return rc;
 }
 
-/* Version 1 had no instance ids: the last eight bytes are not the caller's. */
+/* Version 1 has no instance IDs, so the caller's structure is eight bytes shorter. */
 struct event_v1 {
     nvmlDevice_t device;
     unsigned long long type, data;
@@ -194,7 +194,7 @@ NVML(nvmlEventSetWait, nvmlEventSet_t set, struct event_v1 *data, unsigned int t
     return rc;
 }
 
-/* ---- binding and unbinding of cards: they never are, so a wait runs out ---- */
+/* ---- GPU bind and unbind events: never raised, so a wait times out ---- */
 
 struct nvmlSystemEventSet_st {
     char unused;
@@ -237,7 +237,7 @@ NVML(nvmlSystemEventSetWait, nvmlSystemEventSetWaitRequest_v1_t *request)
         return NVML_ERROR_INVALID_ARGUMENT;
     int64_t end = now_ms() + request->timeoutms;
     for (int64_t left = end - now_ms(); left > 0; left = end - now_ms())
-        machine_wait(m, machine_version(m), left < LOOK_AGAIN_MS ? (uint32_t)left : LOOK_AGAIN_MS);
+        machine_wait(m, machine_version(m), left < POLL_MS ? (uint32_t)left : POLL_MS);
     request->numEvent = 0;
     return NVML_ERROR_TIMEOUT;
 }

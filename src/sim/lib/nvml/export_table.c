@@ -1,13 +1,12 @@
 /*
- * The internal table that nvidia-smi asks for. It holds functions by position
- * without names; what tells them apart is the slot. Facts: NVIDIA's own mock
- * in k8s-test-infra (Apache-2.0) and nvidia-smi 535 run against this library.
+ * NVML's undocumented export table, which nvidia-smi uses. Its functions have no names, only slot
+ * numbers. Sources: NVIDIA's own mock in k8s-test-infra (Apache-2.0), and runs of nvidia-smi 535
+ * against this library.
  *
- * A slot without a meaning of its own says SUCCESS; when its first argument is
- * one of our device handles and the second is a pointer it also stores a
- * 32-bit 0 there (a count that was left at the caller's capacity would have
- * nvidia-smi walk an array that nobody filled). No other slot writes: the
- * later registers of a two-argument call hold rubbish.
+ * An unimplemented slot returns SUCCESS. If its first argument is a device handle and the second is
+ * a pointer, it also stores a 32-bit 0 there: a count left at the caller's capacity would make
+ * nvidia-smi read an unfilled array. Nothing else is written, because the remaining registers of a
+ * two-argument call hold garbage.
  */
 #include <errno.h>
 #include <string.h>
@@ -18,9 +17,9 @@
 #include "sim/lib/nvml/processes.h"
 
 #define SLOTS 256
-#define TABLE_BYTES 0x1000 /* what slot 0 says the table's size is */
+#define TABLE_BYTES 0x1000 /* the table size that slot 0 reports */
 
-/* A second argument below this is a number (slot 165), not a place to write to. */
+/* A second argument below this is a number (slot 165), not a pointer. */
 #define SMALLEST_ADDRESS 0x10000
 
 #define SLOT_CONTROL 32 /* (device, number of a control call, parameters, their size) */
@@ -29,8 +28,8 @@
 #define SLOT_RESET 168
 #define SLOT_SET_POLICY 192 /* nvidia-smi compute-policy */
 #define SLOT_GET_POLICY 193
-#define SLOT_NO_ARGUMENT 197 /* a device and nothing else */
-#define SLOT_VOLTAGE 209     /* 0 would be shown as a measurement; so the next two */
+#define SLOT_NO_ARGUMENT 197 /* takes only a device */
+#define SLOT_VOLTAGE 209     /* 0 would look like a real reading, as in slots 240 and 241 */
 #define SLOT_COMPUTE 213
 #define SLOT_MPS 214
 #define SLOT_GRAPHICS 215
@@ -81,7 +80,7 @@ static nvmlReturn_t slot_processes(nvmlDevice_t device, enum sim_use_kind kind, 
     return NVML_SUCCESS;
 }
 
-/* nvidia-smi -r: (how many, their handles, …). One that cannot be reset ends it. */
+/* nvidia-smi -r: (count, handles, …). Stops at the first GPU that cannot be reset. */
 static nvmlReturn_t slot_reset(uintptr_t count, const nvmlDevice_t *devices)
 {
     if (count > SIM_GPUS_MAX || !devices)
@@ -101,14 +100,14 @@ static nvmlReturn_t slot_reset(uintptr_t count, const nvmlDevice_t *devices)
     return NVML_SUCCESS;
 }
 
-/* What nvidia-smi compute-policy sets and lists. */
+/* A setting of nvidia-smi compute-policy. */
 struct policy {
-    unsigned int kind; /* 0: the length of a turn, the only one */
+    unsigned int kind; /* 0: time slice length, the only kind */
     unsigned int value;
 };
 struct policies {
     unsigned int count;
-    struct policy list[1]; /* there is room for more */
+    struct policy list[1]; /* the caller's array is longer */
 };
 
 static nvmlReturn_t slot_set_policy(nvmlDevice_t device, const struct policy *p)
@@ -138,8 +137,8 @@ static nvmlReturn_t slot_get_policy(nvmlDevice_t device, struct policies *ret)
 }
 
 /*
- * A slot that takes one argument leaves rubbish in the second register. Through
- * the kernel an address that is not mapped is an error and no crash.
+ * For a one-argument slot, the second register holds garbage. Writing through the kernel turns an
+ * unmapped address into an error instead of a crash.
  */
 static void store_zero(unsigned int *where)
 {
@@ -147,7 +146,7 @@ static void store_zero(unsigned int *where)
     struct iovec from = { .iov_base = &zero, .iov_len = sizeof zero };
     struct iovec to = { .iov_base = where, .iov_len = sizeof zero };
     if (process_vm_writev(getpid(), &from, 1, &to, 1, 0) < 0 && errno != EFAULT)
-        *where = 0; /* the call is forbidden here */
+        *where = 0; /* process_vm_writev is not permitted */
 }
 
 static nvmlReturn_t slot_other(void *first, unsigned int *second)
@@ -162,7 +161,7 @@ static nvmlReturn_t slot_other(void *first, unsigned int *second)
 
 static nvmlReturn_t slot_called(int slot, void *a, void *b, void *c, void *d)
 {
-    (void)d; /* four registers are passed, three have a meaning */
+    (void)d; /* no slot uses the fourth argument */
     switch (slot) {
     case SLOT_CONTROL:
     case SLOT_VOLTAGE:

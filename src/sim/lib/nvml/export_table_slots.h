@@ -1,6 +1,8 @@
 /*
- * export_table_slots.h - SLOT(n) once for every slot of the internal table but 0, which
- * holds its size. Included twice by export_table.c; no include guard.
+ * export_table_slots.h - SLOT(n) for each slot of NVML's export table.
+ *
+ * Slot 0 is omitted: it holds the table's size. export_table.c includes this file twice, so it has
+ * no include guard.
  */
 /* clang-format off */
 SLOT(1) SLOT(2) SLOT(3) SLOT(4) SLOT(5) SLOT(6) SLOT(7) SLOT(8)

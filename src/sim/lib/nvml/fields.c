@@ -1,4 +1,4 @@
-/* Field values: numbers by id, each with its own return code. */
+/* nvmlDeviceGetFieldValues: values by field ID, each with its own return code. */
 #include <time.h>
 
 #include "base/clock.h"
@@ -15,7 +15,7 @@ static nvmlReturn_t number(nvmlFieldValue_t *f, unsigned int n)
     return NVML_SUCCESS;
 }
 
-/* Of the card; a module around it (Grace) or its memory alone is not simulated. */
+/* Only the GPU scope is simulated, not the module (Grace) or memory scopes. */
 static nvmlReturn_t milliwatts(nvmlFieldValue_t *f, unsigned int mw)
 {
     return mw == 0 || f->scopeId != NVML_POWER_SCOPE_GPU ? NVML_ERROR_NOT_SUPPORTED : number(f, mw);
@@ -51,7 +51,7 @@ static nvmlReturn_t field_energy(const struct view *v, nvmlFieldValue_t *f)
 static nvmlReturn_t field_replays(const struct view *v, nvmlFieldValue_t *f)
 {
     (void)v;
-    return number(f, 0); /* nothing disturbs this link */
+    return number(f, 0); /* the simulated link has no errors */
 }
 
 static nvmlReturn_t field_power_limit(const struct view *v, nvmlFieldValue_t *f)
@@ -95,7 +95,7 @@ static nvmlReturn_t field_remapped(const struct view *v, nvmlFieldValue_t *f)
     case NVML_FI_DEV_REMAPPED_FAILURE:
         return number(f, v->gpu.faults & SIM_FAULT_REMAP_FAILED ? 1 : 0);
     default:
-        return number(f, 0); /* those of errors that were corrected */
+        return number(f, 0); /* rows remapped for correctable errors */
     }
 }
 
@@ -156,7 +156,7 @@ static nvmlReturn_t field_nvlink(const struct view *v, nvmlFieldValue_t *f)
 
 static const struct {
     unsigned int id;
-    field_fn ask;
+    field_fn query;
 } fields[] = {
     { NVML_FI_DEV_ECC_SBE_VOL_TOTAL, field_errors },
     { NVML_FI_DEV_ECC_DBE_VOL_TOTAL, field_errors },
@@ -195,11 +195,11 @@ static const struct {
     { NVML_FI_DEV_GET_GPU_RECOVERY_ACTION, field_recovery },
 };
 
-static nvmlReturn_t answer(const struct view *v, nvmlFieldValue_t *f)
+static nvmlReturn_t read_field(const struct view *v, nvmlFieldValue_t *f)
 {
     for (size_t i = 0; i < sizeof fields / sizeof fields[0]; i++)
         if (fields[i].id == f->fieldId)
-            return fields[i].ask(v, f);
+            return fields[i].query(v, f);
     return NVML_ERROR_NOT_SUPPORTED;
 }
 
@@ -216,7 +216,7 @@ NVML(nvmlDeviceGetFieldValues, nvmlDevice_t device, int count, nvmlFieldValue_t 
     for (int i = 0; i < count; i++) {
         values[i].timestamp = (long long)t.tv_sec * 1000000 + t.tv_nsec / 1000;
         values[i].latencyUsec = 0;
-        values[i].nvmlReturn = answer(&v, &values[i]);
+        values[i].nvmlReturn = read_field(&v, &values[i]);
     }
     return NVML_SUCCESS;
 }

@@ -1,4 +1,4 @@
-/* GPM, on Hopper and later: activity between two samples, of a card or a GPU instance. */
+/* GPU performance monitoring (Hopper and later): activity of a GPU or GPU instance. */
 #include <pthread.h>
 #include <stdlib.h>
 
@@ -12,7 +12,7 @@ struct nvmlGpmSample_st {
     struct nvmlGpmSample_st *next;
     bool taken;
     uint32_t gpu;
-    uint32_t gi; /* SIM_NO_INSTANCE: the whole card */
+    uint32_t gi; /* SIM_NO_INSTANCE: the whole GPU */
     uint32_t load;
 };
 
@@ -122,8 +122,8 @@ NVML(nvmlGpmMigSampleGet, nvmlDevice_t device, unsigned int gi, nvmlGpmSample_t 
 }
 
 /*
- * What a kernel of the usual kind keeps busy of each part, in percent of its load; of
- * the link to the host, in MiB a second for each percent.
+ * A typical kernel's use of each unit, as a percentage of its load. The PCIe rows give MiB/s at
+ * full load.
  */
 static const struct {
     unsigned int id;
@@ -142,7 +142,7 @@ static const struct {
     { NVML_GPM_METRIC_PCIE_RX_PER_SEC, 900, "pcieRxPerSec", "MiB/s" },
 };
 
-/* Every other metric fails alone; an instance has no link of its own. */
+/* Other metrics fail individually. An instance has no PCIe metrics. */
 static void fill_metric(nvmlGpmMetric_t *m, const struct nvmlGpmSample_st *a,
                         const struct nvmlGpmSample_st *b)
 {
@@ -158,7 +158,7 @@ static void fill_metric(nvmlGpmMetric_t *m, const struct nvmlGpmSample_st *a,
     }
 }
 
-/* The structure grew with each header; only metrics[0..numMetrics-1] are the caller's. */
+/* The structure's size varies with the header version; access only the first numMetrics. */
 NVML(nvmlGpmMetricsGet, nvmlGpmMetricsGet_t *get)
 {
     if (!core_machine())

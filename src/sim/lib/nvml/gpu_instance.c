@@ -5,7 +5,7 @@
 #include "base/cleanup.h"
 #include "sim/lib/nvml/core.h"
 
-/* How many profile indexes a branch's library knows; above is INVALID_ARGUMENT. */
+/* The number of profile indexes that a branch knows; higher ones are INVALID_ARGUMENT. */
 static uint32_t known_indexes(uint32_t branch)
 {
     static const struct {
@@ -18,14 +18,14 @@ static uint32_t known_indexes(uint32_t branch)
     return 5;
 }
 
-/* A profile by id, as far as this branch knows its index. */
+/* The profile with this ID, if the driver branch knows its index. */
 static const struct sim_profile *profile_by_id(const struct view *v, unsigned int id)
 {
     const struct sim_profile *p = sim_gpu_model_profile(v->gpu_model, id);
     return p && p->index < known_indexes(core_branch()) ? p : NULL;
 }
 
-/* A card of which profiles may be asked now: MIG on, or a driver that plans without. */
+/* Profiles can be queried if MIG is enabled, or on any MIG-capable GPU from branch 550. */
 static nvmlReturn_t view_plannable(nvmlDevice_t device, struct view *ret)
 {
     nvmlReturn_t rc = view_gpu(device, ret);
@@ -110,7 +110,7 @@ static void fill_v3(const struct sim_profile *p, nvmlGpuInstanceProfileInfo_v3_t
     core_profile_name(p->name, info->name, sizeof info->name);
 }
 
-/* One symbol, two structures of one size: the tag decides. */
+/* Versions 2 and 3 share a symbol and a size; the version tag selects one. */
 static nvmlReturn_t fill_versioned(const struct sim_profile *p,
                                    nvmlGpuInstanceProfileInfo_v2_t *info)
 {
@@ -215,13 +215,13 @@ NVML(nvmlDeviceGetGpuInstanceRemainingCapacity, nvmlDevice_t device, unsigned in
 
 /* ---- create and destroy ---- */
 
-/* The attempt counts against create-fails:N even where nothing is made. */
+/* Even an attempt that creates nothing counts toward create-fails:N. */
 static nvmlReturn_t create_in(struct machine_edit *edit, struct view *v, unsigned int id,
                               uint32_t start, uint32_t *ret_gi)
 {
     struct sim_gpu *c = &edit->state->gpus[v->ordinal];
     if (sim_create_fails(c)) {
-        (void)core_commit(v->machine, edit); /* cannot fail; the create's failure is told */
+        (void)core_commit(v->machine, edit); /* cannot fail; saves the fault's countdown */
         return NVML_ERROR_INSUFFICIENT_RESOURCES;
     }
     nvmlReturn_t rc = code_of(
@@ -279,7 +279,7 @@ NVML(nvmlGpuInstanceDestroy, nvmlGpuInstance_t instance)
         rc = code_of(machine_edit_begin(v.machine, &edit, NULL));
     if (rc != NVML_SUCCESS)
         return rc;
-    /* Between the view and the lock another process may have cut anew. */
+    /* Another process may have recreated the instance between the view and the lock. */
     if (edit.state->gpus[v.ordinal].gi[v.gi].incarnation != view_instance(&v)->incarnation)
         return NVML_ERROR_INVALID_ARGUMENT;
     rc = code_of(
@@ -287,7 +287,7 @@ NVML(nvmlGpuInstanceDestroy, nvmlGpuInstance_t instance)
     return rc == NVML_SUCCESS ? core_commit(v.machine, &edit) : rc;
 }
 
-/* ---- finding ---- */
+/* ---- lookup ---- */
 
 NVML(nvmlDeviceGetGpuInstances, nvmlDevice_t device, unsigned int id, nvmlGpuInstance_t *instances,
      unsigned int *count)

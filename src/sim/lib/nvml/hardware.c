@@ -259,7 +259,7 @@ NVML(nvmlDeviceResetGpuLockedClocks, nvmlDevice_t device)
     return lock_clocks(device, 0);
 }
 
-/* Data-centre boards have application clocks: what a process gets that asks for none itself. */
+/* Data center GPUs have application clocks: the clocks at which processes run by default. */
 
 static nvmlReturn_t app_clock(const struct view *v, uint32_t set_mhz, uint32_t own_mhz,
                               unsigned int *ret)
@@ -420,7 +420,7 @@ NVML(nvmlDeviceGetNumFans, nvmlDevice_t device, unsigned int *count)
     return view_number(device, count, ask_fans);
 }
 
-/* ---- the PCIe link: as wide and fast as the board can ---- */
+/* ---- the PCIe link: always at the model's maximum width and speed ---- */
 
 static nvmlReturn_t ask_pcie_gen(const struct view *v, unsigned int *ret)
 {
@@ -448,7 +448,7 @@ NVML_ALSO(nvmlDeviceGetMaxPcieLinkWidth, nvmlDeviceGetCurrPcieLinkWidth);
 static nvmlReturn_t ask_replays(const struct view *v, unsigned int *ret)
 {
     (void)v;
-    *ret = 0; /* nothing disturbs this link */
+    *ret = 0; /* the simulated link has no errors */
     return NVML_SUCCESS;
 }
 

@@ -1,4 +1,4 @@
-/* Who a card is: names, ids, PCI address, architecture; and how cards lie to each other. */
+/* GPU identity (name, IDs, PCI address, architecture) and topology. */
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -102,7 +102,7 @@ NVML(nvmlDeviceGetPciInfo_v3, nvmlDevice_t device, nvmlPciInfo_t *pci)
     return NVML_SUCCESS;
 }
 
-/* What came before the long bus id: 32 bytes in version 1, 52 (four unused words) in 2. */
+/* The layout before the long bus ID: 32 bytes in version 1, 52 (four unused words) in 2. */
 struct pci_before_v3 {
     char bus_id[16];
     unsigned int domain, bus, device, device_id;
@@ -209,7 +209,7 @@ NVML(nvmlDeviceGetNumGpuCores, nvmlDevice_t device, unsigned int *cores)
     return view_number(device, cores, ask_cores);
 }
 
-/* ---- how cards lie to each other: behind one PCIe switch, no NVLink, no P2P ---- */
+/* ---- topology: all GPUs behind one PCIe switch, no NVLink, no P2P ---- */
 
 #define TOPOLOGY_INTERNAL 0U
 #define TOPOLOGY_SINGLE 10U
@@ -241,22 +241,22 @@ NVML(nvmlDeviceGetP2PStatus, nvmlDevice_t one, nvmlDevice_t two, unsigned int in
 {
     bool same;
     nvmlReturn_t rc = view_pair(one, two, status, &same);
-    (void)index; /* the answer is the same for read, write, NVLink, atomics */
+    (void)index; /* the same for read, write, NVLink and atomics */
     if (rc == NVML_SUCCESS)
         *status = P2P_STATUS_NOT_SUPPORTED;
     return rc;
 }
 
-NVML(nvmlDeviceOnSameBoard, nvmlDevice_t one, nvmlDevice_t two, int *on_same_gpu_model)
+NVML(nvmlDeviceOnSameBoard, nvmlDevice_t one, nvmlDevice_t two, int *on_same_board)
 {
     bool same;
-    nvmlReturn_t rc = view_pair(one, two, on_same_gpu_model, &same);
+    nvmlReturn_t rc = view_pair(one, two, on_same_board, &same);
     if (rc == NVML_SUCCESS)
-        *on_same_gpu_model = same;
+        *on_same_board = same;
     return rc;
 }
 
-/* Lists all cards but `but`; count in and out. */
+/* Lists all GPUs except `but`. *count is the capacity on input and the number on output. */
 static nvmlReturn_t list_gpus(const struct machine *m, uint32_t but, unsigned int *count,
                               nvmlDevice_t *devices)
 {
@@ -297,7 +297,7 @@ NVML(nvmlSystemGetTopologyGpuSet, unsigned int cpu, unsigned int *count, nvmlDev
     return list_gpus(m, SIM_GPUS_MAX, count, devices);
 }
 
-/* The first `bits` bits set, as far as the array goes. */
+/* Sets the first `bits` bits, up to the size of the array. */
 static void set_bits(unsigned long *set, unsigned int words, unsigned long bits)
 {
     const unsigned long per = 8 * sizeof *set;
@@ -326,7 +326,7 @@ NVML(nvmlDeviceGetCpuAffinity, nvmlDevice_t device, unsigned int words, unsigned
 NVML(nvmlDeviceGetCpuAffinityWithinScope, nvmlDevice_t device, unsigned int words,
      unsigned long *set, unsigned int scope)
 {
-    (void)scope; /* node and socket are the same machine */
+    (void)scope; /* one NUMA node and one socket */
     return give_affinity(device, words, set, (unsigned long)sysconf(_SC_NPROCESSORS_CONF));
 }
 

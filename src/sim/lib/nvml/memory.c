@@ -1,4 +1,4 @@
-/* How much memory there is and how busy the engines are. */
+/* Memory use and utilization. */
 #include <stdlib.h>
 #include <time.h>
 
@@ -86,7 +86,7 @@ NVML(nvmlDeviceGetNumaNodeId, nvmlDevice_t device, unsigned int *node)
     return view_parent_number(device, node, ask_numa_node);
 }
 
-/* Data-centre boards since Ampere map all their memory: the next power of two. */
+/* Since Ampere, a data center GPU's BAR1 covers all its memory: the next power of two. */
 NVML(nvmlDeviceGetBAR1MemoryInfo, nvmlDevice_t device, nvmlBAR1Memory_t *bar1)
 {
     struct view v;
@@ -103,12 +103,12 @@ NVML(nvmlDeviceGetBAR1MemoryInfo, nvmlDevice_t device, nvmlBAR1Memory_t *bar1)
     if (v.is_mig)
         total = total / v.gpu_model->units * view_instance(&v)->span.size;
     bar1->bar1Total = total;
-    bar1->bar1Used = 0; /* nothing maps it here */
+    bar1->bar1Used = 0; /* the simulator maps nothing */
     bar1->bar1Free = total;
     return NVML_SUCCESS;
 }
 
-/* ---- utilisation: not with MIG, neither of the card nor of its instances ---- */
+/* ---- utilization: unsupported in MIG mode, for the GPU and its instances ---- */
 
 #define SAMPLING_PERIOD_US 167000U
 
@@ -130,7 +130,7 @@ static nvmlReturn_t ask_load(nvmlDevice_t device, struct view *v, uint32_t *ret_
     return NVML_SUCCESS;
 }
 
-/* A kernel that runs touches memory in proportion to what it holds. */
+/* Memory utilization is the load scaled by the fraction of memory in use. */
 static uint32_t memory_load(const struct view *v, uint32_t load, uint64_t used)
 {
     uint64_t usable = sim_memory_usable(v->gpu_model, &v->gpu, SIM_NO_INSTANCE);
@@ -153,7 +153,7 @@ NVML(nvmlDeviceGetUtilizationRates, nvmlDevice_t device, nvmlUtilization_t *util
     return NVML_SUCCESS;
 }
 
-/* No simulated process uses the media engines: they are idle, and that is measured. */
+/* No simulated process uses the media engines, so they report 0%. */
 static nvmlReturn_t give_idle_engine(nvmlDevice_t device, unsigned int *utilization,
                                      unsigned int *period_us)
 {
@@ -186,7 +186,7 @@ static unsigned long long wall_us(void)
     return (unsigned long long)t.tv_sec * 1000000 + (unsigned long long)t.tv_nsec / 1000;
 }
 
-/* One sample a process, taken now. Calls `put` until it says there is no room. */
+/* One sample per process, taken at the time of the call. */
 struct process_sample {
     unsigned int pid;
     uint32_t load;
@@ -226,7 +226,7 @@ static nvmlReturn_t sample_processes(nvmlDevice_t device, struct process_sample 
 
 #define SAMPLES_MAX 256
 
-/* The samples newer than `since`, or why there are none. */
+/* The samples newer than `since`; NOT_FOUND if there are none. */
 static nvmlReturn_t fresh_samples(nvmlDevice_t device, unsigned long long since,
                                   struct process_sample *ret, unsigned int room, bool can_store,
                                   unsigned int *count)
@@ -275,7 +275,7 @@ NVML(nvmlDeviceGetProcessesUtilizationInfo, nvmlDevice_t device,
     return rc;
 }
 
-/* The newest sample of a kind: 0 total power, 1 GPU and 2 memory utilisation, 3-4 media engines. */
+/* The newest sample of a type: 1 GPU, 2 memory, 3-4 media engines. 0 (power) is unsupported. */
 NVML(nvmlDeviceGetSamples, nvmlDevice_t device, unsigned int type, unsigned long long last_seen,
      nvmlValueType_t *value_type, unsigned int *count, nvmlSample_t *samples)
 {

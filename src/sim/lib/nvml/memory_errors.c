@@ -1,4 +1,4 @@
-/* Errors of memory (ECC), and rows of it that are replaced. */
+/* ECC errors, retired pages and remapped rows. */
 #include "sim/lib/nvml/memory_errors.h"
 
 #define BANKS_HBM3 2560U
@@ -26,7 +26,7 @@ NVML(nvmlDeviceGetEccMode, nvmlDevice_t device, unsigned int *current, unsigned 
     return NVML_SUCCESS;
 }
 
-/* A view of what counts errors, after the arguments that all such functions have. */
+/* Takes a view and validates the arguments that all error counters share. */
 static nvmlReturn_t view_errors(nvmlDevice_t device, unsigned int error_type,
                                 unsigned int counter_type, const unsigned long long *count,
                                 struct view *ret)
@@ -66,7 +66,7 @@ static unsigned int at_location(const struct sim_errors *e, unsigned int locatio
     }
 }
 
-/* Of a MIG device only its SRAM is counted, since the driver was loaded. */
+/* A MIG device counts only its uncorrectable SRAM errors since the driver was loaded. */
 NVML(nvmlDeviceGetMemoryErrorCounter, nvmlDevice_t device, unsigned int error_type,
      unsigned int counter_type, unsigned int location, unsigned long long *count)
 {
@@ -117,14 +117,14 @@ NVML(nvmlDeviceGetRetiredPagesPendingStatus, nvmlDevice_t device, unsigned int *
     return view_number(device, pending, ask_retirement);
 }
 
-/* ---- rows that are replaced ---- */
+/* ---- row remapping ---- */
 
 bool memory_supports_row_remap(const struct view *v)
 {
     return v->gpu_model->ecc && v->gpu_model->arch >= NVML_DEVICE_ARCH_AMPERE;
 }
 
-/* Not told while the card has instances, unlike the histogram. */
+/* Unlike the histogram, remapped rows are unavailable while the GPU has instances. */
 static nvmlReturn_t view_remapper(nvmlDevice_t device, struct view *ret)
 {
     nvmlReturn_t rc = view_gpu(device, ret);
@@ -167,7 +167,7 @@ NVML(nvmlDeviceGetRemappedRows_v2, nvmlDevice_t device, nvmlRemappedRowsInfo_v2_
     return NVML_SUCCESS;
 }
 
-/* How many banks have how many rows left to replace others: each replaced row is another bank's. */
+/* Banks by their number of spare rows. Each remapped row is taken to be in a different bank. */
 NVML(nvmlDeviceGetRowRemapperHistogram, nvmlDevice_t device,
      nvmlRowRemapperHistogramValues_t *values)
 {

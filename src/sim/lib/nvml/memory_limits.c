@@ -1,11 +1,11 @@
-/* How much memory the processes of a cgroup may have: drivers from 615 on. */
+/* Per-cgroup GPU memory limits, from driver 615. */
 #include "base/cleanup.h"
 #include "sim/memory_limits.h"
 #include "sim/lib/nvml/core.h"
 
 #define FIRST_BRANCH 615
 
-/* Not of MIG devices, nor of their cards: those are charged nothing. */
+/* Unsupported in MIG mode, where memory is not charged to cgroups. */
 static nvmlReturn_t view_limited(nvmlDevice_t device, struct view *ret)
 {
     nvmlReturn_t rc = view_gpu(device, ret);
@@ -44,7 +44,8 @@ NVML(nvmlDeviceGetMemoryLimits_v1, nvmlDevice_t device, nvmlGetMemoryLimits_v1_t
     sim_limits_read(v.machine, &all);
     const struct sim_limit *l = sim_limit_of(&all, v.ordinal, limits->nameSpace);
     if (!l)
-        return NVML_ERROR_NOT_SUPPORTED; /* as it says where neither it nor one above has any */
+        /* like the real driver, if no ancestor has a limit either */
+        return NVML_ERROR_NOT_SUPPORTED;
     limits->softLimit = l->soft_bytes;
     limits->hardLimit = l->hard_bytes;
     limits->currentUsed = sim_limit_used(procs, count, v.ordinal, limits->nameSpace);

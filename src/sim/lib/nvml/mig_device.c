@@ -1,4 +1,4 @@
-/* MIG devices: the handles of compute instances that clients use like cards. */
+/* MIG devices: compute instance handles that clients use like GPU handles. */
 #include "sim/lib/nvml/access.h"
 #include "sim/lib/nvml/core.h"
 
@@ -38,7 +38,7 @@ NVML(nvmlDeviceGetComputeInstanceId, nvmlDevice_t device, unsigned int *id)
     return give_id(device, id, true);
 }
 
-/* Slots, not devices; 0 on boards without MIG. */
+/* The maximum, not the current number; 0 without MIG support. */
 NVML(nvmlDeviceGetMaxMigDeviceCount, nvmlDevice_t device, unsigned int *count)
 {
     struct view v;

@@ -1,4 +1,4 @@
-/* Switches of a card: MIG, persistence, compute mode; and modes a simulated card lacks. */
+/* GPU modes: MIG, persistence, compute and virtualization, and some that are always disabled. */
 #include "base/cleanup.h"
 #include "sim/lib/nvml/core.h"
 
@@ -84,7 +84,7 @@ NVML(nvmlDeviceSetComputeMode, nvmlDevice_t device, unsigned int mode)
     if (mode != NVML_COMPUTEMODE_DEFAULT && mode != NVML_COMPUTEMODE_PROHIBITED &&
         mode != NVML_COMPUTEMODE_EXCLUSIVE_PROCESS)
         return NVML_ERROR_INVALID_ARGUMENT;
-    /* A card with MIG on has none of its own, and simulated MIG devices keep the default. */
+    /* A GPU in MIG mode has no compute mode, and simulated MIG devices keep the default. */
     if (v.gpu.mig_current)
         return NVML_ERROR_NOT_SUPPORTED;
     rc = code_of(machine_edit_begin(v.machine, &edit, NULL));

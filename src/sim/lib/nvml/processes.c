@@ -1,4 +1,4 @@
-/* Which processes run on a card or a MIG device: four generations of the same list. */
+/* The processes on a GPU or MIG device, in four versions of the same list. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -49,7 +49,7 @@ nvmlReturn_t list_processes(nvmlDevice_t device, enum sim_use_kind kind, struct 
     return NVML_SUCCESS;
 }
 
-/* Room for `count` records of `stride` bytes at infos; count in and out as NVML has it. */
+/* Fills `infos` with records of `stride` bytes. *count is the capacity in, and the number out. */
 static nvmlReturn_t give_records(nvmlDevice_t device, enum sim_use_kind kind, unsigned int *count,
                                  void *infos, size_t stride)
 {
@@ -70,7 +70,7 @@ static nvmlReturn_t give_records(nvmlDevice_t device, enum sim_use_kind kind, un
                                         .usedGpuMemory = now[i].memory_bytes,
                                         .gpuInstanceId = now[i].gi,
                                         .computeInstanceId = now[i].ci };
-        memcpy((char *)infos + i * stride, &full, stride); /* older records are its beginnings */
+        memcpy((char *)infos + i * stride, &full, stride); /* older records are prefixes of it */
     }
     return NVML_SUCCESS;
 }

@@ -1,6 +1,5 @@
 /*
- * processes.h - the list of processes behind the public calls and behind the
- * internal table that nvidia-smi uses.
+ * processes.h - the process list shared by NVML's public calls and nvidia-smi's export table.
  */
 #ifndef DIVVY_SIM_NVML_PROCESSES_H
 #define DIVVY_SIM_NVML_PROCESSES_H
@@ -18,9 +17,9 @@ struct listed_process {
 };
 
 /*
- * Processes of one kind on a card (all its instances) or on a MIG device. At
- * most `room` are written; *ret_count is how many there are. NO_PERMISSION on
- * the card of a MIG-enabled GPU when mig/monitor is closed to the caller.
+ * Lists the processes of one kind on a GPU (including its instances) or a MIG device. Writes at
+ * most `room` entries; *ret_count is the total. NO_PERMISSION for a GPU in MIG mode if the caller
+ * cannot open mig/monitor.
  */
 nvmlReturn_t list_processes(nvmlDevice_t device, enum sim_use_kind kind, struct listed_process *ret,
                             unsigned int room, unsigned int *ret_count);

@@ -5,9 +5,9 @@
 #include "base/cleanup.h"
 
 #define IDLE_C 32U
-#define BELOW_SLOWDOWN_C 12U /* a well cooled card at full load stays this far below */
+#define BELOW_SLOWDOWN_C 12U /* margin of a well-cooled GPU at full load */
 #define PSTATE_IDLE 8U
-#define SLOWDOWN 2U /* clocks are so many times lower when the hardware brakes */
+#define SLOWDOWN 2U /* clock divisor during a hardware slowdown */
 
 #define HBM_BELOW_MHZ 4500U /* other memory is clocked faster */
 #define MEMORY_HOTTER_C 4U
@@ -29,7 +29,7 @@ static void read_clocks(const struct view *v, struct sensors *s)
         top /= SLOWDOWN;
     s->clock_sm_mhz = s->idle && b->clock_sm_idle_mhz > 0 ? b->clock_sm_idle_mhz : top;
     s->clock_mem_mhz = b->clock_mem_mhz;
-    /* Data-centre boards stay in P0; others rest. */
+    /* Data center GPUs stay in P0; others drop to P8 when idle. */
     s->pstate = s->idle && !b->passive ? PSTATE_IDLE : 0;
 }
 
@@ -48,7 +48,8 @@ static void read_heat(const struct view *v, struct sensors *s)
     s->memory_c = b->clock_mem_mhz && b->clock_mem_mhz < HBM_BELOW_MHZ && s->temperature_c
                       ? s->temperature_c + MEMORY_HOTTER_C
                       : 0;
-    s->energy_mj = (uint64_t)clock_now().boot_us / 1000 * b->power_idle_mw / 1000; /* at least */
+    /* idle power only */
+    s->energy_mj = (uint64_t)clock_now().boot_us / 1000 * b->power_idle_mw / 1000;
     s->fan_percent = b->passive ? SIM_NO_INSTANCE : between(s->idle ? 0 : 30, 100, s->load);
 }
 

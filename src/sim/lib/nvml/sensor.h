@@ -1,9 +1,8 @@
 /*
- * sensor.h - what a simulated card's sensors would show, from its load.
+ * sensor.h - a simulated GPU's sensor readings.
  *
- * Nothing is measured, so everything follows from two things that are known:
- * the board's figures and the load that processes registered. A figure the
- * board does not have is 0 and is answered NOT_SUPPORTED.
+ * They are computed from the GPU model's values and the load that processes have registered. A
+ * value that the model lacks is 0, which NVML reports as NOT_SUPPORTED.
  */
 #ifndef DIVVY_SIM_NVML_SENSOR_H
 #define DIVVY_SIM_NVML_SENSOR_H
@@ -11,12 +10,12 @@
 #include "sim/lib/nvml/core.h"
 
 struct sensors {
-    uint32_t load; /* percent of the whole card */
+    uint32_t load; /* percent of the whole GPU */
     bool idle;     /* no process at all */
     uint32_t power_mw;
     uint32_t power_limit_mw;
     uint32_t temperature_c;
-    uint32_t memory_c; /* of stacked memory, which has a sensor of its own */
+    uint32_t memory_c; /* only HBM has its own sensor */
     uint64_t energy_mj;
     uint32_t clock_sm_mhz;
     uint32_t clock_mem_mhz;
@@ -28,8 +27,8 @@ struct sensors {
 nvmlReturn_t sensors_read(const struct view *v, struct sensors *ret);
 
 /*
- * The lowest power limit a card takes; where it is not known, its idle draw,
- * as below that no card can be capped. 0: neither is known.
+ * The minimum power limit. If the model has none, its idle power, since no GPU can be capped below
+ * that. 0: neither is known.
  */
 uint32_t sensors_lowest_limit_mw(const struct sim_gpu_model *b);
 

@@ -1,4 +1,4 @@
-/* The library itself, the driver's versions, and finding cards. */
+/* Library initialization, driver versions and GPU lookup. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -89,7 +89,7 @@ NVML(nvmlSystemGetDriverVersion, char *version, unsigned int length)
     return st ? copy_out_text(st->driver_version, version, length) : NVML_ERROR_UNINITIALIZED;
 }
 
-/* "12." and the driver's version, as the real one's. */
+/* The CUDA major version and the driver version, like the real library. */
 NVML(nvmlSystemGetNVMLVersion, char *version, unsigned int length)
 {
     auto_free struct sim_state *st = state_now();
@@ -140,15 +140,15 @@ NVML(nvmlSystemGetProcessName, unsigned int pid, char *name, unsigned int length
     auto_file FILE *f = fopen(path, "re");
     if (!f)
         return NVML_ERROR_NOT_FOUND;
-    /* Cut where it does not fit: the real one does, and clients count on it. */
+    /* Truncates like the real library; clients rely on that. */
     size_t n = fread(name, 1, length - 1, f);
     name[n] = '\0';
     return name[0] ? NVML_SUCCESS : NVML_ERROR_NOT_FOUND;
 }
 
 /*
- * Cards that the caller may not open are left out, and indexes skip them. So it is in the device
- * cgroup of a Slurm job or a container, whatever the header says of version 2.
+ * GPUs that the caller cannot open are not counted or indexed. The real driver behaves so in the
+ * device cgroup of a Slurm job or container, despite what nvml.h says about version 2.
  */
 NVML(nvmlDeviceGetCount_v2, unsigned int *count)
 {
@@ -162,7 +162,7 @@ NVML(nvmlDeviceGetCount_v2, unsigned int *count)
 }
 NVML_ALSO(nvmlDeviceGetCount_v2, nvmlDeviceGetCount);
 
-/* The card's own faults speak first, then whether its node may be opened. */
+/* The GPU's faults take precedence over its device permissions. */
 static nvmlReturn_t attach(uint32_t ordinal, nvmlDevice_t *ret)
 {
     struct view v;
@@ -288,7 +288,7 @@ static nvmlReturn_t by_uuid(const struct sim_state *st, const char *uuid, nvmlDe
         const struct sim_gpu *c = &st->gpus[i];
         if (strcasecmp(c->uuid, uuid) == 0) {
             nvmlReturn_t rc = attach(i, ret);
-            /* Not among this call's documented codes: a closed card is just not there. */
+            /* NO_PERMISSION is not among this call's documented return codes. */
             return rc == NVML_ERROR_NO_PERMISSION ? NVML_ERROR_NOT_FOUND : rc;
         }
         if (old ? strcasecmp(c->uuid, gpu) == 0 : find_mig(c, uuid, &gi, &ci))

@@ -1,8 +1,7 @@
 /*
- * What the simulated driver does not do. The names are here because clients
- * look symbols up and some give up where one is missing; the answer is
- * NOT_SUPPORTED, after the card's faults had their say. The arguments after
- * the handle are not looked at, so their types do not matter.
+ * NVML functions that the simulator does not implement. They are exported because some clients fail
+ * on a missing symbol. Each applies the GPU's faults and returns NOT_SUPPORTED. Arguments after the
+ * handle are ignored, so their types do not matter.
  */
 #include "sim/lib/nvml/core.h"
 
@@ -12,7 +11,7 @@ NVML(nvmlUnitGetCount, unsigned int *count)
         return NVML_ERROR_UNINITIALIZED;
     if (!count)
         return NVML_ERROR_INVALID_ARGUMENT;
-    *count = 0; /* S-class units are no more */
+    *count = 0; /* S-class units are obsolete */
     return NVML_SUCCESS;
 }
 
