@@ -166,7 +166,7 @@ def test_whose_card_it_is_is_said(divvy: harness.Divvy) -> None:
 def test_a_long_reason_is_cut_between_two_characters(divvy: harness.Divvy) -> None:
     divvy.run("lease", "gpu0", "--", "x" + "ä" * 99)
     assert " x" + "ä" * 63 + " " in divvy.run("gpus").stdout
-    assert "at most 200" in refused(divvy, "gpu1", "--", "ä" * 101)
+    assert "the limit is 200" in refused(divvy, "gpu1", "--", "ä" * 101)
 
 
 # ---- bad luck ----
@@ -320,7 +320,7 @@ def test_whoever_is_no_operator_ends_no_program_of_others(divvy: harness.Divvy) 
     assert "only operators" in divvy.run(*short, "--for", "root", user=nobody, check=False).stderr
     with subprocess.Popen(["sleep", "3600"]) as roots:
         divvy.run(*short, "--pid", str(roots.pid), user=nobody)
-        until(lambda: "was sent SIGTERM" in divvy.said(), "its time is over")
+        until(lambda: "were sent SIGTERM" in divvy.said(), "its time is over")
         assert roots.poll() is None and harness.lives(str(roots.pid))
         roots.kill()
     until(lambda: not leases(divvy), "it was given back")
