@@ -10,6 +10,7 @@
 
 #include "base/text.h"
 #include "core/gpu/inventory.h"
+#include "slurm/conf/node_gpus.h"
 
 enum fact { FACT_UNKNOWN = 0, FACT_NO, FACT_YES };
 
@@ -49,11 +50,9 @@ struct gpu_clients {
 
 /* This node's Slurm configuration (slurm_facts.h). */
 struct slurm_facts {
-    bool known;        /* slurm.conf defines this node */
-    bool autodetect;   /* gres.conf detects GPUs with NVML */
-    uint32_t gpus;     /* GPU count in slurm.conf */
-    uint32_t listed;   /* GPU count in gres.conf */
-    char **files;      /* their device files */
+    bool known; /* slurm.conf defines this node */
+    struct slurm_gpu_config gpus;
+    char **files;      /* the GPUs' device files in gres.conf */
     char **missing;    /* the files that do not exist */
     char **gres_types; /* GresTypes= */
 };

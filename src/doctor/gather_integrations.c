@@ -68,11 +68,9 @@ static void collect_slurm(const char *root, struct facts *f)
         if (found)
             slurm_facts_read(&site.conf, &site.gres, site.node, &f->slurm);
     }
-    for (size_t i = 0; f->slurm.files && f->slurm.files[i]; i++) {
-        auto_free char *path = file_under(root, f->slurm.files[i]);
-        if (access(path, F_OK) < 0 && errno == ENOENT)
+    for (size_t i = 0; f->slurm.files && f->slurm.files[i]; i++)
+        if (slurm_file_is_missing(root, f->slurm.files[i]))
             strv_add(&f->slurm.missing, f->slurm.files[i]);
-    }
 }
 
 void kubelet_parse_checkpoint(const char *text, struct kubelet_facts *ret)

@@ -1,4 +1,5 @@
 /* Rules about Slurm, Kubernetes and divvyd: each must know its GPUs, and no two may share one. */
+#include <inttypes.h>
 #include <string.h>
 
 #include "base/cleanup.h"
@@ -30,24 +31,23 @@ static void slurm_device(const struct facts *f, struct findings *ret)
     finding_next(x, "sudo slurmd -G");
 }
 
-static uint32_t slurm_finds(const struct facts *f)
+/* Unknown if Slurm has no GPUs on this node, or detects GPUs that the caller may not see. */
+static struct slurm_gpu_count slurm_count(const struct facts *f)
 {
-    return f->slurm.autodetect ? (uint32_t)facts_count_usable_devices(f) : f->slurm.listed;
-}
-
-static bool slurm_counts(const struct facts *f)
-{
-    return f->slurm.known && f->slurm.gpus && (f->slurm.autodetect ? all_seen(f) : true);
+    if (!f->slurm.gpus.configured || (f->slurm.gpus.autodetect && !all_seen(f)))
+        return (struct slurm_gpu_count){ .match = SLURM_GPUS_UNKNOWN };
+    return slurm_compare_gpus(&f->slurm.gpus, &f->inv);
 }
 
 static void slurm_too_many(const struct facts *f, struct findings *ret)
 {
-    uint32_t found = slurm_finds(f);
-    if (!slurm_counts(f) || f->slurm.gpus <= found)
+    struct slurm_gpu_count count = slurm_count(f);
+    if (count.match != SLURM_GPUS_TOO_MANY)
         return;
-    struct finding *x = finding_add(
-        ret, "Slurm drains this node: slurm.conf specifies %u GPUs, but slurmd finds %u",
-        f->slurm.gpus, found);
+    struct finding *x = finding_add(ret,
+                                    "Slurm drains this node: slurm.conf specifies %" PRIu64
+                                    " GPUs, but slurmd finds %" PRIu64,
+                                    f->slurm.gpus.configured, count.found);
     finding_why(x,
                 "It reports 'gres/gpu count reported lower than configured'. Slices are lost in a "
                 "reboot; re-create them, or correct the node's Gres=. To see what slurmd finds:");
@@ -56,10 +56,11 @@ static void slurm_too_many(const struct facts *f, struct findings *ret)
 
 static void slurm_too_few(const struct facts *f, struct findings *ret)
 {
-    uint32_t found = slurm_finds(f);
-    if (!slurm_counts(f) || f->slurm.gpus >= found || f->daemon == FACT_YES)
+    struct slurm_gpu_count count = slurm_count(f);
+    if (count.match != SLURM_GPUS_TOO_FEW || f->daemon == FACT_YES)
         return;
-    struct finding *x = finding_add(ret, "Slurm uses only %u of %u GPUs", f->slurm.gpus, found);
+    struct finding *x = finding_add(ret, "Slurm uses only %" PRIu64 " of %" PRIu64 " GPUs",
+                                    f->slurm.gpus.configured, count.found);
     finding_why(x, "The node's Gres= in slurm.conf limits it.");
     finding_next(x, "scontrol show node $(hostname -s) | grep -i gres");
 }
@@ -231,8 +232,7 @@ static void no_pool(const struct facts *f, struct findings *ret)
 static bool slurm_has(const struct facts *f, const struct gpu *c)
 {
     auto_free char *file = text_fmt("/dev/nvidia%u", c->minor);
-    return f->slurm.known && f->slurm.gpus &&
-           (f->slurm.autodetect || strv_has(f->slurm.files, file));
+    return f->slurm.gpus.configured && (f->slurm.gpus.autodetect || strv_has(f->slurm.files, file));
 }
 
 static void two_schedulers(const struct facts *f, struct findings *ret)

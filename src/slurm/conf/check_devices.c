@@ -9,6 +9,7 @@
 
 #include "base/arch.h"
 #include "base/cleanup.h"
+#include "slurm/conf/node_gpus.h"
 #include "slurm/conf/rules.h"
 
 #define GRES l->site->gres_name
@@ -151,22 +152,13 @@ uint64_t slurm_line_devices(const struct slurm_line *line)
     return files[0] || count ? n : 1;
 }
 
-static uint64_t present(const struct slurm_rule_context *l)
-{
-    uint64_t n = 0;
-    for (size_t k = 0; l->autodetect && k < l->site->inv.gpu_count; k++) {
-        const struct gpu *c = &l->site->inv.gpus[k].gpu;
-        n += c->mig_now ? c->slice_count : 1;
-    }
-    return l->autodetect ? n : slurm_listed_gpus(l->site);
-}
-
 static void counts_differ(const struct slurm_rule_context *l)
 {
-    uint64_t says = slurm_gres_sum(l->has, "gpu", NULL), is = present(l);
-    bool known =
-        l->autodetect ? l->site->inv.gpu_count > 0 : slurm_detection(l->site) == SLURM_DETECT_OFF;
-    if (!known || says == is)
+    struct slurm_gpu_config config = slurm_gpu_config_of(l->site);
+    struct slurm_gpu_count count = slurm_compare_gpus(&config, &l->site->inv);
+    uint64_t says = config.configured, is = count.found;
+    bool too_many = count.match == SLURM_GPUS_TOO_MANY;
+    if (!too_many && count.match != SLURM_GPUS_TOO_FEW)
         return;
     if (!is && !l->autodetect) {
         slurm_add_finding(l, SEVERITY_TROUBLE, "no_gpu_files", GRES, NULL,
@@ -181,7 +173,7 @@ static void counts_differ(const struct slurm_rule_context *l)
     char *wrong = !says ? text_fmt("Slurm allocates none of this node's %" PRIu64
                                    " GPUs: the line has no Gres=gpu",
                                    is)
-                  : says > is
+                  : too_many
                       ? text_fmt("the line counts %" PRIu64 " GPUs, but there are %" PRIu64
                                  " %s: Slurm takes the node out of service",
                                  says, is, where)

@@ -15,6 +15,7 @@
 #include "base/strv.h"
 #include "core/job/job.h"
 #include "slurm/conf/edit.h"
+#include "slurm/conf/node_gpus.h"
 #include "slurm/conf/rules.h"
 
 #define FILE_MAX (16u << 20)
@@ -206,8 +207,7 @@ struct missing {
 static bool note_missing(const char *path, void *arg)
 {
     struct missing *m = arg;
-    auto_free char *real = file_under(text_starts(path, "/dev/") ? m->driver_root : "/", path);
-    bool gone = path[0] == '/' && access(real, F_OK) < 0 && errno == ENOENT;
+    bool gone = slurm_file_is_missing(text_starts(path, "/dev/") ? m->driver_root : "/", path);
     if (gone)
         strv_add(&m->site->missing, path);
     return gone;

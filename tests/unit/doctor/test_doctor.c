@@ -794,15 +794,15 @@ static void test_slurms_files_are_read_for_one_node(void **state)
         "NodeName=node[1-6] Name=gpu File=/dev/nvidia[0-7]\nName=gpu File=/dev/nvidia0\n"
         "Name=gpu MultipleFiles=/dev/nvidia1,/dev/nvidia-caps/nvidia-cap21\nName=mig Count=4",
         "node7", &s);
-    assert_true(s.known && !s.autodetect && strv_has(s.gres_types, "mig"));
-    assert_int_equal(s.gpus, 3);
-    assert_int_equal(s.listed, 2);
+    assert_true(s.known && !s.gpus.autodetect && strv_has(s.gres_types, "mig"));
+    assert_int_equal(s.gpus.configured, 3);
+    assert_int_equal(s.gpus.listed, 2);
     assert_string_equal(s.files[2], "/dev/nvidia-caps/nvidia-cap21");
     strv_free(s.files);
     strv_free(s.gres_types);
     s = (struct slurm_facts){ .known = false };
     slurm_read("NodeName=DEFAULT Gres=gpu:8\nNodeName=node[01-03,07]", "", "node07", &s);
-    assert_int_equal(s.gpus, 8);
+    assert_int_equal(s.gpus.configured, 8);
     s = (struct slurm_facts){ .known = false };
     slurm_read("NodeName=node[01-03,07] Gres=gpu:8", "", "node7", &s);
     assert_false(s.known);
