@@ -3,6 +3,7 @@
 
 #include "base/cleanup.h"
 #include "base/log.h"
+#include "core/proto/gpu_json.h"
 #include "kubernetes/device-plugin/kubelet_messages.h"
 #include "kubernetes/device-plugin/gpu_shares.h"
 #include "kubernetes/device-plugin/state.h"
@@ -65,15 +66,25 @@ static void tell(const struct plugin *p, const struct devices *before)
     }
 }
 
+/* The JSON tree is several times larger than the inventory, and is freed at once. */
+static int parse_inventory(const char *json, struct inventory *ret, struct err *e)
+{
+    auto_json json_t *j = NULL;
+    int r = json_parse(json, strlen(json), "divvyd's response", &j, e);
+    return r < 0 ? r : inventory_from_json(j, ret, e);
+}
+
 bool device_sync_update(struct plugin *p, const char *json)
 {
     struct err e = ERR_INIT;
-    struct devices now = DEVICES_INIT;
-    if (devices_read(json, &now, &e) < 0) {
+    struct devices now;
+    AUTO(inventory) struct inventory inv = { .gpus = NULL };
+    if (parse_inventory(json, &inv, &e) < 0) {
         log_line(LOG_ERROR, "%s", e.text);
         return false;
     }
-    gpu_shares_split(&now, json, p->settings.share_bytes);
+    devices_from_inventory(&inv, &now);
+    gpu_shares_split(&now, &inv, p->settings.share_bytes);
     if (p->retired)
         devices_retire(&now);
     struct devices before = p->devices;
@@ -82,7 +93,7 @@ bool device_sync_update(struct plugin *p, const char *json)
     tell(p, &before);
     devices_done(&before);
     device_sync_publish(p);
-    node_labeller_update(p->describe, json);
+    node_labeller_update(p->describe, &inv);
     return true;
 }
 

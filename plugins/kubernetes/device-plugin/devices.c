@@ -1,17 +1,15 @@
 #include "kubernetes/device-plugin/devices.h"
 
-#include <errno.h>
 #include <fnmatch.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/cleanup.h"
-#include "kubernetes/transport/json_items.h"
+#include "core/gpu/gpu_address.h"
 #include "kubernetes/transport/node.h"
 #include "kubernetes/device-plugin/replicas.h"
 #include "kubernetes/device-plugin/gpu_shares.h"
-#include "libdivvy/divvy.h"
 
 #define DOMAIN "nvidia.com/"
 #define GIVEN_US (2 * CLOCK_SECOND) /* after Allocate the kubelet names its pod, or it has none */
@@ -38,154 +36,77 @@ static struct device *add(struct devices *d, const struct device *device)
     return &d->list[d->count++];
 }
 
-/* ---- what divvyd says ---- */
+/* ---- devices from the inventory ---- */
 
-static bool is_null(const char *value)
+/* The PID of a compute process on the slice, or anywhere on the GPU if `s` is NULL; 0: none. */
+static uint32_t compute_pid(const struct gpu *gpu, const struct slice *s)
 {
-    return divvy_value(value, "", NULL, 0) < 0;
-}
-
-/* A daemon that does not judge parts says nothing of their health. */
-static bool is_well(const char *state)
-{
-    return !json_item_equals(state, "sick") && !json_item_equals(state, "lost");
-}
-
-/* Those that compute on a card. */
-struct users {
-    struct user {
-        int64_t gi, ci; /* -1: not on a slice */
-        uint32_t pid;
-    } * list;
-    size_t count, alloc;
-};
-
-static void users_done(struct users *u)
-{
-    free(u->list);
-}
-
-static void read_users(const char *processes, struct users *ret)
-{
-    static const char *const names[] = { "pid", "gi", "ci", "graphics" };
-    const char *v[4];
-    struct json_items list = json_items_in_value(processes);
-    for (char *p; (p = json_items_next(&list));) {
-        json_item_members(p, names, v, 4);
-        if (json_item_equals(v[3], "true"))
-            continue;
-        ARRAY_ROOM(ret->list, ret->alloc, ret->count + 1);
-        ret->list[ret->count++] = (struct user){ .gi = json_item_number(v[1], -1),
-                                                 .ci = json_item_number(v[2], -1),
-                                                 .pid = (uint32_t)json_item_number(v[0], 1) };
+    for (size_t i = 0; i < gpu->process_count; i++) {
+        const struct gpu_process *p = &gpu->processes[i];
+        if (!p->graphics &&
+            (!s || (p->gi == s->gi && (p->ci == NOT_AN_INSTANCE || p->ci == s->ci))))
+            return (uint32_t)p->pid;
     }
-}
-
-/* `gi` -1: anywhere on the card. 0: nobody. */
-static uint32_t user_of(const struct users *u, int64_t gi, int64_t ci)
-{
-    for (size_t i = 0; i < u->count; i++)
-        if (gi < 0 || (u->list[i].gi == gi && (u->list[i].ci < 0 || u->list[i].ci == ci)))
-            return u->list[i].pid;
     return 0;
 }
 
-/* A slice that shares its GPU instance has no name of NVIDIA's. */
-static void read_slice(struct devices *d, const struct device *gpu, const struct users *users,
-                       char *json)
+/* Skips a compute instance that shares its GPU instance: NVIDIA has no resource name for it. */
+static void add_slice(struct devices *d, const struct device *parent, const struct inventory_gpu *c,
+                      size_t index)
 {
-    enum { UUID, ADDRESS, PROFILE, GI, CI, FULL, LEAVING, STATE, COUNT };
-    static const char *const names[COUNT] = { "uuid", "address", "profile", "gi",
-                                              "ci",   "full",    "leaving", "health_state" };
-    const char *v[COUNT];
-    struct device slice = *gpu;
-    json_item_members(json, names, v, COUNT);
-    slice.slice = true;
-    json_item_text(v[UUID], slice.id, sizeof slice.id);
-    json_item_text(v[ADDRESS], slice.address, sizeof slice.address);
-    json_item_text(v[PROFILE], slice.kind, sizeof slice.kind);
-    bool well = gpu->healthy && is_well(v[STATE]);
-    slice.leaves = well && (gpu->leaves || json_item_equals(v[LEAVING], "true"));
-    slice.healthy = well && !slice.leaves;
-    slice.user = user_of(users, json_item_number(v[GI], -1), json_item_number(v[CI], -1));
-    if (slice.id[0] && json_item_equals(v[FULL], "true"))
-        (void)add(d, &slice);
+    const struct slice *s = &c->gpu.slices[index];
+    if (!s->uuid[0] || !s->full)
+        return;
+    AUTO(text) struct text address = TEXT_INIT;
+    AUTO(text) struct text profile = TEXT_INIT;
+    struct device *x = add(d, parent);
+    address_add_text(&address, &c->gpu, s);
+    slice_add_profile(&profile, &c->gpu, s);
+    x->slice = true;
+    text_fit(x->id, sizeof x->id, s->uuid);
+    text_fit(x->address, sizeof x->address, address.buf);
+    text_fit(x->kind, sizeof x->kind, profile.buf);
+    bool working = parent->healthy && health_accepts_jobs(c->slices[index].health.state);
+    x->leaves = working && (parent->leaves || c->slices[index].leaving);
+    x->healthy = working && !x->leaves;
+    x->user = compute_pid(&c->gpu, s);
 }
 
-static void read_gpu(struct devices *d, char *json)
+static void add_gpu(struct devices *d, const struct inventory_gpu *c)
 {
-    enum {
-        POOL,
-        GPU,
-        UUID,
-        NUMA,
-        GPU_MODEL,
-        HEALTH,
-        STATE,
-        QUARANTINE,
-        RESERVED,
-        CHANGING,
-        MIG,
-        SLICES,
-        PROCESSES,
-        COUNT
-    };
-    static const char *const names[COUNT] = { "pool",     "gpu",      "uuid",         "numa_node",
-                                              "board",    "health",   "health_state", "quarantine",
-                                              "reserved", "changing", "mig_now",      "slices",
-                                              "processes" };
-    const char *v[COUNT], *name;
-    struct device gpu = { .numa = -1 };
-    json_item_members(json, names, v, COUNT);
-    auto_free char *address = text_fmt("gpu%" PRId64, json_item_number(v[GPU], 0));
+    struct device gpu = { .numa = c->gpu.known & KNOWN_NUMA ? c->gpu.numa_node : -1 };
+    auto_free char *address = text_fmt("gpu%" PRIu32, c->gpu.ordinal);
     text_fit(gpu.address, sizeof gpu.address, address);
-    gpu.numa = (int)json_item_number(v[NUMA], -1);
-    json_item_text(v[UUID], gpu.id, sizeof gpu.id);
+    text_fit(gpu.id, sizeof gpu.id, c->gpu.uuid);
     memcpy(gpu.gpu, gpu.id, sizeof gpu.gpu);
-    gpu.healthy = json_item_equals(v[HEALTH], "ok") && is_well(v[STATE]);
-    gpu.later =
-        json_item_equals(v[CHANGING], "true"); /* then its slices serve on, but for those that go */
-    gpu.elsewhere = !json_item_equals(v[POOL], "kubernetes");
-    gpu.leaves = gpu.elsewhere || !is_null(v[QUARANTINE]) || (!is_null(v[RESERVED]) && !gpu.later);
-    struct json_items slices = json_items_in_value(v[SLICES]);
-    char *slice = json_items_next(&slices);
-    if (!json_item_equals(v[HEALTH], "ok") && !slice && gpu.elsewhere)
-        return;
-    if (!json_item_equals(v[HEALTH], "ok") && !slice) {
+    gpu.healthy = c->gpu.health == GPU_OK && health_accepts_jobs(c->health.state);
+    gpu.later = c->changing; /* slices that the change does not touch stay in service */
+    gpu.elsewhere = c->pool != POOL_KUBERNETES;
+    gpu.leaves = gpu.elsewhere || c->quarantined || (c->reserved[0] && !gpu.later);
+    if (c->gpu.health != GPU_OK && !c->gpu.slice_count) {
+        if (gpu.elsewhere)
+            return;
         ARRAY_ROOM(d->silent, d->silent_alloc, d->silent_count + 1);
         memcpy(d->silent[d->silent_count++], gpu.id, sizeof gpu.id);
         return;
     }
-    AUTO(users) struct users users = { .list = NULL };
-    read_users(v[PROCESSES], &users);
-    for (; slice && json_item_equals(v[MIG], "true"); slice = json_items_next(&slices))
-        read_slice(d, &gpu, &users, slice);
-    if (json_item_equals(v[MIG], "true"))
+    if (c->gpu.mig_now) {
+        for (size_t i = 0; i < c->gpu.slice_count; i++)
+            add_slice(d, &gpu, c, i);
         return;
-    json_item_members((char *)(uintptr_t)v[GPU_MODEL], (const char *const[]){ "name" }, &name, 1);
-    json_item_text(name, gpu.kind, sizeof gpu.kind);
+    }
+    text_fit(gpu.kind, sizeof gpu.kind, c->gpu.gpu_model.name);
     gpu.leaves = gpu.healthy && (gpu.leaves || gpu.later);
     gpu.healthy = gpu.healthy && !gpu.leaves;
-    gpu.user = user_of(&users, -1, -1);
+    gpu.user = compute_pid(&c->gpu, NULL);
     (void)add(d, &gpu);
 }
 
-/* Looked at as a whole once: while cards are cut there are ten a second, and the kubelet waits. */
-int devices_read(const char *json, struct devices *ret, struct err *e)
+void devices_from_inventory(const struct inventory *inv, struct devices *ret)
 {
-    static const char *const names[] = { "taken_boot_us", "cards" };
-    const char *v[2] = { "null", "null" };
-    auto_free char *text = text_dup(json);
-    if (divvy_value(json, "", NULL, 0) > 0)
-        json_item_members(text, names, v, 2);
-    struct devices d = { .taken_us = json_item_number(v[0], 0) }; /* 0: an old look */
-    struct json_items gpus = json_items_in_value(v[1]);
-    if (!gpus.at)
-        return err_set(e, -EPROTO, "divvyd's answer has no cards");
-    for (char *gpu; (gpu = json_items_next(&gpus));)
-        read_gpu(&d, gpu);
-    *ret = d;
-    return 0;
+    *ret = (struct devices){ .taken_us = inv->now.boot_us };
+    for (size_t i = 0; i < inv->gpu_count; i++)
+        add_gpu(ret, &inv->gpus[i]);
 }
 
 /* ---- what stays on the list ---- */

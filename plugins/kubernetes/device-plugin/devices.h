@@ -7,7 +7,7 @@
  * slice: else the node would offer one too many. What divvyd wants back stays healthy here until
  * devices_withdraw takes it off the list: allocatable.h says when that harms nobody.
  *
- *     r = devices_read(answer, &now, e);
+ *     devices_from_inventory(&inventory, &now);
  *     devices_carry_over(&now, &before, &pods);
  *     devices_assign_resources(&now, &pods, &settings, &remark);
  */
@@ -17,6 +17,7 @@
 #include <stdint.h>
 
 #include "base/text.h"
+#include "core/gpu/inventory.h"
 #include "kubernetes/device-plugin/pods.h"
 #include "kubernetes/device-plugin/settings.h"
 
@@ -58,8 +59,8 @@ struct devices {
 void devices_done(struct devices *d);
 struct device *devices_find(const struct devices *d, const char *id);
 
-/* From the answer to GET /v1/inventory. -EPROTO: it is not one. `ret` is filled only on success. */
-int devices_read(const char *json, struct devices *ret, struct err *e);
+/* Lists the inventory's GPUs and slices, without resource names. Free it with devices_done. */
+void devices_from_inventory(const struct inventory *inv, struct devices *ret);
 
 /*
  * Takes over from the list before what was given out a moment ago, what is still offered of cards

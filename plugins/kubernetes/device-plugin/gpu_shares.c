@@ -6,9 +6,8 @@
 #include <string.h>
 
 #include "base/cleanup.h"
-#include "kubernetes/transport/json_items.h"
+#include "core/gpu/sharing.h"
 #include "kubernetes/transport/node.h"
-#include "libdivvy/divvy.h"
 
 #define GIB (UINT64_C(1) << 30)
 #define MIB (UINT64_C(1) << 20)
@@ -52,22 +51,16 @@ static void add_shares(struct devices *d, const struct device *gpu, uint64_t n, 
     }
 }
 
-static void split(struct devices *d, char *json, uint64_t share_bytes)
+static void split(struct devices *d, const struct inventory_gpu *c, uint64_t share_bytes)
 {
-    static const char *const names[] = { "uuid", "shared" };
-    const char *v[2];
-    char uuid[DEVICE_ID_SIZE] = "", room[32] = "0", open[8] = "";
-    json_item_members(json, names, v, 2);
-    if (divvy_value(v[0], "", uuid, sizeof uuid) < 0 ||
-        divvy_value(v[1], "room_bytes", room, sizeof room) < 0 ||
-        divvy_value(v[1], "open", open, sizeof open) < 0)
-        return; /* it is not shared */
-    uint64_t n = strtoull(room, NULL, 10) / share_bytes;
-    struct device *found = n ? devices_find(d, uuid) : NULL;
+    if (c->mode != MODE_SHARED && !c->share_count)
+        return;
+    uint64_t n = sharing_capacity_bytes(&c->gpu) / share_bytes;
+    struct device *found = n ? devices_find(d, c->gpu.uuid) : NULL;
     if (!found)
         return;
     struct device gpu = *found;
-    if (strcmp(open, "true") != 0) { /* its mode has changed, and somebody has one still */
+    if (c->mode != MODE_SHARED) { /* its mode has changed, and somebody has one still */
         gpu.leaves = gpu.leaves || gpu.healthy;
         gpu.healthy = false;
     }
@@ -75,11 +68,10 @@ static void split(struct devices *d, char *json, uint64_t share_bytes)
     add_shares(d, &gpu, n, share_bytes);
 }
 
-void gpu_shares_split(struct devices *d, const char *json, uint64_t share_bytes)
+void gpu_shares_split(struct devices *d, const struct inventory *inv, uint64_t share_bytes)
 {
     if (!share_bytes)
         return;
-    AUTO(json_items) struct json_items gpus = json_items_at_path(json, "cards");
-    for (char *gpu; (gpu = json_items_next(&gpus));)
-        split(d, gpu, share_bytes);
+    for (size_t i = 0; i < inv->gpu_count; i++)
+        split(d, &inv->gpus[i], share_bytes);
 }

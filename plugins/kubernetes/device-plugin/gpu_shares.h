@@ -10,8 +10,8 @@
 
 #include "kubernetes/device-plugin/devices.h"
 
-/* `json` is the answer that `d` was read from. 0 bytes: such cards stay whole. */
-void gpu_shares_split(struct devices *d, const char *json, uint64_t share_bytes);
+/* Replaces each shared GPU in `d`, which was built from `inv`, by its shares. 0 bytes: no change. */
+void gpu_shares_split(struct devices *d, const struct inventory *inv, uint64_t share_bytes);
 
 /* Between the card's UUID and the number of the share. */
 #define SHARES_ID_SEPARATOR "::"

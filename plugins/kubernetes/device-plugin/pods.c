@@ -6,11 +6,11 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/parse/json_fields.h"
 #include "kubelet.pb-c.h"
 #include "kubernetes/device-plugin/devices.h"
-#include "kubernetes/transport/json_items.h"
+#include "kubernetes/transport/apiserver.h"
 #include "kubernetes/device-plugin/replicas.h"
-#include "libdivvy/divvy.h"
 
 #define KIND "kubernetes"
 
@@ -89,17 +89,17 @@ bool pod_lease_is_of(const struct pod_lease *l, const char *device)
 }
 
 /* Others of that kind, as one that a person made, are none of ours. */
-static void read_lease(struct pod_leases *l, const char *json)
+static void read_lease(struct pod_leases *l, const json_t *lease)
 {
-    struct pod_lease x = { .number = 0 };
-    char word[32];
-    if (divvy_value(json, "holder.kind", word, sizeof word) < 0 || strcmp(word, KIND) != 0 ||
-        divvy_value(json, "holder.id", x.id, sizeof x.id) < 0 ||
-        (!text_starts(x.id, "MIG-") && !text_starts(x.id, "GPU-")) || !strchr(x.id, '/') ||
-        divvy_value(json, "id", word, sizeof word) < 0)
+    const char *id = apiserver_text(lease, "holder.id");
+    const json_t *number = json_object_get(lease, "id");
+    if (!text_same(apiserver_text(lease, "holder.kind"), KIND) || strlen(id) >= LEASE_ID_SIZE ||
+        (!text_starts(id, "MIG-") && !text_starts(id, "GPU-")) || !strchr(id, '/') ||
+        !json_is_integer(number))
         return;
-    x.number = strtoull(word, NULL, 10);
-    x.held = divvy_value(json, "state", word, sizeof word) >= 0 && strcmp(word, "held") == 0;
+    struct pod_lease x = { .number = (uint64_t)json_integer_value(number),
+                           .held = text_same(apiserver_text(lease, "state"), "held") };
+    text_fit(x.id, sizeof x.id, id);
     ARRAY_ROOM(l->list, l->alloc, l->count + 1);
     l->list[l->count++] = x;
 }
@@ -107,11 +107,12 @@ static void read_lease(struct pod_leases *l, const char *json)
 int pod_leases_read(const char *json, struct pod_leases *ret, struct err *e)
 {
     struct pod_leases l = { .list = NULL };
-    AUTO(json_items) struct json_items leases = json_items_at_path(json, "leases");
-    if (!leases.text)
-        return err_set(e, -EPROTO, "divvyd's answer has no leases");
-    for (char *lease; (lease = json_items_next(&leases));)
-        read_lease(&l, lease);
+    auto_json json_t *j = json_loads(json, 0, NULL);
+    const json_t *leases = json_object_get(j, "leases");
+    if (!json_is_array(leases))
+        return err_set(e, -EPROTO, "divvyd's response has no lease list");
+    for (size_t i = 0; i < json_array_size(leases); i++)
+        read_lease(&l, json_array_get(leases, i));
     *ret = l;
     return 0;
 }

@@ -8,9 +8,10 @@
 #include <sys/un.h>
 
 #include "base/cleanup.h"
+#include "base/parse/json_fields.h"
 #include "base/paths.h"
 #include "client/rpc/http.h"
-#include "libdivvy/divvy.h"
+#include "kubernetes/transport/apiserver.h"
 
 #define RESPONSE_MAX (16u * 1024u * 1024u)
 
@@ -79,15 +80,14 @@ static int code_of(unsigned status)
 
 static void on_response(struct divvyd_call *a)
 {
-    char why[ERR_TEXT_MAX];
     if (a->answer.head.status < 300) {
         finish(a, 0, a->answer.body.buf);
         return;
     }
-    int r = divvy_value(a->answer.body.buf, "error.message", why, sizeof why);
-    if (r < 0 && r != -ENOSPC) /* a truncated message will do */
-        text_fit(why, sizeof why, "divvyd rejected the request without a reason");
-    finish(a, code_of(a->answer.head.status), why);
+    auto_json json_t *j = json_loads(a->answer.body.buf, 0, NULL);
+    const char *why = apiserver_text(j, "error.message");
+    finish(a, code_of(a->answer.head.status),
+           why[0] ? why : "divvyd rejected the request without a reason");
 }
 
 static void ready(void *arg, uint32_t events)

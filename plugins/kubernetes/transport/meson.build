@@ -1,4 +1,4 @@
-transport_needs = [rpc_dep, config_dep, libdivvy_dep, curl_dep, nghttp2_dep, protobuf_c_dep]
+transport_needs = [rpc_dep, config_dep, curl_dep, nghttp2_dep, protobuf_c_dep]
 transport = static_library('transport',
   'apiserver_config.c',
   'apiserver_json.c',
@@ -7,7 +7,6 @@ transport = static_library('transport',
   'grpc.c',
   'grpc_socket.c',
   'inventory_watch.c',
-  'json_items.c',
   'list_split.c',
   'loop.c',
   'node.c',

@@ -5,7 +5,7 @@
 
 #include "base/cleanup.h"
 #include "kubernetes/transport/apiserver.h"
-#include "kubernetes/transport/json_items.h"
+#include "core/gpu/gpu_address.h"
 #include "kubernetes/device-plugin/replicas.h"
 #include "base/parse/json_fields.h"
 
@@ -17,24 +17,15 @@
 #define VALUE_MAX 63u
 #define ENDS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
 
-/* Of a profile: what the label is called, and where the board has it. */
-static const struct {
-    const char *label, *key;
-} attributes[] = {
-    { "memory", "mem_bytes" },         { "multiprocessors", "sms" },
-    { "slices.gi", "slices" },         { "engines.copy", "copy_engines" },
-    { "engines.decoder", "decoders" }, { "engines.encoder", "encoders" },
-    { "engines.jpeg", "jpegs" },       { "engines.ofa", "ofas" },
-};
-#define ATTRIBUTES (sizeof attributes / sizeof *attributes)
-
 /* Cards of one model, or slices of one profile. */
 struct kind {
     char name[DEVICE_NAME_SIZE];
-    char model[DEVICE_NAME_SIZE]; /* of the cards that the slices are on */
-    size_t count, whole;          /* those that are not cut */
+    size_t count, whole; /* `whole`: GPUs with MIG disabled */
     int64_t mem_bytes, major, minor;
-    int64_t ci_slices, numbers[ATTRIBUTES]; /* -1: not known */
+    /* Slices only; borrowed from the inventory. */
+    const char *model;
+    const struct profile *profile; /* NULL: the GPU model lacks it */
+    int64_t ci_slices;
 };
 
 struct kinds {
@@ -64,69 +55,37 @@ static struct kind *kind_of(struct kinds *k, const char *name)
     return &k->list[k->count++];
 }
 
-/* ---- what divvyd says ---- */
+/* ---- counting GPUs and slices ---- */
 
-static void read_profile(struct kind *k, const char *profiles)
+/* Skips compute instances that share a GPU instance, as devices.c does. */
+static void count_slice(struct found *f, const struct gpu *gpu, const struct slice *s)
 {
-    const char *names[ATTRIBUTES + 1] = { "name" }, *v[ATTRIBUTES + 1];
-    for (size_t i = 0; i < ATTRIBUTES; i++) {
-        names[i + 1] = attributes[i].key;
-        k->numbers[i] = -1;
-    }
-    AUTO(json_items) struct json_items list = json_items_at_path(profiles, "");
-    for (char *p; (p = json_items_next(&list));) {
-        json_item_members(p, names, v, ATTRIBUTES + 1);
-        for (size_t i = 0; json_item_equals(v[0], k->name) && i < ATTRIBUTES; i++)
-            k->numbers[i] = json_item_number(v[i + 1], -1);
-    }
-    if (k->numbers[0] > 0)
-        k->numbers[0] /= MIB;
-}
-
-/* One that shares its GPU instance has no name of NVIDIA's, as in devices.c. */
-static void read_slice(struct found *f, const char *model, const char *profiles, char *slice)
-{
-    static const char *const names[] = { "profile", "full", "ci_slices" };
-    const char *v[3];
-    char profile[DEVICE_NAME_SIZE];
-    json_item_members(slice, names, v, 3);
-    json_item_text(v[0], profile, sizeof profile);
-    if (!profile[0] || !json_item_equals(v[1], "true"))
+    AUTO(text) struct text profile = TEXT_INIT;
+    if (!s->full)
         return;
-    struct kind *k = kind_of(&f->profiles, profile);
+    slice_add_profile(&profile, gpu, s);
+    struct kind *k = kind_of(&f->profiles, profile.buf);
     if (k->count++)
         return;
-    text_fit(k->model, sizeof k->model, model);
-    k->ci_slices = json_item_number(v[2], -1);
-    read_profile(k, profiles);
+    k->model = gpu->gpu_model.name;
+    k->profile = gpu_model_profile_by_id(&gpu->gpu_model, s->profile_id);
+    k->ci_slices = s->ci_slices;
 }
 
-static void read_gpu(struct found *f, char *gpu)
+static void count_gpu(struct found *f, const struct gpu *gpu)
 {
-    enum { POOL, GPU_MODEL, CAPABLE, MIG, MEMORY, SLICES, COUNT };
-    static const char *const names[COUNT] = { "pool",    "board",           "mig_capable",
-                                              "mig_now", "mem_total_bytes", "slices" };
-    enum { NAME, MAJOR, MINOR, PROFILES, GPU_MODEL_COUNT };
-    static const char *const of_gpu_model[GPU_MODEL_COUNT] = { "name", "cc_major", "cc_minor",
-                                                               "profiles" };
-    const char *v[COUNT], *b[GPU_MODEL_COUNT];
-    char name[DEVICE_NAME_SIZE];
-    json_item_members(gpu, names, v, COUNT);
-    json_item_members((char *)(uintptr_t)v[GPU_MODEL], of_gpu_model, b, GPU_MODEL_COUNT);
-    json_item_text(b[NAME], name, sizeof name);
-    if (!json_item_equals(v[POOL], "kubernetes") || !name[0])
-        return;
-    bool cut = json_item_equals(v[MIG], "true");
-    struct kind *k = kind_of(&f->models, name);
+    struct kind *k = kind_of(&f->models, gpu->gpu_model.name);
     k->count++;
-    k->whole += !cut;
-    k->mem_bytes = json_item_number(v[MEMORY], k->mem_bytes); /* a card that is lost says nothing */
-    k->major = json_item_number(b[MAJOR], k->major);
-    k->minor = json_item_number(b[MINOR], k->minor);
-    f->capable = f->capable || json_item_equals(v[CAPABLE], "true");
-    struct json_items slices = json_items_in_value(v[SLICES]);
-    for (char *slice; cut && (slice = json_items_next(&slices));)
-        read_slice(f, name, b[PROFILES], slice);
+    k->whole += !gpu->mig_now;
+    if (gpu->known & KNOWN_MEMORY) /* a lost GPU reports none */
+        k->mem_bytes = (int64_t)gpu->mem_total_bytes;
+    if (gpu->gpu_model.cc_major) {
+        k->major = gpu->gpu_model.cc_major;
+        k->minor = gpu->gpu_model.cc_minor;
+    }
+    f->capable = f->capable || gpu->mig_capable;
+    for (size_t i = 0; gpu->mig_now && i < gpu->slice_count; i++)
+        count_slice(f, gpu, &gpu->slices[i]);
 }
 
 /* ---- labels ---- */
@@ -177,13 +136,10 @@ static void put_version(json_t *labels, const char *of, const char *version,
 }
 
 /* The shorter names are old ones, which gpu-feature-discovery still writes. */
-static void put_versions(json_t *labels, const char *driver_value, const char *cuda_value)
+static void put_versions(json_t *labels, const char *driver, const char *cuda)
 {
     static const char *const parts[] = { "major", "minor", "revision", NULL },
                              *const old_parts[] = { "major", "minor", "rev", NULL };
-    char driver[32] = "", cuda[16] = "";
-    json_item_text(driver_value, driver, sizeof driver); /* "": not told */
-    json_item_text(cuda_value, cuda, sizeof cuda);
     put_version(labels, "cuda.driver-version", driver, parts);
     put_version(labels, "cuda.driver", driver, old_parts);
     put_version(labels, "cuda.runtime-version", cuda, parts);
@@ -249,27 +205,34 @@ static void put_profile(json_t *labels, const char *of, const struct kind *k)
         *c = (char)(*c == '+' ? '.' : *c);
     put_kind(labels, of, product, k->count, true);
     put_number(labels, of, "slices.ci", k->ci_slices);
-    for (size_t i = 0; i < ATTRIBUTES; i++)
-        put_number(labels, of, attributes[i].label, k->numbers[i]);
+    const struct profile *p = k->profile;
+    if (!p)
+        return;
+    put_number(labels, of, "memory", (int64_t)p->mem_bytes / MIB);
+    put_number(labels, of, "multiprocessors", p->sms);
+    put_number(labels, of, "slices.gi", p->slices);
+    put_number(labels, of, "engines.copy", p->copy_engines);
+    put_number(labels, of, "engines.decoder", p->decoders);
+    put_number(labels, of, "engines.encoder", p->encoders);
+    put_number(labels, of, "engines.jpeg", p->jpegs);
+    put_number(labels, of, "engines.ofa", p->ofas);
 }
 
-json_t *feature_labels_of(const char *inventory, enum mig_strategy strategy,
+json_t *feature_labels_of(const struct inventory *inventory, enum mig_strategy strategy,
                           const struct device *only, const char *machine)
 {
     static const char *const strategies[] = { NULL, "single", "mixed" };
-    static const char *const names[] = { "driver_version", "cuda_version", "cards" };
-    const char *v[3];
     AUTO(found) struct found f = { .capable = false };
     json_t *labels = json_object();
-    auto_free char *text = text_dup(inventory);
-    json_item_members(text, names, v, 3);
-    struct json_items gpus = json_items_in_value(v[2]);
-    for (char *gpu; (gpu = json_items_next(&gpus));)
-        read_gpu(&f, gpu);
+    for (size_t i = 0; i < inventory->gpu_count; i++) {
+        const struct inventory_gpu *c = &inventory->gpus[i];
+        if (c->pool == POOL_KUBERNETES && c->gpu.gpu_model.name[0])
+            count_gpu(&f, &c->gpu);
+    }
     const struct kind *model = main_model(&f.models);
     if (!model)
         return labels;
-    put_versions(labels, v[0], v[1]);
+    put_versions(labels, inventory->driver_version, inventory->cuda_version);
     put(labels, "mig", "capable", f.capable ? "true" : "false");
     put(labels, "mps", "capable", "false");
     if (machine[0])

@@ -9,7 +9,7 @@
  * another value, or one that Node Feature Discovery counts as its own, belongs to them and stays
  * as it is. Where gpu-feature-discovery writes, nothing is written from here.
  *
- *     auto_json json_t *labels = feature_labels_of(inventory, strategy, only, "ProLiant DL380");
+ *     auto_json json_t *labels = feature_labels_of(&inventory, strategy, only, "ProLiant DL380");
  *     auto_json json_t *patch = feature_labels_patch(node, labels);
  */
 #ifndef DIVVY_KUBERNETES_DEVICE_PLUGIN_LABELS_FEATURE_LABELS_H
@@ -20,11 +20,11 @@
 #include "kubernetes/device-plugin/devices.h"
 
 /*
- * {"nvidia.com/gpu.count": "8", ...}; empty without cards. `inventory` is an answer to GET
- * /v1/inventory that devices_read took; `only` one of the kind that strategy single
- * offers (devices_most_common), else NULL; `machine` "": not known. Caller owns it.
+ * Returns a new object such as {"nvidia.com/gpu.count": "8", ...}, which is empty without GPUs.
+ * `only` is a device of the kind that strategy single offers (devices_most_common), or NULL for
+ * other strategies. `machine` is "" if unknown.
  */
-json_t *feature_labels_of(const char *inventory, enum mig_strategy strategy,
+json_t *feature_labels_of(const struct inventory *inventory, enum mig_strategy strategy,
                           const struct device *only, const char *machine);
 
 /* Marks the time-sliced resources among those labels. */

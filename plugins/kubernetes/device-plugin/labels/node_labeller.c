@@ -92,7 +92,7 @@ static void look(void *arg)
             apiserver_request(d->plugin->api, "GET", d->plugin->numbers.path, NULL, told, d);
 }
 
-void node_labeller_update(struct node_labeller *d, const char *inventory)
+void node_labeller_update(struct node_labeller *d, const struct inventory *inventory)
 {
     if (!d || d->retiring)
         return;

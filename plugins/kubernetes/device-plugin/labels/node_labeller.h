@@ -9,6 +9,7 @@
 
 #include <stdbool.h>
 
+struct inventory;
 struct node_labeller;
 struct plugin;
 
@@ -16,8 +17,8 @@ struct node_labeller *node_labeller_new(struct plugin *p);
 /* NULL is fine. The labels stay. */
 void node_labeller_free(struct node_labeller *d);
 
-/* An answer to GET /v1/inventory, after the plugin has taken it. `d` NULL: nothing happens. */
-void node_labeller_update(struct node_labeller *d, const char *inventory);
+/* Call it after the plugin has updated its devices from `inventory`. `d` may be NULL. */
+void node_labeller_update(struct node_labeller *d, const struct inventory *inventory);
 
 /*
  * Called when the plugin shuts down. Removes its labels if the node's deployment label no longer

@@ -20,41 +20,58 @@
 #include "kubelet.pb-c.h"
 #include "kubernetes/transport/divvyd_client.h"
 #include "kubernetes/transport/dir_watch.h"
-#include "kubernetes/transport/json_items.h"
 #include "kubernetes/device-plugin/kubelet_messages.h"
 #include "kubernetes/transport/node.h"
 #include "kubernetes/device-plugin/gpu_shares.h"
 #include "base/parse/json_fields.h"
+#include "core/proto/gpu_json.h"
 
 #define SMALL "nvidia.com/mig-1g.10gb"
 
 /* ---- what divvyd says ---- */
 
+/* The GPU model of all GPUs here. */
+#define MODEL                                                                                      \
+    "{\"name\":\"NVIDIA "                                                                          \
+    "A100\",\"mem_bytes\":14000000000,\"profiles\":[{\"id\":1,\"name\":\"1g.10gb\"},{\"id\":2,"    \
+    "\"name\":\"2g.20gb\"},{\"id\":3,\"name\":\"1g.10gb+me\"}]}"
+
 static char *slice(unsigned whole, unsigned start, const char *profile, const char *more)
 {
-    return text_fmt(
-        "{\"address\":\"gpu%u/%s@%u\",\"profile\":\"%s\",\"gi\":%u,\"ci\":0,\"full\":true,"
-        "\"uuid\":\"MIG-%u-%u\",\"leaving\":false%s}",
-        whole, profile, start, profile, start + 7, whole, start, more);
+    int id = strchr(profile, '+') ? 3 : profile[0] - '0';
+    return text_fmt("{\"profile_id\":%d,\"start\":%u,\"units\":1,\"gi\":%u,\"ci\":0,\"full\":true,"
+                    "\"uuid\":\"MIG-%u-%u\",\"leaving\":false%s}",
+                    id, start, start + 7, whole, start, more);
 }
 
 static char *gpu(unsigned whole, const char *pool, const char *slices, const char *more)
 {
     return text_fmt(
-        "{\"gpu\":%u,\"uuid\":\"GPU-%u\",\"board\":{\"name\":\"NVIDIA A100\"},\"pool\":\"%s\","
-        "\"mig_now\":%s,\"slices\":[%s],\"numa_node\":%u,\"quarantine\":null,"
+        "{\"gpu\":%u,\"uuid\":\"GPU-%u\",\"board\":" MODEL ",\"pool\":\"%s\","
+        "\"mode\":\"whole\",\"mig_now\":%s,\"slices\":[%s],\"numa_node\":%u,\"quarantine\":null,"
         "\"reserved\":null%s}",
         whole, whole, pool, slices[0] ? "true" : "false", slices, whole / 2, more);
 }
 
 #define WELL ",\"health\":\"ok\",\"processes\":[]"
 
-static struct devices gpus_of(const char *gpus)
+/* A member may appear twice: the last one counts. */
+static struct inventory inventory_of(const char *gpus)
 {
     struct err e = ERR_INIT;
-    struct devices d = DEVICES_INIT;
-    auto_free char *json = text_fmt("{\"taken_boot_us\":1000,\"cards\":[%s]}", gpus);
-    assert_int_equal(devices_read(json, &d, &e), 0);
+    struct inventory inv = { .gpus = NULL };
+    auto_free char *text = text_fmt("{\"taken_boot_us\":1000,\"cards\":[%s]}", gpus);
+    auto_json json_t *j = json_loads(text, 0, NULL);
+    if (inventory_from_json(j, &inv, &e) < 0)
+        fail_msg("%s", e.text);
+    return inv;
+}
+
+static struct devices gpus_of(const char *gpus)
+{
+    struct devices d;
+    AUTO(inventory) struct inventory inv = inventory_of(gpus);
+    devices_from_inventory(&inv, &d);
     return d;
 }
 
@@ -89,29 +106,34 @@ static const char *resource(const struct devices *d, const char *id)
     return x->resource;
 }
 
-static void test_items_are_told_apart(void **state)
+static void test_a_compute_process_marks_only_its_device_as_used(void **state)
 {
     (void)state;
-    AUTO(json_items)
-    struct json_items list = json_items_at_path("{\"x\": [ {\"a\":[1,2]} ,\"],\\\"\", 3 ]}", "x");
-    assert_string_equal(json_items_next(&list), "{\"a\":[1,2]} ");
-    assert_string_equal(json_items_next(&list), "\"],\\\"\"");
-    assert_string_equal(json_items_next(&list), "3 ");
-    assert_null(json_items_next(&list));
-    AUTO(json_items)
-    struct json_items none = json_items_at_path("{\"x\": [ ]}", "x"),
-                      word = json_items_at_path("{\"x\": 7}", "x");
-    assert_null(json_items_next(&none));
-    assert_non_null(none.text);
-    assert_null(json_items_next(&word));
-    char object[] = "{\"a\": [1,{\"b\":2}], \"b\" : \"},{\", \"d\":null }";
-    const char *v[4];
-    json_item_members(object, (const char *const[]){ "b", "a", "c", "d" }, v, 4);
-    assert_string_equal(v[0], "\"},{\"");
-    assert_string_equal(v[1], "[1,{\"b\":2}]");
-    assert_string_equal(v[2], "null");
-    assert_string_equal(v[3], "null ");
-    assert_null(word.text);
+    auto_free char *a = slice(0, 0, "1g.10gb", ""), *b = slice(0, 1, "1g.10gb", ""),
+                   *c = slice(0, 2, "1g.10gb", ""),
+                   *part = slice(0, 4, "2g.20gb", ",\"full\":false");
+    auto_free char *slices = text_fmt("%s,%s,%s,%s", a, b, c, part);
+    auto_free char *first =
+        gpu(0, "kubernetes", slices,
+            ",\"processes\":[{\"pid\":41,\"gi\":7,\"ci\":0},{\"pid\":42,\"gi\":8,\"ci\":null},"
+            "{\"pid\":43,\"gi\":9,\"ci\":0,\"graphics\":true},{\"pid\":44,\"gi\":9,\"ci\":1}]");
+    auto_free char *second = gpu(1, "kubernetes", "", ",\"processes\":[{\"pid\":45}]");
+    auto_free char *both = text_fmt("%s,%s", first, second);
+    AUTO(devices) struct devices d = gpus_of(both);
+    assert_int_equal(d.taken_us, 1000);
+    assert_int_equal(devices_find(&d, "MIG-0-0")->user, 41);
+    assert_int_equal(devices_find(&d, "MIG-0-1")->user, 42);
+    assert_int_equal(devices_find(&d, "MIG-0-2")->user, 0);
+    assert_null(devices_find(&d, "MIG-0-4")); /* it shares its GPU instance */
+    assert_int_equal(devices_find(&d, "GPU-1")->user, 45);
+}
+
+static void test_a_response_without_a_lease_list_is_rejected(void **state)
+{
+    struct pod_leases l;
+    (void)state;
+    assert_int_equal(pod_leases_read("{\"error\":{}}", &l, NULL), -EPROTO);
+    assert_int_equal(pod_leases_read("{\"leases\":[", &l, NULL), -EPROTO);
 }
 
 /* ---- lists ---- */
@@ -169,7 +191,6 @@ static void test_only_gpus_of_kubernetes_count(void **state)
     AUTO(devices) struct devices d = gpus_of(both), none = DEVICES_INIT;
     devices_carry_over(&d, &none, &nobody);
     assert_int_equal(d.count, 0);
-    assert_int_equal(devices_read("{\"error\":{}}", &d, NULL), -EPROTO);
 }
 
 static void test_a_gpu_that_goes_to_another_pool_leaves_first(void **state)
@@ -315,16 +336,16 @@ static struct devices shares_of(const char *shared, const struct devices *before
 {
     auto_free char *more = text_fmt(WELL ",\"shared\":%s", shared);
     auto_free char *json = gpu(0, "kubernetes", "", more);
-    auto_free char *all = text_fmt("{\"taken_boot_us\":1000,\"cards\":[%s]}", json);
+    AUTO(inventory) struct inventory inv = inventory_of(json);
     struct devices d = gpus_of(json);
-    gpu_shares_split(&d, all, UINT64_C(6) << 30);
+    gpu_shares_split(&d, &inv, UINT64_C(6) << 30);
     devices_carry_over(&d, before, &nobody);
     devices_assign_resources(&d, &nobody, &(struct settings){ .strategy = STRATEGY_MIXED },
                              &(struct text)TEXT_INIT);
     return d;
 }
 
-#define SHARED(open) "{\"open\":" open ",\"room_bytes\":13000000000}"
+#define SHARED(open) "{\"open\":" open ",\"shares\":[{\"mem_bytes\":1}]}"
 
 static void test_shares_leave_before_their_gpu_is_something_else(void **state)
 {
@@ -692,7 +713,8 @@ static void test_a_dir_that_was_made_again_is_another_one(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_items_are_told_apart),
+        cmocka_unit_test(test_a_compute_process_marks_only_its_device_as_used),
+        cmocka_unit_test(test_a_response_without_a_lease_list_is_rejected),
         cmocka_unit_test(test_each_strategy_has_its_names),
         cmocka_unit_test(test_a_plus_becomes_a_dot_and_names_can_be_given),
         cmocka_unit_test(test_only_gpus_of_kubernetes_count),

@@ -10,25 +10,36 @@
 #include "base/cleanup.h"
 #include "kubernetes/device-plugin/labels/feature_labels.h"
 #include "base/parse/json_fields.h"
+#include "core/proto/gpu_json.h"
 
 /* Two cards as an H100 is; the second has slices. The third belongs to the queue. */
 #define GPU_MODEL                                                                                  \
-    "\"mig_capable\":true,\"mem_total_bytes\":85520809984,\"board\":{\"name\":\"NVIDIA H100 80GB " \
+    "\"mig_capable\":true,\"mem_total_bytes\":85520809984,\"mem_used_bytes\":0,\"board\":{"        \
+    "\"name\":\"NVIDIA H100 80GB "                                                                 \
     "HBM3\",\"cc_major\":9,\"cc_minor\":0,\"profiles\":["                                          \
-    "{\"name\":\"1g.10gb+me\",\"slices\":1,\"mem_bytes\":10468982784,\"sms\":16,"                  \
+    "{\"id\":1,\"name\":\"1g.10gb+me\",\"slices\":1,\"mem_bytes\":10468982784,\"sms\":16,"         \
     "\"copy_engines\":1,\"decoders\":1,\"encoders\":0,\"jpegs\":1,\"ofas\":1},"                    \
-    "{\"name\":\"3g.40gb\",\"slices\":3,\"mem_bytes\":42144366592,\"sms\":60,"                     \
+    "{\"id\":3,\"name\":\"3g.40gb\",\"slices\":3,\"mem_bytes\":42144366592,\"sms\":60,"            \
     "\"copy_engines\":3,\"decoders\":3,\"encoders\":0,\"jpegs\":3,\"ofas\":0}]}"
-#define SLICE(profile, ci)                                                                         \
-    "{\"profile\":\"" profile "\",\"full\":true,\"ci_slices\":" #ci ",\"uuid\":\"MIG-" profile "\"}"
-#define WHOLE "{\"pool\":\"kubernetes\",\"mig_now\":false,\"slices\":[]," GPU_MODEL "}"
-#define CUT                                                                                        \
-    "{\"pool\":\"kubernetes\",\"mig_now\":true,\"slices\":[" SLICE("1g.10gb+me", 1) "," SLICE(     \
-        "3g.40gb", 3) ",{\"profile\":\"1c.3g.40gb\",\"full\":false,\"ci_slices\":1}]," GPU_MODEL   \
-                      "}"
-#define OTHER "{\"pool\":\"queue\",\"mig_now\":false,\"slices\":[]," GPU_MODEL "}"
+#define IN_POOL(pool) "\"gpu\":0,\"uuid\":\"GPU-0\",\"mode\":\"auto\",\"pool\":\"" pool "\","
+#define SLICE(id, ci, full)                                                                        \
+    "{\"profile_id\":" #id ",\"full\":" #full ",\"ci_slices\":" #ci                                \
+    ",\"gi\":1,\"start\":0,\"units\":1}"
+#define WHOLE "{" IN_POOL("kubernetes") "\"mig_now\":false,\"slices\":[]," GPU_MODEL "}"
+#define SLICES SLICE(1, 1, true) "," SLICE(3, 3, true) "," SLICE(3, 1, false)
+#define CUT "{" IN_POOL("kubernetes") "\"mig_now\":true,\"slices\":[" SLICES "]," GPU_MODEL "}"
+#define OTHER "{" IN_POOL("queue") "\"mig_now\":false,\"slices\":[]," GPU_MODEL "}"
 #define SERVER(gpus)                                                                               \
     "{\"driver_version\":\"550.54.15\",\"cuda_version\":\"12.4\",\"cards\":[" gpus "]}"
+
+static json_t *labels_of(const char *json, enum mig_strategy strategy, const struct device *only,
+                         const char *machine)
+{
+    AUTO(inventory) struct inventory inv = { .gpus = NULL };
+    auto_json json_t *j = json_loads(json, 0, NULL);
+    assert_int_equal(inventory_from_json(j, &inv, NULL), 0);
+    return feature_labels_of(&inv, strategy, only, machine);
+}
 
 static void assert_labels(json_t *take, const char *expected)
 {
@@ -67,7 +78,7 @@ static void assert_labels(json_t *take, const char *expected)
 static void test_slices_of_each_profile_have_labels(void **state)
 {
     (void)state;
-    assert_labels(feature_labels_of(SERVER(WHOLE "," CUT "," OTHER), STRATEGY_MIXED, NULL, MACHINE),
+    assert_labels(labels_of(SERVER(WHOLE "," CUT "," OTHER), STRATEGY_MIXED, NULL, MACHINE),
                   VERSIONS
                   "nvidia.com/mig.strategy=mixed\n"
                   "nvidia.com/gpu.product=NVIDIA-H100-80GB-HBM3\n"
@@ -106,7 +117,7 @@ static void test_single_describes_what_a_gpu_is_there(void **state)
 {
     (void)state;
     const struct device slice = { .slice = true, .kind = "3g.40gb" }, whole = { .slice = false };
-    assert_labels(feature_labels_of(SERVER(CUT), STRATEGY_SINGLE, &slice, MACHINE),
+    assert_labels(labels_of(SERVER(CUT), STRATEGY_SINGLE, &slice, MACHINE),
                   VERSIONS "nvidia.com/mig.strategy=single\n"
                            "nvidia.com/gpu.product=NVIDIA-H100-80GB-HBM3-MIG-3g.40gb\n"
                            "nvidia.com/gpu.count=1\n"
@@ -125,7 +136,7 @@ static void test_single_describes_what_a_gpu_is_there(void **state)
                            "nvidia.com/gpu.engines.jpeg=3\n"
                            "nvidia.com/gpu.engines.ofa=0\n");
     auto_json json_t *labels =
-        feature_labels_of(SERVER(WHOLE "," WHOLE "," CUT), STRATEGY_SINGLE, &whole, "");
+        labels_of(SERVER(WHOLE "," WHOLE "," CUT), STRATEGY_SINGLE, &whole, "");
     assert_string_equal(json_string_value(json_object_get(labels, "nvidia.com/gpu.count")), "2");
 }
 
@@ -133,16 +144,16 @@ static void test_what_is_not_known_has_no_label(void **state)
 {
     (void)state;
     assert_labels(
-        feature_labels_of("{\"cards\":[{\"pool\":\"kubernetes\",\"board\":{\"name\":\"NVIDIA "
-                          "RTX 6000 (Ada) / X\"},\"slices\":null}]}",
-                          STRATEGY_NONE, NULL, ""),
+        labels_of("{\"cards\":[{" IN_POOL("kubernetes") "\"board\":{\"name\":\"NVIDIA "
+                                                        "RTX 6000 (Ada) / X\"},\"slices\":null}]}",
+                  STRATEGY_NONE, NULL, ""),
         "nvidia.com/mig.capable=false\n"
         "nvidia.com/mps.capable=false\n"
         "nvidia.com/gpu.product=NVIDIA-RTX-6000-Ada-X\n"
         "nvidia.com/gpu.count=1\n"
         "nvidia.com/gpu.replicas=1\n"
         "nvidia.com/gpu.sharing-strategy=none\n");
-    assert_labels(feature_labels_of(SERVER(OTHER), STRATEGY_MIXED, NULL, MACHINE), "");
+    assert_labels(labels_of(SERVER(OTHER), STRATEGY_MIXED, NULL, MACHINE), "");
 }
 
 static void test_each_generation_has_its_name(void **state)
@@ -154,10 +165,11 @@ static void test_each_generation_has_its_name(void **state)
                   { 8, 9, "ada-lovelace" }, { 12, 0, "blackwell" }, { 99, 0, "undefined" } };
     (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        auto_free char *json = text_fmt("{\"cards\":[{\"pool\":\"kubernetes\",\"board\":{\"name\":"
-                                        "\"X\",\"cc_major\":%d,\"cc_minor\":%d}}]}",
-                                        cases[i].major, cases[i].minor);
-        auto_json json_t *labels = feature_labels_of(json, STRATEGY_NONE, NULL, "");
+        auto_free char *json = text_fmt(
+            "{\"cards\":[{" IN_POOL("kubernetes") "\"board\":{\"name\":"
+                                                  "\"X\",\"cc_major\":%d,\"cc_minor\":%d}}]}",
+            cases[i].major, cases[i].minor);
+        auto_json json_t *labels = labels_of(json, STRATEGY_NONE, NULL, "");
         assert_string_equal(json_string_value(json_object_get(labels, "nvidia.com/gpu.family")),
                             cases[i].family);
     }
