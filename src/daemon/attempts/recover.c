@@ -48,8 +48,8 @@ static void end_without_slice(struct job *j, const struct placement_item *gone)
     allocation_add_text(&where, &gone->part);
     text_fit(c.text, sizeof c.text, where.buf);
     reason_add(&why, &c);
-    log_line(LOG_WARN, "stopping job %" PRIu64 " of %s: its slice %s no longer exists", j->id,
-             j->user, where.buf);
+    log_line(LOG_WARN, "stopping job %" PRIu64 " of %s: its slice %s is gone", j->id, j->user,
+             where.buf);
     (void)job_stop(j, JOB_FAILED, JOBDIR_STOP_CANCEL, &why); /* a failed write reloads the state */
 }
 
