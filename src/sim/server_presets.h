@@ -1,5 +1,5 @@
 /*
- * server_presets.h - the reference servers of `divvy-sim up --server`, and the host features of --with.
+ * server_presets.h - the reference servers of `divvy-sim up --server`, and the features of --with.
  */
 #ifndef DIVVY_SIM_SERVER_PRESETS_H
 #define DIVVY_SIM_SERVER_PRESETS_H

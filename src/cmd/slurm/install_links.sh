@@ -1,10 +1,10 @@
 #!/bin/sh
-# install_links.sh FOLDER NAME...: links to slurm-commands, which lies above them.
+# install_links.sh DIR NAME...: creates a symlink DIR/NAME to ../slurm-commands for each name.
 set -e
-folder=$MESON_INSTALL_DESTDIR_PREFIX/$1
-case $1 in /*) folder=$DESTDIR$1 ;; esac
+dir=$MESON_INSTALL_DESTDIR_PREFIX/$1
+case $1 in /*) dir=$DESTDIR$1 ;; esac
 shift
-mkdir -p "$folder"
+mkdir -p "$dir"
 for name in "$@"; do
-    ln -sf ../slurm-commands "$folder/$name"
+    ln -sf ../slurm-commands "$dir/$name"
 done

@@ -27,7 +27,7 @@ def test_names_of_another_site_are_noted_and_ignored(box, divvy):
 def test_configured_accounts_and_classes_are_enforced(box, machine):
     box.divvy.configure("accounts: {lab: {users: ['*']}}\nqos: {spot: {preempt: requeue}}\n")
     box.divvy.start()
-    for header, reason in (("-A abc", "no account 'abc'"), ("-q long", "no class 'long'")):
+    for header, reason in (("-A abc", "no account 'abc'"), ("-q long", "no QOS 'long'")):
         done = sbatch(box, header)
         assert done.returncode == 1 and reason in done.stderr
 

@@ -163,7 +163,7 @@ def test_each_line_says_which_process_it_is_of(divvy, box):
     lines = (box.folder / "all").read_text().splitlines()
     assert sorted(lines) == [f"{i}: {word}" for i in range(4) for word in "abc"]
     assert "0: only" in log.read_text().splitlines() and "got 3" in log.read_text()
-    assert "left out" not in log.read_text()
+    assert "left out" not in log.read_text() and "no meaning here" not in log.read_text()
 
 
 def test_labelled_output_that_is_lost_is_no_success(divvy, box):

@@ -49,7 +49,7 @@ static int take_down(void **state)
     (void)state;
     machine_close(machine);
     machine = NULL;
-    (void)file_remove_tree(AT_FDCWD, dir, NULL); /* best effort; the folder is the test's own */
+    (void)file_remove_tree(AT_FDCWD, dir, NULL); /* best effort; a temporary directory */
     return 0;
 }
 
@@ -118,7 +118,7 @@ static void two_machines_do_not_fit_in_one_dir(void **state)
     assert_int_equal(machine_create(dir, &plan, NULL), -EINVAL);
 }
 
-static void a_machine_taken_down_is_seen_by_those_who_hold_it(void **state)
+static void open_handles_notice_a_removed_machine(void **state)
 {
     (void)state;
     AUTO(machine_edit) struct machine_edit edit = MACHINE_EDIT_INIT;
@@ -142,7 +142,7 @@ static void a_foreign_state_file_is_refused(void **state)
     assert_non_null(strstr(e.text, "divvy-sim down"));
 }
 
-/* Sets both cards to the same number, again and again, until it is killed. */
+/* Sets both GPUs to the same value in a loop, until it is killed. */
 static void write_for_ever(void)
 {
     for (uint32_t n = power(0);; n++) {
@@ -166,7 +166,7 @@ static bool both_agree(uint32_t *ret)
     return agree;
 }
 
-/* Readers look all the time while writers are killed at whatever instruction they are. */
+/* Readers poll continuously while writers are killed at arbitrary points. */
 static void a_killed_writer_leaves_the_old_or_the_new_state(void **state)
 {
     (void)state;
@@ -209,7 +209,7 @@ static void waiting_ends_with_a_change(void **state)
     assert_int_equal(waitpid(child, NULL, 0), child);
 }
 
-static void a_hanging_gpu_holds_its_callers_until_it_is_let_go(void **state)
+static void a_hang_blocks_callers_until_it_is_cleared(void **state)
 {
     (void)state;
     AUTO(machine_edit) struct machine_edit edit = MACHINE_EDIT_INIT;
@@ -220,7 +220,7 @@ static void a_hanging_gpu_holds_its_callers_until_it_is_let_go(void **state)
     assert_int_equal(machine_edit_begin(machine, &edit, NULL), 0);
     assert_int_equal(sim_fault_set(edit.state, 0, "hang", NULL), 0);
     assert_int_equal(machine_edit_commit(&edit), 0);
-    machine_apply_delay_faults(machine, 1, &c); /* its neighbour answers */
+    machine_apply_delay_faults(machine, 1, &c); /* the other GPU responds */
     pid_t child = fork();
     assert_true(child >= 0);
     if (child == 0) {
@@ -240,7 +240,7 @@ static void a_hanging_gpu_holds_its_callers_until_it_is_let_go(void **state)
     (void)close(pipes[1]);
 }
 
-static void unmanaged_may_look_and_not_change(void **state)
+static void other_users_may_read_but_not_write(void **state)
 {
     (void)state;
     host_require_root();
@@ -271,15 +271,14 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_change_shows_when_committed_and_only_then, put_up,
                                         take_down),
         cmocka_unit_test_setup_teardown(two_machines_do_not_fit_in_one_dir, put_up, take_down),
-        cmocka_unit_test_setup_teardown(a_machine_taken_down_is_seen_by_those_who_hold_it, put_up,
-                                        take_down),
+        cmocka_unit_test_setup_teardown(open_handles_notice_a_removed_machine, put_up, take_down),
         cmocka_unit_test_setup_teardown(a_foreign_state_file_is_refused, put_up, take_down),
         cmocka_unit_test_setup_teardown(a_killed_writer_leaves_the_old_or_the_new_state, put_up,
                                         take_down),
         cmocka_unit_test_setup_teardown(waiting_ends_with_a_change, put_up, take_down),
-        cmocka_unit_test_setup_teardown(a_hanging_gpu_holds_its_callers_until_it_is_let_go, put_up,
+        cmocka_unit_test_setup_teardown(a_hang_blocks_callers_until_it_is_cleared, put_up,
                                         take_down),
-        cmocka_unit_test_setup_teardown(unmanaged_may_look_and_not_change, put_up, take_down),
+        cmocka_unit_test_setup_teardown(other_users_may_read_but_not_write, put_up, take_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

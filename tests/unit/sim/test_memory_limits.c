@@ -23,7 +23,7 @@
 static char dir[64], cgroup[128];
 static struct machine *machine;
 
-/* A machine with a card, and a cgroup; "" where none can be made. */
+/* A machine with one GPU, and a cgroup ("" if none can be created). */
 static int put_up(void **state)
 {
     (void)state;
@@ -48,9 +48,9 @@ static int take_down(void **state)
 {
     (void)state;
     if (cgroup[0])
-        (void)rmdir(cgroup); /* gone where a test removed it */
+        (void)rmdir(cgroup); /* the test may have removed it */
     machine_close(machine);
-    (void)file_remove_tree(AT_FDCWD, dir, NULL); /* best effort; the folder is the test's own */
+    (void)file_remove_tree(AT_FDCWD, dir, NULL); /* best effort; a temporary directory */
     return 0;
 }
 
@@ -62,7 +62,7 @@ static void need_cgroup(void)
     skip();
 }
 
-/* What CUDA would say to a process in the cgroup that takes so much. */
+/* The result of an allocation of this size by a process in the cgroup. */
 static int taken_inside(uint64_t mib)
 {
     pid_t pid = fork();
@@ -83,7 +83,7 @@ static int taken_inside(uint64_t mib)
     return WEXITSTATUS(status);
 }
 
-static void a_limit_holds_those_inside_and_nobody_else(void **state)
+static void a_limit_applies_only_inside_its_cgroup(void **state)
 {
     (void)state;
     need_cgroup();
@@ -99,7 +99,7 @@ static void a_limit_holds_those_inside_and_nobody_else(void **state)
     assert_int_equal(sim_use_set(machine, NULL, 0, NULL), 0);
 }
 
-static void what_cannot_have_a_limit_is_refused(void **state)
+static void invalid_limits_are_rejected(void **state)
 {
     (void)state;
     need_cgroup();
@@ -126,8 +126,8 @@ static void a_limit_outlives_its_cgroup(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_limit_holds_those_inside_and_nobody_else),
-        cmocka_unit_test(what_cannot_have_a_limit_is_refused),
+        cmocka_unit_test(a_limit_applies_only_inside_its_cgroup),
+        cmocka_unit_test(invalid_limits_are_rejected),
         cmocka_unit_test(a_limit_outlives_its_cgroup),
     };
     return cmocka_run_group_tests(tests, put_up, take_down);

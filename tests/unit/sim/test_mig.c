@@ -89,7 +89,7 @@ static void ids_follow_from_the_placement(void **state)
     assert_int_equal(mig_gi_id(&rtx, (struct sim_span){ 9, 3 }), 6);
 }
 
-static void seven_slices_are_all_there_are(void **state)
+static void a_gpu_has_only_seven_compute_slices(void **state)
 {
     (void)state;
     struct bench *b = bench(sim_a100());
@@ -127,7 +127,7 @@ static void two_threes_leave_no_memory_for_the_seventh_slice(void **state)
     free(b);
 }
 
-static void media_engines_are_there_once(void **state)
+static void media_engines_are_allocated_once(void **state)
 {
     (void)state;
     struct bench *b = bench(sim_a100());
@@ -151,7 +151,7 @@ static void all_engines_in_one_leave_only_slices_without(void **state)
     free(b);
 }
 
-static void destroying_needs_it_empty(void **state)
+static void only_an_empty_instance_can_be_destroyed(void **state)
 {
     (void)state;
     struct bench *b = bench(sim_a100());
@@ -166,7 +166,7 @@ static void destroying_needs_it_empty(void **state)
     free(b);
 }
 
-static void a_cut_at_the_same_place_has_the_same_uuid_and_another_incarnation(void **state)
+static void a_recreated_slice_has_the_same_uuid_and_a_new_incarnation(void **state)
 {
     (void)state;
     struct bench *b = bench(sim_a100());
@@ -228,7 +228,7 @@ static void devices_are_counted_without_gaps(void **state)
     free(b);
 }
 
-static void nothing_is_cut_with_mig_off(void **state)
+static void nothing_is_created_with_mig_off(void **state)
 {
     (void)state;
     struct bench *b = bench(sim_a100());
@@ -263,8 +263,10 @@ static void a_destroy_that_lies_leaves_the_instance(void **state)
     free(b);
 }
 
-/* Whatever is made and unmade: spans never overlap, sums hold, remaining is the truth. */
-static void random_cuts_keep_the_rules(void **state)
+/*
+ * After any creations and destructions, spans do not overlap and totals and capacities are right.
+ */
+static void random_changes_keep_the_invariants(void **state)
 {
     (void)state;
     struct bench *b = bench(sim_a100());
@@ -299,19 +301,19 @@ int main(void)
         cmocka_unit_test(small_first_fails_in_the_end),
         cmocka_unit_test(big_first_works),
         cmocka_unit_test(ids_follow_from_the_placement),
-        cmocka_unit_test(seven_slices_are_all_there_are),
+        cmocka_unit_test(a_gpu_has_only_seven_compute_slices),
         cmocka_unit_test(four_and_three_share_a_gpu_since_510),
         cmocka_unit_test(two_threes_leave_no_memory_for_the_seventh_slice),
-        cmocka_unit_test(media_engines_are_there_once),
+        cmocka_unit_test(media_engines_are_allocated_once),
         cmocka_unit_test(all_engines_in_one_leave_only_slices_without),
-        cmocka_unit_test(destroying_needs_it_empty),
-        cmocka_unit_test(a_cut_at_the_same_place_has_the_same_uuid_and_another_incarnation),
+        cmocka_unit_test(only_an_empty_instance_can_be_destroyed),
+        cmocka_unit_test(a_recreated_slice_has_the_same_uuid_and_a_new_incarnation),
         cmocka_unit_test(compute_instances_share_their_gpu_instance),
         cmocka_unit_test(devices_are_counted_without_gaps),
-        cmocka_unit_test(nothing_is_cut_with_mig_off),
+        cmocka_unit_test(nothing_is_created_with_mig_off),
         cmocka_unit_test(a30_takes_four),
         cmocka_unit_test(a_destroy_that_lies_leaves_the_instance),
-        cmocka_unit_test(random_cuts_keep_the_rules),
+        cmocka_unit_test(random_changes_keep_the_invariants),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

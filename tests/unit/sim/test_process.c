@@ -25,7 +25,7 @@
 static char dir[64];
 static struct machine *machine;
 
-/* Card 0 whole, card 1 cut into a 3g.40gb (instance 2) and nothing else. */
+/* GPU 0 is whole; GPU 1 has only a 3g.40gb (instance 2). */
 static int put_up(void **state)
 {
     (void)state;
@@ -53,7 +53,7 @@ static int take_down(void **state)
 {
     (void)state;
     machine_close(machine);
-    (void)file_remove_tree(AT_FDCWD, dir, NULL); /* best effort; the folder is the test's own */
+    (void)file_remove_tree(AT_FDCWD, dir, NULL); /* best effort; a temporary directory */
     return 0;
 }
 
@@ -149,7 +149,7 @@ static void a_killed_process_is_gone_at_once(void **state)
     assert_null(procs);
 }
 
-static void registering_again_replaces_and_nothing_ends_it(void **state)
+static void registering_replaces_uses_and_none_unregisters(void **state)
 {
     (void)state;
     assert_int_equal(use(whole(0, 100, 0)), 0);
@@ -161,7 +161,7 @@ static void registering_again_replaces_and_nothing_ends_it(void **state)
     assert_int_equal(sim_use_set(machine, NULL, 0, NULL), 0);
 }
 
-static void places_that_are_not_there_are_refused(void **state)
+static void missing_gpus_and_instances_are_rejected(void **state)
 {
     (void)state;
     struct sim_use wrong = sliced(1, 0);
@@ -178,7 +178,7 @@ static void places_that_are_not_there_are_refused(void **state)
     assert_false(sim_gpu_busy(machine, 0) || sim_gpu_busy(machine, 1));
 }
 
-static void memory_is_what_is_left_there(void **state)
+static void allocations_are_limited_to_free_memory(void **state)
 {
     (void)state;
     struct err e = ERR_INIT;
@@ -196,7 +196,7 @@ static void memory_is_what_is_left_there(void **state)
     assert_int_equal(sim_use_set(machine, NULL, 0, NULL), 0);
 }
 
-static void compute_modes_are_kept(void **state)
+static void compute_modes_are_enforced(void **state)
 {
     (void)state;
     AUTO(machine_edit) struct machine_edit edit = MACHINE_EDIT_INIT;
@@ -245,7 +245,7 @@ static void load_is_weighed_by_the_slice(void **state)
     assert_int_equal(sim_gpu_load(b, &c, procs, 2, 0), 100);
 }
 
-static void a_file_that_speaks_for_another_is_not_believed(void **state)
+static void a_record_for_another_process_is_ignored(void **state)
 {
     (void)state;
     auto_free char *procs = file_under(dir, "/procs");
@@ -256,7 +256,7 @@ static void a_file_that_speaks_for_another_is_not_believed(void **state)
     auto_free char *suffix = namespace_suffix();
     (void)snprintf(mine, sizeof mine, "%d.%u%s", (int)child, geteuid(), suffix);
     (void)snprintf(forged, sizeof forged, "1.%u", (unsigned int)geteuid());
-    /* Its own record under init's number: owner or start time tells. */
+    /* Its own record under PID 1: the owner or start time does not match. */
     assert_int_equal(renameat(fd, mine, fd, forged), 0);
     struct sim_proc *list;
     uint32_t count;
@@ -265,7 +265,7 @@ static void a_file_that_speaks_for_another_is_not_believed(void **state)
     end(child);
 }
 
-static void what_the_dead_left_is_cleared(void **state)
+static void records_of_dead_processes_are_removed(void **state)
 {
     (void)state;
     pid_t child = another(whole(0, 1, 0));
@@ -290,16 +290,15 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_process_shows_with_what_it_uses, put_up, take_down),
         cmocka_unit_test_setup_teardown(a_killed_process_is_gone_at_once, put_up, take_down),
-        cmocka_unit_test_setup_teardown(registering_again_replaces_and_nothing_ends_it, put_up,
+        cmocka_unit_test_setup_teardown(registering_replaces_uses_and_none_unregisters, put_up,
                                         take_down),
-        cmocka_unit_test_setup_teardown(places_that_are_not_there_are_refused, put_up, take_down),
-        cmocka_unit_test_setup_teardown(memory_is_what_is_left_there, put_up, take_down),
-        cmocka_unit_test_setup_teardown(compute_modes_are_kept, put_up, take_down),
+        cmocka_unit_test_setup_teardown(missing_gpus_and_instances_are_rejected, put_up, take_down),
+        cmocka_unit_test_setup_teardown(allocations_are_limited_to_free_memory, put_up, take_down),
+        cmocka_unit_test_setup_teardown(compute_modes_are_enforced, put_up, take_down),
         cmocka_unit_test_setup_teardown(a_reboot_ends_all_registrations, put_up, take_down),
-        cmocka_unit_test_setup_teardown(what_the_dead_left_is_cleared, put_up, take_down),
+        cmocka_unit_test_setup_teardown(records_of_dead_processes_are_removed, put_up, take_down),
         cmocka_unit_test_setup_teardown(load_is_weighed_by_the_slice, put_up, take_down),
-        cmocka_unit_test_setup_teardown(a_file_that_speaks_for_another_is_not_believed, put_up,
-                                        take_down),
+        cmocka_unit_test_setup_teardown(a_record_for_another_process_is_ignored, put_up, take_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -61,7 +61,7 @@ static void a_busy_gpu_keeps_the_mode_pending(void **state)
     assert_true(st.gpus[AMPERE].mig_current);
 }
 
-static void instances_hold_the_mode(void **state)
+static void instances_block_a_mode_change(void **state)
 {
     (void)state;
     cut(HOPPER);
@@ -95,7 +95,7 @@ static void ampere_keeps_the_mode_over_a_reboot_and_hopper_loses_it(void **state
     assert_int_equal(sim_gpu_instances(&st.gpus[HOPPER]), 0);
 }
 
-static void a_reload_loses_instances_and_mends_nothing(void **state)
+static void a_reload_loses_instances_and_keeps_faults(void **state)
 {
     (void)state;
     cut(AMPERE);
@@ -129,7 +129,7 @@ static void the_nth_create_fails_once(void **state)
     assert_false(sim_create_fails(&st.gpus[AMPERE]));
 }
 
-static void a_guests_gpu_turns_with_a_reboot_and_not_with_a_reset(void **state)
+static void a_passthrough_gpu_changes_mode_only_by_reboot(void **state)
 {
     (void)state;
     assert_int_equal(sim_fault_set(&st, AMPERE, "passthrough", NULL), 0);
@@ -143,7 +143,7 @@ static void a_guests_gpu_turns_with_a_reboot_and_not_with_a_reset(void **state)
     assert_int_equal(st.gpus[AMPERE].faults, SIM_FAULT_PASSTHROUGH);
 }
 
-static void faults_have_a_small_language(void **state)
+static void fault_syntax_is_parsed(void **state)
 {
     (void)state;
     struct err e = ERR_INIT;
@@ -180,7 +180,7 @@ static void an_xid_is_an_event_and_79_loses_the_gpu(void **state)
     assert_int_equal(st.gpus[1].faults, 0);
 }
 
-static void an_xid_is_of_a_gpu_an_instance_or_a_part_of_one(void **state)
+static void an_xid_targets_a_gpu_or_an_instance(void **state)
 {
     (void)state;
     struct err e = ERR_INIT;
@@ -211,7 +211,7 @@ static void tells(uint32_t gpu, const char *words)
     assert_string_equal(t.len ? t.buf : "", words);
 }
 
-static void what_mends_an_error_is_as_on_real_gpus(void **state)
+static void errors_are_cleared_as_on_real_gpus(void **state)
 {
     (void)state;
     static const char *const all[] = { "ecc:2",           "sram:1", "remap-pending", "remap-failed",
@@ -234,7 +234,7 @@ static void what_mends_an_error_is_as_on_real_gpus(void **state)
     tells(AMPERE, "");
 }
 
-static void names_come_out_as_the_standards_say(void **state)
+static void uuids_match_the_standards(void **state)
 {
     (void)state;
     uint8_t digest[20];
@@ -251,7 +251,7 @@ static void names_come_out_as_the_standards_say(void **state)
     assert_string_equal(text, "2ed6657d-e927-568b-95e1-2665a8aea6a2");
 }
 
-static void a_gpu_model_that_cannot_be_is_refused_by_name(void **state)
+static void an_invalid_gpu_model_is_rejected_by_name(void **state)
 {
     (void)state;
     struct err e = ERR_INIT;
@@ -297,20 +297,20 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(a_gpu_model_without_mig_refuses_it, start_anew),
         cmocka_unit_test_setup(a_busy_gpu_keeps_the_mode_pending, start_anew),
-        cmocka_unit_test_setup(instances_hold_the_mode, start_anew),
+        cmocka_unit_test_setup(instances_block_a_mode_change, start_anew),
         cmocka_unit_test_setup(a_gpu_that_needs_a_reset_says_so, start_anew),
         cmocka_unit_test_setup(ampere_keeps_the_mode_over_a_reboot_and_hopper_loses_it, start_anew),
-        cmocka_unit_test_setup(a_reload_loses_instances_and_mends_nothing, start_anew),
+        cmocka_unit_test_setup(a_reload_loses_instances_and_keeps_faults, start_anew),
         cmocka_unit_test_setup(incarnations_go_on_after_a_reboot, start_anew),
         cmocka_unit_test_setup(the_nth_create_fails_once, start_anew),
-        cmocka_unit_test_setup(a_guests_gpu_turns_with_a_reboot_and_not_with_a_reset, start_anew),
-        cmocka_unit_test_setup(faults_have_a_small_language, start_anew),
-        cmocka_unit_test_setup(an_xid_is_of_a_gpu_an_instance_or_a_part_of_one, start_anew),
-        cmocka_unit_test_setup(what_mends_an_error_is_as_on_real_gpus, start_anew),
+        cmocka_unit_test_setup(a_passthrough_gpu_changes_mode_only_by_reboot, start_anew),
+        cmocka_unit_test_setup(fault_syntax_is_parsed, start_anew),
+        cmocka_unit_test_setup(an_xid_targets_a_gpu_or_an_instance, start_anew),
+        cmocka_unit_test_setup(errors_are_cleared_as_on_real_gpus, start_anew),
         cmocka_unit_test_setup(an_xid_is_an_event_and_79_loses_the_gpu, start_anew),
-        cmocka_unit_test(names_come_out_as_the_standards_say),
+        cmocka_unit_test(uuids_match_the_standards),
         cmocka_unit_test_setup(an_installed_driver_counts_from_the_next_load_on, start_anew),
-        cmocka_unit_test(a_gpu_model_that_cannot_be_is_refused_by_name),
+        cmocka_unit_test(an_invalid_gpu_model_is_rejected_by_name),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -23,7 +23,7 @@ static int64_t done(const struct sim_runqueue *l, uint32_t runner)
     return l->runners[runner].done_us;
 }
 
-static void whoever_is_alone_has_all_of_it(void **state)
+static void a_single_process_gets_all_the_time(void **state)
 {
     (void)state;
     struct sim_runqueue l = lane_of(2);
@@ -63,7 +63,7 @@ static void five_processes_against_one_have_five_parts_of_six(void **state)
     assert_int_equal(done(&l, 5), 100000);
 }
 
-static void nobody_waits_for_who_has_nothing_to_do(void **state)
+static void idle_processes_are_skipped(void **state)
 {
     (void)state;
     struct sim_runqueue l = lane_of(3);
@@ -76,8 +76,8 @@ static void nobody_waits_for_who_has_nothing_to_do(void **state)
     assert_int_equal(done(&l, 2), 5000);
 }
 
-/* Kernels of 1 ms, one after the other, beside somebody who always has work. */
-static void a_longer_turn_is_for_those_with_long_kernels(void **state)
+/* Consecutive 1 ms kernels, competing with a process that always has work. */
+static void longer_time_slices_favor_long_kernels(void **state)
 {
     (void)state;
     int64_t part[2];
@@ -109,11 +109,11 @@ static void an_idle_gpu_saves_up_no_time(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(whoever_is_alone_has_all_of_it),
+        cmocka_unit_test(a_single_process_gets_all_the_time),
         cmocka_unit_test(two_processes_have_half_each),
         cmocka_unit_test(five_processes_against_one_have_five_parts_of_six),
-        cmocka_unit_test(nobody_waits_for_who_has_nothing_to_do),
-        cmocka_unit_test(a_longer_turn_is_for_those_with_long_kernels),
+        cmocka_unit_test(idle_processes_are_skipped),
+        cmocka_unit_test(longer_time_slices_favor_long_kernels),
         cmocka_unit_test(an_idle_gpu_saves_up_no_time),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-/* Four healthy nodes, and what somebody may have done to each. */
+/* Four correctly configured nodes, and mistakes applied to each. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -68,7 +68,7 @@ static const struct node on_demand = {
       "optional /usr/libexec/divvy/slurm/slice.so refuse=requeue\n" }
 };
 
-/* `was` becomes `is` in one file; the card's pool, if it is another. */
+/* Replaces `was` with `is` in one file, and optionally changes the GPU's pool. */
 static const struct {
     const struct node *node;
     enum file file;
@@ -223,7 +223,7 @@ static const struct finding *find(const struct findings *all, const char *id)
     return NULL;
 }
 
-static void each_fault_is_found_where_it_stands(void **state)
+static void each_mistake_is_reported_at_its_line(void **state)
 {
     (void)state;
     for (size_t i = 0; i < sizeof faults / sizeof *faults; i++) {
@@ -250,7 +250,7 @@ static void each_fault_is_found_where_it_stands(void **state)
     }
 }
 
-static void without_the_library_s_short_name_slurm_finds_nothing(void **state)
+static void a_missing_nvml_symlink_is_reported(void **state)
 {
     (void)state;
     AUTO(slurm_site) struct slurm_site s = SLURM_SITE_INIT;
@@ -264,7 +264,7 @@ static void without_the_library_s_short_name_slurm_finds_nothing(void **state)
     assert_string_equal(all.list[0].id, "nvml_link");
 }
 
-static void a_node_that_slurm_does_not_know_is_no_finding(void **state)
+static void an_undefined_node_is_an_error(void **state)
 {
     (void)state;
     AUTO(slurm_site) struct slurm_site s = SLURM_SITE_INIT;
@@ -281,9 +281,9 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(on_a_healthy_node_nothing_is_found),
         cmocka_unit_test(valid_spellings_are_accepted),
-        cmocka_unit_test(each_fault_is_found_where_it_stands),
-        cmocka_unit_test(without_the_library_s_short_name_slurm_finds_nothing),
-        cmocka_unit_test(a_node_that_slurm_does_not_know_is_no_finding),
+        cmocka_unit_test(each_mistake_is_reported_at_its_line),
+        cmocka_unit_test(a_missing_nvml_symlink_is_reported),
+        cmocka_unit_test(an_undefined_node_is_an_error),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,4 @@
-/* What Slurm is told of a node whose slices Divvy cuts, and what a crash leaves between the two. */
+/* GRES counts and generated files for a partitioned node, and job reconciliation after a crash. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -14,7 +14,7 @@
 #include "slurm/conf/job_reconcile.h"
 #include "slurm/conf/generate.h"
 
-/* gpu0 is cut on demand, gpu1 Slurm's own. */
+/* gpu0 is partitioned on demand; Slurm allocates gpu1 itself. */
 static void make(struct inventory *inv)
 {
     *inv = (struct inventory){ .gpu_count = 0 };
@@ -25,7 +25,7 @@ static void make(struct inventory *inv)
     }
 }
 
-/* A slice that a job of Slurm's has. */
+/* Adds a slice that a Slurm job has leased. */
 static void lease(struct inventory_gpu *c, const char *profile, uint32_t start)
 {
     (void)gpu_cut(c, profile, start, 0);
@@ -47,7 +47,7 @@ static void must_be(const struct inventory *inv, const char *expected)
     assert_string_equal(gres, expected);
 }
 
-static void what_is_held_leaves_room_for_the_others(void **state)
+static void counts_include_leased_and_free_slices(void **state)
 {
     (void)state;
     AUTO(inventory) struct inventory inv;
@@ -55,12 +55,12 @@ static void what_is_held_leaves_room_for_the_others(void **state)
     must_be(&inv, "gpu:a100:1,unit:mem:8,unit:none:0,mig:1g.10gb:7,mig:1g.20gb:4,mig:2g.20gb:3,"
                   "mig:3g.40gb:2,mig:4g.40gb:1,mig:7g.80gb:1,mig:none:0");
     lease(&inv.gpus[0], "3g.40gb", 4);
-    (void)gpu_cut(&inv.gpus[0], "1g.10gb", 0, 0); /* idle: it goes when room is wanted */
+    (void)gpu_cut(&inv.gpus[0], "1g.10gb", 0, 0); /* idle: destroyed when the space is needed */
     must_be(&inv, "gpu:a100:1,unit:mem:8,unit:none:0,mig:1g.10gb:4,mig:1g.20gb:2,mig:2g.20gb:2,"
                   "mig:3g.40gb:2,mig:4g.40gb:1,mig:7g.80gb:0,mig:none:7");
 }
 
-static void a_sick_gpu_has_nothing_to_give(void **state)
+static void an_unhealthy_gpu_offers_nothing(void **state)
 {
     (void)state;
     AUTO(inventory) struct inventory inv;
@@ -71,7 +71,7 @@ static void a_sick_gpu_has_nothing_to_give(void **state)
                   "mig:3g.40gb:0,mig:4g.40gb:0,mig:7g.80gb:0,mig:none:17");
     inv.gpus[0].health.state = HEALTH_OK;
     inv.gpus[0].slices[0].holder = (struct holder){ .kind = HOLDER_NOBODY };
-    inv.gpus[0].slices[0].health.state = HEALTH_SICK; /* and a sick slice keeps its place */
+    inv.gpus[0].slices[0].health.state = HEALTH_SICK; /* an unhealthy slice keeps its placement */
     auto_free char *gres = gres_of(&inv);
     assert_int_equal(slurm_gres_sum(gres, "mig", "7g.80gb"), 0);
     assert_int_equal(slurm_gres_sum(gres, "mig", "3g.40gb"), 1);
@@ -112,20 +112,20 @@ static void a_gpu_that_goes_to_another_scheduler_changes_no_total(void **state)
     AUTO(inventory) struct inventory inv;
     make(&inv);
     inv.gpus[0].pool = POOL_QUEUE;
-    (void)gpu_cut(&inv.gpus[0], "2g.20gb", 0, 41); /* a job of the queue's */
+    (void)gpu_cut(&inv.gpus[0], "2g.20gb", 0, 41); /* a job from Divvy's queue */
     must_be(&inv, "gpu:a100:1,unit:mem:0,unit:none:8,mig:1g.10gb:0,mig:1g.20gb:0,mig:2g.20gb:0,"
                   "mig:3g.40gb:0,mig:4g.40gb:0,mig:7g.80gb:0,mig:none:18");
     AUTO(slurm_counts) struct slurm_counts c = SLURM_COUNTS_INIT;
     AUTO(text) struct text could = TEXT_INIT;
     slurm_count_gres(&inv, &c);
     slurm_add_placeholder_gres(&could, &c);
-    assert_int_equal(could.len, 0); /* nobody waits for it */
+    assert_int_equal(could.len, 0); /* not offered to pending jobs */
     inv.gpus[0].pool = POOL_SLURM;  /* and back, before that job has ended */
     must_be(&inv, "gpu:a100:1,unit:mem:6,unit:none:2,mig:1g.10gb:5,mig:1g.20gb:3,mig:2g.20gb:2,"
                   "mig:3g.40gb:1,mig:4g.40gb:0,mig:7g.80gb:0,mig:none:7");
 }
 
-static void what_slurmctld_shows_is_what_it_was_told(void **state)
+static void shown_counts_are_compared_with_expected_ones(void **state)
 {
     (void)state;
     static const char told[] = "gpu:h100:1,unit:mem:8,mig:1g.10gb:4,mig:7g.80gb:0,mig:none:7";
@@ -152,8 +152,8 @@ static void a_file_for_several_nodes_leaves_the_others_alone(void **state)
     slurm_files_done(files);
 }
 
-/* Else slurmctld does not start: it looks for job_submit.lua and for a node could-be. */
-static void whole_gpus_alone_need_no_more_than_slurm_has(void **state)
+/* Otherwise slurmctld would not start: it would look for job_submit.lua and the node could-be. */
+static void whole_gpus_need_no_plugins(void **state)
 {
     (void)state;
     AUTO(inventory) struct inventory inv;
@@ -191,7 +191,7 @@ static void one_value_of_a_file_changes_and_nothing_else(void **state)
     assert_null(slurm_set_gres(text, "node9", "mig:a:2"));
 }
 
-static void its_line_may_go_on_in_the_next(void **state)
+static void the_node_line_may_be_continued(void **state)
 {
     (void)state;
     auto_free char *second =
@@ -203,7 +203,7 @@ static void its_line_may_go_on_in_the_next(void **state)
                         "NodeName=n2 Gres=gpu:1");
 }
 
-/* The lease of a job of Slurm's, as GET /v1/leases has it. */
+/* A Slurm job's lease, as in GET /v1/leases. */
 static void add_lease(json_t *list, const char *job, int64_t since_us, bool used)
 {
     json_t *one = json_pack("{s:{s:s, s:s}, s:I, s:b}", "holder", "kind", "slurm", "id", job,
@@ -331,14 +331,14 @@ int main(void)
         cmocka_unit_test(constant_counts_ignore_the_jobs_of_slurm),
         cmocka_unit_test(a_merge_keeps_the_gres_of_the_site),
         cmocka_unit_test(waiting_time_is_owed_once),
-        cmocka_unit_test(its_line_may_go_on_in_the_next),
-        cmocka_unit_test(what_is_held_leaves_room_for_the_others),
-        cmocka_unit_test(a_sick_gpu_has_nothing_to_give),
+        cmocka_unit_test(the_node_line_may_be_continued),
+        cmocka_unit_test(counts_include_leased_and_free_slices),
+        cmocka_unit_test(an_unhealthy_gpu_offers_nothing),
         cmocka_unit_test(the_total_never_changes),
         cmocka_unit_test(a_gpu_that_goes_to_another_scheduler_changes_no_total),
-        cmocka_unit_test(what_slurmctld_shows_is_what_it_was_told),
+        cmocka_unit_test(shown_counts_are_compared_with_expected_ones),
         cmocka_unit_test(a_file_for_several_nodes_leaves_the_others_alone),
-        cmocka_unit_test(whole_gpus_alone_need_no_more_than_slurm_has),
+        cmocka_unit_test(whole_gpus_need_no_plugins),
         cmocka_unit_test(one_value_of_a_file_changes_and_nothing_else),
         cmocka_unit_test(a_crash_leaves_nothing_behind),
     };

@@ -41,7 +41,7 @@ static bool gather(const char *name, void *arg)
     return false;
 }
 
-static void names_in_brackets_are_counted_out(void **state)
+static void host_ranges_are_expanded(void **state)
 {
     (void)state;
     static const struct {
@@ -51,7 +51,7 @@ static void names_in_brackets_are_counted_out(void **state)
         { "node[1-3,07],login", "node1 node2 node3 node07 login " },
         { "r[1-2]n[08-10]", "r1n08 r1n09 r1n10 r2n08 r2n09 r2n10 " },
         { "/dev/nvidia[0-1]", "/dev/nvidia0 /dev/nvidia1 " },
-        { "a[1", "a[1 " }, /* nobody closes it */
+        { "a[1", "a[1 " }, /* unclosed */
         { "a[x],b", "b " },
         { "", "" },
     };
@@ -62,8 +62,7 @@ static void names_in_brackets_are_counted_out(void **state)
     }
     assert_true(slurm_hostlist_has("node[1-3]", "node2"));
     assert_false(slurm_hostlist_has("node[1-3]", "node4"));
-    assert_true(
-        slurm_hostlist_has("r[1-9999999]n[01-40],login", "r4711n07")); /* nobody counts them */
+    assert_true(slurm_hostlist_has("r[1-9999999]n[01-40],login", "r4711n07")); /* not expanded */
     assert_false(slurm_hostlist_has("node[01-12]", "node7"));
 }
 
@@ -74,7 +73,7 @@ static bool count(const char *name, void *arg)
     return false;
 }
 
-static void a_list_without_end_ends(void **state)
+static void a_huge_host_list_is_bounded(void **state)
 {
     (void)state;
     size_t n = 0;
@@ -84,7 +83,7 @@ static void a_list_without_end_ends(void **state)
     assert_int_equal(n, SLURM_HOSTLIST_MAX);
 }
 
-static void what_is_counted_is_told_apart(void **state)
+static void gres_entries_are_parsed(void **state)
 {
     (void)state;
     static const char list[] =
@@ -109,7 +108,7 @@ static void what_is_counted_is_told_apart(void **state)
     assert_false(slurm_type_is_slice("rtx4090"));
 }
 
-static void gpus_are_called_as_people_call_them(void **state)
+static void gpu_types_use_common_names(void **state)
 {
     (void)state;
     static const char *const rows[][2] = {
@@ -130,10 +129,10 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_line_is_read_as_slurm_reads_it),
-        cmocka_unit_test(names_in_brackets_are_counted_out),
-        cmocka_unit_test(a_list_without_end_ends),
-        cmocka_unit_test(what_is_counted_is_told_apart),
-        cmocka_unit_test(gpus_are_called_as_people_call_them),
+        cmocka_unit_test(host_ranges_are_expanded),
+        cmocka_unit_test(a_huge_host_list_is_bounded),
+        cmocka_unit_test(gres_entries_are_parsed),
+        cmocka_unit_test(gpu_types_use_common_names),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -24,7 +24,7 @@ static void states_are_those_that_programs_wait_for(void **state)
     (void)state;
     assert_string_equal(slurm_state(JOB_PENDING), "PENDING");
     assert_string_equal(slurm_state(JOB_PREPARING),
-                        "PENDING"); /* submitit: any new word is an end */
+                        "PENDING"); /* submitit treats any unknown state as finished */
     assert_string_equal(slurm_state(JOB_STARTING), "PENDING");
     assert_string_equal(slurm_state(JOB_ENDING), "COMPLETING");
     assert_string_equal(slurm_state(JOB_OOM), "OUT_OF_MEMORY");
@@ -43,7 +43,7 @@ static void states_are_read_in_both_forms(void **state)
     assert_int_equal(states, (1u << JOB_STATES) - 1);
     assert_int_equal(slurm_states_parse("SUSPENDED", &states, NULL), 0);
     assert_int_equal(states & ((1u << JOB_STATES) - 1), 0);
-    assert_int_not_equal(states, 0); /* which is every state to whoever asks */
+    assert_int_not_equal(states, 0); /* 0 would select every state */
     assert_int_equal(slurm_states_parse("R,running late", &states, NULL), -EINVAL);
 }
 
@@ -74,11 +74,11 @@ static void times_have_the_form_of_their_command(void **state)
     SAYS("0", slurm_add_size(&t, 0));
 }
 
-static void what_a_job_has_is_that_of_all_its_tasks(void **state)
+static void resources_are_totals_over_all_tasks(void **state)
 {
     (void)state;
     struct job_view v = { .tasks = 4, .cpu_milli = 2000, .mem_bytes = 1u << 30 };
-    assert_int_equal(slurm_cpus(&v), 8); /* the machine counts none */
+    assert_int_equal(slurm_cpus(&v), 8); /* the node does not track them */
     assert_int_equal(slurm_cpus_per_task(&v), 2);
     assert_int_equal(slurm_memory(&v), 4ull << 30);
     v.needs_cpu_milli = 2500;
@@ -134,7 +134,7 @@ static void tres_are_cpus_memory_and_gpus(void **state)
     SAYS("", slurm_add_request(&t, &v.request));
 }
 
-static void moments_of_the_past(void **state)
+static void timestamps_are_parsed(void **state)
 {
     (void)state;
     int64_t now = S(1798079081LL), at = 0; /* 2026-12-24 02:24:41 UTC */
@@ -168,11 +168,11 @@ int main(void)
         cmocka_unit_test(states_are_read_in_both_forms),
         cmocka_unit_test(exits_are_status_and_signal),
         cmocka_unit_test(times_have_the_form_of_their_command),
-        cmocka_unit_test(what_a_job_has_is_that_of_all_its_tasks),
+        cmocka_unit_test(resources_are_totals_over_all_tasks),
         cmocka_unit_test(a_reason_is_one_word),
         cmocka_unit_test(accounting_knows_no_completing),
         cmocka_unit_test(tres_are_cpus_memory_and_gpus),
-        cmocka_unit_test(moments_of_the_past),
+        cmocka_unit_test(timestamps_are_parsed),
     };
     (void)setenv("TZ", "UTC", 1);
     tzset();

@@ -1,4 +1,4 @@
-/* Programs take every key for granted: these are those of Slurm 22.05's API v0.0.38. */
+/* Programs rely on every key; these are the keys of Slurm 22.05's API v0.0.38. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -94,7 +94,7 @@ static void each_key_is_there_and_no_other(void **state)
     has_just(node, node_keys);
 }
 
-static void how_a_job_ended(void **state)
+static void exit_codes_are_reported(void **state)
 {
     (void)state;
     struct job_view v = { .name = "a",
@@ -104,7 +104,7 @@ static void how_a_job_ended(void **state)
     struct slurm_job row = { .v = &v, .host = "node1", .group = students };
     auto_json json_t *killed = slurm_json_sacct_job(&row, true);
     assert_string_equal(word_at(killed, "exit_code", "status"), "SIGNALED");
-    assert_int_equal(json_array_size(json_object_get(killed, "steps")), 0); /* it never began */
+    assert_int_equal(json_array_size(json_object_get(killed, "steps")), 0); /* it never started */
     v.state = JOB_CANCELLED;
     v.exit = (struct job_exit){ .kind = EXIT_CODE, .value = 0 };
     auto_json json_t *cancelled = slurm_json_sacct_job(&row, true);
@@ -125,7 +125,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_key_is_there_and_no_other),
-        cmocka_unit_test(how_a_job_ended),
+        cmocka_unit_test(exit_codes_are_reported),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -74,7 +74,7 @@ static void text_between_the_letters_stays(void **state)
     assert_string_equal(unknown.buf, "+");
 }
 
-static void names_have_twenty_places(void **state)
+static void named_fields_are_twenty_wide(void **state)
 {
     (void)state;
     AUTO(slurm_format) struct slurm_format f = SLURM_FORMAT_INIT;
@@ -131,7 +131,7 @@ static void sacct_s_values_for_programs(void **state)
     assert_string_equal(row, "13^|^5_1^|^RUNNING^|^node1^|^\n");
 }
 
-static void a_character_is_never_cut(void **state)
+static void a_character_is_never_split(void **state)
 {
     (void)state;
     AUTO(slurm_format) struct slurm_format f = SLURM_FORMAT_INIT;
@@ -167,7 +167,7 @@ static void sinfo_s_node(void **state)
     assert_string_equal(slurm_node_state(&n, true), "drain");
 }
 
-/* Those that mean nothing on one machine have Slurm's word for that. */
+/* Fields without meaning on a single node have Slurm's empty value. */
 static void every_field_of_slurm_has_its_column(void **state)
 {
     (void)state;
@@ -193,10 +193,10 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(squeue_s_columns),
         cmocka_unit_test(text_between_the_letters_stays),
-        cmocka_unit_test(names_have_twenty_places),
+        cmocka_unit_test(named_fields_are_twenty_wide),
         cmocka_unit_test(sacct_s_table),
         cmocka_unit_test(sacct_s_values_for_programs),
-        cmocka_unit_test(a_character_is_never_cut),
+        cmocka_unit_test(a_character_is_never_split),
         cmocka_unit_test(every_field_of_slurm_has_its_column),
         cmocka_unit_test(sinfo_s_node),
     };

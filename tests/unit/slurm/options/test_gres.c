@@ -59,7 +59,7 @@ static const struct {
     { "none", "no GPU + none" },
 };
 
-static void everything_that_names_a_gpu_is_one(void **state)
+static void all_gpu_spellings_are_parsed(void **state)
 {
     (void)state;
     for (size_t i = 0; i < sizeof lists / sizeof *lists; i++) {
@@ -83,7 +83,7 @@ static const struct {
     { "gpu:999999999999", "number of GPUs" },
 };
 
-static void what_is_not_given_in_that_way_is_refused_with_a_way_out(void **state)
+static void unsupported_requests_are_rejected_with_an_alternative(void **state)
 {
     (void)state;
     for (size_t i = 0; i < sizeof refused / sizeof *refused; i++) {
@@ -93,7 +93,7 @@ static void what_is_not_given_in_that_way_is_refused_with_a_way_out(void **state
     }
 }
 
-static void a_count_may_name_the_kind(void **state)
+static void a_count_may_have_a_type(void **state)
 {
     (void)state;
     auto_free char *two = reads("2", GRES_COUNT), *a100 = reads("a100:2", GRES_COUNT);
@@ -105,7 +105,7 @@ static void a_count_may_name_the_kind(void **state)
     assert_non_null(strstr(both, "GPUs must all have one type"));
 }
 
-static void other_words_are_no_gpus(void **state)
+static void other_names_are_not_gpus(void **state)
 {
     (void)state;
     static const char *const others[] = { "tmpdisk", "lscratch", "nvme",   "ssd",     "license",
@@ -121,10 +121,10 @@ static void other_words_are_no_gpus(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(everything_that_names_a_gpu_is_one),
-        cmocka_unit_test(what_is_not_given_in_that_way_is_refused_with_a_way_out),
-        cmocka_unit_test(a_count_may_name_the_kind),
-        cmocka_unit_test(other_words_are_no_gpus),
+        cmocka_unit_test(all_gpu_spellings_are_parsed),
+        cmocka_unit_test(unsupported_requests_are_rejected_with_an_alternative),
+        cmocka_unit_test(a_count_may_have_a_type),
+        cmocka_unit_test(other_names_are_not_gpus),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -70,7 +70,7 @@ static void says(const char *line, const char *said)
         fail_msg("'%s' gives '%s' without '%s'", line, found, said);
 }
 
-static void what_sbatch_does_not_know_is_told_with_what_was_meant(void **state)
+static void unknown_options_get_a_suggestion(void **state)
 {
     (void)state;
     static const struct {
@@ -97,8 +97,8 @@ static void what_sbatch_does_not_know_is_told_with_what_was_meant(void **state)
     }
 }
 
-/* What sbatch itself is told, as words of line 0. */
-static void the_command_line_counts_before_the_script(void **state)
+/* sbatch's command line, as arguments with line 0. */
+static void the_command_line_overrides_the_script(void **state)
 {
     (void)state;
     char *words[] = { "--gpus=1", "-t", "5", "--gres=gpu:2", "--time=9", "--ntasks-per-node=2",
@@ -115,7 +115,7 @@ static void the_command_line_counts_before_the_script(void **state)
                         "--time=5 --qos=a --gpus=1 --srun=2:SLURM_GPUS=1,SLURM_NTASKS_PER_NODE=2 ");
 }
 
-static void an_option_has_one_word_or_two(void **state)
+static void an_option_takes_one_or_two_arguments(void **state)
 {
     (void)state;
     assert_int_equal(sbatch_option_arg_count((char *[]){ "--mem", "4G", NULL }), 2);
@@ -130,7 +130,7 @@ static void an_option_has_one_word_or_two(void **state)
     assert_null(sbatch_submit_flag(""));
 }
 
-static void counterparts_are_understood(void **state)
+static void equivalent_options_are_translated(void **state)
 {
     (void)state;
     becomes("--job-name=a --time 1:00 -A nlp", "--name=a --time=1:00 --account=nlp");
@@ -140,13 +140,13 @@ static void counterparts_are_understood(void **state)
     becomes("--requeue --no-requeue", "--no-requeue");
     becomes("--mem=16G", "--mem=16G");
     becomes("--mem=4000", "--mem=4000M");
-    becomes("--mem=0", "--mem=1024T"); /* all there is */
+    becomes("--mem=0", "--mem=1024T"); /* all of the node's memory */
     becomes("--signal=USR1@60", "--signal=programs:USR1@60s");
     becomes("--signal=B:USR1@60", "--signal=shell:USR1@60s");
     becomes("--signal=R:TERM", "--signal=programs:TERM");
     becomes("--signal=RB:10@5", "--signal=shell:10@5s");
     becomes("-N 1 --ntasks=1", "--srun=1");
-    becomes("--nodes=1-1 --time=UNLIMITED", "--time=3653d"); /* the longest there is */
+    becomes("--nodes=1-1 --time=UNLIMITED", "--time=3653d"); /* the maximum */
     becomes("-t 0", "--time=3653d");
     becomes("--dependency=41:42 -d afterok:43",
             "--dependency=afterany:41:42 --dependency=afterok:43");
@@ -234,7 +234,7 @@ static void gpus_of_sockets_are_counted(void **state)
                                 "many the job needs in all, as in #SBATCH --gpus=2");
 }
 
-/* Ours are for each of our tasks: one, or one for each slice. */
+/* Divvy's values are per Divvy task: one task, or one per slice. */
 static void memory_and_cpus_are_those_of_the_node(void **state)
 {
     (void)state;
@@ -254,7 +254,7 @@ static void memory_and_cpus_are_those_of_the_node(void **state)
 }
 
 /* As Slurm 22.05 sets them. */
-static void only_what_was_asked_for_is_told(void **state)
+static void only_given_options_set_variables(void **state)
 {
     (void)state;
     tells("--time=5", NULL);
@@ -267,7 +267,7 @@ static void only_what_was_asked_for_is_told(void **state)
     tells("--mem=0 --gpus-per-node=1", "SLURM_GPUS_PER_NODE=1");
 }
 
-static void names_and_environments_are_as_there(void **state)
+static void file_names_and_exports_match_slurm(void **state)
 {
     (void)state;
     becomes("-o %x-%J-%s-%n-%3n-%N-%%s-%3a-%4J", "--output=%x-%j-batch-0-000-%N-%%s-%3a-%4j");
@@ -278,7 +278,7 @@ static void names_and_environments_are_as_there(void **state)
     becomes("--export=B,A=1", "--env=@HOME,@USER,@LOGNAME,@SHELL,@PATH,@B,A=1");
 }
 
-static void what_means_nothing_here_is_named(void **state)
+static void ignored_options_are_listed(void **state)
 {
     (void)state;
     says("--partition=gpu --exclusive --frobnicate x --time=5", "--time=5 [");
@@ -287,14 +287,14 @@ static void what_means_nothing_here_is_named(void **state)
     says("--open-mode=a", "s.sh:2: --open-mode is append or truncate");
     says("--ntasks=4 --ntasks-per-node=2", "s.sh:2: --ntasks and");
     says("--frobnicate=x", "--frobnicate=x");
-    says("--nice=-5", "--nice (line 2)"); /* as there, for all but root */
+    says("--nice=-5", "--nice (line 2)"); /* as in Slurm, for all but root */
     says("--nodes=2", "s.sh:2: this is one machine");
     says("--time", "s.sh:2: this option needs a value");
     says("train.py", "s.sh:2: 'train.py' is not an option");
     says("--mem=4 G", "s.sh:2: 'G' is not an option; write values without spaces, as in --mem=4G");
 }
 
-static void an_option_of_sbatch_leads_to_ours(void **state)
+static void an_sbatch_option_suggests_a_divvy_option(void **state)
 {
     (void)state;
     assert_string_equal(sbatch_suggest_divvy_option("--cpus-per-task=4"), "cpus");
@@ -308,19 +308,19 @@ static void an_option_of_sbatch_leads_to_ours(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(counterparts_are_understood),
-        cmocka_unit_test(what_sbatch_does_not_know_is_told_with_what_was_meant),
-        cmocka_unit_test(the_command_line_counts_before_the_script),
-        cmocka_unit_test(an_option_has_one_word_or_two),
+        cmocka_unit_test(equivalent_options_are_translated),
+        cmocka_unit_test(unknown_options_get_a_suggestion),
+        cmocka_unit_test(the_command_line_overrides_the_script),
+        cmocka_unit_test(an_option_takes_one_or_two_arguments),
         cmocka_unit_test(gpus_are_gpus_or_slices),
         cmocka_unit_test(no_gpu_is_left_out),
         cmocka_unit_test(gpus_for_each_task_and_for_all_agree),
         cmocka_unit_test(gpus_of_sockets_are_counted),
         cmocka_unit_test(memory_and_cpus_are_those_of_the_node),
-        cmocka_unit_test(only_what_was_asked_for_is_told),
-        cmocka_unit_test(names_and_environments_are_as_there),
-        cmocka_unit_test(what_means_nothing_here_is_named),
-        cmocka_unit_test(an_option_of_sbatch_leads_to_ours),
+        cmocka_unit_test(only_given_options_set_variables),
+        cmocka_unit_test(file_names_and_exports_match_slurm),
+        cmocka_unit_test(ignored_options_are_listed),
+        cmocka_unit_test(an_sbatch_option_suggests_a_divvy_option),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -15,7 +15,7 @@
 static char *const there[] = { "PATH=/bin", "MINE=1",         "OTHER=2", "SLURM_JOB_ID=7",
                                "HOME=/h",   "SLURM_NTASKS=9", NULL };
 
-/* Entries with blanks between them that are there, and after "no" those that are not. */
+/* Space-separated entries that must be present, and after "no" those that must be absent. */
 static void has(const char *words, const char *entries, const char * not )
 {
     struct srun_process p = { .number = 1, .count = 3, .host = "node1" };
@@ -36,7 +36,7 @@ static void has(const char *words, const char *entries, const char * not )
     strv_free(env);
 }
 
-static void each_process_is_told_who_it_is(void **state)
+static void each_task_gets_its_rank_variables(void **state)
 {
     (void)state;
     has(NULL,
@@ -45,7 +45,7 @@ static void each_process_is_told_who_it_is(void **state)
         "SLURM_NTASKS=9");
 }
 
-static void what_is_exported_is_chosen(void **state)
+static void export_selects_variables(void **state)
 {
     (void)state;
     has("ALL,MINE=5", "MINE=5 OTHER=2", "MINE=1");
@@ -56,8 +56,8 @@ static void what_is_exported_is_chosen(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(each_process_is_told_who_it_is),
-        cmocka_unit_test(what_is_exported_is_chosen),
+        cmocka_unit_test(each_task_gets_its_rank_variables),
+        cmocka_unit_test(export_selects_variables),
     };
     return cmocka_run_group_tests_name("srun_env", tests, NULL, NULL);
 }

@@ -24,7 +24,7 @@ static void check(const char *words, const char *path)
     assert_string_equal(got, path);
 }
 
-static void each_sign_has_its_value(void **state)
+static void each_specifier_is_expanded(void **state)
 {
     (void)state;
     check("log/%A_%a_%t_log.out", "log/41_2_7_log.out");
@@ -40,7 +40,7 @@ static void numbers_have_a_width(void **state)
     check("%99t", "0000000007");
 }
 
-static void other_signs_stay(void **state)
+static void unknown_specifiers_are_literal(void **state)
 {
     (void)state;
     check("%q %3q %", "%q %3q %");
@@ -48,7 +48,7 @@ static void other_signs_stay(void **state)
     check("100\\%-%j", "100%-%j"); /* as Slurm 22.05 does */
 }
 
-static void some_words_are_no_names(void **state)
+static void special_values_are_not_file_names(void **state)
 {
     (void)state;
     assert_null(srun_pattern_for_task(NULL, 0));
@@ -64,10 +64,10 @@ static void some_words_are_no_names(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(each_sign_has_its_value),
+        cmocka_unit_test(each_specifier_is_expanded),
         cmocka_unit_test(numbers_have_a_width),
-        cmocka_unit_test(other_signs_stay),
-        cmocka_unit_test(some_words_are_no_names),
+        cmocka_unit_test(unknown_specifiers_are_literal),
+        cmocka_unit_test(special_values_are_not_file_names),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

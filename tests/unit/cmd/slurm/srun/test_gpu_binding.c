@@ -21,7 +21,7 @@ static void sees(const struct srun_gpus *g, uint32_t process, uint32_t count, co
     assert_string_equal(r < 0 ? e.text : found ? found : "all", gpus);
 }
 
-static void each_process_has_its_own(void **state)
+static void each_task_gets_its_own_gpus(void **state)
 {
     (void)state;
     struct srun_gpus one = { .per_task = 1 }, two = { .per_task = 2 }, four = { .per_task = 4 };
@@ -30,11 +30,11 @@ static void each_process_has_its_own(void **state)
     sees(&two, 0, 2, "GPU-a,GPU-b");
     sees(&two, 1, 2, "GPU-c,GPU-d");
     sees(&four, 0, 1, FOUR);
-    sees(&one, 0, 1, "GPU-a"); /* three more such steps may run beside it */
+    sees(&one, 0, 1, "GPU-a"); /* three more such steps can run concurrently */
     sees(&(struct srun_gpus){ .bind = "per_task:2" }, 1, 2, "GPU-c,GPU-d");
 }
 
-static void several_processes_share_one(void **state)
+static void several_tasks_share_one_gpu(void **state)
 {
     (void)state;
     struct srun_gpus two = { .tasks_per = 2 };
@@ -45,7 +45,7 @@ static void several_processes_share_one(void **state)
     sees(&(struct srun_gpus){ .bind = "map_gpu:3,1" }, 1, 4, "GPU-b");
 }
 
-static void a_step_has_what_it_says(void **state)
+static void a_step_gets_the_requested_gpus(void **state)
 {
     (void)state;
     sees(&(struct srun_gpus){ .said = true, .step = 2 }, 1, 2, "GPU-a,GPU-b");
@@ -58,14 +58,14 @@ static void a_step_has_what_it_says(void **state)
          "task 0 is bound to GPU 7, but the step's GPU count is 4");
 }
 
-static void what_the_job_was_asked_for_may_not_fit_a_step(void **state)
+static void job_settings_need_not_fit_a_step(void **state)
 {
     (void)state;
     sees(&(struct srun_gpus){ .per_task = 1, .of_job = true }, 7, 8, "all");
     sees(&(struct srun_gpus){ .said = false }, 0, 4, "all");
 }
 
-static void lists_have_other_things_too(void **state)
+static void other_gres_are_not_counted(void **state)
 {
     (void)state;
     uint32_t n = 9;
@@ -84,11 +84,11 @@ static void lists_have_other_things_too(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(each_process_has_its_own),
-        cmocka_unit_test(several_processes_share_one),
-        cmocka_unit_test(a_step_has_what_it_says),
-        cmocka_unit_test(what_the_job_was_asked_for_may_not_fit_a_step),
-        cmocka_unit_test(lists_have_other_things_too),
+        cmocka_unit_test(each_task_gets_its_own_gpus),
+        cmocka_unit_test(several_tasks_share_one_gpu),
+        cmocka_unit_test(a_step_gets_the_requested_gpus),
+        cmocka_unit_test(job_settings_need_not_fit_a_step),
+        cmocka_unit_test(other_gres_are_not_counted),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -17,7 +17,7 @@
 #define COUNT(...) (int)(sizeof(ARGS(__VA_ARGS__)) / sizeof(char *)) - 1
 #define PARSE(w, ...) srun_options_parse(COUNT(__VA_ARGS__), ARGS(__VA_ARGS__), w, NULL)
 
-static void the_command_begins_at_the_first_word(void **state)
+static void the_first_non_option_starts_the_command(void **state)
 {
     (void)state;
     AUTO(srun_options) struct srun_options w;
@@ -30,7 +30,7 @@ static void the_command_begins_at_the_first_word(void **state)
     assert_string_equal(w.command[1], "-n");
 }
 
-static void what_means_nothing_here_is_named_once_a_word(void **state)
+static void ignored_options_are_listed(void **state)
 {
     (void)state;
     AUTO(srun_options) struct srun_options w;
@@ -40,7 +40,7 @@ static void what_means_nothing_here_is_named_once_a_word(void **state)
     assert_string_equal(w.command[0], "true");
 }
 
-static void gpus_of_a_step_are_said_in_many_ways(void **state)
+static void all_gpu_options_are_parsed(void **state)
 {
     (void)state;
     AUTO(srun_options) struct srun_options w, each;
@@ -67,7 +67,7 @@ static void refused(int argc, char **argv, const char *said)
 }
 #define REFUSED(said, ...) refused(COUNT(__VA_ARGS__), ARGS(__VA_ARGS__), said)
 
-static void what_cannot_be_is_refused_in_words(void **state)
+static void invalid_options_are_rejected_with_a_message(void **state)
 {
     (void)state;
     REFUSED("one machine", "-N", "2", "true");
@@ -91,10 +91,10 @@ static void the_version_needs_no_command(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_command_begins_at_the_first_word),
-        cmocka_unit_test(what_means_nothing_here_is_named_once_a_word),
-        cmocka_unit_test(gpus_of_a_step_are_said_in_many_ways),
-        cmocka_unit_test(what_cannot_be_is_refused_in_words),
+        cmocka_unit_test(the_first_non_option_starts_the_command),
+        cmocka_unit_test(ignored_options_are_listed),
+        cmocka_unit_test(all_gpu_options_are_parsed),
+        cmocka_unit_test(invalid_options_are_rejected_with_a_message),
         cmocka_unit_test(the_version_needs_no_command),
     };
     return cmocka_run_group_tests_name("srun_words", tests, NULL, NULL);

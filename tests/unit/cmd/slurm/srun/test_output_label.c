@@ -46,7 +46,7 @@ static void end(struct scene *s)
     label_done(&s->label);
 }
 
-static void a_line_goes_on_when_it_is_whole(void **state)
+static void only_complete_lines_are_forwarded(void **state)
 {
     (void)state;
     struct scene s;
@@ -60,7 +60,7 @@ static void a_line_goes_on_when_it_is_whole(void **state)
     (void)fclose(s.out);
 }
 
-static void the_last_line_gets_its_end(void **state)
+static void the_last_line_gets_a_newline(void **state)
 {
     (void)state;
     struct scene s;
@@ -79,8 +79,8 @@ static uint64_t left_in_pipe(const struct scene *s)
     return (uint64_t)n;
 }
 
-/* One who writes without end must not keep srun from the others, nor from signals. */
-static void a_look_takes_so_much_and_no_more(void **state)
+/* A task that writes continuously must not starve other tasks or signal handling. */
+static void one_call_forwards_a_limited_amount(void **state)
 {
     (void)state;
     struct scene s;
@@ -91,12 +91,12 @@ static void a_look_takes_so_much_and_no_more(void **state)
     assert_int_equal(write(s.into, lines, sizeof lines), sizeof lines);
     label_forward(&s.label);
     assert_int_equal(left_in_pipe(&s), 2 * LABEL_FORWARD_MAX);
-    end(&s); /* and this takes the rest */
+    end(&s); /* flushes the rest */
     assert_int_equal(lseek(fileno(s.out), 0, SEEK_END), (off_t)(4 * sizeof lines));
     (void)fclose(s.out);
 }
 
-static void who_has_it_open_still_keeps_nobody(void **state)
+static void an_open_write_end_does_not_block_closing(void **state)
 {
     (void)state;
     struct scene s;
@@ -108,7 +108,7 @@ static void who_has_it_open_still_keeps_nobody(void **state)
     (void)fclose(s.out);
 }
 
-static void a_line_that_is_too_long_is_cut(void **state)
+static void an_overlong_line_is_split(void **state)
 {
     (void)state;
     struct scene s;
@@ -126,11 +126,11 @@ static void a_line_that_is_too_long_is_cut(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_line_goes_on_when_it_is_whole),
-        cmocka_unit_test(the_last_line_gets_its_end),
-        cmocka_unit_test(a_look_takes_so_much_and_no_more),
-        cmocka_unit_test(who_has_it_open_still_keeps_nobody),
-        cmocka_unit_test(a_line_that_is_too_long_is_cut),
+        cmocka_unit_test(only_complete_lines_are_forwarded),
+        cmocka_unit_test(the_last_line_gets_a_newline),
+        cmocka_unit_test(one_call_forwards_a_limited_amount),
+        cmocka_unit_test(an_open_write_end_does_not_block_closing),
+        cmocka_unit_test(an_overlong_line_is_split),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

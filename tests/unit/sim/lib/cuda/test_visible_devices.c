@@ -9,7 +9,7 @@
 
 #include "sim/lib/cuda/visible_devices.h"
 
-/* gpu0 slow and whole, gpu1 fast and cut into (1,0), (1,1) and (5,0), gpu2 cut into nothing. */
+/* gpu0: slow, whole. gpu1: fast, with slices (1,0), (1,1) and (5,0). gpu2: MIG on, no slices. */
 static struct visible_gpu gpus[3];
 static struct visible_machine world;
 
@@ -35,7 +35,7 @@ static void build(uint32_t branch)
     world = (struct visible_machine){ .branch = branch, .gpu_count = 3, .gpus = gpus };
 }
 
-/* What a process sees, as "0 1/5/0": whole cards by number, slices as card/gi/ci. */
+/* The visible devices as "0 1/5/0": whole GPUs by ordinal, slices as gpu/gi/ci. */
 static const char *see(uint32_t branch, const char *list, const char *order)
 {
     static char text[256];
@@ -55,7 +55,7 @@ static const char *see(uint32_t branch, const char *list, const char *order)
     return text;
 }
 
-static void one_slice_and_nothing_beside_it_before_570(void **state)
+static void only_one_slice_is_visible_before_570(void **state)
 {
     (void)state;
     assert_string_equal(see(550, NULL, "PCI_BUS_ID"), "1/1/0");
@@ -73,7 +73,7 @@ static void one_of_each_instance_from_570_on(void **state)
     assert_string_equal(see(570, "MIG-1199,MIG-1099,GPU-0", NULL), "1/1/1 0");
 }
 
-static void ordinals_count_gpus_in_the_order_asked(void **state)
+static void ordinals_follow_the_device_order(void **state)
 {
     (void)state;
     assert_string_equal(see(550, "0", "PCI_BUS_ID"), "0");
@@ -84,7 +84,7 @@ static void ordinals_count_gpus_in_the_order_asked(void **state)
     assert_string_equal(see(550, "99999999999999999999", NULL), "");
 }
 
-static void prefixes_must_fit_one_alone(void **state)
+static void prefixes_must_be_unique(void **state)
 {
     (void)state;
     assert_string_equal(see(550, "gpu-0234", NULL), "0");
@@ -104,7 +104,7 @@ static void the_old_form_names_instance_ids(void **state)
     assert_string_equal(see(550, "MIG-GPU-1234abcd//0", NULL), "");
 }
 
-static void the_list_ends_at_its_first_fault(void **state)
+static void the_list_ends_at_its_first_invalid_entry(void **state)
 {
     (void)state;
     assert_string_equal(see(570, "GPU-0,nonsense,MIG-5099", NULL), "0");
@@ -112,7 +112,7 @@ static void the_list_ends_at_its_first_fault(void **state)
     assert_string_equal(see(570, " GPU-0 ,\tMIG-5099 ", NULL), "0 1/5/0");
     assert_string_equal(see(570, "", NULL), "");
     assert_string_equal(see(570, "-1", NULL), "");
-    assert_string_equal(see(570, "GPU-0,0,1", "PCI_BUS_ID"), ""); /* the same one twice */
+    assert_string_equal(see(570, "GPU-0,0,1", "PCI_BUS_ID"), ""); /* a duplicate */
     char endless[200];
     memset(endless, '1', sizeof endless - 1);
     endless[sizeof endless - 1] = '\0';
@@ -122,12 +122,12 @@ static void the_list_ends_at_its_first_fault(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(one_slice_and_nothing_beside_it_before_570),
+        cmocka_unit_test(only_one_slice_is_visible_before_570),
         cmocka_unit_test(one_of_each_instance_from_570_on),
-        cmocka_unit_test(ordinals_count_gpus_in_the_order_asked),
-        cmocka_unit_test(prefixes_must_fit_one_alone),
+        cmocka_unit_test(ordinals_follow_the_device_order),
+        cmocka_unit_test(prefixes_must_be_unique),
         cmocka_unit_test(the_old_form_names_instance_ids),
-        cmocka_unit_test(the_list_ends_at_its_first_fault),
+        cmocka_unit_test(the_list_ends_at_its_first_invalid_entry),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

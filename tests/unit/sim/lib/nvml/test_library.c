@@ -64,7 +64,7 @@ static int take_down(void **state)
     assert_int_equal(machine_remove(dir, NULL), 0); /* so that the next init opens the next one */
     assert_int_equal(dlclose(library), 0);
     machine_close(machine);
-    (void)file_remove_tree(AT_FDCWD, dir, NULL); /* best effort; the folder is the test's own */
+    (void)file_remove_tree(AT_FDCWD, dir, NULL); /* best effort; a temporary directory */
     return 0;
 }
 
@@ -180,7 +180,7 @@ static void a_driver_that_is_not_there_is_not_loaded(void **state)
     (void)gpu(0);
 }
 
-static void rubbish_is_no_handle(void **state)
+static void garbage_is_not_a_handle(void **state)
 {
     (void)state;
     unsigned int minor;
@@ -194,7 +194,7 @@ static void rubbish_is_no_handle(void **state)
                      NVML_ERROR_INVALID_ARGUMENT);
 }
 
-static void texts_need_their_room(void **state)
+static void short_text_buffers_are_rejected(void **state)
 {
     (void)state;
     char uuid[96];
@@ -217,7 +217,7 @@ static void texts_need_their_room(void **state)
                      NVML_ERROR_NOT_FOUND);
 }
 
-static void a_wrong_tag_is_answered_as_its_branch_does(void **state)
+static void a_wrong_version_tag_fails_as_in_its_branch(void **state)
 {
     (void)state;
     nvmlMemory_v2_t memory = { .version = NVML_TAG(nvmlMemory_v2_t, 2) };
@@ -266,7 +266,7 @@ static void one_symbol_fills_two_structures(void **state)
     assert_int_equal(profile(9, &two), NVML_ERROR_INVALID_ARGUMENT);
 }
 
-static void geometry_is_told_with_mig_off_since_550(void **state)
+static void geometry_is_reported_with_mig_off_since_550(void **state)
 {
     (void)state;
     nvmlGpuInstanceProfileInfo_v2_t info = { .version = 0x02000098 };
@@ -317,7 +317,7 @@ static void handles_end_with_their_instance(void **state)
                      NVML_ERROR_INVALID_ARGUMENT);
 }
 
-static void a_mig_device_knows_its_own(void **state)
+static void a_mig_device_reports_its_own_values(void **state)
 {
     (void)state;
     nvmlGpuInstance_t gi;
@@ -364,7 +364,7 @@ static nvmlReturn_t processes(nvmlDevice_t device, unsigned int *count, nvmlProc
                 (nvmlDevice_t, unsigned int *, nvmlProcessInfo_v2_t *), device, count, infos);
 }
 
-static void processes_hold_what_they_run_on(void **state)
+static void processes_keep_their_instances_busy(void **state)
 {
     (void)state;
     nvmlGpuInstance_t gi;
@@ -431,7 +431,7 @@ static void old_calls_write_no_more_than_old_structures(void **state)
     assert_int_equal(room[24], 0xEE);
 }
 
-static void the_second_create_fails_as_told(void **state)
+static void create_fails_affects_the_second_create(void **state)
 {
     (void)state;
     nvmlGpuInstance_t gi;
@@ -475,7 +475,7 @@ static void events_come_in_order_and_once(void **state)
     (void)state;
     nvmlEventSet_t set = NULL;
     nvmlEventData_t data;
-    fault(0, "xid:31"); /* before anybody asked */
+    fault(0, "xid:31"); /* before registration */
     assert_int_equal(CALL(nvmlEventSetCreate, (nvmlEventSet_t *), &set), NVML_SUCCESS);
     assert_int_equal(CALL(nvmlDeviceRegisterEvents,
                           (nvmlDevice_t, unsigned long long, nvmlEventSet_t), gpu(0),
@@ -486,7 +486,7 @@ static void events_come_in_order_and_once(void **state)
                           nvmlEventTypeClock, set),
                      NVML_ERROR_NOT_SUPPORTED);
     assert_int_equal(next_event(set, &data), NVML_ERROR_TIMEOUT);
-    fault(1, "xid:48"); /* another card's */
+    fault(1, "xid:48"); /* on another GPU */
     fault(0, "xid:48");
     enable(gpu(0));
     assert_int_equal(next_event(set, &data), NVML_SUCCESS);
@@ -592,7 +592,7 @@ static unsigned int recovery_of(nvmlDevice_t device)
     return f.nvmlReturn == NVML_SUCCESS ? f.value.uiVal : 1000U + (unsigned int)f.nvmlReturn;
 }
 
-static void a_gpu_says_what_it_wants_and_why_it_is_slow(void **state)
+static void recovery_actions_and_throttle_reasons_are_reported(void **state)
 {
     (void)state;
     unsigned long long why = 0;
@@ -608,7 +608,7 @@ static void a_gpu_says_what_it_wants_and_why_it_is_slow(void **state)
                               NVML_CLOCKS_HW_THERMAL_SLOWDOWN);
 }
 
-/* Runs `look` as a user who owns nothing; its result is the exit status. */
+/* Runs the function as an unprivileged user; its result is the exit status. */
 static int as_unmanaged(int (*look)(void))
 {
     int status;
@@ -620,7 +620,7 @@ static int as_unmanaged(int (*look)(void))
     return WEXITSTATUS(status);
 }
 
-/* The first of three is closed to him: the second is his first. */
+/* The first of three GPUs is inaccessible, so the second has index 0. */
 static int sees_two_gpus(void)
 {
     nvmlDevice_t device;
@@ -644,7 +644,7 @@ static int sees_no_mig_device(void)
     return mig_device(gpu(0), 0, &mig) == NVML_ERROR_NOT_FOUND ? 0 : 1;
 }
 
-/* Of two MIG devices only the second may be used: it is the caller's first. */
+/* Only the second of two MIG devices is accessible, so it has index 0. */
 static int sees_the_other_as_the_first(void)
 {
     nvmlDevice_t mig;
@@ -677,7 +677,7 @@ static void put_node(const char *name, mode_t mode)
     assert_int_equal(fchmod(fd, mode), 0);
 }
 
-static void what_may_not_be_opened_does_not_show(void **state)
+static void inaccessible_devices_are_hidden(void **state)
 {
     (void)state;
     nvmlGpuInstance_t gi;
@@ -721,7 +721,7 @@ static void gpm_is_for_hopper(void **state)
     assert_int_equal(TAKE(one), NVML_SUCCESS);
     assert_int_equal(TAKE(two), NVML_SUCCESS);
 #undef TAKE
-    /* The structure is as long as its metrics, whatever the header's age. */
+    /* The structure's size depends on its metrics, not on the header version. */
     struct {
         unsigned int version, count;
         nvmlGpmSample_t samples[2];
@@ -736,7 +736,7 @@ static void gpm_is_for_hopper(void **state)
     assert_int_equal(sim_use_set(machine, NULL, 0, NULL), 0);
 }
 
-static void the_internal_table_is_handed_out_for_its_name(void **state)
+static void the_export_table_needs_its_guid(void **state)
 {
     (void)state;
     static const unsigned char guid[16] = { 0xc4, 0xfe, 0x3e, 0x6c, 0xc9, 0x8f, 0x6c, 0x4e,
@@ -764,28 +764,28 @@ int main(void)
         cmocka_unit_test_setup_teardown(calls_count_their_initialisation, put_up, take_down),
         cmocka_unit_test_setup_teardown(a_driver_that_is_not_there_is_not_loaded, put_up,
                                         take_down),
-        cmocka_unit_test_setup_teardown(rubbish_is_no_handle, put_up, take_down),
-        cmocka_unit_test_setup_teardown(texts_need_their_room, put_up, take_down),
-        cmocka_unit_test_setup_teardown(a_wrong_tag_is_answered_as_its_branch_does, put_up,
+        cmocka_unit_test_setup_teardown(garbage_is_not_a_handle, put_up, take_down),
+        cmocka_unit_test_setup_teardown(short_text_buffers_are_rejected, put_up, take_down),
+        cmocka_unit_test_setup_teardown(a_wrong_version_tag_fails_as_in_its_branch, put_up,
                                         take_down),
         cmocka_unit_test_setup_teardown(one_symbol_fills_two_structures, put_up, take_down),
-        cmocka_unit_test_setup_teardown(geometry_is_told_with_mig_off_since_550, put_up, take_down),
+        cmocka_unit_test_setup_teardown(geometry_is_reported_with_mig_off_since_550, put_up,
+                                        take_down),
         cmocka_unit_test_setup_teardown(handles_end_with_their_instance, put_up, take_down),
-        cmocka_unit_test_setup_teardown(a_mig_device_knows_its_own, put_up, take_down),
-        cmocka_unit_test_setup_teardown(processes_hold_what_they_run_on, put_up, take_down),
+        cmocka_unit_test_setup_teardown(a_mig_device_reports_its_own_values, put_up, take_down),
+        cmocka_unit_test_setup_teardown(processes_keep_their_instances_busy, put_up, take_down),
         cmocka_unit_test_setup_teardown(old_calls_write_no_more_than_old_structures, put_up,
                                         take_down),
-        cmocka_unit_test_setup_teardown(the_second_create_fails_as_told, put_up, take_down),
+        cmocka_unit_test_setup_teardown(create_fails_affects_the_second_create, put_up, take_down),
         cmocka_unit_test_setup_teardown(a_lost_gpu_hides_no_other, put_up, take_down),
         cmocka_unit_test_setup_teardown(errors_are_counted_by_gpu_and_slice, put_up, take_down),
-        cmocka_unit_test_setup_teardown(a_gpu_says_what_it_wants_and_why_it_is_slow, put_up,
+        cmocka_unit_test_setup_teardown(recovery_actions_and_throttle_reasons_are_reported, put_up,
                                         take_down),
         cmocka_unit_test_setup_teardown(events_come_in_order_and_once, put_up, take_down),
         cmocka_unit_test_setup_teardown(a_slow_listener_loses_only_the_oldest, put_up, take_down),
-        cmocka_unit_test_setup_teardown(what_may_not_be_opened_does_not_show, put_up, take_down),
+        cmocka_unit_test_setup_teardown(inaccessible_devices_are_hidden, put_up, take_down),
         cmocka_unit_test_setup_teardown(gpm_is_for_hopper, put_up, take_down),
-        cmocka_unit_test_setup_teardown(the_internal_table_is_handed_out_for_its_name, put_up,
-                                        take_down),
+        cmocka_unit_test_setup_teardown(the_export_table_needs_its_guid, put_up, take_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
