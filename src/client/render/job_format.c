@@ -24,7 +24,8 @@ void job_format_pending(struct text *t, const struct job_view *v)
 
 static void add_time_limit(struct text *t, const struct job_view *v)
 {
-    text_add(t, "reached its time limit");
+    text_add(t, v->wording == WORDING_STANDARD ? "reached its time limit"
+                                               : "was ended by its time limit");
     if (v->limit_us) {
         text_add(t, " of ");
         text_add_limit(t, v->limit_us);

@@ -238,14 +238,16 @@ static void rows_request(struct table *t, const struct job_view *v)
     AUTO(text) struct text who = TEXT_INIT;
     AUTO(text) struct text asks = TEXT_INIT;
     AUTO(text) struct text limit = TEXT_INIT;
+    bool standard = v->wording == WORDING_STANDARD;
     text_addf(&who, "%s (%u)", v->user, (unsigned)v->uid);
     if (v->account)
         text_addf(&who, ", account %s", v->account);
     if (v->qos && v->qos[0])
-        text_addf(&who, ", QOS %s", v->qos);
+        text_addf(&who, ", %s %s", standard ? "QOS" : "class", v->qos);
     row(t, "user", who.buf);
     format_request(&asks, &v->request, v->wording);
-    text_add(&asks, v->request.spread ? ", on different GPUs" : "");
+    if (v->request.spread)
+        text_add(&asks, standard ? ", on different GPUs" : ", on different cards");
     text_add(&asks, v->request.exact ? ", exactly" : "");
     text_add(&asks, v->request.or_7g ? ", or full slices" : "");
     row(t, "asks", asks.buf);
@@ -257,8 +259,9 @@ static void rows_request(struct table *t, const struct job_view *v)
 /* Marks a limit that was requested but that the kernel does not enforce. */
 static void add_limit(struct text *t, const struct job_view *v, const char *words, int bit)
 {
-    text_addf(t, "%s%s%s", t->len ? ", " : "", words,
-              v->enforced >= 0 && !(v->enforced & bit) ? " (not enforced)" : "");
+    text_addf(t, "%s%s", t->len ? ", " : "", words);
+    if (v->enforced >= 0 && !(v->enforced & bit))
+        text_add(t, v->wording == WORDING_STANDARD ? " (not enforced)" : " (not held here)");
 }
 
 static void rows_limits(struct table *t, const struct job_view *v)
@@ -383,7 +386,8 @@ static void row_gpu_use(struct table *t, const struct job_view *v)
         text_add(&used, "at most ");
         text_add_size(&used, x->gpu_mem_peak_bytes);
     } else {
-        text_add(&used, "n/a (never seen on its GPU)");
+        text_addf(&used, "n/a (never seen on its %s)",
+                  v->wording == WORDING_STANDARD ? "GPU" : "card");
     }
     if (x->gpu_load_known)
         text_addf(&used, ", busy for %u%% of the time", (unsigned)x->gpu_load_percent);

@@ -108,7 +108,7 @@ static void add_closed(struct reason *r, const struct inventory_gpu *c, enum gpu
     if (why == CLOSED_POOL)
         add_words(r, "in pool %s", gpu_pool_name(c->pool));
     else if (why == CLOSED_HEALTH)
-        add_words(r, "%s: %s", gpu_health_name(c->gpu.health), c->gpu.trouble);
+        add_words(r, "%s: %s", gpu_health_name(c->gpu.health), c->gpu.health_detail);
     else if (why == CLOSED_QUARANTINE)
         add_words(r, "takes no jobs: %s", c->quarantine);
     else if (why == CLOSED_RESERVED)
@@ -173,6 +173,6 @@ void why_gpus(struct daemon *d, struct now now, struct why_view *v)
     }
     if (stays && !d->config.mode_services.count)
         why_view_add(v, "way out",
-                     "stop the process that has the GPU open; if it is a service, list it under "
-                     "mode_services in divvy.yaml to have it stopped briefly for each change");
+                     "end what has the card open; or, if it is a service, name it in divvy.yaml "
+                     "under mode_services: it is stopped for the seconds of a change then");
 }

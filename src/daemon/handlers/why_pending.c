@@ -74,7 +74,7 @@ static void why_terms(const struct sched_explanation *x, struct why_view *v)
         return;
     AUTO(text) struct text had = TEXT_INIT;
     text_add_duration(&had, (int64_t)x->attained_gpu_us);
-    why_view_add(v, "service", "has had %s of a GPU: queue %u", had.buf, x->level + 1);
+    why_view_add(v, "service", "has had %s of a card: queue %u", had.buf, x->level + 1);
 }
 
 static void why_sooner(const struct sched_explanation *x, struct why_view *v)
@@ -105,7 +105,7 @@ static void why_place(struct daemon *d, const struct job *j, const struct sched_
                       bool blocked, struct now now, struct why_view *v)
 {
     if (blocked)
-        why_view_add(v, "order", "not eligible to start until that changes");
+        why_view_add(v, "order", "not in line as long as that is so");
     else
         why_queue(d, j, x, now, v);
     why_terms(x, v);

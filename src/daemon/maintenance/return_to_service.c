@@ -98,11 +98,12 @@ static void remove_from_maintenance(struct maintenance *m, const char *uuid)
 
 static void keep_quarantined(struct daemon *d, struct gpu_record *c, const char *why, bool untried)
 {
+    /* Released wording: this is the quarantine reason in the JSON of `divvy maintenance`. */
     auto_free char *full = untried ? text_fmt("%s; 'divvy maintenance end --verify' does that, and "
-                                              "without --verify the GPU comes back as it is",
+                                              "without --verify the card comes back as it is",
                                               why)
                                    : text_fmt("%s; 'divvy maintenance end' tries again, 'divvy "
-                                              "pool gpu%u queue' uses the GPU as it is",
+                                              "pool gpu%u queue' uses the card as it is",
                                               why, c->row.ordinal);
     auto_free char *brief =
         text_fmt("out after maintenance: %.90s (divvy maintenance status)", why);
@@ -167,7 +168,7 @@ static enum readiness check_readiness(struct daemon *d, const struct gpu_record 
         *ret_why = text_dup("the driver does not list it any more");
     else if (c->last.health != GPU_OK)
         *ret_why = text_fmt("it is %s%s%s", gpu_health_name(c->last.health),
-                            c->last.trouble[0] ? ": " : "", c->last.trouble);
+                            c->last.health_detail[0] ? ": " : "", c->last.health_detail);
     else if (back == LAYOUTS_RESTORE_FAILED)
         *ret_why = text_fmt("its layout was not restored: %s", trouble);
     if (*ret_why)

@@ -91,7 +91,7 @@ def test_status_show_and_api_say_that_nothing_is_kept_apart(private):
     assert seen["isolation"] == "none" and seen["isolation_why"].startswith(WHY)
     assert seen["enforced"] == []
     shown = private.run("show", str(job)).stdout
-    assert f"isolation  none: {WHY}" in shown and "64 MiB of memory (not enforced)" in shown
+    assert f"isolation  none: {WHY}" in shown and "64 MiB of memory (not held here)" in shown
     assert get(private, "/v1/status")["isolation_why"].startswith(WHY)
     assert get(private, f"/v1/jobs/{job}")["isolation"] == "none"
 

@@ -26,6 +26,17 @@ def test_a_pending_reason_is_reworded_only_on_a_terminal(divvy):
     assert on_terminal(divvy, "why", job).startswith(f"#{job} is waiting for 2 whole GPUs")
 
 
+def test_the_rows_of_show_and_why_are_reworded_only_on_a_terminal(divvy):
+    job = divvy.submit("--hold", "--slice", "1g.10gb:2", "--spread", "--", "true")
+    for command, released, standard in (
+            ("show", ", class normal", ", QOS normal"),
+            ("show", "on different cards", "on different GPUs"),
+            ("why", "not in line as long as that is so", "not eligible to start until that changes")):
+        assert released in divvy.run(command, job).stdout
+        screen = on_terminal(divvy, command, job)
+        assert standard in screen and released not in screen, screen
+
+
 def test_a_health_reason_is_reworded_only_on_a_terminal(divvy):
     divvy.run("health", "out", "gpu0")
     released = "an administrator took it out"

@@ -99,7 +99,7 @@ def test_who_is_held_is_not_in_line(divvy):
     held = submit(divvy, ALICE, "--hold")
     assert divvy.json("why", held)["summary"].startswith(f"#{held} waits: held until it is released")
     told = terms(divvy, held)
-    assert told["order"] == "not eligible to start until that changes"
+    assert told["order"] == "not in line as long as that is so"
     assert "ahead" not in told and "kept for" not in told
     assert divvy.json("why", held)["ahead"] is None
 

@@ -35,7 +35,7 @@ static void an_end_is_told_with_its_cause(void **state)
     expect_end(JOB_FAILED, (struct job_exit){ .kind = EXIT_SIGNAL, .value = 9 }, "gpu0 failed",
                "#7 was killed by signal 9 (Killed): gpu0 failed");
     expect_end(JOB_TIMEOUT, (struct job_exit){ .kind = EXIT_TIMEOUT }, NULL,
-               "#7 reached its time limit of 2s");
+               "#7 was ended by its time limit of 2s");
     expect_end(JOB_CANCELLED, (struct job_exit){ .kind = EXIT_CANCELLED }, "cancelled by bob",
                "#7 was cancelled by bob");
     expect_end(JOB_LOST, (struct job_exit){ .kind = EXIT_LOST }, "the machine went down",
@@ -92,7 +92,7 @@ static void what_it_does_is_said_as_a_person_would(void **state)
     expect_now(
         (struct job_view){
             .id = 7, .state = JOB_TIMEOUT, .place = place, .limit_us = 2 * CLOCK_SECOND },
-        "#7 reached its time limit of 2s");
+        "#7 was ended by its time limit of 2s");
     expect_now(
         (struct job_view){ .id = 8, .array_id = 7, .array_index = 1, .state = JOB_COMPLETED },
         "#7_1 has completed");

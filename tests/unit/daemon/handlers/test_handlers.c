@@ -251,7 +251,7 @@ static void an_ineligible_job_is_shown_as_such(void **state)
     struct why_view why;
     ok(ask->why(&d, waits, &why, &err));
     assert_string_equal(why.summary, "#2 waits for #1 to complete");
-    assert_string_equal(term(&why, "order"), "not eligible to start until that changes");
+    assert_string_equal(term(&why, "order"), "not in line as long as that is so");
     assert_null(why.ahead);
     why_view_done(&why);
     assert_int_equal(ask->why(&d, 7, &why, &err), -ENOENT);
