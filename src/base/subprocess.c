@@ -266,7 +266,7 @@ int subprocess_read_result(int fd, struct subprocess_result *ret, struct err *e)
                                        .signal = sig,
                                        .late = t.late,
                                        .alive = t.alive,
-                                       .said = take_ptr(bytes),
+                                       .output = take_ptr(bytes),
                                        .output_len = len };
     return 0;
 }
@@ -281,7 +281,7 @@ int subprocess_run(const struct subprocess *r, struct subprocess_result *ret, st
 /* Returns ": " and the last non-blank line of output, or "" if that is not printable. */
 static char *last_line(const struct subprocess_result *end)
 {
-    const char *said = end->said ? end->said : "";
+    const char *said = end->output ? end->output : "";
     size_t len = strlen(said);
     while (len && strchr(" \r\n\t", said[len - 1]))
         len--;
@@ -312,7 +312,7 @@ int subprocess_check_result(const struct subprocess_result *end, const char *who
 
 void subprocess_result_done(struct subprocess_result *end)
 {
-    free(end->said);
+    free(end->output);
     *end = (struct subprocess_result)SUBPROCESS_RESULT_INIT;
 }
 

@@ -39,17 +39,17 @@ struct subprocess {
 };
 
 struct subprocess_result {
-    int status; /* exit code, or 128 + signal */
-    int signal; /* the signal that killed it, or 0 */
-    bool late;  /* terminated at its limit, or by subprocess_stop */
-    bool alive; /* survived SIGKILL (stuck in a driver or on a disk) and was abandoned */
-    char *said; /* captured output, NUL-terminated; never NULL in a filled result */
+    int status;   /* exit code, or 128 + signal */
+    int signal;   /* the signal that killed it, or 0 */
+    bool late;    /* terminated at its limit, or by subprocess_stop */
+    bool alive;   /* survived SIGKILL (stuck in a driver or on a disk) and was abandoned */
+    char *output; /* captured output, NUL-terminated; never NULL in a filled result */
     size_t output_len;
 };
 
 #define SUBPROCESS_RESULT_INIT                                                                     \
     {                                                                                              \
-        .status = -1, .said = NULL                                                                 \
+        .status = -1, .output = NULL                                                               \
     }
 
 /*

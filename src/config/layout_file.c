@@ -194,9 +194,9 @@ static int take_uuids(const struct yaml_node *n, struct layout_rule *w, struct e
         int r = yaml_node_text(c, &word, e);
         if (r < 0)
             return r;
-        if (strlen(word) >= sizeof w->pieces[i].uuid)
+        if (strlen(word) >= sizeof w->slices[i].uuid)
             return yaml_node_fail(c, e, "'%.64s…' is too long for a UUID", word);
-        memcpy(w->pieces[i].uuid, word, strlen(word) + 1);
+        memcpy(w->slices[i].uuid, word, strlen(word) + 1);
     }
     return 0;
 }
@@ -230,10 +230,10 @@ static int check_duplicate_selectors(const struct layout *l, struct err *e)
 {
     for (size_t i = 0; i < l->rule_count; i++)
         for (size_t k = 0; k < l->rules[i].claim_count; k++) {
-            const struct layout_selector *a = &l->rules[i].claims[k];
+            const struct layout_selector *a = &l->rules[i].selectors[k];
             for (size_t m = 0; m <= i; m++)
                 for (size_t o = 0; o < (m == i ? k : l->rules[m].claim_count); o++) {
-                    const struct layout_selector *b = &l->rules[m].claims[o];
+                    const struct layout_selector *b = &l->rules[m].selectors[o];
                     bool same = a->kind == SELECTOR_ORDINAL ? a->ordinal == b->ordinal
                                                             : strcmp(a->word, b->word) == 0;
                     if (a->kind == b->kind && same)

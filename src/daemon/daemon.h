@@ -48,7 +48,7 @@ struct daemon {
     bool private_root; /* not root: runs only its own user's jobs */
     int64_t started_wall_us;
     sd_event *event;
-    sd_event_source *turn, *api_io, *api_timer, *wake_timer, *poll_timer, *wall_timer,
+    sd_event_source *iteration, *api_io, *api_timer, *wake_timer, *poll_timer, *wall_timer,
         *commit_timer, *sigterm, *sigint;
     struct store *store;
     struct commit *commit;
@@ -56,8 +56,8 @@ struct daemon {
     struct api *api;
     struct sched *sched;
     struct notify *notify;
-    struct handlers *answers;
-    struct trash bin; /* job directories awaiting removal */
+    struct handlers *handlers;
+    struct trash trash; /* job directories awaiting removal */
     struct launcher launcher;
     struct systemd_units *units; /* NULL: supervisors are started by divvyd itself */
     char **child_options;
@@ -69,31 +69,31 @@ struct daemon {
     /* Private state of each module. */
     struct gpus *gpus;
     struct jobs *jobs;
-    struct user_resolver *people;
+    struct user_resolver *users;
     struct layouts *layouts;
     struct leases *leases;
-    struct sharing_monitor *shares;
+    struct sharing_monitor *sharing;
     struct offers *offers;
     struct unmanaged_state *unmanaged;
     struct health_tracker *health;
     struct maintenance *maintenance;
-    struct windows *windows;    /* planned maintenance */
-    struct blockers *obstacles; /* NULL: none encountered yet */
+    struct windows *windows;   /* planned maintenance */
+    struct blockers *blockers; /* NULL: none encountered yet */
     struct mode_services *mode_services;
-    struct reconfig_state *changes;
+    struct reconfig_state *reconfig;
     struct reload *reload;
     struct housekeeping *housekeeping;
 
     struct cdi_driver *cdi_driver; /* NULL: no CDI specification is kept */
     char *cdi_written;             /* inputs of the current specification; NULL: none written */
     struct duration_histogram cycles, commits; /* durations since startup */
-    bool serves;                               /* API requests are being accepted */
+    bool serving;                              /* API requests are being accepted */
     int64_t serve_boot_us; /* deadline for accepting them, even if the GPUs are unknown */
 
     /* Work pending for this loop iteration. */
     bool schedule;
-    bool go_on;     /* a batch was cut short: serve other events, then continue */
-    bool poll_soon; /* poll again shortly, e.g. while killing a dead supervisor's tasks */
+    bool batch_pending; /* a batch was cut short: serve other events, then continue */
+    bool poll_soon;     /* poll again shortly, e.g. while killing a dead supervisor's tasks */
     struct orphan_attempt *orphans; /* running attempts that are not in the database */
     size_t orphan_count, orphan_alloc;
     const char *paused; /* why job starts are paused; static text, or NULL */

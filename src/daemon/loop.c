@@ -207,7 +207,7 @@ static bool run_round(struct daemon *d)
         maintenance_windows_expire(d);
         eligibility_tick(d);
     }
-    if (!stalled && d->schedule && !d->go_on) {
+    if (!stalled && d->schedule && !d->batch_pending) {
         leases_reallocate(d); /* before jobs can take the GPUs that the leases just had */
         jobs_schedule(d);
     }
@@ -246,7 +246,7 @@ static bool run_round(struct daemon *d)
     if (answered || api_has_pending_responses(d->api))
         api_run(d->api);
     return again || commit_due(d) || deferred_reply_count(d) || jobs_have_deferred(d) ||
-           ((d->schedule || eligibility_is_stale(d)) && !stalled && !d->go_on);
+           ((d->schedule || eligibility_is_stale(d)) && !stalled && !d->batch_pending);
 }
 
 static void set_timer(sd_event_source *s, int64_t at_us)
@@ -268,7 +268,7 @@ static void set_timers(struct daemon *d)
     int64_t stalled_us = commit_stalled_us(d);
     if (stalled_us)
         wake = stalled_us;
-    else if (d->go_on)
+    else if (d->batch_pending)
         wake = now.boot_us;
     else if (reconfig_prepared(d)) /* the `act` worker is restarting */
         wake = now.boot_us + CLOCK_SECOND / 5;
@@ -303,14 +303,14 @@ static bool waits_for_driver_start(const struct daemon *d, int64_t now_us)
  */
 static void serve_when_known(struct daemon *d)
 {
-    if (d->serves)
+    if (d->serving)
         return;
     int64_t now_us = clock_now().boot_us;
     bool late = now_us > d->serve_boot_us && !waits_for_driver_start(d, now_us);
     bool known = users_groups_resolved(d) && (gpus_have_snapshot(d) || gpus_driver_error(d));
     if (!known && !late)
         return;
-    d->serves = true;
+    d->serving = true;
     (void)sd_event_source_set_enabled(d->api_io, SD_EVENT_ON); /* cannot fail on a valid source */
     log_line(LOG_NOTE, "divvyd " DIVVY_VERSION " listens on %s", d->paths.socket);
     (void)sd_notify(0, "READY=1"); /* there may be no service manager */
@@ -321,7 +321,7 @@ static int on_iteration(sd_event_source *s, void *user)
     struct daemon *d = user;
     (void)s; /* unused */
     handlers_free_scratch(d);
-    d->go_on = false;
+    d->batch_pending = false;
     for (int i = 0; i < ROUNDS_MAX && run_round(d); i++)
         ;
     (void)gpus_current_inventory(d);
@@ -346,7 +346,7 @@ static int on_api_timer(sd_event_source *s, uint64_t usec, void *user)
 {
     struct daemon *d = user;
     (void)s, (void)usec; /* the API reads the clock itself */
-    if (d->serves)
+    if (d->serving)
         api_run(d->api);
     return 0;
 }
@@ -410,7 +410,7 @@ static int on_stop(sd_event_source *s, const struct signalfd_siginfo *si, void *
 int daemon_loop_open(struct daemon *d, struct err *e)
 {
     uint64_t soon = (uint64_t)clock_now().boot_us;
-    int r = sd_event_add_post(d->event, &d->turn, on_iteration, d);
+    int r = sd_event_add_post(d->event, &d->iteration, on_iteration, d);
     if (r >= 0)
         r = sd_event_add_io(d->event, &d->api_io, api_fd(d->api), EPOLLIN, on_api, d);
     if (r >= 0)

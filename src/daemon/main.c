@@ -571,7 +571,7 @@ static int daemon_open(struct daemon *d, const struct arguments *a, struct err *
     if (r == 0)
         r = daemon_loop_open(d, e);
     if (r == 0)
-        r = trash_open(&d->bin, d->event, d->paths.jobs, attempt_remove_remnants, d, e);
+        r = trash_open(&d->trash, d->event, d->paths.jobs, attempt_remove_remnants, d, e);
     if (r == 0)
         r = reload_open(d, e);
     if (r == 0)
@@ -598,9 +598,9 @@ static void daemon_close(struct daemon *d)
     handlers_close(d);
     housekeeping_close(d);
     store_close(d->store);
-    trash_close(&d->bin);
+    trash_close(&d->trash);
     launcher_close(&d->launcher);
-    sd_event_source **sources[] = { &d->turn,         &d->api_io,     &d->api_timer,
+    sd_event_source **sources[] = { &d->iteration,    &d->api_io,     &d->api_timer,
                                     &d->wake_timer,   &d->poll_timer, &d->wall_timer,
                                     &d->commit_timer, &d->sigterm,    &d->sigint };
     for (size_t i = 0; i < sizeof sources / sizeof *sources; i++)

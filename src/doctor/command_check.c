@@ -66,7 +66,7 @@ static void check_commands(const struct facts *f, const char *file, struct comma
     for (struct command_context p = { .all = all }; p.at < all->count; p.at++)
         for (size_t i = 0; (r = command_rule(i)); i++) {
             size_t before = ret->count;
-            r->look(f, &p, ret);
+            r->check(f, &p, ret);
             label_findings(ret, before, r->id, r->severity, file,
                            command_context_current(&p)->line);
         }
@@ -97,7 +97,7 @@ static void check_lines(const struct facts *f, const char *file, const char *tex
             size_t before = ret->count;
             if (!strcasestr(one, r->phrase))
                 continue;
-            r->look(f, &line, ret);
+            r->check(f, &line, ret);
             drop_repeated(ret, first, r->id);
             label_findings(ret, before, r->id, r->severity, file, number);
         }

@@ -23,7 +23,7 @@ struct command_context {
 struct command_rule {
     const char *id;
     enum severity severity;
-    void (*look)(const struct facts *f, const struct command_context *p, struct findings *ret);
+    void (*check)(const struct facts *f, const struct command_context *p, struct findings *ret);
 };
 
 /* Returns the n-th command rule, or NULL past the last. */

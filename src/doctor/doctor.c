@@ -21,7 +21,7 @@ void doctor_diagnose(const struct facts *f, struct findings *ret)
     const struct rule *r;
     for (size_t i = 0; (r = doctor_rule(i)); i++) {
         size_t before = ret->count;
-        r->look(f, ret);
+        r->check(f, ret);
         for (; before < ret->count; before++) {
             ret->list[before].id = r->id;
             ret->list[before].severity = r->severity;

@@ -21,7 +21,7 @@
 struct rule {
     const char *id;
     enum severity severity;
-    void (*look)(const struct facts *f, struct findings *ret);
+    void (*check)(const struct facts *f, struct findings *ret);
 };
 
 /* Returns the n-th rule, or NULL past the last. */

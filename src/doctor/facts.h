@@ -77,8 +77,8 @@ struct facts {
     char kernel[80];
 
     /* the driver */
-    bool asked;      /* false: `driver_code` and `inv` are not valid */
-    int driver_code; /* 0, a code of driver_open, or -ETIMEDOUT if it does not respond */
+    bool driver_queried; /* false: `driver_code` and `inv` are not valid */
+    int driver_code;     /* 0, a code of driver_open, or -ETIMEDOUT if it does not respond */
     char driver_error_text[512]; /* its error message, or "" */
     int64_t patience_us;         /* the timeout that applied */
     char module[32];             /* version of the loaded kernel module, or "" */

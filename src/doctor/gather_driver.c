@@ -104,7 +104,7 @@ void gather_driver(const struct gather_options *o, struct facts *f)
         strv_add(&f->unseen, "the driver: its process could not be started");
         return;
     }
-    f->asked = true;
+    f->driver_queried = true;
     f->patience_us = a.limit_us;
     f->driver_code = known_code(r);
     text_fit(f->driver_error_text, sizeof f->driver_error_text, e.text);

@@ -16,7 +16,7 @@ struct line {
 struct line_rule {
     const char *id;
     enum severity severity;
-    void (*look)(const struct facts *f, const struct line *l, struct findings *ret);
+    void (*check)(const struct facts *f, const struct line *l, struct findings *ret);
     const char *phrase; /* the rule runs only on lines that contain this, ignoring case */
 };
 

@@ -34,13 +34,13 @@ int64_t sim_quantum_us(uint32_t timeslice)
 
 static int64_t left_of(const struct sim_runner *r)
 {
-    return r->pid ? r->asked_us - r->done_us : 0;
+    return r->pid ? r->submitted_us - r->done_us : 0;
 }
 
 int64_t sim_runqueue_add(struct sim_runqueue *l, uint32_t runner, int64_t length_us)
 {
-    l->runners[runner].asked_us += length_us;
-    return l->runners[runner].asked_us;
+    l->runners[runner].submitted_us += length_us;
+    return l->runners[runner].submitted_us;
 }
 
 /* The next runner with work after `from`, which itself comes last. */

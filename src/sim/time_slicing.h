@@ -30,7 +30,7 @@ struct sim_runner {
     int32_t pid; /* 0: free slot */
     uint32_t reserved;
     uint64_t start_ticks;
-    int64_t asked_us, done_us; /* kernel time submitted and completed so far */
+    int64_t submitted_us, done_us; /* kernel time submitted and completed so far */
 };
 
 /* The processes that share one GPU or compute instance. */

@@ -17,7 +17,7 @@
 /* Every third step fails. The run must terminate for any plan. */
 static void carry_to_the_end(struct apply *a)
 {
-    size_t most = 4 * (a->plan.count + a->back.count) + 4;
+    size_t most = 4 * (a->plan.count + a->rollback.count) + 4;
     for (size_t n = 0; apply_next(a); n++) {
         assert(n < most);
         struct mig_step done = *apply_next(a);

@@ -114,7 +114,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     const struct grpc_request request = { .path = "/v1.PodResourcesLister/List",
                                           .message = "",
                                           .timeout_us = 3600 * CLOCK_SECOND };
-    struct far f = { .server = { .loop = &f.loop, .asked = asked, .arg = &f } };
+    struct far f = { .server = { .loop = &f.loop, .on_request = asked, .arg = &f } };
     struct device device = { .id = "MIG-0", .resource = "nvidia.com/gpu", .healthy = true };
     int fds[2];
     bool client = size && data[0] == 'c';

@@ -454,7 +454,7 @@ static bool another_undated(const struct world *w)
     struct sched_reservation r;
     bool news = false;
     for (size_t i = 0; sched_reservation(w->queue, i, &r); i++)
-        news = news || (!r.place && !r.told && is_news(w, &r));
+        news = news || (!r.place && !r.estimate_only && is_news(w, &r));
     return news;
 }
 
@@ -467,7 +467,7 @@ static void check_promise(struct world *w)
     struct sched_reservation r;
     bool has[JOBS_MAX] = { false }, pushed = another_undated(w);
     size_t count = 0;
-    for (size_t i = 0; sched_reservation(w->queue, i, &r) && !r.told; i++) {
+    for (size_t i = 0; sched_reservation(w->queue, i, &r) && !r.estimate_only; i++) {
         struct job *j = &w->jobs[r.job_id];
         tell_promise(w, &r);
         count++;
@@ -510,7 +510,7 @@ static void check_foreseen(struct world *w)
     struct sched_reservation r, other;
     (void)sched_estimate_starts(w->queue, &w->inv, w->now);
     for (size_t i = 0; sched_reservation(w->queue, i, &r); i++) {
-        if (!r.told)
+        if (!r.estimate_only)
             continue;
         if (w->jobs[r.job_id].phase != WAITS)
             wrong(w, r.job_id, "is told a start and does not wait");
@@ -528,7 +528,7 @@ static bool could_start(struct world *w, const struct job *j)
     enum gpu_restriction bans[8] = { RESTRICT_NONE };
     struct placement place;
     struct plan plan;
-    for (size_t i = 0; sched_reservation(w->queue, i, &r) && !r.told; i++) {
+    for (size_t i = 0; sched_reservation(w->queue, i, &r) && !r.estimate_only; i++) {
         for (size_t k = 0; k < r.gpu_count; k++)
             bans[r.gpus[k]] = RESTRICT_ALL;
         for (size_t k = 0; r.place && k < r.place->count; k++)
@@ -678,7 +678,7 @@ static void submit(struct world *w, const struct event *ev)
     struct sched_job asks = { .request = ev->request,
                               .mem_bytes = ev->mem_bytes,
                               .cpu_milli = ev->cpu_milli,
-                              .aside = ev->aside };
+                              .exempt = ev->aside };
     if (sched_node_check(w->queue, &asks, NULL) < 0)
         return;
     uint64_t id = free_id(w);
@@ -707,7 +707,7 @@ static void submit(struct world *w, const struct event *ev)
                              .request = w->jobs[id].request,
                              .mem_bytes = ev->mem_bytes,
                              .cpu_milli = ev->cpu_milli,
-                             .aside = ev->aside,
+                             .exempt = ev->aside,
                              .nice = w->jobs[id].nice,
                              .limit_us = ev->limit_us };
     sched_add(w->queue, &job);

@@ -460,8 +460,8 @@ static void add_problems(const struct drawing *d)
 {
     const struct gpu *c = &d->c->gpu;
     if (c->health != GPU_OK) {
-        auto_free char *words =
-            text_sanitize_for_terminal(c->trouble[0] ? c->trouble : "the driver gives no reason");
+        auto_free char *words = text_sanitize_for_terminal(
+            c->health_detail[0] ? c->health_detail : "the driver gives no reason");
         add_line(d, COLOUR_BAD, words);
     }
     if (d->c->quarantined) {
@@ -598,7 +598,7 @@ static void cells_of_gpu(struct table *t, const struct inventory *inv,
     cell_word(t, health_word(c));
     cell_word(t, c->gpu.uuid);
     if (c->gpu.health != GPU_OK)
-        text_add(&holder, c->gpu.trouble[0] ? c->gpu.trouble : "n/a");
+        text_add(&holder, c->gpu.health_detail[0] ? c->gpu.health_detail : "n/a");
     else if (c->quarantined)
         text_add(&holder, c->quarantine);
     else if (c->reserved[0] && c->holder.kind == HOLDER_NOBODY)

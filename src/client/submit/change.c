@@ -63,7 +63,7 @@ static bool is_relative(const char *words)
 
 bool change_is_relative(const struct job_options *o)
 {
-    return is_relative(o->values[OPT_TIME].words);
+    return is_relative(o->values[OPT_TIME].value);
 }
 
 /* "+1h", "-30m" */
@@ -121,24 +121,23 @@ int change_from_options(const struct job_options *o, int64_t limit_us, json_t **
     for (size_t i = 0; r == 0 && (v = job_options_next_given(o, &i, &name));) {
         size_t at = find(name);
         if (v == &o->values[OPT_ARRAY]) {
-            r = change_array(v->words, change, e);
-            remaining.values[OPT_ARRAY].words = NULL;
+            r = change_array(v->value, change, e);
+            remaining.values[OPT_ARRAY].value = NULL;
             continue;
         }
         if (at == ROWS)
-            return err_set(e, -EINVAL, "--%s cannot be changed; cancel the job and submit it again",
-                           name);
+            return err_set(e, -EINVAL, "--%s cannot be changed; submit a new job instead", name);
         given[at] = true;
-        none[at] = table[at].may_be_none && (strcasecmp(v->words, "none") == 0 || !v->words[0]);
-        bool relative = v == &o->values[OPT_TIME] && is_relative(v->words);
+        none[at] = table[at].may_be_none && (strcasecmp(v->value, "none") == 0 || !v->value[0]);
+        bool relative = v == &o->values[OPT_TIME] && is_relative(v->value);
         if (relative)
-            r = change_limit(v->words, limit_us, &new_limit_us, e);
+            r = change_limit(v->value, limit_us, &new_limit_us, e);
         if (none[at] || relative)
-            remaining.values[v - o->values].words = NULL;
+            remaining.values[v - o->values].value = NULL;
     }
-    if (remaining.values[OPT_GPU].words && !job_options_request_gpu(&remaining))
+    if (remaining.values[OPT_GPU].value && !job_options_request_gpu(&remaining))
         /* placeholder for validation; the job's request is unchanged */
-        remaining.values[OPT_GPUS].words = "1";
+        remaining.values[OPT_GPUS].value = "1";
     auto_json json_t *spec = NULL;
     if (r == 0)
         r = read_options(&remaining, &spec, e);

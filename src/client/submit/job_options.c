@@ -173,16 +173,16 @@ bool job_option_set(struct job_options *o, int key, const char *arg)
     if (t == table + ROWS)
         return false;
     struct job_option_value *v = &o->values[slot_of(t)];
-    *v = (struct job_option_value){ .words = arg ? arg : "" };
+    *v = (struct job_option_value){ .value = arg ? arg : "" };
     if (t->option == OPT_ENV) {
         char *joined = o->env ? text_fmt("%s,%s", o->env, arg) : text_dup(arg);
         free(o->env);
-        v->words = o->env = joined;
+        v->value = o->env = joined;
     } else if (t->option == OPT_CONTAINER_ARG) {
         char *joined =
             o->container_args ? text_fmt("%s\n%s", o->container_args, arg) : text_dup(arg);
         free(o->container_args);
-        v->words = o->container_args = joined;
+        v->value = o->container_args = joined;
     }
     return true;
 }
@@ -193,7 +193,7 @@ const struct job_option_value *job_options_next_field(const struct job_options *
     for (; *i < ROWS; ++*i) {
         const struct row *t = &table[*i];
         const struct job_option_value *v = &o->values[slot_of(t)];
-        if (!t->field || !v->words)
+        if (!t->field || !v->value)
             continue;
         *ret_name = t->name;
         *ret_field = t->field;
@@ -210,7 +210,7 @@ const struct job_option_value *job_options_next_given(const struct job_options *
         const struct row *t = &table[(*i)++];
         const struct job_option_value *v = &o->values[slot_of(t)];
         *ret_name = t->name;
-        if (t->name && v->words)
+        if (t->name && v->value)
             return v;
     }
     return NULL;
@@ -294,7 +294,7 @@ static int parse_directive(const char *file, char *const *words, const unsigned 
     memcpy(before, ret->values, sizeof before);
     (void)job_option_set(ret, key_of(option), value); /* it is in the table */
     for (size_t k = 0; k < JOB_OPTION_SLOTS; k++)
-        if (ret->values[k].words != before[k].words) {
+        if (ret->values[k].value != before[k].value) {
             ret->values[k].file = file;
             ret->values[k].line = lines[i];
         }
@@ -315,8 +315,8 @@ int job_options_parse_directives(const char *file, char *const *words, const uns
 
 bool job_options_request_gpu(const struct job_options *o)
 {
-    return o->values[OPT_GPUS].words || o->values[OPT_SLICE].words ||
-           o->values[OPT_GPU_MEM].words || o->values[OPT_GPU_COMPUTE].words;
+    return o->values[OPT_GPUS].value || o->values[OPT_SLICE].value ||
+           o->values[OPT_GPU_MEM].value || o->values[OPT_GPU_COMPUTE].value;
 }
 
 void job_options_merge(struct job_options *o, const struct job_options *below)
@@ -324,7 +324,7 @@ void job_options_merge(struct job_options *o, const struct job_options *below)
     bool own_gpu = job_options_request_gpu(o);
     for (size_t k = 0; k < JOB_OPTION_SLOTS; k++) {
         bool about_gpu = k <= OPT_OR_7G;
-        if (!o->values[k].words && !(about_gpu && own_gpu))
+        if (!o->values[k].value && !(about_gpu && own_gpu))
             o->values[k] = below->values[k];
     }
 }

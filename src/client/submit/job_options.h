@@ -61,7 +61,7 @@ enum job_option {
 #define JOB_OPTION_SLOTS (JOB_OPTIONS + 64) /* OPT_PLAIN options follow, by table row */
 
 struct job_option_value {
-    const char *words; /* the value, borrowed; NULL: not given; "": a flag */
+    const char *value; /* the value, borrowed; NULL: not given; "": a flag */
     const char *file;  /* its source; NULL: the command line */
     unsigned line;
 };

@@ -43,9 +43,9 @@ static int with_location(const struct job_option_value *v, int r, struct err *e)
 
 static int one_kind_only(const struct job_options *o, struct err *e)
 {
-    bool need = o->values[OPT_GPU_MEM].words || o->values[OPT_GPU_COMPUTE].words;
-    const char *slice = o->values[OPT_SLICE].words;
-    const char *gpus = o->values[OPT_GPUS].words;
+    bool need = o->values[OPT_GPU_MEM].value || o->values[OPT_GPU_COMPUTE].value;
+    const char *slice = o->values[OPT_SLICE].value;
+    const char *gpus = o->values[OPT_GPUS].value;
     if (gpus && slice)
         return err_set(
             e, -EINVAL,
@@ -66,33 +66,33 @@ static int read_kind(const struct job_options *o, struct request *r, struct err 
 {
     const struct job_option_value *v = &o->values[OPT_GPUS];
     uint64_t n = 0;
-    if (v->words) {
-        int code = text_parse_u64(v->words, 1, REQUEST_TASKS_MAX, "--gpus", &n, e);
+    if (v->value) {
+        int code = text_parse_u64(v->value, 1, REQUEST_TASKS_MAX, "--gpus", &n, e);
         if (code == -EINVAL) /* 0.5, all, a100:2 */
             err_set(e, code,
                     "--gpus: '%.64s' is not a number of GPUs; for part of a GPU: --gpu-mem 18G; "
                     "for a GPU type: --gpus 1 --card a100",
-                    v->words);
+                    v->value);
         r->kind = REQUEST_GPUS;
         r->count = (uint32_t)n;
         return with_location(v, code, e);
     }
     v = &o->values[OPT_SLICE];
-    if (v->words)
-        return with_location(v, request_parse_slice(v->words, r, e), e);
+    if (v->value)
+        return with_location(v, request_parse_slice(v->value, r, e), e);
     v = &o->values[OPT_GPU_MEM];
-    if (v->words) {
+    if (v->value) {
         r->kind = REQUEST_BY_SIZE;
         int code =
-            with_location(v, job_spec_parse_gpu_mem(v->words, "--gpu-mem", &r->mem_bytes, e), e);
+            with_location(v, job_spec_parse_gpu_mem(v->value, "--gpu-mem", &r->mem_bytes, e), e);
         if (code < 0)
             return code;
     }
     v = &o->values[OPT_GPU_COMPUTE];
-    if (v->words) {
+    if (v->value) {
         r->kind = REQUEST_BY_SIZE;
         return with_location(
-            v, request_parse_fraction(v->words, "--gpu-compute", &r->compute_ppm, e), e);
+            v, request_parse_fraction(v->value, "--gpu-compute", &r->compute_ppm, e), e);
     }
     return 0;
 }
@@ -101,10 +101,10 @@ static int read_tasks(const struct job_options *o, struct request *r, struct err
 {
     const struct job_option_value *v = &o->values[OPT_TASKS];
     uint64_t n = 0;
-    if (!v->words)
+    if (!v->value)
         return 0;
     int code =
-        with_location(v, text_parse_u64(v->words, 1, REQUEST_TASKS_MAX, "--tasks", &n, e), e);
+        with_location(v, text_parse_u64(v->value, 1, REQUEST_TASKS_MAX, "--tasks", &n, e), e);
     if (code < 0)
         return code;
     if (r->kind == REQUEST_SLICES && r->count > 1 && n == 1) {
@@ -133,7 +133,7 @@ static int needs_gpu(const struct job_options *o, const struct request *r, struc
                   { OPT_GPU, "--card" },
                   { OPT_OR_7G, "--or-7g" } };
     for (size_t i = 0; i < sizeof parts / sizeof *parts; i++)
-        if (o->values[parts[i].option].words && r->kind == REQUEST_NOTHING)
+        if (o->values[parts[i].option].value && r->kind == REQUEST_NOTHING)
             return with_location(&o->values[parts[i].option],
                                  err_set(e, -EINVAL,
                                          "%s needs a GPU request: add --gpus, --slice or --gpu-mem",
@@ -154,9 +154,9 @@ static int read_request(const struct job_options *o, struct request *ret, struct
         code = needs_gpu(o, &r, e);
     if (code < 0)
         return code;
-    r.spread = o->values[OPT_SPREAD].words != NULL;
-    r.exact = o->values[OPT_EXACT].words != NULL;
-    r.or_7g = o->values[OPT_OR_7G].words != NULL;
+    r.spread = o->values[OPT_SPREAD].value != NULL;
+    r.exact = o->values[OPT_EXACT].value != NULL;
+    r.or_7g = o->values[OPT_OR_7G].value != NULL;
     code = request_check(&r, e);
     if (code == 0)
         *ret = r;
@@ -247,7 +247,7 @@ static bool only_assignments(const char *words)
 static int read_env(const struct job_option_value *v, char *const *env, struct env_list *l,
                     struct err *e)
 {
-    auto_free char *words = text_dup(v->words ? v->words : "all");
+    auto_free char *words = text_dup(v->value ? v->value : "all");
     char *save = NULL;
     int r = 0;
     if (only_assignments(words))
@@ -311,23 +311,23 @@ static int read_container(const struct job_options *o, struct job_container *c, 
     const struct job_option_value *image = &o->values[OPT_CONTAINER];
     const struct job_option_value *runtime = &o->values[OPT_CONTAINER_RUNTIME];
     const struct job_option_value *args = &o->values[OPT_CONTAINER_ARG];
-    const struct job_option_value *first = runtime->words ? runtime : args;
-    if (!image->words && first->words)
+    const struct job_option_value *first = runtime->value ? runtime : args;
+    if (!image->value && first->value)
         return with_location(
             first,
             err_set(e, -EINVAL,
                     "--container-runtime and --container-arg need an image: add --container IMAGE"),
             e);
-    if (!image->words)
+    if (!image->value)
         return 0;
-    c->image = text_dup(image->words);
-    c->runtime = text_dup(runtime->words);
-    auto_free char *lines = text_dup(args->words ? args->words : "");
+    c->image = text_dup(image->value);
+    c->runtime = text_dup(runtime->value);
+    auto_free char *lines = text_dup(args->value ? args->value : "");
     char *save = NULL;
     for (char *line = strtok_r(lines, "\n", &save); line; line = strtok_r(NULL, "\n", &save))
         strv_add(&c->args, line);
-    if (o->values[OPT_ENV].words)
-        name_variables(o->values[OPT_ENV].words, c);
+    if (o->values[OPT_ENV].value)
+        name_variables(o->values[OPT_ENV].value, c);
     return with_location(image, job_container_check(c, e), e);
 }
 
@@ -362,12 +362,12 @@ static int read_limits(const struct job_options *o, struct job_spec *s, struct e
     const struct job_option_value *mem = &o->values[OPT_MEM];
     const struct job_option_value *cpus = &o->values[OPT_CPUS];
     int r = 0;
-    if (mem->words)
-        r = with_location(mem, text_parse_size(mem->words, "--mem", &s->mem_bytes, e), e);
-    if (r == 0 && mem->words && s->mem_bytes < JOB_MEM_MIN)
-        r = with_location(mem, too_small(mem->words, e), e);
-    if (r == 0 && cpus->words)
-        r = with_location(cpus, parse_cpus(cpus->words, &s->cpu_milli, e), e);
+    if (mem->value)
+        r = with_location(mem, text_parse_size(mem->value, "--mem", &s->mem_bytes, e), e);
+    if (r == 0 && mem->value && s->mem_bytes < JOB_MEM_MIN)
+        r = with_location(mem, too_small(mem->value, e), e);
+    if (r == 0 && cpus->value)
+        r = with_location(cpus, parse_cpus(cpus->value, &s->cpu_milli, e), e);
     return r;
 }
 
@@ -403,9 +403,9 @@ static int read_srun(const struct job_options *o, struct job_spec *s, struct err
     const struct job_option_value *v = &o->values[OPT_SRUN];
     uint64_t n = request_tasks(&s->request);
     int r = 0;
-    if (!v->words)
+    if (!v->value)
         return 0;
-    auto_free char *number = text_fmt("%.*s", (int)strcspn(v->words, ":"), v->words);
+    auto_free char *number = text_fmt("%.*s", (int)strcspn(v->value, ":"), v->value);
     if (strcmp(number, "each") != 0)
         r = text_parse_u64(number, 1, REQUEST_TASKS_MAX, "--srun", &n, e);
     s->srun_tasks = (uint32_t)n;
@@ -420,7 +420,7 @@ static int read_fields(const struct job_options *o, struct job_spec *s, struct e
     int r = 0;
     for (size_t i = 0; r == 0 && (v = job_options_next_field(o, &i, &name, &field));) {
         auto_free char *what = text_fmt("--%s", name);
-        r = with_location(v, job_field_parse(field, v->words, what, s, e), e);
+        r = with_location(v, job_field_parse(field, v->value, what, s, e), e);
     }
     return r;
 }
@@ -429,35 +429,35 @@ static int read_texts(const struct job_options *o, const struct submit_context *
                       struct job_spec *s, struct err *e)
 {
     const struct job_option_value *v = o->values;
-    const char *account = v[OPT_ACCOUNT].words ? v[OPT_ACCOUNT].words : where->account_hint;
-    s->cwd = join(where->cwd, v[OPT_CHDIR].words ? v[OPT_CHDIR].words : where->cwd);
-    if (v[OPT_CHDIR].words)
+    const char *account = v[OPT_ACCOUNT].value ? v[OPT_ACCOUNT].value : where->account_hint;
+    s->cwd = join(where->cwd, v[OPT_CHDIR].value ? v[OPT_CHDIR].value : where->cwd);
+    if (v[OPT_CHDIR].value)
         s->submit_dir = text_dup(where->cwd);
     s->account = text_dup(account);
-    if (v[OPT_NAME].words)
-        s->name = text_dup(v[OPT_NAME].words);
+    if (v[OPT_NAME].value)
+        s->name = text_dup(v[OPT_NAME].value);
     else
         s->name = job_name_of(where->command);
     if (!where->attached)
         s->output = file_name(s, where,
-                              v[OPT_OUTPUT].words  ? v[OPT_OUTPUT].words
-                              : v[OPT_ARRAY].words ? "divvy-%A_%a.out"
+                              v[OPT_OUTPUT].value  ? v[OPT_OUTPUT].value
+                              : v[OPT_ARRAY].value ? "divvy-%A_%a.out"
                                                    : "divvy-%j.out");
-    if (!where->attached && v[OPT_ERROR].words)
-        s->error = file_name(s, where, v[OPT_ERROR].words);
+    if (!where->attached && v[OPT_ERROR].value)
+        s->error = file_name(s, where, v[OPT_ERROR].value);
     int r = read_srun(o, s, e);
-    if (r == 0 && v[OPT_TIME].words)
+    if (r == 0 && v[OPT_TIME].value)
         r = with_location(&v[OPT_TIME],
-                          text_parse_duration(v[OPT_TIME].words, "--time", &s->limit_us, e), e);
-    if (r == 0 && v[OPT_TIME].words && !s->limit_us)
+                          text_parse_duration(v[OPT_TIME].value, "--time", &s->limit_us, e), e);
+    if (r == 0 && v[OPT_TIME].value && !s->limit_us)
         r = with_location(&v[OPT_TIME],
                           err_set(e, -EINVAL, "--time: a limit of 0 leaves no time to run"), e);
-    if (r == 0 && v[OPT_SIGNAL].words) {
-        r = job_warn_signal_parse(v[OPT_SIGNAL].words, &s->warning, e);
+    if (r == 0 && v[OPT_SIGNAL].value) {
+        r = job_warn_signal_parse(v[OPT_SIGNAL].value, &s->warning, e);
         r = with_location(&v[OPT_SIGNAL], r < 0 ? err_wrap(e, r, "--signal") : r, e);
     }
-    if (r == 0 && v[OPT_BIND].words) {
-        r = job_bind_parse(v[OPT_BIND].words, &s->bind, e);
+    if (r == 0 && v[OPT_BIND].value) {
+        r = job_bind_parse(v[OPT_BIND].value, &s->bind, e);
         r = with_location(&v[OPT_BIND], r < 0 ? err_wrap(e, r, "--bind") : r, e);
     }
     return r;
@@ -468,10 +468,10 @@ static int read_mail(const struct job_options *o, const struct submit_context *w
 {
     const struct job_option_value *type = &o->values[OPT_MAIL_TYPE];
     AUTO(job_spec) struct job_spec unsent = { .name = NULL }; /* the options are still validated */
-    if (!type->words)
+    if (!type->value)
         return 0;
     return with_location(type,
-                         mail_add_hooks(type->words, o->values[OPT_MAIL_USER].words,
+                         mail_add_hooks(type->value, o->values[OPT_MAIL_USER].value,
                                         where->no_mail ? &unsent : s, e),
                          e);
 }
@@ -482,14 +482,14 @@ static int read_order(const struct job_options *o, const struct submit_context *
     const struct job_option_value *begin = &o->values[OPT_BEGIN];
     const struct job_option_value *deadline = &o->values[OPT_DEADLINE];
     int r = 0;
-    s->hold = o->values[OPT_HOLD].words ? JOB_HOLD_USER : JOB_HOLD_NONE;
-    if (begin->words)
+    s->hold = o->values[OPT_HOLD].value ? JOB_HOLD_USER : JOB_HOLD_NONE;
+    if (begin->value)
         r = with_location(
             begin,
-            timestamp_parse(begin->words, where->now_wall_us, "--begin", &s->begin_wall_us, e), e);
-    if (r == 0 && deadline->words)
+            timestamp_parse(begin->value, where->now_wall_us, "--begin", &s->begin_wall_us, e), e);
+    if (r == 0 && deadline->value)
         r = with_location(deadline,
-                          timestamp_parse_end(deadline->words, where->now_wall_us, s->begin_wall_us,
+                          timestamp_parse_end(deadline->value, where->now_wall_us, s->begin_wall_us,
                                               "--deadline", &s->deadline_wall_us, e),
                           e);
     return r;
@@ -547,8 +547,8 @@ int job_options_to_spec(const struct job_options *o, const struct submit_context
         r = read_order(o, where, &s, e);
     if (r == 0)
         r = read_env(&o->values[OPT_ENV], where->environ_, &env, e);
-    if (r == 0 && o->values[OPT_SRUN].words)
-        add_srun_variables(o->values[OPT_SRUN].words, &env);
+    if (r == 0 && o->values[OPT_SRUN].value)
+        add_srun_variables(o->values[OPT_SRUN].value, &env);
     if (r == 0)
         r = read_container(o, &s.container, e);
     s.env = env.v;

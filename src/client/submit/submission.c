@@ -148,7 +148,7 @@ static void lift_options(struct job_options *from, struct job_options *ret)
     struct job_options command_line = JOB_OPTIONS_INIT;
     for (size_t k = 0; k < JOB_OPTION_SLOTS; k++) {
         struct job_option_value *v = &from->values[k];
-        if (!v->words || v->line)
+        if (!v->value || v->line)
             continue;
         v->file = NULL;
         command_line.values[k] = *v;
@@ -200,8 +200,8 @@ static bool has_user(const char *words)
 /* Returns true if an output file name may contain %u, possibly in a directive of the script. */
 static bool needs_user_name(const struct submission *s, const char *script)
 {
-    return has_user(s->options.values[OPT_OUTPUT].words) ||
-           has_user(s->options.values[OPT_ERROR].words) || has_user(script);
+    return has_user(s->options.values[OPT_OUTPUT].value) ||
+           has_user(s->options.values[OPT_ERROR].value) || has_user(script);
 }
 
 /*
@@ -229,7 +229,7 @@ static int check_output(const struct job_spec *s, const char *output, struct err
 
 static int check_paths(const struct submission *s, const struct job_spec *spec, struct err *e)
 {
-    int r = s->options.values[OPT_CHDIR].words ? check_directory(spec->cwd, e) : 0;
+    int r = s->options.values[OPT_CHDIR].value ? check_directory(spec->cwd, e) : 0;
     if (r == 0)
         r = check_output(spec, spec->output, e);
     return r < 0 ? r : check_output(spec, spec->error, e);
@@ -297,7 +297,7 @@ static int make_spec(const struct session *session, const struct submission *s, 
         .command = s->command,
         .script = script,
         .attached = attached,
-        .no_mail = s->options.values[OPT_MAIL_TYPE].words && !has_sendmail(cwd),
+        .no_mail = s->options.values[OPT_MAIL_TYPE].value && !has_sendmail(cwd),
         .user = needs_user_name(s, script) ? session->caller_name() : NULL,
         .host = host,
         .now_wall_us = clock_now().wall_us,
@@ -334,7 +334,7 @@ static void warn(const struct submission *s, const char *text)
 /* The default name was the interpreter's in the first release, and is the script's now. */
 static void warn_of_singleton(const struct submission *s, const struct job_spec *spec)
 {
-    if (spec->script || s->options.values[OPT_NAME].words || !spec->dependency ||
+    if (spec->script || s->options.values[OPT_NAME].value || !spec->dependency ||
         !strstr(spec->dependency, "singleton"))
         return;
     auto_free char *text = text_fmt("singleton waits only for your jobs named '%s'; to run "
@@ -436,9 +436,9 @@ static int load_script(const struct session *session, struct submission *s, stru
         lift_options(&ret->lowest, &s->options);
     job_options_merge(&s->options, &ret->below);
     job_options_merge(&s->options, &ret->lowest);
-    if (s->slurm && !s->options.values[OPT_OUTPUT].words)
-        s->options.values[OPT_OUTPUT].words =
-            s->options.values[OPT_ARRAY].words ? "slurm-%A_%a.out" : "slurm-%j.out";
+    if (s->slurm && !s->options.values[OPT_OUTPUT].value)
+        s->options.values[OPT_OUTPUT].value =
+            s->options.values[OPT_ARRAY].value ? "slurm-%A_%a.out" : "slurm-%j.out";
     return r;
 }
 

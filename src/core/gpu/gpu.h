@@ -150,7 +150,7 @@ struct gpu {
     uint32_t minor;               /* N of /dev/nvidiaN; UINT32_MAX: not reported */
     uint32_t ordinal; /* N of gpuN; fixed per UUID by the database, otherwise PCI order */
     enum gpu_health health;
-    char trouble[160];          /* message that explains `health`; "" if GPU_OK */
+    char health_detail[160];    /* message that explains `health`; "" if GPU_OK */
     struct gpu_model gpu_model; /* profile_count is 0 if the driver does not list profiles now */
     bool mig_capable;
     bool mig_now, mig_pending; /* MIG mode now, and after the next reset */

@@ -12,8 +12,8 @@
 void layout_done(struct layout *l)
 {
     for (size_t i = 0; i < l->rule_count; i++) {
-        free(l->rules[i].claims);
-        free(l->rules[i].pieces);
+        free(l->rules[i].selectors);
+        free(l->rules[i].slices);
         free(l->rules[i].devices);
     }
     free(l->rules);
@@ -30,14 +30,14 @@ struct layout_rule *layout_add_rule(struct layout *l)
 
 struct layout_selector *layout_add_selector(struct layout_rule *w)
 {
-    ARRAY_ROOM(w->claims, w->claim_alloc, w->claim_count + 1);
-    return &w->claims[w->claim_count++];
+    ARRAY_ROOM(w->selectors, w->claim_alloc, w->claim_count + 1);
+    return &w->selectors[w->claim_count++];
 }
 
 struct layout_slice *layout_add_slice(struct layout_rule *w)
 {
-    ARRAY_ROOM(w->pieces, w->piece_alloc, w->piece_count + 1);
-    return &w->pieces[w->piece_count++];
+    ARRAY_ROOM(w->slices, w->piece_alloc, w->piece_count + 1);
+    return &w->slices[w->piece_count++];
 }
 
 void layout_add_device(struct layout_rule *w, uint32_t id)
@@ -163,9 +163,9 @@ static const struct layout_selector *matching_selector(const struct layout_rule 
         return NULL;
     for (size_t i = 0; i < w->claim_count; i++) {
         bool cannot =
-            w->claims[i].kind == SELECTOR_ALL && !c->mig_capable && layout_rule_mig_mode(w) == 1;
-        if (!cannot && layout_selector_matches(&w->claims[i], c))
-            return &w->claims[i];
+            w->selectors[i].kind == SELECTOR_ALL && !c->mig_capable && layout_rule_mig_mode(w) == 1;
+        if (!cannot && layout_selector_matches(&w->selectors[i], c))
+            return &w->selectors[i];
     }
     return NULL;
 }
@@ -209,7 +209,7 @@ int layout_assign(const struct layout *l, const struct inventory *inv,
     int r = 0;
     for (size_t i = 0; r == 0 && i < l->rule_count; i++)
         for (size_t k = 0; r == 0 && !l->rules[i].device_count && k < l->rules[i].claim_count; k++)
-            r = check_selector_exists(l, &l->rules[i].claims[k], inv, e);
+            r = check_selector_exists(l, &l->rules[i].selectors[k], inv, e);
     for (size_t i = 0; r == 0 && i < inv->gpu_count; i++)
         r = assign_gpu(l, &inv->gpus[i].gpu, &ret_rules[i], e);
     return r;

@@ -49,12 +49,12 @@ struct layout_slice {
 };
 
 struct layout_rule {
-    struct layout_selector *claims;
+    struct layout_selector *selectors;
     size_t claim_count, claim_alloc;
     bool has_mode;
     enum gpu_mode mode; /* valid if has_mode */
     bool has_slices;    /* false: keep the existing slices */
-    struct layout_slice *pieces;
+    struct layout_slice *slices;
     size_t piece_count, piece_alloc;
     /* mig-parted's device filter: PCI IDs (device << 16 | vendor). Empty matches any GPU. */
     uint32_t *devices;

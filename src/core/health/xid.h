@@ -27,7 +27,7 @@ struct xid {
     enum xid_class class;
     bool confined_to_slice; /* if it names a GPU instance, the others keep working */
     bool of_gpu;            /* not caused by a program, so affected jobs may be retried elsewhere */
-    const char *words;      /* description from the catalog, or "" */
+    const char *description; /* description from the catalog, or "" */
 };
 
 /* Never NULL. */

@@ -302,7 +302,7 @@ void job_view_done(struct job_view *v)
         free((void *)v->argv);
         json_decref(v->json);
     }
-    free(v->said);
+    free(v->local_text);
     *v = (struct job_view){ .id = 0 };
 }
 
@@ -397,7 +397,7 @@ json_t *daemon_view_to_json(const struct daemon_view *v)
     for (int s = 0; s < JOB_STATES; s++)
         json_put_u64(jobs, job_state_name((enum job_state)s), v->jobs[s]);
     json_put(j, "jobs", jobs);
-    json_put(j, "expected_starts", estimates_to_json(&v->promises));
+    json_put(j, "expected_starts", estimates_to_json(&v->estimate_accuracy));
     json_put(j, "node", node_to_json(v));
     json_put_u64(j, "cards", v->gpus);
     json_put_u64(j, "cards_queue", v->gpus_queue);
@@ -441,7 +441,7 @@ int daemon_view_from_json(json_t *j, struct daemon_view *ret, struct err *e)
     if (code == 0)
         code = read_job_counts(jobs, v.jobs, e);
     if (code == 0 && promises)
-        code = read_estimates(promises, &v.promises, e);
+        code = read_estimates(promises, &v.estimate_accuracy, e);
     if (code == 0 && node)
         code = read_node(node, &v, e);
     if (code < 0)
@@ -544,7 +544,7 @@ int why_view_from_json(json_t *j, struct why_view *ret, struct err *e)
 void why_view_done(struct why_view *v)
 {
     for (size_t i = 0; i < v->term_count; i++) {
-        free(v->terms[i].said);
+        free(v->terms[i].local_text);
         if (v->json)
             continue;
         free((void *)v->terms[i].what);
@@ -552,7 +552,7 @@ void why_view_done(struct why_view *v)
         json_decref(v->terms[i].facts);
     }
     free(v->terms);
-    free(v->said);
+    free(v->local_text);
     json_decref(v->holders);
     json_decref(v->ahead);
     if (v->json) {

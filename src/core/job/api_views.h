@@ -63,7 +63,7 @@ struct job_view {
     enum wording wording;      /* how a client words this job's reasons; not part of the JSON */
     const char *dependency;    /* as submitted, or NULL */
     json_t *json;              /* owns the strings of a parsed view; otherwise NULL */
-    char *said;                /* `reason` as reworded by the client; owned; may be NULL */
+    char *local_text;          /* `reason` as reworded by the client; owned; may be NULL */
 };
 
 /* Which fields the requester may see. */
@@ -125,13 +125,14 @@ struct daemon_view {
     const char *root; /* "/" or the private root */
     bool private_root;
     int64_t started_wall_us;
-    const char *driver_version;         /* NULL: none */
-    const char *directory_problem;      /* why user lookups are failing, or NULL */
-    const char *driver_problem;         /* why the driver is missing or unresponsive, or NULL */
-    const char *isolation;              /* the isolation that jobs get: "bpf", "v1" or "none" */
-    const char *isolation_why;          /* why better isolation is unavailable, or NULL */
-    uint32_t jobs[JOB_STATES];          /* jobs per state; final states count the whole database */
-    struct estimate_accuracy promises;  /* accuracy of all start estimates in the database */
+    const char *driver_version;    /* NULL: none */
+    const char *directory_problem; /* why user lookups are failing, or NULL */
+    const char *driver_problem;    /* why the driver is missing or unresponsive, or NULL */
+    const char *isolation;         /* the isolation that jobs get: "bpf", "v1" or "none" */
+    const char *isolation_why;     /* why better isolation is unavailable, or NULL */
+    uint32_t jobs[JOB_STATES];     /* jobs per state; final states count the whole database */
+    struct estimate_accuracy
+        estimate_accuracy;              /* accuracy of all start estimates in the database */
     uint64_t mem_bytes, mem_used_bytes; /* host memory for jobs; 0: not tracked */
     uint64_t cpu_milli, cpu_used_milli;
     uint32_t gpus, gpus_queue, gpus_unhealthy; /* total; in pool queue; unhealthy or quarantined */
@@ -147,15 +148,15 @@ void daemon_view_done(struct daemon_view *v);
 struct why_term {
     const char *what; /* "order", "gpu1", "limit" */
     const char *text;
-    json_t *facts; /* `text` in the form of reason_to_json; NULL if unavailable */
-    char *said;    /* `text` as reworded by the client; owned; may be NULL */
+    json_t *facts;    /* `text` in the form of reason_to_json; NULL if unavailable */
+    char *local_text; /* `text` as reworded by the client; owned; may be NULL */
 };
 
 struct why_view {
     uint64_t id;
     const char *summary; /* "#62 waits for 2 whole cards." */
     json_t *facts;       /* structured form of `summary` */
-    char *said;          /* reworded `summary`, as in why_term */
+    char *local_text;    /* reworded `summary`, as in why_term */
     struct why_term *terms;
     size_t term_count, term_alloc;
     char **sooner;   /* suggestions for starting sooner; NULL-terminated, or NULL */

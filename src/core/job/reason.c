@@ -194,7 +194,7 @@ static const struct fact {
     NUMBER(GPU, "gpu", gpu, false),
     NUMBER(JOB, "job", job, true),
     NUMBER(COUNT, "count", count, false),
-    NUMBER(ASKS, "asks", asks, false),
+    NUMBER(ASKS, "asks", requested, false),
     NUMBER(USED, "used", used, false),
     NUMBER(MAX, "max", max, false),
     NUMBER(EACH, "each", each, false),

@@ -197,7 +197,7 @@ struct reason_clause {
     uint64_t array_id; /* if `job` or the holder is an array task; 0: it is not, or unknown */
     uint32_t array_index;
     uint64_t count;
-    uint64_t asks, used, max, each;      /* for a limit: ppm of a GPU, GPUs, slices, jobs or µs */
+    uint64_t requested, used, max, each; /* for a limit: ppm of a GPU, GPUs, slices, jobs or µs */
     int64_t from_wall_us, until_wall_us; /* 0: unknown or never */
     int64_t length_us;
     enum limit_kind limit;

@@ -8,7 +8,7 @@
 
 static void add_xid(struct text *t, uint64_t number)
 {
-    const char *name = xid_find(number)->words;
+    const char *name = xid_find(number)->description;
     text_addf(t, name[0] ? "XID %" PRIu64 " (%s)" : "XID %" PRIu64, number, name);
 }
 

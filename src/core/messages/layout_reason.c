@@ -32,7 +32,7 @@ static void say_text(struct reason_formatter *s, const struct reason_clause *c)
 
 static void say_sum(struct reason_formatter *s, const struct reason_clause *c)
 {
-    text_addf(s->t, ": needs %" PRIu64 " of %" PRIu64 " %s", c->asks, c->max, c->name);
+    text_addf(s->t, ": needs %" PRIu64 " of %" PRIu64 " %s", c->requested, c->max, c->name);
 }
 
 static void say_profile_max(struct reason_formatter *s, const struct reason_clause *c)
@@ -40,7 +40,7 @@ static void say_profile_max(struct reason_formatter *s, const struct reason_clau
     text_addf(s->t,
               WORDED(s->wording, ": needs %" PRIu64 " %s, and a card holds at most %" PRIu64,
                      ": needs %" PRIu64 " %s, but a GPU holds at most %" PRIu64),
-              c->asks, c->profile, c->max);
+              c->requested, c->profile, c->max);
 }
 
 static void say_overlap(struct reason_formatter *s, const struct reason_clause *c)
@@ -60,7 +60,7 @@ static void say_beside(struct reason_formatter *s, const struct reason_clause *c
                      "alone, and beside it that does not fit",
                      ": it does not fit beside the slice at %" PRIu64
                      ", whose profile this version of Divvy does not know"),
-              c->asks);
+              c->requested);
 }
 
 static void say_arrangement(struct reason_formatter *s, const struct reason_clause *c)
@@ -88,7 +88,7 @@ static void say_ci(struct reason_formatter *s, const struct reason_clause *c)
 {
     if (c->code == REASON_CI_SIZE)
         text_addf(s->t, "%s cannot hold a compute instance of %" PRIu64 " slices", c->profile,
-                  c->asks);
+                  c->requested);
     else if (c->code == REASON_CI_WHOLE)
         text_addf(s->t,
                   WORDED(s->wording, "%s takes all of its GPU instance and begins at .0",
@@ -99,10 +99,10 @@ static void say_ci(struct reason_formatter *s, const struct reason_clause *c)
                   WORDED(s->wording,
                          "%s cannot begin at compute slice %" PRIu64 " of its GPU instance",
                          "%s cannot start at compute slice %" PRIu64 " of its GPU instance"),
-                  c->profile, c->asks);
+                  c->profile, c->requested);
     else
         text_addf(s->t, "the compute instances of %s@%" PRIu64 " do not fit into it together",
-                  c->profile, c->asks);
+                  c->profile, c->requested);
 }
 
 static void say_profile_start(struct reason_formatter *s, const struct reason_clause *c)
@@ -110,7 +110,7 @@ static void say_profile_start(struct reason_formatter *s, const struct reason_cl
     text_addf(s->t,
               WORDED(s->wording, "%s cannot begin at %" PRIu64 "; it begins at %s",
                      "%s cannot start at position %" PRIu64 "; valid positions: %s"),
-              c->profile, c->asks, c->text);
+              c->profile, c->requested, c->text);
 }
 
 static void say_slice_unknown(struct reason_formatter *s, const struct reason_clause *c)

@@ -242,7 +242,7 @@ static void add_worth(struct reason_formatter *s, const struct reason_clause *c,
     text_addf(
         s->t,
         WORDED(s->wording, ", has %.4g, and this asks for %.4g", "; %.4g in use, %.4g requested"),
-        (double)c->used / PPM, (double)c->asks / PPM);
+        (double)c->used / PPM, (double)c->requested / PPM);
 }
 
 static void add_counted(struct reason_formatter *s, const struct reason_clause *c, const char *what)
@@ -254,7 +254,7 @@ static void add_counted(struct reason_formatter *s, const struct reason_clause *
                      " may use %" PRIu64 " %s%s%s%s at a time; %" PRIu64 " in use, %" PRIu64
                      " requested"),
               c->max, what, formatter_plural(c->max), c->profile[0] ? " " : "", c->profile, c->used,
-              c->asks);
+              c->requested);
 }
 
 static void add_long_jobs(struct reason_formatter *s, const struct reason_clause *c)
@@ -267,7 +267,8 @@ static void add_long_jobs(struct reason_formatter *s, const struct reason_clause
         text_addf(s->t, ", and %s goes first", formatter_job_label(c, c->job).text);
     else
         text_addf(s->t, " and use %.4g; this one needs %.4g%s", (double)c->used / PPM,
-                  (double)c->asks / PPM, c->asks > c->max ? ", so it runs after them" : "");
+                  (double)c->requested / PPM,
+                  c->requested > c->max ? ", so it runs after them" : "");
 }
 
 static void add_limit(struct reason_formatter *s, const struct reason_clause *c)
@@ -378,7 +379,7 @@ static void add_amount(struct text *t, bool memory, uint64_t n)
 static void add_node_shortage(struct text *t, const struct reason_clause *c, bool memory)
 {
     text_addf(t, "waiting for %s: needs ", memory ? "RAM" : "CPUs");
-    add_amount(t, memory, c->asks);
+    add_amount(t, memory, c->requested);
     text_add(t, ", with ");
     add_amount(t, memory, c->used < c->max ? c->used : c->max);
     text_add(t, " of ");
@@ -394,7 +395,7 @@ static void say_node(struct reason_formatter *s, const struct reason_clause *c)
         return;
     }
     text_add(s->t, "waits for ");
-    add_amount(s->t, memory, c->asks);
+    add_amount(s->t, memory, c->requested);
     text_add(s->t, memory ? " of the machine's memory: " : " of the machine's CPUs: ");
     if (c->used >= c->max)
         text_add(s->t, "none");
@@ -438,7 +439,7 @@ static void say_node_never(struct reason_formatter *s, const struct reason_claus
 {
     bool memory = c->code == REASON_MEMORY_NEVER;
     text_add(s->t, WORDED(s->wording, "asks for ", "requests "));
-    add_amount(s->t, memory, c->asks);
+    add_amount(s->t, memory, c->requested);
     text_add(s->t, memory ? WORDED(s->wording, " of memory, and this machine has ",
                                    " of RAM, but this server has ")
                           : WORDED(s->wording, " CPUs, and this machine has ",
@@ -458,7 +459,7 @@ static void say_node_asked(struct reason_formatter *s, const struct reason_claus
                                     : " CPUs");
     text_add(s->t, WORDED(s->wording, " for jobs, and this asks for ",
                           " for jobs, but the job requests "));
-    add_amount(s->t, memory, c->asks);
+    add_amount(s->t, memory, c->requested);
     if (memory && c->used) { /* `used` is the GPU memory within the total */
         text_add(
             s->t,

@@ -81,7 +81,7 @@ static void say_few_gpus(struct reason_formatter *s, const struct reason_clause 
     text_addf(s->t,
               WORDED(s->wording, "this server has %" PRIu64 " card%s for jobs, not %" PRIu64,
                      "this server has %" PRIu64 " GPU%s for jobs, not %" PRIu64),
-              c->max, formatter_plural(c->max), c->asks);
+              c->max, formatter_plural(c->max), c->requested);
 }
 
 static void say_few_whole(struct reason_formatter *s, const struct reason_clause *c)
@@ -116,6 +116,14 @@ static void say_few_slices(struct reason_formatter *s, const struct reason_claus
 {
     struct request one = c->request;
     one.count = 1;
+    if (!c->max && s->wording == WORDING_STANDARD) {
+        text_add(s->t, "this server has no room for ");
+        format_request(s->t, &one, s->wording);
+        text_add(s->t, " (");
+        (void)formatter_add_fitting_gpus(s, c); /* the count is not needed */
+        text_add(s->t, ")");
+        return;
+    }
     text_addf(s->t, "this server has room for %" PRIu64 " x ", c->max);
     format_request(s->t, &one, s->wording);
     text_add(s->t, " at a time (");

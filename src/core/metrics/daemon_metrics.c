@@ -76,16 +76,16 @@ static void add_availability(struct metrics *m, const struct metrics_input *f)
     AUTO(text) struct text labels = TEXT_INIT;
     metrics_family(m, "divvy_free", METRICS_GAUGE,
                    "Slices of this profile, or whole GPUs, that are available to a new job.");
-    for (size_t i = 0; i < f->room_count; i++) {
-        availability_labels(&f->rooms[i], &labels);
-        metrics_row_u64(m, labels.buf, f->rooms[i].free);
+    for (size_t i = 0; i < f->availability_count; i++) {
+        availability_labels(&f->availability[i], &labels);
+        metrics_row_u64(m, labels.buf, f->availability[i].free);
     }
     metrics_family(m, "divvy_next_free_seconds", METRICS_GAUGE,
                    "Seconds until the next one is free if jobs run to their time limits; 0 means "
                    "now. Absent if a job without a limit makes it unknown.");
-    for (size_t i = 0; i < f->room_count; i++) {
-        int64_t next = f->rooms[i].next_boot_us;
-        availability_labels(&f->rooms[i], &labels);
+    for (size_t i = 0; i < f->availability_count; i++) {
+        int64_t next = f->availability[i].next_boot_us;
+        availability_labels(&f->availability[i], &labels);
         if (next != INT64_MAX)
             metrics_row(m, labels.buf,
                         next > f->now.boot_us ? seconds((double)(next - f->now.boot_us)) : 0);
@@ -288,7 +288,7 @@ void divvy_metrics(const struct metrics_input *f, struct text *page)
     add_daemon(&m, f);
     add_availability(&m, f);
     add_jobs(&m, f, accounts);
-    add_estimate_accuracy(&m, f->promises);
+    add_estimate_accuracy(&m, f->estimate_accuracy);
     add_accounts(&m, f->accounts, accounts);
     gpu_metrics(&m, f);
     add_leases(&m, f);

@@ -83,14 +83,14 @@ struct metrics_input {
     metrics_slurm_job_fn slurm_job; /* may be NULL */
     void *holder_arg;               /* passed to both callbacks */
     int64_t slurm_sync_wall_us;     /* the last successful round of `divvy slurm sync`; 0: none */
-    const struct metrics_availability *rooms;
-    size_t room_count;
+    const struct metrics_availability *availability;
+    size_t availability_count;
     struct metrics_account *accounts; /* sorted and merged in place */
     size_t account_count;
     const struct metrics_jobs *jobs;
     size_t jobs_count;
     const uint64_t *ended; /* by enum job_state, since divvyd started */
-    const struct estimate_accuracy *promises;
+    const struct estimate_accuracy *estimate_accuracy;
     const struct duration_histogram *cycles, *commits;
     const struct metrics_steps *steps;
     const struct metrics_unmanaged *unmanaged;

@@ -445,7 +445,7 @@ static void write_xid(struct metrics *m, const struct series *s, const struct ro
                       const struct value *v)
 {
     AUTO(text) struct text labels = TEXT_INIT;
-    const char *words = v->whole ? xid_find(v->whole)->words : "No Error";
+    const char *words = v->whole ? xid_find(v->whole)->description : "No Error";
     text_addn(&labels, r->labels.buf, r->labels.len);
     metrics_label_u64(&labels, "err_code", v->whole);
     metrics_label(&labels, "err_msg", words[0] ? words : "Unknown Error");

@@ -19,10 +19,10 @@ static uint32_t count_fixed_idle(const struct search_gpu *c, const struct profil
 {
     uint32_t n = 0;
     for (size_t i = 0; i < c->piece_count; i++) {
-        const struct search_instance *piece = &c->pieces[i];
+        const struct search_instance *piece = &c->instances[i];
         bool whole = piece->count == 1 && c->from->gpu.slices[piece->first].full;
         n += piece->state == SEARCH_INSTANCE_IDLE && piece->profile == p && whole &&
-             (piece->kept || c->reconfig_paused) &&
+             (piece->pinned || c->reconfig_paused) &&
              !(c->reserved_units & occupancy_mask(p, piece->start));
     }
     return n;
@@ -33,7 +33,7 @@ static uint32_t count_creatable(const struct search_gpu *c, const struct profile
 {
     struct occupancy o = c->busy;
     uint32_t n = 0;
-    if (c->reconfig_paused || (!c->mig && !c->may_turn))
+    if (c->reconfig_paused || (!c->mig && !c->may_switch_mig))
         return 0;
     for (uint32_t i = 0; i < p->start_count; i++)
         if (occupancy_fits(&o, c->gpu_model, p, p->starts[i])) {
@@ -48,7 +48,8 @@ uint32_t availability_count_free(const struct search_gpu *c, const struct profil
     if (c->closed || c->held)
         return 0;
     if (!p)
-        return c->free && !c->no_whole && search_gpu_offers_whole(c) && (!c->mig || c->may_turn);
+        return c->free && !c->no_whole && search_gpu_offers_whole(c) &&
+               (!c->mig || c->may_switch_mig);
     return search_gpu_offers_slices(c) && !c->no_slices
                ? count_fixed_idle(c, p) + count_creatable(c, p)
                : 0;
@@ -163,7 +164,7 @@ struct availability availability_compute(const struct inventory *inv,
         struct place_rules then = rules ? *rules : (struct place_rules){ .bans = NULL };
         if (i > 1 && at_us == m.list[i - 2])
             continue;
-        then.kept = a->kept ? a->kept(a->arg, at_us) : NULL;
+        then.reserved = a->reserved ? a->reserved(a->arg, at_us) : NULL;
         AUTO(search_space) struct search_space s = SEARCH_SPACE_INIT;
         search_space_init(&s, inv, &then,
                           (struct search_view){ .at_boot_us = i ? at_us : INT64_MIN });

@@ -21,7 +21,7 @@ static bool fits_at(const struct query *l, int64_t at_us, bool beside_others, st
     struct place_rules rules = l->rules;
     struct plan plan;
     AUTO(search_space) struct search_space s = SEARCH_SPACE_INIT;
-    rules.kept = beside_others ? l->ahead->kept(l->ahead->arg, at_us) : NULL;
+    rules.reserved = beside_others ? l->ahead->reserved(l->ahead->arg, at_us) : NULL;
     search_space_init(&s, l->inv, &rules, (struct search_view){ .at_boot_us = at_us });
     if (search_take(&s, l->request) != search_task_count(l->request))
         return false;
@@ -78,7 +78,7 @@ static size_t first_alone(const struct query *l, const struct release_times *m)
 
 static bool room_at(const struct place_lookahead *a, int64_t at_us, const struct placement *p)
 {
-    return !a->room || a->room(a->arg, at_us, p);
+    return !a->allowed || a->allowed(a->arg, at_us, p);
 }
 
 /* Tests the request against the reservations and the caller's `room` check. */

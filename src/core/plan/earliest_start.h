@@ -21,8 +21,8 @@ typedef const struct reserved_capacity *(*reserved_capacity_fn)(void *arg, int64
 typedef bool (*place_allowed_fn)(void *arg, int64_t at_boot_us, const struct placement *p);
 
 struct place_lookahead {
-    reserved_capacity_fn kept;
-    place_allowed_fn room; /* NULL: always */
+    reserved_capacity_fn reserved;
+    place_allowed_fn allowed; /* NULL: always */
     void *arg;
     const int64_t *also; /* additional candidate times, in any order */
     size_t also_count;

@@ -361,7 +361,7 @@ static bool add_unknown(struct planning *p)
         if (!p->have[h].profile) {
             reason_add(&p->ret->refusal,
                        &(struct reason_clause){ .code = REASON_BESIDE_UNKNOWN_SLICE,
-                                                .asks = p->have[h].start });
+                                                .requested = p->have[h].start });
             return true;
         }
     return false;
@@ -370,7 +370,7 @@ static bool add_unknown(struct planning *p)
 static void refuse_impossible(struct planning *p)
 {
     AUTO(text) struct text t = TEXT_INIT;
-    wanted_instances_format(&t, p->gpu_model, p->want.asked);
+    wanted_instances_format(&t, p->gpu_model, p->want.requested);
     refuse(p, LAYOUT_IMPOSSIBLE, REASON_LAYOUT_IMPOSSIBLE, "", t.buf);
     if (wanted_instances_check_totals(p->gpu_model, &p->want, &p->ret->refusal) == 0 &&
         !add_overlap(p) && !add_unknown(p))
@@ -400,7 +400,7 @@ static void enable_mig(struct planning *p)
     bool on = p->gpu->mig_now && p->gpu->mig_pending;
     if (on)
         return;
-    p->ret->turn = 1;
+    p->ret->mig_switch = 1;
     (void)plan_add(&p->ret->steps, STEP_MIG_ON, p->gpu);
     if (!p->gpu->mig_now)
         (void)refuse_mode_change(p, REASON_MIG_ON_BUSY);
@@ -440,7 +440,7 @@ static void plan_whole(struct planning *p)
 {
     if (!p->gpu->mig_capable || (!p->gpu->mig_now && !p->gpu->mig_pending))
         return;
-    p->ret->turn = 0;
+    p->ret->mig_switch = 0;
     if (p->gpu->mig_now && refuse_mode_change(p, REASON_MIG_OFF_BUSY))
         return;
     for (size_t i = 0; p->gpu->mig_now && i < p->gpu->slice_count; i++)
@@ -462,9 +462,10 @@ static bool refuse_gpu(struct planning *p, int mig)
 {
     const struct gpu *c = p->gpu;
     if (c->health == GPU_RESET_REQUIRED)
-        refuse(p, LAYOUT_NEEDS_RESET, REASON_RESET_FIRST, "", c->trouble);
+        refuse(p, LAYOUT_NEEDS_RESET, REASON_RESET_FIRST, "", c->health_detail);
     else if (c->health != GPU_OK)
-        refuse(p, LAYOUT_UNREACHABLE, REASON_GPU_UNHEALTHY, gpu_health_name(c->health), c->trouble);
+        refuse(p, LAYOUT_UNREACHABLE, REASON_GPU_UNHEALTHY, gpu_health_name(c->health),
+               c->health_detail);
     else if (mig == 1 && !c->mig_capable)
         refuse(p, LAYOUT_INVALID, REASON_GPU_NO_MIG, "", gpu_model_short_name(&c->gpu_model));
     else if (mig == 1 && c->mig_now && (c->slices_fixed || !(c->known & KNOWN_SLICES)))
@@ -477,7 +478,7 @@ void layout_plan(const struct inventory_gpu *c, const struct layout_rule *w,
 {
     auto_free struct planning *p = mem_new(sizeof *p);
     int mig = layout_rule_mig_mode(w);
-    *ret = (struct layout_change){ .turn = -1 };
+    *ret = (struct layout_change){ .mig_switch = -1 };
     *p = (struct planning){
         .from = c, .gpu = &c->gpu, .gpu_model = &c->gpu.gpu_model, .rule = w, .ret = ret
     };

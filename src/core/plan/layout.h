@@ -61,7 +61,7 @@ struct layout_change {
     char warning[256];      /* a profile was matched under another name; or "" */
     /* BUSY only until another scheduler stops offering the GPU; never set by layout_plan */
     bool offered;
-    int turn;                                 /* MIG mode change: 1 enable, 0 disable, -1 none */
+    int mig_switch;                           /* MIG mode change: 1 enable, 0 disable, -1 none */
     uint32_t destroyed, moved, created, kept; /* slices; `moved` counts GPU instances */
     struct layout_slice_change *lines;
     size_t line_count, line_alloc;

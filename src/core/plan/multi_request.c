@@ -56,13 +56,13 @@ static bool place_pick(const struct inventory *inv, const struct place_rules *ru
     struct inventory alone = *inv;
     struct place_rules pinned = *rules;
     struct reserved_capacity kept =
-        rules->kept ? rules->kept[p->gpu] : (struct reserved_capacity){ 0 };
+        rules->reserved ? rules->reserved[p->gpu] : (struct reserved_capacity){ 0 };
     struct request one = *p->request;
     alone.gpus += p->gpu;
     alone.gpu_count = 1;
     kept.more.units |= ~occupancy_mask(p->profile, p->start);
     pinned.bans = rules->bans ? rules->bans + p->gpu : NULL;
-    pinned.kept = &kept;
+    pinned.reserved = &kept;
     one.count = 1;
     return place_request(&alone, &one, &pinned, ret_place, ret_plan, NULL) == PLACE_NOW;
 }
@@ -204,7 +204,7 @@ bool multi_request_place(const struct inventory *inv, const struct multi_request
     auto_free struct occupancy *used = mem_new((inv->gpu_count + 1) * sizeof *used);
     struct packing s = { .inv = inv, .rules = m->rules, .used = used };
     for (size_t i = 0; i < inv->gpu_count; i++)
-        used[i] = used_on(&inv->gpus[i], m->rules->kept ? &m->rules->kept[i] : NULL);
+        used[i] = used_on(&inv->gpus[i], m->rules->reserved ? &m->rules->reserved[i] : NULL);
     auto_free uint32_t *allowed = mem_new((m->count * inv->gpu_count + 1) * sizeof *allowed);
     for (size_t i = 0; i < m->count; i++) {
         uint32_t *row = allowed + i * inv->gpu_count;

@@ -42,8 +42,8 @@ struct reserved_capacity {
 };
 
 struct place_rules {
-    const enum gpu_restriction *bans;     /* one per GPU, in inventory order; NULL: none */
-    const struct reserved_capacity *kept; /* likewise */
+    const enum gpu_restriction *bans;         /* one per GPU, in inventory order; NULL: none */
+    const struct reserved_capacity *reserved; /* likewise */
     bool no_shares;     /* for leases, whose processes could not be attributed on a shared GPU */
     bool avoid_busy;    /* a share prefers a quiet GPU to the tightest fit */
     bool slices_of_all; /* ignore pools (layout tools); false: POOL_QUEUE only */

@@ -24,7 +24,7 @@ enum place_verdict place_counted_possible(const struct counted_gpus *b, const st
     if (gpus_of(r) <= b->gpus)
         return PLACE_LATER;
     set_reason(ret_why, (struct reason_clause){
-                            .code = REASON_FEW_GPUS, .asks = gpus_of(r), .max = b->gpus });
+                            .code = REASON_FEW_GPUS, .requested = gpus_of(r), .max = b->gpus });
     return PLACE_NEVER;
 }
 

@@ -306,7 +306,7 @@ void rejection_explain_never(const struct search_space *s, const struct request 
         refuse_need(s, asks, ret);
     else if (!serving && asks->kind == REQUEST_GPUS && asks->count > named)
         reason_add(ret, &(struct reason_clause){
-                            .code = REASON_FEW_GPUS, .asks = asks->count, .max = named });
+                            .code = REASON_FEW_GPUS, .requested = asks->count, .max = named });
     else if (!serving)
         refuse_mode(s, asks, ret);
     else

@@ -77,7 +77,7 @@ static bool is_reserved(const struct search_gpu *c, const struct search_instance
 {
     if (c->reserved_units & occupancy_mask(p->profile, p->start))
         return true;
-    return c->keeps_more && !p->kept &&
+    return c->keeps_more && !p->pinned &&
            !occupancy_fits(&c->busy, c->gpu_model, p->profile, p->start);
 }
 
@@ -85,7 +85,7 @@ static void offer_existing(struct choice *best, struct choice base)
 {
     struct search_gpu *c = base.gpu;
     for (size_t i = 0; i < c->piece_count; i++) {
-        const struct search_instance *p = &c->pieces[i];
+        const struct search_instance *p = &c->instances[i];
         if (p->state != SEARCH_INSTANCE_IDLE || p->profile != base.profile || p->count != 1 ||
             is_reserved(c, p))
             continue;
@@ -96,7 +96,8 @@ static void offer_existing(struct choice *best, struct choice base)
         base.piece = i;
         base.way = bare ? WAY_COMPLETE : WAY_REUSE;
         base.start = p->start;
-        base.lost = p->kept ? 0 : c->room - room_left(c, &c->busy, p->profile, p->start);
+        base.lost =
+            p->pinned ? 0 : c->free_placements - room_left(c, &c->busy, p->profile, p->start);
         offer(best, &base);
     }
 }
@@ -106,7 +107,7 @@ static void offer_ci(struct choice *best, struct choice base)
 {
     const struct search_gpu *c = base.gpu;
     for (size_t i = 0; i < c->piece_count; i++) {
-        const struct search_instance *p = &c->pieces[i];
+        const struct search_instance *p = &c->instances[i];
         bool idle = p->state == SEARCH_INSTANCE_IDLE;
         if (p->state == SEARCH_INSTANCE_DESTROYED || p->profile != base.profile ||
             (idle && is_reserved(c, p)))
@@ -119,8 +120,9 @@ static void offer_ci(struct choice *best, struct choice base)
             base.slice = k;
             base.way = WAY_REUSE;
             base.start = p->start;
-            base.lost =
-                idle && !p->kept ? c->room - room_left(c, &c->busy, p->profile, p->start) : 0;
+            base.lost = idle && !p->pinned
+                            ? c->free_placements - room_left(c, &c->busy, p->profile, p->start)
+                            : 0;
             offer(best, &base);
             break; /* the others are equivalent */
         }
@@ -132,20 +134,20 @@ static struct occupancy without(const struct search_gpu *c, uint32_t destroy)
     struct occupancy o = c->all;
     for (size_t i = 0; i < c->piece_count; i++)
         if (destroy >> i & 1)
-            occupancy_remove(&o, c->gpu_model, c->pieces[i].profile, c->pieces[i].start);
+            occupancy_remove(&o, c->gpu_model, c->instances[i].profile, c->instances[i].start);
     return o;
 }
 
 static bool is_destroyable(const struct search_instance *p)
 {
-    return p->state == SEARCH_INSTANCE_IDLE && !p->kept;
+    return p->state == SEARCH_INSTANCE_IDLE && !p->pinned;
 }
 
 static uint32_t idle_instances(const struct search_gpu *c)
 {
     uint32_t idle = 0;
     for (size_t i = 0; i < c->piece_count; i++)
-        if (is_destroyable(&c->pieces[i]))
+        if (is_destroyable(&c->instances[i]))
             idle |= UINT32_C(1) << i;
     return idle;
 }
@@ -155,8 +157,8 @@ static uint32_t in_the_way(const struct search_gpu *c, uint32_t units)
 {
     uint32_t bits = 0;
     for (size_t i = 0; i < c->piece_count; i++)
-        if (is_destroyable(&c->pieces[i]) &&
-            (occupancy_mask(c->pieces[i].profile, c->pieces[i].start) & units))
+        if (is_destroyable(&c->instances[i]) &&
+            (occupancy_mask(c->instances[i].profile, c->instances[i].start) & units))
             bits |= UINT32_C(1) << i;
     return bits;
 }
@@ -199,10 +201,11 @@ static void offer_new(struct choice *best, struct choice base)
 {
     struct search_gpu *c = base.gpu;
     const struct profile *p = base.profile;
-    if (c->reconfig_paused || (!c->mig && !c->may_turn))
+    if (c->reconfig_paused || (!c->mig && !c->may_switch_mig))
         return;
     bool idle = memcmp(&c->all, &c->busy, sizeof c->all) != 0;
-    uint32_t room_all = idle ? occupancy_free_placements(&c->all, c->gpu_model) : c->room;
+    uint32_t room_all =
+        idle ? occupancy_free_placements(&c->all, c->gpu_model) : c->free_placements;
     for (uint32_t k = 0; k < p->start_count; k++) {
         base.start = p->starts[k];
         if (!occupancy_fits(&c->busy, c->gpu_model, p, base.start) ||
@@ -211,7 +214,7 @@ static void offer_new(struct choice *best, struct choice base)
         struct occupancy o = without(c, base.destroy);
         base.destroyed = (uint32_t)__builtin_popcount(base.destroy);
         base.way = !c->mig ? WAY_TURN : base.destroy ? WAY_DESTROY : WAY_CREATE;
-        base.lost = c->room - room_left(c, &c->busy, p, base.start);
+        base.lost = c->free_placements - room_left(c, &c->busy, p, base.start);
         base.lost_idle = GPU_MODEL_PROFILES_MAX * GPU_MODEL_UNITS_MAX +
                          (idle ? room_all - room_left(c, &o, p, base.start) : base.lost);
         offer(best, &base);
@@ -232,7 +235,7 @@ static bool whole_choice(struct search_gpu *c, const struct request *r, struct c
     if (c->closed || c->left_out || c->held || c->used || c->no_whole || !c->free ||
         !search_gpu_offers_whole(c) || search_gpu_withholds_whole(c, r))
         return false;
-    if (c->mig && !c->may_turn)
+    if (c->mig && !c->may_switch_mig)
         return false;
     *ret = (struct choice){ .gpu = c,
                             .dominant = PPM,
@@ -276,7 +279,7 @@ static uint32_t score_lost(const struct choice *c)
 {
     const struct search_gpu *gpu = c->gpu;
     struct occupancy with = gpu->busy;
-    if (!c->profile || (c->way <= WAY_COMPLETE && gpu->pieces[c->piece].kept))
+    if (!c->profile || (c->way <= WAY_COMPLETE && gpu->instances[c->piece].pinned))
         return 0;
     occupancy_add(&with, gpu->gpu_model, c->profile, c->start);
     return occupancy_score(&gpu->busy, gpu->gpu_model) - occupancy_score(&with, gpu->gpu_model);
@@ -292,8 +295,8 @@ static uint32_t score_later(const struct search_gpu *c, const struct occupancy *
     uint32_t sum = LATER_NOW * occupancy_score(o, c->gpu_model);
     uint32_t n = LATER_NOW;
     for (size_t i = 0; i < c->piece_count; i++) {
-        const struct search_instance *p = &c->pieces[i];
-        if (!p->profile || p->kept ||
+        const struct search_instance *p = &c->instances[i];
+        if (!p->profile || p->pinned ||
             (p->state != SEARCH_INSTANCE_BUSY && p->state != SEARCH_INSTANCE_ASSIGNED))
             continue;
         struct occupancy left = *o;
@@ -326,9 +329,9 @@ static bool same_instances(const struct search_gpu *a, const struct search_gpu *
     bool same =
         a->piece_count == b->piece_count && strcmp(a->gpu_model->name, b->gpu_model->name) == 0;
     for (size_t i = 0; same && i < a->piece_count; i++) {
-        const struct search_instance *p = &a->pieces[i], *q = &b->pieces[i];
+        const struct search_instance *p = &a->instances[i], *q = &b->instances[i];
         same = p->profile && q->profile && p->profile->id == q->profile->id &&
-               p->start == q->start && p->state == q->state && p->kept == q->kept;
+               p->start == q->start && p->state == q->state && p->pinned == q->pinned;
     }
     return same;
 }
@@ -411,7 +414,8 @@ static void offer_gpu(struct choice *best, struct search_gpu *c, const struct re
 static void offer_share(struct choice *best, struct search_gpu *c, const struct request *r)
 {
     if (c->closed || c->left_out || c->held || c->used || c->no_slices ||
-        !search_gpu_offers_share(c, r) || r->mem_bytes > c->left_bytes || (c->mig && !c->may_turn))
+        !search_gpu_offers_share(c, r) || r->mem_bytes > c->left_bytes ||
+        (c->mig && !c->may_switch_mig))
         return;
     struct choice share = { .gpu = c,
                             .share = true,

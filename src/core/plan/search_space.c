@@ -55,15 +55,15 @@ static size_t add_instance(struct search_gpu *c, size_t first, struct search_vie
         busy = busy || taken;
         if (!taken && !c->held && !gpu->slices[i].full && !slice_is_bare(&gpu->slices[i]))
             p.free |= UINT32_C(1) << p.count;
-        p.kept =
-            p.kept || c->from->slices[i].adopted || (c->from->slices[i].in_use && !view.nobody);
+        p.pinned =
+            p.pinned || c->from->slices[i].adopted || (c->from->slices[i].in_use && !view.nobody);
         p.count++;
     }
     p.state = busy ? SEARCH_INSTANCE_BUSY : SEARCH_INSTANCE_IDLE;
     if (c->piece_count < SEARCH_INSTANCES_MAX / 2)
-        c->pieces[c->piece_count++] = p;
-    account_instance(c, &p, busy || p.kept);
-    c->keeps = c->keeps || p.kept;
+        c->instances[c->piece_count++] = p;
+    account_instance(c, &p, busy || p.pinned);
+    c->keeps = c->keeps || p.pinned;
     c->free = c->free && !busy;
     return first + p.count;
 }
@@ -122,10 +122,10 @@ static void open_gpu(struct search_gpu *c, const struct inventory *inv, size_t i
     for (size_t i = 0; c->mig && i < c->from->gpu.slice_count;)
         i = add_instance(c, i, view);
     add_shares(c, view);
-    if (rules && rules->kept && !view.nobody)
-        apply_reservation(c, &rules->kept[index]);
-    c->may_turn = may_turn(c, view);
-    c->room = occupancy_free_placements(&c->busy, c->gpu_model);
+    if (rules && rules->reserved && !view.nobody)
+        apply_reservation(c, &rules->reserved[index]);
+    c->may_switch_mig = may_turn(c, view);
+    c->free_placements = occupancy_free_placements(&c->busy, c->gpu_model);
 }
 
 void search_space_init(struct search_space *s, const struct inventory *inv,
@@ -182,11 +182,11 @@ static void add_assignment(struct search_space *s, struct search_assignment t)
 static void disable_mig(struct search_gpu *c)
 {
     if (c->mig) {
-        c->turn = MIG_SWITCH_OFF;
+        c->mig_switch = MIG_SWITCH_OFF;
         c->mig = false;
     }
     for (size_t i = 0; i < c->piece_count; i++)
-        c->pieces[i].state = SEARCH_INSTANCE_DESTROYED;
+        c->instances[i].state = SEARCH_INSTANCE_DESTROYED;
 }
 
 void search_assign_whole(struct search_space *s, struct search_gpu *c, uint32_t task)
@@ -208,23 +208,23 @@ void search_assign_share(struct search_space *s, struct search_gpu *c, uint64_t 
 void search_assign_instance(struct search_space *s, struct search_gpu *c, size_t piece,
                             uint32_t task)
 {
-    struct search_instance *p = &c->pieces[piece];
+    struct search_instance *p = &c->instances[piece];
     p->state = SEARCH_INSTANCE_ASSIGNED;
-    if (!p->kept)
+    if (!p->pinned)
         occupancy_add(&c->busy, c->gpu_model, p->profile, p->start);
-    c->room = occupancy_free_placements(&c->busy, c->gpu_model);
+    c->free_placements = occupancy_free_placements(&c->busy, c->gpu_model);
     add_assignment(s, (struct search_assignment){ .gpu = c, .piece = piece, .task = task });
 }
 
 void search_assign_ci(struct search_space *s, struct search_gpu *c, size_t piece, size_t slice,
                       uint32_t task)
 {
-    struct search_instance *p = &c->pieces[piece];
+    struct search_instance *p = &c->instances[piece];
     p->free &= ~(UINT32_C(1) << slice);
-    if (p->state == SEARCH_INSTANCE_IDLE && !p->kept)
+    if (p->state == SEARCH_INSTANCE_IDLE && !p->pinned)
         occupancy_add(&c->busy, c->gpu_model, p->profile, p->start);
     p->state = SEARCH_INSTANCE_BUSY; /* needs no MIG step */
-    c->room = occupancy_free_placements(&c->busy, c->gpu_model);
+    c->free_placements = occupancy_free_placements(&c->busy, c->gpu_model);
     add_assignment(
         s, (struct search_assignment){ .gpu = c, .piece = piece, .slice = slice, .task = task });
 }
@@ -235,15 +235,15 @@ void search_assign_new(struct search_space *s, struct search_gpu *c, const struc
     for (size_t i = 0; i < c->piece_count; i++) {
         if (!(destroy >> i & 1))
             continue;
-        c->pieces[i].state = SEARCH_INSTANCE_DESTROYED;
-        occupancy_remove(&c->all, c->gpu_model, c->pieces[i].profile, c->pieces[i].start);
+        c->instances[i].state = SEARCH_INSTANCE_DESTROYED;
+        occupancy_remove(&c->all, c->gpu_model, c->instances[i].profile, c->instances[i].start);
     }
     if (!c->mig) {
-        c->turn = MIG_SWITCH_ON;
+        c->mig_switch = MIG_SWITCH_ON;
         c->mig = true;
     }
     size_t piece = c->piece_count++;
-    c->pieces[piece] = (struct search_instance){
+    c->instances[piece] = (struct search_instance){
         .profile = p, .start = start, .units = p->units, .state = SEARCH_INSTANCE_IDLE
     };
     occupancy_add(&c->all, c->gpu_model, p, start);
@@ -300,13 +300,14 @@ static void write_create(const struct search_gpu *c, const struct search_instanc
 static void write_gpu(const struct search_gpu *c, struct plan *plan)
 {
     for (size_t i = 0; i < c->piece_count; i++)
-        if (c->pieces[i].state == SEARCH_INSTANCE_DESTROYED)
-            write_destroy(c, &c->pieces[i], plan);
-    if (c->turn != MIG_SWITCH_NONE)
-        (void)plan_add(plan, c->turn == MIG_SWITCH_ON ? STEP_MIG_ON : STEP_MIG_OFF, &c->from->gpu);
+        if (c->instances[i].state == SEARCH_INSTANCE_DESTROYED)
+            write_destroy(c, &c->instances[i], plan);
+    if (c->mig_switch != MIG_SWITCH_NONE)
+        (void)plan_add(plan, c->mig_switch == MIG_SWITCH_ON ? STEP_MIG_ON : STEP_MIG_OFF,
+                       &c->from->gpu);
     for (size_t i = 0; i < c->piece_count; i++)
-        if (c->pieces[i].state == SEARCH_INSTANCE_ASSIGNED)
-            write_create(c, &c->pieces[i], plan);
+        if (c->instances[i].state == SEARCH_INSTANCE_ASSIGNED)
+            write_create(c, &c->instances[i], plan);
 }
 
 /* Returns the allocation: a GPU, a share, an existing slice or a planned one. */
@@ -317,7 +318,7 @@ static struct allocation assigned_allocation(const struct search_assignment *t)
         return allocation_of_gpu(&from->gpu);
     if (t->share_bytes)
         return allocation_of_share(&from->gpu, t->share_bytes);
-    const struct search_instance *p = &t->gpu->pieces[t->piece];
+    const struct search_instance *p = &t->gpu->instances[t->piece];
     size_t at = p->first + t->slice;
     if (p->count && !slice_is_bare(&from->gpu.slices[at]))
         return allocation_of_slice(&from->gpu, &from->gpu.slices[at], from->slices[at].generation);

@@ -3,7 +3,7 @@
  *
  * It is built from an inventory for one request and then discarded. For each GPU it records whether
  * the search may use it (and if not, why), whether its MIG mode may change, its GPU instances
- * (`pieces`: idle, busy, assigned or to be destroyed) and two occupancies. core/plan/search.h makes
+ * (`instances`: idle, busy, assigned or to be destroyed) and two occupancies. core/plan/search.h makes
  * assignments in it, and those become a placement and a plan.
  *
  * Invariants: a busy instance never changes state. `busy` is the sum of the instances that must not
@@ -30,7 +30,7 @@ struct search_instance {
     uint32_t start, units;
     size_t first, count; /* its slices in the GPU's list; count 0: to be created */
     uint32_t free;       /* bit mask of its free slices, if it has several */
-    bool kept;           /* not created by Divvy: may be reused, never destroyed */
+    bool pinned;         /* not created by Divvy: may be reused, never destroyed */
     enum search_instance_state state;
 };
 
@@ -47,20 +47,20 @@ struct search_gpu {
     bool no_whole, no_slices; /* from struct reserved_capacity */
     bool keeps_more;
     uint32_t reserved_units;
-    bool held;                   /* held whole, by a holder or by this search */
-    bool free;                   /* neither the GPU nor a slice of it is held */
-    bool keeps;                  /* has kept instances, so its MIG mode is fixed */
-    bool may_turn;               /* its MIG mode may be switched now */
-    bool mig;                    /* MIG is enabled, taking `turn` into account */
-    bool used;                   /* this search has assigned part of it */
-    enum search_mig_switch turn; /* the mode change that this search plans */
-    uint32_t room;               /* occupancy_free_placements of `busy` */
-    bool no_share;               /* the rules forbid shares */
-    bool avoided;                /* a share goes here only if no quieter GPU has room */
-    uint64_t left_bytes;         /* shared GPU: memory still available for shares */
+    bool held;                         /* held whole, by a holder or by this search */
+    bool free;                         /* neither the GPU nor a slice of it is held */
+    bool keeps;                        /* has kept instances, so its MIG mode is fixed */
+    bool may_switch_mig;               /* its MIG mode may be switched now */
+    bool mig;                          /* MIG is enabled, taking `mig_switch` into account */
+    bool used;                         /* this search has assigned part of it */
+    enum search_mig_switch mig_switch; /* the mode change that this search plans */
+    uint32_t free_placements;          /* occupancy_free_placements of `busy` */
+    bool no_share;                     /* the rules forbid shares */
+    bool avoided;                      /* a share goes here only if no quieter GPU has room */
+    uint64_t left_bytes;               /* shared GPU: memory still available for shares */
     struct occupancy busy, all;
     size_t piece_count;
-    struct search_instance pieces[SEARCH_INSTANCES_MAX];
+    struct search_instance instances[SEARCH_INSTANCES_MAX];
 };
 
 /* The allocation for one task, or for one GPU of a multi-GPU task. */

@@ -111,7 +111,7 @@ static int refuse(struct reason *why, const struct reason_clause *c)
 static int refuse_profile(struct reason *why, enum reason_code code, const char *profile,
                           uint32_t asks)
 {
-    struct reason_clause c = { .code = code, .asks = asks };
+    struct reason_clause c = { .code = code, .requested = asks };
     text_fit(c.profile, sizeof c.profile, profile);
     return refuse(why, &c);
 }
@@ -184,7 +184,7 @@ static int check_place(const struct entry *r, struct reason *why)
         return 0;
     for (uint32_t i = 0; i < p->start_count; i++)
         text_addf(&all, "%s%u", i ? (i + 1 == p->start_count ? " or " : ", ") : "", p->starts[i]);
-    struct reason_clause c = { .code = REASON_PROFILE_START, .asks = r->piece->start };
+    struct reason_clause c = { .code = REASON_PROFILE_START, .requested = r->piece->start };
     text_fit(c.profile, sizeof c.profile, p->name);
     text_fit(c.text, sizeof c.text, all.buf);
     return refuse(why, &c);
@@ -215,7 +215,7 @@ static bool may_join(const struct entry *r, const struct solve_gi *gi)
 static void add_gi(struct entry *r)
 {
     struct wanted *w = r->ret;
-    w->asked[r->profile - r->gpu_model->profiles]++;
+    w->requested[r->profile - r->gpu_model->profiles]++;
     if (w->count == SOLVE_MAX)
         return; /* the totals exceed every GPU model */
     struct solve_gi *gi = &w->gis[w->count++];
@@ -277,7 +277,7 @@ int wanted_instances_resolve(const struct gpu_model *b, const struct layout_rule
     int code = 0;
     *ret = (struct wanted){ .count = 0 };
     for (size_t i = 0; code == 0 && i < w->piece_count; i++) {
-        list[i] = (struct entry){ .gpu_model = b, .piece = &w->pieces[i], .ret = ret };
+        list[i] = (struct entry){ .gpu_model = b, .piece = &w->slices[i], .ret = ret };
         code = resolve_entry(&list[i], why);
     }
     if (code == 0)
@@ -289,7 +289,7 @@ int wanted_instances_resolve(const struct gpu_model *b, const struct layout_rule
 
 static int beyond(struct reason *why, const char *what, uint64_t needs, uint32_t has)
 {
-    struct reason_clause c = { .code = REASON_SUM, .asks = needs, .max = has };
+    struct reason_clause c = { .code = REASON_SUM, .requested = needs, .max = has };
     text_fit(c.name, sizeof c.name, what);
     if (why)
         reason_add(why, &c);
@@ -298,7 +298,7 @@ static int beyond(struct reason *why, const char *what, uint64_t needs, uint32_t
 
 static int too_many(struct reason *why, const struct profile *p, uint32_t needs)
 {
-    struct reason_clause c = { .code = REASON_PROFILE_MAX, .asks = needs, .max = p->max };
+    struct reason_clause c = { .code = REASON_PROFILE_MAX, .requested = needs, .max = p->max };
     text_fit(c.profile, sizeof c.profile, p->name);
     if (why)
         reason_add(why, &c);
@@ -311,20 +311,20 @@ int wanted_instances_check_totals(const struct gpu_model *b, const struct wanted
     uint64_t units = 0, slices = 0, decoders = 0, encoders = 0, jpegs = 0, ofas = 0;
     for (uint32_t i = 0; i < b->profile_count; i++) {
         const struct profile *p = &b->profiles[i];
-        units += (uint64_t)w->asked[i] * p->units;
-        slices += (uint64_t)w->asked[i] * p->slices;
-        decoders += (uint64_t)w->asked[i] * p->decoders;
-        encoders += (uint64_t)w->asked[i] * p->encoders;
-        jpegs += (uint64_t)w->asked[i] * p->jpegs;
-        ofas += (uint64_t)w->asked[i] * p->ofas;
+        units += (uint64_t)w->requested[i] * p->units;
+        slices += (uint64_t)w->requested[i] * p->slices;
+        decoders += (uint64_t)w->requested[i] * p->decoders;
+        encoders += (uint64_t)w->requested[i] * p->encoders;
+        jpegs += (uint64_t)w->requested[i] * p->jpegs;
+        ofas += (uint64_t)w->requested[i] * p->ofas;
     }
     if (units > b->units)
         return beyond(why, "memory units", units, b->units);
     if (b->slices && slices > b->slices)
         return beyond(why, "compute slices", slices, b->slices);
     for (uint32_t i = 0; i < b->profile_count; i++)
-        if (b->profiles[i].max && w->asked[i] > b->profiles[i].max)
-            return too_many(why, &b->profiles[i], w->asked[i]);
+        if (b->profiles[i].max && w->requested[i] > b->profiles[i].max)
+            return too_many(why, &b->profiles[i], w->requested[i]);
     if (b->decoders && decoders > b->decoders)
         return beyond(why, "decoders", decoders, b->decoders);
     if (b->encoders && encoders > b->encoders)

@@ -12,7 +12,7 @@ struct wanted {
     struct solve_gi gis[SOLVE_MAX];
     size_t count;
     /* GPU instances per profile; may exceed the size of `gis` */
-    uint32_t asked[GPU_MODEL_PROFILES_MAX];
+    uint32_t requested[GPU_MODEL_PROFILES_MAX];
     char warning[256];
 };
 

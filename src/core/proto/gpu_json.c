@@ -211,7 +211,7 @@ json_t *gpu_to_json(const struct gpu *c)
     json_put_u64(j, "index", c->index);
     json_put(j, "minor", c->minor == UINT32_MAX ? json_null() : json_integer(c->minor));
     json_put_text(j, "health", gpu_health_name(c->health));
-    json_put_text(j, "trouble", c->trouble[0] ? c->trouble : NULL);
+    json_put_text(j, "trouble", c->health_detail[0] ? c->health_detail : NULL);
     json_put(j, "board", gpu_model_to_json(&c->gpu_model));
     json_put_bool(j, "mig_capable", c->mig_capable);
     json_put_bool(j, "mig_now", c->mig_now);
@@ -267,7 +267,7 @@ static int read_gpu(json_t *j, struct gpu *c, struct err *e)
     c->ordinal = (uint32_t)fields_u64(&f, "gpu", FIELD_REQUIRED, 0, UINT32_MAX, 0);
     fields_copy(&f, "uuid", FIELD_REQUIRED, c->uuid, sizeof c->uuid);
     fields_copy(&f, "bus_id", FIELD_OPTIONAL, c->bus_id, sizeof c->bus_id);
-    fields_copy(&f, "trouble", FIELD_OPTIONAL, c->trouble, sizeof c->trouble);
+    fields_copy(&f, "trouble", FIELD_OPTIONAL, c->health_detail, sizeof c->health_detail);
     c->index = fields_u32(&f, "index");
     c->minor = (uint32_t)fields_u64(&f, "minor", FIELD_OPTIONAL, 0, UINT32_MAX, UINT32_MAX);
     c->health = read_health(&f);

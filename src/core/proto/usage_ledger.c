@@ -17,7 +17,7 @@
 void usage_totals_add(struct usage_totals *to, const struct usage_totals *more)
 {
     to->parts += more->parts;
-    to->asked += more->asked;
+    to->requested += more->requested;
     to->held += more->held;
     to->compute += more->compute;
     to->mem += more->mem;
@@ -106,7 +106,7 @@ json_t *usage_totals_to_json(const struct usage_totals *h)
 {
     json_t *j = json_object();
     json_put_u64(j, "parts", h->parts);
-    put_hours(j, "asked_card_hours", h->asked);
+    put_hours(j, "asked_card_hours", h->requested);
     put_hours(j, "held_card_hours", h->held);
     put_hours(j, "compute_card_hours", h->compute);
     put_hours(j, "memory_card_hours", h->mem);
@@ -153,7 +153,7 @@ static int line_from_json(struct ledger *l, json_t *line, struct err *e)
     fields_open(&f, line, "a line of usage", e);
     const char *key = fields_text(&f, "key", FIELD_REQUIRED, 255);
     struct usage_totals h = { .parts = fields_u64(&f, "parts", FIELD_REQUIRED, 0, INT64_MAX, 0),
-                              .asked = hours(line, "asked_card_hours"),
+                              .requested = hours(line, "asked_card_hours"),
                               .held = hours(line, "held_card_hours"),
                               .compute = hours(line, "compute_card_hours"),
                               .mem = hours(line, "memory_card_hours"),

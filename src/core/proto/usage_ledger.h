@@ -27,7 +27,7 @@
 /* Totals in GPU·µs, except for `parts`. */
 struct usage_totals {
     uint64_t parts; /* number of allocations, counted on the day they end */
-    double asked, held;
+    double requested, held;
     double compute, mem; /* like `held`, but for the compute and memory fractions separately */
     double seen, idle;
     double measured, busy;

@@ -108,13 +108,13 @@ static void start(struct world *w, const struct sched_decision *d)
     r->compute_ppm = charge_compute_ppm(&d->place);
     r->mem_ppm = charge_mem_ppm(&d->place);
     if (r->start_us < 0 && run->estimate_us)
-        estimate_accuracy_add(&w->result->told, w->now.boot_us - run->estimate_us);
+        estimate_accuracy_add(&w->result->estimate_accuracy, w->now.boot_us - run->estimate_us);
     if (r->start_us < 0)
         r->start_us = w->now.wall_us;
-    r->cut_short = limit && limit < run->left_us;
+    r->timed_out = limit && limit < run->left_us;
     run->since_us = w->now.boot_us;
     event_queue_push(&w->ends, (struct replay_event){
-                                   .at_us = w->now.boot_us + (r->cut_short ? limit : run->left_us),
+                                   .at_us = w->now.boot_us + (r->timed_out ? limit : run->left_us),
                                    .job = job,
                                    .attempt = ++run->attempt });
     sched_start(w->queue, d->job_id, &d->place, r->share_ppm, w->now.boot_us);
@@ -193,7 +193,7 @@ static void start_jobs(struct world *w)
         start(w, &d);
         sched_decision_done(&d);
     }
-    if (w->policy->tells)
+    if (w->policy->estimate_starts)
         record_estimates(w);
 }
 

@@ -23,7 +23,7 @@ struct replay_policy {
     enum sched_account_policy inside; /* for accounts that are not in `branches` */
     int64_t default_time_us;          /* time limit for jobs without one; 0: none */
     bool work_lost;          /* a preempted job restarts; otherwise it resumes at no cost */
-    bool tells;              /* compute start estimates after each cycle and measure them; slower */
+    bool estimate_starts;    /* compute start estimates after each cycle and measure them; slower */
     const char *default_gpu; /* GPU type for requests without one; NULL: any */
     /* As for sched_set_account, sched_set_qos and sched_set_limits; borrowed. */
     const struct sched_account_config *branches;
@@ -41,16 +41,17 @@ struct replay_job {
     uint64_t share_ppm; /* dominant share of the last attempt, in ppm of a GPU */
     uint64_t compute_ppm, mem_ppm;
     uint32_t preempted; /* number of preemptions */
-    bool cut_short;     /* reached its time limit before it finished */
+    bool timed_out;     /* reached its time limit before it finished */
 };
 
 struct replay_result {
     struct replay_job *jobs; /* trace->count entries, in the order of the trace */
     uint32_t gpus;           /* number of GPUs */
     uint64_t cycles, starts, preemptions, recuts;
-    size_t never;                  /* jobs that can never start */
-    size_t over_limit;             /* those that fit the server but exceed the policy's limits */
-    struct estimate_accuracy told; /* with `tells`: the error of each job's first start estimate */
+    size_t never;      /* jobs that can never start */
+    size_t over_limit; /* those that fit the server but exceed the policy's limits */
+    struct estimate_accuracy
+        estimate_accuracy; /* with `estimate_starts`: the error of each job's first start estimate */
 };
 
 #define REPLAY_RESULT_INIT                                                                         \

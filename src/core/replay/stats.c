@@ -101,7 +101,7 @@ static void add_job(const struct trace_job *t, const struct replay_job *r, struc
                    held * (double)r->share_ppm / PPM / 3600);
     f->compute += held * (double)r->compute_ppm / PPM;
     f->mem += held * (double)r->mem_ppm / PPM;
-    f->cut_short += r->cut_short;
+    f->timed_out += r->timed_out;
 }
 
 static void find_worst(struct replay_stats *f, size_t least_jobs)
@@ -162,8 +162,8 @@ void replay_stats_compute(const struct trace *t, const struct replay_result *r,
     ret->over_limit = r->over_limit;
     ret->recuts = r->recuts;
     ret->preemptions = r->preemptions;
-    ret->told = estimate_accuracy_count(&r->told);
-    ret->late = r->told.late;
+    ret->estimated = estimate_accuracy_count(&r->estimate_accuracy);
+    ret->late = r->estimate_accuracy.late;
     ret->accounts = mem_new((t->accounts.count + 1) * sizeof *ret->accounts);
     for (size_t i = 0; i < t->accounts.count; i++)
         ret->accounts[i].name = t->accounts.words[i];

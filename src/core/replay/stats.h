@@ -32,7 +32,7 @@ struct replay_account {
 };
 
 struct replay_stats {
-    size_t jobs, never, over_limit, cut_short;
+    size_t jobs, never, over_limit, timed_out;
     double wait_mean_s, wait_p50_s, wait_p95_s, wait_max_s;
     double completion_mean_s, completion_p50_s, completion_p95_s;
     double slowdown_mean, slowdown_p95;
@@ -42,7 +42,7 @@ struct replay_stats {
     double jain;           /* 0 to 1 */
     double span_s;         /* first submission to last end */
     uint64_t recuts, preemptions;
-    uint64_t told, late; /* jobs with a start estimate, and those that started after it */
+    uint64_t estimated, late; /* jobs with a start estimate, and those that started after it */
     struct replay_account *accounts; /* in the order of the trace's names */
     size_t account_count;
 };

@@ -41,7 +41,7 @@ struct availability sched_availability(struct sched *s, const struct inventory *
         .sched = s, .inv = inv, .limit_us = limit_us ? limit_us : INT64_MAX, .now_us = now.boot_us
     };
     auto_free int64_t *ends = mem_new((b->count + b->closed_count + 1) * sizeof *ends);
-    struct place_lookahead ahead = { .kept = b->count || b->closed_count ? reserved_at : NULL,
+    struct place_lookahead ahead = { .reserved = b->count || b->closed_count ? reserved_at : NULL,
                                      .arg = &l,
                                      .also = ends };
     ahead.also_count = list_ends(b, ends);

@@ -103,13 +103,13 @@ void counted_reserve(struct sched *s, const struct counted_gpus *b, const struct
     p.from_us = at;
     p.until_us = later(at, e->limit_us);
     s->planned[s->planned_count++] = p;
-    node_add(&s->node.booked, &p.need);
+    node_add(&s->node.reserved, &p.need);
 }
 
 void counted_clear(struct sched *s)
 {
     while (s->planned_count > 0)
-        node_sub(&s->node.booked, &s->planned[--s->planned_count].need);
+        node_sub(&s->node.reserved, &s->planned[--s->planned_count].need);
 }
 
 void counted_claim(struct sched *s, const struct entry *e, int64_t now_us)

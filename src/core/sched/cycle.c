@@ -151,7 +151,7 @@ static void reserve_ahead_of(struct sched *s, const struct inventory *inv, const
 /* Reserves for the first job of a query, unless a limit has blocked its group in this cycle. */
 static void reserve(struct sched *s, const struct inventory *inv, struct entry *e, struct now now)
 {
-    if (reservation_find(s, e) == SIZE_MAX && !e->group->query->booked &&
+    if (reservation_find(s, e) == SIZE_MAX && !e->group->query->reserved_jobs &&
         e->group->limited < s->begun && !soft_limit_exceeded(s, inv, e->group, NULL))
         (void)fit_query_reserve(s, inv, e, now); /* on failure, the next job may get one */
 }
@@ -302,8 +302,10 @@ static enum place_verdict place_beside(struct sched *s, const struct inventory *
     bool kept =
         !is_short(s, e) && untimed_reservation_applies(s, e, s->timed_reservations.list[at].serial);
     struct place_rules rules = untimed_reservation_rules(s, kept);
-    struct node_view v = { .without = at, .first = only_before ? at : SIZE_MAX, .kept = kept };
-    rules.kept = reserved_capacity_of_others(s, inv, at, only_before, now);
+    struct node_view v = { .without = at,
+                           .first = only_before ? at : SIZE_MAX,
+                           .with_untimed = kept };
+    rules.reserved = reserved_capacity_of_others(s, inv, at, only_before, now);
     enum place_verdict verdict = balance_place(s, inv, e->group, &rules, &d->place, &d->plan);
     if (verdict != PLACE_NOW || node_runtime_us(s, inv, q, &d->place, v, now) >= e->limit_us)
         return verdict;
@@ -496,7 +498,7 @@ static bool try_preemptor(struct sched *s, const struct inventory *inv, struct n
     if (!e)
         return false;
     fit_query_refresh(s, inv, e->group->query);
-    rules.kept =
+    rules.reserved =
         inv->counted_gpus ? NULL : reserved_capacity_of_maintenance(s, inv, e->limit_us, now);
     *ret = (struct sched_decision){ .job_id = e->id };
     if (place_request(inv, &e->group->query->request, &rules, &ret->place, &ret->plan, NULL) ==

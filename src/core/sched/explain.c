@@ -277,9 +277,9 @@ static enum place_verdict try_place(struct sched *s, const struct inventory *inv
     struct place_rules rules = untimed_reservation_rules(s, with_bans);
     struct placement place = { .items = NULL };
     struct plan plan = { .steps = NULL };
-    rules.kept = level == LEVEL_UNRESERVED || inv->counted_gpus
-                     ? NULL
-                     : reserved_capacity_at_level(s, inv, level, now);
+    rules.reserved = level == LEVEL_UNRESERVED || inv->counted_gpus
+                         ? NULL
+                         : reserved_capacity_at_level(s, inv, level, now);
     enum place_verdict verdict =
         place_request(inv, &e->group->query->request, &rules, &place, &plan, ret_why);
     if (verdict == PLACE_NOW) {
@@ -324,7 +324,7 @@ static bool has_room(const struct inventory *inv, size_t gpu, const struct entry
 {
     struct placement place = { .items = NULL };
     struct plan plan = { .steps = NULL };
-    struct place_rules rules = { .kept = NULL };
+    struct place_rules rules = { .reserved = NULL };
     struct request one = e->group->query->request;
     struct inventory alone = *inv;
     one.count = 1;
@@ -497,7 +497,7 @@ static bool has_place(struct sched *s, const struct inventory *inv, const struct
 {
     struct sched_decision d;
     struct place_rules rules = untimed_reservation_rules(s, true);
-    rules.kept = inv->counted_gpus ? NULL : reserved_capacity_at_level(s, inv, level, now);
+    rules.reserved = inv->counted_gpus ? NULL : reserved_capacity_at_level(s, inv, level, now);
     if (place_request(inv, &e->group->query->request, &rules, &d.place, &d.plan, NULL) != PLACE_NOW)
         return false;
     if (!explain_node(s, inv, e, &d.place, now, x))
@@ -618,7 +618,7 @@ static bool explain_hard_limit(struct sched *s, const struct inventory *inv, con
     if (!e->group->counter_count)
         return false;
     size_t level = reservation_level(s, inv, e->limit_us, now);
-    rules.kept = inv->counted_gpus ? NULL : reserved_capacity_at_level(s, inv, level, now);
+    rules.reserved = inv->counted_gpus ? NULL : reserved_capacity_at_level(s, inv, level, now);
     over = limit_counters_check(e->group);
     if (!over.counter &&
         place_request(inv, &e->group->query->request, &rules, &place, &plan, NULL) == PLACE_NOW) {

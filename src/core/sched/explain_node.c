@@ -106,7 +106,7 @@ static void add_shortage(const struct sched *s, const struct inventory *inv,
     struct release g = last_release(s, p);
     reason_add(&x->reason,
                &(struct reason_clause){
-                   .code = codes[p->of], .asks = p->asks, .used = p->used, .max = p->has });
+                   .code = codes[p->of], .requested = p->asks, .used = p->used, .max = p->has });
     if (g.entry)
         add_release(&x->reason, inv, &g, now);
     if (!x->earliest_boot_us && g.entry && g.at_us < INT64_MAX)
@@ -121,7 +121,7 @@ static void add_exceeds_node(const struct sched *s, const struct node_need *n,
     bool memory = a.mem_bytes > node->mem_bytes;
     reason_add(&x->reason,
                &(struct reason_clause){ .code = memory ? REASON_MEMORY_NEVER : REASON_CPUS_NEVER,
-                                        .asks = memory ? a.mem_bytes : a.cpu_milli,
+                                        .requested = memory ? a.mem_bytes : a.cpu_milli,
                                         .max = memory ? node->mem_bytes : node->cpu_milli });
 }
 

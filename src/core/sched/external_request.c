@@ -31,9 +31,10 @@ enum place_verdict sched_place_external(struct sched *s, const struct inventory 
             bans[i] = own->bans[i];
         if (booked)
             kept[i] = booked[i];
-        if (own && own->kept)
-            add_kept(&kept[i], &own->kept[i]);
+        if (own && own->reserved)
+            add_kept(&kept[i], &own->reserved[i]);
     }
-    rules = (struct place_rules){ .bans = bans, .kept = kept, .no_shares = own && own->no_shares };
+    rules =
+        (struct place_rules){ .bans = bans, .reserved = kept, .no_shares = own && own->no_shares };
     return place_request(inv, r, &rules, ret_place, ret_plan, ret_why);
 }

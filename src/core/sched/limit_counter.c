@@ -180,8 +180,9 @@ static bool over(struct limit_excess *x, const struct limit_counter *m, enum lim
 {
     if (max == LIMIT_NONE || asks == 0 || used + asks <= max)
         return false;
-    *x =
-        (struct limit_excess){ .counter = m, .kind = kind, .used = used, .asks = asks, .max = max };
+    *x = (struct limit_excess){
+        .counter = m, .kind = kind, .used = used, .requested = asks, .max = max
+    };
     return true;
 }
 
@@ -319,7 +320,7 @@ static bool refuse(const struct limit_counter *m, int64_t limit_us, uint32_t job
     if (l->time_us > 0 && (limit_us <= 0 || limit_us > l->time_us)) {
         *x = (struct limit_excess){ .counter = m,
                                     .kind = LIMIT_TIME,
-                                    .asks = (uint64_t)(limit_us > 0 ? limit_us : 0),
+                                    .requested = (uint64_t)(limit_us > 0 ? limit_us : 0),
                                     .max = (uint64_t)l->time_us };
         return true;
     }
@@ -328,7 +329,7 @@ static bool refuse(const struct limit_counter *m, int64_t limit_us, uint32_t job
     if (l->submits == LIMIT_NONE || ahead + each <= each * (int64_t)l->submits)
         return false;
     *x = (struct limit_excess){
-        .counter = m, .kind = LIMIT_SUBMITS, .used = l->submits, .asks = 1, .max = l->submits
+        .counter = m, .kind = LIMIT_SUBMITS, .used = l->submits, .requested = 1, .max = l->submits
     };
     *ret_frees_us = now_us + ahead + each - each * (int64_t)l->submits;
     return true;
@@ -399,8 +400,9 @@ int64_t limit_excess_ends_us(const struct sched *s, const struct limit_excess *x
     }
     qsort(releases, n, sizeof *releases, by_end);
     uint64_t used = x->used;
-    uint64_t asks =
-        x->asks < x->max ? x->asks : x->max; /* a larger job may run when the user has no other */
+    uint64_t asks = x->requested < x->max
+                        ? x->requested
+                        : x->max; /* a larger job may run when the user has no other */
     for (size_t i = 0; i < n; i++) {
         used -= releases[i].amount < used ? releases[i].amount : used;
         if (used + asks <= x->max) {
@@ -419,7 +421,7 @@ struct reason_clause limit_excess_clause(const struct limit_excess *x)
                                .scope = m->limit_scope->scope,
                                .job = x->reserved_for,
                                .length_us = m->limit_scope->over_us,
-                               .asks = x->asks,
+                               .requested = x->requested,
                                .used = x->used,
                                .max = x->max };
     if (x->kind == LIMIT_SUBMITS)

@@ -57,7 +57,7 @@ struct limit_excess {
     const struct limit_counter *counter; /* NULL: nothing is exceeded */
     enum limit_kind kind;
     uint32_t slice; /* LIMIT_SLICES: index in limits->slices */
-    uint64_t used, asks, max;
+    uint64_t used, requested, max;
     const char *waits; /* the limit applies only while this user waits (soft_limit.h); or NULL */
     uint64_t reserved_for; /* the rest of the limit is reserved for this job; 0: none */
 };

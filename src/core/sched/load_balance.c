@@ -32,7 +32,7 @@ static bool is_awaited(const struct sched *s, const struct inventory *inv,
     for (size_t i = 0; i < p->count; i++) {
         const struct inventory_gpu *c = inventory_gpu(inv, p->items[i].ordinal);
         for (const struct fit_query *q = s->queries; q; q = q->next)
-            if (q != own && (q->waiting.count || q->booked) && !q->never &&
+            if (q != own && (q->waiting.count || q->reserved_jobs) && !q->never &&
                 displaces(c, p->items[i].mem_bytes, &q->request))
                 return true;
     }

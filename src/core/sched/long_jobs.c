@@ -46,7 +46,7 @@ bool long_jobs_exceeded(const struct limit_counter *m, uint64_t compute_ppm, uin
                                   .kind = total > m->compute_ppm + compute_ppm ? LIMIT_MEMORY
                                                                                : LIMIT_COMPUTE,
                                   .used = used,
-                                  .asks = asks,
+                                  .requested = asks,
                                   .max = max,
                                   .reserved_for = full ? 0 : m->first_job };
     return true;

@@ -61,7 +61,7 @@ struct node_need node_need_requested(const struct sched *s, const struct sched_j
         n.cpu_milli = times(job->cpu_milli, tasks, MOST_MILLI);
     if (has->mem_bytes)
         n.mem_bytes = times(job->mem_bytes, tasks, MOST_BYTES);
-    if (has->jobs && job->request.kind == REQUEST_NOTHING && !job->attached && !job->aside)
+    if (has->jobs && job->request.kind == REQUEST_NOTHING && !job->attached && !job->exempt)
         n.jobs = 1;
     return n;
 }
@@ -293,7 +293,7 @@ static bool fits_beside_all(const struct sched *s, const struct node_need *n)
     struct node_need sum = s->node.held;
     if (!needs_any(n))
         return true;
-    node_add(&sum, &s->node.booked);
+    node_add(&sum, &s->node.reserved);
     if (s->reservation.entry) {
         struct node_need kept = untimed_need(s);
         node_add(&sum, &kept);
@@ -436,7 +436,7 @@ static struct node_need used_at(const struct sched *s, const struct node_view *v
     for (size_t i = 0; i < slot_count(s); i++)
         if (slot_at(s, v, i, &slot) && slot.from_us <= at_us && at_us < slot.until_us)
             node_add(&used, slot.need);
-    if (v->kept && s->reservation.entry) {
+    if (v->with_untimed && s->reservation.entry) {
         struct node_need kept = untimed_need(s);
         node_add(&used, &kept);
     }
@@ -464,7 +464,7 @@ static int64_t most_us(const struct sched *s, const struct node_need *n, const s
                        bool beside_kept, int64_t now_us)
 {
     struct node_view today = *v;
-    today.kept = v->kept && beside_kept;
+    today.with_untimed = v->with_untimed && beside_kept;
     struct node_need used = used_at(s, &today, NOW, now_us);
     if (!fits(s, n, &used))
         return 0;
@@ -480,7 +480,7 @@ int64_t node_max_runtime_us(struct sched *s, const struct node_need *n, struct n
     list_ends(s);
     struct node_need got = node_need_shrink(s, n, &s->node.held);
     int64_t most = most_us(s, &got, &v, true, now.boot_us);
-    if (!v.kept || !s->reservation.entry)
+    if (!v.with_untimed || !s->reservation.entry)
         return most;
     /* Short jobs may backfill the untimed reservation. */
     int64_t shorter = most_us(s, &got, &v, false, now.boot_us);
@@ -533,16 +533,16 @@ int sched_node_check(const struct sched *s, const struct sched_job *job, struct 
     struct reason_clause c = { .code = REASON_MEMORY_ASKED,
                                .used = gpu_bytes,
                                .count = request_tasks(&job->request),
-                               .asks = requested.mem_bytes,
+                               .requested = requested.mem_bytes,
                                .each = job->mem_bytes,
                                .max = node->mem_bytes };
     if (requested.mem_bytes <= node->mem_bytes) {
         c.code = REASON_CPUS_ASKED;
-        c.asks = requested.cpu_milli;
+        c.requested = requested.cpu_milli;
         c.each = job->cpu_milli;
         c.max = node->cpu_milli;
     }
-    if (c.asks <= c.max)
+    if (c.requested <= c.max)
         return 0;
     if (ret_why) {
         ret_why->count = 0;

@@ -41,26 +41,26 @@ struct node_end {
 };
 
 struct node {
-    struct node_need held;   /* by running jobs */
-    struct node_need booked; /* by jobs with a reservation */
-    uint32_t gpus;           /* in the last inventory seen */
-    uint64_t unified_bytes;  /* its unified_budget_bytes */
-    bool recount;            /* the needs of running jobs are out of date */
-    bool stale;              /* `ends` is out of date */
-    struct node_end *ends;   /* ascending */
+    struct node_need held;     /* by running jobs */
+    struct node_need reserved; /* by jobs with a reservation */
+    uint32_t gpus;             /* in the last inventory seen */
+    uint64_t unified_bytes;    /* its unified_budget_bytes */
+    bool recount;              /* the needs of running jobs are out of date */
+    bool stale;                /* `ends` is out of date */
+    struct node_end *ends;     /* ascending */
     size_t end_count, end_alloc;
 };
 
 /* Selects the reservations to count. */
 struct node_view {
-    size_t without; /* exclude this index */
-    size_t first;   /* count only indices below this */
-    bool kept;      /* also count the untimed reservation */
+    size_t without;    /* exclude this index */
+    size_t first;      /* count only indices below this */
+    bool with_untimed; /* also count the untimed reservation */
 };
 #define NODE_VIEW_ALL                                                                              \
     (struct node_view)                                                                             \
     {                                                                                              \
-        .without = SIZE_MAX, .first = SIZE_MAX, .kept = true                                       \
+        .without = SIZE_MAX, .first = SIZE_MAX, .with_untimed = true                               \
     }
 
 void node_done(struct node *n);

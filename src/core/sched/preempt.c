@@ -341,7 +341,7 @@ bool preempt_place(struct sched *s, const struct inventory *inv, const struct en
                node_fits_without_leaving(s, &least) && !is_over(s, e, NULL);
     }
     AUTO(inventory) struct inventory copy = { .gpus = NULL };
-    struct place_rules rules = { .kept =
+    struct place_rules rules = { .reserved =
                                      reserved_capacity_of_maintenance(s, inv, e->limit_us, now) };
     preempt_inventory_after(s, inv, now, &copy);
     if (place_request(&copy, &e->group->query->request, &rules, &place, &plan, NULL) != PLACE_NOW)

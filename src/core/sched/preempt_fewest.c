@@ -103,7 +103,7 @@ static bool begin_gpus(struct preempt_search *a)
     a->gpus = mem_new((n + 1) * sizeof *a->gpus);
     a->bans = mem_new((n + 1) * sizeof *a->bans);
     a->kept = kept && n ? mem_dup(kept, n * sizeof *kept) : NULL;
-    a->rules = (struct place_rules){ .bans = a->bans, .kept = a->kept };
+    a->rules = (struct place_rules){ .bans = a->bans, .reserved = a->kept };
     for (size_t i = 0; i < n; i++) {
         enumerable = enumerable && list_on(a, &a->copy.gpus[i], &a->gpus[i]);
         a->bans[i] = RESTRICT_ALL;

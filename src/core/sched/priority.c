@@ -382,11 +382,11 @@ static struct entry *first_unreserved(struct sched *s, const struct inventory *i
     struct fit_query *q = sh->query;
     if (!sh->first || q->undated == s->cycle || fit_query_result(s, q) == FIT_NEVER ||
         sh->limited >= s->begun || is_stopped(s, inv, sh) ||
-        (sh->booked && !limit_counters_allow_jobs(sh, sh->booked + 1)))
+        (sh->reserved_jobs && !limit_counters_allow_jobs(sh, sh->reserved_jobs + 1)))
         return NULL;
-    if (!sh->booked && sh->first != s->reservation.entry)
+    if (!sh->reserved_jobs && sh->first != s->reservation.entry)
         return sh->first;
-    for (uint32_t i = 0; i <= sh->booked + 1; i++) {
+    for (uint32_t i = 0; i <= sh->reserved_jobs + 1; i++) {
         struct entry *e = job_tree_at(sh->root, i);
         if (e && reservation_find(s, e) == SIZE_MAX && e != s->reservation.entry)
             return e;

@@ -203,7 +203,7 @@ enum place_verdict fit_query_place(struct sched *s, const struct inventory *inv,
                                    struct sched_decision *ret)
 {
     struct place_rules rules = untimed_reservation_rules(s, with_bans);
-    rules.kept = inv->counted_gpus ? NULL : reserved_capacity_at_level(s, inv, level, now);
+    rules.reserved = inv->counted_gpus ? NULL : reserved_capacity_at_level(s, inv, level, now);
     uint64_t key = mix(signature_of(s, inv, q), rules.bans ? ASKED_UNRESERVED : ASKED_ALL);
     return place_cached(s, inv, q, starting, &rules, mix(key, level), &ret->place, &ret->plan);
 }

@@ -49,7 +49,9 @@ static bool room_ahead(void *arg, int64_t at_boot_us, const struct placement *p)
     const struct ahead *a = arg;
     struct node_need need =
         p ? node_need_for_placement(a->s, a->query, p) : node_need_min(a->s, a->query);
-    struct node_view v = { .without = a->span.without, .first = a->span.first, .kept = a->kept };
+    struct node_view v = { .without = a->span.without,
+                           .first = a->span.first,
+                           .with_untimed = a->kept };
     return node_fits_from(a->s, &need, v, at_boot_us, a->limit_us);
 }
 
@@ -135,7 +137,7 @@ static bool search(struct sched *s, const struct inventory *inv, struct entry *e
         mem_new((s->timed_reservations.count + s->timed_reservations.closed_count + more + 1) *
                 sizeof *ends);
     struct place_lookahead ahead = {
-        .kept = reserved_ahead, .room = room_ahead, .arg = &a, .also = ends
+        .reserved = reserved_ahead, .allowed = room_ahead, .arg = &a, .also = ends
     };
     a.span.without = position.taken ? position.at : SIZE_MAX;
     a.span.first = all ? SIZE_MAX : position.at;
@@ -181,9 +183,9 @@ static void insert(struct sched *s, size_t at, const struct reservation *b)
     all->count++;
     all->stale = true;
     all->dropped |= at + 1 < all->count; /* later ones may have to move */
-    node_add(&s->node.booked, &b->need);
-    b->entry->group->query->booked++;
-    b->entry->group->booked++;
+    node_add(&s->node.reserved, &b->need);
+    b->entry->group->query->reserved_jobs++;
+    b->entry->group->reserved_jobs++;
 }
 
 /* ---- order ---- */
@@ -303,9 +305,9 @@ bool reservation_push_tentative(struct sched *s, const struct inventory *inv, st
 
 static void uncount(struct sched *s, const struct reservation *b)
 {
-    b->entry->group->query->booked--;
-    b->entry->group->booked--;
-    node_sub(&s->node.booked, &b->need);
+    b->entry->group->query->reserved_jobs--;
+    b->entry->group->reserved_jobs--;
+    node_sub(&s->node.reserved, &b->need);
     s->timed_reservations.stale = true;
 }
 
@@ -355,8 +357,8 @@ static void replace(struct sched *s, size_t at, const struct reservation *b)
 {
     struct reservation *old = &s->timed_reservations.list[at];
     reservation_note_freed(s, &old->place, old->until_us);
-    node_sub(&s->node.booked, &old->need);
-    node_add(&s->node.booked, &b->need);
+    node_sub(&s->node.reserved, &old->need);
+    node_add(&s->node.reserved, &b->need);
     placement_done(&old->place);
     *old = *b;
     s->timed_reservations.stale = true;
@@ -402,7 +404,7 @@ void reservation_started(struct sched *s, const struct entry *e, const struct pl
 
 size_t reservation_find(const struct sched *s, const struct entry *e)
 {
-    for (size_t i = 0; e->group->query->booked && i < s->timed_reservations.count; i++)
+    for (size_t i = 0; e->group->query->reserved_jobs && i < s->timed_reservations.count; i++)
         if (s->timed_reservations.list[i].entry == e)
             return i;
     return SIZE_MAX;
@@ -410,7 +412,7 @@ size_t reservation_find(const struct sched *s, const struct entry *e)
 
 size_t reservation_find_by_query(const struct sched *s, const struct fit_query *q)
 {
-    for (size_t i = 0; q->booked && i < s->timed_reservations.count; i++)
+    for (size_t i = 0; q->reserved_jobs && i < s->timed_reservations.count; i++)
         if (s->timed_reservations.list[i].entry->group->query == q)
             return i;
     return SIZE_MAX;
@@ -489,7 +491,7 @@ static bool node_holds(struct sched *s, size_t at)
 {
     const struct reservation *b = &s->timed_reservations.list[at];
     struct node_view v = { .without = at, .first = at };
-    v.kept = untimed_reservation_applies(s, b->entry, b->serial);
+    v.with_untimed = untimed_reservation_applies(s, b->entry, b->serial);
     return node_fits_from(s, &b->need, v, b->from_us, b->entry->limit_us);
 }
 
@@ -529,8 +531,8 @@ static void assign(struct sched *s, size_t at, struct entry *e)
     int64_t until_us = later(b->from_us, e->limit_us);
     if (until_us < b->until_us)
         reservation_note_freed(s, &b->place, b->until_us); /* the rest is free for later ones */
-    b->entry->group->booked--;
-    e->group->booked++;
+    b->entry->group->reserved_jobs--;
+    e->group->reserved_jobs++;
     b->entry = e;
     b->until_us = until_us;
     b->transferred = true;
@@ -642,12 +644,12 @@ void reservations_update(struct sched *s, const struct inventory *inv, struct no
 {
     struct reservations *all = &s->timed_reservations;
     uint64_t key = capacity_digest(inv);
-    if (key != all->room)
+    if (key != all->digest)
         reservation_note_freed(s, NULL, 0);
     for (size_t i = 0; i < all->count;)
         i += update_one(s, inv, i, now);
     all->fresh = (struct freed_capacity){ .gpus = 0 };
-    all->room = key;
+    all->digest = key;
     all->stale = true;
 }
 

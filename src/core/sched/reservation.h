@@ -59,7 +59,7 @@ struct reservations {
     size_t closed_count;
     bool dropped;                /* the list changed, so cached results may be stale */
     struct freed_capacity fresh; /* since the last update */
-    uint64_t room;               /* digest of the GPU state at the last update */
+    uint64_t digest;             /* digest of the GPU state at the last update */
     struct suspended_reservation lost[SCHED_RESERVATIONS_MAX]; /* by serial */
     size_t lost_count;
     uint64_t last_serial;

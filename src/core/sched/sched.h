@@ -248,7 +248,7 @@ struct sched_job {
     uint64_t order;         /* queue position within the account; 0: the job ID */
     int64_t submit_us;      /* boot time; used for the age and the submission rate */
     double attained_gpu_us; /* attained service of earlier attempts */
-    bool aside;             /* has no GPU and is exempt from sched_node.jobs */
+    bool exempt;            /* has no GPU and is exempt from sched_node.jobs */
     uint32_t tasks;         /* for sched_admit: jobs submitted together; 0: one */
 };
 
@@ -495,7 +495,7 @@ struct sched_reservation {
     const struct placement *place; /* NULL if untimed */
     const uint32_t *gpus;          /* ordinals of the GPUs, if untimed */
     size_t gpu_count;
-    bool told; /* only an estimate; nothing is reserved */
+    bool estimate_only; /* only an estimate; nothing is reserved */
 };
 /*
  * Returns the i-th entry as of the last cycle, reservations first, or false at the end. Counted

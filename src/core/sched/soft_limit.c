@@ -6,7 +6,7 @@
 
 void soft_limit_invalidate(struct sched *s)
 {
-    s->soft_limit.looked = s->soft_limit.open = s->soft_limit.long_jobs_current = false;
+    s->soft_limit.up_to_date = s->soft_limit.open = s->soft_limit.long_jobs_current = false;
 }
 
 void soft_limit_refresh(struct sched *s, const struct inventory *inv)
@@ -48,7 +48,7 @@ static bool waits_within(struct sched *s, const struct inventory *inv, const str
 static void find_waiting(struct sched *s, const struct inventory *inv)
 {
     struct soft_limit *l = &s->soft_limit;
-    l->looked = true;
+    l->up_to_date = true;
     l->waits[0] = l->waits[1] = NULL;
     for (size_t i = 0; i < s->leaf_count; i++)
         for (const struct job_group *sh = s->leaves[i]->first ? s->leaves[i]->groups : NULL; sh;
@@ -71,14 +71,14 @@ bool soft_limit_exceeded(struct sched *s, const struct inventory *inv, const str
     const struct limit_counter *m = of_user(s, sh);
     if (!is_over(s, m, sh))
         return false;
-    if (!s->soft_limit.looked)
+    if (!s->soft_limit.up_to_date)
         find_waiting(s, inv);
     const struct limit_counter *waits = s->soft_limit.waits[s->soft_limit.waits[0] == m];
     if (waits && ret_over)
         *ret_over = (struct limit_excess){ .counter = m,
                                            .kind = LIMIT_COMPUTE,
                                            .used = m->compute_ppm,
-                                           .asks = sh->query->need.compute_ppm,
+                                           .requested = sh->query->need.compute_ppm,
                                            .max = s->soft_limit.max_ppm,
                                            .waits = waits->user };
     return waits;

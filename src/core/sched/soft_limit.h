@@ -23,7 +23,7 @@
 struct soft_limit {
     uint64_t max_ppm;                     /* the limit, in ppm of one GPU; 0: none */
     const struct limit_counter *waits[2]; /* up to two users with a pending job within the limit */
-    bool looked;                          /* `waits` is up to date */
+    bool up_to_date;                      /* `waits` is up to date */
     bool long_jobs_current;               /* long_jobs_update has run since the last change */
     bool open;                            /* second pass: jobs over the limit may start */
 };

@@ -49,7 +49,7 @@ struct fit_query {
     struct fit_query *next, *before; /* list of all queries */
     uint32_t groups;                 /* number of groups that use it */
     struct heap waiting;             /* its groups with pending jobs, by shortest time limit */
-    uint32_t booked;                 /* number of its jobs that have a reservation */
+    uint32_t reserved_jobs;          /* number of its jobs that have a reservation */
     uint64_t undated; /* the cycle in which no start time was found for another job */
     uint64_t cycle;   /* the cycle in which `answer` was set */
     enum fit_result answer;
@@ -66,12 +66,12 @@ struct job_group {
     struct job_group *next; /* the next group of the leaf */
     struct fit_query *query;
     struct sched_qos *qos;
-    struct entry *first;  /* its first pending job; NULL: none */
-    uint64_t first_order; /* the queue position of `first` */
-    int64_t shortest_us;  /* the shortest pending time limit; INT64_MAX: none */
-    uint64_t limited;     /* the cycle in which a limit blocked it */
-    uint32_t slot;        /* index in query->waiting */
-    uint32_t booked;      /* number of its jobs that have a reservation */
+    struct entry *first;    /* its first pending job; NULL: none */
+    uint64_t first_order;   /* the queue position of `first` */
+    int64_t shortest_us;    /* the shortest pending time limit; INT64_MAX: none */
+    uint64_t limited;       /* the cycle in which a limit blocked it */
+    uint32_t slot;          /* index in query->waiting */
+    uint32_t reserved_jobs; /* number of its jobs that have a reservation */
     uint32_t counter_count;
     uint32_t nice; /* of all its jobs */
     struct fairshare_leaf *leaf;

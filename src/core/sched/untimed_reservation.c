@@ -233,7 +233,7 @@ bool untimed_reservation_create(struct sched *s, const struct inventory *inv, st
 static struct sched_reservation public_view(const struct reservation *b, bool told)
 {
     return (struct sched_reservation){
-        .job_id = b->entry->id, .when_us = b->from_us, .place = &b->place, .told = told
+        .job_id = b->entry->id, .when_us = b->from_us, .place = &b->place, .estimate_only = told
     };
 }
 

@@ -24,7 +24,7 @@ uint64_t enforce_threshold_bytes(uint64_t share_limit_bytes)
 
 int64_t enforce_deadline_us(const struct enforce_record *r)
 {
-    return r->told_us + 10 * CLOCK_SECOND;
+    return r->warned_us + 10 * CLOCK_SECOND;
 }
 
 static bool is_over(const struct enforce_job *s)
@@ -42,12 +42,12 @@ static enum enforce_action check_job(struct enforce_job *s, int64_t now_us)
         return ENFORCE_WITHIN_LIMIT;
     if (!r->over_us)
         r->over_us = now_us;
-    if (!r->told_us && now_us - r->over_us >= WARN_US) {
-        r->told_us = now_us;
+    if (!r->warned_us && now_us - r->over_us >= WARN_US) {
+        r->warned_us = now_us;
         return ENFORCE_WARN;
     }
-    return r->told_us && now_us - r->told_us >= TERMINATE_US ? ENFORCE_TERMINATE
-                                                             : ENFORCE_OVER_LIMIT;
+    return r->warned_us && now_us - r->warned_us >= TERMINATE_US ? ENFORCE_TERMINATE
+                                                                 : ENFORCE_OVER_LIMIT;
 }
 
 static uint64_t excess(const struct enforce_job *s)
@@ -61,13 +61,13 @@ static void terminate_worst(struct enforce_job *jobs, size_t count)
     struct enforce_job *worst = NULL;
     for (size_t i = 0; i < count; i++) {
         struct enforce_job *s = &jobs[i];
-        if (s->word == ENFORCE_TERMINATE || (s->ending && is_over(s)))
+        if (s->action == ENFORCE_TERMINATE || (s->ending && is_over(s)))
             return;
-        if (s->word != ENFORCE_WITHIN_LIMIT && (!worst || excess(s) > excess(worst)))
+        if (s->action != ENFORCE_WITHIN_LIMIT && (!worst || excess(s) > excess(worst)))
             worst = s;
     }
     if (worst)
-        worst->word = ENFORCE_TERMINATE;
+        worst->action = ENFORCE_TERMINATE;
 }
 
 static uint64_t growth(const struct enforce_processes *before, const struct enforce_process *p)
@@ -100,7 +100,7 @@ void enforce_check(const struct enforce_gpu *c, struct enforce_job *jobs, size_t
                    int64_t now_us)
 {
     for (size_t i = 0; i < count; i++)
-        jobs[i].word = check_job(&jobs[i], now_us);
+        jobs[i].action = check_job(&jobs[i], now_us);
     if (c->total_bytes && c->free_bytes < c->total_bytes / FULL_DIVISOR)
         terminate_worst(jobs, count);
 }

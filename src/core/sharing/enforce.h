@@ -31,9 +31,9 @@ enum enforce_action {
 
 /* A job's violation record on one GPU. Initially zero. */
 struct enforce_record {
-    int64_t over_us; /* first of the consecutive readings over the limit; 0: within it */
-    int64_t told_us; /* time of the warning; 0: not warned */
-    int64_t seen_us; /* the last reading */
+    int64_t over_us;   /* first of the consecutive readings over the limit; 0: within it */
+    int64_t warned_us; /* time of the warning; 0: not warned */
+    int64_t seen_us;   /* the last reading */
 };
 
 /* A job with a share of the GPU. */
@@ -43,7 +43,7 @@ struct enforce_job {
     uint64_t held_bytes;
     bool ending; /* already being terminated, for any reason */
     struct enforce_record record;
-    enum enforce_action word; /* output: the action to take */
+    enum enforce_action action; /* output: the action to take */
 };
 
 struct enforce_gpu {

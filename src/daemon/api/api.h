@@ -214,7 +214,7 @@ struct api_ops {
      * Responds with the inventory (api_respond_json) after a new poll of the driver, or with the
      * last known one if no poll succeeds within seconds.
      */
-    void (*look)(void *ctx, struct api_request *req);
+    void (*refresh)(void *ctx, struct api_request *req);
 
     void (*daemon)(void *ctx, struct daemon_view *ret);
 

@@ -87,7 +87,7 @@ static int get_inventory(struct route_call *c, struct err *e)
     int r = api_read_inventory(c->parameters, c->parameter_count, &fresh, e);
     if (r == 0 && fresh) {
         defer_response(c->req);
-        c->ops->look(c->ctx, c->req);
+        c->ops->refresh(c->ctx, c->req);
         return 0;
     }
     if (r == 0)

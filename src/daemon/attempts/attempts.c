@@ -151,7 +151,7 @@ static void requeue(struct job *j, const struct reason *fault)
         reason_add(&why, &fault->clauses[0]);
     else
         reason_add_exit(&why, &j->attempt->exit, j->limit_us);
-    if (!job_transition(j, JOB_EV_REQUEUE, j->attempt->asked ? NULL : &why))
+    if (!job_transition(j, JOB_EV_REQUEUE, j->attempt->requeue_requested ? NULL : &why))
         return; /* a failed write reloads the state */
     if (store_set_requeue(j->daemon->store, j->id, false, &e) < 0)
         log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
@@ -580,7 +580,7 @@ int attempt_remove_files(struct daemon *d, uint64_t job_id, uint32_t attempt, st
     int r = jobdir_move_to_trash(d->paths.jobs, job_id, attempt, &gone, e);
     if (r < 0)
         return r == -ENOENT ? 0 : r;
-    trash_add(&d->bin, gone);
+    trash_add(&d->trash, gone);
     return 0;
 }
 
@@ -653,7 +653,7 @@ static int sweep_one(void *user, uint64_t job_id, uint32_t attempt, struct err *
 static void sweep_garbage(void *user, const char *name)
 {
     struct daemon *d = user;
-    trash_add(&d->bin, text_dup(name));
+    trash_add(&d->trash, text_dup(name));
 }
 
 void attempts_sweep(struct daemon *d)

@@ -13,9 +13,9 @@
 
 void docker_cleanup_done(struct attempt *a)
 {
-    if (a->clearing.said)
-        (void)close(a->clearing.said); /* the helper can safely keep running */
-    a->clearing.said = 0;
+    if (a->clearing.output_fd)
+        (void)close(a->clearing.output_fd); /* the helper can safely keep running */
+    a->clearing.output_fd = 0;
 }
 
 static void begin(struct job *j)
@@ -28,7 +28,7 @@ static void begin(struct job *j)
     if (pipe2(ends, O_CLOEXEC | O_NONBLOCK) < 0)
         return; /* out of descriptors: tried again */
     auto_close int theirs = ends[1];
-    c->said = ends[0];
+    c->output_fd = ends[0];
     /* The helper writes a byte when done; the kernel reaps our children, so there is no status. */
     char *const argv[] = { j->daemon->paths.supervisor, (char *)"--clear", dir, NULL };
     if (subprocess_spawn(argv, NULL, (int[]){ -1, theirs }, 2, NULL, &e) < 0)
@@ -51,15 +51,15 @@ bool docker_cleanup_poll(struct job *j, int dir)
     char word;
     if (c->done)
         return true;
-    if (!c->said && !c->again_us && !is_dockers(dir)) {
+    if (!c->output_fd && !c->again_us && !is_dockers(dir)) {
         c->done = true;
         return true;
     }
-    ssize_t n = c->said ? read(c->said, &word, 1) : 0;
+    ssize_t n = c->output_fd ? read(c->output_fd, &word, 1) : 0;
     c->done = n == 1;
     if (n >= 0)
         docker_cleanup_done(j->attempt);
-    if (!c->done && !c->said && clock_now().boot_us >= c->again_us)
+    if (!c->done && !c->output_fd && clock_now().boot_us >= c->again_us)
         begin(j);
     return c->done;
 }

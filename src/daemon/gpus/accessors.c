@@ -14,9 +14,9 @@ void gpus_open(struct daemon *d, const struct inventory_callbacks *events)
 void gpus_close(struct daemon *d)
 {
     if (d->gpus) {
-        json_decref(d->gpus->told);
+        json_decref(d->gpus->published);
         json_decref(d->gpus->gone);
-        free(d->gpus->kept);
+        free(d->gpus->volatile_states);
     }
     free(take_ptr(d->gpus));
 }
@@ -74,13 +74,14 @@ const char *gpus_driver_version(const struct daemon *d)
 
 const char *gpus_driver_error(const struct daemon *d)
 {
-    return d->gpus->trouble[0] ? d->gpus->trouble : NULL;
+    return d->gpus->driver_error[0] ? d->gpus->driver_error : NULL;
 }
 
 bool gpus_set_driver_error(struct daemon *d, const char *why)
 {
-    bool first = !d->gpus->trouble[0];
-    (void)snprintf(d->gpus->trouble, sizeof d->gpus->trouble, "%s", why); /* may truncate */
+    bool first = !d->gpus->driver_error[0];
+    (void)snprintf(d->gpus->driver_error, sizeof d->gpus->driver_error, "%s",
+                   why); /* may truncate */
     return first;
 }
 

@@ -56,7 +56,7 @@ static void watch_begin(struct driver_workers *c)
 {
     struct err e = ERR_INIT;
     driver_child_set_log_position(c->watch.child, c->logged);
-    c->heard_boot_us = clock_now().boot_us;
+    c->last_message_boot_us = clock_now().boot_us;
     int every_ms = (int)(c->settings.snapshot_every_us / 1000);
     c->refresh_open = c->refresh_again = false;
     if (driver_child_request_watch(c->watch.child, every_ms, c->silent, c->silent_count, NULL, &e) <
@@ -193,9 +193,9 @@ static void log_kmsg_unavailable(const struct driver_worker *slot)
     struct driver_workers *c = slot->owner;
     const char *trouble;
     (void)driver_child_log_position(slot->child, &trouble); /* only the error text is needed */
-    if (!trouble[0] || c->told_no_log)
+    if (!trouble[0] || c->no_log_reported)
         return;
-    c->told_no_log = true;
+    c->no_log_reported = true;
     log_line(LOG_NOTE, "%s; GPU errors are reported by the driver only", trouble);
 }
 
@@ -255,7 +255,7 @@ static int on_readable(sd_event_source *s, int fd, uint32_t revents, void *user)
     struct driver_worker *slot = user;
     (void)s, (void)fd, (void)revents; /* unused */
     if (slot == &slot->owner->watch)
-        slot->owner->heard_boot_us = clock_now().boot_us;
+        slot->owner->last_message_boot_us = clock_now().boot_us;
     while (slot->child) {
         struct err e = ERR_INIT;
         struct driver_reply r;
@@ -302,7 +302,7 @@ static void slot_check(struct driver_worker *slot, int64_t limit_us, int64_t now
 static void watch_check(struct driver_workers *c, int64_t now)
 {
     if (!c->watch.child || driver_child_starting(c->watch.child) ||
-        now - c->heard_boot_us <= HEARTBEAT_TIMEOUT_US)
+        now - c->last_message_boot_us <= HEARTBEAT_TIMEOUT_US)
         return;
     log_line(LOG_ERROR, "the driver's watch worker does not respond; starting another");
     slot_lost(&c->watch, "it does not respond");

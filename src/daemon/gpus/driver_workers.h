@@ -65,12 +65,12 @@ struct driver_workers {
     struct driver_skip probed; /* the GPU that `probe` is checking */
     struct driver_skip *known; /* all GPUs of the last snapshot, for the probe's skip list */
     size_t known_count;
-    int64_t probed_boot_us;   /* last try */
-    int64_t starting_boot_us; /* `watch` was last seen initializing NVML; 0: never */
-    int64_t heard_boot_us;    /* last message from `watch` */
-    uint64_t logged;          /* position in the kernel log */
-    bool skipped;             /* part of the kernel log was skipped on purpose */
-    bool told_no_log;
+    int64_t probed_boot_us;       /* last try */
+    int64_t starting_boot_us;     /* `watch` was last seen initializing NVML; 0: never */
+    int64_t last_message_boot_us; /* last message from `watch` */
+    uint64_t logged;              /* position in the kernel log */
+    bool skipped;                 /* part of the kernel log was skipped on purpose */
+    bool no_log_reported;
     bool paused;             /* no worker runs or is restarted */
     bool step_open;          /* a step is awaiting its result */
     bool step_is_long;       /* a mode change or reset, so step_limit_us applies */

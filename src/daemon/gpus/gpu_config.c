@@ -42,14 +42,14 @@ void gpu_config_save_applied(struct daemon *d, struct gpu_record *m)
 {
     struct err e = ERR_INIT;
     struct config_gpu c = divvyd_config_gpu(&d->config, m->row.uuid, m->row.bus_id);
-    if (c.pool == m->said.pool && c.mode == m->said.mode)
+    if (c.pool == m->configured.pool && c.mode == m->configured.mode)
         return;
     auto_free char *key = key_of(m->row.uuid);
     auto_free char *words = text_fmt("%s %s", gpu_pool_name((enum gpu_pool)c.pool),
                                      gpu_mode_name((enum gpu_mode)c.mode));
     if (commit_begin_write(d) && store_set_meta(d->store, key, words, &e) < 0)
         log_line(LOG_ERROR, "cannot save GPU state: %s", e.text);
-    m->said = (struct config_gpu){ .pool = c.pool, .mode = c.mode };
+    m->configured = (struct config_gpu){ .pool = c.pool, .mode = c.mode };
 }
 
 /* Keeps a quarantine, since a restart repairs nothing, and the mode of a persistent layout. */

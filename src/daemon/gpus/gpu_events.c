@@ -87,19 +87,19 @@ void gpus_emit_changes(struct daemon *d)
 {
     struct gpus *c = d->gpus;
     if (!events_has_listeners(d)) {
-        json_decref(take_ptr(c->told));
+        json_decref(take_ptr(c->published));
         return;
     }
-    if (c->told && c->told_at == c->inventories)
+    if (c->published && c->published_at == c->inventories)
         return;
-    auto_json json_t *told = take_ptr(c->told);
-    c->told = json_object();
-    c->told_at = c->inventories;
+    auto_json json_t *told = take_ptr(c->published);
+    c->published = json_object();
+    c->published_at = c->inventories;
     for (size_t i = 0; i < c->count; i++) {
         const struct gpu_record *m = c->list[i];
         json_t *before = json_object_get(told, m->row.uuid);
         /* In the middle of a step, a GPU may show a partial state. */
-        json_put(c->told, m->row.uuid,
+        json_put(c->published, m->row.uuid,
                  m->changing && before ? json_incref(before) : emit_gpu_changes(d, m, told));
     }
 }

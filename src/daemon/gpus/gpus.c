@@ -124,8 +124,8 @@ int gpus_load(struct daemon *d, struct err *e)
 {
     int r = store_each_gpu(d->store, load_gpu, d, e);
     for (size_t i = 0; r == 0 && i < d->gpus->count; i++)
-        r = gpu_config_load_applied(d->store, d->gpus->list[i]->row.uuid, &d->gpus->list[i]->said,
-                                    e);
+        r = gpu_config_load_applied(d->store, d->gpus->list[i]->row.uuid,
+                                    &d->gpus->list[i]->configured, e);
     return r < 0 ? r : store_each_slice(d->store, load_slice, d, e);
 }
 
@@ -374,13 +374,13 @@ static void mark_missing(struct gpu_record *m, const struct gpu *refused)
     }
     c->health = m->silent ? GPU_UNRESPONSIVE : GPU_LOST;
     c->known = 0;
-    (void)snprintf(c->trouble, sizeof c->trouble, "%s",
+    (void)snprintf(c->health_detail, sizeof c->health_detail, "%s",
                    m->silent ? "a call to the driver about it did not come back; it is left alone"
                    : m->seen ? "the driver does not list it any more"
                              : "the driver does not list it");
     if (refused && !m->silent && !m->fell_off) {
         c->health = refused->health;
-        memcpy(c->trouble, refused->trouble, sizeof c->trouble);
+        memcpy(c->health_detail, refused->health_detail, sizeof c->health_detail);
     }
     m->seen = true;
 }
@@ -397,20 +397,20 @@ static void name_lost_gpu(const struct daemon *d, struct gpu *c)
 static void log_health_change(struct gpu_record *m)
 {
     const struct gpu *c = &m->last;
-    if (c->health == m->told || c->health == GPU_UNRESPONSIVE)
+    if (c->health == m->logged_health || c->health == GPU_UNRESPONSIVE)
         return;
     if (c->health == GPU_OK)
         log_line(LOG_NOTE, "gpu%u works again", m->row.ordinal);
     else
         log_line(LOG_WARN, "gpu%u is %s%s%s", m->row.ordinal, gpu_health_name(c->health),
-                 c->trouble[0] ? ": " : "", c->trouble);
-    m->told = c->health;
+                 c->health_detail[0] ? ": " : "", c->health_detail);
+    m->logged_health = c->health;
 }
 
 int gpus_no_snapshot_error(const struct daemon *d, struct err *e)
 {
-    if (d->gpus->trouble[0])
-        return err_set(e, -EAGAIN, "the GPUs are not known yet: %s", d->gpus->trouble);
+    if (d->gpus->driver_error[0])
+        return err_set(e, -EAGAIN, "the GPUs are not known yet: %s", d->gpus->driver_error);
     return err_set(e, -EAGAIN,
                    "the GPUs are not known yet; try again in a moment (the driver starts faster "
                    "with nvidia-persistenced)");
@@ -422,7 +422,7 @@ void gpus_apply_snapshot(struct daemon *d, struct snapshot *take)
         d->poll_soon = true; /* pending launches can be bound to GPUs now */
     d->gpus->came = true;
     d->gpus->taken = take->taken;
-    d->gpus->trouble[0] = '\0';
+    d->gpus->driver_error[0] = '\0';
     memcpy(d->gpus->driver_version, take->driver_version, sizeof d->gpus->driver_version);
     memcpy(d->gpus->cuda_version, take->cuda_version, sizeof d->gpus->cuda_version);
     for (size_t i = 0; i < d->gpus->count; i++)
@@ -564,7 +564,8 @@ bool gpus_placement_is_vacant(const struct daemon *d, const struct placement *p,
                               int64_t since_boot_us)
 {
     for (size_t i = 0; i < p->count; i++)
-        if (!d->gpus->trouble[0] && !allocation_is_vacant(d, &p->items[i], job_id, since_boot_us))
+        if (!d->gpus->driver_error[0] &&
+            !allocation_is_vacant(d, &p->items[i], job_id, since_boot_us))
             return false;
     return true;
 }

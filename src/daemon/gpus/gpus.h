@@ -37,7 +37,8 @@ struct share_overuse {
 /* The daemon's record of one GPU. */
 struct gpu_record {
     struct gpu_row row;
-    struct config_gpu said;  /* the values in divvy.yaml when its pool and mode were last set */
+    struct config_gpu
+        configured;          /* the values in divvy.yaml when its pool and mode were last set */
     struct gpu last;         /* the last snapshot, updated by completed steps */
     uint64_t *owners;        /* job ID of each process in `last`; 0: not a job's */
     bool present;            /* in the last snapshot */
@@ -58,7 +59,7 @@ struct gpu_record {
     bool has_persistent_layout; /* an administrator's layout fixes its slices and mode (layouts/) */
     struct gpu_model *file;     /* its GPU model file, loaded on demand; or NULL */
     bool file_searched;
-    enum gpu_health told;              /* last health state logged; initially GPU_OK */
+    enum gpu_health logged_health;     /* last health state logged; initially GPU_OK */
     struct gpu_xid xids[GPU_XIDS_MAX]; /* last XID of the GPU and of each slice, newest first */
     struct share_overuse overuse;      /* the last that left other jobs less than their shares */
     int64_t busy_boot_us;              /* when it was last seen under load while shared; 0: never */

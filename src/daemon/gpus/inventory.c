@@ -9,11 +9,12 @@
 /* Without a driver the last snapshot is invalid. Maintenance sets its own state and reason. */
 static void expect_no_driver(const struct daemon *d, struct gpu *c)
 {
-    if (!d->gpus->trouble[0] || d->gpus->children.paused || c->health != GPU_OK)
+    if (!d->gpus->driver_error[0] || d->gpus->children.paused || c->health != GPU_OK)
         return;
     c->health = GPU_UNRESPONSIVE;
     c->known = 0;
-    (void)snprintf(c->trouble, sizeof c->trouble, "%.159s", d->gpus->trouble); /* may truncate */
+    (void)snprintf(c->health_detail, sizeof c->health_detail, "%.159s",
+                   d->gpus->driver_error); /* may truncate */
 }
 
 /* Without the list of GPU instances, no placement is known to be free. */

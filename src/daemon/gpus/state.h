@@ -16,18 +16,18 @@ struct gpus {
     struct slice_row *slices; /* existing slices */
     size_t slice_count, slice_alloc;
     char driver_version[32], cuda_version[16];
-    char trouble[ERR_TEXT_MAX]; /* why the driver is unavailable, or "" */
-    bool came;                  /* a snapshot has arrived since startup */
-    struct now taken;           /* time of the last snapshot */
+    char driver_error[ERR_TEXT_MAX]; /* why the driver is unavailable, or "" */
+    bool came;                       /* a snapshot has arrived since startup */
+    struct now taken;                /* time of the last snapshot */
     struct inventory inventory;
-    uint64_t inventories; /* number of rebuilds */
-    uint64_t told_at;     /* value of `inventories` when gpu_events.c last ran */
-    json_t *told;         /* GPUs and slices as last published; NULL: no listeners */
-    bool stale;           /* the inventory needs a rebuild */
-    bool compared;        /* slices were reconciled with the database since startup */
-    json_t *gone;         /* manually removed slices (manual_changes.c); NULL: none */
-    struct gpu_volatile_state *kept;
-    size_t kept_count;
+    uint64_t inventories;  /* number of rebuilds */
+    uint64_t published_at; /* value of `inventories` when gpu_events.c last ran */
+    json_t *published;     /* GPUs and slices as last published; NULL: no listeners */
+    bool stale;            /* the inventory needs a rebuild */
+    bool compared;         /* slices were reconciled with the database since startup */
+    json_t *gone;          /* manually removed slices (manual_changes.c); NULL: none */
+    struct gpu_volatile_state *volatile_states;
+    size_t volatile_count;
 };
 
 /* ---- volatile_state.c: state that survives a reload from the database ---- */

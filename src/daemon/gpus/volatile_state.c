@@ -13,16 +13,16 @@ struct gpu_volatile_state {
 
 void volatile_state_save(struct gpus *c)
 {
-    free(c->kept);
-    c->kept = mem_new((c->count + 1) * sizeof *c->kept);
-    c->kept_count = c->count;
+    free(c->volatile_states);
+    c->volatile_states = mem_new((c->count + 1) * sizeof *c->volatile_states);
+    c->volatile_count = c->count;
     for (size_t i = 0; i < c->count; i++) {
         const struct gpu_record *m = c->list[i];
-        struct gpu_volatile_state *k = &c->kept[i];
+        struct gpu_volatile_state *k = &c->volatile_states[i];
         *k = (struct gpu_volatile_state){ .silent = m->silent,
                                           .quarantine_stays = m->quarantine_stays,
                                           .share_limits_enforced = m->share_limits_enforced,
-                                          .told = m->told };
+                                          .told = m->logged_health };
         memcpy(k->uuid, m->row.uuid, sizeof k->uuid);
         memcpy(k->xids, m->xids, sizeof k->xids);
     }
@@ -30,14 +30,14 @@ void volatile_state_save(struct gpus *c)
 
 void volatile_state_restore(const struct gpus *c, struct gpu_record *m)
 {
-    for (size_t i = 0; i < c->kept_count; i++) {
-        const struct gpu_volatile_state *k = &c->kept[i];
+    for (size_t i = 0; i < c->volatile_count; i++) {
+        const struct gpu_volatile_state *k = &c->volatile_states[i];
         if (strcmp(k->uuid, m->row.uuid) != 0)
             continue;
         m->silent = k->silent;
         m->quarantine_stays = k->quarantine_stays && m->row.quarantine[0];
         m->share_limits_enforced = k->share_limits_enforced;
-        m->told = k->told;
+        m->logged_health = k->told;
         memcpy(m->xids, k->xids, sizeof m->xids);
         m->last.xid_last = m->xids[0].xid; /* the newest */
     }

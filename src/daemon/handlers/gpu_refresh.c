@@ -14,10 +14,10 @@
 void gpu_refresh_op(void *ctx, struct api_request *req)
 {
     struct daemon *d = ctx;
-    ARRAY_ROOM(d->answers->refresh_waiters, d->answers->refresh_waiter_alloc,
-               d->answers->refresh_waiter_count + 1);
-    d->answers->refresh_waiters[d->answers->refresh_waiter_count++] =
-        (struct refresh_waiter){ .request = req, .asked_boot_us = clock_now().boot_us };
+    ARRAY_ROOM(d->handlers->refresh_waiters, d->handlers->refresh_waiter_alloc,
+               d->handlers->refresh_waiter_count + 1);
+    d->handlers->refresh_waiters[d->handlers->refresh_waiter_count++] =
+        (struct refresh_waiter){ .request = req, .requested_boot_us = clock_now().boot_us };
     driver_workers_refresh(gpus_driver_workers(d));
 }
 
@@ -30,13 +30,13 @@ void handlers_tick(struct daemon *d)
 {
     size_t kept = 0;
     int64_t late = clock_now().boot_us - REFRESH_TIMEOUT_US;
-    for (size_t i = 0; i < d->answers->refresh_waiter_count; i++) {
-        const struct refresh_waiter *l = &d->answers->refresh_waiters[i];
+    for (size_t i = 0; i < d->handlers->refresh_waiter_count; i++) {
+        const struct refresh_waiter *l = &d->handlers->refresh_waiters[i];
         struct deferred_reply o = { .request = l->request, .kind = DEFERRED_JSON };
         const struct inventory *inv = NULL;
-        bool seen = gpus_have_snapshot(d) && gpus_snapshot_time(d).boot_us > l->asked_boot_us;
-        if (!seen && snapshot_is_possible(d) && l->asked_boot_us > late)
-            d->answers->refresh_waiters[kept++] = *l;
+        bool seen = gpus_have_snapshot(d) && gpus_snapshot_time(d).boot_us > l->requested_boot_us;
+        if (!seen && snapshot_is_possible(d) && l->requested_boot_us > late)
+            d->handlers->refresh_waiters[kept++] = *l;
         else if (handlers_inventory(d, &inv, &o.err) == 0)
             o.json = inventory_to_json(inv);
         else
@@ -44,12 +44,12 @@ void handlers_tick(struct daemon *d)
         if (o.json || o.kind == DEFERRED_ERROR)
             commit_defer_reply(d, &o);
     }
-    d->answers->refresh_waiter_count = kept;
+    d->handlers->refresh_waiter_count = kept;
 }
 
 void handlers_close(struct daemon *d)
 {
-    struct handlers *a = d->answers;
+    struct handlers *a = d->handlers;
     struct err e = ERR_INIT;
     if (!a)
         return;
@@ -61,5 +61,5 @@ void handlers_close(struct daemon *d)
     free(a->refresh_waiters);
     free(a->words);
     free(a);
-    d->answers = NULL;
+    d->handlers = NULL;
 }

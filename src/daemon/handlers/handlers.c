@@ -29,12 +29,12 @@
 
 void handlers_open(struct daemon *d)
 {
-    d->answers = mem_new(sizeof *d->answers);
+    d->handlers = mem_new(sizeof *d->handlers);
 }
 
 void handlers_free_scratch(struct daemon *d)
 {
-    struct handlers *a = d->answers;
+    struct handlers *a = d->handlers;
     job_spec_done(&a->spec);
     placement_done(&a->place);
     config_warnings_done(&a->config_warnings);
@@ -44,7 +44,7 @@ void handlers_free_scratch(struct daemon *d)
 
 const char *handlers_scratch_copy(struct daemon *d, const char *word)
 {
-    struct handlers *a = d->answers;
+    struct handlers *a = d->handlers;
     ARRAY_ROOM(a->words, a->word_alloc, a->word_count + 1);
     return a->words[a->word_count++] = text_dup(word);
 }
@@ -108,7 +108,7 @@ void handlers_explain(struct daemon *d, const struct job *j, struct now now,
 /* Returns false if only the job's stored reason is available. */
 static bool find_why(struct daemon *d, const struct job *j, struct now now, struct job_view *v)
 {
-    struct reason *why = &d->answers->why;
+    struct reason *why = &d->handlers->why;
     struct sched_explanation x;
     if (eligibility_reason(j, why))
         return true;
@@ -128,8 +128,8 @@ static void show_why(struct daemon *d, const struct job *j, struct job_view *v)
     struct now now = clock_now();
     if (!find_why(d, j, now, v))
         return;
-    v->why = &d->answers->why;
-    struct reason_clause *first = d->answers->why.clauses;
+    v->why = &d->handlers->why;
+    struct reason_clause *first = d->handlers->why.clauses;
     if (v->why->count && first->code == REASON_HELD && v->reason) /* retry delay after a failure */
         text_fit(first->text, sizeof first->text, v->reason);
     format_reason(&t, v->why, now);
@@ -196,8 +196,8 @@ void handlers_view_live(struct daemon *d, const struct job *j, bool explain, str
         v->pids = a->pids;
         v->cpus = a->cpus;
     }
-    job_why(j, &d->answers->why);
-    v->why = d->answers->why.count ? &d->answers->why : NULL;
+    job_why(j, &d->handlers->why);
+    v->why = d->handlers->why.count ? &d->handlers->why : NULL;
     auto_free char *idle = idle_warning_text(j, clock_now().boot_us);
     auto_free char *over = sharing_warning_text(j, clock_now().boot_us);
     if (idle || over)
@@ -208,7 +208,7 @@ void handlers_view_live(struct daemon *d, const struct job *j, bool explain, str
     if (j->state == JOB_PENDING && explain)
         show_why(d, j, v);
     if (v->why)
-        why_add_array_tasks(d, &d->answers->why);
+        why_add_array_tasks(d, &d->handlers->why);
     handlers_show_preempted(d, j->id, v);
 }
 
@@ -224,16 +224,16 @@ static int take_row(const struct job_row *row, void *arg)
     struct find_row *f = arg;
     struct daemon *d = f->daemon;
     struct job_view *v = f->view;
-    job_view_from_row(row, &d->answers->why, v);
+    job_view_from_row(row, &d->handlers->why, v);
     v->user = handlers_scratch_copy(d, row->user);
     v->account = handlers_scratch_copy(d, row->account);
     v->qos = handlers_scratch_copy(d, row->qos);
     v->name = handlers_scratch_copy(d, row->name);
     v->reason = row->reason[0] ? handlers_scratch_copy(d, row->reason) : NULL;
-    placement_done(&d->answers->place);
-    placement_copy(&row->last.place, &d->answers->place);
-    v->place = d->answers->place;
-    v->gpu_model = submit_placement_gpu_type(d, &d->answers->place);
+    placement_done(&d->handlers->place);
+    placement_copy(&row->last.place, &d->handlers->place);
+    v->place = d->handlers->place;
+    v->gpu_model = submit_placement_gpu_type(d, &d->handlers->place);
     f->found = true;
     handlers_show_preempted(d, row->id, v);
     return 1;
@@ -251,11 +251,11 @@ int handlers_view_ended(struct daemon *d, uint64_t id, struct job_view *ret, str
 
 static int add_spec(struct daemon *d, uint64_t id, struct job_view *v, struct err *e)
 {
-    job_spec_done(&d->answers->spec);
-    int r = store_job_spec(d->store, id, &d->answers->spec, e);
+    job_spec_done(&d->handlers->spec);
+    int r = store_job_spec(d->store, id, &d->handlers->spec, e);
     if (r < 0)
         return r;
-    job_view_add_spec(&d->answers->spec, v);
+    job_view_add_spec(&d->handlers->spec, v);
     return 0;
 }
 
@@ -309,10 +309,10 @@ static void op_daemon(void *ctx, struct daemon_view *ret)
             ret->jobs[s] += t->jobs[s];
     for (size_t s = JOB_COMPLETED; s < JOB_STATES; s++)
         ret->jobs[s] = (uint32_t)jobs_ended_count(d, (enum job_state)s);
-    ret->promises = *jobs_start_estimates(d);
-    config_warnings_done(&d->answers->config_warnings);
-    status_warnings_collect(d, &d->answers->config_warnings);
-    ret->warnings = &d->answers->config_warnings;
+    ret->estimate_accuracy = *jobs_start_estimates(d);
+    config_warnings_done(&d->handlers->config_warnings);
+    status_warnings_collect(d, &d->handlers->config_warnings);
+    ret->warnings = &d->handlers->config_warnings;
     node_view(d, ret);
     ret->gpus = (uint32_t)gpus_cached_inventory(d)->gpu_count;
     for (size_t i = 0; i < gpus_cached_inventory(d)->gpu_count; i++) {
@@ -370,7 +370,7 @@ const struct api_ops daemon_api_ops = {
     .jobs = job_list_op,
     .ended_jobs = job_list_op_past,
     .inventory = op_inventory,
-    .look = gpu_refresh_op,
+    .refresh = gpu_refresh_op,
     .admit_caller = users_caller_resolved,
     .daemon = op_daemon,
     .history = job_list_op_history,

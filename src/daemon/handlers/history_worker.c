@@ -136,9 +136,9 @@ static void enqueue(struct history_worker *a, json_t *take_request, history_work
 void history_worker_send(struct daemon *d, json_t *take_request, history_worker_fn answer,
                          void *arg)
 {
-    if (!d->answers->archive)
-        d->answers->archive = worker_new(d);
-    enqueue(d->answers->archive, take_request, answer, arg);
+    if (!d->handlers->archive)
+        d->handlers->archive = worker_new(d);
+    enqueue(d->handlers->archive, take_request, answer, arg);
 }
 
 static bool can_send(const struct history_worker *a)
@@ -148,10 +148,10 @@ static bool can_send(const struct history_worker *a)
 
 void history_worker_tick(struct daemon *d)
 {
-    while (!store_in_transaction(d->store) && can_send(d->answers->archive))
-        send_first(d->answers->archive);
-    while (can_send(d->answers->checker))
-        send_first(d->answers->checker);
+    while (!store_in_transaction(d->store) && can_send(d->handlers->archive))
+        send_first(d->handlers->archive);
+    while (can_send(d->handlers->checker))
+        send_first(d->handlers->checker);
 }
 
 static void worker_free(struct history_worker *a)
@@ -169,8 +169,8 @@ static void worker_free(struct history_worker *a)
 
 void history_worker_done(struct daemon *d)
 {
-    worker_free(take_ptr(d->answers->archive));
-    worker_free(take_ptr(d->answers->checker));
+    worker_free(take_ptr(d->handlers->archive));
+    worker_free(take_ptr(d->handlers->checker));
 }
 
 /* ---- background integrity check ---- */
@@ -193,6 +193,6 @@ void history_worker_check_store(struct daemon *d)
 {
     if (!store_is_unchecked(d->store))
         return;
-    d->answers->checker = worker_new(d);
-    enqueue(d->answers->checker, history_request_integrity(), store_checked, d);
+    d->handlers->checker = worker_new(d);
+    enqueue(d->handlers->checker, history_request_integrity(), store_checked, d);
 }

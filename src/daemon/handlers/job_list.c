@@ -108,7 +108,7 @@ static json_t *wanted_specs(const struct list *l)
 /* Adds the spec if details were requested. Returns false if it did not fit on this page. */
 static bool add_details(struct list *l, struct job_view *v, enum job_visibility *ret)
 {
-    struct handlers *a = l->daemon->answers;
+    struct handlers *a = l->daemon->handlers;
     uint64_t first = first_of(&v->facts);
     *ret = JOB_VIEW_PUBLIC;
     if (!l->specs)

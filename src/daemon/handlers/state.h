@@ -12,7 +12,7 @@
 /* A client that waits for the next GPU snapshot. */
 struct refresh_waiter {
     struct api_request *request;
-    int64_t asked_boot_us;
+    int64_t requested_boot_us;
 };
 
 struct handlers {

@@ -50,7 +50,7 @@ void status_warnings_collect(const struct daemon *d, struct config_warnings *ret
     if (current && !d->private_root) /* a private instance has no other users */
         config_lint(&d->config, gpus, ret);
     for (size_t i = 0; i < gpus_count(d); i++)
-        gpu_config_add_warnings(&d->config, &gpus_at(d, i)->row, &gpus_at(d, i)->said, ret);
+        gpu_config_add_warnings(&d->config, &gpus_at(d, i)->row, &gpus_at(d, i)->configured, ret);
     const struct inventory *inv = gpus_cached_inventory(d);
     if (gpus_have_snapshot(d))
         config_lint_absent_gpus(&d->config, inv, ret);

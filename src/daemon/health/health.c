@@ -37,8 +37,8 @@ struct health_record *health_record_of(struct daemon *d, const char *gpu_uuid)
 
 static void health_record_free(struct daemon *d, struct health_record *p)
 {
-    reconfig_forget(d, &p->cut);
-    apply_done(&p->cut.apply);
+    reconfig_forget(d, &p->reconfig);
+    apply_done(&p->reconfig.apply);
     free(p->rows);
     free(p->parts);
     free(p);
@@ -102,7 +102,7 @@ void health_record_clear_faults(struct daemon *d, struct health_record *p,
 
 bool health_record_stays_in_service(const struct daemon *d, const struct health_record *p)
 {
-    return p->asks || !d->config.health.quarantine;
+    return p->needs_decision || !d->config.health.quarantine;
 }
 
 const struct slice *health_fault_slice(const struct daemon *d, const struct fault *f)
@@ -243,19 +243,20 @@ static void decide_quarantine(struct daemon *d, struct health_record *p, const s
     size_t others, gpus;
     if (health_accepts_jobs(p->health.state)) {
         p->quarantined_wall_us = 0;
-        p->asks = false;
+        p->needs_decision = false;
         return;
     }
     bool conclusive = has_conclusive_fault(p);
-    if (conclusive && p->asks) {
-        p->asks = false;
+    if (conclusive && p->needs_decision) {
+        p->needs_decision = false;
         gpus_changed(d);
     }
-    if (p->quarantined_wall_us || p->asks)
+    if (p->quarantined_wall_us || p->needs_decision)
         return;
     count_others(d, p, &others, &gpus);
-    p->asks = !conclusive && m->last.health == GPU_OK && !health_may_quarantine(others, gpus);
-    if (!p->asks)
+    p->needs_decision =
+        !conclusive && m->last.health == GPU_OK && !health_may_quarantine(others, gpus);
+    if (!p->needs_decision)
         p->quarantined_wall_us = clock_now().wall_us;
     else
         log_line(LOG_ERROR,
@@ -425,7 +426,7 @@ static void clear_indicators(struct daemon *d, struct health_record *p, const st
         bool indicator = row->fault.kind != FAULT_XID && row->fault.kind != FAULT_MANUAL;
         if (!row->lasts && row->fault.wall_us < day_ago) {
             remove_row(p, i - 1);
-        } else if (indicator && health_indicator_cleared(c, &p->pardon, &row->fault)) {
+        } else if (indicator && health_indicator_cleared(c, &p->baseline, &row->fault)) {
             bool reset = health_indicator_needs_reset(&row->fault) && c->health == GPU_OK;
             was_reset = was_reset || reset;
             end_row(d, p, i - 1, reset ? "a reset" : "its end");
@@ -442,7 +443,7 @@ static void check_indicators(struct daemon *d, const struct gpu_record *m)
     if (!gpus_is_listed(m) || m->changing)
         return; /* in mid-reconfiguration, or not in the inventory */
     clear_indicators(d, p, &m->last);
-    size_t n = health_indicator_faults(&m->last, &p->pardon, clock_now().wall_us, indicators);
+    size_t n = health_indicator_faults(&m->last, &p->baseline, clock_now().wall_us, indicators);
     for (size_t i = 0; i < n; i++) {
         struct fault_row row = { .fault = indicators[i], .lasts = true, .uid = (uid_t)-1 };
         text_fit(row.fault.gpu_uuid, sizeof row.fault.gpu_uuid, m->row.uuid);
@@ -483,9 +484,9 @@ void health_was_reset(struct daemon *d, const char *gpu_uuid, const char *how)
 {
     struct health_record *p = health_record_of(d, gpu_uuid);
     health_record_clear_faults(d, p, health_fault_ends_with_reset, how);
-    p->pardon = (struct health_baseline){ .slice_count = 0 };
+    p->baseline = (struct health_baseline){ .slice_count = 0 };
     p->failures = 0;
-    p->trouble[0] = '\0';
+    p->reset_error[0] = '\0';
     health_record_evaluate(d, p);
 }
 
@@ -495,7 +496,7 @@ void health_clear(struct daemon *d, const char *gpu_uuid, const char *who)
     struct health_record *p = health_record_of(d, gpu_uuid);
     health_record_clear_faults(d, p, NULL, who);
     if (m)
-        p->pardon = health_baseline_of(&m->last);
+        p->baseline = health_baseline_of(&m->last);
     if (m && m->row.quarantine[0])
         gpus_end_quarantine(d, m);
     p->again_boot_us = 0;
@@ -535,7 +536,7 @@ void health_mark(struct daemon *d)
         struct inventory_gpu *c = &inv->gpus[i];
         const struct health_record *p = health_record_of(d, c->gpu.uuid);
         bool stays_in = health_record_stays_in_service(d, p) && c->gpu.health == GPU_OK;
-        c->quarantine_withheld = p->asks;
+        c->quarantine_withheld = p->needs_decision;
         mark_part(&c->part, &p->health, stays_in);
         close_gpu(c);
         for (size_t k = 0; k < c->gpu.slice_count; k++) {
@@ -544,7 +545,7 @@ void health_mark(struct daemon *d)
             if (part)
                 mark_part(&c->slices[k], &part->health, stays_in);
         }
-        if (p->cut.open && !c->reserved[0])
+        if (p->reconfig.open && !c->reserved[0])
             text_fit(c->reserved, sizeof c->reserved, "it is being reset because of a fault");
     }
 }

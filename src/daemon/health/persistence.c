@@ -61,8 +61,8 @@ static json_t *health_record_to_json(const struct health_record *p)
     json_put_text(j, "state", health_state_name(p->health.state));
     json_put_text(j, "cause", fault_kind_name(p->health.cause));
     json_put_i64(j, "out_wall_us", p->quarantined_wall_us);
-    json_put_bool(j, "asks", p->asks);
-    json_put(j, "pardon", baseline_to_json(&p->pardon));
+    json_put_bool(j, "asks", p->needs_decision);
+    json_put(j, "pardon", baseline_to_json(&p->baseline));
     return j;
 }
 
@@ -83,8 +83,8 @@ static int read_record(struct daemon *d, json_t *j, struct err *e)
     p->health.state = health_state_from_name(state); /* so that only changes are reported again */
     p->health.cause = fault_kind_from_name(cause);
     p->quarantined_wall_us = out;
-    p->asks = asks;
-    return read_baseline(pardon, &p->pardon, e);
+    p->needs_decision = asks;
+    return read_baseline(pardon, &p->baseline, e);
 }
 
 int health_load_records(struct daemon *d, struct err *e)

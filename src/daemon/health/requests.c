@@ -97,8 +97,8 @@ static json_t *gpu_health_to_json(struct daemon *d, const struct gpu_record *m)
     put_health(j, &p->health);
     json_put_bool(j, "takes_jobs",
                   health_accepts_jobs(p->health.state) || health_record_stays_in_service(d, p));
-    json_put_bool(j, "asks", p->asks);
-    json_put_text(j, "trouble", p->trouble[0] ? p->trouble : NULL);
+    json_put_bool(j, "asks", p->needs_decision);
+    json_put_text(j, "trouble", p->reset_error[0] ? p->reset_error : NULL);
     json_put(j, "slices", slices_to_json(p, &m->last));
     if (store_each_fault_of(d->store, m->row.uuid, EVENTS_SHOWN, add_event, &events, &e) < 0)
         log_line(LOG_ERROR, "cannot read GPU faults from the database: %s", e.text);
@@ -126,7 +126,7 @@ void health_add_warnings(const struct daemon *d, struct config_warnings *ret)
     for (size_t i = 0; d->health && i < d->health->count; i++) {
         const struct health_record *p = d->health->list[i];
         const struct gpu_record *m = gpus_find(d, p->uuid);
-        if (m && p->asks)
+        if (m && p->needs_decision)
             config_warnings_add(ret, "card_undecided",
                                 "gpu%u is sick but still accepts jobs, because many GPUs failed at "
                                 "once; run 'divvy health' to decide",
@@ -161,7 +161,7 @@ static void quarantine_gpu(struct daemon *d, const struct gpu_record *m, const c
     text_fit(f.gpu_uuid, sizeof f.gpu_uuid, m->row.uuid);
     log_line(LOG_NOTE, "gpu%u was quarantined by %s", m->row.ordinal, who);
     p->quarantined_wall_us = f.wall_us;
-    p->asks = false;
+    p->needs_decision = false;
     health_fault(d, &f);
 }
 

@@ -31,7 +31,7 @@ static bool is_empty(struct daemon *d, const struct inventory_gpu *c)
 
 static void on_reset_done(struct daemon *d, struct reconfig *c)
 {
-    struct health_record *p = (void *)((char *)c - offsetof(struct health_record, cut));
+    struct health_record *p = (void *)((char *)c - offsetof(struct health_record, reconfig));
     struct apply a = c->apply;
     bool done =
         /* an interrupted reset may not have happened */
@@ -44,7 +44,7 @@ static void on_reset_done(struct daemon *d, struct reconfig *c)
         health_was_reset(d, p->uuid, "a reset");
     } else if (a.state != APPLY_DONE) {
         const char *why = a.stuck[0] ? a.stuck : a.failure;
-        text_fit(p->trouble, sizeof p->trouble, why);
+        text_fit(p->reset_error, sizeof p->reset_error, why);
         log_line(LOG_ERROR, "gpu%u could not be reset: %s", a.plan.steps[0].ordinal, why);
         p->again_boot_us = a.code == -ENOTSUP ? INT64_MAX /* not until a reboot */
                                               : clock_now().boot_us + AGAIN_US;
@@ -62,7 +62,7 @@ static void reset(struct daemon *d, struct health_record *p, const struct invent
     if (!m || gpus_lock(d, m, &e) < 0)
         return;
     plan_add(&plan, STEP_RESET, &c->gpu)->was_pending = c->gpu.mig_pending;
-    if (reconfig_begin_for(d, &p->cut, &plan, who, on_reset_done)) {
+    if (reconfig_begin_for(d, &p->reconfig, &plan, who, on_reset_done)) {
         log_line(LOG_NOTE, "gpu%u is idle; resetting it because of a fault", m->row.ordinal);
         gpus_changed(d);
     }
@@ -75,7 +75,7 @@ void health_tick(struct daemon *d)
         return;
     for (size_t i = 0; i < d->health->count; i++) {
         struct health_record *p = d->health->list[i];
-        if (p->cut.open || !wants_reset(p) || clock_now().boot_us < p->again_boot_us)
+        if (p->reconfig.open || !wants_reset(p) || clock_now().boot_us < p->again_boot_us)
             continue;
         const struct inventory_gpu *c = inventory_gpu_by_uuid(gpus_current_inventory(d), p->uuid);
         if (c && is_empty(d, c))
@@ -92,7 +92,7 @@ static bool is_mine(const struct journal_row *row, void *arg)
 
 int resets_resume(struct daemon *d, struct health_record *p, struct err *e)
 {
-    int r = reconfig_resume(d, &p->cut, is_mine, p, on_reset_done, e);
+    int r = reconfig_resume(d, &p->reconfig, is_mine, p, on_reset_done, e);
     p->resumed = r > 0;
     return r < 0 ? r : 0;
 }

@@ -22,17 +22,17 @@ struct health_record {
     char uuid[GPU_UUID_SIZE];
     struct fault_row *rows; /* active faults, oldest first */
     size_t count, alloc;
-    struct health_baseline pardon;
+    struct health_baseline baseline;
     struct health health;
     struct slice_health *parts; /* health of its slices */
     size_t part_count;
     int64_t quarantined_wall_us; /* when it was quarantined; 0: in service */
-    bool asks;                   /* quarantine withheld in a mass failure: an operator decides */
-    struct reconfig cut;         /* its reset */
+    bool needs_decision;         /* quarantine withheld in a mass failure: an operator decides */
+    struct reconfig reconfig;    /* its reset */
     bool resumed;                /* that reset was begun by an earlier divvyd */
     int64_t again_boot_us;
     uint32_t failures;
-    char trouble[ERR_TEXT_MAX]; /* why the reset failed, or "" */
+    char reset_error[ERR_TEXT_MAX]; /* why the reset failed, or "" */
 };
 
 struct health_tracker {

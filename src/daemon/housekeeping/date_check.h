@@ -14,7 +14,7 @@
 
 struct date_check {
     struct now expected; /* at the last check; boot_us is 0 if that was in another boot */
-    int64_t doubted_us;  /* uptime for which the date has been off; 0: it is accepted */
+    int64_t suspect_us;  /* uptime for which the date has been off; 0: it is accepted */
 };
 
 /* Advances the check to `now`. True: the date is accepted. */

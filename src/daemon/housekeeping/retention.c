@@ -25,7 +25,7 @@ static struct date_check load_check(struct daemon *d, struct now now)
     bool same_boot = text_same(json_string_value(json_object_get(j, "boot")), clock_boot_id());
     c.expected.boot_us = same_boot ? json_integer_value(json_object_get(j, "boot_us")) : 0;
     c.expected.wall_us = json_integer_value(json_object_get(j, "wall_us"));
-    c.doubted_us = json_integer_value(json_object_get(j, "doubted_us"));
+    c.suspect_us = json_integer_value(json_object_get(j, "doubted_us"));
     return c;
 }
 
@@ -35,7 +35,7 @@ static void save_check(struct daemon *d, const struct date_check *c)
     json_put_text(j, "boot", clock_boot_id());
     json_put_i64(j, "boot_us", c->expected.boot_us);
     json_put_i64(j, "wall_us", c->expected.wall_us);
-    json_put_i64(j, "doubted_us", c->doubted_us);
+    json_put_i64(j, "doubted_us", c->suspect_us);
     auto_free char *text = json_dumps(j, JSON_COMPACT);
     (void)store_set_meta(d->store, KEY, text, NULL); /* the commit reports a failure */
 }
@@ -45,7 +45,7 @@ static bool date_is_reliable(struct daemon *d, struct now now)
     struct date_check c = load_check(d, now);
     bool reliable = date_check_update(&c, now);
     save_check(d, &c);
-    if (!reliable && !d->housekeeping->date_doubted) {
+    if (!reliable && !d->housekeeping->date_suspect) {
         AUTO(text) struct text offset = TEXT_INIT;
         text_add_duration(&offset, llabs(now.wall_us - c.expected.wall_us));
         log_line(LOG_WARN,
@@ -53,7 +53,7 @@ static bool date_is_reliable(struct daemon *d, struct now now)
                  "or usage are deleted for up to a week",
                  offset.buf, now.wall_us > c.expected.wall_us ? "ahead of" : "behind");
     }
-    d->housekeeping->date_doubted = !reliable;
+    d->housekeeping->date_suspect = !reliable;
     return reliable;
 }
 

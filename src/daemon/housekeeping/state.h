@@ -11,7 +11,7 @@ struct housekeeping {
     int64_t prune_boot_us;   /* next search for expired records */
     size_t spare_attempts;   /* attempts that the spare files were last created for */
     bool disk_full;          /* as last logged */
-    bool date_doubted;       /* so nothing is deleted */
+    bool date_suspect;       /* so nothing is deleted */
     sd_event_source *backup; /* the running backup process, or NULL */
     int64_t backup_boot_us;  /* earliest next try after a failure */
     struct err backup_error; /* of the last try */

@@ -48,7 +48,7 @@ uint64_t jobs_ended_count(const struct daemon *d, enum job_state s)
 
 const struct estimate_accuracy *jobs_start_estimates(const struct daemon *d)
 {
-    return &d->jobs->promises;
+    return &d->jobs->estimate_accuracy;
 }
 
 struct job *jobs_take_deferred(struct daemon *d)

@@ -21,7 +21,7 @@ struct usage_interval {
 
 static struct usage_totals scale_usage(const struct usage_totals *all, double part)
 {
-    return (struct usage_totals){ .asked = all->asked * part,
+    return (struct usage_totals){ .requested = all->requested * part,
                                   .held = all->held * part,
                                   .compute = all->compute * part,
                                   .mem = all->mem * part,
@@ -65,7 +65,8 @@ static struct usage_totals allocation_usage(const struct job *j, const struct pl
     uint32_t ppm = item->compute_ppm > item->mem_ppm ? item->compute_ppm : item->mem_ppm;
     double share = ppm / 1e6;
     double part = all_ppm > 0 ? ppm / all_ppm : 0;
-    return (struct usage_totals){ .asked = share * (double)(j->limit_us ? j->limit_us : span_us),
+    return (struct usage_totals){ .requested =
+                                      share * (double)(j->limit_us ? j->limit_us : span_us),
                                   .held = share * (double)span_us,
                                   .compute = item->compute_ppm / 1e6 * (double)span_us,
                                   .mem = item->mem_ppm / 1e6 * (double)span_us,
@@ -147,7 +148,7 @@ int ledger_add_lease(struct daemon *d, const struct lease *l, int64_t span_us, s
                                     .item = item,
                                     .from_wall_us = now.wall_us - span_us,
                                     .to_wall_us = now.wall_us,
-                                    .all = { .asked = ppm / 1e6 * (double)span_us,
+                                    .all = { .requested = ppm / 1e6 * (double)span_us,
                                              .held = ppm / 1e6 * (double)span_us,
                                              .compute = item->compute_ppm / 1e6 * (double)span_us,
                                              .mem = item->mem_ppm / 1e6 * (double)span_us },

@@ -32,7 +32,7 @@ void attempt_retire(struct job *j)
             d->jobs->active_count--;
             break;
         }
-    reconfig_forget(d, &j->attempt->cut);
+    reconfig_forget(d, &j->attempt->reconfig);
     port_release(j);
 }
 
@@ -41,9 +41,9 @@ void attempt_free(struct job *j)
     struct attempt *a = j->attempt;
     attempt_retire(j);
     a->watch = sd_event_source_disable_unref(a->watch);
-    if (a->clearing.said)
-        (void)close(a->clearing.said); /* the helper can safely keep running */
-    apply_done(&a->cut.apply);
+    if (a->clearing.output_fd)
+        (void)close(a->clearing.output_fd); /* the helper can safely keep running */
+    apply_done(&a->reconfig.apply);
     placement_done(&a->place);
     free(a->task_pids);
     free(a->cpus);

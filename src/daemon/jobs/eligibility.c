@@ -360,7 +360,7 @@ static void check_dependencies(struct daemon *d, struct eligibility *w)
 void eligibility_tick(struct daemon *d)
 {
     size_t looked = 0;
-    if (!d->jobs->eligibility_stale || d->go_on || !commit_begin_write(d))
+    if (!d->jobs->eligibility_stale || d->batch_pending || !commit_begin_write(d))
         return;
     while (d->jobs->eligibility_stale) {
         struct eligibility *w;
@@ -369,7 +369,7 @@ void eligibility_tick(struct daemon *d)
             if (!w->stale)
                 continue;
             if (++looked > CHECKS_PER_ITERATION) {
-                d->jobs->eligibility_stale = d->go_on = true;
+                d->jobs->eligibility_stale = d->batch_pending = true;
                 return;
             }
             w->stale = false;

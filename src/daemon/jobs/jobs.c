@@ -67,7 +67,7 @@ void jobs_queue(const struct job *j)
     struct sched_job s = { .facts = j->facts,
                            .submit_us = clock_now().boot_us - since_submit(j),
                            .attained_gpu_us = j->charged_gpu_us,
-                           .aside = j->tells & JOB_NOTIFY_ONLY };
+                           .exempt = j->notify_flags & JOB_NOTIFY_ONLY };
     sched_add(j->daemon->sched, &s);
 }
 
@@ -78,7 +78,7 @@ struct job *jobs_add(struct daemon *d, const struct job_row *row)
                        .daemon = d,
                        .charged_gpu_us = (double)row->charged_ppm_us / PPM,
                        .expected_wall_us = row->expected_wall_us,
-                       .tells = (uint8_t)row->tells,
+                       .notify_flags = (uint8_t)row->notify_flags,
                        .verdict = row->verdict,
                        .attempts = row->last.attempt };
     j->user = intern(d, row->user);
@@ -136,7 +136,7 @@ static int load_job(const struct job_row *row, void *arg)
     if (j->state == JOB_PENDING)
         return 0;
     load_attempt(j, &row->last);
-    j->attempt->requeue = j->attempt->asked = row->requeue;
+    j->attempt->requeue = j->attempt->requeue_requested = row->requeue;
     return 0;
 }
 
@@ -335,8 +335,8 @@ static bool cancel_preparing(struct job *j, const struct reason *why)
         log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
         return false;
     }
-    if (j->attempt->cut.open)
-        reconfig_cancel(d, &j->attempt->cut);
+    if (j->attempt->reconfig.open)
+        reconfig_cancel(d, &j->attempt->reconfig);
     return true;
 }
 
@@ -369,7 +369,7 @@ int job_stop_and_requeue(struct job *j, enum job_state verdict, enum jobdir_stop
     int r = store_set_requeue(d->store, j->id, true, e);
     if (r < 0)
         return r;
-    j->attempt->requeue = j->attempt->asked = true;
+    j->attempt->requeue = j->attempt->requeue_requested = true;
     return job_stop(j, verdict, how, why) ? 0 : err_set(e, -EIO, "cannot write to the database");
 }
 

@@ -38,7 +38,7 @@ struct idle_timeout {
 
 /* Removal of Docker containers after their supervisor died (attempts/docker_cleanup.c). */
 struct docker_cleanup {
-    int said;         /* pipe from the cleanup process; 0: none */
+    int output_fd;    /* pipe from the cleanup process; 0: none */
     bool done;        /* no container is left or being created */
     int64_t again_us; /* CLOCK_BOOTTIME of the next retry */
 };
@@ -52,18 +52,18 @@ struct attempt {
     int64_t since_boot_us; /* start of charging; set only if loaded from the database */
     /* when its supervisor, which may not hold the lock yet, was launched; 0: none */
     int64_t launched_boot_us;
-    struct reconfig cut; /* creates its slices */
-    bool launch;         /* after the commit: create the job directory and start the supervisor */
-    bool stop;           /* after the commit: write the `stop` file */
-    bool limit;          /* after the commit: send the time limit to the supervisor */
-    bool remove;         /* after the commit: remove the job directory */
-    bool faulted;        /* one of its GPUs failed: the time is not charged */
+    struct reconfig reconfig; /* creates its slices */
+    bool launch;  /* after the commit: create the job directory and start the supervisor */
+    bool stop;    /* after the commit: write the `stop` file */
+    bool limit;   /* after the commit: send the time limit to the supervisor */
+    bool remove;  /* after the commit: remove the job directory */
+    bool faulted; /* one of its GPUs failed: the time is not charged */
     struct attempt_fault fault; /* last fault on one of its allocations */
     bool requeue;               /* requeue the job once its GPUs are released */
     bool later;                 /* with `requeue`: delay the retry */
     uint64_t preempted_for;     /* the job that preempts it; 0: none */
     bool unlocked;              /* any GPU clocks that it locked have been reset */
-    bool asked;                 /* the requeue was requested, not an automatic retry */
+    bool requeue_requested;     /* the requeue was requested, not an automatic retry */
     bool signals;               /* its supervisor supports forwarding signals */
     bool unit_requested;        /* a systemd StartUnit request is pending */
     enum jobdir_stop stop_reason;
@@ -116,7 +116,7 @@ struct job {
     bool blocked;              /* not eligible for scheduling (eligibility.c) */
     bool slot;                 /* holds one of its array's running slots */
     bool todo;                 /* has deferred actions to run after the commit */
-    uint8_t tells;             /* bits of enum job_notify_flags */
+    uint8_t notify_flags;      /* bits of enum job_notify_flags */
     enum job_state verdict;
     uint32_t attempts;       /* number of the latest attempt */
     uint32_t leftover;       /* after the commit: remove this attempt's directory; 0: none */

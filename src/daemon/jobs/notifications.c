@@ -26,9 +26,9 @@ static int owner_notify_flags(const struct job *j, struct job_notification *n)
     struct depend all = { .kind = DEPEND_AFTERANY, .index = -1 };
     struct depend_counts facts = { .count = 0 };
     struct err e = ERR_INIT;
-    bool one = j->waits && j->waits->array.count && j->tells & JOB_NOTIFY_ONCE;
+    bool one = j->waits && j->waits->array.count && j->notify_flags & JOB_NOTIFY_ONCE;
     if (!one || (n->kind != NOTIFICATION_START && n->kind != NOTIFICATION_END))
-        return j->tells;
+        return j->notify_flags;
     if (!represents_array(j, n->kind))
         return 0;
     n->array = all.id = j->waits->id;
@@ -36,7 +36,7 @@ static int owner_notify_flags(const struct job *j, struct job_notification *n)
         log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
     n->array_tasks = facts.count;
     n->array_failed = facts.not_ok;
-    return j->tells;
+    return j->notify_flags;
 }
 
 void job_notify_reason(const struct job *j, enum notification_kind kind, const char *words,
@@ -50,7 +50,7 @@ void job_notify_reason(const struct job *j, enum notification_kind kind, const c
                                   .exit = a && a->exit.kind != EXIT_NONE ? &a->exit : NULL,
                                   .why = words,
                                   .reason = why };
-    n.tells = owner_notify_flags(j, &n);
+    n.notify_flags = owner_notify_flags(j, &n);
     notify_job(j->daemon->notify, &n);
 }
 

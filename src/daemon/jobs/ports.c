@@ -21,7 +21,7 @@ static void take_line(struct ports *p, const char *line)
     unsigned port = 0, state = 0;
     if (sscanf(line, " %*u: %*[0-9A-Fa-f]:%4x %*[0-9A-Fa-f]:%*4x %2x", &port, &state) == 2 &&
         state == STATE_LISTEN && port >= PORT_FIRST && port < PORT_FIRST + PORTS)
-        p->heard[port - PORT_FIRST] = true;
+        p->in_use[port - PORT_FIRST] = true;
 }
 
 void ports_read(struct ports *p, const char *path)
@@ -41,7 +41,7 @@ uint32_t ports_choose(const struct ports *p, uint64_t id)
 {
     for (uint32_t i = 0; i < PORTS; i++) {
         uint32_t at = (uint32_t)((id + i) % PORTS);
-        if (!p->used[at] && !p->heard[at])
+        if (!p->used[at] && !p->in_use[at])
             return PORT_FIRST + at;
     }
     return 0;
@@ -53,7 +53,7 @@ static void scan_listeners(struct ports *p)
     if (p->sampled_boot_us && now_us - p->sampled_boot_us < RESCAN_US)
         return;
     p->sampled_boot_us = now_us;
-    memset(p->heard, 0, sizeof p->heard);
+    memset(p->in_use, 0, sizeof p->in_use);
     ports_read(p, "/proc/net/tcp");
     ports_read(p, "/proc/net/tcp6");
 }

@@ -8,7 +8,7 @@
 
 int start_estimates_load(struct daemon *d, struct err *e)
 {
-    return store_read_estimate_accuracy(d->store, &d->jobs->promises, e);
+    return store_read_estimate_accuracy(d->store, &d->jobs->estimate_accuracy, e);
 }
 
 /* Only a job's first estimate is measured. */
@@ -45,6 +45,6 @@ void start_estimates_on_start(struct job *j)
         log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
         return; /* a failed write reloads the state */
     }
-    estimate_accuracy_add(&d->jobs->promises, off_us);
+    estimate_accuracy_add(&d->jobs->estimate_accuracy, off_us);
     j->expected_wall_us = 0;
 }

@@ -12,8 +12,8 @@
 
 /* Ports that are unavailable, indexed by port - PORT_FIRST. */
 struct ports {
-    bool used[PORTS];  /* assigned to a job */
-    bool heard[PORTS]; /* another program was listening at the last scan */
+    bool used[PORTS];   /* assigned to a job */
+    bool in_use[PORTS]; /* another program was listening at the last scan */
     int64_t sampled_boot_us;
 };
 
@@ -23,7 +23,7 @@ struct jobs {
     bool eligibility_stale;     /* some entry of `waits` must be re-evaluated */
     int64_t next_wall_us;       /* the next begin or deadline; INT64_MAX: none */
     uint64_t ended[JOB_STATES]; /* since the start */
-    struct estimate_accuracy promises;
+    struct estimate_accuracy estimate_accuracy;
     struct ports ports;
     struct job_counts *tally;     /* all rows */
     struct map counts_by_account; /* interned account name -> its first row */

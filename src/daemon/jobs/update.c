@@ -58,7 +58,7 @@ int job_change(struct job *j, const struct job_spec *s, struct err *e)
     free((char *)j->name);
     j->facts = f;
     j->name = name;
-    j->tells = (uint8_t)job_notify_flags(s);
+    j->notify_flags = (uint8_t)job_notify_flags(s);
     j->expected_wall_us = 0;
     job_counts_add(j);
     api_job_changed(d->api, j->id);
@@ -70,7 +70,7 @@ int job_set_limit(struct job *j, int64_t limit_us, struct err *e)
     struct daemon *d = j->daemon;
     struct job_attrs f = j->facts;
     f.limit_us = limit_us;
-    int r = store_set_attrs(d->store, &f, j->tells, j->why, e);
+    int r = store_set_attrs(d->store, &f, j->notify_flags, j->why, e);
     if (r < 0)
         return r;
     j->limit_us = limit_us;

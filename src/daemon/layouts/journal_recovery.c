@@ -39,12 +39,14 @@ static void take_journal(struct daemon *d)
         return;
     }
     l->journal_checked = true;
-    bool taken = l->cut.open && l->work == TRIGGER_JOURNAL; /* already adopted before a crash */
+    bool taken =
+        l->reconfig.open && l->work == TRIGGER_JOURNAL; /* already adopted before a crash */
     if (!taken && apply_next(&a)) {
         log_line(LOG_NOTE,
                  "a command was interrupted during a layout change; finishing that change first");
         l->work = TRIGGER_JOURNAL;
-        if (reconfig_adopt(d, &l->cut, &a, JOURNAL_OWNER_INTERRUPTED, layouts_on_reconfig_done))
+        if (reconfig_adopt(d, &l->reconfig, &a, JOURNAL_OWNER_INTERRUPTED,
+                           layouts_on_reconfig_done))
             return;
         l->journal_checked = false;
         journal_close(take_ptr(l->journal));
@@ -56,7 +58,7 @@ void journal_recovery_start(struct daemon *d)
 {
     struct layouts *l = d->layouts;
     struct stat st;
-    if (l->journal_checked || (l->cut.open && l->work != TRIGGER_JOURNAL))
+    if (l->journal_checked || (l->reconfig.open && l->work != TRIGGER_JOURNAL))
         return;
     auto_free char *path = text_fmt("%s/apply.journal", d->paths.state);
     if (stat(path, &st) < 0)

@@ -41,7 +41,7 @@ int layouts_load(struct daemon *d, struct err *e)
     if (r == 0)
         r = pending_reboots_load(d, e);
     if (r == 0)
-        r = reconfig_resume(d, &d->layouts->cut, is_of_layouts, d->layouts,
+        r = reconfig_resume(d, &d->layouts->reconfig, is_of_layouts, d->layouts,
                             layouts_on_reconfig_done, e);
     return r < 0 ? r : 0;
 }
@@ -50,11 +50,11 @@ void layouts_done(struct daemon *d)
 {
     if (!d->layouts)
         return;
-    reconfig_forget(d, &d->layouts->cut);
+    reconfig_forget(d, &d->layouts->reconfig);
     layout_requests_forget(d->layouts);
     pending_reboots_done(d->layouts);
     persistent_layouts_done(d->layouts);
-    apply_done(&d->layouts->cut.apply);
+    apply_done(&d->layouts->reconfig.apply);
     journal_close(d->layouts->journal);
     free(d->layouts);
     d->layouts = NULL;
@@ -74,7 +74,8 @@ static void check_holders(const struct daemon *d, const struct inventory_gpu *c,
 {
     AUTO(openers) struct openers h = OPENERS_INIT;
     AUTO(text) struct text who = TEXT_INIT;
-    if (ch->verdict != LAYOUT_TO_DO || ch->turn < 0 || c->gpu.gpu_model.activation == MIG_IMMEDIATE)
+    if (ch->verdict != LAYOUT_TO_DO || ch->mig_switch < 0 ||
+        c->gpu.gpu_model.activation == MIG_IMMEDIATE)
         return;
     if (d->config.mode_services.count)
         return; /* only the change shows which processes remain after they stop */
@@ -84,7 +85,7 @@ static void check_holders(const struct daemon *d, const struct inventory_gpu *c,
     openers_format_summary(&who, &h, NULL, NULL);
     auto_free char *why =
         text_fmt("MIG can be turned %s once nobody has the card open any more: %s",
-                 ch->turn ? "on" : "off", who.buf);
+                 ch->mig_switch ? "on" : "off", who.buf);
     set_busy(ch, why);
 }
 
@@ -92,7 +93,7 @@ static void check_holders(const struct daemon *d, const struct inventory_gpu *c,
 static void check_offers(const struct daemon *d, const struct inventory_gpu *c,
                          struct layout_change *ch)
 {
-    const char *by = ch->turn >= 0 ? offers_scheduler_of(d, c->gpu.uuid) : NULL;
+    const char *by = ch->mig_switch >= 0 ? offers_scheduler_of(d, c->gpu.uuid) : NULL;
     const struct slice *slice = NULL;
     AUTO(text) struct text where = TEXT_INIT;
     if (ch->verdict != LAYOUT_TO_DO)
@@ -147,26 +148,26 @@ void layouts_driver_gone(struct daemon *d)
 
 bool layouts_busy(const struct daemon *d)
 {
-    return d->layouts->cut.open;
+    return d->layouts->reconfig.open;
 }
 
 void layouts_tick(struct daemon *d)
 {
     struct layouts *l = d->layouts;
     AUTO(plan) struct plan p = PLAN_INIT;
-    if (!gpus_have_snapshot(d) || reconfig_outcome_unknown(d) || l->cut.open ||
-        (!l->look && !gpus_is_stale(d)))
+    if (!gpus_have_snapshot(d) || reconfig_outcome_unknown(d) || l->reconfig.open ||
+        (!l->needs_check && !gpus_is_stale(d)))
         return;
     if (anything_open(l) && !commit_begin_write(d))
         return;
     (void)gpus_current_inventory(d);
-    l->look = false;
+    l->needs_check = false;
     /* A layout that a request has just changed must not be mistaken for a lost one. */
     if (layout_requests_active(l) && !layout_requests_have_fresh_snapshot(d))
         return;
     if (layout_requests_active(l))
         layout_requests_tick(d);
-    if (l->cut.open)
+    if (l->reconfig.open)
         return;
     pending_reboots_plan(d, &p);
     l->work = p.count ? TRIGGER_REBOOT : TRIGGER_RESTORE;
@@ -181,7 +182,7 @@ void layouts_tick(struct daemon *d)
     if (!p.count)
         return;
     /* If it cannot start now, a later tick retries. */
-    (void)reconfig_begin_for(d, &l->cut, &p, who, layouts_on_reconfig_done);
+    (void)reconfig_begin_for(d, &l->reconfig, &p, who, layouts_on_reconfig_done);
     gpus_invalidate(d);
 }
 
@@ -191,7 +192,7 @@ void layouts_on_reconfig_done(struct daemon *d, struct reconfig *c)
     struct reconfig over = *c;
     const struct apply *a = &over.apply;
     *c = (struct reconfig){ .open = false };
-    l->look = true;
+    l->needs_check = true;
     size_t aside = pending_reboots_add_deferred(d, a, l->work);
     if (l->work == TRIGGER_RESTORE)
         persistent_layouts_on_reconfig_done(d, a);
@@ -230,13 +231,13 @@ void layouts_mark(struct daemon *d)
     struct layouts *l = d->layouts;
     if (!l)
         return;
-    l->look = true;
+    l->needs_check = true;
     for (size_t i = 0; i < gpus_cached_inventory(d)->gpu_count; i++) {
         struct inventory_gpu *c = &gpus_cached_inventory(d)->gpus[i];
         const struct persistent_layout *k = persistent_layouts_get(d, c->gpu.uuid);
         c->has_layout = k->layout && !k->seek;
-        if (l->cut.open && apply_touches(&l->cut.apply, c->gpu.uuid))
-            mark_change(c, &l->cut.apply.plan);
+        if (l->reconfig.open && apply_touches(&l->reconfig.apply, c->gpu.uuid))
+            mark_change(c, &l->reconfig.apply.plan);
         else if (k->seek)
             layouts_reserve(c, "its layout is to be restored");
     }

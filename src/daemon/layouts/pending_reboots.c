@@ -179,8 +179,8 @@ size_t pending_reboots_add_deferred(struct daemon *d, const struct apply *a,
 {
     struct layouts *l = d->layouts;
     size_t gpus = 0;
-    for (size_t i = 0; a->state == APPLY_DONE && i < a->aside.count; i++) {
-        const struct mig_step *s = &a->aside.steps[i];
+    for (size_t i = 0; a->state == APPLY_DONE && i < a->deferred.count; i++) {
+        const struct mig_step *s = &a->deferred.steps[i];
         AUTO(plan) struct plan of_gpu = PLAN_INIT;
         if (!mig_step_changes_mode(s))
             continue;
@@ -188,9 +188,9 @@ size_t pending_reboots_add_deferred(struct daemon *d, const struct apply *a,
         mark_mode_pending(d, s);
         plan_add_step(&of_gpu, s);
         /* A persistent layout needs no saved steps: it is restored once the mode is right. */
-        for (size_t k = 0; work != TRIGGER_RESTORE && k < a->aside.count; k++)
-            if (k != i && strcmp(a->aside.steps[k].gpu_uuid, s->gpu_uuid) == 0)
-                plan_add_step(&of_gpu, &a->aside.steps[k]);
+        for (size_t k = 0; work != TRIGGER_RESTORE && k < a->deferred.count; k++)
+            if (k != i && strcmp(a->deferred.steps[k].gpu_uuid, s->gpu_uuid) == 0)
+                plan_add_step(&of_gpu, &a->deferred.steps[k]);
         pending_reboots_add(d, &of_gpu, work == TRIGGER_REQUEST ? l->who : NULL,
                             work == TRIGGER_REQUEST ? layout_requests_target(d, s->gpu_uuid) : NULL,
                             work == TRIGGER_REQUEST ? l->id : 0);
@@ -293,7 +293,7 @@ void pending_reboots_import(struct daemon *d)
     }
     pending_reboots_add(d, &r.steps, NULL, NULL, 0);
     l->pending_reboots_taken = true;
-    l->look = true;
+    l->needs_check = true;
 }
 
 void pending_reboots_committed(struct daemon *d)

@@ -106,7 +106,7 @@ static int save_layout(struct daemon *d, struct persistent_layout *k, const char
         return r;
     set_layout(d, k, layout);
     k->seek = false;
-    k->trouble[0] = '\0';
+    k->restore_error[0] = '\0';
     gpus_changed(d);
     return 0;
 }
@@ -205,7 +205,7 @@ static void request_restore(struct persistent_layout *k)
     k->seek = true;
     k->seek_boot_us = clock_now().boot_us;
     k->again_us = 0;
-    k->trouble[0] = '\0';
+    k->restore_error[0] = '\0';
 }
 
 /* All slices are gone, as after a reset or a driver reload. */
@@ -222,10 +222,10 @@ void persistent_layouts_snapshot(struct daemon *d)
     for (size_t i = 0; i < gpus_count(d); i++) {
         const struct gpu_record *m = gpus_at(d, i);
         struct persistent_layout *k = persistent_layouts_get(d, m->row.uuid);
-        bool ours = l->cut.open && apply_touches(&l->cut.apply, k->uuid);
-        bool back = k->was_away && m->last.health == GPU_OK;
+        bool ours = l->reconfig.open && apply_touches(&l->reconfig.apply, k->uuid);
+        bool back = k->was_unavailable && m->last.health == GPU_OK;
         bool none = lost_all_slices(k, &m->last);
-        k->was_away = m->last.health != GPU_OK;
+        k->was_unavailable = m->last.health != GPU_OK;
         k->given_up = k->given_up && none && !all && !back;
         if (k->layout && !ours && !k->given_up && !pending_reboots_has(d, k->uuid) &&
             (all || back || none))
@@ -239,9 +239,9 @@ enum layouts_restore_state layouts_restore_state(const struct daemon *d, const c
                                                  const char **ret_why)
 {
     const struct persistent_layout *k = persistent_layouts_get(d, gpu_uuid);
-    const struct reconfig *c = &d->layouts->cut;
+    const struct reconfig *c = &d->layouts->reconfig;
     if (k->given_up) {
-        *ret_why = k->trouble[0] ? k->trouble : "it took too long";
+        *ret_why = k->restore_error[0] ? k->restore_error : "it took too long";
         return LAYOUTS_RESTORE_FAILED;
     }
     return k->seek || (c->open && apply_touches(&c->apply, gpu_uuid)) ? LAYOUTS_RESTORING
@@ -284,22 +284,22 @@ static void restored(struct daemon *d, struct persistent_layout *k, const struct
     struct err e = ERR_INIT;
     json_decref(take_ptr(k->identities));
     for (size_t i = 0; i < w->piece_count; i++) {
-        const struct slice *s = slice_at(c, &w->pieces[i]);
-        if (s && w->pieces[i].uuid[0] && strcmp(s->uuid, w->pieces[i].uuid) != 0)
-            report_uuid_change(d, k, c, s, w->pieces[i].uuid);
+        const struct slice *s = slice_at(c, &w->slices[i]);
+        if (s && w->slices[i].uuid[0] && strcmp(s->uuid, w->slices[i].uuid) != 0)
+            report_uuid_change(d, k, c, s, w->slices[i].uuid);
     }
     auto_free char *text = layout_text(c);
     if (save_layout(d, k, text, &e) < 0)
         log_line(LOG_ERROR, "cannot save layout state: %s", e.text);
     k->seek = false;
-    k->trouble[0] = '\0';
+    k->restore_error[0] = '\0';
     gpus_changed(d);
 }
 
 static void give_up(struct daemon *d, const struct gpu_record *m, struct persistent_layout *k)
 {
     log_line(LOG_ERROR, "cannot restore the layout of gpu%u: %s", m->row.ordinal,
-             k->trouble[0] ? k->trouble : "it took too long");
+             k->restore_error[0] ? k->restore_error : "it took too long");
     k->seek = false;
     k->given_up = true;
     gpus_changed(d);
@@ -307,7 +307,7 @@ static void give_up(struct daemon *d, const struct gpu_record *m, struct persist
 
 static void set_error(struct persistent_layout *k, const char *why)
 {
-    (void)snprintf(k->trouble, sizeof k->trouble, "%s", why); /* may truncate */
+    (void)snprintf(k->restore_error, sizeof k->restore_error, "%s", why); /* may truncate */
 }
 
 static void restore(struct daemon *d, const struct gpu_record *m, struct persistent_layout *k,
@@ -405,8 +405,9 @@ json_t *persistent_layouts_json(const struct daemon *d)
         json_put(j, "slices", json_incref(json_object_get(kept, "slices")));
         json_put_bool(j, "restoring", k->seek);
         json_put_bool(j, "changed",
-                      !l->cut.open && is_changed(k, &m->last, json_object_get(kept, "slices")));
-        json_put_text(j, "trouble", k->trouble[0] ? k->trouble : NULL);
+                      !l->reconfig.open &&
+                          is_changed(k, &m->last, json_object_get(kept, "slices")));
+        json_put_text(j, "trouble", k->restore_error[0] ? k->restore_error : NULL);
         json_put(j, "identities", k->identities ? json_incref(k->identities) : json_array());
         (void)json_array_append_new(list, j); /* out of memory: a short list */
     }

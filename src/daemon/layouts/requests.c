@@ -288,7 +288,7 @@ static int collect(const struct layouts *l, const struct evaluation *k, struct p
             continue;
         if (ch->moved && !l->order.move_idle)
             return err_set(e, -EPERM, "idle slices would have to move, which was not allowed");
-        if ((ch->destroyed || ch->turn >= 0) && !l->order.agreed)
+        if ((ch->destroyed || ch->mig_switch >= 0) && !l->order.agreed)
             return err_set(
                 e, -EPERM,
                 "idle slices would be destroyed or a MIG mode changed, which was not agreed to");
@@ -371,7 +371,7 @@ static void finish_without_steps(struct daemon *d, const struct evaluation *k)
 
 bool layout_requests_have_fresh_snapshot(const struct daemon *d)
 {
-    return gpus_snapshot_time(d).boot_us > d->layouts->asked_boot_us;
+    return gpus_snapshot_time(d).boot_us > d->layouts->requested_boot_us;
 }
 
 void layout_requests_tick(struct daemon *d)
@@ -395,7 +395,7 @@ void layout_requests_tick(struct daemon *d)
         return;
     }
     l->work = TRIGGER_REQUEST;
-    if (reconfig_begin_for(d, &l->cut, &p, l->who, layouts_on_reconfig_done))
+    if (reconfig_begin_for(d, &l->reconfig, &p, l->who, layouts_on_reconfig_done))
         gpus_invalidate(d);
 }
 
@@ -460,7 +460,7 @@ static void mark_waiting(struct daemon *d, struct inventory_gpu *c, const struct
     if (ch.verdict != LAYOUT_TO_DO)
         return;
     c->reconfig_paused = true;
-    if (ch.turn >= 0) {
+    if (ch.mig_switch >= 0) {
         auto_free char *why = text_fmt("a new layout waits for it (%s)", d->layouts->who);
         layouts_reserve(c, why);
     }
@@ -549,9 +549,9 @@ static int accept_request(struct daemon *d, const char *who, struct layout_reque
         return 0;
     }
     l->outcome = LAYOUT_OPEN;
-    l->look = true;
+    l->needs_check = true;
     gpus_changed(d);
-    l->asked_boot_us = clock_now().boot_us;
+    l->requested_boot_us = clock_now().boot_us;
     driver_workers_refresh(gpus_driver_workers(d));
     save(d);
     emit_event(d);
@@ -587,8 +587,8 @@ void layouts_op_stop(void *ctx, struct api_request *req, const struct api_caller
         commit_defer_error(d, req, &e);
         return;
     }
-    if (l->cut.open && l->work == TRIGGER_REQUEST) {
-        reconfig_cancel(d, &l->cut);
+    if (l->reconfig.open && l->work == TRIGGER_REQUEST) {
+        reconfig_cancel(d, &l->reconfig);
     } else {
         auto_free char *why = text_fmt("by %s", user_name(d, who->uid));
         finish_request(d, LAYOUT_STOPPED, why);
@@ -598,8 +598,9 @@ void layouts_op_stop(void *ctx, struct api_request *req, const struct api_caller
 
 static void add_step(json_t *j, const struct layouts *l)
 {
-    const struct apply *a = &l->cut.apply;
-    const struct mig_step *s = l->cut.open && l->work == TRIGGER_REQUEST ? apply_next(a) : NULL;
+    const struct apply *a = &l->reconfig.apply;
+    const struct mig_step *s =
+        l->reconfig.open && l->work == TRIGGER_REQUEST ? apply_next(a) : NULL;
     AUTO(text) struct text t = TEXT_INIT;
     if (s)
         mig_step_add_text(&t, s);

@@ -38,14 +38,14 @@ struct pending_reboot_gpu {
 /* The persistent layout of one GPU, and the state of its restoration. */
 struct persistent_layout {
     char uuid[GPU_UUID_SIZE];
-    char *layout;               /* the required slices, as JSON; NULL: partitioned on demand */
-    bool seek;                  /* the slices may be missing: check and restore them */
-    int64_t seek_boot_us;       /* when `seek` was set */
-    int64_t again_us;           /* earliest retry of a failed restore */
-    bool given_up;              /* the restore failed for good or timed out */
-    bool was_away;              /* the GPU was unavailable in the previous snapshot */
-    char trouble[ERR_TEXT_MAX]; /* why the restore failed, or "" */
-    json_t *identities;         /* slices whose UUID changed when they were recreated; or NULL */
+    char *layout;         /* the required slices, as JSON; NULL: partitioned on demand */
+    bool seek;            /* the slices may be missing: check and restore them */
+    int64_t seek_boot_us; /* when `seek` was set */
+    int64_t again_us;     /* earliest retry of a failed restore */
+    bool given_up;        /* the restore failed for good or timed out */
+    bool was_unavailable; /* the GPU was unavailable in the previous snapshot */
+    char restore_error[ERR_TEXT_MAX]; /* why the restore failed, or "" */
+    json_t *identities; /* slices whose UUID changed when they were recreated; or NULL */
 
     bool discovering;             /* enabling MIG was tried, to query its profiles */
     enum gpu_mode discovery_mode; /* its mode then; another mode gets another try */
@@ -53,10 +53,10 @@ struct persistent_layout {
 };
 
 struct layouts {
-    struct reconfig cut;      /* the change in progress */
-    enum layout_trigger work; /* what triggered it */
-    bool look;                /* requests and persistent layouts need another check */
-    int64_t asked_boot_us;    /* the last request is evaluated only with a later snapshot */
+    struct reconfig reconfig;  /* the change in progress */
+    enum layout_trigger work;  /* what triggered it */
+    bool needs_check;          /* requests and persistent layouts need another check */
+    int64_t requested_boot_us; /* the last request is evaluated only with a later snapshot */
     /* The last request. */
     uint64_t id; /* 0: there was none */
     struct layout_request order;
@@ -83,7 +83,7 @@ struct layouts {
     bool pending_reboots_unreadable; /* that file is invalid, and left for an administrator */
 };
 
-/* Callback for the end of `cut`. */
+/* Callback for the end of `reconfig`. */
 void layouts_on_reconfig_done(struct daemon *d, struct reconfig *c);
 /* Closes the GPU to new jobs, with a reason. */
 void layouts_reserve(struct inventory_gpu *c, const char *why);

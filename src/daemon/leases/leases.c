@@ -51,7 +51,7 @@ struct lease_entry *lease_entry_by_key(const struct daemon *d, const struct leas
     for (size_t i = 0; key->ref[0] && i < d->leases->count; i++) {
         struct lease_entry *l = d->leases->list[i];
         if (strcmp(l->lease.kind, key->kind) == 0 && strcmp(l->lease.ref, key->ref) == 0 &&
-            !l->back)
+            !l->releasing)
             return l;
     }
     return NULL;
@@ -91,8 +91,8 @@ struct lease_entry *lease_entry_add(struct daemon *d, const struct lease *take)
 
 static void lease_entry_free(struct daemon *d, struct lease_entry *l)
 {
-    reconfig_forget(d, &l->cut);
-    apply_done(&l->cut.apply);
+    reconfig_forget(d, &l->reconfig);
+    apply_done(&l->reconfig.apply);
     lease_done(&l->lease);
     placement_done(&l->reserved);
     free(l->askers);
@@ -154,8 +154,8 @@ void lease_entry_release(struct daemon *d, struct lease_entry *l, const char *wh
 /* The slice creation is rolled back first; on_reconfig_done then releases the lease. */
 void lease_entry_cancel(struct daemon *d, struct lease_entry *l)
 {
-    l->back = true;
-    reconfig_cancel(d, &l->cut);
+    l->releasing = true;
+    reconfig_cancel(d, &l->reconfig);
 }
 
 /* ---- allocation ---- */
@@ -171,7 +171,7 @@ static void grant_lease(struct daemon *d, struct lease_entry *l)
             l->lease.since_wall_us = now.wall_us;
     }
     l->lease.state = LEASE_HELD;
-    l->trouble[0] = '\0';
+    l->error[0] = '\0';
     if (!commit_begin_write(d) ||
         !lease_entry_stored(l, store_set_lease(d->store, &l->lease, &e), &e))
         return;
@@ -182,14 +182,14 @@ static void grant_lease(struct daemon *d, struct lease_entry *l)
 static void on_reconfig_failed(struct daemon *d, struct lease_entry *l, const struct apply *a)
 {
     struct err e = ERR_INIT;
-    const char *why = a->aside.count            ? "MIG is on after a reboot of this machine"
+    const char *why = a->deferred.count         ? "MIG is on after a reboot of this machine"
                       : a->state == APPLY_STUCK ? a->stuck
                                                 : a->failure;
-    if (a->aside.count)
-        layouts_wait_for_reboot(d, &a->aside);
+    if (a->deferred.count)
+        layouts_wait_for_reboot(d, &a->deferred);
     err_set(&e, -EBUSY, "its slice could not be cut: %s", why);
     if (l->lease.state == LEASE_WAITING) { /* queued, or its slice was lost: retry */
-        memcpy(l->trouble, e.text, sizeof l->trouble);
+        memcpy(l->error, e.text, sizeof l->error);
         l->again_boot_us = clock_now().boot_us + RETRY_US;
         return;
     }
@@ -210,16 +210,16 @@ static bool is_abandoned(const struct lease_entry *l)
 
 static void on_reconfig_done(struct daemon *d, struct reconfig *c)
 {
-    struct lease_entry *l = (void *)((char *)c - offsetof(struct lease_entry, cut));
+    struct lease_entry *l = (void *)((char *)c - offsetof(struct lease_entry, reconfig));
     struct apply over = c->apply;
-    bool done = over.state == APPLY_DONE && !over.aside.count;
-    l->back = l->back || is_abandoned(l);
+    bool done = over.state == APPLY_DONE && !over.deferred.count;
+    l->releasing = l->releasing || is_abandoned(l);
     if (done)
         reconfig_fill_placement(d, c, &l->lease.place);
     else
         reconfig_record_failure(d, &over);
     *c = (struct reconfig){ .open = false };
-    if (l->back)
+    if (l->releasing)
         lease_entry_release(d, l, "while its slice was being created");
     else if (done)
         grant_lease(d, l);
@@ -238,7 +238,7 @@ bool lease_entry_allocate(struct daemon *d, struct lease_entry *l, struct placem
     l->lease.place = *take;
     bool kept = commit_begin_write(d) &&
                 lease_entry_stored(l, store_set_lease(d->store, &l->lease, &e), &e);
-    bool begun = !plan->count || reconfig_begin_for(d, &l->cut, plan, who, on_reconfig_done);
+    bool begun = !plan->count || reconfig_begin_for(d, &l->reconfig, plan, who, on_reconfig_done);
     if (begun && !plan->count)
         grant_lease(d, l);
     plan_done(plan);
@@ -266,13 +266,13 @@ void lease_entry_reallocate(struct daemon *d, struct lease_entry *l)
     struct err e = ERR_INIT;
     struct placement place;
     struct plan plan;
-    if (clock_now().boot_us < l->again_boot_us || l->cut.open || !commit_begin_write(d))
+    if (clock_now().boot_us < l->again_boot_us || l->reconfig.open || !commit_begin_write(d))
         return;
     if (leases_place_again(d, &l->lease, &place, &plan, &e) == 0) {
         (void)lease_entry_allocate(d, l, &place, &plan); /* a failed write reloads the state */
         return;
     }
-    memcpy(l->trouble, e.text, sizeof l->trouble);
+    memcpy(l->error, e.text, sizeof l->error);
     if (l->lease.wait)
         lease_entry_reserve(d, l);
 }
@@ -315,7 +315,7 @@ void leases_mark_allocations(struct daemon *d)
         const struct lease *x = &l->lease;
         struct now now = clock_now();
         struct holder h = { .kind = HOLDER_LEASE, .lease_id = x->id };
-        if (x->state == LEASE_WAITING && !l->cut.open)
+        if (x->state == LEASE_WAITING && !l->reconfig.open)
             continue;
         text_fit(h.user, sizeof h.user, x->user);
         text_fit(h.name, sizeof h.name, x->name[0] ? x->name : x->reason);
@@ -353,9 +353,9 @@ int leases_load(struct daemon *d, struct err *e)
     for (size_t i = 0; r >= 0 && i < d->leases->count; i++) {
         struct lease_entry *l = d->leases->list[i];
         /* no client knows its ID */
-        l->back = l->lease.state == LEASE_PREPARING && !l->lease.ref[0];
-        r = reconfig_resume(d, &l->cut, is_mine, l, on_reconfig_done, e);
-        l->cut.cancelled = l->back;
+        l->releasing = l->lease.state == LEASE_PREPARING && !l->lease.ref[0];
+        r = reconfig_resume(d, &l->reconfig, is_mine, l, on_reconfig_done, e);
+        l->reconfig.cancelled = l->releasing;
         if (r == 0 && l->lease.state == LEASE_PREPARING) /* its reconfiguration had just failed */
             l->lease.state = LEASE_WAITING;
     }

@@ -82,7 +82,9 @@ static struct lease_observation observe(const struct daemon *d, struct lease_ent
     struct lease_observation s = { .over = x->until_wall_us && x->until_wall_us <= now.wall_us,
                                    .watched = x->lives.pid || x->lives.cgroup[0],
                                    .may_end = x->end,
-                                   .told_us = l->told_boot_us ? now.boot_us - l->told_boot_us : -1,
+                                   .terminated_us = l->terminated_boot_us
+                                                        ? now.boot_us - l->terminated_boot_us
+                                                        : -1,
                                    .there = allocation_exists(d, l) };
     s.lives = s.watched && lease_anchor_is_alive(d, &x->lives);
     bool ended = s.watched ? !s.lives : s.over;
@@ -129,14 +131,14 @@ static void signal_lease_processes(struct daemon *d, struct lease_entry *l, int 
         signal_process(x->lives.pid, x->lives.start_ticks, x->uid, signal);
     log_line(LOG_NOTE, "lease %" PRIu64 " has expired; its processes were sent SIG%s", x->id,
              signal == SIGTERM ? "TERM" : "KILL");
-    l->told_boot_us = clock_now().boot_us;
+    l->terminated_boot_us = clock_now().boot_us;
 }
 
 static void check_lease(struct daemon *d, struct lease_entry *l, struct now now)
 {
-    if (l->cut.open)
+    if (l->reconfig.open)
         return;
-    if (l->back) {
+    if (l->releasing) {
         lease_entry_release(d, l, "no client waits for it any more");
         return;
     }

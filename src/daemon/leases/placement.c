@@ -317,7 +317,7 @@ static int find_place(struct daemon *d, const struct lease_request *o, bool besi
     struct placement_query a = {
         .order = o,
         .request = o->request,
-        .rules = { .bans = bans, .kept = kept },
+        .rules = { .bans = bans, .reserved = kept },
         .limit_us = o->until_wall_us ? o->until_wall_us - inv->now.wall_us : 0,
         .queue = beside && may_use_pool(o, POOL_QUEUE) && pool_has_gpu(inv, o, POOL_QUEUE)
     };

@@ -13,13 +13,13 @@
 #define LEASE_TERM_US (30 * CLOCK_SECOND) /* between TERM and KILL */
 
 struct lease_observation {
-    bool over;       /* it has expired */
-    bool watched;    /* it is tied to a process or cgroup */
-    bool lives;      /* that process or cgroup still exists */
-    bool used;       /* its allocation is in use, or no recent snapshot shows otherwise */
-    bool may_end;    /* terminate its processes on expiry */
-    int64_t told_us; /* time since SIGTERM; -1: not sent */
-    bool there;      /* its allocation still exists */
+    bool over;             /* it has expired */
+    bool watched;          /* it is tied to a process or cgroup */
+    bool lives;            /* that process or cgroup still exists */
+    bool used;             /* its allocation is in use, or no recent snapshot shows otherwise */
+    bool may_end;          /* terminate its processes on expiry */
+    int64_t terminated_us; /* time since SIGTERM; -1: not sent */
+    bool there;            /* its allocation still exists */
 };
 
 enum lease_action {

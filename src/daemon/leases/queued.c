@@ -50,7 +50,7 @@ void lease_entry_reserve(struct daemon *d, struct lease_entry *l)
     else if (!l->unservable_boot_us)
         l->unservable_boot_us = now_us;
     else if (!l->lease.used && now_us - l->unservable_boot_us > UNSERVABLE_US)
-        l->back = true; /* Slurm requeues the job, which may then go to another node */
+        l->releasing = true; /* Slurm requeues the job, which may then go to another node */
 }
 
 void leases_add_reservations(const struct daemon *d, const struct lease_key *key,
@@ -59,7 +59,7 @@ void leases_add_reservations(const struct daemon *d, const struct lease_key *key
     const struct lease_entry *own = lease_entry_by_key(d, key);
     for (size_t i = 0; i < d->leases->count && d->leases->list[i] != own; i++) {
         const struct lease_entry *l = d->leases->list[i];
-        if (l->lease.state != LEASE_WAITING || l->cut.open)
+        if (l->lease.state != LEASE_WAITING || l->reconfig.open)
             continue;
         for (size_t k = 0; k < l->reserved.count; k++) {
             const struct placement_item *p = &l->reserved.items[k];

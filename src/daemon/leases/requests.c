@@ -89,7 +89,7 @@ static int enqueue(struct daemon *d, struct api_request *req, struct lease *new,
     if (r < 0)
         return r;
     struct lease_entry *l = lease_entry_add(d, new);
-    memcpy(l->trouble, why.text, sizeof l->trouble);
+    memcpy(l->error, why.text, sizeof l->error);
     lease_entry_reserve(d, l);
     lease_entry_add_waiter(l, req);
     lease_entry_reply(d, l, NULL);
@@ -173,7 +173,7 @@ void leases_op_end(void *ctx, struct api_request *req, const struct api_caller *
     }
     auto_free char *why = text_fmt("by %s", user_name(d, who->uid));
     commit_defer_reply(d, &(struct deferred_reply){ .request = req, .kind = DEFERRED_OK });
-    if (l->cut.open)
+    if (l->reconfig.open)
         lease_entry_cancel(d, l);
     else
         lease_entry_release(d, l, why);
@@ -184,7 +184,7 @@ static json_t *entry_json(const struct lease_entry *l)
     json_t *j = lease_to_json(&l->lease);
     int64_t until = l->lease.until_wall_us;
     json_put_bool(j, "overdue", until && until <= clock_now().wall_us);
-    json_put_text(j, "trouble", l->trouble[0] ? l->trouble : NULL);
+    json_put_text(j, "trouble", l->error[0] ? l->error : NULL);
     return j;
 }
 

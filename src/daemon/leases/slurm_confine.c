@@ -206,7 +206,7 @@ int leases_op_confine(void *ctx, const struct api_caller *who, const struct leas
         return err_set(e, -EPERM, "lease %" PRIu64 " is for %s", l->lease.id, l->lease.user);
     if (l && l->lease.state != LEASE_HELD)
         return err_set(e, -EAGAIN, "the slice of lease %" PRIu64 " is not there yet%s%s",
-                       l->lease.id, l->trouble[0] ? ": " : "", l->trouble);
+                       l->lease.id, l->error[0] ? ": " : "", l->error);
     const struct lease *lease = l ? &l->lease : NULL;
     for (size_t i = 0; lease && i < lease->place.count; i++)
         if (step->parts[i])

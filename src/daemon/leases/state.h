@@ -11,19 +11,19 @@
 
 struct lease_entry {
     struct lease lease;
-    struct reconfig cut;         /* creates its slice */
+    struct reconfig reconfig;    /* creates its slice */
     struct api_request **askers; /* clients waiting for the slice; the array is owned */
     size_t waiter_count, waiter_alloc;
-    bool back;               /* release it as soon as no reconfiguration is running */
+    bool releasing;          /* release it as soon as no reconfiguration is running */
     int64_t charged_boot_us; /* charged up to this time; 0: last charged by an earlier divvyd */
     /* when it was seen to expire or lose its process or cgroup; 0: not yet */
     int64_t ended_boot_us;
-    int64_t told_boot_us;       /* when SIGTERM was sent to its processes; 0: not sent */
+    int64_t terminated_boot_us; /* when SIGTERM was sent to its processes; 0: not sent */
     bool over_seen;             /* checked since it expired */
     int64_t again_boot_us;      /* earliest retry after a failed reconfiguration */
     struct placement reserved;  /* while queued: the placement that later leases must avoid */
     int64_t unservable_boot_us; /* since when no placement could be reserved; 0: one is */
-    char trouble[ERR_TEXT_MAX]; /* why it has no slice, or "" */
+    char error[ERR_TEXT_MAX];   /* why it has no slice, or "" */
 };
 
 struct leases {

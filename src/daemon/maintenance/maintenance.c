@@ -143,7 +143,7 @@ void maintenance_enter(struct daemon *d, enum maintenance_phase phase)
 {
     struct maintenance *m = d->maintenance;
     m->phase = phase;
-    m->trouble[0] = '\0';
+    m->error[0] = '\0';
     m->again_us = 0;
     m->closing = false;
     json_decref(take_ptr(m->there));
@@ -153,9 +153,9 @@ void maintenance_enter(struct daemon *d, enum maintenance_phase phase)
 
 void maintenance_set_error(struct maintenance *m, const char *why)
 {
-    if (strcmp(m->trouble, why) != 0)
+    if (strcmp(m->error, why) != 0)
         log_line(LOG_WARN, "maintenance: %s", why);
-    (void)snprintf(m->trouble, sizeof m->trouble, "%s", why); /* may truncate */
+    (void)snprintf(m->error, sizeof m->error, "%s", why); /* may truncate */
     m->again_us = clock_now().boot_us + AGAIN_US;
 }
 
@@ -409,7 +409,7 @@ static int end(struct daemon *d, bool verify, struct err *e)
     if (m->phase < MAINTENANCE_RETURNING)
         m->ending = true;
     m->again_us = 0;
-    m->trouble[0] = '\0';
+    m->error[0] = '\0';
     maintenance_save(d);
     return 0;
 }

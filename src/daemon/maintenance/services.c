@@ -43,11 +43,11 @@ static const char *service_at(const struct daemon *d, uint64_t i)
 static void on_version_result(struct daemon *d, const struct subprocess_result *end)
 {
     struct maintenance *m = d->maintenance;
-    m->asks_version = false;
-    if (end->status == 0 && !strstr(end->said, gpus_driver_version(d))) {
+    m->querying_version = false;
+    if (end->status == 0 && !strstr(end->output, gpus_driver_version(d))) {
         auto_free char *why =
             text_fmt("the fabric manager does not match driver version %s: %.200s",
-                     gpus_driver_version(d), end->said);
+                     gpus_driver_version(d), end->output);
         maintenance_enter(d, MAINTENANCE_AWAY);
         maintenance_release_driver(d);
         maintenance_set_error(m, why);
@@ -96,7 +96,7 @@ static int on_end(sd_event_source *s, int fd, uint32_t revents, void *user)
     int r = subprocess_read_result(fd, &end, &e);
     (void)s, (void)revents; /* unused */
     maintenance_forget_program(d->maintenance);
-    if (d->maintenance->asks_version)
+    if (d->maintenance->querying_version)
         on_version_result(d, &end);
     else
         on_service_result(d, r, &end, &e);
@@ -110,6 +110,6 @@ void maintenance_query_fabric_manager(struct daemon *d)
     auto_free char *fabric = file_under(d->paths.driver_root, FABRIC_MANAGER);
     char *const argv[] = { fabric, "--version", NULL };
     m->fabric = access(fabric, X_OK) == 0;
-    m->asks_version = m->fabric && start_program(d, argv, &e) == 0;
-    m->checked = !m->asks_version;
+    m->querying_version = m->fabric && start_program(d, argv, &e) == 0;
+    m->checked = !m->querying_version;
 }

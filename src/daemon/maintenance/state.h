@@ -21,12 +21,12 @@ struct maintenance {
     char **gpus;                 /* UUIDs; during the return, those not yet back */
     struct quarantined_gpu *out; /* left over from the last maintenance */
     size_t out_count, out_alloc;
-    uint64_t stopped;           /* number of services stopped */
-    bool ending;                /* the end was requested, and the return has not begun */
-    bool verify;                /* GPUs return only after a test job */
-    json_t *tried;              /* verified GPU models (verified_models.c) */
-    char trouble[ERR_TEXT_MAX]; /* why it cannot proceed, or "" */
-    int64_t again_us;           /* earliest retry */
+    uint64_t stopped;         /* number of services stopped */
+    bool ending;              /* the end was requested, and the return has not begun */
+    bool verify;              /* GPUs return only after a test job */
+    json_t *tried;            /* verified GPU models (verified_models.c) */
+    char error[ERR_TEXT_MAX]; /* why it cannot proceed, or "" */
+    int64_t again_us;         /* earliest retry */
     /* WAITING */
     json_t *there; /* descriptions of the processes at the last check; NULL: not checked yet */
     bool closing;  /* there were none: running plans finish, and no new ones start */
@@ -35,7 +35,7 @@ struct maintenance {
     bool fabric;  /* there is a fabric manager */
     int program;  /* pipe of the running command, readable when it exits; -1: none */
     sd_event_source *io;
-    bool asks_version; /* that command is the fabric manager query */
+    bool querying_version; /* that command is the fabric manager query */
 };
 
 /* ---- maintenance.c ---- */

@@ -59,7 +59,7 @@ json_t *maintenance_op_show(void *ctx)
     json_put(j, "gpus", gpus);
     json_put_u64(j, "services_stopped", m->stopped);
     json_put_bool(j, "ending", m->ending);
-    json_put_text(j, "trouble", m->trouble[0] ? m->trouble : NULL);
+    json_put_text(j, "trouble", m->error[0] ? m->error : NULL);
     json_t *there = m->phase == MAINTENANCE_DRAINING ? holders(d)
                     : m->there                       ? json_incref(m->there)
                                                      : json_array();

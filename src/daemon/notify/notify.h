@@ -41,7 +41,7 @@ enum notification_kind {
 struct job_notification {
     enum notification_kind kind;
     const struct job_attrs *job;
-    int tells;                     /* enum job_notify_flags: the hooks that its owner requested */
+    int notify_flags;              /* enum job_notify_flags: the hooks that its owner requested */
     uint32_t attempt;              /* 0: it never had one */
     const struct placement *place; /* NULL: it has none */
     const struct job_exit *exit;   /* NULL: it has not ended */

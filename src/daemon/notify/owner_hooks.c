@@ -12,8 +12,9 @@
 void owner_hooks_add(struct notify *n, const struct job_notification *notification)
 {
     bool end = notification->kind == NOTIFICATION_END;
-    if (!(end && (notification->tells & JOB_NOTIFY_END)) &&
-        !(notification->kind == NOTIFICATION_START && (notification->tells & JOB_NOTIFY_START)))
+    if (!(end && (notification->notify_flags & JOB_NOTIFY_END)) &&
+        !(notification->kind == NOTIFICATION_START &&
+          (notification->notify_flags & JOB_NOTIFY_START)))
         return;
     ARRAY_ROOM(n->owners, n->owner_alloc, n->owner_count + 1);
     struct owner_hook *h = &n->owners[n->owner_count++];

@@ -23,8 +23,8 @@ static void take_place(struct job *j)
     struct err e = ERR_INIT;
     struct daemon *d = j->daemon;
     struct attempt *a = j->attempt;
-    reconfig_fill_placement(d, &a->cut, &a->place);
-    if (a->cut.cancelled) {
+    reconfig_fill_placement(d, &a->reconfig, &a->place);
+    if (a->reconfig.cancelled) {
         drop_cancelled(j);
         return;
     }
@@ -43,7 +43,7 @@ static void return_to_queue(struct job *j, enum reason_code code, const char *te
     reason_add(&why, &c);
     format_reason(&words, &why, clock_now());
     log_line(LOG_WARN, "job %" PRIu64 ": %s", j->id, words.buf);
-    if (j->attempt->cut.cancelled)
+    if (j->attempt->reconfig.cancelled)
         drop_cancelled(j);
     else
         (void)job_transition(j, JOB_EV_UNREADY, &why); /* a failed write reloads the state */
@@ -53,10 +53,10 @@ static void on_reconfig_finished(struct daemon *d, struct reconfig *c)
 {
     const struct apply *a = &c->apply;
     struct job *j = jobs_find(d, c->job_id);
-    if (a->state == APPLY_DONE && !a->aside.count) {
+    if (a->state == APPLY_DONE && !a->deferred.count) {
         take_place(j);
     } else if (a->state == APPLY_DONE) { /* slices created on other GPUs are kept */
-        layouts_wait_for_reboot(d, &a->aside);
+        layouts_wait_for_reboot(d, &a->deferred);
         return_to_queue(j, REASON_REBOOT, a->reboot);
     } else {
         return_to_queue(j, REASON_RECONFIG_FAILED, a->stuck[0] ? a->stuck : a->failure);
@@ -65,7 +65,7 @@ static void on_reconfig_finished(struct daemon *d, struct reconfig *c)
 
 void job_slices_create(struct job *j, const struct plan *p)
 {
-    reconfig_begin_job(j->daemon, &j->attempt->cut, p, j->id, j->attempt->number,
+    reconfig_begin_job(j->daemon, &j->attempt->reconfig, p, j->id, j->attempt->number,
                        on_reconfig_finished);
 }
 
@@ -77,8 +77,8 @@ static bool is_mine(const struct journal_row *row, void *arg)
 
 static int resume_plan(struct job *j, struct err *e)
 {
-    j->attempt->cut.job_id = j->id;
-    int r = reconfig_resume(j->daemon, &j->attempt->cut, is_mine, j, on_reconfig_finished, e);
+    j->attempt->reconfig.job_id = j->id;
+    int r = reconfig_resume(j->daemon, &j->attempt->reconfig, is_mine, j, on_reconfig_finished, e);
     return r == 0 ? err_set(e, -ENOENT, "job %" PRIu64 " has no open plan", j->id) : r;
 }
 
@@ -91,6 +91,7 @@ void job_slices_resume(struct daemon *d)
             continue;
         if (resume_plan(j, &e) < 0)
             log_line(LOG_WARN, "%s", e.text);
-        j->attempt->cut.cancelled = j->attempt->cut.cancelled || j->verdict == JOB_CANCELLED;
+        j->attempt->reconfig.cancelled =
+            j->attempt->reconfig.cancelled || j->verdict == JOB_CANCELLED;
     }
 }

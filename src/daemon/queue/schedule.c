@@ -84,7 +84,7 @@ static void start_jobs(struct daemon *d)
                  "started %zu jobs in this iteration, with %" PRIu64 " inventory rebuilds", started,
                  gpus_inventory_generation(d) - inventories);
     if (started == STARTS_PER_ITERATION) { /* estimates and preemption wait for the last batch */
-        d->schedule = d->go_on = true;
+        d->schedule = d->batch_pending = true;
         return;
     }
     start_estimates_record(d, now);

@@ -209,7 +209,7 @@ int submit_enqueue(struct daemon *d, const struct job_submitter *by, const struc
     int r = store_add_job(d->store, by, s, now, ret_id, e);
     if (r < 0)
         return r;
-    struct job_row row = { .facts = s->facts, .tells = job_notify_flags(s) };
+    struct job_row row = { .facts = s->facts, .notify_flags = job_notify_flags(s) };
     row.id = *ret_id;
     row.uid = by->uid;
     row.gid = by->gid;

@@ -58,13 +58,13 @@ int64_t blocker_backoff_us(uint32_t failures)
 
 void blockers_done(struct daemon *d)
 {
-    struct blockers *all = d->obstacles;
+    struct blockers *all = d->blockers;
     if (!all)
         return;
     (void)sd_event_source_disable_unref(all->timer); /* returns NULL */
     free(all->list);
     free(all);
-    d->obstacles = NULL;
+    d->blockers = NULL;
 }
 
 /* ---- the list ---- */
@@ -72,8 +72,8 @@ void blockers_done(struct daemon *d)
 static struct blocker *find(const struct daemon *d, const char *uuid, enum blocker_scope what,
                             uint32_t gi)
 {
-    for (size_t i = 0; d->obstacles && i < d->obstacles->count; i++) {
-        struct blocker *o = &d->obstacles->list[i];
+    for (size_t i = 0; d->blockers && i < d->blockers->count; i++) {
+        struct blocker *o = &d->blockers->list[i];
         if (o->what == what && o->gi == gi && strcmp(o->gpu_uuid, uuid) == 0)
             return o;
     }
@@ -86,9 +86,9 @@ static struct blocker *find_or_add(struct daemon *d, const char *uuid, enum bloc
     struct blocker *o = find(d, uuid, what, gi);
     if (o)
         return o;
-    if (!d->obstacles)
-        d->obstacles = mem_new(sizeof *d->obstacles);
-    struct blockers *all = d->obstacles;
+    if (!d->blockers)
+        d->blockers = mem_new(sizeof *d->blockers);
+    struct blockers *all = d->blockers;
     ARRAY_ROOM(all->list, all->alloc, all->count + 1);
     o = &all->list[all->count++];
     *o = (struct blocker){ .what = what, .gi = gi };
@@ -172,7 +172,7 @@ static int on_time(sd_event_source *s, uint64_t usec, void *user);
 
 static void set_timer(struct daemon *d)
 {
-    struct blockers *all = d->obstacles;
+    struct blockers *all = d->blockers;
     int64_t next = INT64_MAX;
     for (size_t i = 0; i < all->count; i++)
         if (!all->list[i].again && all->list[i].next_poll_us < next)
@@ -188,7 +188,7 @@ static void set_timer(struct daemon *d)
 static int on_time(sd_event_source *s, uint64_t usec, void *user)
 {
     struct daemon *d = user;
-    struct blockers *all = d->obstacles;
+    struct blockers *all = d->blockers;
     int64_t now_us = clock_now().boot_us;
     (void)s, (void)usec; /* the clock is read above */
     for (size_t i = all->count; i > 0; i--) {
@@ -231,7 +231,7 @@ bool blockers_check_plan(struct daemon *d, const struct plan *p)
         bool there = find_opener(d, o);
         found = found || there;
         if (!there && !o->failures)
-            drop(d->obstacles, (size_t)(o - d->obstacles->list));
+            drop(d->blockers, (size_t)(o - d->blockers->list));
     }
     if (found) {
         gpus_invalidate(d);
@@ -268,7 +268,7 @@ static bool is_over(const struct blocker *o, const struct mig_step *done)
 
 void blockers_on_plan_done(struct daemon *d, const struct plan *done)
 {
-    struct blockers *all = d->obstacles;
+    struct blockers *all = d->blockers;
     for (size_t i = all ? all->count : 0; i > 0; i--)
         for (size_t k = 0; k < done->count; k++)
             if (is_over(&all->list[i - 1], &done->steps[k])) {
@@ -292,8 +292,8 @@ static void mark(struct inventory_gpu *c, const struct blocker *o)
 
 void blockers_mark(struct daemon *d)
 {
-    for (size_t i = 0; d->obstacles && i < d->obstacles->count; i++) {
-        const struct blocker *o = &d->obstacles->list[i];
+    for (size_t i = 0; d->blockers && i < d->blockers->count; i++) {
+        const struct blocker *o = &d->blockers->list[i];
         struct inventory_gpu *c = inventory_gpu_by_uuid(gpus_cached_inventory(d), o->gpu_uuid);
         if (c && o->refused)
             c->mig_refused = true;

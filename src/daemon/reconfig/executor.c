@@ -33,7 +33,7 @@ struct reconfig_state {
 
 void reconfig_open(struct daemon *d)
 {
-    d->changes = mem_new(sizeof *d->changes);
+    d->reconfig = mem_new(sizeof *d->reconfig);
 }
 
 static void end_cleanup(struct daemon *d, struct reconfig *c)
@@ -51,29 +51,29 @@ static bool is_cleanup(const struct journal_row *row, void *arg)
 
 int reconfig_load(struct daemon *d, struct err *e)
 {
-    int r = reconfig_resume(d, &d->changes->cleanup, is_cleanup, NULL, end_cleanup, e);
+    int r = reconfig_resume(d, &d->reconfig->cleanup, is_cleanup, NULL, end_cleanup, e);
     return r < 0 ? r : 0;
 }
 
 void reconfig_unload(struct daemon *d)
 {
-    if (d->changes)
-        end_cleanup(d, &d->changes->cleanup);
+    if (d->reconfig)
+        end_cleanup(d, &d->reconfig->cleanup);
 }
 
 void reconfig_close(struct daemon *d)
 {
-    if (!d->changes)
+    if (!d->reconfig)
         return;
-    plan_done(&d->changes->interrupted);
-    free(d->changes->open); /* their owners have already removed the entries */
-    free(d->changes);
-    d->changes = NULL;
+    plan_done(&d->reconfig->interrupted);
+    free(d->reconfig->open); /* their owners have already removed the entries */
+    free(d->reconfig);
+    d->reconfig = NULL;
 }
 
 void reconfig_reset_state(struct daemon *d)
 {
-    struct reconfig_state *all = d->changes;
+    struct reconfig_state *all = d->reconfig;
     all->current = NULL;
     all->send = all->paused = false;
     all->unsure = true;
@@ -83,7 +83,7 @@ void reconfig_reset_state(struct daemon *d)
 /* Marks the step's GPU as changing, since snapshots may show an intermediate state. */
 static void set_current(struct daemon *d, struct reconfig *c)
 {
-    struct reconfig_state *all = d->changes;
+    struct reconfig_state *all = d->reconfig;
     struct gpu_record *m = all->current ? gpus_find(d, all->gpu) : NULL;
     if (m)
         m->changing = false;
@@ -121,7 +121,7 @@ static void write_journal(struct daemon *d, struct reconfig *c, enum journal_sta
 
 static void add_open(struct daemon *d, struct reconfig *c)
 {
-    struct reconfig_state *all = d->changes;
+    struct reconfig_state *all = d->reconfig;
     c->open = true;
     ARRAY_ROOM(all->open, all->alloc, all->count + 1);
     all->open[all->count++] = c;
@@ -129,7 +129,7 @@ static void add_open(struct daemon *d, struct reconfig *c)
 
 void reconfig_forget(struct daemon *d, struct reconfig *c)
 {
-    struct reconfig_state *all = d->changes;
+    struct reconfig_state *all = d->reconfig;
     c->open = false;
     if (all->current == c)
         set_current(d, NULL);
@@ -144,22 +144,22 @@ void reconfig_forget(struct daemon *d, struct reconfig *c)
 
 struct reconfig *reconfig_next(const struct daemon *d, size_t *i)
 {
-    return *i < d->changes->count ? d->changes->open[(*i)++] : NULL;
+    return *i < d->reconfig->count ? d->reconfig->open[(*i)++] : NULL;
 }
 
 const struct metrics_steps *reconfig_step_metrics(const struct daemon *d)
 {
-    return &d->changes->counted;
+    return &d->reconfig->counted;
 }
 
 bool reconfig_outcome_unknown(const struct daemon *d)
 {
-    return d->changes->unsure;
+    return d->reconfig->unsure;
 }
 
 void reconfig_pause(struct daemon *d, bool pause)
 {
-    d->changes->paused = pause;
+    d->reconfig->paused = pause;
 }
 
 /* If a GPU cannot be reset, enabling MIG is deferred to the next boot, but disabling it is not. */
@@ -208,7 +208,7 @@ bool reconfig_adopt(struct daemon *d, struct reconfig *c, const struct apply *a,
                     reconfig_finished_fn *over)
 {
     bool begun = begin(d, c, a, who, over);
-    d->changes->unsure = d->changes->unsure || begun;
+    d->reconfig->unsure = d->reconfig->unsure || begun;
     return begun;
 }
 
@@ -276,7 +276,7 @@ int reconfig_resume(struct daemon *d, struct reconfig *c, reconfig_match_fn *min
         return 0;
     c->over = over;
     add_open(d, c);
-    d->changes->unsure = true;
+    d->reconfig->unsure = true;
     return 1;
 }
 
@@ -332,7 +332,7 @@ void reconfig_record_failure(struct daemon *d, const struct apply *a)
 /* Also records a failure, so that the requeued job can be placed on another GPU. */
 static void record_job_outcome(struct daemon *d, const struct apply *a)
 {
-    if (a->state == APPLY_DONE && a->aside.count)
+    if (a->state == APPLY_DONE && a->deferred.count)
         return; /* that GPU needs a reboot first */
     record_outcome(d, a);
     if (a->state != APPLY_DONE)
@@ -346,7 +346,7 @@ static void remember_interrupted(struct daemon *d, const struct apply *a)
         const struct gpu_record *m = gpus_find(d, s->gpu_uuid);
         bool begun = i <= a->at && (s->kind == STEP_GI_CREATE || s->kind == STEP_CI_CREATE);
         if (m && m->silent && (begun || s->kind == STEP_GI_DESTROY))
-            plan_add_step(&d->changes->interrupted, s);
+            plan_add_step(&d->reconfig->interrupted, s);
     }
 }
 
@@ -354,14 +354,14 @@ static void finish_if_done(struct daemon *d, struct reconfig *c)
 {
     if (apply_next(&c->apply))
         return;
-    if (c->apply.state == APPLY_STUCK && c != &d->changes->cleanup) /* a cleanup is not retried */
+    if (c->apply.state == APPLY_STUCK && c != &d->reconfig->cleanup) /* a cleanup is not retried */
         remember_interrupted(d, &c->apply);
     if (c->job_id)
         record_job_outcome(d, &c->apply);
     else
         record_outcome(d, &c->apply);
     close_plan(d, c);
-    if (!c->job_id || c->apply.state != APPLY_DONE || c->apply.aside.count)
+    if (!c->job_id || c->apply.state != APPLY_DONE || c->apply.deferred.count)
         gpus_changed(d);
     driver_workers_refresh(gpus_driver_workers(d));
     c->over(d, c);
@@ -382,8 +382,8 @@ void reconfig_predict_gpu(const struct daemon *d, struct gpu *c)
     for (size_t i = 0; (cut = reconfig_next(d, &i));) {
         const struct apply *a = &cut->apply;
         bool going = a->state == APPLY_RUNNING;
-        const struct plan *p = going ? &a->plan : &a->back;
-        for (size_t k = going ? a->at : a->back_at; k < p->count; k++)
+        const struct plan *p = going ? &a->plan : &a->rollback;
+        for (size_t k = going ? a->at : a->rollback_at; k < p->count; k++)
             if (strcmp(p->steps[k].gpu_uuid, c->uuid) == 0)
                 gpu_predict_step(c, &p->steps[k]);
     }
@@ -405,7 +405,7 @@ static struct reconfig *oldest_runnable(const struct daemon *d)
     struct reconfig *oldest = NULL;
     struct reconfig *c;
     for (size_t i = 0; (c = reconfig_next(d, &i));)
-        if (!c->apply.under_way && apply_next(&c->apply) &&
+        if (!c->apply.in_progress && apply_next(&c->apply) &&
             (!oldest || c->plan_id < oldest->plan_id))
             oldest = c;
     return oldest;
@@ -426,7 +426,7 @@ static bool fail_if_unresponsive(struct daemon *d, struct reconfig *c)
 
 void reconfig_prepare(struct daemon *d)
 {
-    struct reconfig_state *all = d->changes;
+    struct reconfig_state *all = d->reconfig;
     if (all->current || all->unsure || all->paused)
         return;
     struct reconfig *c = oldest_runnable(d);
@@ -443,12 +443,12 @@ void reconfig_prepare(struct daemon *d)
 
 bool reconfig_prepared(const struct daemon *d)
 {
-    return d->changes->send;
+    return d->reconfig->send;
 }
 
 void reconfig_send(struct daemon *d)
 {
-    struct reconfig_state *all = d->changes;
+    struct reconfig_state *all = d->reconfig;
     struct err e = ERR_INIT;
     if (!all->send || !all->current)
         return;
@@ -476,14 +476,14 @@ void reconfig_send(struct daemon *d)
 
 void reconfig_on_driver_released(struct daemon *d)
 {
-    d->changes->released = true;
+    d->reconfig->released = true;
     reconfig_send(d);
 }
 
 /* After a release, `watch` stays idle until the next snapshot request. */
 static void take_back_release(struct daemon *d)
 {
-    struct reconfig_state *all = d->changes;
+    struct reconfig_state *all = d->reconfig;
     if (all->release_asked)
         driver_workers_refresh(gpus_driver_workers(d));
     all->release_asked = all->released = false;
@@ -499,7 +499,7 @@ static void undo_cancelled(struct reconfig *c)
 void reconfig_on_step_result(struct daemon *d, int code, const struct mig_step *done,
                              const struct err *why)
 {
-    struct reconfig_state *all = d->changes;
+    struct reconfig_state *all = d->reconfig;
     struct reconfig *c = all->current;
     KILLPOINT(STEP_RESULT);
     set_current(d, NULL);
@@ -527,7 +527,7 @@ static void fail_as_unknown(struct daemon *d, struct reconfig *c, const struct e
 {
     struct apply *a = &c->apply;
     a->state = APPLY_STUCK;
-    a->under_way = false;
+    a->in_progress = false;
     (void)snprintf(a->stuck, sizeof a->stuck, "%s", why->text); /* may truncate */
     finish_if_done(d, c);
 }
@@ -539,7 +539,7 @@ static void recover_one(struct daemon *d, struct reconfig *c, const struct snaps
     const struct mig_step *step = apply_next(a);
     struct mig_step done;
     struct gpu *gpu = step ? snapshot_gpu(s, step->gpu_uuid) : NULL;
-    bool happened = gpu && a->under_way && apply_step_happened(step, gpu, &done) == 1;
+    bool happened = gpu && a->in_progress && apply_step_happened(step, gpu, &done) == 1;
     c->guessed = c->guessed || (happened && step->kind == STEP_RESET);
     int r = apply_recover(a, s, &e);
     if (r == -ENODEV) {
@@ -549,7 +549,7 @@ static void recover_one(struct daemon *d, struct reconfig *c, const struct snaps
     if (r < 0)
         log_line(LOG_WARN, "job %" PRIu64 ": after an interruption: %s", c->job_id, e.text);
     if (happened) {
-        d->changes->counted.done[done.kind]++;
+        d->reconfig->counted.done[done.kind]++;
         gpus_step_done(d, &done, c->job_id);
     }
     undo_cancelled(c);
@@ -561,7 +561,7 @@ static void recover_one(struct daemon *d, struct reconfig *c, const struct snaps
 void reconfig_recover(struct daemon *d)
 {
     struct snapshot s = { .taken = gpus_snapshot_time(d) };
-    struct reconfig_state *all = d->changes;
+    struct reconfig_state *all = d->reconfig;
     if (!all->unsure || gpus_snapshot_time(d).boot_us <= all->lost_boot_us ||
         !commit_begin_write(d))
         return;
@@ -598,7 +598,7 @@ static void examine_interrupted(struct daemon *d, const struct gpu *gpu, const s
 
 void reconfig_clean_up(struct daemon *d)
 {
-    struct reconfig_state *all = d->changes;
+    struct reconfig_state *all = d->reconfig;
     AUTO(plan) struct plan cleanup = PLAN_INIT;
     size_t kept = 0;
     if (all->unsure || all->paused || all->cleanup.open)
@@ -621,7 +621,7 @@ void reconfig_clean_up(struct daemon *d)
 void reconfig_cancel(struct daemon *d, struct reconfig *c)
 {
     c->cancelled = true;
-    if (c->apply.under_way)
+    if (c->apply.in_progress)
         return; /* wait for the step's result first */
     undo_cancelled(c);
     write_journal(d, c, JOURNAL_PLANNED);

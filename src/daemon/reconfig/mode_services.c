@@ -151,8 +151,8 @@ static void try_again_later(struct daemon *d)
 /* Records why the service failed to restart. NULL clears the error. */
 static void set_trouble(struct mode_service *it, const char *why)
 {
-    free(it->trouble);
-    it->trouble = text_dup(why);
+    free(it->restart_error);
+    it->restart_error = text_dup(why);
 }
 
 /* `r` and `e` are the result of running the command. */
@@ -276,7 +276,7 @@ void mode_services_close(struct daemon *d)
         if (s->list[i - 1].owed && subprocess_run(&run, &end, &e) < 0)
             log_line(LOG_WARN, "mode_services: %s", e.text);
         free(s->list[i - 1].name);
-        free(s->list[i - 1].trouble);
+        free(s->list[i - 1].restart_error);
     }
     free(s->list);
     free(s);
@@ -305,9 +305,9 @@ void mode_services_add_warnings(const struct daemon *d, struct config_warnings *
 {
     const struct mode_services *s = d->mode_services;
     for (size_t i = 0; i < s->count; i++)
-        if (s->list[i].trouble)
+        if (s->list[i].restart_error)
             config_warnings_add(ret, "monitor_stopped",
                                 "%s was stopped to reconfigure a GPU and failed to restart: %s; "
                                 "divvyd keeps trying",
-                                s->list[i].name, s->list[i].trouble);
+                                s->list[i].name, s->list[i].restart_error);
 }

@@ -31,7 +31,7 @@ struct mode_service {
     char *name;
     bool owed; /* must be restarted */
     enum service_state state;
-    char *trouble; /* why it failed to restart, or NULL */
+    char *restart_error; /* why it failed to restart, or NULL */
 };
 
 enum service_action {

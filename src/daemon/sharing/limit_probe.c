@@ -58,7 +58,7 @@ static int on_end(sd_event_source *source, int fd, uint32_t revents, void *user)
 
 static void begin(struct daemon *d, const struct gpu_record *m)
 {
-    struct sharing_monitor *s = d->shares;
+    struct sharing_monitor *s = d->sharing;
     struct err e = ERR_INIT;
     struct limit_probe *t = mem_new(sizeof *t);
     auto_free char *cgroup = cgroup_root_hold_path(&d->cgroup_host, d->cgroup_root);
@@ -85,8 +85,8 @@ static void begin(struct daemon *d, const struct gpu_record *m)
 
 static bool has_probe(const struct daemon *d, const char *uuid)
 {
-    for (size_t i = 0; i < d->shares->trial_count; i++)
-        if (strcmp(d->shares->trials[i]->gpu_uuid, uuid) == 0)
+    for (size_t i = 0; i < d->sharing->trial_count; i++)
+        if (strcmp(d->sharing->trials[i]->gpu_uuid, uuid) == 0)
             return true;
     return false;
 }
@@ -106,7 +106,7 @@ static bool is_obsolete(struct daemon *d, const struct limit_probe *t)
 
 void limit_probes_update(struct daemon *d)
 {
-    struct sharing_monitor *s = d->shares;
+    struct sharing_monitor *s = d->sharing;
     for (size_t i = s->trial_count; i > 0; i--)
         if (is_obsolete(d, s->trials[i - 1])) {
             probe_free(s->trials[i - 1]);

@@ -51,7 +51,7 @@ static void add_sharer(struct sharing_monitor *s, const struct job *j,
     memcpy(one.gpu_uuid, item->gpu_uuid, sizeof one.gpu_uuid);
     one.seat.known = m->present && !m->silent && m->last.health == GPU_OK &&
                      samples_memory(m, j->id, &one.seat.held_bytes);
-    interactive_discount(j, &one, s->looked_us);
+    interactive_discount(j, &one, s->checked_us);
     ARRAY_ROOM(s->list, s->alloc, s->count + 1);
     s->list[s->count++] = one;
 }
@@ -107,9 +107,10 @@ static char *overuse_text(const struct sharing_job *s, int64_t now_us)
 
 char *sharing_warning_text(const struct job *j, int64_t now_us)
 {
-    const struct sharing_monitor *s = j->daemon->shares;
+    const struct sharing_monitor *s = j->daemon->sharing;
     for (size_t i = 0; s && i < s->count; i++)
-        if (s->list[i].job_id == j->id && s->list[i].seat.record.told_us && j->state == JOB_RUNNING)
+        if (s->list[i].job_id == j->id && s->list[i].seat.record.warned_us &&
+            j->state == JOB_RUNNING)
             return overuse_text(&s->list[i], now_us);
     return NULL;
 }
@@ -170,12 +171,12 @@ static void apply_decision(struct daemon *d, struct sharing_job *s, int64_t now_
     struct job *j = jobs_find(d, s->job_id);
     if (!j || j->state != JOB_RUNNING)
         return;
-    bool within = s->seat.word == ENFORCE_WITHIN_LIMIT && s->seat.known && !s->seat.ending;
+    bool within = s->seat.action == ENFORCE_WITHIN_LIMIT && s->seat.known && !s->seat.ending;
     if (within)
         interactive_set_baseline(j, s);
-    if (s->seat.word == ENFORCE_WARN)
+    if (s->seat.action == ENFORCE_WARN)
         warn_job(j, s, now_us);
-    else if (s->seat.word == ENFORCE_TERMINATE && !interactive_kill(j, s, now_us))
+    else if (s->seat.action == ENFORCE_TERMINATE && !interactive_kill(j, s, now_us))
         end(j, s);
     else if (within && s->noted)
         withdraw_warning(j, s);
@@ -227,13 +228,13 @@ static int on_next(sd_event_source *source, uint64_t usec, void *user)
 
 void sharing_snapshot(struct daemon *d)
 {
-    struct sharing_monitor *s = d->shares;
+    struct sharing_monitor *s = d->sharing;
     int64_t now_us = gpus_snapshot_time(d).boot_us;
     limit_probes_update(d);
     pressure_snapshot(d);
-    if (now_us - s->looked_us < CHECK_US - NEAR_US)
+    if (now_us - s->checked_us < CHECK_US - NEAR_US)
         return;
-    s->looked_us = now_us;
+    s->checked_us = now_us;
     list_sharers(d, s);
     for (size_t i = 0; i < s->count;)
         i = enforce_on_gpu(d, s, i, now_us);
@@ -245,20 +246,20 @@ void sharing_snapshot(struct daemon *d)
 
 int sharing_open(struct daemon *d, struct err *e)
 {
-    d->shares = mem_new(sizeof *d->shares);
-    int r =
-        sd_event_add_time(d->event, &d->shares->next, CLOCK_BOOTTIME, UINT64_MAX, 1000, on_next, d);
+    d->sharing = mem_new(sizeof *d->sharing);
+    int r = sd_event_add_time(d->event, &d->sharing->next, CLOCK_BOOTTIME, UINT64_MAX, 1000,
+                              on_next, d);
     if (r >= 0)
-        r = sd_event_source_set_enabled(d->shares->next, SD_EVENT_OFF);
+        r = sd_event_source_set_enabled(d->sharing->next, SD_EVENT_OFF);
     return r < 0 ? err_set(e, r, "cannot create a timer: %s", strerror(-r)) : 0;
 }
 
 void sharing_close(struct daemon *d)
 {
-    if (!d->shares)
+    if (!d->sharing)
         return;
-    (void)sd_event_source_disable_unref(d->shares->next);
-    limit_probes_done(d->shares);
-    free_sharers(d->shares->list, d->shares->count);
-    free(take_ptr(d->shares));
+    (void)sd_event_source_disable_unref(d->sharing->next);
+    limit_probes_done(d->sharing);
+    free_sharers(d->sharing->list, d->sharing->count);
+    free(take_ptr(d->sharing));
 }

@@ -38,7 +38,7 @@ struct limit_probe {
 struct sharing_monitor {
     struct sharing_job *list;
     size_t count, alloc;
-    int64_t looked_us;
+    int64_t checked_us;
     sd_event_source *next; /* timer for the next check */
     /* each allocated separately, because the event loop holds its address */
     struct limit_probe **trials;

@@ -502,7 +502,7 @@ static int read_job(struct query *q, struct job_row *j, struct err *e)
     j->attached = query_int(q) != 0;
     j->expected_wall_us = query_int(q);
     j->requeue = query_int(q) != 0;
-    j->tells = (int)query_int(q);
+    j->notify_flags = (int)query_int(q);
     j->array_id = query_u64(q);
     j->array_index = (uint32_t)query_int(q);
     const char *facts = query_text(q);

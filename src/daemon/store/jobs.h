@@ -71,7 +71,7 @@ struct job_row {
     json_t *why;              /* the same, from reason_to_json; NULL: only the text is known */
     int64_t ended_wall_us;    /* 0: not ended */
     int64_t expected_wall_us; /* the announced start estimate; 0: none */
-    int tells;                /* bits of enum job_notify_flags */
+    int notify_flags;         /* bits of enum job_notify_flags */
     bool requeue;             /* an ENDING job is to be requeued */
     uint64_t charged_ppm_us;  /* total charge of its finished attempts */
     struct attempt_row last;  /* the latest attempt; last.attempt 0: there was none */

@@ -11,7 +11,7 @@
 static void bind_totals(struct query *q, const struct usage_totals *h)
 {
     query_bind_u64(q, h->parts);
-    query_bind_real(q, h->asked);
+    query_bind_real(q, h->requested);
     query_bind_real(q, h->held);
     query_bind_real(q, h->compute);
     query_bind_real(q, h->mem);
@@ -24,7 +24,7 @@ static void bind_totals(struct query *q, const struct usage_totals *h)
 static void read_totals(struct query *q, struct usage_totals *ret)
 {
     ret->parts = query_u64(q);
-    ret->asked = query_real(q);
+    ret->requested = query_real(q);
     ret->held = query_real(q);
     ret->compute = query_real(q);
     ret->mem = query_real(q);

@@ -17,9 +17,9 @@ void unbilled_usage_done(struct unmanaged_state *s)
     for (size_t i = 0; i < s->payer_count; i++)
         free(s->payers[i].groups);
     free(s->payers);
-    free(s->tabs);
+    free(s->unbilled);
     s->payers = NULL;
-    s->tabs = NULL;
+    s->unbilled = NULL;
     s->payer_count = s->payer_alloc = s->tab_count = s->tab_alloc = 0;
 }
 
@@ -87,11 +87,11 @@ static struct unbilled_usage *unbilled_of(struct unmanaged_state *s,
                                           const struct tracked_process *v)
 {
     for (size_t i = 0; i < s->tab_count; i++)
-        if (s->tabs[i].uid == v->uid && same_part(&s->tabs[i].part, &v->part))
-            return &s->tabs[i];
-    ARRAY_ROOM(s->tabs, s->tab_alloc, s->tab_count + 1);
-    s->tabs[s->tab_count] = (struct unbilled_usage){ .part = v->part, .uid = v->uid };
-    return &s->tabs[s->tab_count++];
+        if (s->unbilled[i].uid == v->uid && same_part(&s->unbilled[i].part, &v->part))
+            return &s->unbilled[i];
+    ARRAY_ROOM(s->unbilled, s->tab_alloc, s->tab_count + 1);
+    s->unbilled[s->tab_count] = (struct unbilled_usage){ .part = v->part, .uid = v->uid };
+    return &s->unbilled[s->tab_count++];
 }
 
 /* The utilization of the allocation. Returns false if the GPU does not report it. */
@@ -132,15 +132,15 @@ void unmanaged_charge(struct daemon *d, int64_t now_us)
             t->since_us = v->unpaid_us;
     }
     for (size_t i = 0; i < s->tab_count; i++) {
-        const struct unbilled_usage *t = &s->tabs[i];
+        const struct unbilled_usage *t = &s->unbilled[i];
         size_t users = 0;
         for (size_t k = 0; k < s->tab_count; k++)
-            users += s->tabs[k].since_us && same_part(&s->tabs[k].part, &t->part);
+            users += s->unbilled[k].since_us && same_part(&s->unbilled[k].part, &t->part);
         if (t->since_us)
-            use(d, &s->tabs[i], (double)(now_us - t->since_us) / (double)users);
+            use(d, &s->unbilled[i], (double)(now_us - t->since_us) / (double)users);
     }
     for (size_t i = 0; i < s->tab_count; i++) {
-        struct unbilled_usage *t = &s->tabs[i];
+        struct unbilled_usage *t = &s->unbilled[i];
         if (t->since_us && !t->from_boot_us)
             t->from_boot_us = t->since_us;
         t->since_us = 0;
@@ -200,11 +200,11 @@ void unmanaged_save_usage(struct daemon *d)
     if (!commit_begin_write(d))
         return; /* retried with the next snapshot */
     for (size_t i = 0; i < s->tab_count; i++)
-        if (!bill(d, &s->tabs[i], now))
-            s->tabs[kept++] = s->tabs[i];
+        if (!bill(d, &s->unbilled[i], now))
+            s->unbilled[kept++] = s->unbilled[i];
     s->tab_count = kept;
     save(d);
-    s->booked_us = now.boot_us;
+    s->charged_us = now.boot_us;
     s->changed = false;
 }
 
@@ -212,7 +212,7 @@ int unmanaged_usage(struct daemon *d, struct ledger *l, struct err *e)
 {
     int r = 0;
     for (size_t i = 0; r == 0 && i < d->unmanaged->tab_count; i++) {
-        const struct unbilled_usage *t = &d->unmanaged->tabs[i];
+        const struct unbilled_usage *t = &d->unmanaged->unbilled[i];
         const char *account = NULL;
         bool has_share;
         if (find_account(d, t->uid, &account, &has_share) < 0)

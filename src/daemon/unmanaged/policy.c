@@ -109,7 +109,7 @@ uint32_t cgroup_slurm_job(const char *cgroups)
 
 enum unmanaged_action unmanaged_next_action(const struct unmanaged_observation *s)
 {
-    if (!s->told)
+    if (!s->reported)
         return s->named ? UNMANAGED_NOTIFY : UNMANAGED_KEEP;
     if (!s->may_end)
         return UNMANAGED_KEEP;

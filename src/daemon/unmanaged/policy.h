@@ -66,9 +66,9 @@ uint32_t cgroup_slurm_job(const char *cgroups);
 /* ---- actions ---- */
 
 struct unmanaged_observation {
-    bool named;   /* its user's name is resolved, or the lookup timed out */
-    bool told;    /* already reported to the log and the hook */
-    bool may_end; /* a regular user's process on a GPU in pool queue, and divvy.yaml says `end` */
+    bool named;    /* its user's name is resolved, or the lookup timed out */
+    bool reported; /* already reported to the log and the hook */
+    bool may_end;  /* a regular user's process on a GPU in pool queue, and divvy.yaml says `end` */
     int64_t after_us;     /* grace period after the warning */
     int64_t warned_us;    /* time since the warning; -1: not warned */
     int64_t ended_us;     /* time since SIGTERM; -1: not sent */

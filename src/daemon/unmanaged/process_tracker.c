@@ -89,7 +89,7 @@ struct tracked_process *process_tracker_observe(struct process_tracker *all,
     if (v) {
         v->unpaid_us = v->seen_us;
     } else {
-        bool came = all->looked_us && began_us >= all->looked_us;
+        bool came = all->polled_us && began_us >= all->polled_us;
         struct tracked_process new = { .part = *part,
                                        .pid = p->pid,
                                        .start_ticks = p->start_ticks,
@@ -102,11 +102,11 @@ struct tracked_process *process_tracker_observe(struct process_tracker *all,
          * A process that started before the last snapshot but was not in it has only just opened
          * the GPU.
          */
-        new.since_us = came ? began_us : all->looked_us || !began_us ? now_us : began_us;
+        new.since_us = came ? began_us : all->polled_us || !began_us ? now_us : began_us;
         new.unpaid_us = came ? began_us : now_us;
         v = find_restarted(all, &new);
         if (v) {
-            new.told_us = v->told_us;
+            new.reported_us = v->reported_us;
             new.warned_us = v->warned_us;
         } else {
             v = add(all);
@@ -143,7 +143,7 @@ bool process_tracker_end(struct process_tracker *all, int64_t now_us)
             all->list[kept++] = v;
     }
     all->count = kept;
-    all->looked_us = now_us;
+    all->polled_us = now_us;
     return left;
 }
 
@@ -159,7 +159,7 @@ static json_t *to_json(const struct tracked_process *v)
     json_put_text(j, "name", v->name);
     json_put_i64(j, "since", v->since_us);
     json_put_i64(j, "seen", v->seen_us);
-    json_put_i64(j, "told", v->told_us);
+    json_put_i64(j, "told", v->reported_us);
     json_put_i64(j, "warned", v->warned_us);
     json_put_i64(j, "ended", v->ended_us);
     json_put_i64(j, "left", v->left_us);
@@ -174,7 +174,7 @@ json_t *process_tracker_to_json(const struct process_tracker *all)
         if (all->list[i]->whose == PROCESS_CLASS_UNMANAGED)
             json_add(list, to_json(all->list[i]));
     json_put_text(j, "boot", clock_boot_id());
-    json_put_i64(j, "looked", all->looked_us);
+    json_put_i64(j, "looked", all->polled_us);
     json_put(j, "list", list);
     return j;
 }
@@ -192,7 +192,7 @@ static void read_one(json_t *j, struct process_tracker *all)
     fields_copy(&f, "name", FIELD_REQUIRED, v.name, sizeof v.name);
     v.since_us = fields_i64(&f, "since", FIELD_REQUIRED, 0, INT64_MAX, 0);
     v.seen_us = fields_i64(&f, "seen", FIELD_REQUIRED, 0, INT64_MAX, 0);
-    v.told_us = fields_i64(&f, "told", FIELD_REQUIRED, 0, INT64_MAX, 0);
+    v.reported_us = fields_i64(&f, "told", FIELD_REQUIRED, 0, INT64_MAX, 0);
     v.warned_us = fields_i64(&f, "warned", FIELD_REQUIRED, 0, INT64_MAX, 0);
     v.ended_us = fields_i64(&f, "ended", FIELD_REQUIRED, 0, INT64_MAX, 0);
     v.left_us = fields_i64(&f, "left", FIELD_REQUIRED, 0, INT64_MAX, 0);
@@ -206,7 +206,7 @@ void process_tracker_from_json(json_t *j, struct process_tracker *ret)
     json_t *list = json_object_get(j, "list");
     if (!boot || strcmp(boot, clock_boot_id()) != 0)
         return; /* saved before a reboot */
-    ret->looked_us = json_integer_value(json_object_get(j, "looked"));
+    ret->polled_us = json_integer_value(json_object_get(j, "looked"));
     for (size_t i = 0; i < json_array_size(list) && i < SAVED_MAX; i++)
         read_one(json_array_get(list, i), ret);
 }

@@ -40,7 +40,7 @@ struct tracked_process {
     int64_t since_us;   /* first on this allocation */
     int64_t seen_us;    /* last seen */
     int64_t unpaid_us;  /* the time from here to `seen_us` is not charged yet */
-    int64_t told_us, warned_us, ended_us, killed_us;
+    int64_t reported_us, warned_us, ended_us, killed_us;
     int64_t left_us;
     bool here; /* present in the current snapshot */
 };
@@ -48,7 +48,7 @@ struct tracked_process {
 struct process_tracker {
     struct tracked_process **list;
     size_t count, alloc;
-    int64_t looked_us; /* time of the last snapshot */
+    int64_t polled_us; /* time of the last snapshot */
 };
 
 void process_tracker_done(struct process_tracker *all);

@@ -28,12 +28,12 @@ struct unmanaged_state {
     struct process_tracker visitors;
     struct user_groups *payers;
     size_t payer_count, payer_alloc;
-    struct unbilled_usage *tabs;
+    struct unbilled_usage *unbilled;
     size_t tab_count, tab_alloc;
-    int64_t booked_us; /* CLOCK_BOOTTIME */
-    bool changed;      /* the database is out of date */
-    bool looked;       /* a snapshot arrived, so actions may be due */
-    bool unnamed;      /* a report is waiting for a user name */
+    int64_t charged_us; /* CLOCK_BOOTTIME */
+    bool changed;       /* the database is out of date */
+    bool needs_check;   /* a snapshot arrived, so actions may be due */
+    bool unnamed;       /* a report is waiting for a user name */
 };
 
 /* ---- accounting.c ---- */

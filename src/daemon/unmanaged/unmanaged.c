@@ -228,12 +228,12 @@ void unmanaged_snapshot(struct daemon *d)
     if (process_tracker_end(&s->visitors, now_us)) {
         s->changed = true;
         for (size_t i = 0; i < s->visitors.count; i++)
-            if (s->visitors.list[i]->left_us == now_us && s->visitors.list[i]->told_us)
+            if (s->visitors.list[i]->left_us == now_us && s->visitors.list[i]->reported_us)
                 publish(d, s->visitors.list[i], "gone");
     }
-    if (s->changed || (s->tab_count && now_us - s->booked_us >= SAVE_US))
+    if (s->changed || (s->tab_count && now_us - s->charged_us >= SAVE_US))
         unmanaged_save_usage(d);
-    s->looked = true;
+    s->needs_check = true;
     gpus_invalidate(d);
 }
 
@@ -333,7 +333,7 @@ static bool may_end(struct daemon *d, const struct tracked_process *v)
 {
     if (d->config.unmanaged.action != UNMANAGED_END || !v->looked_up || v->service)
         return false;
-    if (v->seen_us != d->unmanaged->visitors.looked_us)
+    if (v->seen_us != d->unmanaged->visitors.polled_us)
         return false; /* its GPU does not respond, so it may have left */
     const struct inventory_gpu *c =
         inventory_gpu_by_uuid(gpus_current_inventory(d), v->part.gpu_uuid);
@@ -347,8 +347,8 @@ static struct unmanaged_observation observe(struct daemon *d, const struct track
     bool known = v->looked_up && users_check_known(d, v->uid, NULL) == 0;
     return (struct unmanaged_observation){
         .named = known || now_us - v->met_us > (v->looked_up ? NAME_US : HIDDEN_US),
-        .told = v->told_us,
-        .may_end = v->told_us && may_end(d, v),
+        .reported = v->reported_us,
+        .may_end = v->reported_us && may_end(d, v),
         .after_us = d->config.unmanaged.end_after_us,
         .warned_us = v->warned_us ? now_us - v->warned_us : -1,
         .ended_us = v->ended_us ? now_us - v->ended_us : -1,
@@ -375,7 +375,7 @@ static bool take_action(struct daemon *d, struct tracked_process *v, int64_t now
     case UNMANAGED_KEEP:
         return false;
     case UNMANAGED_NOTIFY:
-        v->told_us = now_us;
+        v->reported_us = now_us;
         report_first_seen(d, v);
         break;
     case UNMANAGED_WARN:
@@ -403,14 +403,14 @@ void unmanaged_tick(struct daemon *d)
 {
     struct unmanaged_state *s = d->unmanaged;
     int64_t now_us = clock_now().boot_us;
-    if (!s->looked && !s->unnamed)
+    if (!s->needs_check && !s->unnamed)
         return;
-    s->looked = s->unnamed = false;
+    s->needs_check = s->unnamed = false;
     for (size_t i = 0; i < s->visitors.count; i++) {
         struct tracked_process *v = s->visitors.list[i];
         while (tracked_process_is_unmanaged(v) && take_action(d, v, now_us))
             ;
-        s->unnamed = s->unnamed || (tracked_process_is_unmanaged(v) && !v->told_us);
+        s->unnamed = s->unnamed || (tracked_process_is_unmanaged(v) && !v->reported_us);
     }
     if (s->changed)
         unmanaged_save_usage(d);

@@ -206,12 +206,12 @@ struct nss_entry *nss_cache_update(struct nss_cache *d, const struct nss_lookup 
     bool doubt = l->answer == LOOKUP_NONE && l->error && f->state == LOOKUP_FOUND &&
                  now.wall_us - f->learnt_wall_us < KEEP_ON_ERROR_US;
     bool silent = l->answer == LOOKUP_UNAVAILABLE || doubt;
-    bool back = d->away && f->silent_boot_us && !silent;
+    bool back = d->unavailable && f->silent_boot_us && !silent;
     d->wanted--;
     f->silent_boot_us = silent ? now.boot_us : 0;
     f->wanted_boot_us = 0;
     f->urgent = false;
-    d->away = (d->away || silent) && !back;
+    d->unavailable = (d->unavailable || silent) && !back;
     if (back) {
         retry_failed(d, &d->users, now.boot_us);
         retry_failed(d, &d->groups, now.boot_us);

@@ -54,7 +54,7 @@ struct nss_cache {
     struct nss_entry *first, *last; /* the lookup queue */
     size_t wanted;                  /* lookups that are queued or running */
     size_t urgent;                  /* queued lookups that are urgent */
-    bool away;                      /* a lookup has failed, and no failed one has succeeded since */
+    bool unavailable;               /* a lookup has failed, and no failed one has succeeded since */
 };
 
 void nss_cache_done(struct nss_cache *d);

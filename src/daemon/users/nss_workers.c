@@ -57,7 +57,7 @@ static void worker_stop(struct nss_worker *s)
 
 static void worker_failed(struct nss_worker *s, int error)
 {
-    struct nss_lookup l = s->asked;
+    struct nss_lookup l = s->pending;
     bool was_busy = s->busy;
     worker_stop(s);
     s->busy = false;
@@ -125,7 +125,7 @@ static struct nss_worker *find_free_worker(struct nss_workers *a, int64_t now, b
 static void assign(struct nss_worker *s, const struct nss_lookup *l, int64_t now)
 {
     struct err e = ERR_INIT;
-    s->asked = *l;
+    s->pending = *l;
     s->busy = true;
     s->since_boot_us = now;
     if (s->sock < 0 && worker_start(s, &e) < 0) {

@@ -37,8 +37,8 @@ struct nss_worker {
     int sock, pidfd; /* sock is -1 if not running */
     sd_event_source *io;
     bool busy;
-    struct nss_lookup asked; /* while busy */
-    int64_t since_boot_us;   /* when it became busy or idle */
+    struct nss_lookup pending; /* while busy */
+    int64_t since_boot_us;     /* when it became busy or idle */
 };
 
 struct nss_workers {

@@ -30,10 +30,10 @@ struct user_resolver {
 
 const char *intern(struct daemon *d, const char *word)
 {
-    char *known = map_get_name(&d->people->words, word ? word : "");
+    char *known = map_get_name(&d->users->words, word ? word : "");
     if (!known) {
         known = text_dup(word ? word : "");
-        map_put_name(&d->people->words, known, known);
+        map_put_name(&d->users->words, known, known);
     }
     return known;
 }
@@ -49,20 +49,20 @@ static const char *name_of(struct daemon *d, const struct nss_entry *f)
 
 const char *user_name(struct daemon *d, uid_t uid)
 {
-    const struct nss_entry *f = nss_cache_user(&d->people->directory, uid, clock_now());
-    nss_workers_run(&d->people->workers);
+    const struct nss_entry *f = nss_cache_user(&d->users->directory, uid, clock_now());
+    nss_workers_run(&d->users->workers);
     return name_of(d, f);
 }
 
 const char *user_name_cached(struct daemon *d, uid_t uid)
 {
-    const struct nss_entry *f = map_get(&d->people->directory.users, uid);
+    const struct nss_entry *f = map_get(&d->users->directory.users, uid);
     return f && f->state == LOOKUP_FOUND ? name_of(d, f) : user_name(d, uid);
 }
 
 int users_check_known(struct daemon *d, uid_t uid, struct err *e)
 {
-    if (nss_cache_user(&d->people->directory, uid, clock_now())->state != LOOKUP_PENDING)
+    if (nss_cache_user(&d->users->directory, uid, clock_now())->state != LOOKUP_PENDING)
         return 0;
     return err_set(e, -EIO,
                    "the user directory service is not responding, and Divvy does not know user %u "
@@ -72,7 +72,7 @@ int users_check_known(struct daemon *d, uid_t uid, struct err *e)
 
 enum membership users_in_group(struct daemon *d, const struct api_caller *who, const char *group)
 {
-    const struct nss_entry *f = nss_cache_group(&d->people->directory, group, clock_now());
+    const struct nss_entry *f = nss_cache_group(&d->users->directory, group, clock_now());
     if (f->state != LOOKUP_FOUND)
         return f->state == LOOKUP_PENDING ? MEMBER_UNKNOWN : MEMBER_NO;
     if (who->gid == f->number)
@@ -85,7 +85,7 @@ enum membership users_in_group(struct daemon *d, const struct api_caller *who, c
 
 bool users_groups_resolved(struct daemon *d)
 {
-    struct user_resolver *p = d->people;
+    struct user_resolver *p = d->users;
     struct now now = clock_now();
     bool settled = true;
     for (char **g = p->groups; g && *g; g++)
@@ -98,7 +98,7 @@ bool users_groups_resolved(struct daemon *d)
 bool users_caller_resolved(void *ctx, const struct api_caller *who)
 {
     struct daemon *d = ctx;
-    struct user_resolver *p = d->people;
+    struct user_resolver *p = d->users;
     struct now now = clock_now();
     bool known =
         nss_entry_is_resolved(&p->directory, nss_cache_user(&p->directory, who->uid, now), now);
@@ -128,7 +128,7 @@ void users_update_operators(struct daemon *d)
     if (!d->config.operators || !d->api)
         return;
     const struct nss_entry *f =
-        nss_cache_group(&d->people->directory, d->config.operators, clock_now());
+        nss_cache_group(&d->users->directory, d->config.operators, clock_now());
     api_set_operators(d->api, f->state == LOOKUP_FOUND, f->number);
 }
 
@@ -143,11 +143,11 @@ static void changed(struct daemon *d, const struct nss_entry *f)
 static void log_availability(struct user_resolver *p, const struct nss_lookup *l)
 {
     AUTO(text) struct text who = TEXT_INIT;
-    if (p->directory.away == (p->trouble != NULL))
+    if (p->directory.unavailable == (p->trouble != NULL))
         return;
     free(p->trouble);
     p->trouble = NULL;
-    if (!p->directory.away) {
+    if (!p->directory.unavailable) {
         log_line(LOG_NOTE, "the user directory service responds again");
         return;
     }
@@ -163,7 +163,7 @@ static void log_availability(struct user_resolver *p, const struct nss_lookup *l
 
 const char *users_lookup_error(const struct daemon *d)
 {
-    return d->people->trouble;
+    return d->users->trouble;
 }
 
 static bool on_next(void *ctx, bool urgent, struct nss_lookup *ret)
@@ -228,7 +228,7 @@ static void note_groups(struct user_resolver *p, const struct divvyd_config *c)
 
 int users_open(struct daemon *d, struct err *e)
 {
-    struct user_resolver *p = d->people = mem_new(sizeof *p);
+    struct user_resolver *p = d->users = mem_new(sizeof *p);
     p->daemon = d;
     note_groups(p, &d->config);
     int r = store_each_meta(d->store, restore, &p->directory, e);
@@ -243,7 +243,7 @@ int users_open(struct daemon *d, struct err *e)
 
 void users_close(struct daemon *d)
 {
-    struct user_resolver *p = d->people;
+    struct user_resolver *p = d->users;
     if (!p)
         return;
     nss_workers_close(&p->workers);
@@ -255,10 +255,10 @@ void users_close(struct daemon *d)
         free(word);
     map_done(&p->words);
     free(p);
-    d->people = NULL;
+    d->users = NULL;
 }
 
 void users_on_commit_failed(struct daemon *d)
 {
-    nss_cache_mark_unsaved(&d->people->directory);
+    nss_cache_mark_unsaved(&d->users->directory);
 }

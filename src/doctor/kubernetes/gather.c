@@ -34,7 +34,7 @@ static char *run_for_output(char *const *argv)
                             .keep_bytes = SUBPROCESS_OUTPUT_MAX,
                             .tied = true,
                             .swept = true };
-    return subprocess_run(&r, &end, NULL) == 0 && end.status == 0 ? text_dup(end.said) : NULL;
+    return subprocess_run(&r, &end, NULL) == 0 && end.status == 0 ? text_dup(end.output) : NULL;
 }
 
 /* "containerd github.com/containerd/containerd 1.7.24 88bf19b" */

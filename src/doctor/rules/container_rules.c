@@ -9,7 +9,7 @@
 
 static bool driver_works(const struct facts *f)
 {
-    return f->asked && !f->driver_code && f->inv.gpu_count;
+    return f->driver_queried && !f->driver_code && f->inv.gpu_count;
 }
 
 /* docker --gpus works without CDI; Podman requires it. */

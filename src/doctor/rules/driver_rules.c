@@ -12,7 +12,7 @@
 /* True if the driver was queried and failed with `code`. */
 static bool failed(const struct facts *f, int code)
 {
-    return f->asked && f->driver_code == code;
+    return f->driver_queried && f->driver_code == code;
 }
 
 /* True if the PCI bus has an NVIDIA GPU, or could not be read. */
@@ -23,7 +23,7 @@ static bool has_gpu(const struct facts *f)
 
 static void no_gpu(const struct facts *f, struct findings *ret)
 {
-    if (!f->asked || !f->driver_code || has_gpu(f))
+    if (!f->driver_queried || !f->driver_code || has_gpu(f))
         return;
     struct finding *x = finding_add(ret, "Linux sees no NVIDIA GPU on this machine");
     finding_why(x, "In a virtual machine, the host must pass a GPU through. On a physical machine, "
@@ -34,7 +34,7 @@ static void no_gpu(const struct facts *f, struct findings *ret)
 static void passed_through(const struct facts *f, struct findings *ret)
 {
     size_t away = facts_count_pci_gpus(f, "vfio-pci");
-    if (!f->asked || !f->driver_code || !away || away != facts_count_pci_gpus(f, NULL))
+    if (!f->driver_queried || !f->driver_code || !away || away != facts_count_pci_gpus(f, NULL))
         return;
     struct finding *x = finding_add(ret, "all NVIDIA GPUs are reserved for virtual machines");
     finding_why(x, "They are bound to the kernel driver vfio-pci, so programs on this machine "
@@ -75,7 +75,8 @@ static void no_driver(const struct facts *f, struct findings *ret)
 
 static void nouveau(const struct facts *f, struct findings *ret)
 {
-    if (!f->asked || !f->driver_code || failed(f, -ENOENT) || !facts_count_pci_gpus(f, "nouveau"))
+    if (!f->driver_queried || !f->driver_code || failed(f, -ENOENT) ||
+        !facts_count_pci_gpus(f, "nouveau"))
         return;
     struct finding *x =
         finding_add(ret, "the GPU is bound to nouveau, so NVIDIA's driver cannot use it");
@@ -252,7 +253,7 @@ static void gpu_not_shown(const struct facts *f, struct findings *ret)
 {
     AUTO(text) struct text t = TEXT_INIT;
     size_t count = 0;
-    if (!f->asked || f->driver_code || f->contained != FACT_NO || !f->root)
+    if (!f->driver_queried || f->driver_code || f->contained != FACT_NO || !f->root)
         return;
     for (size_t i = 0; f->bound && f->bound[i]; i++)
         if (!is_shown(f, f->bound[i]))
@@ -281,7 +282,7 @@ static bool has_switches(const struct facts *f)
 
 static void fabric_manager(const struct facts *f, struct findings *ret)
 {
-    if (!has_switches(f) || !f->asked || f->driver_code || f->contained != FACT_NO ||
+    if (!has_switches(f) || !f->driver_queried || f->driver_code || f->contained != FACT_NO ||
         !f->programs_known || facts_is_running(f, "nv-fabricmanage"))
         return;
     struct finding *x = finding_add(ret, "the fabric manager is not running");
@@ -298,7 +299,7 @@ static void cuda_too_new(const struct facts *f, struct findings *ret)
     static const struct {
         unsigned cuda, branch;
     } needs[] = { { 13, 580 }, { 12, 525 }, { 11, 450 } };
-    unsigned have = f->asked && !f->driver_code ? facts_driver_branch(f) : 0;
+    unsigned have = f->driver_queried && !f->driver_code ? facts_driver_branch(f) : 0;
     unsigned cuda = (unsigned)strtoul(f->cuda, NULL, 10);
     for (size_t i = 0; have && i < sizeof needs / sizeof *needs; i++) {
         if (needs[i].cuda != cuda || have >= needs[i].branch)

@@ -9,7 +9,7 @@
 /* True if all GPUs are healthy and visible to the caller, so that counts can be compared. */
 static bool all_seen(const struct facts *f)
 {
-    bool seen = f->asked && !f->driver_code && f->contained == FACT_NO && f->inv.gpu_count;
+    bool seen = f->driver_queried && !f->driver_code && f->contained == FACT_NO && f->inv.gpu_count;
     for (size_t i = 0; i < f->inv.gpu_count; i++) {
         const struct gpu *c = &f->inv.gpus[i].gpu;
         seen = seen && c->health == GPU_OK && (!c->mig_now || (c->known & KNOWN_SLICES));
@@ -165,7 +165,7 @@ static void disk_full(const struct facts *f, struct findings *ret)
 
 static void daemon_without_driver(const struct facts *f, struct findings *ret)
 {
-    if (!f->daemon_error || !f->asked || f->driver_code)
+    if (!f->daemon_error || !f->driver_queried || f->driver_code)
         return; /* a driver rule reports the cause */
     struct finding *x = finding_add(ret, "the driver works, but divvyd cannot reach it");
     finding_why(x, "divvyd says: %s.", f->daemon_error);

@@ -26,8 +26,8 @@ void apply_init(struct apply *a, const struct plan *p)
 void apply_done(struct apply *a)
 {
     plan_done(&a->plan);
-    plan_done(&a->back);
-    plan_done(&a->aside);
+    plan_done(&a->rollback);
+    plan_done(&a->deferred);
 }
 
 /* The current step of the plan or the rollback; NULL when finished. */
@@ -36,7 +36,7 @@ static struct mig_step *current_step(struct apply *a)
     if (a->state == APPLY_RUNNING)
         return &a->plan.steps[a->at];
     if (a->state == APPLY_ROLLING_BACK)
-        return &a->back.steps[a->back_at];
+        return &a->rollback.steps[a->rollback_at];
     return NULL;
 }
 
@@ -49,7 +49,7 @@ const struct mig_step *apply_next(const struct apply *a)
 
 void apply_begin(struct apply *a)
 {
-    a->under_way = true;
+    a->in_progress = true;
 }
 
 bool apply_needs_release(const struct mig_step *s)
@@ -59,18 +59,19 @@ bool apply_needs_release(const struct mig_step *s)
 
 bool apply_will_need_release(const struct apply *a)
 {
-    const struct plan *list = a->state == APPLY_RUNNING ? &a->plan : &a->back;
+    const struct plan *list = a->state == APPLY_RUNNING ? &a->plan : &a->rollback;
     const struct mig_step *next = apply_next(a);
     bool needs = next && apply_needs_release(next);
-    for (size_t i = a->state == APPLY_RUNNING ? a->at : a->back_at; next && i < list->count; i++)
+    for (size_t i = a->state == APPLY_RUNNING ? a->at : a->rollback_at; next && i < list->count;
+         i++)
         needs = needs || apply_needs_release(&list->steps[i]);
     return needs;
 }
 
 bool apply_touches(const struct apply *a, const char *gpu_uuid)
 {
-    const struct plan *list = a->state == APPLY_RUNNING ? &a->plan : &a->back;
-    size_t from = a->state == APPLY_RUNNING ? a->at : a->back_at;
+    const struct plan *list = a->state == APPLY_RUNNING ? &a->plan : &a->rollback;
+    size_t from = a->state == APPLY_RUNNING ? a->at : a->rollback_at;
     if (!apply_next(a))
         return false;
     for (size_t i = from; i < list->count; i++)
@@ -81,15 +82,15 @@ bool apply_touches(const struct apply *a, const char *gpu_uuid)
 
 static void finish_rollback_if_done(struct apply *a)
 {
-    if (a->back_at == a->back.count)
+    if (a->rollback_at == a->rollback.count)
         a->state = a->stuck[0] ? APPLY_STUCK : APPLY_ROLLED_BACK;
 }
 
 static bool was_deferred(const struct apply *a, const struct mig_step *s)
 {
-    for (size_t i = 0; i < a->aside.count; i++)
-        if (a->aside.steps[i].kind == s->kind &&
-            strcmp(a->aside.steps[i].gpu_uuid, s->gpu_uuid) == 0)
+    for (size_t i = 0; i < a->deferred.count; i++)
+        if (a->deferred.steps[i].kind == s->kind &&
+            strcmp(a->deferred.steps[i].gpu_uuid, s->gpu_uuid) == 0)
             return true;
     return false;
 }
@@ -104,7 +105,7 @@ static void start_rollback(struct apply *a, size_t count)
             (a->reset_next && i - 1 == a->at) || (mig_step_changes_mode(s) && was_deferred(a, s));
         size_t n = mig_step_reverse(s, stored, reverse);
         for (size_t k = 0; k < n; k++)
-            plan_add_step(&a->back, &reverse[k]);
+            plan_add_step(&a->rollback, &reverse[k]);
     }
     a->state = APPLY_ROLLING_BACK;
     a->reset_next = false;
@@ -131,8 +132,8 @@ static void fail(struct apply *a, int code, const char *text)
 static void record_rollback_failure(struct apply *a, int code, const char *text)
 {
     AUTO(text) struct text all = TEXT_INIT;
-    struct mig_step failed = a->back.steps[a->back_at];
-    size_t keep = a->back_at;
+    struct mig_step failed = a->rollback.steps[a->rollback_at];
+    size_t keep = a->rollback_at;
     if (a->stuck[0])
         text_addf(&all, "%s; ", a->stuck);
     text_addf(&all, "gpu%u is not as it was: ", failed.ordinal);
@@ -144,10 +145,10 @@ static void record_rollback_failure(struct apply *a, int code, const char *text)
         text_addf(&all, ": %s", strerror(-code));
     }
     (void)snprintf(a->stuck, sizeof a->stuck, "%s", all.buf);
-    for (size_t i = a->back_at; i < a->back.count; i++)
-        if (strcmp(a->back.steps[i].gpu_uuid, failed.gpu_uuid) != 0)
-            a->back.steps[keep++] = a->back.steps[i];
-    a->back.count = keep;
+    for (size_t i = a->rollback_at; i < a->rollback.count; i++)
+        if (strcmp(a->rollback.steps[i].gpu_uuid, failed.gpu_uuid) != 0)
+            a->rollback.steps[keep++] = a->rollback.steps[i];
+    a->rollback.count = keep;
     a->reset_next = false;
     finish_rollback_if_done(a);
 }
@@ -163,7 +164,7 @@ static void step_done(struct apply *a, const struct mig_step *done)
             a->state = APPLY_DONE;
         return;
     }
-    a->back_at++;
+    a->rollback_at++;
     finish_rollback_if_done(a);
 }
 
@@ -212,11 +213,11 @@ static void defer_gpu(struct apply *a, const struct mig_step *done, const char *
     size_t keep = a->at + 1;
     if (done && !a->reset_next)
         *s = *done;
-    plan_add_step(&a->aside, s);
+    plan_add_step(&a->deferred, s);
     for (size_t i = keep; i < a->plan.count; i++) {
         struct mig_step *later = &a->plan.steps[i];
         if (strcmp(later->gpu_uuid, s->gpu_uuid) == 0)
-            plan_add_step(&a->aside, later);
+            plan_add_step(&a->deferred, later);
         else
             a->plan.steps[keep++] = *later;
     }
@@ -241,7 +242,7 @@ void apply_result(struct apply *a, int code, const struct mig_step *done, const 
     const struct mig_step *s = apply_next(a);
     if (!s)
         return;
-    a->under_way = false;
+    a->in_progress = false;
     if (code >= 0)
         step_done(a, done);
     else if (gone_already(s, code) || undone_already(a, s, code))

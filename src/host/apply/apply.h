@@ -57,16 +57,16 @@ struct apply {
     enum apply_reset_policy resets; /* set after apply_init, before journaling */
     struct plan plan;               /* steps before `at` are complete and have gi, ci and uuid */
     size_t at;                      /* index of the next step in `plan` */
-    struct plan back;               /* rollback steps, in execution order */
-    size_t back_at;
-    bool under_way;             /* the current step has begun and has no result yet */
+    struct plan rollback;           /* rollback steps, in execution order */
+    size_t rollback_at;
+    bool in_progress;           /* the current step has begun and has no result yet */
     struct mig_step reset;      /* valid while reset_next */
     bool reset_next;            /* the current mode step is pending and needs a reset */
     int code;                   /* error code of the failed step, or 0 */
     bool reset_failed;          /* the failed step was an inserted reset */
     char failure[ERR_TEXT_MAX]; /* which step failed, and why */
     char stuck[ERR_TEXT_MAX];   /* what could not be undone, and why */
-    struct plan aside;          /* for each deferred GPU: its pending mode step and later steps */
+    struct plan deferred;       /* for each deferred GPU: its pending mode step and later steps */
     char reboot[ERR_TEXT_MAX];  /* why the last of them was deferred, or "" */
 };
 

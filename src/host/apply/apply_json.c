@@ -11,16 +11,16 @@ json_t *apply_to_json(const struct apply *a)
     json_put_text(j, "state", apply_state_name(a->state));
     json_put(j, "plan", plan_to_json(&a->plan));
     json_put_u64(j, "at", a->at);
-    json_put(j, "back", plan_to_json(&a->back));
-    json_put_u64(j, "back_at", a->back_at);
-    json_put_bool(j, "under_way", a->under_way);
+    json_put(j, "back", plan_to_json(&a->rollback));
+    json_put_u64(j, "back_at", a->rollback_at);
+    json_put_bool(j, "under_way", a->in_progress);
     json_put(j, "reset", a->reset_next ? mig_step_to_json(&a->reset) : json_null());
     json_put_i64(j, "code", a->code);
     json_put_bool(j, "reset_failed", a->reset_failed);
     json_put_text(j, "failure", a->failure);
     json_put_text(j, "stuck", a->stuck);
     json_put_u64(j, "resets", a->resets);
-    json_put(j, "aside", plan_to_json(&a->aside));
+    json_put(j, "aside", plan_to_json(&a->deferred));
     json_put_text(j, "reboot", a->reboot);
     return j;
 }
@@ -41,16 +41,16 @@ static int read_plans(struct apply *a, json_t *plan, json_t *back, json_t *aside
 {
     int code = plan_from_json(plan, &a->plan, e);
     if (code == 0 && aside)
-        code = plan_from_json(aside, &a->aside, e);
+        code = plan_from_json(aside, &a->deferred, e);
     if (code == 0)
-        code = plan_from_json(back, &a->back, e);
+        code = plan_from_json(back, &a->rollback, e);
     if (code == 0 && reset)
         code = mig_step_from_json(reset, &a->reset, e);
     a->reset_next = reset != NULL;
     if (code == 0 && a->state == APPLY_STUCK && !a->stuck[0])
         code = err_set(e, -EINVAL, "the reconfiguration is stuck, but no cause is recorded");
     bool out = (a->state == APPLY_RUNNING && a->at >= a->plan.count) ||
-               (a->state == APPLY_ROLLING_BACK && a->back_at >= a->back.count);
+               (a->state == APPLY_ROLLING_BACK && a->rollback_at >= a->rollback.count);
     if (code == 0 && out)
         code = err_set(e, -EINVAL, "the reconfiguration's position is past its last step");
     return code;
@@ -65,8 +65,8 @@ int apply_from_json(json_t *j, struct apply *ret, struct err *e)
     json_t *plan = fields_array(&f, "plan", FIELD_REQUIRED, SIZE_MAX);
     json_t *back = fields_array(&f, "back", FIELD_REQUIRED, SIZE_MAX);
     a.at = fields_u64(&f, "at", FIELD_REQUIRED, 0, SIZE_MAX, 0);
-    a.back_at = fields_u64(&f, "back_at", FIELD_REQUIRED, 0, SIZE_MAX, 0);
-    a.under_way = fields_bool(&f, "under_way", false);
+    a.rollback_at = fields_u64(&f, "back_at", FIELD_REQUIRED, 0, SIZE_MAX, 0);
+    a.in_progress = fields_bool(&f, "under_way", false);
     json_t *reset = fields_object(&f, "reset", FIELD_OPTIONAL);
     a.code = (int)fields_i64(&f, "code", FIELD_OPTIONAL, INT32_MIN, 0, 0);
     a.reset_failed = fields_bool(&f, "reset_failed", false);

@@ -103,14 +103,14 @@ enum reboot_state reboot_check(const struct reboot *r, const struct gpu *now)
 bool reboot_mark_change(const struct reboot *r, const struct gpu *now, struct layout_change *ch)
 {
     bool planned = ch->verdict == LAYOUT_TO_DO || ch->verdict == LAYOUT_BUSY;
-    bool as_stored = ch->turn >= 0 && (ch->turn == 1) == now->mig_pending;
+    bool as_stored = ch->mig_switch >= 0 && (ch->mig_switch == 1) == now->mig_pending;
     if (!planned || !as_stored || reboot_check(r, now) != REBOOT_PENDING)
         return false;
     ch->verdict = LAYOUT_NEEDS_REBOOT;
     (void)snprintf(ch->why, sizeof ch->why,
                    "MIG %s is stored and becomes current with a reboot of this machine, since no "
                    "reset works here; the rest follows after it",
-                   ch->turn ? "on" : "off");
+                   ch->mig_switch ? "on" : "off");
     return true;
 }
 

@@ -120,7 +120,7 @@ int apply_recover(struct apply *a, const struct snapshot *now, struct err *e)
 {
     const struct mig_step *s = apply_next(a);
     AUTO(text) struct text what = TEXT_INIT;
-    if (!s || !a->under_way)
+    if (!s || !a->in_progress)
         return 0;
     mig_step_add_text(&what, s);
     const struct gpu *c = snapshot_gpu(now, s->gpu_uuid);
@@ -136,7 +136,7 @@ int apply_recover(struct apply *a, const struct snapshot *now, struct err *e)
     else if (waits_for_reset(s, c))
         apply_result(a, -EAGAIN, NULL, NULL);
     else if (happened == 0)
-        a->under_way = false; /* no effect: apply_next returns the step again */
+        a->in_progress = false; /* no effect: apply_next returns the step again */
     else {
         struct err stale = ERR_INIT;
         (void)err_set(&stale, happened,

@@ -31,11 +31,11 @@ static char *expand_argument(const char *word, const char *uuid, const char *bus
 /* Appends the command's output as one line. Callers search it for the cause. */
 static void add_output(struct text *t, const struct subprocess_result *end)
 {
-    size_t len = strlen(end->said);
-    while (len && strchr(" \r\n", end->said[len - 1]))
+    size_t len = strlen(end->output);
+    while (len && strchr(" \r\n", end->output[len - 1]))
         len--;
     for (size_t i = 0; i < len; i++)
-        text_addn(t, end->said[i] == '\n' ? " " : &end->said[i], 1);
+        text_addn(t, end->output[i] == '\n' ? " " : &end->output[i], 1);
     if (!len)
         text_add(t, "it said nothing");
 }

@@ -17,14 +17,14 @@ static bool update_health(struct gpu *c, nvmlReturn_t code)
 {
     if (code == NVML_ERROR_GPU_IS_LOST || code == NVML_ERROR_GPU_NOT_FOUND) {
         c->health = GPU_LOST;
-        (void)snprintf(c->trouble, sizeof c->trouble,
+        (void)snprintf(c->health_detail, sizeof c->health_detail,
                        "the driver says that it fell off the bus; a reboot or a reset of the "
                        "machine's power may bring it back");
         return true;
     }
     if (code == NVML_ERROR_RESET_REQUIRED && c->health == GPU_OK) {
         c->health = GPU_RESET_REQUIRED;
-        (void)snprintf(c->trouble, sizeof c->trouble,
+        (void)snprintf(c->health_detail, sizeof c->health_detail,
                        "the driver wants a reset of it first: nvidia-smi --gpu-reset -i %u",
                        c->index);
     }
@@ -279,7 +279,7 @@ static void read_gpu(struct driver *d, nvmlDevice_t dev, struct cached_gpu *k, s
 static void skip_gpu(struct driver *d, struct gpu *c, const struct driver_skip *skip, size_t n)
 {
     c->health = GPU_UNRESPONSIVE;
-    (void)snprintf(c->trouble, sizeof c->trouble,
+    (void)snprintf(c->health_detail, sizeof c->health_detail,
                    "a call to the driver about it did not come back; it is left alone");
     for (size_t i = 0; i < n; i++)
         if (c->bus_id[0] && strcmp(skip[i].bus_id, c->bus_id) == 0)
@@ -299,11 +299,12 @@ static void fail_gpu(struct driver *d, struct gpu *c, nvmlReturn_t code)
         return;
     if (code == NVML_ERROR_NO_PERMISSION) {
         c->health = GPU_HIDDEN;
-        (void)snprintf(c->trouble, sizeof c->trouble, "this user may not open its device node");
+        (void)snprintf(c->health_detail, sizeof c->health_detail,
+                       "this user may not open its device node");
         return;
     }
     c->health = code == NVML_ERROR_RESET_REQUIRED ? GPU_RESET_REQUIRED : GPU_UNRESPONSIVE;
-    (void)snprintf(c->trouble, sizeof c->trouble, "the driver answers for it: %.100s",
+    (void)snprintf(c->health_detail, sizeof c->health_detail, "the driver answers for it: %.100s",
                    library_error_text(&d->lib, code));
 }
 

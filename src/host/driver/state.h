@@ -35,7 +35,7 @@ struct cached_gpu {
     uint32_t link_count;
     uint32_t switch_links; /* NVLinks to NVSwitches, which connect all GPUs */
     enum { GPM_NOT_ASKED, GPM_THERE, GPM_NONE } gpm; /* GPM support of the loaded library */
-    bool links_asked[2]; /* indexed by MIG mode, since MIG disables the links */
+    bool links_queried[2]; /* indexed by MIG mode, since MIG disables the links */
     struct counter_sample counters;
     struct gpu_model *gpu_models[2]; /* indexed by MIG mode; NULL: not queried yet */
 };

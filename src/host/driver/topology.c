@@ -38,9 +38,9 @@ void driver_query_nvlinks(struct driver *d, nvmlDevice_t dev, struct cached_gpu 
 {
     const struct library *lib = &d->lib;
     /* Links seen with MIG off stay valid; MIG mode only disables them. */
-    if (k->links_asked[0] || k->links_asked[mig_on])
+    if (k->links_queried[0] || k->links_queried[mig_on])
         return;
-    k->links_asked[mig_on] = true;
+    k->links_queried[mig_on] = true;
     if (!lib->nvmlDeviceGetNvLinkState || !lib->nvmlDeviceGetNvLinkRemotePciInfo_v2)
         return;
     k->link_count = 0;

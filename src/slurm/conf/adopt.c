@@ -76,7 +76,7 @@ static char *new_gres(const char *old, const char *listed, const struct slurm_co
 static void add_node_line(struct text *t, const struct slurm_line *line, const char *chosen,
                           const char *gres)
 {
-    for (const struct slurm_setting *w = line->words; w < line->words + line->count; w++) {
+    for (const struct slurm_setting *w = line->settings; w < line->settings + line->count; w++) {
         bool ports = strcasecmp(w->key, "Port") == 0 && w->value[0] != '[';
         auto_free char *value =
             text_fmt(ports && strpbrk(w->value, "-,") ? "[%s]" : "%s", w->value);
@@ -123,7 +123,7 @@ static void set(struct slurm_adoption *a, const char *file, const struct slurm_l
 {
     AUTO(text) struct text t = TEXT_INIT;
     for (size_t i = 0; line && i < line->count; i++) {
-        const struct slurm_setting *w = &line->words[i];
+        const struct slurm_setting *w = &line->settings[i];
         slurm_add_setting(&t, w->key, strcasecmp(w->key, key) == 0 ? value : w->value);
     }
     if (!line || !slurm_value(line, key))

@@ -41,7 +41,7 @@ static void add_line(struct text *t, const struct slurm_line *line, const char *
                      const char *files, const char *without)
 {
     slurm_add_setting(t, "NodeName", nodes);
-    for (const struct slurm_setting *w = line->words; w < line->words + line->count; w++)
+    for (const struct slurm_setting *w = line->settings; w < line->settings + line->count; w++)
         if (files && slurm_list_has("File,Files", w->key))
             slurm_add_setting(t, w->key, files);
         else if (!slurm_list_has(files ? "NodeName,Count,Link,Links" : "NodeName", w->key) &&

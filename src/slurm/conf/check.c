@@ -110,8 +110,8 @@ bool slurm_is_divvy_managed(const struct inventory_gpu *c)
 const char *slurm_line_files(const struct slurm_line *line)
 {
     for (size_t i = 0; i < line->count; i++)
-        if (slurm_list_has("File,Files,MultipleFiles", line->words[i].key))
-            return line->words[i].value;
+        if (slurm_list_has("File,Files,MultipleFiles", line->settings[i].key))
+            return line->settings[i].value;
     return "";
 }
 
@@ -189,7 +189,7 @@ static const struct slurm_line *detection_line(const struct slurm_site *s)
         const struct slurm_line *line = &s->gres.lines[i];
         if (!slurm_value(line, "AutoDetect"))
             continue;
-        if (strcasecmp(line->words[0].key, "AutoDetect") == 0)
+        if (strcasecmp(line->settings[0].key, "AutoDetect") == 0)
             global = line;
         else if (slurm_value(line, "NodeName") && applies_to_node(line, s->node))
             return line;
@@ -244,7 +244,7 @@ const struct slurm_line *slurm_plugin_line(const struct slurm_site *s)
 {
     for (size_t i = 0; i < s->plugstack.count; i++) {
         const struct slurm_line *line = &s->plugstack.lines[i];
-        if (line->count > 1 && slurm_is_plugin(line->words[1].value))
+        if (line->count > 1 && slurm_is_plugin(line->settings[1].value))
             return line;
     }
     return NULL;

@@ -164,11 +164,11 @@ static void plugin_can_drain_the_node(const struct slurm_rule_context *l)
     const struct slurm_lines *all = &l->site->plugstack;
     for (size_t i = 0; i < all->count; i++) {
         const struct slurm_line *line = &all->lines[i];
-        const char *path = line->count > 1 ? line->words[1].value : "";
+        const char *path = line->count > 1 ? line->settings[1].value : "";
         if (!slurm_is_plugin(path))
             continue;
         const char *rest = line->text + strspn(line->text, " \t");
-        if (strcasecmp(line->words[0].value, "required") == 0)
+        if (strcasecmp(line->settings[0].value, "required") == 0)
             slurm_add_finding(
                 l, SEVERITY_TROUBLE, "plugin_required", l->site->plugstack_name, line,
                 text_dup("a required plugin that fails takes the node out of service"),

@@ -14,10 +14,10 @@ void slurm_lines_done(struct slurm_lines *l)
 {
     for (size_t i = 0; i < l->count; i++) {
         for (size_t k = 0; k < l->lines[i].count; k++) {
-            free(l->lines[i].words[k].key);
-            free(l->lines[i].words[k].value);
+            free(l->lines[i].settings[k].key);
+            free(l->lines[i].settings[k].value);
         }
-        free(l->lines[i].words);
+        free(l->lines[i].settings);
         free(l->lines[i].text);
     }
     free(l->lines);
@@ -55,8 +55,8 @@ static void join(const char **at, unsigned *line, struct text *ret)
 static void add_word(struct slurm_line *l, const char *key, size_t key_len, const char *value,
                      size_t value_len)
 {
-    ARRAY_ROOM(l->words, l->alloc, l->count + 1);
-    l->words[l->count++] =
+    ARRAY_ROOM(l->settings, l->alloc, l->count + 1);
+    l->settings[l->count++] =
         (struct slurm_setting){ .key = text_fmt("%.*s", (int)key_len, key),
                                 .value = text_fmt("%.*s", (int)value_len, value) };
 }
@@ -128,8 +128,8 @@ void slurm_lines_parse(const char *file, const char *text, struct slurm_lines *r
 const char *slurm_value(const struct slurm_line *l, const char *key)
 {
     for (size_t i = 0; i < l->count; i++)
-        if (strcasecmp(l->words[i].key, key) == 0)
-            return l->words[i].value;
+        if (strcasecmp(l->settings[i].key, key) == 0)
+            return l->settings[i].value;
     return NULL;
 }
 

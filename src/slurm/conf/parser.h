@@ -29,7 +29,7 @@ struct slurm_line {
     const char *file; /* borrowed from the list */
     unsigned line;    /* of the first line, if it is continued */
     char *text;       /* as written, without the comment */
-    struct slurm_setting *words;
+    struct slurm_setting *settings;
     size_t count, alloc;
 };
 

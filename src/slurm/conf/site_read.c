@@ -96,7 +96,7 @@ static int read_one(const struct reader *rd, const char *path, int depth, struct
         count ? mem_dup(all->lines + first, count * sizeof *own) : NULL;
     all->count = first;
     for (size_t i = 0; i < count; i++) { /* also after an error: `all` frees them */
-        const struct slurm_setting *w = own[i].words;
+        const struct slurm_setting *w = own[i].settings;
         ARRAY_ROOM(all->lines, all->alloc, all->count + 1);
         all->lines[all->count++] = own[i];
         if (r == 0 && own[i].count == 2 && !w->key[0] && strcasecmp(w->value, "include") == 0)
@@ -250,7 +250,7 @@ void slurm_site_check_files(struct slurm_site *s, const char *driver_root)
     }
     for (size_t i = 0; i < s->plugstack.count; i++)
         if (s->plugstack.lines[i].count > 1)
-            (void)note_missing(s->plugstack.lines[i].words[1].value, &m);
+            (void)note_missing(s->plugstack.lines[i].settings[1].value, &m);
     s->no_nvml_link = lacks_nvml_link("");
     s->hybrid = has_hybrid_cgroups();
 }

@@ -90,8 +90,8 @@ static int take_gpus(struct translation *t, const struct sbatch_option *k, const
     }
     if (others.len && take_others(t, k, others.buf) < 0)
         return -EINVAL;
-    ARRAY_ROOM(t->asks, t->ask_alloc, t->ask_count + 1);
-    t->asks[t->ask_count++] = ask;
+    ARRAY_ROOM(t->gres_requests, t->gres_alloc, t->gres_count + 1);
+    t->gres_requests[t->gres_count++] = ask;
     t->gpus_per_task = ask.per_task ? ask.count : t->gpus_per_task;
     if (k->how == GPUS && ask.count)
         translation_set_env(t, strcmp(k->name, "gpus") == 0 ? "GPUS" : "GPUS_PER_NODE", value);
@@ -459,7 +459,7 @@ int sbatch_translate(const char *file, const struct script_options *found, bool 
     struct translation t = { .file = file,
                              .ret = &ours,
                              .left_out = TEXT_INIT,
-                             .told = TEXT_INIT,
+                             .job_env = TEXT_INIT,
                              .own_gpu = own_gpu,
                              .by_sbatch = found->count && found->lines[0] == 0,
                              .e = e };
@@ -474,8 +474,8 @@ int sbatch_translate(const char *file, const struct script_options *found, bool 
         *ret_note = text_fmt("%s%soptions without a counterpart here were left out: %s",
                              of_script ? file : "", of_script ? ": #SBATCH " : "", t.left_out.buf);
     text_done(&t.left_out);
-    text_done(&t.told);
-    free(t.asks);
+    text_done(&t.job_env);
+    free(t.gres_requests);
     free(t.gpu_error);
     if (r < 0)
         return r;

@@ -46,7 +46,7 @@ void translation_maybe_gpu(struct translation *t, const char *word, const char *
 
 void translation_set_env(struct translation *t, const char *name, const char *value)
 {
-    text_addf(&t->told, "%cSLURM_%s=%s", t->told.len ? ',' : ':', name, value);
+    text_addf(&t->job_env, "%cSLURM_%s=%s", t->job_env.len ? ',' : ':', name, value);
 }
 
 static int emit_gpus(struct translation *t, const struct gres_request *gpu)
@@ -54,7 +54,7 @@ static int emit_gpus(struct translation *t, const struct gres_request *gpu)
     t->line = gpu->count ? gpu->line : t->gpu_error_line;
     if (!gpu->count && t->gpu_error)
         return translation_fail(t, t->gpu_error);
-    if (!gpu->count && t->sounds_like_gpu && !t->own_gpu && !t->ask_count)
+    if (!gpu->count && t->sounds_like_gpu && !t->own_gpu && !t->gres_count)
         text_addf(&t->left_out, "; the job gets no GPU, #SBATCH --gpus=1 asks for one");
     if (!gpu->count)
         return 0;
@@ -109,8 +109,8 @@ static int emit_amounts(struct translation *t, const struct gres_request *gpu)
 /* Multiplies per-socket GPU requests by the number of sockets that another option gives. */
 static int resolve_per_socket(struct translation *t)
 {
-    for (size_t i = 0; i < t->ask_count; i++) {
-        struct gres_request *a = &t->asks[i];
+    for (size_t i = 0; i < t->gres_count; i++) {
+        struct gres_request *a = &t->gres_requests[i];
         t->line = a->line;
         if (a->per_socket && !t->sockets &&
             translation_unusable_gpu(
@@ -150,7 +150,7 @@ int translation_finish(struct translation *t)
     struct gres_request gpu = { .count = 0 };
     struct err e = ERR_INIT;
     int r = resolve_per_socket(t);
-    if (r == 0 && gres_combine(t->asks, t->ask_count, &t->tasks, &gpu, &t->line, &e) < 0)
+    if (r == 0 && gres_combine(t->gres_requests, t->gres_count, &t->tasks, &gpu, &t->line, &e) < 0)
         return translation_fail(t, e.text);
     if (r == 0)
         r = resolve_tasks_per_gpu(t, &gpu);
@@ -165,6 +165,6 @@ int translation_finish(struct translation *t)
         translation_emit(t, text_dup(t->requeue));
     auto_free char *tasks = t->tasks ? text_fmt("%" PRIu32, t->tasks) : text_dup("each");
     if (r == 0)
-        translation_emit(t, text_fmt("--srun=%s%s", tasks, t->told.buf ? t->told.buf : ""));
+        translation_emit(t, text_fmt("--srun=%s%s", tasks, t->job_env.buf ? t->job_env.buf : ""));
     return r;
 }

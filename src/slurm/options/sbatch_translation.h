@@ -23,10 +23,10 @@ struct translation {
     unsigned requeue_line;
     bool own_gpu;   /* Divvy options specify the GPUs and take precedence */
     bool by_sbatch; /* called by sbatch, which handles SUBMIT_FLAG options */
-    struct gres_request *asks;
-    size_t ask_count, ask_alloc;
+    struct gres_request *gres_requests;
+    size_t gres_count, gres_alloc;
     struct resource_amount mem, cpus;
-    struct text told;       /* variables for the job's environment: ",NAME=VALUE" */
+    struct text job_env;    /* variables for the job's environment: ",NAME=VALUE" */
     uint32_t tasks;         /* 0: not given */
     uint32_t sockets;       /* 0: not given */
     uint32_t gpus_per_task; /* 0: not given */

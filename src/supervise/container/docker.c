@@ -100,7 +100,7 @@ static int query_info(const struct jobdir_spec *s, const char *program, struct d
     const char *const cmd[] = { program, "info", "--format", "{{json .}}", NULL };
     AUTO(subprocess_result) struct subprocess_result end = SUBPROCESS_RESULT_INIT;
     int r = run_client(s, (char *const *)(uintptr_t)cmd, &end, e);
-    return r < 0 ? err_wrap(e, r, "docker's daemon") : docker_parse_info(s, end.said, ret, e);
+    return r < 0 ? err_wrap(e, r, "docker's daemon") : docker_parse_info(s, end.output, ret, e);
 }
 
 static char *find_parent(const struct cgroup *c, unsigned task)
@@ -445,9 +445,9 @@ static int remove_task_container(const struct jobdir_spec *s, unsigned task, con
     AUTO(subprocess_result) struct subprocess_result end = SUBPROCESS_RESULT_INIT;
     char **cmd = docker_remove_argv(s, task, program);
     int r = run_client(s, cmd, &end, &e);
-    if (r < 0 || (end.status && !strstr(end.said, "No such container")))
+    if (r < 0 || (end.status && !strstr(end.output, "No such container")))
         log_line(LOG_WARN, "cannot remove the container of task %u: %s%.*s", task, e.text,
-                 QUOTE_MAX, r == 0 ? end.said : "");
+                 QUOTE_MAX, r == 0 ? end.output : "");
     strv_free(cmd);
     return r;
 }

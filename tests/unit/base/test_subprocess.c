@@ -40,7 +40,7 @@ static char *said_by(struct subprocess r)
     assert_int_equal(subprocess_run(&r, &end, &e), 0);
     assert_int_equal(subprocess_check_result(&end, "it", &e), 0);
     assert_false(end.late);
-    return end.said;
+    return end.output;
 }
 
 static bool lives(pid_t pid)
@@ -61,8 +61,8 @@ static void the_exit_status_is_reported(void **state)
     assert_int_equal(subprocess_run(&r, &end, &e), 0);
     assert_int_equal(end.status, 3);
     assert_int_equal(end.signal, 0);
-    assert_string_equal(end.said, "one\nno such card\n");
-    assert_int_equal(end.output_len, strlen(end.said));
+    assert_string_equal(end.output, "one\nno such card\n");
+    assert_int_equal(end.output_len, strlen(end.output));
     assert_int_equal(subprocess_check_result(&end, "the reset", &e), -EIO);
     assert_string_equal(e.text, "the reset ended with 3: no such card");
 
@@ -184,13 +184,13 @@ static void one_that_ignores_term_is_killed(void **state)
     struct subprocess r = { .argv = SH("trap '' TERM; sleep 1000 & echo $!; wait"),
                             .keep_bytes = 100 };
     /* Retry until the program manages to ignore SIGTERM before its time limit. */
-    for (r.limit_us = 100000; !end.said || !end.said[0]; r.limit_us *= 2) {
+    for (r.limit_us = 100000; !end.output || !end.output[0]; r.limit_us *= 2) {
         subprocess_result_done(&end);
         assert_int_equal(subprocess_run(&r, &end, &e), 0);
         assert_true(end.late);
     }
     assert_int_equal(end.signal, SIGKILL);
-    pid_t left = (pid_t)atoi(end.said);
+    pid_t left = (pid_t)atoi(end.output);
     assert_int_equal(subprocess_check_result(&end, "the hook", &e), -ETIMEDOUT);
     assert_true(text_starts(e.text, "the hook took too long and was killed: "));
     while (lives(left)) /* its whole group must die; otherwise the test times out */
@@ -208,12 +208,12 @@ static void an_unkillable_program_is_abandoned_and_reported(void **state)
     host_require_root();
     assert_true(deathless_begin(&d));
     /* Retry until the program manages to change its user before its time limit. */
-    for (r.limit_us = 100000; !end.said || !end.said[0]; r.limit_us *= 2) {
+    for (r.limit_us = 100000; !end.output || !end.output[0]; r.limit_us *= 2) {
         subprocess_result_done(&end);
         assert_int_equal(subprocess_run(&r, &end, &e), 0);
     }
     deathless_end(&d);
-    assert_int_equal(kill((pid_t)atoi(end.said), SIGKILL), 0);
+    assert_int_equal(kill((pid_t)atoi(end.output), SIGKILL), 0);
     assert_true(end.late && end.alive);
     assert_int_equal(subprocess_check_result(&end, "the reset", &e), -ETIMEDOUT);
     assert_non_null(strstr(e.text, "the reset took too long and hangs in the kernel"));
@@ -263,7 +263,7 @@ static void a_loop_is_woken_when_it_has_ended(void **state)
     struct pollfd p = { .fd = fd, .events = POLLIN };
     assert_int_equal(poll(&p, 1, -1), 1);
     assert_int_equal(subprocess_read_result(fd, &end, &e), 0);
-    assert_string_equal(end.said, "soon\n");
+    assert_string_equal(end.output, "soon\n");
 }
 
 static void a_tied_program_ends_with_its_caller(void **state)
@@ -346,7 +346,7 @@ static void a_start_failure_names_the_program(void **state)
     r = (struct subprocess){ .argv = SH("true"), .dir = "/nowhere" };
     assert_int_equal(subprocess_run(&r, &end, &e), -ENOENT);
     assert_string_equal(e.text, "cannot run sh in /nowhere: No such file or directory");
-    assert_null(end.said);
+    assert_null(end.output);
 }
 
 static void a_killed_watcher_is_no_success(void **state)

@@ -53,9 +53,9 @@ static void each_label_is_a_layout(void **state)
     assert_int_equal(w->device_count, 2);
     assert_int_equal(w->devices[0], 0x20B010DE);
     assert_int_equal(w->devices[1], 0x20B110DE);
-    assert_int_equal(w->claims[1].ordinal, 2);
-    assert_int_equal(w->pieces[0].count, 2);
-    assert_string_equal(w->pieces[1].profile, "1c.3g.20gb");
+    assert_int_equal(w->selectors[1].ordinal, 2);
+    assert_int_equal(w->slices[0].count, 2);
+    assert_string_equal(w->slices[1].profile, "1c.3g.20gb");
 }
 
 static void json_is_read_too(void **state)
@@ -65,7 +65,7 @@ static void json_is_read_too(void **state)
     read_list("{\"version\": \"v1\", \"mig-configs\": {\"x\": [{\"devices\": [0], "
               "\"mig-enabled\": true, \"mig-devices\": {\"1g.5gb\": 7}}]}}",
               &l);
-    assert_int_equal(l.layouts[0].rules[0].pieces[0].count, 7);
+    assert_int_equal(l.layouts[0].rules[0].slices[0].count, 7);
 }
 
 static void errors_name_line_and_column(void **state)
@@ -124,7 +124,7 @@ static void a_config_map_is_the_file_in_it(void **state)
               &l);
     assert_int_equal(l.count, 1);
     assert_string_equal(l.layouts[0].label, "lab");
-    assert_int_equal(l.layouts[0].rules[0].claims[0].line, 8);
+    assert_int_equal(l.layouts[0].rules[0].selectors[0].line, 8);
     refused(MAP "    version: v1\n    mig-configs: {lab: 1}\n",
             "m.yaml:6:19: lab must be a list of at least one entry");
     refused("kind: ConfigMap\ndata: {a: b}\n",

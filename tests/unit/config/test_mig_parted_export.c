@@ -118,8 +118,8 @@ static json_t *wanted_counts(const struct layout_rule *w, const struct gpu_model
     json_t *counts = json_object();
     for (size_t i = 0; i < w->piece_count; i++) {
         bool other;
-        const struct profile *p = layout_find_profile(b, w->pieces[i].profile, &other);
-        json_put_u64(counts, p ? p->name : w->pieces[i].profile, w->pieces[i].count);
+        const struct profile *p = layout_find_profile(b, w->slices[i].profile, &other);
+        json_put_u64(counts, p ? p->name : w->slices[i].profile, w->slices[i].count);
     }
     return counts;
 }
@@ -209,7 +209,7 @@ static size_t plan_label(const struct layout *l, const struct field_strings *key
         for (size_t p = 0; wish && p < wish->piece_count; p++) {
             bool other = false;
             there = there &&
-                    layout_find_profile(&c->gpu.gpu_model, wish->pieces[p].profile, &other) &&
+                    layout_find_profile(&c->gpu.gpu_model, wish->slices[p].profile, &other) &&
                     !(exactly && other);
         }
         if (!wish || !there)

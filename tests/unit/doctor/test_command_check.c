@@ -44,7 +44,7 @@ static void occupy(struct gpu *c, uint32_t gi)
 
 static void set_up(struct facts *f, enum server server)
 {
-    *f = (struct facts){ .asked = true, .cdi_known = true };
+    *f = (struct facts){ .driver_queried = true, .cdi_known = true };
     if (server == NONE)
         return;
     struct inventory_gpu *c =

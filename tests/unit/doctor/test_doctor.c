@@ -36,7 +36,7 @@ static void healthy(struct facts *f)
     static const char *const tools[] = { "nvidia-smi", "apt", "nvidia-modprobe", "nvidia-ctk" };
     *f = (struct facts){ .root = true,
                          .contained = FACT_NO,
-                         .asked = true,
+                         .driver_queried = true,
                          .patience_us = CLOCK_SECOND,
                          .devices_known = true,
                          .module_built = FACT_YES,
@@ -170,7 +170,7 @@ static void driver_hangs(struct facts *f, bool wrong)
 static void driver_fails(struct facts *f, bool wrong)
 {
     f->driver_code = -EIO;
-    f->asked = wrong;
+    f->driver_queried = wrong;
 }
 
 static void fabric_manager(struct facts *f, bool wrong)

@@ -24,7 +24,7 @@ static uint32_t find_release(void)
     unsigned year, month;
     if (subprocess_run(&r, &end, NULL) < 0 || end.status != 0)
         return 0;
-    const char *number = strpbrk(end.said, "0123456789");
+    const char *number = strpbrk(end.output, "0123456789");
     return number && sscanf(number, "%2u.%2u", &year, &month) == 2 ? year * 100 + month : 0;
 }
 

@@ -34,7 +34,7 @@ int sync_command(char *const *argv, char **ret_output, struct err *e)
     if (code == 0)
         code = subprocess_check_result(&end, argv[0], e);
     if (code == 0 && ret_output)
-        *ret_output = text_dup(end.said ? end.said : "");
+        *ret_output = text_dup(end.output ? end.output : "");
     return code;
 }
 

@@ -32,7 +32,7 @@ static int list_jobs(const char *filter, struct text *list, struct err *e)
                               .limit_us = SYNC_COMMAND_US,
                               .keep_bytes = SUBPROCESS_OUTPUT_MAX };
     int r = subprocess_run(&run, &end, e);
-    if (r == 0 && end.said && strstr(end.said, "Invalid job id"))
+    if (r == 0 && end.output && strstr(end.output, "Invalid job id"))
         return 0; /* it ended long ago */
     if (r == 0)
         r = subprocess_check_result(&end, "squeue", e);

@@ -122,7 +122,7 @@ static void row_machine(struct table *t, const struct daemon_view *v)
 static void row_estimates(struct table *t, const struct daemon_view *v)
 {
     AUTO(text) struct text words = TEXT_INIT;
-    const struct estimate_accuracy *p = &v->promises;
+    const struct estimate_accuracy *p = &v->estimate_accuracy;
     uint64_t count = estimate_accuracy_count(p);
     int64_t bound = estimate_accuracy_bound_us(p, 90);
     if (!count)

@@ -276,8 +276,8 @@ static int send_file(const struct session *s, struct batch *b)
 /* Searches the whole file: a false positive only costs a name lookup. */
 static bool needs_user_name(const struct batch *b)
 {
-    const char *output = b->all->options.values[OPT_OUTPUT].words;
-    const char *error = b->all->options.values[OPT_ERROR].words;
+    const char *output = b->all->options.values[OPT_OUTPUT].value;
+    const char *error = b->all->options.values[OPT_ERROR].value;
     return strstr(b->text, "%u") || (output && strstr(output, "%u")) ||
            (error && strstr(error, "%u"));
 }

@@ -26,7 +26,8 @@ static const struct argp_option own_options[] = {
     { "batch", KEY_BATCH, "FILE", 0,
       "one job for each line of this file (-: standard input), as in --time 2h -- ./train.sh 1",
       4 },
-    { "again", KEY_AGAIN, "ID", 0, "resubmit this job; other options override its settings", 4 },
+    { "again", KEY_AGAIN, "ID", 0, "resubmit this job; the options of divvy change modify the copy",
+      4 },
     { "wait", KEY_WAIT, NULL, 0, "wait until the job has ended, and exit with its status", 4 },
     { "quiet", KEY_QUIET, NULL, 0, "print only the job ID (the default without a terminal)", 4 },
     { 0 },
@@ -166,7 +167,7 @@ static int submit_again(const struct session *s, struct submit_call *call)
     if (change_is_relative(&call->submission.options))
         return subcommand_usage_error(s,
                                       "--time: with --again, give an absolute limit, such as 4h");
-    const char *array = take_ptr(call->submission.options.values[OPT_ARRAY].words);
+    const char *array = take_ptr(call->submission.options.values[OPT_ARRAY].value);
     if (array && id->indices && array[0] != '%')
         return subcommand_usage_error(s,
                                       "name the tasks either in --again or with --array, not both");

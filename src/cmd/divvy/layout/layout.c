@@ -229,7 +229,7 @@ static void warn_of_unknown_gpu_models(struct layout_work *w)
     const struct layout *l = w->layout;
     for (size_t i = 0; !w->unknown_models_reported && i < l->rule_count; i++)
         for (size_t k = 0; k < l->rules[i].claim_count; k++) {
-            const struct layout_selector *c = &l->rules[i].claims[k];
+            const struct layout_selector *c = &l->rules[i].selectors[k];
             if (c->kind == SELECTOR_GPU_MODEL && !covers_one(c, &w->inv) && !is_known_gpu_model(c))
                 subcommand_note("%s:%u:%u: '%s' is neither a GPU of this machine nor a known GPU "
                                 "model, so this entry has no effect",
@@ -390,8 +390,8 @@ static bool may_apply_to(const struct layout_rule *w, const struct gpu *c)
 {
     bool may = false;
     for (size_t i = 0; i < w->claim_count; i++)
-        may = may || w->claims[i].kind != SELECTOR_GPU_MODEL ||
-              layout_selector_matches(&w->claims[i], c);
+        may = may || w->selectors[i].kind != SELECTOR_GPU_MODEL ||
+              layout_selector_matches(&w->selectors[i], c);
     return may && layout_rule_matches_model(w, &c->gpu_model);
 }
 
@@ -399,7 +399,7 @@ static bool has_profiles(const struct layout_rule *w, const struct gpu_model *b)
 {
     bool other, all = true;
     for (size_t i = 0; all && i < w->piece_count; i++)
-        all = layout_find_profile(b, w->pieces[i].profile, &other) != NULL;
+        all = layout_find_profile(b, w->slices[i].profile, &other) != NULL;
     return all;
 }
 

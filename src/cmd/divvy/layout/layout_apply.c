@@ -71,10 +71,10 @@ int direct_apply_replan(struct direct_apply *a)
  */
 static int save_deferred(struct direct_apply *a, const struct apply *change, struct err *e)
 {
-    if (change->state != APPLY_DONE || !change->aside.count ||
+    if (change->state != APPLY_DONE || !change->deferred.count ||
         change->resets != APPLY_RESET_OR_DEFER)
         return 0;
-    reboot_add(&a->reboot, &change->aside);
+    reboot_add(&a->reboot, &change->deferred);
     subcommand_note("%s", change->reboot);
     return reboot_save(a->state, &a->reboot, e);
 }
@@ -123,8 +123,8 @@ static bool destroys(const struct mig_step *st, const struct gpu *c, size_t slic
  */
 static bool is_held(const struct direct_apply *a, const struct apply *change)
 {
-    const struct plan *list = change->state == APPLY_RUNNING ? &change->plan : &change->back;
-    size_t from = change->state == APPLY_RUNNING ? change->at : change->back_at;
+    const struct plan *list = change->state == APPLY_RUNNING ? &change->plan : &change->rollback;
+    size_t from = change->state == APPLY_RUNNING ? change->at : change->rollback_at;
     for (size_t n = from; n < list->count; n++)
         for (size_t i = 0; i < a->work.inv.gpu_count; i++) {
             const struct inventory_gpu *c = &a->work.inv.gpus[i];
@@ -240,7 +240,7 @@ int layout_confirm(const struct layout_work *w, const struct layout_args *call)
             continue;
         destroyed += ch->destroyed;
         moved += ch->moved;
-        changes_mode = changes_mode || ch->turn >= 0;
+        changes_mode = changes_mode || ch->mig_switch >= 0;
     }
     if (moved && !call->move_idle) {
         subcommand_note(
@@ -264,8 +264,8 @@ int layout_confirm(const struct layout_work *w, const struct layout_args *call)
 static size_t deferred_count(const struct apply *change)
 {
     size_t n = 0;
-    for (size_t i = 0; i < change->aside.count; i++)
-        n += mig_step_changes_mode(&change->aside.steps[i]);
+    for (size_t i = 0; i < change->deferred.count; i++)
+        n += mig_step_changes_mode(&change->deferred.steps[i]);
     return n;
 }
 

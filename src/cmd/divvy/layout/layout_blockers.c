@@ -32,7 +32,7 @@ static void find_on_slices(const struct inventory_gpu *c, struct openers *ret)
 /* A mode change that takes a reset requires that no process has the GPU open. */
 static bool needs_exclusive_access(const struct inventory_gpu *c, const struct layout_change *ch)
 {
-    return ch->turn >= 0 && ch->verdict == LAYOUT_TO_DO &&
+    return ch->mig_switch >= 0 && ch->verdict == LAYOUT_TO_DO &&
            c->gpu.gpu_model.activation != MIG_IMMEDIATE;
 }
 
@@ -41,7 +41,7 @@ static void mark_busy(struct layout_change *ch)
     ch->verdict = LAYOUT_BUSY;
     (void)snprintf(ch->why, sizeof ch->why,
                    "MIG can be turned %s when no program has the card open",
-                   ch->turn ? "on" : "off");
+                   ch->mig_switch ? "on" : "off");
     plan_done(&ch->steps);
 }
 
@@ -51,7 +51,7 @@ void layout_work_find_holders(struct layout_work *w)
     for (size_t i = 0; i < w->inv.gpu_count; i++) {
         const struct inventory_gpu *c = &w->inv.gpus[i];
         struct layout_change *ch = &w->changes[i];
-        bool changes_mode = w->rules[i] && ch->turn >= 0 &&
+        bool changes_mode = w->rules[i] && ch->mig_switch >= 0 &&
                             (ch->verdict == LAYOUT_TO_DO || ch->verdict == LAYOUT_BUSY);
         if (changes_mode)
             openers_find(NULL, &c->gpu, NOT_AN_INSTANCE, &w->holders[i]);

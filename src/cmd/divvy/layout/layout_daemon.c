@@ -134,7 +134,7 @@ static void warn_of_pools(const struct layout_work *w, struct client *c)
         const char *pool = gpu_pool_name(w->inv.gpus[i].pool);
         const char *warning = json_string_value(json_object_get(warnings, pool));
         if (!warning || !w->rules[i] ||
-            !(ch->destroyed || ch->moved || ch->turn >= 0 || ch->verdict == LAYOUT_BUSY))
+            !(ch->destroyed || ch->moved || ch->mig_switch >= 0 || ch->verdict == LAYOUT_BUSY))
             continue;
         subcommand_note("warning: %s", warning);
         (void)json_object_del(warnings, pool); /* the key exists */

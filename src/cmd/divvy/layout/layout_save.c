@@ -101,7 +101,7 @@ static void each_uuid_change(const struct layout_work *w, uuid_change_fn fn, voi
     for (size_t i = 0; i < w->inv.gpu_count; i++) {
         const struct gpu *c = &w->inv.gpus[i].gpu;
         for (size_t k = 0; w->rules[i] && k < w->rules[i]->piece_count; k++) {
-            const struct layout_slice *p = &w->rules[i]->pieces[k];
+            const struct layout_slice *p = &w->rules[i]->slices[k];
             const struct slice *slice = p->uuid[0] ? slice_at(c, p) : NULL;
             AUTO(text) struct text t = TEXT_INIT;
             if (!slice || strcmp(slice->uuid, p->uuid) == 0)

@@ -82,10 +82,10 @@ static void draw_lines(struct drawing *d, const struct layout_change *ch)
 
 static void draw_mode_change(struct drawing *d, const struct layout_change *ch)
 {
-    if (ch->turn < 0)
+    if (ch->mig_switch < 0)
         return;
     bool reset = d->gpu->gpu.gpu_model.activation == MIG_BY_RESET;
-    row(d, ch->turn ? "MIG on" : "MIG off", COLOUR_WAIT,
+    row(d, ch->mig_switch ? "MIG on" : "MIG off", COLOUR_WAIT,
         reset ? "the driver resets this card for it" : "no reset needed");
 }
 
@@ -208,7 +208,7 @@ json_t *layout_json(const struct layout_work *w)
         json_put_text(gpu, "why", ch->why[0] ? ch->why : NULL);
         json_put_text(gpu, "nearest", ch->nearest[0] ? ch->nearest : NULL);
         json_put_text(gpu, "warning", ch->warning[0] ? ch->warning : NULL);
-        json_put_text(gpu, "mig", ch->turn < 0 ? NULL : ch->turn ? "on" : "off");
+        json_put_text(gpu, "mig", ch->mig_switch < 0 ? NULL : ch->mig_switch ? "on" : "off");
         json_put_u64(gpu, "kept", ch->kept);
         json_put_u64(gpu, "destroyed", ch->destroyed);
         json_put_u64(gpu, "moved", ch->moved);

@@ -38,7 +38,8 @@ static int fail(const struct err *e)
 bool mig_parted_changes_mode(const struct layout_work *w)
 {
     for (size_t i = 0; i < w->inv.gpu_count; i++)
-        if (w->rules[i] && w->changes[i].verdict != LAYOUT_AS_WANTED && w->changes[i].turn >= 0)
+        if (w->rules[i] && w->changes[i].verdict != LAYOUT_AS_WANTED &&
+            w->changes[i].mig_switch >= 0)
             return true;
     return false;
 }

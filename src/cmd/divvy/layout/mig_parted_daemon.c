@@ -23,7 +23,7 @@ static void add_gpu(struct text *t, const struct gpu *c, const struct layout_rul
         return;
     text_add(t, w->piece_count ? "    slices:\n" : "    slices: []\n");
     for (size_t i = 0; i < w->piece_count; i++)
-        add_slices(t, &w->pieces[i]);
+        add_slices(t, &w->slices[i]);
 }
 
 /*

@@ -374,7 +374,7 @@ static int run(const struct replay_call *c, const struct trace *t, struct replay
     int r = gpus_for(c, v, &inv, e);
     if (r < 0)
         return r;
-    v->policy.tells = c->tells.starts;
+    v->policy.estimate_starts = c->tells.starts;
     replay_run(t, &inv, &v->policy, &res);
     replay_stats_compute(t, &res, &v->figures);
     if (res.preemptions && !v->policy.work_lost) {

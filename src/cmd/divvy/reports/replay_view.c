@@ -15,7 +15,7 @@ static void duration(struct table *t, double seconds)
 /* Returns the fraction of start estimates that were met, or -1 if there were none. */
 static double on_time(const struct replay_stats *f)
 {
-    return f->told ? 1 - (double)f->late / (double)f->told : -1;
+    return f->estimated ? 1 - (double)f->late / (double)f->estimated : -1;
 }
 
 static void row(struct table *t, const char *name, const struct replay_stats *f, bool starts)
@@ -31,7 +31,7 @@ static void row(struct table *t, const char *name, const struct replay_stats *f,
     table_cellf(t, "%.0f%%", 100 * f->mem);
     table_cellf(t, "%" PRIu64, f->recuts);
     table_cellf(t, "%" PRIu64, f->preemptions);
-    if (starts && f->told)
+    if (starts && f->estimated)
         table_cellf(t, "%.0f%%", 100 * on_time(f));
     else if (starts)
         table_cell(t, "-");
@@ -116,12 +116,12 @@ void replay_csv(const struct replay_variant *v, size_t count, struct replay_view
             continue;
         csv_add_quoted(ret, v[i].name);
         text_addf(ret, ",%zu,%zu,%zu,%.3f,%.3f,%.3f,%.3f,%.3f,%.3f,%.3f,%.4f,%.4f,%.4f,%.6f,%.6f,",
-                  f->jobs, f->never, f->cut_short, f->wait_mean_s, f->wait_p50_s, f->wait_p95_s,
+                  f->jobs, f->never, f->timed_out, f->wait_mean_s, f->wait_p50_s, f->wait_p95_s,
                   f->wait_max_s, f->completion_mean_s, f->completion_p50_s, f->completion_p95_s,
                   f->slowdown_mean, f->slowdown_p95, f->worst_slowdown, f->jain, f->compute);
         text_addf(ret, "%.6f,%" PRIu64 ",%" PRIu64, f->mem, f->recuts, f->preemptions);
         if (tells.starts)
-            text_addf(ret, ",%" PRIu64 ",%" PRIu64, f->told, f->late);
+            text_addf(ret, ",%" PRIu64 ",%" PRIu64, f->estimated, f->late);
         text_add(ret, "\n");
     }
 }
@@ -153,7 +153,7 @@ static json_t *figures_json(const struct replay_variant *v, const struct replay_
     json_put_text(j, "policy", v->name);
     json_put_u64(j, "jobs", f->jobs);
     json_put_u64(j, "never", f->never);
-    json_put_u64(j, "cut_short", f->cut_short);
+    json_put_u64(j, "cut_short", f->timed_out);
     put(j, "wait_s", f->wait_mean_s);
     put(j, "wait_p50_s", f->wait_p50_s);
     put(j, "wait_p95_s", f->wait_p95_s);
@@ -171,8 +171,8 @@ static json_t *figures_json(const struct replay_variant *v, const struct replay_
     put(j, "span_s", f->span_s);
     json_put_u64(j, "recuts", f->recuts);
     json_put_u64(j, "preemptions", f->preemptions);
-    if (v->policy.tells) {
-        json_put_u64(j, "told", f->told);
+    if (v->policy.estimate_starts) {
+        json_put_u64(j, "told", f->estimated);
         json_put_u64(j, "late", f->late);
     }
     json_put(j, "accounts", accounts_json(f));
@@ -210,9 +210,9 @@ static void report_policy(const struct replay_variant *v)
     if (f->over_limit)
         subcommand_note("%s: %zu job%s can never start under its limits; left out of the figures",
                         v->name, f->over_limit, plural(f->over_limit));
-    if (f->cut_short)
+    if (f->timed_out)
         subcommand_note("%s: %zu job%s hit the time limit; counted as ended then", v->name,
-                        f->cut_short, plural(f->cut_short));
+                        f->timed_out, plural(f->timed_out));
     if (v->lost.jobs)
         subcommand_note(
             "%s: the mean completion of %.0f s assumes that preempted jobs resume at no cost. "

@@ -93,7 +93,7 @@ static void draw(const struct ledger *l, const struct screen *s, struct text *re
         const struct usage_totals *h = &l->lines[i]->sum;
         table_cell(&t, l->lines[i]->key);
         table_cellf(&t, "%" PRIu64, h->parts);
-        table_cellf(&t, "%.2f", h->asked / HOUR_US);
+        table_cellf(&t, "%.2f", h->requested / HOUR_US);
         table_cellf(&t, "%.2f", h->held / HOUR_US);
         table_cellf(&t, "%.2f", h->compute / HOUR_US);
         table_cellf(&t, "%.2f", h->mem / HOUR_US);
@@ -122,7 +122,7 @@ static void write_csv(const struct ledger *l, struct text *ret)
     for (size_t i = 0; i < l->count; i++) {
         const struct usage_totals *h = &l->lines[i]->sum;
         csv_add(ret, l->lines[i]->key);
-        text_addf(ret, ",%" PRIu64 ",%.6f,%.6f,%.6f,%.6f,%.6f,", h->parts, h->asked / HOUR_US,
+        text_addf(ret, ",%" PRIu64 ",%.6f,%.6f,%.6f,%.6f,%.6f,", h->parts, h->requested / HOUR_US,
                   h->held / HOUR_US, h->compute / HOUR_US, h->mem / HOUR_US, h->seen / HOUR_US);
         add_known(ret, h->idle, h->seen);
         text_addf(ret, ",%.6f,", h->measured / HOUR_US);

@@ -265,7 +265,7 @@ static void add_logs(struct bundle *b)
     add_file(b, "kernel.log", kernel.buf);
     /* the machine may have no journal */
     if (subprocess_run(&r, &end, NULL) == 0 && end.status == 0)
-        log_filter_gpu_lines(end.said, &own);
+        log_filter_gpu_lines(end.output, &own);
     add_file(b, "divvyd.log", own.buf);
 }
 

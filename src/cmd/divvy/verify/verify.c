@@ -93,7 +93,7 @@ static int show_json(const struct verify_finding *all)
         json_t *one = json_object();
         verify_finding_add_text(&seen, &all[i]);
         json_put_text(one, "id", w->id);
-        json_put_text(one, "promise", w->promise);
+        json_put_text(one, "promise", w->guarantee);
         json_put_text(one, "page", w->page);
         json_put_text(one, "result", verify_result_text(all[i].result));
         json_put_text(one, "seen", seen.buf);
@@ -122,7 +122,7 @@ static int show(const struct session *s, const struct verify_finding *all)
         AUTO(text) struct text seen = TEXT_INIT;
         verify_finding_add_text(&seen, &all[i]);
         table_cell(&t, w->id);
-        table_cell(&t, w->promise);
+        table_cell(&t, w->guarantee);
         table_cell(&t, strrchr(w->page, '/') + 1);
         table_cell(&t, verify_result_text(r));
         table_set_colour(&t, r == VERIFY_PROVED   ? COLOUR_GOOD

@@ -30,9 +30,9 @@ enum verify_check {
 };
 
 struct verify_check_info {
-    const char *id;      /* "sees", in JSON and the manual */
-    const char *promise; /* the guarantee: a job "gets all of its memory" */
-    const char *page;    /* where it is documented: "docs/user/jobs.md" */
+    const char *id;        /* "sees", in JSON and the manual */
+    const char *guarantee; /* the guarantee: a job "gets all of its memory" */
+    const char *page;      /* where it is documented: "docs/user/jobs.md" */
 };
 const struct verify_check_info *verify_check_info(enum verify_check p);
 

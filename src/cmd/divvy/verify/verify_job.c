@@ -66,7 +66,7 @@ void verify_job_done(struct verify_job *j)
     close_pipe(&j->in);
     close_pipe(&j->out);
     close_pipe(&j->sock);
-    text_done(&j->said);
+    text_done(&j->output);
     json_decref(j->report);
     *j = (struct verify_job)VERIFY_JOB_INIT;
 }
@@ -94,9 +94,9 @@ static int make_spec(const struct verify_client *v, const struct inventory *inv,
     };
     struct submission one = { .command = argv, .quoted = true, .quiet = true };
     one.options = (struct job_options)JOB_OPTIONS_INIT;
-    one.options.values[OPT_NAME].words = "verify";
-    one.options.values[OPT_TIME].words = TIME_LIMIT;
-    one.options.values[OPT_CHDIR].words = "/";
+    one.options.values[OPT_NAME].value = "verify";
+    one.options.values[OPT_TIME].value = TIME_LIMIT;
+    one.options.values[OPT_CHDIR].value = "/";
     int code = submission_make(v->session, &one, ret, e);
     if (code < 0)
         return code;
@@ -197,10 +197,10 @@ static int take_output(struct verify_job *j, struct err *e)
 {
     char more[4096];
     ssize_t n;
-    while ((n = read(j->out, more, sizeof more)) > 0 && j->said.len < (1u << 20))
-        text_addn(&j->said, more, (size_t)n);
-    const char *end = memchr(j->said.buf, '\n', j->said.len);
-    return end ? json_parse(j->said.buf, (size_t)(end - j->said.buf), "the probe's report",
+    while ((n = read(j->out, more, sizeof more)) > 0 && j->output.len < (1u << 20))
+        text_addn(&j->output, more, (size_t)n);
+    const char *end = memchr(j->output.buf, '\n', j->output.len);
+    return end ? json_parse(j->output.buf, (size_t)(end - j->output.buf), "the probe's report",
                             &j->report, e)
                : 0;
 }

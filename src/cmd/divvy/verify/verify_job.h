@@ -19,9 +19,9 @@
 struct verify_client {
     const struct session *session;
     struct client *client;
-    char *probe; /* path of divvy-probe */
-    char *qos;   /* the lowest-priority QOS; NULL: the default */
-    bool cut;    /* --first: fill an empty GPU with slices, and remove them afterwards */
+    char *probe;    /* path of divvy-probe */
+    char *qos;      /* the lowest-priority QOS; NULL: the default */
+    bool partition; /* --first: fill an empty GPU with slices, and remove them afterwards */
 };
 
 /*
@@ -37,12 +37,12 @@ struct verify_job {
     uint64_t id;          /* 0: not submitted */
     struct job_view view; /* as of the last poll */
     int sock, in, out;    /* -1: not attached */
-    struct text said;
+    struct text output;
     json_t *report; /* NULL: not received yet */
 };
 #define VERIFY_JOB_INIT                                                                            \
     {                                                                                              \
-        .sock = -1, .in = -1, .out = -1, .said = TEXT_INIT                                         \
+        .sock = -1, .in = -1, .out = -1, .output = TEXT_INIT                                       \
     }
 /* Frees the job. A probe that is still running gets a hangup. */
 void verify_job_done(struct verify_job *j);

@@ -64,7 +64,7 @@ static int return_one(struct verify_client *v, uint32_t gpu, struct text *output
         text_addf(output, "gpu%u passed the test and is back in service.\n", gpu);
     r = failed ? keep_out_of_service(v->client, gpu, why.buf, e)
                : client_set_gpu(v->client, gpu, "queue", NULL, &note, e);
-    if (r == 0 && !failed && v->cut)
+    if (r == 0 && !failed && v->partition)
         r = mark_tested(v->client, gpu, e);
     return r < 0 ? r : !failed;
 }
@@ -115,7 +115,7 @@ int verify_first_partition(const struct session *s, struct client *c, uint32_t g
         verify_client_done(&v);
         return subcommand_fail(s, &e);
     }
-    v.cut = true;
+    v.partition = true;
     r = return_one(&v, gpu, &output, &e);
     verify_client_done(&v);
     if (r < 0 || interrupted)

@@ -392,7 +392,7 @@ static int test_allocations(struct round *r, const struct request *requests, siz
     int stop = submit_all(r, requests, n, e);
     if (stop == 0)
         stop = gather(r, e);
-    if (stop == 0 && r->v->cut)
+    if (stop == 0 && r->v->partition)
         stop = client_refresh_inventory(r->v->client, &sliced, e);
     for (size_t i = 0; stop >= 0 && i < r->count; i++) {
         if (r->jobs[i].report)
@@ -404,7 +404,7 @@ static int test_allocations(struct round *r, const struct request *requests, siz
         stop = run_competing_job(r, e);
     if (stop == 0)
         stop = release_and_check(r, e);
-    if (stop == 0 && r->v->cut)
+    if (stop == 0 && r->v->partition)
         stop = destroy_slices(r, e);
     return stop;
 }
@@ -427,9 +427,9 @@ int verify_run(struct verify_client *v, uint32_t gpu, const volatile int *stop,
         code = must_stop(&r, e);
     if (code < 0)
         return code;
-    size_t n = v->cut ? verify_targets_smallest_slices(&r.inv, gpu, requests)
-                      : verify_targets_choose(&r.inv, gpu, requests, &busy);
-    if (code == 0 && !n && v->cut)
+    size_t n = v->partition ? verify_targets_smallest_slices(&r.inv, gpu, requests)
+                            : verify_targets_choose(&r.inv, gpu, requests, &busy);
+    if (code == 0 && !n && v->partition)
         return err_set(
             e, -EINVAL,
             "gpu%u cannot be partitioned: it has slices, is in mode whole, or has no MIG", gpu);

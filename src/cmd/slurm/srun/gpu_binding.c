@@ -57,7 +57,7 @@ static struct attach_gpus gpus_for_task(const struct srun_gpus *g, uint32_t i, u
 {
     uint32_t each = g->per_task ? g->per_task : bound(g->bind, "per_task:");
     uint32_t tasks = g->tasks_per ? g->tasks_per : bound(g->bind, "single:");
-    struct attach_gpus c = { .all = g->said ? g->step : 0, .count = 1 };
+    struct attach_gpus c = { .all = g->given ? g->step : 0, .count = 1 };
     if (g->bind && strcmp(g->bind, "none") == 0) {
         c.all = c.all ? c.all : g->per_task * count;
         return (struct attach_gpus){ .all = c.all, .count = c.all };

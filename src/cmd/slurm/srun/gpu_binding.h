@@ -17,7 +17,7 @@
 #include "core/proto/attach_protocol.h"
 
 struct srun_gpus {
-    bool said;          /* `step` was given; 0 then means no GPU */
+    bool given;         /* `step` was given; 0 then means no GPU */
     uint32_t step;      /* GPUs for the whole step */
     uint32_t per_task;  /* 0: not given */
     uint32_t tasks_per; /* tasks per GPU; 0: not given */

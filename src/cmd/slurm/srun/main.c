@@ -133,11 +133,11 @@ static int find_gpus(const struct step *s, uint32_t i, struct attach_gpus *ret, 
     struct srun_gpus g = s->words->gpus;
     if (s->job_tasks > 1 || !visible) /* each task already sees only its own slice */
         return 0;
-    if (g.said && !g.step) {
+    if (g.given && !g.step) {
         *ret_words = text_dup("");
         return 0;
     }
-    if (!g.said && !g.per_task && !g.tasks_per && !g.bind) {
+    if (!g.given && !g.per_task && !g.tasks_per && !g.bind) {
         g.per_task = (uint32_t)number_of("SLURM_GPUS_PER_TASK", 0);
         g.tasks_per = (uint32_t)number_of("SLURM_NTASKS_PER_GPU", 0);
         g.of_job = true;

@@ -257,7 +257,7 @@ static int take_gpus(const struct option *o, const char *value, struct srun_opti
         return err_set(e, -EINVAL, "--%s: '%.64s' is not a number of GPUs", o->name, value);
     if (per_task)
         w->gpus.per_task = n;
-    w->gpus.said = w->gpus.said || !per_task;
+    w->gpus.given = w->gpus.given || !per_task;
     w->gpus.step = per_task ? w->gpus.step : n;
     return 0;
 }

@@ -277,7 +277,8 @@ static void test_a_lost_gpu_shows_its_reason_and_others_are_listed(void **state)
     inv.gpus[1].gpu.health = GPU_LOST;
     inv.gpus[1].gpu.known = 0;
     inv.gpus[1].holder.kind = HOLDER_NOBODY;
-    name(inv.gpus[1].gpu.trouble, sizeof inv.gpus[1].gpu.trouble, "fell off the bus (XID 79)");
+    name(inv.gpus[1].gpu.health_detail, sizeof inv.gpus[1].gpu.health_detail,
+         "fell off the bus (XID 79)");
     struct gpus_view_options look = { .screen = &terminal };
     AUTO(text) struct text got = TEXT_INIT;
     gpus_draw(&inv, &look, &got);
@@ -320,7 +321,7 @@ static void test_details_fit_a_terminal(void **state)
     (void)state;
     AUTO(inventory) struct inventory inv;
     make_server(&inv);
-    name(inv.gpus[1].gpu.trouble, sizeof inv.gpus[1].gpu.trouble,
+    name(inv.gpus[1].gpu.health_detail, sizeof inv.gpus[1].gpu.health_detail,
          "the driver says that it fell off the bus; a reboot or a reset of the machine's power may "
          "bring it back");
     inv.gpus[1].gpu.health = GPU_LOST;

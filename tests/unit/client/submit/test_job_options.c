@@ -21,8 +21,8 @@ static void expect_refusal(const char *line, const char *words)
 
 static void expect_words(const struct job_options *o, enum job_option option, const char *words)
 {
-    assert_non_null(o->values[option].words);
-    assert_string_equal(o->values[option].words, words);
+    assert_non_null(o->values[option].value);
+    assert_string_equal(o->values[option].value, words);
 }
 
 static void words_are_kept_with_their_line(void **state)
@@ -34,7 +34,7 @@ static void words_are_kept_with_their_line(void **state)
     expect_words(&o, OPT_TASKS, "3");
     expect_words(&o, OPT_SPREAD, "");
     expect_words(&o, OPT_NAME, "Name");
-    assert_null(o.values[OPT_GPUS].words);
+    assert_null(o.values[OPT_GPUS].value);
     assert_string_equal(o.values[OPT_TASKS].file, "train.sh");
     assert_int_equal(o.values[OPT_TASKS].line, 3);
 }
@@ -76,8 +76,8 @@ static void the_command_line_wins(void **state)
     assert_false(job_option_set(&line, 'Z', "1"));
     job_options_merge(&line, &script);
     expect_words(&line, OPT_GPUS, "1");
-    assert_null(line.values[OPT_SLICE].words);
-    assert_null(line.values[OPT_SPREAD].words);
+    assert_null(line.values[OPT_SLICE].value);
+    assert_null(line.values[OPT_SPREAD].value);
     expect_words(&line, OPT_NAME, "line");
     assert_null(line.values[OPT_NAME].file);
     expect_words(&line, OPT_TIME, "1h");

@@ -61,7 +61,7 @@ static void place_gives_counted_gpus(void **state)
     struct reason why;
     assert_int_equal(place_request(&inv, &r, NULL, &place, &plan, &why), PLACE_NEVER);
     assert_int_equal(why.clauses[0].code, REASON_FEW_GPUS);
-    assert_int_equal(why.clauses[0].asks, 5);
+    assert_int_equal(why.clauses[0].requested, 5);
     assert_int_equal(why.clauses[0].max, 4);
     r = (struct request){ .kind = REQUEST_SLICES, .count = 1, .profile = "1g.10gb" };
     assert_int_equal(place_possible(&inv, &r, NULL, &why), PLACE_NEVER);

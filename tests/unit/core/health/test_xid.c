@@ -40,9 +40,9 @@ static void every_xid_has_its_catalog_class(void **state)
 static void known_xids_have_descriptions(void **state)
 {
     (void)state;
-    assert_string_equal(xid_find(79)->words, "GPU has fallen off the bus");
-    assert_string_equal(xid_find(31)->words, "GPU memory page fault");
-    assert_string_equal(xid_find(4711)->words, "");
+    assert_string_equal(xid_find(79)->description, "GPU has fallen off the bus");
+    assert_string_equal(xid_find(31)->description, "GPU memory page fault");
+    assert_string_equal(xid_find(4711)->description, "");
 }
 
 static void some_xids_are_confined_to_a_slice(void **state)

@@ -138,14 +138,14 @@ static void test_status_round_trips(void **state)
                              .mem_used_bytes = 1 << 20 };
     struct daemon_view back;
     v.jobs[JOB_RUNNING] = 3;
-    estimate_accuracy_add(&v.promises, 30 * CLOCK_SECOND);
+    estimate_accuracy_add(&v.estimate_accuracy, 30 * CLOCK_SECOND);
     auto_json json_t *j = daemon_view_to_json(&v);
     assert_int_equal(daemon_view_from_json(j, &back, NULL), 0);
     assert_int_equal(back.jobs[JOB_RUNNING], 3);
     assert_int_equal(back.gpus, 2);
-    assert_int_equal(estimate_accuracy_count(&back.promises), 1);
-    assert_int_equal(estimate_accuracy_bound_us(&back.promises, 90), CLOCK_MINUTE);
-    assert_true(estimate_accuracy_mean_us(&back.promises) == 30.0 * (double)CLOCK_SECOND);
+    assert_int_equal(estimate_accuracy_count(&back.estimate_accuracy), 1);
+    assert_int_equal(estimate_accuracy_bound_us(&back.estimate_accuracy, 90), CLOCK_MINUTE);
+    assert_true(estimate_accuracy_mean_us(&back.estimate_accuracy) == 30.0 * (double)CLOCK_SECOND);
     assert_null(back.driver_version);
     assert_int_equal(back.mem_bytes, 1 << 30);
     assert_int_equal(back.mem_used_bytes, 1 << 20);

@@ -184,8 +184,8 @@ static void availability_is_reported(void **state)
         { .gpu_model = &b, .profile = "3g.40gb", .next_boot_us = now.boot_us + CLOCK_MINUTE },
     };
     struct metrics_input f = facts_of(&inv);
-    f.rooms = rooms;
-    f.room_count = 3;
+    f.availability = rooms;
+    f.availability_count = 3;
     divvy_metrics(&f, &page);
     assert_row(&page, "divvy_free{model=\"A100-SXM4-80GB\",profile=\"whole\"} 0");
     assert_row(&page, "divvy_free{model=\"A100-SXM4-80GB\",profile=\"1g.10gb\"} 2");

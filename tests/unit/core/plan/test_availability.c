@@ -18,7 +18,7 @@ static const struct reserved_capacity *nothing(void *arg, int64_t at_boot_us)
     return NULL;
 }
 
-static const struct place_lookahead nobody = { .kept = nothing, .before_us = INT64_MAX };
+static const struct place_lookahead nobody = { .reserved = nothing, .before_us = INT64_MAX };
 
 static const struct availability_row *row_of(const struct availability *o, const char *gpu_model,
                                              const char *profile)

@@ -55,7 +55,7 @@ static int64_t earliest(const char *profile, int64_t before_us, char *ret_words,
 {
     struct request r = ask_slices(profile, 1);
     struct place_rules rules = { .bans = NULL };
-    struct place_lookahead a = { .kept = keep, .also = &kept_until, .before_us = before_us };
+    struct place_lookahead a = { .reserved = keep, .also = &kept_until, .before_us = before_us };
     a.also_count = kept_until < INT64_MAX;
     struct placement place;
     int64_t when;

@@ -239,7 +239,7 @@ static void modes_are_turned_when_nobody_is_there(void **state)
     (void)gpu_cut(c, "1g.10gb", 0, 0);
     AUTO(layout_change) struct layout_change off = LAYOUT_CHANGE_INIT;
     layouts_plan(c, "mode: whole", &off);
-    assert_int_equal(off.turn, 0);
+    assert_int_equal(off.mig_switch, 0);
     assert_int_equal(off.steps.count, 3);
     assert_int_equal(off.steps.steps[2].kind, STEP_MIG_OFF);
     c->slices[0].holder = (struct holder){ .kind = HOLDER_JOB, .job_id = 5 };
@@ -250,7 +250,7 @@ static void modes_are_turned_when_nobody_is_there(void **state)
     gpu_turn(c, false);
     AUTO(layout_change) struct layout_change on = LAYOUT_CHANGE_INIT;
     layouts_plan(c, "slices: [7g.80gb]", &on);
-    assert_int_equal(on.turn, 1);
+    assert_int_equal(on.mig_switch, 1);
     assert_int_equal(on.steps.steps[0].kind, STEP_MIG_ON);
     assert_int_equal(on.steps.count, 3);
     gpu_hold(c, 58, 0);

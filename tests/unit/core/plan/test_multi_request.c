@@ -101,7 +101,7 @@ static void only_idle_slices_are_replaced(void **state)
     (void)gpu_cut(&inv.gpus[0], "3g.40gb", 4, 0);
     assert_true(fits(&inv, &no_rules, slices("1g.10gb", 1), slices("2g.20gb", 1)));
     assert_false(fits(&inv, &no_rules, slices("1g.10gb", 2), slices("2g.20gb", 1)));
-    assert_false(fits(&inv, &(struct place_rules){ .kept = &kept }, slices("1g.10gb", 1),
+    assert_false(fits(&inv, &(struct place_rules){ .reserved = &kept }, slices("1g.10gb", 1),
                       slices("2g.20gb", 1)));
 }
 

@@ -325,11 +325,11 @@ static void test_an_idle_auto_gpu_turns_mig_on_unless_it_is_kept_as_it_is(void *
     AUTO(asked) struct asked a = begin();
     struct inventory_gpu *c = inventory_add(&a.inv, gpu_model_a100_80());
     struct reserved_capacity kept = { .slices = true };
-    a.rules.kept = &kept;
+    a.rules.reserved = &kept;
     assert_int_equal(ask(&a, slices("1g.10gb", 2)), PLACE_LATER);
     assert_string_equal(a.e.text, "waits for 2 x 1g.10gb: gpu0 is free, but kept as it is "
                                   "for a job that goes first");
-    a.rules.kept = NULL;
+    a.rules.reserved = NULL;
     c->idle_since_boot_us = a.now.boot_us - 1; /* somebody has just left */
     assert_int_equal(ask(&a, slices("1g.10gb", 2)), PLACE_NOW);
     assert_int_equal(a.plan.steps[0].kind, STEP_MIG_ON);
@@ -443,9 +443,9 @@ static void test_a_need_waits_for_a_part_rather_than_take_a_whole_gpu(void **sta
     AUTO(asked) struct asked a = begin();
     struct inventory_gpu *c = inventory_add(&a.inv, gpu_model_a100_80());
     struct reserved_capacity kept = { .slices = true };
-    a.rules.kept = &kept;
+    a.rules.reserved = &kept;
     assert_int_equal(ask(&a, need(18 * GIB)), PLACE_LATER);
-    a.rules.kept = NULL;
+    a.rules.reserved = NULL;
     assert_int_equal(ask(&a, need(18 * GIB)), PLACE_NOW);
     assert_string_equal(a.place.items[0].profile, "1g.20gb");
     c->mode = MODE_WHOLE;

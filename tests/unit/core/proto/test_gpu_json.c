@@ -108,7 +108,7 @@ static void gpu_random(struct gpu *c, struct dice *d)
     c->minor = dice_bool(d) ? (uint32_t)dice_below(d, 64) : UINT32_MAX;
     c->ordinal = dice_u32(d);
     c->health = (enum gpu_health)dice_below(d, GPU_HIDDEN + 1);
-    dice_text(d, c->trouble, sizeof c->trouble);
+    dice_text(d, c->health_detail, sizeof c->health_detail);
     gpu_model_random(&c->gpu_model, d);
     c->mig_capable = dice_bool(d);
     c->mig_now = dice_bool(d);
@@ -168,7 +168,7 @@ static void assert_same_gpu(const struct gpu *a, const struct gpu *b)
     assert_int_equal(a->minor, b->minor);
     assert_int_equal(a->ordinal, b->ordinal);
     assert_int_equal(a->health, b->health);
-    assert_string_equal(a->trouble, b->trouble);
+    assert_string_equal(a->health_detail, b->health_detail);
     assert_same_gpu_model(&a->gpu_model, &b->gpu_model);
     assert_int_equal(a->mig_capable, b->mig_capable);
     assert_int_equal(a->mig_now, b->mig_now);

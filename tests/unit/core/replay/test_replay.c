@@ -153,8 +153,8 @@ static void a_limit_ends_a_job(void **state)
     replay(&r, "submitted,run,limit\n0,100,200\n0,100,\n", &inv, &p);
     assert_true(r.result.jobs[0].end_us == 100 * CLOCK_SECOND);
     assert_true(r.result.jobs[1].end_us == 160 * CLOCK_SECOND);
-    assert_false(r.result.jobs[0].cut_short);
-    assert_true(r.result.jobs[1].cut_short);
+    assert_false(r.result.jobs[0].timed_out);
+    assert_true(r.result.jobs[1].timed_out);
     replayed_done(&r);
 }
 

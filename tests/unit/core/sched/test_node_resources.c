@@ -163,7 +163,7 @@ static void who_is_waited_for_needs_no_place(void **state)
     sched_add(queue, &run);
     run.id = 3;
     run.attached = false;
-    run.aside = true;
+    run.exempt = true;
     sched_add(queue, &run);
     submit(4, NOTHING, 0, 0, 0);
     cycle();

@@ -43,7 +43,7 @@ static uint64_t told_to(size_t i)
     struct sched_reservation r;
     if (!sched_reservation(queue, i, &r))
         return NOBODY;
-    assert_int_equal(r.told, i > 0);
+    assert_int_equal(r.estimate_only, i > 0);
     return r.job_id;
 }
 
@@ -129,7 +129,7 @@ static void as_many_are_told_where_more_are_kept(void **state)
         size_t n = 0;
         for (; sched_reservation(queue, n, &r); n++) {
             assert_int_equal(r.job_id, 3 + n);
-            assert_int_equal(r.told, n >= policy.reservations);
+            assert_int_equal(r.estimate_only, n >= policy.reservations);
         }
         assert_int_equal(n, policy.reservations > SCHED_ESTIMATES_MAX ? policy.reservations
                                                                       : SCHED_ESTIMATES_MAX);

@@ -31,9 +31,9 @@ static void a_job_over_its_limit_is_warned_then_terminated(void **state)
         int64_t told_us = 0, ended_us = 0;
         for (int64_t now_us = first_us; !ended_us; now_us += CLOCK_SECOND) {
             enforce_check(&roomy, jobs, 2, 1000 * CLOCK_SECOND + now_us);
-            told_us = jobs[0].word == ENFORCE_WARN ? now_us : told_us;
-            ended_us = jobs[0].word == ENFORCE_TERMINATE ? now_us : 0;
-            assert_int_equal(jobs[1].word, ENFORCE_WITHIN_LIMIT);
+            told_us = jobs[0].action == ENFORCE_WARN ? now_us : told_us;
+            ended_us = jobs[0].action == ENFORCE_TERMINATE ? now_us : 0;
+            assert_int_equal(jobs[1].action, ENFORCE_WITHIN_LIMIT);
         }
         assert_in_range(told_us, 2 * CLOCK_SECOND, 3 * CLOCK_SECOND);
         assert_in_range(ended_us, 12 * CLOCK_SECOND, 14 * CLOCK_SECOND);
@@ -46,12 +46,12 @@ static void a_small_excess_is_tolerated(void **state)
     struct enforce_job jobs[2] = { seat(4, 4.25), seat(20, 20.4) };
     for (int i = 1; i < 30; i++) {
         enforce_check(&roomy, jobs, 2, i * CLOCK_SECOND);
-        assert_int_equal(jobs[0].word, ENFORCE_WITHIN_LIMIT);
-        assert_int_equal(jobs[1].word, ENFORCE_WITHIN_LIMIT);
+        assert_int_equal(jobs[0].action, ENFORCE_WITHIN_LIMIT);
+        assert_int_equal(jobs[1].action, ENFORCE_WITHIN_LIMIT);
     }
     jobs[0].held_bytes++;
     enforce_check(&roomy, jobs, 2, 30 * CLOCK_SECOND);
-    assert_int_equal(jobs[0].word, ENFORCE_OVER_LIMIT);
+    assert_int_equal(jobs[0].action, ENFORCE_OVER_LIMIT);
 }
 
 static void a_job_that_frees_memory_in_time_survives(void **state)
@@ -60,13 +60,13 @@ static void a_job_that_frees_memory_in_time_survives(void **state)
     struct enforce_job job = seat(4, 6);
     for (int i = 1; i < 12; i++)
         enforce_check(&roomy, &job, 1, i * CLOCK_SECOND);
-    assert_int_equal(job.record.told_us, 3 * CLOCK_SECOND);
+    assert_int_equal(job.record.warned_us, 3 * CLOCK_SECOND);
     job.held_bytes = 4 * GIB;
     enforce_check(&roomy, &job, 1, 12 * CLOCK_SECOND);
-    assert_int_equal(job.word, ENFORCE_WITHIN_LIMIT);
+    assert_int_equal(job.action, ENFORCE_WITHIN_LIMIT);
     job.held_bytes = 6 * GIB;
     enforce_check(&roomy, &job, 1, 13 * CLOCK_SECOND);
-    assert_int_equal(job.word, ENFORCE_OVER_LIMIT); /* the timers restart */
+    assert_int_equal(job.action, ENFORCE_OVER_LIMIT); /* the timers restart */
 }
 
 static void on_a_full_gpu_the_worst_job_is_terminated_at_once(void **state)
@@ -74,16 +74,16 @@ static void on_a_full_gpu_the_worst_job_is_terminated_at_once(void **state)
     (void)state;
     struct enforce_job jobs[4] = { seat(4, 5), seat(4, 7), seat(12, 12), seat(4, 0) };
     enforce_check(&full, jobs, 4, CLOCK_SECOND);
-    assert_int_equal(jobs[0].word, ENFORCE_OVER_LIMIT);
-    assert_int_equal(jobs[1].word, ENFORCE_TERMINATE);
-    assert_int_equal(jobs[2].word, ENFORCE_WITHIN_LIMIT);
+    assert_int_equal(jobs[0].action, ENFORCE_OVER_LIMIT);
+    assert_int_equal(jobs[1].action, ENFORCE_TERMINATE);
+    assert_int_equal(jobs[2].action, ENFORCE_WITHIN_LIMIT);
     jobs[1].ending = true; /* its memory will soon be free */
     enforce_check(&full, jobs, 4, 2 * CLOCK_SECOND);
-    assert_int_equal(jobs[0].word, ENFORCE_OVER_LIMIT);
-    assert_int_equal(jobs[1].word, ENFORCE_WITHIN_LIMIT);
+    assert_int_equal(jobs[0].action, ENFORCE_OVER_LIMIT);
+    assert_int_equal(jobs[1].action, ENFORCE_WITHIN_LIMIT);
     jobs[1] = seat(4, 0);
     enforce_check(&full, jobs, 4, 3 * CLOCK_SECOND);
-    assert_int_equal(jobs[0].word, ENFORCE_TERMINATE);
+    assert_int_equal(jobs[0].action, ENFORCE_TERMINATE);
 }
 
 /* An unmanaged process has filled the GPU. */
@@ -92,8 +92,8 @@ static void a_full_gpu_spares_jobs_within_their_limit(void **state)
     (void)state;
     struct enforce_job jobs[2] = { seat(4, 4), seat(4, 4.1) };
     enforce_check(&full, jobs, 2, CLOCK_SECOND);
-    assert_int_equal(jobs[0].word, ENFORCE_WITHIN_LIMIT);
-    assert_int_equal(jobs[1].word, ENFORCE_WITHIN_LIMIT);
+    assert_int_equal(jobs[0].action, ENFORCE_WITHIN_LIMIT);
+    assert_int_equal(jobs[1].action, ENFORCE_WITHIN_LIMIT);
 }
 
 static void unknown_usage_is_not_a_violation(void **state)
@@ -103,8 +103,8 @@ static void unknown_usage_is_not_a_violation(void **state)
     for (int i = 1; i < 9; i++)
         enforce_check(&roomy, &job, 1, i * CLOCK_SECOND);
     enforce_check(&roomy, &job, 1, 60 * CLOCK_SECOND);
-    assert_int_equal(job.word, ENFORCE_OVER_LIMIT);
-    assert_int_equal(job.record.told_us, 0);
+    assert_int_equal(job.action, ENFORCE_OVER_LIMIT);
+    assert_int_equal(job.record.warned_us, 0);
 }
 
 /*
@@ -139,11 +139,12 @@ static void no_job_within_its_limit_is_terminated(void **state)
                 bool over =
                     s->known && s->held_bytes > enforce_threshold_bytes(s->share_limit_bytes);
                 if (!over || s->ending)
-                    assert_int_equal(s->word, ENFORCE_WITHIN_LIMIT);
-                if (s->word == ENFORCE_TERMINATE && c.free_bytes)
-                    assert_true(s->record.told_us && now_us - s->record.told_us > 9 * CLOCK_SECOND);
-                ends += s->word == ENFORCE_TERMINATE;
-                jobs[i].ending = s->ending || s->word == ENFORCE_TERMINATE;
+                    assert_int_equal(s->action, ENFORCE_WITHIN_LIMIT);
+                if (s->action == ENFORCE_TERMINATE && c.free_bytes)
+                    assert_true(s->record.warned_us &&
+                                now_us - s->record.warned_us > 9 * CLOCK_SECOND);
+                ends += s->action == ENFORCE_TERMINATE;
+                jobs[i].ending = s->ending || s->action == ENFORCE_TERMINATE;
             }
             ended += ends;
             for (size_t i = 0; i < count; i++)

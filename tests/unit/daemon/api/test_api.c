@@ -194,7 +194,7 @@ static const struct api_ops ops = { .admit_caller = on_let_in,
                                     .jobs = on_jobs,
                                     .ended_jobs = on_past_jobs,
                                     .inventory = on_inventory,
-                                    .look = on_look,
+                                    .refresh = on_look,
                                     .daemon = on_daemon,
                                     .why = on_why };
 

@@ -123,8 +123,8 @@ static void a_gpu_that_vanishes_keeps_its_number_till_it_comes_back(void **state
         assert_int_equal(now(B)->gpu.ordinal, 1);
         assert_int_equal(inventory_gpu_closed(now(A)), CLOSED_HEALTH);
         assert_int_equal(inventory_gpu_closed(now(B)), GPU_OPEN);
-        assert_string_equal(now(A)->gpu.trouble, i ? "the driver does not list it"
-                                                   : "the driver does not list it any more");
+        assert_string_equal(now(A)->gpu.health_detail, i ? "the driver does not list it"
+                                                         : "the driver does not list it any more");
         end(); /* a restart does not forget it either */
         begin();
     }

@@ -22,7 +22,7 @@ static void next_is(struct lease_observation s, enum lease_action what)
 static void an_expired_lease_is_released_unless_in_use(void **state)
 {
     (void)state;
-    struct lease_observation s = { .there = true, .told_us = -1 };
+    struct lease_observation s = { .there = true, .terminated_us = -1 };
     next_is(s, LEASE_KEEP);
     s.over = s.used = true;
     next_is(s, LEASE_KEEP);
@@ -33,7 +33,9 @@ static void an_expired_lease_is_released_unless_in_use(void **state)
 static void it_lives_as_long_as_its_process(void **state)
 {
     (void)state;
-    struct lease_observation s = { .there = true, .watched = true, .lives = true, .told_us = -1 };
+    struct lease_observation s = {
+        .there = true, .watched = true, .lives = true, .terminated_us = -1
+    };
     next_is(s, LEASE_KEEP);
     s.over = true; /* overdue: nothing is terminated */
     next_is(s, LEASE_KEEP);
@@ -47,13 +49,15 @@ static void it_lives_as_long_as_its_process(void **state)
 static void end_sends_term_and_later_kill(void **state)
 {
     (void)state;
-    struct lease_observation s = { .there = true, .used = true, .may_end = true, .told_us = -1 };
+    struct lease_observation s = {
+        .there = true, .used = true, .may_end = true, .terminated_us = -1
+    };
     next_is(s, LEASE_KEEP);
     s.over = true;
     next_is(s, LEASE_TERM);
-    s.told_us = LEASE_TERM_US - 1;
+    s.terminated_us = LEASE_TERM_US - 1;
     next_is(s, LEASE_KEEP);
-    s.told_us = LEASE_TERM_US;
+    s.terminated_us = LEASE_TERM_US;
     next_is(s, LEASE_KILL);
     s.used = false;
     next_is(s, LEASE_RELEASE);
@@ -62,7 +66,7 @@ static void end_sends_term_and_later_kill(void **state)
 static void a_lost_slice_is_recreated_only_for_a_live_lease(void **state)
 {
     (void)state;
-    struct lease_observation s = { .told_us = -1 };
+    struct lease_observation s = { .terminated_us = -1 };
     next_is(s, LEASE_REALLOCATE);
     s.over = true;
     next_is(s, LEASE_RELEASE);

@@ -77,7 +77,7 @@ static int end(void **state)
 static void tell(enum notification_kind kind, int tells)
 {
     notify_job(notify, &(struct job_notification){
-                           .kind = kind, .job = &job, .tells = tells, .attempt = 2 });
+                           .kind = kind, .job = &job, .notify_flags = tells, .attempt = 2 });
 }
 
 /* Waits until all started hooks have exited. */

@@ -330,7 +330,7 @@ static void a_plan_is_resumed_by_its_owner(void **state)
     reconfig_open(&d);
     assert_int_equal(reconfig_resume(&d, &again, is_alices, NULL, on_over, &err), 1);
     assert_true(reconfig_outcome_unknown(&d));
-    assert_true(again.apply.under_way);
+    assert_true(again.apply.in_progress);
     assert_true(reconfig_affects_gpu(&d, "GPU-a"));
     reconfig_forget(&d, &again);
     apply_done(&again.apply);

@@ -126,7 +126,7 @@ static void a_process_is_reported_then_warned_then_terminated(void **state)
     next_is(&s, UNMANAGED_KEEP); /* the user name is being resolved */
     s.named = true;
     next_is(&s, UNMANAGED_NOTIFY);
-    s.told = true;
+    s.reported = true;
     next_is(&s, UNMANAGED_KEEP);
     s.may_end = true;
     next_is(&s, UNMANAGED_WARN);
@@ -199,9 +199,9 @@ static void a_reused_pid_is_another_process(void **state)
 {
     (void)state;
     struct gpu_process p = process(7, 1, ALICE, "train"), q = process(7, 5, BERT, "other");
-    look(100, &p, 40)->told_us = 1;
+    look(100, &p, 40)->reported_us = 1;
     struct tracked_process *v = look(102, &q, 101);
-    assert_int_equal(v->told_us, 0);
+    assert_int_equal(v->reported_us, 0);
     assert_int_equal(v->uid, BERT);
     assert_true(tracked_process_is_unmanaged(v));
     assert_false(tracked_process_is_unmanaged(all.list[0]));
@@ -212,7 +212,7 @@ static void a_restarted_program_is_not_reported_again(void **state)
     (void)state;
     struct gpu_process p = process(7, 1, ALICE, "train"), q = process(9, 5, ALICE, "train");
     struct tracked_process *v = look(100, &p, 40);
-    v->told_us = v->warned_us = 100 * CLOCK_SECOND;
+    v->reported_us = v->warned_us = 100 * CLOCK_SECOND;
     v->ended_us = 101;
     (void)look(102, NULL, 0);
     v = look(300, &q, 299);
@@ -248,14 +248,14 @@ static void tracked_processes_survive_a_restart(void **state)
     (void)state;
     struct gpu_process p = process(7, 1, ALICE, "train");
     struct process_tracker next = { .list = NULL };
-    look(100, &p, 40)->told_us = 5;
+    look(100, &p, 40)->reported_us = 5;
     auto_json json_t *j = process_tracker_to_json(&all);
     process_tracker_from_json(j, &next);
     process_tracker_done(&all);
     all = next;
     struct tracked_process *v = look(160, &p, 40);
     assert_int_equal(all.count, 1);
-    assert_int_equal(v->told_us, 5);
+    assert_int_equal(v->reported_us, 5);
     /* including the time while divvyd was down */
     assert_int_equal(v->unpaid_us, 100 * CLOCK_SECOND);
     process_tracker_done(&all);
@@ -276,7 +276,7 @@ static struct tracked_process *add(struct process_tracker *to, struct allocation
 static void several_users_split_an_allocations_time(void **state)
 {
     (void)state;
-    struct unmanaged_state s = { .booked_us = 0 };
+    struct unmanaged_state s = { .charged_us = 0 };
     struct daemon d = { .unmanaged = &s };
     gpus_open(&d, &daemon_inventory_callbacks);
     (void)add(&s.visitors, gpu0, ALICE, 7);
@@ -286,11 +286,11 @@ static void several_users_split_an_allocations_time(void **state)
         s.visitors.list[i]->unpaid_us = 8 * CLOCK_SECOND;
     unmanaged_charge(&d, 10 * CLOCK_SECOND);
     assert_int_equal(s.tab_count, 2);
-    assert_true(s.tabs[0].used_us == 1e6 && s.tabs[1].used_us == 1e6);
-    assert_int_equal(s.tabs[0].from_boot_us, 8 * CLOCK_SECOND);
+    assert_true(s.unbilled[0].used_us == 1e6 && s.unbilled[1].used_us == 1e6);
+    assert_int_equal(s.unbilled[0].from_boot_us, 8 * CLOCK_SECOND);
     s.visitors.list[2]->whose = PROCESS_CLASS_LEASE;
     unmanaged_charge(&d, 10 * CLOCK_SECOND);
-    assert_true(s.tabs[0].used_us == 3e6 && s.tabs[1].used_us == 1e6);
+    assert_true(s.unbilled[0].used_us == 3e6 && s.unbilled[1].used_us == 1e6);
     unbilled_usage_done(&s);
     process_tracker_done(&s.visitors);
     gpus_close(&d);
@@ -305,7 +305,7 @@ static void a_process_holds_its_slice_but_a_monitor_does_not(void **state)
                                              { .generation = 3 } };
     struct inventory_gpu c = { .gpu = { .uuid = "GPU-0", .slices = slices, .slice_count = 3 },
                                .slices = parts };
-    struct unmanaged_state s = { .booked_us = 0 };
+    struct unmanaged_state s = { .charged_us = 0 };
     struct daemon d = { .unmanaged = &s };
     gpus_open(&d, &daemon_inventory_callbacks);
     *gpus_cached_inventory(&d) = (struct inventory){ .gpus = &c, .gpu_count = 1 };

@@ -97,7 +97,7 @@ static void a_failed_lookup_keeps_the_cached_value(void **state)
         bool first = i == 0;
         assert_int_equal(settled(group("lab")), !first); /* a refresh is waited for only once */
         assert_false(answer(LOOKUP_UNAVAILABLE, 0, NULL));
-        assert_true(dir.away);
+        assert_true(dir.unavailable);
         assert_int_equal(group("lab")->state, LOOKUP_FOUND);
         assert_int_equal(group("lab")->number, 4711);
     }
@@ -105,7 +105,7 @@ static void a_failed_lookup_keeps_the_cached_value(void **state)
     (void)group("lab");
     assert_true(answer(LOOKUP_NONE, 0, NULL)); /* it is back, with a different result */
     assert_int_equal(group("lab")->state, LOOKUP_NONE);
-    assert_false(dir.away);
+    assert_false(dir.unavailable);
 }
 
 static void failed_lookups_are_retried_after_recovery(void **state)
@@ -117,11 +117,11 @@ static void failed_lookups_are_retried_after_recovery(void **state)
     (void)answer(LOOKUP_UNAVAILABLE, 0, NULL);
     (void)answer(LOOKUP_UNAVAILABLE, 0, NULL);
     assert_true(answer(LOOKUP_FOUND, 0, "bob")); /* perhaps from a local file */
-    assert_true(dir.away && !dir.wanted);
+    assert_true(dir.unavailable && !dir.wanted);
     pass(CLOCK_MINUTE);
     (void)group("lab");
     assert_true(answer(LOOKUP_FOUND, 5, NULL));
-    assert_false(dir.away);
+    assert_false(dir.unavailable);
     assert_true(answer(LOOKUP_FOUND, 0, "alice"));
     assert_int_equal(dir.wanted, 0);
 }

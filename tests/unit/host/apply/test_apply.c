@@ -440,14 +440,14 @@ static void test_a_gpu_that_cannot_be_reset_is_deferred(void **state)
         assert_int_equal(a.state, APPLY_DONE);
         assert_string_equal(a.reboot, rows[i].why);
         assert_int_equal(w->inv.gpus[0].gpu.slice_count, 2); /* the other GPU is complete */
-        assert_int_equal(a.aside.count, 3);
-        reboot_add(&r, &a.aside);
+        assert_int_equal(a.deferred.count, 3);
+        reboot_add(&r, &a.deferred);
         late->mig_now = false;
         late->mig_pending = true;
         assert_int_equal(reboot_check(&r, late), REBOOT_PENDING);
-        struct layout_change ch = { .verdict = LAYOUT_BUSY, .turn = 0 };
+        struct layout_change ch = { .verdict = LAYOUT_BUSY, .mig_switch = 0 };
         assert_false(reboot_mark_change(&r, late, &ch)); /* reverting it is a different change */
-        ch.turn = 1;
+        ch.mig_switch = 1;
         assert_true(reboot_mark_change(&r, late, &ch));
         assert_int_equal(ch.verdict, LAYOUT_NEEDS_REBOOT);
         late->mig_now = true;
@@ -522,7 +522,7 @@ static void test_other_reset_failures_defer_nothing(void **state)
     a.resets = APPLY_RESET_OR_DEFER;
     run_aside(w, &a, -EBUSY);
     assert_int_equal(a.state, APPLY_ROLLED_BACK);
-    assert_int_equal(a.aside.count, 0);
+    assert_int_equal(a.deferred.count, 0);
     assert_as_before(w);
 }
 
@@ -540,8 +540,8 @@ static void test_deferred_steps_are_kept_in_a_file(void **state)
     apply_init(&a, &w->plan);
     a.resets = APPLY_RESET_NEVER;
     run_aside(w, &a, 0);
-    reboot_add(&r, &a.aside);
-    reboot_add(&r, &a.aside); /* replaces the GPU's earlier steps */
+    reboot_add(&r, &a.deferred);
+    reboot_add(&r, &a.deferred); /* replaces the GPU's earlier steps */
     assert_int_equal(r.steps.count, 3);
     assert_int_equal(reboot_save(dir, &r, &e), 0);
     assert_int_equal(reboot_load(dir, &again, &e), 0);
@@ -587,7 +587,7 @@ static void crash_at(int at, bool did_it, int fail_at)
             restart(&a);
             AUTO(snapshot) struct snapshot now = look(w);
             assert_int_equal(apply_recover(&a, &now, NULL), 0);
-            assert_false(a.under_way);
+            assert_false(a.in_progress);
             continue;
         }
         carry_out(w, s, &done);
@@ -633,7 +633,7 @@ static void test_an_external_change_is_detected(void **state)
     now.gpus[0].health = GPU_LOST;
     apply_begin(&a);
     assert_int_equal(apply_recover(&a, &now, &e), -ENODEV);
-    assert_true(a.under_way);
+    assert_true(a.in_progress);
 }
 
 static void test_a_cancelled_change_is_rolled_back(void **state)
@@ -694,7 +694,7 @@ static void test_a_journal_resumes_where_it_stopped(void **state)
     AUTO(apply) struct apply again;
     assert_int_equal(journal_resume(dir, &again, &j, &e), 0);
     assert_int_equal(again.at, 5);
-    assert_true(again.under_way);
+    assert_true(again.in_progress);
     assert_int_equal(again.plan.steps[4].gi, 80);
     AUTO(snapshot) struct snapshot now = look(w);
     assert_int_equal(apply_recover(&again, &now, &e), 0);

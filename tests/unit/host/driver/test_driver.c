@@ -35,7 +35,7 @@ static void sim(const char *words)
     struct subprocess r = { .argv = argv, .keep_bytes = 1024 };
     AUTO(subprocess_result) struct subprocess_result end = SUBPROCESS_RESULT_INIT;
     if (subprocess_run(&r, &end, NULL) < 0 || end.status != 0)
-        fail_msg("divvy-sim %s: status %d: %s", words, end.status, end.said);
+        fail_msg("divvy-sim %s: status %d: %s", words, end.status, end.output);
 }
 
 static int up(void **state)

@@ -1,4 +1,4 @@
-/* Pods that wait for slices: each gets its own, and leaves nothing behind. */
+/* Pending pods: each gets its own slice, and leaves no Lease behind. */
 #include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -23,7 +23,7 @@ static struct loop loop;
 static struct {
     apiserver_event_fn *news;
     void *listener;
-    apiserver_response_fn *told; /* NULL: nothing is asked */
+    apiserver_response_fn *told; /* NULL: no request is pending */
     void *asker;
     char asked[256], deleted[256];
     json_t *body;
@@ -59,7 +59,7 @@ struct apiserver_call *apiserver_request(struct apiserver *a, const char *method
                                          const json_t *body, apiserver_response_fn *told, void *arg)
 {
     (void)a;
-    if (strcmp(method, "DELETE") == 0) { /* nobody waits for its answer */
+    if (strcmp(method, "DELETE") == 0) { /* its response is ignored */
         text_fit(api.deleted, sizeof api.deleted, path);
         return NULL;
     }
@@ -69,10 +69,10 @@ struct apiserver_call *apiserver_request(struct apiserver *a, const char *method
     api.body = body ? json_deep_copy(body) : NULL;
     api.told = told;
     api.asker = arg;
-    return (struct apiserver_call *)&api; /* nobody looks into it */
+    return (struct apiserver_call *)&api; /* an opaque handle */
 }
 
-/* `code` 0: it keeps what it was sent. */
+/* With `code` 0, the response is the object that was sent. */
 static void api_answers(const char *asked, int code)
 {
     apiserver_response_fn *told = api.told;
@@ -113,7 +113,7 @@ struct divvyd_call *divvyd_call_start(struct loop *l, const char *root, const ch
     divvyd.body = text_dup(json ? json : "");
     divvyd.told = told;
     divvyd.asker = arg;
-    return (struct divvyd_call *)&divvyd; /* nobody looks into it */
+    return (struct divvyd_call *)&divvyd; /* an opaque handle */
 }
 
 void divvyd_call_cancel(struct divvyd_call *a)
@@ -138,17 +138,17 @@ static void divvyd_shows(const struct inventory *inv)
     divvyd_answers("GET /v1/inventory", text);
 }
 
-/* ---- what happens ---- */
+/* ---- tests ---- */
 
 #define LEASES "POST /apis/coordination.k8s.io/v1/namespaces/divvy/leases"
 
-static void test_a_slice_that_was_cut_for_one_pod_serves_no_other(void **state)
+static void test_a_slice_created_for_one_pod_serves_no_other(void **state)
 {
     (void)state;
     char node[] = "n1";
     struct plugin p = { .loop = &loop,
                         .node = node,
-                        .settings = { .strategy = STRATEGY_MIXED, .cut_after_us = 1 } };
+                        .settings = { .strategy = STRATEGY_MIXED, .create_after_us = 1 } };
     AUTO(inventory) struct inventory inv = { 0 };
     struct inventory_gpu *c = inventory_add(&inv, gpu_model_a100_80());
     c->pool = POOL_KUBERNETES;
@@ -158,7 +158,7 @@ static void test_a_slice_that_was_cut_for_one_pod_serves_no_other(void **state)
     pod(APISERVER_UPDATED, "first");
     pod(APISERVER_UPDATED, "second");
     divvyd_shows(&inv);
-    api_answers("GET /api/v1/nodes/n1", -EACCES); /* it decides without */
+    api_answers("GET /api/v1/nodes/n1", -EACCES); /* the node check is skipped */
     api_answers(LEASES, 0);
     divvyd_answers("POST /v1/layout", "{\"outcome\":\"done\"}");
 
@@ -259,7 +259,7 @@ static void test_a_list_is_split_at_any_chunk_boundary(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_slice_that_was_cut_for_one_pod_serves_no_other),
+        cmocka_unit_test(test_a_slice_created_for_one_pod_serves_no_other),
         cmocka_unit_test(test_requests_add_up_as_in_the_scheduler),
         cmocka_unit_test(test_only_unschedulable_pods_count),
         cmocka_unit_test(test_a_list_is_split_at_any_chunk_boundary),

@@ -1,4 +1,4 @@
-/* Which devices a kubelet is told of, what its questions are answered, and what follows for leases. */
+/* The device plugin's device lists, its responses to the kubelet, and its leases. */
 #include <errno.h>
 #include <fcntl.h>
 #include <setjmp.h>
@@ -28,7 +28,7 @@
 
 #define SMALL "nvidia.com/mig-1g.10gb"
 
-/* ---- what divvyd says ---- */
+/* ---- inventories ---- */
 
 /* The GPU model of all GPUs here. */
 #define MODEL                                                                                      \
@@ -95,8 +95,9 @@ static struct pods holder(const char *pod, const char *resource, const char *id,
                             .id = text_dup(id),
                             .pod = text_dup(pod),
                             .container = text_dup("main") };
-    return (
-        struct pods){ .list = mem_dup(&p, sizeof p), .count = 1, .alloc = 1, .asked_us = asked_us };
+    return (struct pods){
+        .list = mem_dup(&p, sizeof p), .count = 1, .alloc = 1, .listed_us = asked_us
+    };
 }
 
 static const char *resource(const struct devices *d, const char *id)
@@ -146,12 +147,11 @@ static void test_each_strategy_has_its_names(void **state)
     } cases[] = {
         { STRATEGY_MIXED, SMALL, "nvidia.com/mig-2g.20gb", "nvidia.com/gpu", "" },
         { STRATEGY_SINGLE, "nvidia.com/gpu", "", "",
-          "gpu0/2g.20gb@0, gpu1 not listed: with --mig-strategy=single only one kind is, and most "
-          "are 1g.10gb; take mixed" },
+          "gpu0/2g.20gb@0, gpu1 not listed: --mig-strategy=single offers only the most common "
+          "device type, 1g.10gb; use mixed" },
         { STRATEGY_NONE, "", "", "nvidia.com/gpu",
-          "gpu0/2g.20gb@0, gpu0/1g.10gb@4, gpu0/1g.10gb@5 not listed: with --mig-strategy=none "
-          "only "
-          "whole cards are; take mixed" },
+          "gpu0/2g.20gb@0, gpu0/1g.10gb@4, gpu0/1g.10gb@5 not listed: --mig-strategy=none offers "
+          "only whole GPUs; use mixed" },
     };
     (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
@@ -214,7 +214,7 @@ static void test_a_gpu_that_goes_to_another_pool_leaves_first(void **state)
     assert_int_equal(now.count, 0);
 }
 
-static void test_who_is_ill_takes_nobody_new(void **state)
+static void test_unhealthy_devices_accept_no_pods(void **state)
 {
     static const struct {
         const char *gpu, *slice;
@@ -238,7 +238,7 @@ static void test_who_is_ill_takes_nobody_new(void **state)
     }
 }
 
-static void test_what_a_pod_has_stays_listed_under_its_name(void **state)
+static void test_a_held_device_keeps_its_resource_name(void **state)
 {
     (void)state;
     AUTO(devices) struct devices before = server();
@@ -259,12 +259,13 @@ static void test_what_a_pod_has_stays_listed_under_its_name(void **state)
     assert_int_equal(first.count, 0);
 }
 
-static void test_what_was_just_given_stays_until_the_kubelet_has_said_to_whom(void **state)
+static void test_an_allocated_device_stays_until_its_pod_is_known(void **state)
 {
     (void)state;
     AUTO(devices) struct devices before = server();
     AUTO(devices) struct devices now = gpus_of("");
-    struct pods early = { .asked_us = 60 * CLOCK_SECOND }, late = { .asked_us = 63 * CLOCK_SECOND };
+    struct pods early = { .listed_us = 60 * CLOCK_SECOND },
+                late = { .listed_us = 63 * CLOCK_SECOND };
     devices_find(&before, "MIG-0-4")->given_us = 60 * CLOCK_SECOND;
     devices_carry_over(&now, &before, &early);
     assert_int_equal(now.count, 1);
@@ -284,7 +285,7 @@ static void test_slices_of_a_gpu_that_does_not_answer_stay(void **state)
     assert_null(devices_find(&now, "GPU-0"));
 }
 
-static void test_the_list_tells_health_and_numa_node(void **state)
+static void test_the_list_has_health_and_numa_node(void **state)
 {
     (void)state;
     AUTO(devices) struct devices d = server();
@@ -305,7 +306,7 @@ static void test_the_list_tells_health_and_numa_node(void **state)
     kubelet__device_list__free_unpacked(m, NULL);
 }
 
-static void test_what_divvyd_wants_back_is_offered_until_it_leaves(void **state)
+static void test_a_reclaimed_device_is_offered_until_withdrawn(void **state)
 {
     (void)state;
     AUTO(devices) struct devices before = server();
@@ -350,7 +351,7 @@ static struct devices shares_of(const char *shared, const struct devices *before
 static void test_shares_leave_before_their_gpu_is_something_else(void **state)
 {
     static const char *const after[] = { "null",
-                                         SHARED("false") }; /* nobody has one; somebody does */
+                                         SHARED("false") }; /* no share is held; one is held */
     (void)state;
     for (size_t i = 0; i < 2; i++) {
         AUTO(text) struct text left = TEXT_INIT;
@@ -358,7 +359,7 @@ static void test_shares_leave_before_their_gpu_is_something_else(void **state)
         assert_int_equal(devices_offered(&first, "divvy/gpu-6gb"), 2);
         AUTO(devices) struct devices now = shares_of(after[i], &first);
         assert_int_equal(devices_offered(&now, "divvy/gpu-6gb"), 0);
-        assert_true(devices_find(&now, "GPU-0::1")->healthy); /* a pod may be on its way */
+        assert_true(devices_find(&now, "GPU-0::1")->healthy); /* a pod may already be scheduled */
         assert_true(devices_need_withdrawal(&now));
         assert_int_equal(devices_offered(&now, "nvidia.com/gpu"), 0);
         devices_withdraw(&now, &left);
@@ -369,7 +370,7 @@ static void test_shares_leave_before_their_gpu_is_something_else(void **state)
     }
 }
 
-static void test_a_node_tells_its_numbers_and_who_is_on_the_way(void **state)
+static void test_allocatable_counts_and_unadmitted_pods(void **state)
 {
     (void)state;
     struct err e = ERR_INIT;
@@ -397,7 +398,7 @@ static void test_a_node_tells_its_numbers_and_who_is_on_the_way(void **state)
     }
 }
 
-/* ---- answers ---- */
+/* ---- responses ---- */
 
 static Kubelet__AllocateResponse *allocate(struct devices *d, const struct settings *s, char **ids,
                                            size_t count)
@@ -429,7 +430,8 @@ static void test_a_container_gets_cdi_names(void **state)
     const Kubelet__Allocated *c = a->containers[0];
     assert_int_equal(c->n_cdi, 2);
     assert_string_equal(c->cdi[0]->name, "divvy/gpu=MIG-0-4");
-    assert_string_equal(c->cdi[1]->name, "divvy/gpu=MIG-never-seen"); /* a refusal ends the pod */
+    /* a refusal would fail the pod */
+    assert_string_equal(c->cdi[1]->name, "divvy/gpu=MIG-never-seen");
     assert_int_equal(c->n_envs + c->n_mounts + c->n_nodes + c->n_annotations, 0);
     assert_int_equal(devices_find(&d, "MIG-0-4")->given_us, 77);
     kubelet__allocate_response__free_unpacked(a, NULL);
@@ -517,7 +519,7 @@ static void test_slices_fill_a_gpu_and_gpus_stay_together(void **state)
     spread.spread = true;
     prefers_as(&spread, &d, slices, 3, NULL, 1, "MIG-0-0"); /* gpu1 has a pod already */
     prefers_as(&spread, &d, slices, 3, NULL, 2, "MIG-0-0 MIG-1-1");
-    prefers(&d, whole, 3, NULL, 1, "GPU-3"); /* the pair stays one */
+    prefers(&d, whole, 3, NULL, 1, "GPU-3"); /* the pair stays together */
     prefers(&d, whole, 3, NULL, 2, "GPU-4 GPU-5");
     prefers(&d, whole, 3, whole[2], 2, "GPU-5 GPU-4");
     prefers(&d, whole, 3, NULL, 9, "GPU-3 GPU-4 GPU-5");
@@ -548,21 +550,21 @@ static void test_a_pod_gets_a_lease_once(void **state)
     assert_int_equal(next.step, POD_LEASE);
     assert_string_equal(next.device->address, "gpu0/1g.10gb@4");
     assert_int_equal(pods_next_step(&pods, &none, &d, &at).step,
-                     POD_DONE); /* one that fails is not repeated */
+                     POD_DONE); /* a failed step is not repeated */
     at = 0;
     assert_int_equal(has.count, 1);
     assert_int_equal(pods_next_step(&pods, &has, &d, &at).step, POD_DONE);
 }
 
-static void test_a_lease_ends_when_nobody_is_left(void **state)
+static void test_a_lease_ends_after_its_pod_and_processes(void **state)
 {
     (void)state;
-    AUTO(devices) struct devices d = server(); /* looked at 1000 */
+    AUTO(devices) struct devices d = server(); /* the inventory was taken at 1000 */
     AUTO(pod_leases) struct pod_leases l = lease("MIG-0-4/ml/a");
-    struct pods pods = { .asked_us = 0 };
+    struct pods pods = { .listed_us = 0 };
     size_t at = 0;
-    assert_int_equal(pods_next_step(&pods, &l, &d, &at).step, POD_DONE); /* the kubelet is away */
-    pods.asked_us = 2000;
+    assert_int_equal(pods_next_step(&pods, &l, &d, &at).step, POD_DONE); /* the kubelet is down */
+    pods.listed_us = 2000;
     assert_true(pods_need_inventory_refresh(&pods, &l, &d));
     assert_int_equal(pods_next_step(&pods, &l, &d, &at).step, POD_DONE);
     d.taken_us = 3000;
@@ -605,7 +607,7 @@ static void test_names_of_pods_that_are_too_long_differ_at_their_end(void **stat
     assert_false(pod_lease_is_of(&l, "MIG-0"));
 }
 
-static void test_a_container_starts_when_all_is_there(void **state)
+static void test_a_container_starts_when_its_device_is_ready(void **state)
 {
     (void)state;
     AUTO(devices) struct devices d = server();
@@ -618,7 +620,7 @@ static void test_a_container_starts_when_all_is_there(void **state)
     assert_string_equal(why.text, "the CDI file does not describe gpu0/1g.10gb@4 yet");
     assert_false(pods_may_start(&pods, &l, &d, "MIG-0-4", 1100, NULL, &why));
     assert_false(pods_may_start(&pods, &other, &d, "MIG-0-4", 900, NULL, &why));
-    assert_string_equal(why.text, "divvyd has not given gpu0/1g.10gb@4 to this pod yet");
+    assert_string_equal(why.text, "divvyd has not leased gpu0/1g.10gb@4 to this pod yet");
     assert_false(pods_may_start(&pods, &l, &d, "MIG-9-9", 900, NULL, &why));
     assert_true(
         pods_may_start(&pods, &l, &d, "MIG-0-5", 900, NULL, &why)); /* an init container's */
@@ -627,7 +629,7 @@ static void test_a_container_starts_when_all_is_there(void **state)
     assert_string_equal(why.text, "process 4711 still uses gpu0/1g.10gb@4");
 }
 
-/* ---- divvyd refuses ---- */
+/* ---- errors from divvyd ---- */
 
 static void refused(void *arg, int code, const char *text)
 {
@@ -636,8 +638,8 @@ static void refused(void *arg, int code, const char *text)
     *said = text_dup(text);
 }
 
-/* As one that names all who use a card. */
-static void test_a_long_refusal_is_handed_on(void **state)
+/* Such as one that lists all processes on a GPU. */
+static void test_a_long_error_message_is_passed_on(void **state)
 {
     (void)state;
     char root[] = "/tmp/ask-XXXXXX";
@@ -669,14 +671,14 @@ static void test_a_long_refusal_is_handed_on(void **state)
     assert_int_equal(file_remove_tree(AT_FDCWD, root, NULL), 0);
 }
 
-/* ---- the kubelet's folders ---- */
+/* ---- the kubelet's directories ---- */
 
 static void saw(void *arg)
 {
     *(bool *)arg = true;
 }
 
-static void test_dirs_are_looked_at_where_inotify_has_no_room(void **state)
+static void test_dirs_are_polled_without_inotify(void **state)
 {
     (void)state;
     struct loop loop;
@@ -719,24 +721,24 @@ int main(void)
         cmocka_unit_test(test_a_plus_becomes_a_dot_and_names_can_be_given),
         cmocka_unit_test(test_only_gpus_of_kubernetes_count),
         cmocka_unit_test(test_a_gpu_that_goes_to_another_pool_leaves_first),
-        cmocka_unit_test(test_who_is_ill_takes_nobody_new),
-        cmocka_unit_test(test_what_a_pod_has_stays_listed_under_its_name),
-        cmocka_unit_test(test_what_was_just_given_stays_until_the_kubelet_has_said_to_whom),
+        cmocka_unit_test(test_unhealthy_devices_accept_no_pods),
+        cmocka_unit_test(test_a_held_device_keeps_its_resource_name),
+        cmocka_unit_test(test_an_allocated_device_stays_until_its_pod_is_known),
         cmocka_unit_test(test_slices_of_a_gpu_that_does_not_answer_stay),
-        cmocka_unit_test(test_the_list_tells_health_and_numa_node),
-        cmocka_unit_test(test_what_divvyd_wants_back_is_offered_until_it_leaves),
+        cmocka_unit_test(test_the_list_has_health_and_numa_node),
+        cmocka_unit_test(test_a_reclaimed_device_is_offered_until_withdrawn),
         cmocka_unit_test(test_shares_leave_before_their_gpu_is_something_else),
-        cmocka_unit_test(test_a_node_tells_its_numbers_and_who_is_on_the_way),
+        cmocka_unit_test(test_allocatable_counts_and_unadmitted_pods),
         cmocka_unit_test(test_a_container_gets_cdi_names),
         cmocka_unit_test(test_older_ways_to_name_devices_work),
         cmocka_unit_test(test_slices_fill_a_gpu_and_gpus_stay_together),
         cmocka_unit_test(test_a_pod_gets_a_lease_once),
-        cmocka_unit_test(test_a_lease_ends_when_nobody_is_left),
+        cmocka_unit_test(test_a_lease_ends_after_its_pod_and_processes),
         cmocka_unit_test(test_the_next_pod_waits_for_the_lease_of_the_last),
         cmocka_unit_test(test_names_of_pods_that_are_too_long_differ_at_their_end),
-        cmocka_unit_test(test_a_container_starts_when_all_is_there),
-        cmocka_unit_test(test_a_long_refusal_is_handed_on),
-        cmocka_unit_test(test_dirs_are_looked_at_where_inotify_has_no_room),
+        cmocka_unit_test(test_a_container_starts_when_its_device_is_ready),
+        cmocka_unit_test(test_a_long_error_message_is_passed_on),
+        cmocka_unit_test(test_dirs_are_polled_without_inotify),
         cmocka_unit_test(test_a_dir_that_was_made_again_is_another_one),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

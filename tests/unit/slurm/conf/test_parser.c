@@ -29,7 +29,7 @@ static void a_line_is_read_as_slurm_reads_it(void **state)
     assert_string_equal(slurm_value(&l.lines[0], "Gres"), "gpu:2");
     assert_null(slurm_value(&l.lines[0], "State"));
     assert_int_equal(l.lines[1].line, 5);
-    assert_string_equal(l.lines[1].words[0].value, "include");
+    assert_string_equal(l.lines[1].settings[0].value, "include");
     assert_int_equal(l.lines[2].line, 6);
     assert_ptr_equal(slurm_find(&l, "taskplugin"), &l.lines[2]);
     assert_string_equal(l.lines[2].file, "slurm.conf");

@@ -48,11 +48,11 @@ static void several_tasks_share_one_gpu(void **state)
 static void a_step_gets_the_requested_gpus(void **state)
 {
     (void)state;
-    sees(&(struct srun_gpus){ .said = true, .step = 2 }, 1, 2, "GPU-a,GPU-b");
-    sees(&(struct srun_gpus){ .said = true, .step = 2, .bind = "none" }, 1, 2, "GPU-a,GPU-b");
+    sees(&(struct srun_gpus){ .given = true, .step = 2 }, 1, 2, "GPU-a,GPU-b");
+    sees(&(struct srun_gpus){ .given = true, .step = 2, .bind = "none" }, 1, 2, "GPU-a,GPU-b");
     sees(&(struct srun_gpus){ .bind = "none" }, 1, 2, "all");
     sees(&(struct srun_gpus){ .per_task = 1, .bind = "none" }, 1, 2, "GPU-a,GPU-b");
-    sees(&(struct srun_gpus){ .said = true, .step = 5 }, 0, 1,
+    sees(&(struct srun_gpus){ .given = true, .step = 5 }, 0, 1,
          "this step requests 5 GPUs, but the job has 4");
     sees(&(struct srun_gpus){ .bind = "map_gpu:7" }, 0, 1,
          "task 0 is bound to GPU 7, but the step's GPU count is 4");
@@ -62,7 +62,7 @@ static void job_settings_need_not_fit_a_step(void **state)
 {
     (void)state;
     sees(&(struct srun_gpus){ .per_task = 1, .of_job = true }, 7, 8, "all");
-    sees(&(struct srun_gpus){ .said = false }, 0, 4, "all");
+    sees(&(struct srun_gpus){ .given = false }, 0, 4, "all");
 }
 
 static void other_gres_are_not_counted(void **state)

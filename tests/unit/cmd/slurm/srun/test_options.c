@@ -46,13 +46,13 @@ static void all_gpu_options_are_parsed(void **state)
     AUTO(srun_options) struct srun_options w, each;
     assert_int_equal(PARSE(&w, "--gres=gpu:a100:2", "--gpu-bind=single:1", "--export=NONE", "true"),
                      0);
-    assert_true(w.gpus.said && w.gpus.step == 2 && !w.gpus.per_task);
+    assert_true(w.gpus.given && w.gpus.step == 2 && !w.gpus.per_task);
     assert_string_equal(w.gpus.bind, "single:1");
     assert_string_equal(w.exported, "NONE");
     assert_int_equal(PARSE(&each, "--gpus-per-task=a100:1", "--ntasks-per-gpu=3",
                            "--gres=tmpdisk:9", "--threads-p=1", "--open-mode=append", "true"),
                      0);
-    assert_true(!each.gpus.said && each.gpus.per_task == 1 && each.gpus.tasks_per == 3);
+    assert_true(!each.gpus.given && each.gpus.per_task == 1 && each.gpus.tasks_per == 3);
     assert_true(each.append);
     assert_string_equal(each.left_out.buf, "--gres, --threads-per-core");
 }
