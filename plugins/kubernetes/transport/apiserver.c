@@ -161,7 +161,7 @@ static void set_up(struct apiserver_call *c)
                            c->splits ? PAGE_MS
                            : c->line ? STREAM_MS
                                      : CALL_MS);
-    (void)curl_easy_setopt(h, CURLOPT_ERRORBUFFER, c->trouble);
+    (void)curl_easy_setopt(h, CURLOPT_ERRORBUFFER, c->curl_error);
     (void)curl_easy_setopt(h, CURLOPT_PRIVATE, c);
     (void)curl_easy_setopt(h, CURLOPT_WRITEFUNCTION, on_data);
     (void)curl_easy_setopt(h, CURLOPT_WRITEDATA, c);
@@ -189,7 +189,7 @@ static void stop(struct apiserver_call *c)
     c->headers = NULL;
     text_clear(&c->in);
     c->taken = 0;
-    c->trouble[0] = '\0';
+    c->curl_error[0] = '\0';
     c->ended = false;
 }
 
@@ -209,7 +209,7 @@ static void begin(struct apiserver_call *c)
 }
 
 static struct apiserver_call *call_new(struct apiserver *a, const char *method, const char *path,
-                                       apiserver_response_fn *told, void *arg)
+                                       apiserver_response_fn *callback, void *arg)
 {
     static const char *const methods[] = { "GET", "POST", "PUT", "PATCH", "DELETE" };
     struct apiserver_call *c = mem_new(sizeof *c);
@@ -219,7 +219,7 @@ static struct apiserver_call *call_new(struct apiserver *a, const char *method, 
                                   .path = text_dup(path),
                                   .in = TEXT_INIT,
                                   .envelope = TEXT_INIT,
-                                  .told = told,
+                                  .on_response = callback,
                                   .arg = arg };
     for (size_t i = 0; i < sizeof methods / sizeof *methods; i++)
         if (strcmp(method, methods[i]) == 0)
@@ -236,39 +236,40 @@ static void set_body(struct apiserver_call *c, const json_t *body)
 }
 
 struct apiserver_call *apiserver_request(struct apiserver *a, const char *method, const char *path,
-                                         const json_t *body, apiserver_response_fn *told, void *arg)
+                                         const json_t *body, apiserver_response_fn *callback,
+                                         void *arg)
 {
-    struct apiserver_call *c = call_new(a, method, path, told, arg);
+    struct apiserver_call *c = call_new(a, method, path, callback, arg);
     set_body(c, body);
     begin(c);
     return c;
 }
 
 struct apiserver_call *apiserver_update(struct apiserver *a, const char *path,
-                                        apiserver_update_fn *change, apiserver_response_fn *told,
-                                        void *arg)
+                                        apiserver_update_fn *change,
+                                        apiserver_response_fn *callback, void *arg)
 {
-    struct apiserver_call *c = call_new(a, "GET", path, told, arg);
+    struct apiserver_call *c = call_new(a, "GET", path, callback, arg);
     c->change = change;
     begin(c);
     return c;
 }
 
 struct apiserver_call *apiserver_stream(struct apiserver *a, const char *path,
-                                        apiserver_line_fn *line, apiserver_response_fn *told,
+                                        apiserver_line_fn *line, apiserver_response_fn *callback,
                                         void *arg)
 {
-    struct apiserver_call *c = call_new(a, "GET", path, told, arg);
+    struct apiserver_call *c = call_new(a, "GET", path, callback, arg);
     c->line = line;
     begin(c);
     return c;
 }
 
 struct apiserver_call *apiserver_page(struct apiserver *a, const char *path,
-                                      apiserver_line_fn *item, apiserver_response_fn *told,
+                                      apiserver_line_fn *item, apiserver_response_fn *callback,
                                       void *arg)
 {
-    struct apiserver_call *c = call_new(a, "GET", path, told, arg);
+    struct apiserver_call *c = call_new(a, "GET", path, callback, arg);
     c->line = item;
     c->splits = true;
     begin(c);
@@ -322,7 +323,7 @@ static int parse_response(struct apiserver_call *c, json_t **ret, struct err *e)
         return err_set(e, -EPROTO, "the API server's response to %s is too large", c->path);
     if (c->result != CURLE_OK)
         return err_set(e, -EHOSTDOWN, "cannot reach the API server at %s: %s", url,
-                       c->trouble[0] ? c->trouble : curl_easy_strerror(c->result));
+                       c->curl_error[0] ? c->curl_error : curl_easy_strerror(c->result));
     (void)curl_easy_getinfo(c->easy, CURLINFO_RESPONSE_CODE, &status); /* stays 0 on failure */
     const struct text *body = c->splits ? &c->envelope : &c->in;
     auto_json json_t *answer = json_loadb(body->buf, body->len, 0, NULL);
@@ -358,10 +359,10 @@ static void finish(struct apiserver_call *c)
     int code = parse_response(c, &answer, &e);
     if (change(c, code, answer))
         return;
-    apiserver_response_fn *told = c->told;
+    apiserver_response_fn *callback = c->on_response;
     void *arg = c->arg;
     apiserver_cancel(c);
-    told(arg, code, answer, e.text);
+    callback(arg, code, answer, e.text);
 }
 
 /* ---- callbacks ---- */
@@ -421,11 +422,11 @@ const char *apiserver_namespace(const struct apiserver *a)
     return a->login.space;
 }
 
-int apiserver_open(struct loop *l, const struct apiserver_config *place, struct apiserver **ret,
+int apiserver_open(struct loop *l, const struct apiserver_config *config, struct apiserver **ret,
                    struct err *e)
 {
     struct apiserver_login login = APISERVER_LOGIN_INIT;
-    int r = apiserver_login_read(place, &login, e);
+    int r = apiserver_login_read(config, &login, e);
     if (r < 0)
         return r;
     struct apiserver *a = mem_new(sizeof *a);

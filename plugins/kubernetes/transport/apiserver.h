@@ -80,7 +80,7 @@ typedef void apiserver_response_fn(void *arg, int code, json_t *answer, const ch
  * with an array it is a JSON patch.
  */
 struct apiserver_call *apiserver_request(struct apiserver *a, const char *method, const char *path,
-                                         const json_t *body, apiserver_response_fn *told,
+                                         const json_t *body, apiserver_response_fn *callback,
                                          void *arg);
 /* Cancels a request without a callback. The server may still execute it. Accepts NULL. */
 void apiserver_cancel(struct apiserver_call *c);
@@ -92,11 +92,11 @@ typedef bool apiserver_update_fn(void *arg, json_t *object);
 
 /*
  * Updates an object without overwriting concurrent changes: on a conflict it is read again. Fails
- * with -EAGAIN after five attempts. `told` receives the final object.
+ * with -EAGAIN after five attempts. `callback` receives the final object.
  */
 struct apiserver_call *apiserver_update(struct apiserver *a, const char *path,
-                                        apiserver_update_fn *change, apiserver_response_fn *told,
-                                        void *arg);
+                                        apiserver_update_fn *change,
+                                        apiserver_response_fn *callback, void *arg);
 
 /* ---- watches ---- */
 
@@ -115,15 +115,15 @@ typedef void apiserver_event_fn(void *arg, enum apiserver_event event, json_t *o
  * each logged once. `path` may have selectors: "/api/v1/nodes?fieldSelector=…".
  */
 struct apiserver_watch *apiserver_watch_start(struct apiserver *a, const char *path,
-                                              apiserver_event_fn *event, void *arg);
+                                              apiserver_event_fn *on_event, void *arg);
 /*
  * The same for objects whose JSON text contains `match` ("": all), where no selector can express
  * that. Other objects take no memory. Objects that a new list omits may not be reported as gone:
  * drop those that are not reported between APISERVER_LIST_BEGIN and APISERVER_LIST_END.
  */
 struct apiserver_watch *apiserver_watch_start_matching(struct apiserver *a, const char *path,
-                                                       const char *match, apiserver_event_fn *event,
-                                                       void *arg);
+                                                       const char *match,
+                                                       apiserver_event_fn *on_event, void *arg);
 /* Accepts NULL. */
 void apiserver_watch_stop(struct apiserver_watch *w);
 

@@ -56,25 +56,25 @@ struct apiserver_call {
     size_t taken; /* bytes of `in` already delivered as lines */
     bool ended;   /* `result` is known */
     CURLcode result;
-    char trouble[CURL_ERROR_SIZE];
+    char curl_error[CURL_ERROR_SIZE];
     apiserver_line_fn *line; /* NULL: the response is not streamed */
     bool splits;             /* the response is a list: `in` gets its items, `envelope` the rest */
     struct list_split split;
     struct text envelope;
     apiserver_update_fn *change;
     unsigned tries;
-    apiserver_response_fn *told;
+    apiserver_response_fn *on_response;
     void *arg;
 };
 
-/* A streamed GET: `line` receives each line as it arrives, then `told` reports the end. */
+/* A streamed GET: `line` receives each line as it arrives, then `callback` reports the end. */
 struct apiserver_call *apiserver_stream(struct apiserver *a, const char *path,
-                                        apiserver_line_fn *line, apiserver_response_fn *told,
+                                        apiserver_line_fn *line, apiserver_response_fn *callback,
                                         void *arg);
 
-/* The same for one page of a list: `item` gets each item, then `told` gets the list's metadata. */
+/* The same for one page of a list: `item` gets each item, then `callback` gets the list's metadata. */
 struct apiserver_call *apiserver_page(struct apiserver *a, const char *path,
-                                      apiserver_line_fn *item, apiserver_response_fn *told,
+                                      apiserver_line_fn *item, apiserver_response_fn *callback,
                                       void *arg);
 
 #endif

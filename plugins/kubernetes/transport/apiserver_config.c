@@ -208,17 +208,17 @@ static int read_config(struct apiserver_login *l, const char *path, struct err *
 
 /* ---- choosing the source ---- */
 
-int apiserver_login_read(const struct apiserver_config *settings, struct apiserver_login *ret,
+int apiserver_login_read(const struct apiserver_config *config, struct apiserver_login *ret,
                          struct err *e)
 {
     struct apiserver_login l = APISERVER_LOGIN_INIT;
     int r = 0;
-    if (settings->kubeconfig)
-        r = read_config(&l, settings->kubeconfig, e);
-    else if (settings->url)
-        l.url = text_dup(settings->url);
+    if (config->kubeconfig)
+        r = read_config(&l, config->kubeconfig, e);
+    else if (config->url)
+        l.url = text_dup(config->url);
     else
-        r = read_account(&l, settings->account ? settings->account : ACCOUNT, e);
+        r = read_account(&l, config->account ? config->account : ACCOUNT, e);
     for (size_t len = r == 0 ? strlen(l.url) : 0; len && l.url[len - 1] == '/';)
         l.url[--len] = '\0';
     if (r == 0 && !text_starts(l.url, "https://") && !text_starts(l.url, "http://"))

@@ -23,10 +23,10 @@ struct operation {
     struct apiserver *server;
     struct operation *next;
     uint64_t n;
-    char *follow;                /* the path of a watch; NULL for a request */
-    char *match;                 /* watches only */
-    apiserver_response_fn *told; /* requests only */
-    apiserver_event_fn *news;    /* watches only */
+    char *follow;                    /* the path of a watch; NULL for a request */
+    char *match;                     /* watches only */
+    apiserver_response_fn *callback; /* requests only */
+    apiserver_event_fn *on_event;    /* watches only */
     void *arg;
     bool lost; /* the helper exited before it responded */
 };
@@ -153,10 +153,10 @@ static void operation_free(struct operation *x)
 
 static void answer(struct operation *x, int code, json_t *object, const char *why)
 {
-    apiserver_response_fn *told = x->told;
+    apiserver_response_fn *callback = x->callback;
     void *arg = x->arg;
     operation_free(x);
-    told(arg, code, object, why);
+    callback(arg, code, object, why);
 }
 
 static void handle_message(struct helper *f, json_t *j)
@@ -166,7 +166,7 @@ static void handle_message(struct helper *f, json_t *j)
     int news = (int)json_integer_value(json_object_get(j, "news")),
         code = (int)json_integer_value(json_object_get(j, "code"));
     if (x && x->follow) /* JSON null is passed on as NULL */
-        x->news(x->arg, (enum apiserver_event)news, json_is_null(object) ? NULL : object);
+        x->on_event(x->arg, (enum apiserver_event)news, json_is_null(object) ? NULL : object);
     else if (x)
         answer(x, code, json_is_null(answered) ? NULL : answered, apiserver_text(j, "why"));
 }
@@ -261,10 +261,11 @@ static void cancel_operation(struct operation *x)
 }
 
 struct apiserver_call *apiserver_request(struct apiserver *a, const char *method, const char *path,
-                                         const json_t *body, apiserver_response_fn *told, void *arg)
+                                         const json_t *body, apiserver_response_fn *callback,
+                                         void *arg)
 {
     struct operation *x = add(a, arg);
-    x->told = told;
+    x->callback = callback;
     begin(x, method, path, body);
     return (struct apiserver_call *)x;
 }
@@ -276,19 +277,19 @@ void apiserver_cancel(struct apiserver_call *c)
 }
 
 struct apiserver_watch *apiserver_watch_start(struct apiserver *a, const char *path,
-                                              apiserver_event_fn *news, void *arg)
+                                              apiserver_event_fn *on_event, void *arg)
 {
-    return apiserver_watch_start_matching(a, path, "", news, arg);
+    return apiserver_watch_start_matching(a, path, "", on_event, arg);
 }
 
 struct apiserver_watch *apiserver_watch_start_matching(struct apiserver *a, const char *path,
-                                                       const char *match, apiserver_event_fn *news,
-                                                       void *arg)
+                                                       const char *match,
+                                                       apiserver_event_fn *on_event, void *arg)
 {
     struct operation *x = add(a, arg);
     x->match = text_dup(match);
     x->follow = text_dup(path);
-    x->news = news;
+    x->on_event = on_event;
     begin(x, NULL, NULL, NULL);
     return (struct apiserver_watch *)x;
 }

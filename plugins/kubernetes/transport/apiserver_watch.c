@@ -23,7 +23,7 @@ struct apiserver_watch {
     struct apiserver *server;
     struct apiserver_watch *next;
     char *path, *match;
-    apiserver_event_fn *news;
+    apiserver_event_fn *on_event;
     void *arg;
     struct apiserver_call *call;
     struct timer again;
@@ -71,7 +71,7 @@ static void report_updated(struct apiserver_watch *w, json_t *object)
     free(k->uid);
     k->uid = text_dup(apiserver_text(object, "metadata.uid"));
     k->round = w->round;
-    w->news(w->arg, APISERVER_UPDATED, object);
+    w->on_event(w->arg, APISERVER_UPDATED, object);
 }
 
 static void report_deleted(struct apiserver_watch *w, json_t *object)
@@ -81,7 +81,7 @@ static void report_deleted(struct apiserver_watch *w, json_t *object)
     struct known *k = map_remove_name(&w->known, key);
     if (k)
         known_free(k);
-    w->news(w->arg, APISERVER_DELETED, object);
+    w->on_event(w->arg, APISERVER_DELETED, object);
 }
 
 /* Reports objects as deleted that an earlier list had and this one lacks. */
@@ -180,7 +180,7 @@ static void begin_list(struct apiserver_watch *w, const char *from);
 static void announce_list(struct apiserver_watch *w)
 {
     if (w->match[0] && w->announced != w->round)
-        w->news(w->arg, APISERVER_LIST_BEGIN, NULL);
+        w->on_event(w->arg, APISERVER_LIST_BEGIN, NULL);
     w->announced = w->round;
 }
 
@@ -212,7 +212,7 @@ static void on_page_end(void *arg, int code, json_t *answer, const char *why)
     if (!more[0] && !w->over) {
         forget_old(w);
         if (!w->over)
-            w->news(w->arg, APISERVER_LIST_END, NULL);
+            w->on_event(w->arg, APISERVER_LIST_END, NULL);
     }
     w->busy = false;
     if (w->over) {
@@ -264,21 +264,21 @@ static void resume(void *arg)
 /* ---- life cycle ---- */
 
 struct apiserver_watch *apiserver_watch_start(struct apiserver *a, const char *path,
-                                              apiserver_event_fn *news, void *arg)
+                                              apiserver_event_fn *on_event, void *arg)
 {
-    return apiserver_watch_start_matching(a, path, "", news, arg);
+    return apiserver_watch_start_matching(a, path, "", on_event, arg);
 }
 
 struct apiserver_watch *apiserver_watch_start_matching(struct apiserver *a, const char *path,
-                                                       const char *match, apiserver_event_fn *news,
-                                                       void *arg)
+                                                       const char *match,
+                                                       apiserver_event_fn *on_event, void *arg)
 {
     struct apiserver_watch *w = mem_new(sizeof *w);
     *w = (struct apiserver_watch){ .server = a,
                                    .next = a->watches,
                                    .path = text_dup(path),
                                    .match = text_dup(match),
-                                   .news = news,
+                                   .on_event = on_event,
                                    .arg = arg,
                                    .again = { .due = resume, .arg = w },
                                    .wait_us = AGAIN_US,

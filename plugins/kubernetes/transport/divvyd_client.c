@@ -22,7 +22,7 @@ struct divvyd_call {
     char *request;
     size_t size, sent; /* bytes of the request */
     struct http_response answer;
-    divvyd_response_fn *told;
+    divvyd_response_fn *callback;
     void *arg;
     struct err err; /* why the request could not be sent */
 };
@@ -61,7 +61,7 @@ static void finish(struct divvyd_call *a, int code, const char *text)
 {
     loop_cancel_timer(a->loop, &a->timer);
     loop_unwatch(a->loop, &a->watch);
-    a->told(a->arg, code, text);
+    a->callback(a->arg, code, text);
     divvyd_call_cancel(a);
 }
 
@@ -127,14 +127,14 @@ static int dial(struct divvyd_call *a, const char *root)
 
 struct divvyd_call *divvyd_call_start(struct loop *l, const char *root, const char *method,
                                       const char *path, const char *json, int64_t timeout_us,
-                                      divvyd_response_fn *told, void *arg)
+                                      divvyd_response_fn *callback, void *arg)
 {
     struct divvyd_call *a = mem_new(sizeof *a);
     *a = (struct divvyd_call){ .loop = l,
                                .watch = { .fd = -1, .ready = ready, .arg = a },
                                .timer = { .due = on_timeout, .arg = a },
                                .answer = HTTP_RESPONSE_INIT(RESPONSE_MAX),
-                               .told = told,
+                               .callback = callback,
                                .arg = arg };
     int size = http_format_request(method, path, json, false, &a->request);
     if (size < 0)

@@ -20,7 +20,7 @@ static void call_free(struct grpc_call *c)
     text_done(&c->in);
     text_done(&c->out);
     text_done(&c->later);
-    text_done(&c->said);
+    text_done(&c->received);
     free(c);
 }
 
@@ -34,7 +34,7 @@ struct grpc_call *call_new(struct grpc_conn *conn, int32_t stream)
                              .out = TEXT_INIT,
                              .later = TEXT_INIT,
                              .status = -1,
-                             .said = TEXT_INIT };
+                             .received = TEXT_INIT };
     conn->calls = c;
     return c;
 }
@@ -93,13 +93,13 @@ void conn_drop(struct grpc_conn *conn)
 void grpc_client_call_finish(struct grpc_client_call *q, enum grpc_status status, const char *text,
                              const void *message, size_t len)
 {
-    grpc_response_fn *told = q->told;
+    grpc_response_fn *callback = q->on_response;
     void *arg = q->arg;
     q->conn->question = NULL;
     q->conn->over = true;
     loop_cancel_timer(q->loop, &q->timer);
     free(q);
-    told(arg, status, text, message, len);
+    callback(arg, status, text, message, len);
 }
 
 /* Ends a connection whose peer has gone. The cancel callbacks that it runs may close the server. */
@@ -229,7 +229,7 @@ static int on_header(nghttp2_session *s, const nghttp2_frame *f, const uint8_t *
     else if (is(name, n, "grpc-status"))
         c->status = len && len < 4 ? (int)strtol((const char *)value, NULL, 10) : GRPC_UNKNOWN;
     else if (is(name, n, "grpc-message"))
-        decode_status_message(&c->said, value, len);
+        decode_status_message(&c->received, value, len);
     return 0;
 }
 
@@ -256,7 +256,7 @@ static void dispatch(struct grpc_conn *conn, struct grpc_call *c)
     else if (!message)
         grpc_fail(c, why, "expected one complete, uncompressed message");
     else
-        conn->server->asked(conn->server->arg, c, c->path, message, len);
+        conn->server->on_request(conn->server->arg, c, c->path, message, len);
 }
 
 static int on_frame(nghttp2_session *s, const nghttp2_frame *f, void *user)
@@ -278,7 +278,8 @@ static void finish_client_call(struct grpc_conn *conn, const struct grpc_call *c
     if (message)
         grpc_client_call_finish(conn->question, GRPC_OK, "", message, len);
     else if (c->status > 0)
-        grpc_client_call_finish(conn->question, (enum grpc_status)c->status, c->said.buf, NULL, 0);
+        grpc_client_call_finish(conn->question, (enum grpc_status)c->status, c->received.buf, NULL,
+                                0);
     else
         grpc_client_call_finish(conn->question, GRPC_INTERNAL, "the response is incomplete", NULL,
                                 0);
@@ -307,7 +308,7 @@ static int on_close(nghttp2_session *s, int32_t stream, uint32_t code, void *use
 struct grpc_conn *conn_new(struct loop *l, int fd, struct grpc_server *server)
 {
     struct grpc_conn *conn = mem_new(sizeof *conn);
-    nghttp2_session_callbacks *told = NULL;
+    nghttp2_session_callbacks *callback = NULL;
     nghttp2_option *option = NULL;
     const nghttp2_settings_entry window = { NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, WINDOW };
     *conn = (struct grpc_conn){ .loop = l,
@@ -315,21 +316,21 @@ struct grpc_conn *conn_new(struct loop *l, int fd, struct grpc_server *server)
                                 .server = server,
                                 .out = TEXT_INIT,
                                 .client = !server };
-    if (nghttp2_session_callbacks_new(&told) < 0 || nghttp2_option_new(&option) < 0)
+    if (nghttp2_session_callbacks_new(&callback) < 0 || nghttp2_option_new(&option) < 0)
         abort(); /* out of memory, as in base/text.h */
-    nghttp2_session_callbacks_set_on_begin_headers_callback(told, on_headers);
-    nghttp2_session_callbacks_set_on_header_callback(told, on_header);
-    nghttp2_session_callbacks_set_on_data_chunk_recv_callback(told, on_data);
-    nghttp2_session_callbacks_set_on_frame_recv_callback(told, on_frame);
-    nghttp2_session_callbacks_set_on_stream_close_callback(told, on_close);
+    nghttp2_session_callbacks_set_on_begin_headers_callback(callback, on_headers);
+    nghttp2_session_callbacks_set_on_header_callback(callback, on_header);
+    nghttp2_session_callbacks_set_on_data_chunk_recv_callback(callback, on_data);
+    nghttp2_session_callbacks_set_on_frame_recv_callback(callback, on_frame);
+    nghttp2_session_callbacks_set_on_stream_close_callback(callback, on_close);
     /* Some kubelets send the socket path as :authority. dispatch checks the headers that matter. */
     nghttp2_option_set_no_http_messaging(option, 1);
-    int r = server ? nghttp2_session_server_new2(&conn->session, told, conn, option)
-                   : nghttp2_session_client_new2(&conn->session, told, conn, option);
+    int r = server ? nghttp2_session_server_new2(&conn->session, callback, conn, option)
+                   : nghttp2_session_client_new2(&conn->session, callback, conn, option);
     if (r < 0 || nghttp2_submit_settings(conn->session, NGHTTP2_FLAG_NONE, &window, 1) < 0 ||
         nghttp2_session_set_local_window_size(conn->session, NGHTTP2_FLAG_NONE, 0, WINDOW) < 0)
         abort();
-    nghttp2_session_callbacks_del(told);
+    nghttp2_session_callbacks_del(callback);
     nghttp2_option_del(option);
     return conn;
 }

@@ -81,10 +81,10 @@ struct grpc_request {
 };
 
 /*
- * Starts a unary call. `told` is called exactly once from the loop, within `timeout_us`; the call
- * is freed then. If the connection fails, returns a negative errno and never calls `told`.
+ * Starts a unary call. `callback` is called exactly once from the loop, within `timeout_us`; the call
+ * is freed then. If the connection fails, returns a negative errno and never calls `callback`.
  */
-int grpc_client_call_start(struct loop *l, const struct grpc_request *r, grpc_response_fn *told,
+int grpc_client_call_start(struct loop *l, const struct grpc_request *r, grpc_response_fn *callback,
                            void *arg, struct grpc_client_call **ret, struct err *e);
 /* Cancels a call without a callback. Accepts NULL. */
 void grpc_client_call_cancel(struct grpc_client_call *q);

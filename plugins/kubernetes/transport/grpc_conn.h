@@ -25,7 +25,7 @@ struct grpc_call {
     void (*gone)(void *arg);
     void *arg;
     int status; /* client: the grpc-status received; -1: none yet */
-    struct text said;
+    struct text received;
 };
 
 struct grpc_conn {
@@ -45,7 +45,7 @@ struct grpc_conn {
 struct grpc_server {
     struct loop *loop;
     struct watch watch;
-    grpc_handler_fn *asked;
+    grpc_handler_fn *on_request;
     void *arg;
     struct grpc_conn *conns;
 };
@@ -54,7 +54,7 @@ struct grpc_client_call {
     struct loop *loop;
     struct grpc_conn *conn;
     struct timer timer;
-    grpc_response_fn *told;
+    grpc_response_fn *on_response;
     void *arg;
 };
 
@@ -81,7 +81,7 @@ ssize_t call_read(nghttp2_session *s, int32_t stream, uint8_t *buf, size_t room,
 
 /* Sends the request on a connected socket. Takes `fd`. */
 struct grpc_client_call *grpc_client_call_new(struct loop *l, int fd, const struct grpc_request *r,
-                                              grpc_response_fn *told, void *arg);
+                                              grpc_response_fn *callback, void *arg);
 /* Frees the call, marks its connection for closing, and runs its callback. */
 void grpc_client_call_finish(struct grpc_client_call *q, enum grpc_status status, const char *text,
                              const void *message, size_t len);

@@ -43,7 +43,7 @@ int grpc_serve(struct loop *l, const char *path, grpc_handler_fn *asked, void *a
     struct grpc_server *s = mem_new(sizeof *s);
     *s = (struct grpc_server){ .loop = l,
                                .watch = { .fd = take_fd(fd), .ready = server_ready, .arg = s },
-                               .asked = asked,
+                               .on_request = asked,
                                .arg = arg };
     loop_watch(l, &s->watch, EPOLLIN);
     *ret = s;
@@ -77,7 +77,7 @@ static void on_timeout(void *arg)
 }
 
 struct grpc_client_call *grpc_client_call_new(struct loop *l, int fd, const struct grpc_request *r,
-                                              grpc_response_fn *told, void *arg)
+                                              grpc_response_fn *callback, void *arg)
 {
     const nghttp2_nv head[] = { PAIR(":method", "POST", 4),
                                 PAIR(":scheme", "http", 4),
@@ -87,9 +87,11 @@ struct grpc_client_call *grpc_client_call_new(struct loop *l, int fd, const stru
                                 PAIR("te", "trailers", 8) };
     struct grpc_conn *conn = conn_new(l, fd, NULL);
     struct grpc_client_call *q = mem_new(sizeof *q);
-    *q = (struct grpc_client_call){
-        .loop = l, .conn = conn, .timer = { .due = on_timeout, .arg = q }, .told = told, .arg = arg
-    };
+    *q = (struct grpc_client_call){ .loop = l,
+                                    .conn = conn,
+                                    .timer = { .due = on_timeout, .arg = q },
+                                    .on_response = callback,
+                                    .arg = arg };
     conn->question = q;
     struct grpc_call *c = call_new(conn, 0);
     call_set_message(&c->later, r->message, r->len);
@@ -101,7 +103,7 @@ struct grpc_client_call *grpc_client_call_new(struct loop *l, int fd, const stru
     return q;
 }
 
-int grpc_client_call_start(struct loop *l, const struct grpc_request *r, grpc_response_fn *told,
+int grpc_client_call_start(struct loop *l, const struct grpc_request *r, grpc_response_fn *callback,
                            void *arg, struct grpc_client_call **ret, struct err *e)
 {
     struct sockaddr_un at;
@@ -110,7 +112,7 @@ int grpc_client_call_start(struct loop *l, const struct grpc_request *r, grpc_re
         return fd;
     if (connect(fd, (const struct sockaddr *)&at, sizeof at) < 0)
         return err_sys(e, "cannot connect to %s", r->socket);
-    *ret = grpc_client_call_new(l, take_fd(fd), r, told, arg);
+    *ret = grpc_client_call_new(l, take_fd(fd), r, callback, arg);
     return 0;
 }
 

@@ -87,7 +87,7 @@ def test_a_watch_misses_nothing(api: ApiServer, tmp_path: pathlib.Path) -> None:
         api.expire()
         until(lambda: "not today" in log.read_text(), "the log says what is wrong")
         api.refuse = 0
-        until(lambda: "answers again" in log.read_text(), "and that it is over")
+        until(lambda: "is reachable again" in log.read_text(), "and that it is over")
         assert log.read_text().count("not today") == 1
     finally:
         process.kill()
@@ -143,4 +143,4 @@ def test_what_cannot_be_used_is_told(tmp_path: pathlib.Path) -> None:
     code, text = ask(config, "ask", "GET", "/")
     assert code == -errno.EINVAL and "kubeconfig:3" in text and "'it'" in text
     code, text = ask("pod", "ask", "GET", "/", ACCOUNT=str(tmp_path), KUBERNETES_SERVICE_HOST="")
-    assert code == -errno.ENOENT and "--kubeconfig names one" in text
+    assert code == -errno.ENOENT and "use --kubeconfig" in text
