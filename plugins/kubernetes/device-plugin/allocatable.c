@@ -1,3 +1,4 @@
+/* Updates the node's status.allocatable, and withdraws devices safely; see allocatable.h. */
 #include "kubernetes/device-plugin/allocatable.h"
 
 #include <errno.h>
@@ -12,13 +13,13 @@
 #include "kubernetes/device-plugin/state.h"
 #include "base/parse/json_fields.h"
 
-#define SETTLE_US (CLOCK_SECOND / 2) /* by then the scheduler has seen it */
-#define SHOWN_US (CLOCK_SECOND / 10) /* by then the kubelet has seen its list */
+#define SETTLE_US (CLOCK_SECOND / 2) /* for the scheduler to see a change */
+#define SHOWN_US (CLOCK_SECOND / 10) /* for the kubelet to see a new device list */
 #define AGAIN_US (CLOCK_SECOND / 4)
 #define RETRY_US (5 * CLOCK_SECOND)
-#define PATIENCE_US (30 * CLOCK_SECOND)
+#define TIMEOUT_US (30 * CLOCK_SECOND)
 
-static void look(void *arg);
+static void get_node(void *arg);
 
 static char *wanted(const struct plugin *p)
 {
@@ -31,42 +32,42 @@ static char *wanted(const struct plugin *p)
     return text_take(&t);
 }
 
-static void over(struct plugin *p)
+static void finish(struct plugin *p)
 {
     p->numbers.busy = false;
     offers_send(p);
-    allocatable_sync(p); /* something else may have changed meanwhile */
+    allocatable_sync(p); /* the devices may have changed meanwhile */
 }
 
-/* Off the kubelet's list. */
-static void leave(struct plugin *p)
+/* Withdraws the leaving devices from the kubelet's list. */
+static void withdraw(struct plugin *p)
 {
     AUTO(text) struct text names = TEXT_INIT;
     devices_withdraw(&p->devices, &names);
-    log_line(LOG_NOTE, "%s takes no new pods: %s", names.buf,
-             p->retired ? "divvy-device-plugin ends" : "divvyd wants it back");
+    log_line(LOG_NOTE, "%s accepts no new pods: %s", names.buf,
+             p->retired ? "divvy-device-plugin is stopping" : "divvyd is reclaiming it");
     device_sync_publish(p);
 }
 
-/* Slices do not wait for ever for a server that is away or says no. */
-static void stuck(struct plugin *p, int code, const char *why)
+/* Retries for a limited time, so that a failing API server does not block a withdrawal forever. */
+static void on_failure(struct plugin *p, int code, const char *why)
 {
     struct allocatable *n = &p->numbers;
-    if (log_once_is_new(n->trouble, sizeof n->trouble, why))
-        log_line(LOG_WARN, "the numbers of the node are not changed: %s", why);
+    if (log_once_is_new(n->last_error, sizeof n->last_error, why))
+        log_line(LOG_WARN, "cannot update the node's allocatable resources: %s", why);
     offers_send(p);
     bool later = code == -EHOSTDOWN || code == -EBUSY || code == -EAGAIN;
-    if (later && clock_now().boot_us - n->since_us < PATIENCE_US) {
+    if (later && clock_now().boot_us - n->since_us < TIMEOUT_US) {
         loop_after(p->loop, &n->timer, CLOCK_SECOND);
         return;
     }
     n->retry_us = clock_now().boot_us + RETRY_US;
     if (devices_need_withdrawal(&p->devices))
-        leave(p);
-    over(p);
+        withdraw(p);
+    finish(p);
 }
 
-static apiserver_response_fn told_pods;
+static apiserver_response_fn on_pods;
 
 /* Small pages, because each is parsed whole. A continue token is URL-safe base64. */
 static void list_pods(struct plugin *p, const char *token)
@@ -74,17 +75,17 @@ static void list_pods(struct plugin *p, const char *token)
     auto_free char *path = text_fmt("/api/v1/pods?fieldSelector=spec.nodeName%%3D%s,"
                                     "status.phase%%3DPending&limit=20%s%s",
                                     p->node, token[0] ? "&continue=" : "", token);
-    p->numbers.asking = apiserver_request(p->api, "GET", path, NULL, told_pods, p);
+    p->numbers.asking = apiserver_request(p->api, "GET", path, NULL, on_pods, p);
 }
 
-static void told_pods(void *arg, int code, json_t *pods, const char *why)
+static void on_pods(void *arg, int code, json_t *pods, const char *why)
 {
     struct plugin *p = arg;
     struct allocatable *n = &p->numbers;
     n->asking = NULL;
     auto_free char *now = wanted(p), *awaited = code == 0 ? node_unadmitted_pod(pods) : NULL;
     if (code < 0 && code != -EACCES) {
-        stuck(p, code, why);
+        on_failure(p, code, why);
         return;
     }
     const char *more = apiserver_text(pods, "metadata.continue");
@@ -92,31 +93,31 @@ static void told_pods(void *arg, int code, json_t *pods, const char *why)
         list_pods(p, more);
         return;
     }
-    bool late = clock_now().boot_us - n->since_us > PATIENCE_US;
+    bool late = clock_now().boot_us - n->since_us > TIMEOUT_US;
     if (strcmp(now, n->wanted) != 0 || (awaited && !late)) {
         loop_after(p->loop, &n->timer, AGAIN_US);
         return;
     }
     if (awaited)
-        log_line(LOG_WARN, "the kubelet has not taken up pod %s", awaited);
-    leave(p);
+        log_line(LOG_WARN, "the kubelet has not admitted pod %s", awaited);
+    withdraw(p);
     loop_after(p->loop, &n->timer, SHOWN_US);
 }
 
-static void patched(void *arg, int code, json_t *node, const char *why)
+static void on_patched(void *arg, int code, json_t *node, const char *why)
 {
     struct plugin *p = arg;
     (void)node;
     p->numbers.asking = NULL;
     if (code < 0)
-        stuck(p, code, why);
+        on_failure(p, code, why);
     else if (devices_need_withdrawal(&p->devices))
         loop_after(p->loop, &p->numbers.timer, SETTLE_US);
     else
-        over(p);
+        finish(p);
 }
 
-/* What the node has to be told; NULL: nothing. */
+/* The patch for the node's status, or NULL if it is up to date. */
 static json_t *difference(const struct plugin *p, const json_t *node)
 {
     json_t *numbers = json_object();
@@ -129,7 +130,8 @@ static json_t *difference(const struct plugin *p, const json_t *node)
             continue;
         auto_free char *number = text_fmt("%" PRId64, ours);
         json_put_text(numbers, resource, number);
-        log_line(LOG_INFO, "the node offers %s of %s, not %" PRId64, number, resource, theirs);
+        log_line(LOG_INFO, "setting allocatable to %s for %s (was %" PRId64 ")", number, resource,
+                 theirs);
     }
     if (json_object_size(numbers))
         return json_pack("{s:{s:o}}", "status", "allocatable", numbers);
@@ -137,33 +139,33 @@ static json_t *difference(const struct plugin *p, const json_t *node)
     return NULL;
 }
 
-static void told_node(void *arg, int code, json_t *node, const char *why)
+static void on_node(void *arg, int code, json_t *node, const char *why)
 {
     struct plugin *p = arg;
     struct allocatable *n = &p->numbers;
     n->asking = NULL;
     if (code < 0) {
-        stuck(p, code, why);
+        on_failure(p, code, why);
         return;
     }
-    n->trouble[0] = '\0';
+    n->last_error[0] = '\0';
     free(n->wanted);
     n->wanted = wanted(p);
     auto_json json_t *patch = difference(p, node);
     if (patch) {
         auto_free char *path = text_fmt("%s/status", n->path);
-        n->asking = apiserver_request(p->api, "PATCH", path, patch, patched, p);
+        n->asking = apiserver_request(p->api, "PATCH", path, patch, on_patched, p);
     } else if (devices_need_withdrawal(&p->devices)) {
         list_pods(p, "");
     } else {
-        over(p);
+        finish(p);
     }
 }
 
-static void look(void *arg)
+static void get_node(void *arg)
 {
     struct plugin *p = arg;
-    p->numbers.asking = apiserver_request(p->api, "GET", p->numbers.path, NULL, told_node, p);
+    p->numbers.asking = apiserver_request(p->api, "GET", p->numbers.path, NULL, on_node, p);
 }
 
 void allocatable_sync(struct plugin *p)
@@ -173,13 +175,12 @@ void allocatable_sync(struct plugin *p)
     if (n->busy || (!leaving && clock_now().boot_us < n->retry_us))
         return;
     if (!p->api) {
-        if (leaving && !n->told)
-            log_line(LOG_WARN,
-                     "there is no access to the API server (--kubeconfig): a pod that the "
-                     "scheduler sends to a slice that leaves may be rejected");
-        n->told = n->told || leaving;
+        if (leaving && !n->denial_logged)
+            log_line(LOG_WARN, "no access to the API server (see --kubeconfig): a pod that is "
+                               "scheduled to a slice while it is removed may be rejected");
+        n->denial_logged = n->denial_logged || leaving;
         if (leaving)
-            leave(p);
+            withdraw(p);
         return;
     }
     auto_free char *now = wanted(p);
@@ -192,7 +193,7 @@ void allocatable_sync(struct plugin *p)
 
 void allocatable_start(struct plugin *p)
 {
-    p->numbers = (struct allocatable){ .timer = { .due = look, .arg = p },
+    p->numbers = (struct allocatable){ .timer = { .due = get_node, .arg = p },
                                        .path = text_fmt("/api/v1/nodes/%s", p->node) };
 }
 

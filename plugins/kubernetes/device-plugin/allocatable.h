@@ -1,20 +1,18 @@
 /*
- * allocatable.h - how many devices the scheduler believes this node to have.
+ * allocatable.h - keeps the scheduler's count of this node's devices up to date.
  *
- * It learns that from the kubelet's next report, up to 10 s late. Growing is harmless. But a pod
- * that it sends here to a device that is off the kubelet's list is rejected for good. So before
- * one leaves the list:
+ * The scheduler learns the count from the kubelet's next status report, up to 10 s late. A late
+ * increase is harmless, but a pod that is scheduled to a device that has left the kubelet's list is
+ * rejected permanently. So a device is withdrawn in these steps:
  *
- *     1  the node's number is lowered at the API server, and the scheduler stops at once
- *     2  half a second later the number is looked at again: the kubelet's report may have come
- *        in between, and then it begins anew
- *     3  what the scheduler had sent before has been taken up by the kubelet
- *     4  the kubelet gets the shorter list, and the number is looked at once more
- *     5  divvyd is told that nobody can get it any more (offers.c), and cuts
+ *     1  Lower the node's status.allocatable, which stops the scheduler at once.
+ *     2  Check it half a second later, and start again if a kubelet report has overwritten it.
+ *     3  Wait until the kubelet has admitted the pods that were already scheduled.
+ *     4  Send the kubelet the new device list, and check the count once more.
+ *     5  Report to divvyd that no pod can get the device (offers.c); it may now destroy it.
  *
- * What grows is told at once, too: pods that wait for it start up to 10 s earlier.
- *
- * Without access to the API server 4 and 5 are done at once, and the log says what that means.
+ * Increases are written at once too, so pending pods start up to 10 s earlier. Without access to
+ * the API server, steps 4 and 5 happen immediately and a warning is logged.
  */
 #ifndef DIVVY_KUBERNETES_DEVICE_PLUGIN_ALLOCATABLE_H
 #define DIVVY_KUBERNETES_DEVICE_PLUGIN_ALLOCATABLE_H
@@ -29,19 +27,19 @@ struct plugin;
 struct allocatable {
     struct apiserver_call *asking;
     struct timer timer;
-    char *path;        /* of the node */
-    char *wanted;      /* what the node was last compared with */
-    bool busy;         /* from the first step to the last */
-    bool told;         /* that there is no access */
-    int64_t since_us;  /* it began */
-    int64_t retry_us;  /* after a failure, only a withdrawal is attempted before this time */
-    char trouble[256]; /* told already */
+    char *path;           /* the node's path in the API server */
+    char *wanted;         /* the counts that the node was last compared with */
+    bool busy;            /* an update is in progress */
+    bool denial_logged;   /* the lack of API access has been logged */
+    int64_t since_us;     /* when the update began; boot time */
+    int64_t retry_us;     /* after a failure, only a withdrawal is attempted before this time */
+    char last_error[256]; /* the last error logged */
 };
 
 void allocatable_start(struct plugin *p);
 void allocatable_stop(struct plugin *p);
 
-/* The devices have changed: takes the steps that follow, if any do. */
+/* Starts an update if the devices need one. Call it after they change. */
 void allocatable_sync(struct plugin *p);
 
 #endif

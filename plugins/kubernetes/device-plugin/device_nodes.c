@@ -1,3 +1,4 @@
+/* Reads device nodes from divvyd's CDI specification. */
 #include "kubernetes/device-plugin/device_nodes.h"
 
 #include "base/cleanup.h"

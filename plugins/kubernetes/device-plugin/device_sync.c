@@ -1,4 +1,4 @@
-/* What divvyd says of the cards becomes the lists that the kubelet has. */
+/* Turns divvyd's inventory into the kubelet's device lists. */
 #include <string.h>
 
 #include "base/cleanup.h"
@@ -8,9 +8,9 @@
 #include "kubernetes/device-plugin/gpu_shares.h"
 #include "kubernetes/device-plugin/state.h"
 
-#define KNOWN_US (CLOCK_SECOND / 2) /* the kubelet has a new list */
+#define KNOWN_US (CLOCK_SECOND / 2) /* for the kubelet to take a new device list */
 
-/* ---- lists ---- */
+/* ---- device lists ---- */
 
 static struct endpoint *endpoint_for(struct plugin *p, const char *resource)
 {
@@ -25,7 +25,7 @@ static struct endpoint *endpoint_for(struct plugin *p, const char *resource)
     }
     ARRAY_ROOM(p->endpoints, p->endpoint_alloc, p->endpoint_count + 1);
     p->endpoints[p->endpoint_count++] = new;
-    reconcile_schedule(p, KNOWN_US); /* then the scheduler may know, too */
+    reconcile_schedule(p, KNOWN_US); /* then the node's allocatable count can be raised */
     return new;
 }
 
@@ -38,8 +38,9 @@ void device_sync_publish(struct plugin *p)
     text_fit(p->remark, sizeof p->remark, remark.buf);
     for (size_t i = 0; i < p->devices.count; i++)
         if (p->devices.list[i].resource[0] && !p->devices.list[i].gone)
-            (void)endpoint_for(p, p->devices.list[i].resource); /* the log says why it is not */
-    for (size_t i = 0; i < p->endpoint_count; i++) { /* an empty one, where a kind is gone */
+            (void)endpoint_for(p, p->devices.list[i].resource); /* it logs a failure */
+    /* a resource without devices gets an empty list */
+    for (size_t i = 0; i < p->endpoint_count; i++) {
         AUTO(text) struct text list = TEXT_INIT;
         message_list(&p->devices, endpoint_resource(p->endpoints[i]), &list);
         endpoint_set_device_list(p->endpoints[i], &list);
@@ -48,9 +49,9 @@ void device_sync_publish(struct plugin *p)
     offers_send(p);
 }
 
-/* ---- what changed, for the log ---- */
+/* ---- updates ---- */
 
-static void tell(const struct plugin *p, const struct devices *before)
+static void log_health_changes(const struct plugin *p, const struct devices *before)
 {
     for (size_t i = 0; i < p->devices.count; i++) {
         const struct device *x = &p->devices.list[i], *old = devices_find(before, x->id);
@@ -58,9 +59,9 @@ static void tell(const struct plugin *p, const struct devices *before)
         if (!old || old->healthy == x->healthy)
             continue;
         log_line(x->healthy ? LOG_NOTE : LOG_WARN, "%s (%s) %s%s%s%s%s%s", x->address, x->id,
-                 x->healthy ? "takes pods"
-                 : x->gone  ? "is gone, or does not answer"
-                            : "takes no new pods: divvy gpus says why",
+                 x->healthy ? "accepts pods"
+                 : x->gone  ? "is gone or does not respond"
+                            : "accepts no new pods (see 'divvy gpus')",
                  pod ? "; pod " : "", pod ? pod->pod : "", pod ? "/" : "",
                  pod ? pod->container : "", pod ? " has it" : "");
     }
@@ -90,7 +91,7 @@ bool device_sync_update(struct plugin *p, const char *json)
     struct devices before = p->devices;
     devices_carry_over(&now, &before, &p->pods);
     p->devices = now;
-    tell(p, &before);
+    log_health_changes(p, &before);
     devices_done(&before);
     device_sync_publish(p);
     node_labeller_update(p->describe, &inv);
@@ -99,17 +100,17 @@ bool device_sync_update(struct plugin *p, const char *json)
 
 /* ---- divvyd ---- */
 
-static void seen(void *arg, const char *inventory)
+static void on_inventory(void *arg, const char *inventory)
 {
-    (void)device_sync_update(arg, inventory); /* the log says what was wrong */
+    (void)device_sync_update(arg, inventory); /* it logs a failure */
 }
 
 void device_sync_start(struct plugin *p)
 {
-    p->look = inventory_watch_new(p->loop, p->settings.root, seen, p);
+    p->inventory_watch = inventory_watch_new(p->loop, p->settings.root, on_inventory, p);
 }
 
 void device_sync_stop(struct plugin *p)
 {
-    inventory_watch_free(p->look);
+    inventory_watch_free(p->inventory_watch);
 }

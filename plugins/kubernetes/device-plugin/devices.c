@@ -1,3 +1,4 @@
+/* Builds the device list, carries it over between updates, and names its resources. */
 #include "kubernetes/device-plugin/devices.h"
 
 #include <fnmatch.h>
@@ -12,7 +13,8 @@
 #include "kubernetes/device-plugin/gpu_shares.h"
 
 #define DOMAIN "nvidia.com/"
-#define GIVEN_US (2 * CLOCK_SECOND) /* after Allocate the kubelet names its pod, or it has none */
+#define ALLOCATED_US                                                                               \
+    (2 * CLOCK_SECOND) /* after Allocate, the kubelet lists the pod within this time */
 
 void devices_done(struct devices *d)
 {
@@ -109,14 +111,14 @@ void devices_from_inventory(const struct inventory *inv, struct devices *ret)
         add_gpu(ret, &inv->gpus[i]);
 }
 
-/* ---- what stays on the list ---- */
+/* ---- devices that stay listed ---- */
 
 static bool is_ours(const char *resource)
 {
     return text_starts(resource, DOMAIN) || text_starts(resource, SHARES_DOMAIN);
 }
 
-static bool is_silent(const struct devices *d, const char *gpu)
+static bool is_unresponsive(const struct devices *d, const char *gpu)
 {
     for (size_t i = 0; i < d->silent_count; i++)
         if (strcmp(d->silent[i], gpu) == 0)
@@ -124,7 +126,10 @@ static bool is_silent(const struct devices *d, const char *gpu)
     return false;
 }
 
-/* What leaves is still offered, if it was; what is new on a card that is being cut is not yet. */
+/*
+ * A leaving device stays offered if it was. A new one is not offered while its GPU is being
+ * reconfigured.
+ */
 static void keep_offer(struct device *x, const struct device *old)
 {
     x->later = x->later && (!old || old->later);
@@ -133,8 +138,8 @@ static void keep_offer(struct device *x, const struct device *old)
 }
 
 /*
- * A card that is not shared any more: its shares leave first, as slices do, and then it is offered as
- * what it has become.
+ * True if the share's GPU is no longer shared. It is then offered in its new form only after its
+ * shares have been withdrawn, as slices are.
  */
 static bool was_shared(struct devices *d, const struct device *share)
 {
@@ -157,7 +162,7 @@ void devices_carry_over(struct devices *d, const struct devices *before, const s
     for (size_t i = 0; i < before->count; i++) {
         const struct device *old = &before->list[i];
         struct device *same = devices_find(d, old->id);
-        bool given = old->given_us && pods->asked_us - old->given_us < GIVEN_US;
+        bool given = old->given_us && pods->listed_us - old->given_us < ALLOCATED_US;
         if (same) {
             same->given_us = given ? old->given_us : 0;
             memcpy(same->resource, old->resource, sizeof same->resource);
@@ -167,14 +172,14 @@ void devices_carry_over(struct devices *d, const struct devices *before, const s
             same = add(d, old);
             same->leaves = true;
             same->given_us = given ? old->given_us : 0;
-        } else if (given || pods_find(pods, old->id) || is_silent(d, old->gpu)) {
+        } else if (given || pods_find(pods, old->id) || is_unresponsive(d, old->gpu)) {
             same = add(d, old);
             same->healthy = same->leaves = false;
             same->gone = true;
             same->user = 0;
         }
     }
-    for (size_t i = 0; i < pods->count; i++) { /* of a list that this process never saw */
+    for (size_t i = 0; i < pods->count; i++) { /* devices from before this process started */
         const struct pod_device *p = &pods->list[i];
         struct device gone = { .gone = true, .numa = -1, .slice = text_starts(p->id, "MIG-") };
         if (!is_ours(p->resource) || devices_find(d, p->id))
@@ -199,7 +204,7 @@ void devices_prune(struct devices *d, const struct pods *pods)
     *d = now;
 }
 
-/* ---- what leaves ---- */
+/* ---- withdrawal ---- */
 
 size_t devices_offered(const struct devices *d, const char *resource)
 {
@@ -238,7 +243,7 @@ void devices_withdraw(struct devices *d, struct text *ret)
         }
 }
 
-/* ---- names ---- */
+/* ---- resource names ---- */
 
 const struct device *devices_most_common(const struct devices *d)
 {
@@ -325,10 +330,10 @@ void devices_assign_resources(struct devices *d, const struct pods *pods, const 
             text_addf(remark, "%s%s", left_out++ ? ", " : "", x->address);
     }
     if (left_out && s->strategy == STRATEGY_NONE)
-        text_add(remark, " not listed: with --mig-strategy=none only whole cards are; take mixed");
+        text_add(remark, " not listed: --mig-strategy=none offers only whole GPUs; use mixed");
     else if (left_out && only)
         text_addf(remark,
-                  " not listed: with --mig-strategy=single only one kind is, and most are %s; take "
-                  "mixed",
-                  only->slice ? only->kind : "whole cards");
+                  " not listed: --mig-strategy=single offers only the most common device type, %s; "
+                  "use mixed",
+                  only->slice ? only->kind : "whole GPUs");
 }

@@ -1,11 +1,12 @@
 /*
- * devices.h - which cards and slices the kubelet is told of, under which names. Pure.
+ * devices.h - the GPUs and slices that are listed to the kubelet, and their resource names. No I/O.
  *
- * What divvyd says of the cards becomes a list of devices; only cards of pool kubernetes
- * count. A strategy gives each a resource; what has none is not listed, and `remark` says
- * why. What a pod has stays on the list until that pod is gone, whatever became of the
- * slice: else the node would offer one too many. What divvyd wants back stays healthy here until
- * devices_withdraw takes it off the list: allocatable.h says when that harms nobody.
+ * The devices come from divvyd's inventory; only GPUs of pool kubernetes count. The MIG strategy
+ * gives each device a resource name. A device without one is not listed, and `remark` says why.
+ *
+ * A device that a pod holds stays listed until the pod is gone, even if the slice has vanished;
+ * otherwise the node would offer one device too many. A device that divvyd reclaims stays healthy
+ * until devices_withdraw is called; allocatable.h explains when that is safe.
  *
  *     devices_from_inventory(&inventory, &now);
  *     devices_carry_over(&now, &before, &pods);
@@ -26,30 +27,29 @@
 
 struct device {
     char id[DEVICE_ID_SIZE];         /* its UUID */
-    char gpu[DEVICE_ID_SIZE];        /* UUID of its card */
+    char gpu[DEVICE_ID_SIZE];        /* the UUID of its GPU */
     char address[DEVICE_NAME_SIZE];  /* "gpu0", "gpu0/2g.20gb@4" */
-    char kind[DEVICE_NAME_SIZE];     /* the profile, or the card's name */
+    char kind[DEVICE_NAME_SIZE];     /* the profile, or the GPU model's name */
     char resource[DEVICE_NAME_SIZE]; /* "nvidia.com/mig-1g.10gb"; "": not listed */
     uint32_t replicas;               /* with time-slicing (replicas.h); 0: exclusive */
     bool slice;
-    bool share;   /* of a card that is shared (gpu_shares.h) */
-    bool healthy; /* new pods may have it */
-    bool leaves;  /* it is well, but divvyd wants it back: as long as it is healthy it is listed */
-    bool elsewhere;   /* its card belongs to another pool by now */
-    bool later;       /* its card is being cut: a slice that is new there may go again */
-    bool gone;        /* it is not there, or does not answer, and stays listed */
-    int numa;         /* -1: not known */
-    uint32_t user;    /* a process that computes on it; 0: none */
-    int64_t given_us; /* Allocate named it then (boot time); 0: it did not */
+    bool share;       /* a share of a shared GPU (gpu_shares.h) */
+    bool healthy;     /* listed as Healthy: new pods may get it */
+    bool leaves;      /* working, but being reclaimed by divvyd; `healthy` until withdrawn */
+    bool elsewhere;   /* its GPU now belongs to another pool */
+    bool later;       /* not offered yet: new on a GPU whose reconfiguration may be undone */
+    bool gone;        /* missing or unresponsive, but still listed */
+    int numa;         /* NUMA node; -1: unknown */
+    uint32_t user;    /* the PID of a compute process on it; 0: none */
+    int64_t given_us; /* boot time of a recent Allocate; 0: none */
 };
 
 struct devices {
     struct device *list;
     size_t count, alloc;
-    char (*silent)
-        [DEVICE_ID_SIZE]; /* cards that do not answer: nobody knows what they are cut into */
+    char (*silent)[DEVICE_ID_SIZE]; /* UUIDs of unresponsive GPUs, whose slices are unknown */
     size_t silent_count, silent_alloc;
-    int64_t taken_us; /* when the driver was looked at; boot time */
+    int64_t taken_us; /* boot time of the inventory's driver snapshot */
 };
 
 #define DEVICES_INIT                                                                               \
@@ -63,32 +63,31 @@ struct device *devices_find(const struct devices *d, const char *id);
 void devices_from_inventory(const struct inventory *inv, struct devices *ret);
 
 /*
- * Takes over from the list before what was given out a moment ago, what is still offered of cards
- * that now belong to another pool or are not shared any more, what is gone though a pod has it,
- * and the slices of cards that do not answer. What pods have is known from them alone, too.
+ * Carries over from the previous list: recent allocations, devices still offered on GPUs that have
+ * left the pool or are no longer shared, missing devices that pods hold, and the slices of
+ * unresponsive GPUs. Also adds devices that are known only from `pods`.
  */
 void devices_carry_over(struct devices *d, const struct devices *before, const struct pods *pods);
 
-/*
- * The same devices after the pods have changed: what is gone leaves with its pod.
- */
+/* Drops missing devices whose pods have ended. Call it after the pods change. */
 void devices_prune(struct devices *d, const struct pods *pods);
 
-/* One of the kind of which there are most, the first of several; strategy single offers these. */
+/* The first device of the most common type, which strategy single offers. NULL if there is none. */
 const struct device *devices_most_common(const struct devices *d);
 
-/* How many of a resource new pods may have, once those that leave have left. */
+/* How many devices of a resource are offered, excluding those that are leaving. */
 size_t devices_offered(const struct devices *d, const char *resource);
-/* Is one still listed that has to leave? */
+/* True if a leaving device is still listed as healthy. */
 bool devices_need_withdrawal(const struct devices *d);
-/* All that take pods have to leave: nobody serves them soon. */
+/* Marks all healthy devices as leaving, for shutdown. */
 void devices_retire(struct devices *d);
-/* They take no new pods from now on. Appends their addresses. */
+/* Makes the leaving devices unhealthy, and appends their addresses to `ret`. */
 void devices_withdraw(struct devices *d, struct text *ret);
 
 /*
- * Their resources. One that a pod has keeps that under which the pod got it: else the kubelet would
- * give it out twice. Appends to `remark` what is not listed, and what would help; for the log.
+ * Sets each device's resource name. A device that a pod holds keeps the name under which it was
+ * allocated, or the kubelet would allocate it twice. Appends to `remark` a log message about the
+ * devices that are not listed.
  */
 void devices_assign_resources(struct devices *d, const struct pods *pods, const struct settings *s,
                               struct text *remark);

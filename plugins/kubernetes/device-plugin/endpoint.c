@@ -1,3 +1,4 @@
+/* One resource's socket, registration and ListAndWatch stream. */
 #include "kubernetes/device-plugin/endpoint.h"
 
 #include <errno.h>
@@ -12,32 +13,34 @@
 #include "kubernetes/transport/nvidia_plugin.h"
 
 #define SERVICE "/v1beta1.DevicePlugin/"
-#define REGISTER_US (15 * CLOCK_SECOND) /* the kubelet dials us before it answers, for 10 s */
+#define REGISTER_US (15 * CLOCK_SECOND) /* the kubelet first connects back, trying for 10 s */
 #define LIST_US (5 * CLOCK_SECOND)
 #define AGAIN_US (CLOCK_SECOND / 5)
 #define AGAIN_MAX_US (5 * CLOCK_SECOND)
 
-/* A kubelet that starts makes its socket anew, and knows no plugin. */
+/*
+ * Identifies a kubelet by its socket. A restarted kubelet creates a new one and knows no plugins.
+ */
 struct kubelet {
-    ino_t inode; /* of its socket; 0: it has none */
+    ino_t inode; /* 0: there is no socket */
     struct timespec made;
 };
 
 struct endpoint {
     struct loop *loop;
-    char *dir, *resource, *name; /* of its socket */
+    char *dir, *resource, *name; /* `name`: the socket's file name */
     char *path;
-    struct kubelet kubelet; /* that it was registered with, or tried to */
+    struct kubelet kubelet; /* of the last registration attempt */
     endpoint_handler_fn *asked;
     void *arg;
     struct grpc_server *server;
     struct grpc_client_call *registering;
-    struct grpc_call *stream; /* of the list; NULL: the kubelet has none open */
+    struct grpc_call *stream; /* ListAndWatch; NULL: not open */
     struct text list;
     struct timer timer;
     int64_t wait_us;
-    bool taken;        /* NVIDIA's plugin offers it */
-    char trouble[256]; /* told already */
+    bool taken;        /* NVIDIA's plugin offers this resource */
+    char trouble[256]; /* the last error logged */
 };
 
 const char *endpoint_resource(const struct endpoint *p)
@@ -64,13 +67,13 @@ static void fail(struct endpoint *p, const char *why)
 static void close_all(struct endpoint *p)
 {
     if (p->stream)
-        grpc_on_cancel(p->stream, NULL, NULL); /* we know */
+        grpc_on_cancel(p->stream, NULL, NULL); /* skip the callback */
     grpc_client_call_cancel(take_ptr(p->registering));
     p->stream = NULL;
     grpc_server_close(take_ptr(p->server));
 }
 
-/* Everything of the last time is gone before the next begins. */
+/* Closes everything, and schedules the next registration attempt. */
 static void reset(struct endpoint *p, int64_t wait_us)
 {
     close_all(p);
@@ -82,11 +85,12 @@ static void stream_gone(void *arg)
 {
     struct endpoint *p = arg;
     p->stream = NULL;
-    log_line(LOG_INFO, "%s: the kubelet closed its list", p->resource);
+    log_line(LOG_INFO, "%s: the kubelet closed its ListAndWatch stream", p->resource);
     reset(p, p->wait_us);
 }
 
-static void hear(void *arg, struct grpc_call *c, const char *path, const void *message, size_t len)
+static void handle_request(void *arg, struct grpc_call *c, const char *path, const void *message,
+                           size_t len)
 {
     struct endpoint *p = arg;
     const char *name = text_starts(path, SERVICE) ? path + strlen(SERVICE) : "";
@@ -96,7 +100,7 @@ static void hear(void *arg, struct grpc_call *c, const char *path, const void *m
         grpc_respond(c, options.buf, options.len);
     } else if (strcmp(name, "ListAndWatch") == 0) {
         if (p->stream)
-            grpc_on_cancel(p->stream, NULL, NULL); /* only the newest counts */
+            grpc_on_cancel(p->stream, NULL, NULL); /* only the newest stream counts */
         p->stream = c;
         grpc_on_cancel(c, stream_gone, p);
         grpc_stream(c, p->list.buf, p->list.len);
@@ -105,22 +109,22 @@ static void hear(void *arg, struct grpc_call *c, const char *path, const void *m
     }
 }
 
-static void registered(void *arg, enum grpc_status status, const char *text, const void *message,
-                       size_t len)
+static void on_registered(void *arg, enum grpc_status status, const char *text, const void *message,
+                          size_t len)
 {
     struct endpoint *p = arg;
     (void)message;
     (void)len;
     p->registering = NULL;
     if (status != GRPC_OK) {
-        fail(p, text[0] ? text : "the kubelet refused it without a word");
+        fail(p, text[0] ? text : "the kubelet refused it without a reason");
         reset(p, p->wait_us);
         return;
     }
     log_line(LOG_NOTE, "%s is registered with the kubelet", p->resource);
     p->trouble[0] = '\0';
     p->wait_us = AGAIN_US;
-    if (!p->stream) /* it comes within a millisecond, or something is wrong */
+    if (!p->stream) /* ListAndWatch normally follows within a millisecond */
         loop_after(p->loop, &p->timer, LIST_US);
 }
 
@@ -149,12 +153,10 @@ static void begin(void *arg)
         return;
     close_all(p);
     p->kubelet = find_kubelet(p);
-    (void)unlink(p->path); /* ours: who serves this kubelet has the lock of its folder */
+    (void)unlink(p->path); /* safe: this process holds the directory's lock */
     p->taken = nvidia_plugin_offers(p->dir, without_domain(p->resource));
     if (p->taken) {
-        fail(p,
-             "NVIDIA's device plugin offers it on this node; 'divvy kubernetes check' says how to "
-             "change that");
+        fail(p, "NVIDIA's device plugin offers it on this node; see 'divvy kubernetes check'");
         reset(p, p->wait_us);
         return;
     }
@@ -164,8 +166,8 @@ static void begin(void *arg)
                                     .message = m.buf,
                                     .len = m.len,
                                     .timeout_us = REGISTER_US };
-    if (grpc_serve(p->loop, p->path, hear, p, &p->server, &e) < 0 ||
-        grpc_client_call_start(p->loop, &r, registered, p, &p->registering, &e) < 0) {
+    if (grpc_serve(p->loop, p->path, handle_request, p, &p->server, &e) < 0 ||
+        grpc_client_call_start(p->loop, &r, on_registered, p, &p->registering, &e) < 0) {
         fail(p, e.text);
         reset(p, p->wait_us);
     }
@@ -186,7 +188,7 @@ int endpoint_new(struct loop *l, const char *dir, const char *resource, endpoint
                             .wait_us = AGAIN_US };
     p->path = text_fmt("%s/%s", dir, p->name);
     if (strlen(p->path) > 107) {
-        int r = err_set(e, -ENAMETOOLONG, "%.200s: a socket's path has at most 107 characters",
+        int r = err_set(e, -ENAMETOOLONG, "%.200s: a socket path can have at most 107 characters",
                         p->path);
         endpoint_free(p);
         return r;

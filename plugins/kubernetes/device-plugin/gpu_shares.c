@@ -1,3 +1,4 @@
+/* Replaces shared GPUs by their shares in the device list. */
 #include "kubernetes/device-plugin/gpu_shares.h"
 
 #include <inttypes.h>
@@ -32,14 +33,14 @@ static void add(struct devices *d, const struct device *x)
     d->list[d->count++] = *x;
 }
 
-/* The size as divvyd reads it in "gpu0/shared.6gb". */
+/* The size is written as divvyd parses it in "gpu0/shared.6gb". */
 static void add_shares(struct devices *d, const struct device *gpu, uint64_t n, uint64_t bytes)
 {
     bool whole = bytes % GIB == 0;
     for (uint64_t i = 0; i < n; i++) {
         struct device x = *gpu;
         x.share = true;
-        x.user = 0; /* nobody can tell whose a process on the card is */
+        x.user = 0; /* a process cannot be attributed to a share */
         auto_free char *id = text_fmt("%s" SHARES_ID_SEPARATOR "%" PRIu64, gpu->id, i);
         auto_free char *kind =
             text_fmt("%" PRIu64 "%s", bytes / (whole ? GIB : MIB), whole ? "gb" : "mb");
@@ -60,7 +61,7 @@ static void split(struct devices *d, const struct inventory_gpu *c, uint64_t sha
     if (!found)
         return;
     struct device gpu = *found;
-    if (c->mode != MODE_SHARED) { /* its mode has changed, and somebody has one still */
+    if (c->mode != MODE_SHARED) { /* no longer shared, but a share is still held */
         gpu.leaves = gpu.leaves || gpu.healthy;
         gpu.healthy = false;
     }

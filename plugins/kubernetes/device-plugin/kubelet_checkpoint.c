@@ -1,3 +1,4 @@
+/* Reads the kubelet's checkpoint file, and finds out which of its pods have ended. */
 #include "kubernetes/device-plugin/kubelet_checkpoint.h"
 
 #include <errno.h>
@@ -20,7 +21,7 @@
 struct kubelet_allocation {
     char *uid, *container, *resource, *id;
     char *pod;            /* "namespace/name"; NULL: not known */
-    int64_t since_us;     /* first missed in the list (boot time); 0: never */
+    int64_t since_us;     /* when it was first missing from the list (boot time); 0: never */
     bool settled;         /* the kubelet lists it, or its pod has ended */
     bool in_file, in_api; /* seen in the latest read, and in the latest list of pods */
 };
@@ -84,7 +85,7 @@ void kubelet_checkpoint_read(struct kubelet_checkpoint *u)
     int r = file_read(AT_FDCWD, path, CHECKPOINT_MAX, &text, NULL, &e);
     auto_json json_t *file = r < 0 ? NULL : json_loads(text, JSON_DECODE_INT_AS_REAL, NULL);
     const json_t *entries = apiserver_value(file, "Data.PodDeviceEntries");
-    if (!entries) { /* what is known stays */
+    if (!entries) { /* keep the known entries */
         if (r != -ENOENT &&
             log_once_is_new(u->warning, sizeof u->warning, r < 0 ? e.text : "unknown format"))
             log_line(LOG_WARN,
@@ -104,7 +105,7 @@ void kubelet_checkpoint_read(struct kubelet_checkpoint *u)
 
 /* ---- which pods have ended ---- */
 
-/* The kubelet knows a static pod by another UID than the API server does. */
+/* A static pod has a different UID in the kubelet than in the API server. */
 static const char *kubelet_uid(const json_t *pod)
 {
     const json_t *annotations = apiserver_value(pod, "metadata.annotations");
@@ -170,10 +171,10 @@ void kubelet_checkpoint_add_unlisted(struct kubelet_checkpoint *u, struct pods *
         if (a->settled)
             continue;
         if (!a->since_us) {
-            a->since_us = pods->asked_us;
+            a->since_us = pods->listed_us;
             relist = true;
         }
-        bool recent = pods->asked_us - a->since_us < LOOKUP_US;
+        bool recent = pods->listed_us - a->since_us < LOOKUP_US;
         bool absent = !a->pod && directory_is_gone(u, a);
         if (absent && !recent)
             continue;

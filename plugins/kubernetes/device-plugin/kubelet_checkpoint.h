@@ -1,12 +1,12 @@
 /*
- * kubelet_checkpoint.h - devices that the kubelet has allocated but omits from its PodResources list: those
- * of init containers and, with older kubelets, of sidecars.
+ * kubelet_checkpoint.h - devices that the kubelet has allocated but omits from its PodResources
+ * list: those of init containers and, with older kubelets, of sidecars.
  *
- * The kubelet's checkpoint file has them, by pod UID, so nothing is lost when the plugin restarts.
- * The file also keeps pods that have ended. The API server says which ones have, and is watched
- * only while there is such an entry; without it, the kubelet's directory of the pod decides. When
- * in doubt, a device is held. It is held until the pod ends: the kubelet and the scheduler count it
- * for that long, and init containers run again when the pod's sandbox restarts.
+ * The kubelet's checkpoint file lists them by pod UID, so nothing is lost when the plugin restarts.
+ * The file also keeps pods that have ended. The API server identifies those, and is watched only
+ * while there is such an entry; without it, the pod's directory under the kubelet's root decides.
+ * When in doubt, a device is held. It is held until the pod ends: the kubelet and the scheduler
+ * count it for that long, and init containers run again when the pod's sandbox restarts.
  */
 #ifndef DIVVY_KUBERNETES_DEVICE_PLUGIN_KUBELET_CHECKPOINT_H
 #define DIVVY_KUBERNETES_DEVICE_PLUGIN_KUBELET_CHECKPOINT_H
@@ -16,7 +16,7 @@ struct pods;
 struct kubelet_checkpoint;
 
 struct kubelet_checkpoint *kubelet_checkpoint_new(struct plugin *p);
-/* NULL is fine. */
+/* Accepts NULL. */
 void kubelet_checkpoint_free(struct kubelet_checkpoint *u);
 
 /* Reads the checkpoint. Call it before requesting the list, so that no entry is newer than that. */

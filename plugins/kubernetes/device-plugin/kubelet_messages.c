@@ -1,3 +1,4 @@
+/* Encodes the device list and the responses to Allocate and GetPreferredAllocation. */
 #include "kubernetes/device-plugin/kubelet_messages.h"
 
 #include <errno.h>
@@ -17,7 +18,7 @@ static void pack(const ProtobufCMessage *m, struct text *ret)
 {
     size_t size = protobuf_c_message_get_packed_size(m);
     auto_free uint8_t *bytes = mem_new(size + 1);
-    (void)protobuf_c_message_pack(m, bytes); /* as many as were counted */
+    (void)protobuf_c_message_pack(m, bytes); /* writes exactly `size` bytes */
     text_addn(ret, bytes, size);
 }
 
@@ -40,7 +41,7 @@ void message_options(struct text *ret)
     pack(&m.base, ret);
 }
 
-/* ---- the list ---- */
+/* ---- ListAndWatch ---- */
 
 struct listed {
     char id[DEVICE_ID_SIZE];
@@ -89,7 +90,7 @@ void message_list(const struct devices *d, const char *resource, struct text *re
 
 /* ---- Allocate ---- */
 
-/* CDI has neither '/' nor '@' nor '+' in names. */
+/* CDI names allow no '/', '@' or '+'. */
 static void add_cdi_name(struct text *t, const struct device *x, const char *id, bool by_address)
 {
     const char *name = by_address && x && x->address[0] ? x->address : id;
@@ -98,12 +99,12 @@ static void add_cdi_name(struct text *t, const struct device *x, const char *id,
         text_addf(t, "%c", *p == '/' || *p == '@' ? ':' : *p == '+' ? '.' : *p);
 }
 
-/* What one container is told; all of it lives as long as this. */
-struct given {
+/* The response for one container, and the memory that it points to. */
+struct container_response {
     Kubelet__Allocated message;
     Kubelet__Pair env[4], note, *envs[4], *notes[1];
     Kubelet__Node *nodes;
-    json_t *paths; /* of the nodes */
+    json_t *paths; /* of the device nodes */
     Kubelet__CdiName *names, **cdi;
     Kubelet__Mount *mounts, **by_mount;
     struct text ids, words, key;
@@ -111,7 +112,7 @@ struct given {
     size_t owned_count;
 };
 
-static void given_done(struct given *g)
+static void container_response_done(struct container_response *g)
 {
     for (size_t i = 0; i < g->owned_count; i++)
         free(g->owned[i]);
@@ -128,21 +129,21 @@ static void given_done(struct given *g)
     text_done(&g->key);
 }
 
-static char *keep(struct given *g, char *text)
+static char *keep(struct container_response *g, char *text)
 {
     g->owned[g->owned_count++] = text;
     return text;
 }
 
-static void give_device(struct given *g, const struct device *x, const char *id,
-                        const struct settings *s)
+static void add_device(struct container_response *g, const struct device *x, const char *id,
+                       const struct settings *s)
 {
     size_t i = g->message.n_cdi, k = g->message.n_mounts;
     char gpu[DEVICE_ID_SIZE];
     AUTO(text) struct text name = TEXT_INIT;
     gpu_shares_parent_uuid(id, gpu);
     if (x && (x->share || x->replicas) && g->ids.len && strstr(g->ids.buf, gpu))
-        return; /* its container has the card already */
+        return; /* the container already has this GPU */
     add_cdi_name(&name, x && x->share ? NULL : x, gpu, s->by_address);
     text_addf(&g->words, "%s%s", g->words.len ? "," : "", name.buf);
     text_addf(&g->ids, "%s%s", g->ids.len ? "," : "", gpu);
@@ -161,7 +162,7 @@ static void give_device(struct given *g, const struct device *x, const char *id,
     }
 }
 
-static void give_variable(struct given *g, const char *name, const char *value)
+static void add_variable(struct container_response *g, const char *name, const char *value)
 {
     Kubelet__Pair *pair = &g->env[g->message.n_envs];
     kubelet__pair__init(pair);
@@ -171,7 +172,7 @@ static void give_variable(struct given *g, const char *name, const char *value)
     g->message.envs = g->envs;
 }
 
-static void give_nodes(struct given *g, const Kubelet__Ids *ids, const json_t *cdi)
+static void add_nodes(struct container_response *g, const Kubelet__Ids *ids, const json_t *cdi)
 {
     const char *path;
     json_t *host;
@@ -194,18 +195,18 @@ static void give_nodes(struct given *g, const Kubelet__Ids *ids, const json_t *c
     }
 }
 
-static void give(struct given *g, const Kubelet__Ids *ids, struct devices *d,
-                 const struct settings *s, int64_t now_us)
+static void build_response(struct container_response *g, const Kubelet__Ids *ids, struct devices *d,
+                           const struct settings *s, int64_t now_us)
 {
     size_t n = ids->n_ids + 1;
-    *g = (struct given){ .ids = TEXT_INIT,
-                         .words = TEXT_INIT,
-                         .key = TEXT_INIT,
-                         .names = mem_new(n * sizeof *g->names),
-                         .cdi = mem_new(n * sizeof *g->cdi),
-                         .mounts = mem_new(n * sizeof *g->mounts),
-                         .by_mount = mem_new(n * sizeof *g->by_mount),
-                         .owned = mem_new(2 * n * sizeof *g->owned) };
+    *g = (struct container_response){ .ids = TEXT_INIT,
+                                      .words = TEXT_INIT,
+                                      .key = TEXT_INIT,
+                                      .names = mem_new(n * sizeof *g->names),
+                                      .cdi = mem_new(n * sizeof *g->cdi),
+                                      .mounts = mem_new(n * sizeof *g->mounts),
+                                      .by_mount = mem_new(n * sizeof *g->by_mount),
+                                      .owned = mem_new(2 * n * sizeof *g->owned) };
     kubelet__allocated__init(&g->message);
     kubelet__pair__init(&g->note);
     g->message.cdi = g->cdi;
@@ -214,17 +215,16 @@ static void give(struct given *g, const Kubelet__Ids *ids, struct devices *d,
         struct device *x = replicas_find(d, ids->ids[i]);
         if (x)
             x->given_us = now_us;
-        give_device(g, x, ids->ids[i], s);
+        add_device(g, x, ids->ids[i], s);
     }
     if (s->lists & (LIST_ENVVAR | LIST_VOLUME_MOUNTS))
-        give_variable(g, "NVIDIA_VISIBLE_DEVICES",
-                      s->lists & LIST_ENVVAR ? g->ids.buf : BY_VOLUMES);
+        add_variable(g, "NVIDIA_VISIBLE_DEVICES", s->lists & LIST_ENVVAR ? g->ids.buf : BY_VOLUMES);
     if (s->gdrcopy)
-        give_variable(g, "NVIDIA_GDRCOPY", "enabled");
+        add_variable(g, "NVIDIA_GDRCOPY", "enabled");
     if (s->gds)
-        give_variable(g, "NVIDIA_GDS", "enabled");
+        add_variable(g, "NVIDIA_GDS", "enabled");
     if (s->mofed)
-        give_variable(g, "NVIDIA_MOFED", "enabled");
+        add_variable(g, "NVIDIA_MOFED", "enabled");
     if (s->lists & LIST_CDI_ANNOTATIONS && ids->n_ids) {
         text_addf(&g->key, "%sdivvy-device-plugin_%.36s", s->cdi_prefix, ids->ids[0]);
         g->note.key = g->key.buf;
@@ -236,11 +236,11 @@ static void give(struct given *g, const Kubelet__Ids *ids, struct devices *d,
 }
 
 /* The text is that of NVIDIA's plugin, which users search for. */
-static int check_one_replica(const Kubelet__AllocateRequest *asked, const struct devices *d,
+static int check_one_replica(const Kubelet__AllocateRequest *req, const struct devices *d,
                              struct err *e)
 {
-    for (size_t i = 0; i < asked->n_containers; i++) {
-        const Kubelet__Ids *ids = asked->containers[i];
+    for (size_t i = 0; i < req->n_containers; i++) {
+        const Kubelet__Ids *ids = req->containers[i];
         const struct device *x = ids->n_ids > 1 ? replicas_find(d, ids->ids[0]) : NULL;
         if (x && x->replicas)
             return err_set(e, -EINVAL,
@@ -254,26 +254,28 @@ int message_allocate(const void *request, size_t len, struct devices *d, const s
                      const json_t *cdi, int64_t now_us, struct text *ret, struct err *e)
 {
     Kubelet__AllocateResponse m = KUBELET__ALLOCATE_RESPONSE__INIT;
-    Kubelet__AllocateRequest *asked = kubelet__allocate_request__unpack(NULL, len, request);
-    if (!asked)
-        return err_set(e, -EPROTO, "the request cannot be read");
-    if (s->time_slicing.only_one && check_one_replica(asked, d, e) < 0) {
-        kubelet__allocate_request__free_unpacked(asked, NULL);
+    Kubelet__AllocateRequest *req = kubelet__allocate_request__unpack(NULL, len, request);
+    if (!req)
+        return err_set(e, -EPROTO, "the request is malformed");
+    if (s->time_slicing.only_one && check_one_replica(req, d, e) < 0) {
+        kubelet__allocate_request__free_unpacked(req, NULL);
         return -EINVAL;
     }
-    auto_free struct given *given = mem_new((asked->n_containers + 1) * sizeof *given);
-    auto_free Kubelet__Allocated **list = mem_new((asked->n_containers + 1) * sizeof *list);
+    auto_free struct container_response *container_response =
+        mem_new((req->n_containers + 1) * sizeof *container_response);
+    auto_free Kubelet__Allocated **list = mem_new((req->n_containers + 1) * sizeof *list);
     m.containers = list;
-    for (; m.n_containers < asked->n_containers; m.n_containers++) {
-        give(&given[m.n_containers], asked->containers[m.n_containers], d, s, now_us);
+    for (; m.n_containers < req->n_containers; m.n_containers++) {
+        build_response(&container_response[m.n_containers], req->containers[m.n_containers], d, s,
+                       now_us);
         if (cdi)
-            give_nodes(&given[m.n_containers], asked->containers[m.n_containers], cdi);
-        list[m.n_containers] = &given[m.n_containers].message;
+            add_nodes(&container_response[m.n_containers], req->containers[m.n_containers], cdi);
+        list[m.n_containers] = &container_response[m.n_containers].message;
     }
     pack(&m.base, ret);
     for (size_t i = 0; i < m.n_containers; i++)
-        given_done(&given[i]);
-    kubelet__allocate_request__free_unpacked(asked, NULL);
+        container_response_done(&container_response[i]);
+    kubelet__allocate_request__free_unpacked(req, NULL);
     return 0;
 }
 
@@ -281,14 +283,15 @@ int message_allocate(const void *request, size_t len, struct devices *d, const s
 
 struct choice {
     char *id;
-    const struct device *device; /* NULL: one that is not known here */
+    const struct device *device; /* NULL: unknown to the plugin */
     bool taken;
 };
 
 /*
- * The less, the better. Another NUMA node than that of what was taken counts most, then a node
- * with too few; free neighbours on its card count against a slice, free cards beside it against
- * a card. Where slices are spread, free neighbours count for it, and what was taken there against.
+ * Lower is better. The largest penalty is for another NUMA node than that of the chosen devices,
+ * then for a NUMA node with too few devices. After that, a slice costs more for each free slice on
+ * its GPU, and a GPU for each GPU on its NUMA node. With `spread`, free slices on its GPU lower a
+ * slice's cost, and chosen ones raise it.
  */
 static size_t cost(const struct choice *all, size_t count, const struct choice *c, size_t wanted,
                    bool spread)
@@ -306,7 +309,7 @@ static size_t cost(const struct choice *all, size_t count, const struct choice *
         apart += all[i].taken && x->numa != c->device->numa;
     }
     size_t alone = c->device->slice ? beside : near;
-    if (c->device->share) /* all that one container has is best on one card */
+    if (c->device->share) /* keep a container's shares on one GPU */
         alone = own ? 0 : beside + 1;
     if (c->device->slice && spread)
         alone = (own + 1) * count - beside;
@@ -382,32 +385,32 @@ int message_preferred(const void *request, size_t len, const struct devices *d,
                       const struct settings *s, struct text *ret, struct err *e)
 {
     Kubelet__PreferredResponse m = KUBELET__PREFERRED_RESPONSE__INIT;
-    Kubelet__PreferredRequest *asked = kubelet__preferred_request__unpack(NULL, len, request);
-    if (!asked)
-        return err_set(e, -EPROTO, "the request cannot be read");
-    auto_free Kubelet__Ids *ids = mem_new((asked->n_containers + 1) * sizeof *ids);
-    auto_free Kubelet__Ids **list = mem_new((asked->n_containers + 1) * sizeof *list);
+    Kubelet__PreferredRequest *req = kubelet__preferred_request__unpack(NULL, len, request);
+    if (!req)
+        return err_set(e, -EPROTO, "the request is malformed");
+    auto_free Kubelet__Ids *ids = mem_new((req->n_containers + 1) * sizeof *ids);
+    auto_free Kubelet__Ids **list = mem_new((req->n_containers + 1) * sizeof *list);
     m.containers = list;
-    for (; m.n_containers < asked->n_containers; m.n_containers++) {
-        prefer(d, asked->containers[m.n_containers], s, &ids[m.n_containers]);
+    for (; m.n_containers < req->n_containers; m.n_containers++) {
+        prefer(d, req->containers[m.n_containers], s, &ids[m.n_containers]);
         list[m.n_containers] = &ids[m.n_containers];
     }
     pack(&m.base, ret);
     for (size_t i = 0; i < m.n_containers; i++)
         free(ids[i].ids);
-    kubelet__preferred_request__free_unpacked(asked, NULL);
+    kubelet__preferred_request__free_unpacked(req, NULL);
     return 0;
 }
 
 int message_prestart_ids(const void *request, size_t len, char ***ret, struct err *e)
 {
-    Kubelet__Ids *asked = kubelet__ids__unpack(NULL, len, request);
-    if (!asked)
-        return err_set(e, -EPROTO, "the request cannot be read");
-    char **ids = mem_new((asked->n_ids + 1) * sizeof *ids);
-    for (size_t i = 0; i < asked->n_ids; i++)
-        ids[i] = text_dup(asked->ids[i]);
-    kubelet__ids__free_unpacked(asked, NULL);
+    Kubelet__Ids *req = kubelet__ids__unpack(NULL, len, request);
+    if (!req)
+        return err_set(e, -EPROTO, "the request is malformed");
+    char **ids = mem_new((req->n_ids + 1) * sizeof *ids);
+    for (size_t i = 0; i < req->n_ids; i++)
+        ids[i] = text_dup(req->ids[i]);
+    kubelet__ids__free_unpacked(req, NULL);
     *ret = ids;
     return 0;
 }

@@ -1,4 +1,4 @@
-/* divvy-device-plugin: gives a kubelet the slices that divvyd cuts. Options, signals, and the loop. */
+/* divvy-device-plugin: options, signals and the event loop. */
 #include <argp.h>
 #include <errno.h>
 #include <signal.h>
@@ -12,7 +12,7 @@
 #include "kubernetes/device-plugin/plugin.h"
 
 #define OPTIONS_MAX 48
-#define RETIRE_US (5 * CLOCK_SECOND) /* nobody waits longer for the API server */
+#define RETIRE_US (5 * CLOCK_SECOND) /* limits the wait for the API server at shutdown */
 
 const char *argp_program_version = "divvy-device-plugin " DIVVY_VERSION;
 
@@ -20,7 +20,7 @@ enum { OPT_CONFIG = 256, OPT_CHECK, OPT_SETTING };
 
 struct arguments {
     const char *config;
-    char *given[OPTIONS_MAX]; /* by the number of settings_option */
+    char *given[OPTIONS_MAX]; /* indexed like settings_option */
     bool check, verbose;
 };
 
@@ -30,7 +30,9 @@ static void arguments_done(struct arguments *a)
         free(a->given[i]);
 }
 
-/* An optional value may follow a space. As in NVIDIA's plugin, a repeated list option adds up. */
+/*
+ * An optional value may follow a space. As in NVIDIA's plugin, a repeated list option accumulates.
+ */
 static void take_setting(struct argp_state *state, size_t i, const char *value)
 {
     struct arguments *a = state->input;
@@ -69,21 +71,21 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     }
 }
 
-/* What NVIDIA's plugin has comes from the table of settings. */
+/* Most options come from the table in settings.c. */
 static void read_options(int argc, char **argv, struct arguments *ret)
 {
     struct argp_option options[OPTIONS_MAX + 4] = {
         { "config-file", OPT_CONFIG, "FILE", 0,
-          "Settings, as NVIDIA's device plugin has them (version v1)", 0 },
+          "Configuration file in the format of NVIDIA's device plugin (version v1)", 0 },
         { "check", OPT_CHECK, NULL, 0, "Check the settings, and exit", 0 },
-        { "verbose", 'v', NULL, 0, "Tell more", 0 },
+        { "verbose", 'v', NULL, 0, "Log more detail", 0 },
     };
     const struct argp argp = {
         .options = options,
         .parser = parse,
-        .doc = "Gives the cards and slices of pool kubernetes to the kubelet of this machine.\v"
-               "Options and environment variables of NVIDIA's device plugin work, too; those that "
-               "ask for something that it cannot do give a warning.",
+        .doc = "Offers the GPUs and MIG slices of pool kubernetes to this node's kubelet.\vThe "
+               "options and environment variables of NVIDIA's device plugin are also accepted; "
+               "unsupported ones give a warning.",
     };
     const char *name, *arg, *doc;
     for (size_t i = 0; i < OPTIONS_MAX && (name = settings_option(i, &arg, &doc)); i++)
@@ -94,10 +96,10 @@ static void read_options(int argc, char **argv, struct arguments *ret)
                                                         (doc ? 0 : OPTION_HIDDEN),
                                                .doc = doc };
     /* Go programs also take long options with one dash. */
-    (void)argp_parse(&argp, argc, argv, ARGP_LONG_ONLY, NULL, ret); /* exits on a mistake */
+    (void)argp_parse(&argp, argc, argv, ARGP_LONG_ONLY, NULL, ret); /* exits on an error */
 }
 
-/* The file, the environment and the options, in this order: what comes later wins. */
+/* Reads the file, the environment and the options, in order of increasing precedence. */
 static int read_settings(const struct arguments *a, struct settings *ret, struct err *e)
 {
     AUTO(settings) struct settings s = SETTINGS_INIT;
@@ -120,9 +122,9 @@ static int read_settings(const struct arguments *a, struct settings *ret, struct
     return 0;
 }
 
-/* ---- its life ---- */
+/* ---- the process ---- */
 
-struct life {
+struct process {
     struct loop loop;
     struct watch signals;
     struct timer late;
@@ -131,43 +133,43 @@ struct life {
     bool ending, over;
 };
 
-static void give_up(void *arg)
+static void on_shutdown_timeout(void *arg)
 {
-    struct life *life = arg;
-    life->over = true;
+    struct process *process = arg;
+    process->over = true;
 }
 
-static void end(struct life *life)
+static void end(struct process *process)
 {
-    life->over = life->ending; /* the second signal */
-    life->ending = true;
-    plugin_retire(life->plugin);
-    loop_after(&life->loop, &life->late, RETIRE_US);
+    process->over = process->ending; /* a second signal exits at once */
+    process->ending = true;
+    plugin_retire(process->plugin);
+    loop_after(&process->loop, &process->late, RETIRE_US);
 }
 
-static void reload(struct life *life)
+static void reload(struct process *process)
 {
     struct err e = ERR_INIT;
     AUTO(settings) struct settings s = SETTINGS_INIT;
-    if (read_settings(life->arguments, &s, &e) < 0) {
-        log_line(LOG_ERROR, "goes on as before: %s", e.text);
+    if (read_settings(process->arguments, &s, &e) < 0) {
+        log_line(LOG_ERROR, "keeping the previous settings: %s", e.text);
         return;
     }
-    plugin_set_settings(life->plugin, &s);
-    log_line(LOG_NOTE, "has read its settings again");
+    plugin_set_settings(process->plugin, &s);
+    log_line(LOG_NOTE, "reloaded the settings");
 }
 
 static void signalled(void *arg, uint32_t events)
 {
-    struct life *life = arg;
-    struct signalfd_siginfo told;
+    struct process *process = arg;
+    struct signalfd_siginfo info;
     (void)events;
-    if (read(life->signals.fd, &told, sizeof told) != sizeof told)
+    if (read(process->signals.fd, &info, sizeof info) != sizeof info)
         return;
-    if (told.ssi_signo == SIGHUP)
-        reload(life);
+    if (info.ssi_signo == SIGHUP)
+        reload(process);
     else
-        end(life);
+        end(process);
 }
 
 static int fail(const struct err *e, int status)
@@ -179,9 +181,9 @@ static int fail(const struct err *e, int status)
 int main(int argc, char **argv)
 {
     AUTO(arguments) struct arguments a = { .config = NULL };
-    struct life life = { .arguments = &a,
-                         .late = { .due = give_up, .arg = &life },
-                         .signals = { .ready = signalled, .arg = &life } };
+    struct process process = { .arguments = &a,
+                               .late = { .due = on_shutdown_timeout, .arg = &process },
+                               .signals = { .ready = signalled, .arg = &process } };
     AUTO(settings) struct settings s = SETTINGS_INIT;
     struct err e = ERR_INIT;
     sigset_t signals;
@@ -196,19 +198,19 @@ int main(int argc, char **argv)
     (void)sigaddset(&signals, SIGINT);
     (void)sigaddset(&signals, SIGHUP);
     (void)sigprocmask(SIG_BLOCK, &signals, NULL);
-    life.signals.fd = signalfd(-1, &signals, SFD_CLOEXEC | SFD_NONBLOCK);
-    if (life.signals.fd < 0 || loop_open(&life.loop, &e) < 0 ||
-        plugin_open(&life.loop, &s, &life.plugin, &e) < 0)
+    process.signals.fd = signalfd(-1, &signals, SFD_CLOEXEC | SFD_NONBLOCK);
+    if (process.signals.fd < 0 || loop_open(&process.loop, &e) < 0 ||
+        plugin_open(&process.loop, &s, &process.plugin, &e) < 0)
         return fail(&e, EXIT_FAILURE);
-    loop_watch(&life.loop, &life.signals, EPOLLIN);
-    while (!life.over && !plugin_is_lost(life.plugin) &&
-           !(life.ending && plugin_is_retired(life.plugin)))
-        loop_iterate(&life.loop);
-    int status = life.over || life.ending ? EXIT_SUCCESS : EXIT_FAILURE;
+    loop_watch(&process.loop, &process.signals, EPOLLIN);
+    while (!process.over && !plugin_is_lost(process.plugin) &&
+           !(process.ending && plugin_is_retired(process.plugin)))
+        loop_iterate(&process.loop);
+    int status = process.over || process.ending ? EXIT_SUCCESS : EXIT_FAILURE;
     if (status != EXIT_SUCCESS)
-        log_line(LOG_ERROR, "the kubelet's folder was removed");
-    plugin_close(life.plugin);
-    loop_close(&life.loop);
-    (void)close(life.signals.fd);
+        log_line(LOG_ERROR, "the kubelet's directory was removed");
+    plugin_close(process.plugin);
+    loop_close(&process.loop);
+    (void)close(process.signals.fd);
     return status;
 }

@@ -1,3 +1,4 @@
+/* Evaluates node selectors, node affinity and tolerations as the scheduler does. */
 #include "kubernetes/device-plugin/node_affinity.h"
 
 #include <stdlib.h>
@@ -19,8 +20,8 @@ static bool is_in(const json_t *values, const char *value)
     return false;
 }
 
-/* `value` NULL: there is no such label. */
-static bool holds(const json_t *expression, const char *value)
+/* `value` is NULL if the node lacks the label. */
+static bool expression_matches(const json_t *expression, const char *value)
 {
     const char *how = apiserver_text(expression, "operator");
     const json_t *values = json_object_get(expression, "values");
@@ -38,21 +39,22 @@ static bool holds(const json_t *expression, const char *value)
     return strcmp(how, "Exists") == 0 || is_in(values, value);
 }
 
-static bool term_holds(const json_t *term, const json_t *labels, const json_t *node)
+static bool term_matches(const json_t *term, const json_t *labels, const json_t *node)
 {
     const json_t *of_labels = json_object_get(term, "matchExpressions");
-    const json_t *of_fields = json_object_get(term, "matchFields"); /* its name is the only one */
+    /* metadata.name is the only field */
+    const json_t *of_fields = json_object_get(term, "matchFields");
     json_t *one;
     size_t i;
     json_array_foreach(of_labels, i, one)
     {
         const json_t *label = json_object_get(labels, apiserver_text(one, "key"));
-        if (!holds(one, json_string_value(label)))
+        if (!expression_matches(one, json_string_value(label)))
             return false;
     }
     json_array_foreach(of_fields, i, one)
     {
-        if (!holds(one, apiserver_text(node, "metadata.name")))
+        if (!expression_matches(one, apiserver_text(node, "metadata.name")))
             return false;
     }
     return json_array_size(of_labels) || json_array_size(of_fields);
@@ -71,7 +73,7 @@ static bool is_selected(const json_t *spec, const json_t *node)
             return false;
     }
     for (size_t i = 0; i < json_array_size(terms); i++)
-        if (term_holds(json_array_get(terms, i), labels, node))
+        if (term_matches(json_array_get(terms, i), labels, node))
             return true;
     return !terms;
 }
@@ -108,7 +110,7 @@ bool node_affinity_matches(const json_t *spec, const json_t *node)
             !tolerates(spec, apiserver_text(taint, "key"), apiserver_text(taint, "value"), effect))
             return false;
     }
-    if (json_is_true(apiserver_value(node, "spec.unschedulable")) && /* the taint comes later */
+    if (json_is_true(apiserver_value(node, "spec.unschedulable")) && /* its taint is added later */
         !tolerates(spec, "node.kubernetes.io/unschedulable", "", "NoSchedule"))
         return false;
     return is_selected(spec, node);

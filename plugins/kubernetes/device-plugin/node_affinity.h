@@ -1,8 +1,8 @@
 /*
- * node_affinity.h - may a pod run on a node, by what both say of each other? Pure.
+ * node_affinity.h - whether a pod's selectors and tolerations allow a node. No I/O.
  *
- * As the scheduler has it: labels that the pod selects, and taints that it has to tolerate. What else
- * a node has to have room for is the scheduler's.
+ * This follows the scheduler's rules for nodeSelector, required node affinity and taints. It does
+ * not check resources; see pod_requests.h.
  */
 #ifndef DIVVY_KUBERNETES_DEVICE_PLUGIN_NODE_AFFINITY_H
 #define DIVVY_KUBERNETES_DEVICE_PLUGIN_NODE_AFFINITY_H
@@ -10,10 +10,10 @@
 #include <jansson.h>
 #include <stdbool.h>
 
-/* `spec` is the pod's, or as much of it as node_affinity_extract has kept. */
+/* `spec` is the pod's spec, or the result of node_affinity_extract. */
 bool node_affinity_matches(const json_t *spec, const json_t *node);
 
-/* The parts of a pod's spec that count. New reference. */
+/* Returns the members of a pod's spec that node_affinity_matches uses. New reference. */
 json_t *node_affinity_extract(const json_t *spec);
 
 #endif

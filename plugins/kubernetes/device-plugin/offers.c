@@ -1,6 +1,6 @@
 /*
- * divvyd is told what the kubelet may give to a pod at any moment: that is not cut away, and what has
- * to go is asked for first.
+ * Reports to divvyd which devices the kubelet may allocate at any time. divvyd does not destroy
+ * those without first asking for their withdrawal.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -12,11 +12,11 @@
 #include "kubernetes/device-plugin/state.h"
 #include "base/parse/json_fields.h"
 
-#define COUNTS_MS "30000" /* without another word from here */
+#define VALID_MS "30000" /* how long an offer is valid unless renewed */
 #define AGAIN_US (10 * CLOCK_SECOND)
-#define ANSWER_US (20 * CLOCK_SECOND)
+#define RESPONSE_US (20 * CLOCK_SECOND)
 
-/* What leaves is offered until the kubelet and the scheduler know. */
+/* A leaving device stays offered until both the kubelet and the scheduler have dropped it. */
 static bool is_offered(const struct plugin *p, const struct device *x)
 {
     return x->resource[0] && !x->gone &&
@@ -26,7 +26,7 @@ static bool is_offered(const struct plugin *p, const struct device *x)
 
 static void add_warning(struct text *t, const struct plugin *p)
 {
-    const char *why = p->api ? p->numbers.trouble : "no access to the API server";
+    const char *why = p->api ? p->numbers.last_error : "no access to the API server";
     if (!why[0] || p->telling.basic)
         return;
     auto_json json_t *warning =
@@ -50,7 +50,7 @@ static void insert_sorted(json_t *names, const char *name)
         (void)json_array_insert_new(names, i, json_string(name)); /* skips invalid UTF-8 */
 }
 
-/* The one lease of a time-sliced device does not name its containers. */
+/* The single lease of a time-sliced device does not name its containers, so the offer does. */
 static void add_containers(struct text *t, const struct plugin *p)
 {
     char id[LEASE_ID_SIZE];
@@ -74,11 +74,12 @@ static char *offer(const struct plugin *p)
 {
     char id[DEVICE_ID_SIZE];
     AUTO(text) struct text t = TEXT_INIT;
-    text_add(&t, "{\"kind\":\"kubernetes\",\"for_ms\":" COUNTS_MS ",\"parts\":[");
+    text_add(&t, "{\"kind\":\"kubernetes\",\"for_ms\":" VALID_MS ",\"parts\":[");
     size_t begin = t.len;
     for (size_t i = 0; i < p->devices.count; i++) {
-        gpu_shares_parent_uuid(p->devices.list[i].id, id); /* a UUID of divvyd: nothing to escape */
-        if (!is_offered(p, &p->devices.list[i]) || strstr(t.buf, id)) /* a card has many shares */
+        /* a UUID from divvyd needs no escaping */
+        gpu_shares_parent_uuid(p->devices.list[i].id, id);
+        if (!is_offered(p, &p->devices.list[i]) || strstr(t.buf, id)) /* list a shared GPU once */
             continue;
         text_addf(&t, "%s\"%s\"", t.len > begin ? "," : "", id);
         if (p->devices.list[i].share)
@@ -91,14 +92,14 @@ static char *offer(const struct plugin *p)
     return text_take(&t);
 }
 
-static void told(void *arg, int code, const char *text)
+static void on_response(void *arg, int code, const char *text)
 {
     struct plugin *p = arg;
     struct offers_state *t = &p->telling;
     t->asking = NULL;
     if (code == 0) {
-        t->trouble[0] = '\0';
-        offers_send(p); /* it may be another one by now */
+        t->last_error[0] = '\0';
+        offers_send(p); /* the offer may have changed meanwhile */
         return;
     }
     if (code == -EREMOTEIO && !t->basic &&
@@ -107,9 +108,9 @@ static void told(void *arg, int code, const char *text)
         offers_send(p);
         return;
     }
-    if (log_once_is_new(t->trouble, sizeof t->trouble, text))
-        log_line(LOG_WARN, "divvyd is not told what Kubernetes may give out: %s", text);
-    free(take_ptr(t->offer)); /* with the next look at the cards */
+    if (log_once_is_new(t->last_error, sizeof t->last_error, text))
+        log_line(LOG_WARN, "cannot report the offered devices to divvyd: %s", text);
+    free(take_ptr(t->offer)); /* resend after the next inventory */
 }
 
 void offers_send(struct plugin *p)
@@ -124,7 +125,7 @@ void offers_send(struct plugin *p)
     t->offer = take_ptr(now);
     t->since_us = now_us;
     t->asking = divvyd_call_start(p->loop, p->settings.root, "POST", "/v1/offers", t->offer,
-                                  ANSWER_US, told, p);
+                                  RESPONSE_US, on_response, p);
 }
 
 void offers_stop(struct plugin *p)

@@ -1,3 +1,4 @@
+/* Watches unschedulable pods and requests slices for them, one at a time. */
 #include "kubernetes/device-plugin/pending_pods.h"
 
 #include <errno.h>
@@ -15,26 +16,28 @@
 #include "core/proto/gpu_json.h"
 #include "core/proto/layout_request.h"
 
-#define ANSWER_US (20 * CLOCK_SECOND)
+#define RESPONSE_US (20 * CLOCK_SECOND)
 #define AGAIN_US (30 * CLOCK_SECOND)
 #define EVENT_US (30 * CLOCK_MINUTE) /* events expire after an hour */
 #define SOON_US CLOCK_SECOND
-#define PROMISE_US CLOCK_MINUTE     /* a slice is kept so long for the pod that it was cut for */
-#define TAKEN_US (2 * CLOCK_SECOND) /* the pod has a node: by then divvyd knows who has the slice */
-#define COUNT_MAX 1000u             /* of a kind, for one pod */
-#define LEASE_SECONDS 300           /* a node that took a pod and went away is not waited for */
+#define RESERVATION_US CLOCK_MINUTE /* how long a new slice is reserved for its pod */
+#define TAKEN_US (2 * CLOCK_SECOND) /* once the pod is scheduled, for divvyd to learn the holder */
+#define COUNT_MAX 1000u             /* slices of one profile for one pod */
+#define LEASE_SECONDS 300           /* after this, another node may take over the pod */
 
 struct pod {
     char *uid, *name; /* name: "ml/train" */
     struct demand demand;
-    char *needs;    /* of a node; JSON text, which is far smaller than its tree */
+    char *needs;    /* its requirements of a node, as JSON text, which is far smaller than a tree */
     int64_t due_us; /* boot time */
-    bool ours;      /* this node cuts for it */
-    bool seen;      /* since the last whole list */
+    bool ours;      /* this node holds its Lease */
+    bool seen;      /* in the current list */
 };
 
-/* What was cut for one pod serves no other, though nobody has it yet. */
-struct promise {
+/*
+ * Slices created for a pod do not count as idle for other pods, although it has not got them yet.
+ */
+struct reservation {
     char *uid;
     struct demand demand;
     int64_t until_us; /* boot time */
@@ -45,15 +48,15 @@ struct pending_pods {
     struct apiserver_watch *watch;
     struct pod *pods;
     size_t count, alloc;
-    struct promise *promises;
-    size_t promise_count, promise_alloc;
+    struct reservation *reservations;
+    size_t reservation_count, reservation_alloc;
     struct timer timer;
     int64_t not_before_us; /* boot time */
-    int64_t put_off_us;    /* for so long the next time */
-    /* The one that is looked after. */
+    int64_t backoff_us;    /* the next back-off */
+    /* The pod being handled. */
     char *uid; /* NULL: none */
     char profile[PROFILE_NAME_SIZE];
-    char *layout; /* what it takes */
+    char *layout; /* the layout file to request */
     struct apiserver_call *leasing;
     struct divvyd_call *asking;
 };
@@ -76,7 +79,7 @@ static void plan_next(struct pending_pods *w)
                 next_us > w->not_before_us ? next_us : w->not_before_us);
 }
 
-static void look_again(struct pending_pods *w, int64_t span_us)
+static void retry_after(struct pending_pods *w, int64_t span_us)
 {
     struct pod *pod = find(w, w->uid);
     if (pod)
@@ -86,69 +89,69 @@ static void look_again(struct pending_pods *w, int64_t span_us)
     plan_next(w);
 }
 
-/* Whatever became of it: the pod is gone by the next time, or it is tried again. */
+/* Finishes with this pod for now. It is retried if it is still pending later. */
 static void end(struct pending_pods *w)
 {
-    look_again(w, AGAIN_US);
+    retry_after(w, AGAIN_US);
 }
 
-/* Something else comes first, and may be over in a moment. */
-static void put_off(struct pending_pods *w)
+/* Backs off while something that may soon end is in the way. */
+static void back_off(struct pending_pods *w)
 {
-    int64_t span_us = w->put_off_us;
-    w->put_off_us = span_us * 2 < AGAIN_US ? span_us * 2 : AGAIN_US;
+    int64_t span_us = w->backoff_us;
+    w->backoff_us = span_us * 2 < AGAIN_US ? span_us * 2 : AGAIN_US;
     w->not_before_us = clock_now().boot_us + SOON_US;
-    look_again(w, span_us);
+    retry_after(w, span_us);
 }
 
-/* ---- promises ---- */
+/* ---- reservations ---- */
 
-static struct promise *promise_of(const struct pending_pods *w, const char *uid)
+static struct reservation *reservation_of(const struct pending_pods *w, const char *uid)
 {
-    for (size_t i = 0; i < w->promise_count; i++)
-        if (strcmp(w->promises[i].uid, uid) == 0)
-            return &w->promises[i];
+    for (size_t i = 0; i < w->reservation_count; i++)
+        if (strcmp(w->reservations[i].uid, uid) == 0)
+            return &w->reservations[i];
     return NULL;
 }
 
-static void promise(struct pending_pods *w, const struct pod *pod)
+static void reservation(struct pending_pods *w, const struct pod *pod)
 {
-    struct promise *p = promise_of(w, pod->uid);
+    struct reservation *p = reservation_of(w, pod->uid);
     if (!p) {
-        ARRAY_ROOM(w->promises, w->promise_alloc, w->promise_count + 1);
-        p = &w->promises[w->promise_count++];
-        *p = (struct promise){ .uid = text_dup(pod->uid), .demand = pod->demand };
+        ARRAY_ROOM(w->reservations, w->reservation_alloc, w->reservation_count + 1);
+        p = &w->reservations[w->reservation_count++];
+        *p = (struct reservation){ .uid = text_dup(pod->uid), .demand = pod->demand };
     }
-    p->until_us = clock_now().boot_us + PROMISE_US;
+    p->until_us = clock_now().boot_us + RESERVATION_US;
 }
 
-/* The pod has a node, or is gone. */
-static void promise_ends(struct pending_pods *w, const struct pod *pod)
+/* Called when the pod is scheduled or deleted. */
+static void shorten_reservation(struct pending_pods *w, const struct pod *pod)
 {
-    struct promise *p = promise_of(w, pod->uid);
+    struct reservation *p = reservation_of(w, pod->uid);
     int64_t end_us = clock_now().boot_us + TAKEN_US;
     if (p && p->until_us > end_us)
         p->until_us = end_us;
 }
 
-static struct demand with_promises(struct pending_pods *w, const struct pod *pod)
+static struct demand with_reservations(struct pending_pods *w, const struct pod *pod)
 {
     struct demand all = pod->demand;
     int64_t now_us = clock_now().boot_us;
-    for (size_t i = w->promise_count; i > 0; i--) {
-        struct promise *p = &w->promises[i - 1];
+    for (size_t i = w->reservation_count; i > 0; i--) {
+        struct reservation *p = &w->reservations[i - 1];
         if (p->until_us > now_us) {
             if (strcmp(p->uid, pod->uid) != 0)
                 demand_merge(&all, &p->demand);
             continue;
         }
         free(p->uid);
-        *p = w->promises[--w->promise_count];
+        *p = w->reservations[--w->reservation_count];
     }
     return all;
 }
 
-/* ---- its Lease ---- */
+/* ---- the pod's Lease object ---- */
 
 static char *lease_path(const struct pending_pods *w, const char *uid)
 {
@@ -156,9 +159,9 @@ static char *lease_path(const struct pending_pods *w, const char *uid)
                     apiserver_namespace(w->plugin->api), uid[0] ? "/divvy-" : "", uid);
 }
 
-static void let_go(void *arg, int code, json_t *answer, const char *why)
+static void on_lease_deleted(void *arg, int code, json_t *answer, const char *why)
 {
-    (void)arg; /* it ends by itself, else */
+    (void)arg; /* an undeleted Lease expires */
     (void)code;
     (void)answer;
     (void)why;
@@ -167,7 +170,7 @@ static void let_go(void *arg, int code, json_t *answer, const char *why)
 static void delete_lease(const struct pending_pods *w, const char *uid)
 {
     auto_free char *path = lease_path(w, uid);
-    (void)apiserver_request(w->plugin->api, "DELETE", path, NULL, let_go, NULL);
+    (void)apiserver_request(w->plugin->api, "DELETE", path, NULL, on_lease_deleted, NULL);
 }
 
 static void release(struct pending_pods *w, struct pod *pod)
@@ -188,7 +191,7 @@ static json_t *lease_spec(const struct pending_pods *w)
                      LEASE_SECONDS, "renewTime", now);
 }
 
-/* It is ours, or has ended. */
+/* True if this node holds the Lease, or it has expired. */
 static bool may_take(const struct pending_pods *w, const json_t *lease)
 {
     struct tm tm = { .tm_year = 0 };
@@ -197,45 +200,46 @@ static bool may_take(const struct pending_pods *w, const json_t *lease)
     return ended || strcmp(apiserver_text(lease, "spec.holderIdentity"), w->plugin->node) == 0;
 }
 
-/* ---- a cut ---- */
+/* ---- creating a slice ---- */
 
 static bool needs_several(const struct demand *d)
 {
     return d->count > 1 || d->kinds[0].count > 1;
 }
 
-static void ordered(void *arg, int code, const char *text)
+static void on_layout_response(void *arg, int code, const char *text)
 {
     struct pending_pods *w = arg;
     struct pod *pod = find(w, w->uid);
     auto_json json_t *j = NULL;
     w->asking = NULL;
     if (code == 0)
-        (void)json_parse(text, strlen(text), "divvyd's answer", &j, NULL);
+        (void)json_parse(text, strlen(text), "divvyd's response", &j, NULL);
     const char *outcome = apiserver_text(j, "outcome"), *why = apiserver_text(j, "reason");
     bool taken = strcmp(outcome, "open") == 0 || strcmp(outcome, "done") == 0;
     if (pod && taken) {
-        promise(w, pod);
-        w->put_off_us = SOON_US;
+        reservation(w, pod);
+        w->backoff_us = SOON_US;
         w->not_before_us = clock_now().boot_us + SOON_US;
-        look_again(w, needs_several(&pod->demand) ? SOON_US : AGAIN_US);
+        retry_after(w, needs_several(&pod->demand) ? SOON_US : AGAIN_US);
         return;
     }
     if (pod)
-        release(w, pod);                         /* another node may */
-    bool later = code < 0 && code != -EREMOTEIO; /* another change is under way, or it is away */
-    if (pod && !(later && w->put_off_us < AGAIN_US))
-        log_line(LOG_NOTE, "no slice %s is cut for pod %s: %s", w->profile, pod->name,
+        release(w, pod); /* let another node try */
+    /* another change is in progress, or divvyd is down */
+    bool later = code < 0 && code != -EREMOTEIO;
+    if (pod && !(later && w->backoff_us < AGAIN_US))
+        log_line(LOG_NOTE, "cannot create a %s slice for pod %s: %s", w->profile, pod->name,
                  code < 0 ? text : why);
     if (later)
-        put_off(w);
+        back_off(w);
     else
         end(w);
 }
 
 static void read_lease(void *arg, int code, json_t *lease, const char *why);
 
-static void leased(void *arg, int code, json_t *lease, const char *why)
+static void on_lease_written(void *arg, int code, json_t *lease, const char *why)
 {
     struct pending_pods *w = arg;
     struct pod *pod = find(w, w->uid);
@@ -246,47 +250,50 @@ static void leased(void *arg, int code, json_t *lease, const char *why)
         return;
     }
     if (code < 0 && code != -EAGAIN && code != -ENOENT)
-        log_line(LOG_WARN, "no slices are cut for pods: %s", why);
+        log_line(LOG_WARN, "cannot create slices for pending pods: %s", why);
     bool ours =
         code == 0 && strcmp(apiserver_text(lease, "spec.holderIdentity"), w->plugin->node) == 0;
-    if (!pod && ours) /* it went meanwhile, and nobody else would delete it */
+    if (!pod && ours) /* the pod is gone, and no other node would delete the Lease */
         delete_lease(w, w->uid);
     if (!pod || !ours) {
         end(w);
         return;
     }
     pod->ours = true;
-    log_line(LOG_NOTE, "pod %s waits: a slice %s is cut for it", pod->name, w->profile);
+    log_line(LOG_NOTE, "pod %s is pending: creating a %s slice for it", pod->name, w->profile);
     struct layout_request o = {
         .text = w->layout, .of_pool = true, .pool = POOL_KUBERNETES, .agreed = true
     };
-    auto_json json_t *order = layout_request_to_json(&o);
-    auto_free char *text = json_dumps(order, JSON_COMPACT);
+    auto_json json_t *request = layout_request_to_json(&o);
+    auto_free char *text = json_dumps(request, JSON_COMPACT);
     w->asking = divvyd_call_start(w->plugin->loop, w->plugin->settings.root, "POST", "/v1/layout",
-                                  text, ANSWER_US, ordered, w);
+                                  text, RESPONSE_US, on_layout_response, w);
 }
 
-/* Its version goes along: of two that take it over only one succeeds. */
+/* The update includes the resourceVersion, so only one node can take over the Lease. */
 static void read_lease(void *arg, int code, json_t *lease, const char *why)
 {
     struct pending_pods *w = arg;
     auto_free char *path = lease_path(w, w->uid);
-    (void)why; /* it is gone again, and is tried again */
+    (void)why; /* deleted meanwhile: retried later */
     w->leasing = NULL;
     if (code < 0 || !may_take(w, lease)) {
         end(w);
         return;
     }
     json_put(lease, "spec", lease_spec(w));
-    w->leasing = apiserver_request(w->plugin->api, "PUT", path, lease, leased, w);
+    w->leasing = apiserver_request(w->plugin->api, "PUT", path, lease, on_lease_written, w);
 }
 
-/* A slice on a node that the pod cannot go to helps nobody, and keeps the others from making one. */
-static void told_node(void *arg, int code, json_t *node, const char *why)
+/*
+ * A slice on a node that the pod cannot use would be wasted, and would keep other nodes from
+ * creating one.
+ */
+static void on_node(void *arg, int code, json_t *node, const char *why)
 {
     struct pending_pods *w = arg;
     const struct pod *pod = find(w, w->uid);
-    (void)why; /* who may not read it decides without */
+    (void)why; /* if the node cannot be read, skip the check */
     w->leasing = NULL;
     auto_json json_t *needs = pod ? json_loads(pod->needs, 0, NULL) : NULL;
     if (!pod || (code == 0 && !(node_affinity_matches(needs, node) &&
@@ -298,7 +305,7 @@ static void told_node(void *arg, int code, json_t *node, const char *why)
     auto_json json_t *lease =
         json_pack("{s:s,s:s,s:{s:s},s:o}", "apiVersion", "coordination.k8s.io/v1", "kind", "Lease",
                   "metadata", "name", name, "spec", lease_spec(w));
-    w->leasing = apiserver_request(w->plugin->api, "POST", path, lease, leased, w);
+    w->leasing = apiserver_request(w->plugin->api, "POST", path, lease, on_lease_written, w);
 }
 
 /* The resource name and the replicas that a new slice of a profile would get. */
@@ -324,7 +331,7 @@ static struct demand in_slices(const struct plugin *p, struct demand d)
     return d;
 }
 
-static void looked(void *arg, int code, const char *text)
+static void on_inventory(void *arg, int code, const char *text)
 {
     struct pending_pods *w = arg;
     const struct pod *pod = find(w, w->uid);
@@ -336,12 +343,12 @@ static void looked(void *arg, int code, const char *text)
         end(w);
         return;
     }
-    if (code < 0 || json_parse(text, strlen(text), "divvyd's answer", &j, NULL) < 0 ||
+    if (code < 0 || json_parse(text, strlen(text), "divvyd's response", &j, NULL) < 0 ||
         inventory_from_json(j, &gpus, NULL) < 0) {
-        put_off(w);
+        back_off(w);
         return;
     }
-    const struct demand all = in_slices(w->plugin, with_promises(w, pod));
+    const struct demand all = in_slices(w->plugin, with_reservations(w, pod));
     const struct demand own = in_slices(w->plugin, pod->demand);
     const char *profile = demand_missing(&gpus, &all);
     if (!profile || !demand_has(&pod->demand, profile)) {
@@ -350,7 +357,7 @@ static void looked(void *arg, int code, const char *text)
     }
     if (!demand_may_fit(&gpus, &own) || !demand_layout(&gpus, &all, profile, &layout)) {
         if (demand_may_change(&gpus))
-            put_off(w);
+            back_off(w);
         else
             end(w);
         return;
@@ -358,10 +365,10 @@ static void looked(void *arg, int code, const char *text)
     text_fit(w->profile, sizeof w->profile, profile);
     w->layout = text_take(&layout);
     auto_free char *path = text_fmt("/api/v1/nodes/%s", w->plugin->node);
-    w->leasing = apiserver_request(w->plugin->api, "GET", path, NULL, told_node, w);
+    w->leasing = apiserver_request(w->plugin->api, "GET", path, NULL, on_node, w);
 }
 
-/* ---- requests that this node never meets ---- */
+/* ---- requests that this node cannot meet ---- */
 
 /* Explains the first profile that is not offered under the requested name; NULL: all are. */
 static char *explain_unoffered(const struct plugin *p, const struct demand *d)
@@ -401,7 +408,7 @@ static void event_sent(void *arg, int code, json_t *event, const char *why)
     if (failed)
         log_line(LOG_WARN, "cannot create an event: %s", why);
     w->not_before_us = clock_now().boot_us + SOON_US;
-    look_again(w, failed && code != -EACCES ? AGAIN_US : EVENT_US);
+    retry_after(w, failed && code != -EACCES ? AGAIN_US : EVENT_US);
 }
 
 static void send_event(struct pending_pods *w, const struct pod *pod, const char *message)
@@ -449,19 +456,19 @@ static void begin(void *arg)
     auto_free char *message = explain_unoffered(w->plugin, &first->demand);
     if (message)
         send_event(w, first, message);
-    else if (!w->plugin->settings.cut_after_us)
-        look_again(w, EVENT_US);
+    else if (!w->plugin->settings.create_after_us)
+        retry_after(w, EVENT_US);
     else
         w->asking = divvyd_call_start(w->plugin->loop, w->plugin->settings.root, "GET",
-                                      "/v1/inventory", NULL, ANSWER_US, looked, w);
+                                      "/v1/inventory", NULL, RESPONSE_US, on_inventory, w);
 }
 
-/* ---- who waits ---- */
+/* ---- the pod watch ---- */
 
 static void remove_pod(struct pending_pods *w, struct pod *pod)
 {
     release(w, pod);
-    promise_ends(w, pod);
+    shorten_reservation(w, pod);
     free(pod->uid);
     free(pod->name);
     free(pod->needs);
@@ -492,7 +499,7 @@ static struct pod *add_pod(struct pending_pods *w, const json_t *object,
         (struct pod){ .uid = text_dup(apiserver_text(object, "metadata.uid")), .demand = *demand };
     pod->name = text_fmt("%s/%s", apiserver_text(object, "metadata.namespace"),
                          apiserver_text(object, "metadata.name"));
-    pod->due_us = clock_now().boot_us + (unoffered ? 0 : w->plugin->settings.cut_after_us);
+    pod->due_us = clock_now().boot_us + (unoffered ? 0 : w->plugin->settings.create_after_us);
     plan_next(w);
     return pod;
 }
@@ -504,7 +511,7 @@ static void forget_unseen(struct pending_pods *w)
             remove_pod(w, &w->pods[i - 1]);
 }
 
-static void heard(void *arg, enum apiserver_event news, json_t *object)
+static void on_pod_event(void *arg, enum apiserver_event news, json_t *object)
 {
     struct pending_pods *w = arg;
     if (news == APISERVER_LIST_BEGIN) {
@@ -534,17 +541,17 @@ static void heard(void *arg, enum apiserver_event news, json_t *object)
     pod->needs = json_dumps(needs, JSON_COMPACT);
 }
 
-/* ---- its life ---- */
+/* ---- life cycle ---- */
 
 struct pending_pods *pending_pods_new(struct plugin *p)
 {
     struct pending_pods *w = mem_new(sizeof *w);
     *w = (struct pending_pods){ .plugin = p,
                                 .timer = { .due = begin, .arg = w },
-                                .put_off_us = SOON_US };
+                                .backoff_us = SOON_US };
     w->watch = apiserver_watch_start_matching(
         p->api, "/api/v1/pods?fieldSelector=spec.nodeName%3D,status.phase%3DPending", DEMAND_PREFIX,
-        heard, w);
+        on_pod_event, w);
     return w;
 }
 
@@ -557,12 +564,12 @@ void pending_pods_free(struct pending_pods *w)
     apiserver_cancel(w->leasing);
     divvyd_call_cancel(w->asking);
     while (w->count) {
-        w->pods[0].ours = false; /* the slice is still cut */
+        w->pods[0].ours = false; /* keep the Lease: the slice is still being created */
         remove_pod(w, &w->pods[0]);
     }
-    for (size_t i = 0; i < w->promise_count; i++)
-        free(w->promises[i].uid);
-    free(w->promises);
+    for (size_t i = 0; i < w->reservation_count; i++)
+        free(w->reservations[i].uid);
+    free(w->reservations);
     free(w->pods);
     free(w->uid);
     free(w->layout);

@@ -1,11 +1,11 @@
 /*
- * pending_pods.h - pods that no node has a slice for get one cut.
+ * pending_pods.h - creates slices on demand for pods that no node can run.
  *
- * Where it is switched on, a pod that has waited for a slice for so long gets it from the first node
- * that has room and that it may go to: idle slices of other kinds may go for it. A Lease object of
- * the pod's uid says which node it is, so that only one cuts. The scheduler then finds the slice as it
- * finds any other. Of several slices that a pod needs, and for several pods, one is cut after the
- * other; what was cut for one of them is left to it.
+ * With --cut-after, a pod that has been unschedulable for that long gets its slice from the first
+ * eligible node that has room. Idle slices of other profiles may be destroyed for it. A Lease
+ * object named after the pod's UID elects that node, so that only one acts. The scheduler then
+ * finds the slice like any other. Slices are created one at a time, and a slice created for one pod
+ * is not counted or destroyed for another.
  *
  * No slice is created that the node would not offer under the requested name, as with strategy
  * single. The pod gets an event that says so; its name is fixed, so all nodes together create one.
@@ -17,7 +17,7 @@ struct plugin;
 struct pending_pods;
 
 struct pending_pods *pending_pods_new(struct plugin *p);
-/* NULL is fine. */
+/* Accepts NULL. */
 void pending_pods_free(struct pending_pods *w);
 
 #endif

@@ -1,3 +1,4 @@
+/* The plugin's life cycle, and the dispatch of the kubelet's requests. */
 #include "kubernetes/device-plugin/plugin.h"
 
 #include <errno.h>
@@ -13,25 +14,26 @@
 #include "kubernetes/device-plugin/state.h"
 #include "base/parse/json_fields.h"
 
-#define NAMED_US (CLOCK_SECOND / 10) /* after Allocate the kubelet knows soon whose device it is */
+/* after Allocate, for the kubelet to record the device's pod */
+#define NAMED_US (CLOCK_SECOND / 10)
 
-/* ---- the kubelet asks ---- */
+/* ---- kubelet requests ---- */
 
 void plugin_handle_request(void *arg, struct grpc_call *c, const char *name, const void *message,
                            size_t len)
 {
     struct plugin *p = arg;
     struct err e = ERR_INIT;
-    AUTO(text) struct text answer = TEXT_INIT;
+    AUTO(text) struct text response = TEXT_INIT;
     char **ids = NULL;
     int r = 0;
     if (strcmp(name, "Allocate") == 0) {
         auto_json json_t *cdi = device_nodes_load(&p->settings);
         r = message_allocate(message, len, &p->devices, &p->settings, cdi, clock_now().boot_us,
-                             &answer, &e);
+                             &response, &e);
         reconcile_schedule(p, NAMED_US);
     } else if (strcmp(name, "GetPreferredAllocation") == 0) {
-        r = message_preferred(message, len, &p->devices, &p->settings, &answer, &e);
+        r = message_preferred(message, len, &p->devices, &p->settings, &response, &e);
     } else if (strcmp(name, "PreStartContainer") == 0) {
         r = message_prestart_ids(message, len, &ids, &e);
         if (r == 0) {
@@ -39,18 +41,18 @@ void plugin_handle_request(void *arg, struct grpc_call *c, const char *name, con
             return;
         }
     } else {
-        grpc_fail(c, GRPC_UNIMPLEMENTED, "there is no such call");
+        grpc_fail(c, GRPC_UNIMPLEMENTED, "unknown method");
         return;
     }
     if (r < 0)
         grpc_fail(c, GRPC_INVALID, e.text);
     else
-        grpc_respond(c, answer.buf, answer.len);
+        grpc_respond(c, response.buf, response.len);
 }
 
-/* ---- its folder ---- */
+/* ---- life cycle ---- */
 
-static void look_at_dir(void *arg)
+static void check_dir(void *arg)
 {
     struct plugin *p = arg;
     p->lost = !dir_is_at(p->lock, p->sockets);
@@ -58,11 +60,12 @@ static void look_at_dir(void *arg)
         endpoint_check_registration(p->endpoints[i]);
 }
 
-static int take_dir(struct plugin *p, struct err *e)
+static int lock_dir(struct plugin *p, struct err *e)
 {
     p->lock = open(p->sockets, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (p->lock < 0)
-        return err_sys(e, "no kubelet has its folder at %s (--kubelet names another)", p->sockets);
+        return err_sys(e, "cannot open the kubelet's directory %s (set it with --kubelet)",
+                       p->sockets);
     if (flock(p->lock, LOCK_EX | LOCK_NB) < 0)
         return err_set(e, -EBUSY, "another divvy-device-plugin serves the kubelet at %s",
                        p->settings.kubelet);
@@ -70,19 +73,18 @@ static int take_dir(struct plugin *p, struct err *e)
     return 0;
 }
 
-/* A pod has its service account, a service its kubeconfig; without both the rest works. */
+/* Uses the pod's service account or a kubeconfig. Most features work without either. */
 static int find_server(struct plugin *p, struct err *e)
 {
-    const struct apiserver_config place = { .kubeconfig = p->settings.kubeconfig,
-                                            .url = p->settings.server };
+    const struct apiserver_config config = { .kubeconfig = p->settings.kubeconfig,
+                                             .url = p->settings.server };
     int r = node_name(p->settings.node, &p->node, e);
     if (r == 0)
-        r = apiserver_open(p->loop, &place, &p->api, e);
-    if (r != -ENOENT || place.kubeconfig || place.url)
+        r = apiserver_open(p->loop, &config, &p->api, e);
+    if (r != -ENOENT || config.kubeconfig || config.url)
         return r;
-    if (p->settings.layouts || p->settings.cut_after_us)
-        return err_set(e, -EINVAL,
-                       "%s needs access to the API server; name a file for it with --kubeconfig",
+    if (p->settings.layouts || p->settings.create_after_us)
+        return err_set(e, -EINVAL, "%s needs access to the API server; use --kubeconfig",
                        p->settings.layouts ? "--mig-config-file" : "--cut-after");
     return 0;
 }
@@ -90,7 +92,7 @@ static int find_server(struct plugin *p, struct err *e)
 static void watch_pending_pods(struct plugin *p)
 {
     pending_pods_free(take_ptr(p->waiting));
-    if (p->api && (p->settings.cut_after_us || p->settings.strategy == STRATEGY_SINGLE))
+    if (p->api && (p->settings.create_after_us || p->settings.strategy == STRATEGY_SINGLE))
         p->waiting = pending_pods_new(p);
 }
 
@@ -98,12 +100,12 @@ int plugin_open(struct loop *l, struct settings *take, struct plugin **ret, stru
 {
     struct plugin *p = mem_new(sizeof *p);
     *p = (struct plugin){
-        .loop = l, .settings = *take, .lock = -1, .dir = { .changed = look_at_dir, .arg = p }
+        .loop = l, .settings = *take, .lock = -1, .dir = { .changed = check_dir, .arg = p }
     };
     *take = (struct settings)SETTINGS_INIT;
     p->sockets = kubelet_device_plugin_dir(p->settings.kubelet, KUBELET_DEVICE_PLUGINS);
     p->pod_socket = text_fmt("%s/pod-resources/kubelet.sock", p->settings.kubelet);
-    int r = take_dir(p, e);
+    int r = lock_dir(p, e);
     if (r == 0)
         r = find_server(p, e);
     if (r < 0) {
@@ -125,8 +127,8 @@ int plugin_open(struct loop *l, struct settings *take, struct plugin **ret, stru
 void plugin_set_settings(struct plugin *p, struct settings *take)
 {
     char *kubelet = p->settings.kubelet, *root = p->settings.root;
-    bool changed =
-        take->strategy != p->settings.strategy || take->cut_after_us != p->settings.cut_after_us;
+    bool changed = take->strategy != p->settings.strategy ||
+                   take->create_after_us != p->settings.create_after_us;
     free(take->kubelet);
     free(take->root);
     p->settings.kubelet = p->settings.root = NULL;
@@ -163,7 +165,8 @@ void plugin_close(struct plugin *p)
 {
     if (!p)
         return;
-    for (size_t i = 0; i < p->endpoint_count; i++) /* first: containers that wait are told */
+    /* first, to cancel pending PreStartContainer calls */
+    for (size_t i = 0; i < p->endpoint_count; i++)
         endpoint_free(p->endpoints[i]);
     device_sync_stop(p);
     reconcile_stop(p);

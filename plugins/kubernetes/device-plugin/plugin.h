@@ -1,21 +1,20 @@
 /*
- * plugin.h - the device plugin as a whole: divvyd on one side, the kubelet on the other.
+ * plugin.h - the device plugin, which connects divvyd and the kubelet.
  *
- * divvyd cuts, the plugin lists and answers, the kubelet hands out. Eight things go on
- * beside each other in one loop:
+ * divvyd creates slices, the plugin lists them, and the kubelet allocates them to pods. Eight parts
+ * share one event loop:
  *
- *     device_sync.c   what divvyd says of the cards becomes the lists that the kubelet has
- *     allocatable.c what the scheduler believes of this node is kept true, so that no pod is lost
- *     mig_config_label.c   a label of the node says what its cards are cut into
- *     node_labeller.c the labels of the node say what its cards are
- *     pending_pods.c a slice is cut for pods that wait for one
- *     offers.c    divvyd is told what may be given out
- *     reconcile.c  the kubelet's pods and divvyd's leases are compared, and the next step taken
- *     plugin.c  the kubelet asks, and is answered from memory
+ *     device_sync.c              turns divvyd's inventory into the kubelet's device lists
+ *     allocatable.c              keeps the scheduler's counts current, so that no pod is rejected
+ *     labels/mig_config_label.c  applies the layout that a node label selects
+ *     labels/node_labeller.c     writes node labels that describe the GPUs
+ *     pending_pods.c             creates slices for pending pods
+ *     offers.c                   reports the offered devices to divvyd
+ *     reconcile.c                reconciles divvyd's leases with the kubelet's pods
+ *     plugin.c                   responds to the kubelet from in-memory state
  *
- * The API server is asked by a program of its own (apiserver_helper.h).
- *
- * Nothing is kept on disk: pods, leases and cards are known to others, who outlive it.
+ * Requests to the API server go through a helper process (transport/apiserver_helper.h). The plugin
+ * keeps nothing on disk: the kubelet has the pods, and divvyd the leases and GPUs.
  */
 #ifndef DIVVY_KUBERNETES_DEVICE_PLUGIN_PLUGIN_H
 #define DIVVY_KUBERNETES_DEVICE_PLUGIN_PLUGIN_H
@@ -26,26 +25,26 @@
 struct plugin;
 
 /*
- * Begins to serve the kubelet that `take` names; takes the settings. -ENOENT: there is no kubelet;
- * -EBUSY: another one of these programs serves it.
+ * Starts serving the kubelet named in the settings, and takes them. -ENOENT: there is no kubelet.
+ * -EBUSY: another device plugin or DRA driver of Divvy already serves it.
  */
 int plugin_open(struct loop *l, struct settings *take, struct plugin **ret, struct err *e);
 
-/* Other settings from now on; takes them. Folders stay as they were. */
+/* Replaces the settings, and takes them. The kubelet's and Divvy's directories do not change. */
 void plugin_set_settings(struct plugin *p, struct settings *take);
 
-/* The kubelet's folder went away: nothing more can come. */
+/* True if the kubelet's directory was removed, so that no request can arrive. */
 bool plugin_is_lost(const struct plugin *p);
 
 /*
- * It is about to end: its devices leave as slices do that go. Else the scheduler would send pods here for
- * up to 10 s more, and a kubelet without a plugin rejects them for good.
+ * Begins the shutdown by withdrawing all devices (allocatable.h). Otherwise the scheduler would
+ * send pods for up to 10 s more, and a kubelet without a plugin rejects them permanently.
  */
 void plugin_retire(struct plugin *p);
-/* The scheduler, the kubelet and divvyd know. */
+/* True once the scheduler, the kubelet and divvyd have been notified. */
 bool plugin_is_retired(const struct plugin *p);
 
-/* Pods run on; new ones wait until the next one begins. NULL is fine. */
+/* Running pods are unaffected; new ones wait for the next plugin. Accepts NULL. */
 void plugin_close(struct plugin *p);
 
 #endif

@@ -1,3 +1,4 @@
+/* Sums a pod's resource requests. */
 #include "kubernetes/device-plugin/pod_requests.h"
 
 #include <stdlib.h>
@@ -38,7 +39,7 @@ static void add(json_t *sum, json_t *amounts)
     }
 }
 
-/* A limit stands for a request that is left out. */
+/* A missing request defaults to the limit. */
 static void add_container(json_t *sum, const json_t *container)
 {
     auto_json json_t *amounts = json_object();

@@ -1,9 +1,9 @@
 /*
- * pod_requests.h - what a pod requests, counted as the scheduler counts it. Pure.
+ * pod_requests.h - a pod's resource requests, counted as the scheduler counts them. No I/O.
  *
  * Containers and sidecars (init containers with restartPolicy Always) add up. Every other init
- * container runs beside the sidecars declared before it only. The largest of these sums counts,
- * unless the pod has its own request; the pod's overhead is added.
+ * container runs together with only the sidecars declared before it. The largest of these sums
+ * counts, unless the pod has its own request; the pod's overhead is added.
  */
 #ifndef DIVVY_KUBERNETES_DEVICE_PLUGIN_POD_REQUESTS_H
 #define DIVVY_KUBERNETES_DEVICE_PLUGIN_POD_REQUESTS_H

@@ -1,3 +1,4 @@
+/* Compares the kubelet's pods with divvyd's leases. */
 #include "kubernetes/device-plugin/pods.h"
 
 #include <errno.h>
@@ -53,10 +54,10 @@ static void add_container(struct pods *p, const Kubelet__Pod *pod, const Kubelet
 
 int pods_read(const void *message, size_t len, int64_t asked_us, struct pods *ret, struct err *e)
 {
-    struct pods p = { .asked_us = asked_us };
+    struct pods p = { .listed_us = asked_us };
     Kubelet__PodList *list = kubelet__pod_list__unpack(NULL, len, message);
     if (!list)
-        return err_set(e, -EPROTO, "the kubelet's list of pods cannot be read");
+        return err_set(e, -EPROTO, "the kubelet's pod list is malformed");
     for (size_t i = 0; i < list->n_pods; i++)
         for (size_t k = 0; k < list->pods[i]->n_containers; k++)
             add_container(&p, list->pods[i], list->pods[i]->containers[k]);
@@ -88,7 +89,7 @@ bool pod_lease_is_of(const struct pod_lease *l, const char *device)
     return strncmp(l->id, device, len) == 0 && l->id[len] == '/';
 }
 
-/* Others of that kind, as one that a person made, are none of ours. */
+/* Skips Kubernetes leases that this plugin did not create, such as manual ones. */
 static void read_lease(struct pod_leases *l, const json_t *lease)
 {
     const char *id = apiserver_text(lease, "holder.id");
@@ -117,7 +118,7 @@ int pod_leases_read(const char *json, struct pod_leases *ret, struct err *e)
     return 0;
 }
 
-/* ---- what follows ---- */
+/* ---- reconciliation ---- */
 
 static const struct pod_lease *lease_for(const struct pod_leases *l, const struct pod_device *p)
 {
@@ -142,7 +143,7 @@ static bool has_pod(const struct pods *p, const struct pod_lease *l)
     char id[LEASE_ID_SIZE];
     for (size_t i = 0; i < p->count; i++) {
         if (!pod_lease_is_of(l, p->list[i].id))
-            continue; /* most */
+            continue; /* the common case, checked cheaply */
         pod_lease_id(&p->list[i], id);
         if (strcmp(l->id, id) == 0)
             return true;
@@ -161,16 +162,16 @@ static const struct device *device_of(const struct devices *d, const struct pod_
 bool pods_need_inventory_refresh(const struct pods *p, const struct pod_leases *l,
                                  const struct devices *d)
 {
-    for (size_t i = 0; p->asked_us && i < l->count; i++)
-        if (!has_pod(p, &l->list[i]) && d->taken_us <= p->asked_us)
+    for (size_t i = 0; p->listed_us && i < l->count; i++)
+        if (!has_pod(p, &l->list[i]) && d->taken_us <= p->listed_us)
             return true;
     return false;
 }
 
-static bool is_over(const struct pods *p, const struct devices *d, const struct pod_lease *l)
+static bool can_release(const struct pods *p, const struct devices *d, const struct pod_lease *l)
 {
     const struct device *x = device_of(d, l);
-    return !has_pod(p, l) && d->taken_us > p->asked_us && !(x && x->user);
+    return !has_pod(p, l) && d->taken_us > p->listed_us && !(x && x->user);
 }
 
 /* The replicas of a device have one lease, which is requested once. */
@@ -186,10 +187,11 @@ struct pod_next pods_next_step(const struct pods *p, struct pod_leases *l, const
                                size_t *at)
 {
     struct pod_next next = { .step = POD_DONE };
-    if (!p->asked_us)
+    if (!p->listed_us)
         return next;
-    for (size_t i = l->count; i > 0; i--) /* first what is over: the next pod may wait for it */
-        if (is_over(p, d, &l->list[i - 1])) {
+    /* release first: another pod may be waiting for the device */
+    for (size_t i = l->count; i > 0; i--)
+        if (can_release(p, d, &l->list[i - 1])) {
             next.step = POD_RELEASE;
             next.lease = l->list[i - 1];
             l->list[i - 1] = l->list[--l->count];
@@ -217,17 +219,17 @@ bool pods_may_start(const struct pods *p, const struct pod_leases *l, const stru
     const struct pod_lease *lease = holder ? lease_for(l, holder) : NULL;
     int r = 0;
     if (!d->taken_us)
-        r = err_set(ret_why, -EAGAIN, "divvyd has not told of the cards yet");
+        r = err_set(ret_why, -EAGAIN, "divvyd has not reported the GPUs yet");
     else if (!x || x->gone)
-        r = err_set(ret_why, -EAGAIN, "%s is gone, or does not answer", id);
-    else if (p->asked_us < since_us)
-        r = err_set(ret_why, -EAGAIN, "the kubelet has not told which pod has %s", x->address);
+        r = err_set(ret_why, -EAGAIN, "%s is gone or does not respond", id);
+    else if (p->listed_us < since_us)
+        r = err_set(ret_why, -EAGAIN, "the kubelet has not reported which pod has %s", x->address);
     else if (d->taken_us < since_us)
-        r = err_set(ret_why, -EAGAIN, "the driver does not answer for %s", x->address);
+        r = err_set(ret_why, -EAGAIN, "the NVIDIA driver does not respond for %s", x->address);
     else if (x->user && !x->replicas)
         r = err_set(ret_why, -EAGAIN, "process %" PRIu32 " still uses %s", x->user, x->address);
-    else if (holder && !(lease && lease->held)) /* no holder: no checkpoint to read */
-        r = err_set(ret_why, -EAGAIN, "divvyd has not given %s to this pod yet", x->address);
+    else if (holder && !(lease && lease->held)) /* no holder: the checkpoint was unreadable */
+        r = err_set(ret_why, -EAGAIN, "divvyd has not leased %s to this pod yet", x->address);
     else if (cdi && !strstr(cdi, x->share ? x->gpu : x->id))
         r = err_set(ret_why, -EAGAIN, "the CDI file does not describe %s yet", x->address);
     return r == 0;

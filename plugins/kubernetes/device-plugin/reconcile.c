@@ -1,6 +1,8 @@
 /*
- * The kubelet's pods and divvyd's leases are compared, and the next steps taken: a round. It asks
- * for the pods, the leases, and if need be for a look at the cards; then each step is a request.
+ * Reconciles divvyd's leases with the kubelet's pods.
+ *
+ * Each round fetches the pods, the leases and, if needed, a fresh inventory. It then makes one
+ * request to divvyd per step.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -24,14 +26,14 @@
 #define IDLE_US (30 * CLOCK_SECOND)
 #define CDI_MAX (8u * 1024u * 1024u)
 
-static void ask(struct plugin *p, const char *method, const char *path, const char *json,
-                divvyd_response_fn *told)
+static void call_divvyd(struct plugin *p, const char *method, const char *path, const char *json,
+                        divvyd_response_fn *callback)
 {
     p->asking =
-        divvyd_call_start(p->loop, p->settings.root, method, path, json, DIVVYD_US, told, p);
+        divvyd_call_start(p->loop, p->settings.root, method, path, json, DIVVYD_US, callback, p);
 }
 
-/* ---- containers that wait ---- */
+/* ---- pending PreStartContainer calls ---- */
 
 static void start_free(struct prestart_call *s)
 {
@@ -46,16 +48,16 @@ static void start_free(struct prestart_call *s)
     free(s);
 }
 
-static void start_gone(void *arg)
+static void on_start_cancelled(void *arg)
 {
     start_free(arg);
 }
 
-static void start_late(void *arg)
+static void on_start_timeout(void *arg)
 {
     struct prestart_call *s = arg;
     log_line(LOG_WARN, "a container cannot start yet: %s", s->why);
-    grpc_fail(s->call, GRPC_UNAVAILABLE, s->why); /* the kubelet asks again */
+    grpc_fail(s->call, GRPC_UNAVAILABLE, s->why); /* the kubelet retries */
     start_free(s);
 }
 
@@ -66,11 +68,11 @@ void reconcile_add_prestart(struct plugin *p, struct grpc_call *call, char **ids
                                  .call = call,
                                  .ids = ids,
                                  .since_us = clock_now().boot_us,
-                                 .late = { .due = start_late, .arg = s },
+                                 .late = { .due = on_start_timeout, .arg = s },
                                  .next = p->starts };
-    text_fit(s->why, sizeof s->why, "the kubelet or divvyd does not answer");
+    text_fit(s->why, sizeof s->why, "the kubelet or divvyd does not respond");
     p->starts = s;
-    grpc_on_cancel(call, start_gone, s);
+    grpc_on_cancel(call, on_start_cancelled, s);
     loop_after(p->loop, &s->late, START_US);
     reconcile_schedule(p, 0);
 }
@@ -93,7 +95,7 @@ static void start_all(struct plugin *p)
 {
     auto_free char *path = text_fmt("%s" CDI_FILE, p->settings.root);
     auto_free char *cdi = NULL;
-    if (p->starts) /* without that file another one describes them, and nobody here knows */
+    if (p->starts) /* without this file, another one describes the devices and cannot be checked */
         (void)file_read(AT_FDCWD, path, CDI_MAX, &cdi, NULL, NULL);
     for (struct prestart_call *s = p->starts, *next; s; s = next) {
         next = s->next;
@@ -119,7 +121,7 @@ static void end(struct plugin *p)
     p->again = false;
 }
 
-static void learned_leases(void *arg, int code, const char *text)
+static void on_final_leases(void *arg, int code, const char *text)
 {
     struct plugin *p = arg;
     struct pod_leases leases;
@@ -141,7 +143,7 @@ static void stepped(void *arg, int code, const char *text)
     p->asking = NULL;
     if (code < 0 && p->step_device[0]) {
         if (log_once_is_new(p->refusal, sizeof p->refusal, text))
-            log_line(LOG_WARN, "%s is not leased: %s", p->step_device, text);
+            log_line(LOG_WARN, "cannot lease %s: %s", p->step_device, text);
         text_fit(p->refused_device, sizeof p->refused_device, p->step_device);
     } else if (strcmp(p->refused_device, p->step_device) == 0) {
         p->refused_device[0] = p->refusal[0] = '\0';
@@ -149,7 +151,7 @@ static void stepped(void *arg, int code, const char *text)
     step(p);
 }
 
-/* Names of Kubernetes have letters, digits, '-' and '.'; anything else would be no JSON. */
+/* Replaces characters that would need a JSON escape. Kubernetes names have none. */
 static char *plain(const char *text)
 {
     char *copy = text_dup(text);
@@ -170,8 +172,8 @@ static void lease(struct plugin *p, const struct pod_device *holder, const struc
                                     "\"%s\"},\"part\":\"%s\"}",
                                     plain_id, plain_name, device->address);
     text_fit(p->step_device, sizeof p->step_device, device->id);
-    log_line(LOG_INFO, "%s is for pod %s", device->address, whole);
-    ask(p, "POST", "/v1/leases", json, stepped);
+    log_line(LOG_INFO, "leasing %s to pod %s", device->address, whole);
+    call_divvyd(p, "POST", "/v1/leases", json, stepped);
 }
 
 static void step(struct plugin *p)
@@ -182,34 +184,34 @@ static void step(struct plugin *p)
         lease(p, next.holder, next.device);
     } else if (next.step == POD_RELEASE) {
         auto_free char *path = text_fmt("/v1/leases/%" PRIu64, next.lease.number);
-        log_line(LOG_INFO, "%s is given back", next.lease.id);
-        ask(p, "DELETE", path, NULL, stepped);
+        log_line(LOG_INFO, "releasing the lease of %s", next.lease.id);
+        call_divvyd(p, "DELETE", path, NULL, stepped);
     } else if (p->stepped) {
-        ask(p, "GET", "/v1/leases", NULL, learned_leases);
+        call_divvyd(p, "GET", "/v1/leases", NULL, on_final_leases);
     } else {
         end(p);
     }
     p->stepped = p->stepped || next.step != POD_DONE;
 }
 
-/* ---- what is asked before ---- */
+/* ---- fetching pods, leases and inventory ---- */
 
-static void looked(void *arg, int code, const char *text)
+static void on_inventory(void *arg, int code, const char *text)
 {
     struct plugin *p = arg;
     p->asking = NULL;
     if (code == 0)
-        (void)device_sync_update(p, text); /* the log says what was wrong */
+        (void)device_sync_update(p, text); /* it logs a failure */
     step(p);
 }
 
-static void told_leases(void *arg, int code, const char *text)
+static void on_leases(void *arg, int code, const char *text)
 {
     struct plugin *p = arg;
     struct pod_leases leases;
     p->asking = NULL;
     if (code < 0 || pod_leases_read(text, &leases, NULL) < 0) {
-        end(p); /* device_sync.c tells that divvyd does not answer */
+        end(p); /* the inventory watch logs divvyd's outages */
         return;
     }
     pod_leases_done(&p->leases);
@@ -217,22 +219,22 @@ static void told_leases(void *arg, int code, const char *text)
     p->at = 0;
     p->stepped = false;
     if (pods_need_inventory_refresh(&p->pods, &p->leases, &p->devices) || p->starts)
-        ask(p, "GET", "/v1/inventory?fresh=true", NULL, looked);
+        call_divvyd(p, "GET", "/v1/inventory?fresh=true", NULL, on_inventory);
     else
         step(p);
 }
 
-static void told_pods(void *arg, enum grpc_status status, const char *text, const void *message,
-                      size_t len)
+static void on_pods(void *arg, enum grpc_status status, const char *text, const void *message,
+                    size_t len)
 {
     struct plugin *p = arg;
     struct err e = ERR_INIT;
     struct pods pods;
     p->listing = NULL;
-    if (status != GRPC_OK || pods_read(message, len, p->asked_us, &pods, &e) < 0) {
+    if (status != GRPC_OK || pods_read(message, len, p->requested_us, &pods, &e) < 0) {
         const char *why = e.code ? e.text : text;
         if (strncmp(p->silence, why, sizeof p->silence - 1) != 0)
-            log_line(LOG_WARN, "the kubelet does not say which pods have devices: %s", why);
+            log_line(LOG_WARN, "cannot get the kubelet's list of pod resources: %s", why);
         text_fit(p->silence, sizeof p->silence, why);
         end(p);
         return;
@@ -243,7 +245,7 @@ static void told_pods(void *arg, enum grpc_status status, const char *text, cons
     p->pods = pods;
     devices_prune(&p->devices, &p->pods);
     device_sync_publish(p);
-    ask(p, "GET", "/v1/leases", NULL, told_leases);
+    call_divvyd(p, "GET", "/v1/leases", NULL, on_leases);
 }
 
 static void begin(void *arg)
@@ -251,20 +253,20 @@ static void begin(void *arg)
     struct plugin *p = arg;
     struct err e = ERR_INIT;
     p->running = true;
-    p->asked_us = clock_now().boot_us;
+    p->requested_us = clock_now().boot_us;
     kubelet_checkpoint_read(p->unlisted);
     const struct grpc_request r = { .socket = p->pod_socket,
                                     .path = "/v1.PodResourcesLister/List",
                                     .message = "",
                                     .timeout_us = KUBELET_US };
-    if (grpc_client_call_start(p->loop, &r, told_pods, p, &p->listing, &e) >= 0)
+    if (grpc_client_call_start(p->loop, &r, on_pods, p, &p->listing, &e) >= 0)
         return;
     if (log_once_is_new(p->silence, sizeof p->silence, e.text))
         log_line(LOG_WARN,
                  "cannot reach %s, so no container gets a GPU; if the kubelet runs with "
                  "--root-dir, pass that directory as --kubelet",
                  p->pod_socket);
-    end(p); /* the kubelet is away; it has all pods when it comes back */
+    end(p); /* the kubelet is down; it keeps its pods across a restart */
 }
 
 void reconcile_schedule(struct plugin *p, int64_t span_us)

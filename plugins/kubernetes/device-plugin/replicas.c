@@ -1,3 +1,4 @@
+/* Resource names and device IDs for time-slicing. */
 #include "kubernetes/device-plugin/replicas.h"
 
 #include <stdlib.h>

@@ -1,3 +1,4 @@
+/* The table of settings, and the parsers of their values. */
 #include "kubernetes/device-plugin/settings.h"
 
 #include <errno.h>
@@ -21,10 +22,10 @@ typedef int take_fn(struct settings *s, const struct setting *what, const char *
                     struct err *e);
 
 struct setting {
-    const char *option, *variable, *key; /* NULL: it has none there */
+    const char *option, *variable, *key; /* NULL: not available in that form */
     take_fn *take;
     const char *arg, *doc; /* for --help */
-    const char *instead;   /* of what is ignored */
+    const char *instead;   /* why an ignored setting has no effect */
 };
 
 /* ---- values ---- */
@@ -58,8 +59,8 @@ static int take_lists(struct settings *s, const struct setting *what, const char
             i++;
         if (i == count)
             return err_set(e, -EINVAL,
-                           "%s: '%.64s' is not one of cdi-cri, cdi-annotations, envvar and "
-                           "volume-mounts, or several with commas",
+                           "%s: '%.64s' is not cdi-cri, cdi-annotations, envvar, volume-mounts or "
+                           "a comma-separated list of them",
                            what->option, value);
         lists |= words[i].list;
         p += len + strspn(p + len, ", ");
@@ -133,11 +134,11 @@ static int take_wait(struct settings *s, const struct setting *what, const char 
     if (errno || end == value || *end || seconds < 0 || seconds > 86400)
         return err_set(e, -EINVAL, "%s: '%.64s' is not a number of seconds up to 86400",
                        what->option, value);
-    s->cut_after_us = seconds * CLOCK_SECOND;
+    s->create_after_us = seconds * CLOCK_SECOND;
     return 0;
 }
 
-/* The last one that is said counts. */
+/* Of --kubeconfig and --api-server, the last one counts. */
 static int take_kubeconfig(struct settings *s, const struct setting *what, const char *value,
                            struct err *e)
 {
@@ -164,7 +165,7 @@ static int take_share(struct settings *s, const struct setting *what, const char
     uint64_t bytes = 0;
     int r = text_parse_size(value, what->option, &bytes, e);
     if (r == 0 && (bytes < SHARE_LEAST || bytes % SHARE_STEP))
-        r = err_set(e, -EINVAL, "%s: '%.64s' is not at least 256M, in whole megabytes",
+        r = err_set(e, -EINVAL, "%s: '%.64s' must be at least 256M, in whole megabytes",
                     what->option, value);
     if (r == 0)
         s->share_bytes = bytes;
@@ -175,7 +176,7 @@ static int take_kubelet(struct settings *s, const struct setting *what, const ch
                         struct err *e)
 {
     if (value[0] != '/')
-        return err_set(e, -EINVAL, "%s: '%.200s' does not begin with /", what->option, value);
+        return err_set(e, -EINVAL, "%s: '%.200s' is not an absolute path", what->option, value);
     replace(&s->kubelet, value);
     return 0;
 }
@@ -195,8 +196,8 @@ static int take_socket(struct settings *s, const struct setting *what, const cha
     return take_kubelet(s, what, dir, e);
 }
 
-/* As Go reads them, and with a few words more. */
-static bool asks_for_nothing(const char *value)
+/* False as Go parses it, plus a few more spellings. */
+static bool is_false(const char *value)
 {
     static const char *const nothing[] = { "",      "0",   "f",   "F",  "false", "False",
                                            "FALSE", "no",  "No",  "NO", "n",     "N",
@@ -212,7 +213,7 @@ static int take_nodes(struct settings *s, const struct setting *what, const char
 {
     (void)what;
     (void)e;
-    s->nodes = !asks_for_nothing(value);
+    s->nodes = !is_false(value);
     return 0;
 }
 
@@ -221,7 +222,7 @@ static int take_features(struct settings *s, const struct setting *what, const c
 {
     (void)what;
     (void)e;
-    s->features = !asks_for_nothing(value);
+    s->features = !is_false(value);
     return 0;
 }
 
@@ -232,7 +233,7 @@ static int take_extra(struct settings *s, const struct setting *what, const char
     bool *on = text_starts(what->option, "gdrcopy") ? &s->gdrcopy
                : text_starts(what->option, "gds")   ? &s->gds
                                                     : &s->mofed;
-    *on = !asks_for_nothing(value);
+    *on = !is_false(value);
     return 0;
 }
 
@@ -247,8 +248,9 @@ static int take_policy(struct settings *s, const struct setting *what, const cha
                          value);
 }
 
-/* Tells NVIDIA's program where something is that Divvy finds by itself, or does without. */
-static int pass(struct settings *s, const struct setting *what, const char *value, struct err *e)
+/* Accepts a setting that only locates a component that Divvy finds itself or does not need. */
+static int accept_silently(struct settings *s, const struct setting *what, const char *value,
+                           struct err *e)
 {
     (void)s;
     (void)what;
@@ -267,64 +269,65 @@ static int ignore(struct settings *s, const struct setting *what, const char *va
 static int ignore_if_on(struct settings *s, const struct setting *what, const char *value,
                         struct err *e)
 {
-    return asks_for_nothing(value) ? 0 : ignore(s, what, value, e);
+    return is_false(value) ? 0 : ignore(s, what, value, e);
 }
 
 #define INSTEAD(text) NULL, NULL, (text)
 
 static const struct setting settings[] = {
     { "mig-strategy", "MIG_STRATEGY", "migStrategy", take_strategy, "WORD",
-      "Names of the resources: mixed (nvidia.com/mig-2g.20gb and so on; the default), single "
-      "(nvidia.com/gpu for slices of one kind), none (whole cards only)" },
+      "Resource names: mixed (such as nvidia.com/mig-2g.20gb; the default), single (nvidia.com/gpu "
+      "for slices of one profile) or none (whole GPUs only)" },
     { "device-list-strategy", "DEVICE_LIST_STRATEGY", "deviceListStrategy", take_lists, "LIST",
-      "How containers are told their devices: cdi-cri (default), cdi-annotations, envvar, "
+      "How devices are passed to containers: cdi-cri (default), cdi-annotations, envvar, "
       "volume-mounts" },
     { "device-id-strategy", "DEVICE_ID_STRATEGY", "deviceIDStrategy", take_ids, "uuid|index",
       "CDI names by UUID (default) or by address" },
     { "cdi-annotation-prefix", "CDI_ANNOTATION_PREFIX", "cdiAnnotationPrefix", take_prefix,
       "TEXT" },
     { "kubelet", NULL, NULL, take_kubelet, "DIR",
-      "The kubelet's folder (default: /var/lib/kubelet)" },
+      "The kubelet's root directory (default: /var/lib/kubelet)" },
     { "kubelet-socket", "KUBELET_SOCKET", NULL, take_socket, "FILE" },
-    { "node", "NODE_NAME", NULL, take_node, "NAME",
-      "This machine's name in the cluster (default: the host's name)" },
+    { "node", "NODE_NAME", NULL, take_node, "NAME", "The node name (default: the host name)" },
     { "kubeconfig", "KUBECONFIG", NULL, take_kubeconfig, "FILE",
-      "How to reach the API server, so that no pod is lost when slices change (default: a pod's "
-      "service account)" },
+      "Credentials for the API server, so that no pod is rejected when slices change (default: the "
+      "pod's service account)" },
     { "api-server", NULL, NULL, take_server, "URL",
-      "Ask kubectl proxy instead, as http://127.0.0.1:8001" },
+      "Use kubectl proxy at URL instead, such as http://127.0.0.1:8001" },
     { "mig-config-file", "MIG_CONFIG_FILE", NULL, take_layouts, "FILE",
-      "Layouts, as NVIDIA's MIG manager has them: the node's label nvidia.com/mig.config names one "
-      "(default: the label is left to others)" },
+      "Layouts in the format of NVIDIA's MIG manager; the node label nvidia.com/mig.config selects "
+      "one (default: ignore the label)" },
     { "cut-after", "CUT_AFTER", NULL, take_wait, "SECONDS",
-      "Cut a slice for a pod that has waited so long for one (default: never)" },
+      "Create a slice for a pod that has been pending this long (default: never)" },
     { "feature-labels", "FEATURE_LABELS", NULL, take_features, NULL,
-      "Write labels of the node that describe its cards, such as nvidia.com/gpu.product, where "
-      "gpu-feature-discovery does not (default: true)" },
-    { "root", "DIVVY_ROOT", NULL, take_root, "DIR", "Ask the private Divvy in DIR (default: /)" },
+      "Write node labels that describe the GPUs, such as nvidia.com/gpu.product, unless "
+      "gpu-feature-discovery does (default: true)" },
+    { "root", "DIVVY_ROOT", NULL, take_root, "DIR",
+      "Use the private Divvy instance in DIR (default: /)" },
     { "share-memory", "DIVVY_SHARE_MEMORY", NULL, take_share, "SIZE",
-      "Offer cards in mode shared in parts with this much memory, as in 6G: divvy/gpu-6gb "
-      "(default: as whole cards)" },
-    { "fail-on-init-error", "FAIL_ON_INIT_ERROR", "failOnInitError", pass },
-    { "nvidia-driver-root", "NVIDIA_DRIVER_ROOT", "nvidiaDriverRoot", pass },
-    { "driver-root", NULL, NULL, pass },
-    { "dev-root", NULL, NULL, pass },
-    { "driver-root-ctr-path", "DRIVER_ROOT_CTR_PATH", NULL, pass },
-    { "nvidia-dev-root", "NVIDIA_DEV_ROOT", "nvidiaDevRoot", pass },
-    { "container-driver-root", "CONTAINER_DRIVER_ROOT", "containerDriverRoot", pass },
-    { "nvidia-ctk-path", "NVIDIA_CTK_PATH", "nvidiaCTKPath", pass },
-    { "nvidia-cdi-hook-path", "NVIDIA_CDI_HOOK_PATH", "nvidiaCDIHookPath", pass },
-    { "device-discovery-strategy", "DEVICE_DISCOVERY_STRATEGY", "deviceDiscoveryStrategy", pass },
-    { "mps-root", "MPS_ROOT", "mpsRoot", pass },
-    { "use-node-feature-api", "USE_NODE_FEATURE_API", "useNodeFeatureAPI", pass },
+      "Offer GPUs in mode shared as shares of this size; 6G gives divvy/gpu-6gb (default: offer "
+      "them whole)" },
+    { "fail-on-init-error", "FAIL_ON_INIT_ERROR", "failOnInitError", accept_silently },
+    { "nvidia-driver-root", "NVIDIA_DRIVER_ROOT", "nvidiaDriverRoot", accept_silently },
+    { "driver-root", NULL, NULL, accept_silently },
+    { "dev-root", NULL, NULL, accept_silently },
+    { "driver-root-ctr-path", "DRIVER_ROOT_CTR_PATH", NULL, accept_silently },
+    { "nvidia-dev-root", "NVIDIA_DEV_ROOT", "nvidiaDevRoot", accept_silently },
+    { "container-driver-root", "CONTAINER_DRIVER_ROOT", "containerDriverRoot", accept_silently },
+    { "nvidia-ctk-path", "NVIDIA_CTK_PATH", "nvidiaCTKPath", accept_silently },
+    { "nvidia-cdi-hook-path", "NVIDIA_CDI_HOOK_PATH", "nvidiaCDIHookPath", accept_silently },
+    { "device-discovery-strategy", "DEVICE_DISCOVERY_STRATEGY", "deviceDiscoveryStrategy",
+      accept_silently },
+    { "mps-root", "MPS_ROOT", "mpsRoot", accept_silently },
+    { "use-node-feature-api", "USE_NODE_FEATURE_API", "useNodeFeatureAPI", accept_silently },
     { "restart-on-device-unhealthy", "RESTART_ON_DEVICE_UNHEALTHY", "restartOnDeviceUnhealthy",
-      pass }, /* a device that is well again is offered again */
-    { "cdi-feature-flags", "CDI_FEATURE_FLAGS", "cdiFeatureFlags", pass },
+      accept_silently }, /* a device that recovers is always offered again */
+    { "cdi-feature-flags", "CDI_FEATURE_FLAGS", "cdiFeatureFlags", accept_silently },
     { "pass-device-specs", "PASS_DEVICE_SPECS", "passDeviceSpecs", take_nodes },
     { "shared-devices-allocation-policy", "SHARED_DEVICES_ALLOCATION_POLICY",
       "sharedDevicesAllocationPolicy", take_policy, "WORD",
-      "Several slices for one container: packed (of one card if possible; the default) or "
-      "distributed (of different cards)" },
+      "Placement of a container's slices: packed (on one GPU if possible; the default) or "
+      "distributed (on different GPUs)" },
     { "gdrcopy-enabled", "GDRCOPY_ENABLED", "gdrcopyEnabled", take_extra },
     { "gds-enabled", "GDS_ENABLED", "gdsEnabled", take_extra },
     { "mofed-enabled", "MOFED_ENABLED", "mofedEnabled", take_extra },
@@ -335,10 +338,10 @@ static const struct setting settings[] = {
 };
 #define SETTINGS (sizeof settings / sizeof *settings)
 
-/* Variables that are no options. */
+/* Environment variables without an option. */
 #define HEALTH                                                                                     \
-    INSTEAD("divvyd judges the cards and forgives what programs cause: 'divvy health' says why "   \
-            "one takes no pods, and 'divvy health clear' puts it back")
+    INSTEAD("divvyd monitors GPU health and ignores application errors: 'divvy health' shows why " \
+            "a GPU accepts no pods, and 'divvy health clear' returns it to service")
 static const struct setting variables[] = {
     { "health checks", "DP_DISABLE_HEALTHCHECKS", NULL, ignore_if_on, HEALTH },
     { "health checks", "DP_ENABLE_HEALTHCHECKS", NULL, ignore_if_on, HEALTH },
@@ -376,12 +379,12 @@ int settings_from_environment(struct settings *s, char *(*get)(const char *name)
         const struct setting *what = i < SETTINGS ? &settings[i] : &variables[i - SETTINGS];
         const char *value = what->variable ? get(what->variable) : NULL;
         if (value && value[0] && what->take(s, what, value, e) < 0)
-            return err_wrap(e, -EINVAL, "the environment's %s", what->variable);
+            return err_wrap(e, -EINVAL, "environment variable %s", what->variable);
     }
     return 0;
 }
 
-/* ---- all of them ---- */
+/* ---- defaults and cleanup ---- */
 
 void settings_finish(struct settings *s)
 {

@@ -1,13 +1,12 @@
 /*
- * settings.h - what an administrator says: options, environment, and a file.
+ * settings.h - the device plugin's settings, from options, the environment and a file.
  *
- * All of it is as NVIDIA's device plugin has it, so that its configuration can stay: the
- * same options, variables and version 1 of the file; an option wins over a variable, and
- * that over the file. What NVIDIA's plugin reads and then leaves aside works here
- * (`resources`). Unknown keys and unsupported settings are added to `warnings`; invalid
- * values and `sharing.mps` are errors. Settings that only tell
- * NVIDIA's program where its own parts are have nothing to say here, and are taken without a
- * word.
+ * The options, variables and file format (version 1) are those of NVIDIA's device plugin, so an
+ * existing configuration keeps working. An option overrides a variable, which overrides the file.
+ * `resources`, which NVIDIA's plugin parses but ignores, takes effect here.
+ *
+ * Unknown keys and unsupported settings are added to `warnings`; invalid values and `sharing.mps`
+ * are errors. Settings that only locate the components of NVIDIA's plugin are accepted silently.
  *
  *     AUTO(settings) struct settings s = SETTINGS_INIT;
  *     r = settings_set(&s, "mig-strategy", "mixed", e);
@@ -24,17 +23,17 @@
 
 enum mig_strategy { STRATEGY_NONE = 0, STRATEGY_SINGLE, STRATEGY_MIXED };
 
-/* How a container is told its devices; several may be on. */
+/* How devices are passed to a container; a bit mask. */
 enum list_strategy {
-    LIST_CDI_CRI = 1,         /* CDI names in the answer */
+    LIST_CDI_CRI = 1,         /* CDI names in the Allocate response */
     LIST_CDI_ANNOTATIONS = 2, /* the same as annotations, for older kubelets */
     LIST_ENVVAR = 4,          /* NVIDIA_VISIBLE_DEVICES, for NVIDIA's runtime */
-    LIST_VOLUME_MOUNTS = 8,   /* the same by mounts, which users cannot write */
+    LIST_VOLUME_MOUNTS = 8,   /* the same as mounts, which users cannot set */
 };
 
-/* Devices that match get this resource: "1g.10gb" or "*" */
+/* The resource name for devices that match a pattern such as "1g.10gb" or "*". */
 struct resource_name {
-    bool slice; /* the pattern is for profiles; else for names of cards */
+    bool slice; /* the pattern matches profiles; otherwise GPU model names */
     char *pattern, *name;
 };
 
@@ -55,19 +54,19 @@ struct time_slicing {
 
 struct settings {
     enum mig_strategy strategy;
-    unsigned lists;  /* of enum list_strategy */
+    unsigned lists;  /* a mask of enum list_strategy */
     bool by_address; /* CDI names have the address, not the UUID */
-    bool nodes;    /* containers are to have device nodes whatever the runtime does; CDI has them */
-    bool features; /* the node's labels say what its cards are */
-    bool spread;   /* several slices for one container come from different cards */
+    bool nodes;      /* --pass-device-specs: list device nodes, unless CDI provides them */
+    bool features;   /* write node labels that describe the GPUs */
+    bool spread;     /* prefer different GPUs for a container's slices */
     char *cdi_prefix;
-    char *kubelet; /* its folder, without a slash at the end */
-    char *root;    /* Divvy's; "": this machine's own */
-    char *node;    /* this machine's name in the cluster; NULL: as it calls itself */
-    char *layouts; /* a file with the layouts that the node's label names; NULL: it says nothing */
-    int64_t cut_after_us;      /* a pod has waited for a slice; 0: nothing is cut for pods */
-    char *kubeconfig, *server; /* how to reach the API server; NULL: as a pod does, or not at all */
-    uint64_t share_bytes; /* cards in mode shared are offered in parts of this size; 0: whole */
+    char *kubelet; /* the kubelet's root directory, without a trailing slash */
+    char *root;    /* of a private instance; "": the system instance */
+    char *node;    /* the node name; NULL: the host name */
+    char *layouts; /* the file of layouts for nvidia.com/mig.config; NULL: ignore that label */
+    int64_t create_after_us;   /* create a slice for a pod that is pending this long; 0: never */
+    char *kubeconfig, *server; /* API server access; both NULL: in-cluster, or none */
+    uint64_t share_bytes;      /* the size of a share of a shared GPU; 0: offer the GPU whole */
     struct resource_name *names;
     size_t name_count, name_alloc;
     struct time_slicing time_slicing;
@@ -75,7 +74,7 @@ struct settings {
     struct text warnings;     /* one per line */
 };
 
-/* Of what IMEX would need, in both places where it can be asked for. */
+/* Why IMEX settings are ignored, whether in the file or in the environment. */
 #define SETTINGS_IMEX "channels come from NVIDIA's DRA driver"
 
 #define SETTINGS_INIT                                                                              \
@@ -84,25 +83,27 @@ struct settings {
     }
 void settings_done(struct settings *s);
 
-/* One of them by the name of its option, without the dashes. -ENOENT: there is no such one; -EINVAL. */
+/*
+ * Sets one setting by its option name, without dashes. -ENOENT: unknown name. -EINVAL: bad value.
+ */
 int settings_set(struct settings *s, const char *option, const char *value, struct err *e);
 
 /* The option for a key under `flags` in the file, in any case; NULL: unknown. */
 const char *settings_option_of_key(const char *key);
 
 /*
- * The i-th for a command line; NULL: there are no more. `ret_arg` NULL: it may stand without a value,
- * which is "true" then. `ret_doc` NULL: it is not worth a line of --help.
+ * The name of option `i`, or NULL past the end. If *ret_arg is NULL, the value is optional and
+ * defaults to "true". If *ret_doc is NULL, the option is hidden from --help.
  */
 const char *settings_option(size_t i, const char **ret_arg, const char **ret_doc);
 
 /* Reads the file. -EINVAL with file, line and column. */
 int settings_read(struct settings *s, const char *path, struct err *e);
 
-/* Those that have a variable with a value. `get` is getenv. */
+/* Applies the environment variables that are not empty. `get` is getenv. */
 int settings_from_environment(struct settings *s, char *(*get)(const char *name), struct err *e);
 
-/* What goes together, and folders that were not named. */
+/* Fills in defaults, and warns about combinations that do not work. */
 void settings_finish(struct settings *s);
 
 #endif

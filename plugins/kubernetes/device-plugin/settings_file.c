@@ -1,4 +1,4 @@
-/* Version 1 of the configuration file of NVIDIA's device plugin, all of it. */
+/* Reads version 1 of the configuration file of NVIDIA's device plugin. */
 #include <errno.h>
 #include <string.h>
 #include <strings.h>
@@ -12,7 +12,7 @@
 
 /* ---- flags ---- */
 
-/* A word, or a list of words as one with commas. */
+/* Appends a scalar, or a list of scalars joined by commas. */
 static int join(const struct yaml_node *n, struct text *t, struct err *e)
 {
     const char *word;
@@ -30,7 +30,7 @@ static int join(const struct yaml_node *n, struct text *t, struct err *e)
     return 0;
 }
 
-/* Null counts as an empty one. */
+/* Null counts as an empty map or list. */
 static int expect(const struct yaml_node *n, enum yaml_node_kind kind, struct err *e)
 {
     return n->kind == kind || yaml_node_is_null(n)
@@ -65,7 +65,7 @@ static int read_bool(const struct yaml_node *map, const char *key, bool *ret, st
     return n ? yaml_node_bool(n, ret, e) : 0;
 }
 
-/* Warns of other keys. */
+/* Warns about unknown keys. */
 static int expect_keys(struct settings *s, const struct yaml_node *map, const char *const *keys,
                        struct err *e)
 {
@@ -80,7 +80,7 @@ static int expect_keys(struct settings *s, const struct yaml_node *map, const ch
     return r;
 }
 
-/* Of gpu-feature-discovery, which may read the same file. */
+/* Accepts the section of gpu-feature-discovery, which may read the same file. */
 static int read_discovery(struct settings *s, const struct yaml_node *map, struct err *e)
 {
     static const char *const keys[] = { "oneshot",    "noTimestamp",     "sleepInterval",
@@ -117,7 +117,7 @@ static int read_flags(struct settings *s, const struct yaml_node *map, bool inne
 
 #define ENDS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
 
-/* As the kubelet has it. */
+/* The kubelet's rule for resource names. */
 static bool is_name(const char *name)
 {
     size_t len = strlen(name);
@@ -125,7 +125,7 @@ static bool is_name(const char *name)
            strchr(ENDS, name[len - 1]);
 }
 
-/* Without the domain. */
+/* Returns the name without its domain. */
 static int read_resource_name(const struct yaml_node *n, const char **ret, struct err *e)
 {
     int r = yaml_node_text(n, ret, e);
@@ -146,7 +146,7 @@ static int read_name(struct settings *s, const struct yaml_node *n, bool slice, 
     const char *pattern = NULL, *name = NULL;
     const struct yaml_node *p = member(n, "pattern"), *as = member(n, "name");
     if (!p || !as)
-        return yaml_node_fail(n, e, "each entry has a pattern and a name");
+        return yaml_node_fail(n, e, "each entry needs a pattern and a name");
     int r = expect_keys(s, n, keys, e);
     if (r == 0)
         r = yaml_node_text(p, &pattern, e);
@@ -186,7 +186,7 @@ static int read_replicated(struct settings *s, const struct yaml_node *n, struct
     const char *name = "";
     uint64_t replicas = 0;
     if (!as || !count)
-        return yaml_node_fail(n, e, "each entry has a name and replicas");
+        return yaml_node_fail(n, e, "each entry needs a name and replicas");
     int r = expect_keys(s, n, keys, e);
     if (r == 0)
         r = read_resource_name(as, &name, e);
@@ -249,7 +249,7 @@ static int read_imex(struct settings *s, const struct yaml_node *section, struct
     return expect_keys(s, section, keys, e);
 }
 
-/* ---- all of it ---- */
+/* ---- the file ---- */
 
 int settings_read(struct settings *s, const char *path, struct err *e)
 {

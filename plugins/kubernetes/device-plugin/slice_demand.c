@@ -1,3 +1,4 @@
+/* Searches for the smallest layout change that adds a slice. */
 #include "kubernetes/device-plugin/slice_demand.h"
 
 #include <string.h>
@@ -7,7 +8,7 @@
 #include "kubernetes/device-plugin/replicas.h"
 #include "core/plan/layout.h"
 
-#define IDLE_MAX 7u /* more slices than that does no card have */
+#define IDLE_MAX 7u /* no GPU has more slices */
 
 bool demand_profile(const char *resource, char ret[PROFILE_NAME_SIZE])
 {
@@ -17,7 +18,7 @@ bool demand_profile(const char *resource, char ret[PROFILE_NAME_SIZE])
     char *suffix = strrchr(ret, '.');
     if (text_same(suffix, REPLICAS_SUFFIX))
         *suffix = '\0';
-    char *unit = strstr(ret, "gb."); /* of what comes after the size, the first '.' was a '+' */
+    char *unit = strstr(ret, "gb."); /* the first '.' after the size stands for '+' */
     if (unit)
         unit[2] = '+';
     return true;
@@ -64,25 +65,25 @@ bool demand_has(const struct demand *d, const char *profile)
     return false;
 }
 
-/* Would a job get MIG turned on there? Then a pod does, too. */
-static bool may_turn(const struct inventory_gpu *c)
+/* True if MIG may be enabled on this GPU. The rule is the same as for a job. */
+static bool may_enable_mig(const struct inventory_gpu *c)
 {
     return c->gpu.mig_capable && gpu_mode_allows_slices(c->mode) && !c->has_layout &&
            !c->mig_needs_reboot && !c->mig_mode_blocked && health_accepts_jobs(c->health.state) &&
            inventory_gpu_free(c);
 }
 
-/* Will it be cut for a pod at all? */
+/* True if the GPU may be reconfigured for a pod. */
 static bool is_open(const struct inventory_gpu *c)
 {
     return c->pool == POOL_KUBERNETES && c->gpu.health == GPU_OK && !c->quarantined &&
            !c->reserved[0] && !c->reconfig_paused && !c->changing &&
-           (c->gpu.mig_now || may_turn(c));
+           (c->gpu.mig_now || may_enable_mig(c));
 }
 
 /* ---- idle slices ---- */
 
-/* The next pod could have it. */
+/* True if the next pod could get this slice. */
 static bool is_idle(const struct inventory_gpu *c, size_t slice)
 {
     const struct inventory_allocation *part = &c->slices[slice];
@@ -91,35 +92,36 @@ static bool is_idle(const struct inventory_gpu *c, size_t slice)
 }
 
 /*
- * As for a job: what others have made stays, unless an administrator's layout has it. All are in use,
- * since the kubelet offers them; divvyd waits until it does not.
+ * True if the slice may be destroyed. As for jobs, an adopted slice stays unless the GPU has an
+ * administrator's layout. `in_use` is ignored: it is set for every slice that the kubelet offers,
+ * and divvyd waits for the withdrawal.
  */
-static bool may_go(const struct inventory_gpu *c, size_t slice)
+static bool may_destroy(const struct inventory_gpu *c, size_t slice)
 {
     return is_idle(c, slice) && (!c->slices[slice].adopted || c->has_layout);
 }
 
-/* `gone` has a bit for each slice that may go. */
-static bool goes(const struct inventory_gpu *c, size_t slice, unsigned gone)
+/* `gone` has one bit for each slice that may be destroyed. */
+static bool is_removed(const struct inventory_gpu *c, size_t slice, unsigned gone)
 {
     unsigned bit = 0;
     for (size_t i = 0; i < slice; i++)
-        bit += may_go(c, i);
-    return may_go(c, slice) && bit < IDLE_MAX && gone >> bit & 1;
+        bit += may_destroy(c, i);
+    return may_destroy(c, slice) && bit < IDLE_MAX && gone >> bit & 1;
 }
 
-/* How many there are of a kind, without those that go from the card `of`. */
+/* Counts a profile's idle slices, excluding those that `gone` removes from GPU `of`. */
 static uint32_t count_idle(const struct inventory *inv, const char *profile,
                            const struct inventory_gpu *of, unsigned gone)
 {
     uint32_t n = 0;
     for (size_t i = 0; i < inv->gpu_count; i++) {
         const struct inventory_gpu *c = &inv->gpus[i];
-        bool other; /* spelling */
+        bool other; /* matched by another spelling; unused */
         const struct profile *p = layout_find_profile(&c->gpu.gpu_model, profile, &other);
         for (size_t k = 0; p && is_open(c) && k < c->gpu.slice_count; k++)
             n += c->gpu.slices[k].profile_id == p->id && is_idle(c, k) &&
-                 !(c == of && goes(c, k, gone));
+                 !(c == of && is_removed(c, k, gone));
     }
     return n;
 }
@@ -173,7 +175,7 @@ bool demand_may_fit(const struct inventory *inv, const struct demand *d)
     return needed <= total;
 }
 
-/* ---- a layout ---- */
+/* ---- finding a layout ---- */
 
 struct search {
     const struct inventory *inv;
@@ -182,7 +184,7 @@ struct search {
     struct text *ret;
 };
 
-/* Else the pod would wait for what goes. */
+/* False if the pod itself needs slices that `gone` removes. */
 static bool leaves_enough(const struct search *x, const struct inventory_gpu *c, unsigned gone)
 {
     for (size_t i = 0; gone && i < x->demand->count; i++) {
@@ -194,7 +196,7 @@ static bool leaves_enough(const struct search *x, const struct inventory_gpu *c,
     return true;
 }
 
-/* The card without the slices that go, and one more of the profile. */
+/* Tries the GPU's layout without the slices in `gone` and with one more of the profile. */
 static bool try_without(const struct search *x, const struct inventory_gpu *c, unsigned gone)
 {
     const struct layout_write_options how = { .without = SIZE_MAX, .with = x->profile };
@@ -206,7 +208,7 @@ static bool try_without(const struct search *x, const struct inventory_gpu *c, u
     less.gpu.slices = slices;
     less.gpu.slice_count = 0;
     for (size_t i = 0; i < c->gpu.slice_count; i++)
-        if (!goes(c, i, gone))
+        if (!is_removed(c, i, gone))
             slices[less.gpu.slice_count++] = c->gpu.slices[i];
     text_add(&t, "cards:\n");
     layout_add_gpu(&t, &less, &how);
@@ -219,12 +221,12 @@ static bool try_without(const struct search *x, const struct inventory_gpu *c, u
     return true;
 }
 
-/* The same without any `fewest` of its idle slices. */
+/* Tries every way of removing exactly `fewest` idle slices. */
 static bool try_gpu(const struct search *x, const struct inventory_gpu *c, int fewest)
 {
     size_t idle = 0;
     for (size_t i = 0; i < c->gpu.slice_count; i++)
-        idle += may_go(c, i);
+        idle += may_destroy(c, i);
     idle = idle < IDLE_MAX ? idle : IDLE_MAX;
     for (unsigned gone = 0; is_open(c) && gone < 1u << idle; gone++)
         if (__builtin_popcount(gone) == fewest && leaves_enough(x, c, gone) &&

@@ -1,9 +1,9 @@
 /*
- * slice_demand.h - what a card has to become for a pod that waits. Pure.
+ * slice_demand.h - plans the MIG reconfiguration that a pending pod needs. No I/O.
  *
- * What somebody has stays where it is, and so do idle slices, but for the fewest that are in the way.
- * MIG is turned on only where no card that has it on has room, and on a card that nobody has and
- * whose mode allows it. Only cards of pool kubernetes are looked at.
+ * Slices in use stay where they are, and as few idle slices as possible are destroyed. MIG is
+ * enabled on a GPU only if no MIG-enabled GPU has room, the GPU is unused and its mode allows
+ * slices. Only GPUs of pool kubernetes are considered.
  */
 #ifndef DIVVY_KUBERNETES_DEVICE_PLUGIN_SLICE_DEMAND_H
 #define DIVVY_KUBERNETES_DEVICE_PLUGIN_SLICE_DEMAND_H
@@ -24,30 +24,31 @@ struct demand {
     size_t count;
 };
 
-/* "nvidia.com/mig-1g.10gb.me" means "1g.10gb+me". False: it is no slice. */
+/* Converts "nvidia.com/mig-1g.10gb.me" to "1g.10gb+me". False if the resource is not a slice. */
 bool demand_profile(const char *resource, char ret[PROFILE_NAME_SIZE]);
 
 /* Adds `count` of a resource, if it is a slice. */
 void demand_add(struct demand *d, const char *resource, uint32_t count);
 
-/* What another one needs as well. */
+/* Adds the slices of `more` to `d`. */
 void demand_merge(struct demand *d, const struct demand *more);
 bool demand_has(const struct demand *d, const char *profile);
 
-/* A profile of which too few slices are idle; NULL: the pod waits for something else. */
+/* Returns a profile with too few idle slices, or NULL if the pod is pending for another reason. */
 const char *demand_missing(const struct inventory *inv, const struct demand *d);
 
 /*
- * False: all of it cannot fit beside the slices in use, so creating a part would help nobody. This
- * is an upper bound: it does not try placements of different profiles against each other.
+ * False if the whole demand cannot fit next to the slices in use, so that creating part of it would
+ * be useless. This is an upper bound: it does not check placements of different profiles against
+ * each other.
  */
 bool demand_may_fit(const struct inventory *inv, const struct demand *d);
 
-/* Appends the layout file that makes one more of that profile. False: no card has room. */
+/* Appends a layout file that adds one slice of `profile`. False if no GPU has room. */
 bool demand_layout(const struct inventory *inv, const struct demand *d, const char *profile,
                    struct text *ret);
 
-/* Is a card being cut, or is one to be? Then there may be room in a moment. */
+/* True if a GPU is being reconfigured or is about to be, so that there may soon be room. */
 bool demand_may_change(const struct inventory *inv);
 
 #endif

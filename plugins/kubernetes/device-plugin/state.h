@@ -1,4 +1,6 @@
-/* state.h - what device_sync.c, allocatable.c, plugin.c, reconcile.c and offers.c share. */
+/*
+ * state.h - the device plugin's state, and the interfaces between the parts listed in plugin.h.
+ */
 #ifndef DIVVY_KUBERNETES_DEVICE_PLUGIN_STATE_H
 #define DIVVY_KUBERNETES_DEVICE_PLUGIN_STATE_H
 
@@ -21,23 +23,23 @@ struct prestart_call {
     char **ids;
     int64_t since_us;
     struct timer late;
-    char why[ERR_TEXT_MAX]; /* it waits */
+    char why[ERR_TEXT_MAX]; /* why it is still waiting */
     struct prestart_call *next;
 };
 
-/* What divvyd was told last. */
+/* The last offer sent to divvyd. */
 struct offers_state {
     struct divvyd_call *asking;
     char *offer;
     bool basic; /* an older divvyd rejects "warning" and "containers" */
     int64_t since_us;
-    char trouble[256]; /* told already */
+    char last_error[256]; /* the last message logged */
 };
 
 struct plugin {
     struct loop *loop;
     struct settings settings;
-    int lock; /* the kubelet's folder, which only one of us has */
+    int lock; /* the locked device plugin directory: one Divvy plugin or driver per kubelet */
     struct dir_watch dir;
     char *sockets, *pod_socket;
     bool lost, retired;
@@ -48,50 +50,54 @@ struct plugin {
     struct pods pods;
     struct pod_leases leases;
 
-    struct apiserver *api; /* NULL: there is no access */
+    struct apiserver *api; /* NULL: no access to the API server */
     char *node;
     struct allocatable numbers;
     struct offers_state telling;
     struct mig_config_label *label;
-    struct node_labeller *describe; /* NULL: as api */
+    struct node_labeller *describe; /* NULL without `api` */
     struct pending_pods *waiting;
 
     /* device_sync.c */
-    struct inventory_watch *look;
-    char remark[512]; /* told already */
+    struct inventory_watch *inventory_watch;
+    char remark[512]; /* the last message logged */
 
     /* reconcile.c */
     struct kubelet_checkpoint *unlisted;
     struct timer round;
     struct grpc_client_call *listing;
     struct divvyd_call *asking;
-    int64_t asked_us;
+    int64_t requested_us;
     size_t at;
-    bool running, again; /* another one is wanted after it */
+    bool running, again; /* a round is running; another is wanted after it */
     bool stepped;
-    char step_device[DEVICE_ID_SIZE];                  /* being leased */
-    char refused_device[DEVICE_ID_SIZE], refusal[512]; /* the last that could not be */
+    char step_device[DEVICE_ID_SIZE]; /* the device being leased */
+    /* the last device whose lease was refused, and why */
+    char refused_device[DEVICE_ID_SIZE], refusal[512];
     struct prestart_call *starts;
-    char silence[256]; /* why the kubelet does not tell of its pods; told already */
+    char silence[256]; /* the last PodResources error logged */
 };
 
 /* ---- plugin.c ---- */
 
-/* What the kubelet asks of any resource; the calls end in `name`. */
+/* Handles the kubelet's requests for all resources. `name` is the bare method name. */
 endpoint_handler_fn plugin_handle_request;
 
 /* ---- device_sync.c ---- */
 
 void device_sync_start(struct plugin *p);
 void device_sync_stop(struct plugin *p);
-/* An answer to GET /v1/inventory. False: it was none. */
+/* Applies a response to GET /v1/inventory. Logs an error and returns false if it is invalid. */
 bool device_sync_update(struct plugin *p, const char *json);
-/* Pods, devices or settings have changed: names, and the lists of all resources. */
+/*
+ * Reassigns resource names and sends all device lists. Call it when pods, devices or settings
+ * change.
+ */
 void device_sync_publish(struct plugin *p);
 
 /* ---- offers.c ---- */
 
-/* What may be given to pods has changed, or has not been told for a while. */
+/* Sends the offer to divvyd if it has changed or is due for renewal. */
 void offers_send(struct plugin *p);
 void offers_stop(struct plugin *p);
 
@@ -99,9 +105,9 @@ void offers_stop(struct plugin *p);
 
 void reconcile_start(struct plugin *p);
 void reconcile_stop(struct plugin *p);
-/* A round is wanted so soon; one that runs is followed by another. */
+/* Schedules a round after `span_us`, or right after the one that is running. */
 void reconcile_schedule(struct plugin *p, int64_t span_us);
-/* A container waits from now on; takes the ids. */
+/* Holds a PreStartContainer call until its devices are ready. Takes `ids`. */
 void reconcile_add_prestart(struct plugin *p, struct grpc_call *call, char **ids);
 
 #endif

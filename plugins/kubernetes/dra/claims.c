@@ -1,3 +1,4 @@
+/* Parsing of claims, and the DRA messages to the kubelet. */
 #include "kubernetes/dra/claims.h"
 
 #include <errno.h>
@@ -14,7 +15,7 @@
 #define REASON "claim "
 #define UID_MAX 64u
 
-static char *word(const char *text)
+static char *unconst(const char *text)
 {
     return (char *)(uintptr_t)text; /* protobuf-c only reads it */
 }
@@ -23,11 +24,11 @@ static void pack(const ProtobufCMessage *m, struct text *ret)
 {
     size_t size = protobuf_c_message_get_packed_size(m);
     auto_free uint8_t *bytes = mem_new(size + 1);
-    (void)protobuf_c_message_pack(m, bytes); /* as many as were counted */
+    (void)protobuf_c_message_pack(m, bytes); /* writes exactly `size` bytes */
     text_addn(ret, bytes, size);
 }
 
-/* ---- what the kubelet says ---- */
+/* ---- kubelet requests ---- */
 
 void claim_name_done(struct claim_name *c)
 {
@@ -45,7 +46,7 @@ void claim_names_done(struct claim_names *c)
     *c = (struct claim_names){ .list = NULL };
 }
 
-/* They become parts of paths and of ids. */
+/* Names become parts of URL paths and lease IDs. */
 static bool is_name(const char *s, size_t max)
 {
     const char *letters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-.";
@@ -56,7 +57,7 @@ int claim_names_read(const void *message, size_t len, struct claim_names *ret, s
 {
     struct claim_names names = { .list = NULL };
     Dra__Claims *asked = dra__claims__unpack(NULL, len, message);
-    int r = asked ? 0 : err_set(e, -EPROTO, "the request cannot be read");
+    int r = asked ? 0 : err_set(e, -EPROTO, "the request is malformed");
     if (asked)
         names.list = mem_new((asked->n_claims + 1) * sizeof *names.list);
     for (size_t i = 0; r == 0 && asked && i < asked->n_claims; i++) {
@@ -66,7 +67,7 @@ int claim_names_read(const void *message, size_t len, struct claim_names *ret, s
                                                              .name = text_dup(c->name),
                                                              .uid = text_dup(c->uid) };
         else
-            r = err_set(e, -EPROTO, "a claim has no name, namespace or uid that can be one");
+            r = err_set(e, -EPROTO, "a claim has an invalid name, namespace or UID");
     }
     if (asked)
         dra__claims__free_unpacked(asked, NULL);
@@ -79,11 +80,11 @@ int claim_names_read(const void *message, size_t len, struct claim_names *ret, s
 
 void claims_add_plugin_info(const char *endpoint, struct text *ret)
 {
-    char *versions[] = { word("v1.DRAPlugin"), word("v1beta1.DRAPlugin") };
+    char *versions[] = { unconst("v1.DRAPlugin"), unconst("v1beta1.DRAPlugin") };
     Dra__Plugin m = DRA__PLUGIN__INIT;
-    m.type = word("DRAPlugin");
-    m.name = word(DRA_DRIVER);
-    m.endpoint = word(endpoint);
+    m.type = unconst("DRAPlugin");
+    m.name = unconst(DRA_DRIVER);
+    m.endpoint = unconst(endpoint);
     m.versions = versions;
     m.n_versions = 2;
     pack(&m.base, ret);
@@ -92,17 +93,17 @@ void claims_add_plugin_info(const char *endpoint, struct text *ret)
 char *claims_registration_error(const void *message, size_t len)
 {
     Dra__Registered *m = dra__registered__unpack(NULL, len, message);
-    char *why = !m        ? text_dup("its message cannot be read")
+    char *why = !m        ? text_dup("its message is malformed")
                 : m->done ? NULL
-                          : text_dup(m->error[0] ? m->error : "without a word");
+                          : text_dup(m->error[0] ? m->error : "no reason given");
     if (m)
         dra__registered__free_unpacked(m, NULL);
     return why;
 }
 
-/* ---- what the API server says ---- */
+/* ---- ResourceClaim objects ---- */
 
-/* "gpu/large" is one of the devices that would do for "gpu"; containers name the latter. */
+/* "gpu/large" is a subrequest of "gpu". Containers refer to the parent request. */
 static char *request_of(const char *name)
 {
     return text_fmt("%.*s", (int)strcspn(name, "/"), name);
@@ -192,9 +193,9 @@ bool claim_has_lease(const char *uid, const struct lease_key *key)
            (!uid || (strncmp(key->ref + at, uid, len) == 0 && key->ref[at + len] == '/'));
 }
 
-/* ---- answers ---- */
+/* ---- responses ---- */
 
-/* Messages one after the other are one message with all their entries. */
+/* Concatenated protobuf messages merge into one message with all their entries. */
 void claims_add_prepare_result(const char *uid, const struct claim *c, char *const *cdi,
                                const char *error, struct text *ret)
 {
@@ -219,8 +220,8 @@ void claims_add_prepare_result(const char *uid, const struct claim *c, char *con
     result.devices = list;
     result.n_devices = count;
     if (error)
-        result.error = word(error);
-    entry.uid = word(uid);
+        result.error = unconst(error);
+    entry.uid = unconst(uid);
     entry.result = &result;
     m.claims = entries;
     m.n_claims = 1;
@@ -233,8 +234,8 @@ void claims_add_unprepare_result(const char *uid, const char *error, struct text
     Dra__EndEntry entry = DRA__END_ENTRY__INIT, *entries[] = { &entry };
     Dra__End result = DRA__END__INIT;
     if (error)
-        result.error = word(error);
-    entry.uid = word(uid);
+        result.error = unconst(error);
+    entry.uid = unconst(uid);
     entry.result = &result;
     m.claims = entries;
     m.n_claims = 1;

@@ -1,3 +1,4 @@
+/* The driver's sockets, and the translation of divvyd's inventory into ResourceSlices. */
 #include "kubernetes/dra/driver.h"
 
 #include <errno.h>
@@ -16,12 +17,12 @@
 #include "kubernetes/transport/nvidia_plugin.h"
 #include "core/proto/gpu_json.h"
 
-#define ANSWER_US (20 * CLOCK_SECOND)
+#define RESPONSE_US (20 * CLOCK_SECOND)
 #define REGISTRY "%s/plugins_registry"
 #define DIR "%s/plugins/" DRA_DRIVER
-#define AWAY_US CLOCK_MINUTE /* longer than a restart, with a driver that is slow */
+#define OUTAGE_US CLOCK_MINUTE /* longer than a divvyd restart with a slow NVIDIA driver */
 
-/* ---- divvyd's cards become objects ---- */
+/* ---- publishing the inventory ---- */
 
 const struct inventory_gpu *driver_gpu(const struct driver *d, const char *pool)
 {
@@ -37,7 +38,7 @@ static void publish(void *arg)
 {
     struct driver *d = arg;
     const struct resource_slices_format *form = publish_format(d->publisher);
-    struct offer_rules rules = { .closed = d->away || d->taken,
+    struct offer_rules rules = { .closed = d->divvyd_down || d->taken,
                                  .leases = d->leases,
                                  .lease_count = d->lease_count };
     if (!form || !d->seen || d->retired)
@@ -54,42 +55,41 @@ static void publish(void *arg)
     publish_set(d->publisher, objects);
 }
 
-/* The kubelet stays connected to the drivers that it knows, from the moment on when it does. */
+/* The kubelet keeps a connection to each driver from the time that it registers it. */
 static bool serves(void *arg)
 {
     const struct driver *d = arg;
     return grpc_server_is_used(d->at_calls);
 }
 
-/* Pods that are sent here would wait for it, though other nodes may have room. */
-static void gone(void *arg)
+/* Stops offering devices: pods scheduled here would wait for divvyd while other nodes have room. */
+static void on_divvyd_outage(void *arg)
 {
     struct driver *d = arg;
-    log_line(LOG_WARN, "divvyd has not answered for a minute; new pods go to other nodes");
-    d->away = true;
+    log_line(LOG_WARN, "divvyd has not responded for a minute; new pods go to other nodes");
+    d->divvyd_down = true;
     publish(d);
 }
 
-/* Else a card could be given out twice. */
-static void look_for_others(struct driver *d)
+/* With NVIDIA's device plugin running too, a GPU could be allocated twice. */
+static void check_nvidia_plugin(struct driver *d)
 {
     bool taken = nvidia_plugin_offers(d->plugins, NULL);
     if (taken != d->taken)
-        log_line(
-            taken ? LOG_WARN : LOG_NOTE, "NVIDIA's device plugin %s",
-            taken ? "offers cards on this node, so claims get none; 'divvy kubernetes check' says "
-                    "how to change that"
-                  : "has gone; claims get cards");
+        log_line(taken ? LOG_WARN : LOG_NOTE, "NVIDIA's device plugin %s",
+                 taken
+                     ? "offers GPUs on this node, so claims get none; see 'divvy kubernetes check'"
+                     : "has stopped; claims can get GPUs again");
     d->taken = taken;
 }
 
-static void told_leases(void *arg, int code, const char *text)
+static void on_leases(void *arg, int code, const char *text)
 {
     struct driver *d = arg;
     auto_json json_t *j = NULL;
     d->asking = NULL;
-    if (code < 0 || json_parse(text, strlen(text), "divvyd's answer", &j, NULL) < 0)
-        return; /* the next look asks again, and tells that divvyd is away */
+    if (code < 0 || json_parse(text, strlen(text), "divvyd's response", &j, NULL) < 0)
+        return; /* the inventory watch retries, and logs the outage */
     const json_t *leases = json_object_get(j, "leases");
     d->lease_count = 0;
     for (size_t i = 0; i < json_array_size(leases); i++) {
@@ -101,9 +101,9 @@ static void told_leases(void *arg, int code, const char *text)
         d->leases[d->lease_count++] = l.id;
     }
     d->seen = true;
-    d->away = false;
-    look_for_others(d);
-    loop_after(d->loop, &d->late, AWAY_US);
+    d->divvyd_down = false;
+    check_nvidia_plugin(d);
+    loop_after(d->loop, &d->late, OUTAGE_US);
     publish(d);
 }
 
@@ -113,7 +113,7 @@ static void seen(void *arg, const char *text)
     struct err e = ERR_INIT;
     struct inventory gpus;
     auto_json json_t *j = NULL;
-    if (json_parse(text, strlen(text), "divvyd's answer", &j, &e) < 0 ||
+    if (json_parse(text, strlen(text), "divvyd's response", &j, &e) < 0 ||
         inventory_from_json(j, &gpus, &e) < 0) {
         log_line(LOG_ERROR, "%s", e.text);
         return;
@@ -121,11 +121,11 @@ static void seen(void *arg, const char *text)
     inventory_done(&d->gpus);
     d->gpus = gpus;
     divvyd_call_cancel(d->asking);
-    d->asking = divvyd_call_start(d->loop, d->settings->root, "GET", "/v1/leases", NULL, ANSWER_US,
-                                  told_leases, d);
+    d->asking = divvyd_call_start(d->loop, d->settings->root, "GET", "/v1/leases", NULL,
+                                  RESPONSE_US, on_leases, d);
 }
 
-/* ---- the kubelet asks ---- */
+/* ---- kubelet requests ---- */
 
 static const char *call_of(const char *path)
 {
@@ -133,40 +133,42 @@ static const char *call_of(const char *path)
     return slash ? slash + 1 : path;
 }
 
-static void registering(void *arg, struct grpc_call *c, const char *path, const void *message,
-                        size_t len)
+static void handle_registration(void *arg, struct grpc_call *c, const char *path,
+                                const void *message, size_t len)
 {
     struct driver *d = arg;
     AUTO(text) struct text answer = TEXT_INIT;
     if (strcmp(call_of(path), "GetInfo") == 0) {
         claims_add_plugin_info(d->calls, &answer);
-        sweep_begin(d->sweep); /* a new one may have forgotten what its pods had */
+        sweep_begin(d->sweep); /* a restarted kubelet may have lost its claims */
     } else if (strcmp(call_of(path), "NotifyRegistrationStatus") == 0) {
         auto_free char *why = claims_registration_error(message, len);
         if (!why)
             log_line(LOG_NOTE, "the kubelet has registered " DRA_DRIVER);
         else if (log_once_is_new(d->refusal, sizeof d->refusal, why))
-            log_line(LOG_ERROR, "the kubelet refused " DRA_DRIVER ": %s", why);
+            log_line(LOG_ERROR, "the kubelet refused to register " DRA_DRIVER ": %s", why);
         if (!why)
             d->refusal[0] = '\0';
-        publish_recheck_features(d->publisher); /* a new one has deleted our objects */
+        /* a restarted kubelet has deleted the ResourceSlices */
+        publish_recheck_features(d->publisher);
     } else {
-        grpc_fail(c, GRPC_UNIMPLEMENTED, "there is no such call");
+        grpc_fail(c, GRPC_UNIMPLEMENTED, "unknown method");
         return;
     }
     grpc_respond(c, answer.buf, answer.len);
 }
 
-static void asked(void *arg, struct grpc_call *c, const char *path, const void *message, size_t len)
+static void handle_request(void *arg, struct grpc_call *c, const char *path, const void *message,
+                           size_t len)
 {
     bool back = strcmp(call_of(path), "NodeUnprepareResources") == 0;
     if (back || strcmp(call_of(path), "NodePrepareResources") == 0)
         prepare_begin(arg, c, message, len, back);
     else
-        grpc_fail(c, GRPC_UNIMPLEMENTED, "there is no such call");
+        grpc_fail(c, GRPC_UNIMPLEMENTED, "unknown method");
 }
 
-/* ---- its sockets ---- */
+/* ---- sockets ---- */
 
 static int serve_calls(struct driver *d, struct err *e)
 {
@@ -175,8 +177,8 @@ static int serve_calls(struct driver *d, struct err *e)
     int r = file_mkdirs(dir, 0750, e); /* it may have been removed with the socket */
     if (r < 0)
         return r;
-    (void)unlink(d->calls); /* of one that was killed: we have the lock */
-    return grpc_serve(d->loop, d->calls, asked, d, &d->at_calls, e);
+    (void)unlink(d->calls); /* stale, since this process holds the lock */
+    return grpc_serve(d->loop, d->calls, handle_request, d, &d->at_calls, e);
 }
 
 static int serve(struct driver *d, struct err *e)
@@ -185,13 +187,13 @@ static int serve(struct driver *d, struct err *e)
     int r = !d->at_calls || stat(d->calls, &st) < 0 ? serve_calls(d, e) : 0;
     if (r == 0 && (!d->at_registry || stat(d->registry, &st) < 0)) {
         grpc_server_close(take_ptr(d->at_registry));
-        (void)unlink(d->registry); /* the kubelet looks at new ones alone */
-        r = grpc_serve(d->loop, d->registry, registering, d, &d->at_registry, e);
+        (void)unlink(d->registry); /* the kubelet notices only new sockets */
+        r = grpc_serve(d->loop, d->registry, handle_registration, d, &d->at_registry, e);
     }
     return r;
 }
 
-static void look_at_dirs(void *arg)
+static void check_dirs(void *arg)
 {
     struct driver *d = arg;
     struct err e = ERR_INIT;
@@ -200,11 +202,11 @@ static void look_at_dirs(void *arg)
     if (d->lost)
         return;
     int r = serve(d, &e);
-    if (log_once_is_new(d->trouble, sizeof d->trouble, r < 0 ? e.text : "") && r < 0)
+    if (log_once_is_new(d->last_error, sizeof d->last_error, r < 0 ? e.text : "") && r < 0)
         log_line(LOG_ERROR, "%s", e.text);
 }
 
-static int take_dir(struct driver *d, struct err *e)
+static int lock_dir(struct driver *d, struct err *e)
 {
     const char *kubelet = d->settings->kubelet;
     auto_free char *dir = text_fmt(DIR, kubelet);
@@ -214,7 +216,8 @@ static int take_dir(struct driver *d, struct err *e)
     d->plugins = kubelet_device_plugin_dir(kubelet, KUBELET_DEVICE_PLUGINS);
     d->lock = open(d->plugins, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (d->lock < 0)
-        return err_sys(e, "no kubelet has its folder at %s (--kubelet names another)", d->plugins);
+        return err_sys(e, "cannot open the kubelet's directory %s (set it with --kubelet)",
+                       d->plugins);
     if (flock(d->lock, LOCK_EX | LOCK_NB) < 0)
         return err_set(
             e, -EBUSY,
@@ -236,14 +239,14 @@ int driver_open(struct loop *l, const struct driver_settings *s, struct apiserve
                           .settings = s,
                           .api = api,
                           .lock = -1,
-                          .late = { .due = gone, .arg = d },
-                          .dirs = { .changed = look_at_dirs, .arg = d } };
-    int r = take_dir(d, e);
+                          .late = { .due = on_divvyd_outage, .arg = d },
+                          .dirs = { .changed = check_dirs, .arg = d } };
+    int r = lock_dir(d, e);
     if (r == 0) {
         const struct publisher_callbacks user = { .known = publish, .serves = serves, .arg = d };
         d->publisher = publish_new(l, api, s->node, s->evict, &user);
         d->sweep = sweep_new(l, api, s->root);
-        d->look = inventory_watch_new(l, s->root, seen, d);
+        d->inventory_watch = inventory_watch_new(l, s->root, seen, d);
         r = serve(d, e);
     }
     if (r < 0)
@@ -273,14 +276,15 @@ void driver_close(struct driver *d)
 {
     if (!d)
         return;
-    if (d->at_registry) /* first: no new calls; those that wait are dropped, and come again */
+    /* First stop new calls. Pending ones are dropped, and the kubelet repeats them. */
+    if (d->at_registry)
         (void)unlink(d->registry);
     if (d->at_calls)
         (void)unlink(d->calls);
     grpc_server_close(d->at_registry);
     grpc_server_close(d->at_calls);
     loop_cancel_timer(d->loop, &d->late);
-    inventory_watch_free(d->look);
+    inventory_watch_free(d->inventory_watch);
     divvyd_call_cancel(d->asking);
     publish_free(d->publisher);
     sweep_free(d->sweep);

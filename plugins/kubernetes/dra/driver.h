@@ -1,16 +1,16 @@
 /*
- * driver.h - the DRA driver as a whole: divvyd, the kubelet and the API server.
+ * driver.h - the DRA driver, which connects divvyd, the kubelet and the API server.
  *
- * The scheduler picks a place on a card, and Divvy cuts the slice when the pod comes.
- * Four things go on beside each other in one loop:
+ * The Kubernetes scheduler chooses a placement on a GPU, and Divvy creates the slice when the pod
+ * arrives. Four parts share one event loop:
  *
- *     driver.c    what divvyd says of the cards becomes objects of the API server
- *     publish.c   these are kept as they shall be
- *     prepare.c   the kubelet brings claims, each of which gets leases, and gives them back
- *     lease_sweep.c     what it forgot to give back is given back
+ *     driver.c       turns divvyd's inventory into ResourceSlices
+ *     publish.c      keeps those objects up to date in the API server
+ *     prepare.c      acquires and releases leases for the kubelet's claims
+ *     lease_sweep.c  releases leases that the kubelet forgot to unprepare
  *
- * Nothing is kept on disk: claims, leases and cards are known to others, who outlive it. The
- * kubelet finds its driver by a socket in `plugins_registry`, so this one only serves.
+ * The driver keeps nothing on disk: the API server has the claims, and divvyd the leases and GPUs.
+ * It never calls the kubelet, which discovers it by a socket in `plugins_registry`.
  */
 #ifndef DIVVY_KUBERNETES_DRA_DRIVER_H
 #define DIVVY_KUBERNETES_DRA_DRIVER_H
@@ -20,28 +20,28 @@
 struct driver;
 
 struct driver_settings {
-    const char *kubelet; /* its folder, absolute */
-    const char *root;    /* Divvy's; "": this machine's own */
-    const char *node;    /* as the cluster calls this machine */
-    bool evict;          /* pods on sick slices are deleted */
+    const char *kubelet; /* the kubelet's root directory; absolute */
+    const char *root;    /* of a private instance; "": the system instance */
+    const char *node;    /* the node name */
+    bool evict;          /* evict pods from unhealthy devices */
 };
 
 /*
- * Begins to serve; the settings and the API server are borrowed. -ENOENT: there is no kubelet; -EBUSY:
- * another driver, or divvy-device-plugin, serves it.
+ * Starts serving. `s` and `api` are borrowed. -ENOENT: there is no kubelet. -EBUSY: another driver
+ * or divvy-device-plugin already serves it.
  */
 int driver_open(struct loop *l, const struct driver_settings *s, struct apiserver *api,
                 struct driver **ret, struct err *e);
-/* The kubelet's folder went away: nothing more can come. */
+/* True if the kubelet's directory was removed, so that no request can arrive. */
 bool driver_is_lost(const struct driver *d);
 /*
- * It is about to end: nothing is offered from now on. A pod that came while nobody serves would wait
- * for more than a minute, since the kubelet tries again only then; so the scheduler keeps it.
+ * Begins the shutdown by withdrawing all devices, so that the scheduler sends no more pods. A pod
+ * that arrived without a driver would wait over a minute for the kubelet's next attempt.
  */
 void driver_retire(struct driver *d);
-/* The API server knows of it. */
+/* True once the devices have been withdrawn from the API server. */
 bool driver_is_retired(const struct driver *d);
-/* Pods run on; new ones wait until the next one begins. NULL is fine. */
+/* Running pods are unaffected; new ones wait for the next driver. Accepts NULL. */
 void driver_close(struct driver *d);
 
 #endif

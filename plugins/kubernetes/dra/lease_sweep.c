@@ -1,3 +1,4 @@
+/* Checks the claim of each lease, one at a time, and releases the lease if the claim has ended. */
 #include "kubernetes/dra/lease_sweep.h"
 
 #include <errno.h>
@@ -15,7 +16,7 @@
 
 #define EVERY_US (10 * CLOCK_MINUTE)
 #define AGAIN_US CLOCK_SECOND
-#define ANSWER_US (20 * CLOCK_SECOND)
+#define RESPONSE_US (20 * CLOCK_SECOND)
 
 struct sweep {
     struct loop *loop;
@@ -24,16 +25,19 @@ struct sweep {
     struct timer again;
     struct divvyd_call *asking;
     struct apiserver_call *reading;
-    json_t *leases; /* divvyd's answer */
-    size_t at;      /* in there */
-    bool once_more; /* a kubelet has registered since it began */
-    bool failed;    /* some claim could not be looked at, or a slice not be given back */
+    json_t *leases; /* divvyd's response */
+    size_t at;      /* index of the next lease */
+    bool once_more; /* a kubelet registered during this sweep */
+    bool failed;    /* a claim could not be read, or a lease not be released */
     int64_t wait_us;
-    uint64_t lease; /* whose claim is looked for */
+    uint64_t lease; /* the lease whose claim is being checked */
     struct claim_name claim;
 };
 
-/* After a boot the API server is often away, and pods wait for what nobody needs. */
+/*
+ * Retries a failed sweep soon: after a boot the API server is often down, and pods wait for the
+ * stale leases.
+ */
 static void end(struct sweep *s)
 {
     json_decref(take_ptr(s->leases));
@@ -50,48 +54,49 @@ static void fail(struct sweep *s)
 
 static void next(struct sweep *s);
 
-static void given_back(void *arg, int code, const char *text)
+static void on_released(void *arg, int code, const char *text)
 {
     struct sweep *s = arg;
     (void)text;
     s->asking = NULL;
     if (code == 0)
         log_line(LOG_NOTE,
-                 "claim %s/%s is over, though the kubelet did not say so: its slice is free",
+                 "claim %s/%s ended without being unprepared; its lease has been released",
                  s->claim.space, s->claim.name);
     s->failed = s->failed || code < 0;
     next(s);
 }
 
-static void give_back(struct sweep *s)
+static void release(struct sweep *s)
 {
     auto_free char *path = text_fmt("/v1/leases/%" PRIu64, s->lease);
-    s->asking = divvyd_call_start(s->loop, s->root, "DELETE", path, NULL, ANSWER_US, given_back, s);
+    s->asking =
+        divvyd_call_start(s->loop, s->root, "DELETE", path, NULL, RESPONSE_US, on_released, s);
 }
 
-static void told_slices(void *arg, int code, json_t *answer, const char *why)
+static void on_dra_checked(void *arg, int code, json_t *answer, const char *why)
 {
     struct sweep *s = arg;
     (void)answer, (void)why;
     s->reading = NULL;
     if (code == 0)
-        give_back(s);
+        release(s);
     else
         fail(s);
 }
 
-static void told_claim(void *arg, int code, json_t *object, const char *why)
+static void on_claim(void *arg, int code, json_t *object, const char *why)
 {
     struct sweep *s = arg;
     (void)why;
     s->reading = NULL;
-    if (code == -ENOENT) /* this one, or all of them, as with a server that has DRA switched off? */
+    if (code == -ENOENT) /* Only this claim, or is DRA disabled on the server? */
         s->reading = apiserver_request(s->api, "GET", DRA_API "/resourceslices?limit=1", NULL,
-                                       told_slices, s);
+                                       on_dra_checked, s);
     else if (code < 0)
-        fail(s); /* nobody knows */
+        fail(s); /* the claim's state is unknown */
     else if (claim_is_released(object, &s->claim))
-        give_back(s);
+        release(s);
     else
         next(s);
 }
@@ -114,18 +119,18 @@ static void next(struct sweep *s)
             continue;
         auto_free char *path = claim_path(&s->claim);
         s->lease = l.id;
-        s->reading = apiserver_request(s->api, "GET", path, NULL, told_claim, s);
+        s->reading = apiserver_request(s->api, "GET", path, NULL, on_claim, s);
         return;
     }
     end(s);
 }
 
-static void told_leases(void *arg, int code, const char *text)
+static void on_leases(void *arg, int code, const char *text)
 {
     struct sweep *s = arg;
     s->asking = NULL;
     s->at = 0;
-    if (code < 0 || json_parse(text, strlen(text), "divvyd's answer", &s->leases, NULL) < 0)
+    if (code < 0 || json_parse(text, strlen(text), "divvyd's response", &s->leases, NULL) < 0)
         fail(s);
     else
         next(s);
@@ -135,8 +140,8 @@ static void begin(void *arg)
 {
     struct sweep *s = arg;
     if (!s->asking && !s->reading)
-        s->asking = divvyd_call_start(s->loop, s->root, "GET", "/v1/leases", NULL, ANSWER_US,
-                                      told_leases, s);
+        s->asking = divvyd_call_start(s->loop, s->root, "GET", "/v1/leases", NULL, RESPONSE_US,
+                                      on_leases, s);
 }
 
 void sweep_begin(struct sweep *s)

@@ -1,10 +1,10 @@
 /*
- * lease_sweep.h - leases whose claims are over, though nobody gave them back.
+ * lease_sweep.h - garbage collection of leases whose claims have ended.
  *
- * The kubelet gives back what its pods had, unless it has lost its memory: then the slice would be
- * taken for good. So the claim of each lease is looked for in the API server, when a kubelet
- * registers and every ten minutes; where somebody did not answer, at growing distances from a
- * second on. What still runs on such a slice keeps it until it ends.
+ * The kubelet unprepares the claims of its pods, unless it has lost its state; their slices would
+ * then stay leased forever. So each lease's claim is looked up in the API server whenever a kubelet
+ * registers, and every ten minutes. A failed sweep is retried with a back-off that starts at one
+ * second. A process that still runs on such a slice keeps it until it exits.
  */
 #ifndef DIVVY_KUBERNETES_DRA_LEASE_SWEEP_H
 #define DIVVY_KUBERNETES_DRA_LEASE_SWEEP_H
@@ -13,12 +13,12 @@
 
 struct sweep;
 
-/* `root` is Divvy's, and borrowed. The first one is in ten minutes. */
+/* `root` is Divvy's root directory, borrowed. The first sweep is in ten minutes. */
 struct sweep *sweep_new(struct loop *l, struct apiserver *api, const char *root);
-/* NULL is fine. */
+/* Accepts NULL. */
 void sweep_free(struct sweep *s);
 
-/* Begins at once, or when the one that is under way has ended. */
+/* Starts a sweep now, or after the one that is running. */
 void sweep_begin(struct sweep *s);
 
 #endif

@@ -1,4 +1,4 @@
-/* divvy-dra-driver: slices for the claims of pods. Options, signals, and the loop. */
+/* divvy-dra-driver: options, signals and the event loop. */
 #include <argp.h>
 #include <errno.h>
 #include <signal.h>
@@ -22,18 +22,19 @@ const char *argp_program_version = "divvy-dra-driver " DIVVY_VERSION;
 enum { OPT_KUBELET = 256, OPT_ROOT, OPT_NODE, OPT_KUBECONFIG, OPT_SERVER, OPT_EVICT, OPT_CLASSES };
 
 static const struct argp_option options[] = {
-    { "kubelet", OPT_KUBELET, "DIR", 0, "The kubelet's folder (default: /var/lib/kubelet)", 0 },
-    { "node", OPT_NODE, "NAME", 0,
-      "This machine's name in the cluster (default: NODE_NAME, else the host's name)", 0 },
-    { "kubeconfig", OPT_KUBECONFIG, "FILE", 0,
-      "How to reach the API server (default: KUBECONFIG, else a pod's service account)", 0 },
-    { "api-server", OPT_SERVER, "URL", 0, "Ask kubectl proxy instead, as http://127.0.0.1:8001",
+    { "kubelet", OPT_KUBELET, "DIR", 0, "The kubelet's root directory (default: /var/lib/kubelet)",
       0 },
-    { "root", OPT_ROOT, "DIR", 0, "Ask the private Divvy in DIR (default: /)", 0 },
-    { "evict-sick", OPT_EVICT, NULL, 0, "Delete pods whose slice or card is sick or lost", 0 },
+    { "node", OPT_NODE, "NAME", 0, "The node name (default: NODE_NAME, or else the host name)", 0 },
+    { "kubeconfig", OPT_KUBECONFIG, "FILE", 0,
+      "Credentials for the API server (default: KUBECONFIG, or else the pod's service account)",
+      0 },
+    { "api-server", OPT_SERVER, "URL", 0,
+      "Use kubectl proxy at URL instead, such as http://127.0.0.1:8001", 0 },
+    { "root", OPT_ROOT, "DIR", 0, "Use the private Divvy instance in DIR (default: /)", 0 },
+    { "evict-sick", OPT_EVICT, NULL, 0, "Evict pods whose slice or GPU is unhealthy or lost", 0 },
     { "device-classes", OPT_CLASSES, NULL, 0,
       "Print the DeviceClasses for kubectl apply -f -, and exit", 0 },
-    { "verbose", 'v', NULL, 0, "Tell more", 0 },
+    { "verbose", 'v', NULL, 0, "Log more detail", 0 },
     { 0 },
 };
 
@@ -85,7 +86,7 @@ static int fail(const struct err *e, int status)
     return status;
 }
 
-/* For all boards that are known: the classes are the cluster's, not this node's. */
+/* Covers all known GPU models, because DeviceClasses are cluster-wide. */
 static int print_classes(void)
 {
     struct err e = ERR_INIT;
@@ -109,70 +110,70 @@ static int print_classes(void)
     return written && fflush(stdout) == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }
 
-struct life {
+struct process {
     struct watch signals;
-    struct timer late; /* nobody waits longer for the API server */
+    struct timer late; /* limits the wait for the API server at shutdown */
     struct loop loop;
     struct driver *driver;
     bool ending, over;
 };
 
-static void give_up(void *arg)
+static void on_shutdown_timeout(void *arg)
 {
-    struct life *life = arg;
-    life->over = true;
+    struct process *process = arg;
+    process->over = true;
 }
 
 static void signalled(void *arg, uint32_t events)
 {
-    struct life *life = arg;
-    struct signalfd_siginfo told;
+    struct process *process = arg;
+    struct signalfd_siginfo info;
     (void)events;
-    if (read(life->signals.fd, &told, sizeof told) != sizeof told)
+    if (read(process->signals.fd, &info, sizeof info) != sizeof info)
         return;
-    life->over = life->ending; /* the second one */
-    life->ending = true;
-    driver_retire(life->driver);
-    loop_after(&life->loop, &life->late, WITHDRAW_US);
+    process->over = process->ending; /* a second signal exits at once */
+    process->ending = true;
+    driver_retire(process->driver);
+    loop_after(&process->loop, &process->late, WITHDRAW_US);
 }
 
-static int open_signals(struct life *life, struct err *e)
+static int open_signals(struct process *process, struct err *e)
 {
     sigset_t signals;
     (void)sigemptyset(&signals);
     (void)sigaddset(&signals, SIGTERM);
     (void)sigaddset(&signals, SIGINT);
     (void)sigprocmask(SIG_BLOCK, &signals, NULL);
-    life->signals = (struct watch){ .fd = signalfd(-1, &signals, SFD_CLOEXEC | SFD_NONBLOCK),
-                                    .ready = signalled,
-                                    .arg = life };
-    return life->signals.fd < 0 ? err_sys(e, "cannot wait for signals") : 0;
+    process->signals = (struct watch){ .fd = signalfd(-1, &signals, SFD_CLOEXEC | SFD_NONBLOCK),
+                                       .ready = signalled,
+                                       .arg = process };
+    return process->signals.fd < 0 ? err_sys(e, "cannot wait for signals") : 0;
 }
 
 static int run(const struct arguments *a, struct err *e)
 {
-    struct life life = { .late = { .due = give_up, .arg = &life } };
+    struct process process = { .late = { .due = on_shutdown_timeout, .arg = &process } };
     struct apiserver *api = NULL;
-    int r = open_signals(&life, e);
+    int r = open_signals(&process, e);
     if (r == 0)
-        r = loop_open(&life.loop, e);
+        r = loop_open(&process.loop, e);
     if (r < 0)
         return r;
-    r = apiserver_open(&life.loop, &a->place, &api, e);
+    r = apiserver_open(&process.loop, &a->place, &api, e);
     if (r == 0)
-        r = driver_open(&life.loop, &a->settings, api, &life.driver, e);
+        r = driver_open(&process.loop, &a->settings, api, &process.driver, e);
     if (r == 0)
-        loop_watch(&life.loop, &life.signals, EPOLLIN);
-    while (r == 0 && !life.over && !(life.ending && driver_is_retired(life.driver))) {
-        loop_iterate(&life.loop);
-        if (driver_is_lost(life.driver))
-            r = err_set(e, -ENOENT, "the kubelet's folder was removed");
+        loop_watch(&process.loop, &process.signals, EPOLLIN);
+    while (r == 0 && !process.over && !(process.ending && driver_is_retired(process.driver))) {
+        loop_iterate(&process.loop);
+        if (driver_is_lost(process.driver))
+            r = err_set(e, -ENOENT, "the kubelet's directory was removed");
     }
-    driver_close(life.driver);
+    driver_close(process.driver);
     apiserver_close(api);
-    loop_unwatch(&life.loop, &life.signals);
-    loop_close(&life.loop);
-    (void)close(life.signals.fd);
+    loop_unwatch(&process.loop, &process.signals);
+    loop_close(&process.loop);
+    (void)close(process.signals.fd);
     return r;
 }
 
@@ -181,14 +182,14 @@ int main(int argc, char **argv)
     const struct argp argp = {
         .options = options,
         .parser = parse,
-        .doc = "Gives slices of the cards of pool kubernetes to claims of pods (DRA), and has them "
-               "cut when the pod comes.",
+        .doc = "Allocates GPUs and MIG slices of pool kubernetes to the resource claims of pods "
+               "(DRA). A slice is created when its pod arrives.",
     };
     const char *root = getenv("DIVVY_ROOT"), *config = getenv("KUBECONFIG");
     struct arguments a = { .settings = { .kubelet = "/var/lib/kubelet",
                                          .root = root && strcmp(root, "/") != 0 ? root : "" } };
     struct err e = ERR_INIT;
-    (void)argp_parse(&argp, argc, argv, 0, NULL, &a); /* ends the program on a mistake */
+    (void)argp_parse(&argp, argc, argv, 0, NULL, &a); /* exits on an error */
     if (!a.place.kubeconfig && !a.place.url && config && config[0])
         a.place.kubeconfig = config;
     log_init("divvy-dra-driver", a.verbose ? LOG_INFO : LOG_NOTE);
@@ -196,7 +197,7 @@ int main(int argc, char **argv)
         return print_classes();
     auto_free char *kubelet = realpath(a.settings.kubelet, NULL);
     if (!kubelet) {
-        (void)err_sys(&e, "no kubelet has its folder at %s (--kubelet names another)",
+        (void)err_sys(&e, "cannot open the kubelet's directory %s (set it with --kubelet)",
                       a.settings.kubelet);
         return fail(&e, EXIT_FAILURE);
     }

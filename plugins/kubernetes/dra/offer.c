@@ -1,3 +1,4 @@
+/* Computes the devices and counters that a GPU offers. */
 #include "kubernetes/dra/offer.h"
 
 #include <errno.h>
@@ -10,7 +11,9 @@
 
 /* ---- names ---- */
 
-/* A name of Kubernetes has neither '.' nor '+'; "1g.24gb-me" has no media engine. */
+/*
+ * Device names allow neither '.' nor '+'. "1g.24gb-me" (no media engine) becomes "1g-24gb-no-me".
+ */
 static void name_profile(const struct profile *p, struct text *ret)
 {
     for (const char *c = p->name; *c; c++)
@@ -53,7 +56,9 @@ int offer_find(const struct inventory_gpu *c, const char *name, struct allocatio
 
 /* ---- counters ---- */
 
-/* The sums of a card in the order of their counters, which come after the memory units. */
+/*
+ * A GPU's summed resources, in the order of their counters, which follow those of the memory units.
+ */
 enum sum { SUM_COMPUTE, SUM_DECODERS, SUM_ENCODERS, SUM_JPEGS, SUM_OFAS, SUMS };
 
 static const char *const sum_names[SUMS] = { "compute", "decoders", "encoders", "jpegs", "ofas" };
@@ -76,8 +81,11 @@ static uint32_t sum_taken(const struct occupancy *o, uint32_t sum)
     return sums[sum];
 }
 
-/* Must the number of its instances be counted, or do places and sums allow no more anyway? */
-static bool is_numbered(const struct gpu_model *b, const struct profile *p)
+/*
+ * True if the profile needs an instance counter, because placements and sums alone would allow too
+ * many instances.
+ */
+static bool needs_instance_counter(const struct gpu_model *b, const struct profile *p)
 {
     bool more = p->max && p->start_count > p->max;
     for (uint32_t i = 0; i < SUMS; i++) {
@@ -105,7 +113,7 @@ static bool counted_at(const struct gpu_model *b, uint32_t index, struct counted
             return true;
         }
     for (uint32_t i = 0; i < b->profile_count; i++)
-        if (is_numbered(b, &b->profiles[i]) && at++ == index) {
+        if (needs_instance_counter(b, &b->profiles[i]) && at++ == index) {
             *ret = (struct counted){ .unit = UINT32_MAX, .sum = SUMS, .profile = &b->profiles[i] };
             return true;
         }
@@ -158,14 +166,14 @@ static void count(const struct gpu_model *b, const struct occupancy *stays, stru
     }
 }
 
-/* ---- what is offered ---- */
+/* ---- offers ---- */
 
 struct offering {
     const struct inventory_gpu *gpu;
     const struct offer_rules *rules;
-    struct occupancy stays; /* what no pod can have cut away */
-    uint32_t sick;          /* units */
-    bool cuts;              /* new slices can be made */
+    struct occupancy stays; /* slices that cannot be destroyed for a pod */
+    uint32_t unhealthy;     /* mask of unhealthy memory units */
+    bool can_create;        /* new slices can be created */
     struct offers *ret;
 };
 
@@ -181,7 +189,7 @@ static enum offer_state state_of(const struct offering *x, uint32_t units)
 {
     const struct inventory_gpu *c = x->gpu;
     enum gpu_closed_reason closed = inventory_gpu_closed_next(c, CLOSED_POOL);
-    if (closed == CLOSED_HEALTH || !health_accepts_jobs(c->health.state) || x->sick & units)
+    if (closed == CLOSED_HEALTH || !health_accepts_jobs(c->health.state) || x->unhealthy & units)
         return OFFER_UNHEALTHY;
     return closed == GPU_OPEN && !x->rules->closed ? OFFER_HEALTHY : OFFER_CLOSED;
 }
@@ -197,20 +205,20 @@ static void add(struct offering *x, const struct profile *p, uint32_t start, boo
     x->ret->list[x->ret->count++] = o;
 }
 
-/* The mode that a card has, or could have once it is empty. */
+/* True if the GPU has this MIG mode, or could switch to it once it is empty. */
 static bool may_have_mig(const struct inventory_gpu *c, bool on)
 {
     bool never = c->mode == (on ? MODE_WHOLE : MODE_SLICES);
     return !never && (c->gpu.mig_now == on || !(c->mig_needs_reboot || c->mig_mode_blocked));
 }
 
-/* The slices of one GPU instance, which lie side by side; returns the next one. */
+/* Adds one GPU instance, whose slices are adjacent in the list. Returns the index after them. */
 static size_t add_instance(struct offering *x, size_t first)
 {
     const struct inventory_gpu *c = x->gpu;
     const struct slice *s = &c->gpu.slices[first];
     const struct profile *p = gpu_model_profile_by_id(&c->gpu.gpu_model, s->profile_id);
-    bool held = false, others = !p, kept = !x->cuts;
+    bool held = false, others = !p, kept = !x->can_create;
     size_t i = first;
     for (; i < c->gpu.slice_count && c->gpu.slices[i].start == s->start; i++) {
         const struct inventory_allocation *part = &c->slices[i];
@@ -220,7 +228,7 @@ static size_t add_instance(struct offering *x, size_t first)
         others = others || (part->leaving && !claim);
         kept = kept || part->adopted || (part->in_use && !claim);
         if (!health_accepts_jobs(part->health.state))
-            x->sick |= ((UINT32_C(1) << s->units) - 1) << s->start;
+            x->unhealthy |= ((UINT32_C(1) << s->units) - 1) << s->start;
     }
     if (!others && !kept)
         return i;
@@ -233,7 +241,7 @@ static size_t add_instance(struct offering *x, size_t first)
     return i;
 }
 
-/* Is there a slice of a claim in that place? */
+/* True if a claim holds a slice with this placement. */
 static bool is_held(const struct offering *x, const struct profile *p, uint32_t start)
 {
     const struct gpu *gpu = &x->gpu->gpu;
@@ -245,11 +253,11 @@ static bool is_held(const struct offering *x, const struct profile *p, uint32_t 
 }
 
 /*
- * The scheduler takes the first place that is free. So those of a profile are sorted: first that which
- * leaves the most room for others.
+ * Sorts a profile's placements by the room that they leave for other slices, most first, because
+ * the scheduler takes the first free one.
  */
-static uint32_t sort_places(const struct offering *x, const struct profile *p,
-                            uint32_t ret[GPU_MODEL_UNITS_MAX])
+static uint32_t sort_placements(const struct offering *x, const struct profile *p,
+                                uint32_t ret[GPU_MODEL_UNITS_MAX])
 {
     const struct gpu_model *b = &x->gpu->gpu.gpu_model;
     uint32_t rooms[GPU_MODEL_UNITS_MAX], count = 0;
@@ -271,12 +279,12 @@ static uint32_t sort_places(const struct offering *x, const struct profile *p,
     return count;
 }
 
-static void add_places(struct offering *x)
+static void add_placements(struct offering *x)
 {
     const struct gpu_model *b = &x->gpu->gpu.gpu_model;
     for (uint32_t i = 0; i < b->profile_count; i++) {
         const struct profile *p = &b->profiles[i];
-        uint32_t starts[GPU_MODEL_UNITS_MAX], count = sort_places(x, p, starts);
+        uint32_t starts[GPU_MODEL_UNITS_MAX], count = sort_placements(x, p, starts);
         for (uint32_t k = 0; k < count; k++)
             add(x, p, starts[k], false, is_held(x, p, starts[k]));
     }
@@ -288,19 +296,19 @@ void offers_of_gpu(const struct inventory_gpu *c, const struct offer_rules *rule
     const struct gpu_model *b = &c->gpu.gpu_model;
     struct offering x = { .gpu = c, .rules = rules, .ret = ret };
     bool held = has_claim(rules, &c->holder);
-    bool cuttable = c->gpu.mig_capable && b->profile_count;
+    bool partitionable = c->gpu.mig_capable && b->profile_count;
     bool changes = rules->counters && !c->has_layout && !c->reconfig_paused;
     ret->count = ret->counter_count = 0;
     if (c->holder.kind != HOLDER_NOBODY && !held)
-        return; /* somebody else has all of it */
-    x.cuts = cuttable && changes && may_have_mig(c, true);
+        return; /* another holder has the whole GPU */
+    x.can_create = partitionable && changes && may_have_mig(c, true);
     for (size_t i = 0; c->gpu.mig_now && i < c->gpu.slice_count;)
         i = add_instance(&x, i);
-    if (x.cuts)
-        add_places(&x);
+    if (x.can_create)
+        add_placements(&x);
     bool whole = may_have_mig(c, false) && !x.stays.units && (!c->gpu.mig_now || changes);
     if (held || whole)
-        add(&x, NULL, 0, !x.cuts, held);
-    if (x.cuts)
+        add(&x, NULL, 0, !x.can_create, held);
+    if (x.can_create)
         count(b, &x.stays, ret);
 }

@@ -1,20 +1,19 @@
 /*
- * offer.h - what of a card the scheduler may give to pods, and what excludes what. Pure.
+ * offer.h - the devices that a GPU offers to the Kubernetes scheduler, and their conflicts. No I/O.
  *
- * A card is offered once: as a whole, and with every profile at every place. Counters say
- * what can stand together: each memory unit is one of 1, and compute slices, media engines
- * and such are sums. Each offer takes its part of them, so that whatever the scheduler
- * picks can be cut. They admit exactly those sets of slices that plan/ does. The scheduler takes the
- * first that fits, so the places that leave the most room for others come first.
+ * A GPU is offered as a whole and as every profile at every placement. Counters express which
+ * offers can coexist: each memory unit is a counter of 1, and compute slices, media engines and the
+ * like are sums. Each offer consumes its part, so any combination that the scheduler picks can be
+ * created; the counters admit exactly the sets of slices that core/plan does. The scheduler takes
+ * the first fit, so placements that leave the most room come first.
  *
- * Some slices stay where they are: those of an administrator's layout, those that Divvy
- * found, and those that somebody else has. They take their part from the counters for good;
- * what is free of them is offered as it is, and takes none. Without counters (an API server may
- * not have them) nothing would keep two slices in one place apart: then all stay, and nothing
- * else is offered.
+ * Some slices are fixed: those of an administrator's layout, those that Divvy adopted, and those of
+ * other holders. Their part is subtracted from the counters' totals. An idle fixed slice is offered
+ * as it is and consumes no counters. If the API server does not support counters, nothing would
+ * keep overlapping slices apart, so all existing slices are fixed and no others are offered.
  *
- * What a claim has is offered for as long as it has it, whatever became of the card: the
- * scheduler forgets what it gave away once it isn't offered any more.
+ * A device stays offered while a claim holds it, whatever happens to the GPU, because the scheduler
+ * forgets the allocation of a device that is no longer published.
  */
 #ifndef DIVVY_KUBERNETES_DRA_OFFER_H
 #define DIVVY_KUBERNETES_DRA_OFFER_H
@@ -22,51 +21,51 @@
 #include "core/gpu/inventory.h"
 
 #define OFFER_NAME_SIZE 64u /* a DNS label, with the NUL */
-#define OFFERS_MAX 64u      /* as many as one ResourceSlice takes with counters */
-#define COUNTERS_MAX 32u    /* the same */
+#define OFFERS_MAX 64u      /* the limit of a ResourceSlice with counters */
+#define COUNTERS_MAX 32u    /* likewise */
 
 enum offer_state {
     OFFER_HEALTHY = 0,
-    OFFER_CLOSED, /* takes nobody new for now: maintenance, a new layout */
+    OFFER_CLOSED, /* temporarily accepts no pods: maintenance, a new layout */
     OFFER_UNHEALTHY,
 };
 
 struct offer {
     char name[OFFER_NAME_SIZE];    /* "2g-20gb-4", "card" */
-    const struct profile *profile; /* of the card's board; NULL: the whole card */
+    const struct profile *profile; /* in the GPU's model; NULL: the whole GPU */
     uint32_t start;
     enum offer_state state;
-    bool stays; /* it takes no counters */
-    bool held;  /* a claim has it */
+    bool stays; /* fixed: consumes no counters */
+    bool held;  /* a claim holds it */
 };
 
 struct counter {
     char name[OFFER_NAME_SIZE]; /* "memory-3", "compute" */
-    uint32_t total;             /* without what stays */
+    uint32_t total;             /* excluding fixed slices */
 };
 
 struct offers {
     struct offer list[OFFERS_MAX];
     uint32_t count;
     struct counter counters[COUNTERS_MAX];
-    uint32_t counter_count; /* 0: no offer takes any */
+    uint32_t counter_count; /* 0: no offer consumes counters */
 };
 
 struct offer_rules {
-    bool counters, taints;  /* the API server keeps them */
-    bool closed;            /* nobody could cut anything now */
-    const uint64_t *leases; /* of claims */
+    bool counters, taints;  /* the API server supports them */
+    bool closed;            /* accept no new pods: divvyd is down, or NVIDIA's plugin is running */
+    const uint64_t *leases; /* IDs of the leases that belong to claims */
     size_t lease_count;
 };
 
-/* `ret` borrows from the card. */
+/* `ret` borrows from `c`. */
 void offers_of_gpu(const struct inventory_gpu *c, const struct offer_rules *rules,
                    struct offers *ret);
 
-/* How much of the counter at `index` an offer takes. */
+/* How much of the counter at `index` an offer consumes. */
 uint32_t offer_counter_usage(const struct inventory_gpu *c, const struct offer *o, uint32_t index);
 
-/* The part that an offer's name means. -ENOENT: this card has no such part. */
+/* Translates an offer's name into an allocation. -ENOENT: this GPU has no such offer. */
 int offer_find(const struct inventory_gpu *c, const char *name, struct allocation *ret,
                struct err *e);
 

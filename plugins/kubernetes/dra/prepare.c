@@ -1,7 +1,8 @@
 /*
- * Claims that the kubelet brings or takes away. It waits for 45 s, and holds up their pod
- * alone meanwhile; a refusal costs the pod more than a minute. So whatever fails is tried again
- * until the time is almost over. It is the same lease each time, whoever asks.
+ * NodePrepareResources and NodeUnprepareResources.
+ *
+ * The kubelet waits for 45 s and delays only the claim's pod, whereas an error costs that pod over
+ * a minute. So failures are retried until the time is almost up. Every attempt gets the same lease.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -17,7 +18,7 @@
 #include "kubernetes/dra/state.h"
 #include "base/parse/json_fields.h"
 
-#define WHOLE_US (40 * CLOCK_SECOND)
+#define TIMEOUT_US (40 * CLOCK_SECOND)
 #define AGAIN_US (CLOCK_SECOND / 4)
 #define CDI_FILE "/run/cdi/divvy.json"
 #define CDI_MAX (8u * 1024u * 1024u)
@@ -25,24 +26,24 @@
 struct preparing {
     struct driver *driver;
     struct grpc_call *call;
-    bool back;
+    bool unprepare;
     struct claim_names names;
-    size_t at;          /* the claim */
-    struct claim claim; /* as the API server has it */
+    size_t at;          /* index of the current claim */
+    struct claim claim; /* from the API server; valid if `read` */
     bool read;
-    struct allocation part; /* the device that is leased now */
-    char **cdi;             /* of its devices so far */
+    struct allocation part; /* the device being leased */
+    char **cdi;             /* CDI names of the devices leased so far */
     size_t cdi_count;
     struct apiserver_call *reading;
     struct divvyd_call *asking;
     struct timer again, late;
-    char why[ERR_TEXT_MAX]; /* it is not done yet */
+    char why[ERR_TEXT_MAX]; /* the last failure */
     struct text answer;
 };
 
 static void next(void *arg);
 
-/* ---- the end ---- */
+/* ---- finishing ---- */
 
 static void forget_claim(struct preparing *p)
 {
@@ -68,14 +69,14 @@ static void preparing_free(void *arg)
     free(p);
 }
 
-/* The claim at hand is done, or fails; the next one begins. */
+/* Records the result of the current claim, then starts the next one or responds. */
 static void finish(struct preparing *p, const char *error)
 {
     const struct claim_name *n = &p->names.list[p->at++];
     if (error)
         log_line(LOG_WARN, "claim %s/%s %s: %s", n->space, n->name,
-                 p->back ? "still has its slices" : "has no slice yet", error);
-    if (p->back)
+                 p->unprepare ? "still has its slices" : "has no slice yet", error);
+    if (p->unprepare)
         claims_add_unprepare_result(n->uid, error, &p->answer);
     else
         claims_add_prepare_result(n->uid, &p->claim, p->cdi, error, &p->answer);
@@ -99,7 +100,7 @@ static void late(void *arg)
     for (size_t left = p->names.count - p->at; left; left--) {
         char why[ERR_TEXT_MAX];
         memcpy(why, p->why, sizeof why);
-        finish(p, why); /* with the last one it is gone */
+        finish(p, why); /* the last call frees `p` */
     }
 }
 
@@ -109,16 +110,16 @@ static void try_again(struct preparing *p, const char *why)
     loop_after(p->driver->loop, &p->again, AGAIN_US);
 }
 
-static void ask(struct preparing *p, const char *method, const char *path, const char *json,
-                divvyd_response_fn *told)
+static void call_divvyd(struct preparing *p, const char *method, const char *path, const char *json,
+                        divvyd_response_fn *told)
 {
     p->asking = divvyd_call_start(p->driver->loop, p->driver->settings->root, method, path, json,
-                                  WHOLE_US, told, p);
+                                  TIMEOUT_US, told, p);
 }
 
-/* ---- slices for a claim ---- */
+/* ---- preparing a claim ---- */
 
-/* Without that file another one describes the devices, and nobody here knows. */
+/* Without divvyd's CDI file, some other file describes the devices, and cannot be checked. */
 static bool is_described(const struct preparing *p, const char *name)
 {
     auto_free char *path = text_fmt("%s" CDI_FILE, p->driver->settings->root);
@@ -126,16 +127,16 @@ static bool is_described(const struct preparing *p, const char *name)
     return file_read(AT_FDCWD, path, CDI_MAX, &cdi, NULL, NULL) < 0 || strstr(cdi, quoted);
 }
 
-static void given_back(void *arg, int code, const char *text);
+static void on_released(void *arg, int code, const char *text);
 
-/* A claim may be used again, and get another device; its lease is still that of the first one. */
+/* A reused claim may get another device while its lease still has the first one. */
 static bool is_other(const struct allocation *a, const struct allocation *b)
 {
     return a->kind != b->kind || strcmp(a->gpu_uuid, b->gpu_uuid) != 0 ||
            a->profile_id != b->profile_id || a->start != b->start;
 }
 
-static void leased(void *arg, int code, const char *text)
+static void on_leased(void *arg, int code, const char *text)
 {
     struct preparing *p = arg;
     struct err e = ERR_INIT;
@@ -147,14 +148,14 @@ static void leased(void *arg, int code, const char *text)
         try_again(p, text);
         return;
     }
-    if (json_parse(text, strlen(text), "divvyd's answer", &j, &e) < 0 ||
+    if (json_parse(text, strlen(text), "divvyd's response", &j, &e) < 0 ||
         lease_from_json(j, &l, &e) < 0) {
         try_again(p, e.text);
         return;
     }
     if (l.place.count && is_other(&l.place.items[0].part, &p->part)) {
         auto_free char *path = text_fmt("/v1/leases/%" PRIu64, l.id);
-        ask(p, "DELETE", path, NULL, given_back);
+        call_divvyd(p, "DELETE", path, NULL, on_released);
         return;
     }
     if (l.state != LEASE_HELD || !l.place.count) {
@@ -175,7 +176,7 @@ static void lease(struct preparing *p)
     const struct claim_name *n = &p->names.list[p->at];
     char id[LEASE_REF_SIZE];
     json_t *holder = json_object();
-    auto_json json_t *order = json_object();
+    auto_json json_t *request = json_object();
     auto_free char *reason = claim_reason(n), *pod = NULL;
     AUTO(text) struct text part = TEXT_INIT;
     size_t len = strlen(p->claim.pod);
@@ -185,11 +186,11 @@ static void lease(struct preparing *p)
     json_put_text(holder, "kind", "kubernetes");
     json_put_text(holder, "id", id);
     json_put_text(holder, "name", pod);
-    json_put(order, "holder", holder);
-    json_put_text(order, "part", part.buf);
-    json_put_text(order, "reason", reason);
-    auto_free char *body = json_dumps(order, JSON_COMPACT);
-    ask(p, "POST", "/v1/leases", body, leased);
+    json_put(request, "holder", holder);
+    json_put_text(request, "part", part.buf);
+    json_put_text(request, "reason", reason);
+    auto_free char *body = json_dumps(request, JSON_COMPACT);
+    call_divvyd(p, "POST", "/v1/leases", body, on_leased);
 }
 
 static void next_device(struct preparing *p)
@@ -198,7 +199,7 @@ static void next_device(struct preparing *p)
     const struct claim_device *device = &p->claim.devices[p->cdi_count];
     if (p->cdi_count == p->claim.count) {
         log_line(LOG_INFO, "claim %s/%s has %s%s", p->names.list[p->at].space,
-                 p->names.list[p->at].name, p->cdi_count ? p->cdi[0] : "nothing of ours",
+                 p->names.list[p->at].name, p->cdi_count ? p->cdi[0] : "no Divvy devices",
                  p->cdi_count > 1 ? " and others" : "");
         finish(p, NULL);
         return;
@@ -207,15 +208,15 @@ static void next_device(struct preparing *p)
     if (device->admin)
         finish(p, "adminAccess is not supported; divvy gpus shows who uses which slice");
     else if (!gpu)
-        try_again(p,
-                  p->driver->seen ? "its card is not there" : "divvyd has not told of the cards");
+        try_again(p, p->driver->seen ? "its GPU is not on this node"
+                                     : "divvyd has not reported the GPUs yet");
     else if (offer_find(gpu, device->name, &p->part, &e) < 0)
         finish(p, e.text);
     else
         lease(p);
 }
 
-static void told_claim(void *arg, int code, json_t *object, const char *why)
+static void on_claim(void *arg, int code, json_t *object, const char *why)
 {
     struct preparing *p = arg;
     struct err e = ERR_INIT;
@@ -237,25 +238,25 @@ static void told_claim(void *arg, int code, json_t *object, const char *why)
     }
 }
 
-/* ---- slices that are given back ---- */
+/* ---- unpreparing a claim ---- */
 
-static void given_back(void *arg, int code, const char *text)
+static void on_released(void *arg, int code, const char *text)
 {
     struct preparing *p = arg;
     p->asking = NULL;
     if (code < 0)
-        try_again(p, text); /* one that is gone meanwhile is not in the next list */
+        try_again(p, text); /* a lease that has ended meanwhile is not in the next list */
     else
         next(p);
 }
 
-static void told_leases(void *arg, int code, const char *text)
+static void on_leases(void *arg, int code, const char *text)
 {
     struct preparing *p = arg;
     struct err e = ERR_INIT;
     auto_json json_t *j = NULL;
     p->asking = NULL;
-    if (code < 0 || json_parse(text, strlen(text), "divvyd's answer", &j, &e) < 0) {
+    if (code < 0 || json_parse(text, strlen(text), "divvyd's response", &j, &e) < 0) {
         try_again(p, code < 0 ? text : e.text);
         return;
     }
@@ -266,29 +267,29 @@ static void told_leases(void *arg, int code, const char *text)
             !claim_has_lease(p->names.list[p->at].uid, &l.key))
             continue;
         auto_free char *path = text_fmt("/v1/leases/%" PRIu64, l.id);
-        ask(p, "DELETE", path, NULL, given_back);
+        call_divvyd(p, "DELETE", path, NULL, on_released);
         return;
     }
     finish(p, NULL);
 }
 
-/* ---- a call ---- */
+/* ---- the call ---- */
 
 static void next(void *arg)
 {
     struct preparing *p = arg;
-    if (p->back) {
-        ask(p, "GET", "/v1/leases", NULL, told_leases);
+    if (p->unprepare) {
+        call_divvyd(p, "GET", "/v1/leases", NULL, on_leases);
     } else if (p->read) {
         next_device(p);
     } else {
         auto_free char *path = claim_path(&p->names.list[p->at]);
-        p->reading = apiserver_request(p->driver->api, "GET", path, NULL, told_claim, p);
+        p->reading = apiserver_request(p->driver->api, "GET", path, NULL, on_claim, p);
     }
 }
 
 void prepare_begin(struct driver *d, struct grpc_call *c, const void *message, size_t len,
-                   bool back)
+                   bool unprepare)
 {
     struct err e = ERR_INIT;
     struct claim_names names;
@@ -304,13 +305,13 @@ void prepare_begin(struct driver *d, struct grpc_call *c, const void *message, s
     struct preparing *p = mem_new(sizeof *p);
     *p = (struct preparing){ .driver = d,
                              .call = c,
-                             .back = back,
+                             .unprepare = unprepare,
                              .names = names,
                              .again = { .due = next, .arg = p },
                              .late = { .due = late, .arg = p },
-                             .why = "divvyd or the API server does not answer",
+                             .why = "divvyd or the API server does not respond",
                              .answer = TEXT_INIT };
     grpc_on_cancel(c, preparing_free, p);
-    loop_after(d->loop, &p->late, WHOLE_US);
+    loop_after(d->loop, &p->late, TIMEOUT_US);
     next(p);
 }

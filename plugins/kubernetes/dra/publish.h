@@ -1,19 +1,21 @@
 /*
- * publish.h - the ResourceSlices of this node in the API server, as they shall be.
+ * publish.h - keeps this node's ResourceSlices in the API server up to date.
  *
- * An API server may leave out fields that it does not know, or whose gate is off, without a
- * word. So a sample is sent first that is not stored, and what comes back says what can be
- * told to this server; each object that is written is looked at in the same way.
+ * An API server silently drops fields that it does not know or whose feature gate is off. So a
+ * sample is first sent as a dry run, and the response shows which features the server supports.
+ * Each written object is checked in the same way.
  *
- * The kubelet deletes the objects when it starts, and 30 s after its driver has gone. They
- * are watched, and made again; but only once it knows its driver: it turns away a pod that comes
- * earlier ("DRA driver gpu.divvy is not registered"), and tries again after more than a minute.
+ * The kubelet deletes the objects when it starts, and 30 s after its driver has gone. They are
+ * watched and re-created, but only once the kubelet has registered the driver: it rejects a pod
+ * that arrives earlier ("DRA driver gpu.divvy is not registered") and retries only after more than
+ * a minute.
  *
- *     const struct publisher_callbacks user = { .known = known, .serves = serves, .arg = me };
+ *     const struct publisher_callbacks user = { .known = known, .serves = serves, .arg = arg };
  *     struct publisher *p = publish_new(loop, api, "n1", false, &user);
- *     static void known(void *arg)         // what the server keeps is known, or has changed
+ *
+ *     static void known(void *arg)
  *     {
- *         publish_set(p, objects);         // for publish_format(p), and what publish_server_features says
+ *         publish_set(p, objects);   // built for publish_format and publish_server_features
  *     }
  */
 #ifndef DIVVY_KUBERNETES_DRA_PUBLISH_H
@@ -25,28 +27,29 @@
 struct publisher;
 
 struct publisher_callbacks {
-    void (*known)(void *arg);  /* is called in the loop */
-    bool (*serves)(void *arg); /* would the kubelet bring us a pod that came now? */
+    /* the server's features are known or have changed; called from the loop */
+    void (*known)(void *arg);
+    bool (*serves)(void *arg); /* true if the kubelet has registered the driver */
     void *arg;
 };
 
-/* `node` is borrowed for as long as this lives. */
+/* `node` must outlive the publisher. */
 struct publisher *publish_new(struct loop *l, struct apiserver *api, const char *node, bool evict,
                               const struct publisher_callbacks *user);
-/* The objects stay. NULL is fine. */
+/* Leaves the objects in the API server. Accepts NULL. */
 void publish_free(struct publisher *p);
 
-/* NULL: nobody knows yet what the server keeps. */
+/* NULL until the server's features are known. */
 const struct resource_slices_format *publish_format(const struct publisher *p);
-/* Fills in what the server keeps; the leases are the caller's. */
+/* Sets `counters` and `taints` in `ret`; the other members are left alone. */
 void publish_server_features(const struct publisher *p, struct offer_rules *ret);
 
-/* These are wanted from now on, and no others; a list, which is taken. */
+/* Replaces the wanted objects. Takes the array. */
 void publish_set(struct publisher *p, json_t *take_objects);
-/* The server has them as they were wanted last, as far as anybody knows. */
+/* True if the server is known to have the objects of the last publish_set. */
 bool publish_is_done(const struct publisher *p);
 
-/* A kubelet has started, perhaps after an upgrade: asks again what the server keeps. */
+/* Probes the server's features again. Call it when a kubelet starts, as after an upgrade. */
 void publish_recheck_features(struct publisher *p);
 
 #endif

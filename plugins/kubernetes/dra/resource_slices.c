@@ -1,3 +1,4 @@
+/* Builds ResourceSlice and DeviceClass objects. */
 #include "kubernetes/dra/resource_slices.h"
 
 #include <inttypes.h>
@@ -11,11 +12,11 @@
 #define SUM DRA_DRIVER "/sum"
 #define TAINT DRA_DRIVER "/health"
 #define SET "card"
-#define TEXT_MAX 64u /* of an attribute */
+#define TEXT_MAX 64u /* the longest attribute value */
 
 /* ---- names and numbers ---- */
 
-static void add_small(struct text *t, const char *s)
+static void add_lowercase(struct text *t, const char *s)
 {
     for (; *s; s++)
         text_addf(t, "%c", *s >= 'A' && *s <= 'Z' ? *s + 32 : *s == '/' ? '-' : *s);
@@ -25,7 +26,7 @@ char *resource_slices_pool_name(const char *node, const struct inventory_gpu *c)
 {
     struct text t = TEXT_INIT;
     text_addf(&t, "%s/", node);
-    add_small(&t, c->gpu.uuid);
+    add_lowercase(&t, c->gpu.uuid);
     return text_take(&t);
 }
 
@@ -61,7 +62,7 @@ static void put_attribute(json_t *attributes, const char *name, const char *text
     json_put(attributes, name, one);
 }
 
-/* ---- a device ---- */
+/* ---- devices ---- */
 
 static json_t *attributes_of(const struct gpu *c, const struct offer *o)
 {
@@ -69,8 +70,8 @@ static json_t *attributes_of(const struct gpu *c, const struct offer *o)
     put_attribute(a, "type", o->profile ? "mig" : "gpu");
     put_attribute(a, "productName", c->gpu_model.name);
     put_attribute(a, o->profile ? "parentUUID" : "uuid", c->uuid);
-    put_attribute(a, "profile", o->profile ? o->profile->name : "none"); /* a missing one ends a
-                                                                            selector in an error */
+    /* A selector fails with an error if its attribute is missing. */
+    put_attribute(a, "profile", o->profile ? o->profile->name : "none");
     return a;
 }
 
@@ -143,7 +144,7 @@ static json_t *shared_counters(const struct offers *o)
     return list;
 }
 
-/* ---- an object ---- */
+/* ---- ResourceSlices ---- */
 
 static json_t *owner(const struct resource_slices_format *form)
 {
@@ -156,8 +157,8 @@ static json_t *owner(const struct resource_slices_format *form)
     return list;
 }
 
-/* FNV-1a: it tells changes, and keeps no secret. */
-static char *sum_of(const json_t *spec)
+/* FNV-1a: it detects changes, and need not be secure. */
+static char *checksum_of(const json_t *spec)
 {
     auto_free char *words = json_dumps(spec, JSON_COMPACT | JSON_SORT_KEYS);
     uint64_t sum = hash_add(HASH_INIT, words, words ? strlen(words) : 0);
@@ -167,20 +168,21 @@ static char *sum_of(const json_t *spec)
 static json_t *object_of(const struct resource_slices_format *form, const char *pool,
                          const char *kind, unsigned count, json_t *take_spec)
 {
-    json_t *o = json_object(), *meta = json_object(), *notes = json_object(), *in = json_object();
+    json_t *o = json_object(), *meta = json_object(), *annotations = json_object(),
+           *in = json_object();
     AUTO(text) struct text name = TEXT_INIT;
-    add_small(&name, pool);
+    add_lowercase(&name, pool);
     text_addf(&name, "-%s", kind);
     json_put_text(in, "name", pool);
     json_put_u64(in, "resourceSliceCount", count);
     json_put_text(take_spec, "driver", DRA_DRIVER);
     json_put_text(take_spec, "nodeName", form->node);
     json_put(take_spec, "pool", in);
-    auto_free char *sum = sum_of(take_spec);
-    json_put_text(notes, SUM, sum);
-    json_put_u64(in, "generation", 1); /* whoever writes it knows the last one */
+    auto_free char *sum = checksum_of(take_spec);
+    json_put_text(annotations, SUM, sum);
+    json_put_u64(in, "generation", 1); /* publish.c sets the real one */
     json_put_text(meta, "name", name.buf);
-    json_put(meta, "annotations", notes);
+    json_put(meta, "annotations", annotations);
     if (form->node_uid[0])
         json_put(meta, "ownerReferences", owner(form));
     json_put_text(o, "apiVersion", API_VERSION);
@@ -213,7 +215,7 @@ void resource_slices_of_gpu(const struct inventory_gpu *c, const struct offers *
     json_add(ret, object_of(form, pool, "devices", apart ? 2 : 1, spec));
 }
 
-/* ---- what a server keeps ---- */
+/* ---- server features ---- */
 
 json_t *resource_slices_sample(const struct resource_slices_format *form)
 {
@@ -259,16 +261,16 @@ bool resource_slices_have_taints(const json_t *object)
     return a_device_has(object, "taints");
 }
 
-static const char *kept_sum(const json_t *object)
+static const char *stored_checksum(const json_t *object)
 {
-    const json_t *notes = json_object_get(json_object_get(object, "metadata"), "annotations");
-    return json_string_value(json_object_get(notes, SUM));
+    const json_t *annotations = json_object_get(json_object_get(object, "metadata"), "annotations");
+    return json_string_value(json_object_get(annotations, SUM));
 }
 
 bool resource_slices_equal(const json_t *a, const json_t *b)
 {
-    const char *one = kept_sum(a);
-    return one && text_same(one, kept_sum(b));
+    const char *one = stored_checksum(a);
+    return one && text_same(one, stored_checksum(b));
 }
 
 /* ---- classes ---- */
@@ -310,7 +312,7 @@ void device_classes_add(const struct gpu_model *b, json_t *ret)
     for (uint32_t i = 0; i < b->profile_count; i++) {
         auto_free char *resource = text_fmt("mig-%s", b->profiles[i].name);
         for (char *c = resource; *c; c++)
-            *c = *c == '+' ? '.' : *c; /* as NVIDIA's plugin has it */
+            *c = *c == '+' ? '.' : *c; /* as in NVIDIA's plugin */
         json_t *class = class_of(resource, "profile", b->profiles[i].name);
         if (has_class(ret, class))
             json_decref(class);

@@ -1,11 +1,12 @@
 /*
- * resource_slices.h - the ResourceSlice objects that tell Kubernetes of a card. Pure.
+ * resource_slices.h - the ResourceSlice and DeviceClass objects that describe GPUs. No I/O.
  *
- * A card is a pool of its own, "NODE/gpu-UUID", so that a change of one card leaves the others alone.
- * Until Kubernetes 1.34 its counters and devices stand in one object, from 1.35 on in two.
+ * Each GPU is its own DRA pool, "NODE/gpu-UUID", so that a change to one GPU does not affect the
+ * others. Up to Kubernetes 1.34 its counters and devices are in one object; from 1.35 they are in
+ * two.
  *
- * An object carries a sum of what it says: one that an API server has changed, in form or
- * by leaving out what it doesn't know, is still known as ours.
+ * Each object has a checksum of its content in an annotation, so it still compares equal after the
+ * API server has normalized it or dropped unknown fields.
  */
 #ifndef DIVVY_KUBERNETES_DRA_RESOURCE_SLICES_H
 #define DIVVY_KUBERNETES_DRA_RESOURCE_SLICES_H
@@ -17,34 +18,35 @@
 #define DRA_DRIVER "gpu.divvy"
 #define DRA_API "/apis/resource.k8s.io/v1"
 
-/* For whom, and in which form. */
+/* The node that owns the objects, and their format. */
 struct resource_slices_format {
     const char *node;
-    const char *node_uid; /* its objects go with it; "": not known */
-    bool apart;           /* counters in an object of their own */
-    bool evict;           /* pods on what is sick are deleted */
+    const char *node_uid; /* for the owner reference; "": unknown */
+    bool apart;           /* counters go in a separate object */
+    bool evict;           /* unhealthy devices are tainted NoExecute */
 };
 
 /* "NODE/gpu-8932f937-…". Caller frees. */
 char *resource_slices_pool_name(const char *node, const struct inventory_gpu *c);
 
-/* Adds the card's objects to the list `ret`. Nothing where nothing is offered. */
+/* Appends the GPU's objects to the array `ret`; none if it has no offers. */
 void resource_slices_of_gpu(const struct inventory_gpu *c, const struct offers *o,
                             const struct resource_slices_format *form, json_t *ret);
 
-/* A small one that is never stored, to learn what an API server keeps. New reference. */
+/* A small object for a dry run that probes the API server's features. New reference. */
 json_t *resource_slices_sample(const struct resource_slices_format *form);
 
-/* What is there of a sample, or of any of ours. */
+/* Whether an object has these optional fields. */
 bool resource_slices_have_counters(const json_t *object);
 bool resource_slices_have_taints(const json_t *object);
 
-/* Do both say the same, whatever the server made of one of them? */
+/* Compares the checksums, and so ignores changes made by the server. */
 bool resource_slices_equal(const json_t *a, const json_t *b);
 
 /*
- * Adds the DeviceClasses for a board that are not in the list yet: one for each profile, and first
- * that for whole cards. Pods name them, or "nvidia.com/mig-1g.10gb" as a resource.
+ * Appends the GPU model's DeviceClasses that `ret` lacks: first the one for whole GPUs, then one
+ * per profile. Pods request them by name, or as an extended resource such as
+ * "nvidia.com/mig-1g.10gb".
  */
 void device_classes_add(const struct gpu_model *b, json_t *ret);
 

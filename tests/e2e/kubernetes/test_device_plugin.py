@@ -45,7 +45,7 @@ def test_a_pod_gets_a_slice_and_gives_it_back(plugin: Plugin, divvy: harness.Div
     spec = json.loads((divvy.root / "run/cdi/divvy.json").read_text())
     assert uuid in [device["name"] for device in spec["devices"]]
     assert "ml/train" in divvy.run("gpus").stdout
-    assert "is for pod ml/train/main" in plugin.said()
+    assert "to pod ml/train/main" in plugin.said()
     labels, = (labels for labels, _ in scrape(divvy)["divvy_holder_info"] if "lease_id" in labels)
     assert (labels["namespace"], labels["pod"], labels["container"]) == ("ml", "train", "main")
     kubelet.delete("ml/train")
@@ -136,7 +136,7 @@ def test_it_ends_with_the_folder_of_its_kubelet(plugin: Plugin, kubelet: stand_i
     shutil.rmtree(kubelet.folder / "device-plugins")
     (kubelet.folder / "device-plugins").mkdir()
     assert plugin.process and plugin.process.wait(harness.PATIENCE) == 1
-    assert "the kubelet's folder was removed" in plugin.said()
+    assert "the kubelet's directory was removed" in plugin.said()
 
 
 def test_there_is_one_for_each_kubelet(box: harness.Box, plugin: Plugin, kubelet: stand_in.Kubelet) -> None:
@@ -287,7 +287,7 @@ def test_strategies_and_files_are_those_of_nvidias_plugin(box: harness.Box, divv
     config.write_text("version: v1\nflags:\n  migStrategy: single\n  plugin: {deviceListStrategy: [envvar]}\n")
     plugin = Plugin(box, "--config-file", str(config)).start()
     until(lambda: kubelet.counts(CARD) == (2, 2), "the most frequent kind")
-    assert "take mixed" in plugin.said() and "gpu0/2g.20gb" in plugin.said()
+    assert "use mixed" in plugin.said() and "gpu0/2g.20gb" in plugin.said()
     answer = kubelet.admit("ml/a", CARD)
     assert [stand_in.texts(pair, 2) for pair in answer[1]] == [kubelet.pods["ml/a"][1]], "NVIDIA_VISIBLE_DEVICES"
     config.write_text("version: v1\nflags: {migStrategy: mixed}\n")
@@ -316,4 +316,4 @@ def test_what_needs_the_api_server_says_so(box: harness.Box, kubelet: stand_in.K
 
 def test_without_a_kubelet_it_says_so(tmp_path: pathlib.Path) -> None:
     done = harness.run(PLUGIN, "--kubelet", tmp_path, check=False)
-    assert done.returncode == 1 and "--kubelet names another" in done.stderr
+    assert done.returncode == 1 and "set it with --kubelet" in done.stderr

@@ -214,7 +214,7 @@ def test_nothing_is_offered_where_nvidias_plugin_does(node: Node, api: claims.Ga
         theirs.listen()
         divvy.run("slice", "create", "--yes", "gpu0", "1g.10gb")
         until(lambda: all("taints" in one for one in api.devices().values()), "the scheduler picks none of them")
-        assert "NVIDIA's device plugin offers cards on this node" in node.log.read_text()
+        assert "NVIDIA's device plugin offers GPUs on this node" in node.log.read_text()
     divvy.run("slice", "destroy", "gpu0/1g.10gb@0", check=False)
     until(lambda: not any("taints" in one for one in api.devices().values()), "it was killed")
 
@@ -312,8 +312,8 @@ def test_there_is_one_for_each_kubelet(node: Node) -> None:
 
 
 @pytest.mark.parametrize("options, said, status", [
-    (["--kubelet", "/nonexistent"], "--kubelet names another", 1),
-    (["--kubelet", "/tmp", "--node", "a/b"], "'a/b' is not the name of a node", 2),
+    (["--kubelet", "/nonexistent"], "set it with --kubelet", 1),
+    (["--kubelet", "/tmp", "--node", "a/b"], "'a/b' is not a valid node name", 2),
     (["--kubelet", "/tmp", "--node", "n1", "--kubeconfig", "/nonexistent"], "/nonexistent", 1),
 ])
 def test_what_cannot_be_is_refused_at_the_start(options: list[str], said: str, status: int) -> None:

@@ -83,7 +83,7 @@ def test_slices_go_though_the_api_server_says_no(plugin: Plugin, divvy: harness.
                                                  kubelet: stand_in.Kubelet, node: Node) -> None:  # noqa: F811
     node.api.refuse = 403
     assert destroy_large(divvy).wait(harness.PATIENCE) == 0
-    assert "the numbers of the node are not changed" in plugin.said()
+    assert "cannot update the node's allocatable resources" in plugin.said()
 
 
 def test_a_card_that_goes_to_the_queue_leaves_when_the_scheduler_knows(

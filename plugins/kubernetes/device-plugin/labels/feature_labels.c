@@ -1,3 +1,4 @@
+/* Computes the feature labels, and the patch that writes them. */
 #include "kubernetes/device-plugin/labels/feature_labels.h"
 
 #include <inttypes.h>
@@ -10,14 +11,14 @@
 #include "base/parse/json_fields.h"
 
 #define DOMAIN "nvidia.com/"
-#define WRITTEN "gpu.divvy/feature-labels" /* annotations */
-#define OTHERS "nfd.node.kubernetes.io/feature-labels"
+#define WRITTEN "gpu.divvy/feature-labels" /* this and the next are annotations */
+#define NFD_LABELS "nfd.node.kubernetes.io/feature-labels"
 
 #define MIB (INT64_C(1) << 20)
 #define VALUE_MAX 63u
 #define ENDS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
 
-/* Cards of one model, or slices of one profile. */
+/* GPUs of one model, or slices of one profile. */
 struct kind {
     char name[DEVICE_NAME_SIZE];
     size_t count, whole; /* `whole`: GPUs with MIG disabled */
@@ -90,7 +91,7 @@ static void count_gpu(struct found *f, const struct gpu *gpu)
 
 /* ---- labels ---- */
 
-/* What a label's value may have; blanks become '-'. */
+/* Makes a valid label value: spaces become '-', and other invalid characters are dropped. */
 static char *value_of(const char *text)
 {
     AUTO(text) struct text t = TEXT_INIT;
@@ -123,7 +124,7 @@ static void put_number(json_t *labels, const char *of, const char *what, int64_t
         put(labels, of, what, text);
 }
 
-/* "550.54.15" as the parts that are named. */
+/* Splits a version such as "550.54.15" into one label for each name in `parts`. */
 static void put_version(json_t *labels, const char *of, const char *version,
                         const char *const *parts)
 {
@@ -135,7 +136,7 @@ static void put_version(json_t *labels, const char *of, const char *version,
     }
 }
 
-/* The shorter names are old ones, which gpu-feature-discovery still writes. */
+/* The shorter names are deprecated, but gpu-feature-discovery still writes them. */
 static void put_versions(json_t *labels, const char *driver, const char *cuda)
 {
     static const char *const parts[] = { "major", "minor", "revision", NULL },
@@ -164,7 +165,7 @@ static const char *family(int64_t major, int64_t minor)
     return known ? names[major] : "undefined";
 }
 
-/* The most frequent of the models that are offered as whole cards; of all, if none is. */
+/* The most common model among those with whole GPUs, or among all if none has any. */
 static const struct kind *main_model(const struct kinds *models)
 {
     const struct kind *best = NULL;
@@ -272,16 +273,19 @@ void feature_labels_replicate(json_t *labels, const struct time_slicing *t)
 
 /* ---- the node ---- */
 
-/* Does Node Feature Discovery write it? There can be several of them, with a name in front. */
-static bool others_write(json_t *notes, const char *name)
+/*
+ * True if Node Feature Discovery owns the label. Each of its instances has its own annotation
+ * prefix.
+ */
+static bool nfd_owns(json_t *annotations, const char *name)
 {
     const char *key;
     json_t *list;
-    json_object_foreach(notes, key, list)
+    json_object_foreach(annotations, key, list)
     {
-        const char *at = strstr(key, OTHERS), *names = json_string_value(list);
+        const char *at = strstr(key, NFD_LABELS), *names = json_string_value(list);
         size_t len = strlen(name);
-        for (const char *p = at && !at[strlen(OTHERS)] ? names : NULL; p && *p;) {
+        for (const char *p = at && !at[strlen(NFD_LABELS)] ? names : NULL; p && *p;) {
             size_t n = strcspn(p, ",");
             if (n == len && strncmp(p, name, n) == 0)
                 return true;
@@ -291,7 +295,7 @@ static bool others_write(json_t *notes, const char *name)
     return false;
 }
 
-/* "gpu.count=8,gpu.family=hopper" as an object with whole names. */
+/* Parses "gpu.count=8,gpu.family=hopper" into an object with full label names. */
 static json_t *read_written(const char *text)
 {
     json_t *all = json_object();
@@ -308,22 +312,22 @@ static json_t *read_written(const char *text)
 
 json_t *feature_labels_patch(const json_t *node, json_t *labels)
 {
-    json_t *notes = apiserver_value(node, "metadata.annotations"),
+    json_t *annotations = apiserver_value(node, "metadata.annotations"),
            *there = apiserver_value(node, "metadata.labels"), *value;
-    const char *before = json_string_value(json_object_get(notes, WRITTEN)), *name;
-    bool others = others_write(notes, DOMAIN "gpu.count");
+    const char *before = json_string_value(json_object_get(annotations, WRITTEN)), *name;
+    bool others = nfd_owns(annotations, DOMAIN "gpu.count");
     auto_json json_t *written = read_written(before), *change = json_object();
     AUTO(text) struct text now = TEXT_INIT;
     json_object_foreach(written, name, value)
     {
-        bool ours = json_equal(json_object_get(there, name), value) && !others_write(notes, name);
+        bool ours = json_equal(json_object_get(there, name), value) && !nfd_owns(annotations, name);
         if (ours && (others || !json_object_get(labels, name)))
             json_put(change, name, json_null());
     }
     json_object_foreach(labels, name, value)
     {
         const json_t *is = json_object_get(there, name);
-        if (others || others_write(notes, name) ||
+        if (others || nfd_owns(annotations, name) ||
             (is && !json_equal(is, json_object_get(written, name))))
             continue;
         if (!json_equal(is, value))

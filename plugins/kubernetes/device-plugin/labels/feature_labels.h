@@ -1,13 +1,13 @@
 /*
- * feature_labels.h - labels that say what the cards of a node are. Pure.
+ * feature_labels.h - node labels that describe the GPUs, for use in node selectors. No I/O.
  *
- * Pods select nodes by them. Names and values are those of NVIDIA's gpu-feature-discovery; what it
- * says of a model by chance, where a node has several, is said of the most frequent one here. Only
- * cards of pool kubernetes count.
+ * Names and values are those of NVIDIA's gpu-feature-discovery. On a node with several GPU models,
+ * it describes an arbitrary one, and this module the most common one. Only GPUs of pool kubernetes
+ * count.
  *
- * Others may write the same labels. What was written last stands in an annotation: a label with
- * another value, or one that Node Feature Discovery counts as its own, belongs to them and stays
- * as it is. Where gpu-feature-discovery writes, nothing is written from here.
+ * Others may write the same labels, so an annotation records what the plugin last wrote. A label
+ * with a different value, or one that Node Feature Discovery owns, is left alone. If
+ * gpu-feature-discovery labels the node, the plugin writes no labels.
  *
  *     auto_json json_t *labels = feature_labels_of(&inventory, strategy, only, "ProLiant DL380");
  *     auto_json json_t *patch = feature_labels_patch(node, labels);
@@ -30,7 +30,10 @@ json_t *feature_labels_of(const struct inventory *inventory, enum mig_strategy s
 /* Marks the time-sliced resources among those labels. */
 void feature_labels_replicate(json_t *labels, const struct time_slicing *t);
 
-/* A merge patch for the node, which is refused if it has changed since; NULL: it is as it should be. */
+/*
+ * Returns a merge patch that fails if the node has changed since it was read, or NULL if its labels
+ * are up to date.
+ */
 json_t *feature_labels_patch(const json_t *node, json_t *labels);
 
 #endif

@@ -1,3 +1,4 @@
+/* The state machine that applies nvidia.com/mig.config. */
 #include "kubernetes/device-plugin/labels/mig_config_label.h"
 
 #include <errno.h>
@@ -12,11 +13,11 @@
 #include "kubernetes/device-plugin/state.h"
 #include "core/proto/layout_request.h"
 
-#define WISH "nvidia.com/mig.config"
+#define CONFIG "nvidia.com/mig.config"
 #define STATE "nvidia.com/mig.config.state"
 #define DONE "gpu.divvy/mig.config" /* an annotation */
 
-#define ANSWER_US (20 * CLOCK_SECOND)
+#define RESPONSE_US (20 * CLOCK_SECOND)
 #define FILE_POLL_US (2 * CLOCK_SECOND)
 
 struct mig_config_label {
@@ -25,14 +26,14 @@ struct mig_config_label {
     struct apiserver_call *writing;
     struct divvyd_call *asking;
     struct timer timer;
-    char *wish;        /* what the node says; "": nothing */
-    char *state;       /* as the node has it, or is to have it */
-    char *done;        /* the wish that `state` is about */
+    char *wanted;      /* the label's value; "": unset; NULL: the node has not been read */
+    char *state;       /* the value of the state label, current or to be written */
+    char *done;        /* the label value that `state` refers to */
     char *tried;       /* the layout file at the last attempt; NULL: unreadable */
     bool retry;        /* apply the label although `done` names it */
-    bool written;      /* the node has both */
-    bool ordered;      /* divvyd has the order */
-    char trouble[256]; /* told already */
+    bool written;      /* `state` and `done` have been written to the node */
+    bool ordered;      /* divvyd has accepted the layout request */
+    char trouble[256]; /* the last error logged */
 };
 
 static void step(void *arg);
@@ -51,15 +52,15 @@ static void set(char **place, const char *text)
     *place = copy;
 }
 
-static void say(struct mig_config_label *l, const char *state)
+static void set_state(struct mig_config_label *l, const char *state)
 {
     l->written = l->written && strcmp(l->state, state) == 0;
     set(&l->state, state);
     soon(l, 0);
 }
 
-/* It is tried again, for as long as it takes. */
-static void tell_trouble(struct mig_config_label *l, const char *what, const char *why)
+/* Logs an error once. The operation is retried indefinitely. */
+static void log_error_once(struct mig_config_label *l, const char *what, const char *why)
 {
     if (log_once_is_new(l->trouble, sizeof l->trouble, why))
         log_line(LOG_WARN, "%s: %s", what, why);
@@ -67,30 +68,30 @@ static void tell_trouble(struct mig_config_label *l, const char *what, const cha
 
 static void fail(struct mig_config_label *l, const char *why)
 {
-    log_line(LOG_ERROR, "the layout '%s' of the node's label " WISH " is not applied: %s", l->wish,
+    log_line(LOG_ERROR, "layout '%s' of the node label " CONFIG " is not applied: %s", l->wanted,
              why);
     l->ordered = false;
-    say(l, "failed");
+    set_state(l, "failed");
 }
 
 /* ---- divvyd ---- */
 
-static void ask(struct mig_config_label *l, const char *method, const char *path,
-                const json_t *body, divvyd_response_fn *told)
+static void call_divvyd(struct mig_config_label *l, const char *method, const char *path,
+                        const json_t *body, divvyd_response_fn *callback)
 {
     auto_free char *text = body ? json_dumps(body, JSON_COMPACT) : NULL;
     l->asking = divvyd_call_start(l->plugin->loop, l->plugin->settings.root, method, path, text,
-                                  ANSWER_US, told, l);
+                                  RESPONSE_US, callback, l);
 }
 
-/* How does it go? An order of somebody else is waited for. */
-static void looked(void *arg, int code, const char *text)
+/* Handles a response with the status of the layout change. */
+static void on_layout_status(void *arg, int code, const char *text)
 {
     struct mig_config_label *l = arg;
     l->asking = NULL;
     auto_json json_t *j = NULL;
     enum layout_outcome outcome = LAYOUT_DONE;
-    if (code < 0 || json_parse(text, strlen(text), "divvyd's answer", &j, NULL) < 0) {
+    if (code < 0 || json_parse(text, strlen(text), "divvyd's response", &j, NULL) < 0) {
         soon(l, CLOCK_SECOND);
         return;
     }
@@ -99,13 +100,13 @@ static void looked(void *arg, int code, const char *text)
     if (!known || outcome == LAYOUT_OPEN) {
         soon(l, CLOCK_SECOND / 2);
     } else if (outcome == LAYOUT_REBOOT) {
-        say(l, "rebooting");
+        set_state(l, "rebooting");
         if (l->written)
             soon(l, 10 * CLOCK_SECOND);
     } else if (outcome == LAYOUT_DONE) {
-        log_line(LOG_NOTE, "the cards have the layout '%s' of the node's label", l->done);
+        log_line(LOG_NOTE, "applied layout '%s' of the node label", l->done);
         l->ordered = false;
-        say(l, "success");
+        set_state(l, "success");
     } else {
         fail(l, why[0] ? why : word);
     }
@@ -115,8 +116,8 @@ static void ordered(void *arg, int code, const char *text)
 {
     struct mig_config_label *l = arg;
     l->asking = NULL;
-    if (code < 0 && code != -EREMOTEIO) { /* it may have it */
-        tell_trouble(l, "the layout of the node's label " WISH " waits", text);
+    if (code < 0 && code != -EREMOTEIO) { /* divvyd may have received the request */
+        log_error_once(l, "the layout of the node label " CONFIG " is delayed", text);
         soon(l, CLOCK_SECOND);
         return;
     }
@@ -126,13 +127,13 @@ static void ordered(void *arg, int code, const char *text)
     }
     l->trouble[0] = '\0';
     l->ordered = true;
-    looked(l, code, text);
+    on_layout_status(l, code, text);
 }
 
 static void stopped(void *arg, int code, const char *text)
 {
     struct mig_config_label *l = arg;
-    (void)code; /* if it was over already, so much the better; if not, may_order finds it */
+    (void)code; /* if the change is still open, request_layout finds it */
     (void)text;
     l->asking = NULL;
     l->ordered = false;
@@ -140,21 +141,22 @@ static void stopped(void *arg, int code, const char *text)
 }
 
 /*
- * One change at a time: another one comes first. But that of a label may be from before this program
- * or divvyd started again: it is gone on with, or called off.
+ * divvyd runs one change at a time, so another one is waited for. A change for a label may be left
+ * over from before a restart of the plugin or divvyd: it is resumed if the label is the same, and
+ * otherwise stopped.
  */
 static void wait_for_other(struct mig_config_label *l, const json_t *change)
 {
     const char *label = apiserver_text(change, "label");
     bool ours = label[0] && strcmp(apiserver_text(change, "pool"), "kubernetes") == 0;
-    l->ordered = ours && strcmp(label, l->wish) == 0;
+    l->ordered = ours && strcmp(label, l->wanted) == 0;
     if (ours && !l->ordered)
-        ask(l, "POST", "/v1/layout/stop", NULL, stopped);
+        call_divvyd(l, "POST", "/v1/layout/stop", NULL, stopped);
     else
         soon(l, CLOCK_SECOND);
 }
 
-static void may_order(void *arg, int code, const char *text)
+static void request_layout(void *arg, int code, const char *text)
 {
     struct mig_config_label *l = arg;
     struct err e = ERR_INIT;
@@ -162,7 +164,7 @@ static void may_order(void *arg, int code, const char *text)
     auto_json json_t *j = NULL;
     const char *path = l->plugin->settings.layouts;
     l->asking = NULL;
-    if (code < 0 || json_parse(text, strlen(text), "divvyd's answer", &j, NULL) < 0) {
+    if (code < 0 || json_parse(text, strlen(text), "divvyd's response", &j, NULL) < 0) {
         soon(l, CLOCK_SECOND);
         return;
     }
@@ -178,15 +180,15 @@ static void may_order(void *arg, int code, const char *text)
     l->tried = text_dup(file);
     struct layout_request o = { .text = file,
                                 .file = (char *)(uintptr_t)path,
-                                .label = l->wish,
+                                .label = l->wanted,
                                 .of_pool = true,
                                 .pool = POOL_KUBERNETES,
                                 .wait = true,
                                 .agreed = true,
                                 .move_idle = true };
-    auto_json json_t *order = layout_request_to_json(&o);
-    log_line(LOG_NOTE, "the node's label asks for the layout '%s'", l->wish);
-    ask(l, "POST", "/v1/layout", order, ordered);
+    auto_json json_t *request = layout_request_to_json(&o);
+    log_line(LOG_NOTE, "the node label requests layout '%s'", l->wanted);
+    call_divvyd(l, "POST", "/v1/layout", request, ordered);
 }
 
 /* ---- the node ---- */
@@ -198,7 +200,7 @@ static void written(void *arg, int code, json_t *node, const char *why)
     l->writing = NULL;
     l->written = code == 0;
     if (code < 0)
-        tell_trouble(l, "the node's label " STATE " stays as it is", why);
+        log_error_once(l, "cannot update the node label " STATE, why);
     else
         l->trouble[0] = '\0';
     soon(l, code < 0 ? 5 * CLOCK_SECOND : 0);
@@ -229,46 +231,46 @@ static bool file_changed(const struct mig_config_label *l)
 static void step(void *arg)
 {
     struct mig_config_label *l = arg;
-    if (l->asking || l->writing || !l->wish)
-        return; /* whoever answers comes back here */
-    bool failed = l->wish[0] && strcmp(l->state, "failed") == 0;
-    bool other =
-        l->wish[0] && (l->retry || strcmp(l->wish, l->done) != 0 || (failed && file_changed(l)));
+    if (l->asking || l->writing || !l->wanted)
+        return; /* the pending response calls this again */
+    bool failed = l->wanted[0] && strcmp(l->state, "failed") == 0;
+    bool other = l->wanted[0] &&
+                 (l->retry || strcmp(l->wanted, l->done) != 0 || (failed && file_changed(l)));
     if (other && l->ordered) {
-        ask(l, "POST", "/v1/layout/stop", NULL, stopped);
+        call_divvyd(l, "POST", "/v1/layout/stop", NULL, stopped);
     } else if (other) {
-        set(&l->done, l->wish);
+        set(&l->done, l->wanted);
         l->written = l->retry = false;
-        say(l, "pending");
+        set_state(l, "pending");
     } else if (!l->written) {
         write_state(l);
     } else if (l->ordered) {
-        ask(l, "GET", "/v1/layout", NULL, looked);
-    } else if (l->wish[0] && !is_over(l)) {
-        ask(l, "GET", "/v1/layout", NULL, may_order);
+        call_divvyd(l, "GET", "/v1/layout", NULL, on_layout_status);
+    } else if (l->wanted[0] && !is_over(l)) {
+        call_divvyd(l, "GET", "/v1/layout", NULL, request_layout);
     } else if (failed) {
         soon(l, FILE_POLL_US);
     }
 }
 
-static void heard(void *arg, enum apiserver_event news, json_t *node)
+static void on_node_event(void *arg, enum apiserver_event news, json_t *node)
 {
     struct mig_config_label *l = arg;
     if (news != APISERVER_UPDATED)
         return;
     const json_t *labels = apiserver_value(node, "metadata.labels"),
-                 *notes = apiserver_value(node, "metadata.annotations");
-    const char *wish = json_string_value(json_object_get(labels, WISH)),
+                 *annotations = apiserver_value(node, "metadata.annotations");
+    const char *wanted = json_string_value(json_object_get(labels, CONFIG)),
                *state = json_string_value(json_object_get(labels, STATE)),
-               *done = json_string_value(json_object_get(notes, DONE));
-    if (!l->wish) { /* the first look: how far was it? */
+               *done = json_string_value(json_object_get(annotations, DONE));
+    if (!l->wanted) { /* the first event: restore the progress from the node */
         set(&l->done, done ? done : "");
         set(&l->state, state ? state : "");
         l->written = true;
         l->retry = text_same(state, "failed");
     }
-    l->retry = l->retry || !wish || !wish[0];
-    set(&l->wish, wish ? wish : "");
+    l->retry = l->retry || !wanted || !wanted[0];
+    set(&l->wanted, wanted ? wanted : "");
     if (!l->timer.on || (l->written && is_over(l)))
         soon(l, 0);
 }
@@ -278,7 +280,7 @@ struct mig_config_label *mig_config_label_new(struct plugin *p)
     struct mig_config_label *l = mem_new(sizeof *l);
     *l = (struct mig_config_label){ .plugin = p, .timer = { .due = step, .arg = l } };
     auto_free char *path = text_fmt("/api/v1/nodes?fieldSelector=metadata.name%%3D%s", p->node);
-    l->watch = apiserver_watch_start(p->api, path, heard, l);
+    l->watch = apiserver_watch_start(p->api, path, on_node_event, l);
     return l;
 }
 
@@ -290,7 +292,7 @@ void mig_config_label_free(struct mig_config_label *l)
     apiserver_watch_stop(l->watch);
     apiserver_cancel(l->writing);
     divvyd_call_cancel(l->asking);
-    free(l->wish);
+    free(l->wanted);
     free(l->state);
     free(l->done);
     free(l->tried);

@@ -1,3 +1,4 @@
+/* Reads the node and patches its feature labels. */
 #include "kubernetes/device-plugin/labels/node_labeller.h"
 
 #include <errno.h>
@@ -13,7 +14,7 @@
 #include "kubernetes/device-plugin/state.h"
 #include "base/parse/json_fields.h"
 
-#define SETTLE_US (CLOCK_SECOND / 2) /* cards are cut in steps */
+#define SETTLE_US (CLOCK_SECOND / 2) /* a reconfiguration takes several steps */
 #define AGAIN_US (600 * CLOCK_SECOND)
 #define DEPLOY_LABEL "nvidia.com/gpu.deploy.device-plugin"
 #define MACHINE "/sys/class/dmi/id/product_name"
@@ -24,10 +25,10 @@ struct node_labeller {
     struct apiserver_call *asking;
     struct timer timer;
     char *machine;
-    json_t *labels;    /* as they should be; NULL: the cards are not known yet */
+    json_t *labels;    /* the wanted labels; NULL before the first inventory */
     bool was_selected; /* DEPLOY_LABEL has selected this plugin */
     bool retiring, retired;
-    char trouble[256]; /* told already */
+    char trouble[256]; /* the last error logged */
 };
 
 static void soon(struct node_labeller *d, int64_t span_us)
@@ -40,13 +41,13 @@ static void fail(struct node_labeller *d, int code, const char *why)
 {
     if (code != -EAGAIN && log_once_is_new(d->trouble, sizeof d->trouble, why)) {
         log_line(LOG_WARN,
-                 "the labels that describe the cards (--feature-labels) are not written: %s", why);
+                 "cannot write the node labels that describe the GPUs (--feature-labels): %s", why);
     }
     d->retired = d->retiring && code != -EAGAIN;
     soon(d, code == -EAGAIN ? SETTLE_US : code == -EACCES ? AGAIN_US : 10 * CLOCK_SECOND);
 }
 
-static void patched(void *arg, int code, json_t *node, const char *why)
+static void on_patched(void *arg, int code, json_t *node, const char *why)
 {
     struct node_labeller *d = arg;
     (void)node;
@@ -60,7 +61,7 @@ static void patched(void *arg, int code, json_t *node, const char *why)
     soon(d, AGAIN_US);
 }
 
-static void told(void *arg, int code, json_t *node, const char *why)
+static void on_node(void *arg, int code, json_t *node, const char *why)
 {
     struct node_labeller *d = arg;
     d->asking = NULL;
@@ -72,24 +73,24 @@ static void told(void *arg, int code, json_t *node, const char *why)
     bool selected = text_same(json_string_value(deploy), "divvy");
     d->was_selected = d->was_selected || selected;
     if (d->retiring && !selected)
-        (void)json_object_clear(d->labels); /* it is an object */
+        (void)json_object_clear(d->labels); /* cannot fail for an object */
     auto_json json_t *patch = feature_labels_patch(node, d->labels);
     d->retired = d->retiring && !patch;
     if (patch)
-        d->asking =
-            apiserver_request(d->plugin->api, "PATCH", d->plugin->numbers.path, patch, patched, d);
+        d->asking = apiserver_request(d->plugin->api, "PATCH", d->plugin->numbers.path, patch,
+                                      on_patched, d);
     else
         soon(d, AGAIN_US);
 }
 
-static void look(void *arg)
+static void get_node(void *arg)
 {
     struct node_labeller *d = arg;
     if (d->asking)
-        soon(d, SETTLE_US); /* its answer is about older labels */
+        soon(d, SETTLE_US); /* the pending request is for older labels */
     else
         d->asking =
-            apiserver_request(d->plugin->api, "GET", d->plugin->numbers.path, NULL, told, d);
+            apiserver_request(d->plugin->api, "GET", d->plugin->numbers.path, NULL, on_node, d);
 }
 
 void node_labeller_update(struct node_labeller *d, const struct inventory *inventory)
@@ -126,10 +127,10 @@ bool node_labeller_is_retired(const struct node_labeller *d)
 struct node_labeller *node_labeller_new(struct plugin *p)
 {
     struct node_labeller *d = mem_new(sizeof *d);
-    *d = (struct node_labeller){ .plugin = p, .timer = { .due = look, .arg = d } };
+    *d = (struct node_labeller){ .plugin = p, .timer = { .due = get_node, .arg = d } };
     auto_free char *path = text_fmt("%s" MACHINE, p->settings.root);
     if (file_read(AT_FDCWD, path, MACHINE_MAX, &d->machine, NULL, NULL) < 0)
-        d->machine = text_dup(""); /* a machine without such a name */
+        d->machine = text_dup(""); /* no DMI product name */
     return d;
 }
 

@@ -1,8 +1,8 @@
 /*
- * node_labeller.h - the labels of the node say what its cards are, and follow them (feature_labels.h).
+ * node_labeller.h - keeps the node's feature labels (feature_labels.h) up to date.
  *
- * The node is looked at when the cards have changed, and every ten minutes: whoever else writes the
- * same labels is left alone. Without the right to do so the log says it once.
+ * The node is checked when the GPUs change, and every ten minutes. Labels that others write are
+ * left alone. A missing permission is logged once.
  */
 #ifndef DIVVY_KUBERNETES_DEVICE_PLUGIN_LABELS_NODE_LABELLER_H
 #define DIVVY_KUBERNETES_DEVICE_PLUGIN_LABELS_NODE_LABELLER_H
@@ -14,7 +14,7 @@ struct node_labeller;
 struct plugin;
 
 struct node_labeller *node_labeller_new(struct plugin *p);
-/* NULL is fine. The labels stay. */
+/* Leaves the labels on the node. Accepts NULL. */
 void node_labeller_free(struct node_labeller *d);
 
 /* Call it after the plugin has updated its devices from `inventory`. `d` may be NULL. */

@@ -1,4 +1,4 @@
-/* A resource and its kubelet, which comes and goes: each is told of it, and only once. */
+/* An endpoint registers exactly once with each kubelet, across kubelet restarts. */
 #include <fcntl.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -32,13 +32,13 @@ static void asked(void *arg, struct grpc_call *c, const char *path, const void *
     grpc_respond(c, "", 0);
 }
 
-/* The socket of the one before stays under another name, so that this one has another inode. */
+/* Keeps the previous socket under another name, so that the new one has another inode. */
 static void start_kubelet(struct world *w)
 {
     auto_free char *path = text_fmt("%s/kubelet.sock", w->dir),
                    *old = text_fmt("%s/old%u", w->dir, w->kubelets++);
     grpc_server_close(w->kubelet);
-    (void)rename(path, old); /* the first has none before it */
+    (void)rename(path, old); /* the first kubelet has no predecessor */
     assert_int_equal(grpc_serve(&w->loop, path, asked, w, &w->kubelet, NULL), 0);
 }
 
@@ -57,7 +57,7 @@ static void listed(void *arg, enum grpc_status status, const char *text, const v
     w->list = NULL;
 }
 
-/* It registers, and the kubelet has its list. */
+/* The endpoint registers, and the kubelet opens its ListAndWatch stream. */
 static void until_known(struct world *w, unsigned registrations)
 {
     auto_free char *path = text_fmt("%s/divvy-gpu.sock", w->dir);
@@ -73,7 +73,7 @@ static void until_known(struct world *w, unsigned registrations)
     assert_int_equal(w->registrations, registrations);
 }
 
-static void test_each_kubelet_is_told_once(void **state)
+static void test_registers_once_with_each_kubelet(void **state)
 {
     (void)state;
     struct world w = { .dir = "/tmp/endpoint-XXXXXX" };
@@ -86,13 +86,13 @@ static void test_each_kubelet_is_told_once(void **state)
     endpoint_check_registration(w.endpoint);
     assert_true(endpoint_is_registered(w.endpoint));
 
-    start_kubelet(&w); /* found by a look */
+    start_kubelet(&w); /* found by polling */
     endpoint_check_registration(w.endpoint);
     assert_false(endpoint_is_registered(w.endpoint));
     grpc_client_call_cancel(take_ptr(w.list));
     until_known(&w, 2);
 
-    start_kubelet(&w); /* found since the list of the old one has ended */
+    start_kubelet(&w); /* found because the old stream ended */
     grpc_client_call_cancel(take_ptr(w.list));
     until_known(&w, 3);
     endpoint_check_registration(
@@ -106,8 +106,8 @@ static void test_each_kubelet_is_told_once(void **state)
     assert_int_equal(file_remove_tree(AT_FDCWD, w.dir, NULL), 0);
 }
 
-/* Also a long one, of which the memory ends within a character. */
-static void a_trouble_that_stays_is_told_once(void **state)
+/* Also for a long message, whose stored copy is truncated within a character. */
+static void test_a_repeated_error_is_logged_once(void **state)
 {
     char last[6] = "";
     (void)state;
@@ -120,7 +120,7 @@ static void a_trouble_that_stays_is_told_once(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = { cmocka_unit_test(a_trouble_that_stays_is_told_once),
-                                        cmocka_unit_test(test_each_kubelet_is_told_once) };
+    const struct CMUnitTest tests[] = { cmocka_unit_test(test_a_repeated_error_is_logged_once),
+                                        cmocka_unit_test(test_registers_once_with_each_kubelet) };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

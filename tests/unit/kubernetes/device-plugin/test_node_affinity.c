@@ -1,4 +1,4 @@
-/* Which pods a node may have: labels that they select, and taints that they tolerate. */
+/* Node selectors, node affinity, taints and tolerations. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -61,7 +61,7 @@ static void test_a_pod_selects_nodes(void **state)
         assert_int_equal(fits(cases[i].pod, node), cases[i].fits);
 }
 
-static void test_a_node_keeps_pods_away(void **state)
+static void test_taints_need_tolerations(void **state)
 {
     static const char tainted[] = "{\"spec\":{\"taints\":[{\"key\":\"soft\",\"effect\":"
                                   "\"PreferNoSchedule\"},{\"key\":\"gpu\",\"value\":\"yes\","
@@ -93,7 +93,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_pod_selects_nodes),
-        cmocka_unit_test(test_a_node_keeps_pods_away),
+        cmocka_unit_test(test_taints_need_tolerations),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,4 @@
-/* Settings as NVIDIA's device plugin has them: which work, and which are refused. */
+/* The settings of NVIDIA's device plugin: which work, and which are refused. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -60,7 +60,7 @@ static void test_a_file_of_nvidias_plugin_is_read(void **state)
     settings_finish(&s);
 }
 
-static void test_what_cannot_be_is_refused_at_its_place(void **state)
+static void test_invalid_values_are_refused_with_their_position(void **state)
 {
     static const struct {
         const char *text, *said;
@@ -153,7 +153,7 @@ static void test_variables_and_options_count(void **state)
     assert_non_null(strstr(e.text, "DEVICE_ID_STRATEGY"));
     assert_int_equal(settings_from_environment(&s, get_without_health, &e), 0);
     assert_non_null(strstr(s.warnings.buf, "DP_DISABLE_HEALTHCHECKS=all is ignored"));
-    assert_non_null(strstr(s.warnings.buf, "'divvy health' says why"));
+    assert_non_null(strstr(s.warnings.buf, "'divvy health' shows why"));
     assert_int_equal(settings_set(&s, "kubelet-socket", "/k/device-plugins/kubelet.sock", &e), 0);
     assert_string_equal(s.kubelet, "/k");
     assert_int_equal(settings_set(&s, "kubelet", "/var/k/", &e), 0);
@@ -168,7 +168,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_file_of_nvidias_plugin_is_read),
-        cmocka_unit_test(test_what_cannot_be_is_refused_at_its_place),
+        cmocka_unit_test(test_invalid_values_are_refused_with_their_position),
         cmocka_unit_test(test_what_nvidias_plugin_accepts_is_at_most_a_warning),
         cmocka_unit_test(test_variables_and_options_count),
     };

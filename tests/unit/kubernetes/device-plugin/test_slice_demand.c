@@ -1,4 +1,4 @@
-/* What a card has to become for a pod that waits: what somebody has stays, and so does most of the rest. */
+/* Layouts for pending pods: slices in use stay, and so do as many idle ones as possible. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -37,7 +37,7 @@ static void test_names_of_resources_are_profiles(void **state)
     }
 }
 
-/* What makes one more slice of a pod that needs only that; "": nothing does, or it is there. */
+/* The layout for a pod that needs one slice; "" if none fits or such a slice is idle. */
 static char *layout_for(const struct inventory *inv, const char *profile)
 {
     struct demand d = { .kinds = { { .count = 1 } }, .count = 1 };
@@ -63,7 +63,7 @@ static void test_the_fewest_idle_slices_go(void **state)
     (void)gpu_cut(c, "2g.20gb", 0, 0);
     (void)gpu_cut(c, "1g.10gb", 4, 41);
     (void)gpu_cut(c, "1g.10gb", 5, 0);
-    assert_no_layout(&inv, "1g.10gb"); /* there is one */
+    assert_no_layout(&inv, "1g.10gb"); /* one is idle */
     auto_free char *layout = layout_for(&inv, "3g.40gb");
     assert_null(strstr(layout, "2g.20gb"));
     assert_non_null(strstr(layout, "1g.10gb@4"));
@@ -71,7 +71,7 @@ static void test_the_fewest_idle_slices_go(void **state)
     assert_non_null(strstr(layout, "3g.40gb"));
 }
 
-static void test_what_somebody_has_stays(void **state)
+static void test_slices_in_use_stay(void **state)
 {
     AUTO(inventory) struct inventory inv = { 0 };
     struct inventory_gpu *c = gpu_in(&inv);
@@ -85,7 +85,7 @@ static void test_what_somebody_has_stays(void **state)
     assert_no_layout(&inv, "2g.20gb");
 }
 
-static void test_what_no_job_would_have_cut_away_stays(void **state)
+static void test_slices_that_no_job_could_destroy_stay(void **state)
 {
     AUTO(inventory) struct inventory inv = { 0 };
     struct inventory_gpu *c = gpu_in(&inv);
@@ -135,7 +135,7 @@ static void test_a_pod_gets_all_that_its_containers_need(void **state)
     assert_non_null(strstr(layout.buf, "1g.10gb@"));
 }
 
-static void test_what_is_cut_for_one_pod_is_not_for_the_next(void **state)
+static void test_a_slice_for_one_pod_does_not_count_for_the_next(void **state)
 {
     AUTO(inventory) struct inventory inv = { 0 };
     AUTO(text) struct text layout = TEXT_INIT;
@@ -159,7 +159,7 @@ static void test_what_is_cut_for_one_pod_is_not_for_the_next(void **state)
     assert_false(demand_may_change(&inv));
 }
 
-/* One card is cut and in use; the other is whole, and may be cut. */
+/* One GPU has slices in use; the other is whole, and may be partitioned. */
 static struct inventory_gpu *whole_beside_busy(struct inventory *inv)
 {
     (void)gpu_cut(gpu_in(inv), "4g.40gb", 0, 41);
@@ -179,7 +179,7 @@ static void test_mig_is_turned_on_where_no_other_gpu_has_room(void **state)
     assert_non_null(strstr(large, "mode: auto"));
 }
 
-static void test_a_gpu_that_stays_whole_is_not_cut(void **state)
+static void test_a_gpu_in_mode_whole_is_not_partitioned(void **state)
 {
     const struct holder pod = { .kind = HOLDER_LEASE };
     (void)state;
@@ -222,13 +222,13 @@ int main(void)
         cmocka_unit_test(test_a_pod_must_fit_as_a_whole),
         cmocka_unit_test(test_names_of_resources_are_profiles),
         cmocka_unit_test(test_the_fewest_idle_slices_go),
-        cmocka_unit_test(test_what_somebody_has_stays),
-        cmocka_unit_test(test_what_no_job_would_have_cut_away_stays),
+        cmocka_unit_test(test_slices_in_use_stay),
+        cmocka_unit_test(test_slices_that_no_job_could_destroy_stay),
         cmocka_unit_test(test_a_sick_slice_serves_no_pod),
         cmocka_unit_test(test_a_pod_gets_all_that_its_containers_need),
-        cmocka_unit_test(test_what_is_cut_for_one_pod_is_not_for_the_next),
+        cmocka_unit_test(test_a_slice_for_one_pod_does_not_count_for_the_next),
         cmocka_unit_test(test_mig_is_turned_on_where_no_other_gpu_has_room),
-        cmocka_unit_test(test_a_gpu_that_stays_whole_is_not_cut),
+        cmocka_unit_test(test_a_gpu_in_mode_whole_is_not_partitioned),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

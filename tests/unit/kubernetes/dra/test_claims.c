@@ -1,4 +1,4 @@
-/* What the kubelet says of claims, what the API server does, and what the kubelet is answered. */
+/* Claims: the kubelet's requests, ResourceClaim objects, leases and responses. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -44,7 +44,7 @@ static void test_claims_are_named(void **state)
     assert_string_equal(names.list[0].uid, "3f2a-1");
 }
 
-static void test_names_that_are_none_are_refused(void **state)
+static void test_invalid_names_are_refused(void **state)
 {
     static const char *const bad[][3] = { { "", "a", "1" },     { "ml", "../x", "1" },
                                           { "ml", "a", "" },    { "ml", "a?b", "1" },
@@ -54,13 +54,13 @@ static void test_names_that_are_none_are_refused(void **state)
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
         struct err e = ERR_INIT;
         assert_int_equal(read_name(bad[i][0], bad[i][1], bad[i][2], &names, &e), -EPROTO);
-        assert_string_equal(e.text, "a claim has no name, namespace or uid that can be one");
+        assert_string_equal(e.text, "a claim has an invalid name, namespace or UID");
         assert_null(names.list);
     }
     assert_int_equal(claim_names_read("\x0a\xff", 2, &names, NULL), -EPROTO);
 }
 
-/* ---- what the API server says ---- */
+/* ---- ResourceClaim objects ---- */
 
 static int read_claim(const char *json, struct claim *ret, struct err *e)
 {
@@ -90,7 +90,7 @@ static void test_only_our_devices_count(void **state)
     assert_true(c.devices[0].admin);
 }
 
-static void test_another_claim_of_that_name_is_not_it(void **state)
+static void test_a_claim_with_another_uid_is_stale(void **state)
 {
     struct claim c;
     struct err e = ERR_INIT;
@@ -101,8 +101,8 @@ static void test_another_claim_of_that_name_is_not_it(void **state)
     assert_string_equal(e.text, "claim ml/a has no devices yet");
 }
 
-/* A container names the request, and never which of its alternatives it got. */
-static void test_one_of_several_that_would_do_is_known_by_its_request(void **state)
+/* A container names the request, never the subrequest that was allocated. */
+static void test_a_subrequest_is_known_by_its_request(void **state)
 {
     AUTO(claim) struct claim c = { .devices = NULL };
     (void)state;
@@ -130,7 +130,7 @@ static void test_a_lease_belongs_to_one_claim(void **state)
     assert_false(claim_has_lease(NULL, &key));
 }
 
-static void test_a_lease_tells_whose_it_is(void **state)
+static void test_a_lease_identifies_its_claim(void **state)
 {
     const struct claim_name name = { .space = word("ml"), .name = word("a"), .uid = word("u1") };
     AUTO(claim_name) struct claim_name found = { .space = NULL };
@@ -146,13 +146,13 @@ static void test_a_lease_tells_whose_it_is(void **state)
     const struct claim_name longest = { .space = word("ml"), .name = far, .uid = word("u1") };
     auto_free char *cut = claim_reason(&longest);
     text_fit(l.reason, sizeof l.reason, cut);
-    assert_false(claim_of_lease(&l, &found)); /* another one may begin like this */
+    assert_false(claim_of_lease(&l, &found)); /* another name may have the same prefix */
     text_fit(l.reason, sizeof l.reason, reason);
     text_fit(l.ref, sizeof l.ref, "MIG-1/ml/p");
     assert_false(claim_of_lease(&l, &found));
 }
 
-static void test_a_claim_is_over_when_nobody_has_devices_by_it(void **state)
+static void test_a_claim_without_an_allocation_is_released(void **state)
 {
     static const struct {
         const char *json;
@@ -170,9 +170,9 @@ static void test_a_claim_is_over_when_nobody_has_devices_by_it(void **state)
     }
 }
 
-/* ---- answers ---- */
+/* ---- responses ---- */
 
-static void test_an_answer_has_all_claims(void **state)
+static void test_a_response_has_all_claims(void **state)
 {
     struct claim_device devices[] = {
         { .request = word("gpu"), .pool = word("n1/gpu-1"), .name = word("card") }
@@ -199,14 +199,14 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_claims_are_named),
-        cmocka_unit_test(test_names_that_are_none_are_refused),
+        cmocka_unit_test(test_invalid_names_are_refused),
         cmocka_unit_test(test_only_our_devices_count),
-        cmocka_unit_test(test_another_claim_of_that_name_is_not_it),
-        cmocka_unit_test(test_one_of_several_that_would_do_is_known_by_its_request),
+        cmocka_unit_test(test_a_claim_with_another_uid_is_stale),
+        cmocka_unit_test(test_a_subrequest_is_known_by_its_request),
         cmocka_unit_test(test_a_lease_belongs_to_one_claim),
-        cmocka_unit_test(test_a_lease_tells_whose_it_is),
-        cmocka_unit_test(test_a_claim_is_over_when_nobody_has_devices_by_it),
-        cmocka_unit_test(test_an_answer_has_all_claims),
+        cmocka_unit_test(test_a_lease_identifies_its_claim),
+        cmocka_unit_test(test_a_claim_without_an_allocation_is_released),
+        cmocka_unit_test(test_a_response_has_all_claims),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,7 @@
-/* What of a card is offered to Kubernetes: exactly what can stand together, and nothing that cannot be had. */
+/*
+ * DRA offers: the counters admit exactly the slices that can coexist, and nothing unavailable is
+ * offered.
+ */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -31,7 +34,7 @@ static const struct offer *offered(const struct offers *o, const char *name)
     return NULL;
 }
 
-/* ---- what can stand together ---- */
+/* ---- counters ---- */
 
 struct walk {
     const struct inventory_gpu *gpu;
@@ -55,7 +58,10 @@ static void take(struct walk *w, const struct offer *o, bool back)
             back ? offer_counter_usage(w->gpu, o, i) : 0 - offer_counter_usage(w->gpu, o, i);
 }
 
-/* Every set that the planner has, once: at each the counters admit the same further slices. */
+/*
+ * Visits each of the planner's sets once, and checks that the counters admit the same further
+ * slices.
+ */
 static void walk(struct walk *w, const struct occupancy *o, uint32_t from)
 {
     const struct gpu_model *b = &w->gpu->gpu.gpu_model;
@@ -125,8 +131,11 @@ static void test_an_a100_has_compute_memory_and_engines(void **state)
     assert_int_equal(offer_counter_usage(c, offered(&o, "card"), 8), 7);
 }
 
-/* The scheduler takes the first one: a small slice shall not lie where only a large one can. */
-static void test_places_that_leave_the_most_room_come_first(void **state)
+/*
+ * The scheduler takes the first fit, so a small slice must not block the only placement of a large
+ * one.
+ */
+static void test_placements_that_leave_the_most_room_come_first(void **state)
 {
     static const char *const first[][2] = { { "1g-10gb-6", "1g-10gb-4" },
                                             { "2g-20gb-4", "2g-20gb-0" },
@@ -143,9 +152,9 @@ static void test_places_that_leave_the_most_room_come_first(void **state)
     }
 }
 
-/* ---- what stays ---- */
+/* ---- fixed slices ---- */
 
-static void test_what_is_there_for_good_takes_its_part_from_the_counters(void **state)
+static void test_fixed_slices_reduce_the_counters(void **state)
 {
     AUTO(inventory) struct inventory inv = { 0 };
     struct offers o;
@@ -199,9 +208,9 @@ static void test_a_layout_is_offered_as_it_is(void **state)
     assert_string_equal(o.list[0].name, "3g-40gb-4");
 }
 
-/* ---- claims, and what is ill ---- */
+/* ---- claims and unhealthy devices ---- */
 
-static void test_what_a_claim_has_is_offered_to_the_end(void **state)
+static void test_a_claimed_device_stays_offered(void **state)
 {
     AUTO(inventory) struct inventory inv = { 0 };
     struct offers o;
@@ -224,7 +233,7 @@ static void test_what_a_claim_has_is_offered_to_the_end(void **state)
     assert_int_equal(offer_counter_usage(c, &o.list[0], 2), 1);
 }
 
-static void test_a_sick_slice_takes_what_lies_over_it_along(void **state)
+static void test_an_unhealthy_slice_taints_overlapping_offers(void **state)
 {
     AUTO(inventory) struct inventory inv = { 0 };
     struct offers o;
@@ -243,7 +252,7 @@ static void test_a_sick_slice_takes_what_lies_over_it_along(void **state)
     assert_non_null(offered(&o, "1g-10gb-6"));
 }
 
-static void test_nobody_new_comes_while_nothing_can_be_cut(void **state)
+static void test_closed_offers_accept_no_pods(void **state)
 {
     AUTO(inventory) struct inventory inv = { 0 };
     struct offers o;
@@ -258,7 +267,8 @@ static void test_nobody_new_comes_while_nothing_can_be_cut(void **state)
     assert_int_equal(o.count, 26);
     for (uint32_t i = 0; i < o.count; i++)
         assert_int_equal(o.list[i].state, OFFER_CLOSED);
-    rules.taints = false; /* then they cannot be told from others, and only what is held stays */
+    /* without taints they would look healthy, so only held devices are offered */
+    rules.taints = false;
     offers_of_gpu(c, &rules, &o);
     assert_int_equal(o.count, 1);
     assert_string_equal(o.list[0].name, "2g-20gb-2");
@@ -293,7 +303,7 @@ static void test_each_offer_has_a_name_that_is_found_again(void **state)
     }
 }
 
-static void test_a_name_that_is_none_is_refused(void **state)
+static void test_an_unknown_name_is_refused(void **state)
 {
     AUTO(inventory) struct inventory inv = { 0 };
     struct allocation part;
@@ -350,7 +360,7 @@ static void test_a_gpu_is_one_object_with_counters_and_devices(void **state)
     assert_at(o, "\"0\"", "spec", "devices", "3", "capacity", "encoders", "value");
 }
 
-static void test_counters_can_stand_apart(void **state)
+static void test_counters_can_have_their_own_object(void **state)
 {
     AUTO(inventory) struct inventory inv = { 0 };
     (void)state;
@@ -362,7 +372,7 @@ static void test_counters_can_stand_apart(void **state)
     assert_true(resource_slices_have_counters(json_array_get(list, 1)));
 }
 
-static void test_a_change_is_known_by_its_sum(void **state)
+static void test_the_checksum_detects_changes(void **state)
 {
     AUTO(inventory) struct inventory inv = { 0 };
     struct inventory_gpu *c = gpu_in(&inv, gpu_model_a30());
@@ -409,18 +419,18 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_the_counters_admit_what_the_planner_does_on_every_gpu_model),
         cmocka_unit_test(test_an_a100_has_compute_memory_and_engines),
-        cmocka_unit_test(test_places_that_leave_the_most_room_come_first),
-        cmocka_unit_test(test_what_is_there_for_good_takes_its_part_from_the_counters),
+        cmocka_unit_test(test_placements_that_leave_the_most_room_come_first),
+        cmocka_unit_test(test_fixed_slices_reduce_the_counters),
         cmocka_unit_test(test_without_counters_only_what_exists_is_offered),
         cmocka_unit_test(test_a_layout_is_offered_as_it_is),
-        cmocka_unit_test(test_what_a_claim_has_is_offered_to_the_end),
-        cmocka_unit_test(test_a_sick_slice_takes_what_lies_over_it_along),
-        cmocka_unit_test(test_nobody_new_comes_while_nothing_can_be_cut),
+        cmocka_unit_test(test_a_claimed_device_stays_offered),
+        cmocka_unit_test(test_an_unhealthy_slice_taints_overlapping_offers),
+        cmocka_unit_test(test_closed_offers_accept_no_pods),
         cmocka_unit_test(test_each_offer_has_a_name_that_is_found_again),
-        cmocka_unit_test(test_a_name_that_is_none_is_refused),
+        cmocka_unit_test(test_an_unknown_name_is_refused),
         cmocka_unit_test(test_a_gpu_is_one_object_with_counters_and_devices),
-        cmocka_unit_test(test_counters_can_stand_apart),
-        cmocka_unit_test(test_a_change_is_known_by_its_sum),
+        cmocka_unit_test(test_counters_can_have_their_own_object),
+        cmocka_unit_test(test_the_checksum_detects_changes),
         cmocka_unit_test(test_a_sample_has_all_that_may_be_dropped),
         cmocka_unit_test(test_each_profile_has_a_class_with_nvidias_name),
     };

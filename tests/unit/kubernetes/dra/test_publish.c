@@ -1,4 +1,4 @@
-/* What the driver writes to an API server where others write, too. */
+/* Publishing ResourceSlices to an API server that has other writers. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -15,7 +15,7 @@
 static struct {
     apiserver_event_fn *news;
     void *listener;
-    apiserver_response_fn *told; /* NULL: nothing is asked */
+    apiserver_response_fn *told; /* NULL: no request is pending */
     void *asker;
     char method[8];
     json_t *body;
@@ -50,10 +50,10 @@ struct apiserver_call *apiserver_request(struct apiserver *a, const char *method
     api.body = body ? json_deep_copy(body) : NULL;
     api.told = told;
     api.asker = arg;
-    return (struct apiserver_call *)&api; /* nobody looks into it */
+    return (struct apiserver_call *)&api; /* an opaque handle */
 }
 
-/* It does what it was asked for, and gives back what it was sent. */
+/* Executes the request, and responds with the object that was sent. */
 static void answer(const char *method)
 {
     apiserver_response_fn *told = api.told;
@@ -77,8 +77,8 @@ static bool serves(void *arg)
     return true;
 }
 
-/* Two machines of one name delete each other's for ever, and the server has other things to do. */
-static void test_what_others_delete_is_not_made_again_at_once(void **state)
+/* Two nodes of the same name would delete each other's objects forever, and overload the server. */
+static void test_deleted_objects_are_recreated_with_a_delay(void **state)
 {
     (void)state;
     struct loop loop;
@@ -127,7 +127,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_recheck_during_the_second_dry_run_keeps_its_format),
-        cmocka_unit_test(test_what_others_delete_is_not_made_again_at_once),
+        cmocka_unit_test(test_deleted_objects_are_recreated_with_a_delay),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,4 @@
-/* Labels that describe the cards of a node, and whose they are. */
+/* Node labels that describe the GPUs, and their ownership. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -12,7 +12,7 @@
 #include "base/parse/json_fields.h"
 #include "core/proto/gpu_json.h"
 
-/* Two cards as an H100 is; the second has slices. The third belongs to the queue. */
+/* H100 GPUs: a whole one, one with slices, and one in pool queue. */
 #define GPU_MODEL                                                                                  \
     "\"mig_capable\":true,\"mem_total_bytes\":85520809984,\"mem_used_bytes\":0,\"board\":{"        \
     "\"name\":\"NVIDIA H100 80GB "                                                                 \
@@ -27,7 +27,8 @@
     ",\"gi\":1,\"start\":0,\"units\":1}"
 #define WHOLE "{" IN_POOL("kubernetes") "\"mig_now\":false,\"slices\":[]," GPU_MODEL "}"
 #define SLICES SLICE(1, 1, true) "," SLICE(3, 3, true) "," SLICE(3, 1, false)
-#define CUT "{" IN_POOL("kubernetes") "\"mig_now\":true,\"slices\":[" SLICES "]," GPU_MODEL "}"
+#define PARTITIONED                                                                                \
+    "{" IN_POOL("kubernetes") "\"mig_now\":true,\"slices\":[" SLICES "]," GPU_MODEL "}"
 #define OTHER "{" IN_POOL("queue") "\"mig_now\":false,\"slices\":[]," GPU_MODEL "}"
 #define SERVER(gpus)                                                                               \
     "{\"driver_version\":\"550.54.15\",\"cuda_version\":\"12.4\",\"cards\":[" gpus "]}"
@@ -78,7 +79,7 @@ static void assert_labels(json_t *take, const char *expected)
 static void test_slices_of_each_profile_have_labels(void **state)
 {
     (void)state;
-    assert_labels(labels_of(SERVER(WHOLE "," CUT "," OTHER), STRATEGY_MIXED, NULL, MACHINE),
+    assert_labels(labels_of(SERVER(WHOLE "," PARTITIONED "," OTHER), STRATEGY_MIXED, NULL, MACHINE),
                   VERSIONS
                   "nvidia.com/mig.strategy=mixed\n"
                   "nvidia.com/gpu.product=NVIDIA-H100-80GB-HBM3\n"
@@ -117,7 +118,7 @@ static void test_single_describes_what_a_gpu_is_there(void **state)
 {
     (void)state;
     const struct device slice = { .slice = true, .kind = "3g.40gb" }, whole = { .slice = false };
-    assert_labels(labels_of(SERVER(CUT), STRATEGY_SINGLE, &slice, MACHINE),
+    assert_labels(labels_of(SERVER(PARTITIONED), STRATEGY_SINGLE, &slice, MACHINE),
                   VERSIONS "nvidia.com/mig.strategy=single\n"
                            "nvidia.com/gpu.product=NVIDIA-H100-80GB-HBM3-MIG-3g.40gb\n"
                            "nvidia.com/gpu.count=1\n"
@@ -136,11 +137,11 @@ static void test_single_describes_what_a_gpu_is_there(void **state)
                            "nvidia.com/gpu.engines.jpeg=3\n"
                            "nvidia.com/gpu.engines.ofa=0\n");
     auto_json json_t *labels =
-        labels_of(SERVER(WHOLE "," WHOLE "," CUT), STRATEGY_SINGLE, &whole, "");
+        labels_of(SERVER(WHOLE "," WHOLE "," PARTITIONED), STRATEGY_SINGLE, &whole, "");
     assert_string_equal(json_string_value(json_object_get(labels, "nvidia.com/gpu.count")), "2");
 }
 
-static void test_what_is_not_known_has_no_label(void **state)
+static void test_unknown_values_have_no_label(void **state)
 {
     (void)state;
     assert_labels(
@@ -227,7 +228,10 @@ static void test_labels_of_others_stay(void **state)
                  "\"annotations\":{\"gpu.divvy/feature-labels\":null}}");
 }
 
-/* Its labels stay though they have the values that were written here; what only Divvy wrote goes. */
+/*
+ * Its labels stay even if they have the values that Divvy wrote; those that only Divvy wrote are
+ * removed.
+ */
 static void test_gpu_feature_discovery_has_the_node_for_itself(void **state)
 {
     (void)state;
@@ -244,7 +248,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_slices_of_each_profile_have_labels),
         cmocka_unit_test(test_single_describes_what_a_gpu_is_there),
-        cmocka_unit_test(test_what_is_not_known_has_no_label),
+        cmocka_unit_test(test_unknown_values_have_no_label),
         cmocka_unit_test(test_each_generation_has_its_name),
         cmocka_unit_test(test_labels_follow_the_gpus),
         cmocka_unit_test(test_labels_of_others_stay),

@@ -1,4 +1,7 @@
-/* The node's label, while divvyd comes and goes: no wish is lost, and none waits behind an older one. */
+/*
+ * nvidia.com/mig.config across divvyd outages: no request is lost, and none waits behind an older
+ * one.
+ */
 #include <fcntl.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -27,7 +30,7 @@ static struct {
     struct loop loop;
     apiserver_event_fn *news;
     void *listener;
-    struct timer answers; /* what was written is kept */
+    struct timer answers; /* the patch is stored */
     apiserver_response_fn *told;
     void *writer;
     char state[32];
@@ -72,7 +75,7 @@ struct apiserver_call *apiserver_request(struct apiserver *a, const char *method
     api.writer = arg;
     api.answers = (struct timer){ .due = has_written };
     loop_after(&api.loop, &api.answers, 0);
-    return (struct apiserver_call *)&api; /* nobody looks into it */
+    return (struct apiserver_call *)&api; /* an opaque handle */
 }
 
 static void put_label(const char *wish, const char *state, const char *done)
@@ -121,7 +124,9 @@ static void end(struct world *w)
     assert_int_equal(file_remove_tree(AT_FDCWD, w->root, NULL), 0);
 }
 
-/* The next question begins with `asked`, and gets that answer; NULL: divvyd is killed meanwhile. */
+/*
+ * Expects a request that begins with `asked`, and responds to it; NULL: divvyd is killed instead.
+ */
 static void next(struct world *w, const char *asked, unsigned status, const char *json)
 {
     char said[8192] = "";
@@ -150,9 +155,9 @@ static void until(const char *state)
         loop_iterate(&api.loop);
 }
 
-/* ---- what happens ---- */
+/* ---- tests ---- */
 
-static void test_an_order_that_divvyd_may_have_is_no_failure(void **state)
+static void test_a_lost_response_is_not_a_failure(void **state)
 {
     (void)state;
     struct world w;
@@ -160,9 +165,9 @@ static void test_an_order_that_divvyd_may_have_is_no_failure(void **state)
     put_label("small", "success", "older");
     next(&w, "GET /v1/layout ", 200, DONE);
     next(&w, "POST /v1/layout ", 200, NULL);
-    next(&w, "GET /v1/layout ", 200, DONE); /* it had not */
+    next(&w, "GET /v1/layout ", 200, DONE); /* divvyd had not received it */
     next(&w, "POST /v1/layout ", 503, "{\"error\":{\"message\":\"divvyd is stopping\"}}");
-    next(&w, "GET /v1/layout ", 200, OPEN("small")); /* it had */
+    next(&w, "GET /v1/layout ", 200, OPEN("small")); /* divvyd had received it */
     assert_string_equal(api.state, "pending");
     next(&w, "GET /v1/layout ", 200, "{\"outcome\":\"done\"}");
     until("success");
@@ -195,7 +200,7 @@ static void test_a_refusal_is_a_failure(void **state)
     end(&w);
 }
 
-/* This program has started again: the order is of the one before. */
+/* The plugin has restarted, and the open change is from its previous run. */
 static void test_a_newer_label_does_not_wait_for_an_older_one(void **state)
 {
     (void)state;
@@ -210,7 +215,7 @@ static void test_a_newer_label_does_not_wait_for_an_older_one(void **state)
     end(&w);
 }
 
-static void test_what_an_administrator_began_is_waited_for(void **state)
+static void test_an_administrators_change_is_waited_for(void **state)
 {
     (void)state;
     struct world w;
@@ -226,11 +231,11 @@ static void test_what_an_administrator_began_is_waited_for(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_an_order_that_divvyd_may_have_is_no_failure),
+        cmocka_unit_test(test_a_lost_response_is_not_a_failure),
         cmocka_unit_test(test_a_divvyd_with_too_many_connections_is_asked_again),
         cmocka_unit_test(test_a_refusal_is_a_failure),
         cmocka_unit_test(test_a_newer_label_does_not_wait_for_an_older_one),
-        cmocka_unit_test(test_what_an_administrator_began_is_waited_for),
+        cmocka_unit_test(test_an_administrators_change_is_waited_for),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
