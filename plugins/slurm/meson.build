@@ -1,5 +1,5 @@
-# A plugin belongs to one release of Slurm: that whose headers are here. Its source is installed,
-# too, for sites that build their own.
+# The plugin works only with the Slurm release whose headers it was built with. Its source is also
+# installed, for sites that build their own.
 install_data('slice.c', install_dir: get_option('datadir') / 'divvy' / 'slurm')
 slurm_found = meson.get_compiler('c').has_header('slurm/spank.h', required: get_option('slurm'))
 if slurm_found
@@ -8,7 +8,7 @@ if slurm_found
   if number / 256 % 256 < 10
     release = '@0@.0@1@'.format(number / 65536, number / 256 % 256)
   endif
-  # Missing prototypes: the names of its hooks are Slurm's, and no header has them.
+  # Slurm defines the names of the hooks, and no header declares them.
   shared_module('slice', 'slice.c', name_prefix: '', c_args: ['-Wno-missing-prototypes', '-Wno-conversion'],
     include_directories: include_directories('../../src/libdivvy'), dependencies: [libdivvy_dep, dependency('threads')],
     install: true, install_dir: get_option('libexecdir') / 'divvy' / 'slurm' / release)

@@ -76,7 +76,7 @@ struct job {
     bool leased;
     struct request request;
     char name[65];
-    char refusal[512]; /* why it gets no lease; "" */
+    char refusal[512]; /* why it gets no lease; "" if it was not refused */
 };
 
 enum outcome { PENDING, READY, FAILED };
@@ -92,7 +92,7 @@ struct step {
     char answer[ANSWER_SIZE];        /* READY: divvyd's JSON, or "". Else the reason */
 };
 
-static struct request asked; /* by --slice */
+static struct request asked; /* from --slice */
 static const char *divvy_root = "";
 static bool in_prolog, fails, waits;
 static int job_fd = -1;
@@ -128,7 +128,7 @@ static void default_signals(void)
 
 /* ---- requests ---- */
 
-/* `r->profiles` if it is not there. */
+/* Returns the profile's index, or `r->profiles` if it is absent. */
 static unsigned find_profile(const struct request *r, const char *profile)
 {
     unsigned i = 0;
@@ -219,7 +219,7 @@ static void read_settings(int argc, char **argv)
         else if (strcmp(argv[i], "busy=wait") == 0)
             waits = true;
         else if (strcmp(argv[i], "refuse=requeue") != 0 && strcmp(argv[i], "busy=refuse") != 0)
-            slurm_error("divvy: plugstack.conf: unknown setting '%s'; there are root=DIR, "
+            slurm_error("divvy: plugstack.conf: unknown setting '%s'; the settings are root=DIR, "
                         "busy=wait|refuse and refuse=requeue|fail",
                         argv[i]);
 }
@@ -233,7 +233,7 @@ int slurm_spank_init(spank_t sp, int argc, char **argv)
         unsetenv("SLURM_SPANK_" OPTION_ENV);
     }
     if (spank_context() != S_CTX_SLURMD && spank_option_register(sp, &option) != ESPANK_SUCCESS)
-        slurm_error("divvy: another plugin has the option --slice");
+        slurm_error("divvy: another plugin already defines the option --slice");
     return 0;
 }
 
@@ -322,7 +322,7 @@ static bool requeue(void *data)
 
 /* ---- divvyd ---- */
 
-/* 0 and the response, or a negative errno and a message. */
+/* Returns 0 with the response in `answer`, or a negative errno with a message. */
 static int post(const char *path, const char *body, int limit_ms, char answer[ANSWER_SIZE])
 {
     struct divvy *d = NULL;
@@ -331,7 +331,7 @@ static int post(const char *path, const char *body, int limit_ms, char answer[AN
     if (r == 0)
         r = divvy_call(d, "POST", path, body, limit_ms, &json, answer, ANSWER_SIZE);
     if (r == 0)
-        snprintf(answer, ANSWER_SIZE, "%s", json); /* those that are read do fit */
+        snprintf(answer, ANSWER_SIZE, "%s", json); /* the responses that are used always fit */
     divvy_close(d);
     return r;
 }
@@ -363,7 +363,10 @@ static int request_lease(struct job *j, char answer[ANSWER_SIZE])
     return r;
 }
 
-/* divvyd leaves a command behind that closes its GPUs to the calling step. Needs root. */
+/*
+ * Runs the fallback command that divvyd leaves behind, which denies the calling step access to
+ * Divvy's GPUs. Needs root.
+ */
 static void confine_without_divvyd(void)
 {
     char path[4096], program[4096] = "";
@@ -398,7 +401,7 @@ static void open_job(spank_t sp, struct job *ret)
 {
     char path[64];
     uid_t uid = (uid_t)-1;
-    struct job saved[2]; /* a record of any other size is that of another version */
+    struct job saved[2]; /* a record of any other size was written by another version */
     *ret = (struct job){ .id = 0 };
     spank_get_item(sp, S_JOB_ID, &ret->id);
     spank_get_item(sp, S_JOB_UID, &uid);
@@ -416,7 +419,7 @@ static void save_job(const struct job *j)
         slurm_verbose("divvy: cannot write to " JOB_FILES ": %s", strerror(errno));
 }
 
-/* A request that is invalid would be invalid again, so that job is not requeued. */
+/* Requeues the job, unless refuse=fail is set or the request is invalid and would fail again. */
 static void refuse(struct job *j, int code, const char *why)
 {
     snprintf(j->refusal, sizeof j->refusal, "%.500s", why);
@@ -556,7 +559,7 @@ static int confine(void)
     return r;
 }
 
-/* One try, continuing where the last one stopped. */
+/* One attempt, which continues where the last one stopped. */
 static int prepare(void)
 {
     struct job *j = &step->job;
@@ -627,7 +630,10 @@ int slurm_spank_init_post_opt(spank_t sp, int argc, char **argv)
     return 0;
 }
 
-/* In slurmstepd, as the user, once the step's cgroup exists. Usually nothing is left after this. */
+/*
+ * In slurmstepd, as the user, once the step's cgroup exists. This usually completes the
+ * preparation.
+ */
 int slurm_spank_user_init(spank_t sp, int argc, char **argv)
 {
     (void)sp, (void)argc, (void)argv;
@@ -662,7 +668,9 @@ int slurm_spank_task_init_privileged(spank_t sp, int argc, char **argv)
     return 0;
 }
 
-/* Before slurmctld learns that the step has ended, and starts the next one on its slices. */
+/*
+ * Releases the slice locks before slurmctld learns that the step has ended and starts the next one.
+ */
 int slurm_spank_exit(spank_t sp, int argc, char **argv)
 {
     (void)sp, (void)argc, (void)argv;
@@ -686,7 +694,7 @@ static void read_slices(char visible[ANSWER_SIZE])
     }
 }
 
-/* Slurm's index counts the GPUs that the task may open, and knows nothing of Divvy's. */
+/* Slurm's index counts only the GPUs that the task may open, and excludes Divvy's. */
 static void add_whole_gpu(unsigned long index, char visible[ANSWER_SIZE])
 {
     char path[96], value[64];

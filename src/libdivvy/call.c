@@ -1,3 +1,4 @@
+/* Blocking HTTP requests on divvyd's socket, using libc only. */
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -17,14 +18,14 @@
 #include "base/paths.h"
 #include "libdivvy/divvy.h"
 
-#define AGAIN_MS 5 /* while divvyd has a long line of connections to accept */
+#define RETRY_MS 5 /* between attempts while divvyd's listen backlog is full */
 
 struct divvy {
     struct sockaddr_un address;
-    char *answer; /* the last one; or NULL */
+    char *answer; /* the last response, or NULL */
 };
 
-/* What one call needs. */
+/* The state of one call. */
 struct call {
     int fd;
     int64_t until_ms;
@@ -32,13 +33,13 @@ struct call {
     size_t why_size;
 };
 
-__attribute__((format(printf, 4, 5))) static int say(char *why, size_t size, int code,
-                                                     const char *format, ...)
+__attribute__((format(printf, 4, 5))) static int set_error(char *why, size_t size, int code,
+                                                           const char *format, ...)
 {
     va_list args;
     va_start(args, format);
     if (why && size)
-        (void)vsnprintf(why, size, format, args); /* as much as there is room for */
+        (void)vsnprintf(why, size, format, args); /* truncation is fine */
     va_end(args);
     return code;
 }
@@ -52,16 +53,16 @@ int divvy_open(const char *root, struct divvy **ret, char *why, size_t why_size)
         len--;
     struct divvy *d = calloc(1, sizeof *d);
     if (!d)
-        return say(why, why_size, -ENOMEM, "there is no memory left");
+        return set_error(why, why_size, -ENOMEM, "out of memory");
     d->address.sun_family = AF_UNIX;
     if (len + sizeof PATH_DAEMON_SOCKET > sizeof d->address.sun_path) {
         free(d);
-        return say(why, why_size, -EINVAL,
-                   "the path of Divvy's folder has %zu bytes, and at most %zu work", len,
-                   sizeof d->address.sun_path - sizeof PATH_DAEMON_SOCKET);
+        return set_error(why, why_size, -EINVAL,
+                         "the path of Divvy's root directory has %zu bytes; the limit is %zu", len,
+                         sizeof d->address.sun_path - sizeof PATH_DAEMON_SOCKET);
     }
     (void)snprintf(d->address.sun_path, sizeof d->address.sun_path, "%.*s" PATH_DAEMON_SOCKET,
-                   (int)len, root ? root : ""); /* it has room, as was seen */
+                   (int)len, root ? root : ""); /* the length was checked above */
     *ret = d;
     return 0;
 }
@@ -80,13 +81,13 @@ static int64_t now_ms(void)
     return (int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000;
 }
 
-static int too_late(const struct call *c)
+static int timed_out(const struct call *c)
 {
-    return say(c->why, c->why_size, -ETIMEDOUT,
-               "divvyd did not answer in time; it may still do what it was asked");
+    return set_error(c->why, c->why_size, -ETIMEDOUT,
+                     "divvyd did not respond in time; it may still execute the request");
 }
 
-/* Until something of `events` is possible, whatever signals come meanwhile. */
+/* Waits for `events` until the deadline, ignoring signals. */
 static int wait_for(const struct call *c, short events)
 {
     struct pollfd p = { .fd = c->fd, .events = events };
@@ -96,10 +97,10 @@ static int wait_for(const struct call *c, short events)
         if (r > 0)
             return 0;
         if (r == 0)
-            return too_late(c);
+            return timed_out(c);
         if (errno != EINTR)
-            return say(c->why, c->why_size, errno == ENOMEM ? -ENOMEM : -EREMOTEIO,
-                       "cannot wait for divvyd: %m");
+            return set_error(c->why, c->why_size, errno == ENOMEM ? -ENOMEM : -EREMOTEIO,
+                             "cannot wait for divvyd: %m");
     }
 }
 
@@ -107,19 +108,20 @@ static int dial(const struct call *c, const struct sockaddr_un *address)
 {
     while (connect(c->fd, (const struct sockaddr *)address, sizeof *address) < 0) {
         if (errno == EACCES || errno == EPERM)
-            return say(c->why, c->why_size, -EACCES, "you may not open %s", address->sun_path);
+            return set_error(c->why, c->why_size, -EACCES, "no permission to open %s",
+                             address->sun_path);
         if (errno != EAGAIN && errno != EINTR)
-            return say(c->why, c->why_size, -EHOSTDOWN, "divvyd does not answer at %s: %m",
-                       address->sun_path);
+            return set_error(c->why, c->why_size, -EHOSTDOWN, "cannot reach divvyd at %s: %m",
+                             address->sun_path);
         if (now_ms() >= c->until_ms)
-            return say(c->why, c->why_size, -ETIMEDOUT,
-                       "divvyd has too many connections waiting; it was not asked");
-        (void)poll(NULL, 0, AGAIN_MS); /* shorter is as good */
+            return set_error(c->why, c->why_size, -ETIMEDOUT,
+                             "divvyd has too many pending connections; the request was not sent");
+        (void)poll(NULL, 0, RETRY_MS); /* an interrupted sleep is fine */
     }
     return 0;
 }
 
-/* Who is turned away gets an answer before the connection closes: that is read all the same. */
+/* Ignores write errors: divvyd sends a response before it closes a rejected connection. */
 static int send_all(const struct call *c, const char *text, size_t len)
 {
     while (len) {
@@ -135,7 +137,7 @@ static int send_all(const struct call *c, const char *text, size_t len)
     return 0;
 }
 
-/* At least one byte; their number. */
+/* Receives at least one byte and returns the count. */
 static ssize_t receive(const struct call *c, char *buf, size_t size)
 {
     for (;;) {
@@ -143,17 +145,17 @@ static ssize_t receive(const struct call *c, char *buf, size_t size)
         if (n > 0)
             return n;
         if (n == 0 || (errno != EAGAIN && errno != EINTR))
-            return say(c->why, c->why_size, -EREMOTEIO,
-                       "divvyd ended the connection without a whole answer; it may have done what "
-                       "it was asked");
+            return set_error(c->why, c->why_size, -EREMOTEIO,
+                             "divvyd closed the connection before its response was complete; it "
+                             "may have executed the request");
         int r = wait_for(c, POLLIN);
         if (r < 0)
             return r;
     }
 }
 
-/* The body, which the caller frees, and its status. */
-static int read_answer(const struct call *c, unsigned *ret_status, char **ret)
+/* Reads the response's status and body. The caller frees the body. */
+static int read_response(const struct call *c, unsigned *ret_status, char **ret)
 {
     char head[HTTP_HEAD_MAX];
     struct http_head h;
@@ -166,11 +168,12 @@ static int read_answer(const struct call *c, unsigned *ret_status, char **ret)
         len += (size_t)n;
     }
     if (r < 0 || len - h.size > h.body_length)
-        return say(c->why, c->why_size, -EREMOTEIO, "divvyd's answer %s",
-                   r == -EFBIG ? "is too large for libdivvy" : "is not HTTP as libdivvy knows it");
+        return set_error(c->why, c->why_size, -EREMOTEIO, "divvyd's response %s",
+                         r == -EFBIG ? "is too large for libdivvy"
+                                     : "is not valid HTTP for libdivvy");
     char *body = malloc(h.body_length + 1);
     if (!body)
-        return say(c->why, c->why_size, -ENOMEM, "there is no memory for divvyd's answer");
+        return set_error(c->why, c->why_size, -ENOMEM, "out of memory for divvyd's response");
     len -= h.size;
     memcpy(body, head + h.size, len);
     while (len < h.body_length) {
@@ -187,7 +190,7 @@ static int read_answer(const struct call *c, unsigned *ret_status, char **ret)
     return 0;
 }
 
-/* divvyd's own sentence, with a code for it. */
+/* Copies divvyd's error message, and returns the matching errno. */
 static int refused(const struct call *c, unsigned status, const char *body)
 {
     int code = http_status_errno(status);
@@ -196,7 +199,8 @@ static int refused(const struct call *c, unsigned status, const char *body)
         code = -EALREADY;
     int r = divvy_value(body, "error.message", c->why, c->why_size);
     if (r < 0 && r != -ENOSPC)
-        return say(c->why, c->why_size, code, "divvyd refused with HTTP status %u", status);
+        return set_error(c->why, c->why_size, code,
+                         "divvyd rejected the request with HTTP status %u", status);
     return code;
 }
 
@@ -208,8 +212,8 @@ static bool is_word(const char *text, char first, char last)
     return *text;
 }
 
-static int ask(const struct call *c, const struct sockaddr_un *address, const char *request,
-               size_t len, char **ret)
+static int send_request(const struct call *c, const struct sockaddr_un *address,
+                        const char *request, size_t len, char **ret)
 {
     unsigned status;
     char *body = NULL;
@@ -217,7 +221,7 @@ static int ask(const struct call *c, const struct sockaddr_un *address, const ch
     if (r == 0)
         r = send_all(c, request, len);
     if (r == 0)
-        r = read_answer(c, &status, &body);
+        r = read_response(c, &status, &body);
     if (r < 0)
         return r;
     if (status < 300) {
@@ -238,17 +242,18 @@ int divvy_call(struct divvy *d, const char *method, const char *path, const char
     free(d->answer);
     d->answer = NULL;
     if (!is_word(method, 'A', 'Z') || *path != '/' || !is_word(path, '!', '~'))
-        return say(why, why_size, -EINVAL,
-                   "the method has to be one like GET, and the path one like /v1/jobs");
+        return set_error(
+            why, why_size, -EINVAL,
+            "invalid method or path; expected a method such as GET and a path such as /v1/jobs");
     int len = http_format_request(method, path, json, false, &request);
     if (len < 0)
-        return say(why, why_size, -ENOMEM, "there is no memory for the request");
+        return set_error(why, why_size, -ENOMEM, "out of memory for the request");
     c.fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-    int r = c.fd < 0 ? say(why, why_size, errno == ENOMEM ? -ENOMEM : -EREMOTEIO,
-                           "cannot make a socket: %m")
-                     : ask(&c, &d->address, request, (size_t)len, &d->answer);
+    int r = c.fd < 0 ? set_error(why, why_size, errno == ENOMEM ? -ENOMEM : -EREMOTEIO,
+                                 "cannot create a socket: %m")
+                     : send_request(&c, &d->address, request, (size_t)len, &d->answer);
     if (c.fd >= 0)
-        (void)close(c.fd); /* all that was to come is read */
+        (void)close(c.fd); /* the response has been read */
     free(request);
     if (r == 0)
         *ret_json = d->answer;

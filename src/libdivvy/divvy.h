@@ -1,42 +1,40 @@
 /*
- * divvy.h - libdivvy: ask divvyd from a program or a plugin of your own.
+ * divvy.h - libdivvy, the client library for divvyd's API.
  *
- * One call sends a request to divvyd's socket and gives its answer, which is JSON;
- * another reads a value out of it. What can be asked is described in Divvy's
- * docs/openapi.yaml.
+ * divvy_call sends a request to divvyd's socket and returns the JSON response, and divvy_value
+ * extracts a value from it. The API is described in Divvy's docs/openapi.yaml.
  *
  *     struct divvy *d = NULL;
- *     const char *answer;
+ *     const char *response;
  *     char why[512], state[32];
  *     int r = divvy_open(NULL, &d, why, sizeof why);
  *     if (r == 0)
- *         r = divvy_call(d, "GET", "/v1/jobs/41", NULL, 5000, &answer, why, sizeof why);
- *     if (r == 0 && divvy_value(answer, "state", state, sizeof state) >= 0)
+ *         r = divvy_call(d, "GET", "/v1/jobs/41", NULL, 5000, &response, why, sizeof why);
+ *     if (r == 0 && divvy_value(response, "state", state, sizeof state) >= 0)
  *         printf("job 41 is %s\n", state);
  *     if (r < 0)
  *         fprintf(stderr, "%s\n", why);
  *     divvy_close(d);
  *
- * It can live in a process that belongs to somebody else. It needs the C library alone,
- * starts no thread and no process, changes no signal and causes none, never ends the
- * program, and never waits longer than it was told. Between calls it has no file
- * open: the program may fork, or close descriptors that it does not know. Threads may
- * use it at the same time, each with a handle of its own.
+ * The library is safe to load into another program, for example as part of a plugin. It needs only
+ * libc, starts no threads or processes, neither raises signals nor changes their handling, never
+ * exits, and never waits past its timeout. It keeps no file open between calls, so the program may
+ * fork or close unknown descriptors. Threads may use it concurrently, each with its own handle.
  *
- * All functions return a negative errno when they fail. `why` (NULL: not wanted) then
- * has a sentence for a person, cut to `why_size` bytes:
+ * All functions return a negative errno on failure. Unless `why` is NULL, it then has a message,
+ * truncated to `why_size` bytes:
  *
- *     -EHOSTDOWN   no divvyd answers there
- *     -ETIMEDOUT   it did not answer in time, and may still do what it was asked
- *     -EACCES      the socket, or this request, is not for this user
- *     -ENOENT      there is no such job, card or path
- *     -EINVAL      the request is wrong
- *     -EBUSY       not possible at the moment
- *     -EALREADY    that was done before, or the job had ended
- *     -EDQUOT      a limit of the account, or too many connections of this user
+ *     -EHOSTDOWN   divvyd is not reachable
+ *     -ETIMEDOUT   divvyd did not respond in time, and may still execute the request
+ *     -EACCES      this user may not open the socket, or make this request
+ *     -ENOENT      there is no such job, GPU or path
+ *     -EINVAL      the request is invalid
+ *     -EBUSY       the request is not possible now
+ *     -EALREADY    it has already been done, or the job has already ended
+ *     -EDQUOT      an account limit was reached, or this user has too many connections
  *     -E2BIG       the request is too large
- *     -EREMOTEIO   divvyd failed, or its answer cannot be read
- *     -ENOMEM      this program has no memory left
+ *     -EREMOTEIO   divvyd failed, or its response is malformed
+ *     -ENOMEM      the calling process is out of memory
  */
 #ifndef DIVVY_H
 #define DIVVY_H
@@ -48,47 +46,46 @@ extern "C" {
 #endif
 #pragma GCC visibility push(default)
 
-#define DIVVY_TIMEOUT_MS 30000              /* of a call that names none */
-#define DIVVY_ANSWER_MAX (64 * 1024 * 1024) /* bytes; larger ones are refused: -EREMOTEIO */
-#define DIVVY_DEPTH_MAX 64                  /* arrays and objects within each other */
+#define DIVVY_TIMEOUT_MS 30000              /* the default timeout of a call */
+#define DIVVY_ANSWER_MAX (64 * 1024 * 1024) /* bytes; a larger response gives -EREMOTEIO */
+#define DIVVY_DEPTH_MAX 64                  /* nesting depth of arrays and objects */
 
 struct divvy;
 
 /*
- * A handle for the divvyd of `root`: the folder of a private Divvy, or "/". NULL or "":
- * the environment's DIVVY_ROOT, else "/". Asks nothing yet, so divvyd may start later, and may
- * be restarted between calls. *ret is for divvy_close. -EINVAL: the path is too long for
- * a socket.
+ * Creates a handle for the divvyd under `root`, which is the directory of a private instance, or
+ * "/". NULL or "" means $DIVVY_ROOT, or else "/". It does not connect, so divvyd may start later or
+ * restart between calls. Free *ret with divvy_close. -EINVAL: the path is too long for a socket.
  */
 int divvy_open(const char *root, struct divvy **ret, char *why, size_t why_size);
 
 /*
- * Sends `method` ("GET", "POST" ...) and `path` ("/v1/jobs?state=all") with the body `json`
- * (NULL: none), and waits at most `timeout_ms` for the whole answer (0 or less:
- * DIVVY_TIMEOUT_MS). *ret_json is the answer, as text. It belongs to the handle and
- * stays until the next call or divvy_close. Signals do not end the wait.
+ * Sends a request with `method` ("GET", "POST", ...), `path` ("/v1/jobs?state=all") and the body
+ * `json` (NULL: none). Waits at most `timeout_ms` for the complete response (0 or less:
+ * DIVVY_TIMEOUT_MS); signals do not interrupt the wait. *ret_json is the response text. It belongs
+ * to the handle and is valid until the next call or divvy_close.
  */
 int divvy_call(struct divvy *d, const char *method, const char *path, const char *json,
                int timeout_ms, const char **ret_json, char *why, size_t why_size);
 
 /*
- * The value at `path` in any JSON text: names and numbers from 0, with dots between them, as
- * in "parts.0.uuid"; "" is the whole. A string is given without quotes and escapes, as UTF-8;
- * anything else as it is written there. Returns its bytes without the NUL at the end;
- * `buf` NULL asks for that alone.
+ * Extracts the value at `path` from any JSON text. A path is member names and zero-based indexes
+ * joined by dots, as in "parts.0.uuid"; "" is the whole text. A string is returned as UTF-8 without
+ * quotes and escapes, and any other value as it is written. Returns the value's length in bytes,
+ * excluding the NUL. If `buf` is NULL, only the length is computed.
  *
  *     -ENOENT      there is no such value
- *     -ENODATA     it is null
- *     -ENOSPC      it needs more than `size` bytes; `buf` has the beginning
- *     -EINVAL      the text is not JSON, deeper than DIVVY_DEPTH_MAX or has 2 GiB; or `path` has
- *                  an empty name
+ *     -ENODATA     the value is null
+ *     -ENOSPC      it needs more than `size` bytes; `buf` has its beginning
+ *     -EINVAL      the text is not JSON, is nested deeper than DIVVY_DEPTH_MAX or has 2 GiB or
+ *                  more; or `path` has an empty name
  *
- * The whole text is checked each time. Of several members with one name the last counts. A
- * name that has a dot cannot be asked for.
+ * Every call validates the whole text. Of duplicate members, the last one counts. A name that
+ * contains a dot cannot be selected.
  */
 int divvy_value(const char *json, const char *path, char *buf, size_t size);
 
-/* NULL is fine. */
+/* Frees the handle. Accepts NULL. */
 void divvy_close(struct divvy *d);
 
 #pragma GCC visibility pop

@@ -1,3 +1,4 @@
+/* divvy_value: a validating JSON reader that allocates nothing and needs only libc. */
 #include <errno.h>
 #include <limits.h>
 #include <stdbool.h>
@@ -8,10 +9,10 @@
 
 struct reader {
     const char *at;
-    const char *from, *to; /* the value that is looked for; NULL: not met yet */
+    const char *from, *to; /* the value at the path; NULL: not found yet */
 };
 
-/* The bytes of the UTF-8 character that begins there (RFC 3629, section 4); 0: it is none. */
+/* The length of the UTF-8 character at `text` (RFC 3629, section 4); 0 if it is invalid. */
 static size_t char_size(const char *text)
 {
     static const struct {
@@ -34,7 +35,7 @@ static size_t char_size(const char *text)
     return forms[i].size;
 }
 
-/* Four hexadecimal digits; -1: there are none. */
+/* Parses four hexadecimal digits; -1 if they are invalid. */
 static long hex4(const char *p)
 {
     long n = 0;
@@ -59,12 +60,12 @@ static size_t put_utf8(unsigned long c, char to[4])
     return size;
 }
 
-/* After "\u": one unit, or two that are a pair. */
+/* Decodes what follows "\u": one UTF-16 code unit, or a surrogate pair. */
 static size_t next_unit(const char **at, char to[4])
 {
     long c = hex4(*at);
     if (c <= 0 || (c >= 0xdc00 && c <= 0xdfff))
-        return 0; /* a C string has no NUL */
+        return 0; /* a NUL, which a C string cannot hold, or a lone low surrogate */
     *at += 4;
     if (c < 0xd800 || c > 0xdbff)
         return put_utf8((unsigned long)c, to);
@@ -76,7 +77,7 @@ static size_t next_unit(const char **at, char to[4])
                     to);
 }
 
-/* The next character within a string, as UTF-8, and its size; 0: there cannot be such a one. */
+/* Decodes the next character of a string to UTF-8. Returns its length; 0 if it is invalid. */
 static size_t next_char(const char **at, char to[4])
 {
     static const char escapes[] = "\"\\/bfnrt";
@@ -154,33 +155,33 @@ static bool read_word(struct reader *r)
     return false;
 }
 
-/* What is left of the path behind its first name; NULL if that is another one. */
-static const char *behind(const char *path, const char *name, size_t len)
+/* The rest of `path` after its first name, or NULL if that is not `name`. */
+static const char *after_name(const char *path, const char *name, size_t len)
 {
     if (!path || strncmp(path, name, len) != 0 || (path[len] && path[len] != '.'))
         return NULL;
     return path + len + (path[len] == '.');
 }
 
-/* The same for a name that stands there in quotes, and is right. */
-static const char *behind_key(const char *path, const char *key)
+/* The same for a validated JSON key; `key` points after its opening quote. */
+static const char *after_key(const char *path, const char *key)
 {
     char c[4];
     while (path && *key != '"') {
         size_t size = next_char(&key, c);
         path = *c != '.' && strncmp(path, c, size) == 0 ? path + size : NULL;
     }
-    return behind(path, "", 0);
+    return after_name(path, "", 0);
 }
 
-static const char *behind_number(const char *path, unsigned n)
+static const char *after_index(const char *path, unsigned n)
 {
     char digits[12];
     size_t at = sizeof digits;
     do
         digits[--at] = (char)('0' + n % 10);
     while ((n /= 10) > 0);
-    return behind(path, digits + at, sizeof digits - at);
+    return after_name(path, digits + at, sizeof digits - at);
 }
 
 static bool read_value(struct reader *r, const char *path, unsigned depth);
@@ -193,9 +194,9 @@ static bool read_members(struct reader *r, const char *path, unsigned depth)
         const char *key = r->at + strspn(r->at, " \t\r\n") + 1;
         if (!read_string(r) || !take(r, ':'))
             return false;
-        const char *rest = behind_key(path, key);
+        const char *rest = after_key(path, key);
         if (rest)
-            r->from = NULL; /* the last one counts */
+            r->from = NULL; /* of duplicate members, the last one counts */
         if (!read_value(r, rest, depth))
             return false;
     } while (take(r, ','));
@@ -208,13 +209,13 @@ static bool read_elements(struct reader *r, const char *path, unsigned depth)
     if (take(r, ']'))
         return true;
     do
-        if (!read_value(r, path ? behind_number(path, n++) : NULL, depth))
+        if (!read_value(r, path ? after_index(path, n++) : NULL, depth))
             return false;
     while (take(r, ','));
     return take(r, ']');
 }
 
-/* `path`: what is looked for in it; "": the value itself; NULL: nothing. */
+/* Validates a value and searches it for `path`: "" is the value itself, and NULL is no search. */
 static bool read_value(struct reader *r, const char *path, unsigned depth)
 {
     const char *inside = path && *path ? path : NULL;
@@ -242,7 +243,7 @@ static bool has_empty_name(const char *path)
     return *path && (*path == '.' || path[strlen(path) - 1] == '.' || strstr(path, ".."));
 }
 
-/* Whole characters, as long as there is room. Gives the size of all of them. */
+/* Copies as many whole characters as fit. Returns the untruncated length. */
 static size_t copy(const char *from, const char *to, char *buf, size_t size)
 {
     bool string = *from == '"';

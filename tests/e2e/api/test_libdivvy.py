@@ -46,7 +46,7 @@ def test_the_example(box, divvy, name):
     divvy.kill()
     refused = harness.run(*program, env=environment(divvy), check=False)
     assert refused.returncode == 1 and refused.stdout == ""
-    assert refused.stderr == f"divvyd does not answer at {divvy.root}/run/divvy/divvyd.sock: Connection refused\n"
+    assert refused.stderr == f"cannot reach divvyd at {divvy.root}/run/divvy/divvyd.sock: Connection refused\n"
 
 
 def test_it_needs_the_c_library_and_shows_its_four_names():

@@ -1,4 +1,4 @@
-/* libdivvy/divvy.h: calls to a server that answers, refuses, hangs up or says nothing. */
+/* libdivvy/divvy.h: calls to a server that responds, refuses, hangs up or stays silent. */
 #include <errno.h>
 #include <fcntl.h>
 #include <setjmp.h>
@@ -27,8 +27,8 @@ static char why[200];
 static struct divvy *d;
 static const char *answer;
 
-/* Memory that runs out: the linker sends libdivvy's calls here. */
-static int allocations = -1; /* that still succeed; -1: all */
+/* Allocation failures: the linker redirects libdivvy's calls here. */
+static int allocations = -1; /* allocations that still succeed; -1: all */
 
 static bool starved(void)
 {
@@ -81,7 +81,7 @@ static void begin_listening(void)
     assert_int_equal(listen(listener, 0), 0);
 }
 
-/* Reads the head of the request, gives it in pieces of one byte what it has to say, and ends. */
+/* Reads the request's head, sends the response one byte at a time, and exits. */
 static void serve(const char *says, int signals)
 {
     begin_listening();
@@ -136,7 +136,7 @@ static int get(void)
 
 /* ---- the tests -------------------------------------------------------------- */
 
-static void an_answer_is_text(void **state)
+static void a_response_is_text(void **state)
 {
     (void)state;
     int before = dup(0);
@@ -149,7 +149,7 @@ static void an_answer_is_text(void **state)
     assert_int_equal(after, before + 1); /* the listener: a handle has nothing open */
 }
 
-static void a_refusal_has_divvyds_words(void **state)
+static void an_error_has_divvyds_message(void **state)
 {
     (void)state;
     static const struct {
@@ -161,7 +161,7 @@ static void a_refusal_has_divvyds_words(void **state)
           "no job \"41\" here" },
         { 409, -EBUSY, "{\"error\": {\"code\": \"conflict\", \"message\": \"held\"}}", "held" },
         { 409, -EALREADY, "{\"error\": {\"code\": \"already\", \"message\": \"ended\"}}", "ended" },
-        { 503, -EREMOTEIO, "<html>", "divvyd refused with HTTP status 503" },
+        { 503, -EREMOTEIO, "<html>", "divvyd rejected the request with HTTP status 503" },
     };
     for (size_t i = 0; i < sizeof refusals / sizeof *refusals; i++) {
         serve_json(refusals[i].status, refusals[i].body, 0);
@@ -171,17 +171,17 @@ static void a_refusal_has_divvyds_words(void **state)
     }
 }
 
-static void nobody_there(void **state)
+static void no_server_is_listening(void **state)
 {
     (void)state;
     assert_int_equal(get(), -EHOSTDOWN);
     assert_non_null(strstr(why, root));
     assert_int_equal(divvy_call(d, "GET", "/", NULL, 0, &answer, NULL, 0), -EHOSTDOWN);
     serve_json(200, "{}", 0);
-    assert_int_equal(get(), 0); /* it came later */
+    assert_int_equal(get(), 0); /* the server started later */
 }
 
-static void half_an_answer_is_none(void **state)
+static void a_truncated_response_is_an_error(void **state)
 {
     (void)state;
     static const char *const halves[] = { "", "HTTP/1.1 200 OK\r\nConte",
@@ -193,14 +193,14 @@ static void half_an_answer_is_none(void **state)
     }
 }
 
-static void silence_has_a_limit(void **state)
+static void a_silent_server_times_out(void **state)
 {
     (void)state;
     begin_listening();
     assert_int_equal(divvy_open(root, &d, NULL, 0), 0);
     assert_int_equal(divvy_call(d, "GET", "/", NULL, 10, &answer, why, sizeof why), -ETIMEDOUT);
-    assert_non_null(strstr(why, "may still do"));
-    /* That connection waits to be accepted still, and there is room for no other. */
+    assert_non_null(strstr(why, "may still execute"));
+    /* That connection has not been accepted yet, and fills the backlog. */
     char *body = malloc(LONG + 1);
     assert_non_null(body);
     memset(body, ' ', LONG);
@@ -226,8 +226,8 @@ static void signals_do_not_end_the_wait(void **state)
     (void)sigaction(SIGUSR1, &old, NULL);
 }
 
-/* The server goes while most of the request is still to be sent: no SIGPIPE, and its words count. */
-static void who_hangs_up_early_is_heard(void **state)
+/* The server hangs up early in the request: there is no SIGPIPE, and its response is read. */
+static void an_early_response_is_read(void **state)
 {
     (void)state;
     char *body = malloc(LONG + 1);
@@ -251,7 +251,7 @@ static void a_request_is_one_line(void **state)
     assert_int_equal(divvy_call(d, "", "/", NULL, 0, &answer, NULL, 0), -EINVAL);
 }
 
-static void the_dir_of_a_private_divvy(void **state)
+static void the_root_of_a_private_instance(void **state)
 {
     (void)state;
     char dir[200];
@@ -268,7 +268,7 @@ static void the_dir_of_a_private_divvy(void **state)
     assert_int_equal(get(), 0);
 }
 
-static void without_memory_it_says_so(void **state)
+static void out_of_memory_is_reported(void **state)
 {
     (void)state;
     allocations = 0;
@@ -279,7 +279,7 @@ static void without_memory_it_says_so(void **state)
         serve_json(200, "{}", 0);
         allocations = i;
         assert_int_equal(get(), -ENOMEM);
-        assert_non_null(strstr(why, "no memory"));
+        assert_non_null(strstr(why, "out of memory"));
         (void)kill(server, SIGKILL); /* it waits for the request that could not be made */
         end_server(NULL);
         assert_int_equal(divvy_open(root, &d, why, sizeof why), 0);
@@ -312,16 +312,16 @@ static int remove_root(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_teardown(an_answer_is_text, end_server),
-        cmocka_unit_test_teardown(a_refusal_has_divvyds_words, end_server),
-        cmocka_unit_test_teardown(nobody_there, end_server),
-        cmocka_unit_test_teardown(half_an_answer_is_none, end_server),
-        cmocka_unit_test_teardown(silence_has_a_limit, end_server),
+        cmocka_unit_test_teardown(a_response_is_text, end_server),
+        cmocka_unit_test_teardown(an_error_has_divvyds_message, end_server),
+        cmocka_unit_test_teardown(no_server_is_listening, end_server),
+        cmocka_unit_test_teardown(a_truncated_response_is_an_error, end_server),
+        cmocka_unit_test_teardown(a_silent_server_times_out, end_server),
         cmocka_unit_test_teardown(signals_do_not_end_the_wait, end_server),
-        cmocka_unit_test_teardown(who_hangs_up_early_is_heard, end_server),
+        cmocka_unit_test_teardown(an_early_response_is_read, end_server),
         cmocka_unit_test_teardown(a_request_is_one_line, end_server),
-        cmocka_unit_test_teardown(the_dir_of_a_private_divvy, end_server),
-        cmocka_unit_test_teardown(without_memory_it_says_so, end_server),
+        cmocka_unit_test_teardown(the_root_of_a_private_instance, end_server),
+        cmocka_unit_test_teardown(out_of_memory_is_reported, end_server),
     };
     return cmocka_run_group_tests(tests, make_root, remove_root);
 }

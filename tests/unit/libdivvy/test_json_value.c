@@ -1,4 +1,4 @@
-/* libdivvy/divvy.h: values out of JSON texts, and what is not JSON. */
+/* libdivvy/divvy.h: extracting values from JSON, and rejecting invalid JSON. */
 #include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -47,7 +47,7 @@ static void values_are_found_by_path(void **state)
     assert_value("[0,1,2,3,4,5,6,7,8,9,10,11]", "11", "11");
 }
 
-static void what_is_missing_or_null_is_told_apart(void **state)
+static void missing_and_null_are_distinguished(void **state)
 {
     (void)state;
     static const char *const missing[] = { "i",         "idx",        "parts.2",        "parts.00",
@@ -79,7 +79,7 @@ static void strings_lose_their_escapes(void **state)
     assert_value("{\"caf\xc3\xa9\": [\"\\n\"]}", "caf\xc3\xa9", "[\"\\n\"]");
 }
 
-static void what_is_not_json_is_refused(void **state)
+static void invalid_json_is_refused(void **state)
 {
     (void)state;
     static const char *const bad[] = {
@@ -91,7 +91,7 @@ static void what_is_not_json_is_refused(void **state)
         "\"", "\"a", "\"\\\"", "\"\\x\"", "\"\\", "\"\n\"", "\"\x1f\"", "\"\\u12\"", "\"\\u123g\"",
         "\"\\u0000\"", "\"\\ud800\"", "\"\\ud800\\u0041\"", "\"\\ud800x\"", "\"\\udc00\"",
         "\"\\ud800\\ud800\"",
-        /* UTF-8: alone, cut, overlong, a surrogate, beyond the last character */
+        /* UTF-8: a lone byte, truncated, overlong, a surrogate, out of range */
         "\"\x80\"", "\"\xc3\"", "\"\xe2\x82\"", "\"\xf0\x9f\x98\"", "\"\xc0\x80\"", "\"\xc1\xbf\"",
         "\"\xe0\x80\x80\"", "\"\xf0\x80\x80\x80\"", "\"\xed\xa0\x80\"", "\"\xf4\x90\x80\x80\"",
         "\"\xff\"", "\"\xc3"
@@ -100,7 +100,7 @@ static void what_is_not_json_is_refused(void **state)
         assert_no_value(bad[i], "", -EINVAL);
         assert_no_value(bad[i], "a", -EINVAL);
     }
-    assert_no_value("{\"a\": 1, \"b\": x}", "a", -EINVAL); /* also after what was asked for */
+    assert_no_value("{\"a\": 1, \"b\": x}", "a", -EINVAL); /* also after the requested value */
     assert_no_value(NULL, "a", -EINVAL);
 }
 
@@ -142,7 +142,7 @@ static void a_buffer_that_is_too_small_has_the_beginning(void **state)
     assert_cut("\"MIG-1\"", 1, -ENOSPC, "");
     assert_cut("12345", 3, -ENOSPC, "12");
     assert_cut("\"a\xe2\x82\xac z\"", 4, -ENOSPC,
-               "a"); /* no half character, and nothing behind it */
+               "a"); /* no partial character, and nothing after it */
     assert_cut("\"a\\u20acz\"", 5, -ENOSPC, "a\xe2\x82\xac");
     assert_cut("[\"\xe2\x82\xac\"]", 4, -ENOSPC, "[\"");
     char none = 'x';
@@ -155,10 +155,10 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(values_are_found_by_path),
-        cmocka_unit_test(what_is_missing_or_null_is_told_apart),
+        cmocka_unit_test(missing_and_null_are_distinguished),
         cmocka_unit_test(the_last_of_one_name_counts),
         cmocka_unit_test(strings_lose_their_escapes),
-        cmocka_unit_test(what_is_not_json_is_refused),
+        cmocka_unit_test(invalid_json_is_refused),
         cmocka_unit_test(a_path_has_names),
         cmocka_unit_test(depth_has_a_limit),
         cmocka_unit_test(a_buffer_that_is_too_small_has_the_beginning),
