@@ -21,7 +21,7 @@ BACKUP_PAGE = "docs/admin/upgrade-and-backup.md"
 CLAIMS = {
     BACKUP_PAGE: {
         "Running jobs continue. No accepted job is lost or started twice":
-            ["test_a_job_outlives_the_daemon", "test_killed_anywhere", "what_a_killed_writer_acknowledged_is_there"],
+            ["test_a_job_outlives_the_daemon", "test_killed_anywhere", "acknowledged_commits_survive_a_kill"],
         "The change is completed or rolled back at the next start":
             ["test_killed_anywhere", "test_killed_between_any_two_steps"],
         "Pending jobs stay queued. Running jobs end as `lost`, or are requeued":
@@ -35,7 +35,7 @@ CLAIMS = {
 
         "divvyd checks its database and copies it": [RESTORE_KEEPS],
         "The three most recent copies are kept": ["three_private_copies_are_kept_whatever_the_date"],
-        "A damaged database never replaces a good copy": ["a_damaged_database_replaces_no_copy"],
+        "A damaged database never replaces a good copy": ["a_damaged_database_replaces_no_backup"],
         "A copy is made only if twice the size of the database": ["test_a_backup_does_not_fill_a_small_disk"],
         "which is safe while divvyd runs": [RESTORE_REVERTS],
 
@@ -61,7 +61,7 @@ CLAIMS = {
             [UPGRADE, "test_todays_divvyd_takes_over_while_jobs_run"],
         "The new release reads the database of every earlier release": [UPGRADE],
         "Before divvyd migrates the database to a new format, it saves a copy":
-            ["an_older_store_is_backed_up_and_brought_forward"],
+            ["an_older_store_is_backed_up_and_migrated"],
         "A failed migration leaves the database unchanged": ["a_migration_that_fails_changes_nothing"],
         "Opens the current database": [DOWNGRADE],
         "Rejects the current database": [DOWNGRADE, "test_a_store_from_the_future_is_left_alone"],
@@ -77,6 +77,8 @@ CLAIMS = {
             ["test_kept_over_a_reboot", "test_kept_over_a_driver_that_is_loaded_anew"],
         "`divvy-layout.service` restores the layout": ["test_restored_over_a_reboot_without_a_daemon"],
         "divvyd completes the change after the reboot": ["test_a_reboot_is_asked_for_once_and_gone_on_with"],
+        "Running jobs continue, but their GPUs are not monitored":
+            ["test_jobs_wait_after_a_driver_upgrade_until_the_module_is_reloaded"],
         "The GPU returns to service after a reset or a reboot": ["test_a_reboot_clears_what_a_reset_does"],
         "deletes no old jobs or usage records until the date is corrected or a week has passed":
             ["test_a_wrong_date_deletes_no_history", "a_corrected_date_is_accepted_at_once",
