@@ -1,4 +1,4 @@
-# What the driver libraries and divvy-sim share: libc only, so that it can be
+# Code shared by the driver libraries and divvy-sim. It needs libc only, so that it can be
 # linked into libnvidia-ml.so.1 and libcuda.so.1.
 sim_machine = static_library('sim_machine',
   'call_override.c',

@@ -5,7 +5,7 @@
  * or gives no advice for, has the class XID_INVESTIGATE.
  *
  *     xid_find(79)->class;     // XID_REBOOT
- *     xid_find(31)->words;     // "GPU memory page fault"
+ *     xid_find(31)->description;     // "GPU memory page fault"
  */
 #ifndef DIVVY_CORE_HEALTH_XID_H
 #define DIVVY_CORE_HEALTH_XID_H

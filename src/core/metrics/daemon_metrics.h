@@ -9,7 +9,7 @@
  * GPU), with one series per pair, so that they can be joined. If compute instances share a GPU
  * instance, one label lists all holders: "alice,bob".
  *
- *     struct metrics_input f = { .now = clock_now(), .inventory = gpus_now(d), … };
+ *     struct metrics_input f = { .now = clock_now(), .inventory = inventory, … };
  *     divvy_metrics(&f, &page);
  */
 #ifndef DIVVY_CORE_METRICS_DAEMON_METRICS_H

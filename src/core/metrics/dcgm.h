@@ -8,7 +8,7 @@
  * If an Ampere GPU is in MIG mode, the output begins with a comment that lists the series that only
  * DCGM itself can read there. Does no I/O.
  *
- *     struct dcgm_input f = { .inventory = gpus_now(d), .hostname = "gpu01" };
+ *     struct dcgm_input f = { .inventory = inventory, .hostname = "gpu01" };
  *     dcgm_metrics(&f, &page);
  */
 #ifndef DIVVY_CORE_METRICS_DCGM_H

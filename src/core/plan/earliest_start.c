@@ -81,7 +81,7 @@ static bool room_at(const struct place_lookahead *a, int64_t at_us, const struct
     return !a->allowed || a->allowed(a->arg, at_us, p);
 }
 
-/* Tests the request against the reservations and the caller's `room` check. */
+/* Tests the request against the reservations and the caller's `allowed` check. */
 static bool can_start_at(const struct query *l, int64_t at_us, struct placement *ret)
 {
     if (!room_at(l->ahead, at_us, NULL) || !fits_at(l, at_us, true, ret))

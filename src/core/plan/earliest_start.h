@@ -33,7 +33,7 @@ struct place_lookahead {
 /*
  * On success, fills `ret_place` (the caller frees it) and `ret_when_boot_us`. The time is now if
  * only holders past their time limits are in the way. Returns false if a holder has no time limit
- * or no start lies before `before_us`. Ignores rules->kept. If the request cannot start before
+ * or no start lies before `before_us`. Ignores rules->reserved. If the request cannot start before
  * `before_us` even without reservations, the call costs one search.
  */
 bool place_earliest(const struct inventory *inv, const struct request *r,

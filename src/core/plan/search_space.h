@@ -66,7 +66,7 @@ struct search_gpu {
 /* The allocation for one task, or for one GPU of a multi-GPU task. */
 struct search_assignment {
     struct search_gpu *gpu;
-    size_t piece; /* index into gpu->pieces; not for whole GPUs and shares */
+    size_t piece; /* index into gpu->instances; not for whole GPUs and shares */
     size_t slice; /* index within a GPU instance that has several */
     bool whole;
     uint64_t share_bytes; /* a share; 0: none */

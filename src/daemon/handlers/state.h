@@ -55,7 +55,7 @@ void job_list_op_past(void *ctx, struct api_request *req, const struct job_filte
 void job_list_op_history(void *ctx, struct api_request *req, const struct history_filter *filter);
 
 /* ---- gpu_refresh.c ---- */
-/* Implements the `look` operation of api.h. */
+/* Implements the `refresh` operation of api.h. */
 void gpu_refresh_op(void *ctx, struct api_request *req);
 
 /* ---- metrics.c: an operation of api.h ---- */

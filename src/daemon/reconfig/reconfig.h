@@ -6,8 +6,8 @@
  * crash, it is resumed. The struct is embedded in its owner (a job attempt, a layout change or a
  * lease), which gets a callback when it finishes.
  *
- *     if (reconfig_begin_for(d, &l->cut, &plan, "alice", over))  // in the current transaction
- *         …                                                      // over(d, &l->cut) comes later
+ *     if (reconfig_begin_for(d, &l->reconfig, &plan, "alice", over))  // in the current transaction
+ *         …                                                      // over(d, &l->reconfig) comes later
  *
  * Invariants: only one step runs at a time, from the oldest plan that has one. A step is committed
  * as "sent" before `act` receives it. If its result is lost, the next snapshot determines the
