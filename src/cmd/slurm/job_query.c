@@ -5,6 +5,7 @@
 
 #include "cmd/slurm/command.h"
 #include "core/job/array.h"
+#include "core/job/qos.h"
 
 void jobs_done(struct job_query *l)
 {
@@ -305,6 +306,11 @@ bool jobs_list_has(const char *list, const char *word)
         p += n + (p[n] == ',');
     }
     return false;
+}
+
+bool jobs_match_qos(const char *list, const struct job_view *v)
+{
+    return jobs_list_has(list, v->qos && v->qos[0] ? v->qos : QOS_DEFAULT);
 }
 
 bool jobs_match_user(const char *users, const struct job_view *v)

@@ -56,6 +56,8 @@ int jobs_parse_id(const char *word, size_t len, uint64_t *ret_id, char **ret_ind
 bool jobs_list_has(const char *list, const char *word);
 /* The same for a job's owner, by name or UID. */
 bool jobs_match_user(const char *users, const struct job_view *v);
+/* A job without a QOS matches "normal", which is how it is shown. */
+bool jobs_match_qos(const char *list, const struct job_view *v);
 /* If `users` is a single name, restricts the filter to that user. */
 void jobs_filter_by_user(const char *users, struct job_filter *ret);
 

@@ -179,7 +179,7 @@ static bool is_wanted(const struct job_view *v, const void *arg)
            (!v->end_wall_us || v->end_wall_us >= c->from_wall_us) &&
            (!c->states || (c->states >> slurm_sacct_state(v) & 1)) &&
            jobs_list_has(c->names, v->name) && jobs_list_has(c->accounts, v->account) &&
-           jobs_list_has(c->qos, v->qos) && jobs_match_user(c->users, v);
+           jobs_match_qos(c->qos, v) && jobs_match_user(c->users, v);
 }
 
 /* Fetches unfinished jobs first, so that one which ends meanwhile is in the second list. */

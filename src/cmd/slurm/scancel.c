@@ -244,7 +244,7 @@ static bool is_chosen(const struct job_view *v, const void *arg)
     return (!c->states || (c->states >> v->state & 1)) && (!c->me || v->uid == getuid()) &&
            (!c->here || v->start_wall_us) && jobs_match_user(c->user, v) &&
            jobs_list_has(c->account, v->account) && jobs_list_has(c->name, v->name) &&
-           jobs_list_has(c->qos, v->qos);
+           jobs_match_qos(c->qos, v);
 }
 
 /* Fetches the jobs with the given IDs, or all jobs if there are none. */

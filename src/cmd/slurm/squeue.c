@@ -173,7 +173,7 @@ static bool is_wanted(const struct job_view *v, const void *arg)
         return false;
     return (!c->me || v->uid == getuid()) && (!c->here || v->start_wall_us) &&
            jobs_list_has(c->accounts, v->account) && jobs_list_has(c->names, v->name) &&
-           jobs_list_has(c->qos, v->qos) && jobs_match_user(c->users, v);
+           jobs_match_qos(c->qos, v) && jobs_match_user(c->users, v);
 }
 
 static int find(struct client *client, const struct call *c, struct job_query *ret)

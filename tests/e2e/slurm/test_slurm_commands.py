@@ -41,6 +41,15 @@ def test_a_script_is_submitted_as_slurm_does_it(slurm, divvy, box):
     assert (box.folder / f"slurm-{job}.out").read_text() == f"a b ours 2 GPU- {HOST}\n"
 
 
+def test_a_job_without_a_qos_is_selected_as_normal(slurm, divvy):
+    job = submitted(slurm, "--hold --wrap true")
+    assert slurm("squeue -h -q normal -o '%i %q'").stdout == f"{job} normal\n"
+    assert slurm("squeue -h -q other").stdout == ""
+    assert slurm("sacct -nXP -q normal -o JobID").stdout == f"{job}\n"
+    slurm("scancel --me -q normal")
+    assert divvy.wait(job)["state"] == "cancelled"
+
+
 def test_what_sbatch_is_told_counts_before_the_script(slurm, divvy, box):
     (box.folder / "job.sh").write_text("#!/bin/sh\n#SBATCH --gres=gpu:2 --time=9\n#SBATCH -n 4\n#DIVVY --name mine\ntrue\n")
     shown = divvy.show(submitted(slurm, "--gpus=1g.10gb:1 -t 5 -J first job.sh"))
