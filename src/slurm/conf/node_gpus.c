@@ -14,6 +14,7 @@ struct slurm_gpu_config slurm_gpu_config_of(const struct slurm_site *site)
         .configured = node ? slurm_gres_sum(slurm_node_gres(site, node), "gpu", NULL) : 0,
         .listed = slurm_listed_gpus(site),
         .autodetect = slurm_autodetect_line(site) != NULL,
+        .ignores_mig = slurm_detection(site) == SLURM_DETECT_GPUS,
     };
     if (slurm_detection(site) == SLURM_DETECT_OTHER && config.configured > config.listed)
         config.configured = config.listed; /* the rest are another vendor's GPUs */
@@ -37,7 +38,9 @@ struct slurm_gpu_count slurm_compare_gpus(const struct slurm_gpu_config *config,
 {
     if (config->autodetect && !inv->gpu_count)
         return (struct slurm_gpu_count){ .match = SLURM_GPUS_UNKNOWN };
-    uint64_t found = config->autodetect ? count_detected(inv) : config->listed;
+    uint64_t found = !config->autodetect   ? config->listed
+                     : config->ignores_mig ? inv->gpu_count
+                                           : count_detected(inv);
     enum slurm_gpu_match match = config->configured > found   ? SLURM_GPUS_TOO_MANY
                                  : config->configured < found ? SLURM_GPUS_TOO_FEW
                                                               : SLURM_GPUS_EQUAL;

@@ -23,6 +23,7 @@ struct slurm_gpu_config {
     uint64_t configured; /* the gpu count in slurm.conf, without another vendor's detected GPUs */
     uint64_t listed;     /* GPUs that gres.conf lists with device files */
     bool autodetect;     /* slurmd detects the node's NVIDIA GPUs */
+    bool ignores_mig;    /* AutoDetect=nvidia: it finds one device per GPU, even in MIG mode */
 };
 
 /* `configured` is 0 if slurm.conf does not define the site's node. */

@@ -68,6 +68,7 @@ static void configured_gpus_are_compared_with_those_found(void **state)
         { "NodeName=node1 Gres=gpu:3", "AutoDetect=nvml", SLURM_GPUS_EQUAL, 3 },
         { "NodeName=node1 Gres=gpu:4", "AutoDetect=nvml", SLURM_GPUS_TOO_MANY, 3 },
         { "NodeName=node1 Gres=gpu:2", "AutoDetect=nvml", SLURM_GPUS_TOO_FEW, 3 },
+        { "NodeName=node1 Gres=gpu:2", "AutoDetect=nvidia", SLURM_GPUS_EQUAL, 2 },
         { "NodeName=node1 Gres=gpu:6", "AutoDetect=rsmi\n" TWO_FILES, SLURM_GPUS_EQUAL, 2 },
         { "NodeName=node1 Gres=gpu:1", "AutoDetect=rsmi\n" TWO_FILES, SLURM_GPUS_TOO_FEW, 2 },
     };
