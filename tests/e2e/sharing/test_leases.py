@@ -318,7 +318,7 @@ def test_whoever_is_no_operator_ends_no_program_of_others(divvy: harness.Divvy) 
     divvy.start()
     short = ("lease", "gpu0", "--time", "1s", "--end")
     assert "only operators" in divvy.run(*short, "--for", "root", user=nobody, check=False).stderr
-    with subprocess.Popen(["sleep", "3600"]) as roots:
+    with subprocess.Popen(["sleep", "300"]) as roots:
         divvy.run(*short, "--pid", str(roots.pid), user=nobody)
         until(lambda: "were sent SIGTERM" in divvy.said(), "its time is over")
         assert roots.poll() is None and harness.lives(str(roots.pid))
