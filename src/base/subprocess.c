@@ -40,7 +40,7 @@ struct watcher {
     const struct subprocess *run;
     const char *program;     /* path of the executable */
     const char *start_error; /* error text for a failed start */
-    int tell;
+    int report_fd;
     int said; /* the program's output */
     pid_t pid;
     int process; /* its pidfd */
@@ -51,7 +51,7 @@ struct watcher {
 
 /* ---- in the child processes: only async-signal-safe calls ---- */
 
-static void tell(int fd, const struct report *t, const char *bytes, size_t len)
+static void send_report(int fd, const struct report *t, const char *bytes, size_t len)
 {
     struct iovec parts[] = { { .iov_base = (void *)(uintptr_t)t, .iov_len = sizeof *t },
                              { .iov_base = (void *)(uintptr_t)bytes, .iov_len = len } };
@@ -62,7 +62,7 @@ static void tell(int fd, const struct report *t, const char *bytes, size_t len)
 static _Noreturn void report_failure(const struct watcher *w, int fd, pid_t watcher)
 {
     struct report t = { .failed = errno ? errno : EIO, .watcher = watcher };
-    tell(fd, &t, w->start_error, strlen(w->start_error));
+    send_report(fd, &t, w->start_error, strlen(w->start_error));
     _exit(127);
 }
 
@@ -85,7 +85,7 @@ static _Noreturn void exec_program(const struct watcher *w, int output)
     const struct subprocess *r = w->run;
     int nothing = move_up(open("/dev/null", O_RDONLY | O_CLOEXEC));
     bool ready = nothing >= 0 && dup2(nothing, 0) == 0 &&
-                 dup3(w->tell, REPORT_FD, O_CLOEXEC) == REPORT_FD &&
+                 dup3(w->report_fd, REPORT_FD, O_CLOEXEC) == REPORT_FD &&
                  (r->shown || (dup2(output, 1) == 1 && dup2(output, 2) == 2));
     /* die with the watcher, which enforces the time limit */
     (void)prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0);
@@ -138,7 +138,7 @@ static bool watch(struct watcher *w)
     int64_t end_us = limit_us > 0 ? clock_now().boot_us + limit_us : INT64_MAX;
     struct pollfd p[] = { { .fd = w->process, .events = POLLIN },
                           { .fd = w->said, .events = POLLIN },
-                          { .fd = w->run->tied ? w->tell : -1, .events = POLLIN } };
+                          { .fd = w->run->tied ? w->report_fd : -1, .events = POLLIN } };
     for (;;) {
         int64_t left_ms = (end_us - clock_now().boot_us) / 1000 + 1;
         (void)poll(p, 3, left_ms > INT32_MAX ? -1 : left_ms < 0 ? 0 : (int)left_ms);
@@ -173,17 +173,17 @@ static void start(struct watcher *w)
 {
     int output[2];
     if (pipe2(output, O_CLOEXEC) < 0 || (w->pid = fork()) < 0)
-        report_failure(w, w->tell, getpid());
+        report_failure(w, w->report_fd, getpid());
     if (w->pid == 0)
         exec_program(w, move_up(output[1]));
     /* Close everything inherited from the caller: locks, epoll instances and pipes. */
     w->said = dup2(move_up(output[0]), 0);
-    w->tell = dup2(w->tell, 1);
+    w->report_fd = dup2(w->report_fd, 1);
     fds_close(2, INT_MAX);
     (void)fcntl(w->said, F_SETFL, O_NONBLOCK); /* does not affect the program's end of the pipe */
     w->process = (int)syscall(SYS_pidfd_open, w->pid, 0u);
     if (w->process < 0)
-        report_failure(w, w->tell, getpid()); /* PR_SET_PDEATHSIG then kills the program */
+        report_failure(w, w->report_fd, getpid()); /* PR_SET_PDEATHSIG then kills the program */
 }
 
 static _Noreturn void run_watcher(struct watcher *w)
@@ -202,8 +202,8 @@ static _Noreturn void run_watcher(struct watcher *w)
     else
         (void)waitpid(w->pid, &t.status, 0);
     (void)read_output(w);
-    tell(w->tell, &t, w->bytes, w->kept);
-    (void)close(w->tell);
+    send_report(w->report_fd, &t, w->bytes, w->kept);
+    (void)close(w->report_fd);
     drain_in_background(w);
     _exit(0);
 }
@@ -226,12 +226,12 @@ int subprocess_start(const struct subprocess *r, int *ret_fd, struct err *e)
     auto_close int ours = ends[0];
     auto_close int theirs = ends[1];
     struct watcher w = { .run = r, .program = program, .start_error = start_error, .said = -1 };
-    w.tell = move_up(theirs);
-    pid_t pid = w.tell < 0 ? -1 : fork();
+    w.report_fd = move_up(theirs);
+    pid_t pid = w.report_fd < 0 ? -1 : fork();
     if (pid == 0)
         run_watcher(&w);
-    if (w.tell >= 0)
-        (void)close(w.tell); /* the watcher has its own copy */
+    if (w.report_fd >= 0)
+        (void)close(w.report_fd); /* the watcher has its own copy */
     if (pid < 0)
         return err_sys(e, "%s", start_error);
     *ret_fd = take_fd(ours);

@@ -483,7 +483,7 @@ static const struct driver_workers_events child_events = {
     .silent = on_silent,
 };
 
-static int driver_workers_start(struct daemon *d, struct err *e)
+static int start_driver_workers(struct daemon *d, struct err *e)
 {
     int64_t limit = d->config.driver_timeout_us;
     auto_free char *alive = text_fmt("%s/act.alive", d->paths.run);
@@ -567,7 +567,7 @@ static int daemon_open(struct daemon *d, const struct arguments *a, struct err *
         r = mode_services_open(d, e);
     KILLPOINT(LOADED);
     if (r == 0)
-        r = driver_workers_start(d, e);
+        r = start_driver_workers(d, e);
     if (r == 0)
         r = daemon_loop_open(d, e);
     if (r == 0)

@@ -1,5 +1,5 @@
 /*
- * gpu_faults.h - tells application failures from GPU failures.
+ * gpu_faults.h - distinguishes application failures from GPU failures.
  *
  * The driver reports errors as XID events. Some are caused by the program (such as an illegal
  * memory access), others by the hardware. An XID that names a GPU instance affects only the job on

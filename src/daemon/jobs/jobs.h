@@ -199,7 +199,7 @@ void job_dequeue(struct job *j);
 void job_enqueue(struct job *j);
 /* Applies `s` to a dequeued job. Requires an open transaction. */
 int job_change(struct job *j, const struct job_spec *s, struct err *e);
-/* Sets a running job's time limit (0: none). Its supervisor is told after the commit. */
+/* Sets a running job's time limit (0: none). Its supervisor is notified after the commit. */
 int job_set_limit(struct job *j, int64_t limit_us, struct err *e);
 /* Replaces the dependencies and array limit of the job, or of its array, with those in `s`. */
 int eligibility_change(struct job *j, const struct job_spec *s, struct err *e);
