@@ -58,15 +58,16 @@ static int check_ci_profiles(const struct sim_gpu_model *b, const struct sim_pro
                              struct err *e)
 {
     if (p->ci_count == 0 || p->ci_count > SIM_CI_PROFILES_MAX)
-        return err_set(e, -EINVAL, "board %s: %s has %u compute instance profiles, not 1 to %d",
+        return err_set(e, -EINVAL, "GPU model %s: %s has %u compute instance profiles, not 1 to %d",
                        b->key, p->name, p->ci_count, SIM_CI_PROFILES_MAX);
     for (uint32_t i = 0; i < p->ci_count; i++) {
         const struct sim_ci_profile *c = &p->ci[i];
         if (c->slices == 0 || c->slices > p->slices || c->max_instances == 0)
-            return err_set(e, -EINVAL,
-                           "board %s: compute instance profile %s of %s needs 1 to %u slices and "
-                           "at least one instance",
-                           b->key, c->name, p->name, p->slices);
+            return err_set(
+                e, -EINVAL,
+                "GPU model %s: compute instance profile %s of %s needs 1 to %u slices and "
+                "at least one instance",
+                b->key, c->name, p->name, p->slices);
     }
     return 0;
 }
@@ -76,25 +77,25 @@ static int check_profile(const struct sim_gpu_model *b, struct sim_profile *p, s
     if (p->name[0] == '\0' || p->slices == 0 || p->slices > b->slices || p->memory_mib == 0 ||
         p->max_instances == 0)
         return err_set(e, -EINVAL,
-                       "board %s: profile \"%s\" needs a name, slices (1 to %u), memory and a "
+                       "GPU model %s: profile \"%s\" needs a name, slices (1 to %u), memory and a "
                        "number of instances",
                        b->key, p->name, b->slices);
     if (p->placement_count == 0 || p->placement_count > SIM_PLACEMENTS_MAX ||
         p->start_count > SIM_PLACEMENTS_MAX)
-        return err_set(e, -EINVAL, "board %s: %s has %u placements, not 1 to %d", b->key, p->name,
-                       p->placement_count, SIM_PLACEMENTS_MAX);
+        return err_set(e, -EINVAL, "GPU model %s: %s has %u placements, not 1 to %d", b->key,
+                       p->name, p->placement_count, SIM_PLACEMENTS_MAX);
     for (uint32_t i = 0; i < p->placement_count; i++)
         if (!span_is_valid(b, p->placements[i]))
-            return err_set(e, -EINVAL,
-                           "board %s: placement %u:%u of %s is not an even part of %u memory units",
-                           b->key, p->placements[i].start, p->placements[i].size, p->name,
-                           b->units);
+            return err_set(
+                e, -EINVAL,
+                "GPU model %s: placement %u:%u of %s is not an even part of %u memory units",
+                b->key, p->placements[i].start, p->placements[i].size, p->name, b->units);
     for (uint32_t i = 0; i < p->start_count; i++)
         if (!has_start(p, p->start_order[i]))
             return err_set(
                 e, -EINVAL,
-                "board %s: %s starts by default at %u, which is not one of its placements", b->key,
-                p->name, p->start_order[i]);
+                "GPU model %s: %s starts by default at %u, which is not one of its placements",
+                b->key, p->name, p->start_order[i]);
     fill_start_order(p);
     return check_ci_profiles(b, p, e);
 }
@@ -103,14 +104,14 @@ int sim_gpu_model_check(struct sim_gpu_model *b, struct err *e)
 {
     if (b->key[0] == '\0' || b->name[0] == '\0' || b->memory_mib == 0 ||
         b->reserved_mib >= b->memory_mib)
-        return err_set(e, -EINVAL, "board \"%s\" needs a key, a name and memory", b->key);
+        return err_set(e, -EINVAL, "GPU model \"%s\" needs a key, a name and memory", b->key);
     if (b->profile_count > SIM_PROFILES_MAX)
-        return err_set(e, -EINVAL, "board %s has %u profiles; the maximum is %d", b->key,
+        return err_set(e, -EINVAL, "GPU model %s has %u profiles; the maximum is %d", b->key,
                        b->profile_count, SIM_PROFILES_MAX);
     bool mig = b->mig_enable != SIM_MIG_NONE;
     if (mig != (b->profile_count > 0) || (mig && (b->units == 0 || b->units > SIM_UNITS_MAX)))
         return err_set(e, -EINVAL,
-                       "board %s: profiles, 1 to %d memory units and mig_enable go together",
+                       "GPU model %s: profiles, 1 to %d memory units and mig_enable go together",
                        b->key, SIM_UNITS_MAX);
     for (uint32_t i = 0; i < b->profile_count; i++) {
         int rc = check_profile(b, &b->profiles[i], e);

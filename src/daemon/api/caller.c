@@ -52,9 +52,10 @@ int api_caller_authorize(struct api_caller *c, const struct api_config *cfg, uid
 {
     bool is_owner_or_root = c->uid == 0 || c->uid == daemon_uid;
     if (cfg->private_root && !is_owner_or_root)
-        return err_set(e, -EACCES,
-                       "this is the private Divvy of user %u; to start your own: divvyd --root DIR",
-                       (unsigned)daemon_uid);
+        return err_set(
+            e, -EACCES,
+            "this private instance belongs to user %u; to start your own: divvyd --root DIR",
+            (unsigned)daemon_uid);
     c->is_operator = is_owner_or_root || (cfg->has_operators && in_group(c, cfg->operators_gid));
     return 0;
 }

@@ -58,13 +58,14 @@ static const struct argp_option conform_options[] = { HELP_LETTER, { 0 } };
 static const struct argp_option up_options[] = {
     DIR_OPTION,
     { "driver", OPT_DRIVER, "VERSION", 0,
-      "the driver's version, like 535.309.01 (default: 550.163.01, or what the boards need)", 0 },
+      "the driver's version, like 535.309.01 (default: 550.163.01, or what the GPU models need)",
+      0 },
     { "seed", OPT_SEED, "N", 0, "a different seed gives the GPUs different UUIDs and serials", 0 },
     { "s", OPT_SEED, "N", OPTION_HIDDEN, NULL, 0 }, /* abbreviations older than --server */
     { "se", OPT_SEED, "N", OPTION_HIDDEN, NULL, 0 },
     { "server", OPT_SERVER, "NAME", 0,
-      "a reference server instead of boards: hgx, lab, rented or unified", 0 },
-    { "bundle", OPT_BUNDLE, "FILE", 0, "the machine of a support bundle instead of boards", 0 },
+      "a reference server instead of GPU models: hgx, lab, rented or unified", 0 },
+    { "bundle", OPT_BUNDLE, "FILE", 0, "the machine of a support bundle instead of GPU models", 0 },
     { "with", OPT_WITH, "LIST", 0, "host features, separated by commas: drm, wsl2, minor:N", 0 },
     { "owner", OPT_OWNER, "USER", 0, "who may change the machine (default: you)", 0 },
     HELP_LETTER,
@@ -92,7 +93,7 @@ static const struct subcommand subcommands[] = {
     { "boards", command_gpu_models, gpu_models_options, "",
       "List the GPU models (boards) that can be simulated." },
     { "board", command_gpu_model, gpu_model_options, "BUNDLE",
-      "Write board files for the GPUs of a recorded machine.\v"
+      "Write GPU model files for the GPUs of a recorded machine.\v"
       "BUNDLE comes from divvy doctor --bundle or divvy verify --record." },
     { "conform", command_conform, conform_options, "BUNDLE",
       "Print where the simulated driver differs from a recorded one.\v"

@@ -96,7 +96,7 @@ int command_up_or_restore(const struct call *c, struct err *e)
     if (!c->bundle)
         return command_up(c, e);
     if (c->count || c->server)
-        return err_set(e, -EINVAL, "--bundle has its own GPUs; give no boards and no --server");
+        return err_set(e, -EINVAL, "--bundle has its own GPUs; do not give GPU models or --server");
     int rc = bundle_open(&b, c->bundle, e);
     if (rc >= 0)
         rc = make_scratch(&b, e);

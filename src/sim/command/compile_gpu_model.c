@@ -62,15 +62,17 @@ static void compile_profile(const struct profile *p, struct sim_profile *ret)
 static int check_capacity(const struct gpu_model *b, struct err *e)
 {
     if (b->profile_count > SIM_PROFILES_MAX)
-        return err_set(e, -EINVAL, "board %s: %u profiles are more than the simulated driver's %d",
-                       b->key, b->profile_count, SIM_PROFILES_MAX);
+        return err_set(e, -EINVAL,
+                       "GPU model %s: %u profiles are more than the simulated driver's %d", b->key,
+                       b->profile_count, SIM_PROFILES_MAX);
     for (uint32_t i = 0; i < b->profile_count; i++) {
         const struct profile *p = &b->profiles[i];
         if (p->start_count > SIM_PLACEMENTS_MAX || p->order_count > SIM_PLACEMENTS_MAX ||
             p->ci_count > SIM_CI_PROFILES_MAX)
-            return err_set(e, -EINVAL,
-                           "board %s: %s has more than %d starts or %d kinds of compute instances",
-                           b->key, p->name, SIM_PLACEMENTS_MAX, SIM_CI_PROFILES_MAX);
+            return err_set(
+                e, -EINVAL,
+                "GPU model %s: %s has more than %d starts or %d kinds of compute instances", b->key,
+                p->name, SIM_PLACEMENTS_MAX, SIM_CI_PROFILES_MAX);
     }
     return 0;
 }
@@ -78,7 +80,7 @@ static int check_capacity(const struct gpu_model *b, struct err *e)
 static int copy_names(const struct gpu_model *b, struct sim_gpu_model *ret, struct err *e)
 {
     if (strlen(b->name) >= sizeof ret->name)
-        return err_set(e, -EINVAL, "board %s: its name is longer than %zu bytes", b->key,
+        return err_set(e, -EINVAL, "GPU model %s: its name is longer than %zu bytes", b->key,
                        sizeof ret->name - 1);
     memcpy(ret->key, b->key, sizeof b->key);
     memcpy(ret->name, b->name, strlen(b->name) + 1);
