@@ -8,6 +8,7 @@
 #include "client/render/table.h"
 #include "core/gpu/gpu_address.h"
 #include "core/gpu/sharing.h"
+#include "core/messages/health.h"
 #include "core/messages/share_usage.h"
 
 #define INDENT 5u
@@ -367,18 +368,20 @@ static void add_size_of(struct text *t, uint64_t bytes, uint64_t of_bytes)
     text_add_size(t, of_bytes);
 }
 
-/* "shared, cooperative: 14.0 GiB of 23.2 GiB promised" */
-static void add_share_totals(struct text *t, const struct inventory_gpu *c)
+/* "shared, cooperative: 14.0 GiB of 23.2 GiB allocated". Pipes keep the released wording. */
+static void add_share_totals(struct text *t, const struct inventory_gpu *c, bool tty)
 {
-    uint64_t promised = inventory_share_limits_bytes(c, INT64_MIN);
+    uint64_t allocated = inventory_share_limits_bytes(c, INT64_MIN);
     text_addf(t, "%s: ", sharing_mode_text(c->share_limits_enforced));
-    if (promised)
-        add_size_of(t, promised, sharing_capacity_bytes(&c->gpu));
+    if (allocated)
+        add_size_of(t, allocated, sharing_capacity_bytes(&c->gpu));
     else
         text_add_size(t, sharing_capacity_bytes(&c->gpu));
-    text_add(t, promised ? " promised" : " free");
+    text_add(t, !allocated ? " free" : tty ? " allocated" : " promised");
     if (c->mode != MODE_SHARED)
-        text_addf(t, "; takes no new job, and is %s when the last has gone",
+        text_addf(t,
+                  tty ? "; accepts no new jobs, and changes to mode %s when idle"
+                      : "; takes no new job, and is %s when the last has gone",
                   gpu_mode_name(c->mode));
 }
 
@@ -389,7 +392,7 @@ static void add_shares(const struct drawing *d)
         add_whole(d);
         return;
     }
-    add_share_totals(&line, d->c);
+    add_share_totals(&line, d->c, true);
     add_line(d, COLOUR_NONE, line.buf);
     for (size_t i = 0; i < d->c->share_count; i++) {
         const struct inventory_share *s = &d->c->shares[i];
@@ -440,18 +443,34 @@ static void add_blocker(struct text *t, const struct inventory_gpu *c)
     text_addf(t, "%s cannot be changed now: %s", c->mig_mode_blocked ? "MIG" : "its slices", words);
 }
 
+/* Appends divvyd's text. If it begins with the released wording of `h`, that part is reworded. */
+static void add_health_reason(struct text *t, const char *reason, const struct health *h)
+{
+    AUTO(text) struct text released = TEXT_INIT;
+    format_health(&released, h);
+    if (released.len && text_starts(reason, released.buf)) {
+        format_health_as(t, h, WORDING_STANDARD);
+        reason += released.len;
+    }
+    text_add(t, reason);
+}
+
 /* Shows health warnings of a usable GPU, and its unhealthy slices. */
 static void add_health(const struct drawing *d)
 {
     const struct inventory_gpu *c = d->c;
-    if (c->health_reason[0] && c->gpu.health == GPU_OK && !c->quarantined)
-        add_line(d, COLOUR_WAIT, c->health_reason);
+    if (c->health_reason[0] && c->gpu.health == GPU_OK && !c->quarantined) {
+        AUTO(text) struct text line = TEXT_INIT;
+        add_health_reason(&line, c->health_reason, &c->health);
+        add_line(d, COLOUR_WAIT, line.buf);
+    }
     for (size_t i = 0; i < c->gpu.slice_count && !c->quarantined; i++) {
         AUTO(text) struct text line = TEXT_INIT;
         if (health_accepts_jobs(c->slices[i].health.state) || c->gpu.health != GPU_OK)
             continue;
         address_add_text(&line, &c->gpu, &c->gpu.slices[i]);
-        text_addf(&line, " takes no jobs: %s", c->slices[i].health_reason);
+        text_add(&line, " accepts no jobs: ");
+        add_health_reason(&line, c->slices[i].health_reason, &c->slices[i].health);
         add_line(d, COLOUR_BAD, line.buf);
     }
 }
@@ -467,7 +486,8 @@ static void add_problems(const struct drawing *d)
     if (d->c->quarantined) {
         AUTO(text) struct text line = TEXT_INIT;
         auto_free char *words = text_sanitize_for_terminal(d->c->quarantine);
-        text_addf(&line, "takes no jobs: %s", words);
+        text_add(&line, "accepts no jobs: ");
+        add_health_reason(&line, words, &d->c->health);
         add_line(d, COLOUR_BAD, line.buf);
     }
     add_health(d);
@@ -610,7 +630,7 @@ static void cells_of_gpu(struct table *t, const struct inventory *inv,
     else if (c->gpu.mig_now)
         text_add(&holder, "-");
     else if (is_shared(c) && c->holder.kind == HOLDER_NOBODY)
-        add_share_totals(&holder, c);
+        add_share_totals(&holder, c, false);
     else
         gpus_add_holder(&holder, inv, c, &c->holder, options);
     add_unmanaged(&holder, inv, c, NULL, options);

@@ -250,7 +250,7 @@ static void rows_request(struct table *t, const struct job_view *v)
         text_add(&asks, standard ? ", on different GPUs" : ", on different cards");
     text_add(&asks, v->request.exact ? ", exactly" : "");
     text_add(&asks, v->request.or_7g ? ", or full slices" : "");
-    row(t, "asks", asks.buf);
+    row(t, standard ? "request" : "asks", asks.buf);
     if (v->limit_us)
         text_add_limit(&limit, v->limit_us);
     row(t, "limit", v->limit_us ? limit.buf : "none");
@@ -317,6 +317,7 @@ static void row_sharing(struct table *t, const struct job_view *v)
 
 static void rows_placement(struct table *t, const struct job_view *v)
 {
+    bool standard = v->wording == WORDING_STANDARD;
     for (size_t i = 0; i < v->place.count; i++) {
         const struct placement_item *p = &v->place.items[i];
         AUTO(text) struct text words = TEXT_INIT;
@@ -324,9 +325,9 @@ static void rows_placement(struct table *t, const struct job_view *v)
         text_addf(&words, "  %s", p->uuid);
         if (v->tasks > 1)
             text_addf(&words, "  task %u", p->task);
-        row(t, i ? "" : "place", words.buf);
+        row(t, i ? "" : standard ? "placement" : "place", words.buf);
     }
-    row(t, "card", v->gpu_model);
+    row(t, standard ? "GPU type" : "card", v->gpu_model);
     if (v->sharing) {
         row_sharing(t, v); /* jobs on a shared GPU are not isolated */
     } else if (v->isolation) {

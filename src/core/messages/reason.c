@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "core/messages/timestamp.h"
 #include "core/messages/formatter.h"
@@ -46,10 +47,21 @@ void formatter_add_gpu(struct reason_formatter *s, const struct reason_clause *c
 
 /* ---- main clauses ---- */
 
+void format_quoted_profiles(struct text *t, const char *message, enum wording w)
+{
+    static const char released[] = " cannot be cut (no MIG)";
+    for (const char *at; w == WORDING_STANDARD && (at = strstr(message, released));) {
+        text_addn(t, message, (size_t)(at - message));
+        text_add(t, " does not support MIG");
+        message = at + strlen(released);
+    }
+    text_add(t, message);
+}
+
 static void say_verbatim(struct reason_formatter *s, const struct reason_clause *c)
 {
     text_add(s->t, c > s->reason->clauses ? "; " : "");
-    text_add(s->t, c->text);
+    format_quoted_profiles(s->t, c->text, s->wording);
 }
 
 static void say_waits(struct reason_formatter *s, const struct reason_clause *c)

@@ -30,6 +30,7 @@ def test_the_rows_of_show_and_why_are_reworded_only_on_a_terminal(divvy):
     job = divvy.submit("--hold", "--slice", "1g.10gb:2", "--spread", "--", "true")
     for command, released, standard in (
             ("show", ", class normal", ", QOS normal"),
+            ("show", "\nasks ", "\nrequest "),
             ("show", "on different cards", "on different GPUs"),
             ("why", "not in line as long as that is so", "not eligible to start until that changes")):
         assert released in divvy.run(command, job).stdout
@@ -42,5 +43,25 @@ def test_a_health_reason_is_reworded_only_on_a_terminal(divvy):
     released = "an administrator took it out"
     assert divvy.json("health")["cards"][0]["reason"] == released
     assert released in divvy.run("health").stdout
-    screen = on_terminal(divvy, "health", "gpu0")
-    assert "quarantined by an operator" in screen and released not in screen, screen
+    assert released in divvy.run("gpus").stdout
+    for args in ("health", "gpu0"), ("gpus",):
+        screen = on_terminal(divvy, *args)
+        assert "quarantined by an operator" in screen and released not in screen, screen
+
+
+def test_headings_are_reworded_only_on_a_terminal(divvy):
+    divvy.wait(divvy.submit("--gpus", "1", "--output", "/dev/null", "--", "true"))
+    for command, released, standard in (("pool", "CARD", "MODEL"), ("history", "CARD-H", "GPU-H"),
+                                        ("shares", "CARD-H", "GPU-H"), ("status", "\ncards ", "\nGPUs ")):
+        assert released in divvy.run(command).stdout
+        screen = on_terminal(divvy, command)
+        assert standard in screen and released not in screen, screen
+
+
+def test_a_gpu_without_mig_is_reworded_only_on_a_terminal(box):
+    box.machine.up("rtx4090:1")
+    box.divvy.start()
+    box.divvy.run("pool", "gpu0", "queue")
+    args = "submit", "--slice", "1g.10gb", "--", "true"
+    assert "cannot be cut (no MIG)" in box.divvy.run(*args, check=False).stderr
+    assert "GeForce RTX 4090 does not support MIG" in on_terminal(box.divvy, *args)

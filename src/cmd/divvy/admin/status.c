@@ -73,7 +73,7 @@ static void row_isolation(struct table *t, const struct daemon_view *v)
     row(t, "isolation", words.buf);
 }
 
-static void row_gpus(struct table *t, const struct daemon_view *v)
+static void row_gpus(struct table *t, const struct daemon_view *v, bool tty)
 {
     AUTO(text) struct text words = TEXT_INIT;
     text_addf(&words, "%u, %u of them in pool queue", v->gpus, v->gpus_queue);
@@ -81,7 +81,7 @@ static void row_gpus(struct table *t, const struct daemon_view *v)
         text_add(&words, " (to let jobs use one: divvy pool gpu0 queue)");
     if (v->gpus_unhealthy)
         text_addf(&words, ", %u with a problem (see divvy gpus)", v->gpus_unhealthy);
-    row(t, "cards", words.buf);
+    row(t, tty ? "GPUs" : "cards", words.buf);
     if (v->gpus_unhealthy)
         table_set_colour(t, COLOUR_BAD);
 }
@@ -205,7 +205,7 @@ int subcommand_status(struct session *s, int argc, char **argv)
     row_driver(&t, &v);
     row_directory(&t, &v);
     row_isolation(&t, &v);
-    row_gpus(&t, &v);
+    row_gpus(&t, &v, s->screen.tty);
     row_jobs(&t, &v);
     row_machine(&t, &v);
     row_estimates(&t, &v);

@@ -50,7 +50,7 @@ static int show(const struct session *s, const struct inventory *inv)
         return subcommand_print_json(j);
     }
     table_column(&t, "GPU", 0);
-    table_column(&t, "CARD", TABLE_TRUNCATE);
+    table_column(&t, s->screen.tty ? "MODEL" : "CARD", TABLE_TRUNCATE);
     table_column(&t, "POOL", 0);
     table_column(&t, "MODE", 0);
     table_column(&t, "NOW", 0);
@@ -194,8 +194,8 @@ static int show_now(const struct session *s)
     return status == STATUS_OK ? show(s, &inv) : status;
 }
 
-static int subcommand_gpu(struct session *s, int argc, char **argv, bool is_pool, const char *args,
-                          const char *doc)
+static int run_pool_or_mode(struct session *s, int argc, char **argv, bool is_pool,
+                            const char *args, const char *doc)
 {
     struct gpu_call call = { .count = 0 };
     int status = STATUS_OK;
@@ -232,7 +232,7 @@ static int subcommand_gpu(struct session *s, int argc, char **argv, bool is_pool
 
 int subcommand_pool(struct session *s, int argc, char **argv)
 {
-    return subcommand_gpu(
+    return run_pool_or_mode(
         s, argc, argv, true, "\nGPU... queue|slurm|kubernetes|off",
         "Assign GPUs to a scheduler: Divvy's queue, Slurm, Kubernetes, or none (off: only "
         "monitored). Without arguments, show the assignment.\vFor operators. Running jobs "
@@ -243,7 +243,7 @@ int subcommand_pool(struct session *s, int argc, char **argv)
 
 int subcommand_mode(struct session *s, int argc, char **argv)
 {
-    return subcommand_gpu(
+    return run_pool_or_mode(
         s, argc, argv, false, "\nGPU... whole|slices|auto|shared",
         "Set how GPUs are allocated: whole, as slices, auto (as jobs need), or shared by several "
         "jobs. Without arguments, show the modes.\vFor operators. Only a GPU in mode auto changes "

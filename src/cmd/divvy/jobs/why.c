@@ -32,6 +32,14 @@ static void draw_summary(const struct job_view *job, const struct why_view *v,
     draw_line(t.len ? t.buf : v->summary, s, ret);
 }
 
+/* JSON and pipes keep the released labels. */
+static const char *term_label(const char *what, const struct screen *s)
+{
+    if (s->tty && text_same(what, "asks"))
+        return "request";
+    return s->tty && text_same(what, "class") ? "QOS" : what;
+}
+
 static void draw(struct client *c, const struct why_view *v, const struct screen *s,
                  struct text *ret)
 {
@@ -49,7 +57,7 @@ static void draw(struct client *c, const struct why_view *v, const struct screen
     job_view_done(&job);
     for (size_t i = 0; i < v->term_count; i++) {
         table_cell(&t, "");
-        table_cell(&t, v->terms[i].what);
+        table_cell(&t, term_label(v->terms[i].what, s));
         table_cell(&t,
                    found && text_same(v->terms[i].what, "asks") ? request.buf : v->terms[i].text);
     }

@@ -85,8 +85,9 @@ static void draw_mode_change(struct drawing *d, const struct layout_change *ch)
     if (ch->mig_switch < 0)
         return;
     bool reset = d->gpu->gpu.gpu_model.activation == MIG_BY_RESET;
-    row(d, ch->mig_switch ? "MIG on" : "MIG off", COLOUR_WAIT,
-        reset ? "the driver resets this card for it" : "no reset needed");
+    const char *note =
+        d->screen->tty ? "the driver will reset this GPU" : "the driver resets this card for it";
+    row(d, ch->mig_switch ? "MIG on" : "MIG off", COLOUR_WAIT, reset ? note : "no reset needed");
 }
 
 static void draw_refusal(struct drawing *d, const struct layout_change *ch)

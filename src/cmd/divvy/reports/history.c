@@ -146,9 +146,9 @@ static void row_table(struct table *t, const struct job_view *v, json_t *j, int6
 
 /* ---- the list ---- */
 
-static void add_columns(struct table *t)
+static void add_columns(struct table *t, bool tty)
 {
-    static const struct {
+    const struct {
         const char *title;
         unsigned flags;
     } columns[] = { { "ID", 0 },
@@ -159,7 +159,7 @@ static void add_columns(struct table *t)
                     { "STATE", 0 },
                     { "ENDED", 0 },
                     { "RAN", TABLE_RIGHT },
-                    { "CARD-H", TABLE_RIGHT },
+                    { tty ? "GPU-H" : "CARD-H", TABLE_RIGHT },
                     { "IDLE", TABLE_RIGHT } };
     for (size_t i = 0; i < sizeof columns / sizeof *columns; i++)
         table_column(t, columns[i].title, columns[i].flags);
@@ -243,7 +243,7 @@ static int print(struct session *s, struct client *c, struct history_filter *f, 
     AUTO(text) struct text t = TEXT_INIT;
     struct err e = ERR_INIT;
     int status = STATUS_OK;
-    add_columns(&o.table);
+    add_columns(&o.table, s->screen.tty);
     if (csv)
         text_add(&t, csv_head);
     for (int more = 1; more > 0 && status == STATUS_OK;) {

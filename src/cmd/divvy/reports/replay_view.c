@@ -43,7 +43,7 @@ static void add_accounts(const struct replay_variant *v, const struct screen *s,
     text_addf(ret, "\n%s\n", v->name);
     table_column(&t, "ACCOUNT", TABLE_TRUNCATE);
     table_column(&t, "JOBS", TABLE_RIGHT);
-    table_column(&t, "CARD-HOURS", TABLE_RIGHT);
+    table_column(&t, s->tty ? "GPU-HOURS" : "CARD-HOURS", TABLE_RIGHT);
     table_column(&t, "WAIT", TABLE_RIGHT);
     table_column(&t, "COMPLETION", TABLE_RIGHT);
     table_column(&t, "SLOWDOWN", TABLE_RIGHT);

@@ -53,9 +53,9 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     }
 }
 
-static const char *title(enum ledger_by by)
+static const char *title(enum ledger_by by, bool tty)
 {
-    static const char *const titles[] = { "USER", "ACCOUNT", "PROFILE", "CARD" };
+    const char *const titles[] = { "USER", "ACCOUNT", "PROFILE", tty ? "GPU" : "CARD" };
     return titles[by];
 }
 
@@ -79,7 +79,7 @@ static void draw(const struct ledger *l, const struct screen *s, struct text *re
 {
     AUTO(table) struct table t = TABLE_INIT;
     bool outside = has_outside(l);
-    table_column(&t, title(l->by), TABLE_TRUNCATE);
+    table_column(&t, title(l->by, s->tty), TABLE_TRUNCATE);
     table_column(&t, "GPUS", TABLE_RIGHT);
     table_column(&t, "ASKED-H", TABLE_RIGHT);
     table_column(&t, "HELD-H", TABLE_RIGHT);
