@@ -16,9 +16,10 @@ uint32_t profiles_count_available(const struct inventory_gpu *c, const struct pr
         one.pool = POOL_QUEUE; /* without divvyd, assume that it is available */
         one.mode = MODE_AUTO;
     }
-    size_t index = (size_t)(p - c->gpu.gpu_model.profiles);
     search_space_init(&s, &inv, NULL, (struct search_view){ .at_boot_us = INT64_MIN });
-    return availability_count_free(&s.gpus[0], &s.gpus[0].gpu_model->profiles[index]);
+    /* `p` may belong to another GPU of the same model. */
+    const struct profile *own = gpu_model_profile_by_name(s.gpus[0].gpu_model, p->name);
+    return own ? availability_count_free(&s.gpus[0], own) : 0;
 }
 
 static void add_engines(struct text *t, const struct profile *p)

@@ -63,6 +63,15 @@ static void add_slice(struct gpu_of_test *t, bool held)
     t->gpu.slices[0].holder.kind = held ? HOLDER_JOB : HOLDER_NOBODY;
 }
 
+static void test_the_profile_of_another_gpu_of_the_model(void **state)
+{
+    struct gpu_of_test *t = *state;
+    struct gpu_model other = t->gpu.gpu.gpu_model;
+    assert_int_equal(profiles_count_available(&t->gpu, &other.profiles[1]), 3);
+    text_fit(other.profiles[1].name, sizeof other.profiles[1].name, "2g.10gb");
+    assert_int_equal(profiles_count_available(&t->gpu, &other.profiles[1]), 0);
+}
+
 static void test_an_empty_gpu(void **state)
 {
     struct gpu_of_test *t = *state;
