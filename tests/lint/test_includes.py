@@ -1,61 +1,7 @@
 """Who may include whom: src/ and plugins/ held against the table in ARCHITECTURE.md."""
-import os
 import pathlib
-import re
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
-ROOMS = r"([a-z_/-]+(?:, [a-z_/-]+)*)"
-ENTRY = re.compile(rf"{ROOMS} +-> {ROOMS}")
-INCLUDE = re.compile(r'^\s*#\s*include\s*"([^"]+)"')
-
-
-def table():
-    """room -> the rooms named beside it, from the fenced block that has arrows."""
-    blocks = re.findall(r"^```\w*\n(.*?)^```", (ROOT / "ARCHITECTURE.md").read_text(), re.S | re.M)
-    block = next(b for b in blocks if "->" in b)
-    doors = {}
-    for left, right in ENTRY.findall(block):
-        for room in left.split(", "):
-            doors.setdefault(room, set()).update(right.split(", "))
-    return doors
-
-
-def reach(room, doors):
-    """What a room may include: itself, base, its rooms and theirs."""
-    seen, todo = {room, "base"}, [room]
-    while todo:
-        for other in doors.get(todo.pop(), ()):
-            if other not in seen:
-                seen.add(other)
-                todo.append(other)
-    return seen
-
-
-def source_name(path, root):
-    """src/sim/lib is "sim/lib"; plugins/slurm keeps its prefix."""
-    return os.path.relpath(path, root).removeprefix("src/")
-
-
-def module_of(name, doors):
-    """The deepest directory above a file that the table names, or else its top directory."""
-    named = set(doors).union(*doors.values())
-    parents = [str(parent) for parent in pathlib.PurePath(name).parents if str(parent) not in (".", "plugins")]
-    return next((parent for parent in parents if parent in named), parents[-1])
-
-
-def includes(root=ROOT):
-    """(file, line, its module, header) for each include of the tree's own headers, however it is spelled."""
-    doors = table()
-    for path in sorted([*root.glob("src/*/**/*.[ch]"), *root.glob("plugins/*/**/*.[ch]")]):
-        module = module_of(source_name(path, root), doors)
-        for number, line in enumerate(path.read_text().splitlines(), 1):
-            found = re.match(r'\s*#\s*include\s*(["<])([^">]+)', line)
-            if not found:
-                continue
-            search = [path.parent] * (found[1] == '"') + [root / "src", root / "plugins", root / "src/libdivvy"]
-            header = next((place / found[2] for place in search if (place / found[2]).is_file()), None)
-            if header:
-                yield path.relative_to(root), number, module, source_name(header, root)
+from source_tree import ROOT, includes, module_of, reach, table
 
 
 def wrong(found, doors):

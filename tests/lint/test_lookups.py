@@ -1,14 +1,10 @@
 """Nothing in divvyd's loop asks for users, groups or hosts: that may take as long as a network takes."""
-import os
-import pathlib
 import re
-import subprocess
 
 import pytest
 
-from test_includes import ROOT, reach, table
+from source_tree import BUILD, reach, symbols, table
 
-BUILD = pathlib.Path(os.environ.get("DIVVY_BUILD") or ROOT / "build/check-gcc").resolve()
 BLOCKS = re.compile(r"_*(get(pw|gr|sp|sg)(nam|uid|gid|ent)|(set|end)(pw|gr)ent|f?get(pw|gr)ent|getgrouplist|initgroups"
                     r"|getlogin|cuserid|getaddrinfo|getnameinfo|gethostby|getservby|getprotoby|innetgr|ruserok)")
 # These run in processes of their own, which main.c begins and nobody else may enter.
@@ -20,17 +16,6 @@ def objects():
     for room in sorted(reach("daemon", table()) | {"base/parse"}):
         yield from sorted((BUILD / "src" / room).glob("lib*.a.p/*.o"))
     yield from sorted((BUILD / "src/divvyd.p").glob("*.o"))
-
-
-def symbols(paths, *options):
-    """path -> names, as nm lists them: "PATH: NAME TYPE ...". """
-    told = subprocess.run(["nm", "--format=posix", "--print-file-name", *options, *paths],
-                          check=True, capture_output=True, text=True).stdout
-    names = {path: set() for path in paths}
-    for line in told.splitlines():
-        path, name = line.split()[:2]
-        names[pathlib.Path(path.rstrip(":"))].add(name)
-    return names
 
 
 @pytest.fixture(scope="module")

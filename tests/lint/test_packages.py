@@ -4,8 +4,7 @@ import json
 
 import pytest
 
-from test_includes import ROOT
-from test_lookups import BUILD
+from source_tree import BUILD, ROOT
 
 # meson's names of folders, and how Debian's lists and the spec file write them
 FOLDERS = {

@@ -3,7 +3,7 @@ import re
 
 import pytest
 
-from test_includes import INCLUDE, ROOT
+from source_tree import INCLUDE, ROOT
 
 MAKES = re.compile(r"\b(?:v?fork|posix_spawnp?|clone|popen|system)\(|\bSYS_clone")
 

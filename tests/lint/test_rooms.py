@@ -1,8 +1,7 @@
 """The rooms inside the daemon: each calls and includes only those before it in ARCHITECTURE.md's list."""
 import re
 
-from test_includes import ROOT, includes
-from test_lookups import BUILD, symbols
+from source_tree import BUILD, ROOT, includes, symbols
 
 DAEMON = ROOT / "src/daemon"
 

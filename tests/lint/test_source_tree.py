@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from test_includes import ROOT, includes, table
+from source_tree import ROOT, includes, table
 
 LAYERS = "base core config host slurm doctor libdivvy client sim daemon supervise cmd".split()
 FILES_MAX = 42

@@ -2,7 +2,7 @@
 import pathlib
 import re
 
-from test_includes import ROOT
+from source_tree import ROOT
 
 NUMBERS = pathlib.Path("/usr/include/asm-generic/unistd.h")
 LAST = 435  # clone3: what came after it, glibc 2.31 (Debian 11) does not know

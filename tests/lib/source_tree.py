@@ -1,0 +1,71 @@
+"""The modules, includes and symbols of the source tree, for tests/lint."""
+import os
+import pathlib
+import re
+import subprocess
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+BUILD = pathlib.Path(os.environ.get("DIVVY_BUILD") or ROOT / "build/check-gcc").resolve()
+MODULES = r"([a-z_/-]+(?:, [a-z_/-]+)*)"
+ENTRY = re.compile(rf"{MODULES} +-> {MODULES}")
+INCLUDE = re.compile(r'^\s*#\s*include\s*"([^"]+)"')
+
+
+def table():
+    """Maps each module to its direct dependencies, from the table in ARCHITECTURE.md."""
+    blocks = re.findall(r"^```\w*\n(.*?)^```", (ROOT / "ARCHITECTURE.md").read_text(), re.S | re.M)
+    block = next(b for b in blocks if "->" in b)
+    dependencies = {}
+    for left, right in ENTRY.findall(block):
+        for module in left.split(", "):
+            dependencies.setdefault(module, set()).update(right.split(", "))
+    return dependencies
+
+
+def reach(module, dependencies):
+    """The modules that a module may include: itself, base, and its transitive dependencies."""
+    seen, todo = {module, "base"}, [module]
+    while todo:
+        for other in dependencies.get(todo.pop(), ()):
+            if other not in seen:
+                seen.add(other)
+                todo.append(other)
+    return seen
+
+
+def source_name(path, root):
+    """src/sim/lib is "sim/lib"; plugins/slurm keeps its prefix."""
+    return os.path.relpath(path, root).removeprefix("src/")
+
+
+def module_of(name, dependencies):
+    """The deepest directory above a file that the table names, or else its top directory."""
+    named = set(dependencies).union(*dependencies.values())
+    parents = [str(parent) for parent in pathlib.PurePath(name).parents if str(parent) not in (".", "plugins")]
+    return next((parent for parent in parents if parent in named), parents[-1])
+
+
+def includes(root=ROOT):
+    """(file, line, its module, header) for each include of the tree's own headers, however it is spelled."""
+    dependencies = table()
+    for path in sorted([*root.glob("src/*/**/*.[ch]"), *root.glob("plugins/*/**/*.[ch]")]):
+        module = module_of(source_name(path, root), dependencies)
+        for number, line in enumerate(path.read_text().splitlines(), 1):
+            found = re.match(r'\s*#\s*include\s*(["<])([^">]+)', line)
+            if not found:
+                continue
+            search = [path.parent] * (found[1] == '"') + [root / "src", root / "plugins", root / "src/libdivvy"]
+            header = next((place / found[2] for place in search if (place / found[2]).is_file()), None)
+            if header:
+                yield path.relative_to(root), number, module, source_name(header, root)
+
+
+def symbols(paths, *options):
+    """path -> names, as nm lists them: "PATH: NAME TYPE ...". """
+    output = subprocess.run(["nm", "--format=posix", "--print-file-name", *options, *paths],
+                          check=True, capture_output=True, text=True).stdout
+    names = {path: set() for path in paths}
+    for line in output.splitlines():
+        path, name = line.split()[:2]
+        names[pathlib.Path(path.rstrip(":"))].add(name)
+    return names
