@@ -1,7 +1,7 @@
 # Needs libc only: the simulated driver's libraries link it.
 base = static_library('base',
   'clock.c',
-  'disk.c',
+  'disk_space.c',
   'err.c',
   'fds.c',
   'file.c',

@@ -19,7 +19,7 @@
 
 #include "base/log.h"
 #include "config/accounts_qos.h"
-#include "config/unmanaged.h"
+#include "config/unmanaged_policy.h"
 #include "core/gpu/inventory.h"
 
 /* Whether jobs are confined to their GPUs by a device filter; divvy.yaml's isolation. */

@@ -12,7 +12,7 @@
 #include "base/log.h"
 #include "base/secure_path.h"
 #include "config/gpu_model_file.h"
-#include "config/lint.h"
+#include "config/config_lint.h"
 #include "daemon/handlers/dcgm_counters_file.h"
 #include "daemon/gpus/gpus.h"
 #include "daemon/daemon.h"

@@ -20,7 +20,7 @@
 
 #include "host/cgroup/device_filter.h"
 #include "config/divvyd_config.h"
-#include "daemon/attempts/trash.h"
+#include "daemon/attempts/jobdir_trash.h"
 #include "daemon/attempts/launcher_client.h"
 #include "daemon/commit/commit.h"
 #include "core/metrics/duration_histogram.h"

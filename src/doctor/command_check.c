@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
-#include "doctor/line_rules.h"
+#include "doctor/text_line_rules.h"
 
 static const struct command_rule *const lists[] = { smi_rules, mig_create_rules, launch_rules };
 

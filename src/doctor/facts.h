@@ -105,7 +105,7 @@ struct facts {
     bool jobs_wait;       /* divvyd has pending jobs */
     char *config_warning; /* why divvy.yaml is not in force, or NULL */
     char *daemon_error;   /* why divvyd cannot reach the driver, or NULL */
-    char *disk_shortage;  /* lack of space for its state directory (base/disk.h), or NULL */
+    char *disk_shortage;  /* lack of space for its state directory (base/disk_space.h), or NULL */
 
     char **programs; /* names of the running programs, from /proc/PID/comm */
     bool programs_known;

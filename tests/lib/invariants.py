@@ -297,7 +297,7 @@ def cgroups(w):
 
 
 def fnv(text):
-    """The name that src/host/cgroup/host.c gives a private root."""
+    """The name that src/host/cgroup/detect_mounts.c gives a private root."""
     value = 14695981039346656037
     for byte in text.encode():
         value = (value ^ byte) * 1099511628211 % 2 ** 64

@@ -15,7 +15,7 @@
 
 #include "lib/random.h"
 #include "lib/server.h"
-#include "core/plan/simulate.h"
+#include "core/plan/predict_inventory.h"
 #include "core/sched/node_resources.h"
 #include "core/sched/sched.h"
 #include "core/sched/victim_search.h"

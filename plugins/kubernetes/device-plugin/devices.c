@@ -8,7 +8,7 @@
 
 #include "base/cleanup.h"
 #include "core/gpu/gpu_address.h"
-#include "kubernetes/transport/node.h"
+#include "kubernetes/transport/node_object.h"
 #include "kubernetes/device-plugin/replicas.h"
 #include "kubernetes/device-plugin/gpu_shares.h"
 

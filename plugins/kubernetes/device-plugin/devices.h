@@ -6,7 +6,7 @@
  *
  * A device that a pod holds stays listed until the pod is gone, even if the slice has vanished;
  * otherwise the node would offer one device too many. A device that divvyd reclaims stays healthy
- * until devices_withdraw is called; allocatable.h explains when that is safe.
+ * until devices_withdraw is called; node_status_patch.h explains when that is safe.
  *
  *     devices_from_inventory(&inventory, &now);
  *     devices_carry_over(&now, &before, &pods);

@@ -8,7 +8,7 @@
 
 #include "base/cleanup.h"
 #include "core/gpu/sharing.h"
-#include "kubernetes/transport/node.h"
+#include "kubernetes/transport/node_object.h"
 
 #define GIB (UINT64_C(1) << 30)
 #define MIB (UINT64_C(1) << 20)

@@ -10,7 +10,7 @@
 #include "base/log.h"
 #include "kubernetes/device-plugin/device_nodes.h"
 #include "kubernetes/device-plugin/kubelet_messages.h"
-#include "kubernetes/transport/node.h"
+#include "kubernetes/transport/node_object.h"
 #include "kubernetes/device-plugin/state.h"
 #include "base/parse/json_fields.h"
 

@@ -11,7 +11,7 @@
 #include "kubernetes/transport/dir_watch.h"
 #include "kubernetes/device-plugin/labels/mig_config_label.h"
 #include "kubernetes/transport/inventory_watch.h"
-#include "kubernetes/device-plugin/allocatable.h"
+#include "kubernetes/device-plugin/node_status_patch.h"
 #include "kubernetes/device-plugin/plugin.h"
 #include "kubernetes/device-plugin/kubelet_checkpoint.h"
 #include "kubernetes/device-plugin/pending_pods.h"
@@ -95,7 +95,7 @@ bool device_sync_update(struct plugin *p, const char *json);
  */
 void device_sync_publish(struct plugin *p);
 
-/* ---- offers.c ---- */
+/* ---- offered_devices.c ---- */
 
 /* Sends the offer to divvyd if it has changed or is due for renewal. */
 void offers_send(struct plugin *p);

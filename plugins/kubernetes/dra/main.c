@@ -12,7 +12,7 @@
 #include "kubernetes/transport/divvyd_client.h"
 #include "kubernetes/dra/driver.h"
 #include "kubernetes/dra/resource_slices.h"
-#include "kubernetes/transport/node.h"
+#include "kubernetes/transport/node_object.h"
 #include "base/parse/json_fields.h"
 
 const char *argp_program_version = "divvy-dra-driver " DIVVY_VERSION;

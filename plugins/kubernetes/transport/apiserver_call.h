@@ -11,7 +11,7 @@
 
 #include "base/text.h"
 #include "kubernetes/transport/apiserver.h"
-#include "kubernetes/transport/list_split.h"
+#include "kubernetes/transport/list_stream_parser.h"
 
 /* The server's address, the client's credentials and the TLS settings. */
 struct apiserver_login {

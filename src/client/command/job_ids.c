@@ -5,7 +5,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "core/job/array.h"
+#include "core/job/job_array.h"
 
 void job_ids_done(struct job_ids *l)
 {

@@ -11,7 +11,7 @@
 
 struct job_id_arg {
     uint64_t id;
-    char *indices; /* task indices, as in core/job/array.h; NULL: the job or the whole array */
+    char *indices; /* task indices, as in core/job/job_array.h; NULL: the job or the whole array */
     bool by_index; /* set by job_ids_resolve: the argument named a task, as in 41_0 */
 };
 

@@ -5,7 +5,7 @@ command = static_library('command',
   'job_ids.c',
   'name_check.c',
   'option_hint.c',
-  'session.c',
+  'startup.c',
   'subcommand.c',
   dependencies: jansson_dep,
   kwargs: module)

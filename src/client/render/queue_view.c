@@ -9,7 +9,7 @@
 #include "client/render/job_name.h"
 #include "client/render/job_format.h"
 #include "client/render/table.h"
-#include "core/job/array.h"
+#include "core/job/job_array.h"
 #include "core/job/job_fields.h"
 #include "core/messages/reason.h"
 

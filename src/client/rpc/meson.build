@@ -4,7 +4,7 @@ rpc = static_library('rpc',
   'connect.c',
   'http.c',
   'reason_format.c',
-  'step.c',
+  'srun_step.c',
   'supervisor_packet.c',
   dependencies: jansson_dep,
   kwargs: module)

@@ -11,7 +11,7 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
-#include "client/submit/gpu_launcher.h"
+#include "client/submit/distributed_launcher.h"
 #include "client/render/job_name.h"
 #include "base/parse/shell_quote.h"
 #include "base/parse/suggest.h"

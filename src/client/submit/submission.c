@@ -12,7 +12,7 @@
 #include "base/file.h"
 #include "base/strv.h"
 #include "base/parse/text_file.h"
-#include "client/submit/gpu_launcher.h"
+#include "client/submit/distributed_launcher.h"
 #include "client/render/job_format.h"
 #include "base/parse/shell_quote.h"
 #include "client/submit/preflight.h"

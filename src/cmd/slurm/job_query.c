@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "cmd/slurm/command.h"
-#include "core/job/array.h"
+#include "core/job/job_array.h"
 #include "core/job/qos.h"
 
 void jobs_done(struct job_query *l)

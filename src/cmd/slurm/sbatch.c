@@ -12,7 +12,7 @@
 #include "slurm/options/sbatch.h"
 #include "client/submit/submission.h"
 #include "cmd/slurm/command.h"
-#include "core/job/array.h"
+#include "core/job/job_array.h"
 #include "slurm/format/job_values.h"
 
 #define SCRIPT_MAX (256u * 1024u) /* the limit of divvy submit */

@@ -4,7 +4,7 @@
 
 #include "base/arch.h"
 #include "cmd/slurm/scontrol.h"
-#include "core/job/array.h"
+#include "core/job/job_array.h"
 #include "slurm/format/job_values.h"
 
 /* Appends a multi-line record, joining its lines if `one_line` is set. */

@@ -3,12 +3,12 @@
 #include <string.h>
 #include <strings.h>
 
-#include "client/submit/change.h"
+#include "client/submit/change_options.h"
 #include "slurm/options/sbatch.h"
 #include "cmd/slurm/command.h"
 #include "cmd/slurm/job_query.h"
 #include "cmd/slurm/scontrol.h"
-#include "core/job/array.h"
+#include "core/job/job_array.h"
 
 /* The keys of scontrol update, and the equivalent sbatch options. */
 static const struct {

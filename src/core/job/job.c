@@ -8,7 +8,7 @@
 #include "base/strv.h"
 #include "base/parse/string_table.h"
 #include "core/gpu/gpu_address.h"
-#include "core/job/array.h"
+#include "core/job/job_array.h"
 #include "core/job/dependency.h"
 #include "core/job/filename_pattern.h"
 #include "core/job/job_fields.h"

@@ -199,7 +199,7 @@ struct job_spec {
     char **env;                     /* NULL-terminated "NAME=value" */
     const char *submit_dir;         /* directory it was submitted from; NULL: same as cwd */
     struct job_container container; /* image NULL: none */
-    const char *array;              /* indices (core/job/array.h); NULL: not an array */
+    const char *array;              /* indices (core/job/job_array.h); NULL: not an array */
     const char *dependency;         /* as in core/job/dependency.h; NULL: none */
     enum job_bind bind;
     /* notification commands, run by sh -c as separate jobs; may be NULL */

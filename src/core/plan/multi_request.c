@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
-#include "core/plan/simulate.h"
+#include "core/plan/predict_inventory.h"
 
 #define SEARCH_STEPS 1000u
 #define STARTS 32u /* the bits of an occupancy mask */

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/parse/string_table.h"
-#include "core/job/array.h"
+#include "core/job/job_array.h"
 #include "core/job/job_json.h"
 
 static const char *const keys[] = {

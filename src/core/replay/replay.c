@@ -8,7 +8,7 @@
 #include "base/text.h"
 #include "core/gpu/gpu_model_match.h"
 #include "core/job/charge.h"
-#include "core/plan/simulate.h"
+#include "core/plan/predict_inventory.h"
 #include "core/replay/event_queue.h"
 
 /* In an inventory, boot time 0 means unknown, so the simulated server starts one day after boot. */

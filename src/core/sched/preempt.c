@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "core/plan/simulate.h"
+#include "core/plan/predict_inventory.h"
 #include "core/sched/state.h"
 
 /*

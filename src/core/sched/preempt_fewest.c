@@ -4,7 +4,7 @@
 
 #include "base/text.h"
 #include "core/gpu/gpu_model_match.h"
-#include "core/plan/simulate.h"
+#include "core/plan/predict_inventory.h"
 #include "core/sched/state.h"
 
 struct preempt_search {

@@ -1,4 +1,4 @@
-#include "daemon/api/caller.h"
+#include "daemon/api/caller_identity.h"
 #include "daemon/api/request.h"
 #include "daemon/api/csrf.h"
 

@@ -46,7 +46,7 @@
 #include "core/proto/maintenance_request.h"
 #include "core/proto/usage_ledger.h"
 #include "core/proto/fairshare_report.h"
-#include "core/job/api_views.h"
+#include "core/proto/api_views.h"
 
 #define API_BODY_MAX (1024u * 1024u)        /* four times the size of arguments and environment */
 #define API_WAIT_MAX_US (60 * CLOCK_SECOND) /* per long poll; clients then retry */
@@ -101,7 +101,7 @@ struct api_ops {
 
     /*
      * Cancels, holds, releases or requeues a job. The job exists, and `who` is its owner or an
-     * operator. It may have ended (respond with -EALREADY). `indices` (core/job/array.h; borrowed)
+     * operator. It may have ended (respond with -EALREADY). `indices` (core/job/job_array.h; borrowed)
      * selects tasks of the array that starts with this job; NULL means the job or the whole array.
      * Respond with api_respond_ok, without waiting for a cancelled job to exit, or
      * api_respond_error.

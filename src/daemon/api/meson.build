@@ -1,6 +1,6 @@
 api = static_library('api',
   'api.c',
-  'caller.c',
+  'caller_identity.c',
   'connection_limits.c',
   'csrf.c',
   'job_list.c',

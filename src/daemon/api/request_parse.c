@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/strv.h"
-#include "core/job/array.h"
+#include "core/job/job_array.h"
 
 /* Validates with a placeholder account, since the daemon fills in a missing one. */
 static int check_submit(const struct job_spec *spec, struct err *e)

@@ -10,7 +10,7 @@
 #include <string.h>
 #include <sys/inotify.h>
 
-#include "base/disk.h"
+#include "base/disk_space.h"
 #include "base/killpoint.h"
 #include "base/log.h"
 #include "host/cgroup/env_tracking.h"

@@ -9,7 +9,7 @@
  *     during   process_owners.c, usage_samples.c and idle_accounting.c track GPU usage;
  *              output_note.c writes notices to the job's output
  *     after    gpu_faults.h finds the cause of a failure; gpu_cleanup.c restores the GPUs
- *              for the next job; trash.h removes the job directory
+ *              for the next job; jobdir_trash.h removes the job directory
  */
 #ifndef DIVVY_DAEMON_ATTEMPTS_ATTEMPTS_H
 #define DIVVY_DAEMON_ATTEMPTS_ATTEMPTS_H
@@ -69,7 +69,7 @@ bool recover_superseded(const struct job *j);
 void recover_orphans(struct daemon *d);
 /* Removes the files of an ended attempt, the job directory last. */
 int attempt_remove_files(struct daemon *d, uint64_t job_id, uint32_t attempt, struct err *e);
-/* Callback for trash.h: removes the cgroup of a supervisor that was killed after the job ended. */
+/* Callback for jobdir_trash.h: removes the cgroup of a supervisor that was killed after the job ended. */
 void attempt_remove_remnants(void *user, uint64_t job_id, uint32_t attempt);
 
 /* ---- gpu_binding.c ---- */

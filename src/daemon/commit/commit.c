@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "daemon/api/api.h"
-#include "base/disk.h"
+#include "base/disk_space.h"
 #include "base/killpoint.h"
 #include "base/log.h"
 #include "daemon/daemon.h"

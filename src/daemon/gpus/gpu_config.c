@@ -11,7 +11,7 @@
 #include <string.h>
 
 #include "base/log.h"
-#include "config/lint.h"
+#include "config/config_lint.h"
 #include "daemon/gpus/gpus.h"
 
 static char *key_of(const char *uuid)

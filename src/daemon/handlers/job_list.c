@@ -8,7 +8,7 @@
 
 #include "daemon/handlers/history_worker.h"
 #include "daemon/gpus/gpus.h"
-#include "core/job/array.h"
+#include "core/job/job_array.h"
 
 /*
  * Pending reasons are computed for only this many eligible jobs, since each needs several placement

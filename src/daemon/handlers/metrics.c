@@ -7,7 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/disk.h"
+#include "base/disk_space.h"
 #include "base/file.h"
 #include "base/paths.h"
 #include "daemon/handlers/dcgm_counters_file.h"

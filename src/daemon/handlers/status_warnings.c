@@ -4,9 +4,9 @@
  */
 #include "daemon/handlers/state.h"
 
-#include "base/disk.h"
+#include "base/disk_space.h"
 #include "base/log.h"
-#include "config/lint.h"
+#include "config/config_lint.h"
 #include "daemon/handlers/dcgm_counters_file.h"
 #include "daemon/gpus/gpus.h"
 #include "daemon/reconfig/mode_services.h"

@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "base/disk.h"
+#include "base/disk_space.h"
 #include "base/log.h"
 #include "daemon/jobs/jobs.h"
 #include "host/jobdir/spare_files.h"

@@ -7,7 +7,7 @@
 #include "daemon/housekeeping/date_check.h"
 #include "base/parse/json_fields.h"
 #include "daemon/store/usage_ledger.h"
-#include "daemon/store/meta.h"
+#include "daemon/store/key_value.h"
 
 #define PRUNE_US (10 * CLOCK_MINUTE)
 #define PRUNE_ROWS 200 /* at a time, so that no request waits */

@@ -15,7 +15,7 @@
 #include "daemon/notify/notify.h"
 #include "daemon/gpus/gpus.h"
 #include "host/jobdir/jobdir.h"
-#include "core/job/array.h"
+#include "core/job/job_array.h"
 #include "core/job/dependency.h"
 #include "core/proto/lease.h"
 #include "core/job/estimate_accuracy.h"
@@ -192,7 +192,7 @@ void job_notify(const struct job *j, enum notification_kind kind, const char *wo
 /* Schedules attempt_run_actions for this job after the commit. */
 void job_defer_action(struct job *j);
 
-/* ---- update.c ---- */
+/* ---- job_update.c ---- */
 
 /* Removes a pending job from the scheduler, and puts it back at its old position. */
 void job_dequeue(struct job *j);
@@ -206,7 +206,7 @@ int eligibility_change(struct job *j, const struct job_spec *s, struct err *e);
 /* Returns -EINVAL if the dependencies in `s` would make job `id` wait for itself. */
 int eligibility_check_cycle(struct daemon *d, uint64_t id, const struct job_spec *s, struct err *e);
 
-/* ---- attempt_record.c, ports.c ---- */
+/* ---- attempt_record.c, tcp_ports.c ---- */
 
 struct attempt *attempt_new(struct job *j, uint32_t number, const struct placement *p);
 void attempt_free(struct job *j);

@@ -38,7 +38,7 @@ struct jobs {
 /* Adds a job to the scheduler. */
 void jobs_queue(const struct job *j);
 
-/* ---- ports.c ---- */
+/* ---- tcp_ports.c ---- */
 
 /* Marks j->port as used. */
 void port_reserve(const struct job *j);

@@ -11,7 +11,7 @@
 #include "base/killpoint.h"
 #include "base/log.h"
 #include "daemon/users/nss_lookup.h"
-#include "daemon/store/meta.h"
+#include "daemon/store/key_value.h"
 
 #define META "layout_reboots"
 

@@ -14,7 +14,7 @@
 #include "daemon/users/nss_lookup.h"
 #include "daemon/users/users.h"
 #include "core/gpu/gpu_address.h"
-#include "daemon/store/meta.h"
+#include "daemon/store/key_value.h"
 
 #define META "layout_order"
 

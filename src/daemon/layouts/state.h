@@ -160,7 +160,7 @@ json_t *pending_reboots_json(const struct daemon *d);
 void profile_discovery_plan(struct daemon *d, struct plan *ret);
 void profile_discovery_on_reconfig_done(const struct apply *a);
 
-/* ---- persistent.c ---- */
+/* ---- persistent_layouts.c ---- */
 
 int persistent_layouts_load(struct daemon *d, struct err *e);
 void persistent_layouts_done(struct layouts *l);

@@ -20,7 +20,7 @@
 #include "daemon/users/nss_lookup.h"
 #include "daemon/users/users.h"
 #include "host/driver/gpu_openers.h"
-#include "daemon/store/meta.h"
+#include "daemon/store/key_value.h"
 
 #define META "maintenance"
 #define AGAIN_US (5 * CLOCK_SECOND)

@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "daemon/gpus/gpus.h"
-#include "daemon/store/meta.h"
+#include "daemon/store/key_value.h"
 
 #define META "tried"
 #define KINDS_MAX 64u /* the oldest are forgotten */

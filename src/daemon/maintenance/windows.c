@@ -13,7 +13,7 @@
 #include "daemon/users/nss_lookup.h"
 #include "core/proto/maintenance_request.h"
 #include "core/sched/sched.h"
-#include "daemon/store/meta.h"
+#include "daemon/store/key_value.h"
 
 #define META "maintenance windows"
 

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "base/strv.h"
-#include "core/job/array.h"
+#include "core/job/job_array.h"
 
 #define LIMIT_US CLOCK_MINUTE
 

@@ -12,7 +12,7 @@
 #include "daemon/gpus/gpus.h"
 #include "daemon/daemon.h"
 #include "daemon/users/users.h"
-#include "daemon/store/meta.h"
+#include "daemon/store/key_value.h"
 
 #define META "offers"
 #define KINDS_MAX 8u

@@ -67,7 +67,7 @@ int submit_enqueue(struct daemon *d, const struct job_submitter *by, const struc
 /* Fills in defaults and validates `s` as a new job submitted by `who`. */
 int submit_check(struct daemon *d, const struct api_caller *who, struct job_spec *s, struct err *e);
 
-/* ---- update.c: operations of api.h ---- */
+/* ---- update_requests.c: operations of api.h ---- */
 
 void queue_op_change(void *ctx, struct api_request *req, const struct api_caller *who, uint64_t id,
                      json_t *take_change);

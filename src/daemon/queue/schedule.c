@@ -3,7 +3,7 @@
 
 #include <inttypes.h>
 
-#include "base/disk.h"
+#include "base/disk_space.h"
 #include "base/log.h"
 #include "daemon/attempts/systemd_units.h"
 #include "daemon/gpus/gpus.h"

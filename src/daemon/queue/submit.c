@@ -12,7 +12,7 @@
 #include "daemon/leases/leases.h"
 #include "daemon/users/users.h"
 #include "daemon/queue/queue.h"
-#include "core/job/array.h"
+#include "core/job/job_array.h"
 #include "core/gpu/gpu_model_match.h"
 #include "core/gpu/sharing.h"
 #include "core/messages/reason.h"

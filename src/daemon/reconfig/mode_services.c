@@ -12,7 +12,7 @@
 #include "daemon/reconfig/reconfig.h"
 #include "daemon/reconfig/blockers.h"
 #include "daemon/daemon.h"
-#include "daemon/store/meta.h"
+#include "daemon/store/key_value.h"
 
 #define META "mode_services"
 #define CALL_US (5 * CLOCK_MINUTE)

@@ -49,7 +49,7 @@ struct sharing_monitor {
 void limit_probes_update(struct daemon *d);
 void limit_probes_done(struct sharing_monitor *s);
 
-/* ---- interactive.c: a job of `divvy run` loses only the process that grew ---- */
+/* ---- interactive_oom.c: a job of `divvy run` loses only the process that grew ---- */
 
 /* Records the memory of each process of a job that is within its share. */
 void interactive_set_baseline(const struct job *j, struct sharing_job *s);
@@ -61,7 +61,7 @@ bool interactive_kill(struct job *j, struct sharing_job *s, int64_t now_us);
 /* Corrects a new reading while the driver still lists the killed process. */
 void interactive_discount(const struct job *j, struct sharing_job *s, int64_t now_us);
 
-/* ---- pressure.c: the actual use of shared GPUs, for placement and for failure reasons ---- */
+/* ---- actual_usage.c: the actual use of shared GPUs, for placement and for failure reasons ---- */
 
 /* Bytes in use, by the process list if possible: a GPU's own figure may include the page cache. */
 uint64_t pressure_memory(const struct gpu *c);

@@ -8,7 +8,7 @@
 #include <sys/file.h>
 #include <sys/stat.h>
 
-#include "base/disk.h"
+#include "base/disk_space.h"
 #include "base/file.h"
 #include "base/text.h"
 #include "daemon/store/db.h"

@@ -13,7 +13,7 @@
 
 struct dependency_row {
     uint64_t id;
-    const char *array;  /* see core/job/array.h; "": not an array. Borrowed for the callback */
+    const char *array;  /* see core/job/job_array.h; "": not an array. Borrowed for the callback */
     const char *depend; /* the unmet part (core/job/dependency.h), or "" */
     bool keep_invalid;
 };

@@ -3,7 +3,7 @@
 #include <fcntl.h>
 #include <sys/stat.h>
 
-#include "base/disk.h"
+#include "base/disk_space.h"
 #include "base/text.h"
 #include "daemon/store/db.h"
 

@@ -7,7 +7,7 @@
 
 #include "base/strv.h"
 #include "base/text.h"
-#include "core/job/array.h"
+#include "core/job/job_array.h"
 #include "core/job/job_fields.h"
 #include "core/job/job_json.h"
 #include "daemon/store/job_rows.h"

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
-#include "doctor/line_rules.h"
+#include "doctor/text_line_rules.h"
 #include "doctor/mig_fit.h"
 #include "doctor/shell_parse.h"
 #include "host/driver/kernel_log_parse.h"

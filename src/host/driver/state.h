@@ -74,7 +74,7 @@ struct driver {
     bool events_none;      /* no GPU supports events */
     struct watched_gpu *watched;
     size_t watched_count, watched_alloc;
-    struct activity *activities; /* GPM samples; see activity.c */
+    struct activity *activities; /* GPM samples; see gpm_activity.c */
     size_t activity_count, activity_alloc;
     struct pcie_path *paths;
     size_t path_count, path_alloc;
@@ -114,7 +114,7 @@ void driver_add_peers(struct driver *d, struct snapshot *s);
 /* process_list.c: adds a GPU's processes. Returns false if the driver cannot list them. */
 bool driver_add_processes(struct driver *d, nvmlDevice_t dev, struct gpu *c);
 
-/* settings.c: reads the compute mode and application clocks, where available. */
+/* mode_and_clocks.c: reads the compute mode and application clocks, where available. */
 void driver_read_settings(const struct library *lib, nvmlDevice_t dev, struct gpu *c);
 
 /* event_wait.c: fills in an event's UUID from its bus ID, if the GPU is cached. */
@@ -126,7 +126,7 @@ void driver_unsubscribe(struct driver *d);
 void driver_read_health_indicators(const struct library *lib, nvmlDevice_t dev, struct gpu *c);
 void driver_read_sram_errors(const struct library *lib, nvmlDevice_t mig, struct slice *s);
 
-/* telemetry.c: reads clocks, energy and counters. GPM metrics are in activity.c. */
+/* telemetry.c: reads clocks, energy and counters. GPM metrics are in gpm_activity.c. */
 void driver_read_telemetry(const struct library *lib, nvmlDevice_t dev, struct counter_sample *last,
                            struct gpu *c);
 
@@ -143,7 +143,7 @@ nvmlReturn_t driver_each_gi(struct driver *d, nvmlDevice_t dev, const struct gpu
 bool driver_mig_uuid(struct driver *d, nvmlDevice_t dev, uint32_t gi, uint32_t ci,
                      char uuid[GPU_UUID_SIZE]);
 
-/* activity.c: fills in the activity of each slice, or of the GPU if gpu_activity is set. */
+/* gpm_activity.c: fills in the activity of each slice, or of the GPU if gpu_activity is set. */
 void driver_add_activity(struct driver *d, nvmlDevice_t dev, struct cached_gpu *k, struct gpu *c,
                          int64_t now_boot_us);
 /* Frees all GPM samples. Call it before closing the library. */

@@ -11,7 +11,7 @@
 #include <sys/inotify.h>
 #include <sys/stat.h>
 
-#include "base/disk.h"
+#include "base/disk_space.h"
 #include "base/file.h"
 #include "base/killpoint.h"
 #include "base/proc.h"

@@ -1,6 +1,6 @@
 # libnvidia-ml.so.1: libc only, and nothing visible but nvml*.
 nvidia_ml = shared_library('nvidia-ml',
-  'entry_points.c', 'nvml/access.c', 'nvml/compute_instance.c', 'nvml/core.c', 'nvml/memory_errors.c',
+  'entry_points.c', 'nvml/device_permissions.c', 'nvml/compute_instance.c', 'nvml/core.c', 'nvml/memory_errors.c',
   'nvml/events.c', 'nvml/fabric.c',
   'nvml/export_table.c', 'nvml/fields.c', 'nvml/gpm.c', 'nvml/gpu_instance.c',
   'nvml/hardware.c', 'nvml/identity.c', 'nvml/memory_limits.c', 'nvml/memory.c', 'nvml/mig_device.c', 'nvml/mode.c',

@@ -15,7 +15,7 @@
 #define DIVVY_SLURM_CONF_ADOPT_H
 
 #include "slurm/conf/check.h"
-#include "slurm/conf/edit.h"
+#include "slurm/conf/line_edits.h"
 #include "slurm/conf/generate.h"
 
 struct slurm_adoption {

@@ -14,7 +14,7 @@
 #include "base/file.h"
 #include "base/strv.h"
 #include "core/job/job.h"
-#include "slurm/conf/edit.h"
+#include "slurm/conf/line_edits.h"
 #include "slurm/conf/node_gpus.h"
 #include "slurm/conf/rules.h"
 

@@ -8,7 +8,7 @@
 #include <time.h>
 
 #include "base/cleanup.h"
-#include "core/job/array.h"
+#include "core/job/job_array.h"
 
 #define BIT(s) (1u << JOB_##s)
 #define NO_JOB (1u << 31) /* matches no state, but keeps the mask nonzero */

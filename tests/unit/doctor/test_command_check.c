@@ -9,7 +9,7 @@
 
 #include "lib/gpu_models.h"
 #include "base/strv.h"
-#include "doctor/line_rules.h"
+#include "doctor/text_line_rules.h"
 #include "doctor/command_check.h"
 #include "core/job/job.h"
 

@@ -5,7 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/disk.h"
+#include "base/disk_space.h"
 #include "base/file.h"
 #include "base/paths.h"
 #include "base/parse/text_file.h"

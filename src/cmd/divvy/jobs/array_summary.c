@@ -4,7 +4,7 @@
 #include <inttypes.h>
 
 #include "client/render/table.h"
-#include "core/job/array.h"
+#include "core/job/job_array.h"
 
 struct task_groups {
     struct job_array by_state[JOB_STATES];

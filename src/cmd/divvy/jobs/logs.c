@@ -8,7 +8,7 @@
 #include "base/file.h"
 #include "client/command/job_ids.h"
 #include "client/render/job_format.h"
-#include "core/job/array.h"
+#include "core/job/job_array.h"
 
 #define POLL_US (200 * 1000)  /* maximum delay of new output with -f */
 #define QUIET_US CLOCK_SECOND /* shorter waits are not reported */

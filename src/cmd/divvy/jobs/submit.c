@@ -3,10 +3,10 @@
 #include <string.h>
 
 #include "cmd/divvy/jobs/batch.h"
-#include "client/submit/change.h"
+#include "client/submit/change_options.h"
 #include "client/command/job_ids.h"
 #include "client/submit/submission.h"
-#include "core/job/array.h"
+#include "core/job/job_array.h"
 #include "core/messages/reason.h"
 
 #define KEY_QUIET 'q'

@@ -10,7 +10,7 @@
 #include "base/parse/text_file.h"
 #include "config/gpu_model_file.h"
 #include "config/layout_file.h"
-#include "core/plan/simulate.h"
+#include "core/plan/predict_inventory.h"
 #include "core/plan/layout.h"
 #include "core/messages/reason.h"
 

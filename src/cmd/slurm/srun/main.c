@@ -21,7 +21,7 @@
 #include "base/paths.h"
 #include "base/signals.h"
 #include "base/strv.h"
-#include "client/rpc/step.h"
+#include "client/rpc/srun_step.h"
 #include "cmd/slurm/srun/gpu_binding.h"
 #include "cmd/slurm/srun/env.h"
 #include "cmd/slurm/srun/output_label.h"

@@ -3,7 +3,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "sim/lib/nvml/access.h"
+#include "sim/lib/nvml/device_permissions.h"
 #include "sim/lib/nvml/core.h"
 
 NVML(nvmlDeviceGetName, nvmlDevice_t device, char *name, unsigned int length)

@@ -3,7 +3,7 @@
 #include <time.h>
 
 #include "base/cleanup.h"
-#include "sim/lib/nvml/access.h"
+#include "sim/lib/nvml/device_permissions.h"
 #include "sim/lib/nvml/core.h"
 #include "sim/page_cache.h"
 

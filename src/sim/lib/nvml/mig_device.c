@@ -1,5 +1,5 @@
 /* MIG devices: compute instance handles that clients use like GPU handles. */
-#include "sim/lib/nvml/access.h"
+#include "sim/lib/nvml/device_permissions.h"
 #include "sim/lib/nvml/core.h"
 
 NVML(nvmlDeviceIsMigDeviceHandle, nvmlDevice_t device, unsigned int *is_mig)

@@ -6,7 +6,7 @@
 
 #include "base/cleanup.h"
 #include "base/text.h"
-#include "sim/lib/nvml/access.h"
+#include "sim/lib/nvml/device_permissions.h"
 #include "sim/lib/nvml/core.h"
 
 NVML(nvmlInitWithFlags, unsigned int flags)

@@ -4,7 +4,7 @@
 
 #include <cmocka.h>
 
-#include "core/plan/simulate.h"
+#include "core/plan/predict_inventory.h"
 #include "lib/server.h"
 
 /* Counted cards, or an A100, and a queue in front of them. */

@@ -12,7 +12,7 @@
 #include "daemon/layouts/layouts.h"
 #include "daemon/users/nss_lookup.h"
 #include "core/plan/plan.h"
-#include "daemon/store/meta.h"
+#include "daemon/store/key_value.h"
 #include "lib/picture.h"
 #include "lib/store_dir.h"
 

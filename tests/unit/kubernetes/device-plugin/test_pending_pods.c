@@ -10,7 +10,7 @@
 
 #include "base/cleanup.h"
 #include "lib/gpu_models.h"
-#include "kubernetes/transport/list_split.h"
+#include "kubernetes/transport/list_stream_parser.h"
 #include "kubernetes/device-plugin/pod_requests.h"
 #include "kubernetes/device-plugin/state.h"
 #include "kubernetes/device-plugin/pending_pods.h"

@@ -21,7 +21,7 @@
 #include "kubernetes/transport/divvyd_client.h"
 #include "kubernetes/transport/dir_watch.h"
 #include "kubernetes/device-plugin/kubelet_messages.h"
-#include "kubernetes/transport/node.h"
+#include "kubernetes/transport/node_object.h"
 #include "kubernetes/device-plugin/gpu_shares.h"
 #include "base/parse/json_fields.h"
 #include "core/proto/gpu_json.h"

@@ -8,7 +8,7 @@
 
 #include "base/cleanup.h"
 #include "cmd/divvy/admin/setup.h"
-#include "config/lint.h"
+#include "config/config_lint.h"
 
 static void read_back(char *const *groups, struct divvyd_config *ret)
 {

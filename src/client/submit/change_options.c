@@ -1,0 +1,257 @@
+/* `divvy change`: converts job options to a change request. */
+#include "client/submit/change_options.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <string.h>
+#include <strings.h>
+
+#include "client/command/job_ids.h"
+#include "client/submit/job_spec.h"
+#include "client/command/subcommand.h"
+#include "core/job/job_array.h"
+#include "core/job/job_json.h"
+
+/* The options that can be changed, and their JSON keys in the request. */
+static const struct {
+    const char *option;
+    const char *keys[3];
+    bool may_be_none;
+} table[] = {
+    { "gpus", { "request", "together" }, false },
+    { "slice", { "request", "together" }, false },
+    { "gpu-mem", { "request", "together" }, false },
+    { "gpu-compute", { "request", "together" }, false },
+    { "tasks", { "request", "together" }, false },
+    { "spread", { "request", "together" }, false },
+    { "exact", { "request", "together" }, false },
+    { "or-7g", { "request", "together" }, false },
+    { "card", { "card" }, true },
+    { "array", { NULL }, false }, /* only the throttle (%4): see change_array */
+    { "dependency", { "dependency" }, true },
+    { "keep-invalid", { "keep_invalid" }, false },
+    { "begin", { "begin_wall_us" }, true },
+    { "deadline", { "deadline_wall_us" }, true },
+    { "nice", { "nice" }, false },
+    { "no-requeue", { "no_requeue" }, false },
+    { "name", { "name" }, false },
+    { "account", { "account" }, false },
+    { "qos", { "qos" }, false },
+    { "time", { "limit_us" }, true },
+    { "mem", { "mem_bytes" }, true },
+    { "cpus", { "cpu_milli" }, true },
+    { "signal", { "signal", "signal_before_us", "signal_to" }, true },
+    { "requeue-on-fault", { "requeue_on_fault" }, false },
+    { "append", { "append" }, false },
+    { "on-start", { "on_start" }, true },
+    { "on-end", { "on_end" }, true },
+};
+#define ROWS (sizeof table / sizeof *table)
+
+static size_t find(const char *option)
+{
+    size_t i = 0;
+    while (i < ROWS && strcmp(table[i].option, option) != 0)
+        i++;
+    return i;
+}
+
+static bool is_relative(const char *words)
+{
+    return words && (words[0] == '+' || words[0] == '-');
+}
+
+bool change_is_relative(const struct job_options *o)
+{
+    return is_relative(o->values[OPT_TIME].value);
+}
+
+/* "+1h", "-30m" */
+static int change_limit(const char *words, int64_t limit_us, int64_t *ret_us, struct err *e)
+{
+    int64_t by_us = 0;
+    int r = text_parse_duration(words + 1, "--time", &by_us, e);
+    if (r < 0)
+        return r;
+    if (!limit_us)
+        return err_set(e, -EINVAL, "the job has no time limit to adjust by %.32s", words);
+    if (words[0] == '-' && by_us >= limit_us)
+        return err_set(e, -EINVAL, "--time %.32s would leave no time", words);
+    *ret_us = limit_us + (words[0] == '-' ? -by_us : by_us);
+    return 0;
+}
+
+/* "%4" */
+static int change_array(const char *words, json_t *change, struct err *e)
+{
+    uint64_t most = 0;
+    if (words[0] != '%')
+        return err_set(e, -EINVAL,
+                       "--array: the tasks cannot be changed, only how many run at a time: --array "
+                       "%%4, or %%0 for all");
+    json_put_text(change, "array", words);
+    return text_parse_u64(words + 1, 0, JOB_ARRAY_TASKS_MAX, "--array", &most, e);
+}
+
+/* Parses the options by building a job with a dummy command. */
+static int read_options(const struct job_options *o, json_t **ret, struct err *e)
+{
+    AUTO(job_spec) struct job_spec spec = { .name = NULL };
+    auto_free char *left_out = NULL;
+    char *nothing[] = { NULL };
+    char *command[] = { (char *)"true", NULL };
+    struct submit_context where = {
+        .cwd = "/", .environ_ = nothing, .command = command, .now_wall_us = clock_now().wall_us
+    };
+    int r = job_options_to_spec(o, &where, &spec, &left_out, e);
+    if (r == 0)
+        *ret = job_spec_to_json(&spec, false);
+    return r;
+}
+
+int change_from_options(const struct job_options *o, int64_t limit_us, json_t **ret, struct err *e)
+{
+    struct job_options remaining = *o; /* shallow copy; must not be freed */
+    const struct job_option_value *v;
+    const char *name;
+    int64_t new_limit_us = 0;
+    auto_json json_t *change = json_object();
+    bool none[ROWS] = { false }, given[ROWS] = { false };
+    int r = 0;
+    for (size_t i = 0; r == 0 && (v = job_options_next_given(o, &i, &name));) {
+        size_t at = find(name);
+        if (v == &o->values[OPT_ARRAY]) {
+            r = change_array(v->value, change, e);
+            remaining.values[OPT_ARRAY].value = NULL;
+            continue;
+        }
+        if (at == ROWS)
+            return err_set(e, -EINVAL, "--%s cannot be changed; submit a new job instead", name);
+        given[at] = true;
+        none[at] = table[at].may_be_none && (strcasecmp(v->value, "none") == 0 || !v->value[0]);
+        bool relative = v == &o->values[OPT_TIME] && is_relative(v->value);
+        if (relative)
+            r = change_limit(v->value, limit_us, &new_limit_us, e);
+        if (none[at] || relative)
+            remaining.values[v - o->values].value = NULL;
+    }
+    if (remaining.values[OPT_GPU].value && !job_options_request_gpu(&remaining))
+        /* placeholder for validation; the job's request is unchanged */
+        remaining.values[OPT_GPUS].value = "1";
+    auto_json json_t *spec = NULL;
+    if (r == 0)
+        r = read_options(&remaining, &spec, e);
+    for (size_t at = 0; r == 0 && at < ROWS; at++)
+        for (size_t k = 0; given[at] && k < 3 && table[at].keys[k]; k++) {
+            json_t *value = none[at] ? NULL : json_object_get(spec, table[at].keys[k]);
+            json_put(change, table[at].keys[k], value ? json_incref(value) : json_null());
+        }
+    if (r == 0 && new_limit_us)
+        json_put(change, "limit_us", json_integer(new_limit_us));
+    if (r == 0)
+        *ret = take_ptr(change);
+    return r;
+}
+
+/* ---- the subcommand ---- */
+
+struct change_call {
+    struct job_ids jobs;
+    struct job_options options;
+};
+
+static const char doc[] =
+    "Changes waiting jobs as if they had been submitted with these options; they keep their "
+    "position in the queue.\vFor a running job, you can change only --time: operators can extend "
+    "it, and the owner can shorten it. --time +1h and -30m are relative to the current limit. The "
+    "value none removes a limit, a dependency or a similar setting. The ID of an array means all "
+    "its waiting tasks.\n\n"
+    "  divvy change 41 --time 4h --slice 2g.20gb\n"
+    "  divvy change 41 42 --dependency none";
+
+static error_t parse(int key, char *arg, struct argp_state *state)
+{
+    struct change_call *c = state->input;
+    size_t i = 0;
+    const char *name;
+    if (job_option_set(&c->options, key, arg))
+        return 0;
+    if (key == ARGP_KEY_ARG)
+        job_ids_parse_arg(&c->jobs, arg);
+    if (key == ARGP_KEY_END && !c->jobs.count)
+        subcommand_reject_args("which job? divvy change 41 --time 4h");
+    if (key == ARGP_KEY_END && !job_options_next_given(&c->options, &i, &name))
+        subcommand_reject_args(
+            "nothing to change; give an option such as --time 4h (see 'divvy change --help')");
+    return key == ARGP_KEY_ARG || key == ARGP_KEY_END ? 0 : ARGP_ERR_UNKNOWN;
+}
+
+/* Returns the submit options that can be changed, with their group headings. */
+static const struct argp_option *options(void)
+{
+    static struct argp_option list[64];
+    size_t n = 0;
+    for (const struct argp_option *o = job_options_argp(); o->name || o->doc; o++)
+        if (!o->name || find(o->name) < ROWS) {
+            list[n++] = *o;
+            if (text_same(o->name, "array")) {
+                list[n - 1].arg = "%N";
+                list[n - 1].doc = "run at most N tasks of an array at a time; %0: no limit";
+            }
+        }
+    return list;
+}
+
+static int change_one(const struct session *s, struct client *c, const struct change_call *call,
+                      const struct job_id_arg *id)
+{
+    struct job_view v = { .limit_us = 0 };
+    struct err e = ERR_INIT;
+    auto_free char *note = NULL;
+    auto_json json_t *change = NULL;
+    int r = 0;
+    if (id->indices)
+        return subcommand_usage_error(
+            s,
+            "the tasks of an array are changed together: divvy change %" PRIu64
+            " changes all that wait",
+            id->id);
+    if (change_is_relative(&call->options))
+        r = client_job(c, id->id, &v, &e);
+    int64_t limit_us = v.limit_us;
+    job_view_done(&v);
+    if (r < 0)
+        return subcommand_fail(s, &e);
+    if (change_from_options(&call->options, limit_us, &change, &e) < 0)
+        return subcommand_usage_error(s, "%s", e.text);
+    if (client_change(c, id->id, change, &note, &e) < 0)
+        return subcommand_fail(s, &e);
+    if (note)
+        subcommand_note("%s", note);
+    return STATUS_OK;
+}
+
+int subcommand_change(struct session *s, int argc, char **argv)
+{
+    struct change_call call = { .options = JOB_OPTIONS_INIT };
+    struct subcommand_syntax words = {
+        .options = options(), .parser = parse, .args = "ID...", .doc = doc
+    };
+    int status = STATUS_OK;
+    subcommand_parse(s, &words, argc, argv, &call);
+    AUTO_PTR(client_close) struct client *c = subcommand_connect(s, &status);
+    auto_json json_t *answer = json_object();
+    json_t *jobs = json_array();
+    json_put(answer, "jobs", jobs);
+    for (size_t i = 0; c && i < call.jobs.count; i++) {
+        int one = change_one(s, c, &call, &call.jobs.items[i]);
+        if (one == STATUS_OK)
+            json_add(jobs, json_integer((json_int_t)call.jobs.items[i].id));
+        status = status == STATUS_OK ? one : status;
+    }
+    if (c && s->json)
+        (void)subcommand_print_json(answer); /* the exit status reports the jobs' failures */
+    job_options_done(&call.options);
+    job_ids_done(&call.jobs);
+    return status;
+}

@@ -1,0 +1,25 @@
+/*
+ * change_options.h - conversion of job options to a request that modifies an existing job.
+ *
+ *   job_option_set(&o, key, "4h") …
+ *   change_from_options(&o, view.limit_us, &change, e);     // {"limit_us": 14400000000}
+ *   client_change(c, 41, change, &note, e);
+ */
+#ifndef DIVVY_CLIENT_SUBMIT_CHANGE_OPTIONS_H
+#define DIVVY_CLIENT_SUBMIT_CHANGE_OPTIONS_H
+
+#include <jansson.h>
+
+#include "client/submit/job_options.h"
+
+/* Returns true if --time starts with + or -, so that the job's current limit is needed. */
+bool change_is_relative(const struct job_options *o);
+
+/*
+ * `limit_us` is the job's current time limit. The value "none" clears an optional setting. -EINVAL:
+ * an option cannot be changed or has an invalid value. Caller decrefs *ret, which is empty if no
+ * option was given.
+ */
+int change_from_options(const struct job_options *o, int64_t limit_us, json_t **ret, struct err *e);
+
+#endif

@@ -1,0 +1,166 @@
+#include "config/config_lint.h"
+
+#include <string.h>
+#include <strings.h>
+
+#include "core/gpu/gpu_model_match.h"
+
+static bool is_below(uint64_t limit, uint64_t all)
+{
+    return limit != LIMIT_NONE && (!all || limit < all);
+}
+
+/* True if these limits bound job duration or leave some GPUs for others. */
+static bool bounds(const struct limits *l, uint64_t gpus)
+{
+    return l->time_us > 0 || is_below(l->gpus, gpus) || is_below(l->compute_ppm, gpus * PPM) ||
+           is_below(l->mem_ppm, gpus * PPM);
+}
+
+static bool account_bounds(const struct divvyd_config *c, const struct config_account *a,
+                           uint64_t gpus)
+{
+    for (; a; a = a->parent ? divvyd_config_account(c, a->parent) : NULL)
+        if (bounds(&a->limits, gpus) || bounds(&a->user_limits, gpus))
+            return true;
+    return false;
+}
+
+/* Without configured accounts, each user gets an unlimited account. */
+static bool has_unbounded_account(const struct divvyd_config *c, uint64_t gpus)
+{
+    for (size_t i = 0; i < c->account_count; i++) {
+        const struct config_account *a = &c->accounts[i];
+        if ((a->users.count || a->groups.count) && !account_bounds(c, a, gpus))
+            return true;
+    }
+    return !c->account_count;
+}
+
+static bool has_unbounded_qos(const struct divvyd_config *c, uint64_t gpus)
+{
+    for (size_t i = 0; i < c->qos_count; i++)
+        if (!bounds(&c->qos[i].limits, gpus) && !bounds(&c->qos[i].user_limits, gpus))
+            return true;
+    return !divvyd_config_qos(c, QOS_DEFAULT);
+}
+
+/* A job's own QOS decides how it is preempted, and the default is "never". */
+static void warn_unpreemptible_qos(const struct divvyd_config *c, struct config_warnings *ret)
+{
+    for (size_t i = 0; i < c->qos_count; i++) {
+        const struct qos *q = &c->qos[i];
+        for (char **w = q->preempts; w && *w; w++) {
+            const struct qos *other = divvyd_config_qos(c, *w);
+            if (!other || other->preempt == PREEMPT_NEVER)
+                config_warnings_add(ret, "class_never_preempted",
+                                    "QOS %s cannot preempt jobs of QOS %s, because %s is not "
+                                    "preemptible; write qos: {%s: {preempt: requeue}}, or cancel",
+                                    q->name, *w, *w, *w);
+        }
+    }
+}
+
+/* Warns about thresholds that no job can reach within max_time. */
+static void warn_unreachable_rules(const struct divvyd_config *c, struct config_warnings *ret)
+{
+    const struct {
+        const char *key, *why;
+        int64_t us;
+    } rules[] = {
+        { "keep: for", "every job counts as short", c->keep.part_ppm ? c->keep.for_us : 0 },
+        { "idle: after", "every job ends before that", c->idle.after_us },
+    };
+    for (size_t i = 0; i < sizeof rules / sizeof *rules; i++) {
+        AUTO(text) struct text is = TEXT_INIT, most = TEXT_INIT;
+        if (!c->max_time_us || rules[i].us < c->max_time_us)
+            continue;
+        text_add_limit(&is, rules[i].us);
+        text_add_limit(&most, c->max_time_us);
+        config_warnings_add(ret, "rule_never_acts",
+                            "%s: %s has no effect, because %s; use less than max_time, which is %s",
+                            rules[i].key, is.buf, rules[i].why, most.buf);
+    }
+}
+
+void config_lint(const struct divvyd_config *c, uint64_t gpus, struct config_warnings *ret)
+{
+    warn_unpreemptible_qos(c, ret);
+    warn_unreachable_rules(c, ret);
+    if (!c->max_time_us && !c->preempt_shares && !bounds(&c->limits, gpus) &&
+        !bounds(&c->user_limits, gpus) && has_unbounded_account(c, gpus) &&
+        has_unbounded_qos(c, gpus))
+        config_warnings_add(
+            ret, "one_user_holds_all",
+            "one user can hold every GPU indefinitely, because jobs have no time limit; on a "
+            "shared server, set max_time: 7d and user_limits: {compute: 50%%}");
+}
+
+static void warn_gpu_differs(uint32_t ordinal, const char *what, const char *is,
+                             const char *configured, struct config_warnings *ret)
+{
+    config_warnings_add(
+        ret, "card_differs",
+        "gpu%u has %s %s; divvy.yaml says %s, but that applies only to new GPUs. To change this "
+        "one: divvy %s gpu%u %s; to apply the file at each start: cards: {managed: yes}",
+        ordinal, what, is, configured, what, ordinal, configured);
+}
+
+void config_lint_gpu(uint32_t ordinal, const struct config_gpu *is,
+                     const struct config_gpu *previous, const struct config_gpu *configured,
+                     struct config_warnings *ret)
+{
+    if (configured->pool != previous->pool && configured->pool != is->pool)
+        warn_gpu_differs(ordinal, "pool", gpu_pool_name((enum gpu_pool)is->pool),
+                         gpu_pool_name((enum gpu_pool)configured->pool), ret);
+    if (configured->mode != previous->mode && configured->mode != is->mode)
+        warn_gpu_differs(ordinal, "mode", gpu_mode_name((enum gpu_mode)is->mode),
+                         gpu_mode_name((enum gpu_mode)configured->mode), ret);
+}
+
+static bool names_gpu(const struct divvyd_config *c, const struct gpu *gpu)
+{
+    for (size_t i = 0; i < c->gpu_count; i++)
+        if (strcmp(c->gpus[i].which, gpu->uuid) == 0 || strcmp(c->gpus[i].which, gpu->bus_id) == 0)
+            return true;
+    return false;
+}
+
+static bool names_gpu_model(const struct divvyd_config *c, const struct gpu_model *b)
+{
+    for (size_t i = 0; i < c->charge_count; i++)
+        if (strcasecmp(c->charges[i].gpu_model, b->name) == 0 ||
+            strcasecmp(c->charges[i].gpu_model, gpu_model_short_name(b)) == 0)
+            return true;
+    return false;
+}
+
+void config_lint_absent_gpus(const struct divvyd_config *c, const struct inventory *inv,
+                             struct config_warnings *ret)
+{
+    bool gpus = !c->gpu_count, charges = !c->charge_count, kind = !c->default_gpu;
+    for (size_t i = 0; i < inv->gpu_count; i++) {
+        const struct gpu *gpu = &inv->gpus[i].gpu;
+        gpus = gpus || names_gpu(c, gpu);
+        charges = charges || names_gpu_model(c, &gpu->gpu_model);
+        kind = kind || gpu_model_matches(&gpu->gpu_model, c->default_gpu);
+    }
+    if (!inv->gpu_count)
+        return;
+    const char *here = gpu_model_short_name(&inv->gpus[0].gpu.gpu_model);
+    if (!gpus)
+        config_warnings_add(ret, "card_absent",
+                            "cards: this machine has no GPU %s, so that entry has no effect; divvy "
+                            "gpus --json lists its GPUs",
+                            c->gpus[0].which);
+    if (!charges)
+        config_warnings_add(ret, "charge_absent",
+                            "charge: this machine has no GPU model %s, so that entry has no "
+                            "effect; write the name as divvy gpus shows it: %s",
+                            c->charges[0].gpu_model, here);
+    if (!kind)
+        config_warnings_add(ret, "default_card_absent",
+                            "default_card: no GPU here matches %s, so jobs without --card are "
+                            "rejected; this machine has %s",
+                            c->default_gpu, here);
+}

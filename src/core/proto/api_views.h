@@ -1,0 +1,176 @@
+/*
+ * api_views.h - API responses that describe a job, the daemon, and why a job is pending.
+ *
+ * Both ends use the same structs: divvyd fills a view and serialises it to JSON, and the client
+ * parses the JSON back. Times are wall-clock µs since 1970; 0 means none and is null in JSON.
+ *
+ * Strings and the arrays in `place` are borrowed. In a parsed view, job_view_done releases them
+ * along with `json`. A view that the daemon filled needs no cleanup.
+ *
+ *     struct job_view v = { .id = 41, .user = "alice", .state = JOB_RUNNING, … };
+ *     json_t *j = job_view_to_json(&v, JOB_VIEW_PRIVATE);
+ */
+#ifndef DIVVY_CORE_PROTO_API_VIEWS_H
+#define DIVVY_CORE_PROTO_API_VIEWS_H
+
+#include "base/parse/json_fields.h"
+#include "core/gpu/inventory.h"
+#include "core/job/estimate_accuracy.h"
+#include "core/job/reason.h"
+#include "core/proto/config_warning.h"
+
+/* The limits that the kernel enforces. */
+enum job_enforced {
+    JOB_ENFORCES_MEMORY = 1 << 0,
+    JOB_ENFORCES_CPU = 1 << 1,
+    JOB_ENFORCES_CPUS = 1 << 2,
+    JOB_ENFORCES_PIDS = 1 << 3,
+};
+
+/* How often the job was preempted, and the most recent preemption. */
+struct job_preempted {
+    uint32_t times;   /* 0: never */
+    int64_t wall_us;  /* time of the last preemption */
+    uint64_t by;      /* the preempting job; 0: unknown */
+    const char *user; /* its owner; NULL: unknown */
+};
+
+struct job_view {
+    JOB_ATTRS;   /* mem_bytes and cpu_milli: as requested, or the defaults in effect; 0: unknown */
+    JOB_COMMAND; /* NULL except for the owner and operators */
+    const char *reason;       /* message that says why it is pending or ended; may be NULL */
+    const struct reason *why; /* the same in structured form; may be NULL, and is after parsing */
+    struct placement place;   /* empty until the job is placed; kept after it ends */
+    const char *gpu_model; /* model of its GPUs, if the server has several models; otherwise NULL */
+    uint32_t attempt;      /* 0: never started */
+    uint32_t tasks;
+    int64_t start_wall_us, end_wall_us;
+    uint32_t array_max;   /* limit on concurrently running tasks; 0: none or unknown */
+    uint32_t array_tasks; /* above 1: this view stands for that many equivalent pending tasks */
+    const char *indices;  /* their indices (core/job/job_array.h); NULL for a single task */
+    int64_t expected_start_wall_us; /* 0: unknown, or already started */
+    const char *expected_placement; /* "gpu0/3g.40gb@4"; NULL: unknown, or already started */
+    struct job_preempted preempted;
+    struct job_exit exit;      /* kind EXIT_NONE while it has not ended */
+    uint32_t pids;             /* process limit per task; set by the server, not requested */
+    const char *cpus;          /* "0-7,16"; NULL: any */
+    int enforced;              /* enum job_enforced bits; -1: not running */
+    const char *isolation;     /* "bpf", "v1", "none"; NULL: not started */
+    const char *isolation_why; /* why isolation is "none", or NULL */
+    const char *sharing;       /* sharing_mode_text() while it holds a GPU share; otherwise NULL */
+    uint64_t share_used_bytes; /* GPU memory in use, or SHARE_USED_UNKNOWN */
+    const char *array;         /* all indices, as submitted; NULL: not an array, or not included */
+    enum wording wording;      /* how a client words this job's reasons; not part of the JSON */
+    const char *dependency;    /* as submitted, or NULL */
+    json_t *json;              /* owns the strings of a parsed view; otherwise NULL */
+    char *local_text;          /* `reason` as reworded by the client; owned; may be NULL */
+};
+
+/* Which fields the requester may see. */
+enum job_visibility {
+    JOB_VIEW_PUBLIC,  /* every local user: owner, request, placement and times */
+    JOB_VIEW_PRIVATE, /* owner and operators: also command, directory, output, script */
+};
+
+/* Appends "#37 of games" (job and owner), or nothing if the preempting job is unknown. */
+void job_preempted_add_by(struct text *t, const struct job_preempted *p);
+
+/* Returns a new reference, never NULL. Includes the formatted fields "asks" and "addresses". */
+json_t *job_view_to_json(const struct job_view *v, enum job_visibility whom);
+/* Ignores unknown fields. Release `ret` with job_view_done. -EINVAL. */
+int job_view_from_json(json_t *j, struct job_view *ret, struct err *e);
+void job_view_done(struct job_view *v);
+/* Appends "41", "41_7" for an array task, or "41_[8-95%4]" for several pending tasks. */
+void job_view_add_id(struct text *t, const struct job_view *v);
+
+/* Selects the jobs to list. A zeroed filter selects all that have not ended. */
+struct job_filter {
+    bool has_uid;
+    uid_t uid;
+    char account[JOB_ACCOUNT_MAX + 1]; /* "": any */
+    char user[33];                     /* "": any */
+    uint32_t states;                   /* bits 1 << enum job_state; 0: all that have not ended */
+    uint64_t after;                    /* for paging: only IDs above this */
+    uint32_t limit;                    /* page size; 0: JOB_LIST_MAX */
+    bool fold;                         /* merge equivalent pending array tasks into one entry */
+    bool details;                      /* include the private fields, except the script */
+    bool sees_all;                     /* with `details`: the requester is an operator */
+    uid_t viewer;                      /* with `details`: the requester's UID; 0 if sees_all */
+};
+
+/* Selects finished attempts. */
+struct history_filter {
+    int64_t from_wall_us, to_wall_us;  /* ended in [from, to) */
+    char account[JOB_ACCOUNT_MAX + 1]; /* "": any */
+    char user[33];                     /* "": any */
+    uint64_t after;                    /* cursor returned with the previous page; 0: first page */
+    uint32_t limit;                    /* page size; 0: JOB_LIST_MAX */
+};
+
+#define JOB_LIST_MAX 10000u
+#define JOB_STATES_ENDED                                                                           \
+    ((1u << JOB_COMPLETED) | (1u << JOB_FAILED) | (1u << JOB_CANCELLED) | (1u << JOB_TIMEOUT) |    \
+     (1u << JOB_OOM) | (1u << JOB_PREEMPTED) | (1u << JOB_LOST))
+
+/* Tests account, user and state, but not the paging fields. */
+bool job_filter_matches(const struct job_filter *f, enum job_state state, uid_t uid,
+                        const char *user, const char *account);
+/* The visibility of a job of `owner` in this listing. */
+enum job_visibility job_filter_visibility(const struct job_filter *f, uid_t owner);
+
+/* What `divvy status` shows. */
+struct daemon_view {
+    const char *version; /* of divvyd */
+    pid_t pid;
+    const char *root; /* "/" or the private root */
+    bool private_root;
+    int64_t started_wall_us;
+    const char *driver_version;    /* NULL: none */
+    const char *directory_problem; /* why user lookups are failing, or NULL */
+    const char *driver_problem;    /* why the driver is missing or unresponsive, or NULL */
+    const char *isolation;         /* the isolation that jobs get: "bpf", "v1" or "none" */
+    const char *isolation_why;     /* why better isolation is unavailable, or NULL */
+    uint32_t jobs[JOB_STATES];     /* jobs per state; final states count the whole database */
+    struct estimate_accuracy
+        estimate_accuracy;              /* accuracy of all start estimates in the database */
+    uint64_t mem_bytes, mem_used_bytes; /* host memory for jobs; 0: not tracked */
+    uint64_t cpu_milli, cpu_used_milli;
+    uint32_t gpus, gpus_queue, gpus_unhealthy; /* total; in pool queue; unhealthy or quarantined */
+    const struct config_warnings *warnings;    /* may be NULL, and is after parsing */
+    json_t *json;                              /* as in job_view */
+};
+
+json_t *daemon_view_to_json(const struct daemon_view *v);
+int daemon_view_from_json(json_t *j, struct daemon_view *ret, struct err *e);
+void daemon_view_done(struct daemon_view *v);
+
+/* One line of `divvy why`, which has a summary followed by such terms. */
+struct why_term {
+    const char *what; /* "order", "gpu1", "limit" */
+    const char *text;
+    json_t *facts;    /* `text` in the form of reason_to_json; NULL if unavailable */
+    char *local_text; /* `text` as reworded by the client; owned; may be NULL */
+};
+
+struct why_view {
+    uint64_t id;
+    const char *summary; /* "#62 waits for 2 whole cards." */
+    json_t *facts;       /* structured form of `summary` */
+    char *local_text;    /* reworded `summary`, as in why_term */
+    struct why_term *terms;
+    size_t term_count, term_alloc;
+    char **sooner;   /* suggestions for starting sooner; NULL-terminated, or NULL */
+    json_t *holders; /* holders of the GPUs, with their PIDs; owned; may be NULL */
+    json_t *ahead;   /* number of jobs ahead, and the first few; owned; NULL: not queued */
+    json_t *json;    /* if NULL, the view owns its terms and facts (see why_view_add) */
+};
+
+/* Appends a term, copying the strings. */
+void why_view_add(struct why_view *v, const char *what, const char *fmt, ...)
+    __attribute__((format(printf, 3, 4)));
+json_t *why_view_to_json(const struct why_view *v);
+int why_view_from_json(json_t *j, struct why_view *ret, struct err *e);
+/* Releases a parsed or a filled view. A filled view does not own `summary`. */
+void why_view_done(struct why_view *v);
+
+#endif

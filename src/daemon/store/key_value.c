@@ -1,0 +1,13 @@
+#include "daemon/store/key_value.h"
+
+#include <string.h>
+
+#include "base/parse/json_fields.h"
+
+int store_meta_json(struct store *s, const char *key, const char *what, json_t **ret, struct err *e)
+{
+    auto_free char *text = NULL;
+    int r = store_meta(s, key, &text, e);
+    *ret = NULL;
+    return r < 0 || !text ? r : json_parse(text, strlen(text), what, ret, e);
+}
