@@ -193,6 +193,7 @@ int main(void)
 #define TEST(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
     const struct CMUnitTest tests[] = {
         TEST(test_an_empty_gpu),
+        TEST(test_the_profile_of_another_gpu_of_the_model),
         TEST(test_allocated_slices_reduce_the_count),
         TEST(test_idle_slices_do_not_reduce_the_count),
         TEST(test_unavailable_gpus),
