@@ -1,5 +1,6 @@
 /*
- * unmanaged_policy.h - the policy for GPU processes outside any job or lease (`strangers` in divvy.yaml).
+ * unmanaged_policy.h - the policy for GPU processes outside any job or lease (`strangers` in
+ * divvy.yaml).
  *
  *     strangers: report                               # the default: only report them
  *     strangers: {end: {after: 10m}, expected: [gdm, netdata]}

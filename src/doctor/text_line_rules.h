@@ -1,6 +1,6 @@
 /*
- * text_line_rules.h - doctor rules for lines that are not commands: GPU error messages, pasted or in a
- * log, and monitoring and Kubernetes settings that guides often get wrong.
+ * text_line_rules.h - doctor rules for lines that are not commands: GPU error messages, pasted or
+ * in a log, and monitoring and Kubernetes settings that guides often get wrong.
  */
 #ifndef DIVVY_DOCTOR_TEXT_LINE_RULES_H
 #define DIVVY_DOCTOR_TEXT_LINE_RULES_H

@@ -11,7 +11,9 @@
 /* divvyd's CDI specification; NULL: the settings do not need it, or (logged) it is unreadable. */
 json_t *device_nodes_load(const struct settings *s);
 
-/* Adds the control nodes and those of one device to the object `ret`: container path to host path. */
+/*
+ * Adds the control nodes and those of one device to the object `ret`: container path to host path.
+ */
 void device_nodes_add(const json_t *cdi, const char *uuid, json_t *ret);
 
 #endif

@@ -10,7 +10,9 @@
 
 #include "kubernetes/device-plugin/devices.h"
 
-/* Replaces each shared GPU in `d`, which was built from `inv`, by its shares. 0 bytes: no change. */
+/*
+ * Replaces each shared GPU in `d`, which was built from `inv`, by its shares. 0 bytes: no change.
+ */
 void gpu_shares_split(struct devices *d, const struct inventory *inv, uint64_t share_bytes);
 
 /* Separates the GPU's UUID from the number of the share. */

@@ -3,8 +3,8 @@
  *
  * As with NVIDIA's plugin, the kubelet sees a device as `replicas` devices with the IDs "UUID::0",
  * "UUID::1" and so on. Everywhere else it stays one device: it has one health state, is withdrawn
- * as a whole, and has one lease from its first pod to its last. Shares (gpu_shares.h) have IDs of the
- * same form, but are devices of their own and are never replicated.
+ * as a whole, and has one lease from its first pod to its last. Shares (gpu_shares.h) have IDs of
+ * the same form, but are devices of their own and are never replicated.
  */
 #ifndef DIVVY_KUBERNETES_DEVICE_PLUGIN_REPLICAS_H
 #define DIVVY_KUBERNETES_DEVICE_PLUGIN_REPLICAS_H

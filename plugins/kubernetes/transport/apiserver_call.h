@@ -72,7 +72,9 @@ struct apiserver_call *apiserver_stream(struct apiserver *a, const char *path,
                                         apiserver_line_fn *line, apiserver_response_fn *callback,
                                         void *arg);
 
-/* The same for one page of a list: `item` gets each item, then `callback` gets the list's metadata. */
+/*
+ * The same for one page of a list: `item` gets each item, then `callback` gets the list's metadata.
+ */
 struct apiserver_call *apiserver_page(struct apiserver *a, const char *path,
                                       apiserver_line_fn *item, apiserver_response_fn *callback,
                                       void *arg);

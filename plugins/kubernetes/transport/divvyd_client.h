@@ -25,8 +25,8 @@ typedef void divvyd_response_fn(void *arg, int code, const char *text);
 int divvyd_check_socket_path(const char *root, struct err *e);
 
 /*
- * Starts a request. `callback` is called exactly once from the loop, within `timeout_us`; the call is
- * freed then.
+ * Starts a request. `callback` is called exactly once from the loop, within `timeout_us`; the call
+ * is freed then.
  */
 struct divvyd_call *divvyd_call_start(struct loop *l, const char *root, const char *method,
                                       const char *path, const char *json, int64_t timeout_us,

@@ -81,8 +81,8 @@ struct grpc_request {
 };
 
 /*
- * Starts a unary call. `callback` is called exactly once from the loop, within `timeout_us`; the call
- * is freed then. If the connection fails, returns a negative errno and never calls `callback`.
+ * Starts a unary call. `callback` is called exactly once from the loop, within `timeout_us`; the
+ * call is freed then. If the connection fails, returns a negative errno and never calls `callback`.
  */
 int grpc_client_call_start(struct loop *l, const struct grpc_request *r, grpc_response_fn *callback,
                            void *arg, struct grpc_client_call **ret, struct err *e);

@@ -46,7 +46,9 @@ struct session {
  */
 int session_parse_global_options(struct session *s, int argc, char **argv);
 void session_done(struct session *s);
-/* Selects the wording of reasons for this process. Call it once `screen` and `subcommand` are set. */
+/*
+ * Selects the wording of reasons for this process. Call it once `screen` and `subcommand` are set.
+ */
 void session_select_wording(const struct session *s);
 /*
  * Returns true if invoked through a link named nvidia-mig-parted, which means `divvy mig-parted`.

@@ -10,7 +10,9 @@
 
 #include "core/proto/api_views.h"
 
-/* Selects the wording (core/messages/reason.h) for this process. The default is the released one. */
+/*
+ * Selects the wording (core/messages/reason.h) for this process. The default is the released one.
+ */
 void client_set_wording(enum wording w);
 
 /* Reformat the reasons of a view that was parsed from JSON. */

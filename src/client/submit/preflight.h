@@ -1,8 +1,8 @@
 /*
  * preflight.h - decides whether a problem with a job's command is an error or a warning.
  *
- * client/submit/command_check.h finds the problem. Only a job that is certain to fail is refused: a missing file
- * can still appear while the job waits, for example because an earlier job builds it.
+ * client/submit/command_check.h finds the problem. Only a job that is certain to fail is refused: a
+ * missing file can still appear while the job waits, for example because an earlier job builds it.
  */
 #ifndef DIVVY_CLIENT_SUBMIT_PREFLIGHT_H
 #define DIVVY_CLIENT_SUBMIT_PREFLIGHT_H

@@ -151,7 +151,9 @@ static void log_listening(const struct web_config *w, unsigned port)
                                                        : "for everybody");
 }
 
-/* NULL if none is lost. Replacing passwords with client certificates, or the reverse, loses none. */
+/*
+ * NULL if none is lost. Replacing passwords with client certificates, or the reverse, loses none.
+ */
 static const char *lost_protection(const struct web_config *old, const struct web_config *new)
 {
     bool gains_passwords = new->user_count && !old->user_count;

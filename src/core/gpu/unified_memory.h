@@ -1,5 +1,6 @@
 /*
- * unified_memory.h - GPUs that have no memory of their own and use the machine's (GB10 in DGX Spark).
+ * unified_memory.h - GPUs that have no memory of their own and use the machine's (GB10 in DGX
+ * Spark).
  *
  * They are recognized by model, never by a failed memory query: a discrete GPU can refuse that
  * too. GH200 and GB200 have their own memory and are not unified in this sense.

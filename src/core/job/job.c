@@ -18,7 +18,10 @@
 
 /* The state transition table. Rows are states and columns are events. */
 static const int next_state[JOB_STATES][JOB_EVENTS] = {
-    /*                  PLACE          READY         UNREADY      STARTED      STOP        EXITED      VANISHED    CLEARED     REQUEUE      DROP */
+    /*
+     *                  PLACE          READY         UNREADY      STARTED      STOP        EXITED
+     * VANISHED    CLEARED     REQUEUE      DROP
+     */
     [JOB_PENDING] = { JOB_PREPARING, NO, NO, NO, NO, NO, NO, NO, NO, BY_VERDICT },
     [JOB_PREPARING] = { NO, JOB_STARTING, JOB_PENDING, NO, NO, NO, NO, NO, NO, BY_VERDICT },
     [JOB_STARTING] = { NO, NO, NO, JOB_RUNNING, JOB_ENDING, JOB_ENDING, JOB_ENDING, NO, NO, NO },

@@ -28,7 +28,9 @@ struct availability {
     size_t count, alloc;
 };
 
-/* Ignores rules->reserved; a->reserved gives the reservations for each time, as for place_earliest. */
+/*
+ * Ignores rules->reserved; a->reserved gives the reservations for each time, as for place_earliest.
+ */
 struct availability availability_compute(const struct inventory *inv,
                                          const struct place_rules *rules, struct now now,
                                          const struct place_lookahead *a);

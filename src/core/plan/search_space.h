@@ -3,8 +3,8 @@
  *
  * It is built from an inventory for one request and then discarded. For each GPU it records whether
  * the search may use it (and if not, why), whether its MIG mode may change, its GPU instances
- * (`instances`: idle, busy, assigned or to be destroyed) and two occupancies. core/plan/search.h makes
- * assignments in it, and those become a placement and a plan.
+ * (`instances`: idle, busy, assigned or to be destroyed) and two occupancies. core/plan/search.h
+ * makes assignments in it, and those become a placement and a plan.
  *
  * Invariants: a busy instance never changes state. `busy` is the sum of the instances that must not
  * be touched (busy, assigned and kept), and `all` the sum of all that are not destroyed.

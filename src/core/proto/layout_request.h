@@ -54,7 +54,9 @@ enum layout_outcome {
     LAYOUT_REBOOT,   /* a GPU cannot be reset; the change resumes after a reboot */
 };
 
-/* "open", "done", "partly", "in use", "no reset", "refused", "failed", "stopped", "needs reboot". */
+/*
+ * "open", "done", "partly", "in use", "no reset", "refused", "failed", "stopped", "needs reboot".
+ */
 const char *layout_outcome_name(enum layout_outcome o);
 /* Returns -EINVAL for any other name. */
 int layout_outcome_parse(const char *word, enum layout_outcome *ret, struct err *e);

@@ -101,9 +101,9 @@ struct api_ops {
 
     /*
      * Cancels, holds, releases or requeues a job. The job exists, and `who` is its owner or an
-     * operator. It may have ended (respond with -EALREADY). `indices` (core/job/job_array.h; borrowed)
-     * selects tasks of the array that starts with this job; NULL means the job or the whole array.
-     * Respond with api_respond_ok, without waiting for a cancelled job to exit, or
+     * operator. It may have ended (respond with -EALREADY). `indices` (core/job/job_array.h;
+     * borrowed) selects tasks of the array that starts with this job; NULL means the job or the
+     * whole array. Respond with api_respond_ok, without waiting for a cancelled job to exit, or
      * api_respond_error.
      */
     void (*act)(void *ctx, struct api_request *req, const struct api_caller *who, uint64_t id,

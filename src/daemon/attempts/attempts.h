@@ -69,7 +69,10 @@ bool recover_superseded(const struct job *j);
 void recover_orphans(struct daemon *d);
 /* Removes the files of an ended attempt, the job directory last. */
 int attempt_remove_files(struct daemon *d, uint64_t job_id, uint32_t attempt, struct err *e);
-/* Callback for jobdir_trash.h: removes the cgroup of a supervisor that was killed after the job ended. */
+/*
+ * Callback for jobdir_trash.h: removes the cgroup of a supervisor that was killed after the job
+ * ended.
+ */
 void attempt_remove_remnants(void *user, uint64_t job_id, uint32_t attempt);
 
 /* ---- gpu_binding.c ---- */

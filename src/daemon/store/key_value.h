@@ -1,5 +1,6 @@
 /*
- * key_value.h - JSON values in the key-value table `meta`, where modules keep small pieces of state.
+ * key_value.h - JSON values in the key-value table `meta`, where modules keep small pieces of
+ * state.
  *
  *     auto_json json_t *j = NULL;
  *     int r = store_meta_json(d->store, "layout_order", "the stored layout request", &j, e);

@@ -125,7 +125,9 @@ static void gates(const struct kubelet_node *s, struct findings *ret)
     }
 }
 
-/* Before 1.35 a resource that the node lists, even as 0, is never left to DRA (kubernetes#133784). */
+/*
+ * Before 1.35 a resource that the node lists, even as 0, is never left to DRA (kubernetes#133784).
+ */
 static void stale_resources(const struct kubelet_node *s, struct findings *ret)
 {
     if (!s->driver || s->theirs || !s->allocatable || !kubelet_is_older(s->version, 1, 35) ||

@@ -17,7 +17,9 @@ struct kubelet_options {
     const char *dir;  /* the kubelet's directory; NULL: /var/lib/kubelet */
     const char *node; /* node name; NULL: NODE_NAME, the kubelet's, or the host name */
     const char *root; /* Divvy's root directory; NULL: "/" */
-    /* Read instead of running kubectl: the node as JSON, then the API server's metrics. "-": stdin */
+    /*
+     * Read instead of running kubectl: the node as JSON, then the API server's metrics. "-": stdin
+     */
     const char *input;
 };
 

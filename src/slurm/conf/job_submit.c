@@ -136,7 +136,10 @@ char *slurm_job_submit_chain(const char *script)
                     (int)(tail - script), script, SLURM_SUBMIT_MODULE, tail);
 }
 
-/* Where GPU models disagree the smaller number counts: too few units delay a job, but too many waste a GPU. */
+/*
+ * Where GPU models disagree the smaller number counts: too few units delay a job, but too many
+ * waste a GPU.
+ */
 static void add_profile(struct text *t, struct text *names, const struct slurm_counts *c,
                         const char *name, unsigned long units)
 {

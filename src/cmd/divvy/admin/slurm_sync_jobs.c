@@ -15,8 +15,8 @@
 #define LIST_MAX (256u << 20) /* bytes */
 
 /*
- * Appends squeue's lines for `filter` to `list`. They pass through a file because subprocess.h keeps only
- * the end of the output, and a job that is missing here would lose its slice.
+ * Appends squeue's lines for `filter` to `list`. They pass through a file because subprocess.h
+ * keeps only the end of the output, and a job that is missing here would lose its slice.
  */
 static int list_jobs(const char *filter, struct text *list, struct err *e)
 {

@@ -37,7 +37,9 @@ static void add_task(struct task_groups *g, uint64_t id, uint32_t index, enum jo
     }
 }
 
-/* `v` is one task, or several pending ones. Returns false if their indices are too long to parse. */
+/*
+ * `v` is one task, or several pending ones. Returns false if their indices are too long to parse.
+ */
 static bool record_state(const struct job_array *all, const struct job_view *v,
                          enum job_state *states)
 {
@@ -54,8 +56,8 @@ static bool record_state(const struct job_array *all, const struct job_view *v,
 }
 
 /*
- * Records the tasks that are in one of the `wanted` states (as in job_filter). divvyd lists only the
- * newest ended jobs: *listed_from is raised to the job ID from which no such task was omitted.
+ * Records the tasks that are in one of the `wanted` states (as in job_filter). divvyd lists only
+ * the newest ended jobs: *listed_from is raised to the job ID from which no such task was omitted.
  */
 static int list_tasks(struct client *c, const struct job_view *first, const struct job_array *all,
                       uint32_t wanted, enum job_state *states, uint64_t *listed_from, struct err *e)
