@@ -10,7 +10,7 @@ unit_tests = [
   ['core/health', [health_dep, proto_dep], ['evaluate', 'xid']],
   ['core/job', proto_dep, ['charge', 'dependency', 'estimate_accuracy', 'job', 'job_array',
     'job_fields', 'job_json', 'limits', 'qos', 'warn_signal']],
-  ['core/messages', messages_dep, ['health', 'reason']],
+  ['core/messages', messages_dep, ['health', 'reason', 'reword']],
   ['core/metrics', metrics_dep, ['daemon_metrics', 'dcgm', 'prometheus']],
   ['core/plan', [config_dep, messages_dep], ['availability', 'earliest_start', 'gpu_types',
     'layout', 'multi_request', 'occupancy', 'place', 'plan', 'topology']],

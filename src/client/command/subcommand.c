@@ -11,6 +11,7 @@
 #include "slurm/options/sbatch.h"
 #include "client/render/table.h"
 #include "base/parse/suggest.h"
+#include "core/messages/reword.h"
 
 const char *subcommand_message_prefix = "divvy";
 
@@ -49,7 +50,8 @@ static int failure_status(int code)
 
 int subcommand_fail(const struct session *s, const struct err *e)
 {
-    print_error(e->text);
+    auto_free char *standard = isatty(STDERR_FILENO) == 1 ? reword(e->text) : NULL;
+    print_error(standard ? standard : e->text);
     return s->own_failure ? s->own_failure : failure_status(e->code);
 }
 

@@ -175,24 +175,24 @@ void queue_table_add(struct queue_table *q, const struct job_view *v, int64_t no
     table_cell(t, where.buf);
 }
 
-static void add_columns(struct table *t)
+static void add_columns(struct table *t, bool tty)
 {
     table_column(t, "ID", 0);
     table_column(t, "USER", TABLE_TRUNCATE);
     table_column(t, "ACCOUNT", TABLE_TRUNCATE);
     table_column(t, "NAME", TABLE_TRUNCATE | TABLE_ELIDE_COMMON);
-    table_column(t, "ASKS", TABLE_TRUNCATE_LAST);
+    table_column(t, tty ? "REQUEST" : "ASKS", TABLE_TRUNCATE_LAST);
     table_column(t, "STATE", 0);
     table_column(t, "SINCE", 0);
     table_column(t, "WHERE / WHY", TABLE_BELOW);
 }
 
-void queue_table_init(struct queue_table *q)
+void queue_table_init(struct queue_table *q, const struct screen *s)
 {
     for (size_t i = 0; i < SECTIONS; i++) {
         q->parts[i] = (struct table)TABLE_INIT;
         q->parts[i].untitled = i > 0;
-        add_columns(&q->parts[i]);
+        add_columns(&q->parts[i], s->tty);
     }
 }
 

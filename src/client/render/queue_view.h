@@ -15,7 +15,7 @@ struct queue_table {
     struct table parts[3];
 };
 
-void queue_table_init(struct queue_table *q);
+void queue_table_init(struct queue_table *q, const struct screen *s);
 void queue_table_done(struct queue_table *q);
 /* If the job's argv is known, its arguments follow its name. */
 void queue_table_add(struct queue_table *q, const struct job_view *v, int64_t now_wall_us);

@@ -5,6 +5,7 @@
 
 #include "base/cleanup.h"
 #include "core/messages/reason.h"
+#include "core/messages/reword.h"
 
 static enum wording wording = WORDING_RELEASED;
 
@@ -60,6 +61,8 @@ void client_format_job_reason(struct job_view *v)
     v->wording = wording;
     if (v->reason)
         v->local_text = format_facts(json_object_get(v->json, "reason_facts"), clock_now());
+    if (v->reason && !v->local_text && wording == WORDING_STANDARD)
+        v->local_text = reword(v->reason);
     if (v->local_text)
         v->reason = v->local_text;
 }

@@ -19,7 +19,6 @@
 #include "client/submit/command_check.h"
 #include "slurm/options/sbatch.h"
 #include "config/script_directives.h"
-#include "core/messages/reason.h"
 
 #define SCRIPT_MAX (256u * 1024u) /* sent as one JSON string in a request of at most 1 MiB */
 
@@ -474,24 +473,12 @@ int submission_spec(const struct session *session, struct submission *s, bool ma
     return STATUS_OK;
 }
 
-/* Prints divvyd's error, in the standard wording if standard error is a terminal. */
-static int report_refusal(const struct session *session, const struct err *e)
-{
-    AUTO(text) struct text t = TEXT_INIT;
-    struct err shown = ERR_INIT;
-    if (isatty(STDERR_FILENO) != 1)
-        return subcommand_fail(session, e);
-    format_quoted_profiles(&t, e->text, WORDING_STANDARD);
-    (void)err_set(&shown, e->code, "%s", t.buf); /* returns e->code */
-    return subcommand_fail(session, &shown);
-}
-
 int submission_send(const struct session *session, struct client *c, const struct job_spec *spec,
                     struct client_submitted *ret)
 {
     struct err e = ERR_INIT;
     if (client_submit(c, spec, ret, &e) < 0)
-        return report_refusal(session, &e);
+        return subcommand_fail(session, &e);
     if (ret->note)
         subcommand_note("%s", ret->note);
     return STATUS_OK;

@@ -3,10 +3,10 @@
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <string.h>
 
 #include "core/messages/timestamp.h"
 #include "core/messages/formatter.h"
+#include "core/messages/reword.h"
 
 struct job_label formatter_job_label(const struct reason_clause *c, uint64_t id)
 {
@@ -47,21 +47,10 @@ void formatter_add_gpu(struct reason_formatter *s, const struct reason_clause *c
 
 /* ---- main clauses ---- */
 
-void format_quoted_profiles(struct text *t, const char *message, enum wording w)
-{
-    static const char released[] = " cannot be cut (no MIG)";
-    for (const char *at; w == WORDING_STANDARD && (at = strstr(message, released));) {
-        text_addn(t, message, (size_t)(at - message));
-        text_add(t, " does not support MIG");
-        message = at + strlen(released);
-    }
-    text_add(t, message);
-}
-
 static void say_verbatim(struct reason_formatter *s, const struct reason_clause *c)
 {
     text_add(s->t, c > s->reason->clauses ? "; " : "");
-    format_quoted_profiles(s->t, c->text, s->wording);
+    reword_add(s->t, c->text, s->wording);
 }
 
 static void say_waits(struct reason_formatter *s, const struct reason_clause *c)

@@ -30,7 +30,5 @@ void format_wait_reason(struct text *t, uint64_t id, const struct reason *r, enu
 void format_wait_predicate(struct text *t, const char *reason, enum wording w);
 /* "2 whole GPUs (a100)". The released wording is that of request_add_text. */
 void format_request(struct text *t, const struct request *r, enum wording w);
-/* Appends a message that may quote gpu_model_profiles_text, which has only the released wording. */
-void format_quoted_profiles(struct text *t, const char *message, enum wording w);
 
 #endif

@@ -16,6 +16,7 @@
 #include "daemon/jobs/jobs.h"
 #include "core/sharing/attribution.h"
 #include "core/messages/reason.h"
+#include "core/messages/reword.h"
 
 /* A job that is idle in every attempt is not requeued forever. */
 #define REQUEUES_MAX 3
@@ -221,7 +222,8 @@ static void warn(struct job *j, int64_t now_us)
     auto_free char *why = idle_warning_text(j, now_us);
     warn_in_output(j, now_us);
     job_notify(j, NOTIFICATION_IDLE, why);
-    log_line(LOG_NOTE, "job %" PRIu64 " of %s is %s", j->id, j->user, why);
+    auto_free char *logged = reword(why ? why : "idle");
+    log_line(LOG_NOTE, "job %" PRIu64 " of %s is %s", j->id, j->user, logged);
     if (only_warns(j) && j->daemon->config.idle.then != IDLE_WARN)
         log_line(LOG_WARN,
                  "job %" PRIu64 " will not be stopped: its slice reports no activity. To stop such "

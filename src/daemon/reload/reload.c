@@ -10,6 +10,7 @@
 #include "daemon/api/api.h"
 #include "base/secure_path.h"
 #include "base/parse/text_file.h"
+#include "core/messages/reword.h"
 #include "daemon/attempts/attempts.h"
 #include "daemon/daemon.h"
 #include "daemon/unmanaged/unmanaged.h"
@@ -62,9 +63,12 @@ static int paths_secure(const struct paths *p, struct err *e)
                                    .refused = geteuid() == 0 ? 022 : 002,
                                    .top = whole ? NULL : p->root };
     for (size_t i = 0; i < sizeof kept / sizeof *kept; i++) {
-        int r = secure_path_check(&s, kept[i], e);
-        if (r < 0 && r != -ENOENT)
-            return r;
+        struct err found = ERR_INIT;
+        int r = secure_path_check(&s, kept[i], &found);
+        if (r < 0 && r != -ENOENT) {
+            auto_free char *why = reword(found.text);
+            return err_set(e, r, "%s", why);
+        }
     }
     return 0;
 }

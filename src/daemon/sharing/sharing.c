@@ -12,6 +12,7 @@
 #include "daemon/jobs/jobs.h"
 #include "daemon/sharing/state.h"
 #include "core/messages/reason.h"
+#include "core/messages/reword.h"
 
 #define CHECK_US CLOCK_SECOND
 /* Timer tolerance. Snapshots taken for other reasons between two checks are skipped. */
@@ -136,7 +137,8 @@ static void warn_in_output(const struct job *j, const struct sharing_job *s, int
 static void warn_job(struct job *j, struct sharing_job *s, int64_t now_us)
 {
     auto_free char *why = overuse_text(s, now_us);
-    log_line(LOG_NOTE, "job %" PRIu64 " of %s: %s", j->id, j->user, why);
+    auto_free char *logged = reword(why);
+    log_line(LOG_NOTE, "job %" PRIu64 " of %s: %s", j->id, j->user, logged);
     api_job_changed(j->daemon->api, j->id);
     if (s->noted)
         return;

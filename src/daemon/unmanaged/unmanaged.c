@@ -20,6 +20,7 @@
 #include "daemon/unmanaged/state.h"
 #include "host/driver/gpu_openers.h"
 #include "core/gpu/sharing.h"
+#include "core/messages/reword.h"
 #include "core/sharing/attribution.h"
 
 #define SAVE_US CLOCK_MINUTE
@@ -306,9 +307,10 @@ static void report(struct daemon *d, const struct tracked_process *v, const char
 {
     AUTO(text) struct text where = TEXT_INIT;
     const char *user = v->uid == (uid_t)-1 ? NULL : user_name(d, v->uid);
+    auto_free char *logged = reword(why);
     allocation_add_text(&where, &v->part);
     log_line(LOG_NOTE, "%s: pid %d %s%s%s%s %s", where.buf, (int)v->pid, v->name, user ? " (" : "",
-             user ? user : "", user ? ")" : "", why);
+             user ? user : "", user ? ")" : "", logged);
     struct unmanaged_notification notification = { .state = state,
                                                    .address = where.buf,
                                                    .user = user,

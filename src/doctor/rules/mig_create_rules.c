@@ -8,6 +8,7 @@
 #include "doctor/mig_fit.h"
 #include "doctor/smi_parse.h"
 #include "core/gpu/gpu_address.h"
+#include "core/messages/reword.h"
 
 #define GPUS_MAX 64u
 
@@ -182,7 +183,8 @@ static void other_gpu_model(const struct facts *f, const struct command_context 
     size_t i = 0;
     while (c.wants[i].profile)
         i++;
-    auto_free char *there = gpu_model_profiles_text(&c.gpu->gpu_model);
+    auto_free char *profiles = gpu_model_profiles_text(&c.gpu->gpu_model);
+    auto_free char *there = reword(profiles);
     struct finding *x = finding_add(ret, "there is no %s on this GPU", c.words[i]);
     finding_why(x, "Profile names depend on the GPU's memory size. %s.", there);
     add_intended(&c, &meant);

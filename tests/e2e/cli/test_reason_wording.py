@@ -52,7 +52,8 @@ def test_a_health_reason_is_reworded_only_on_a_terminal(divvy):
 def test_headings_are_reworded_only_on_a_terminal(divvy):
     divvy.wait(divvy.submit("--gpus", "1", "--output", "/dev/null", "--", "true"))
     for command, released, standard in (("pool", "CARD", "MODEL"), ("history", "CARD-H", "GPU-H"),
-                                        ("shares", "CARD-H", "GPU-H"), ("status", "\ncards ", "\nGPUs ")):
+                                        ("shares", "CARD-H", "GPU-H"), ("status", "\ncards ", "\nGPUs "),
+                                        ("history", "ASKS", "REQUEST")):
         assert released in divvy.run(command).stdout
         screen = on_terminal(divvy, command)
         assert standard in screen and released not in screen, screen
@@ -65,3 +66,13 @@ def test_a_gpu_without_mig_is_reworded_only_on_a_terminal(box):
     args = "submit", "--slice", "1g.10gb", "--", "true"
     assert "cannot be cut (no MIG)" in box.divvy.run(*args, check=False).stderr
     assert "GeForce RTX 4090 does not support MIG" in on_terminal(box.divvy, *args)
+
+
+def test_layout_check_is_reworded_only_on_a_terminal(divvy, tmp_path):
+    layout = tmp_path / "layout.yaml"
+    layout.write_text("cards:\n  - card: all\n    slices: [1g.999gb]\n")
+    released = "no board that is known here has such slices"
+    assert released in divvy.run("layout", "check", layout, check=False).stdout
+    assert released in on_terminal(divvy, "layout", "check", "--json", layout)
+    screen = on_terminal(divvy, "layout", "check", layout)
+    assert "no known GPU model has such slices" in screen and "board" not in screen, screen

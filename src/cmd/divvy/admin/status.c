@@ -6,6 +6,7 @@
 #include "cmd/divvy/admin/maintenance.h"
 #include "client/render/table.h"
 #include "client/command/subcommand.h"
+#include "core/messages/reword.h"
 
 static const char doc[] = "Show a summary of the daemon, the driver, the GPUs and the "
                           "queue.\vAfter starting divvyd: divvy status --wait 10s";
@@ -43,12 +44,14 @@ static void row_daemon(struct table *t, const struct daemon_view *v)
     row(t, "root", words.buf);
 }
 
-static void row_driver(struct table *t, const struct daemon_view *v)
+static void row_driver(struct table *t, const struct daemon_view *v, bool tty)
 {
     AUTO(text) struct text words = TEXT_INIT;
     text_add(&words, v->driver_version ? v->driver_version : "n/a");
-    if (v->driver_problem)
-        text_addf(&words, ": %s", v->driver_problem);
+    if (v->driver_problem) {
+        text_add(&words, ": ");
+        reword_add(&words, v->driver_problem, tty ? WORDING_STANDARD : WORDING_RELEASED);
+    }
     row(t, "driver", words.buf);
     if (v->driver_problem)
         table_set_colour(t, COLOUR_BAD);
@@ -62,12 +65,13 @@ static void row_directory(struct table *t, const struct daemon_view *v)
     table_set_colour(t, COLOUR_BAD);
 }
 
-static void row_isolation(struct table *t, const struct daemon_view *v)
+static void row_isolation(struct table *t, const struct daemon_view *v, bool tty)
 {
     AUTO(text) struct text words = TEXT_INIT;
     text_add(&words, v->isolation ? v->isolation : "n/a");
     if (v->isolation_why && v->private_root) /* expected; --json has the cause */
-        text_add(&words, " (private Divvy: jobs can open every GPU that you can)");
+        text_addf(&words, " (private %s: jobs can open every GPU that you can)",
+                  tty ? "instance" : "Divvy");
     else if (v->isolation_why)
         text_addf(&words, ": %s", v->isolation_why);
     row(t, "isolation", words.buf);
@@ -202,9 +206,9 @@ int subcommand_status(struct session *s, int argc, char **argv)
     table_column(&t, "", 0);
     table_column(&t, "", TABLE_WRAP);
     row_daemon(&t, &v);
-    row_driver(&t, &v);
+    row_driver(&t, &v, s->screen.tty);
     row_directory(&t, &v);
-    row_isolation(&t, &v);
+    row_isolation(&t, &v, s->screen.tty);
     row_gpus(&t, &v, s->screen.tty);
     row_jobs(&t, &v);
     row_machine(&t, &v);

@@ -6,6 +6,7 @@
 #include "config/gpu_model_file.h"
 #include "host/driver/driver.h"
 #include "core/gpu/gpu_address.h"
+#include "core/messages/reword.h"
 
 /* An old driver does not report the MIG geometry; take it from the matching GPU model file. */
 static bool gpu_model_by_name(const char *name, uint32_t pci_device_id, struct gpu_model *ret,
@@ -40,8 +41,9 @@ static void report_driver_problem(struct client *c)
     struct daemon_view v = { .version = NULL };
     if (client_daemon_status(c, &v, NULL) < 0)
         return;
-    if (v.driver_problem)
-        subcommand_note("divvyd cannot reach the NVIDIA driver: %s", v.driver_problem);
+    auto_free char *problem = v.driver_problem ? reword(v.driver_problem) : NULL;
+    if (problem)
+        subcommand_note("divvyd cannot reach the NVIDIA driver: %s", problem);
     daemon_view_done(&v);
 }
 

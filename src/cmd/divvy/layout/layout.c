@@ -12,6 +12,7 @@
 #include "config/gpu_model_file.h"
 #include "core/gpu/gpu_address.h"
 #include "core/messages/reason.h"
+#include "core/messages/reword.h"
 
 static const char doc[] =
     "Partition GPUs as described in a layout file; see layout(5).\v  check FILE    check that the "
@@ -403,7 +404,7 @@ static bool has_profiles(const struct layout_rule *w, const struct gpu_model *b)
     return all;
 }
 
-static void try_gpu_model(const struct layout_rule *w, const struct inventory_gpu *c,
+static void try_gpu_model(const struct layout_rule *w, const struct inventory_gpu *c, bool tty,
                           struct rule_result *ret)
 {
     AUTO(layout_change) struct layout_change ch = LAYOUT_CHANGE_INIT;
@@ -417,7 +418,11 @@ static void try_gpu_model(const struct layout_rule *w, const struct inventory_gp
         text_addf(&ret->fits, "%s%s", ret->fits.len ? ", " : "", c->gpu.gpu_model.key);
     else if (ch.verdict < ret->best || !ret->miss.len) {
         text_clear(&ret->miss);
-        text_addf(&ret->miss, "%s: %s", c->gpu.gpu_model.key, ch.why);
+        text_addf(&ret->miss, "%s: ", c->gpu.gpu_model.key);
+        if (tty && ch.refusal.count)
+            format_reason_as(&ret->miss, &ch.refusal, WORDING_STANDARD, clock_now());
+        else
+            text_add(&ret->miss, ch.why);
     }
     if (ch.verdict < ret->best)
         ret->best = ch.verdict;
@@ -438,11 +443,12 @@ static int add_all_gpu_models(struct inventory *inv, struct err *e)
 }
 
 static enum layout_verdict check_rule(const struct layout *l, const struct layout_rule *w,
-                                      const struct inventory *known, struct table *t, json_t *list)
+                                      const struct inventory *known, bool tty, struct table *t,
+                                      json_t *list)
 {
     struct rule_result all = { TEXT_INIT, TEXT_INIT, LAYOUT_INVALID, 0 };
     for (size_t i = 0; i < known->gpu_count; i++)
-        try_gpu_model(w, &known->gpus[i], &all);
+        try_gpu_model(w, &known->gpus[i], tty, &all);
     if (all.best == LAYOUT_INVALID && all.tried > 1) {
         text_clear(&all.miss);
         text_add(&all.miss, "no board that is known here has such slices");
@@ -452,9 +458,10 @@ static enum layout_verdict check_rule(const struct layout *l, const struct layou
                                        : "no board of that name or id is known";
     table_cell(t, l->label ? l->label : l->file);
     table_cellf(t, "line %u", w->line);
-    table_cell(t, all.fits.len ? "fits" : "fits no board");
+    table_cell(t, all.fits.len ? "fits" : tty ? "fits no GPU" : "fits no board");
     table_set_colour(t, all.fits.len ? COLOUR_GOOD : COLOUR_BAD);
-    table_cell(t, words);
+    auto_free char *standard = tty ? reword(words) : NULL;
+    table_cell(t, standard ? standard : words);
     json_t *j = json_object();
     json_put_text(j, "label", l->label);
     json_put_u64(j, "line", w->line);
@@ -476,6 +483,7 @@ static int check_all_gpu_models(const struct layout_work *w, const struct sessio
     auto_json json_t *j = json_object();
     json_t *list = json_array();
     enum layout_verdict worst = LAYOUT_AS_WANTED;
+    bool tty = s->screen.tty && !s->json;
     json_put(j, "wishes", list);
     if (add_all_gpu_models(&known, &e) < 0)
         return subcommand_fail(s, &e);
@@ -488,7 +496,7 @@ static int check_all_gpu_models(const struct layout_work *w, const struct sessio
             const struct layout *l = &w->list.layouts[i];
             if (call->label && !text_same(l->label, call->label))
                 continue;
-            enum layout_verdict v = check_rule(l, &l->rules[k], &known, &table, list);
+            enum layout_verdict v = check_rule(l, &l->rules[k], &known, tty, &table, list);
             worst = v > worst ? v : worst;
         }
     table_draw(&table, &s->screen, &t);

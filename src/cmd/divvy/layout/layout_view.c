@@ -7,6 +7,7 @@
 #include "cmd/divvy/layout/layout.h"
 #include "client/render/table.h"
 #include "core/messages/reason.h"
+#include "core/messages/reword.h"
 #include "core/proto/gpu_json.h"
 
 const char *layout_user_name(uid_t uid, void *arg)
@@ -96,7 +97,7 @@ static void draw_refusal(struct drawing *d, const struct layout_change *ch)
     if (d->screen->tty && ch->refusal.count && ch->verdict != LAYOUT_NEEDS_REBOOT)
         format_reason_as(&t, &ch->refusal, WORDING_STANDARD, clock_now());
     else
-        text_add(&t, ch->why);
+        reword_add(&t, ch->why, d->screen->tty ? WORDING_STANDARD : WORDING_RELEASED);
     if (ch->nearest[0])
         text_addf(&t, ". What fits: %s", ch->nearest);
     bool passes = ch->verdict == LAYOUT_BUSY || ch->verdict == LAYOUT_NEEDS_REBOOT;

@@ -155,7 +155,7 @@ static void add_columns(struct table *t, bool tty)
                     { "USER", TABLE_TRUNCATE },
                     { "ACCOUNT", TABLE_TRUNCATE },
                     { "NAME", TABLE_TRUNCATE },
-                    { "ASKS", TABLE_TRUNCATE_LAST },
+                    { tty ? "REQUEST" : "ASKS", TABLE_TRUNCATE_LAST },
                     { "STATE", 0 },
                     { "ENDED", 0 },
                     { "RAN", TABLE_RIGHT },

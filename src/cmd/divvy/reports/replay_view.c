@@ -64,8 +64,10 @@ static void add_accounts(const struct replay_variant *v, const struct screen *s,
 static void add_policies(const struct replay_variant *v, size_t count, const struct screen *s,
                          struct replay_view_options tells, bool lost, struct text *ret)
 {
-    static const char *const titles[] = { "WAIT", "P95",  "DONE", "SLOW", "WORST",
-                                          "JAIN", "COMP", "MEM",  "CUTS", "PREEMPT" };
+    const char *const titles[] = { "WAIT",   "P95",   "DONE",
+                                   "SLOW",   "WORST", "JAIN",
+                                   "COMP",   "MEM",   s->tty ? "RECONF" : "CUTS",
+                                   "PREEMPT" };
     AUTO(table) struct table t = TABLE_INIT;
     table_column(&t, "POLICY", TABLE_TRUNCATE);
     for (size_t i = 0; i < sizeof titles / sizeof *titles; i++)

@@ -9,6 +9,7 @@
 #include "cmd/divvy/verify/verify_record.h"
 #include "cmd/divvy/verify/verify_maintenance.h"
 #include "cmd/divvy/verify/verify_run.h"
+#include "core/messages/reword.h"
 
 #define RETRY_S 2
 
@@ -111,7 +112,7 @@ static int show(const struct session *s, const struct verify_finding *all)
     AUTO(text) struct text out = TEXT_INIT;
     if (s->json)
         return show_json(all);
-    table_column(&t, "PROMISE", 0);
+    table_column(&t, s->screen.tty ? "CHECK" : "PROMISE", 0);
     table_column(&t, "A JOB ON A GPU", 0);
     table_column(&t, "PAGE", 0);
     table_column(&t, "RESULT", 0);
@@ -121,6 +122,7 @@ static int show(const struct session *s, const struct verify_finding *all)
         enum verify_result r = all[i].result;
         AUTO(text) struct text seen = TEXT_INIT;
         verify_finding_add_text(&seen, &all[i]);
+        auto_free char *standard = s->screen.tty && seen.len ? reword(seen.buf) : NULL;
         table_cell(&t, w->id);
         table_cell(&t, w->guarantee);
         table_cell(&t, strrchr(w->page, '/') + 1);
@@ -128,7 +130,7 @@ static int show(const struct session *s, const struct verify_finding *all)
         table_set_colour(&t, r == VERIFY_PROVED   ? COLOUR_GOOD
                              : r == VERIFY_BROKEN ? COLOUR_BAD
                                                   : COLOUR_WAIT);
-        table_cell(&t, seen.buf);
+        table_cell(&t, standard ? standard : seen.buf);
     }
     table_draw(&t, &s->screen, &out);
     return subcommand_print(&out);

@@ -59,7 +59,7 @@ static struct job_view running(uint64_t id, const char *user, const char *name,
 static void draw(const struct job_view *jobs, size_t n, const struct screen *s, struct text *ret)
 {
     AUTO(queue_table) struct queue_table table;
-    queue_table_init(&table);
+    queue_table_init(&table, s);
     for (size_t i = 0; i < n; i++)
         queue_table_add(&table, &jobs[i], NOW_US);
     queue_table_draw(&table, s, ret);
@@ -139,7 +139,7 @@ static void test_the_queue(void **state)
     struct job_view jobs[3];
     make_three(jobs, &p);
     expect(jobs, 3, &terminal,
-           "ID  USER   ACCOUNT  NAME   ASKS           STATE    SINCE  WHERE / WHY\n"
+           "ID  USER   ACCOUNT  NAME   REQUEST        STATE    SINCE  WHERE / WHY\n"
            "41  alice  nlp      serve  2g.20gb        running  2h13m  gpu0/2g.20gb@0\n"
            "62  erin   nlp      big    2 whole cards  waiting  25m\n"
            "    starts about 14:40: gpu1 frees then; gpu0 is draining for it\n"
@@ -158,7 +158,7 @@ static void test_sweep_jobs_show_their_arguments(void **state)
     jobs[0].argv = first;
     jobs[1].argv = jobs[2].argv = second;
     expect(jobs, 3, &terminal,
-           "ID  USER  ACCOUNT  NAME               ASKS     STATE    SINCE  WHERE / WHY\n"
+           "ID  USER  ACCOUNT  NAME               REQUEST  STATE    SINCE  WHERE / WHY\n"
            "1   anna  nlp      train.py --lr=0.1  2g.20gb  running  2h13m  gpu0/2g.20gb@0\n"
            "2   anna  nlp      train.py --lr=0.2  no GPU   waiting  25m\n"
            "3   anna  nlp      mine               no GPU   waiting  25m\n");
@@ -181,14 +181,14 @@ static void test_truncated_sweep_names_stay_distinct(void **state)
     }
     jobs[3] = waiting(4, "anna", "a-name-that-is-as-long-as-this-and-has-no-arguments");
     expect(jobs, 4, &terminal,
-           "ID  USER  ACCOUNT  NAME                 ASKS    STATE    SINCE  WHERE / WHY\n"
-           "1   anna  nlp      train.py…1 --wide    no GPU  waiting  25m\n"
+           "ID  USER  ACCOUNT  NAME                REQUEST  STATE    SINCE  WHERE / WHY\n"
+           "1   anna  nlp      train.py…1 --wide   no GPU   waiting  25m\n"
            "    gpu0 has no time limit (#7 bert), and gpu1 is reserved for #8 of carol\n"
-           "2   anna  nlp      train.py…2 --wide    no GPU  waiting  25m\n"
+           "2   anna  nlp      train.py…2 --wide   no GPU   waiting  25m\n"
            "    gpu0 has no time limit (#7 bert), and gpu1 is reserved for #8 of carol\n"
-           "3   anna  nlp      train.py…0.03 --se…  no GPU  waiting  25m\n"
+           "3   anna  nlp      train.py…0.03 --s…  no GPU   waiting  25m\n"
            "    gpu0 has no time limit (#7 bert), and gpu1 is reserved for #8 of carol\n"
-           "4   anna  nlp      a-name-that-is-as-…  no GPU  waiting  25m\n");
+           "4   anna  nlp      a-name-that-is-as…  no GPU   waiting  25m\n");
 }
 
 static void test_one_line_a_job_for_scripts(void **state)
