@@ -21,7 +21,7 @@
 
 #include "base/cleanup.h"
 #include "base/err.h"
-#include "core/proto/config_warning.h"
+#include "base/parse/config_warning.h"
 
 #define YAML_BYTES_MAX (1024u * 1024u)
 #define YAML_DEPTH_MAX 32u

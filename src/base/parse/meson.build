@@ -1,4 +1,5 @@
 parse = static_library('parse',
+  'config_warning.c',
   'json_fields.c',
   'shell_quote.c',
   'string_table.c',

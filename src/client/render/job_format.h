@@ -11,7 +11,7 @@
 #define DIVVY_CLIENT_RENDER_JOB_FORMAT_H
 
 #include "base/text.h"
-#include "core/proto/api_views.h"
+#include "core/job/api_views.h"
 
 /* Appends why the job has not started. */
 void job_format_pending(struct text *t, const struct job_view *v);

@@ -5,7 +5,7 @@
 #define DIVVY_CLIENT_RENDER_QUEUE_SUMMARY_H
 
 #include "client/render/screen.h"
-#include "core/proto/api_views.h"
+#include "core/job/api_views.h"
 
 struct queue_summary_row {
     char *key;

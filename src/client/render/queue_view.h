@@ -5,7 +5,7 @@
 #define DIVVY_CLIENT_RENDER_QUEUE_VIEW_H
 
 #include "client/render/table.h"
-#include "core/proto/api_views.h"
+#include "core/job/api_views.h"
 
 /*
  * A job table that is filled page by page and stores only the text of each row. It lists running

@@ -34,7 +34,7 @@
 #include "core/proto/job_signal.h"
 #include "core/proto/usage_ledger.h"
 #include "core/proto/fairshare_report.h"
-#include "core/proto/api_views.h"
+#include "core/job/api_views.h"
 
 #define CLIENT_TIMEOUT_S 30
 #define CLIENT_RESPONSE_MAX (256u * 1024u * 1024u) /* bytes */

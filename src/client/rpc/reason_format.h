@@ -8,7 +8,7 @@
 #ifndef DIVVY_CLIENT_RPC_REASON_FORMAT_H
 #define DIVVY_CLIENT_RPC_REASON_FORMAT_H
 
-#include "core/proto/api_views.h"
+#include "core/job/api_views.h"
 
 /*
  * Selects the wording (core/messages/reason.h) for this process. The default is the released one.

@@ -11,7 +11,7 @@
 #include "core/job/job_array.h"
 #include "core/gpu/gpu_model_match.h"
 #include "core/job/dependency.h"
-#include "core/proto/api_views.h"
+#include "core/job/api_views.h"
 
 enum type { TEXT, CHARS, U32, U64, I64, FLAG };
 

@@ -1,4 +1,5 @@
 job = static_library('job',
+  'api_views.c',
   'charge.c',
   'container.c',
   'dependency.c',

@@ -18,7 +18,7 @@
 #include "core/metrics/dcgm_counters.h"
 #include "core/metrics/daemon_metrics.h"
 #include "core/gpu/inventory.h"
-#include "core/proto/config_warning.h"
+#include "base/parse/config_warning.h"
 
 /* Returns the last XID of the slice with this generation (0: the whole GPU), or 0 if none. */
 typedef uint64_t (*dcgm_xid_fn)(void *arg, const char *uuid, uint64_t generation);

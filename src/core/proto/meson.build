@@ -1,6 +1,4 @@
 proto = static_library('proto',
-  'api_views.c',
-  'config_warning.c',
   'doctor_finding.c',
   'fairshare_report.c',
   'gpu_json.c',

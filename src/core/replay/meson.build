@@ -9,4 +9,4 @@ replay = static_library('replay',
   dependencies: jansson_dep,
   kwargs: module)
 replay_dep = declare_dependency(link_with: replay,
-  dependencies: [proto_dep, sched_dep])
+  dependencies: [sched_dep])

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "core/proto/api_views.h"
+#include "core/job/api_views.h"
 #include "core/replay/trace.h"
 
 static int add_job(json_t *j, struct trace *t, struct err *e)

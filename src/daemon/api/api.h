@@ -46,7 +46,7 @@
 #include "core/proto/maintenance_request.h"
 #include "core/proto/usage_ledger.h"
 #include "core/proto/fairshare_report.h"
-#include "core/proto/api_views.h"
+#include "core/job/api_views.h"
 
 #define API_BODY_MAX (1024u * 1024u)        /* four times the size of arguments and environment */
 #define API_WAIT_MAX_US (60 * CLOCK_SECOND) /* per long poll; clients then retry */

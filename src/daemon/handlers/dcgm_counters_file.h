@@ -8,7 +8,7 @@
 #define DIVVY_DAEMON_HANDLERS_DCGM_COUNTERS_FILE_H
 
 #include "core/metrics/dcgm_counters.h"
-#include "core/proto/config_warning.h"
+#include "base/parse/config_warning.h"
 
 /* `ret` is unchanged on failure, and if `path` is NULL. */
 int counters_file_read(const char *path, struct dcgm_counters *ret, struct err *e);

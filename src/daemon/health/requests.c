@@ -7,7 +7,7 @@
 #include "daemon/health/state.h"
 #include "daemon/users/users.h"
 #include "core/proto/health_request.h"
-#include "core/proto/config_warning.h"
+#include "base/parse/config_warning.h"
 #include "core/messages/health.h"
 
 #define EVENTS_SHOWN 50u /* per GPU */

@@ -16,7 +16,7 @@
 #ifndef DIVVY_DAEMON_RECONFIG_MODE_SERVICES_H
 #define DIVVY_DAEMON_RECONFIG_MODE_SERVICES_H
 
-#include "core/proto/config_warning.h"
+#include "base/parse/config_warning.h"
 
 struct daemon;
 

@@ -14,7 +14,7 @@
 #define DIVVY_DAEMON_RELOAD_RELOAD_H
 
 #include "base/err.h"
-#include "core/proto/config_warning.h"
+#include "base/parse/config_warning.h"
 
 struct daemon;
 

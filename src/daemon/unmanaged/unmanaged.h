@@ -22,7 +22,7 @@
 
 #include "core/proto/usage_ledger.h"
 #include "core/gpu/allocation.h"
-#include "core/proto/config_warning.h"
+#include "base/parse/config_warning.h"
 
 struct daemon;
 

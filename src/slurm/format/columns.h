@@ -13,7 +13,7 @@
 #define DIVVY_SLURM_FORMAT_COLUMNS_H
 
 #include "core/gpu/inventory.h"
-#include "core/proto/api_views.h"
+#include "core/job/api_views.h"
 #include "slurm/format/output_format.h"
 
 /* A row of squeue or sacct. All borrowed. */

@@ -13,7 +13,7 @@
 #ifndef DIVVY_SLURM_FORMAT_JOB_VALUES_H
 #define DIVVY_SLURM_FORMAT_JOB_VALUES_H
 
-#include "core/proto/api_views.h"
+#include "core/job/api_views.h"
 
 #define SLURM_PARTITION "queue"          /* the only partition: Divvy has one queue */
 #define SLURM_MIN_JOB_AGE_S 300          /* how long squeue and scontrol show a finished job */

@@ -7,7 +7,7 @@
 #ifndef DIVVY_SLURM_FORMAT_SORT_H
 #define DIVVY_SLURM_FORMAT_SORT_H
 
-#include "core/proto/api_views.h"
+#include "core/job/api_views.h"
 
 /* Ties are ordered by job ID. */
 void slurm_sort_jobs(struct job_view *list, size_t count, const char *words, int64_t now_wall_us);

@@ -3,7 +3,7 @@
 
 #include <errno.h>
 
-#include "core/proto/config_warning.h"
+#include "base/parse/config_warning.h"
 
 static const char doc[] =
     "Applies a changed divvy.yaml, as 'systemctl reload divvyd' does. Running jobs continue. If "

@@ -11,7 +11,7 @@
 #include <stdlib.h>
 
 #include "core/job/job_fields.h"
-#include "core/proto/api_views.h"
+#include "core/job/api_views.h"
 
 static void assert_json(json_t *take_json, const char *words)
 {

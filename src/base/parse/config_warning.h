@@ -8,8 +8,8 @@
  *     config_warnings_add(&r, "time_without_unit", "retention: 30 has no unit …");
  *     config_warnings_done(&r);
  */
-#ifndef DIVVY_CORE_PROTO_CONFIG_WARNING_H
-#define DIVVY_CORE_PROTO_CONFIG_WARNING_H
+#ifndef DIVVY_BASE_PARSE_CONFIG_WARNING_H
+#define DIVVY_BASE_PARSE_CONFIG_WARNING_H
 
 #include <jansson.h>
 #include <stddef.h>

@@ -1,4 +1,4 @@
-#include "core/proto/api_views.h"
+#include "core/job/api_views.h"
 
 #include <errno.h>
 #include <inttypes.h>

@@ -1,4 +1,4 @@
-/* core/proto/api_views.h: JSON round trips and visibility. */
+/* core/job/api_views.h: JSON round trips and visibility. */
 #include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -9,7 +9,7 @@
 
 #include "base/strv.h"
 #include "base/text.h"
-#include "core/proto/api_views.h"
+#include "core/job/api_views.h"
 
 static char *words[] = { (char *)"python3", (char *)"train.py", NULL };
 

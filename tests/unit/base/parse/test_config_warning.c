@@ -5,7 +5,7 @@
 #include <cmocka.h>
 
 #include "base/cleanup.h"
-#include "core/proto/config_warning.h"
+#include "base/parse/config_warning.h"
 
 static void warnings_are_listed_as_lines(void **state)
 {

@@ -10,14 +10,14 @@
  *     struct job_view v = { .id = 41, .user = "alice", .state = JOB_RUNNING, … };
  *     json_t *j = job_view_to_json(&v, JOB_VIEW_PRIVATE);
  */
-#ifndef DIVVY_CORE_PROTO_API_VIEWS_H
-#define DIVVY_CORE_PROTO_API_VIEWS_H
+#ifndef DIVVY_CORE_JOB_API_VIEWS_H
+#define DIVVY_CORE_JOB_API_VIEWS_H
 
 #include "base/parse/json_fields.h"
 #include "core/gpu/inventory.h"
 #include "core/job/estimate_accuracy.h"
 #include "core/job/reason.h"
-#include "core/proto/config_warning.h"
+#include "base/parse/config_warning.h"
 
 /* The limits that the kernel enforces. */
 enum job_enforced {

@@ -1,4 +1,4 @@
-#include "core/proto/config_warning.h"
+#include "base/parse/config_warning.h"
 
 #include <stdarg.h>
 #include <stdio.h>
