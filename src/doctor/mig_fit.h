@@ -31,7 +31,7 @@ struct mig_fit_result {
 };
 
 /* Checks at most MIG_FIT_MAX requests. With `empty`, the GPU's existing instances are ignored. */
-void mig_fit_check(const struct gpu *c, const struct mig_fit_request *wants, size_t count,
+void mig_fit_check(const struct gpu *c, const struct mig_fit_request *requests, size_t count,
                    bool empty, struct mig_fit_result *ret);
 
 /* Appends the profiles that still fit, each on its own: "1g.10gb, 2g.20gb", or "nothing". */

@@ -20,7 +20,8 @@ struct gpus_view_options {
     void *user_arg;
 };
 
-void gpus_draw(const struct inventory *inv, const struct gpus_view_options *look, struct text *ret);
+void gpus_draw(const struct inventory *inv, const struct gpus_view_options *options,
+               struct text *ret);
 
 /* Returns the current state: "whole", "slices" or "shared"; "n/a" for a lost GPU. */
 const char *gpus_sharing_text(const struct inventory_gpu *c);
@@ -29,6 +30,6 @@ const char *gpus_sharing_text(const struct inventory_gpu *c);
  * Appends a holder: "#41 alice serve 2h13m", "idle", "pid 8121 python3 (dave) is not a Divvy job".
  */
 void gpus_add_holder(struct text *t, const struct inventory *inv, const struct inventory_gpu *c,
-                     const struct holder *h, const struct gpus_view_options *look);
+                     const struct holder *h, const struct gpus_view_options *options);
 
 #endif

@@ -15,7 +15,7 @@ enum holder_detail {
 };
 
 void holder_format(struct text *t, const struct inventory *inv, const struct inventory_gpu *c,
-                   const struct holder *h, const struct gpus_view_options *look,
+                   const struct holder *h, const struct gpus_view_options *options,
                    enum holder_detail words);
 
 /*
@@ -24,6 +24,6 @@ void holder_format(struct text *t, const struct inventory *inv, const struct inv
  */
 bool holder_format_to_width(struct text *t, const struct inventory *inv,
                             const struct inventory_gpu *c, const struct holder *h,
-                            const struct gpus_view_options *look, size_t wide);
+                            const struct gpus_view_options *options, size_t wide);
 
 #endif

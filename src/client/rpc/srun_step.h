@@ -38,7 +38,7 @@ uint32_t step_next_id(const char *path);
  * Connects, requests the process and waits for the response. -EAGAIN: busy, retry later. -EPROTO:
  * refused. Both set the reason in `e`. Also -E2BIG and -EPIPE. Caller closes *ret_sock.
  */
-int step_start(const char *path, const struct step_request *ask, int *ret_sock, struct err *e);
+int step_start(const char *path, const struct step_request *request, int *ret_sock, struct err *e);
 
 /*
  * Call when `sock` is readable. 1: exited, see `ret`; 0: still running; -EPIPE: the job is ending.

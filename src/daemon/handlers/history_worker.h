@@ -41,7 +41,7 @@ json_t *history_request_integrity(void);
  * exits first.
  */
 typedef void (*history_worker_fn)(void *arg, json_t *reply, const struct err *e);
-void history_worker_send(struct daemon *d, json_t *take_question, history_worker_fn answer,
+void history_worker_send(struct daemon *d, json_t *take_request, history_worker_fn answer,
                          void *arg);
 
 /* At the end of a loop iteration: sends the next query. */

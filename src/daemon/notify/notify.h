@@ -75,7 +75,7 @@ struct notify_setup {
 struct notify *notify_new(const struct notify_setup *s);
 void notify_free(struct notify *n);
 
-void notify_job(struct notify *n, const struct job_notification *news);
+void notify_job(struct notify *n, const struct job_notification *notification);
 /* A slice got a new UUID when its layout was restored. */
 void notify_uuid_change(struct notify *n, const char *address, const char *was, const char *now);
 void notify_unmanaged(struct notify *n, const struct unmanaged_notification *s);

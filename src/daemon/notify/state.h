@@ -28,11 +28,11 @@ void hook_env_put_number(char ***env, const char *name, int64_t n);
  * Appends DIVVY_EVENT, _JOB_ID, _JOB_NAME, _STATE, _REASON (`why`, or else the exit's text),
  * _SLICES, and _EXIT_STATUS if the job has exited.
  */
-void hook_env_add_job(char ***env, const struct job_notification *news);
+void hook_env_add_job(char ***env, const struct job_notification *notification);
 
 /* ---- owner_hooks.c ---- */
 
 /* Queues the owner's hook if they requested one for this event. */
-void owner_hooks_add(struct notify *n, const struct job_notification *news);
+void owner_hooks_add(struct notify *n, const struct job_notification *notification);
 
 #endif
