@@ -16,7 +16,7 @@ enum holder_detail {
 
 void holder_format(struct text *t, const struct inventory *inv, const struct inventory_gpu *c,
                    const struct holder *h, const struct gpus_view_options *options,
-                   enum holder_detail words);
+                   enum holder_detail detail);
 
 /*
  * Appends the most detailed form that fits in `wide` columns, or nothing if none fits. Returns
