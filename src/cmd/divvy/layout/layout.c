@@ -407,12 +407,12 @@ static bool has_profiles(const struct layout_rule *w, const struct gpu_model *b)
 static void try_gpu_model(const struct layout_rule *w, const struct inventory_gpu *c, bool tty,
                           struct rule_result *ret)
 {
-    AUTO(layout_change) struct layout_change ch = LAYOUT_CHANGE_INIT;
     if (!may_apply_to(w, &c->gpu))
         return;
     ret->tried++;
     if (ret->miss.len && !has_profiles(w, &c->gpu.gpu_model))
         return; /* one such reason is enough: most models lack some profile */
+    AUTO(layout_change) struct layout_change ch = LAYOUT_CHANGE_INIT;
     plan_gpu(c, w, &ch);
     if (ch.verdict <= LAYOUT_TO_DO)
         text_addf(&ret->fits, "%s%s", ret->fits.len ? ", " : "", c->gpu.gpu_model.key);
