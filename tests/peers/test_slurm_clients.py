@@ -102,21 +102,25 @@ import os, time
 import torch
 import pytorch_lightning as pl
 
+def say(*words):  # one write, so that the lines of two ranks do not mix
+    os.write(1, (" ".join(map(str, words)) + chr(10)).encode())
+
 class Model(pl.LightningModule):
     def __init__(self):
         super().__init__()
         self.layer = torch.nn.Linear(2, 1)
-    def on_train_start(self): print("rank", self.global_rank, "from", self.global_step, flush=True)
+    def on_train_start(self): say("rank", self.global_rank, "from", self.global_step)
     def training_step(self, batch, _):
         time.sleep(0.25 if "SLURM_RESTART_COUNT" not in os.environ else 0)
-        if self.global_step == 2: print("rank", self.global_rank, "learns", flush=True)
+        if self.global_step == 2: say("rank", self.global_rank, "learns")
         return self.layer(batch).sum()
     def configure_optimizers(self): return torch.optim.SGD(self.parameters(), lr=0.01)
 
 trainer = pl.Trainer(accelerator="cpu", devices=2, strategy="ddp", max_steps=200, logger=False,
                      enable_progress_bar=False, enable_model_summary=False)
 trainer.fit(Model(), torch.utils.data.DataLoader(torch.randn(1000, 2)))
-print("rank", trainer.global_rank, "ended", trainer.global_step, flush=True)
+say("rank", trainer.global_rank, "ended", trainer.global_step)
+torch.distributed.destroy_process_group()  # gloo's threads can abort the interpreter at exit
 """)
     log = box.folder / "log"
     client("sbatch", "train.sh", needs="pytorch_lightning")
