@@ -1,4 +1,4 @@
-"""Links between pages resolve, and both READMEs list every page and show the same commands."""
+"""Links between pages resolve, and both READMEs list every page and show the same commands and figures."""
 import pathlib
 import re
 
@@ -9,6 +9,7 @@ from harness import SOURCE
 DOCS = sorted((SOURCE / "docs").rglob("*.md"))
 READMES = [SOURCE / "README.md", SOURCE / "README.zh-CN.md"]
 FENCED = re.compile(r"^ *```.*?^ *```$", re.MULTILINE | re.DOTALL)
+NUMBER = r"\d+(?:[.,]\d+)*"
 
 
 def page_name(page: pathlib.Path) -> str:
@@ -35,6 +36,12 @@ def commands(page: pathlib.Path) -> "list[str]":
     return [line.split(" # ")[0].strip() for line in lines]
 
 
+def figures(readme: pathlib.Path, heading: str) -> "list[str]":
+    """The numbers in the table of a section, in their order."""
+    section = readme.read_text().split(f"\n## {heading}\n")[1].split("\n## ")[0]
+    return re.findall(NUMBER, "".join(re.findall(r"^\|.*", section, re.MULTILINE)))
+
+
 @pytest.mark.parametrize("page", [*sorted(SOURCE.glob("*.md")), *DOCS], ids=page_name)
 def test_links_resolve(page: pathlib.Path) -> None:
     assert [f"{file}#{anchor}" for file, anchor in links(page)
@@ -51,3 +58,10 @@ def test_the_translation_has_the_same_commands() -> None:
     """test_commands.py runs only the English ones."""
     english, chinese = map(commands, READMES)
     assert english and chinese == english
+
+
+def test_the_readmes_only_repeat_measured_figures() -> None:
+    english, chinese = map(figures, READMES, ("Performance", "性能"))
+    measured = re.findall(NUMBER, (SOURCE / "docs/reference/performance.md").read_text())
+    assert english and sorted(chinese) == sorted(english)
+    assert [figure for figure in english if figure not in measured] == []
