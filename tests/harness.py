@@ -54,15 +54,19 @@ def run(*command, env=None, check=True, timeout=2 * PATIENCE, **more):
 
 
 def until(true, what, patience=PATIENCE, every=0.02):
-    """Waits for true() to give something true, and gives it."""
-    end = time.monotonic() + patience
+    """
+    Waits for true() to give something true, and gives it. A long wait polls less often, down to
+    a fifth of the rate, but at least ten times a second if `every` asks for that.
+    """
+    start = time.monotonic()
     while True:
         value = true()
         if value:
             return value
-        if time.monotonic() > end:
+        waited = time.monotonic() - start
+        if waited > patience:
             raise Failed(f"not within {patience:g} s: {what}")
-        time.sleep(every)
+        time.sleep(max(every, min(waited / 10, 5 * every, 0.1)))
 
 
 def on_terminal(command, env, columns=80, lines=50, enough=None, patience=PATIENCE):
@@ -95,14 +99,15 @@ def on_terminal(command, env, columns=80, lines=50, enough=None, patience=PATIEN
 
 def processes_with(name, value):
     """Pids whose environment holds NAME=VALUE."""
-    entry = f"{name}={value}".encode()
-    for folder in pathlib.Path("/proc").iterdir():
-        if folder.name.isdigit():
-            try:
-                if entry in (folder / "environ").read_bytes().split(b"\0"):
-                    yield int(folder.name)
-            except OSError:
-                pass  # ended meanwhile, or not ours to look at
+    entry = f"\0{name}={value}\0".encode()
+    for pid in filter(str.isdigit, os.listdir("/proc")):  # without pathlib, which triples the cost
+        try:
+            with open(f"/proc/{pid}/environ", "rb", buffering=0) as file:
+                environment = file.read()
+        except OSError:
+            continue  # ended meanwhile, or not ours to look at
+        if entry in b"\0" + environment + b"\0":
+            yield int(pid)
 
 
 def kill_all(pids) -> None:
@@ -239,9 +244,11 @@ class Divvy:
     def answers(self):
         if self.daemon.poll() is not None:
             raise Failed(f"divvyd ended with {self.daemon.returncode}; it said:\n{self.said()}")
-        done = self.run("status", "--json", check=False)
-        told = json.loads(done.stdout) if done.returncode == 0 else {"cards": 0}
-        return told["cards"] or told.get("driver_trouble")
+        try:
+            status, told = self.ask("GET", "/v1/status")  # a tenth of the cost of `divvy status`
+        except (OSError, ValueError, http.client.HTTPException):
+            return None
+        return status == 200 and (told["cards"] or told.get("driver_trouble"))
 
     def said(self):
         return self.log.read_text(errors="replace") if self.log.exists() else ""

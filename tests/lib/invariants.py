@@ -5,6 +5,7 @@ and /proc with the files. Each check gives sentences that say what is wrong;
 broken(world) gives those of all checks. World is kill_world.World.
 """
 import json
+import os
 import pathlib
 import sqlite3
 
@@ -20,15 +21,32 @@ def check(function):
     return function
 
 
+def findings(function, world):
+    """The sentences of one check. A check that cannot look is a sentence, too."""
+    try:
+        return [f"{function.__name__}: {what}" for what in function(world)]
+    except (OSError, sqlite3.Error, harness.Failed) as failure:
+        return [f"{function.__name__}: {failure}"]
+
+
 def broken(world):
-    """Sentences; none when all is well. A check that cannot look is a sentence, too."""
-    said = []
-    for function in CHECKS:
-        try:
-            said += [f"{function.__name__}: {what}" for what in function(world)]
-        except (OSError, sqlite3.Error, harness.Failed) as failure:
-            said.append(f"{function.__name__}: {failure}")
-    return said
+    """Sentences; none when all is well."""
+    return [sentence for function in CHECKS for sentence in findings(function, world)]
+
+
+def condition(world):
+    """
+    For polling: a function that is true when all checks pass in one call. It stops at the first
+    that fails, and begins with that one the next time.
+    """
+    checks = CHECKS[::-1]  # processes and files are the last to go
+
+    def all_pass():
+        with world.one_connection():
+            failing = next((function for function in checks if findings(function, world)), None)
+        checks.sort(key=lambda function: function is not failing)
+        return failing is None
+    return all_pass
 
 
 # ---- the store ----
@@ -300,8 +318,8 @@ def cgroups_are_gone(w):
 def cgroups(w):
     """Those below this root's own, the innermost first."""
     root = f"divvy-{fnv(str(w.divvy.root)):012x}"
-    return [folder for mount in (pathlib.Path("/sys/fs/cgroup"), *pathlib.Path("/sys/fs/cgroup").iterdir())
-            for folder in sorted(mount.glob(f"{root}/**/*"), reverse=True) if folder.is_dir()]
+    return [pathlib.Path(parent, name) for mount in ("", *os.listdir("/sys/fs/cgroup"))
+            for parent, names, _ in os.walk(f"/sys/fs/cgroup/{mount}/{root}", topdown=False) for name in names]
 
 
 def fnv(text):

@@ -10,6 +10,7 @@
 A World remembers what was acknowledged and what each job should come to; the
 jobs themselves write a line each time one of their tasks begins.
 """
+import contextlib
 import http.client
 import json
 import pathlib
@@ -19,6 +20,7 @@ import signal
 import socket
 import sqlite3
 import subprocess
+import threading
 import time
 
 import harness
@@ -83,6 +85,7 @@ class World:
         self.store_went_back = False  # then it knows nothing of slices that were made since
         self.clock_jumps = False  # then wall times say nothing of what came first
         self.clients = []
+        self.reader = threading.local()  # see one_connection()
 
     def __enter__(self):
         self.box.__enter__()
@@ -221,13 +224,29 @@ class World:
 
     def rows(self, query, *values):
         """What the store says, read beside the daemon."""
-        path = self.divvy.root / "var/lib/divvy/divvy.db"
-        db = sqlite3.connect(f"file:{path}?mode=ro", uri=True, timeout=harness.PATIENCE)
+        with self.one_connection():
+            if not self.reader.db:
+                path = self.divvy.root / "var/lib/divvy/divvy.db"
+                self.reader.db = sqlite3.connect(f"file:{path}?mode=ro", uri=True, timeout=harness.PATIENCE)
+                self.reader.db.row_factory = sqlite3.Row
+            return self.reader.db.execute(query, values).fetchall()
+
+    @contextlib.contextmanager
+    def one_connection(self):
+        """
+        Calls of rows() in this block share a connection, because opening one parses the schema.
+        Do not restart divvyd in it: with a reader attached, it would skip the recovery of the WAL.
+        """
+        if hasattr(self.reader, "db"):
+            yield
+            return
+        self.reader.db = None
         try:
-            db.row_factory = sqlite3.Row
-            return db.execute(query, values).fetchall()
+            yield
         finally:
-            db.close()
+            if self.reader.db:
+                self.reader.db.close()
+            del self.reader.db
 
     def state(self, job):
         found = self.rows("SELECT state FROM jobs WHERE id = ?", job.id)
@@ -450,7 +469,7 @@ class World:
         try:
             self.until(lambda: not self.rows("SELECT 1 FROM jobs WHERE ended_wall_us IS NULL"),
                        "every job has ended")
-            self.until(lambda: not invariants.broken(self), "all is as it must be", every=0.05)
+            self.until(invariants.condition(self), "all is as it must be", every=0.02)
         except harness.Failed as failure:
             raise harness.Failed("\n".join([*invariants.broken(self), str(failure)])) from None
 
