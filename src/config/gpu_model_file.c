@@ -404,7 +404,11 @@ int gpu_model_parse(const char *file, const char *text, size_t len, struct gpu_m
     return r < 0 ? r : read_root(t, ret, e);
 }
 
-int gpu_model_read(const char *path, struct gpu_model *ret, struct err *e)
+/*
+ * Reads and validates one file: placements lie within the GPU, IDs and names are unique, and
+ * compute instances fit. Returns -ENOENT, or -EINVAL with file:line:column.
+ */
+static int gpu_model_read(const char *path, struct gpu_model *ret, struct err *e)
 {
     auto_free char *text = NULL;
     size_t len = 0;

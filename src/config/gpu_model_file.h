@@ -20,12 +20,6 @@
 /* The values of `arch` and `brand`. */
 extern const struct field_choice gpu_model_archs[], gpu_model_brands[];
 
-/*
- * Reads and validates one file: placements lie within the GPU, IDs and names are unique, and
- * compute instances fit. Returns -ENOENT, or -EINVAL with file:line:column.
- */
-int gpu_model_read(const char *path, struct gpu_model *ret, struct err *e);
-
 /* The same from text; `file` names it in messages. */
 int gpu_model_parse(const char *file, const char *text, size_t len, struct gpu_model *ret,
                     struct err *e);

@@ -264,7 +264,7 @@ static const struct field layout_fields[] = {
     { NULL },
 };
 
-int layout_from_tree(const struct yaml_tree *t, struct layout *ret, struct err *e)
+static int layout_from_tree(const struct yaml_tree *t, struct layout *ret, struct err *e)
 {
     AUTO(layout) struct layout l = LAYOUT_INIT;
     l.file = text_dup(t->file);
@@ -329,13 +329,6 @@ int layout_list_parse(const char *file, const char *text, size_t len, struct lay
 {
     AUTO_PTR(yaml_tree_free) struct yaml_tree *t = NULL;
     int r = yaml_tree_parse(file, text, len, &t, e);
-    return r < 0 ? r : list_from_tree(&t, ret, e);
-}
-
-int layout_list_read(const char *path, struct layout_list *ret, struct err *e)
-{
-    AUTO_PTR(yaml_tree_free) struct yaml_tree *t = NULL;
-    int r = yaml_tree_read_argument(path, &t, e);
     return r < 0 ? r : list_from_tree(&t, ret, e);
 }
 

@@ -24,9 +24,6 @@ int layout_read(const char *path, struct layout *ret, struct err *e);
 /* The same from text; `file` names it in messages. */
 int layout_parse(const char *file, const char *text, size_t len, struct layout *ret, struct err *e);
 
-/* The same from a parsed YAML tree. */
-int layout_from_tree(const struct yaml_tree *t, struct layout *ret, struct err *e);
-
 /* The layouts of one file: one, or one for each label of a mig-parted file. */
 struct layout_list {
     struct layout *layouts;
@@ -43,10 +40,9 @@ void layout_list_done(struct layout_list *l);
 struct layout *layout_list_add(struct layout_list *l);
 
 /*
- * Reads a layout file or a mig-parted file, which is recognised by its top-level keys. "-" is
- * standard input. Fails like layout_read. Release `ret` with layout_list_done.
+ * Parses a layout file or a mig-parted file, which is recognised by its top-level keys. Fails like
+ * layout_parse. Release `ret` with layout_list_done.
  */
-int layout_list_read(const char *path, struct layout_list *ret, struct err *e);
 int layout_list_parse(const char *file, const char *text, size_t len, struct layout_list *ret,
                       struct err *e);
 

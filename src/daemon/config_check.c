@@ -113,7 +113,8 @@ static void check_qos(const struct qos *q, struct text *t)
     check_limits(where, &q->user_limits, t);
 }
 
-void config_check_host(const struct divvyd_config *c, struct text *ret)
+/* Appends one line for each name or program that this host lacks. May block on NSS. */
+static void config_check_host(const struct divvyd_config *c, struct text *ret)
 {
     for (size_t i = 0; i < c->account_count; i++)
         check_account(&c->accounts[i], ret);

@@ -10,9 +10,6 @@
 
 #include "config/divvyd_config.h"
 
-/* Appends one line for each name or program that this host lacks. May block on NSS. */
-void config_check_host(const struct divvyd_config *c, struct text *ret);
-
 /*
  * Checks the file at `path`, prints warnings to stdout or the error to stderr, and returns the exit
  * status: 0 if divvyd would start with this file. Creates no files.

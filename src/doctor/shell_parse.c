@@ -216,18 +216,3 @@ bool shell_word_is_literal(const char *word)
 {
     return word[0] && !strpbrk(word, "$`{}<>*?");
 }
-
-void shell_format_args(struct text *t, char *const *words)
-{
-    for (size_t i = 0; words[i]; i++) {
-        const char *w = words[i];
-        bool plain = w[0] && !strpbrk(w, " \t\n\"'\\$`&|;<>()*?#");
-        text_add(t, t->len ? " " : "");
-        if (plain)
-            text_add(t, w);
-        else if (!strchr(w, '\''))
-            text_addf(t, "'%s'", w);
-        else
-            text_addf(t, "\"%s\"", w);
-    }
-}

@@ -56,7 +56,4 @@ const char *command_variable_value(const struct command *c, const char *variable
 /* True if the word is not empty and a shell would pass it on without expansion. */
 bool shell_word_is_literal(const char *word);
 
-/* Appends the words, quoted for a shell where necessary. */
-void shell_format_args(struct text *t, char *const *words);
-
 #endif

@@ -18,12 +18,12 @@
 #define CAPS "dev/nvidia-caps"
 #define CAPABILITIES "proc/driver/nvidia/capabilities"
 
-uint32_t sim_cap_gi_minor(uint32_t gpu_minor, uint32_t gi)
+static uint32_t sim_cap_gi_minor(uint32_t gpu_minor, uint32_t gi)
 {
     return 3 + 135 * gpu_minor + 9 * gi;
 }
 
-uint32_t sim_cap_ci_minor(uint32_t gpu_minor, uint32_t gi, uint32_t ci)
+static uint32_t sim_cap_ci_minor(uint32_t gpu_minor, uint32_t gi, uint32_t ci)
 {
     return sim_cap_gi_minor(gpu_minor, gi) + 1 + ci;
 }

@@ -32,8 +32,6 @@
 /* Minor numbers of nvidia-caps, as listed in /proc/driver/nvidia-caps/mig-minors. */
 #define SIM_CAP_CONFIG 1u
 #define SIM_CAP_MONITOR 2u
-uint32_t sim_cap_gi_minor(uint32_t gpu_minor, uint32_t gi);
-uint32_t sim_cap_ci_minor(uint32_t gpu_minor, uint32_t gi, uint32_t ci);
 
 /*
  * Builds root/ under a temporary name and replaces any existing one. For `divvy-sim up`; the caller

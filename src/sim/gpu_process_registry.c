@@ -44,7 +44,8 @@ static bool read_small(const char *path, char *buf, size_t size)
     return true;
 }
 
-bool sim_process_start_time(pid_t pid, uint64_t *ret_ticks)
+/* A process's start time (field 22 of /proc/PID/stat); false: it has exited or is hidden. */
+static bool sim_process_start_time(pid_t pid, uint64_t *ret_ticks)
 {
     char path[48];
     struct proc_stat st;

@@ -94,9 +94,6 @@ void sim_registration_set_load(struct sim_registration *r, uint32_t use, uint32_
 int sim_procs_read(const struct machine *m, struct sim_proc **ret_procs, uint32_t *ret_count,
                    struct err *e);
 
-/* A process's start time (field 22 of /proc/PID/stat); false: it has exited or is hidden. */
-bool sim_process_start_time(pid_t pid, uint64_t *ret_ticks);
-
 /* Does a live process use the GPU, the GPU instance, or the compute instance? */
 bool sim_gpu_busy(const struct machine *m, uint32_t gpu);
 bool sim_gi_busy(const struct machine *m, uint32_t gpu, uint32_t gi);

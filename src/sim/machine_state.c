@@ -18,11 +18,6 @@ uint32_t sim_branch(const struct sim_state *st)
     return sim_branch_of(st->driver_version);
 }
 
-bool sim_branch_plans_without_mig(const struct sim_state *st)
-{
-    return sim_branch(st) >= 550;
-}
-
 void sim_event_add(struct sim_state *st, uint32_t gpu, uint64_t type, uint64_t data, uint32_t gi,
                    uint32_t ci)
 {

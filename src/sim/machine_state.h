@@ -186,9 +186,6 @@ struct sim_state {
 uint32_t sim_branch(const struct sim_state *st);
 uint32_t sim_branch_of(const char *driver_version);
 
-/* Can profiles and placements be queried while MIG is disabled? True from branch 550. */
-bool sim_branch_plans_without_mig(const struct sim_state *st);
-
 /* The loaded driver's name for a profile such as "7g.80gb" or "1c.7g.80gb". */
 void sim_profile_name(const struct sim_profile_rename *renames, uint32_t count, const char *name,
                       char ret_name[64]);

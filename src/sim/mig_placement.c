@@ -71,8 +71,13 @@ static bool old_driver_forbids(const struct sim_gpu_model *b, const struct sim_g
     return false;
 }
 
-bool mig_gi_fits(const struct sim_gpu_model *b, const struct sim_gpu *c,
-                 const struct sim_profile *p, uint32_t start, uint32_t branch)
+/*
+ * Can an instance of `p` be created at memory unit `start` now? False if `start` is not one of its
+ * placements. `branch` is the driver branch: before 510, a 4-slice and a 3-slice instance exclude
+ * each other.
+ */
+static bool mig_gi_fits(const struct sim_gpu_model *b, const struct sim_gpu *c,
+                        const struct sim_profile *p, uint32_t start, uint32_t branch)
 {
     const struct sim_span *span = placement_at(p, start);
     struct taken t = sum_taken(b, c, p);
@@ -258,15 +263,6 @@ bool mig_device_at(const struct sim_gpu *c, uint32_t index, uint32_t *ret_gi, ui
                 return true;
             }
     return false;
-}
-
-uint32_t mig_device_index(const struct sim_gpu *c, uint32_t gi, uint32_t ci)
-{
-    uint32_t at_gi, at_ci;
-    for (uint32_t i = 0; mig_device_at(c, i, &at_gi, &at_ci); i++)
-        if (at_gi == gi && at_ci == ci)
-            return i;
-    return MIG_ANYWHERE;
 }
 
 const char *mig_device_profile(const struct sim_gpu_model *b, const struct sim_gpu *c, uint32_t gi,

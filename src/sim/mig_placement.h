@@ -23,14 +23,6 @@
 /* The GPU instance ID of a span: whole 0; halves 1, 2; quarters 3..6; eighths 7..14. */
 uint32_t mig_gi_id(const struct sim_gpu_model *b, struct sim_span span);
 
-/*
- * Can an instance of `p` be created at memory unit `start` now? False if `start` is not one of its
- * placements. `branch` is the driver branch: before 510, a 4-slice and a 3-slice instance exclude
- * each other.
- */
-bool mig_gi_fits(const struct sim_gpu_model *b, const struct sim_gpu *c,
-                 const struct sim_profile *p, uint32_t start, uint32_t branch);
-
 /* How many more instances of `p` fit on the GPU. */
 uint32_t mig_gi_remaining(const struct sim_gpu_model *b, const struct sim_gpu *c,
                           const struct sim_profile *p, uint32_t branch);
@@ -66,8 +58,6 @@ int mig_ci_destroy(struct sim_state *st, uint32_t gpu, uint32_t gi, uint32_t ci,
  * compute instance ID. False: there is none.
  */
 bool mig_device_at(const struct sim_gpu *c, uint32_t index, uint32_t *ret_gi, uint32_t *ret_ci);
-/* The reverse: the index of a MIG device, or MIG_ANYWHERE if it does not exist. */
-uint32_t mig_device_index(const struct sim_gpu *c, uint32_t gi, uint32_t ci);
 
 /* "1c.3g.40gb" or "3g.40gb": the name of a MIG device's profile. */
 const char *mig_device_profile(const struct sim_gpu_model *b, const struct sim_gpu *c, uint32_t gi,

@@ -2,7 +2,6 @@
  * asks_apiserver - the API server's client at work, for the stories.
  *
  *     asks_apiserver URL|KUBECONFIG ask METHOD PATH [JSON]
- *     asks_apiserver URL|KUBECONFIG label PATH KEY VALUE     by reading, changing and writing
  *     asks_apiserver URL|KUBECONFIG follow PATH              until it is killed
  *
  * Each line says what was told: the code and the answer, or the news and the object's name.
@@ -25,16 +24,6 @@ static void told(void *arg, int code, json_t *answer, const char *why)
     (void)printf("%d %s\n", code, text);
     free(text);
     over = true;
-}
-
-static bool label(void *arg, json_t *object)
-{
-    json_t *labels = apiserver_value(object, "metadata.labels");
-    (void)arg;
-    if (strcmp(apiserver_text(labels, words[1]), words[2]) == 0)
-        return false;
-    (void)json_object_set_new(labels, words[1], json_string(words[2]));
-    return true;
 }
 
 static void heard(void *arg, enum apiserver_event news, json_t *object)
@@ -68,8 +57,6 @@ int main(int argc, char **argv)
     json_t *body = argc > 5 ? json_loads(argv[5], 0, NULL) : NULL;
     if (strcmp(argv[2], "follow") == 0)
         (void)apiserver_watch_start(api, words[0], heard, NULL);
-    else if (strcmp(argv[2], "label") == 0)
-        (void)apiserver_update(api, words[0], label, told, NULL);
     else
         (void)apiserver_request(api, words[0], words[1], body, told, NULL);
     json_decref(body);

@@ -16,7 +16,6 @@
 #define STREAM_MS 360000L /* longer than the server's own watch timeout */
 #define RESPONSE_MAX (32u * 1024u * 1024u)
 #define TOKEN_MAX (64u * 1024u)
-#define TRIES 5u
 
 /* ---- libcurl integration ---- */
 
@@ -245,16 +244,6 @@ struct apiserver_call *apiserver_request(struct apiserver *a, const char *method
     return c;
 }
 
-struct apiserver_call *apiserver_update(struct apiserver *a, const char *path,
-                                        apiserver_update_fn *change,
-                                        apiserver_response_fn *callback, void *arg)
-{
-    struct apiserver_call *c = call_new(a, "GET", path, callback, arg);
-    c->change = change;
-    begin(c);
-    return c;
-}
-
 struct apiserver_call *apiserver_stream(struct apiserver *a, const char *path,
                                         apiserver_line_fn *line, apiserver_response_fn *callback,
                                         void *arg)
@@ -339,26 +328,11 @@ static int parse_response(struct apiserver_call *c, json_t **ret, struct err *e)
     return 0;
 }
 
-/* Sends the next GET or PUT of an apiserver_update. Returns false if the call is finished. */
-static bool change(struct apiserver_call *c, int code, json_t *answer)
-{
-    bool read = strcmp(c->method, "GET") == 0;
-    if (!c->change || (code < 0 && (read || code != -EAGAIN || ++c->tries == TRIES)) ||
-        (code == 0 && (!read || !c->change(c->arg, answer))))
-        return false;
-    c->method = read ? "PUT" : "GET";
-    set_body(c, read ? answer : NULL);
-    begin(c);
-    return true;
-}
-
 static void finish(struct apiserver_call *c)
 {
     struct err e = ERR_INIT;
     auto_json json_t *answer = NULL;
     int code = parse_response(c, &answer, &e);
-    if (change(c, code, answer))
-        return;
     apiserver_response_fn *callback = c->on_response;
     void *arg = c->arg;
     apiserver_cancel(c);
@@ -411,11 +385,6 @@ static void work(void *arg)
 }
 
 /* ---- life cycle ---- */
-
-const char *apiserver_url(const struct apiserver *a)
-{
-    return a->login.url;
-}
 
 const char *apiserver_namespace(const struct apiserver *a)
 {

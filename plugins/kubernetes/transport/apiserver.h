@@ -1,10 +1,9 @@
 /*
  * apiserver.h - asynchronous client for the Kubernetes API server.
  *
- * Responses arrive as JSON in the event loop; nothing here blocks. There are three operations:
+ * Responses arrive as JSON in the event loop; nothing here blocks. There are two operations:
  *
  *     apiserver_request      a single request: get, create, replace, patch or delete
- *     apiserver_update       read, modify and write an object, retrying on a conflict
  *     apiserver_watch_start  list and watch all objects of a kind
  *
  * For example:
@@ -16,7 +15,7 @@
  *     json_decref(patch);
  *
  * A request's callback runs exactly once, never from within the call that started it, and within 15
- * s (for each step of an update). The request is freed then. A callback may start requests and
+ * s. The request is freed then. A callback may start requests and
  * cancel any request or watch, including its own, but must not close the client. JSON passed to a
  * callback is borrowed; use json_incref to keep it.
  *
@@ -53,8 +52,6 @@ int apiserver_open(struct loop *l, const struct apiserver_config *config, struct
 /* Cancels all requests and watches without running their callbacks. Accepts NULL. */
 void apiserver_close(struct apiserver *a);
 
-/* For messages: "https://10.96.0.1:443". */
-const char *apiserver_url(const struct apiserver *a);
 /* The namespace of the service account or context, or "default". Divvy's own objects go there. */
 const char *apiserver_namespace(const struct apiserver *a);
 
@@ -84,19 +81,6 @@ struct apiserver_call *apiserver_request(struct apiserver *a, const char *method
                                          void *arg);
 /* Cancels a request without a callback. The server may still execute it. Accepts NULL. */
 void apiserver_cancel(struct apiserver_call *c);
-
-/* ---- read-modify-write ---- */
-
-/* Modifies the object in place. Returns false if it needs no change; nothing is written then. */
-typedef bool apiserver_update_fn(void *arg, json_t *object);
-
-/*
- * Updates an object without overwriting concurrent changes: on a conflict it is read again. Fails
- * with -EAGAIN after five attempts. `callback` receives the final object.
- */
-struct apiserver_call *apiserver_update(struct apiserver *a, const char *path,
-                                        apiserver_update_fn *change,
-                                        apiserver_response_fn *callback, void *arg);
 
 /* ---- watches ---- */
 

@@ -302,11 +302,6 @@ void apiserver_watch_stop(struct apiserver_watch *w)
 
 /* ---- life cycle ---- */
 
-const char *apiserver_url(const struct apiserver *a)
-{
-    return a->login.url;
-}
-
 const char *apiserver_namespace(const struct apiserver *a)
 {
     return a->login.space;

@@ -12,9 +12,6 @@
  *     {"n": 2, "drop": true}                                                  cancel
  *     {"n": 1, "code": 0, "answer": {…}, "why": ""}                           response
  *     {"n": 2, "news": 0, "object": {…}}                                      watch event
- *
- * apiserver_update is not available. Instead, read the object and write it with its
- * resourceVersion.
  */
 #ifndef DIVVY_KUBERNETES_TRANSPORT_APISERVER_HELPER_H
 #define DIVVY_KUBERNETES_TRANSPORT_APISERVER_HELPER_H

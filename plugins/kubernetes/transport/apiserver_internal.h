@@ -61,8 +61,6 @@ struct apiserver_call {
     bool splits;             /* the response is a list: `in` gets its items, `envelope` the rest */
     struct list_split split;
     struct text envelope;
-    apiserver_update_fn *change;
-    unsigned tries;
     apiserver_response_fn *on_response;
     void *arg;
 };

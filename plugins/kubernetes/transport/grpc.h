@@ -32,7 +32,6 @@ enum grpc_status {
     GRPC_UNKNOWN = 2,
     GRPC_INVALID = 3,
     GRPC_DEADLINE = 4,
-    GRPC_EXHAUSTED = 8,
     GRPC_UNIMPLEMENTED = 12,
     GRPC_INTERNAL = 13,
     GRPC_UNAVAILABLE = 14,

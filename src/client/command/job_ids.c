@@ -135,8 +135,9 @@ int job_ids_for_each(struct session *s, int argc, char **argv, const char *subco
     return status == STATUS_OK ? printed : status;
 }
 
-int job_ids_send_action(const struct session *s, struct client *c, const struct job_id_arg *id,
-                        enum job_action what, json_t *jobs)
+/* Requests the action for one argument. On success, appends its ID to `jobs` (may be NULL). */
+static int job_ids_send_action(const struct session *s, struct client *c,
+                               const struct job_id_arg *id, enum job_action what, json_t *jobs)
 {
     struct err e = ERR_INIT;
     auto_free char *note = NULL;

@@ -50,8 +50,5 @@ int job_ids_for_each(struct session *s, int argc, char **argv, const char *subco
 /* Like job_ids_for_each, for an action that divvyd performs. An array takes a single request. */
 int job_ids_run_action(struct session *s, int argc, char **argv, const char *subcommand,
                        const char *doc, enum job_action what);
-/* Requests the action for one argument. On success, appends its ID to `jobs` (may be NULL). */
-int job_ids_send_action(const struct session *s, struct client *c, const struct job_id_arg *id,
-                        enum job_action what, json_t *jobs);
 
 #endif

@@ -47,9 +47,9 @@ static void add_job(struct text *t, const struct inventory *inv, const struct ho
     }
 }
 
-void holder_format(struct text *t, const struct inventory *inv, const struct inventory_gpu *c,
-                   const struct holder *h, const struct gpus_view_options *options,
-                   enum holder_detail detail)
+static void holder_format(struct text *t, const struct inventory *inv,
+                          const struct inventory_gpu *c, const struct holder *h,
+                          const struct gpus_view_options *options, enum holder_detail detail)
 {
     const struct gpu_process *p;
     switch (h->kind) {

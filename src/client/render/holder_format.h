@@ -14,10 +14,6 @@ enum holder_detail {
     HOLDER_DETAIL_MINIMAL,  /* #57                    in use */
 };
 
-void holder_format(struct text *t, const struct inventory *inv, const struct inventory_gpu *c,
-                   const struct holder *h, const struct gpus_view_options *options,
-                   enum holder_detail detail);
-
 /*
  * Appends the most detailed form that fits in `wide` columns, or nothing if none fits. Returns
  * false if the result does not identify the owner.

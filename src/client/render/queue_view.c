@@ -48,7 +48,8 @@ static const char *memory_kill_text(const struct job_view *v)
     return gpu ? "its share of a card" : "its memory limit";
 }
 
-void job_add_end(struct text *t, const struct job_view *v)
+/* Appends "exit 3", "killed by signal 9 (Killed)" and so on; nothing if the job has not ended. */
+static void job_add_end(struct text *t, const struct job_view *v)
 {
     bool standard = v->wording == WORDING_STANDARD;
     const struct job_exit *x = &v->exit;

@@ -24,9 +24,6 @@ void queue_table_draw(struct queue_table *q, const struct screen *s, struct text
 void job_draw(const struct job_view *v, int64_t now_wall_us, const struct screen *s,
               struct text *ret);
 
-/* Appends "exit 3", "killed by signal 9 (Killed)" and so on; nothing if the job has not ended. */
-void job_add_end(struct text *t, const struct job_view *v);
-
 /* Returns v->reason, which must be set, without a prefix such as "waiting for 2g.20gb: ". */
 const char *job_reason_without_request(const struct job_view *v);
 

@@ -106,7 +106,8 @@ static int no_daemon_error(const struct client *c, struct err *e)
                    c->path, systemd ? "systemctl start divvyd" : "sudo divvyd");
 }
 
-int client_dial(struct client *c, struct err *e)
+/* Connects if there is no connection. -EHOSTDOWN, -EACCES. */
+static int client_dial(struct client *c, struct err *e)
 {
     struct sockaddr_un addr = { .sun_family = AF_UNIX };
     if (c->fd >= 0)

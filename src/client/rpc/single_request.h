@@ -28,9 +28,6 @@ int client_parse_response(const struct http_response *a, json_t **ret, struct er
 /* Appends `s` as the value of a query parameter, percent-encoded. */
 void client_add_escaped(struct text *t, const char *s);
 
-/* Connects if there is no connection. -EHOSTDOWN, -EACCES. */
-int client_dial(struct client *c, struct err *e);
-
 /* Returns true if the connection is open. It is closed after a request that got no response. */
 bool client_is_connected(const struct client *c);
 

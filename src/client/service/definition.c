@@ -329,7 +329,8 @@ const struct argp_option *definition_find(const char *name)
     return find(definition_argp(), name);
 }
 
-bool definition_is_job_option(const struct argp_option *o)
+/* True for an option that client/submit defines. */
+static bool definition_is_job_option(const struct argp_option *o)
 {
     return o->key < FIRST_KEY;
 }

@@ -40,8 +40,6 @@ void definition_done(struct definition *d);
 const struct argp_option *definition_argp(void);
 /* Returns the option with this long name, or NULL. */
 const struct argp_option *definition_find(const char *name);
-/* True for an option that client/submit defines. */
-bool definition_is_job_option(const struct argp_option *o);
 
 /*
  * Sets an option of definition_argp. `value` is NULL for a flag; a job option borrows it, and is
@@ -59,13 +57,10 @@ struct definition_context {
 
 /*
  * Builds a spec that passes service_spec_check, and appends what a preset added to `added`. Of the
- * caller's environment, it gets only the named variables and definition_is_basic ones. Errors name
+ * caller's environment, it gets only the named variables and basic ones like PATH. Errors name
  * settings as options: "--gpu-mem".
  */
 int definition_to_spec(const struct definition *d, const struct definition_context *c,
                        struct service_spec *ret, struct text *added, struct err *e);
-
-/* True for a variable, such as PATH, that every service gets from the caller. */
-bool definition_is_basic(const char *assignment);
 
 #endif

@@ -16,14 +16,6 @@ static const char *const basic_variables[] = {
 };
 #define BASIC_VARIABLES (sizeof basic_variables / sizeof *basic_variables)
 
-bool definition_is_basic(const char *assignment)
-{
-    for (size_t i = 0; i < BASIC_VARIABLES; i++)
-        if (variables_same_name(assignment, basic_variables[i]))
-            return true;
-    return false;
-}
-
 static int make_job(const struct definition *d, struct job_spec *ret, struct err *e)
 {
     struct job_options options = d->job; /* borrows */

@@ -31,7 +31,11 @@ struct hosts {
     bool json;
 };
 
-int hosts_quote_arg(struct text *t, const char *word, struct err *e)
+/*
+ * Appends `word`, quoted for any remote shell. -EINVAL for characters that shells treat
+ * differently: a single quote, a backslash, an exclamation mark or a control character.
+ */
+static int hosts_quote_arg(struct text *t, const char *word, struct err *e)
 {
     if (!text_is_printable(word) || strpbrk(word, "'\\!"))
         return err_set(e, -EINVAL,

@@ -18,10 +18,4 @@
  */
 int hosts_run(const struct session *s, int argc, char **argv);
 
-/*
- * Appends `word`, quoted for any remote shell. -EINVAL for characters that shells treat
- * differently: a single quote, a backslash, an exclamation mark or a control character.
- */
-int hosts_quote_arg(struct text *t, const char *word, struct err *e);
-
 #endif

@@ -15,7 +15,7 @@
 #define DEFAULT_FORMAT "%.18i %.9P %.8j %.8u %.2t %.10M %.6D %R"
 #define LONG "%.18i %.9P %.8j %.8u %.8T %.10M %.9l %.6D %R"
 
-enum { ME = 0x100, ONLY_IGNORED, STATES_ALL, HELP, START, JSON };
+enum { ME = 0x100, HELP, START, JSON };
 
 static const struct option options[] = {
     { "noheader", no_argument, NULL, 'h' },

@@ -68,15 +68,3 @@ uint32_t counted_gpus_free_at(const struct counted_gpus *b, int64_t boot_us)
         n += b->holds[i].gpus;
     return n;
 }
-
-int64_t counted_gpus_soonest_us(const struct counted_gpus *b, uint32_t gpus, int64_t now_us)
-{
-    uint32_t n = b->free;
-    size_t i = 0;
-    for (; n < gpus && i < b->count && b->holds[i].until_boot_us < INT64_MAX; i++)
-        n += b->holds[i].gpus;
-    if (n < gpus)
-        return INT64_MAX;
-    int64_t at = i ? b->holds[i - 1].until_boot_us : now_us;
-    return at > now_us ? at : now_us;
-}

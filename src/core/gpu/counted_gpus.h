@@ -44,10 +44,5 @@ bool counted_gpus_hold(struct counted_gpus *b, const struct counted_gpus_hold *h
 bool counted_gpus_release(struct counted_gpus *b, uint64_t job_id);
 /* The number of GPUs free at `boot_us` if every job runs to its time limit. */
 uint32_t counted_gpus_free_at(const struct counted_gpus *b, int64_t boot_us);
-/*
- * The earliest time, not before `now_us`, at which `gpus` GPUs are free. INT64_MAX if jobs without
- * a time limit prevent it or the pool is too small.
- */
-int64_t counted_gpus_soonest_us(const struct counted_gpus *b, uint32_t gpus, int64_t now_us);
 
 #endif

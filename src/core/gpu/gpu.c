@@ -58,27 +58,10 @@ void snapshot_done(struct snapshot *s)
     *s = (struct snapshot)SNAPSHOT_INIT;
 }
 
-void snapshot_copy(const struct snapshot *s, struct snapshot *ret)
-{
-    *ret = *s;
-    ret->gpus = mem_new(s->gpu_count * sizeof *s->gpus);
-    ret->gpu_alloc = s->gpu_count;
-    for (size_t i = 0; i < s->gpu_count; i++)
-        gpu_copy(&s->gpus[i], &ret->gpus[i]);
-}
-
 struct gpu *snapshot_gpu(const struct snapshot *s, const char *uuid)
 {
     for (size_t i = 0; i < s->gpu_count; i++)
         if (uuid[0] && strcmp(s->gpus[i].uuid, uuid) == 0)
-            return &s->gpus[i];
-    return NULL;
-}
-
-struct gpu *snapshot_gpu_by_ordinal(const struct snapshot *s, uint32_t ordinal)
-{
-    for (size_t i = 0; i < s->gpu_count; i++)
-        if (s->gpus[i].ordinal == ordinal)
             return &s->gpus[i];
     return NULL;
 }

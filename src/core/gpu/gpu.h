@@ -212,11 +212,9 @@ void gpu_copy(const struct gpu *c, struct gpu *ret);
 /* Sorts the slices into their canonical order: by start, then GI, then CI. */
 void gpu_sort_slices(struct gpu *c);
 void snapshot_done(struct snapshot *s);
-void snapshot_copy(const struct snapshot *s, struct snapshot *ret);
 
 /* NULL when there is none. Borrowed from the snapshot. */
 struct gpu *snapshot_gpu(const struct snapshot *s, const char *uuid);
-struct gpu *snapshot_gpu_by_ordinal(const struct snapshot *s, uint32_t ordinal);
 struct slice *gpu_slice(const struct gpu *c, uint32_t gi, uint32_t ci);
 
 /* Append an entry with default values. The pointer is valid until the next addition. */

@@ -79,11 +79,6 @@ size_t mig_step_reverse(const struct mig_step *s, bool only_stored,
     return 1;
 }
 
-const char *mig_step_kind_name(enum mig_step_kind k)
-{
-    return kind_words[k];
-}
-
 void mig_step_add_text(struct text *t, const struct mig_step *s)
 {
     switch (s->kind) {

@@ -70,8 +70,6 @@ bool mig_step_changes_mode(const struct mig_step *s);
 
 /* Appends "create gpu0/2g.20gb@4", "turn MIG on for gpu0" and so on, for journals and logs. */
 void mig_step_add_text(struct text *t, const struct mig_step *s);
-/* "mig_on", "gi_create", …: in JSON. */
-const char *mig_step_kind_name(enum mig_step_kind k);
 /* New reference. */
 json_t *mig_step_to_json(const struct mig_step *s);
 /* Ignores unknown keys, so that journals of other versions can be read. -EINVAL. */

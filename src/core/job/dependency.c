@@ -12,7 +12,7 @@ static const char *const kind_words[] = { "after", "afterok", "afternotok", "aft
                                           "singleton" };
 #define KINDS (sizeof kind_words / sizeof *kind_words)
 
-const char *depend_kind_name(enum depend_kind k)
+static const char *depend_kind_name(enum depend_kind k)
 {
     return kind_words[k];
 }

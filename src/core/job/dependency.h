@@ -47,7 +47,6 @@ void depend_list_done(struct depend_list *l);
 
 /* Returns -EINVAL, -ERANGE or -E2BIG for an invalid specification. */
 int depend_parse(const char *words, struct depend_list *ret, struct err *e);
-const char *depend_kind_name(enum depend_kind k);
 /* Append the syntax that depend_parse accepts. */
 void depend_add_text(struct text *t, const struct depend *d);
 void depend_list_add_text(struct text *t, const struct depend_list *l);

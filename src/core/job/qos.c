@@ -33,15 +33,6 @@ bool qos_is_name(const char *s)
            strspn(s, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-") == len;
 }
 
-char *qos_preempt_text(const struct qos *q)
-{
-    static const char *const words[] = { "never", "requeue", "cancel" };
-    if (q->preempt != PREEMPT_SIGNAL)
-        return text_dup(words[q->preempt]);
-    const char *word = signal_to_name(q->signal);
-    return word ? text_fmt("signal:%s", word) : text_fmt("signal:%d", q->signal);
-}
-
 int qos_preempt_parse(const char *word, int *ret_preempt, int *ret_signal, struct err *e)
 {
     int signal = SIGTERM, preempt;

@@ -46,9 +46,7 @@ void qos_done(struct qos *q);
 /* 1 to QOS_NAME_MAX letters, digits, '.', '_' and '-', not beginning with '-' or '.'. */
 bool qos_is_name(const char *s);
 
-/* Returns "never", "requeue", "cancel" or "signal:USR1". Caller frees. */
-char *qos_preempt_text(const struct qos *q);
-/* The inverse of qos_preempt_text. -EINVAL. */
+/* Parses "never", "requeue", "cancel" or "signal:USR1". -EINVAL. */
 int qos_preempt_parse(const char *word, int *ret_preempt, int *ret_signal, struct err *e);
 
 /* True if jobs of `q` may preempt jobs of `other`. */

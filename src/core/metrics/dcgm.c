@@ -521,7 +521,8 @@ void dcgm_add_unsupported(struct text *t, const struct dcgm_counters *counters)
             text_addf(t, "%s%s", t->len ? ", " : "", counters->list[i].name);
 }
 
-void dcgm_add_missing(struct text *t, const struct gpu_model *b)
+/* Appends the DCGM_FI_PROF_* series that only DCGM can read for this model's slices, if any. */
+static void dcgm_add_missing(struct text *t, const struct gpu_model *b)
 {
     if (b->activation != MIG_BY_RESET) /* Ampere: no GPM */
         return;

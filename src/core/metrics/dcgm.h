@@ -40,8 +40,6 @@ void dcgm_metrics(const struct dcgm_input *f, struct text *page);
 /* Lists the fields of a counters file that Divvy exports on no GPU, separated by ", ". */
 void dcgm_add_unsupported(struct text *t, const struct dcgm_counters *counters);
 
-/* Appends the DCGM_FI_PROF_* series that only DCGM can read for this model's slices, if any. */
-void dcgm_add_missing(struct text *t, const struct gpu_model *b);
 /* Reports those series as a configuration warning, for a GPU that has or may get slices. */
 void dcgm_add_warning(struct config_warnings *ret, uint32_t ordinal, const struct gpu_model *b);
 

@@ -331,17 +331,6 @@ static json_t *snapshot_head(const struct now *now, const char *driver_version,
     return j;
 }
 
-json_t *snapshot_to_json(const struct snapshot *s)
-{
-    json_t *j = snapshot_head(&s->taken, s->driver_version, s->cuda_version);
-    json_put_text(j, "nvml_version", s->nvml_version);
-    json_t *gpus = json_array();
-    for (size_t i = 0; i < s->gpu_count; i++)
-        json_add(gpus, gpu_to_json(&s->gpus[i]));
-    json_put(j, "cards", gpus);
-    return j;
-}
-
 static json_t *open_gpus(struct fields *f, json_t *j, const char *what, struct now *now,
                          char driver_version[32], char cuda_version[16], struct err *e)
 {
@@ -351,22 +340,6 @@ static json_t *open_gpus(struct fields *f, json_t *j, const char *what, struct n
     fields_copy(f, "driver_version", FIELD_OPTIONAL, driver_version, 32);
     fields_copy(f, "cuda_version", FIELD_OPTIONAL, cuda_version, 16);
     return fields_array(f, "cards", FIELD_REQUIRED, 1024);
-}
-
-int snapshot_from_json(json_t *j, struct snapshot *ret, struct err *e)
-{
-    struct fields f;
-    struct snapshot s = SNAPSHOT_INIT;
-    json_t *gpus = open_gpus(&f, j, "snapshot", &s.taken, s.driver_version, s.cuda_version, e);
-    fields_copy(&f, "nvml_version", FIELD_OPTIONAL, s.nvml_version, sizeof s.nvml_version);
-    int code = fields_close(&f, FIELDS_LENIENT);
-    for (size_t i = 0; code == 0 && i < json_array_size(gpus); i++)
-        code = read_gpu(json_array_get(gpus, i), snapshot_add_gpu(&s), e);
-    if (code < 0)
-        snapshot_done(&s);
-    else
-        *ret = s;
-    return code;
 }
 
 static json_t *holder_to_json(const struct holder *h)

@@ -13,12 +13,10 @@
 
 /* New references; never NULL. */
 json_t *gpu_to_json(const struct gpu *c);
-json_t *snapshot_to_json(const struct snapshot *s);
 json_t *inventory_to_json(const struct inventory *inv);
 
 /* On success, fill `ret`, which the caller releases with the matching _done. -EINVAL. */
 int gpu_from_json(json_t *j, struct gpu *ret, struct err *e);
-int snapshot_from_json(json_t *j, struct snapshot *ret, struct err *e);
 int inventory_from_json(json_t *j, struct inventory *ret, struct err *e);
 
 #endif

@@ -37,7 +37,7 @@ static const char *const states[] = {
     [LEASE_PREPARING] = "preparing", [LEASE_HELD] = "held", [LEASE_WAITING] = "waiting"
 };
 
-const char *lease_state_name(enum lease_state s)
+static const char *lease_state_name(enum lease_state s)
 {
     return states[s];
 }

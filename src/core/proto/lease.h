@@ -103,8 +103,6 @@ void lease_done(struct lease *l);
  */
 bool lease_follow_clock(struct lease *l, struct now now, const char *boot_id);
 
-const char *lease_state_name(enum lease_state s);
-
 /*
  * Parses {"kind": "slurm", "id": "4711"}. Both are required, and no other key is allowed. -EINVAL.
  */

@@ -12,16 +12,6 @@ static const char *const outcome_names[] = { "unchanged", "planned", "done",
                                              "refused",   "in use",  "failed" };
 static const char *const fate_names[] = { "keep", "remove", "create" };
 
-const char *vgpu_outcome_name(enum vgpu_outcome o)
-{
-    return outcome_names[o];
-}
-
-const char *vgpu_fate_name(enum vgpu_fate f)
-{
-    return fate_names[f];
-}
-
 static int read_choice(struct fields *f, const char *key, const char *const *names, size_t count)
 {
     const char *word = fields_text(f, key, FIELD_REQUIRED, 32);

@@ -119,9 +119,4 @@ void vgpu_result_add_change(struct vgpu_result *r, uint32_t gpu, enum vgpu_fate 
 json_t *vgpu_result_to_json(const struct vgpu_result *r);
 int vgpu_result_from_json(json_t *j, struct vgpu_result *ret, struct err *e);
 
-/* "unchanged", "planned", "done", "refused", "in use", "failed". */
-const char *vgpu_outcome_name(enum vgpu_outcome o);
-/* "keep", "remove", "create". */
-const char *vgpu_fate_name(enum vgpu_fate f);
-
 #endif

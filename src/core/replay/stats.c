@@ -12,7 +12,8 @@ void replay_stats_done(struct replay_stats *f)
     memset(f, 0, sizeof *f);
 }
 
-double replay_slowdown(int64_t completion_us, int64_t run_us)
+/* Returns the bounded slowdown of one job. */
+static double replay_slowdown(int64_t completion_us, int64_t run_us)
 {
     int64_t run = run_us > SLOWDOWN_MIN_RUN_US ? run_us : SLOWDOWN_MIN_RUN_US;
     double x = (double)completion_us / (double)run;

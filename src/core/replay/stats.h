@@ -56,7 +56,4 @@ void replay_stats_done(struct replay_stats *f);
 void replay_stats_compute(const struct trace *t, const struct replay_result *r,
                           struct replay_stats *ret);
 
-/* Returns the bounded slowdown of one job. */
-double replay_slowdown(int64_t completion_us, int64_t run_us);
-
 #endif

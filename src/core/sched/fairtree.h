@@ -30,7 +30,6 @@
 #include <stdint.h>
 
 #define FAIRTREE_TOP UINT32_MAX
-#define FAIRTREE_DEPTH 32 /* maximum depth; the caller enforces it */
 
 struct fairtree_node {
     uint32_t parent; /* index of a node before this one, or FAIRTREE_TOP */

@@ -125,15 +125,6 @@ struct limit_counter **limit_counters_find(struct sched *s, struct account *a, s
     return found.counters;
 }
 
-bool limit_counters_are_per_user(const struct sched *s, const struct account *a,
-                                 const struct sched_qos *c)
-{
-    bool by_user = limits_any(&s->limit_scope.each_user) || limits_any(&c->limit_scope.each_user);
-    for (; a && !by_user; a = a->parent)
-        by_user = limits_any(&a->limit_scope.each_user);
-    return by_user;
-}
-
 /* ---- a job's demand ---- */
 
 /* The minimum demand of a request, or the exact demand of a placement. */

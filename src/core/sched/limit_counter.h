@@ -65,9 +65,6 @@ struct limit_excess {
 /* Returns the counters for a job; the account and QOS may be NULL. The caller frees the list. */
 struct limit_counter **limit_counters_find(struct sched *s, struct account *a, struct sched_qos *c,
                                            const struct sched_job *job, uint32_t *ret_count);
-/* True if any of these scopes has per-user limits. */
-bool limit_counters_are_per_user(const struct sched *s, const struct account *a,
-                                 const struct sched_qos *c);
 /*
  * Checks whether a job of this group exceeds a limit on every placement, using its minimum demand.
  */

@@ -402,14 +402,6 @@ size_t reservation_find(const struct sched *s, const struct entry *e)
     return SIZE_MAX;
 }
 
-size_t reservation_find_by_query(const struct sched *s, const struct fit_query *q)
-{
-    for (size_t i = 0; q->reserved_jobs && i < s->timed_reservations.count; i++)
-        if (s->timed_reservations.list[i].entry->group->query == q)
-            return i;
-    return SIZE_MAX;
-}
-
 void reservation_drop_of(struct sched *s, const struct entry *e)
 {
     size_t at = reservation_find(s, e);

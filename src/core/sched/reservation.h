@@ -151,7 +151,6 @@ void reservations_restore_suspended(struct sched *s, const struct inventory *inv
 void reservation_drop_of(struct sched *s, const struct entry *e); /* if it has one */
 /* Returns the index of the job's reservation, or SIZE_MAX. */
 size_t reservation_find(const struct sched *s, const struct entry *e);
-size_t reservation_find_by_query(const struct sched *s, const struct fit_query *q);
 /*
  * Transfers reservation `at` to `e`, which has the same query and no longer a time limit. If `e`
  * has a reservation, the two are swapped. Call reservations_update afterwards.

@@ -333,11 +333,6 @@ size_t sched_pending(const struct sched *s)
     return s->pending;
 }
 
-size_t sched_running(const struct sched *s)
-{
-    return s->running;
-}
-
 /* ---- admission ---- */
 
 static int refuse(const struct limit_excess *x, int64_t frees_us, struct now now,

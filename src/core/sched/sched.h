@@ -300,8 +300,7 @@ void sched_set_time_limit(struct sched *s, uint64_t id, int64_t limit_us);
 double sched_attained_service(const struct sched *s, uint64_t id, int64_t now_us);
 
 size_t sched_pending(const struct sched *s);
-size_t sched_running(const struct sched *s);
-/* Returns the memory used for jobs, job groups and accounts; for bench/ and the status. */
+/* Returns the memory used for jobs, job groups and accounts; for bench/ and tests. */
 size_t sched_bytes(const struct sched *s);
 
 /* An amount of node resources: CPUs, RAM, and slots for jobs without a GPU. */

@@ -129,7 +129,6 @@ void cdi_done(struct daemon *d);
  * Returns true at once for jobs that do not use Docker.
  */
 bool docker_cleanup_poll(struct job *j, int dir);
-void docker_cleanup_done(struct attempt *a);
 
 /* ---- process_owners.c ---- */
 

@@ -11,7 +11,7 @@
 
 #define AGAIN_US CLOCK_SECOND
 
-void docker_cleanup_done(struct attempt *a)
+static void docker_cleanup_done(struct attempt *a)
 {
     if (a->clearing.output_fd)
         (void)close(a->clearing.output_fd); /* the helper can safely keep running */

@@ -40,8 +40,6 @@ void volatile_state_restore(const struct gpus *c, struct gpu_record *m);
 /* Records a slice that another program removed, and appends its address to `told`. */
 void manual_changes_slice_removed(struct daemon *d, const struct gpu_record *m,
                                   const struct slice_row *row, struct text *told);
-void manual_changes_add_address(struct text *t, const struct gpu_record *m,
-                                const struct slice_row *row);
 /* Reports the slices that other programs removed and created. Either list may be empty. */
 void manual_changes_notify(struct daemon *d, const struct gpu_record *m, const struct text *gone,
                            const struct text *found);

@@ -11,8 +11,8 @@
 #define REMEMBER_US CLOCK_DAY
 #define REMEMBER_MAX 32u /* the newest */
 
-void manual_changes_add_address(struct text *t, const struct gpu_record *m,
-                                const struct slice_row *row)
+static void manual_changes_add_address(struct text *t, const struct gpu_record *m,
+                                       const struct slice_row *row)
 {
     address_add_placement(t, m->row.ordinal, row->profile, row->start);
     if (strstr(row->profile, "c."))

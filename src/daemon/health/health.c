@@ -91,8 +91,9 @@ static void end_row(struct daemon *d, struct health_record *p, size_t i, const c
     remove_row(p, i);
 }
 
-void health_record_clear_faults(struct daemon *d, struct health_record *p,
-                                bool (*which)(const struct fault *f), const char *over)
+/* Clears the faults that `which` selects, or all if it is NULL. `over` records the cause. */
+static void health_record_clear_faults(struct daemon *d, struct health_record *p,
+                                       bool (*which)(const struct fault *f), const char *over)
 {
     for (size_t i = p->count; i > 0; i--)
         if (!which || which(&p->rows[i - 1].fault))
@@ -268,7 +269,8 @@ static void decide_quarantine(struct daemon *d, struct health_record *p, const s
                  m->row.ordinal, others + 1, gpus);
 }
 
-void health_record_evaluate(struct daemon *d, struct health_record *p)
+/* Re-evaluates the GPU's health, and reports changes to the log, the hook and listeners. */
+static void health_record_evaluate(struct daemon *d, struct health_record *p)
 {
     const struct gpu_record *m = gpus_find(d, p->uuid);
     if (!m || !m->seen)

@@ -48,11 +48,6 @@ struct health_tracker {
 struct health_record *health_record_of(struct daemon *d, const char *gpu_uuid);
 /* Adds an active fault to the record, in memory only. */
 struct fault_row *health_record_add_fault(struct health_record *p, const struct fault_row *row);
-/* Re-evaluates the GPU's health, and reports changes to the log, the hook and listeners. */
-void health_record_evaluate(struct daemon *d, struct health_record *p);
-/* Clears the faults that `which` selects, or all if it is NULL. `over` records the cause. */
-void health_record_clear_faults(struct daemon *d, struct health_record *p,
-                                bool (*which)(const struct fault *f), const char *over);
 /* The slice that a fault names, or one in its GPU instance. NULL if it names none that exists. */
 const struct slice *health_fault_slice(const struct daemon *d, const struct fault *f);
 /* Has the slice on which the fault occurred been destroyed since? */

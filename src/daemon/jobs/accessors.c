@@ -26,11 +26,6 @@ struct job *jobs_next(const struct daemon *d, size_t *at)
     return map_next(&d->jobs->all, at);
 }
 
-size_t jobs_count(const struct daemon *d)
-{
-    return d->jobs->all.count;
-}
-
 size_t jobs_active_count(const struct daemon *d)
 {
     return d->jobs->active_count;

@@ -58,10 +58,6 @@ void job_name_free(struct job *j);
 /* Marks j->port as used. */
 void port_reserve(const struct job *j);
 void port_release(struct job *j);
-/* Marks the listening ports found in a file in /proc/net/tcp format. */
-void ports_read(struct ports *p, const char *path);
-/* Returns a free port, or 0. The search starts at the job ID, to avoid immediate reuse. */
-uint32_t ports_choose(const struct ports *p, uint64_t id);
 
 /* ---- eligibility.c ---- */
 

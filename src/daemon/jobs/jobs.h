@@ -157,7 +157,6 @@ struct request job_effective_request(const struct job *j);
 struct sched_job job_as_scheduled(const struct job *j);
 /* Iterates over all jobs in no particular order. Start with *at = 0; returns NULL at the end. */
 struct job *jobs_next(const struct daemon *d, size_t *at);
-size_t jobs_count(const struct daemon *d);
 /* Jobs that have an attempt, oldest attempt first. */
 size_t jobs_active_count(const struct daemon *d);
 struct job *jobs_active(const struct daemon *d, size_t i);

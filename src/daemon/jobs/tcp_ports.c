@@ -24,7 +24,8 @@ static void take_line(struct ports *p, const char *line)
         p->in_use[port - PORT_FIRST] = true;
 }
 
-void ports_read(struct ports *p, const char *path)
+/* Marks the listening ports found in a file in /proc/net/tcp format. */
+static void ports_read(struct ports *p, const char *path)
 {
     auto_close int fd = open(path, O_RDONLY | O_CLOEXEC);
     auto_free char *text = mem_new(LISTENERS_BYTES + 1);
@@ -37,7 +38,8 @@ void ports_read(struct ports *p, const char *path)
     }
 }
 
-uint32_t ports_choose(const struct ports *p, uint64_t id)
+/* Returns a free port, or 0. The search starts at the job ID, to avoid immediate reuse. */
+static uint32_t ports_choose(const struct ports *p, uint64_t id)
 {
     for (uint32_t i = 0; i < PORTS; i++) {
         uint32_t at = (uint32_t)((id + i) % PORTS);

@@ -146,7 +146,7 @@ void shim_check_availability(struct daemon *d)
 
 /* ---- the setting ---- */
 
-bool shim_is_available(const struct daemon *d)
+static bool shim_is_available(const struct daemon *d)
 {
     return d->config.sharing.shim != CONFIG_SHIM_OFF && d->shim->libraries.proxies;
 }

@@ -30,7 +30,6 @@ struct shimdir_usage;
 
 /* ---- shim_availability.c ---- */
 
-bool shim_is_available(const struct daemon *d);
 /*
  * The libraries, whatever the setting, and the paths at which containers have the driver files that
  * the proxies replace. Both are borrowed until the next snapshot. -ENOTSUP with a message.

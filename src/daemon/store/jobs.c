@@ -241,15 +241,6 @@ int store_set_why(struct store *s, const struct job_attrs *f, json_t *why, struc
     return query_write_one(&q, e, "such job");
 }
 
-int store_set_reason(struct store *s, uint64_t id, const char *reason, struct err *e)
-{
-    AUTO(query) struct query q;
-    query_open(&q, s, "UPDATE jobs SET reason = ? WHERE id = ?");
-    query_bind_text(&q, reason);
-    query_bind_u64(&q, id);
-    return query_write_one(&q, e, "such job");
-}
-
 /* ---- attempts -------------------------------------------------------------- */
 
 static int last_attempt(struct store *s, uint64_t id, uint32_t *ret, struct err *e)

@@ -102,8 +102,6 @@ int store_set_hold(struct store *s, uint64_t id, enum job_hold hold, struct err 
 int store_set_requeue(struct store *s, uint64_t id, bool requeue, struct err *e);
 /* Stores the structured reason of job f->id (from reason_to_json, or NULL). -ENOENT. */
 int store_set_why(struct store *s, const struct job_attrs *f, json_t *why, struct err *e);
-/* Sets only the reason text. Each call is a write, so avoid calling it for every pending job. */
-int store_set_reason(struct store *s, uint64_t id, const char *reason, struct err *e);
 
 /*
  * Inserts an attempt, placed at `now`. -EINVAL: `attempt` is not the previous number plus 1.

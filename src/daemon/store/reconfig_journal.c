@@ -8,11 +8,6 @@
 
 static const char *const state_names[] = { "planned", "sent", "done", "failed", "undone" };
 
-const char *journal_state_name(enum journal_state st)
-{
-    return state_names[st];
-}
-
 static int parse_state(const char *word, enum journal_state *ret, uint64_t plan_id, struct err *e)
 {
     for (size_t i = 0; i < sizeof state_names / sizeof *state_names; i++)
@@ -130,14 +125,5 @@ int store_each_open_step(struct store *s, store_journal_fn fn, void *arg, struct
 {
     AUTO(query) struct query q;
     query_open(&q, s, STEPS " WHERE p.closed_wall_us IS NULL ORDER BY p.id, t.seq");
-    return walk(&q, fn, arg, e);
-}
-
-int store_each_job_step(struct store *s, uint64_t job_id, store_journal_fn fn, void *arg,
-                        struct err *e)
-{
-    AUTO(query) struct query q;
-    query_open(&q, s, STEPS " WHERE p.job_id = ? ORDER BY p.id, t.seq");
-    query_bind_u64(&q, job_id);
     return walk(&q, fn, arg, e);
 }

@@ -21,7 +21,6 @@ enum journal_state {
     JOURNAL_FAILED,
     JOURNAL_UNDONE,
 };
-const char *journal_state_name(enum journal_state st);
 
 /* A step with its plan. Strings borrowed for the callback. */
 struct journal_row {
@@ -50,8 +49,5 @@ int store_close_plan(struct store *s, uint64_t plan_id, struct now now, struct e
 
 /* Iterates over the steps of all open plans, by plan ID and position. */
 int store_each_open_step(struct store *s, store_journal_fn fn, void *arg, struct err *e);
-/* Steps of one job's plans, open or not, for `divvy show`. */
-int store_each_job_step(struct store *s, uint64_t job_id, store_journal_fn fn, void *arg,
-                        struct err *e);
 
 #endif

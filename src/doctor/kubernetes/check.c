@@ -65,7 +65,11 @@ size_t kubelet_count_gpus(const struct kubelet_node *s)
     return count;
 }
 
-char *toml_value(const char *toml, const char *key)
+/*
+ * Returns the value of the first `key = …` in any TOML section, verbatim but without whitespace.
+ * NULL if the key is missing or commented out. Caller frees.
+ */
+static char *toml_value(const char *toml, const char *key)
 {
     AUTO(text) struct text value = TEXT_INIT;
     size_t len = strlen(key);

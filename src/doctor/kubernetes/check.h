@@ -48,10 +48,4 @@ void kubelet_node_done(struct kubelet_node *s);
 
 void kubelet_check(const struct kubelet_node *s, struct findings *ret);
 
-/*
- * Returns the value of the first `key = …` in any TOML section, verbatim but without whitespace.
- * NULL if the key is missing or commented out. Caller frees.
- */
-char *toml_value(const char *toml, const char *key);
-
 #endif

@@ -281,7 +281,8 @@ void cgroup_root_release(const struct cgroup_host *h, const char *root)
         (void)cgroup_remove(&held, NULL); /* fails only if another user created it */
 }
 
-int cgroup_enter_supervisor(const struct cgroup *c, struct err *e)
+/* Moves the calling process to supervisor/ in all hierarchies. */
+static int cgroup_enter_supervisor(const struct cgroup *c, struct err *e)
 {
     auto_free char *dir = text_fmt("%s/supervisor", c->paths[cgroupfs_tracking_hierarchy(c)]);
     int r = cgroupfs_mkdirs(dir, e);

@@ -157,9 +157,6 @@ enum cgroup_enforced {
 int cgroup_limit(const struct cgroup *c, unsigned task, const struct cgroup_limits *limits,
                  struct err *e);
 
-/* Moves the calling process to supervisor/ in all hierarchies. */
-int cgroup_enter_supervisor(const struct cgroup *c, struct err *e);
-
 /* Opens the task's unified cgroup directory, for CLONE_INTO_CGROUP and BPF. -ENOTSUP on v1. */
 int cgroup_task_fd(const struct cgroup *c, unsigned task, int *ret_fd, struct err *e);
 

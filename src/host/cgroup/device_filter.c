@@ -82,16 +82,6 @@ int device_filter_grant(struct device_filter *g, uint32_t major, uint32_t minor,
     return add_node(g->grants, &g->grant_count, DEVICE_FILTER_GRANTS_MAX, major, minor, e);
 }
 
-int device_filter_grant_path(struct device_filter *g, const char *path, struct err *e)
-{
-    struct stat st;
-    if (stat(path, &st) < 0)
-        return err_sys(e, "cannot look at %s", path);
-    if (!S_ISCHR(st.st_mode))
-        return err_set(e, -ENODEV, "%s is not a character device", path);
-    return device_filter_grant(g, major(st.st_rdev), minor(st.st_rdev), e);
-}
-
 /* Parses a number at *p and advances *p past it. */
 static bool parse_number(const char **p, uint32_t *ret)
 {

@@ -72,8 +72,6 @@ int device_filter_deny_node(struct device_filter *g, uint32_t major, uint32_t mi
 
 /* Allows one device, whether or not it is denied. -E2BIG beyond DEVICE_FILTER_GRANTS_MAX. */
 int device_filter_grant(struct device_filter *g, uint32_t major, uint32_t minor, struct err *e);
-/* Allows the device at `path`. -ENODEV: it is not a character device. */
-int device_filter_grant_path(struct device_filter *g, const char *path, struct err *e);
 
 /*
  * Returns true if the device may be opened or, with `make`, created by mknod. This is the reference
@@ -99,9 +97,6 @@ enum isolation device_filter_attach(const struct device_filter *g, const struct 
  */
 enum isolation device_filter_attach_to(const struct device_filter *g, const struct cgroup_host *h,
                                        const char *proc_cgroup, const char *stem, struct err *e);
-/* Returns that cgroup's path in the unified or devices hierarchy, or NULL. The caller frees. */
-char *device_filter_find_cgroup(const struct cgroup_host *h, const char *proc_cgroup,
-                                const char *stem, bool unified);
 
 /* Determines the isolation available on this host by attaching a filter to a temporary cgroup. */
 enum isolation device_filter_probe(const struct cgroup_host *h, const char *root, struct err *e);

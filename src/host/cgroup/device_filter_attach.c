@@ -218,8 +218,9 @@ static char *truncate_after(const char *path, size_t len, const char *stem)
     return NULL;
 }
 
-char *device_filter_find_cgroup(const struct cgroup_host *h, const char *proc_cgroup,
-                                const char *stem, bool unified)
+/* Returns the path of a process's cgroup in the unified or devices hierarchy, or NULL. The caller frees. */
+static char *device_filter_find_cgroup(const struct cgroup_host *h, const char *proc_cgroup,
+                                       const char *stem, bool unified)
 {
     const char *mount = h->mounts[unified ? CGROUP_UNIFIED : CGROUP_DEVICES];
     for (const char *line = proc_cgroup; mount && line && *line;) {

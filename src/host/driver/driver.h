@@ -146,18 +146,6 @@ struct driver_restore {
  */
 int driver_restore(struct driver *d, const struct driver_restore *what, struct err *e);
 
-/*
- * Sets the driver's limit (R615 and later) on the GPU memory of all processes in `cgroup`, an
- * absolute path; `bytes` 0 means unlimited. Returns 0 only after verifying the limit. -ENOTSUP: not
- * supported by this driver or GPU. -EACCES: requires root. -EIO and others: rejected, for example
- * because more is already in use.
- */
-int driver_limit_memory(struct driver *d, const char *uuid, const char *cgroup, uint64_t bytes,
-                        struct err *e);
-
-/* Removes a cgroup's limits on all GPUs. This is only possible while the cgroup exists. */
-int driver_unlimit_memory(struct driver *d, const char *cgroup, struct err *e);
-
 enum event_severity {
     EVENT_UNRATED = 0, /* from NVML, which reports only the number */
     EVENT_NONFATAL,    /* the kernel log says so */

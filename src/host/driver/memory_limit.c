@@ -44,8 +44,14 @@ static int verify_limit(const struct library *lib, nvmlDevice_t dev, const char 
     return 0;
 }
 
-int driver_limit_memory(struct driver *d, const char *uuid, const char *cgroup, uint64_t bytes,
-                        struct err *e)
+/*
+ * Sets the driver's limit (R615 and later) on the GPU memory of all processes in `cgroup`, an
+ * absolute path; `bytes` 0 means unlimited. Returns 0 only after verifying the limit. -ENOTSUP: not
+ * supported by this driver or GPU. -EACCES: requires root. -EIO and others: rejected, for example
+ * because more is already in use.
+ */
+static int driver_limit_memory(struct driver *d, const char *uuid, const char *cgroup,
+                               uint64_t bytes, struct err *e)
 {
     nvmlDevice_t dev;
     int code = driver_ensure_open(d, e);
@@ -57,7 +63,8 @@ int driver_limit_memory(struct driver *d, const char *uuid, const char *cgroup, 
     return r == NVML_SUCCESS ? verify_limit(&d->lib, dev, cgroup, bytes, e) : failed(&d->lib, r, e);
 }
 
-int driver_unlimit_memory(struct driver *d, const char *cgroup, struct err *e)
+/* Removes a cgroup's limits on all GPUs. This is only possible while the cgroup exists. */
+static int driver_unlimit_memory(struct driver *d, const char *cgroup, struct err *e)
 {
     unsigned int count = 0;
     int code = driver_ensure_open(d, e);

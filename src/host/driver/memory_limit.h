@@ -25,7 +25,7 @@
 #define MEMORY_LIMIT_IF_POPULATED "="
 #define MEMORY_LIMIT_NONE 3
 
-/* The body of that helper. Returns the errors of driver_open and driver_limit_memory. */
+/* The body of that helper. Returns the errors of driver_open, or: -ENOTSUP: not supported by this driver or GPU. -EACCES: requires root. -EIO and others: the limit was rejected. */
 int memory_limit_apply_lines(const struct driver_options *options, const char *lines,
                              struct err *e);
 

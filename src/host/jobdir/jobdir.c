@@ -32,16 +32,6 @@ static const char *const stop_names[] = { "none",    "cancel", "preempt",
 static const char *const state_names[] = { "new", "starting", "started, supervised",
                                            "started, supervisor gone", "ended" };
 
-const char *jobdir_stop_name(enum jobdir_stop reason)
-{
-    return stop_names[reason];
-}
-
-const char *jobdir_state_name(enum jobdir_state s)
-{
-    return state_names[s];
-}
-
 char *jobdir_path(const char *jobs, uint64_t job_id, uint32_t attempt)
 {
     return text_fmt("%s/%" PRIu64 ".%" PRIu32, jobs, job_id, attempt);

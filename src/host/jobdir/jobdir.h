@@ -248,7 +248,6 @@ int jobdir_open(const char *jobs, uint64_t job_id, uint32_t attempt, int *ret_di
  * IN_CLOSE_WRITE or a few milliseconds.
  */
 int jobdir_state(int dir, struct err *e);
-const char *jobdir_state_name(enum jobdir_state s);
 
 /*
  * Takes the lock without blocking; close `*ret_lock` to release it. -EBUSY: another process holds
@@ -286,7 +285,6 @@ enum jobdir_stop jobdir_read_stop(int dir, struct jobdir_notice *ret);
 int jobdir_write_started(int dir, const struct jobdir_started *s, bool durable, struct err *e);
 int jobdir_write_exit(int dir, const struct jobdir_exit *x, bool first, struct err *e);
 int jobdir_stop(int dir, enum jobdir_stop reason, const struct jobdir_notice *n, struct err *e);
-const char *jobdir_stop_name(enum jobdir_stop reason);
 
 /*
  * Renames the directory so that it no longer counts as an attempt. (If it were removed file by

@@ -65,8 +65,6 @@ void command_vgpu_print(const struct machine *m, const struct sim_state *st, uin
  */
 int command_compile_gpu_model(const struct gpu_model *b, struct sim_gpu_model *ret, struct err *e);
 
-/* Parses "gpu0", "0" or a UUID into an ordinal. -EINVAL, with the valid range in the message. */
-int command_parse_gpu(const struct machine *m, const char *word, uint32_t *ret_gpu, struct err *e);
 /* The same, or "all", as a mask of ordinals. */
 int command_parse_gpu_mask(const struct machine *m, const char *word, uint32_t *ret_gpus,
                            struct err *e);

@@ -10,7 +10,9 @@
 
 DEFINE_AUTO_PTR(struct machine, machine_close);
 
-int command_parse_gpu(const struct machine *m, const char *word, uint32_t *ret_gpu, struct err *e)
+/* Parses "gpu0", "0" or a UUID into an ordinal. -EINVAL, with the valid range in the message. */
+static int command_parse_gpu(const struct machine *m, const char *word, uint32_t *ret_gpu,
+                             struct err *e)
 {
     const char *digits = text_starts(word, "gpu") ? word + 3 : word;
     uint32_t count = machine_gpu_count(m);

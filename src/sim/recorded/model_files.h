@@ -29,9 +29,6 @@ int recorded_model_files_derive(const struct recording *r, struct recorded_model
                                 struct err *e);
 void recorded_model_files_done(struct recorded_model_files *b);
 
-/* The whole file. The caller frees it. */
-char *recorded_model_file_text(const struct recorded_model_file *b);
-
 /* Creates `dir` and the files. -EEXIST, with nothing written, if one exists with other content. */
 int recorded_model_files_write(const struct recorded_model_files *b, const char *dir,
                                struct err *e);

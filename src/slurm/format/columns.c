@@ -10,7 +10,8 @@
 #define ROW const struct slurm_job *j = row
 #define VIEW const struct job_view *v = ((const struct slurm_job *)row)->v
 
-void slurm_add_job_id(struct text *t, const struct slurm_job *j)
+/* "41", "41_7" or "41_[8-95%4]", with ".batch" for that step. */
+static void slurm_add_job_id(struct text *t, const struct slurm_job *j)
 {
     job_view_add_id(t, j->v);
     text_add(t, j->batch ? ".batch" : "");

@@ -31,9 +31,6 @@ extern const struct slurm_field slurm_sacct_fields[];
 extern const struct slurm_field slurm_squeue_rare_fields[];
 extern const struct slurm_field slurm_sacct_rare_fields[];
 
-/* "41", "41_7" or "41_[8-95%4]", with ".batch" for that step. */
-void slurm_add_job_id(struct text *t, const struct slurm_job *j);
-
 /* This host as a Slurm node in the only partition. */
 struct slurm_node {
     const char *host;

@@ -389,7 +389,7 @@ char **docker_exec_argv(const struct jobdir_spec *s, unsigned task, const char *
     return cmd;
 }
 
-char **docker_remove_argv(const struct jobdir_spec *s, unsigned task, const char *program)
+static char **docker_remove_argv(const struct jobdir_spec *s, unsigned task, const char *program)
 {
     char **cmd = NULL;
     strv_add(&cmd, program);

@@ -71,7 +71,6 @@ int docker_reachable(char *const *reach, struct err *e);
 int docker_run_argv(const struct jobdir_spec *s, unsigned task, const struct docker_host *d,
                     const char *program, char ***ret, struct err *e);
 char **docker_exec_argv(const struct jobdir_spec *s, unsigned task, const char *program);
-char **docker_remove_argv(const struct jobdir_spec *s, unsigned task, const char *program);
 
 /* Returns the docker client's environment, which has nothing from the user. */
 char **docker_environment(const struct jobdir_spec *s);

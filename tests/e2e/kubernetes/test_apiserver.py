@@ -46,22 +46,6 @@ def test_objects_are_made_changed_and_removed(api: ApiServer) -> None:
     assert code == -errno.ENOENT and "leases 'a' not found" in text
 
 
-def test_a_change_is_made_again_when_somebody_else_was_quicker(api: ApiServer) -> None:
-    api.put(NODES, "n1", labels={"a": "1"})
-    do, quicker = api.do, iter(("1", "2"))
-
-    def meanwhile(method: str, *more: object) -> object:
-        if method == "PUT" and (value := next(quicker, "")):
-            api.put(NODES, "n1", labels={"a": "1", "b": value})
-        return do(method, *more)  # type: ignore[arg-type]
-    api.do = meanwhile  # type: ignore[assignment]
-    code, text = ask(api.url, "label", f"{NODES}/n1", "c", "3")
-    assert code == 0 and json.loads(text)["metadata"]["labels"] == {"a": "1", "b": "2", "c": "3"}
-    api.asked.clear()
-    assert ask(api.url, "label", f"{NODES}/n1", "c", "3")[0] == 0
-    assert [method for method, _ in api.asked] == ["GET"], "it was fine as it was"
-
-
 def test_a_watch_misses_nothing(api: ApiServer, tmp_path: pathlib.Path) -> None:
     api.page = 2  # smaller than what is asked for
     for name in "abcde":

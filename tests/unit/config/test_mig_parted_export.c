@@ -5,10 +5,12 @@
 #include <cmocka.h>
 
 #include <errno.h>
+#include <fcntl.h>
 
 #include "config/yaml_fields.h"
 #include "config/mig_parted_export.h"
 #include "lib/layouts.h"
+#include "base/file.h"
 #include "base/parse/json_fields.h"
 
 static void read_spec(json_t *take_spec, struct layout_list *ret)
@@ -234,7 +236,10 @@ static void the_files_of_others_give_what_they_mean(void **state)
         skip();
     }
     auto_free char *path = text_fmt("%s/config-default.yaml", dir);
-    if (layout_list_read(path, &l, &e) < 0)
+    auto_free char *text = NULL;
+    size_t len = 0;
+    if (file_read(AT_FDCWD, path, 1 << 20, &text, &len, &e) < 0 ||
+        layout_list_parse(path, text, len, &l, &e) < 0)
         fail_msg("%s", e.text);
     assert_int_equal(gpu_model_keys(&keys, NULL), 0);
     for (size_t i = 0; i < l.count; i++) {

@@ -223,8 +223,6 @@ static void devices_are_counted_without_gaps(void **state)
     assert_true(mig_device_at(&b->st.gpus[0], 1, &gi, &ci));
     assert_int_equal(gi, low);
     assert_false(mig_device_at(&b->st.gpus[0], 2, &gi, &ci));
-    assert_int_equal(mig_device_index(&b->st.gpus[0], low, 0), 1);
-    assert_int_equal(mig_device_index(&b->st.gpus[0], 0, 0), MIG_ANYWHERE);
     free(b);
 }
 

@@ -118,7 +118,11 @@ static void add_planned(struct text *t, json_t *j)
         add_window(t, json_array_get(planned, i), clock_now().wall_us);
 }
 
-void maintenance_add_unavailable_gpus(struct text *t, json_t *out)
+/*
+ * Appends a line with the reason for each GPU in `out`, the list in GET /v1/maintenance of GPUs
+ * that did not return to service.
+ */
+static void maintenance_add_unavailable_gpus(struct text *t, json_t *out)
 {
     for (size_t i = 0; i < json_array_size(out); i++) {
         json_t *gpu = json_array_get(out, i);

@@ -7,11 +7,6 @@
 #include "client/command/subcommand.h"
 
 /*
- * Appends a line with the reason for each GPU in `out`, the list in GET /v1/maintenance of GPUs
- * that did not return to service.
- */
-void maintenance_add_unavailable_gpus(struct text *t, json_t *out);
-/*
  * Appends the response of GET /v1/maintenance as lines of text. Appends nothing if no maintenance
  * is in progress and no GPU is out of service.
  */

@@ -133,7 +133,11 @@ static void report_progress(const struct service_call *c, uint64_t *last_mark)
     subcommand_note("%s", t.buf);
 }
 
-int service_call_wait(struct service_call *c, int64_t wait_us)
+/*
+ * Waits until the last request has taken full effect, and reports progress on stderr. Fails at the
+ * time limit, or as soon as an update stalls. Survives a restart of divvyd. 0 does not wait.
+ */
+static int service_call_wait(struct service_call *c, int64_t wait_us)
 {
     int64_t end_us = clock_now().boot_us + wait_us, pause_us = FIRST_POLL_US;
     uint64_t mark = 0;

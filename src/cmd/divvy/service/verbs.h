@@ -77,11 +77,6 @@ int service_call_fetch(struct service_call *c, const struct session *s, const ch
 /* POSTs to `path`, whose response is a service. */
 int service_call_post(struct service_call *c, const char *path, json_t *body);
 int service_call_delete(struct service_call *c);
-/*
- * Waits until the last request has taken full effect, and reports progress on stderr. Fails at the
- * time limit, or as soon as an update stalls. Survives a restart of divvyd. 0 does not wait.
- */
-int service_call_wait(struct service_call *c, int64_t wait_us);
 /* Waits, then prints the service's JSON or a summary line. */
 int service_call_finish(struct service_call *c, int64_t wait_us);
 /* Parses the spec, which only the owner and operators get. */

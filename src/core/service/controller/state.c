@@ -74,11 +74,6 @@ static const char *const sleep_names[] = {
     [SLEEP_AWAKE] = "awake", [SLEEP_ASKING] = "asking", [SLEEP_ASLEEP] = "asleep"
 };
 
-const char *replica_cause_name(enum replica_cause cause)
-{
-    return cause_names[cause];
-}
-
 static json_t *replica_to_json(const struct replica *r)
 {
     json_t *j = json_object();

@@ -134,9 +134,6 @@ struct controller_state {
 
 void controller_state_done(struct controller_state *s);
 
-/* As in events, such as "hung". */
-const char *replica_cause_name(enum replica_cause cause);
-
 bool replica_is_leaving(const struct replica *r);
 /* Not leaving, and not the endpoint. */
 bool replica_is_active(const struct replica *r);

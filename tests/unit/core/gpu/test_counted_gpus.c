@@ -27,21 +27,6 @@ static void holds_are_sorted_by_end_time(void **state)
     counted_gpus_done(&b);
 }
 
-static void the_soonest_is_when_enough_have_ended(void **state)
-{
-    (void)state;
-    struct counted_gpus b = { .gpus = 8, .free = 8 };
-    assert_true(counted_gpus_hold(&b, &(struct counted_gpus_hold){ 1, 2, 0, 300 }));
-    assert_true(counted_gpus_hold(&b, &(struct counted_gpus_hold){ 2, 1, 0, INT64_MAX }));
-    assert_true(counted_gpus_hold(&b, &(struct counted_gpus_hold){ 3, 4, 0, 100 }));
-    assert_int_equal(counted_gpus_soonest_us(&b, 1, 10), 10);
-    assert_int_equal(counted_gpus_soonest_us(&b, 5, 10), 100);
-    assert_int_equal(counted_gpus_soonest_us(&b, 6, 10), 300);
-    assert_int_equal(counted_gpus_soonest_us(&b, 6, 400), 400); /* overdue: any moment now */
-    assert_true(counted_gpus_soonest_us(&b, 8, 10) == INT64_MAX);
-    counted_gpus_done(&b);
-}
-
 static void place_gives_counted_gpus(void **state)
 {
     (void)state;
@@ -72,7 +57,6 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(holds_are_sorted_by_end_time),
-        cmocka_unit_test(the_soonest_is_when_enough_have_ended),
         cmocka_unit_test(place_gives_counted_gpus),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

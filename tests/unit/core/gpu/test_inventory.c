@@ -153,10 +153,8 @@ static void gpus_are_numbered_by_their_address(void **state)
         c->index = (uint32_t)i;
     }
     snapshot_assign_ordinals(&s);
-    assert_int_equal(snapshot_gpu_by_ordinal(&s, 0)->index, 1);
-    assert_int_equal(snapshot_gpu_by_ordinal(&s, 1)->index, 2);
-    assert_int_equal(snapshot_gpu_by_ordinal(&s, 2)->index, 0);
-    assert_null(snapshot_gpu_by_ordinal(&s, 3));
+    for (size_t i = 0; i < 3; i++)
+        assert_int_equal(s.gpus[i].ordinal, (s.gpus[i].index + 2) % 3);
     snapshot_done(&s);
     snapshot_assign_ordinals(&s); /* an empty inventory is valid */
 }
@@ -170,25 +168,24 @@ static void a_gpu_without_an_address_keeps_its_number(void **state)
     *snapshot_add_gpu(&s) = (struct gpu){ .index = 2, .bus_id = "00000000:C1:00.0" };
     snapshot_assign_ordinals(&s);
     for (uint32_t i = 0; i < 3; i++)
-        assert_int_equal(snapshot_gpu_by_ordinal(&s, i)->index, i);
+        assert_int_equal(s.gpus[i].ordinal, s.gpus[i].index);
 }
 
 static void a_copy_is_independent(void **state)
 {
     (void)state;
     struct snapshot s;
-    struct snapshot copy;
+    struct gpu copy;
     snapshot_init(&s);
     process_on(&s.gpus[0], 1, 0);
-    snapshot_copy(&s, &copy);
+    assert_ptr_equal(snapshot_gpu(&s, "GPU-b"), &s.gpus[1]);
+    gpu_copy(&s.gpus[0], &copy);
     snapshot_done(&s);
-    assert_int_equal(copy.gpu_count, 2);
-    assert_non_null(gpu_slice(&copy.gpus[0], 2, 0));
-    assert_null(gpu_slice(&copy.gpus[0], 3, 0));
-    assert_int_equal(copy.gpus[0].processes[0].pid, 8121);
-    assert_ptr_equal(snapshot_gpu(&copy, "GPU-b"), &copy.gpus[1]);
-    (void)gpu_add_slice(&copy.gpus[0]); /* it grows on its own */
-    snapshot_done(&copy);
+    assert_non_null(gpu_slice(&copy, 2, 0));
+    assert_null(gpu_slice(&copy, 3, 0));
+    assert_int_equal(copy.processes[0].pid, 8121);
+    (void)gpu_add_slice(&copy); /* it grows on its own */
+    gpu_done(&copy);
 }
 
 static void the_first_closed_reason_is_reported(void **state)

@@ -13,7 +13,7 @@
 #include "base/strv.h"
 #include "core/job/qos.h"
 
-static void preemption_modes_round_trip(void **state)
+static void preemption_modes_are_parsed(void **state)
 {
     (void)state;
     static const char *const words[] = { "never", "requeue", "cancel", "signal:USR1" };
@@ -22,8 +22,7 @@ static void preemption_modes_round_trip(void **state)
         qos_init(&q, "low");
         assert_int_equal(qos_preempt_parse(words[i], &q.preempt, &q.signal, NULL), 0);
         assert_int_equal(q.preempt, i);
-        auto_free char *text = qos_preempt_text(&q);
-        assert_string_equal(text, words[i]);
+        assert_int_equal(q.signal, q.preempt == PREEMPT_SIGNAL ? SIGUSR1 : SIGTERM);
         qos_done(&q);
     }
     int preempt, signal;
@@ -66,7 +65,7 @@ static void names_are_validated(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(preemption_modes_round_trip),
+        cmocka_unit_test(preemption_modes_are_parsed),
         cmocka_unit_test(only_a_listed_preemptible_qos_is_preempted),
         cmocka_unit_test(names_are_validated),
     };

@@ -203,28 +203,20 @@ static void snapshot_random(struct snapshot *s, struct dice *d)
         gpu_random(snapshot_add_gpu(s), d);
 }
 
-static void snapshots_round_trip(void **state)
+static void gpus_round_trip(void **state)
 {
     (void)state;
     struct dice d = dice_new(42);
     for (int i = 0; i < ROUNDS; i++) {
         struct err e = ERR_INIT;
-        struct snapshot s;
-        struct snapshot again;
-        snapshot_random(&s, &d);
-        auto_json json_t *j = over_the_wire(snapshot_to_json(&s));
-        if (snapshot_from_json(j, &again, &e) < 0)
+        AUTO(snapshot) struct snapshot s = SNAPSHOT_INIT;
+        struct gpu again;
+        gpu_random(snapshot_add_gpu(&s), &d);
+        auto_json json_t *j = over_the_wire(gpu_to_json(&s.gpus[0]));
+        if (gpu_from_json(j, &again, &e) < 0)
             fail_msg("%s", e.text);
-        assert_int_equal(again.taken.boot_us, s.taken.boot_us);
-        assert_int_equal(again.taken.wall_us, s.taken.wall_us);
-        assert_string_equal(again.driver_version, s.driver_version);
-        assert_string_equal(again.nvml_version, s.nvml_version);
-        assert_string_equal(again.cuda_version, s.cuda_version);
-        assert_int_equal(again.gpu_count, s.gpu_count);
-        for (size_t k = 0; k < s.gpu_count; k++)
-            assert_same_gpu(&s.gpus[k], &again.gpus[k]);
-        snapshot_done(&s);
-        snapshot_done(&again);
+        assert_same_gpu(&s.gpus[0], &again);
+        gpu_done(&again);
     }
 }
 
@@ -602,7 +594,7 @@ static void a_slice_is_called_by_its_address(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(snapshots_round_trip),
+        cmocka_unit_test(gpus_round_trip),
         cmocka_unit_test(inventories_round_trip),
         cmocka_unit_test(unknown_values_are_null),
         cmocka_unit_test(no_slices_differs_from_unknown_slices),

@@ -43,7 +43,6 @@ static void a_job_that_fits_starts(void **state)
     cycle();
     assert_starts(1);
     assert_int_equal(sched_pending(queue), 0);
-    assert_int_equal(sched_running(queue), 1);
 }
 
 static void in_an_account_the_first_come_goes_first(void **state)

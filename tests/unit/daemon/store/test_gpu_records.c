@@ -282,12 +282,11 @@ static void an_open_plan_shows_its_sent_steps(void **state)
     ok(store_set_step(s, plan, 1, JOURNAL_FAILED, NULL, "in use", &err));
     ok(store_set_step(s, plan, 0, JOURNAL_UNDONE, NULL, NULL, &err));
     assert_int_equal(store_set_step(s, plan, 2, JOURNAL_DONE, NULL, NULL, &err), -ENOENT);
-    ok(store_close_plan(s, plan, later(1), &err));
-    assert_int_equal(open_steps(s).count, 0);
-    list.count = 0;
-    ok(store_each_job_step(s, id, take_step, &list, &err));
+    list = open_steps(s);
     assert_int_equal(list.count, 2);
     assert_string_equal(list.note[1], "in use");
+    ok(store_close_plan(s, plan, later(1), &err));
+    assert_int_equal(open_steps(s).count, 0);
     store_close(s);
 }
 

@@ -331,18 +331,6 @@ static void majors_come_from_the_driver(void **state)
     assert_int_equal(file_remove_tree(AT_FDCWD, root, NULL), 0);
 }
 
-static void only_character_devices_are_granted_by_path(void **state)
-{
-    (void)state;
-    struct device_filter g = DEVICE_FILTER_INIT;
-    struct err e = ERR_INIT;
-    assert_int_equal(device_filter_grant_path(&g, "/dev/null", &e), 0);
-    assert_int_equal(g.grants[0].major, 1);
-    assert_int_equal(g.grants[0].minor, 3);
-    assert_int_equal(device_filter_grant_path(&g, "/tmp", &e), -ENODEV);
-    assert_int_equal(device_filter_grant_path(&g, "/dev/there-is-no-such-node", &e), -ENOENT);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -359,7 +347,6 @@ int main(void)
         cmocka_unit_test(golden_program),
         cmocka_unit_test(standard_majors_cannot_be_denied),
         cmocka_unit_test(majors_come_from_the_driver),
-        cmocka_unit_test(only_character_devices_are_granted_by_path),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
