@@ -28,4 +28,11 @@ struct now clock_now(void);
 /* This boot's id, 36 characters; "" when the kernel does not tell. Cached. */
 const char *clock_boot_id(void);
 
+/* Compares two int64_t times, for qsort. */
+static inline int clock_compare(const void *a, const void *b)
+{
+    const int64_t x = *(const int64_t *)a, y = *(const int64_t *)b;
+    return x < y ? -1 : x > y;
+}
+
 #endif

@@ -1,6 +1,7 @@
 #include "base/fds.h"
 
 #include <fcntl.h>
+#include <sys/resource.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -32,4 +33,23 @@ void fds_close_on_exec(int first)
         return;
     for (int fd = first; fd <= highest(FALLBACK_FD_MAX); fd++)
         (void)fcntl(fd, F_SETFD, FD_CLOEXEC); /* most are not open */
+}
+
+int fds_pipe(int *ret_read, int *ret_write, struct err *e)
+{
+    int fds[2];
+    if (pipe2(fds, O_CLOEXEC) < 0)
+        return err_sys(e, "cannot create a pipe");
+    *ret_read = fds[0];
+    *ret_write = fds[1];
+    return 0;
+}
+
+void fds_raise_limit(void)
+{
+    struct rlimit limit;
+    if (getrlimit(RLIMIT_NOFILE, &limit) < 0)
+        return;
+    limit.rlim_cur = limit.rlim_max;
+    (void)setrlimit(RLIMIT_NOFILE, &limit); /* callers work with the old limit too */
 }

@@ -1,16 +1,24 @@
 /*
- * fds.h - closes the file descriptors that a child process must not inherit.
+ * fds.h - a process's file descriptors: pipes, the limit, and those that a child must not inherit.
  *
- * Uses close_range(2) on Linux 5.9 and later, and otherwise loops up to the open-file limit. Does
- * not need the glibc 2.34 wrapper. Safe between fork and exec.
+ * Closing uses close_range(2) on Linux 5.9 and later, and otherwise loops up to the open-file
+ * limit. It does not need the glibc 2.34 wrapper, and is safe between fork and exec.
  */
 #ifndef DIVVY_BASE_FDS_H
 #define DIVVY_BASE_FDS_H
+
+#include "base/err.h"
 
 /* Closes `first` to `last` inclusive. Does nothing if first > last. */
 void fds_close(int first, int last);
 
 /* Sets close-on-exec on `first` and all higher descriptors. */
 void fds_close_on_exec(int first);
+
+/* Creates a pipe whose ends are closed on exec. */
+int fds_pipe(int *ret_read, int *ret_write, struct err *e);
+
+/* Raises the open-file limit to the hard limit. If that fails, the old limit stays. */
+void fds_raise_limit(void);
 
 #endif

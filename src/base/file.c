@@ -211,3 +211,15 @@ char *file_find_program(const char *path, const char *name)
     }
     return NULL;
 }
+
+bool file_exists_under(const char *root, const char *path)
+{
+    auto_free char *whole = file_under(root, path);
+    return access(whole, F_OK) == 0;
+}
+
+const char *file_base_name(const char *path)
+{
+    const char *slash = strrchr(path, '/');
+    return slash ? slash + 1 : path;
+}

@@ -8,6 +8,7 @@
 #ifndef DIVVY_BASE_FILE_H
 #define DIVVY_BASE_FILE_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <sys/types.h>
 
@@ -50,5 +51,10 @@ int file_write_all(int fd, const void *data, size_t len, struct err *e);
 
 /* root "/" or "" gives path itself; else root + path. Caller frees. */
 char *file_under(const char *root, const char *path);
+/* True if file_under(root, path) exists. */
+bool file_exists_under(const char *root, const char *path);
+
+/* Returns what follows the last slash of `path`, or all of it. */
+const char *file_base_name(const char *path);
 
 #endif

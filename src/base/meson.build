@@ -2,6 +2,7 @@
 base = static_library('base',
   'clock.c',
   'disk_space.c',
+  'environment.c',
   'err.c',
   'fds.c',
   'file.c',

@@ -31,11 +31,21 @@ char **strv_copy(char *const *v)
 
 void strv_add(char ***v, const char *s)
 {
+    strv_add_take(v, text_dup(s));
+}
+
+void strv_add_take(char ***v, char *take_s)
+{
     size_t n = strv_count(*v);
     char **grown = mem_new((n + 2) * sizeof *grown);
     if (n)
         memcpy(grown, *v, n * sizeof *grown);
-    grown[n] = text_dup(s);
+    grown[n] = take_s;
     free(*v);
     *v = grown;
+}
+
+int strv_compare(const void *a, const void *b)
+{
+    return strcmp(*(char *const *)a, *(char *const *)b);
 }

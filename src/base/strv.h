@@ -19,5 +19,9 @@ size_t strv_count(char *const *v);
 char **strv_copy(char *const *v);
 /* Appends a copy of `s`. */
 void strv_add(char ***v, const char *s);
+/* Appends `take_s`, which the vector then owns. */
+void strv_add_take(char ***v, char *take_s);
+/* Compares two elements of an array of strings, for qsort. */
+int strv_compare(const void *a, const void *b);
 
 #endif

@@ -128,14 +128,20 @@ void text_addf(struct text *t, const char *fmt, ...)
     va_end(ap);
 }
 
-char *text_fmt(const char *fmt, ...)
+char *text_vfmt(const char *fmt, va_list ap)
 {
     struct text t = TEXT_INIT;
+    text_addv(&t, fmt, ap);
+    return text_take(&t);
+}
+
+char *text_fmt(const char *fmt, ...)
+{
     va_list ap;
     va_start(ap, fmt);
-    text_addv(&t, fmt, ap);
+    char *s = text_vfmt(fmt, ap);
     va_end(ap);
-    return text_take(&t);
+    return s;
 }
 
 char *text_take(struct text *t)
@@ -163,6 +169,11 @@ bool text_same(const char *a, const char *b)
 bool text_starts(const char *s, const char *prefix)
 {
     return strncmp(s, prefix, strlen(prefix)) == 0;
+}
+
+bool text_is_digits(const char *s)
+{
+    return s[0] && !s[strspn(s, "0123456789")];
 }
 
 /* Digits from *s on; -EINVAL without any, -ERANGE past 64 bits. Moves *s behind them. */
@@ -193,6 +204,16 @@ int text_parse_u64(const char *s, uint64_t min, uint64_t max, const char *what, 
                        what, s, min, max);
     *ret_n = n;
     return 0;
+}
+
+int text_parse_u32(const char *s, uint32_t min, uint32_t max, const char *what, uint32_t *ret_n,
+                   struct err *e)
+{
+    uint64_t n = 0;
+    int r = text_parse_u64(s, min, max, what, &n, e);
+    if (r == 0)
+        *ret_n = (uint32_t)n;
+    return r;
 }
 
 static int size_unit_shift(const char *unit)

@@ -13,6 +13,7 @@
 #ifndef DIVVY_BASE_TEXT_H
 #define DIVVY_BASE_TEXT_H
 
+#include <stdarg.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -46,6 +47,7 @@ void *mem_new(size_t bytes); /* zeroed */
 void *mem_dup(const void *p, size_t bytes);
 char *text_dup(const char *s); /* NULL stays NULL */
 char *text_fmt(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
+char *text_vfmt(const char *fmt, va_list ap) __attribute__((format(printf, 1, 0)));
 
 /*
  * Makes room for `need` elements of `size` bytes in *ret_items (grown by half
@@ -60,6 +62,8 @@ void text_fit(char *ret, size_t size, const char *s);
 
 bool text_same(const char *a, const char *b); /* NULL equals only NULL */
 bool text_starts(const char *s, const char *prefix);
+/* True if `s` is one or more decimal digits. */
+bool text_is_digits(const char *s);
 
 /*
  * Whole string as a decimal number between min and max. -EINVAL when it is no
@@ -67,6 +71,8 @@ bool text_starts(const char *s, const char *prefix);
  * range. `what` is the thing's name for that text ("--gpus").
  */
 int text_parse_u64(const char *s, uint64_t min, uint64_t max, const char *what, uint64_t *ret_n,
+                   struct err *e);
+int text_parse_u32(const char *s, uint32_t min, uint32_t max, const char *what, uint32_t *ret_n,
                    struct err *e);
 
 /*

@@ -5,6 +5,7 @@
 
 #include "base/file.h"
 #include "base/parse/text_file.h"
+#include "base/strv.h"
 #include "base/text.h"
 #include "config/precompiled_gpu_models.h"
 #include "base/parse/suggest.h"
@@ -473,11 +474,6 @@ static int add_keys(const char *dir, void *arg, struct err *e)
     return 0;
 }
 
-static int by_name(const void *a, const void *b)
-{
-    return strcmp(*(char *const *)a, *(char *const *)b);
-}
-
 static void drop_duplicates(struct field_strings *keys)
 {
     size_t kept = 0;
@@ -495,7 +491,7 @@ int gpu_model_keys(struct field_strings *ret, struct err *e)
     struct field_strings keys = { .words = NULL };
     int r = each_dir(add_keys, &keys, e);
     if (r >= 0 && keys.words) {
-        qsort(keys.words, keys.count, sizeof *keys.words, by_name);
+        qsort(keys.words, keys.count, sizeof *keys.words, strv_compare);
         drop_duplicates(&keys);
         *ret = keys;
         return 0;

@@ -27,12 +27,6 @@ static char *read_below(const char *root, const char *path, size_t *ret_len)
     return file_read(AT_FDCWD, whole, FILE_MAX, &data, ret_len, NULL) == 0 ? data : NULL;
 }
 
-static bool exists_below(const char *root, const char *path)
-{
-    auto_free char *whole = file_under(root, path);
-    return access(whole, F_OK) == 0;
-}
-
 static uint32_t read_hex(const char *root, const char *path)
 {
     auto_free char *text = read_below(root, path, NULL);
@@ -49,7 +43,7 @@ static void add_device(const char *root, const char *name, struct facts *f)
     auto_free char *driver = text_fmt("/sys/bus/pci/devices/%s/driver", name);
     auto_free char *driver_path = file_under(root, driver);
     auto_free char *parent = text_fmt("/sys/bus/pci/devices/%s/physfn", name);
-    if (read_hex(root, vendor) != 0x10de || exists_below(root, parent))
+    if (read_hex(root, vendor) != 0x10de || file_exists_under(root, parent))
         return;
     ARRAY_ROOM(f->devices, f->device_alloc, f->device_count + 1);
     struct pci_device *d = &f->devices[f->device_count++];
@@ -57,8 +51,7 @@ static void add_device(const char *root, const char *name, struct facts *f)
     text_fit(d->bus_id, sizeof d->bus_id, name);
     ssize_t len = readlink(driver_path, link, sizeof link - 1);
     link[len > 0 ? len : 0] = '\0';
-    const char *slash = strrchr(link, '/');
-    text_fit(d->driver, sizeof d->driver, slash ? slash + 1 : link);
+    text_fit(d->driver, sizeof d->driver, file_base_name(link));
 }
 
 static void collect_devices(const char *root, struct facts *f)
@@ -110,8 +103,7 @@ bool module_listed(const char *modules_dep)
                                           "nvidia-vgpu" };
     for (const char *line = modules_dep; *line; line += strcspn(line, "\n"), line += *line != 0) {
         auto_free char *path = text_fmt("%.*s", (int)strcspn(line, ":\n"), line);
-        const char *slash = strrchr(path, '/');
-        const char *name = slash ? slash + 1 : path;
+        const char *name = file_base_name(path);
         bool other = !text_starts(name, "nvidia") || !strstr(name, ".ko");
         for (size_t i = 0; i < sizeof others / sizeof *others && !other; i++)
             other = text_starts(name, others[i]);
@@ -207,7 +199,7 @@ static void collect_vgpu(const char *root, struct facts *f)
 {
     auto_free char *path = file_under(root, "/sys/class/iommu");
     auto_dir DIR *d = opendir(path);
-    f->vgpu.installed = exists_below(root, "/usr/lib/nvidia/sriov-manage");
+    f->vgpu.installed = file_exists_under(root, "/usr/lib/nvidia/sriov-manage");
     f->vgpu.iommu = d ? FACT_NO : FACT_UNKNOWN;
     for (struct dirent *entry; d && (entry = readdir(d));)
         if (entry->d_name[0] != '.')

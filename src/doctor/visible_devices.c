@@ -8,11 +8,6 @@
 
 #define SEVERAL_SINCE 570u /* first driver on which a process can use several slices */
 
-static bool is_number(const char *word)
-{
-    return word[0] && !word[strspn(word, "0123456789")];
-}
-
 /* True if every GPU responded and its slices are known, and the caller is not inside a job. */
 static bool all_seen(const struct facts *f)
 {
@@ -60,7 +55,7 @@ static enum visible_problem check_entry(const struct facts *f, const char *word)
     bool uuid = text_starts(word, "GPU-") || text_starts(word, "MIG-");
     if (strcmp(word, "-1") == 0 || strcmp(word, "NoDevFiles") == 0)
         return VISIBLE_OK; /* hides the GPUs on purpose */
-    if (!uuid && !is_number(word))
+    if (!uuid && !text_is_digits(word))
         return VISIBLE_BAD_SYNTAX;
     if (uuid)
         return all_seen(f) && !is_known_uuid(f, word) ? VISIBLE_UNKNOWN_UUID : VISIBLE_OK;

@@ -64,10 +64,9 @@ static int putf(int root, const char *path, mode_t mode, struct err *e, const ch
 {
     va_list args;
     va_start(args, fmt);
-    auto_free char *content = NULL;
-    int n = vasprintf(&content, fmt, args);
+    auto_free char *content = text_vfmt(fmt, args);
     va_end(args);
-    return n < 0 ? err_set(e, -ENOMEM, "out of memory") : put(root, path, mode, content, e);
+    return put(root, path, mode, content, e);
 }
 
 /* ---- device numbers ---- */

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/environment.h"
 #include "base/log.h"
 #include "base/strv.h"
 #include "supervise/exit_status.h"
@@ -46,15 +47,6 @@ static bool is_alive(pid_t pid)
     return kill(pid, 0) == 0 || errno == EPERM;
 }
 
-static const char *variable(char *const *env, const char *name)
-{
-    size_t len = strlen(name);
-    for (size_t i = 0; env && env[i]; i++)
-        if (strncmp(env[i], name, len) == 0 && env[i][len] == '=')
-            return env[i] + len + 1;
-    return NULL;
-}
-
 static uint32_t count_items(const char *words)
 {
     uint32_t n = words && *words ? 1 : 0;
@@ -72,7 +64,8 @@ static int allocate_step_gpus(struct job_execs *v, const struct jobdir_spec *spe
 {
     if (!request->gpus.all || request->exact_task || spec->task_count != 1)
         return 0;
-    uint32_t available = count_items(variable(spec->tasks[0].env, "NVIDIA_VISIBLE_DEVICES"));
+    uint32_t available =
+        count_items(environment_find(spec->tasks[0].env, "NVIDIA_VISIBLE_DEVICES"));
     return steps_allocate_gpus(&v->steps, steps_of(&v->steps, request->pid), request->gpus.all,
                                available, !request->exclusive, e);
 }
@@ -112,12 +105,6 @@ static char **with_term(char *const *env, const char *term)
     return all;
 }
 
-static void add(char ***env, const char *name, const char *value)
-{
-    auto_free char *entry = text_fmt("%s=%s", name, value);
-    strv_add(env, entry);
-}
-
 /*
  * Narrows the job's GPU lists to the step's GPUs. Each pair is the job's and the step's variable.
  */
@@ -129,10 +116,10 @@ static void add_gpus(char *const *env, const struct job_step *own, const struct 
                                             { "DIVVY_SLICES", "DIVVY_SLICES" },
                                             { "SLURM_JOB_GPUS", "SLURM_STEP_GPUS" } };
     for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
-        const char *all = variable(env, names[i][0]);
+        const char *all = environment_find(env, names[i][0]);
         auto_free char *some = all ? steps_select_gpus(all, own, c) : NULL;
         if (some)
-            add(ret, names[i][1], some);
+            environment_add(ret, names[i][1], some);
     }
 }
 
@@ -142,7 +129,7 @@ static char **step_env(const struct jobdir_spec *spec, const struct attach_exec_
 {
     char **all = NULL;
     char *const *env = spec->tasks[request->task].env;
-    const char *gpus = variable(env, "SLURM_JOB_GPUS");
+    const char *gpus = environment_find(env, "SLURM_JOB_GPUS");
     auto_free char *number = text_fmt("%" PRIu32, own->number);
     for (size_t i = 0; spec->task_count > 1 && env && env[i]; i++)
         if (!text_starts(env[i], "SLURM_") && !text_starts(env[i], "PATH="))
@@ -150,9 +137,9 @@ static char **step_env(const struct jobdir_spec *spec, const struct attach_exec_
     if (own->gpu_count && !request->exact_task)
         add_gpus(env, own, &request->gpus, &all);
     else if (gpus && !request->exact_task)
-        add(&all, "SLURM_STEP_GPUS", gpus);
-    add(&all, "SLURM_STEP_ID", number);
-    add(&all, "SLURM_STEPID", number);
+        environment_add(&all, "SLURM_STEP_GPUS", gpus);
+    environment_add(&all, "SLURM_STEP_ID", number);
+    environment_add(&all, "SLURM_STEPID", number);
     return all;
 }
 

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "base/environment.h"
 #include "base/subprocess.h"
 #include "base/secure_path.h"
 #include "base/strv.h"
@@ -13,31 +14,16 @@
 #define POLL_MS 100 /* interval between checks for `stop` */
 #define OUTPUT_BYTES 2048
 
-static void put(char ***env, const char *name, const char *value)
-{
-    auto_free char *entry = text_fmt("%s=%s", name, value ? value : "");
-    strv_add(env, entry);
-}
-
-static const char *value_of(char *const *env, const char *name)
-{
-    size_t len = strlen(name);
-    for (size_t i = 0; env && env[i]; i++)
-        if (strncmp(env[i], name, len) == 0 && env[i][len] == '=')
-            return env[i] + len + 1;
-    return NULL;
-}
-
 /* Sets a variable to the comma-separated values of all tasks. */
 static void put_joined(char ***env, const struct jobdir_spec *s, const char *name)
 {
     AUTO(text) struct text all = TEXT_INIT;
     for (size_t i = 0; i < s->task_count; i++) {
-        const char *value = value_of(s->tasks[i].env, name);
+        const char *value = environment_find(s->tasks[i].env, name);
         if (value && value[0])
             text_addf(&all, "%s%s", all.len ? "," : "", value);
     }
-    put(env, name, all.buf);
+    environment_add(env, name, all.buf);
 }
 
 static char **environment(const struct hook *h, const struct jobdir_spec *s)
@@ -45,16 +31,16 @@ static char **environment(const struct hook *h, const struct jobdir_spec *s)
     char **env = NULL;
     auto_free char *uid = text_fmt("%u", (unsigned)s->uid);
     auto_free char *gid = text_fmt("%u", (unsigned)s->gid);
-    put(&env, "PATH", "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin");
-    put(&env, "DIVVY_HOOK", h->name);
-    put(&env, "DIVVY_UID", uid);
-    put(&env, "DIVVY_GID", gid);
-    put(&env, "DIVVY_USER", s->user);
-    put(&env, "DIVVY_ROOT", s->root);
-    put(&env, "DIVVY_JOB_ID", value_of(s->tasks[0].env, "DIVVY_JOB_ID"));
+    environment_add(&env, "PATH", "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin");
+    environment_add(&env, "DIVVY_HOOK", h->name);
+    environment_add(&env, "DIVVY_UID", uid);
+    environment_add(&env, "DIVVY_GID", gid);
+    environment_add(&env, "DIVVY_USER", s->user);
+    environment_add(&env, "DIVVY_ROOT", s->root);
+    environment_add(&env, "DIVVY_JOB_ID", environment_find(s->tasks[0].env, "DIVVY_JOB_ID"));
     put_joined(&env, s, "NVIDIA_VISIBLE_DEVICES");
     /* A hook runs outside the device filter, where the tasks' indexes select other GPUs. */
-    put(&env, "CUDA_VISIBLE_DEVICES", value_of(env, "NVIDIA_VISIBLE_DEVICES"));
+    environment_add(&env, "CUDA_VISIBLE_DEVICES", environment_find(env, "NVIDIA_VISIBLE_DEVICES"));
     put_joined(&env, s, "DIVVY_SLICES");
     return env;
 }

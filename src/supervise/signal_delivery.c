@@ -18,23 +18,17 @@
 #define COMMAND_BYTES (1u << 20)
 #define DEPTH_MAX 32 /* limit for nested shells and for parent chains */
 
-static const char *base_name(const char *path)
-{
-    const char *slash = strrchr(path, '/');
-    return slash ? slash + 1 : path;
-}
-
 bool signal_skips_shell(const char *program, const char *cmdline, const char *status, int sig)
 {
     static const char *const shells[] = { "sh",   "bash", "dash", "zsh", "ksh",
                                           "mksh", "ash",  "fish", "csh", "tcsh" };
-    const char *name = base_name(program);
+    const char *name = file_base_name(program);
     uint64_t caught = 0;
     const char *line = strstr(status, "\nSigCgt:");
     if (!line || sscanf(line, "\nSigCgt: %" SCNx64, &caught) != 1 || caught >> (sig - 1) & 1)
         return false;
     if (strcmp(name, "busybox") == 0) /* a multi-call binary: use argv[0] */
-        name = base_name(cmdline);
+        name = file_base_name(cmdline);
     for (size_t i = 0; i < sizeof shells / sizeof *shells; i++)
         if (strcmp(name, shells[i]) == 0)
             return true;

@@ -4,6 +4,7 @@
 #include <sys/socket.h>
 
 #include "base/cleanup.h"
+#include "base/strv.h"
 #include "fuzz.h"
 #include "kubernetes/transport/grpc_internal.h"
 #include "kubernetes/device-plugin/kubelet_messages.h"
@@ -56,7 +57,7 @@ static void asked(void *arg, struct grpc_call *c, const char *path, const void *
         r = message_preferred(message, len, &f->devices, &s, &answer, &e);
     } else if (strstr(path, "/PreStartContainer")) {
         r = message_prestart_ids(message, len, &ids, &e);
-        device_ids_free(ids);
+        strv_free(ids);
         if (r == 0) {
             keep(f, c);
             return;

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/strv.h"
 #include "fuzz.h"
 #include "kubelet.pb-c.h"
 #include "kubernetes/device-plugin/kubelet_messages.h"
@@ -85,7 +86,7 @@ static void start(const uint8_t *data, size_t size)
     int r = message_prestart_ids(data, size, &ids, &e);
     if (!ids)
         refused(r, &e, &none);
-    device_ids_free(ids);
+    strv_free(ids);
 }
 
 /* Each known device gets one lease, in the name of the pod that holds it. */

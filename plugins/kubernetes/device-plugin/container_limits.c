@@ -18,18 +18,13 @@ void container_limits_done(struct container_limits *l)
     shim_mounts_done(&l->mounts);
 }
 
-static int compare_ids(const void *a, const void *b)
-{
-    return strcmp(*(char *const *)a, *(char *const *)b);
-}
-
 char *container_limits_id(char *const *ids, size_t count)
 {
     uint64_t hash = HASH_INIT;
     auto_free char **sorted = mem_new((count + 1) * sizeof *sorted);
     for (size_t i = 0; i < count; i++)
         sorted[i] = ids[i];
-    qsort(sorted, count, sizeof *sorted, compare_ids);
+    qsort(sorted, count, sizeof *sorted, strv_compare);
     for (size_t i = 0; i < count; i++)
         hash = hash_add(hash, sorted[i], strlen(sorted[i]) + 1);
     return text_fmt("%016" PRIx64, hash);

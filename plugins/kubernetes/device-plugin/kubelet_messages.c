@@ -457,10 +457,3 @@ int message_prestart_ids(const void *request, size_t len, char ***ret, struct er
     *ret = ids;
     return 0;
 }
-
-void device_ids_free(char **ids)
-{
-    for (size_t i = 0; ids && ids[i]; i++)
-        free(ids[i]);
-    free(ids);
-}

@@ -37,8 +37,7 @@ int message_allocate(const void *request, size_t len, struct devices *d, const s
 int message_preferred(const void *request, size_t len, const struct devices *d,
                       const struct settings *s, struct text *ret, struct err *e);
 
-/* Parses the device IDs of a PreStartContainer request. -EPROTO. Free them with device_ids_free. */
+/* Parses the device IDs of a PreStartContainer request. -EPROTO. Free them with strv_free. */
 int message_prestart_ids(const void *request, size_t len, char ***ret, struct err *e);
-void device_ids_free(char **ids); /* accepts NULL */
 
 #endif

@@ -12,14 +12,6 @@
 
 /* ---- labels ---- */
 
-static bool is_in(const json_t *values, const char *value)
-{
-    for (size_t i = 0; i < json_array_size(values); i++)
-        if (text_same(json_string_value(json_array_get(values, i)), value))
-            return true;
-    return false;
-}
-
 /* `value` is NULL if the node lacks the label. */
 static bool expression_matches(const json_t *expression, const char *value)
 {
@@ -27,7 +19,7 @@ static bool expression_matches(const json_t *expression, const char *value)
     const json_t *values = json_object_get(expression, "values");
     const char *limit = json_string_value(json_array_get(values, 0));
     if (strcmp(how, "NotIn") == 0)
-        return !value || !is_in(values, value);
+        return !value || !json_list_has_text(values, value);
     if (strcmp(how, "DoesNotExist") == 0)
         return !value;
     if (!value)
@@ -36,7 +28,7 @@ static bool expression_matches(const json_t *expression, const char *value)
         return limit && strtoll(value, NULL, 10) > strtoll(limit, NULL, 10);
     if (strcmp(how, "Lt") == 0)
         return limit && strtoll(value, NULL, 10) < strtoll(limit, NULL, 10);
-    return strcmp(how, "Exists") == 0 || is_in(values, value);
+    return strcmp(how, "Exists") == 0 || json_list_has_text(values, value);
 }
 
 static bool term_matches(const json_t *term, const json_t *labels, const json_t *node)

@@ -26,7 +26,7 @@ static void start_free(struct prestart_call *s)
         }
     loop_cancel_timer(p->loop, &s->late);
     divvyd_call_cancel(s->asking);
-    device_ids_free(s->ids);
+    strv_free(s->ids);
     free(s);
 }
 

@@ -127,21 +127,15 @@ static void seen(void *arg, const char *text)
 
 /* ---- kubelet requests ---- */
 
-static const char *call_of(const char *path)
-{
-    const char *slash = strrchr(path, '/');
-    return slash ? slash + 1 : path;
-}
-
 static void handle_registration(void *arg, struct grpc_call *c, const char *path,
                                 const void *message, size_t len)
 {
     struct driver *d = arg;
     AUTO(text) struct text answer = TEXT_INIT;
-    if (strcmp(call_of(path), "GetInfo") == 0) {
+    if (strcmp(file_base_name(path), "GetInfo") == 0) {
         claims_add_plugin_info(d->calls, &answer);
         sweep_begin(d->sweep); /* a restarted kubelet may have lost its claims */
-    } else if (strcmp(call_of(path), "NotifyRegistrationStatus") == 0) {
+    } else if (strcmp(file_base_name(path), "NotifyRegistrationStatus") == 0) {
         auto_free char *why = claims_registration_error(message, len);
         if (!why)
             log_line(LOG_NOTE, "the kubelet has registered " DRA_DRIVER);
@@ -161,8 +155,8 @@ static void handle_registration(void *arg, struct grpc_call *c, const char *path
 static void handle_request(void *arg, struct grpc_call *c, const char *path, const void *message,
                            size_t len)
 {
-    bool back = strcmp(call_of(path), "NodeUnprepareResources") == 0;
-    if (back || strcmp(call_of(path), "NodePrepareResources") == 0)
+    bool back = strcmp(file_base_name(path), "NodeUnprepareResources") == 0;
+    if (back || strcmp(file_base_name(path), "NodePrepareResources") == 0)
         prepare_begin(arg, c, message, len, back);
     else
         grpc_fail(c, GRPC_UNIMPLEMENTED, "unknown method");

@@ -297,14 +297,6 @@ static json_t *class_of(const char *resource, const char *attribute, const char 
     return o;
 }
 
-static bool has_class(const json_t *items, const json_t *class)
-{
-    for (size_t i = 0; i < json_array_size(items); i++)
-        if (json_equal(json_array_get(items, i), class))
-            return true;
-    return false;
-}
-
 void device_classes_add(const struct gpu_model *b, json_t *ret)
 {
     if (!json_array_size(ret))
@@ -314,7 +306,7 @@ void device_classes_add(const struct gpu_model *b, json_t *ret)
         for (char *c = resource; *c; c++)
             *c = *c == '+' ? '.' : *c; /* as in NVIDIA's plugin */
         json_t *class = class_of(resource, "profile", b->profiles[i].name);
-        if (has_class(ret, class))
+        if (json_list_has(ret, class))
             json_decref(class);
         else
             json_add(ret, class);

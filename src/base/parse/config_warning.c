@@ -5,14 +5,13 @@
 #include <stdlib.h>
 
 #include "base/parse/json_fields.h"
+#include "base/text.h"
 
 void config_warnings_add(struct config_warnings *r, const char *code, const char *fmt, ...)
 {
-    char *text = NULL;
     va_list ap;
     va_start(ap, fmt);
-    if (vasprintf(&text, fmt, ap) < 0)
-        abort(); /* out of memory: as in base/text.h */
+    char *text = text_vfmt(fmt, ap);
     va_end(ap);
     ARRAY_ROOM(r->list, r->alloc, r->count + 1);
     r->list[r->count++] = (struct config_warning){ .code = text_dup(code), .text = text };

@@ -119,6 +119,11 @@ uint32_t fields_u32(struct fields *f, const char *key)
     return (uint32_t)fields_u64(f, key, FIELD_OPTIONAL, 0, UINT32_MAX, 0);
 }
 
+int64_t fields_time_us(struct fields *f, const char *key)
+{
+    return fields_i64(f, key, FIELD_OPTIONAL, 0, FIELD_WALL_MAX_US, 0);
+}
+
 bool fields_bool(struct fields *f, const char *key, bool absent)
 {
     json_t *value = fields_get(f, key, FIELD_OPTIONAL);
@@ -229,10 +234,52 @@ void json_put_bool(json_t *object, const char *key, bool b)
     json_put(object, key, json_boolean(b));
 }
 
+void json_put_nonempty(json_t *object, const char *key, const char *s)
+{
+    json_put_text(object, key, s[0] ? s : NULL);
+}
+
+void json_put_nonzero(json_t *object, const char *key, int64_t n)
+{
+    json_put(object, key, n ? json_integer(n) : json_null());
+}
+
 json_t *json_strv(char *const *v)
 {
     json_t *list = json_array();
     for (size_t i = 0; v && v[i]; i++)
         json_add(list, json_text(v[i]));
     return list;
+}
+
+const char *json_get_text(const json_t *object, const char *key)
+{
+    return json_string_value(json_object_get(object, key));
+}
+
+const char *json_get_text_or_empty(const json_t *object, const char *key)
+{
+    const char *s = json_get_text(object, key);
+    return s ? s : "";
+}
+
+json_int_t json_get_integer(const json_t *object, const char *key)
+{
+    return json_integer_value(json_object_get(object, key));
+}
+
+bool json_list_has(const json_t *list, const json_t *item)
+{
+    for (size_t i = 0; i < json_array_size(list); i++)
+        if (json_equal(json_array_get(list, i), item))
+            return true;
+    return false;
+}
+
+bool json_list_has_text(const json_t *list, const char *s)
+{
+    for (size_t i = 0; i < json_array_size(list); i++)
+        if (text_same(json_string_value(json_array_get(list, i)), s))
+            return true;
+    return false;
 }

@@ -53,6 +53,8 @@ int64_t fields_i64(struct fields *f, const char *key, enum field_need need, int6
                    int64_t max, int64_t absent);
 /* Optional; 0 when absent. */
 uint32_t fields_u32(struct fields *f, const char *key);
+/* A time or duration up to FIELD_WALL_MAX_US. Optional; 0 when absent. */
+int64_t fields_time_us(struct fields *f, const char *key);
 bool fields_bool(struct fields *f, const char *key, bool absent);
 /* Borrowed; NULL when absent. */
 json_t *fields_object(struct fields *f, const char *key, enum field_need need);
@@ -80,6 +82,18 @@ void json_put_text(json_t *object, const char *key,
 void json_put_u64(json_t *object, const char *key, uint64_t n);
 void json_put_i64(json_t *object, const char *key, int64_t n);
 void json_put_bool(json_t *object, const char *key, bool b);
+/* These two write null for "" and for 0. */
+void json_put_nonempty(json_t *object, const char *key, const char *s);
+void json_put_nonzero(json_t *object, const char *key, int64_t n);
 json_t *json_strv(char *const *v); /* a list of strings; bad UTF-8 is replaced */
+
+/* Members without validation: NULL, "" or 0 if the member is absent or has another type. */
+const char *json_get_text(const json_t *object, const char *key);
+const char *json_get_text_or_empty(const json_t *object, const char *key);
+json_int_t json_get_integer(const json_t *object, const char *key);
+
+/* True if `list` is an array with an equal item. */
+bool json_list_has(const json_t *list, const json_t *item);
+bool json_list_has_text(const json_t *list, const char *s);
 
 #endif

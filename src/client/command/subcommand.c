@@ -57,11 +57,9 @@ int subcommand_fail(const struct session *s, const struct err *e)
 
 int subcommand_usage_error(const struct session *s, const char *fmt, ...)
 {
-    auto_free char *words = NULL;
     va_list ap;
     va_start(ap, fmt);
-    if (vasprintf(&words, fmt, ap) < 0)
-        abort(); /* out of memory: as in base/text.h */
+    auto_free char *words = text_vfmt(fmt, ap);
     va_end(ap);
     print_error(words);
     return s->own_failure ? s->own_failure : STATUS_USAGE;
@@ -69,11 +67,9 @@ int subcommand_usage_error(const struct session *s, const char *fmt, ...)
 
 void subcommand_note(const char *fmt, ...)
 {
-    auto_free char *words = NULL;
     va_list ap;
     va_start(ap, fmt);
-    if (vasprintf(&words, fmt, ap) < 0)
-        abort(); /* out of memory: as in base/text.h */
+    auto_free char *words = text_vfmt(fmt, ap);
     va_end(ap);
     print_error(words);
 }
@@ -312,11 +308,9 @@ void subcommand_parse(struct session *s, const struct subcommand_syntax *words, 
 
 void subcommand_reject_args(const char *fmt, ...)
 {
-    auto_free char *words = NULL;
     va_list ap;
     va_start(ap, fmt);
-    if (vasprintf(&words, fmt, ap) < 0)
-        abort(); /* out of memory: as in base/text.h */
+    auto_free char *words = text_vfmt(fmt, ap);
     va_end(ap);
     exit(subcommand_usage_error(current, "%s", words));
 }

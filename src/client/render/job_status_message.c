@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/file.h"
 #include "core/messages/reason.h"
 #include "core/messages/share_usage.h"
 
@@ -193,8 +194,7 @@ static bool text_wants_gpu(const char *text)
 static bool is_shell(const char *word)
 {
     static const char *const names[] = { "sh", "bash", "zsh", "dash", "ksh", NULL };
-    const char *slash = strrchr(word, '/');
-    const char *name = slash ? slash + 1 : word;
+    const char *name = file_base_name(word);
     return is_one_of(name, strlen(name), names);
 }
 

@@ -1,6 +1,7 @@
 #include "client/render/load_view.h"
 
 #include "base/cleanup.h"
+#include "base/parse/json_fields.h"
 #include "client/render/table.h"
 
 #define LEVELS 8
@@ -12,11 +13,6 @@ unsigned load_view_points(const struct screen *s)
 {
     unsigned room = s->width > TEXT_COLUMNS + POINTS_MIN ? s->width - TEXT_COLUMNS : POINTS_MIN;
     return room < POINTS_MAX ? room : POINTS_MAX;
-}
-
-static json_int_t number(const json_t *j, const char *key)
-{
-    return json_integer_value(json_object_get(j, key));
 }
 
 struct summary {
@@ -69,7 +65,7 @@ static void add_memory(struct text *t, const json_t *series, bool utf8)
 {
     const json_t *values = json_object_get(series, "mem_used_bytes");
     struct summary s = summarize(values);
-    json_int_t total = number(series, "mem_total_bytes");
+    json_int_t total = json_get_integer(series, "mem_total_bytes");
     text_add(t, "  memory  ");
     if (!s.known) {
         text_add(t, "not reported\n");
@@ -94,9 +90,11 @@ void load_view_draw(const json_t *history, int64_t now_wall_us, const struct scr
         const char *address = json_string_value(json_object_get(series, "address"));
         auto_free char *name = text_sanitize_for_terminal(address ? address : "?");
         text_addf(ret, "%s%s from ", i ? "" : "\n", name);
-        screen_add_timestamp(ret, number(history, "from_wall_us"), now_wall_us);
+        screen_add_timestamp(ret, json_get_integer(history, "from_wall_us"), now_wall_us);
         text_add(ret, ", in steps of ");
-        text_add_limit(ret, number(history, "step_us") > 0 ? number(history, "step_us") : 0);
+        text_add_limit(ret, json_get_integer(history, "step_us") > 0
+                                ? json_get_integer(history, "step_us")
+                                : 0);
         text_add(ret, "\n");
         add_load(ret, series, s->utf8);
         add_memory(ret, series, s->utf8);

@@ -49,11 +49,9 @@ static const char *next(const char *cell)
 
 void table_cellf(struct table *t, const char *fmt, ...)
 {
-    auto_free char *s = NULL;
     va_list ap;
     va_start(ap, fmt);
-    if (vasprintf(&s, fmt, ap) < 0)
-        abort(); /* out of memory: as in base/text.h */
+    auto_free char *s = text_vfmt(fmt, ap);
     va_end(ap);
     table_cell(t, s);
 }

@@ -4,13 +4,13 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/file.h"
 #include "base/strv.h"
 #include "base/text.h"
 
 static bool is_program(const char *word, const char *name)
 {
-    const char *slash = strrchr(word, '/');
-    return text_same(slash ? slash + 1 : word, name);
+    return text_same(file_base_name(word), name);
 }
 
 /* The script of `bash -c SCRIPT` or `env sh -e -lc SCRIPT`, or NULL. */
@@ -57,12 +57,6 @@ int command_mistakes_check(const struct job_spec *job, struct err *e)
     return r < 0 ? r : check_placeholders(job->env, e);
 }
 
-static void warn(char ***warnings, char *take_text)
-{
-    auto_free char *text = take_text;
-    strv_add(warnings, text);
-}
-
 static bool expects_expansion(const char *value)
 {
     bool variable = value[0] == '$' && value[1] >= 'A' && value[1] <= 'Z';
@@ -73,18 +67,20 @@ static void check_variable(const char *assignment, char ***warnings)
 {
     int len = (int)strcspn(assignment, "=");
     if (assignment[len] && expects_expansion(assignment + len + 1))
-        warn(warnings, text_fmt("~ and $ are not expanded in the value of %.*s; write the value "
-                                "itself, or only the name to pass on your own value",
-                                len, assignment));
+        strv_add_take(warnings,
+                      text_fmt("~ and $ are not expanded in the value of %.*s; write the value "
+                               "itself, or only the name to pass on your own value",
+                               len, assignment));
 }
 
 static void check_argument(char *const *argv, size_t i, const char *script, char ***warnings)
 {
     const char *equals = strchr(argv[i], '='), *value = equals ? equals + 1 : argv[i];
     if (argv[i] != script && expects_expansion(value))
-        warn(warnings, text_fmt("~ and $ are not expanded in argument %zu of the command, because "
-                                "no shell interprets it",
-                                i));
+        strv_add_take(warnings,
+                      text_fmt("~ and $ are not expanded in argument %zu of the command, because "
+                               "no shell interprets it",
+                               i));
     if (is_program(argv[i], "docker") && text_same(argv[i + 1], "run"))
         strv_add(warnings, "a container of 'docker run' is not part of the replica's job, so Divvy "
                            "can neither check nor stop it; use --container IMAGE");

@@ -46,24 +46,14 @@ static int named(const struct assignment *a, int r, struct err *e)
     return r < 0 ? err_wrap(e, r, "%s", a->what) : 0;
 }
 
-static int parse_u32(const char *value, uint32_t min, uint32_t max, const char *what, uint32_t *ret,
-                     struct err *e)
-{
-    uint64_t n = 0;
-    int r = text_parse_u64(value, min, max, what, &n, e);
-    if (r == 0)
-        *ret = (uint32_t)n;
-    return r;
-}
-
 static int set_replicas(const struct assignment *a, struct err *e)
 {
-    return parse_u32(a->value, 0, SERVICE_REPLICAS_MAX, a->what, a->place, e);
+    return text_parse_u32(a->value, 0, SERVICE_REPLICAS_MAX, a->what, a->place, e);
 }
 
 static int set_fails(const struct assignment *a, struct err *e)
 {
-    return parse_u32(a->value, 1, SERVICE_FAILS_MAX, a->what, a->place, e);
+    return text_parse_u32(a->value, 1, SERVICE_FAILS_MAX, a->what, a->place, e);
 }
 
 /* A bare number would be minutes here, as in Slurm, but is seconds in Kubernetes' probes. */
@@ -115,7 +105,7 @@ static int set_listen(const struct assignment *a, struct err *e)
     if (r < 0)
         return r;
     text_fit(s->listen_address, sizeof s->listen_address, address);
-    return parse_u32(colon ? colon + 1 : a->value, 1, UINT16_MAX, a->what, &s->listen_port, e);
+    return text_parse_u32(colon ? colon + 1 : a->value, 1, UINT16_MAX, a->what, &s->listen_port, e);
 }
 
 static int set_at(const struct assignment *a, struct err *e)
@@ -131,7 +121,7 @@ static int set_at(const struct assignment *a, struct err *e)
     auto_free char *when = text_fmt("%.*s", (int)(equals - a->value), a->value);
     int r = weekly_time_parse(when, a->what, &at->when, e);
     if (r == 0)
-        r = parse_u32(equals + 1, 0, SERVICE_REPLICAS_MAX, a->what, &at->replicas, e);
+        r = text_parse_u32(equals + 1, 0, SERVICE_REPLICAS_MAX, a->what, &at->replicas, e);
     for (const struct service_at *b = s->at; r == 0 && b < at; b++)
         if (b->when.minute == at->when.minute && b->when.days & at->when.days)
             r = err_set(e, -EINVAL, "%s: an earlier entry also applies at %s", a->what, when);

@@ -31,13 +31,8 @@ void variables_set(char ***v, const char *assignment)
     strv_add(v, assignment);
 }
 
-static int compare(const void *a, const void *b)
-{
-    return strcmp(*(char *const *)a, *(char *const *)b);
-}
-
 void variables_sort(char **v)
 {
     if (v)
-        qsort(v, strv_count(v), sizeof *v, compare);
+        qsort(v, strv_count(v), sizeof *v, strv_compare);
 }

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "base/environment.h"
 #include "base/file.h"
 #include "client/submit/distributed_launcher.h"
 #include "client/render/job_name.h"
@@ -18,15 +19,6 @@
 
 #define PATH_OF_LIBC "/bin:/usr/bin" /* where execvp looks without a PATH */
 #define NEAR_MAX 1000u               /* files per directory searched for a similar name */
-
-static const char *variable(char *const *env, const char *name)
-{
-    size_t len = strlen(name);
-    for (size_t i = 0; env && env[i]; i++)
-        if (strncmp(env[i], name, len) == 0 && env[i][len] == '=')
-            return env[i] + len + 1;
-    return NULL;
-}
 
 static char *resolve_path(const char *cwd, const char *path)
 {
@@ -37,7 +29,7 @@ static char *resolve_path(const char *cwd, const char *path)
 static char *search_path(const char *cwd, char *const *env)
 {
     AUTO(text) struct text t = TEXT_INIT;
-    const char *path = variable(env, "PATH");
+    const char *path = environment_find(env, "PATH");
     for (const char *p = path ? path : PATH_OF_LIBC;; p++) {
         size_t len = strcspn(p, ":");
         if (p[0] != '/')
@@ -58,12 +50,6 @@ bool command_in_path(const char *name, const char *cwd, char *const *env)
 }
 
 /* ---- the suggested command line ---- */
-
-static const char *base_name(const char *path)
-{
-    const char *slash = strrchr(path, '/');
-    return slash ? slash + 1 : path;
-}
 
 static bool ends_with(const char *s, const char *end)
 {
@@ -121,7 +107,8 @@ static bool is_assignment(const char *word)
 
 static bool is_activate(char *const *argv)
 {
-    return is_word_of(base_name(argv[0]), condas, COUNT(condas)) && text_same(argv[1], "activate");
+    return is_word_of(file_base_name(argv[0]), condas, COUNT(condas)) &&
+           text_same(argv[1], "activate");
 }
 
 /* conda activate modifies the calling shell, so it always fails as a program. */
@@ -131,7 +118,7 @@ static int refuse_activate(const struct command_check_input *c, struct err *e)
     char *const *rest = c->argv + first_operator(c->argv);
     const char *name = c->argv[2] && !shell_is_operator(c->argv[2]) ? c->argv[2] : "base";
     text_addf(&t, "%s -- %s run %s%s", c->before, c->argv[0],
-              strcmp(base_name(c->argv[0]), "conda") == 0 ? "--no-capture-output " : "",
+              strcmp(file_base_name(c->argv[0]), "conda") == 0 ? "--no-capture-output " : "",
               strchr(name, '/') ? "-p" : "-n");
     shell_quote_args(&t, (char *[]){ (char *)name }, 1);
     if (rest[0] && rest[1])
@@ -242,12 +229,12 @@ static int refuse_missing_path(const struct command_check_input *c, struct err *
     auto_free char *path = resolve_path(c->cwd, name);
     size_t len = (size_t)(strrchr(path, '/') - path);
     auto_free char *directory = text_fmt("%.*s", len ? (int)len : 1, path);
-    auto_free char *near = near_file(directory, base_name(name));
+    auto_free char *near = near_file(directory, file_base_name(name));
     const char *in = name[0] == '/' ? "" : " in ";
     if (!near)
         return err_set(e, -ENOENT, "there is no program %.200s%s%.200s", name, in,
                        in[0] ? c->cwd : "");
-    auto_free char *meant = text_fmt("%.*s%s", (int)(base_name(name) - name), name, near);
+    auto_free char *meant = text_fmt("%.*s%s", (int)(file_base_name(name) - name), name, near);
     auto_free char *line = line_for_file(c, meant);
     return err_set(e, -ENOENT, "there is no program %.200s%s%.200s; did you mean: %s", name, in,
                    in[0] ? c->cwd : "", line);
@@ -350,7 +337,7 @@ static const char *simple_letters(const char *interpreter)
 /* Returns the index of the script in argv, or 0 if unknown. */
 static size_t script_at(char *const *argv)
 {
-    const char *letters = simple_letters(base_name(argv[0]));
+    const char *letters = simple_letters(file_base_name(argv[0]));
     size_t i = 1;
     while (letters && argv[i] && argv[i][0] == '-' && argv[i][1] &&
            !argv[i][1 + strspn(argv[i] + 1, letters)])
@@ -389,16 +376,16 @@ int command_check_script_arg(const struct command_check_input *c, struct err *e)
     const char *name = c->argv[at];
     auto_free char *path = resolve_path(c->cwd, name);
     struct stat st;
-    bool shell_finds = !text_starts(base_name(c->argv[0]), "python") && !strchr(name, '/') &&
+    bool shell_finds = !text_starts(file_base_name(c->argv[0]), "python") && !strchr(name, '/') &&
                        readable_in_path(c, name);
     /* ENOTDIR is inconclusive: Python can run app.zip/tool. */
     if (!at || stat(path, &st) == 0 || errno != ENOENT || shell_finds)
         return 0;
     auto_free char *directory = text_fmt("%.*s", (int)(strrchr(path, '/') - path), path);
-    auto_free char *near = near_file(directory, base_name(name));
+    auto_free char *near = near_file(directory, file_base_name(name));
     AUTO(text) struct text t = TEXT_INIT;
     if (near) {
-        auto_free char *meant = text_fmt("%.*s%s", (int)(base_name(name) - name), name, near);
+        auto_free char *meant = text_fmt("%.*s%s", (int)(file_base_name(name) - name), name, near);
         text_addf(&t, "; did you mean: %s --", c->before);
         shell_quote_args(&t, c->argv, at);
         shell_quote_args(&t, &meant, 1);

@@ -5,15 +5,10 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/file.h"
 #include "base/strv.h"
 #include "base/text.h"
 #include "core/job/job.h"
-
-static const char *base_name(const char *word)
-{
-    const char *slash = strrchr(word, '/');
-    return slash ? slash + 1 : word;
-}
 
 static bool is_one_of(const char *word, const char *const *words)
 {
@@ -34,7 +29,7 @@ static const char *launcher_of(const char *word, const char *next)
                     { "torch.distributed.launch", "torch.distributed.launch" },
                     { "accelerate.commands.launch", "accelerate" },
                     { "deepspeed.launcher.runner", "deepspeed" } };
-    const char *name = base_name(word);
+    const char *name = file_base_name(word);
     for (size_t i = 0; i < sizeof names / sizeof *names; i++)
         if (strcmp(name, names[i]) == 0)
             return names[i];
@@ -55,14 +50,14 @@ static bool runs_others(const char *word)
         "stdbuf",  "if",      "then",      "else",        "do",     "while",      "until",
         "!",       "{",       NULL
     };
-    const char *name = base_name(word);
+    const char *name = file_base_name(word);
     return text_starts(name, "python") || is_one_of(name, runners);
 }
 
 bool gpu_launcher_is_shell(const char *word)
 {
     static const char *const shells[] = { "sh", "bash", "dash", "zsh", NULL };
-    return is_one_of(base_name(word), shells);
+    return is_one_of(file_base_name(word), shells);
 }
 
 /* "CUDA_LAUNCH_BLOCKING=1" before a command. */

@@ -6,10 +6,10 @@
 #include <string.h>
 #include <sys/inotify.h>
 #include <sys/prctl.h>
-#include <sys/resource.h>
 #include <sys/wait.h>
 
 #include "base/cleanup.h"
+#include "base/fds.h"
 #include "base/strv.h"
 #include "cmd/replica/checks.h"
 #include "cmd/replica/open_connections.h"
@@ -133,19 +133,10 @@ static int spawn(struct replica *r, char *const *command, pid_t *ret, struct err
     return server_spawn(&c, command, ret, e);
 }
 
-/* The relay needs two descriptors for each client. The server keeps the limit that it was given. */
-static void raise_open_file_limit(void)
-{
-    struct rlimit limit;
-    if (getrlimit(RLIMIT_NOFILE, &limit) < 0)
-        return;
-    limit.rlim_cur = limit.rlim_max;
-    (void)setrlimit(RLIMIT_NOFILE, &limit); /* clients wait if the old limit is reached */
-}
-
 static int finish_loading(struct replica *r, int64_t now_us, struct err *e)
 {
-    raise_open_file_limit();
+    /* The relay needs two descriptors for each client. The server keeps its original limit. */
+    fds_raise_limit();
     int code = r->needs_relay ? relay_start(r->socket, &r->address, &r->relay, e) : 0;
     r->status.loaded = code == 0;
     if (r->args->alive.path)

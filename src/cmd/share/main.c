@@ -3,23 +3,13 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/resource.h>
 
+#include "base/fds.h"
 #include "base/log.h"
 #include "cmd/share/arbiter.h"
 
 #define EXIT_USAGE 2
 #define EXIT_DUPLICATE 3
-
-/* Each holder takes three descriptors. */
-static void raise_file_limit(void)
-{
-    struct rlimit limit;
-    if (getrlimit(RLIMIT_NOFILE, &limit) < 0)
-        return;
-    limit.rlim_cur = limit.rlim_max;
-    (void)setrlimit(RLIMIT_NOFILE, &limit); /* the usual limit is enough for 300 */
-}
 
 int main(int argc, char **argv)
 {
@@ -30,7 +20,7 @@ int main(int argc, char **argv)
     }
     log_init("divvy-share", LOG_NOTE);
     (void)signal(SIGPIPE, SIG_IGN); /* it outlives divvyd, and perhaps the reader of its log */
-    raise_file_limit();
+    fds_raise_limit();              /* each holder takes three descriptors */
     int r = arbiter_run(argv[1], argv[2], &e);
     if (r < 0)
         log_line(LOG_ERROR, "%s", e.text);

@@ -5,6 +5,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/file.h"
+
 static const struct {
     const char *name;
     int (*run)(int argc, char **argv);
@@ -19,8 +21,7 @@ static const struct {
 
 static int run(int argc, char **argv)
 {
-    const char *slash = strrchr(argv[0], '/');
-    const char *name = slash ? slash + 1 : argv[0];
+    const char *name = file_base_name(argv[0]);
     for (size_t i = 0; i < COMMANDS; i++)
         if (strcmp(commands[i].name, name) == 0) {
             command_name = commands[i].name;

@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/file.h"
 #include "base/strv.h"
 #include "slurm/options/sbatch_translate.h"
 #include "client/command/subcommand.h"
@@ -230,8 +231,7 @@ static int name_job(struct call *c, int argc, char **argv)
     struct call first = { .options = SCRIPT_OPTIONS_INIT };
     int status = take_options(&first, argc, argv);
     if (!status && first.command < argc) {
-        const char *slash = strrchr(argv[first.command], '/');
-        auto_free char *word = text_fmt("--job-name=%s", slash ? slash + 1 : argv[first.command]);
+        auto_free char *word = text_fmt("--job-name=%s", file_base_name(argv[first.command]));
         script_options_add(&c->options, 0, text_dup(word));
     }
     script_options_done(&first.options);

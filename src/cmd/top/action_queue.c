@@ -2,6 +2,8 @@
 
 #include <inttypes.h>
 
+#include "base/parse/json_fields.h"
+
 void action_queue_done(struct action_queue *q)
 {
     api_call_done(&q->call);
@@ -78,9 +80,9 @@ static bool step_first(struct action_queue *q, const char *socket_path, struct m
     const json_t *failed = json_array_get(json_object_get(response, "failed"), 0);
     const char *success = q->items[q->next++].success;
     if (r < 0 || failed)
-        model_say(m, true, "%s", r < 0 ? e.text : member_text(failed, "message"));
+        model_say(m, true, "%s", r < 0 ? e.text : json_get_text_or_empty(failed, "message"));
     else if (success)
-        model_say(m, false, "%s %s", success, member_text(response, "note"));
+        model_say(m, false, "%s %s", success, json_get_text_or_empty(response, "note"));
     if (r < 0 || q->next == q->count)
         action_queue_done(q);
     return true;

@@ -10,26 +10,16 @@ static const char *const state_names[] = {
     [BOOKED_UNUSED] = "unused", [BOOKED_USED] = "used", [BOOKED_RELEASED] = "released"
 };
 
-static void put_time(json_t *j, const char *key, int64_t wall_us)
-{
-    json_put(j, key, wall_us ? json_integer(wall_us) : json_null());
-}
-
 static int64_t get_time(struct fields *f, const char *key, enum field_need need)
 {
     return fields_i64(f, key, need, 0, FIELD_WALL_MAX_US, 0);
 }
 
-static void put_optional(json_t *j, const char *key, const char *text)
-{
-    json_put_text(j, key, text[0] ? text : NULL);
-}
-
 static void put_resources(json_t *j, const struct request *r)
 {
     json_put_u64(j, "count", r->count);
-    put_optional(j, "profile", r->profile);
-    put_optional(j, "gpu_type", r->gpu);
+    json_put_nonempty(j, "profile", r->profile);
+    json_put_nonempty(j, "gpu_type", r->gpu);
 }
 
 static struct request get_resources(struct fields *f)
@@ -78,14 +68,14 @@ json_t *booking_request_to_json(const struct booking_request *o)
 {
     json_t *j = json_object();
     put_resources(j, &o->request);
-    put_time(j, "from_wall_us", o->from_wall_us);
+    json_put_nonzero(j, "from_wall_us", o->from_wall_us);
     json_put_i64(j, "length_us", o->length_us);
     json_put_bool(j, "weekly", o->weekly);
-    put_time(j, "last_wall_us", o->last_wall_us);
+    json_put_nonzero(j, "last_wall_us", o->last_wall_us);
     if (o->holder.uid != BOOKING_NO_USER)
         json_put(j, "for", user_to_json(&o->holder));
-    put_optional(j, "account", o->account);
-    put_optional(j, "name", o->name);
+    json_put_nonempty(j, "account", o->account);
+    json_put_nonempty(j, "name", o->name);
     return j;
 }
 
@@ -133,7 +123,7 @@ json_t *booking_to_json(const struct booking *b)
     if (b->weekly.days)
         weekly_time_add_text(&weekly, &b->weekly);
     json_put_u64(j, "id", b->id);
-    put_optional(j, "name", b->name);
+    json_put_nonempty(j, "name", b->name);
     json_put_u64(j, "uid", b->uid);
     json_put_text(j, "user", b->user);
     json_put_text(j, "account", b->account);
@@ -141,12 +131,12 @@ json_t *booking_to_json(const struct booking *b)
     json_put_u64(j, "by_uid", b->by_uid);
     json_put_text(j, "by", b->by);
     put_resources(j, &b->request);
-    put_time(j, "from_wall_us", b->from_wall_us);
-    put_time(j, "until_wall_us", booking_until_us(b));
+    json_put_nonzero(j, "from_wall_us", b->from_wall_us);
+    json_put_nonzero(j, "until_wall_us", booking_until_us(b));
     json_put_i64(j, "length_us", b->length_us);
-    put_optional(j, "weekly", weekly.buf);
-    put_time(j, "last_wall_us", b->last_wall_us);
-    put_time(j, "begun_wall_us", b->begun_wall_us);
+    json_put_nonempty(j, "weekly", weekly.buf);
+    json_put_nonzero(j, "last_wall_us", b->last_wall_us);
+    json_put_nonzero(j, "begun_wall_us", b->begun_wall_us);
     json_put(j, "allocations", allocations_to_json(b));
     return j;
 }

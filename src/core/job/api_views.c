@@ -16,11 +16,6 @@
 
 #define TEXT_FIELD_MAX (2u << 20) /* in a response; the longest field is a script */
 
-static void put_time(json_t *j, const char *key, int64_t wall_us)
-{
-    json_put(j, key, wall_us ? json_integer(wall_us) : json_null());
-}
-
 void job_view_add_id(struct text *t, const struct job_view *v)
 {
     if (!v->array_id) {
@@ -142,7 +137,7 @@ static json_t *preempted_to_json(const struct job_preempted *p)
         return json_null();
     json_t *j = json_object();
     json_put_u64(j, "times", p->times);
-    put_time(j, "wall_us", p->wall_us);
+    json_put_nonzero(j, "wall_us", p->wall_us);
     json_put(j, "by", p->by ? json_integer((json_int_t)p->by) : json_null());
     json_put_text(j, "user", p->user);
     return j;
@@ -173,9 +168,9 @@ json_t *job_view_to_json(const struct job_view *v, enum job_visibility whom)
     json_put_text(j, "board", v->gpu_model);
     json_put_u64(j, "attempt", v->attempt);
     json_put_u64(j, "tasks", v->tasks);
-    put_time(j, "start_wall_us", v->start_wall_us);
-    put_time(j, "end_wall_us", v->end_wall_us);
-    put_time(j, "expected_start_wall_us", v->expected_start_wall_us);
+    json_put_nonzero(j, "start_wall_us", v->start_wall_us);
+    json_put_nonzero(j, "end_wall_us", v->end_wall_us);
+    json_put_nonzero(j, "expected_start_wall_us", v->expected_start_wall_us);
     json_put_text(j, "expected_place", v->expected_placement);
     json_put(j, "preempted", preempted_to_json(&v->preempted));
     put_start_conditions(j, v);
@@ -421,7 +416,7 @@ json_t *daemon_view_to_json(const struct daemon_view *v)
     json_put_i64(j, "pid", v->pid);
     json_put_text(j, "root", v->root);
     json_put_bool(j, "private_root", v->private_root);
-    put_time(j, "started_wall_us", v->started_wall_us);
+    json_put_nonzero(j, "started_wall_us", v->started_wall_us);
     json_put_text(j, "driver_version", v->driver_version);
     json_put_text(j, "driver_trouble", v->driver_problem);
     json_put_text(j, "directory_trouble", v->directory_problem);
@@ -501,11 +496,9 @@ static struct why_term *add_term(struct why_view *v)
 
 void why_view_add(struct why_view *v, const char *what, const char *fmt, ...)
 {
-    char *text = NULL;
     va_list ap;
     va_start(ap, fmt);
-    if (vasprintf(&text, fmt, ap) < 0)
-        abort(); /* out of memory: as in base/text.h */
+    char *text = text_vfmt(fmt, ap);
     va_end(ap);
     *add_term(v) = (struct why_term){ .what = text_dup(what), .text = text };
 }

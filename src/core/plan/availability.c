@@ -131,13 +131,6 @@ static bool update_rows(struct availability *o, const struct search_space *s, in
     return open;
 }
 
-static int by_time(const void *a, const void *b)
-{
-    const int64_t x = *(const int64_t *)a;
-    const int64_t y = *(const int64_t *)b;
-    return x < y ? -1 : x > y;
-}
-
 static struct release_times candidate_times(const struct inventory *inv,
                                             const struct place_rules *rules, struct now now,
                                             const struct place_lookahead *a)
@@ -147,7 +140,7 @@ static struct release_times candidate_times(const struct inventory *inv,
     for (size_t i = 0; i < a->also_count; i++)
         if (a->also[i] > now.boot_us)
             m.list[m.count++] = a->also[i];
-    qsort(m.list, m.count, sizeof *m.list, by_time);
+    qsort(m.list, m.count, sizeof *m.list, clock_compare);
     return m;
 }
 

@@ -40,13 +40,6 @@ bool place_fits_at(const struct inventory *inv, const struct request *r,
     return search_take(&s, r) == search_task_count(r);
 }
 
-static int by_time(const void *a, const void *b)
-{
-    const int64_t x = *(const int64_t *)a;
-    const int64_t y = *(const int64_t *)b;
-    return x < y ? -1 : x > y;
-}
-
 /* Reduces the list to the relevant times, ascending and without duplicates. */
 static void candidate_times(struct release_times *m, const struct place_lookahead *a,
                             struct now now)
@@ -56,7 +49,7 @@ static void candidate_times(struct release_times *m, const struct place_lookahea
     for (size_t i = 0; i < a->also_count; i++)
         if (a->also[i] > now.boot_us)
             m->list[m->count++] = a->also[i];
-    qsort(m->list, m->count, sizeof *m->list, by_time);
+    qsort(m->list, m->count, sizeof *m->list, clock_compare);
     for (size_t i = 0; i < m->count && m->list[i] < a->before_us; i++)
         if (m->list[i] >= a->from_us && (n == 0 || m->list[i] != m->list[n - 1]))
             m->list[n++] = m->list[i];

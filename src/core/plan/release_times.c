@@ -5,13 +5,6 @@
 
 #include "base/text.h"
 
-static int by_time(const void *a, const void *b)
-{
-    const int64_t x = *(const int64_t *)a;
-    const int64_t y = *(const int64_t *)b;
-    return x < y ? -1 : x > y;
-}
-
 void release_times_done(struct release_times *m)
 {
     free(m->list);
@@ -44,6 +37,6 @@ struct release_times release_times_list(const struct inventory *inv,
     }
     add_time(&m, now.boot_us);
     if (m.count > 1)
-        qsort(m.list, m.count, sizeof *m.list, by_time);
+        qsort(m.list, m.count, sizeof *m.list, clock_compare);
     return m;
 }

@@ -28,22 +28,13 @@ void findings_done(struct findings *f)
     *f = (struct findings)FINDINGS_INIT;
 }
 
-static char *vformat(const char *fmt, va_list args) __attribute__((format(printf, 1, 0)));
-static char *vformat(const char *fmt, va_list args)
-{
-    char *words = NULL;
-    if (vasprintf(&words, fmt, args) < 0)
-        return text_dup(fmt); /* out of memory: keep the unformatted text */
-    return words;
-}
-
 struct finding *finding_add(struct findings *f, const char *fmt, ...)
 {
     va_list args;
     ARRAY_ROOM(f->list, f->alloc, f->count + 1);
     struct finding *x = &f->list[f->count++];
     va_start(args, fmt);
-    *x = (struct finding){ .what = vformat(fmt, args) };
+    *x = (struct finding){ .what = text_vfmt(fmt, args) };
     va_end(args);
     return x;
 }
@@ -52,7 +43,7 @@ void finding_why(struct finding *x, const char *fmt, ...)
 {
     va_list args;
     va_start(args, fmt);
-    auto_free char *more = vformat(fmt, args);
+    auto_free char *more = text_vfmt(fmt, args);
     va_end(args);
     char *all = x->why ? text_fmt("%s %s", x->why, more) : text_dup(more);
     free(x->why);
@@ -63,7 +54,7 @@ void finding_next(struct finding *x, const char *fmt, ...)
 {
     va_list args;
     va_start(args, fmt);
-    auto_free char *command = vformat(fmt, args);
+    auto_free char *command = text_vfmt(fmt, args);
     va_end(args);
     strv_add(&x->next, command);
 }

@@ -248,20 +248,15 @@ int lease_request_from_json(json_t *j, struct lease_request *ret, struct err *e)
 
 /* ---- leases ---- */
 
-static void put_text(json_t *j, const char *key, const char *s)
-{
-    json_put_text(j, key, s[0] ? s : NULL);
-}
-
 static json_t *holder_json(const struct lease_request *o)
 {
     json_t *j = json_object();
     json_put_text(j, "kind", o->kind);
-    put_text(j, "id", o->ref);
-    put_text(j, "user", o->user);
+    json_put_nonempty(j, "id", o->ref);
+    json_put_nonempty(j, "user", o->user);
     json_put(j, "uid", o->uid == (uid_t)-1 ? json_null() : json_integer(o->uid));
-    put_text(j, "account", o->account);
-    put_text(j, "name", o->name);
+    json_put_nonempty(j, "account", o->account);
+    json_put_nonempty(j, "name", o->name);
     return j;
 }
 
@@ -297,7 +292,7 @@ json_t *lease_to_json(const struct lease *l)
     json_put_u64(j, "id", l->id);
     json_put_text(j, "state", lease_state_name(l->state));
     json_put(j, "holder", holder_json(&l->order));
-    put_text(j, "reason", l->reason);
+    json_put_nonempty(j, "reason", l->reason);
     json_put_text(j, "by", l->by);
     json_put_u64(j, "by_uid", l->by_uid);
     json_put_i64(j, "since_wall_us", l->since_wall_us);
@@ -307,10 +302,10 @@ json_t *lease_to_json(const struct lease *l)
     json_put_bool(j, "end", l->end);
     json_put_bool(j, "used", l->used);
     json_put(j, "while", lifetime_json(&l->lives));
-    put_text(j, "part", l->part);
+    json_put_nonempty(j, "part", l->part);
     json_put(j, "request",
              l->request.kind == REQUEST_NOTHING ? json_null() : request_to_json(&l->request));
-    put_text(j, "card", l->request.gpu);
+    json_put_nonempty(j, "card", l->request.gpu);
     json_t *also = json_array();
     for (size_t i = 0; i < l->also_count; i++)
         json_add(also, request_to_json(&l->also[i]));

@@ -409,13 +409,6 @@ reserved_capacity_without_end(struct sched *s, const struct inventory *inv, cons
 
 /* ---- levels ------------------------------------------------------------------ */
 
-static int by_time(const void *a, const void *b)
-{
-    const int64_t x = *(const int64_t *)a;
-    const int64_t y = *(const int64_t *)b;
-    return x < y ? -1 : x > y;
-}
-
 static void add_step(struct reservations *b, int64_t at_us, struct now now)
 {
     if (at_us <= now.boot_us)
@@ -437,7 +430,7 @@ static void list_steps(struct sched *s, int64_t delay_us, struct now now)
     for (size_t i = 0, count = b->step_count; delay_us && i < count; i++)
         add_step(b, b->steps[i] - delay_us, now);
     if (b->step_count > 1)
-        qsort(b->steps, b->step_count, sizeof *b->steps, by_time);
+        qsort(b->steps, b->step_count, sizeof *b->steps, clock_compare);
     for (size_t i = 0; i < b->step_count; i++)
         if (n == 0 || b->steps[i] != b->steps[n - 1])
             b->steps[n++] = b->steps[i];

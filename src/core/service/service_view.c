@@ -44,32 +44,22 @@ struct replica_view *service_view_add_replica(struct service_view *v)
 
 /* ---- writing ---- */
 
-static void put_nonzero(json_t *j, const char *key, int64_t n)
-{
-    json_put(j, key, n ? json_integer(n) : json_null());
-}
-
-static void put_nonempty(json_t *j, const char *key, const char *s)
-{
-    json_put_text(j, key, s[0] ? s : NULL);
-}
-
 static json_t *replica_to_json(const struct replica_view *r, bool owner)
 {
     json_t *j = json_object();
     json_put_u64(j, "number", r->number);
     json_put_u64(j, "version", r->version);
     json_put_text(j, "state", replica_state_name(r->state));
-    put_nonzero(j, "since_wall_us", r->since_wall_us);
-    put_nonzero(j, "job", (int64_t)r->job);
+    json_put_nonzero(j, "since_wall_us", r->since_wall_us);
+    json_put_nonzero(j, "job", (int64_t)r->job);
     json_put(j, "placement", placement_to_json(&r->placement));
     json_put_u64(j, "open", r->open);
     json_put_u64(j, "failures", r->failures);
-    put_nonzero(j, "load_us", r->load_us);
-    put_nonzero(j, "retry_wall_us", r->retry_wall_us);
-    put_nonzero(j, "port", owner ? r->port : 0);
-    put_nonempty(j, "socket", owner ? r->socket : "");
-    put_nonempty(j, "reason", owner ? r->reason : "");
+    json_put_nonzero(j, "load_us", r->load_us);
+    json_put_nonzero(j, "retry_wall_us", r->retry_wall_us);
+    json_put_nonzero(j, "port", owner ? r->port : 0);
+    json_put_nonempty(j, "socket", owner ? r->socket : "");
+    json_put_nonempty(j, "reason", owner ? r->reason : "");
     return j;
 }
 
@@ -80,12 +70,12 @@ static json_t *endpoint_to_json(const struct endpoint_view *p)
     json_t *j = json_object();
     json_put_text(j, "address", p->address);
     json_put_u64(j, "port", p->port);
-    put_nonzero(j, "job", (int64_t)p->job);
+    json_put_nonzero(j, "job", (int64_t)p->job);
     json_put_bool(j, "listening", p->listening);
     json_put_u64(j, "open", p->open);
     json_put_u64(j, "held", p->held);
-    put_nonzero(j, "sleep_after_us", p->sleep_after_us);
-    put_nonempty(j, "reason", p->reason);
+    json_put_nonzero(j, "sleep_after_us", p->sleep_after_us);
+    json_put_nonempty(j, "reason", p->reason);
     return j;
 }
 
@@ -95,25 +85,25 @@ json_t *service_view_to_json(const struct service_view *v, bool owner)
     json_put_text(j, "name", v->name);
     json_put_text(j, "user", v->user);
     json_put_u64(j, "uid", v->uid);
-    put_nonempty(j, "account", v->account);
+    json_put_nonempty(j, "account", v->account);
     json_put(j, "request", request_to_json(&v->request));
     json_put_text(j, "state", service_state_name(v->state));
-    put_nonzero(j, "since_wall_us", v->since_wall_us);
+    json_put_nonzero(j, "since_wall_us", v->since_wall_us);
     json_put_u64(j, "wanted", v->wanted);
     json_put_u64(j, "ready", v->ready);
     json_put_u64(j, "version", v->version);
-    put_nonzero(j, "applied_wall_us", v->applied_wall_us);
-    put_nonempty(j, "applied_by", v->applied_by);
+    json_put_nonzero(j, "applied_wall_us", v->applied_wall_us);
+    json_put_nonempty(j, "applied_by", v->applied_by);
     json_put_bool(j, "can_undo", v->can_undo);
     json_put_bool(j, "update_stalled", v->update_stalled);
-    put_nonzero(j, "next_wall_us", v->next_wall_us);
+    json_put_nonzero(j, "next_wall_us", v->next_wall_us);
     json_put(j, "next_replicas", v->next_wall_us ? json_integer(v->next_replicas) : json_null());
     json_put_text(j, "directory", v->directory);
     json_put(j, "endpoint", endpoint_to_json(&v->endpoint));
     for (size_t i = 0; i < v->count; i++)
         json_add(replicas, replica_to_json(&v->replicas[i], owner));
     json_put(j, "replicas", replicas);
-    put_nonempty(j, "reason", owner ? v->reason : "");
+    json_put_nonempty(j, "reason", owner ? v->reason : "");
     json_put(j, "spec", owner && v->spec ? json_incref(v->spec) : json_null());
     return j;
 }
@@ -128,8 +118,8 @@ json_t *service_addresses_to_json(const struct service_view *v)
             continue;
         json_t *item = json_object();
         json_put_u64(item, "number", r->number);
-        put_nonempty(item, "socket", r->socket);
-        put_nonzero(item, "port", r->port);
+        json_put_nonempty(item, "socket", r->socket);
+        json_put_nonzero(item, "port", r->port);
         json_add(replicas, item);
     }
     json_put_text(j, "name", v->name);
@@ -140,11 +130,6 @@ json_t *service_addresses_to_json(const struct service_view *v)
 }
 
 /* ---- reading ---- */
-
-static int64_t get_time(struct fields *f, const char *key)
-{
-    return fields_i64(f, key, FIELD_OPTIONAL, 0, FIELD_WALL_MAX_US, 0);
-}
 
 /* Truncates, because a later release may allow longer texts. */
 static void get_text(struct fields *f, const char *key, char *buf, size_t size)
@@ -161,12 +146,12 @@ static int read_replica(json_t *j, struct replica_view *r, struct err *e)
     r->version = fields_u32(&f, "version");
     int state = STRING_TABLE_FIND(fields_text(&f, "state", FIELD_REQUIRED, 64), replica_states);
     r->state = state < 0 ? REPLICA_UNKNOWN : (enum replica_state)state;
-    r->since_wall_us = get_time(&f, "since_wall_us");
+    r->since_wall_us = fields_time_us(&f, "since_wall_us");
     r->job = fields_u64(&f, "job", FIELD_OPTIONAL, 0, INT64_MAX, 0);
     r->open = fields_u32(&f, "open");
     r->failures = fields_u32(&f, "failures");
-    r->load_us = get_time(&f, "load_us");
-    r->retry_wall_us = get_time(&f, "retry_wall_us");
+    r->load_us = fields_time_us(&f, "load_us");
+    r->retry_wall_us = fields_time_us(&f, "retry_wall_us");
     r->port = fields_u32(&f, "port");
     get_text(&f, "socket", r->socket, sizeof r->socket);
     get_text(&f, "reason", r->reason, sizeof r->reason);
@@ -185,7 +170,7 @@ static int read_endpoint(json_t *j, struct endpoint_view *p, struct err *e)
     p->listening = fields_bool(&f, "listening", false);
     p->open = fields_u32(&f, "open");
     p->held = fields_u32(&f, "held");
-    p->sleep_after_us = get_time(&f, "sleep_after_us");
+    p->sleep_after_us = fields_time_us(&f, "sleep_after_us");
     get_text(&f, "reason", p->reason, sizeof p->reason);
     return fields_close(&f, FIELDS_LENIENT);
 }
@@ -198,15 +183,15 @@ static void read_scalars(struct fields *f, struct service_view *v)
     get_text(f, "account", v->account, sizeof v->account);
     int state = STRING_TABLE_FIND(fields_text(f, "state", FIELD_REQUIRED, 64), service_states);
     v->state = state < 0 ? SERVICE_UNKNOWN : (enum service_state)state;
-    v->since_wall_us = get_time(f, "since_wall_us");
+    v->since_wall_us = fields_time_us(f, "since_wall_us");
     v->wanted = fields_u32(f, "wanted");
     v->ready = fields_u32(f, "ready");
     v->version = fields_u32(f, "version");
-    v->applied_wall_us = get_time(f, "applied_wall_us");
+    v->applied_wall_us = fields_time_us(f, "applied_wall_us");
     get_text(f, "applied_by", v->applied_by, sizeof v->applied_by);
     v->can_undo = fields_bool(f, "can_undo", false);
     v->update_stalled = fields_bool(f, "update_stalled", false);
-    v->next_wall_us = get_time(f, "next_wall_us");
+    v->next_wall_us = fields_time_us(f, "next_wall_us");
     v->next_replicas = fields_u32(f, "next_replicas");
     get_text(f, "directory", v->directory, sizeof v->directory);
     get_text(f, "reason", v->reason, sizeof v->reason);
@@ -248,7 +233,7 @@ json_t *service_change_to_json(const struct service_change *c)
     json_t *j = json_object();
     if (c->action == SERVICE_ACTION_SCALE) {
         json_put_u64(j, "replicas", c->replicas);
-        put_nonzero(j, "until_wall_us", c->until_wall_us);
+        json_put_nonzero(j, "until_wall_us", c->until_wall_us);
     }
     if (replaces_replicas(c->action))
         json_put_bool(j, "gap", c->gap);
@@ -265,7 +250,7 @@ int service_change_from_json(json_t *j, enum service_action action, struct servi
     if (action == SERVICE_ACTION_SCALE) {
         c.replicas =
             (uint32_t)fields_u64(&f, "replicas", FIELD_REQUIRED, 0, SERVICE_REPLICAS_MAX, 0);
-        c.until_wall_us = get_time(&f, "until_wall_us");
+        c.until_wall_us = fields_time_us(&f, "until_wall_us");
     }
     if (replaces_replicas(action))
         c.gap = fields_bool(&f, "gap", false);

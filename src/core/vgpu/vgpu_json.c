@@ -12,31 +12,26 @@ uint32_t vgpu_get_number(struct fields *f, const char *key)
     return (uint32_t)fields_u64(f, key, FIELD_OPTIONAL, 0, UINT32_MAX, VGPU_NONE);
 }
 
-static void put_word(json_t *j, const char *key, const char *s)
-{
-    json_put_text(j, key, s[0] ? s : NULL);
-}
-
 json_t *vgpu_to_json(const struct vgpu *v)
 {
     json_t *j = json_object();
-    put_word(j, "id", vgpu_id(v));
+    json_put_nonempty(j, "id", vgpu_id(v));
     json_put_text(j, "type", v->type);
     vgpu_put_number(j, "vf", v->vf);
-    put_word(j, "address", v->address);
-    put_word(j, "uuid", v->uuid);
+    json_put_nonempty(j, "address", v->address);
+    json_put_nonempty(j, "uuid", v->uuid);
     json_put_u64(j, "mem_bytes", v->mem_bytes ? v->mem_bytes : UINT64_MAX);
     vgpu_put_number(j, "gi", v->gi);
     vgpu_put_number(j, "placement", v->placement);
     json_put_bool(j, "active", v->active);
-    put_word(j, "vm", v->vm);
-    put_word(j, "vm_name", v->vm_name);
-    put_word(j, "guest_driver", v->guest_driver);
+    json_put_nonempty(j, "vm", v->vm);
+    json_put_nonempty(j, "vm_name", v->vm_name);
+    json_put_nonempty(j, "guest_driver", v->guest_driver);
     json_put_text(j, "license", vgpu_license_name(v->license));
     json_put_u64(j, "mem_used_bytes", v->mem_used_bytes);
     vgpu_put_number(j, "load_percent", v->load_percent);
     json_put_bool(j, "persistent", v->persistent);
-    put_word(j, "user", v->user);
+    json_put_nonempty(j, "user", v->user);
     return j;
 }
 
@@ -72,7 +67,7 @@ static json_t *type_to_json(const struct vgpu_type *t)
     json_t *j = json_object(), *placements = json_array();
     json_put_text(j, "name", t->name);
     json_put_u64(j, "id", t->id);
-    put_word(j, "class", t->class_name);
+    json_put_nonempty(j, "class", t->class_name);
     json_put_u64(j, "mem_bytes", t->mem_bytes);
     json_put_u64(j, "max", t->max);
     vgpu_put_number(j, "profile_id", t->profile_id);
@@ -113,7 +108,7 @@ json_t *vgpu_host_to_json(const struct vgpu_host *h)
     json_put_text(j, "scheduler", vgpu_scheduler_name(h->scheduler));
     json_put_bool(j, "vms_known", h->vms_known);
     json_put_u64(j, "missing", h->missing);
-    put_word(j, "restore_error", h->restore_error);
+    json_put_nonempty(j, "restore_error", h->restore_error);
     for (size_t i = 0; i < h->count; i++)
         json_add(vgpus, vgpu_to_json(&h->vgpus[i]));
     json_put(j, "vgpus", vgpus);

@@ -351,16 +351,6 @@ int api_read_usage(const struct api_parameter *p, size_t n, struct ledger *ret, 
 #define GPU_EVENTS_DEFAULT 50u
 #define GPU_EVENTS_MAX 500u
 
-static int read_u32(const char *value, uint32_t min, uint32_t max, const char *what, uint32_t *ret,
-                    struct err *e)
-{
-    uint64_t n = 0;
-    int r = text_parse_u64(value, min, max, what, &n, e);
-    if (r == 0)
-        *ret = (uint32_t)n;
-    return r;
-}
-
 static int load_job(const char *value, void *ret, struct err *e)
 {
     return text_parse_u64(value, 1, INT64_MAX, "job", &((struct load_query *)ret)->job_id, e);
@@ -370,7 +360,7 @@ static int load_gpu(const char *value, void *ret, struct err *e)
 {
     struct load_query *q = ret;
     q->gpu = LOAD_ALL_GPUS;
-    return strcmp(value, "all") == 0 ? 0 : read_u32(value, 0, UINT16_MAX, "gpu", &q->gpu, e);
+    return strcmp(value, "all") == 0 ? 0 : text_parse_u32(value, 0, UINT16_MAX, "gpu", &q->gpu, e);
 }
 
 static int read_seconds(const char *value, const char *what, int64_t *ret_s, struct err *e)
@@ -395,14 +385,15 @@ static int load_to(const char *value, void *ret, struct err *e)
 static int load_last(const char *value, void *ret, struct err *e)
 {
     uint32_t seconds = 0;
-    int r = read_u32(value, 1, INT32_MAX, "last_s", &seconds, e);
+    int r = text_parse_u32(value, 1, INT32_MAX, "last_s", &seconds, e);
     ((struct load_query *)ret)->last_s = seconds;
     return r;
 }
 
 static int load_points(const char *value, void *ret, struct err *e)
 {
-    return read_u32(value, 1, LOAD_POINTS_MAX, "points", &((struct load_query *)ret)->points, e);
+    return text_parse_u32(value, 1, LOAD_POINTS_MAX, "points", &((struct load_query *)ret)->points,
+                          e);
 }
 
 int api_read_load(const struct api_parameter *p, size_t n, struct load_query *ret, struct err *e)
@@ -429,7 +420,8 @@ int api_read_load(const struct api_parameter *p, size_t n, struct load_query *re
 
 static int gpu_events_limit(const char *value, void *ret, struct err *e)
 {
-    return read_u32(value, 1, GPU_EVENTS_MAX, "limit", &((struct load_query *)ret)->points, e);
+    return text_parse_u32(value, 1, GPU_EVENTS_MAX, "limit", &((struct load_query *)ret)->points,
+                          e);
 }
 
 int api_read_gpu_events(const struct api_parameter *p, size_t n, uint32_t *ret_gpu,
@@ -554,22 +546,14 @@ int api_read_inventory(const struct api_parameter *p, size_t n, struct api_inven
     return r;
 }
 
-static int read_flag(const char *value, const char *what, bool *ret, struct err *e)
-{
-    *ret = strcmp(value, "true") == 0;
-    if (!*ret && strcmp(value, "false") != 0)
-        return err_set(e, -EINVAL, "%s must be true or false", what);
-    return 0;
-}
-
 static int apply_replace(const char *value, void *ret, struct err *e)
 {
-    return read_flag(value, "replace", &((struct api_apply_flags *)ret)->replace, e);
+    return read_bool(value, "replace", &((struct api_apply_flags *)ret)->replace, e);
 }
 
 static int apply_gap(const char *value, void *ret, struct err *e)
 {
-    return read_flag(value, "gap", &((struct api_apply_flags *)ret)->gap, e);
+    return read_bool(value, "gap", &((struct api_apply_flags *)ret)->gap, e);
 }
 
 int api_read_apply_flags(const struct api_parameter *p, size_t n, struct api_apply_flags *ret,

@@ -11,6 +11,7 @@
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
+#include "base/environment.h"
 #include "base/file.h"
 #include "base/log.h"
 #include "base/strv.h"
@@ -129,7 +130,7 @@ static void add_array_env(const struct job *j, struct jobdir_task *t)
 /* Only Slurm-style jobs get our `srun` in their PATH. Others may want Slurm's own. */
 static void add_srun(struct daemon *d, const struct job_spec *s, struct jobdir_task *t)
 {
-    const char *path = gpu_env_find(s->env, "PATH");
+    const char *path = environment_find(s->env, "PATH");
     auto_free char *with =
         text_fmt("%s:%s", d->paths.srun, path && path[0] ? path : "/usr/local/bin:/usr/bin:/bin");
     if (!s->container.image)
@@ -167,7 +168,7 @@ static void add_slurm_cpu_env(struct daemon *d, const struct jobdir_spec *s, str
     uint64_t cpus = (milli + 999) / 1000;
     add_number(t, "SLURM_CPUS_ON_NODE", cpus ? cpus : 1);
     add_number(t, "SLURM_JOB_CPUS_PER_NODE", cpus ? cpus : 1);
-    if (s->job.cpu_milli && !gpu_env_find(s->job.env, "SLURM_CPUS_PER_GPU"))
+    if (s->job.cpu_milli && !environment_find(s->job.env, "SLURM_CPUS_PER_GPU"))
         add_number(t, "SLURM_CPUS_PER_TASK",
                    (s->job.cpu_milli * tasks / s->job.srun_tasks + 999) / 1000);
 }
@@ -217,8 +218,8 @@ static void add_slurm_env(struct daemon *d, const struct job *j, const struct jo
 /* Keeps a MASTER_PORT that the user chose, but not one inherited from the submitting job. */
 static void add_port_env(const struct job *j, const struct jobdir_spec *s, struct jobdir_task *t)
 {
-    const char *chosen = gpu_env_find(s->job.env, "MASTER_PORT");
-    const char *before = gpu_env_find(s->job.env, "DIVVY_PORT");
+    const char *chosen = environment_find(s->job.env, "MASTER_PORT");
+    const char *before = environment_find(s->job.env, "DIVVY_PORT");
     if (!j->port)
         return;
     add_number(t, "DIVVY_PORT", j->port);

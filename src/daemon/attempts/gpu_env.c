@@ -5,6 +5,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "base/environment.h"
 #include "base/file.h"
 #include "base/paths.h"
 #include "base/strv.h"
@@ -20,15 +21,6 @@
 #define SEARCH_PATH "LD_LIBRARY_PATH"
 #define CONTEXT_BYTES (UINT64_C(512) << 20) /* CUDA's own use, outside a framework's pool */
 
-const char *gpu_env_find(char *const *env, const char *name)
-{
-    size_t len = strlen(name);
-    for (size_t i = 0; env && env[i]; i++)
-        if (strncmp(env[i], name, len) == 0 && env[i][len] == '=')
-            return env[i] + len + 1;
-    return NULL;
-}
-
 static void unset(char **env, const char *name)
 {
     size_t kept = 0;
@@ -41,12 +33,6 @@ static void unset(char **env, const char *name)
     }
     if (env)
         env[kept] = NULL;
-}
-
-static void set(char ***env, const char *name, const char *value)
-{
-    auto_free char *entry = text_fmt("%s=%s", name, value);
-    strv_add(env, entry);
 }
 
 /* ---- which GPUs ---- */
@@ -77,7 +63,7 @@ static enum job_bind resolve(const struct daemon *d, const struct jobdir_spec *s
 static void drop_inherited_shim(const struct daemon *d, char ***env)
 {
     AUTO(text) struct text kept = TEXT_INIT;
-    const char *path = gpu_env_find(*env, SEARCH_PATH);
+    const char *path = environment_find(*env, SEARCH_PATH);
     auto_free char *shims = path ? file_under(d->paths.root, PATH_SHIM_DIR "/") : NULL;
     if (!path || !strstr(path, shims))
         return;
@@ -89,7 +75,7 @@ static void drop_inherited_shim(const struct daemon *d, char ***env)
     }
     unset(*env, SEARCH_PATH);
     if (kept.len)
-        set(env, SEARCH_PATH, kept.buf);
+        environment_add(env, SEARCH_PATH, kept.buf);
 }
 
 void gpu_env_prepare(const struct daemon *d, struct jobdir_spec *s)
@@ -98,8 +84,8 @@ void gpu_env_prepare(const struct daemon *d, struct jobdir_spec *s)
     s->job.bind = resolve(d, s);
     if (s->job.bind == BIND_NONE)
         unset(env, "CUDA_VISIBLE_DEVICES");
-    const char *inherited = gpu_env_find(env, FRACTION);
-    if (inherited && text_same(inherited, gpu_env_find(env, JAX_FRACTION)))
+    const char *inherited = environment_find(env, FRACTION);
+    if (inherited && text_same(inherited, environment_find(env, JAX_FRACTION)))
         unset(env, JAX_FRACTION);
     unset(env, FRACTION);
     unset(env, "DIVVY_GPU_MEM_BYTES");
@@ -131,14 +117,14 @@ static bool command_has(const struct job_spec *job, const char *word)
 
 static bool user_sets(const struct job_spec *job, const char *name)
 {
-    return gpu_env_find(job->env, name) || command_has(job, name);
+    return environment_find(job->env, name) || command_has(job, name);
 }
 
 /* Without preallocation JAX takes only what it needs, and a fraction would just cap that. */
 static bool jax_is_configured(const struct job_spec *job)
 {
-    const char *preallocate = gpu_env_find(job->env, "XLA_PYTHON_CLIENT_PREALLOCATE");
-    return gpu_env_find(job->env, JAX_FRACTION) || user_sets(job, JAX_NEW_FRACTION) ||
+    const char *preallocate = environment_find(job->env, "XLA_PYTHON_CLIENT_PREALLOCATE");
+    return environment_find(job->env, JAX_FRACTION) || user_sets(job, JAX_NEW_FRACTION) ||
            text_same(preallocate, "false") || text_same(preallocate, "False") ||
            text_same(preallocate, "0");
 }
@@ -155,7 +141,7 @@ static void add_share(const struct daemon *d, const struct job_spec *job,
 {
     const struct gpu_record *m = gpus_find(d, share->gpu_uuid);
     auto_free char *bytes = text_fmt("%" PRIu64, share->mem_bytes);
-    set(env, "DIVVY_GPU_MEM_BYTES", bytes);
+    environment_add(env, "DIVVY_GPU_MEM_BYTES", bytes);
     if (!m || !m->last.gpu_model.mem_bytes)
         return;
     /* The driver shows a borrower its ceiling, which changes. The shim shows the guarantee. */
@@ -164,13 +150,13 @@ static void add_share(const struct daemon *d, const struct job_spec *job,
     uint64_t visible = sees_share ? share->mem_bytes : m->last.gpu_model.mem_bytes;
     auto_free char *fraction =
         text_fmt("%.6f", (double)pool_bytes(share->mem_bytes) / (double)visible);
-    set(env, FRACTION, fraction);
+    environment_add(env, FRACTION, fraction);
     if (sees_share)
         return;
     if (!jax_is_configured(job))
-        set(env, JAX_FRACTION, fraction);
-    if (!gpu_env_find(job->env, TF_GROWTH))
-        set(env, TF_GROWTH, "true");
+        environment_add(env, JAX_FRACTION, fraction);
+    if (!environment_find(job->env, TF_GROWTH))
+        environment_add(env, TF_GROWTH, "true");
 }
 
 void gpu_env_add(const struct daemon *d, const struct jobdir_spec *s,
@@ -181,7 +167,7 @@ void gpu_env_add(const struct daemon *d, const struct jobdir_spec *s,
         AUTO(text) struct text indexes = TEXT_INIT;
         for (size_t i = 0; i < count; i++)
             text_addf(&indexes, "%s%zu", i ? "," : "", machine_index(d, parts[i].gpu_uuid));
-        set(env, "CUDA_VISIBLE_DEVICES", indexes.buf);
+        environment_add(env, "CUDA_VISIBLE_DEVICES", indexes.buf);
     }
     grant_env(parts, count, by_position ? BIND_NONE : s->job.bind, env);
     if (count && parts[0].kind == ALLOCATION_SHARE)

@@ -30,7 +30,4 @@ void gpu_env_add(const struct daemon *d, const struct jobdir_spec *s,
 /* Advice for a command that preallocates and can only be limited by an option; NULL: none. */
 const char *gpu_env_advice(const struct daemon *d, const struct job_spec *job);
 
-/* The value of `name` in `env`, or NULL. Borrowed. */
-const char *gpu_env_find(char *const *env, const char *name);
-
 #endif

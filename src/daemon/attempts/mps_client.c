@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/environment.h"
 #include "base/log.h"
 #include "base/strv.h"
 #include "core/messages/reason.h"
@@ -23,20 +24,13 @@
 void mps_client_prepare(const struct daemon *d, struct jobdir_spec *s)
 {
     char **env = s->job.env;
-    const char *inherited = gpu_env_find(env, MPS_PIPE_VARIABLE);
+    const char *inherited = environment_find(env, MPS_PIPE_VARIABLE);
     auto_free char *servers = inherited ? text_fmt("%s/mps/", d->paths.run) : NULL;
     bool ours = inherited && text_starts(inherited, servers);
-    size_t kept = 0;
     if (s->job.request.mps)
         s->job.bind = BIND_UUID;
-    if (!env || !(s->job.request.mps || ours))
-        return;
-    for (size_t i = 0; env[i]; i++)
-        if (text_starts(env[i], "CUDA_MPS_"))
-            free(env[i]);
-        else
-            env[kept++] = env[i];
-    env[kept] = NULL;
+    if (s->job.request.mps || ours)
+        environment_remove_prefix(env, "CUDA_MPS_");
 }
 
 void mps_client_add_env(const struct daemon *d, const struct jobdir_spec *s,

@@ -43,20 +43,12 @@ static json_t *slice_facts(const struct daemon *d, const struct gpu_record *m)
     return list;
 }
 
-static bool has(const json_t *list, const json_t *item)
-{
-    for (size_t i = 0; i < json_array_size(list); i++)
-        if (json_equal(json_array_get(list, i), item))
-            return true;
-    return false;
-}
-
 /* Items of `list` that are not among `others`. */
 static json_t *without(const json_t *list, const json_t *others)
 {
     json_t *rest = json_array();
     for (size_t i = 0; i < json_array_size(list); i++)
-        if (!has(others, json_array_get(list, i)))
+        if (!json_list_has(others, json_array_get(list, i)))
             json_add(rest, json_incref(json_array_get(list, i)));
     return rest;
 }

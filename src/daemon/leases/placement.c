@@ -22,14 +22,6 @@ static bool may_use_pool(const struct lease_request *o, enum gpu_pool pool)
     return pool == POOL_QUEUE || (pool == POOL_OFF && o->part[0]);
 }
 
-static bool starts_at(const struct profile *p, uint32_t start)
-{
-    for (uint32_t i = 0; i < p->start_count; i++)
-        if (p->starts[i] == start)
-            return true;
-    return false;
-}
-
 static int refuse_start(const char *part, const struct profile *p, struct err *e)
 {
     AUTO(text) struct text t = TEXT_INIT;
@@ -92,7 +84,7 @@ static int address_request(const struct inventory *inv, const struct lease_reque
     if (!p || a.has_ci_start)
         return err_set(e, -EINVAL, "%s: %s has no slice %s; divvy profiles gpu%u lists them",
                        o->part, gpu_model_short_name(&c->gpu.gpu_model), a.profile, a.ordinal);
-    if (!starts_at(p, a.start))
+    if (!profile_starts_at(p, a.start))
         return refuse_start(o->part, p, e);
     ret->kind = REQUEST_SLICES;
     memcpy(ret->profile, p->name, sizeof ret->profile);

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/parse/json_fields.h"
 #include "daemon/gpus/gpus.h"
 #include "daemon/store/key_value.h"
 
@@ -26,14 +27,6 @@ static char *kind_of(const struct daemon *d, const struct gpu *c)
     return text_fmt("%s, driver %s", gpu_model_short_name(&c->gpu_model), gpus_driver_version(d));
 }
 
-static bool has(const json_t *kinds, const char *kind)
-{
-    for (size_t i = 0; i < json_array_size(kinds); i++)
-        if (text_same(json_string_value(json_array_get(kinds, i)), kind))
-            return true;
-    return false;
-}
-
 static bool can_be_partitioned(const struct inventory_gpu *c)
 {
     return c->gpu.mig_capable && gpu_mode_allows_slices(c->mode) && !c->gpu.slice_count &&
@@ -48,7 +41,8 @@ json_t *verified_models_pending(struct daemon *d)
     for (size_t i = 0; i < inv->gpu_count; i++) {
         const struct inventory_gpu *c = &inv->gpus[i];
         auto_free char *kind = kind_of(d, &c->gpu);
-        if (!can_be_partitioned(c) || has(d->maintenance->tried, kind) || has(listed, kind))
+        if (!can_be_partitioned(c) || json_list_has_text(d->maintenance->tried, kind) ||
+            json_list_has_text(listed, kind))
             continue;
         json_t *j = json_object();
         json_put_u64(j, "gpu", c->gpu.ordinal);
@@ -66,7 +60,7 @@ int verified_models_add(struct daemon *d, uint32_t ordinal, struct err *e)
     if (!c)
         return err_set(e, -ENOENT, "there is no gpu%u here; divvy gpus lists the GPUs", ordinal);
     auto_free char *kind = kind_of(d, &c->gpu);
-    if (has(m->tried, kind))
+    if (json_list_has_text(m->tried, kind))
         return 0;
     if (!json_is_array(m->tried)) {
         json_decref(m->tried);

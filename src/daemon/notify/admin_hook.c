@@ -8,6 +8,7 @@
 #include <string.h>
 #include <sys/syscall.h>
 
+#include "base/environment.h"
 #include "base/log.h"
 #include "base/subprocess.h"
 #include "base/secure_path.h"
@@ -22,8 +23,8 @@
 static char **environment(const struct notify *n)
 {
     char **env = NULL;
-    hook_env_put(&env, "PATH", PATH_OF_HOOKS);
-    hook_env_put(&env, "DIVVY_ROOT", n->setup.root);
+    environment_add(&env, "PATH", PATH_OF_HOOKS);
+    environment_add(&env, "DIVVY_ROOT", n->setup.root);
     return env;
 }
 
@@ -52,9 +53,9 @@ void notify_job(struct notify *n, const struct job_notification *notification)
         return;
     hook_env_add_job(env, notification);
     hook_env_put_number(env, "DIVVY_ATTEMPT", notification->attempt);
-    hook_env_put(env, "DIVVY_USER", notification->job->user);
+    environment_add(env, "DIVVY_USER", notification->job->user);
     hook_env_put_number(env, "DIVVY_UID", notification->job->uid);
-    hook_env_put(env, "DIVVY_ACCOUNT", notification->job->account);
+    environment_add(env, "DIVVY_ACCOUNT", notification->job->account);
 }
 
 void notify_uuid_change(struct notify *n, const char *address, const char *was, const char *now)
@@ -62,11 +63,11 @@ void notify_uuid_change(struct notify *n, const char *address, const char *was, 
     char ***env = add_event(n);
     if (!env)
         return;
-    hook_env_put(env, "DIVVY_EVENT", notification_kind_name(NOTIFICATION_IDENTITY));
-    hook_env_put(env, "DIVVY_SLICES", address);
-    hook_env_put(env, "DIVVY_UUID", now);
-    hook_env_put(env, "DIVVY_UUID_BEFORE", was);
-    hook_env_put(env, "DIVVY_REASON", "its layout was made again");
+    environment_add(env, "DIVVY_EVENT", notification_kind_name(NOTIFICATION_IDENTITY));
+    environment_add(env, "DIVVY_SLICES", address);
+    environment_add(env, "DIVVY_UUID", now);
+    environment_add(env, "DIVVY_UUID_BEFORE", was);
+    environment_add(env, "DIVVY_REASON", "its layout was made again");
 }
 
 void notify_unmanaged(struct notify *n, const struct unmanaged_notification *s)
@@ -74,15 +75,15 @@ void notify_unmanaged(struct notify *n, const struct unmanaged_notification *s)
     char ***env = add_event(n);
     if (!env)
         return;
-    hook_env_put(env, "DIVVY_EVENT", notification_kind_name(NOTIFICATION_UNMANAGED));
-    hook_env_put(env, "DIVVY_STATE", s->state);
-    hook_env_put(env, "DIVVY_SLICES", s->address);
-    hook_env_put(env, "DIVVY_USER", s->user);
+    environment_add(env, "DIVVY_EVENT", notification_kind_name(NOTIFICATION_UNMANAGED));
+    environment_add(env, "DIVVY_STATE", s->state);
+    environment_add(env, "DIVVY_SLICES", s->address);
+    environment_add(env, "DIVVY_USER", s->user);
     if (s->uid != (uid_t)-1)
         hook_env_put_number(env, "DIVVY_UID", s->uid);
     hook_env_put_number(env, "DIVVY_PID", s->pid);
-    hook_env_put(env, "DIVVY_PROGRAM", s->program);
-    hook_env_put(env, "DIVVY_REASON", s->why);
+    environment_add(env, "DIVVY_PROGRAM", s->program);
+    environment_add(env, "DIVVY_REASON", s->why);
 }
 
 void notify_health(struct notify *n, const char *address, const char *state, const char *why)
@@ -90,10 +91,10 @@ void notify_health(struct notify *n, const char *address, const char *state, con
     char ***env = add_event(n);
     if (!env)
         return;
-    hook_env_put(env, "DIVVY_EVENT", notification_kind_name(NOTIFICATION_HEALTH));
-    hook_env_put(env, "DIVVY_SLICES", address);
-    hook_env_put(env, "DIVVY_STATE", state);
-    hook_env_put(env, "DIVVY_REASON", why);
+    environment_add(env, "DIVVY_EVENT", notification_kind_name(NOTIFICATION_HEALTH));
+    environment_add(env, "DIVVY_SLICES", address);
+    environment_add(env, "DIVVY_STATE", state);
+    environment_add(env, "DIVVY_REASON", why);
 }
 
 void notify_replica_failed(struct notify *n, const char *service, uint32_t replica, const char *why)
@@ -101,10 +102,10 @@ void notify_replica_failed(struct notify *n, const char *service, uint32_t repli
     char ***env = add_event(n);
     if (!env)
         return;
-    hook_env_put(env, "DIVVY_EVENT", notification_kind_name(NOTIFICATION_SERVICE));
-    hook_env_put(env, "DIVVY_SERVICE", service);
+    environment_add(env, "DIVVY_EVENT", notification_kind_name(NOTIFICATION_SERVICE));
+    environment_add(env, "DIVVY_SERVICE", service);
     hook_env_put_number(env, "DIVVY_REPLICA", replica);
-    hook_env_put(env, "DIVVY_REASON", why);
+    environment_add(env, "DIVVY_REASON", why);
 }
 
 void notify_slices(struct notify *n, const char *state, const char *slices, const char *why)
@@ -112,10 +113,10 @@ void notify_slices(struct notify *n, const char *state, const char *slices, cons
     char ***env = add_event(n);
     if (!env)
         return;
-    hook_env_put(env, "DIVVY_EVENT", notification_kind_name(NOTIFICATION_SLICES));
-    hook_env_put(env, "DIVVY_SLICES", slices);
-    hook_env_put(env, "DIVVY_STATE", state);
-    hook_env_put(env, "DIVVY_REASON", why);
+    environment_add(env, "DIVVY_EVENT", notification_kind_name(NOTIFICATION_SLICES));
+    environment_add(env, "DIVVY_SLICES", slices);
+    environment_add(env, "DIVVY_STATE", state);
+    environment_add(env, "DIVVY_REASON", why);
 }
 
 /* ---- running the hook ---- */

@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 
+#include "base/environment.h"
 #include "base/strv.h"
 
 const char *notification_kind_name(enum notification_kind kind)
@@ -13,16 +14,10 @@ const char *notification_kind_name(enum notification_kind kind)
     return words[kind];
 }
 
-void hook_env_put(char ***env, const char *name, const char *value)
-{
-    auto_free char *entry = text_fmt("%s=%s", name, value ? value : "");
-    strv_add(env, entry);
-}
-
 void hook_env_put_number(char ***env, const char *name, int64_t n)
 {
     auto_free char *value = text_fmt("%" PRId64, n);
-    hook_env_put(env, name, value);
+    environment_add(env, name, value);
 }
 
 static void put_place(char ***env, const struct placement *p)
@@ -32,7 +27,7 @@ static void put_place(char ***env, const struct placement *p)
         text_add(&all, i ? "," : "");
         allocation_add_text(&all, &p->items[i].part);
     }
-    hook_env_put(env, "DIVVY_SLICES", all.buf);
+    environment_add(env, "DIVVY_SLICES", all.buf);
 }
 
 /* The first reason code, and all clauses in the API's JSON format. */
@@ -40,17 +35,20 @@ static void put_reason(char ***env, const struct reason *r)
 {
     auto_json json_t *facts = reason_to_json(r);
     auto_free char *text = json_dumps(facts, JSON_COMPACT);
-    hook_env_put(env, "DIVVY_REASON_CODE", reason_first_code_name(r));
-    hook_env_put(env, "DIVVY_REASON_FACTS", text);
+    environment_add(env, "DIVVY_REASON_CODE", reason_first_code_name(r));
+    environment_add(env, "DIVVY_REASON_FACTS", text);
 }
 
 void hook_env_add_job(char ***env, const struct job_notification *n)
 {
-    hook_env_put(env, "DIVVY_EVENT", notification_kind_name(n->kind));
+    environment_add(env, "DIVVY_EVENT", notification_kind_name(n->kind));
     hook_env_put_number(env, "DIVVY_JOB_ID", (int64_t)n->job->id);
-    hook_env_put(env, "DIVVY_JOB_NAME", n->job->name);
-    hook_env_put(env, "DIVVY_STATE", job_state_name(n->job->state));
-    hook_env_put(env, "DIVVY_REASON", n->why && n->why[0] ? n->why : n->exit ? n->exit->text : "");
+    environment_add(env, "DIVVY_JOB_NAME", n->job->name);
+    environment_add(env, "DIVVY_STATE", job_state_name(n->job->state));
+    environment_add(env, "DIVVY_REASON",
+                    n->why && n->why[0] ? n->why
+                    : n->exit           ? n->exit->text
+                                        : "");
     if (n->reason && n->reason->count)
         put_reason(env, n->reason);
     if (n->exit)

@@ -20,8 +20,7 @@ struct notify {
 
 const char *notification_kind_name(enum notification_kind kind);
 
-/* Appends NAME=VALUE. A NULL `value` is empty. */
-void hook_env_put(char ***env, const char *name, const char *value);
+/* Appends NAME=N. */
 void hook_env_put_number(char ***env, const char *name, int64_t n);
 
 /*

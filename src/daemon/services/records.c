@@ -78,11 +78,6 @@ static int read_owner(json_t *json, struct service_owner *o, struct err *e)
     return fields_close(&f, FIELDS_LENIENT);
 }
 
-static int64_t read_time(struct fields *f, const char *key)
-{
-    return fields_i64(f, key, FIELD_OPTIONAL, 0, FIELD_WALL_MAX_US, 0);
-}
-
 static enum service_state read_shown(struct fields *f)
 {
     const char *name = fields_text(f, "state", FIELD_OPTIONAL, 32);
@@ -99,17 +94,17 @@ static int read_state(json_t *json, struct service *s, struct err *e)
     const char *boot_id = fields_text(&f, "boot_id", FIELD_REQUIRED, BOOT_ID_SIZE);
     json_t *controller = fields_object(&f, "controller", FIELD_REQUIRED);
     json_t *owner = fields_object(&f, "owner", FIELD_REQUIRED);
-    s->scaling.set_wall_us = read_time(&f, "scaled_wall_us");
+    s->scaling.set_wall_us = fields_time_us(&f, "scaled_wall_us");
     s->scaling.temporary = fields_u32(&f, "temporary_replicas");
-    s->scaling.until_wall_us = read_time(&f, "temporary_until_wall_us");
+    s->scaling.until_wall_us = fields_time_us(&f, "temporary_until_wall_us");
     s->stopped = fields_bool(&f, "stopped", false);
     s->removing = fields_bool(&f, "removing", false);
     fields_copy(&f, "account", FIELD_OPTIONAL, s->account, sizeof s->account);
     fields_copy(&f, "qos", FIELD_OPTIONAL, s->qos, sizeof s->qos);
-    s->applied_wall_us = read_time(&f, "applied_wall_us");
+    s->applied_wall_us = fields_time_us(&f, "applied_wall_us");
     fields_copy(&f, "applied_by", FIELD_OPTIONAL, s->applied_by, sizeof s->applied_by);
     s->shown = read_shown(&f);
-    s->shown_wall_us = read_time(&f, "state_wall_us");
+    s->shown_wall_us = fields_time_us(&f, "state_wall_us");
     int r = fields_close(&f, FIELDS_LENIENT);
     if (r == 0)
         r = read_owner(owner, &s->owner, e);

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "base/environment.h"
 #include "base/file.h"
 #include "base/subprocess.h"
 #include "base/symlink.h"
@@ -62,12 +63,6 @@ static int make_dirs(const struct daemon *d, const struct mps_server *s,
     return r < 0 ? r : make_user_dir(s->log_dir, need, 0700, e);
 }
 
-static void set(char ***env, const char *name, const char *value)
-{
-    auto_free char *entry = text_fmt("%s=%s", name, value);
-    strv_add(env, entry);
-}
-
 /* Returns a directory of links to the driver's libraries, or NULL. */
 static char *link_driver_libraries(const struct daemon *d)
 {
@@ -106,12 +101,12 @@ static void fill_command(const struct daemon *d, const struct mps_server *s, cha
     job->cwd = text_dup("/");
     job->argv = strv_copy((char *[]){ d->paths.supervisor, MPS_MONITOR_OPTION, control, NULL });
     mps_settings_add_args(&s->settings, &job->argv);
-    set(&job->env, "PATH", path); /* the daemon finds the server program on it */
-    if (libraries)                /* the server must load the same driver as divvyd */
-        set(&job->env, "LD_LIBRARY_PATH", libraries);
-    set(&job->env, "CUDA_VISIBLE_DEVICES", s->gpu_uuid);
-    set(&job->env, MPS_PIPE_VARIABLE, s->pipe_dir);
-    set(&job->env, MPS_LOG_VARIABLE, s->log_dir);
+    environment_add(&job->env, "PATH", path); /* the daemon finds the server program on it */
+    if (libraries)                            /* the server must load the same driver as divvyd */
+        environment_add(&job->env, "LD_LIBRARY_PATH", libraries);
+    environment_add(&job->env, "CUDA_VISIBLE_DEVICES", s->gpu_uuid);
+    environment_add(&job->env, MPS_PIPE_VARIABLE, s->pipe_dir);
+    environment_add(&job->env, MPS_LOG_VARIABLE, s->log_dir);
 }
 
 static int fill_spec(struct daemon *d, const struct mps_server *s, const struct mps_need *need,

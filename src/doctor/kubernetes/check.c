@@ -37,13 +37,10 @@ struct finding *kubelet_add_finding(struct findings *ret, enum severity severity
                                     const char *fmt, ...)
 {
     va_list args;
-    char *what = NULL;
     va_start(args, fmt);
-    int len = vasprintf(&what, fmt, args);
+    auto_free char *what = text_vfmt(fmt, args);
     va_end(args);
-    struct finding *x = finding_add(ret, "%s", len < 0 ? id : what);
-    if (len >= 0)
-        free(what);
+    struct finding *x = finding_add(ret, "%s", what);
     x->id = id;
     x->severity = severity;
     return x;

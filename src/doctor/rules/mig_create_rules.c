@@ -28,11 +28,6 @@ struct reconfig {
     struct past past; /* the effect of the preceding commands */
 };
 
-static bool is_number(const char *word)
-{
-    return word[0] && !word[strspn(word, "0123456789")];
-}
-
 static void add_request(struct reconfig *c, const char *item, size_t len)
 {
     struct mig_fit_request *w = &c->wants[c->count];
@@ -43,7 +38,7 @@ static void add_request(struct reconfig *c, const char *item, size_t len)
     (void)snprintf(word, PROFILE_NAME_SIZE, "%.*s", (int)name, item);
     *w = (struct mig_fit_request){ .start = colon ? (uint32_t)strtoul(colon + 1, NULL, 10)
                                                   : MIG_FIT_ANYWHERE };
-    bool number = is_number(word);
+    bool number = text_is_digits(word);
     c->numbers = c->numbers && number;
     if (!c->gpu)
         return;

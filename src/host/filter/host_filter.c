@@ -28,12 +28,6 @@ int host_filter_lock(const char *root, bool wait, int *ret_fd, struct err *e)
     return 0;
 }
 
-static bool exists(const char *root, const char *file)
-{
-    auto_free char *path = file_under(root, file);
-    return access(path, F_OK) == 0;
-}
-
 static int write_file(const char *root, const char *file, const char *text, struct err *e)
 {
     auto_free char *path = file_under(root, file);
@@ -84,12 +78,12 @@ int host_filter_save(const char *root, const struct filter_policy *p, struct err
 
 bool host_filter_is_saved(const char *root)
 {
-    return exists(root, POLICY_FILE);
+    return file_exists_under(root, POLICY_FILE);
 }
 
 bool host_filter_is_removed(const char *root)
 {
-    return exists(root, REMOVED_FILE);
+    return file_exists_under(root, REMOVED_FILE);
 }
 
 int host_filter_set_removed(const char *root, bool removed, struct err *e)

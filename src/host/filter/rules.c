@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "base/file.h"
+
 void filter_rules_done(struct filter_rules *r)
 {
     for (size_t i = 0; i < r->cgroup_count; i++)
@@ -62,8 +64,7 @@ void filter_rules_add_cgroup(struct filter_rules *r, const char *path, uint64_t 
 /* systemd prefixes "_" to a name that could collide with a control file. */
 const char *filter_cgroup_unit(const char *path)
 {
-    const char *slash = strrchr(path, '/');
-    const char *name = slash ? slash + 1 : path;
+    const char *name = file_base_name(path);
     return name + (name[0] == '_');
 }
 

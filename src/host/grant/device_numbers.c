@@ -42,19 +42,13 @@ static void parse_major(struct device_numbers *n, const char *line)
         n->imex_major = major;
 }
 
-static bool node_exists(const char *driver_root, const char *node)
-{
-    auto_free char *path = file_under(driver_root, node);
-    return access(path, F_OK) == 0;
-}
-
 /* These nodes are optional, and a missing node cannot be passed to a container. */
 static void find_optional_nodes(const char *driver_root, struct device_numbers *n)
 {
-    n->imex = n->imex_major && node_exists(driver_root, IMEX_CHANNEL);
+    n->imex = n->imex_major && file_exists_under(driver_root, IMEX_CHANNEL);
     for (bool more = n->fs_major; more && n->fs_count < FS_NODES_MAX; n->fs_count += more) {
         auto_free char *node = text_fmt("/dev/nvidia-fs%" PRIu32, n->fs_count);
-        more = node_exists(driver_root, node);
+        more = file_exists_under(driver_root, node);
     }
 }
 

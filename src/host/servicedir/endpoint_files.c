@@ -82,11 +82,6 @@ static uint64_t read_counter(struct fields *f, const char *key)
     return fields_u64(f, key, FIELD_OPTIONAL, 0, INT64_MAX, 0);
 }
 
-static int64_t read_time(struct fields *f, const char *key)
-{
-    return fields_i64(f, key, FIELD_OPTIONAL, 0, FIELD_WALL_MAX_US, 0);
-}
-
 int endpoint_control_write(int dir, const struct endpoint_control *control, struct err *e)
 {
     auto_json json_t *json = json_object();
@@ -116,7 +111,7 @@ int endpoint_control_read(int dir, struct endpoint_control *ret, struct err *e)
     control.sleeps = fields_bool(&f, "sleeps", false);
     control.sleep_request = read_counter(&f, "sleep_request");
     control.refuse = fields_bool(&f, "refuse", false);
-    control.expected_start_us = read_time(&f, "expected_start_us");
+    control.expected_start_us = fields_time_us(&f, "expected_start_us");
     const char *reason = fields_text(&f, "reason", FIELD_OPTIONAL, FILE_MAX);
     text_fit(control.reason, sizeof control.reason, reason ? reason : "");
     r = fields_close(&f, FIELDS_LENIENT);
@@ -204,7 +199,7 @@ int endpoint_status_read(int dir, struct endpoint_status *ret, struct err *e)
     status.port = (unsigned)fields_u64(&f, "port", FIELD_OPTIONAL, 0, UINT16_MAX, 0);
     status.open = fields_u32(&f, "open");
     status.held = fields_u32(&f, "held");
-    status.idle_since_us = read_time(&f, "idle_since_us");
+    status.idle_since_us = fields_time_us(&f, "idle_since_us");
     status.sleep_ack = read_counter(&f, "sleep_ack");
     status.requests = read_counter(&f, "requests");
     status.refused = read_counter(&f, "refused");

@@ -91,11 +91,6 @@ static void copy_printable(char *ret, size_t size, const json_t *string)
     text_make_printable(ret);
 }
 
-static int64_t time_field(struct fields *f, const char *key)
-{
-    return fields_i64(f, key, FIELD_OPTIONAL, 0, FIELD_WALL_MAX_US, 0);
-}
-
 static int parse_check(json_t *j, struct replica_check_status *ret, struct err *e)
 {
     struct fields f;
@@ -103,7 +98,7 @@ static int parse_check(json_t *j, struct replica_check_status *ret, struct err *
     ret->passes = fields_u32(&f, "passes");
     ret->failures = fields_u32(&f, "failures");
     ret->slow = fields_bool(&f, "slow", false);
-    ret->failing_since_us = time_field(&f, "failing_since_us");
+    ret->failing_since_us = fields_time_us(&f, "failing_since_us");
     copy_printable(ret->text, sizeof ret->text, json_object_get(j, "text"));
     return fields_close(&f, FIELDS_LENIENT);
 }
@@ -114,8 +109,8 @@ static int parse_status(json_t *j, int64_t drain_request, struct replica_status 
     fields_open(&f, j, "the replica's status", e);
     s->loaded = fields_bool(&f, "loaded", false);
     s->open = fields_u32(&f, "open");
-    s->open_since_us = time_field(&f, "open_since_us");
-    s->drained = time_field(&f, "drained") == drain_request && drain_request;
+    s->open_since_us = fields_time_us(&f, "open_since_us");
+    s->drained = fields_time_us(&f, "drained") == drain_request && drain_request;
     s->port = (uint32_t)fields_u64(&f, "port", FIELD_OPTIONAL, 0, UINT16_MAX, 0);
     copy_printable(s->error, sizeof s->error, json_object_get(j, "error"));
     for (size_t i = 0; i < REPLICA_LOG_LINES; i++)

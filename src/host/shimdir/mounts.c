@@ -30,8 +30,7 @@ void shim_mounts_add(struct shim_mounts *m, const char *source, const char *targ
 
 const char *shim_proxy_for(const char *path)
 {
-    const char *slash = strrchr(path, '/');
-    const char *name = slash ? slash + 1 : path;
+    const char *name = file_base_name(path);
     if (text_starts(name, "libcuda.so"))
         return SHIMDIR_PROXY_CUDA;
     return text_starts(name, "libnvidia-ml.so") ? SHIMDIR_PROXY_NVML : NULL;

@@ -256,11 +256,6 @@ static bool uses_gpu(int root, const char *name, const char *uuid)
     return faccessat(root, path, F_OK, 0) == 0;
 }
 
-static int compare_names(const void *a, const void *b)
-{
-    return strcmp(*(char *const *)a, *(char *const *)b);
-}
-
 int shimdir_list(const char *root, const char *uuid, char ***ret_names, struct err *e)
 {
     int r = uuid ? shimdir_check_name(uuid, e) : 0;
@@ -274,7 +269,7 @@ int shimdir_list(const char *root, const char *uuid, char ***ret_names, struct e
         if (shimdir_check_name(entry->d_name, NULL) == 0 &&
             (!uuid || uses_gpu(dirfd(dir), entry->d_name, uuid)))
             strv_add(&names, entry->d_name);
-    qsort(names, strv_count(names), sizeof *names, compare_names);
+    qsort(names, strv_count(names), sizeof *names, strv_compare);
     *ret_names = names;
     return 0;
 }

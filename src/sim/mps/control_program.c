@@ -23,8 +23,7 @@ int sim_mps_install(const struct machine *m, struct err *e)
 
 bool sim_mps_is_program(const char *argv0)
 {
-    const char *slash = strrchr(argv0, '/');
-    return text_same(slash ? slash + 1 : argv0, PROGRAM);
+    return text_same(file_base_name(argv0), PROGRAM);
 }
 
 /* The link's own machine, since whoever starts the real program sets no DIVVY_SIM. */

@@ -6,6 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/file.h"
+
 /* The POSIX ustar header. */
 enum {
     NAME_LEN = 100,
@@ -37,9 +39,7 @@ static bool is_file_named(const char *header, const char *name)
 {
     char path[NAME_LEN + 1] = "";
     memcpy(path, header, NAME_LEN);
-    const char *slash = strrchr(path, '/');
-    return (header[TYPE_AT] == '0' || !header[TYPE_AT]) &&
-           strcmp(slash ? slash + 1 : path, name) == 0;
+    return (header[TYPE_AT] == '0' || !header[TYPE_AT]) && strcmp(file_base_name(path), name) == 0;
 }
 
 int archive_find(const char *tar, size_t len, const char *name, const char **ret_data,

@@ -5,11 +5,11 @@
 #include <poll.h>
 #include <string.h>
 #include <sys/prctl.h>
-#include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 
 #include "base/cleanup.h"
+#include "base/fds.h"
 #include "base/subprocess.h"
 #include "sim/vgpu/manager_client.h"
 #include "sim/vgpu/sysfs_tree.h"
@@ -120,14 +120,10 @@ static int become_owner(const char *dir, struct err *e)
 
 static int manager_init(struct manager *g, const char *dir, struct err *e)
 {
-    struct rlimit files;
     auto_free char *root = text_fmt("%s/root", dir);
     for (int fd = STDERR_FILENO + 1; fd < 256; fd++)
         (void)close(fd); /* pipes and locks of the shell that ran divvy-sim up */
-    if (getrlimit(RLIMIT_NOFILE, &files) == 0) {
-        files.rlim_cur = files.rlim_max;
-        (void)setrlimit(RLIMIT_NOFILE, &files); /* only the largest machines need it */
-    }
+    fds_raise_limit();   /* only the largest machines need it */
     (void)prctl(PR_SET_NAME, "nvidia-vgpu-mgr"); /* the service that a vGPU host must run */
     int rc = become_owner(dir, e);
     if (rc >= 0 && chdir(root) < 0)

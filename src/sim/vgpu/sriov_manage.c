@@ -27,8 +27,7 @@ int sim_sriov_install(const struct machine *m, struct err *e)
 
 bool sim_sriov_is_program(const char *argv0)
 {
-    const char *slash = strrchr(argv0, '/');
-    return text_same(slash ? slash + 1 : argv0, PROGRAM);
+    return text_same(file_base_name(argv0), PROGRAM);
 }
 
 struct vf_request {

@@ -6,6 +6,7 @@
 #include <strings.h>
 
 #include "base/cleanup.h"
+#include "base/file.h"
 #include "base/strv.h"
 #include "slurm/conf/config_lookups.h"
 
@@ -237,8 +238,7 @@ bool slurm_is_true(const char *value)
 
 bool slurm_is_plugin(const char *path)
 {
-    const char *slash = strrchr(path, '/');
-    return strcmp(slash ? slash + 1 : path, "slice.so") == 0;
+    return strcmp(file_base_name(path), "slice.so") == 0;
 }
 
 const struct slurm_line *slurm_plugin_line(const struct slurm_site *s)

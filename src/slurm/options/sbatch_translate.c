@@ -20,11 +20,6 @@
 #include "base/parse/suggest.h"
 #include "core/job/job.h"
 
-static bool is_number(const char *s)
-{
-    return s[0] && !s[strspn(s, "0123456789")];
-}
-
 static int take_amount(struct translation *t, const struct sbatch_option *k, const char *value)
 {
     struct err e = ERR_INIT;
@@ -110,7 +105,7 @@ static void take_signal(struct translation *t, const char *value)
         value += letters + 1;
     }
     translation_emit(t, text_fmt("--signal=%s:%s%s", shell ? "shell" : "programs", value,
-                                 at && is_number(at + 1) ? "s" : ""));
+                                 at && text_is_digits(at + 1) ? "s" : ""));
 }
 
 static int take_nodes(struct translation *t, const char *value)
@@ -132,7 +127,7 @@ static void take_begin(struct translation *t, const struct sbatch_option *k, con
                                      value[end] ? value + end + 1 : "00:00"));
     else
         translation_emit(
-            t, text_fmt("%s=%s%s", k->ours, value, plus && is_number(plus + 1) ? "s" : ""));
+            t, text_fmt("%s=%s%s", k->ours, value, plus && text_is_digits(plus + 1) ? "s" : ""));
 }
 
 /* For an option with two values: `ours` emits the Divvy option, and `usual` is the default. */
@@ -177,7 +172,7 @@ static int take_tasks(struct translation *t, const struct sbatch_option *k, cons
 static int take_sockets(struct translation *t, const struct sbatch_option *k, const char *value)
 {
     auto_free char *number = text_fmt("%.*s", (int)strcspn(value, ":-"), value);
-    return is_number(number) ? take_number(t, k, number, &t->sockets) : 0; /* "*" means any */
+    return text_is_digits(number) ? take_number(t, k, number, &t->sockets) : 0; /* "*" means any */
 }
 
 static void take_time(struct translation *t, const struct sbatch_option *k, const char *value)
@@ -224,7 +219,7 @@ static int take_mail(struct translation *t, const struct sbatch_option *k, const
 
 static int take_nice(struct translation *t, const struct sbatch_option *k, const char *value)
 {
-    if (value && (t->by_sbatch ? value[0] == '-' : !is_number(value)))
+    if (value && (t->by_sbatch ? value[0] == '-' : !text_is_digits(value)))
         return ignore_option(t, k, value);
     translation_emit(t, text_fmt("%s=%s", k->ours, value ? value : "100"));
     return 0;

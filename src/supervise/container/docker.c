@@ -29,36 +29,16 @@ void docker_host_done(struct docker_host *d)
     *d = (struct docker_host)DOCKER_HOST_INIT;
 }
 
-static void add(char ***cmd, char *take_arg)
-{
-    auto_free char *word = take_arg;
-    strv_add(cmd, word);
-}
-
 /* ---- docker info ---- */
-
-static const char *string_field(const json_t *j, const char *key)
-{
-    const char *word = json_string_value(json_object_get(j, key));
-    return word ? word : "";
-}
-
-static bool lists(const json_t *list, const char *word)
-{
-    for (size_t i = 0; i < json_array_size(list); i++)
-        if (text_same(json_string_value(json_array_get(list, i)), word))
-            return true;
-    return false;
-}
 
 int docker_parse_info(const struct jobdir_spec *s, const char *info, struct docker_host *ret,
                       struct err *e)
 {
     const char *begin = strchr(info, '{'); /* warnings may surround the JSON */
     auto_json json_t *j = json_loads(begin ? begin : "{}", JSON_DISABLE_EOF_CHECK, NULL);
-    const char *driver = string_field(j, "CgroupDriver");
+    const char *driver = json_get_text_or_empty(j, "CgroupDriver");
     const char *why = json_string_value(json_array_get(json_object_get(j, "ServerErrors"), 0));
-    if (!string_field(j, "ServerVersion")[0])
+    if (!json_get_text_or_empty(j, "ServerVersion")[0])
         return err_set(e, -EIO, "docker's daemon does not answer at %.100s%s%.*s", s->docker.socket,
                        why ? ": " : "", QUOTE_MAX, why ? why : "");
     if (strcmp(driver, "cgroupfs") != 0)
@@ -67,15 +47,17 @@ int docker_parse_info(const struct jobdir_spec *s, const char *info, struct dock
                        "container below a job; with \"exec-opts\": "
                        "[\"native.cgroupdriver=cgroupfs\"] in /etc/docker/daemon.json it can",
                        driver);
-    if (lists(json_object_get(j, "SecurityOptions"), "name=rootless"))
+    if (json_list_has_text(json_object_get(j, "SecurityOptions"), "name=rootless"))
         return err_set(e, -ENOTSUP,
                        "docker's daemon at %.100s is not root, and can put no container below a "
                        "job",
                        s->docker.socket);
     /* The version is "N/A" if docker-init is missing, and "" in some distribution builds. */
-    const char *version = string_field(json_object_get(j, "InitCommit"), "ID");
-    ret->init = strcmp(version, "N/A") != 0 && (version[0] || string_field(j, "InitBinary")[0]);
-    ret->cdi = s->docker.cdi && lists(json_object_get(j, "CDISpecDirs"), s->docker.cdi);
+    const char *version = json_get_text_or_empty(json_object_get(j, "InitCommit"), "ID");
+    ret->init =
+        strcmp(version, "N/A") != 0 && (version[0] || json_get_text_or_empty(j, "InitBinary")[0]);
+    ret->cdi =
+        s->docker.cdi && json_list_has_text(json_object_get(j, "CDISpecDirs"), s->docker.cdi);
     return 0;
 }
 
@@ -157,7 +139,7 @@ int docker_reachable(char *const *reach, struct err *e)
 
 static void add_mount(struct docker_host *d, const char *from, const char *to, const char *how)
 {
-    add(&d->mounts, text_fmt("--mount=type=bind,src=%s,dst=%s%s", from, to, how));
+    strv_add_take(&d->mounts, text_fmt("--mount=type=bind,src=%s,dst=%s%s", from, to, how));
     strv_add(&d->reach, from);
 }
 
@@ -251,9 +233,9 @@ static bool said(const struct jobdir_spec *s, const char *option)
 /* Sets the container's user and drops its privileges. */
 static void add_user(const struct jobdir_spec *s, char ***cmd)
 {
-    add(cmd, text_fmt("--user=%u:%u", (unsigned)s->uid, (unsigned)s->gid));
+    strv_add_take(cmd, text_fmt("--user=%u:%u", (unsigned)s->uid, (unsigned)s->gid));
     for (size_t i = 0; s->groups && i < s->group_count; i++)
-        add(cmd, text_fmt("--group-add=%u", (unsigned)s->groups[i]));
+        strv_add_take(cmd, text_fmt("--group-add=%u", (unsigned)s->groups[i]));
     strv_add(cmd, "--userns=host"); /* userns-remap would change the UID */
     strv_add(cmd, "--cap-drop=ALL");
     strv_add(cmd, "--security-opt=no-new-privileges");
@@ -270,18 +252,18 @@ static uint64_t shared_memory(const struct jobdir_spec *s, unsigned task)
 static void add_run_options(const struct jobdir_spec *s, unsigned task, const struct docker_host *d,
                             char ***cmd)
 {
-    add(cmd, text_fmt("--cgroup-parent=%s", d->parent));
+    strv_add_take(cmd, text_fmt("--cgroup-parent=%s", d->parent));
     strv_add(cmd, "--log-driver=none"); /* output goes to the job's file or client */
     strv_add(cmd, "--no-healthcheck");
-    add(cmd, text_fmt("--pull=%s", s->docker.pull ? "missing" : "never"));
+    strv_add_take(cmd, text_fmt("--pull=%s", s->docker.pull ? "missing" : "never"));
     if (d->init)
         strv_add(cmd, "--init");
     if (!said(s, "--network="))
         strv_add(cmd, "--network=host");
     if (!said(s, "--shm-size=")) /* it counts against the job's memory limit */
-        add(cmd, text_fmt("--shm-size=%" PRIu64, shared_memory(s, task)));
+        strv_add_take(cmd, text_fmt("--shm-size=%" PRIu64, shared_memory(s, task)));
     if (!said(s, "--workdir="))
-        add(cmd, text_fmt("--workdir=%s", s->job.cwd));
+        strv_add_take(cmd, text_fmt("--workdir=%s", s->job.cwd));
     if (s->job.attached)
         strv_add(cmd, "--interactive");
     if (s->job.attached && s->job.pty)
@@ -291,8 +273,8 @@ static void add_run_options(const struct jobdir_spec *s, unsigned task, const st
 static void add_mounts(const struct shim_mounts *m, char ***cmd)
 {
     for (size_t i = 0; i < m->count; i++)
-        add(cmd, text_fmt("--mount=type=bind,src=%s,dst=%s%s", m->list[i].source, m->list[i].target,
-                          m->list[i].writable ? "" : ",readonly"));
+        strv_add_take(cmd, text_fmt("--mount=type=bind,src=%s,dst=%s%s", m->list[i].source,
+                                    m->list[i].target, m->list[i].writable ? "" : ",readonly"));
 }
 
 /* The device filter forbids mknod, so bind-mount the host's nodes and allow them by rule. */
@@ -301,9 +283,9 @@ static void add_nodes(const struct jobdir_spec *s, unsigned task, char ***cmd)
     const struct jobdir_task *t = &s->tasks[task];
     for (size_t i = 0; i < t->device_count; i++) {
         const struct jobdir_device *n = &t->devices[i];
-        add(cmd, text_fmt("--mount=type=bind,src=%s,dst=%s", n->path,
-                          container_strip_driver_root(s->driver_root, n->path)));
-        add(cmd, text_fmt("--device-cgroup-rule=c %u:%u rw", n->major, n->minor));
+        strv_add_take(cmd, text_fmt("--mount=type=bind,src=%s,dst=%s", n->path,
+                                    container_strip_driver_root(s->driver_root, n->path)));
+        strv_add_take(cmd, text_fmt("--device-cgroup-rule=c %u:%u rw", n->major, n->minor));
     }
     AUTO(shim_mounts) struct shim_mounts m = SHIM_MOUNTS_INIT;
     container_mounts(s, task, &m);
@@ -315,7 +297,7 @@ static void add_devices(const struct jobdir_spec *s, unsigned task, const struct
 {
     char **cdi = d->cdi ? s->tasks[task].cdi : NULL;
     for (char **name = cdi; name && *name; name++)
-        add(cmd, text_fmt("--device=%s", *name));
+        strv_add_take(cmd, text_fmt("--device=%s", *name));
     if (!cdi)
         add_nodes(s, task, cmd);
     AUTO(shim_mounts) struct shim_mounts mps = SHIM_MOUNTS_INIT;
@@ -330,8 +312,9 @@ static void add_job(const struct jobdir_spec *s, const struct docker_host *d, ch
     for (char **m = d->mounts; m && *m; m++)
         strv_add(cmd, *m);
     if (d->script)
-        add(cmd, text_fmt("--mount=type=bind,src=%s,dst=" DOCKER_SCRIPT ",readonly", d->script));
-    add(cmd, text_fmt("--env-file=/proc/self/fd/%d", CONTAINER_SCRIPT_FD));
+        strv_add_take(
+            cmd, text_fmt("--mount=type=bind,src=%s,dst=" DOCKER_SCRIPT ",readonly", d->script));
+    strv_add_take(cmd, text_fmt("--env-file=/proc/self/fd/%d", CONTAINER_SCRIPT_FD));
     for (char **a = s->job.container.args; a && *a; a++)
         if (!text_starts(*a, VOLUME))
             strv_add(cmd, *a);
@@ -363,7 +346,7 @@ int docker_run_argv(const struct jobdir_spec *s, unsigned task, const struct doc
     strv_add(&cmd, program);
     strv_add(&cmd, "run");
     strv_add(&cmd, "--rm");
-    add(&cmd, text_fmt("--name=%s", name));
+    strv_add_take(&cmd, text_fmt("--name=%s", name));
     add_user(s, &cmd);
     add_run_options(s, task, d, &cmd);
     add_devices(s, task, d, &cmd);
@@ -380,10 +363,10 @@ char **docker_exec_argv(const struct jobdir_spec *s, unsigned task, const char *
     strv_add(&cmd, "--interactive");
     if (s->job.pty)
         strv_add(&cmd, "--tty");
-    add(&cmd, text_fmt("--user=%u:%u", (unsigned)s->uid, (unsigned)s->gid));
-    add(&cmd, text_fmt("--workdir=%s", s->job.cwd));
-    add(&cmd, text_fmt("--env-file=/proc/self/fd/%d", CONTAINER_SCRIPT_FD));
-    add(&cmd, container_name(s, task));
+    strv_add_take(&cmd, text_fmt("--user=%u:%u", (unsigned)s->uid, (unsigned)s->gid));
+    strv_add_take(&cmd, text_fmt("--workdir=%s", s->job.cwd));
+    strv_add_take(&cmd, text_fmt("--env-file=/proc/self/fd/%d", CONTAINER_SCRIPT_FD));
+    strv_add_take(&cmd, container_name(s, task));
     for (char **a = s->job.argv; *a; a++)
         strv_add(&cmd, *a);
     return cmd;
@@ -395,7 +378,7 @@ static char **docker_remove_argv(const struct jobdir_spec *s, unsigned task, con
     strv_add(&cmd, program);
     strv_add(&cmd, "rm");
     strv_add(&cmd, "--force");
-    add(&cmd, container_name(s, task));
+    strv_add_take(&cmd, container_name(s, task));
     return cmd;
 }
 
@@ -407,7 +390,8 @@ char **docker_environment(const struct jobdir_spec *s)
     strv_add(&env, "LC_ALL=C.UTF-8");
     /* not root's, which has registry credentials */
     strv_add(&env, "DOCKER_CONFIG=/var/empty/divvy");
-    add(&env, text_fmt("DOCKER_HOST=unix://%s", s->docker.socket ? s->docker.socket : ""));
+    strv_add_take(&env,
+                  text_fmt("DOCKER_HOST=unix://%s", s->docker.socket ? s->docker.socket : ""));
     return env;
 }
 

@@ -78,12 +78,6 @@ int container_find_runtime(const struct job_container *c, struct container_host 
 
 /* ---- command lines ---- */
 
-static void add(char ***cmd, char *take_arg)
-{
-    auto_free char *word = take_arg;
-    strv_add(cmd, word);
-}
-
 /* Returns true if the user passed this option, as "--network" or "--network=none". */
 static bool user_passed(const struct jobdir_spec *s, const char *option)
 {
@@ -148,8 +142,8 @@ static int add_mounts(const char *option, const struct shim_mounts *m, char ***c
         int r = check_colon(one->source, "the file", e);
         if (r < 0)
             return r;
-        add(cmd,
-            text_fmt("%s=%s:%s:%s", option, one->source, one->target, one->writable ? "rw" : "ro"));
+        strv_add_take(cmd, text_fmt("%s=%s:%s:%s", option, one->source, one->target,
+                                    one->writable ? "rw" : "ro"));
     }
     return 0;
 }
@@ -162,8 +156,8 @@ static int add_devices(const struct jobdir_spec *s, unsigned task, char ***cmd, 
         int r = check_colon(path, "the device node", e);
         if (r < 0)
             return r;
-        add(cmd,
-            text_fmt("--device=%s:%s:rw", path, container_strip_driver_root(s->driver_root, path)));
+        strv_add_take(cmd, text_fmt("--device=%s:%s:rw", path,
+                                    container_strip_driver_root(s->driver_root, path)));
     }
     AUTO(shim_mounts) struct shim_mounts m = SHIM_MOUNTS_INIT;
     container_mounts(s, task, &m);
@@ -178,8 +172,8 @@ static int add_dir(const struct jobdir_spec *s, char ***cmd, struct err *e)
     if (r < 0)
         return r;
     if (strcmp(cwd, "/") != 0)
-        add(cmd, text_fmt("--volume=%s:%s", cwd, cwd));
-    add(cmd, text_fmt("--workdir=%s", cwd));
+        strv_add_take(cmd, text_fmt("--volume=%s:%s", cwd, cwd));
+    strv_add_take(cmd, text_fmt("--workdir=%s", cwd));
     return 0;
 }
 
@@ -199,7 +193,7 @@ void container_each_env_name(const struct jobdir_spec *s, unsigned task, contain
 
 static void add_env_option(void *user, const char *name, size_t len)
 {
-    add(user, text_fmt("--env=%.*s", (int)len, name));
+    strv_add_take(user, text_fmt("--env=%.*s", (int)len, name));
 }
 
 static void add_run_options(const struct jobdir_spec *s, const struct container_host *h,
@@ -233,7 +227,7 @@ static void add_podman(const struct container_host *h, char ***cmd)
     strv_add(cmd, "--remote=false");
     strv_add(cmd, "--cgroup-manager=cgroupfs");
     if (h->oci)
-        add(cmd, text_fmt("--runtime=%s", h->oci));
+        strv_add_take(cmd, text_fmt("--runtime=%s", h->oci));
 }
 
 static int podman_args(const struct jobdir_spec *s, unsigned task, const struct container_host *h,
@@ -243,7 +237,7 @@ static int podman_args(const struct jobdir_spec *s, unsigned task, const struct 
     add_podman(h, cmd);
     strv_add(cmd, "run");
     strv_add(cmd, "--rm");
-    add(cmd, text_fmt("--name=%s", name));
+    strv_add_take(cmd, text_fmt("--name=%s", name));
     strv_add(cmd, "--log-driver=none"); /* output goes to the job's file or client */
     strv_add(cmd, "--no-healthcheck");
     strv_add(cmd, "--security-opt=label=disable"); /* SELinux would deny the device nodes */
@@ -292,8 +286,8 @@ static int apptainer_args(const struct jobdir_spec *s, unsigned task,
     if (s->tasks[task].device_count && !s->shim.directory)
         strv_add(cmd, "--nv"); /* adds the driver's files; the device filter limits the nodes */
     if (strcmp(s->job.cwd, "/") != 0)
-        add(cmd, text_fmt("--bind=%s", s->job.cwd));
-    add(cmd, text_fmt("--pwd=%s", s->job.cwd));
+        strv_add_take(cmd, text_fmt("--bind=%s", s->job.cwd));
+    strv_add_take(cmd, text_fmt("--pwd=%s", s->job.cwd));
     AUTO(shim_mounts) struct shim_mounts mps = SHIM_MOUNTS_INIT;
     container_mps_mounts(s, task, &mps);
     if (r == 0)
@@ -316,7 +310,7 @@ int container_run_argv(const struct jobdir_spec *s, unsigned task, const struct 
         strv_add(&cmd, *a);
     strv_add(&cmd, c->image);
     if (s->job.script)
-        add(&cmd, text_fmt("/proc/self/fd/%d", CONTAINER_SCRIPT_FD));
+        strv_add_take(&cmd, text_fmt("/proc/self/fd/%d", CONTAINER_SCRIPT_FD));
     for (char **a = s->job.argv + (s->job.script ? 1 : 0); *a; a++)
         strv_add(&cmd, *a);
     *ret = cmd;
@@ -336,8 +330,8 @@ char **container_exec_argv(const struct jobdir_spec *s, unsigned task,
         strv_add(&cmd, "--tty");
         strv_add(&cmd, "--env=TERM");
     }
-    add(&cmd, text_fmt("--workdir=%s", s->job.cwd));
-    add(&cmd, container_name(s, task));
+    strv_add_take(&cmd, text_fmt("--workdir=%s", s->job.cwd));
+    strv_add_take(&cmd, container_name(s, task));
     for (char **a = s->job.argv; *a; a++)
         strv_add(&cmd, *a);
     return cmd;
@@ -353,7 +347,7 @@ char **container_remove_argv(const struct jobdir_spec *s, unsigned task,
     strv_add(&cmd, "rm");
     strv_add(&cmd, "--force");
     strv_add(&cmd, "--ignore");
-    add(&cmd, container_name(s, task));
+    strv_add_take(&cmd, container_name(s, task));
     return cmd;
 }
 
@@ -383,7 +377,7 @@ static void add_prefixed(void *user, const char *name, size_t len)
     char ***env = user;
     const char *value = value_of(*env, name, len);
     if (value)
-        add(env, text_fmt("APPTAINERENV_%.*s=%s", (int)len, name, value));
+        strv_add_take(env, text_fmt("APPTAINERENV_%.*s=%s", (int)len, name, value));
 }
 
 char **container_environment(char **take_env, const struct jobdir_spec *s, unsigned task,

@@ -32,12 +32,6 @@ void container_replica_done(struct container_replica *r)
     strv_free(r->secrets);
 }
 
-static void add(char ***list, char *take_text)
-{
-    auto_free char *text = take_text;
-    strv_add(list, text);
-}
-
 static void add_all(char ***list, char *const *texts)
 {
     for (; texts && *texts; texts++)
@@ -52,12 +46,12 @@ static int add_mount(struct adaptation *a, const char *source, const char *targe
         return err_set(e, -EINVAL, "cannot mount %.128s: it contains a colon, comma or quote",
                        source);
     if (text_same(a->runtime, "docker"))
-        add(&a->options, text_fmt("--mount=type=bind,src=%s,dst=%s%s", source, target,
-                                  writable ? "" : ",readonly"));
+        strv_add_take(&a->options, text_fmt("--mount=type=bind,src=%s,dst=%s%s", source, target,
+                                            writable ? "" : ",readonly"));
     else
-        add(&a->options,
-            text_fmt("--%s=%s:%s:%s", text_same(a->runtime, "podman") ? "volume" : "bind", source,
-                     target, writable ? "rw" : "ro"));
+        strv_add_take(&a->options,
+                      text_fmt("--%s=%s:%s:%s", text_same(a->runtime, "podman") ? "volume" : "bind",
+                               source, target, writable ? "rw" : "ro"));
     return 0;
 }
 
@@ -111,7 +105,7 @@ static char *mount_log_for_docker(struct adaptation *a, const char *dir, const c
     if (!real || docker_safe_mount_source(real, &source, NULL) < 0 || strpbrk(source, SEPARATORS) ||
         !text_starts(real, source))
         return NULL;
-    add(&a->options, text_fmt("--volume=%s:" LOG_MOUNT, source));
+    strv_add_take(&a->options, text_fmt("--volume=%s:" LOG_MOUNT, source));
     return text_fmt(LOG_MOUNT "%s%s", real + strlen(source), name);
 }
 
@@ -172,7 +166,7 @@ int container_replica_adapt(const struct jobdir_spec *s, const char *runtime,
     bool entrypoint =
         !text_same(runtime, "apptainer") && !has_option(s->job.container.args, "--entrypoint");
     if (entrypoint)
-        add(&a.options, text_fmt("--entrypoint=%s", a.argv[0]));
+        strv_add_take(&a.options, text_fmt("--entrypoint=%s", a.argv[0]));
     add_all(&a.options, s->job.container.args);
     *ret = (struct container_replica){ .spec = *s, .secrets = take_ptr(args.secrets) };
     ret->spec.job.argv = strv_copy(a.argv + entrypoint);

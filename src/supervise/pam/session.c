@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "base/environment.h"
 #include "base/fds.h"
 #include "base/file.h"
 #include "base/strv.h"
@@ -204,19 +205,10 @@ int session_enter(const struct session *s, struct err *e)
     return 0;
 }
 
-static bool has_variable(char *const *env, const char *entry)
-{
-    size_t len = strcspn(entry, "=") + 1;
-    for (size_t i = 0; env && env[i]; i++)
-        if (strncmp(env[i], entry, len) == 0)
-            return true;
-    return false;
-}
-
 void session_add_env(const struct session *s, char ***env)
 {
     for (size_t i = 0; s->env && s->env[i]; i++)
-        if (!has_variable(*env, s->env[i]))
+        if (!environment_has(*env, s->env[i]))
             strv_add(env, s->env[i]);
 }
 

@@ -9,6 +9,7 @@
 #include "cmd/divvy/layout/layout.h"
 #include "cmd/divvy/admin/maintenance.h"
 #include "cmd/divvy/verify/verify_return_to_service.h"
+#include "base/parse/json_fields.h"
 #include "base/parse/time_parse.h"
 
 static const char doc[] =
@@ -72,11 +73,6 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     }
 }
 
-static const char *string_field(json_t *j, const char *key)
-{
-    return json_string_value(json_object_get(j, key));
-}
-
 static void add_gpus(struct text *t, json_t *gpus)
 {
     for (size_t i = 0; i < json_array_size(gpus); i++)
@@ -104,8 +100,8 @@ static void add_window(struct text *t, json_t *w, int64_t now_us)
     screen_add_timestamp(t, json_integer_value(json_object_get(w, "from_wall_us")), now_us);
     text_add(t, " until ");
     screen_add_timestamp(t, json_integer_value(json_object_get(w, "until_wall_us")), now_us);
-    text_addf(t, ", by %s%s%s\n", string_field(w, "who"), string_field(w, "reason") ? ": " : "",
-              string_field(w, "reason") ? string_field(w, "reason") : "");
+    text_addf(t, ", by %s%s%s\n", json_get_text(w, "who"), json_get_text(w, "reason") ? ": " : "",
+              json_get_text(w, "reason") ? json_get_text(w, "reason") : "");
     for (size_t i = 0; i < json_array_size(holders); i++)
         text_addf(t, "  may still be running then: %s\n",
                   json_string_value(json_array_get(holders, i)));
@@ -128,14 +124,14 @@ static void maintenance_add_unavailable_gpus(struct text *t, json_t *out)
         json_t *gpu = json_array_get(out, i);
         text_addf(t, "  gpu%" PRIu64 " stays out: %s\n",
                   (uint64_t)json_integer_value(json_object_get(gpu, "gpu")),
-                  string_field(gpu, "why"));
+                  json_get_text(gpu, "why"));
     }
 }
 
 /* True once the driver is released and the administrator can start work. */
 static bool is_released(json_t *j)
 {
-    return text_same(string_field(j, "phase"), "away") &&
+    return text_same(json_get_text(j, "phase"), "away") &&
            !json_is_true(json_object_get(j, "ending")) &&
            json_array_size(json_object_get(j, "gpus"));
 }
@@ -161,22 +157,22 @@ void maintenance_add_state(struct text *t, json_t *j)
 {
     json_t *gpus = json_object_get(j, "gpus");
     json_t *holders = json_object_get(j, "holders");
-    const char *phase = string_field(j, "phase");
+    const char *phase = json_get_text(j, "phase");
     if (phase && strcmp(phase, "none") != 0) {
         if (is_released(j)) {
             text_add(t, "Divvy has released ");
             add_list(t, gpus);
-            text_addf(t, " for maintenance by %s\n", string_field(j, "who"));
+            text_addf(t, " for maintenance by %s\n", json_get_text(j, "who"));
         } else {
-            text_addf(t, "Maintenance by %s%s", string_field(j, "who"),
+            text_addf(t, "Maintenance by %s%s", json_get_text(j, "who"),
                       json_array_size(gpus) ? " of " : "");
             add_list(t, gpus);
             text_addf(t, ": %s\n", phase_text(phase));
         }
         for (size_t i = 0; i < json_array_size(holders); i++)
             text_addf(t, "  blocked by: %s\n", json_string_value(json_array_get(holders, i)));
-        if (string_field(j, "trouble"))
-            text_addf(t, "  %s\n", string_field(j, "trouble"));
+        if (json_get_text(j, "trouble"))
+            text_addf(t, "  %s\n", json_get_text(j, "trouble"));
     } else if (json_array_size(json_object_get(j, "out"))) {
         text_add(t, "Maintenance has ended.\n");
     }
@@ -224,12 +220,12 @@ static int print_finished(json_t *gpus)
 static int show_end(const struct session *s, json_t *now, bool late, json_t *gpus)
 {
     bool over = !late && !s->json && json_array_size(gpus) &&
-                text_same(string_field(now, "phase"), "none") &&
+                text_same(json_get_text(now, "phase"), "none") &&
                 !json_array_size(json_object_get(now, "out"));
     int status = over ? print_finished(gpus) : show(s, now);
     if (late)
         return LAYOUT_STATUS_BUSY;
-    bool ended = text_same(string_field(now, "phase"), "none");
+    bool ended = text_same(json_get_text(now, "phase"), "none");
     return status == STATUS_OK && ended && json_array_size(json_object_get(now, "out"))
                ? LAYOUT_STATUS_PARTIAL
                : status;
@@ -259,7 +255,7 @@ static int wait_for(const struct session *s, struct client *c, const char *phase
     auto_json json_t *shown_holders = NULL;
     auto_json json_t *now = json_incref(j);
     auto_json json_t *gpus = json_incref(json_object_get(j, "gpus"));
-    while (string_field(now, "phase") && strcmp(string_field(now, "phase"), phase) != 0) {
+    while (json_get_text(now, "phase") && strcmp(json_get_text(now, "phase"), phase) != 0) {
         struct err e = ERR_INIT;
         json_t *next = NULL;
         print_new_holders(s, now, &shown_holders);
@@ -273,12 +269,12 @@ static int wait_for(const struct session *s, struct client *c, const char *phase
             continue; /* divvyd is restarting */
         json_decref(now);
         now = next;
-        bool back = strcmp(phase, "none") == 0 && text_same(string_field(now, "phase"), "away") &&
+        bool back = strcmp(phase, "none") == 0 && text_same(json_get_text(now, "phase"), "away") &&
                     !json_is_true(json_object_get(now, "ending"));
-        if (back || string_field(now, "trouble")) {
+        if (back || json_get_text(now, "trouble")) {
             subcommand_note("%s",
-                            string_field(now, "trouble")
-                                ? string_field(now, "trouble")
+                            json_get_text(now, "trouble")
+                                ? json_get_text(now, "trouble")
                                 : "maintenance has not ended: the GPUs are still out of service");
             return STATUS_REFUSED;
         }

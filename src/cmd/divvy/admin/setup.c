@@ -54,11 +54,9 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 
 void setup_report(struct setup *s, enum setup_state state, const char *thing, const char *fmt, ...)
 {
-    char *note = NULL;
     va_list ap;
     va_start(ap, fmt);
-    if (vasprintf(&note, fmt, ap) < 0)
-        abort(); /* out of memory: as in base/text.h */
+    char *note = text_vfmt(fmt, ap);
     va_end(ap);
     ARRAY_ROOM(s->lines, s->alloc, s->count + 1);
     s->lines[s->count++] =

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "base/environment.h"
 #include "base/file.h"
 #include "base/strv.h"
 #include "client/command/interrupt.h"
@@ -179,20 +180,6 @@ static int64_t time_limit_us(const struct bench_call *call)
     return call->limit_us ? call->limit_us : us / CLOCK_SECOND * CLOCK_SECOND;
 }
 
-/* With the caller's own MPS server, every mode would measure MPS. */
-static void remove_mps_variables(char **env)
-{
-    size_t kept = 0;
-    if (!env)
-        return;
-    for (size_t i = 0; env[i]; i++)
-        if (text_starts(env[i], "CUDA_MPS_"))
-            free(env[i]);
-        else
-            env[kept++] = env[i];
-    env[kept] = NULL;
-}
-
 static int make_spec(const struct session *s, const struct bench_call *call, struct job_spec *ret,
                      struct err *e)
 {
@@ -211,7 +198,8 @@ static int make_spec(const struct session *s, const struct bench_call *call, str
     if (r < 0)
         return r;
     free((void *)(uintptr_t)take_ptr(ret->output));
-    remove_mps_variables(ret->env);
+    /* With the caller's own MPS server, every mode would measure MPS. */
+    environment_remove_prefix(ret->env, "CUDA_MPS_");
     ret->attached = true;
     ret->limit_us = time_limit_us(call);
     return 0;

@@ -5,6 +5,7 @@
 #include <poll.h>
 #include <string.h>
 
+#include "base/fds.h"
 #include "base/file.h"
 #include "base/paths.h"
 #include "client/command/interrupt.h"
@@ -87,24 +88,14 @@ int worker_job_await_end(const struct bench_link *l, const struct worker_job *j,
                    v.reason ? v.reason : job_state_name(v.state));
 }
 
-static int make_pipe(int *ret_read, int *ret_write, struct err *e)
-{
-    int fds[2];
-    if (pipe2(fds, O_CLOEXEC) < 0)
-        return err_sys(e, "cannot create a pipe");
-    *ret_read = fds[0];
-    *ret_write = fds[1];
-    return 0;
-}
-
 static int pass_pipes(struct worker_job *j, struct err *e)
 {
     auto_close int in = -1;
     auto_close int out = -1;
     auto_close int errors = open("/dev/null", O_WRONLY | O_CLOEXEC);
-    int r = make_pipe(&in, &j->in, e);
+    int r = fds_pipe(&in, &j->in, e);
     if (r == 0)
-        r = make_pipe(&j->out, &out, e);
+        r = fds_pipe(&j->out, &out, e);
     return r < 0 ? r : attach_pass_streams(j->sock, (int[3]){ in, out, errors }, e);
 }
 

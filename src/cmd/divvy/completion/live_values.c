@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/file.h"
+#include "base/parse/json_fields.h"
 #include "base/paths.h"
 
 #define TIMEOUT_MS 1000
@@ -22,13 +23,6 @@ static json_t *fetch(const struct session *s, const char *path)
         client_get_text(c, path, TIMEOUT_MS, &body, &e) < 0)
         return NULL;
     return json_parse(body.buf, body.len, path, &j, &e) < 0 ? NULL : j;
-}
-
-/* "" if it is missing. */
-static const char *text_field(const json_t *j, const char *key)
-{
-    const char *s = json_string_value(json_object_get(j, key));
-    return s ? s : "";
 }
 
 static void add_number(struct candidates *c, const char *prefix, const json_t *j, const char *key,
@@ -58,22 +52,22 @@ static void add_fetched(const struct session *s, struct candidates *c, const cha
 
 static void add_job(struct candidates *c, const json_t *job)
 {
-    const char *state = text_field(job, "state");
-    auto_free char *description =
-        text_fmt("%s of %s, %s", text_field(job, "name"), text_field(job, "user"),
-                 text_same(state, "pending") ? "waiting" : state);
+    const char *state = json_get_text_or_empty(job, "state");
+    auto_free char *description = text_fmt("%s of %s, %s", json_get_text_or_empty(job, "name"),
+                                           json_get_text_or_empty(job, "user"),
+                                           text_same(state, "pending") ? "waiting" : state);
     add_number(c, "", job, "id", description);
 }
 
 static void add_held_job(struct candidates *c, const json_t *job)
 {
-    if (text_field(job, "hold")[0])
+    if (json_get_text_or_empty(job, "hold")[0])
         add_job(c, job);
 }
 
 static void add_unheld_job(struct candidates *c, const json_t *job)
 {
-    if (!text_field(job, "hold")[0])
+    if (!json_get_text_or_empty(job, "hold")[0])
         add_job(c, job);
 }
 
@@ -128,8 +122,8 @@ void live_add_jobs(const struct session *s, struct candidates *c)
     add_active_jobs(s, c, own, w->add);
     if (w->anyone || json_is_true(json_object_get(me, "operator")))
         add_active_jobs(s, c, everyone, w->add);
-    auto_free char *history =
-        text_fmt("/v1/history?order=newest&brief=true&limit=20&user=%s", text_field(me, "user"));
+    auto_free char *history = text_fmt("/v1/history?order=newest&brief=true&limit=20&user=%s",
+                                       json_get_text_or_empty(me, "user"));
     if (w->ended)
         add_fetched(s, c, history, "jobs", add_job);
 }
@@ -138,13 +132,13 @@ void live_add_jobs(const struct session *s, struct candidates *c)
 
 static void add_gpu(struct candidates *c, const json_t *gpu)
 {
-    add_number(c, "gpu", gpu, "gpu", text_field(json_object_get(gpu, "board"), "name"));
+    add_number(c, "gpu", gpu, "gpu", json_get_text_or_empty(json_object_get(gpu, "board"), "name"));
 }
 
 /* "NVIDIA A100-SXM4-80GB" is offered as a100: the first word that has a digit. */
 static void add_gpu_type(struct candidates *c, const json_t *gpu)
 {
-    const char *name = text_field(json_object_get(gpu, "board"), "name");
+    const char *name = json_get_text_or_empty(json_object_get(gpu, "board"), "name");
     auto_free char *copy = text_dup(name);
     for (char *at = copy; *at; at++)
         *at = (char)tolower((unsigned char)*at);
@@ -157,8 +151,8 @@ static void add_gpu_type(struct candidates *c, const json_t *gpu)
 
 static void add_slice(struct candidates *c, const json_t *slice)
 {
-    candidates_add(c, text_field(slice, "address"),
-                   text_field(json_object_get(slice, "hold"), "name"));
+    candidates_add(c, json_get_text_or_empty(slice, "address"),
+                   json_get_text_or_empty(json_object_get(slice, "hold"), "name"));
 }
 
 static void add_slices(struct candidates *c, const json_t *gpu)
@@ -168,7 +162,7 @@ static void add_slices(struct candidates *c, const json_t *gpu)
 
 static void add_name(struct candidates *c, const json_t *item)
 {
-    candidates_add(c, text_field(item, "name"), NULL);
+    candidates_add(c, json_get_text_or_empty(item, "name"), NULL);
 }
 
 static void add_profiles(struct candidates *c, const json_t *gpu)
@@ -178,7 +172,7 @@ static void add_profiles(struct candidates *c, const json_t *gpu)
 
 static void add_vgpu(struct candidates *c, const json_t *vgpu)
 {
-    candidates_add(c, text_field(vgpu, "id"), text_field(vgpu, "type"));
+    candidates_add(c, json_get_text_or_empty(vgpu, "id"), json_get_text_or_empty(vgpu, "type"));
 }
 
 static void add_vgpus(struct candidates *c, const json_t *gpu)
@@ -193,29 +187,29 @@ static void add_vgpu_types(struct candidates *c, const json_t *gpu)
 
 static void add_lease(struct candidates *c, const json_t *lease)
 {
-    auto_free char *description =
-        text_fmt("%s %s", text_field(lease, "kind"), text_field(lease, "user"));
+    auto_free char *description = text_fmt("%s %s", json_get_text_or_empty(lease, "kind"),
+                                           json_get_text_or_empty(lease, "user"));
     add_number(c, "", lease, "id", description);
 }
 
 static void add_booking(struct candidates *c, const json_t *booking)
 {
-    add_number(c, "", booking, "id", text_field(booking, "user"));
+    add_number(c, "", booking, "id", json_get_text_or_empty(booking, "user"));
 }
 
 static void add_window(struct candidates *c, const json_t *window)
 {
-    add_number(c, "", window, "id", text_field(window, "reason"));
+    add_number(c, "", window, "id", json_get_text_or_empty(window, "reason"));
 }
 
 static void add_user(struct candidates *c, const json_t *share)
 {
-    candidates_add(c, text_field(share, "user"), NULL);
+    candidates_add(c, json_get_text_or_empty(share, "user"), NULL);
 }
 
 static void add_account(struct candidates *c, const json_t *share)
 {
-    candidates_add(c, text_field(share, "account"), NULL);
+    candidates_add(c, json_get_text_or_empty(share, "account"), NULL);
 }
 
 /* ---- lists ---- */

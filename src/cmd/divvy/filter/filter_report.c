@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/file.h"
+#include "base/parse/json_fields.h"
 #include "base/paths.h"
 #include "client/render/table.h"
 #include "host/driver/gpu_openers.h"
@@ -62,11 +63,6 @@ static json_t *describe(const struct filter_policy *p, const struct filter_rules
 
 /* ---- text ---- */
 
-static const char *text_at(const json_t *j, const char *key)
-{
-    return json_string_value(json_object_get(j, key));
-}
-
 static void add_row(struct table *t, const char *who, const char *why)
 {
     table_cell(t, who);
@@ -83,12 +79,12 @@ static void add_allowed(const struct session *s, const json_t *j, struct text *o
     add_row(&t, "root", "every GPU");
     for (size_t i = 0; i < json_array_size(units); i++) {
         const json_t *unit = json_array_get(units, i);
-        add_row(&t, text_at(unit, "unit"),
-                text_at(unit, "cgroup") ? "every GPU" : "every GPU; not running");
+        add_row(&t, json_get_text(unit, "unit"),
+                json_get_text(unit, "cgroup") ? "every GPU" : "every GPU; not running");
     }
     for (size_t i = 0; i < json_array_size(users); i++)
-        add_row(&t, text_at(json_array_get(users, i), "user"),
-                text_at(json_array_get(users, i), "why"));
+        add_row(&t, json_get_text(json_array_get(users, i), "user"),
+                json_get_text(json_array_get(users, i), "why"));
     text_add(out, "\n");
     table_draw(&t, &s->screen, out);
 }
@@ -118,9 +114,9 @@ static void add_blocked(const struct session *s, const json_t *blocked, struct t
         const json_t *j = json_array_get(blocked, i);
         table_cellf(&t, "gpu%lld", json_integer_value(json_object_get(j, "gpu")));
         table_cellf(&t, "%lld", json_integer_value(json_object_get(j, "pid")));
-        table_cell(&t, text_at(j, "user"));
-        table_cell(&t, text_at(j, "program"));
-        table_cell(&t, text_at(j, "cgroup"));
+        table_cell(&t, json_get_text(j, "user"));
+        table_cell(&t, json_get_text(j, "program"));
+        table_cell(&t, json_get_text(j, "cgroup"));
     }
     text_add(out, "\nThese processes could not open their GPU again:\n");
     table_draw(&t, &s->screen, out);
@@ -136,7 +132,7 @@ static void put_state(const struct session *s, const char *root, const struct fi
     AUTO(daemon_view) struct daemon_view v = { .version = NULL };
     if (client_open(s->root, &c, NULL) == 0)
         (void)client_daemon_status(c, &v, NULL); /* v.filter stays NULL */
-    const char *state = text_at(v.filter, "state");
+    const char *state = json_get_text(v.filter, "state");
     int attached = p->scope && geteuid() == 0 ? host_filter_is_attached(p->scope, NULL) : -EPERM;
     if (text_same(state, "failed") || (!p->scope && !state))
         state = state ? state : "off";
@@ -145,12 +141,12 @@ static void put_state(const struct session *s, const char *root, const struct fi
     else if (!state)
         state = host_filter_is_removed(root) ? "removed" : "unknown";
     json_put_text(j, "state", state);
-    json_put_text(j, "why", text_at(v.filter, "why"));
+    json_put_text(j, "why", json_get_text(v.filter, "why"));
 }
 
 static void add_state(const json_t *j, const struct filter_policy *p, struct text *out)
 {
-    const char *state = text_at(j, "state"), *why = text_at(j, "why");
+    const char *state = json_get_text(j, "state"), *why = json_get_text(j, "why");
     if (text_same(state, "off"))
         text_add(out, "The filter is off. To see what it would block: divvy filter dry-run\n");
     else if (text_same(state, "removed"))
@@ -180,7 +176,8 @@ int filter_show(const struct session *s, const char *root)
     if (s->json)
         return subcommand_print_json(j);
     add_state(j, &p, &out);
-    if (text_same(text_at(j, "state"), "enforced") || text_same(text_at(j, "state"), "unknown"))
+    if (text_same(json_get_text(j, "state"), "enforced") ||
+        text_same(json_get_text(j, "state"), "unknown"))
         add_allowed(s, j, &out);
     return subcommand_print(&out);
 }

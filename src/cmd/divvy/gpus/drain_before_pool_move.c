@@ -19,14 +19,6 @@ static int post_health_action(struct client *c, const char *action, const uint32
     return client_post(c, "/v1/health", body, &answer, e);
 }
 
-static const struct inventory_gpu *find(const struct inventory *inv, uint32_t ordinal)
-{
-    for (size_t i = 0; i < inv->gpu_count; i++)
-        if (inv->gpus[i].gpu.ordinal == ordinal)
-            return &inv->gpus[i];
-    return NULL;
-}
-
 /* Returns one of the GPU's holders, or NULL if it is free. */
 static const struct holder *first_holder(const struct inventory_gpu *c)
 {
@@ -40,7 +32,7 @@ static const struct holder *first_holder(const struct inventory_gpu *c)
 /* Checks that the GPU can be taken out of service now and returned afterwards. */
 static int check(const struct inventory *inv, uint32_t ordinal, struct err *e)
 {
-    const struct inventory_gpu *c = find(inv, ordinal);
+    const struct inventory_gpu *c = inventory_gpu(inv, ordinal);
     if (!c)
         return err_set(e, -ENOENT, "there is no gpu%u here; divvy gpus lists the GPUs", ordinal);
     if (c->pool == POOL_SLURM && (!gpu_mode_allows_slices(c->mode) || !c->gpu.mig_capable))
@@ -78,7 +70,7 @@ static int move_free_gpus(struct client *c, uint32_t *gpus, size_t *count, const
     size_t left = 0;
     int r = client_inventory(c, &inv, e);
     for (size_t i = 0; r == 0 && i < *count; i++) {
-        const struct inventory_gpu *gpu = find(&inv, gpus[i]);
+        const struct inventory_gpu *gpu = inventory_gpu(&inv, gpus[i]);
         const struct holder *has = gpu ? first_holder(gpu) : NULL;
         AUTO(text) struct text who = TEXT_INIT;
         if (!has) {

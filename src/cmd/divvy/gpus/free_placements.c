@@ -1,28 +1,19 @@
 #include "cmd/divvy/gpus/free_placements.h"
 
+#include "base/parse/json_fields.h"
 #include "client/render/table.h"
-
-static const char *string_field(const json_t *j, const char *key)
-{
-    return json_string_value(json_object_get(j, key));
-}
-
-static json_int_t number(const json_t *j, const char *key)
-{
-    return json_integer_value(json_object_get(j, key));
-}
 
 static void add_row(struct table *t, const json_t *gpu, const json_t *placement, int64_t now_us)
 {
     AUTO(text) struct text size = TEXT_INIT, until = TEXT_INIT;
-    const char *profile = string_field(placement, "profile");
-    text_add_size(&size, (uint64_t)number(placement, "mem_bytes"));
-    if (number(placement, "until_wall_us"))
-        screen_add_timestamp(&until, number(placement, "until_wall_us"), now_us);
-    table_cellf(t, "gpu%lld", number(gpu, "gpu"));
-    table_cell(t, profile                                             ? profile
-                  : text_same(string_field(placement, "kind"), "gpu") ? "whole"
-                                                                      : "share");
+    const char *profile = json_get_text(placement, "profile");
+    text_add_size(&size, (uint64_t)json_get_integer(placement, "mem_bytes"));
+    if (json_get_integer(placement, "until_wall_us"))
+        screen_add_timestamp(&until, json_get_integer(placement, "until_wall_us"), now_us);
+    table_cellf(t, "gpu%lld", json_get_integer(gpu, "gpu"));
+    table_cell(t, profile                                              ? profile
+                  : text_same(json_get_text(placement, "kind"), "gpu") ? "whole"
+                                                                       : "share");
     table_cell(t, size.buf);
     table_cell(t, until.len ? until.buf : NULL);
 }
@@ -33,15 +24,15 @@ static void add_next(struct text *t, const json_t *available, int64_t now_us)
     const json_t *first = NULL;
     for (size_t i = 0; i < json_array_size(available); i++) {
         const json_t *row = json_array_get(available, i);
-        json_int_t at_us = number(row, "next_wall_us");
-        if (at_us && (!first || at_us < number(first, "next_wall_us")))
+        json_int_t at_us = json_get_integer(row, "next_wall_us");
+        if (at_us && (!first || at_us < json_get_integer(first, "next_wall_us")))
             first = row;
     }
     text_add(t, "Nothing is free.");
     if (first) {
-        const char *profile = string_field(first, "profile");
+        const char *profile = json_get_text(first, "profile");
         text_addf(t, " Next: %s at ", profile ? profile : "a whole GPU");
-        screen_add_timestamp(t, number(first, "next_wall_us"), now_us);
+        screen_add_timestamp(t, json_get_integer(first, "next_wall_us"), now_us);
         text_add(t, ".");
     }
     text_add(t, "\n");

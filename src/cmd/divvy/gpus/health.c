@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/parse/json_fields.h"
 #include "cmd/divvy/gpus/gpu_events.h"
 #include "cmd/divvy/gpus/gpu_inventory.h"
 #include "client/render/table.h"
@@ -41,14 +42,9 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     return 0;
 }
 
-static const char *string_field(json_t *j, const char *key)
-{
-    return json_string_value(json_object_get(j, key));
-}
-
 static bool is_healthy(json_t *part)
 {
-    return text_same(string_field(part, "state"), "ok");
+    return text_same(json_get_text(part, "state"), "ok");
 }
 
 /* ---- showing health ---- */
@@ -57,16 +53,16 @@ static bool is_healthy(json_t *part)
 static void add_cause(struct text *t, json_t *part, bool tty)
 {
     json_t *number = json_object_get(part, "number");
-    const char *cleared_by = string_field(part, "cleared_by");
+    const char *cleared_by = json_get_text(part, "cleared_by");
     struct health h = { .number = (uint64_t)json_integer_value(number) };
-    if (tty && number && string_field(part, "cause")) {
-        h.state = health_state_from_name(string_field(part, "state"));
-        h.cause = fault_kind_from_name(string_field(part, "cause"));
+    if (tty && number && json_get_text(part, "cause")) {
+        h.state = health_state_from_name(json_get_text(part, "state"));
+        h.cause = fault_kind_from_name(json_get_text(part, "cause"));
     }
     if (h.state != HEALTH_OK && h.cause != FAULT_NONE)
         format_health_as(t, &h, WORDING_STANDARD);
     else
-        text_add(t, string_field(part, "reason"));
+        text_add(t, json_get_text(part, "reason"));
     if (tty && text_same(cleared_by, health_cleared_by_text(CLEARED_BY_ITSELF)))
         text_add(t, h.cause == FAULT_GONE ? "; clears when it responds again"
                                           : "; clears automatically");
@@ -80,10 +76,10 @@ static void add_row(struct table *t, const char *name, json_t *part, bool tty, i
     json_t *from = json_object_get(part, "since_wall_us");
     if (json_is_integer(from))
         screen_add_elapsed(&since, json_integer_value(from), now_us);
-    if (string_field(part, "reason"))
+    if (json_get_text(part, "reason"))
         add_cause(&why, part, tty);
     table_cell(t, name);
-    table_cell(t, string_field(part, "state"));
+    table_cell(t, json_get_text(part, "state"));
     if (!is_healthy(part))
         table_set_colour(t, COLOUR_BAD);
     table_cell(t, since.len ? since.buf : "-");
@@ -100,8 +96,8 @@ static void add_gpu(struct table *t, json_t *gpu, bool tty, int64_t now_us)
     for (size_t i = 0; i < json_array_size(slices); i++) {
         json_t *slice = json_array_get(slices, i);
         if (!is_healthy(slice) &&
-            !text_same(string_field(slice, "state"), string_field(gpu, "state")))
-            add_row(t, string_field(slice, "where"), slice, tty, now_us);
+            !text_same(json_get_text(slice, "state"), json_get_text(gpu, "state")))
+            add_row(t, json_get_text(slice, "where"), slice, tty, now_us);
     }
 }
 
@@ -117,9 +113,9 @@ static void add_notes(struct text *t, json_t *gpu)
             "out of service within ten minutes.\n  Keep it:         divvy health clear gpu%" PRIu64
             "\n  Take it out:     divvy health out gpu%" PRIu64 "\n",
             ordinal, ordinal, ordinal);
-    if (string_field(gpu, "trouble"))
+    if (json_get_text(gpu, "trouble"))
         text_addf(t, "gpu%" PRIu64 " could not be reset: %s\n", ordinal,
-                  string_field(gpu, "trouble"));
+                  json_get_text(gpu, "trouble"));
 }
 
 static void add_event(struct table *t, json_t *event, bool tty, int64_t now_us)
@@ -129,17 +125,17 @@ static void add_event(struct table *t, json_t *event, bool tty, int64_t now_us)
     screen_add_timestamp(&when, json_integer_value(json_object_get(event, "wall_us")), now_us);
     if (json_is_integer(job))
         text_addf(&whose, "#%" PRIu64 " %s", (uint64_t)json_integer_value(job),
-                  string_field(event, "user") ? string_field(event, "user") : "");
-    enum fault_kind kind = tty ? fault_kind_from_name(string_field(event, "kind")) : FAULT_NONE;
+                  json_get_text(event, "user") ? json_get_text(event, "user") : "");
+    enum fault_kind kind = tty ? fault_kind_from_name(json_get_text(event, "kind")) : FAULT_NONE;
     uint64_t number = (uint64_t)json_integer_value(json_object_get(event, "number"));
     if (kind != FAULT_NONE)
         format_fault_as(&over, kind, number, WORDING_STANDARD);
     else
-        text_add(&over, string_field(event, "text"));
-    if (string_field(event, "over"))
-        text_addf(&over, "; cleared by %s", string_field(event, "over"));
+        text_add(&over, json_get_text(event, "text"));
+    if (json_get_text(event, "over"))
+        text_addf(&over, "; cleared by %s", json_get_text(event, "over"));
     table_cell(t, when.buf);
-    table_cell(t, string_field(event, "where"));
+    table_cell(t, json_get_text(event, "where"));
     table_cell(t, whose.len ? whose.buf : "-");
     table_cell(t, over.buf);
 }

@@ -8,6 +8,7 @@
 #include <strings.h>
 #include <unistd.h>
 
+#include "base/parse/json_fields.h"
 #include "base/strv.h"
 #include "client/submit/job_spec.h"
 #include "client/render/table.h"
@@ -90,11 +91,6 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     }
 }
 
-static const char *string_field(json_t *j, const char *key)
-{
-    return json_string_value(json_object_get(j, key));
-}
-
 /* ---- creating a lease ---- */
 
 /* The holder is the --for user, or else the caller. Under sudo that is SUDO_USER, not root. */
@@ -143,14 +139,14 @@ static void add_allocations(struct text *t, json_t *lease)
 {
     json_t *parts = json_object_get(lease, "parts");
     for (size_t i = 0; i < json_array_size(parts); i++)
-        text_addf(t, "%s%s", i ? ", " : "", string_field(json_array_get(parts, i), "address"));
+        text_addf(t, "%s%s", i ? ", " : "", json_get_text(json_array_get(parts, i), "address"));
 }
 
 static int print_created(const struct session *s, json_t *lease)
 {
     AUTO(text) struct text t = TEXT_INIT;
     json_t *until = json_object_get(lease, "until_wall_us");
-    const char *user = string_field(json_object_get(lease, "holder"), "user");
+    const char *user = json_get_text(json_object_get(lease, "holder"), "user");
     if (s->json)
         return subcommand_print_json(lease);
     text_addf(&t, "Lease %" PRIu64 ": %s has ",
@@ -197,9 +193,9 @@ static void add_row(struct table *t, json_t *lease, struct now now)
     struct text parts = TEXT_INIT, since = TEXT_INIT, until = TEXT_INIT, what = TEXT_INIT;
     json_t *holder = json_object_get(lease, "holder");
     json_t *end = json_object_get(lease, "until_wall_us");
-    const char *user = string_field(holder, "user"), *kind = string_field(holder, "kind");
-    const char *words[] = { string_field(holder, "name"), string_field(lease, "reason"),
-                            string_field(lease, "trouble") };
+    const char *user = json_get_text(holder, "user"), *kind = json_get_text(holder, "kind");
+    const char *words[] = { json_get_text(holder, "name"), json_get_text(lease, "reason"),
+                            json_get_text(lease, "trouble") };
     add_allocations(&parts, lease);
     screen_add_elapsed(&since, json_integer_value(json_object_get(lease, "since_wall_us")),
                        now.wall_us);
@@ -209,7 +205,7 @@ static void add_row(struct table *t, json_t *lease, struct now now)
         screen_add_timestamp(&until, json_integer_value(end), now.wall_us);
     if (!text_same(kind, LEASE_KIND_MANUAL))
         text_addf(&what, "%s %s", kind,
-                  string_field(holder, "id") ? string_field(holder, "id") : "");
+                  json_get_text(holder, "id") ? json_get_text(holder, "id") : "");
     for (size_t i = 0; i < sizeof words / sizeof *words; i++)
         if (words[i])
             text_addf(&what, "%s%s", what.len ? ": " : "", words[i]);
@@ -261,7 +257,7 @@ static void merge_variable(json_t *all, const char *assignment)
     if (!value)
         return;
     auto_free char *name = text_fmt("%.*s", (int)(value++ - assignment), assignment);
-    const char *before = strstr(name, "_VISIBLE_DEVICES") ? string_field(all, name) : NULL;
+    const char *before = strstr(name, "_VISIBLE_DEVICES") ? json_get_text(all, name) : NULL;
     if (before && strstr(before, value))
         return;
     auto_free char *joined = before ? text_fmt("%s,%s", before, value) : text_dup(value);
@@ -271,7 +267,7 @@ static void merge_variable(json_t *all, const char *assignment)
 static int print_env(json_t *all)
 {
     AUTO(text) struct text t = TEXT_INIT;
-    const char *devices = string_field(all, "CUDA_VISIBLE_DEVICES");
+    const char *devices = json_get_text(all, "CUDA_VISIBLE_DEVICES");
     if (devices && strchr(devices, ',') && strstr(devices, "MIG-"))
         subcommand_note(
             "a CUDA process may see only one of these devices, because they include a MIG "

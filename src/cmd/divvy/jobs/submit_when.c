@@ -1,17 +1,13 @@
 #include "cmd/divvy/jobs/submit_when.h"
 
+#include "base/parse/json_fields.h"
 #include "core/messages/reason.h"
-
-static json_int_t number(const json_t *j, const char *key)
-{
-    return json_integer_value(json_object_get(j, key));
-}
 
 static void add_start(struct text *t, const json_t *estimate, int64_t now_us)
 {
     const char *place = json_string_value(json_object_get(estimate, "expected_place"));
-    json_int_t at_us = number(estimate, "expected_start_wall_us");
-    json_int_t victims = number(estimate, "preempts");
+    json_int_t at_us = json_get_integer(estimate, "expected_start_wall_us");
+    json_int_t victims = json_get_integer(estimate, "preempts");
     if (json_is_true(json_object_get(estimate, "starts_now"))) {
         text_add(t, "The job would start now");
     } else if (victims) {
@@ -25,7 +21,7 @@ static void add_start(struct text *t, const json_t *estimate, int64_t now_us)
         text_add(t, ")");
     } else {
         text_add(t, "The job would wait, and its start time is unknown");
-        at_us = number(estimate, "earliest_start_wall_us");
+        at_us = json_get_integer(estimate, "earliest_start_wall_us");
         text_add(t, at_us ? "; not before " : "");
         if (at_us)
             screen_add_timestamp(t, at_us, now_us);
@@ -51,10 +47,10 @@ static void add_reason(struct text *t, const json_t *estimate)
 static int print(const json_t *estimate)
 {
     AUTO(text) struct text t = TEXT_INIT;
-    json_int_t ahead = number(estimate, "ahead"),
-               shorter_us = number(estimate, "backfill_limit_us");
+    json_int_t ahead = json_get_integer(estimate, "ahead"),
+               shorter_us = json_get_integer(estimate, "backfill_limit_us");
     add_start(&t, estimate, clock_now().wall_us);
-    if (!number(estimate, "preempts"))
+    if (!json_get_integer(estimate, "preempts"))
         add_reason(&t, estimate);
     if (ahead)
         text_addf(&t, "%lld waiting job%s ahead of it.\n", ahead, ahead == 1 ? " is" : "s are");

@@ -1,17 +1,12 @@
 /* Runs the commands of a mig-parted hooks file. */
 #include <string.h>
 
+#include "base/environment.h"
 #include "base/subprocess.h"
 #include "base/strv.h"
 #include "cmd/divvy/layout/mig_parted.h"
 
 #define OUTPUT_BYTES 4096 /* output kept for the error message */
-
-static void add_value(char ***envs, const char *name, const char *value)
-{
-    auto_free char *entry = text_fmt("%s=%s", name, value ? value : "");
-    strv_add(envs, entry);
-}
 
 static const char *bool_text(bool b)
 {
@@ -20,24 +15,15 @@ static const char *bool_text(bool b)
 
 static void add_ours(char ***envs, const struct mig_parted_args *c)
 {
-    add_value(envs, "MIG_PARTED_HOOKS_FILE", c->hooks_file);
-    add_value(envs, "MIG_PARTED_MODE_CHANGE_ONLY", bool_text(c->mode_only));
+    environment_add(envs, "MIG_PARTED_HOOKS_FILE", c->hooks_file);
+    environment_add(envs, "MIG_PARTED_MODE_CHANGE_ONLY", bool_text(c->mode_only));
     if (strcmp(c->subcommand, "restore") == 0) {
-        add_value(envs, "MIG_PARTED_CHECKPOINT_FILE", c->checkpoint_file);
+        environment_add(envs, "MIG_PARTED_CHECKPOINT_FILE", c->checkpoint_file);
         return;
     }
-    add_value(envs, "MIG_PARTED_CONFIG_FILE", c->config_file);
-    add_value(envs, "MIG_PARTED_SELECTED_CONFIG", c->selected_config);
-    add_value(envs, "MIG_PARTED_SKIP_RESET", bool_text(c->skip_reset));
-}
-
-static bool is_given(char *const *envs, const char *entry)
-{
-    size_t name = strcspn(entry, "=") + 1;
-    for (size_t i = 0; envs && envs[i]; i++)
-        if (strncmp(envs[i], entry, name) == 0)
-            return true;
-    return false;
+    environment_add(envs, "MIG_PARTED_CONFIG_FILE", c->config_file);
+    environment_add(envs, "MIG_PARTED_SELECTED_CONFIG", c->selected_config);
+    environment_add(envs, "MIG_PARTED_SKIP_RESET", bool_text(c->skip_reset));
 }
 
 /* Our variables override the file's. Nothing is inherited, not even PATH. */
@@ -46,7 +32,7 @@ static char **environment_of(const struct mig_hook *h, const struct mig_parted_a
     char **envs = NULL;
     add_ours(&envs, c);
     for (size_t i = 0; i < h->envs.count; i++)
-        if (!is_given(envs, h->envs.words[i]))
+        if (!environment_has(envs, h->envs.words[i]))
             strv_add(&envs, h->envs.words[i]);
     return envs;
 }

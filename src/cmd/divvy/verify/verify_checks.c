@@ -83,11 +83,9 @@ static void notef(struct verify_finding *f, enum verify_result r, const char *fm
 {
     va_list args;
     va_start(args, fmt);
-    auto_free char *text = NULL;
-    if (vasprintf(&text, fmt, args) < 0)
-        text = NULL;
+    auto_free char *text = text_vfmt(fmt, args);
     va_end(args);
-    verify_finding_record(f, r, text ? text : "no memory");
+    verify_finding_record(f, r, text);
 }
 
 /* ---- the probe's report ---- */

@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/fds.h"
 #include "base/file.h"
 #include "base/paths.h"
 #include "client/submit/submission.h"
@@ -157,16 +158,6 @@ int verify_job_submit(struct verify_client *v, const struct inventory *inv, cons
     return code < 0 || gpu == VERIFY_ALL_GPUS ? code : start_on(v, gpu, ret, e);
 }
 
-static int make_pipe(int *ret_read, int *ret_write, struct err *e)
-{
-    int fds[2];
-    if (pipe2(fds, O_CLOEXEC) < 0)
-        return err_sys(e, "cannot create a pipe");
-    *ret_read = fds[0];
-    *ret_write = fds[1];
-    return 0;
-}
-
 static int attach(struct verify_client *v, struct verify_job *j, struct err *e)
 {
     auto_free char *root = client_root(v->session->root);
@@ -178,9 +169,9 @@ static int attach(struct verify_client *v, struct verify_job *j, struct err *e)
     auto_close int errors = open("/dev/null", O_WRONLY | O_CLOEXEC);
     int r = attach_open(path, SOCKET_US, &j->sock, e);
     if (r == 0)
-        r = make_pipe(&in, &j->in, e);
+        r = fds_pipe(&in, &j->in, e);
     if (r == 0)
-        r = make_pipe(&j->out, &out, e);
+        r = fds_pipe(&j->out, &out, e);
     if (r == 0 && fcntl(j->out, F_SETFL, O_NONBLOCK) < 0)
         r = err_sys(e, "cannot set up a pipe");
     return r < 0 ? r : attach_pass_streams(j->sock, (int[3]){ in, out, errors }, e);

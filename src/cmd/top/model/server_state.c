@@ -1,5 +1,7 @@
 #include "cmd/top/model/server_state.h"
 
+#include "base/parse/json_fields.h"
+
 void server_state_done(struct server_state *s)
 {
     for (int r = 0; r < RESOURCES; r++)
@@ -55,7 +57,7 @@ bool server_state_is_operator(const struct server_state *s)
 
 const char *server_state_viewer(const struct server_state *s)
 {
-    return member_text(s->json[RESOURCE_ME], "user");
+    return json_get_text_or_empty(s->json[RESOURCE_ME], "user");
 }
 
 void server_state_add_user(struct server_state *s, uid_t uid, const char *name)
@@ -81,12 +83,6 @@ void server_state_user_text(const struct server_state *s, uid_t uid, char ret[US
         text_fit(ret, USER_NAME_SIZE, name);
     else
         (void)snprintf(ret, USER_NAME_SIZE, "%u", (unsigned)uid); /* always fits */
-}
-
-const char *member_text(const json_t *object, const char *key)
-{
-    const char *text = json_string_value(json_object_get(object, key));
-    return text ? text : "";
 }
 
 int64_t member_number(const json_t *object, const char *key, int64_t absent)

@@ -83,8 +83,7 @@ const char *server_state_find_user(const struct server_state *s, uid_t uid);
 /* The name, else the number; "?" for the UID -1. */
 void server_state_user_text(const struct server_state *s, uid_t uid, char ret[USER_NAME_SIZE]);
 
-/* Members of a JSON object, which may be NULL. A missing one is "", `absent`, or NULL. */
-const char *member_text(const json_t *object, const char *key);
+/* Members of a JSON object, which may be NULL. A missing one is `absent`, or NULL. */
 int64_t member_number(const json_t *object, const char *key, int64_t absent);
 json_t *server_state_member(const struct server_state *s, enum resource r, const char *key);
 

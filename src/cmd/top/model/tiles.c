@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/parse/json_fields.h"
 #include "client/render/gpus_view.h"
 #include "client/render/vgpu_format.h"
 #include "cmd/top/model/short_text.h"
@@ -129,12 +130,12 @@ static struct tile *add_held(const struct division *d, const struct holder *h, j
     tile->mine = h->user[0] && text_same(h->user, server_state_viewer(d->state));
     if (h->kind == HOLDER_JOB) {
         tile->item = (struct item){ ITEM_JOB, h->job_id };
-        tile->tag = member_text(hold, "service")[0] ? "service" : "";
+        tile->tag = json_get_text_or_empty(hold, "service")[0] ? "service" : "";
         if (tile->tag[0])
             tile->idle_since_wall_us = 0; /* waiting for requests is its job */
     } else if (h->kind == HOLDER_LEASE) {
         tile->item = (struct item){ ITEM_LEASE, h->lease_id };
-        tile->tag = lease_tag(member_text(hold, "lease_kind"));
+        tile->tag = lease_tag(json_get_text_or_empty(hold, "lease_kind"));
     } else {
         set_process(tile, d, h);
     }
@@ -164,7 +165,7 @@ static struct tile *add_unavailable(const struct division *d)
         text_add(&why, "maintenance");
         tile->until_wall_us = g->planned[0].until_wall_us;
     } else if (member_number(d->json, "booked_until_wall_us", 0)) {
-        text_addf(&why, "booked for %s", member_text(d->json, "booked_for"));
+        text_addf(&why, "booked for %s", json_get_text_or_empty(d->json, "booked_for"));
         tile->until_wall_us = member_number(d->json, "booked_until_wall_us", 0);
     } else if (member_number(d->json, "draining_for", 0)) {
         text_addf(&why, "reserved for #%" PRId64, member_number(d->json, "draining_for", 0));
@@ -192,7 +193,7 @@ static json_t *find_offer(const struct division *d, const char *kind)
     json_t *offer;
     json_array_foreach(json_object_get(d->json, "free"), i, offer)
     {
-        if (text_same(member_text(offer, "kind"), kind))
+        if (text_same(json_get_text_or_empty(offer, "kind"), kind))
             return offer;
     }
     return NULL;
@@ -282,11 +283,11 @@ static void add_free_slices(const struct division *d)
     json_t *offer;
     json_array_foreach(json_object_get(d->json, "free"), i, offer)
     {
-        if (!text_same(member_text(offer, "kind"), "slice"))
+        if (!text_same(json_get_text_or_empty(offer, "kind"), "slice"))
             continue;
         struct tile *tile = add_free(d, offer);
         unsigned start = (unsigned)member_number(offer, "start", 0);
-        text_fit(tile->profile, sizeof tile->profile, member_text(offer, "profile"));
+        text_fit(tile->profile, sizeof tile->profile, json_get_text_or_empty(offer, "profile"));
         auto_free char *address = text_fmt("%s/%s@%u", tile->address, tile->profile, start);
         text_fit(tile->address, sizeof tile->address, address);
         place_at_units(tile, d, start, (unsigned)member_number(offer, "units", 0));

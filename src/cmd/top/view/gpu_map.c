@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/parse/json_fields.h"
 #include "client/render/terminal_capabilities.h"
 #include "cmd/top/model/short_text.h"
 #include "cmd/top/view/sparkline.h"
@@ -295,7 +296,7 @@ json_t *gpu_map_find_series(const json_t *load, const char *address)
     size_t i;
     json_array_foreach(json_object_get(load, "series"), i, series)
     {
-        if (text_same(member_text(series, "address"), address))
+        if (text_same(json_get_text_or_empty(series, "address"), address))
             last = series;
     }
     return last;

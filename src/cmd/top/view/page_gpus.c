@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 
+#include "base/parse/json_fields.h"
 #include "client/render/booking_view.h"
 #include "client/render/gpus_view.h"
 #include "client/render/vgpu_format.h"
@@ -269,12 +270,12 @@ static void add_events(const struct model *m, struct canvas *c)
     json_array_foreach(server_state_member(&m->server, RESOURCE_GPU_EVENTS, "events"), i, event)
     {
         AUTO(text) struct text time = TEXT_INIT;
-        const char *user = member_text(event, "user");
+        const char *user = json_get_text_or_empty(event, "user");
         screen_add_timestamp(&time, member_number(event, "wall_us", 0), m->server.now.wall_us);
         table_cell(&t, time.buf);
         table_set_colour(&t, COLOUR_DIM);
-        table_cell(&t, member_text(event, "address"));
-        table_cellf(&t, user[0] ? "%s (%s)" : "%s%s", member_text(event, "text"), user);
+        table_cell(&t, json_get_text_or_empty(event, "address"));
+        table_cellf(&t, user[0] ? "%s (%s)" : "%s%s", json_get_text_or_empty(event, "text"), user);
     }
     page_add_heading(c, "Recent events");
     if (t.cell_count)
@@ -285,7 +286,7 @@ static void add_events(const struct model *m, struct canvas *c)
 
 char *page_no_gpus_text(const struct model *m)
 {
-    const char *problem = member_text(m->server.json[RESOURCE_STATUS], "driver_trouble");
+    const char *problem = json_get_text_or_empty(m->server.json[RESOURCE_STATUS], "driver_trouble");
     if (m->server.source == SOURCE_DRIVER && m->server.closed_gpus)
         return text_fmt("Only jobs can open %s, so nothing can be shown until divvyd is back.",
                         m->server.closed_gpus);

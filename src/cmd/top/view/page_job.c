@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 
+#include "base/parse/json_fields.h"
 #include "client/render/job_status_message.h"
 #include "client/render/queue_view.h"
 #include "client/render/why_text.h"
@@ -42,7 +43,8 @@ static void add_series(struct canvas *c, const json_t *series)
         text_addf(&percent, "%" PRId64 "%%", sparkline_last(load));
     if (sparkline_last(memory) >= 0)
         short_add_memory(&used, sparkline_last(memory), total_bytes);
-    (void)canvas_put(c, 1, y, ADDRESS_WIDTH - 1, STYLE_PLAIN, member_text(series, "address"));
+    (void)canvas_put(c, 1, y, ADDRESS_WIDTH - 1, STYLE_PLAIN,
+                     json_get_text_or_empty(series, "address"));
     int x = draw_chart(c, 1 + ADDRESS_WIDTH, y, width, "load", percent.buf, load, 100);
     if (width)
         (void)draw_chart(c, x, y, width, "memory", used.buf, memory, total_bytes);

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/parse/json_fields.h"
 #include "client/render/terminal_capabilities.h"
 #include "cmd/top/model/short_text.h"
 #include "cmd/top/view/phrases.h"
@@ -142,7 +143,7 @@ static void add_nothing_free(struct phrases *p, const struct model *m)
     }
     text_add(&t, "nothing free");
     if (first) {
-        const char *profile = member_text(first, "profile");
+        const char *profile = json_get_text_or_empty(first, "profile");
         text_addf(&t, "; %s about ", profile[0] ? profile : "a GPU");
         screen_add_timestamp(&t, member_number(first, "next_wall_us", 0), m->server.now.wall_us);
     }
@@ -176,7 +177,7 @@ static void add_queue(struct phrases *p, const struct model *m)
     enum resource list = model_is_filtered(m) ? RESOURCE_NEXT : RESOURCE_WAITING;
     const json_t *next = json_array_get(server_state_member(&m->server, list, "jobs"), 0);
     int64_t start_wall_us = member_number(next, "expected_start_wall_us", 0);
-    auto_free char *whose = text_fmt(" (%s)", member_text(next, "user"));
+    auto_free char *whose = text_fmt(" (%s)", json_get_text_or_empty(next, "user"));
     if (start_wall_us)
         add_time(p, NEXT, STYLE_PLAIN, m, "next start ", start_wall_us, whose);
     const json_t *jobs = server_state_member(&m->server, RESOURCE_STATUS, "jobs");
@@ -193,9 +194,10 @@ static void list_service_trouble(struct listing *l, const struct model *m)
     json_t *service;
     json_array_foreach(server_state_member(&m->server, RESOURCE_SERVICES, "services"), i, service)
     {
-        const char *state = member_text(service, "state");
+        const char *state = json_get_text_or_empty(service, "state");
         if (text_same(state, "down") || text_same(state, "degraded"))
-            listing_add(l, text_fmt("service %s %s", member_text(service, "name"), state));
+            listing_add(l,
+                        text_fmt("service %s %s", json_get_text_or_empty(service, "name"), state));
     }
 }
 
@@ -204,7 +206,7 @@ static void add_trouble(struct phrases *p, const struct model *m)
     const struct inventory *inv = &m->server.inventory;
     AUTO(listing) struct listing l = LISTING_INIT;
     if (m->server.driver_error.code ||
-        member_text(m->server.json[RESOURCE_STATUS], "driver_trouble")[0])
+        json_get_text_or_empty(m->server.json[RESOURCE_STATUS], "driver_trouble")[0])
         listing_add(&l, text_dup("driver error"));
     for (size_t i = 0; i < inv->gpu_count; i++)
         if (gpu_failure(&inv->gpus[i]))

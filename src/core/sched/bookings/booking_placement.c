@@ -134,13 +134,6 @@ bool sched_place_booking(struct sched *s, const struct inventory *inv, struct bo
 
 /* ---- the next free start ---- */
 
-static int by_time(const void *a, const void *b)
-{
-    const int64_t x = *(const int64_t *)a;
-    const int64_t y = *(const int64_t *)b;
-    return x < y ? -1 : x > y;
-}
-
 static int64_t whole_minute(int64_t wall_us)
 {
     return (wall_us + CLOCK_MINUTE - 1) / CLOCK_MINUTE * CLOCK_MINUTE;
@@ -166,7 +159,7 @@ static struct release_times list_candidates(const struct search *a, const struct
             all.list[all.count++] = b->from_wall_us + after_us % BOOKING_WEEK_US;
     }
     release_times_done(&ends);
-    qsort(all.list, all.count, sizeof *all.list, by_time);
+    qsort(all.list, all.count, sizeof *all.list, clock_compare);
     return all;
 }
 

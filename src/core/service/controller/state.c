@@ -129,30 +129,25 @@ static size_t read_name(struct fields *f, const char *key, const char *const *na
     return 0;
 }
 
-static int64_t read_number(struct fields *f, const char *key)
-{
-    return fields_i64(f, key, FIELD_OPTIONAL, 0, FIELD_WALL_MAX_US, 0);
-}
-
 static int replica_from_json(json_t *json, struct replica *r, struct err *e)
 {
     struct fields f;
     fields_open(&f, json, "replica", e);
     r->number = fields_u32(&f, "number");
     r->version = fields_u32(&f, "version");
-    r->serial = (uint64_t)read_number(&f, "serial");
-    r->job_id = (uint64_t)read_number(&f, "job");
+    r->serial = (uint64_t)fields_time_us(&f, "serial");
+    r->job_id = (uint64_t)fields_time_us(&f, "job");
     r->state = (enum replica_state)read_name(&f, "state", state_names, LENGTH(state_names));
-    r->since_us = read_number(&f, "since_us");
+    r->since_us = fields_time_us(&f, "since_us");
     r->cause = (enum replica_cause)read_name(&f, "cause", cause_names, CAUSE_COUNT);
     r->successor = fields_bool(&f, "successor", false);
     r->replacement = fields_bool(&f, "replacement", false);
     r->failed = fields_bool(&f, "failed", false);
     r->failures = fields_u32(&f, "failures");
     r->excused = fields_u32(&f, "excused");
-    r->retry_us = read_number(&f, "retry_us");
-    r->ready_us = read_number(&f, "ready_us");
-    r->load_us = read_number(&f, "load_us");
+    r->retry_us = fields_time_us(&f, "retry_us");
+    r->ready_us = fields_time_us(&f, "ready_us");
+    r->load_us = fields_time_us(&f, "load_us");
     r->last_gpu = fields_u32(&f, "last_gpu");
     r->cancelled = fields_bool(&f, "cancelled", false);
     const char *note = fields_text(&f, "note", FIELD_OPTIONAL, 4 * sizeof r->note);
@@ -166,18 +161,18 @@ int controller_state_from_json(json_t *json, struct controller_state *ret, struc
     *ret = (struct controller_state){ .replicas = NULL };
     fields_open(&f, json, "service state", e);
     json_t *replicas = fields_array(&f, "replicas", FIELD_REQUIRED, RECORDS_MAX);
-    ret->last_serial = (uint64_t)read_number(&f, "last_serial");
-    ret->restarts = (uint64_t)read_number(&f, "restarts");
+    ret->last_serial = (uint64_t)fields_time_us(&f, "last_serial");
+    ret->restarts = (uint64_t)fields_time_us(&f, "restarts");
     ret->version = fields_u32(&f, "version");
     ret->previous_version = fields_u32(&f, "previous_version");
     ret->last_version = fields_u32(&f, "last_version");
     ret->endpoint_version = fields_u32(&f, "endpoint_version");
     ret->trial = fields_bool(&f, "trial", false);
     ret->gap = fields_bool(&f, "gap", false);
-    ret->load_us = read_number(&f, "load_us");
+    ret->load_us = fields_time_us(&f, "load_us");
     ret->sleep = (enum service_sleep)read_name(&f, "sleep", sleep_names, LENGTH(sleep_names));
-    ret->sleep_since_us = read_number(&f, "sleep_since_us");
-    ret->sleep_request = (uint64_t)read_number(&f, "sleep_request");
+    ret->sleep_since_us = fields_time_us(&f, "sleep_since_us");
+    ret->sleep_request = (uint64_t)fields_time_us(&f, "sleep_request");
     int r = fields_close(&f, FIELDS_LENIENT);
     ARRAY_ROOM(ret->replicas, ret->alloc, json_array_size(replicas) + 1);
     for (size_t i = 0; r == 0 && i < json_array_size(replicas); i++)

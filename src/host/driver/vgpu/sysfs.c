@@ -51,8 +51,7 @@ static void read_link_name(int dir, const char *link, char *ret, size_t size)
     char target[PATH_MAX] = "";
     if (readlinkat(dir, link, target, sizeof target - 1) < 0)
         target[0] = '\0';
-    const char *slash = strrchr(target, '/');
-    text_fit(ret, size, slash ? slash + 1 : target);
+    text_fit(ret, size, file_base_name(target));
 }
 
 static int open_directory(int dir, const char *name)
