@@ -13,7 +13,7 @@
 #include "client/render/terminal_capabilities.h"
 #include "client/rpc/client.h"
 
-/* Exit statuses, as documented in divvy(1). */
+/* Exit statuses, as documented in divvy(1); 10 to 15 are in the pages of the subcommands. */
 enum status {
     STATUS_OK = 0,
     STATUS_REFUSED = 1,        /* refused, or failed */
@@ -21,6 +21,9 @@ enum status {
     STATUS_NO_DAEMON = 3,      /* divvyd is unreachable */
     STATUS_NOT_FOUND = 4,      /* no such job or GPU */
     STATUS_FORBIDDEN = 5,      /* permission denied */
+    STATUS_ACTION_NEEDED = 10, /* a plan has changes, or a check has findings */
+    STATUS_BUSY = 13,          /* a GPU or slice is in use */
+    STATUS_PARTIAL = 15,       /* only some of the GPUs were changed */
     STATUS_DIVVY_FAILED = 125, /* run, wait, submit --wait: Divvy failed, not the job */
 };
 

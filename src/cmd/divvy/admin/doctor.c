@@ -20,7 +20,6 @@
 #include "doctor/command_lint.h"
 #include "host/driver/ipc/child.h"
 
-#define STATUS_FINDINGS 10 /* as for `divvy layout plan`: action is needed */
 #define CHILD "--child"
 #define TEXT_BYTES_MAX (64u << 20)
 
@@ -262,5 +261,5 @@ int subcommand_doctor(struct session *s, int argc, char **argv)
         status = doctor_bundle(s, c.bundle, &f, &found);
     if (status == STATUS_OK && !text_same(c.bundle, "-"))
         status = print(s, &c, &f, &found);
-    return status == STATUS_OK && found.count ? STATUS_FINDINGS : status;
+    return status == STATUS_OK && found.count ? STATUS_ACTION_NEEDED : status;
 }

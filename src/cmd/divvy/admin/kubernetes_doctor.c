@@ -6,8 +6,6 @@
 #include "client/render/doctor_view.h"
 #include "doctor/kubernetes/gather.h"
 
-#define STATUS_FINDINGS 10 /* as for `divvy slurm check` */
-
 static const char doc[] =
     "Commands for a Kubernetes node.\v  check    find out why pods on this node cannot use its "
     "GPUs\n\ncheck examines the GPUs, the container runtime and its CDI settings, the device "
@@ -88,5 +86,5 @@ int subcommand_kubernetes(struct session *s, int argc, char **argv)
         doctor_draw(&found, site.unseen, &s->screen, &t);
         status = subcommand_print(&t);
     }
-    return status == STATUS_OK && found.count ? STATUS_FINDINGS : status;
+    return status == STATUS_OK && found.count ? STATUS_ACTION_NEEDED : status;
 }

@@ -6,7 +6,6 @@
 #include <time.h>
 
 #include "cmd/divvy/gpus/gpu_inventory.h"
-#include "cmd/divvy/layout/layout.h"
 #include "cmd/divvy/admin/maintenance.h"
 #include "cmd/divvy/verify/verify_return_to_service.h"
 #include "base/parse/json_fields.h"
@@ -224,10 +223,10 @@ static int show_end(const struct session *s, json_t *now, bool late, json_t *gpu
                 !json_array_size(json_object_get(now, "out"));
     int status = over ? print_finished(gpus) : show(s, now);
     if (late)
-        return LAYOUT_STATUS_BUSY;
+        return STATUS_BUSY;
     bool ended = text_same(json_get_text(now, "phase"), "none");
     return status == STATUS_OK && ended && json_array_size(json_object_get(now, "out"))
-               ? LAYOUT_STATUS_PARTIAL
+               ? STATUS_PARTIAL
                : status;
 }
 

@@ -6,8 +6,6 @@
 #include "cmd/divvy/admin/slurm.h"
 #include "slurm/conf/site_read.h"
 
-#define STATUS_FINDINGS 10 /* as for `divvy layout plan`: action is needed */
-
 static const char doc[] =
     "Commands for a Slurm compute node.\v  check    find errors in Slurm's configuration for this "
     "node's GPUs\n  conf     generate the configuration that gives Slurm jobs slices on demand\n  "
@@ -101,7 +99,7 @@ static int check(const struct session *s, const struct slurm_args *c)
         doctor_draw(&found, NULL, &s->screen, &t);
         status = subcommand_print(&t);
     }
-    return status == STATUS_OK && found.count ? STATUS_FINDINGS : status;
+    return status == STATUS_OK && found.count ? STATUS_ACTION_NEEDED : status;
 }
 
 int subcommand_slurm(struct session *s, int argc, char **argv)

@@ -295,8 +295,8 @@ enum layout_verdict layout_work_worst_verdict(const struct layout_work *w)
 int layout_work_status(const struct layout_work *w)
 {
     static const int statuses[] = {
-        STATUS_OK,           LAYOUT_STATUS_DIFFERS, LAYOUT_STATUS_RESET,      LAYOUT_STATUS_BUSY,
-        LAYOUT_STATUS_RESET, STATUS_REFUSED,        LAYOUT_STATUS_IMPOSSIBLE, LAYOUT_STATUS_INVALID
+        STATUS_OK,           STATUS_ACTION_NEEDED, LAYOUT_STATUS_RESET,      STATUS_BUSY,
+        LAYOUT_STATUS_RESET, STATUS_REFUSED,       LAYOUT_STATUS_IMPOSSIBLE, LAYOUT_STATUS_INVALID
     };
     return statuses[layout_work_worst_verdict(w)];
 }
@@ -368,7 +368,7 @@ static int check_gpu_models(struct layout_work *w, const struct session *s,
     if (status != STATUS_OK)
         return status;
     status = layout_work_status(w);
-    if (status == LAYOUT_STATUS_DIFFERS)
+    if (status == STATUS_ACTION_NEEDED)
         status = STATUS_OK; /* empty GPUs always differ */
     if (s->json) {
         auto_json json_t *j = layout_json(w);

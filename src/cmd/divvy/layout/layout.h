@@ -15,12 +15,9 @@
 
 /* Exit statuses in addition to those of subcommand.h; see divvy-layout(1). */
 enum layout_status {
-    LAYOUT_STATUS_DIFFERS = 10,    /* plan: changes are needed */
     LAYOUT_STATUS_INVALID = 11,    /* invalid file, or a rule that the GPU does not support */
     LAYOUT_STATUS_IMPOSSIBLE = 12, /* no placement fits all slices */
-    LAYOUT_STATUS_BUSY = 13,       /* a GPU or slice is in use */
     LAYOUT_STATUS_RESET = 14,      /* a GPU needs a reset that did not happen */
-    LAYOUT_STATUS_PARTIAL = 15,    /* apply: some GPUs were changed, others were in use */
 };
 
 struct layout_args {
@@ -83,7 +80,7 @@ const char *layout_user_name(uid_t uid, void *arg);
 
 /* Returns the worst verdict among the GPUs that have a rule. */
 enum layout_verdict layout_work_worst_verdict(const struct layout_work *w);
-/* Returns the exit status for the worst verdict: LAYOUT_STATUS_*, STATUS_REFUSED or STATUS_OK. */
+/* Returns the exit status for the worst verdict: a LAYOUT_STATUS_* or STATUS_* value. */
 int layout_work_status(const struct layout_work *w);
 
 /* True if no rule of the layout applies to any GPU. */

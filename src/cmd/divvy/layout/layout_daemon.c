@@ -95,7 +95,7 @@ static int status_of(const struct layout_work *w, json_t *change)
 {
     static const int statuses[] = {
         [LAYOUT_OPEN] = STATUS_REFUSED,          [LAYOUT_DONE] = STATUS_OK,
-        [LAYOUT_PARTLY] = LAYOUT_STATUS_PARTIAL, [LAYOUT_IN_USE] = LAYOUT_STATUS_BUSY,
+        [LAYOUT_PARTLY] = STATUS_PARTIAL,        [LAYOUT_IN_USE] = STATUS_BUSY,
         [LAYOUT_NO_RESET] = LAYOUT_STATUS_RESET, [LAYOUT_REFUSED] = STATUS_REFUSED,
         [LAYOUT_FAILED] = STATUS_REFUSED,        [LAYOUT_STOPPED] = STATUS_REFUSED,
         [LAYOUT_REBOOT] = LAYOUT_STATUS_RESET
@@ -112,14 +112,14 @@ static int finish(struct layout_work *w, const struct session *s, json_t *change
     const char *reason = json_string_value(json_object_get(change, "reason"));
     uint64_t changed = (uint64_t)json_integer_value(json_object_get(change, "changed"));
     int status = status_of(w, change);
-    bool told = status == STATUS_OK || status == LAYOUT_STATUS_PARTIAL;
+    bool told = status == STATUS_OK || status == STATUS_PARTIAL;
     if (reason && !told)
         subcommand_note("%s", reason);
     bool waits = layout_work_worst_verdict(w) == LAYOUT_NEEDS_REBOOT;
-    if (!told && !waits && status != LAYOUT_STATUS_BUSY && !s->json)
+    if (!told && !waits && status != STATUS_BUSY && !s->json)
         return status;
     int printed = layout_report(w, s, changed);
-    return printed == STATUS_OK || printed >= LAYOUT_STATUS_DIFFERS ? status : printed;
+    return printed == STATUS_OK || printed >= STATUS_ACTION_NEEDED ? status : printed;
 }
 
 /* Prints the warning of each pool that loses a device, once. */

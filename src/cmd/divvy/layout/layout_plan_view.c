@@ -187,7 +187,7 @@ static void draw_summary(const struct layout_work *w, struct text *ret)
     text_addf(ret, "%s\n", steps && !never ? "; running jobs are not touched." : ".");
     if (never)
         text_add(ret, "Nothing is changed, because one GPU cannot have the layout in the file.\n");
-    if (status == LAYOUT_STATUS_BUSY && ready)
+    if (status == STATUS_BUSY && ready)
         text_addf(ret, "Now: %s. The rest when it is free: divvy layout apply --wait\n", names.buf);
 }
 

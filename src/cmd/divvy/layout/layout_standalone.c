@@ -36,7 +36,7 @@ static int status_of(const struct session *s, const struct err *e)
 {
     int status = subcommand_fail(s, e);
     if (e->code == -EBUSY)
-        return LAYOUT_STATUS_BUSY;
+        return STATUS_BUSY;
     return e->code == -EAGAIN ? LAYOUT_STATUS_RESET : status;
 }
 
@@ -157,7 +157,7 @@ static int resume(struct direct_apply *a)
     if (is_held(a, &change)) {
         apply_done(&change);
         journal_close(j);
-        return LAYOUT_STATUS_BUSY;
+        return STATUS_BUSY;
     }
     subcommand_note("an earlier change was interrupted; finishing it first");
     r = finish(a, j, &change, &e);
@@ -351,15 +351,14 @@ int layout_report(const struct layout_work *w, const struct session *s, uint64_t
     }
     if (printed != STATUS_OK || left == STATUS_OK)
         return printed;
-    return changed && left == LAYOUT_STATUS_BUSY ? LAYOUT_STATUS_PARTIAL : left;
+    return changed && left == STATUS_BUSY ? STATUS_PARTIAL : left;
 }
 
 static int wait_and_change(struct direct_apply *a)
 {
     const struct timespec pause = { .tv_sec = POLL_INTERVAL_S };
     int status = change_now(a);
-    while (status == STATUS_OK && a->call->wait &&
-           layout_work_status(&a->work) == LAYOUT_STATUS_BUSY) {
+    while (status == STATUS_OK && a->call->wait && layout_work_status(&a->work) == STATUS_BUSY) {
         driver_release(a->driver);     /* do not keep the GPUs open while waiting */
         (void)nanosleep(&pause, NULL); /* an interrupted sleep is harmless */
         status = direct_apply_replan(a);

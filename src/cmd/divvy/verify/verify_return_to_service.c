@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "client/command/interrupt.h"
-#include "cmd/divvy/layout/layout.h"
 #include "cmd/divvy/verify/verify_run.h"
 #include "core/proto/maintenance_request.h"
 
@@ -95,7 +94,7 @@ int verify_after_maintenance(const struct session *s, struct client *c, json_t *
         return subcommand_fail(s, &e);
     if (interrupted)
         return 128 + interrupted;
-    return status == STATUS_OK && back < n ? LAYOUT_STATUS_PARTIAL : status;
+    return status == STATUS_OK && back < n ? STATUS_PARTIAL : status;
 }
 
 int verify_first_partition(const struct session *s, struct client *c, uint32_t gpu)

@@ -10,7 +10,7 @@
 /*
  * Tests each GPU in `out` (from GET /v1/maintenance) that waits for verification. A GPU that breaks
  * no guarantee returns to service; the others stay out, with the reason. Prints each result.
- * Returns STATUS_OK if all are back, LAYOUT_STATUS_PARTIAL if not, or the status of an error.
+ * Returns STATUS_OK if all are back, STATUS_PARTIAL if not, or the status of an error.
  */
 int verify_after_maintenance(const struct session *s, struct client *c, json_t *out);
 

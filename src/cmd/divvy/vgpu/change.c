@@ -11,7 +11,6 @@
 #include "client/render/vgpu_format.h"
 #include "client/rpc/single_request.h"
 #include "cmd/divvy/gpus/gpu_inventory.h"
-#include "cmd/divvy/layout/layout.h"
 #include "config/vgpu_file.h"
 
 /* Enabling the virtual functions of a GPU can take a minute, and a server has up to 16. */
@@ -77,7 +76,7 @@ static int send_request(struct vgpu_call *c, const struct session *s, bool plan_
         (void)subcommand_print_json(c->json); /* the status is a failure already */
     else
         subcommand_note("%s", reason);
-    return c->result.outcome == VGPU_OUTCOME_IN_USE ? LAYOUT_STATUS_BUSY : STATUS_REFUSED;
+    return c->result.outcome == VGPU_OUTCOME_IN_USE ? STATUS_BUSY : STATUS_REFUSED;
 }
 
 static size_t count_fate(const struct vgpu_result *r, enum vgpu_fate fate)
@@ -339,7 +338,7 @@ int vgpu_verb_plan(struct session *s, int argc, char **argv)
     int status = plan_file(&c, s, &a);
     if (status == STATUS_OK)
         status = print_result(&c, s);
-    return status == STATUS_OK && c.result.outcome == VGPU_OUTCOME_PLANNED ? LAYOUT_STATUS_DIFFERS
+    return status == STATUS_OK && c.result.outcome == VGPU_OUTCOME_PLANNED ? STATUS_ACTION_NEEDED
                                                                            : status;
 }
 
