@@ -78,13 +78,17 @@ void client_close(struct client *c)
     free(c);
 }
 
-/* Finds a private instance in the README's directory: a second terminal often lacks DIVVY_ROOT. */
+/* Finds a private instance where the manual puts one: a second terminal often lacks DIVVY_ROOT. */
 static char *private_root(void)
 {
+    static const char *const names[] = { "divvy-trial", "divvy" };
     const char *home = getenv("HOME");
-    auto_free char *root = text_fmt("%s/divvy", home && home[0] == '/' ? home : "");
-    auto_free char *socket = text_fmt("%s" PATH_DAEMON_SOCKET, root);
-    return home && access(socket, F_OK) == 0 ? take_ptr(root) : NULL;
+    for (size_t i = 0; home && i < sizeof names / sizeof *names; i++) {
+        auto_free char *root = text_fmt("%s/%s", home[0] == '/' ? home : "", names[i]);
+        if (file_exists_under(root, PATH_DAEMON_SOCKET))
+            return take_ptr(root);
+    }
+    return NULL;
 }
 
 static int no_daemon_error(const struct client *c, struct err *e)

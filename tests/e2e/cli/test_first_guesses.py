@@ -113,9 +113,10 @@ def test_a_word_of_another_system(alone, typed, said):
     assert done.returncode in (2, 125) and said in done.stderr, done.stderr
 
 
-def test_a_second_terminal_is_told_of_the_private_divvy(alone):
+@pytest.mark.parametrize("directory", ["divvy-trial", "divvy"])
+def test_a_second_terminal_is_told_of_the_private_divvy(alone, directory):
     env = {"DIVVY_ROOT": "/", "HOME": str(alone.root.parent)}
-    socket = alone.root.parent / "divvy/run/divvy/divvyd.sock"
+    socket = alone.root.parent / directory / "run/divvy/divvyd.sock"
     if pathlib.Path("/run/divvy/divvyd.sock").exists():
         pytest.skip("a Divvy runs on this machine")
     assert "for a private instance, set DIVVY_ROOT" in alone.run("status", check=False, env=env).stderr
