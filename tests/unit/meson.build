@@ -3,7 +3,8 @@
 unit_tests = [
   ['base', base_dep, ['clock', 'err', 'fds', 'file', 'hash', 'heap', 'http_codec', 'map', 'proc',
     'secure_path', 'subprocess', 'text']],
-  ['base/parse', parse_dep, ['config_warning', 'json_fields', 'shell_quote', 'string_table',
+  ['base/parse', parse_dep, ['config_warning', 'json_fields', 'json_writer',
+    'shell_quote', 'string_table',
     'suggest', 'text_file', 'time_parse']],
   ['core/advisor', [advisor_dep, config_dep], ['advisor']],
   ['core/gpu', config_dep, ['allocation', 'counted_gpus', 'gpu_address', 'gpu_model',
@@ -60,7 +61,7 @@ unit_tests = [
   ['sim/lib/cuda', [cuda_visible_dep, sim_machine_dep, dl_dep, threads_dep], ['context', 'graph',
     'memory', 'proc_address', 'stream', 'visible_devices']],
   ['sim/lib/nvml', [sim_machine_dep, dl_dep], ['library']],
-  ['daemon/api', api_dep, ['api', 'time_and_memory_limits', 'csrf', 'json_writer']],
+  ['daemon/api', api_dep, ['api', 'time_and_memory_limits', 'csrf']],
   ['daemon/attempts', daemon_dep, ['attempts', 'gpu_faults', 'idle_accounting']],
   ['daemon/commit', daemon_dep, ['commit']],
   ['daemon/events', daemon_dep, ['events']],

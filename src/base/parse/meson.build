@@ -1,6 +1,7 @@
 parse = static_library('parse',
   'config_warning.c',
   'json_fields.c',
+  'json_writer.c',
   'shell_quote.c',
   'string_table.c',
   'suggest.c',

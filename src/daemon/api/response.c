@@ -4,7 +4,7 @@
 #include <errno.h>
 #include <string.h>
 
-#include "daemon/api/json_writer.h"
+#include "base/parse/json_writer.h"
 
 /* HTTP status and error code for each errno. */
 static const struct problem {

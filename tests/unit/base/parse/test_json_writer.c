@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "base/parse/json_fields.h"
-#include "daemon/api/json_writer.h"
+#include "base/parse/json_writer.h"
 
 static void test_the_output_is_that_of_jansson(void **state)
 {

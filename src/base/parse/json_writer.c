@@ -1,4 +1,4 @@
-#include "daemon/api/json_writer.h"
+#include "base/parse/json_writer.h"
 
 #include <string.h>
 
@@ -54,7 +54,7 @@ static bool add_scalar(struct text *t, const json_t *value)
     return true;
 }
 
-/* NOLINTNEXTLINE(misc-no-recursion): responses are a few levels deep */
+/* NOLINTNEXTLINE(misc-no-recursion): values are a few levels deep */
 static bool add_value(struct text *t, json_t *value)
 {
     bool is_object = json_is_object(value), valid = true;
