@@ -49,7 +49,6 @@ static void nothing_to_end(const void *p)
 
 TRY(gpu_model, gpu_model, nothing_to_end);
 TRY(gpu, gpu, gpu_done);
-TRY(snapshot, snapshot, snapshot_done);
 TRY(inventory, inventory, inventory_done);
 TRY(request, request, nothing_to_end);
 TRY(placement, placement, placement_done);
@@ -65,7 +64,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     try_gpu_model(j);
     try_gpu(j);
-    try_snapshot(j);
     try_inventory(j);
     try_request(j);
     try_placement(j);

@@ -452,6 +452,16 @@ static void write_xid(struct metrics *m, const struct series *s, const struct ro
     write_value(m, s, labels.buf, v);
 }
 
+/* Appends the DCGM_FI_PROF_* series that only DCGM can read for this model's slices, if any. */
+static void dcgm_add_missing(struct text *t, const struct gpu_model *b)
+{
+    if (b->activation != MIG_BY_RESET) /* Ampere: no GPM */
+        return;
+    for (const struct series *s = all; s < all + ALL; s++)
+        if (s->read == own_telemetry)
+            text_addf(t, "%s%s", t->len ? ", " : "", s->name);
+}
+
 static void write_missing(const struct dcgm_input *f, struct text *page)
 {
     for (size_t i = 0; i < f->inventory->gpu_count; i++) {
@@ -519,16 +529,6 @@ void dcgm_add_unsupported(struct text *t, const struct dcgm_counters *counters)
     for (size_t i = 0; i < counters->count; i++)
         if (!find_series(&counters->list[i]) && find_label(&counters->list[i]) < 0)
             text_addf(t, "%s%s", t->len ? ", " : "", counters->list[i].name);
-}
-
-/* Appends the DCGM_FI_PROF_* series that only DCGM can read for this model's slices, if any. */
-static void dcgm_add_missing(struct text *t, const struct gpu_model *b)
-{
-    if (b->activation != MIG_BY_RESET) /* Ampere: no GPM */
-        return;
-    for (const struct series *s = all; s < all + ALL; s++)
-        if (s->read == own_telemetry)
-            text_addf(t, "%s%s", t->len ? ", " : "", s->name);
 }
 
 void dcgm_add_warning(struct config_warnings *ret, uint32_t ordinal, const struct gpu_model *b)

@@ -45,16 +45,6 @@ static int refresh(struct service_call *c, struct err *e)
     return r < 0 ? r : take_response(c, response, e);
 }
 
-int service_call_fetch(struct service_call *c, const struct session *s, const char *name,
-                       int64_t wait_us)
-{
-    struct err e = ERR_INIT;
-    int status = service_call_open(c, s, name);
-    if (status != STATUS_OK)
-        return status;
-    return refresh(c, &e) < 0 ? subcommand_fail(s, &e) : service_call_wait(c, wait_us);
-}
-
 int service_call_post(struct service_call *c, const char *path, json_t *body)
 {
     struct err e = ERR_INIT;
@@ -156,6 +146,16 @@ static int service_call_wait(struct service_call *c, int64_t wait_us)
             return subcommand_fail(c->session, &e);
     }
     return STATUS_OK;
+}
+
+int service_call_fetch(struct service_call *c, const struct session *s, const char *name,
+                       int64_t wait_us)
+{
+    struct err e = ERR_INIT;
+    int status = service_call_open(c, s, name);
+    if (status != STATUS_OK)
+        return status;
+    return refresh(c, &e) < 0 ? subcommand_fail(s, &e) : service_call_wait(c, wait_us);
 }
 
 int service_call_finish(struct service_call *c, int64_t wait_us)

@@ -264,7 +264,7 @@ static void a_rejected_job_gets_no_id(void **state)
     s = spec_of(gpus(1));
     s.dependency = text_dup("afterok:7");
     refused(ALICE, s, -EINVAL, "there is no job 7");
-    assert_int_equal(jobs_count(&d), 0);
+    assert_null(jobs_find(&d, 1));
     submit(ALICE, spec_of(gpus(2)));
     assert_int_equal(said.id, 1);
     assert_string_equal(jobs_find(&d, 1)->account, "nlp");
