@@ -33,20 +33,6 @@ char *client_root(const char *root)
     return text_dup(root && root[0] ? root : "/");
 }
 
-int client_open(const char *root, struct client **ret, struct err *e)
-{
-    struct client *c = mem_new(sizeof *c);
-    *c = (struct client){ .root = client_root(root), .fd = -1 };
-    c->path = file_under(c->root, PATH_DAEMON_SOCKET);
-    int r = client_dial(c, e);
-    if (r < 0) {
-        client_close(c);
-        return r;
-    }
-    *ret = c;
-    return 0;
-}
-
 int client_open_until(const char *root, int64_t until_boot_us, struct client **ret, struct err *e)
 {
     const struct timespec pause = { .tv_nsec = RETRY_NS };
@@ -134,6 +120,20 @@ static int client_dial(struct client *c, struct err *e)
         return no_daemon_error(c, e);
     }
     c->fd = take_fd(fd);
+    return 0;
+}
+
+int client_open(const char *root, struct client **ret, struct err *e)
+{
+    struct client *c = mem_new(sizeof *c);
+    *c = (struct client){ .root = client_root(root), .fd = -1 };
+    c->path = file_under(c->root, PATH_DAEMON_SOCKET);
+    int r = client_dial(c, e);
+    if (r < 0) {
+        client_close(c);
+        return r;
+    }
+    *ret = c;
     return 0;
 }
 

@@ -156,6 +156,17 @@ static int remove_old(const struct cgroup *c, struct err *e)
     return r;
 }
 
+/* Moves the calling process to supervisor/ in all hierarchies. */
+static int cgroup_enter_supervisor(const struct cgroup *c, struct err *e)
+{
+    auto_free char *dir = text_fmt("%s/supervisor", c->paths[cgroupfs_tracking_hierarchy(c)]);
+    int r = cgroupfs_mkdirs(dir, e);
+    if (r < 0)
+        return r;
+    r = cgroupfs_write(dir, "cgroup.procs", "0");
+    return r < 0 ? err_set(e, r, "cannot move to %s: %s", dir, strerror(-r)) : 0;
+}
+
 static int make_tree(const struct cgroup_host *h, const struct cgroup *c, struct err *e)
 {
     enum cgroup_hierarchy tracking = cgroupfs_tracking_hierarchy(c);
@@ -279,17 +290,6 @@ void cgroup_root_release(const struct cgroup_host *h, const char *root)
     AUTO(cgroup) struct cgroup held = CGROUP_INIT;
     if (root[0] == '/' && locate(h, root, "held", &held, NULL) == 0)
         (void)cgroup_remove(&held, NULL); /* fails only if another user created it */
-}
-
-/* Moves the calling process to supervisor/ in all hierarchies. */
-static int cgroup_enter_supervisor(const struct cgroup *c, struct err *e)
-{
-    auto_free char *dir = text_fmt("%s/supervisor", c->paths[cgroupfs_tracking_hierarchy(c)]);
-    int r = cgroupfs_mkdirs(dir, e);
-    if (r < 0)
-        return r;
-    r = cgroupfs_write(dir, "cgroup.procs", "0");
-    return r < 0 ? err_set(e, r, "cannot move to %s: %s", dir, strerror(-r)) : 0;
 }
 
 int cgroup_task_fd(const struct cgroup *c, unsigned task, int *ret_fd, struct err *e)

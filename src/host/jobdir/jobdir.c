@@ -29,8 +29,6 @@
 
 static const char *const stop_names[] = { "none",    "cancel", "preempt",
                                           "timeout", "memory", "outside" };
-static const char *const state_names[] = { "new", "starting", "started, supervised",
-                                           "started, supervisor gone", "ended" };
 
 char *jobdir_path(const char *jobs, uint64_t job_id, uint32_t attempt)
 {

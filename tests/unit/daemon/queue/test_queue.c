@@ -294,7 +294,8 @@ static void a_batch_is_accepted_up_to_the_first_rejection(void **state)
     assert_int_equal(json_array_size(json_object_get(said.json, "ids")), 3);
     const json_t *no = json_object_get(said.json, "refused");
     assert_int_equal(json_integer_value(json_object_get(no, "index")), 3);
-    assert_int_equal(jobs_count(&d), 3);
+    assert_non_null(jobs_find(&d, 3));
+    assert_null(jobs_find(&d, 4));
 }
 
 static void the_next_starts_when_there_is_room_for_it(void **state)
