@@ -6,7 +6,7 @@
 #include "base/strv.h"
 #include "base/text.h"
 
-bool variables_same_name(const char *a, const char *b)
+static bool same_name(const char *a, const char *b)
 {
     size_t len = strcspn(a, "=");
     return len == strcspn(b, "=") && strncmp(a, b, len) == 0;
@@ -15,7 +15,7 @@ bool variables_same_name(const char *a, const char *b)
 const char *variables_find(char *const *v, const char *name)
 {
     for (; v && *v; v++)
-        if (variables_same_name(*v, name))
+        if (same_name(*v, name))
             return *v;
     return NULL;
 }
@@ -23,7 +23,7 @@ const char *variables_find(char *const *v, const char *name)
 void variables_set(char ***v, const char *assignment)
 {
     for (char **old = *v; old && *old; old++)
-        if (variables_same_name(*old, assignment)) {
+        if (same_name(*old, assignment)) {
             free(*old);
             *old = text_dup(assignment);
             return;

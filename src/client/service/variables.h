@@ -8,7 +8,6 @@
 
 #include <stdbool.h>
 
-bool variables_same_name(const char *a, const char *b);
 /* Returns the whole assignment, or NULL. */
 const char *variables_find(char *const *v, const char *name);
 /* Adds a copy of the assignment, or replaces the one of that name. */

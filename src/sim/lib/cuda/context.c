@@ -68,7 +68,7 @@ static uint64_t empty_context_bytes(const struct device *d)
     return device_process_kind() == SIM_USE_GRAPHICS ? GRAPHICS_CONTEXT_BYTES : d->context_bytes;
 }
 
-CUresult context_check(CUcontext handle)
+static CUresult context_check(CUcontext handle)
 {
     if (!object_find(&context_type, handle))
         return device_count() ? CUDA_ERROR_INVALID_CONTEXT : CUDA_ERROR_NOT_INITIALIZED;

@@ -33,8 +33,6 @@ extern const struct object_type context_type;
 
 /* The calling thread's current context if it is usable; otherwise the error for its calls. */
 CUresult context_current(CUcontext *ret);
-/* The same for a handle. */
-CUresult context_check(CUcontext handle);
 
 /* A context that uses `bytes` of memory and is not current. */
 CUresult context_new(struct device *d, uint64_t bytes, CUcontext *ret);
