@@ -35,6 +35,12 @@ void reconfig_forget(struct daemon *of, struct reconfig *c)
     (void)of, (void)c;
 }
 
+bool reconfig_affects_gpu(const struct daemon *of, const char *gpu_uuid)
+{
+    (void)of, (void)gpu_uuid;
+    return false;
+}
+
 void notify_job(struct notify *n, const struct job_notification *news)
 {
     (void)n;

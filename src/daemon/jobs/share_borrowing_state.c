@@ -9,6 +9,7 @@
 #include "core/job/charge.h"
 #include "core/sched/resize.h"
 #include "daemon/jobs/internal.h"
+#include "daemon/reconfig/reconfig.h"
 #include "daemon/store/key_value.h"
 
 struct share_records *share_records_get(struct job *j)
@@ -175,7 +176,8 @@ bool job_begin_memory_wait(struct job *j)
     const struct placement *p = &j->attempt->place;
     for (size_t i = 0; i < p->count; i++)
         if (p->items[i].kind == ALLOCATION_SHARE &&
-            gpu_has_records(j->daemon, p->items[i].gpu_uuid)) {
+            (gpu_has_records(j->daemon, p->items[i].gpu_uuid) ||
+             reconfig_affects_gpu(j->daemon, p->items[i].gpu_uuid))) {
             share_records_get(j)->waiting = true;
             share_records_save(j);
             gpus_invalidate(j->daemon);

@@ -67,7 +67,10 @@ uint64_t job_share_borrowed_bytes(const struct job *j, size_t index, uint64_t us
 /* ---- waiting for borrowed memory ---- */
 
 bool job_awaits_memory(const struct job *j);
-/* For a preparing job whose slices exist. Returns true if it has to wait. */
+/*
+ * For a preparing job whose slices exist. Returns true if it has to wait: for borrowed memory, or
+ * until the plan of an earlier share has disabled MIG on its GPU.
+ */
 bool job_begin_memory_wait(struct job *j);
 /* Call before a waiting job starts or gives up its placement. */
 void job_end_memory_wait(struct job *j);

@@ -11,6 +11,7 @@
 #include "core/sched/resize.h"
 #include "daemon/gpus/gpus.h"
 #include "daemon/jobs/jobs.h"
+#include "daemon/reconfig/reconfig.h"
 #include "daemon/sharing/borrowing.h"
 #include "daemon/sharing/internal.h"
 
@@ -198,7 +199,9 @@ static bool may_start(const struct job *j)
 {
     const struct placement *p = &j->attempt->place;
     for (size_t i = 0; i < p->count; i++)
-        if (p->items[i].kind == ALLOCATION_SHARE && !j->attempt->shares->items[i].may_start)
+        if (p->items[i].kind == ALLOCATION_SHARE &&
+            (!j->attempt->shares->items[i].may_start ||
+             reconfig_affects_gpu(j->daemon, p->items[i].gpu_uuid)))
             return false;
     return true;
 }
@@ -219,12 +222,13 @@ static void start(struct job *j)
     job_launch(j);
 }
 
+/* MIG is enabled if the plan that was to disable it has failed or was cancelled. */
 static bool is_closed(const struct placement *p, const struct inventory *inv)
 {
     for (size_t i = 0; i < p->count; i++) {
         const struct inventory_gpu *c = inventory_gpu_by_uuid(inv, p->items[i].gpu_uuid);
         if (!c || (inventory_gpu_closed(c) != GPU_OPEN && c->gpu.health == GPU_OK) ||
-            (p->items[i].kind == ALLOCATION_SHARE && c->mode != MODE_SHARED))
+            (p->items[i].kind == ALLOCATION_SHARE && (c->mode != MODE_SHARED || c->gpu.mig_now)))
             return true;
     }
     return false;
