@@ -246,6 +246,18 @@ static bool wants_to_leave(struct relay *r)
     return r->interrupted_us[0] > 0 && now_us - r->interrupted_us[0] < CLOCK_SECOND;
 }
 
+/*
+ * Tells a hangup from a SIGHUP that is meant for the job. A terminal emulator or a shell may send
+ * the signal just before the terminal closes, so this waits briefly for that.
+ */
+static bool is_hangup(const struct signalfd_siginfo *info)
+{
+    enum { CLOSING_MS = 2000 };
+    struct pollfd terminal = { .fd = STDIN_FILENO };
+    return info->ssi_signo == SIGHUP &&
+           (info->ssi_code == SI_KERNEL || poll(&terminal, 1, CLOSING_MS) > 0);
+}
+
 static int forward_signals(struct relay *r, struct err *e)
 {
     struct signalfd_siginfo info;
@@ -255,8 +267,8 @@ static int forward_signals(struct relay *r, struct err *e)
                 send_window(r);
             continue;
         }
-        if (r->detachable &&
-            (info.ssi_signo == SIGHUP || (r->resumed && info.ssi_signo == SIGTERM)))
+        if (r->resumed ? info.ssi_signo == SIGHUP || info.ssi_signo == SIGTERM
+                       : r->detachable && is_hangup(&info))
             return err_set(e, -EIO, "the session was ended");
         struct attach_signal asked = { .signal = info.ssi_signo };
         /* recv detects a disconnect */

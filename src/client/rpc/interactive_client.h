@@ -48,10 +48,10 @@ bool attach_hung_up(void);
 int attach_relay(int sock, bool pty, struct job_exit *ret, struct err *e);
 
 /*
- * Like attach_relay with a pty, for a job with --keep-on-hangup. SIGHUP and the end of input give
- * -EIO and do not reach the job, and an error undoes the terminal modes of the job. With
- * `resume`, this client replaces any other and first gets the job's recent output, and SIGTERM
- * counts as SIGHUP.
+ * Like attach_relay with a pty, for a job with --keep-on-hangup. A hangup and the end of input
+ * give -EIO and do not reach the job, and an error undoes the terminal modes of the job. With
+ * `resume`, this client replaces any other and first gets the job's recent output, and every SIGHUP
+ * or SIGTERM counts as a hangup.
  */
 int attach_relay_detachable(int sock, bool resume, struct job_exit *ret, struct err *e);
 

@@ -57,11 +57,24 @@ def test_the_last_output_outlives_a_job_that_ends_unseen(divvy, box):
     assert late.end() == 125 and f"divvy logs {job}" in late.seen
 
 
-def test_sigterm_to_divvy_run_reaches_the_job(divvy, box):
-    screen, _ = kept(divvy, box, "trap 'exit 9' TERM; echo up; while :; do sleep 0.05; done")
+@pytest.mark.parametrize("name", ["TERM", "HUP"])
+def test_a_signal_to_divvy_run_reaches_the_job(divvy, box, name):
+    screen, _ = kept(divvy, box, f"trap 'exit 9' {name}; echo up; while :; do sleep 0.05; done")
     screen.until(r"\nup")
-    os.kill(screen.pid, signal.SIGTERM)
+    os.kill(screen.pid, signal.Signals[f"SIG{name}"])
     assert screen.end() == 9
+
+
+def test_the_hangup_at_the_death_of_the_login_shell_does_not_reach_the_job(divvy, box):
+    first = Terminal(divvy, "-c", '"$@"; :', "sh", PROGRAMS / "divvy", "run", "--keep-on-hangup", "--chdir", box.folder,
+                     "--", "sh", "-c", "echo up; read word; exit 7", program=("sh",))
+    first.until(r"\nup")
+    os.kill(first.pid, signal.SIGKILL)
+    first.end()
+    second = Terminal(divvy, "attach", "--resume")
+    second.until("up")
+    second.type("\n")
+    assert second.end() == 7
 
 
 def test_a_full_screen_program_gets_its_modes_and_its_size_in_each_terminal(divvy, box):
