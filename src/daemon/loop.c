@@ -5,6 +5,7 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/inotify.h>
 #include <sys/signalfd.h>
 #include <systemd/sd-daemon.h>
 
@@ -475,8 +476,25 @@ static int on_stop(sd_event_source *s, const struct signalfd_siginfo *si, void *
     return sd_event_exit(d->event, 0);
 }
 
+static int on_held_watch(sd_event_source *s, const struct inotify_event *ev, void *user)
+{
+    (void)s, (void)ev, (void)user; /* unused */
+    return 0;
+}
+
+/*
+ * sd-event closes its inotify descriptor with the last watch, and the kernel blocks that close for
+ * milliseconds (an SRCU grace period). A watch that lasts as long as the loop prevents this pause
+ * whenever the last running job ends. Without it, divvyd is only slower.
+ */
+static void hold_inotify(struct daemon *d)
+{
+    (void)sd_event_add_inotify(d->event, NULL, d->paths.jobs, IN_MOVE_SELF, on_held_watch, NULL);
+}
+
 int daemon_loop_open(struct daemon *d, struct err *e)
 {
+    hold_inotify(d);
     uint64_t soon = (uint64_t)clock_now().boot_us;
     int r = sd_event_add_post(d->event, &d->iteration, on_iteration, d);
     if (r >= 0)

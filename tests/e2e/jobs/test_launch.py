@@ -1,5 +1,7 @@
 """From a job's folder to its supervisor: one is started for each attempt."""
 import os
+import pathlib
+import re
 import signal
 import stat
 
@@ -73,3 +75,21 @@ def test_a_launcher_that_dies_is_asked_again_at_once(box):
     assert box.divvy.wait(job)["state"] == "completed"
     assert "another supervisor" not in box.divvy.said()
     assert "started before" not in box.divvy.said()
+
+
+def watched_inodes(pid):
+    """The inodes that the process watches with inotify."""
+    inodes = set()
+    for info in pathlib.Path(f"/proc/{pid}/fdinfo").iterdir():
+        try:
+            inodes |= {int(n, 16) for n in re.findall(r"^inotify wd:\S+ ino:(\S+)", info.read_text(), re.M)}
+        except FileNotFoundError:  # closed since it was listed
+            pass
+    return inodes
+
+
+def test_inotify_stays_open_after_the_last_job(divvy):
+    """Closing it would block divvyd for milliseconds after each job on an idle server."""
+    assert divvy.wait(divvy.submit("--", "true"))["state"] == "completed"
+    jobs = (divvy.root / "var/lib/divvy/jobs").stat().st_ino
+    harness.until(lambda: watched_inodes(divvy.daemon.pid) == {jobs}, "only the jobs directory is watched")
