@@ -14,6 +14,7 @@
 #include "base/clock.h"
 #include "base/killpoint.h"
 #include "base/log.h"
+#include "host/cgroup/device_program_cache.h"
 
 #define NAME_LAUNCHER "divvy-launcher"
 #define NAME_SUPERVISOR "divvy-supervise"
@@ -59,6 +60,7 @@ int launcher_run(char **argv, char *ret_name, size_t size, struct err *e)
     warm_caches();
     while (next_name(ret_name, size)) {
         KILLPOINT(LAUNCHER_ASKED);
+        device_program_cache_update();
         pid_t pid = fork();
         if (pid == 0) {
             (void)dup2(dev_null, STDIN_FILENO); /* so that divvyd notices the launcher's death */

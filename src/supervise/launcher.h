@@ -6,8 +6,9 @@
  * directory's name as a packet on stdin. There is no reply: the job directory shows the outcome, as
  * for any supervisor. No program is executed, so base/subprocess.h is not used.
  *
- * The launcher has no state. If it is killed, its supervisors keep running, and divvyd sends the
- * attempts that have none to the next launcher. It exits when divvyd does.
+ * The launcher's only state is a cache of device programs. If it is killed, its supervisors keep
+ * running, and divvyd sends the attempts that have none to the next launcher. It exits when divvyd
+ * does.
  */
 #ifndef DIVVY_SUPERVISE_LAUNCHER_H
 #define DIVVY_SUPERVISE_LAUNCHER_H

@@ -12,7 +12,7 @@
 #include "base/file.h"
 #include "base/text.h"
 #include "host/cgroup/cgroupfs.h"
-#include "host/cgroup/device_program.h"
+#include "host/cgroup/device_program_cache.h"
 
 #define V1_MAJORS 512 /* the kernel's CHRDEV_MAJOR_MAX */
 #define V1_MINORS 256
@@ -21,7 +21,7 @@ static int load_program(const struct device_filter *g, int *ret_fd, struct err *
 {
     size_t count;
     auto_free struct bpf_insn *insns = device_filter_program(g, &count);
-    return device_program_load("divvy_gate", insns, count, ret_fd, e);
+    return device_program_cache_load("divvy_gate", insns, count, ret_fd, e);
 }
 
 static bool has_program(const struct device_programs *list, uint32_t id)
