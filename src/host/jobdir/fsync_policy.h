@@ -5,19 +5,15 @@
  * and any new parent directories. Syncing those too would only add disk cache flushes. Other or
  * unidentified file systems are not assumed to do this.
  *
- * ext2 lacks this behaviour but has ext4's magic number in statfs(2), so the type is then read from
- * the mount table.
+ * The ext2 driver lacks this behaviour but has ext4's magic number in statfs(2). An ioctl that only
+ * the ext4 driver implements distinguishes them.
  */
 #ifndef DIVVY_HOST_JOBDIR_FSYNC_POLICY_H
 #define DIVVY_HOST_JOBDIR_FSYNC_POLICY_H
 
 #include <stdbool.h>
-#include <sys/types.h>
 
 /* Returns true if syncing this newly created and renamed file also persists its path. */
 bool fsync_covers_parent_dirs(int fd);
-
-/* Returns true if `mountinfo` (the text of /proc/self/mountinfo) lists `device` as ext4. */
-bool mount_is_ext4(const char *mountinfo, dev_t device);
 
 #endif
