@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/parse/json_writer.h"
 #include "base/paths.h"
 #include "client/rpc/http_response.h"
 
@@ -256,7 +257,7 @@ int client_request(struct client *c, const char *method, const char *path, json_
                    int timeout_ms, json_t **ret, struct err *e)
 {
     AUTO(http_response) struct http_response a = HTTP_RESPONSE_INIT(CLIENT_RESPONSE_MAX);
-    auto_free char *text = body ? json_dumps(body, JSON_COMPACT) : NULL;
+    auto_free char *text = body ? json_write_compact(body) : NULL;
     if (body && !text)
         return err_set(e, -EINVAL,
                        "the request has text that is not UTF-8; divvyd takes only UTF-8");

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/parse/json_writer.h"
 #include "base/text.h"
 #include "daemon/store/backup.h"
 
@@ -235,7 +236,7 @@ const void *query_blob(struct query *q, size_t *ret_len)
 
 char *db_json(json_t *take_json)
 {
-    char *text = json_dumps(take_json, JSON_COMPACT);
+    char *text = json_write_compact(take_json);
     json_decref(take_json);
     if (!text)
         abort(); /* out of memory; see base/text.h */

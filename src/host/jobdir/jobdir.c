@@ -14,6 +14,7 @@
 #include "base/disk_space.h"
 #include "base/file.h"
 #include "base/killpoint.h"
+#include "base/parse/json_writer.h"
 #include "base/proc.h"
 #include "host/jobdir/fsync_policy.h"
 #include "host/jobdir/status_json.h"
@@ -55,8 +56,10 @@ bool jobdir_parse_name(const char *name, uint64_t *ret_job_id, uint32_t *ret_att
 
 static int write_line(int fd, const char *data, struct err *e)
 {
-    int r = file_write_all(fd, data, strlen(data), e);
-    return r < 0 ? r : file_write_all(fd, "\n", 1, e);
+    AUTO(text) struct text line = TEXT_INIT;
+    text_add(&line, data);
+    text_add(&line, "\n");
+    return file_write_all(fd, line.buf, line.len, e);
 }
 
 /* Returns the open file, or -1. New attempts get no spare file. */
@@ -79,7 +82,7 @@ static int write_spare(int dir, const char *name, const char *temporary, const c
 static int publish(int dir, const char *name, json_t *take_json, int *ret_fd, struct err *e)
 {
     auto_json json_t *j = take_json;
-    auto_free char *data = json_dumps(j, JSON_COMPACT);
+    auto_free char *data = json_write_compact(j);
     if (!data)
         return err_set(e, -ENOMEM, "cannot write %s: no memory", name);
     auto_free char *temporary = text_fmt(".%s.%d", name, (int)getpid());

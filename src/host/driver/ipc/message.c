@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 
 #include "base/file.h"
+#include "base/parse/json_writer.h"
 #include "base/text.h"
 
 union descriptor_space {
@@ -55,7 +56,7 @@ static int send_by_memory(int sock, const char *data, size_t len, int flags, str
 
 int message_send(int sock, json_t *take_message, int flags, struct err *e)
 {
-    auto_free char *data = json_dumps(take_message, JSON_COMPACT);
+    auto_free char *data = json_write_compact(take_message);
     json_decref(take_message);
     if (!data)
         abort(); /* out of memory (see base/text.h); json_put_text ensures valid UTF-8 */
