@@ -36,6 +36,7 @@ struct store {
     struct map statements;           /* cache, keyed by the address of the SQL */
     int64_t wal_reserve_bytes;       /* 0: no space is reserved (disk_reserve.h) */
     int wal_pages;                   /* pages in the WAL after the last commit */
+    int checked_wal_pages;           /* the same when the reserve was last checked */
     int64_t issued[STORE_SEQUENCES]; /* last IDs, as recorded in divvy.lock (restored_ids.c) */
     bool restored;
 };

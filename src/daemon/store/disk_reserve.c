@@ -1,6 +1,7 @@
 #include "daemon/store/disk_reserve.h"
 
 #include <fcntl.h>
+#include <stdlib.h>
 #include <sys/stat.h>
 
 #include "base/disk_space.h"
@@ -72,8 +73,14 @@ void reserve_after_commit(struct store *s)
 {
     if (!s->wal_reserve_bytes)
         return;
-    extend_database(s);
-    if (s->wal_pages < s->wal_reserve_bytes / 2 / PAGE_BYTES)
+    int64_t reserved_pages = s->wal_reserve_bytes / PAGE_BYTES;
+    bool checkpoint = s->wal_pages >= reserved_pages / 2;
+    /* Each new page of the database is also a page of the log, so small commits need no check. */
+    if (checkpoint || abs(s->wal_pages - s->checked_wal_pages) >= reserved_pages / 32) {
+        s->checked_wal_pages = s->wal_pages;
+        extend_database(s);
+    }
+    if (!checkpoint)
         return;
     s->wal_pages = 0;
     (void)sqlite3_wal_checkpoint(s->db, NULL); /* never waits; repeated after the next write */

@@ -260,10 +260,18 @@ void store_close(struct store *s)
     free(s);
 }
 
+/* Like db_run, with the statement cache: parsing would cost more than these statements do. */
+static int run_cached(struct store *s, const char *sql, struct err *e)
+{
+    AUTO(query) struct query q;
+    query_open(&q, s, sql);
+    return query_next(&q, e);
+}
+
 int store_begin(struct store *s, struct err *e)
 {
     assert(s->tx == TX_NONE);
-    int r = db_run(s->db, s->path, "BEGIN IMMEDIATE", &s->abort_error);
+    int r = run_cached(s, "BEGIN IMMEDIATE", &s->abort_error);
     s->tx = r == 0 ? TX_OPEN : TX_ABORTED;
     return r == 0 ? 0 : err_set(e, r, "%s", s->abort_error.text);
 }
@@ -275,7 +283,7 @@ int store_commit(struct store *s, struct err *e)
         s->tx = TX_NONE;
         return err_set(e, s->abort_error.code, "%s", s->abort_error.text);
     }
-    int r = db_run(s->db, s->path, "COMMIT", e);
+    int r = run_cached(s, "COMMIT", e);
     if (r < 0 && !sqlite3_get_autocommit(s->db))
         (void)sqlite3_exec(s->db, "ROLLBACK", NULL, NULL, NULL); /* keep the first error */
     s->tx = TX_NONE;
