@@ -5,6 +5,7 @@ shared_module('wall_clock', 'wall_clock.c', dependencies: dl_dep)
 shared_module('old_bpf', 'old_bpf.c', dependencies: dl_dep, c_args: '-fno-sanitize=all',
   link_args: '-fno-sanitize=all', override_options: ['b_sanitize=none'])
 shared_module('directory', 'directory.c', dependencies: dl_dep)
+shared_module('leaks', 'leaks.c', dependencies: dl_dep)
 if kubernetes_found
   executable('asks_apiserver', 'asks_apiserver.c', dependencies: apiserver_dep)
 endif

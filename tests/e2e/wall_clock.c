@@ -4,8 +4,8 @@
  * which CLOCK_REALTIME and CLOCK_BOOTTIME are off. Other clocks are left alone, as
  * settimeofday(2) leaves them.
  *
- * The kernel's timers know nothing of it: one that is set for a moment of the moved
- * CLOCK_BOOTTIME rings after the same time as ever.
+ * The kernel's timers know nothing of it: one that is set for a moment of a moved clock rings
+ * after the same time as ever.
  */
 #include <dlfcn.h>
 #include <fcntl.h>
@@ -59,6 +59,8 @@ int timerfd_settime(int fd, int flags, const struct itimerspec *new, struct itim
     if (boot && flags & TFD_TIMER_ABSTIME && when.it_value.tv_sec > *boot &&
         when.it_value.tv_sec < LATER_THAN_ANY_BOOT)
         when.it_value.tv_sec -= *boot;
+    else if (wall && flags & TFD_TIMER_ABSTIME && when.it_value.tv_sec >= LATER_THAN_ANY_BOOT)
+        when.it_value.tv_sec -= *wall;
     return real_settime(fd, flags, &when, old);
 }
 

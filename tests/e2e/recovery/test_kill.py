@@ -21,7 +21,7 @@ import time
 import pytest
 
 import harness
-import kill_soak
+import kill_at_random
 from kill_stories import STORIES
 from kill_world import World, points
 from kill_runner import tell
@@ -114,8 +114,7 @@ def test_every_point_was_killed_at(tellings, died):
 
 @pytest.mark.parametrize("round_", range(4))
 def test_killed_at_random(round_):
-    """scripts/soak does this for longer, and again from a seed."""
-    kill_soak.one_round(int(os.environ.get("DIVVY_SEED") or time.time_ns() % 1_000_000_007))
+    kill_at_random.one_round(int(os.environ.get("DIVVY_SEED") or time.time_ns() % 1_000_000_007))
 
 
 def test_a_slice_made_by_who_died_over_it_is_no_stranger_s():

@@ -1,23 +1,17 @@
-#!/usr/bin/python3
-"""kill_soak.py [SECONDS] [SEED] - jobs of all kinds, while processes of Divvy die at random.
+"""kill_at_random.py - jobs of all kinds, while processes of Divvy die at random.
 
-Goes on for SECONDS (60), a round after the other, each on a machine of its
-own. A round draws what it does from its seed; when something is wrong the
-seed is printed, and `kill_soak.py 0 SEED` does that round again. What the
-kernel makes of it differs from time to time: run it some more.
+A round has a machine of its own and draws what it does from its seed, which a failure names. How
+the kernel interleaves the processes differs from run to run.
 """
 import os
 import pathlib
 import random
 import signal
-import sys
 import threading
 import time
 
-sys.path[:0] = [str(pathlib.Path(__file__).resolve().parent),
-                str(pathlib.Path(__file__).resolve().parents[1])]
-import harness  # noqa: E402
-from kill_world import World, comm  # noqa: E402
+import harness
+from kill_world import World, comm
 
 KILLED = ("divvyd", "divvyd-watch", "divvyd-act", "divvy-launcher", "divvy-supervise")
 REQUESTS: "tuple[list[str], ...]" = (["--slice", "1g.10gb"], ["--slice", "2g.20gb"], ["--slice", "3g.40gb"],
@@ -94,7 +88,7 @@ def one_job(w, dice, name):
 
 
 def one_round(seed):
-    """Gives how many were killed; fails with what is wrong."""
+    """Fails with what is wrong."""
     dice = random.Random(seed)
     with World("a100-80gb:2") as w:
         w.start()
@@ -117,25 +111,3 @@ def one_round(seed):
             raise harness.Failed(f"seed {seed}: {failure}") from None
         if said:
             raise harness.Failed(f"seed {seed}: {said}")
-        return killer.count
-
-
-def main(seconds=60.0, seed=None):
-    seed = int(seed) if seed is not None else time.time_ns() % 1_000_000_007
-    end = time.monotonic() + float(seconds)
-    rounds = killed = 0
-    while True:
-        print(f"round {rounds + 1}, seed {seed}", flush=True)
-        killed += one_round(seed)
-        rounds += 1
-        seed += 1
-        if time.monotonic() > end:
-            break
-    print(f"{rounds} rounds, {killed} processes killed, nothing lost")
-
-
-if __name__ == "__main__":
-    try:
-        main(*sys.argv[1:3])
-    except harness.Failed as failure:
-        sys.exit(f"kill_soak: {failure}")

@@ -1,0 +1,15 @@
+"""A seeded soak of one reference server with every feature on. See "Soak" in docs/dev/testing.md.
+
+    deployment.py   the server, set up from the manual, and the commands of its users
+    ledger.py       what jobs and faults record about themselves, outside Divvy's files
+    job.sh          the program of every job, replica and lease
+    jobs.py         submitting a job and waiting for it
+    service.py      starting and removing a service
+    monitors.py     the exporter and the web page
+    workload.py     the actions of users and an operator
+    faults.py       the faults
+    processes.py    Divvy's processes, from /proc
+    reasons.py      whether the reason of a pending job is true
+    invariants.py   one function for each invariant
+    runner.py       rounds, settle points and the report
+"""

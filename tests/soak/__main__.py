@@ -1,0 +1,25 @@
+"""python3 -m soak SERVER SECONDS SEED LOG_DIRECTORY - one soak; tests/long/soak calls it."""
+import pathlib
+import shutil
+import signal
+import sys
+
+import harness
+
+from .deployment import Deployment
+from .runner import Soak
+
+
+def main(server: str, seconds: str, seed: str, log_directory: str) -> None:
+    signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that the server is removed
+    logs = pathlib.Path(log_directory, server)
+    logs.mkdir(parents=True, exist_ok=True)
+    with harness.Box() as box, Deployment(box, server) as site:
+        try:
+            Soak(site, int(seed)).run(float(seconds))
+        finally:
+            for file in (box.divvy.log, box.folder / "soak.log", site.ledger.path):
+                shutil.copy(file, logs)
+
+
+main(*sys.argv[1:])

@@ -1,0 +1,173 @@
+"""One function for each invariant. Each yields sentences that say what is wrong.
+
+None assumes how long anything takes. Safety is judged from the order of the ledger, and progress by
+waiting for it as long as any other test would.
+"""
+import collections
+import contextlib
+import json
+from collections.abc import Callable, Iterator
+
+import harness
+
+from . import reasons
+from .deployment import OPERATOR, Deployment
+from .jobs import Job
+from .processes import Process
+
+BY_POLICY = ("timeout", "oom", "preempted", "cancelled")
+PERMANENT = ("divvyd", "divvyd-watch", "divvyd-act", "divvy-launcher", "divvy-exporter", "divvy-web")
+ON_DEMAND = ("divvyd-people", "divvyd-archive")
+# Caches that fill during a run: SQLite's, the event feed and the load history.
+MEMORY_ALLOWANCE = 4 << 20
+DESCRIPTOR_ALLOWANCE = 3  # the pipes of children that start on demand
+
+
+def eventually(site: Deployment, wrong: Callable[[], list[str]]) -> list[str]:
+    """What is still wrong when patience runs out."""
+    last: list[str] = []
+
+    def right() -> bool:
+        last[:] = wrong()
+        return not last
+    with contextlib.suppress(harness.Failed):
+        site.wait(right, "", every=0.2)
+    return last
+
+
+# ---- at any time ----
+
+def no_allocation_twice(site: Deployment) -> Iterator[str]:
+    for run in site.ledger.runs():
+        if "collision" in run.events:
+            yield f"{run} found {run.events['collision'][0]} in use"
+    holders = site.ledger.holders()
+    for gpu, uuid in enumerate(site.gpus):
+        shares = [run for run in holders if uuid in run.devices and run.share_bytes]
+        if sum(run.share_bytes for run in shares) > site.memory_bytes[gpu]:
+            yield f"the shares of gpu{gpu} exceed its memory: {shares}"
+
+
+# ---- when all jobs have ended ----
+
+def attempts_by_name(site: Deployment) -> dict[str, list[dict]]:
+    attempts, after = collections.defaultdict(list), 0
+    while after is not None:
+        page = site.get(f"/v1/history?after={after}&limit=1000")
+        for attempt in page["jobs"]:
+            attempts[attempt["name"]].append(attempt)
+        after = page["next"] or None
+    return attempts
+
+
+def injected_faults(site: Deployment, job: Job, attempt: dict) -> list[str]:
+    """The faults that may have ended an attempt."""
+    gpus = {None, *(item["gpu"] for item in attempt["place"] or ())}
+    return ([name for name, gpu in job.faults if gpu in gpus and (name != "XID 31" or "--mps" in job.options)]
+            + ["kill -9 of its supervisor"] * site.killed_supervisors[attempt["id"]])
+
+
+def describe(job: Job, attempt: dict) -> str:
+    return f"attempt {attempt['id']}.{attempt['attempt']} of {job} ended as {attempt['state']} ({attempt['reason']})"
+
+
+def no_job_lost_or_run_twice(site: Deployment) -> Iterator[str]:
+    history = attempts_by_name(site)
+    for job in site.jobs.values():
+        runs, attempts = site.ledger.runs(job.name), history[job.name]
+        if not job.id:
+            yield from (f"{job} was refused and ran: {run}" for run in runs)
+            continue
+        if job.id not in [attempt["id"] for attempt in attempts] and not site.get(f"/v1/jobs/{job.id}"):
+            yield f"{job} was acknowledged, and divvyd does not know it"
+            continue
+        if len({attempt["id"] for attempt in attempts}) > job.runs:
+            yield f"{job} was submitted once, and exists {len(attempts)} times"
+        for key, count in collections.Counter((run.job, run.attempt, run.task) for run in runs).items():
+            if count > 1:
+                yield f"job, attempt and task {key} of {job} ran {count} times"
+            if key[:2] not in [(attempt["id"], attempt["attempt"]) for attempt in attempts]:
+                yield f"job, attempt and task {key} of {job} ran, and is not in the history"
+        for attempt in attempts:
+            yield from _attempt_is_accounted_for(site, job, attempt, attempts)
+
+
+def _attempt_is_accounted_for(site: Deployment, job: Job, attempt: dict, attempts: list[dict]) -> Iterator[str]:
+    runs = [run for run in site.ledger.runs(job.name) if (run.job, run.attempt) == (attempt["id"], attempt["attempt"])]
+    last = all(other["attempt"] <= attempt["attempt"] for other in attempts if other["id"] == attempt["id"])
+    faults = injected_faults(site, job, attempt)
+    if attempt["state"] == "completed" and sum("finished" in run.events for run in runs) != attempt["tasks"]:
+        yield f"{describe(job, attempt)}, but its own record is {runs}"
+    elif not last and runs and not faults and not job.requeues:
+        yield f"{describe(job, attempt)}, and the job ran again without a fault"
+    elif last and attempt["state"] not in (*job.ends, *BY_POLICY) and not faults:
+        yield f"{describe(job, attempt)} without a fault: {runs}"
+
+
+def no_job_killed_within_its_limits(site: Deployment) -> Iterator[str]:
+    """No fault excuses it. Replicas are cancelled when they are replaced, but have no other limit to exceed."""
+    for name, attempts in attempts_by_name(site).items():
+        job = site.jobs.get(name)
+        for attempt in attempts:
+            if attempt["state"] not in BY_POLICY:
+                continue
+            if job and attempt["state"] not in job.ends:
+                yield describe(job, attempt)
+            elif attempt.get("service") and attempt["state"] != "cancelled":
+                yield f"a replica was killed: {json.dumps(attempt)}"
+
+
+# ---- at a settle point: no fault is active, and everyone keeps what they hold ----
+
+def no_gpu_idle_without_reason(site: Deployment) -> Iterator[str]:
+    """Asks for each idle GPU. The job must start, or wait for a reason that is true."""
+    probes = {}
+    for gpu in sorted(set(range(len(site.gpus))) - reasons.busy_gpus(site)):
+        whole = gpu not in site.profile.shared and site.moving.is_set()  # otherwise it may have a layout
+        request = ("--gpus", "1") if whole else ("--gpu-mem", "2G")
+        probes[gpu] = Job(site, OPERATOR, *request, "--card", f"gpu{gpu}", "--time", "10m")
+        site.ledger.finish(probes[gpu].name)
+    unexplained = dict(probes)
+
+    def wrong() -> list[str]:
+        said = []
+        for gpu, job in list(unexplained.items()):
+            objection = "" if site.ledger.runs(job.name) else reasons.objection(site, job.id)
+            if objection and gpu not in reasons.busy_gpus(site):
+                said.append(f"gpu{gpu} is idle while {job} waits: {objection}")
+            else:
+                site.effects["idle GPU: " + ("used" if site.ledger.runs(job.name) else "explained")] += 1
+                del unexplained[gpu]
+        return said
+    yield from eventually(site, wrong)
+    for job in probes.values():
+        job.cancel()
+
+
+# ---- when nothing runs ----
+
+def resources_stay_flat(site: Deployment, baselines: dict[Process, tuple[int, int]]) -> Iterator[str]:
+    """Compares each process with the first time that it was seen here, which `baselines` keeps."""
+    def wrong() -> list[str]:
+        said, now = [], {}
+        for process in site.processes():
+            if process.kind in PERMANENT:
+                with contextlib.suppress(OSError):
+                    now[process] = process.heap_bytes(), len(process.descriptors())
+            elif process.kind.startswith("divvy") and process.kind not in ON_DEMAND:
+                said.append(f"{process} is left")
+        for process, (memory, descriptors) in now.items():
+            first_memory, first_descriptors = baselines.get(process, now[process])
+            if memory > first_memory + MEMORY_ALLOWANCE:
+                said.append(f"the memory of {process.kind} grew from {first_memory} to {memory} bytes")
+            if descriptors > first_descriptors + DESCRIPTOR_ALLOWANCE:
+                said.append(f"the descriptors of {process.kind} grew from {first_descriptors} to {descriptors}: "
+                            f"{process.descriptors()}")
+        said += [f"{path} is left" for path in site.state_path("jobs").iterdir()]
+        latest.update(now)
+        return said
+    latest: dict[Process, tuple[int, int]] = {}
+    yield from eventually(site, wrong)
+    for process, usage in latest.items():
+        baselines.setdefault(process, usage)
+        site.log(f"{process.kind} {process.pid}: {usage[0] >> 10} KiB, {usage[1]} descriptors")

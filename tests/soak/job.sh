@@ -1,0 +1,60 @@
+#!/bin/bash
+# job.sh NAME MEMORY LOAD [COMMAND...] - holds its GPUs until $SOAK/finished/NAME exists.
+#
+# It records its life in $SOAK/ledger (see ledger.py), and locks a file for each device that CUDA
+# shows it. The kernel releases a lock only when its holder is dead, so a lock that is taken proves
+# that two allocations overlap. With a COMMAND, it takes the locks and then becomes that command.
+name=$1 memory=$2 load=$3
+shift 3
+
+record()
+{
+    echo "$1 $name ${DIVVY_ATTEMPT:-0.1} ${DIVVY_TASK_ID:-0} $$ ${*:2}" >>"$SOAK/ledger"
+}
+
+lock_devices()
+{
+    local rest=$1 devices=() mode=--exclusive lock
+    [ -z "${DIVVY_GPU_MEM_BYTES:-}" ] || mode=--shared
+    umask 0
+    while [[ $rest =~ \"uuid\":\ \"([^\"]*)\"(.*) ]]; do
+        devices+=("${BASH_REMATCH[1]}")
+        rest=${BASH_REMATCH[2]}
+        exec {lock}<>"$SOAK/locks/${devices[-1]}"
+        flock --nonblock --conflict-exit-code 99 "$mode" "$lock"
+        [ $? != 99 ] || record collision "${devices[-1]}"
+    done
+    record holds "${DIVVY_GPU_MEM_BYTES:-0}" "${devices[@]}"
+}
+
+fail()
+{
+    record error "$1"
+    exit 1
+}
+
+trap 'record terminated; exit 143' TERM
+record start "${DIVVY_SLICES:-}"
+if [ $# -gt 0 ]; then
+    devices=$(divvy-probe --json) || fail $?
+    lock_devices "$devices"
+    exec "$@"
+fi
+
+if [ "$memory" = none ]; then
+    exec {output}< <(echo no devices && exec sleep 3600)
+else
+    exec {output}< <(exec divvy-probe --json --mem "$memory" --load "$load" --kernel-us 20000 --seconds 3600)
+fi
+probe=$!
+read -r -u "$output" devices && lock_devices "$devices"
+until [ -e "$SOAK/finished/$name" ] && [ -n "$devices" ]; do
+    read -r -t 0.1 -u "$output"
+    if [ $? = 1 ]; then # the end of its output
+        wait "$probe"
+        fail $?
+    fi
+done
+kill "$probe"
+wait "$probe"
+record finished

@@ -1,0 +1,75 @@
+"""The processes of one instance of Divvy, as /proc shows them."""
+import contextlib
+import dataclasses
+import os
+import pathlib
+import re
+import signal
+
+import harness
+
+
+@dataclasses.dataclass(frozen=True)
+class Process:
+    pid: int
+    start_ticks: int
+    parent: int = dataclasses.field(compare=False)
+    uid: int = dataclasses.field(compare=False)
+    command: str = dataclasses.field(compare=False, repr=False)
+    kind: str  # its name, or divvyd-KIND for `divvyd --child KIND`
+
+    def path(self, name: str) -> pathlib.Path:
+        return pathlib.Path(f"/proc/{self.pid}/{name}")
+
+    def descriptors(self) -> list[str]:
+        targets = []
+        with contextlib.suppress(OSError):
+            for link in self.path("fd").iterdir():
+                with contextlib.suppress(OSError):
+                    targets.append(os.readlink(link))
+        return targets
+
+    def attempt(self) -> int:
+        """The ID of the job directory that a supervisor has open, or 0."""
+        found = (re.search(r"/(?:jobs|attempts)/(\d+)\.\d+/spec\.json$", target) for target in self.descriptors())
+        return next((int(match[1]) for match in found if match), 0)
+
+    def heap_bytes(self) -> int:
+        """Anonymous memory, resident or swapped out."""
+        return 1024 * sum(map(int, re.findall(r"^(?:RssAnon|VmSwap):\s+(\d+)", self.path("status").read_text(), re.M)))
+
+    def kill(self) -> bool:
+        """False if it has exited. Never signals another process that has its PID by now."""
+        try:
+            pidfd = os.pidfd_open(self.pid)
+        except ProcessLookupError:
+            return False
+        try:
+            now = read(self.pid)
+            if not now or now.start_ticks != self.start_ticks:
+                return False
+            signal.pidfd_send_signal(pidfd, signal.SIGKILL)
+            return True
+        except ProcessLookupError:
+            return False
+        finally:
+            os.close(pidfd)
+
+
+def read(pid: int) -> "Process | None":
+    try:
+        name, fields = pathlib.Path(f"/proc/{pid}/stat").read_text().split("(", 1)[1].rsplit(")", 1)
+        words = pathlib.Path(f"/proc/{pid}/cmdline").read_text().split("\0")
+        uid = int(pathlib.Path(f"/proc/{pid}/status").read_text().split("Uid:")[1].split()[0])
+    except (OSError, IndexError):
+        return None
+    if words[1:2] == ["--child"]:
+        name = "divvyd-" + words[2].partition(":")[0]
+    state, parent, *rest = fields.split()
+    return None if state in "ZX" else Process(pid, int(rest[17]), int(parent), uid, " ".join(words), name)
+
+
+def of_instance(root: pathlib.Path, *kinds: str) -> list[Process]:
+    """The processes of these kinds, or all, including those of jobs."""
+    found = filter(None, map(read, harness.processes_with("DIVVY_ROOT", root)))
+    return [process for process in found if not kinds or process.kind in kinds]

@@ -1,0 +1,51 @@
+"""A service of mock inference servers behind the built-in endpoint."""
+import contextlib
+import http.client
+from collections.abc import Iterator
+
+import services
+
+from .deployment import Deployment
+
+
+class Service:
+    def __init__(self, site: Deployment, user: str, port: int) -> None:
+        self.site, self.user, self.port = site, user, port
+        self.name = site.unique("service")
+
+    def view(self) -> dict:
+        return self.site.get(f"/v1/services/{self.name}")
+
+    def command(self, verb: str, *words: object) -> None:
+        self.site.insist(self.user, "service", verb, self.name, *words)
+
+    def _describe(self, what: str) -> str:
+        return f"{self.name} {what}: { {**self.view(), 'spec': None} }"
+
+    def answering_job(self) -> int:
+        """The job that answers one request through the endpoint, or 0."""
+        with contextlib.suppress(OSError, http.client.HTTPException):
+            answer = services.request(self.port)
+            return int(answer.json()["job"]) if answer.status == 200 else 0
+        return 0
+
+    def serves(self, after_job: int = 0) -> int:
+        """Waits for an answer from a later job than `after_job`, and returns that job."""
+        return self.site.wait(lambda: (job := self.answering_job()) > after_job and job,
+                              lambda: self._describe(f"answers from a job after {after_job}"), every=0.2)
+
+
+@contextlib.contextmanager
+def running_service(site: Deployment, user: str, *options: object) -> Iterator[Service]:
+    """Starts a service, waits until it answers, and removes it afterwards."""
+    service = Service(site, user, site.ports.pop())
+    env = [f"--env={name}" for name in ("SOAK", "DIVVY_SIM", "DIVVY_DRIVER_ROOT", "LD_LIBRARY_PATH")]
+    site.insist(user, "service", "start", service.name, "--gpu-mem", "4G", "--listen", service.port, *env,
+                "--ready", "/health", "--ready-every", "0.2s", "--ready-timeout", "1m", *options, "--",
+                "job.sh", service.name, "none", 0, "service_server", "--socket", "{socket}", "--mem-mib", 3000,
+                "--version", service.name, unless=service.view)
+    service.serves()
+    yield service
+    site.insist(user, "service", "remove", service.name, unless=lambda: not service.view())
+    site.wait(lambda: not service.view(), lambda: service._describe("is removed"), every=0.2)
+    site.ports.append(service.port)

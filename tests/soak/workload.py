@@ -1,0 +1,287 @@
+"""The actions of ordinary users and an operator.
+
+Each runs in a thread of its own, beside the others and the faults, and returns whether it took
+effect. It gives back whatever it took, and waits for nothing else while it holds a GPU, so all
+actions together cannot deadlock.
+"""
+import contextlib
+import subprocess
+from collections.abc import Callable, Iterator
+from random import Random
+
+from .deployment import OPERATOR, PATIENCE, Deployment
+from .jobs import Job
+from .service import running_service
+
+Step = Callable[[Deployment, Random], bool]
+ACTIONS: list[Step] = []
+LAYOUTS = ({"1g.10gb": 2, "2g.20gb": 1, "3g.40gb": 1}, {"3g.40gb": 2}, {"1g.10gb": 7}, {"1g.10gb": 1, "2g.20gb": 3})
+
+
+def action(function: Step) -> Step:
+    ACTIONS.append(function)
+    return function
+
+
+def any_user(site: Deployment, dice: Random) -> str:
+    return dice.choice(sorted(site.profile.users))
+
+
+def any_request(dice: Random) -> tuple[str, str]:
+    return dice.choice((("--slice", "1g.10gb"), ("--gpu-mem", "4G"), ("--gpu-mem", "18G"), ("--gpus", "1")))
+
+
+def share(site: Deployment, dice: Random, size: str = "6G") -> tuple[str, ...]:
+    return "--gpu-mem", size, "--card", ",".join(f"gpu{gpu}" for gpu in site.profile.shared)
+
+
+def work(job: Job, dice: Random) -> bool:
+    """Lets a job run for a while, and then end by itself."""
+    if job.holding():
+        job.site.linger(dice.uniform(0, 1.5))
+    return job.finish()
+
+
+# ---- jobs ----
+
+@action
+def slice_job(site: Deployment, dice: Random) -> bool:
+    profile, memory = dice.choice((("1g.10gb", "8G"), ("2g.20gb", "17G"), ("3g.40gb", "35G")))
+    return work(Job(site, any_user(site, dice), "--slice", profile, *dice.choice(((), ("--retries", 1))),
+                    memory=memory, load=dice.choice((0, 30))), dice)
+
+
+@action
+def whole_gpu_job(site: Deployment, dice: Random) -> bool:
+    count = dice.choice((1, 1, 2, site.profile.most_gpus))
+    return work(Job(site, any_user(site, dice), "--gpus", count, "--requeue-on-fault", memory="20G"), dice)
+
+
+@action
+def short_jobs(site: Deployment, dice: Random) -> bool:
+    """An array, a job with two tasks, and one without a GPU that depends on that."""
+    user = any_user(site, dice)
+    jobs = [Job(site, user, "--gpu-mem", "4G", "--array", "1-4", runs=4),
+            Job(site, user, "--slice", "1g.10gb:2", runs=2)]
+    for job in jobs:
+        site.ledger.finish(job.name)
+    jobs.append(Job(site, user, "--dependency", f"afterany:{jobs[1].id}", memory="none"))
+    return all([job.finish() for job in jobs])
+
+
+@action
+def cancelled_job(site: Deployment, dice: Random) -> bool:
+    job = Job(site, any_user(site, dice), *any_request(dice), ends=())
+    site.linger(dice.uniform(0, 1))
+    return job.cancel()
+
+
+@action
+def job_over_its_time_limit(site: Deployment, dice: Random) -> bool:
+    return Job(site, any_user(site, dice), *any_request(dice), "--time", "1s", ends=("timeout",)).wait()
+
+
+def interactive(site: Deployment, dice: Random, then: Callable[[Job, subprocess.Popen], object]) -> bool:
+    """Calls `then` while the job of a `divvy run` holds its GPU, and waits for the end of both."""
+    job = Job(site, any_user(site, dice), *any_request(dice), submit=False)
+    client = site.spawn(job.user, "divvy", "run", *job.words())
+    site.wait(lambda: site.ledger.holders(job.name) or client.poll() is not None, f"{job} starts")
+    started = client.poll() is None
+    if started:
+        job.look_up()
+        then(job, client)
+    errors = client.communicate(timeout=PATIENCE)[1]
+    site.log(f"divvy run of {job}: {client.returncode} {errors.strip()[-400:]}")
+    if not job.look_up():
+        return False
+    if not site.ledger.runs(job.name):  # its client gave up without an answer
+        job.ends |= {"cancelled", "failed"}
+    return job.wait() and started
+
+
+@action
+def interactive_job(site: Deployment, dice: Random) -> bool:
+    return interactive(site, dice, lambda job, _: work(job, dice))
+
+
+# ---- shared GPUs ----
+
+@action
+def share_with_guarantee(site: Deployment, dice: Random) -> bool:
+    job = Job(site, any_user(site, dice), *share(site, dice), "--gpu-compute", dice.choice((0.2, 0.4)),
+              memory="5500M", load=30)
+    return work(job, dice) and job.show()["place"][0]["guarantee_ppm"] > 0
+
+
+@action
+def share_without_shim(site: Deployment, dice: Random) -> bool:
+    """Only divvyd's polling limits it, so only it can be killed by mistake for its memory."""
+    return work(Job(site, any_user(site, dice), *share(site, dice, "10G"), "--no-shim", memory="9700M"), dice)
+
+
+@action
+def resized_share(site: Deployment, dice: Random) -> bool:
+    job = Job(site, any_user(site, dice), *share(site, dice, "4G"), "--gpu-mem-max", "12G", memory="3500M")
+    resized = job.holding() and site.run(job.user, "change", job.id, "--gpu-mem", "5G").returncode == 0
+    return work(job, dice) and bool(resized)
+
+
+@action
+def mps_job(site: Deployment, dice: Random) -> bool:
+    return work(Job(site, any_user(site, dice), *share(site, dice, "4G"), "--mps", memory="3G"), dice)
+
+
+# ---- services ----
+
+@action
+def service_restart(site: Deployment, dice: Random) -> bool:
+    with running_service(site, any_user(site, dice), "--replicas", dice.choice((1, 2))) as service:
+        site.linger(dice.uniform(0, 2))
+        newest = max(replica["job"] or 0 for replica in service.view()["replicas"])
+        service.command("restart", "--gap")
+        service.serves(after_job=newest)
+        service.command("scale", dice.choice((1, 2, 3)), "--until", site.date(3600))
+        site.linger(dice.uniform(0, 2))
+    return True
+
+
+# ---- bookings, leases and maintenance windows ----
+
+@contextlib.contextmanager
+def booking(site: Deployment, user: str, *options: object) -> Iterator[int]:
+    """Its ID, or 0 if it was refused."""
+    name = site.unique("booking")
+
+    def listed() -> int:
+        return next((one["id"] for one in site.get("/v1/bookings")["bookings"] if one["name"] == name), 0)
+    with site.fact("booking"):
+        site.run(user, "book", "--name", name, *options)
+        number = listed()
+        yield number
+        if number:
+            site.insist(user, "book", "cancel", number, unless=lambda: not listed())
+
+
+@contextlib.contextmanager
+def lease(site: Deployment, user: str, resource: str, *options: object) -> Iterator[int]:
+    """Its ID, or 0 if it was refused."""
+    reason = site.unique("lease")
+
+    def listed() -> int:
+        return next((one["id"] for one in site.get("/v1/leases")["leases"] if one["reason"] == reason), 0)
+    with site.fact("lease"):
+        site.run(OPERATOR, "lease", resource, "--for", user, *options, "--", reason)
+        number = listed()
+        yield number
+        if number:
+            site.insist(OPERATOR, "lease", "end", number, unless=lambda: not listed())
+            site.wait(lambda: not listed(), f"lease {number} ends")
+
+
+@contextlib.contextmanager
+def maintenance_window(site: Deployment, gpu: int, begins_in: int) -> Iterator[int]:
+    """An hour; its ID, or 0 if it was refused."""
+    reason = site.unique("window")
+
+    def listed() -> int:
+        return next((one["id"] for one in site.get("/v1/maintenance")["planned"] if one["reason"] == reason), 0)
+    with site.fact("window", gpu):
+        site.run(OPERATOR, "maintenance", "plan", "--reason", reason, site.date(begins_in), site.date(begins_in + 3600),
+                 f"gpu{gpu}")
+        number = listed()
+        yield number
+        if number:
+            site.insist(OPERATOR, "maintenance", "cancel", number, unless=lambda: not listed())
+
+
+@action
+def job_in_booking(site: Deployment, dice: Random) -> bool:
+    user, request = any_user(site, dice), dice.choice((("--gpus", "1"), ("--slice", "1g.10gb")))
+    with booking(site, user, *request, "--time", "2h") as number:
+        if not number:
+            return False
+        job = Job(site, user, *request)
+        site.ledger.finish(job.name)
+        site.wait(lambda: job.show()["state"] != "pending" or not site.moving.is_set() or dice.random() < 0.05,
+                  f"{job} leaves the queue")
+        site.linger(dice.uniform(0, 1))
+    return job.wait() and job.show().get("booking") == number
+
+
+@action
+def booking_ahead(site: Deployment, dice: Random) -> bool:
+    """A step of the clock may land before it, in it or after it."""
+    request = dice.choice((("--gpus", "1"), ("--slice", "1g.10gb:2")))
+    with booking(site, OPERATOR, *request, "--from", site.date(dice.choice((600, 3600, 9000))), "--time", "2h",
+                 *dice.choice(((), ("--weekly",)))) as number:
+        site.linger(dice.uniform(0.5, 3) if number else 0)
+    return bool(number)
+
+
+@action
+def program_on_lease(site: Deployment, dice: Random) -> bool:
+    user, name = any_user(site, dice), site.unique("leased")
+    with lease(site, user, dice.choice(("1g.10gb", f"gpu{dice.randrange(len(site.gpus))}")), "--time", "30m") as number:
+        if not number:
+            return False
+        program = site.spawn(user, "sh", "-ec", f'env=$(divvy lease env {number}); eval "$env"; exec job.sh {name} 2G 0')
+        site.wait(lambda: site.ledger.holders(name) or program.poll() is not None, f"{name} opens its GPU")
+        site.linger(dice.uniform(0, 1.5))
+        site.ledger.finish(name)
+        program.communicate(timeout=PATIENCE)
+    return program.returncode == 0
+
+
+@action
+def planned_maintenance(site: Deployment, dice: Random) -> bool:
+    with maintenance_window(site, dice.randrange(len(site.gpus)), dice.choice((60, 3600, 9000))) as number:
+        site.linger(dice.uniform(0.5, 2) if number else 0)
+    return bool(number)
+
+
+# ---- the operator ----
+
+@action
+def maintenance(site: Deployment, dice: Random) -> bool:
+    """Drains one GPU. Divvy then releases the driver, so that no GPU starts a job."""
+    gpu = dice.randrange(len(site.gpus))
+
+    def status() -> dict:
+        return site.get("/v1/maintenance")
+    with site.fact("maintenance"):
+        site.insist(OPERATOR, "maintenance", "begin", "--no-wait", f"gpu{gpu}", unless=lambda: status()["phase"] != "none")
+        site.wait(lambda: status()["phase"] in ("waiting", "away"), lambda: f"gpu{gpu} is drained: {status()}", every=0.2)
+        site.linger(dice.uniform(0, 0.5))
+
+        def ended() -> bool:
+            """A GPU with a fault stays out, and each further try is a maintenance of its own."""
+            site.run(OPERATOR, "maintenance", "end")
+            now = status()
+            site.maintenances += now["phase"] == "none"
+            return now["phase"] == "none" and not now["out"]
+        site.wait(ended, lambda: f"the maintenance ends: {status()}", every=0.5)
+    return True
+
+
+@action
+def layout_change(site: Deployment, dice: Random) -> bool:
+    gpu, slices = dice.choice(site.profile.partitioned), dice.choice(LAYOUTS)
+    file = site.box.folder / "layout.yaml"
+    file.write_text(f"cards: [{{card: gpu{gpu}, mode: slices, slices: {slices}}}]\n")
+    file.chmod(0o644)
+    with site.fact("layout", gpu):
+        site.insist(OPERATOR, "layout", "apply", "--wait", "--yes", "--allow-move-idle", file)
+        made = sorted(instance["profile"] for instance in site.cards()[gpu]["gpu_instances"])
+        site.linger(dice.uniform(0, 1.5))
+        site.insist(OPERATOR, "mode", f"gpu{gpu}", "auto")
+    return made == sorted(profile for profile, count in slices.items() for _ in range(count))
+
+
+@action
+def reports(site: Deployment, dice: Random) -> bool:
+    """Reads what monitoring and users read, including the load history."""
+    for index in range(len(site.monitors)):
+        site.wait(lambda: site.monitors[index].shows_gpus(), f"{site.monitors[index]} shows the GPUs", every=0.3)
+    site.get(f"/v1/load?gpu={dice.randrange(len(site.gpus))}")
+    commands = ("gpus", "queue", "usage", "history", "shares", "health", "report", "service", "book")
+    return all([site.run(any_user(site, dice), command).returncode == 0 for command in dice.sample(commands, 3)])
