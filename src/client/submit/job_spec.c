@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/environment.h"
 #include "base/strv.h"
 #include "base/parse/text_file.h"
 #include "client/render/job_name.h"
@@ -215,10 +216,22 @@ static void add_variable(struct env_list *l, const char *variable)
     free(old);
 }
 
+/* True if a variable describes the job that is submitting, and would be wrong in the new one. */
+static bool describes_submitter(char *const *env, const char *variable)
+{
+    if (text_starts(variable, "DIVVY_ARRAY_"))
+        return environment_find(env, "DIVVY_ATTEMPT");
+    if (text_starts(variable, "SLURM_") || text_starts(variable, "SLURMD_") ||
+        text_starts(variable, "DIVVY_SRUN_TASKS="))
+        return environment_find(env, "DIVVY_SRUN_TASKS");
+    return false;
+}
+
 static void add_all(struct env_list *l, char *const *env)
 {
     for (size_t i = 0; env && env[i]; i++)
-        add_variable(l, env[i]);
+        if (!describes_submitter(env, env[i]))
+            add_variable(l, env[i]);
 }
 
 static int add_word(struct env_list *l, const char *word, char *const *env, struct err *e)
@@ -393,24 +406,33 @@ static char *join(const char *dir, const char *path)
     return text_fmt("%s%s%s", dir, text_same(dir, "/") ? "" : "/", path);
 }
 
-/* Expands %x, %u and %N, which are known at submission, and escapes any % in their values. */
+/* Appends text to a file name pattern, so that it is not expanded. */
+static void add_literal(struct text *t, const char *words)
+{
+    for (const char *w = words; *w; w++)
+        text_addn(t, *w == '%' ? "%%" : w, *w == '%' ? 2 : 1);
+}
+
+/* Makes the pattern absolute, and expands %x, %u and %N, which are known at submission. */
 static char *file_name(const struct job_spec *s, const struct submit_context *where,
                        const char *words)
 {
     AUTO(text) struct text t = TEXT_INIT;
+    AUTO(text) struct text directory = TEXT_INIT;
     struct filename_specifier specifier;
+    add_literal(&directory, where->cwd);
     for (const char *p = words; *p; p += specifier.len) {
         specifier = filename_specifier(p);
         const char *with = specifier.letter == 'x'   ? s->name
                            : specifier.letter == 'u' ? where->user
                            : specifier.letter == 'N' ? where->host
                                                      : NULL;
-        for (const char *w = with; w && *w; w++)
-            text_addf(&t, *w == '%' ? "%%%%" : "%c", *w);
-        if (!with)
+        if (with)
+            add_literal(&t, with);
+        else
             text_addn(&t, p, specifier.len);
     }
-    return join(where->cwd, t.buf ? t.buf : "");
+    return join(directory.buf, t.buf ? t.buf : "");
 }
 
 static int read_srun(const struct job_options *o, struct job_spec *s, struct err *e)

@@ -486,6 +486,24 @@ def test_sinfo(slurm):
     assert slurm(f"sinfo -h -t MIX,IDLE -n 'node[1-3],{HOST}' -o %N").stdout == f"{HOST}\n"
 
 
+@pytest.mark.parametrize("submit, prefix", [("sbatch --parsable", "slurm"), ("divvy submit", "divvy")])
+def test_a_percent_sign_in_the_directory_is_not_a_specifier(slurm, box, submit, prefix):
+    directory = box.folder / "10%a%j%%"
+    directory.mkdir()
+    (directory / "job.sh").write_text("#!/bin/sh\necho here\n")
+    job = int(slurm(f"cd '{directory}' && {submit} --wait job.sh").stdout)
+    assert (directory / f"{prefix}-{job}.out").read_text() == slurm(f"divvy logs {job}").stdout == "here\n"
+
+
+def test_a_job_does_not_pass_its_identity_to_the_jobs_that_it_submits(slurm, box):
+    slurm("sbatch --wait --array=7 --gres=gpu:1 --wrap 'export MINE=kept; divvy submit --wait -o all -- env;"
+          " divvy submit --wait -o named --env all,DIVVY_ARRAY_INDEX -- env'")
+    for name, inherited in ("all", []), ("named", ["DIVVY_ARRAY_INDEX=7"]):
+        variables = (box.folder / name).read_text().splitlines()
+        assert [one for one in variables if one.startswith(("SLURM", "DIVVY_ARRAY_", "DIVVY_SRUN_"))] == inherited
+        assert "MINE=kept" in variables
+
+
 def test_srun_and_salloc_outside_of_a_job(slurm):
     done = slurm("srun --gres=gpu:1 -t 1 bash -c 'echo ${CUDA_VISIBLE_DEVICES:0:4}; exit 5'", 5)
     assert (done.stdout, done.stderr) == ("GPU-\n", f"srun: error: {HOST}: task 0: Exited with exit code 5\n")
