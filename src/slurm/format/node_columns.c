@@ -14,6 +14,16 @@ void slurm_node_done(struct slurm_node *n)
     text_done(&n->gres_used);
 }
 
+/* Several models can have one type, such as the A100 with 40 and with 80 GB. */
+static bool same_type(const struct gpu_model *a, const struct gpu_model *b)
+{
+    AUTO(text) struct text first = TEXT_INIT;
+    AUTO(text) struct text second = TEXT_INIT;
+    slurm_add_type(&first, a);
+    slurm_add_type(&second, b);
+    return text_same(first.buf, second.buf);
+}
+
 /* "gpu:a100:2,gpu:h100:1": GPUs grouped by type, in order of first appearance. */
 static void add_gpu_types(const struct inventory *inv, bool used, struct text *ret)
 {
@@ -23,8 +33,7 @@ static void add_gpu_types(const struct inventory *inv, bool used, struct text *r
         bool listed = false;
         for (size_t k = 0; k < inv->gpu_count; k++) {
             const struct inventory_gpu *c = &inv->gpus[k];
-            if (c->pool != POOL_QUEUE ||
-                strcmp(gpu_model_short_name(b), gpu_model_short_name(&c->gpu.gpu_model)) != 0)
+            if (c->pool != POOL_QUEUE || !same_type(b, &c->gpu.gpu_model))
                 continue;
             listed = listed || k < i;
             count += !used || !inventory_gpu_free(c);

@@ -486,6 +486,13 @@ def test_sinfo(slurm):
     assert slurm(f"sinfo -h -t MIX,IDLE -n 'node[1-3],{HOST}' -o %N").stdout == f"{HOST}\n"
 
 
+def test_sinfo_lists_a_type_with_several_models_once(box):
+    box.machine.up("a100-80gb:1", "l40s:1", "a100-40gb:1")
+    box.divvy.configure("cards: {default: {pool: queue}}\n")
+    env = box.divvy.start().env
+    assert run(harness.PROGRAMS / "srun/sinfo", "-h", "-o", "%G", env=env).stdout == "gpu:a100:2,gpu:l40s:1\n"
+
+
 @pytest.mark.parametrize("submit, prefix", [("sbatch --parsable", "slurm"), ("divvy submit", "divvy")])
 def test_a_percent_sign_in_the_directory_is_not_a_specifier(slurm, box, submit, prefix):
     directory = box.folder / "10%a%j%%"
