@@ -112,9 +112,11 @@ void long_jobs_update(struct sched *s, const struct inventory *inv)
     if (!s->policy.long_jobs.per_user_ppm || s->soft_limit.long_jobs_current)
         return;
     s->soft_limit.long_jobs_current = true;
-    uint64_t max = limit_counters_gpu_total(inv, false) * s->policy.long_jobs.per_user_ppm;
+    uint64_t gpus = limit_counters_gpu_total(inv, false);
+    uint64_t max = gpus * s->policy.long_jobs.per_user_ppm;
     update_scope(s, inv, &s->multiday_jobs, max && max < PPM ? max : UINT64_MAX);
-    update_scope(s, inv, &s->long_jobs, larger(max, PPM));
+    /* A limit of the only GPU restricts nothing, but would deny waiting jobs a reservation. */
+    update_scope(s, inv, &s->long_jobs, gpus == 1 ? UINT64_MAX : larger(max, PPM));
 }
 
 static bool runs_on(const struct sched *s, const struct limit_counter *m, uint32_t ordinal)

@@ -77,6 +77,20 @@ static void a_single_gpu_is_used(void **state)
     assert_starts(1, 2);
 }
 
+static void jobs_of_a_day_wait_for_a_single_gpu_in_order(void **state)
+{
+    (void)state;
+    begin(1);
+    sweep(2, NULL, CLOCK_DAY);
+    submit(3, ALICE, NULL, CLOCK_HOUR, 1);
+    cycle();
+    assert_int_not_equal(why(2).why, WHY_LIMIT);
+    assert_null(strstr(why(2).text, "long_jobs"));
+    end(1);
+    cycle();
+    assert_starts(1, 2);
+}
+
 static void half_of_a_single_gpu_is_lent_for_at_most_a_day(void **state)
 {
     (void)state;
@@ -180,6 +194,7 @@ int main(void)
         TEST(a_long_sweep_leaves_half_to_short_jobs_and_other_users),
         TEST(a_job_without_a_time_limit_is_long),
         TEST(a_single_gpu_is_used),
+        TEST(jobs_of_a_day_wait_for_a_single_gpu_in_order),
         TEST(half_of_a_single_gpu_is_lent_for_at_most_a_day),
         TEST(slices_with_double_memory_count_by_their_memory),
         TEST(a_job_larger_than_the_limit_is_not_starved_by_later_ones),
