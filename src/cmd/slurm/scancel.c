@@ -274,7 +274,8 @@ static int cancel_chosen(struct client *client, struct call *c, char **words)
         for (size_t i = 0; i < jobs.count; i++) {
             const struct job_view *v = &jobs.list[i];
             bool meant = is_cancel(c, NULL) ? !job_state_ended(v->state) : v->state == JOB_RUNNING;
-            if ((v->state == JOB_PENDING) != waiting || !meant)
+            bool spared = job_is_replica(&v->facts) && !*words; /* as in `divvy cancel` */
+            if ((v->state == JOB_PENDING) != waiting || !meant || spared)
                 continue;
             auto_free char *index = v->indices    ? text_dup(v->indices)
                                     : v->array_id ? text_fmt("%u", v->array_index)

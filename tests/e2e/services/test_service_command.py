@@ -161,3 +161,18 @@ def test_nginx_gets_keepalive_0_only_from_the_version_that_needs_it(services, di
         config = divvy.json("service", "proxy", "nginx", "chat", "--listen", "81", env={"PATH": str(chat.cwd)})["config"]
         assert ("\n    keepalive 0;\n" in config) == needed, version
         assert config.count(f"unix:{chat.directory}/") == 12 and "listen 127.0.0.1:81;" in config
+
+
+def test_cancelling_all_jobs_of_a_user_spares_their_services(services, divvy):
+    chat = services.start("chat", "--slice", "1g.10gb", "--listen", free_port())
+    chat.wait_ready(1)
+    serving = {job["id"] for job in divvy.json("queue")["jobs"]}
+    assert len(serving) == 2
+
+    job = divvy.submit("--hold", "--", "true")
+    done = divvy.run("cancel", "--mine", "--json")
+    assert json.loads(done.stdout)["cancelled"] == [job] and "divvy service stop" in done.stderr
+    job = divvy.submit("--hold", "--", "true")
+    done = harness.run(harness.PROGRAMS / "srun/scancel", "--me", "--verbose", env=divvy.env)
+    assert re.findall(r"Terminating job (\d+)", done.stderr) == [str(job)]
+    assert {job["id"] for job in divvy.json("queue")["jobs"]} == serving

@@ -15,6 +15,7 @@ struct cancel_call {
     struct job_ids jobs;
     struct filter filter;
     bool by_filter;
+    bool skipped_services;
     json_t *cancelled; /* job IDs */
 };
 
@@ -71,7 +72,10 @@ static void add_found(struct job_ids *jobs, const struct job_view *v)
                                                        : text_fmt("%u", v->array_index) };
 }
 
-/* Lists pending jobs first, so that they cannot start on the GPUs that the others release. */
+/*
+ * Lists pending jobs first, so that they cannot start on the GPUs that the others release. Skips
+ * the jobs of services, which would only lose their requests and start again.
+ */
 static int find_jobs(const struct session *s, struct client *c, struct cancel_call *call)
 {
     AUTO(job_ids) struct job_ids others = { .items = NULL };
@@ -83,8 +87,11 @@ static int find_jobs(const struct session *s, struct client *c, struct cancel_ca
     while (more > 0) {
         struct job_list page = { .jobs = NULL };
         more = client_jobs(c, &filter, &page, &e);
-        for (size_t i = 0; i < page.count; i++)
-            add_found(page.jobs[i].state == JOB_PENDING ? &call->jobs : &others, &page.jobs[i]);
+        for (const struct job_view *v = page.jobs; v && v < page.jobs + page.count; v++)
+            if (job_is_replica(&v->facts))
+                call->skipped_services = true;
+            else
+                add_found(v->state == JOB_PENDING ? &call->jobs : &others, v);
         job_list_done(&page);
     }
     if (more < 0) {
@@ -183,6 +190,8 @@ int subcommand_cancel(struct session *s, int argc, char **argv)
     } else if (c && call.by_filter && s->screen.tty) {
         report_count(json_array_size(cancelled));
     }
+    if (call.skipped_services)
+        subcommand_note("services keep running; to stop one: divvy service stop NAME");
     job_ids_done(&call.jobs);
     return status;
 }
