@@ -174,8 +174,9 @@ bool bookings_await_job(struct daemon *d, const struct job_attrs *job)
 }
 
 void bookings_explain(struct daemon *d, const struct job_attrs *job, struct now now,
-                      struct reason *why)
+                      struct sched_explanation *x)
 {
+    struct reason *why = &x->reason;
     int64_t from_us = 0;
     const struct booking *b = find_next(d, job, now.wall_us, &from_us);
     if (!b)
@@ -184,6 +185,11 @@ void bookings_explain(struct daemon *d, const struct job_attrs *job, struct now 
     int64_t left_us = until_us - (from_us > now.wall_us ? from_us : now.wall_us);
     bool too_long = !job->ends_with_booking &&
                     (!job->limit_us || job->limit_us > left_us + BOOKING_SHORTEN_MAX_US);
+    if (!too_long && from_us > now.wall_us &&
+        x->expected_boot_us - now.boot_us > from_us - now.wall_us) {
+        x->expected_boot_us = 0;
+        x->expected_placement = NULL;
+    }
     if (why->count && why->clauses[0].code == REASON_BOOKED && why->clauses[0].count == b->id)
         why->count = 0; /* its own booking is no obstacle */
     reason_add(why, &(struct reason_clause){

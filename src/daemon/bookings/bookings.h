@@ -57,9 +57,12 @@ bool bookings_place_job(struct daemon *d, const struct job_attrs *job, struct no
                         struct booked_start *ret);
 /* True if a booking that suits a new job is under way, or about to be, at the job's begin time. */
 bool bookings_await_job(struct daemon *d, const struct job_attrs *job);
-/* Adds the next booking that a pending job may use to its reason. */
+/*
+ * Adds the next booking that a pending job may use to its reason. Start estimates ignore that
+ * booking, so one that lies after its beginning is withdrawn if the job fits into it.
+ */
 void bookings_explain(struct daemon *d, const struct job_attrs *job, struct now now,
-                      struct reason *why);
+                      struct sched_explanation *x);
 
 /* ---- requests.c: operations of api.h ---- */
 

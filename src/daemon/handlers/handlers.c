@@ -129,7 +129,7 @@ void handlers_explain(struct daemon *d, const struct job *j, struct now now,
         start_estimates_record(d, now);
     sched_explain(d->sched, gpus_cached_inventory(d), j->id, now, ret);
     recall_delay_start(d, ret);
-    bookings_explain(d, &j->facts, now, &ret->reason);
+    bookings_explain(d, &j->facts, now, ret);
 }
 
 /* Returns false if only the job's stored reason is available. */

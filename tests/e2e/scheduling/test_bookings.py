@@ -237,3 +237,16 @@ def test_users_book_only_within_their_limits(box):
     assert "and operators may cancel" in site.refusal("cancel", made["id"], user=OTHER)
     site.divvy.run("book", "cancel", made["id"], user=USER)
     assert site.bookings() == []
+
+
+def test_a_job_for_a_booking_is_not_said_to_start_after_it(morning, box):
+    site, start = Site(box, gpus="a100-80gb:1"), in_hours(1)
+    site.book(start, "--gpus", "1", "--time", "3h", "--account", "course")
+    request = ("--gpus", "1", "--time", "2h", "--account")
+    assert site.divvy.json("submit", "--when", *request, "course")["expected_start_wall_us"] is None
+    other, own = (site.divvy.submit(*request, account, *PROBE) for account in ("lab", "course"))
+    assert site.divvy.show(other)["expected_start_wall_us"] / 1e6 > start + 3 * HOUR - MINUTE
+    assert site.divvy.show(own)["expected_start_wall_us"] is None
+    assert "it may use booking 1 from " in site.divvy.show(own)["reason"]
+    site.go_to(start)
+    assert site.opens_its_gpu(own)["booking"] == 1
