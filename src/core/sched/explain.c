@@ -110,6 +110,12 @@ static struct reason_clause trouble_of(const struct inventory_gpu *c, enum gpu_c
     return clause;
 }
 
+/* A GPU without MIG serves all other requests as it is. */
+static bool needs_mig(const struct inventory_gpu *c, const struct request *asks)
+{
+    return c->gpu.mig_now || asks->kind == REQUEST_SLICES;
+}
+
 /* Lists the GPUs that accept no jobs or cannot be reconfigured, each with the cause. */
 static size_t add_trouble(struct reason *r, const struct inventory *inv, const struct request *asks,
                           size_t told)
@@ -118,7 +124,8 @@ static size_t add_trouble(struct reason *r, const struct inventory *inv, const s
         const struct inventory_gpu *c = &inv->gpus[i];
         enum gpu_closed_reason why = inventory_gpu_closed(c);
         told += why == GPU_OPEN && share_rejection_add_mps_blocked(r, c, asks);
-        if ((why == GPU_OPEN && !c->in_the_way[0]) || !is_suitable(c, asks))
+        bool stuck = c->in_the_way[0] && (!c->mig_refused || needs_mig(c, asks));
+        if ((why == GPU_OPEN && !stuck) || !is_suitable(c, asks))
             continue;
         struct reason_clause clause = trouble_of(c, why);
         reason_add(r, &clause);
@@ -132,8 +139,7 @@ static void add_refusals(struct reason *r, const struct inventory *inv, const st
 {
     for (size_t i = 0, named = 0; i < inv->gpu_count && named < LISTED_MAX; i++) {
         const struct inventory_gpu *c = &inv->gpus[i];
-        bool needs_change = c->gpu.mig_now || asks->kind == REQUEST_SLICES;
-        if (!needs_change || !c->in_the_way[0] || !(c->reconfig_paused || c->mig_refused) ||
+        if (!needs_mig(c, asks) || !c->in_the_way[0] || !(c->reconfig_paused || c->mig_refused) ||
             !is_suitable(c, asks))
             continue;
         struct reason_clause clause = trouble_of(c, GPU_OPEN);

@@ -180,8 +180,9 @@ void why_gpus(struct daemon *d, struct now now, struct why_view *v)
 {
     bool stays = false;
     for (size_t i = 0; i < gpus_cached_inventory(d)->gpu_count; i++) {
-        why_gpu(d, &gpus_cached_inventory(d)->gpus[i], now, v);
-        stays = stays || gpus_cached_inventory(d)->gpus[i].mig_mode_blocked;
+        const struct inventory_gpu *c = &gpus_cached_inventory(d)->gpus[i];
+        why_gpu(d, c, now, v);
+        stays = stays || (c->mig_mode_blocked && !c->mig_refused);
     }
     if (stays && !d->config.mode_services.count)
         why_view_add(v, "way out",

@@ -90,6 +90,10 @@ def test_rented_works_through_one_users_queue(box):
         for job in queued:
             assert [device["name"] for device in server.devices_of(job)] == ["NVIDIA H100 80GB HBM3"]
             server.shell(f"divvy wait {job}", "user1")
+        sliced = server.submit("user1", "--slice", "1g.10gb")
+        why = until(lambda: "CAP_SYS_ADMIN" in (text := server.shell(f"divvy why {sliced}").stdout) and text,
+                    "the driver denies MIG")
+        assert "mode_services" not in why  # no process is in the way
         assert [(card["minor"], card["processes"]) for card in server.cards()] == [(3, [])]
         server.assert_sound()
 

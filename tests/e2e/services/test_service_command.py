@@ -176,3 +176,16 @@ def test_cancelling_all_jobs_of_a_user_spares_their_services(services, divvy):
     done = harness.run(harness.PROGRAMS / "srun/scancel", "--me", "--verbose", env=divvy.env)
     assert re.findall(r"Terminating job (\d+)", done.stderr) == [str(job)]
     assert {job["id"] for job in divvy.json("queue")["jobs"]} == serving
+
+
+def test_a_denied_mig_change_explains_only_the_wait_for_slices(services, divvy, box):
+    box.machine.sim("answer", "all", "nvmlDeviceSetMigMode=NO_PERMISSION")
+    sliced = services.start("sliced", "--slice", "1g.10gb", "--card", "gpu0", "--listen", free_port())
+    until(lambda: {job["name"]: job["state"] for job in divvy.json("queue")["jobs"]}.get("sliced.endpoint") == "running",
+          "the endpoint runs")
+    shown = until(lambda: "cannot turn MIG on" in (text := sliced.run("show").stdout) and text, "MIG is denied")
+    assert "beside the running services" not in shown
+
+    services.start("whole", "--gpus", "1", "--card", "gpu0").wait_ready(1)
+    reason = divvy.show(divvy.submit("--gpus", "1", "--card", "gpu0", "--", "true"))["reason"]
+    assert "beside the running services" in reason and "MIG" not in reason

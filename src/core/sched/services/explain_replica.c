@@ -21,12 +21,15 @@ static bool is_confined(const struct sched *s, const struct inventory *inv,
     return false;
 }
 
-/* A GPU that is out of service is the better explanation, and the reason names it already. */
-static bool all_gpus_are_open(const struct inventory *inv)
+/* A GPU that is out of service or refuses MIG is the better explanation, and is named already. */
+static bool all_gpus_are_open(const struct inventory *inv, const struct request *r)
 {
-    for (size_t i = 0; i < inv->gpu_count; i++)
-        if (inv->gpus[i].pool == POOL_QUEUE && inventory_gpu_closed(&inv->gpus[i]) != GPU_OPEN)
+    for (size_t i = 0; i < inv->gpu_count; i++) {
+        const struct inventory_gpu *c = &inv->gpus[i];
+        bool refuses = c->mig_refused && r->kind == REQUEST_SLICES;
+        if (c->pool == POOL_QUEUE && (refuses || inventory_gpu_closed(c) != GPU_OPEN))
             return false;
+    }
     return true;
 }
 
@@ -39,7 +42,7 @@ void explain_add_services(struct sched *s, const struct inventory *inv, const st
     if (q->replica && is_confined(s, inv, q, now))
         reason_add(&x->reason, &(struct reason_clause){ .code = REASON_SERVICE_GPUS,
                                                         .max = replica_gpu_limit(s, inv) });
-    else if (x->why == WHY_NO_ROOM && !x->earliest_boot_us && all_gpus_are_open(inv) &&
+    else if (x->why == WHY_NO_ROOM && !x->earliest_boot_us && all_gpus_are_open(inv, &q->request) &&
              replicas_lock_out(s, inv, q))
         reason_add(&x->reason, &(struct reason_clause){ .code = REASON_BESIDE_REPLICAS });
 }
