@@ -38,7 +38,8 @@ MESSAGE_RULE(ordinal)
     finding_why(x, "Programs number their visible GPUs from 0, whatever the indexes on the "
                    "machine. With one GPU or one slice there is only cuda:0.");
     if (f->inv.gpu_count)
-        finding_why(x, "This machine has %zu.", facts_count_usable_devices(f));
+        finding_why(x, "This machine has %zu in total; a job sees only those that it requested.",
+                    facts_count_usable_devices(f));
     finding_next(x, "echo $CUDA_VISIBLE_DEVICES; nvidia-smi -L");
 }
 
