@@ -1,7 +1,7 @@
 """Runs the commands in the README and in docs/ exactly as they are written.
 
-The ```sh blocks of a page run in order under bash, in a directory with a small train.py, on a
-simulated server with two A100 GPUs. Commands in sentences and tables run separately. Each
+The ```sh blocks of a page run in order under bash, in a directory with a train.py that opens its GPU,
+on a simulated server with two A100 GPUs. Commands in sentences and tables run separately. Each
 ```yaml block is merged into the divvy.yaml that `divvy setup` writes, and validated.
 BLOCKS, LINES and INLINE list the commands that cannot run here, with the reason.
 """
@@ -18,7 +18,9 @@ import services
 PAGES = sorted(str(page.relative_to(harness.SOURCE))
                for page in (harness.SOURCE / "README.md", *(harness.SOURCE / "docs").rglob("*.md")))
 TRAIN = """#!/usr/bin/python3
-import sys, time
+import os, subprocess, sys, time
+if os.environ.get("DIVVY_SLICES"):
+    subprocess.run(["divvy-probe", "--mem", "1G"], check=True)
 print("training", *sys.argv[1:], flush=True)
 time.sleep(600 if "1000" in sys.argv else 1)
 """
