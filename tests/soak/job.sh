@@ -36,8 +36,8 @@ fail()
 trap 'record terminated; exit 143' TERM
 record start "${DIVVY_SLICES:-}"
 if [ $# -gt 0 ]; then
-    devices=$(divvy-probe --json) || fail $?
-    lock_devices "$devices"
+    report=$(divvy-probe --json) || fail $?
+    lock_devices "$report"
     exec "$@"
 fi
 
@@ -47,8 +47,8 @@ else
     exec {output}< <(exec divvy-probe --json --mem "$memory" --load "$load" --kernel-us 20000 --seconds 3600)
 fi
 probe=$!
-read -r -u "$output" devices && lock_devices "$devices"
-until [ -e "$SOAK/finished/$name" ] && [ -n "$devices" ]; do
+read -r -u "$output" report && lock_devices "$report"
+until [ -e "$SOAK/finished/$name" ] && [ -n "$report" ]; do
     read -r -t 0.1 -u "$output"
     if [ $? = 1 ]; then # the end of its output
         wait "$probe"
