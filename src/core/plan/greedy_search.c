@@ -266,28 +266,6 @@ static bool reused(const struct choice *best, const struct choice *base)
            best->fit == base->fit && best->way == WAY_REUSE;
 }
 
-/*
- * If a slice or share could serve a request by size, it does not get a whole GPU merely because one
- * is free sooner; that would waste most of the GPU. Reserved GPUs count too, since otherwise
- * reserving a GPU would allow more placements.
- */
-static bool parts_are_enough(const struct search_space *s, const struct request *r)
-{
-    struct request_fit fits[GPU_MODEL_PROFILES_MAX + 1];
-    for (size_t i = 0; r->kind == REQUEST_BY_SIZE && i < s->gpu_count; i++) {
-        const struct search_gpu *c = &s->gpus[i];
-        bool there = c->closed != CLOSED_POOL && c->closed != CLOSED_HEALTH &&
-                     c->closed != CLOSED_QUARANTINE;
-        if (there && !c->left_out && r->compute_ppm < PPM && search_gpu_offers_share(c, r))
-            return true;
-        bool fixed = c->whole_only || c->from->gpu.slices_fixed;
-        if (there && !fixed && search_gpu_offers_slices(c) &&
-            request_fits_gpu(r, &c->from->gpu, fits) && fits[0].dominant_ppm < PPM)
-            return true;
-    }
-    return false;
-}
-
 static uint32_t score_lost(const struct choice *c)
 {
     const struct search_gpu *gpu = c->gpu;
@@ -679,7 +657,8 @@ static uint32_t take_request(struct search_space *s, const struct request *r, bo
         return 0;
     if (r->kind == REQUEST_GPUS)
         return r->or_7g && r->count == 1 ? take_gpu_or_7g(s, r) : take_gpus(s, r, mixed);
-    return take_by_task(s, r, mixed, parts_are_enough(s, r) && !needs_whole_gpus_too(s, r, mixed));
+    return take_by_task(s, r, mixed,
+                        search_parts_are_enough(s, r) && !needs_whole_gpus_too(s, r, mixed));
 }
 
 bool search_mixes_models(const struct inventory *inv, const struct request *r,

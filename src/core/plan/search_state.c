@@ -192,6 +192,23 @@ bool search_gpu_withholds_whole(const struct search_gpu *c, const struct request
     return c->from->mode == MODE_SHARED && r->kind == REQUEST_BY_SIZE && !r->mem_bytes;
 }
 
+bool search_parts_are_enough(const struct search_space *s, const struct request *r)
+{
+    struct request_fit fits[GPU_MODEL_PROFILES_MAX + 1];
+    for (size_t i = 0; r->kind == REQUEST_BY_SIZE && i < s->gpu_count; i++) {
+        const struct search_gpu *c = &s->gpus[i];
+        bool there = c->closed != CLOSED_POOL && c->closed != CLOSED_HEALTH &&
+                     c->closed != CLOSED_QUARANTINE;
+        if (there && !c->left_out && r->compute_ppm < PPM && search_gpu_offers_share(c, r))
+            return true;
+        bool fixed = c->whole_only || c->from->gpu.slices_fixed;
+        if (there && !fixed && search_gpu_offers_slices(c) &&
+            request_fits_gpu(r, &c->from->gpu, fits) && fits[0].dominant_ppm < PPM)
+            return true;
+    }
+    return false;
+}
+
 static void add_assignment(struct search_space *s, struct search_assignment t)
 {
     ARRAY_ROOM(s->assignments, s->assignment_alloc, s->assignment_count + 1);

@@ -109,6 +109,13 @@ bool search_gpu_has_room_for_share(const struct search_gpu *c, const struct requ
 /* True if the GPU is shared and the request is only for a fraction of its compute. */
 bool search_gpu_withholds_whole(const struct search_gpu *c, const struct request *r);
 
+/*
+ * If a slice or share could serve a request by size, it does not get a whole GPU merely because one
+ * is free sooner; that would waste most of the GPU. Reserved GPUs count too, since otherwise
+ * reserving a GPU would allow more placements.
+ */
+bool search_parts_are_enough(const struct search_space *s, const struct request *r);
+
 /* A GPU instance without a compute instance, and none planned either. */
 bool slice_is_bare(const struct slice *s);
 
