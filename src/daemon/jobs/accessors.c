@@ -67,7 +67,7 @@ void jobs_drop_deferred(struct daemon *d)
 
 bool eligibility_is_stale(const struct daemon *d)
 {
-    return d->jobs->eligibility_stale;
+    return d->jobs->stale_count > 0;
 }
 
 int64_t eligibility_next_us(const struct daemon *d)

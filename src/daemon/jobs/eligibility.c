@@ -28,13 +28,19 @@ void eligibility_done(struct daemon *d)
     for (size_t i = 0; (w = map_next(&d->jobs->waits, &i));)
         waits_free(w);
     map_done(&d->jobs->waits);
-    d->jobs->eligibility_stale = false;
+    map_done(&d->jobs->awaited);
+    free(take_ptr(d->jobs->stale));
+    d->jobs->stale_count = d->jobs->stale_alloc = 0;
     d->jobs->next_wall_us = INT64_MAX;
 }
 
 void eligibility_invalidate(struct daemon *d, struct eligibility *w)
 {
-    w->stale = d->jobs->eligibility_stale = true;
+    if (w->stale)
+        return;
+    w->stale = true;
+    ARRAY_ROOM(d->jobs->stale, d->jobs->stale_alloc, d->jobs->stale_count + 1);
+    d->jobs->stale[d->jobs->stale_count++] = w->id;
 }
 
 int eligibility_add(struct daemon *d, const struct dependency_row *row, struct err *e)
@@ -153,9 +159,13 @@ void eligibility_add_job(struct job *j, uint64_t array_id)
 void eligibility_remove_job(struct job *j)
 {
     struct eligibility *w = j->waits;
+    struct jobs *jobs = j->daemon->jobs;
     j->waits = NULL;
+    if (!w || w->id != j->id)                    /* an array keeps the ID of its first task */
+        (void)map_remove(&jobs->awaited, j->id); /* it may be absent */
     if (w && --w->jobs == 0) {
-        (void)map_remove(&j->daemon->jobs->waits, w->id); /* known to exist */
+        (void)map_remove(&jobs->awaited, w->id); /* likewise */
+        (void)map_remove(&jobs->waits, w->id);   /* known to exist */
         waits_free(w);
     }
 }
@@ -187,32 +197,75 @@ void eligibility_on_hold_change(struct job *j)
 
 /* ---- dependent jobs ---- */
 
-static bool depends_on(const struct depend *item, const struct job *j, const struct eligibility *w)
-{
-    if (item->kind == DEPEND_SINGLETON)
-        return w->blocker == j->id;
-    return item->id == j->id || (j->waits && item->id == j->waits->id);
-}
-
-void eligibility_on_state_change(struct job *j)
-{
-    struct daemon *d = j->daemon;
-    struct eligibility *w;
-    for (size_t i = 0; (w = map_next(&d->jobs->waits, &i));)
-        for (size_t k = 0; k < w->depend.count && !w->stale; k++)
-            if (depends_on(&w->depend.items[k], j, w))
-                eligibility_invalidate(d, w);
-    if (job_state_ended(j->state))
-        drop_slot(j);
-}
-
-/* ---- evaluation per submission ---- */
-
 static struct job *task_at(const struct daemon *d, const struct eligibility *w, size_t at)
 {
     struct job *j = jobs_find(d, w->id + at);
     return j && !job_state_ended(j->state) ? j : NULL;
 }
+
+/* The state of an array's tasks. Evaluating a dependency on the array reads every task's row. */
+struct array_progress {
+    bool live;     /* a task has not ended */
+    bool unplaced; /* a task has never had an attempt */
+};
+
+/* Tasks start in order, so the last one usually decides. */
+static struct array_progress progress_of(const struct job *j)
+{
+    struct array_progress p = { .live = false };
+    for (size_t i = j->waits ? j->waits->array.count : 0; i > 0 && !p.unplaced; i--) {
+        const struct job *task = task_at(j->daemon, j->waits, i - 1);
+        p.live = p.live || task;
+        p.unplaced = task && !task->attempts;
+    }
+    return p;
+}
+
+/* Can the start or end of `j` change the result of `item`? */
+static bool affects(const struct job *j, struct array_progress array, const struct depend *item,
+                    const struct eligibility *w)
+{
+    if (item->kind != DEPEND_AFTER && !job_state_ended(j->state))
+        return false;
+    if (item->kind == DEPEND_SINGLETON)
+        return w->blocker == j->id;
+    if (item->id != j->array_id)
+        return item->id == j->id;
+    if (item->index >= 0)
+        return item->index == j->array_index;
+    if (item->kind == DEPEND_AFTER)
+        return !array.unplaced;
+    return !array.live || (item->kind == DEPEND_AFTEROK && j->state != JOB_COMPLETED);
+}
+
+static void invalidate_dependents(const struct job *j)
+{
+    struct daemon *d = j->daemon;
+    struct array_progress array = progress_of(j);
+    struct eligibility *w;
+    for (size_t i = 0; (w = map_next(&d->jobs->waits, &i));)
+        for (size_t k = 0; k < w->depend.count && !w->stale; k++)
+            if (affects(j, array, &w->depend.items[k], w))
+                eligibility_invalidate(d, w);
+}
+
+/* Called whenever a dependency is evaluated. One that is still to be evaluated is stale anyway. */
+static void mark_awaited(struct daemon *d, uint64_t id)
+{
+    if (jobs_find(d, id) || eligibility_of(d, id))
+        map_put(&d->jobs->awaited, id, d); /* only its presence matters */
+}
+
+void eligibility_on_state_change(struct job *j)
+{
+    const struct map *awaited = &j->daemon->jobs->awaited;
+    if (map_get(awaited, j->id) || map_get(awaited, j->array_id))
+        invalidate_dependents(j);
+    if (job_state_ended(j->state))
+        drop_slot(j);
+}
+
+/* ---- evaluation per submission ---- */
 
 static size_t task_count(const struct eligibility *w)
 {
@@ -253,8 +306,10 @@ static enum depend_status evaluate_item(struct daemon *d, struct eligibility *w,
     struct err e = ERR_INIT;
     if (item->kind == DEPEND_SINGLETON) {
         w->blocker = find_singleton_blocker(d, w);
+        mark_awaited(d, w->blocker);
         return w->blocker ? DEPEND_WAITS : DEPEND_MET;
     }
+    mark_awaited(d, item->id);
     if (store_depend_counts(d->store, item, &facts, &e) < 0) {
         log_line(LOG_ERROR, "job %" PRIu64 ": %s", w->id, e.text);
         return DEPEND_WAITS;
@@ -361,25 +416,19 @@ static void check_dependencies(struct daemon *d, struct eligibility *w)
 
 void eligibility_tick(struct daemon *d)
 {
-    size_t looked = 0;
-    if (!d->jobs->eligibility_stale || d->batch_pending || !commit_begin_write(d))
+    struct jobs *jobs = d->jobs;
+    if (!jobs->stale_count || d->batch_pending || !commit_begin_write(d))
         return;
-    while (d->jobs->eligibility_stale) {
-        struct eligibility *w;
-        d->jobs->eligibility_stale = false;
-        for (size_t i = 0; (w = map_next(&d->jobs->waits, &i));) {
-            if (!w->stale)
-                continue;
-            if (++looked > CHECKS_PER_ITERATION) {
-                d->jobs->eligibility_stale = d->batch_pending = true;
-                return;
-            }
-            w->stale = false;
-            if (w->depend.count && !w->never)
-                check_dependencies(d, w);
-            fill_slots(d, w);
-        }
+    for (size_t i = 0; i < CHECKS_PER_ITERATION && jobs->stale_count; i++) {
+        struct eligibility *w = map_get(&jobs->waits, jobs->stale[--jobs->stale_count]);
+        if (!w)
+            continue; /* its jobs have ended */
+        w->stale = false;
+        if (w->depend.count && !w->never)
+            check_dependencies(d, w);
+        fill_slots(d, w);
     }
+    d->batch_pending = jobs->stale_count > 0;
 }
 
 /* ---- time ---- */

@@ -24,9 +24,11 @@ struct job_storage {
 
 struct jobs {
     struct job_storage storage;
-    struct map all;             /* id -> struct job */
-    struct map waits;           /* id of a job or of an array's first task -> struct eligibility */
-    bool eligibility_stale;     /* some entry of `waits` must be re-evaluated */
+    struct map all;     /* id -> struct job */
+    struct map waits;   /* id of a job or of an array's first task -> struct eligibility */
+    struct map awaited; /* set of the live jobs and arrays that a dependency has named */
+    uint64_t *stale;    /* keys of `waits` that must be re-evaluated */
+    size_t stale_count, stale_alloc;
     int64_t next_wall_us;       /* the next begin or deadline; INT64_MAX: none */
     uint64_t ended[JOB_STATES]; /* since the start */
     struct estimate_accuracy estimate_accuracy;

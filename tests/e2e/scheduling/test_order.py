@@ -339,6 +339,22 @@ def test_others_wait_for_all_of_an_array_or_one_task(divvy, out):
     assert divvy.wait(whole)["state"] == "completed"
 
 
+def test_a_dependency_on_an_array_is_decided_by_the_right_task(divvy, out):
+    array = divvy.submit("--array", "0-2%1", "--output", "/dev/null", "--", "sh", "-c",
+                         f"until [ -e {out}/go$DIVVY_ARRAY_INDEX ]; do sleep 0.02; done; [ $DIVVY_ARRAY_INDEX != 1 ]")
+    waiting = {kind: divvy.submit("--dependency", f"{kind}:{array}", "--", "true")
+               for kind in ("afterok", "after", "afternotok", "afterany")}
+    (out / "go0").touch()
+    divvy.wait_state(f"{array}_1", "running")
+    assert {divvy.show(job)["state"] for job in waiting.values()} == {"pending"}
+    (out / "go1").touch()
+    assert divvy.wait(waiting.pop("afterok"))["state"] == "cancelled", "one failure decides"
+    assert divvy.wait(waiting.pop("after"))["state"] == "completed", "the last task has started"
+    assert {divvy.show(job)["state"] for job in waiting.values()} == {"pending"}
+    (out / "go2").touch()
+    assert {divvy.wait(job)["state"] for job in waiting.values()} == {"completed"}
+
+
 def test_ten_thousand_tasks_are_one_spec(divvy, box):
     job = divvy.submit("--array", "0-9999", "--hold", "--output", "/dev/null", "--", "true",
                        env={"BIG": "x" * 50000})
