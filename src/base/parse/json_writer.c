@@ -5,6 +5,17 @@
 #include "base/parse/json_fields.h"
 #include "base/text.h"
 
+/* Most pieces are a byte or a word, for which a call costs more than the copy. Leaves no NUL. */
+static inline void add_bytes(struct text *t, const char *bytes, size_t n)
+{
+    if (t->len + n >= t->alloc) {
+        text_addn(t, bytes, n);
+        return;
+    }
+    memcpy(t->buf + t->len, bytes, n);
+    t->len += n;
+}
+
 static bool add_by_jansson(struct text *t, const json_t *value)
 {
     auto_free char *s = json_dumps(value, JSON_ENCODE_ANY);
@@ -22,9 +33,9 @@ static bool add_string(struct text *t, const char *s, size_t len)
             return add_by_jansson(t, value);
         }
     }
-    text_addn(t, "\"", 1);
-    text_addn(t, s, len);
-    text_addn(t, "\"", 1);
+    add_bytes(t, "\"", 1);
+    add_bytes(t, s, len);
+    add_bytes(t, "\"", 1);
     return true;
 }
 
@@ -38,7 +49,7 @@ static void add_integer(struct text *t, json_int_t n)
     while (rest /= 10);
     if (n < 0)
         digits[--at] = '-';
-    text_addn(t, digits + at, sizeof digits - at);
+    add_bytes(t, digits + at, sizeof digits - at);
 }
 
 static bool add_scalar(struct text *t, const json_t *value)
@@ -47,8 +58,10 @@ static bool add_scalar(struct text *t, const json_t *value)
         return add_string(t, json_string_value(value), json_string_length(value));
     if (json_is_integer(value))
         add_integer(t, json_integer_value(value));
-    else if (json_is_boolean(value) || json_is_null(value))
-        text_add(t, json_is_null(value) ? "null" : json_is_true(value) ? "true" : "false");
+    else if (json_is_null(value))
+        add_bytes(t, "null", 4);
+    else if (json_is_boolean(value))
+        text_add(t, json_is_true(value) ? "true" : "false");
     else
         return add_by_jansson(t, value);
     return true;
@@ -60,25 +73,30 @@ static bool add_value(struct text *t, json_t *value)
     bool is_object = json_is_object(value), valid = true;
     if (!is_object && !json_is_array(value))
         return add_scalar(t, value);
-    text_addn(t, is_object ? "{" : "[", 1);
+    add_bytes(t, is_object ? "{" : "[", 1);
     size_t start = t->len;
     for (size_t i = 0; valid && i < json_array_size(value); i++) {
-        text_addn(t, ",", i > 0);
+        if (i > 0)
+            add_bytes(t, ",", 1);
         valid = add_value(t, json_array_get(value, i));
     }
     for (void *at = json_object_iter(value); valid && at; at = json_object_iter_next(value, at)) {
         const char *key = json_object_iter_key(at);
-        text_addn(t, ",", t->len > start);
+        if (t->len > start)
+            add_bytes(t, ",", 1);
         valid = add_string(t, key, strlen(key));
-        text_addn(t, ":", 1);
+        add_bytes(t, ":", 1);
         valid = valid && add_value(t, json_object_iter_value(at));
     }
-    text_addn(t, is_object ? "}" : "]", 1);
+    add_bytes(t, is_object ? "}" : "]", 1);
     return valid;
 }
 
 char *json_write_compact(json_t *json)
 {
     AUTO(text) struct text t = TEXT_INIT;
-    return add_value(&t, json) ? text_take(&t) : NULL;
+    if (!add_value(&t, json))
+        return NULL;
+    t.buf[t.len] = '\0';
+    return text_take(&t);
 }
