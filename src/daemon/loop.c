@@ -324,7 +324,8 @@ static void set_timers(struct daemon *d)
 {
     struct now now = clock_now();
     int64_t api_us = api_timeout_us(d->api, now);
-    set_timer(d->api_timer, api_us < 0 ? INT64_MAX : now.boot_us + api_us);
+    if (sd_event_source_get_pending(d->api_timer) <= 0) /* setting it would cancel its turn */
+        set_timer(d->api_timer, api_us < 0 ? INT64_MAX : now.boot_us + api_us);
     int64_t wake = sched_wake_us(d->sched);
     int64_t stalled_us = commit_stalled_us(d);
     if (stalled_us)

@@ -434,7 +434,7 @@ bool api_drain(struct api *api)
 static void hung_up(struct api_request *req)
 {
     req->hung_up = true;
-    if (req->waits || req->awaits_admission)
+    if (req->waits || req->awaits_admission || req->awaits_list)
         request_reply_problem(req, 503, "unavailable", "the client has disconnected");
 }
 
@@ -475,6 +475,14 @@ static bool http_is_busy(const struct api *api)
     return MHD_get_timeout(api->mhd, &ms) == MHD_YES && ms == 0;
 }
 
+static void run_http(struct api *api)
+{
+    int rounds = 0;
+    do
+        (void)MHD_run(api->mhd); /* failures affect only single connections */
+    while (http_is_busy(api) && ++rounds < ROUNDS_MAX);
+}
+
 void api_run(struct api *api)
 {
     struct epoll_event events[64];
@@ -487,10 +495,9 @@ void api_run(struct api *api)
     }
     check_long_polls(api);
     connections_close_slow(api, api_now(api));
-    int rounds = 0;
-    do
-        (void)MHD_run(api->mhd); /* failures affect only single connections */
-    while (http_is_busy(api) && ++rounds < ROUNDS_MAX);
+    run_http(api);
+    if (list_queue_run(api)) /* last, so that it delays no response that is ready */
+        run_http(api);
 }
 
 static int64_t sooner(int64_t a, int64_t b)
@@ -503,6 +510,7 @@ int64_t api_timeout_us(const struct api *api, struct now now)
     MHD_UNSIGNED_LONG_LONG ms = 0;
     int64_t us = MHD_get_timeout(api->mhd, &ms) == MHD_YES ? (int64_t)ms * 1000 : -1;
     us = sooner(us, connections_timeout_us(api, now));
+    us = sooner(us, list_queue_timeout_us(api, now));
     for (const struct api_request *req = api->suspended; req; req = req->next) {
         if (!req->waits)
             continue;

@@ -1,6 +1,7 @@
 /* Builds pages of job lists incrementally. */
 #include <inttypes.h>
 
+#include "base/parse/json_writer.h"
 #include "daemon/api/request.h"
 
 struct api_jobs {
@@ -62,7 +63,7 @@ bool api_jobs_add(struct api_jobs *out, const struct job_view *v, enum job_visib
         return false;
     }
     auto_json json_t *j = out->brief ? job_view_to_brief_json(v) : job_view_to_json(v, whom);
-    auto_free char *text = json_dumps(j, JSON_COMPACT);
+    auto_free char *text = json_write_compact(j);
     return !text || api_jobs_add_text(out, text, last); /* skip a job that cannot be serialized */
 }
 

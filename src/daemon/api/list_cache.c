@@ -3,7 +3,7 @@
  *
  * Serializing 2,000 jobs takes 20 ms and 2 MB, so 200 simultaneous queue listings would stall the
  * daemon for seconds. A list is therefore reused for ten times as long as it took to build, up to
- * one second, which limits list building to a tenth of the daemon's time.
+ * one second.
  *
  * Users never see stale data: a user who received any other response after the list was started,
  * such as a submission confirmation, gets a new list.
@@ -55,6 +55,11 @@ static void unref_entry(struct list_cache_entry *s)
         MHD_destroy_response(s->response);
 }
 
+static bool has_key(const struct list_cache_entry *s, const void *key, size_t len)
+{
+    return s->key_len == len && memcmp(s->key, key, len) == 0;
+}
+
 static bool is_fresh_for(const struct api *api, uid_t uid, const struct list_cache_entry *s)
 {
     int64_t last_response_us = (int64_t)(intptr_t)map_get(&api->last_response, uid);
@@ -100,8 +105,7 @@ bool list_cache_reply(struct api_request *req, const void *key, size_t len)
     int64_t now_us = api_now(api).boot_us;
     expire_entries(api, now_us);
     for (struct list_cache_entry *s = api->shared; s; s = s->next)
-        if (s->key_len == len && memcmp(s->key, key, len) == 0 &&
-            is_fresh_for(api, req->from->caller.uid, s)) {
+        if (has_key(s, key, len) && is_fresh_for(api, req->from->caller.uid, s)) {
             reply(req, s);
             return true;
         }
@@ -110,6 +114,17 @@ bool list_cache_reply(struct api_request *req, const void *key, size_t len)
     req->list_key_len = len;
     req->list_begun_us = now_us;
     return false;
+}
+
+/* These requests came before the list was begun, so it is fresh for them. */
+static void reply_to_waiting(struct list_cache_entry *s)
+{
+    struct api_request *next;
+    for (struct api_request *req = s->api->suspended; req; req = next) {
+        next = req->next;
+        if (req->awaits_list && has_key(s, req->list_key, req->list_key_len))
+            reply(req, s);
+    }
 }
 
 void list_cache_add(struct api_request *req, char *take_text, size_t len)
@@ -138,6 +153,7 @@ void list_cache_add(struct api_request *req, char *take_text, size_t len)
     s->next = api->shared;
     api->shared = s;
     reply(req, s);
+    reply_to_waiting(s);
 }
 
 void list_cache_note_private_response(struct api_request *req)

@@ -53,7 +53,8 @@ struct api_request {
     void *list_key;                  /* cache key of the requested list; owned */
     size_t list_key_len;
     int64_t list_begun_us;
-    uint64_t id; /* {id} or {gpu} in the path; for events, the last one the client has */
+    bool awaits_list; /* list_queue_run responds; list_key is a job_filter */
+    uint64_t id;      /* {id} or {gpu} in the path; for events, the last one the client has */
     /* Long poll, while `waits`. */
     bool waits;
     bool polls_events; /* waits for events instead of a job */
@@ -79,6 +80,7 @@ struct api {
     struct list_cache_entry *shared; /* cached lists */
     struct map
         last_response; /* uid -> boot µs of the user's last uncached response, as a pointer value */
+    int64_t next_list_boot_us; /* the end of the pause after the last list */
     struct api_request *suspended;
     size_t deferred;
     uint64_t job_changes; /* calls of api_job_changed */
@@ -122,6 +124,7 @@ struct now api_now(const struct api *api);
  * Otherwise returns false; build the list and pass it to list_cache_add.
  */
 bool list_cache_reply(struct api_request *req, const void *key, size_t len);
+/* Responds to `req`, and to the requests that wait for the same list. */
 void list_cache_add(struct api_request *req, char *take_text, size_t len);
 /* Queues the response set by list_cache_reply or list_cache_add. */
 enum MHD_Result list_cache_send(struct api_request *req);
@@ -130,6 +133,13 @@ void list_cache_release(struct api_request *req);
 /* Records that the caller got an uncached response, which makes older lists stale for them. */
 void list_cache_note_private_response(struct api_request *req);
 void list_cache_done(struct api *api);
+
+/* ---- list_queue.c ---- */
+
+/* Builds the lists whose turn has come. Returns true if there are new responses to send. */
+bool list_queue_run(struct api *api);
+/* Returns the µs until list_queue_run is due; -1 if no request waits. */
+int64_t list_queue_timeout_us(const struct api *api, struct now now);
 
 /* ---- time_and_memory_limits.c ---- */
 #define API_BUFFERED_MAX (64u * 1024u * 1024u)

@@ -82,7 +82,7 @@ void request_reply_text(struct api_request *req, unsigned status, char *take_tex
     req->status = status;
     req->response_body = take_ptr(text);
     req->response_body_len = len;
-    req->waits = false;
+    req->waits = req->awaits_list = false;
     if (!req->suspended)
         return;
     req->suspended = false;

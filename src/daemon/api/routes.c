@@ -285,11 +285,8 @@ static int list_jobs(struct route_call *c, struct err *e)
         c->ops->ended_jobs(c->ctx, c->req, &filter);
         return 0;
     }
-    AUTO_PTR(api_jobs_free) struct api_jobs *out = api_jobs_new(filter.limit);
-    r = c->ops->jobs(c->ctx, &filter, out, e);
-    if (r == 0)
-        jobs_reply(c->req, out);
-    return r;
+    c->req->awaits_list = true;
+    return 0;
 }
 
 static int list_history(struct route_call *c, struct err *e)

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "host/driver/ipc/message.h"
+#include "base/parse/json_writer.h"
 #include "daemon/store/usage_ledger.h"
 #include "daemon/store/history/unmanaged_sessions.h"
 #include "daemon/store/history/wait_times.h"
@@ -71,13 +72,13 @@ void job_view_add_spec(const struct job_spec *s, struct job_view *v)
 }
 
 /* Queries fetch one extra row, to detect that there is another page. */
-static int add(struct reply *r, uint64_t number, const json_t *job)
+static int add(struct reply *r, uint64_t number, json_t *job)
 {
     if (json_array_size(r->rows) == r->limit || r->bytes > (r->brief ? BRIEF_BYTES : ROWS_BYTES)) {
         r->more = true;
         return 1;
     }
-    auto_free char *text = json_dumps(job, JSON_COMPACT);
+    auto_free char *text = json_write_compact(job);
     if (text) {
         r->bytes += r->shows.details || r->brief ? strlen(text) : 0;
         json_add(r->ids, json_integer((json_int_t)number));

@@ -347,6 +347,7 @@ static void test_a_slow_list_is_cached(void **state)
     assert_int_equal(ask(d, "GET", "/v1/jobs", "", again), 200);
     assert_string_equal(body, again);
     assert_int_equal(d->lists, 1);
+    d->now.boot_us += 2 * d->list_us; /* the pause after a list */
     assert_int_equal(ask(d, "GET", "/v1/jobs?account=nlp", "", again), 200);
     assert_int_equal(d->lists, 2);
     d->now.boot_us += 10 * d->list_us; /* ten times as long as it took */
@@ -360,12 +361,59 @@ static void test_another_response_invalidates_the_cached_list(void **state)
     char body[8192];
     d->list_us = 20000;
     assert_int_equal(ask(d, "GET", "/v1/jobs", "", body), 200);
-    d->now.boot_us++;
+    d->now.boot_us += 2 * d->list_us;
     assert_int_equal(ask(d, "GET", "/v1/jobs/7", "", body), 200);
     assert_int_equal(ask(d, "GET", "/v1/jobs", "", body), 200);
     assert_int_equal(d->lists, 2);
     assert_int_equal(ask(d, "GET", "/v1/jobs", "", body), 200);
     assert_int_equal(d->lists, 2);
+}
+
+static void pass_pause(struct fake_daemon *d)
+{
+    assert_in_range(api_timeout_us(d->api, d->now), 1, 2 * d->list_us);
+    d->now.boot_us += api_timeout_us(d->api, d->now);
+    turn(d);
+}
+
+static void test_slow_lists_take_turns_with_other_requests(void **state)
+{
+    struct fake_daemon *d = *state;
+    char body[8192];
+    auto_close int first = dial(d);
+    auto_close int second = dial(d);
+    auto_close int like_first = dial(d);
+    d->list_us = 20000;
+    assert_int_equal(ask(d, "GET", "/v1/jobs", "", body), 200);
+    say(d, first, "GET", "/v1/jobs?limit=1", "");
+    say(d, second, "GET", "/v1/jobs?limit=2", "");
+    assert_int_equal(ask(d, "GET", "/v1/jobs/7", "", body), 200);
+    say(d, like_first, "GET", "/v1/jobs?limit=1", "");
+    assert_int_equal(d->lists, 1);
+    pass_pause(d);
+    assert_int_equal(hear(first, body), 200);
+    assert_int_equal(hear(like_first, body), 200);
+    assert_non_null(strstr(body, "\"next\":1}"));
+    assert_int_equal(hear(second, body), 0);
+    pass_pause(d);
+    assert_int_equal(hear(second, body), 200);
+    assert_non_null(strstr(body, "\"next\":2}"));
+    assert_int_equal(d->lists, 3);
+}
+
+static void test_no_list_is_built_for_a_client_that_left(void **state)
+{
+    struct fake_daemon *d = *state;
+    char body[8192];
+    int fd = dial(d);
+    d->list_us = 20000;
+    assert_int_equal(ask(d, "GET", "/v1/jobs", "", body), 200);
+    say(d, fd, "GET", "/v1/jobs?limit=1", "");
+    assert_int_equal(close(fd), 0);
+    turn(d);
+    d->now.boot_us += 2 * d->list_us;
+    turn(d);
+    assert_int_equal(d->lists, 1);
 }
 
 static void test_errors_have_messages(void **state)
@@ -677,6 +725,8 @@ int main(void)
         TEST(test_pages_of_a_list),
         TEST(test_a_slow_list_is_cached),
         TEST(test_another_response_invalidates_the_cached_list),
+        TEST(test_slow_lists_take_turns_with_other_requests),
+        TEST(test_no_list_is_built_for_a_client_that_left),
         TEST(test_errors_have_messages),
         TEST(test_a_submit_is_answered_later),
         TEST(test_responding_after_a_disconnect_is_harmless),
