@@ -18,6 +18,7 @@
 #include "core/gpu/gpu_address.h"
 #include "core/gpu/gpu_model_match.h"
 #include "core/gpu/predict_step.h"
+#include "core/plan/fit_test.h"
 #include "core/plan/mig_occupancy.h"
 #include "core/plan/place.h"
 
@@ -280,7 +281,9 @@ static void one_round(struct dice *d)
     struct reason why = { .count = 0 };
     random_inventory(d, &inv);
     struct request r = random_request(d, &inv);
-    switch (place_request(&inv, &r, NULL, &place, &plan, &why)) {
+    enum place_verdict verdict = place_request(&inv, &r, NULL, &place, &plan, &why);
+    assert_int_equal(place_test(&inv, &r, NULL), verdict);
+    switch (verdict) {
     case PLACE_NOW:
         check_now(&inv, &r, &place, &plan);
         assert_int_equal(place_possible(&inv, &r, NULL, NULL), PLACE_LATER);

@@ -6,6 +6,7 @@
 #include "base/cleanup.h"
 #include "base/text.h"
 #include "core/plan/release_times.h"
+#include "core/plan/fit_test.h"
 #include "core/plan/greedy_search.h"
 
 struct query {
@@ -15,29 +16,32 @@ struct query {
     const struct place_lookahead *ahead;
 };
 
-/* With a NULL `ret`, only tests whether the request fits. */
-static bool fits_at(const struct query *l, int64_t at_us, bool beside_others, struct placement *ret)
+/* Places the request beside the reservations. */
+static bool place_at(const struct query *l, int64_t at_us, struct placement *ret)
 {
     struct place_rules rules = l->rules;
     struct plan plan;
     AUTO(search_space) struct search_space s = SEARCH_SPACE_INIT;
-    rules.reserved = beside_others ? l->ahead->reserved(l->ahead->arg, at_us) : NULL;
+    rules.reserved = l->ahead->reserved(l->ahead->arg, at_us);
     search_space_init(&s, l->inv, &rules, (struct search_view){ .at_boot_us = at_us });
     if (search_take(&s, l->request) != search_task_count(l->request))
         return false;
-    if (ret) {
-        search_space_result(&s, ret, &plan);
-        plan_done(&plan); /* the steps will differ by then */
-    }
+    search_space_result(&s, ret, &plan);
+    plan_done(&plan); /* the steps will differ by then */
     return true;
 }
 
 bool place_fits_at(const struct inventory *inv, const struct request *r,
                    const struct place_rules *rules, int64_t at_boot_us)
 {
-    AUTO(search_space) struct search_space s = SEARCH_SPACE_INIT;
-    search_space_init(&s, inv, rules, (struct search_view){ .at_boot_us = at_boot_us });
-    return search_take(&s, r) == search_task_count(r);
+    return search_fits(inv, r, rules, (struct search_view){ .at_boot_us = at_boot_us });
+}
+
+static bool fits_alone_at(const struct query *l, int64_t at_us)
+{
+    struct place_rules rules = l->rules;
+    rules.reserved = NULL;
+    return place_fits_at(l->inv, l->request, &rules, at_us);
 }
 
 /* Reduces the list to the relevant times, ascending and without duplicates. */
@@ -63,13 +67,13 @@ static void candidate_times(struct release_times *m, const struct place_lookahea
 static size_t first_alone(const struct query *l, const struct release_times *m)
 {
     size_t low = 0, high = m->count;
-    if (!m->count || !fits_at(l, m->list[m->count - 1], false, NULL))
+    if (!m->count || !fits_alone_at(l, m->list[m->count - 1]))
         return m->count;
     if (l->ahead->from_us)
         return 0; /* the answer is close to from_us */
     for (high--; low < high;) {
         size_t mid = low + (high - low) / 2;
-        if (fits_at(l, m->list[mid], false, NULL))
+        if (fits_alone_at(l, m->list[mid]))
             high = mid;
         else
             low = mid + 1;
@@ -85,7 +89,7 @@ static bool room_at(const struct place_lookahead *a, int64_t at_us, const struct
 /* Tests the request against the reservations and the caller's `allowed` check. */
 static bool can_start_at(const struct query *l, int64_t at_us, struct placement *ret)
 {
-    if (!room_at(l->ahead, at_us, NULL) || !fits_at(l, at_us, true, ret))
+    if (!room_at(l->ahead, at_us, NULL) || !place_at(l, at_us, ret))
         return false;
     if (room_at(l->ahead, at_us, ret))
         return true;

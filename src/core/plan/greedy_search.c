@@ -537,8 +537,10 @@ static size_t drop_few(struct choice *list, size_t n, uint32_t want, uint32_t *r
     size_t kept = 0;
     auto_free struct choice *all = mem_dup(list, (n + 1) * sizeof *list);
     *ret_most = 0;
+    uint32_t same = 0;
     for (size_t i = 0; i < n; i++) {
-        uint32_t same = count_of_type(all, n, all[i].gpu->gpu_model);
+        if (i == 0 || !gpu_types_equal(all[i].gpu->gpu_model, all[i - 1].gpu->gpu_model))
+            same = count_of_type(all, n, all[i].gpu->gpu_model);
         *ret_most = same > *ret_most ? same : *ret_most;
         if (same >= want)
             list[kept++] = all[i];
@@ -676,4 +678,13 @@ bool search_mixes_models(const struct inventory *inv, const struct request *r,
 uint32_t search_take(struct search_space *s, const struct request *r)
 {
     return take_request(s, r, search_mixes_models(s->inventory, r, s->rules));
+}
+
+bool search_gpu_serves_task(struct search_gpu *c, const struct request *r, bool parts_only)
+{
+    struct search_space one = { .gpus = c, .gpu_count = 1 };
+    struct choice whole;
+    gpu_types_filter_requested(&one, r);
+    return r->kind == REQUEST_GPUS ? whole_choice(c, r, &whole)
+                                   : best_choice(&one, r, parts_only).gpu != NULL;
 }

@@ -39,4 +39,10 @@ uint32_t search_task_count(const struct request *r);
 bool search_mixes_models(const struct inventory *inv, const struct request *r,
                          const struct place_rules *rules);
 
+/*
+ * True if the GPU has an allocation for one task. With `parts_only`, a request for a size gets no
+ * whole GPU that could be divided. Not for requests with `or_7g`.
+ */
+bool search_gpu_serves_task(struct search_gpu *c, const struct request *r, bool parts_only);
+
 #endif

@@ -11,6 +11,7 @@
 #include "core/plan/same_gpu_type.h"
 #include "core/plan/release_times.h"
 #include "core/plan/rejection.h"
+#include "core/plan/fit_test.h"
 #include "core/plan/greedy_search.h"
 
 static const struct search_view now_view = { .nobody = false, .at_boot_us = INT64_MIN };
@@ -21,13 +22,13 @@ enum place_verdict place_possible(const struct inventory *inv, const struct requ
 {
     if (inv->counted_gpus)
         return place_counted_possible(inv->counted_gpus, r, ret_why);
-    AUTO(search_space) struct search_space s = SEARCH_SPACE_INIT;
-    search_space_init(&s, inv, rules, idle_view);
-    uint32_t served = search_take(&s, r);
-    if (served == search_task_count(r))
+    if (search_fits(inv, r, rules, idle_view))
         return PLACE_LATER;
     if (!ret_why)
         return PLACE_NEVER;
+    AUTO(search_space) struct search_space s = SEARCH_SPACE_INIT;
+    search_space_init(&s, inv, rules, idle_view);
+    uint32_t served = search_take(&s, r);
     AUTO(search_space) struct search_space fresh = SEARCH_SPACE_INIT;
     search_space_init(&fresh, inv, rules, idle_view);
     gpu_types_filter_requested(&fresh, r);
@@ -152,8 +153,7 @@ size_t place_soonest_gpus(const struct inventory *inv, const struct request *r,
     size_t low = 0, high = t.count;
     while (low < high) {
         size_t mid = low + (high - low) / 2;
-        AUTO(search_space) struct search_space s = SEARCH_SPACE_INIT;
-        if (serves_at(&s, inv, r, rules, t.list[mid]))
+        if (search_fits(inv, r, rules, (struct search_view){ .at_boot_us = t.list[mid] }))
             high = mid;
         else
             low = mid + 1;

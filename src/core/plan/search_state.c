@@ -1,6 +1,7 @@
 /* The search's view of the GPUs, and the conversion of its result into a placement and a plan. */
 #include "core/plan/search_state.h"
 
+#include <stddef.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -112,11 +113,12 @@ static void apply_reservation(struct search_gpu *c, const struct reserved_capaci
     occupancy_add_all(&c->all, &k->more);
 }
 
-static void open_gpu(struct search_gpu *c, const struct inventory *inv, size_t index,
+void search_gpu_init(struct search_gpu *c, const struct inventory *inv, size_t index,
                      const struct place_rules *rules, struct search_view view)
 {
     enum gpu_restriction ban =
         rules && rules->bans && !view.nobody ? rules->bans[index] : RESTRICT_NONE;
+    memset(c, 0, offsetof(struct search_gpu, instances)); /* these are most of its size */
     c->from = &inv->gpus[index];
     c->gpu_model = &c->from->gpu.gpu_model;
     c->index = index;
@@ -145,9 +147,11 @@ void search_space_init(struct search_space *s, const struct inventory *inv,
                        const struct place_rules *rules, struct search_view view)
 {
     *s = (struct search_space){ .inventory = inv, .rules = rules, .gpu_count = inv->gpu_count };
-    s->gpus = mem_new(inv->gpu_count * sizeof *s->gpus);
+    s->gpus = malloc(inv->gpu_count * sizeof *s->gpus + 1);
+    if (!s->gpus)
+        abort(); /* out of memory; see base/text.h */
     for (size_t i = 0; i < inv->gpu_count; i++)
-        open_gpu(&s->gpus[i], inv, i, rules, view);
+        search_gpu_init(&s->gpus[i], inv, i, rules, view);
 }
 
 void search_space_done(struct search_space *s)

@@ -62,7 +62,7 @@ struct search_gpu {
     struct compute_load compute;       /* shared GPU: the claims on its time */
     struct occupancy busy, all;
     size_t piece_count;
-    struct search_instance instances[SEARCH_INSTANCES_MAX];
+    struct search_instance instances[SEARCH_INSTANCES_MAX]; /* last: the rest is not zeroed */
 };
 
 /* The allocation for one task, or for one GPU of a multi-GPU task. */
@@ -98,6 +98,9 @@ struct search_view {
 void search_space_init(struct search_space *s, const struct inventory *inv,
                        const struct place_rules *rules, struct search_view view);
 void search_space_done(struct search_space *s);
+/* The view of one GPU, for searches that may end before they have seen all. Owns nothing. */
+void search_gpu_init(struct search_gpu *c, const struct inventory *inv, size_t index,
+                     const struct place_rules *rules, struct search_view view);
 
 /* True if the GPU's mode and MIG capability allow whole allocations, or slices, at all. */
 bool search_gpu_offers_whole(const struct search_gpu *c);

@@ -51,7 +51,7 @@ static uint32_t path_of(const struct gpu_peer *p)
 static void sum_links(struct choosing *c)
 {
     for (size_t i = 0; i < c->n; i++)
-        for (size_t k = 0; k < c->n; k++) {
+        for (size_t k = 0; c->gpus[i]->peer_count && k < c->n; k++) {
             const struct gpu_peer *p = k == i ? NULL : gpu_peer(c->gpus[i], c->gpus[k]->bus_id);
             c->links[i] += links_of(p);
             c->near[i] += GPU_PATH_FARTHEST - path_of(p);

@@ -70,10 +70,7 @@ static bool fits(struct sched *s, const struct inventory *inv, struct fit_query 
                  bool with_bans, struct now now)
 {
     struct sched_decision d = { .job_id = 0 };
-    if (fit_query_place(s, inv, q, NULL, level, with_bans, now, &d) != PLACE_NOW)
-        return false;
-    sched_decision_done(&d);
-    return true;
+    return fit_query_place(s, inv, q, NULL, level, with_bans, now, &d) == PLACE_NOW;
 }
 
 /* Returns how long from now the node can meet the job's needs at `p` (NULL: its minimum needs). */

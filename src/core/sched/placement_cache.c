@@ -8,6 +8,7 @@
 #include "core/gpu/shared_gpu_capacity.h"
 #include "core/gpu/unified_memory.h"
 #include "core/job/charge.h"
+#include "core/plan/fit_test.h"
 #include "core/sched/load_balance.h"
 
 static uint64_t mix(uint64_t h, uint64_t v)
@@ -209,9 +210,9 @@ static enum place_verdict place_cached(struct sched *s, const struct inventory *
     if (known)
         return *known;
     /* No reason is built here; sched_explain does that on demand. */
-    enum place_verdict verdict =
-        starting ? balance_place(s, inv, starting, rules, ret_place, ret_plan)
-                 : place_request(inv, &q->request, rules, ret_place, ret_plan, NULL);
+    enum place_verdict verdict = starting
+                                     ? balance_place(s, inv, starting, rules, ret_place, ret_plan)
+                                     : place_test(inv, &q->request, rules);
     if (verdict != PLACE_NOW)
         map_put(&s->refused, key, (void *)&verdicts[verdict]); /* never written through */
     return verdict;
@@ -233,15 +234,8 @@ enum place_verdict fit_query_place_unreserved(struct sched *s, const struct inve
                                               struct fit_query *q)
 {
     struct place_rules rules = replica_rules(s, inv, q, false, inv->now);
-    struct placement place;
-    struct plan plan;
-    enum place_verdict verdict = place_cached(
-        s, inv, q, NULL, &rules, mix(signature_of(s, inv, q), ASKED_ALONE), &place, &plan);
-    if (verdict == PLACE_NOW) {
-        placement_done(&place);
-        plan_done(&plan);
-    }
-    return verdict;
+    return place_cached(s, inv, q, NULL, &rules, mix(signature_of(s, inv, q), ASKED_ALONE), NULL,
+                        NULL);
 }
 
 /* `remember`: a failure also applies to the other jobs of equivalent queries. */
