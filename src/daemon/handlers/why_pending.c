@@ -9,6 +9,7 @@
 
 #include "daemon/leases/leases.h"
 #include "core/messages/reason.h"
+#include "core/plan/fit_test.h"
 
 void why_add_reason(struct why_view *v, const char *what, const struct reason *r, struct now now)
 {
@@ -86,6 +87,20 @@ static void why_sooner(const struct sched_explanation *x, struct why_view *v)
     text_add_duration(&t, x->short_limit_us);
     text_add(&t, " (now, before others that wait)");
     strv_add(&v->sooner, t.buf);
+}
+
+/* Otherwise the rows of the GPUs say "free", and nothing says why the job does not take one. */
+static void why_not_whole(const struct daemon *d, const struct job *j, struct why_view *v)
+{
+    const struct inventory *inv = gpus_cached_inventory(d);
+    struct request part = job_effective_request(j);
+    struct request whole = { .kind = REQUEST_GPUS, .count = 1, .mem_min_bytes = part.mem_bytes };
+    text_fit(whole.gpu, sizeof whole.gpu, part.gpu);
+    if (part.kind == REQUEST_BY_SIZE && part.count == 1 && !part.mps &&
+        place_test(inv, &part, NULL) == PLACE_LATER && place_test(inv, &whole, NULL) == PLACE_NOW)
+        why_view_add(v, "way out",
+                     "a job that fits a share or a slice does not get a free whole GPU instead; "
+                     "to request one, submit it with --gpus 1");
 }
 
 static void why_start(const struct sched_explanation *x, struct now now, struct why_view *v)
@@ -169,6 +184,8 @@ void why_pending(struct daemon *d, const struct job *j, struct why_view *v)
     why_place(d, j, &x, blocked, now, v);
     why_before(d, j, now, v);
     why_gpus(d, now, v);
+    if (!blocked)
+        why_not_whole(d, j, v);
     auto_free char *advice = leases_advice(d, j);
     if (advice)
         why_view_add(v, "lease", "%s", advice);
