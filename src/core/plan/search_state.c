@@ -21,6 +21,8 @@ static enum gpu_closed_reason closed_for(const struct inventory_gpu *c,
     enum gpu_closed_reason why = inventory_gpu_closed_next(c, any_pool ? CLOSED_POOL : GPU_OPEN);
     if (view.nobody)
         return why == CLOSED_POOL ? why : GPU_OPEN;
+    if (any_pool && ban == RESTRICT_ALL) /* the caller's own choice of GPUs replaces the pool */
+        return CLOSED_POOL;
     return ban == RESTRICT_ALL && (why == GPU_OPEN || why == CLOSED_MODE) ? CLOSED_RESERVED : why;
 }
 

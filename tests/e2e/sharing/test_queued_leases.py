@@ -69,3 +69,12 @@ def test_impossible_orders_are_refused(box):
             (divvy.ask("POST", "/v1/leases/confine", {"kind": "slurm", "id": "1", "parts": [128]}), "0 to 127")):
         assert status == 400 and reason in str(answer)
     assert not divvy.json("lease")["leases"]
+
+
+def test_the_reason_for_a_wait_names_only_slurms_gpus(box):
+    divvy = start(box, 2)
+    divvy.run("pool", "gpu1", "off")
+    assert lease(divvy, "first", "1g.10gb")
+    assert lease(divvy, "second", "7g.80gb") == []
+    reason, = (line for line in divvy.run("lease").stdout.splitlines() if "second" in line)
+    assert "gpu0 is used by" in reason and "gpu1" not in reason
