@@ -44,14 +44,18 @@ static void add_compute_mode_warnings(const struct inventory *inv, struct config
 
 void status_warnings_collect(const struct daemon *d, struct config_warnings *ret)
 {
-    uint64_t gpus = 0;
-    for (size_t i = 0; i < gpus_count(d); i++)
-        gpus += gpus_at(d, i)->row.pool == POOL_QUEUE;
+    uint64_t gpus = 0, cluster_gpus = 0;
+    for (size_t i = 0; i < gpus_count(d); i++) {
+        enum gpu_pool pool = gpus_at(d, i)->row.pool;
+        gpus += pool == POOL_QUEUE;
+        cluster_gpus += pool == POOL_SLURM || pool == POOL_KUBERNETES;
+    }
+    bool has_queue = gpus || !cluster_gpus; /* on a cluster's node, its policy has no effect */
     size_t before = ret->count;
     reload_add_warning(d, ret);
     bool current = ret->count == before; /* otherwise the file may already have the advised lines */
     config_warnings_add_all(ret, &d->config.config_warnings);
-    if (current && !d->private_root) /* a private instance has no other users */
+    if (current && has_queue && !d->private_root) /* a private instance has no other users */
         config_lint(&d->config, gpus, ret);
     for (size_t i = 0; i < gpus_count(d); i++)
         gpu_config_add_warnings(&d->config, &gpus_at(d, i)->row, &gpus_at(d, i)->configured, ret);
