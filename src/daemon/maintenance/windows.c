@@ -284,6 +284,16 @@ static void add_remaining_holder(json_t *list, const struct inventory_gpu *c,
     (void)json_array_append_new(list, json_string(t.buf)); /* on failure the list is only shorter */
 }
 
+/* Windows bind only Divvy's own scheduler. */
+static void add_other_scheduler(json_t *list, const struct inventory_gpu *c)
+{
+    if (c->pool != POOL_SLURM && c->pool != POOL_KUBERNETES)
+        return;
+    auto_free char *text = text_fmt("gpu%u: any %s, because the window applies only to pool queue",
+                                    c->gpu.ordinal, c->pool == POOL_SLURM ? "Slurm job" : "pod");
+    (void)json_array_append_new(list, json_string(text)); /* on failure the list is only shorter */
+}
+
 static bool has_gpu(const struct window *w, const char *uuid)
 {
     for (size_t i = 0; w->gpus && w->gpus[i]; i++)
@@ -307,6 +317,7 @@ static void put_gpus(const struct daemon *d, const struct window *w, struct now 
         const struct inventory_allocation *p;
         for (size_t k = 0; (p = inventory_allocation(c, k)); k++)
             add_remaining_holder(remaining, c, &p->holder, from_us, now);
+        add_other_scheduler(remaining, c);
         d->windows->list_overlaps(d, c->gpu.ordinal, w->from_wall_us, w->until_wall_us, remaining);
     }
 }

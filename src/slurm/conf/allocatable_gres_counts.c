@@ -41,13 +41,24 @@ static bool works(const struct inventory_gpu *c)
     return is_healthy(c) && !c->reserved[0];
 }
 
-void slurm_add_unhealthy(struct text *t, const struct inventory *inv)
+static bool add_whole_gpus(struct text *t, const struct inventory *inv, const char *word,
+                           bool (*is_usable)(const struct inventory_gpu *))
 {
+    bool found = false;
     for (size_t i = 0; i < inv->gpu_count; i++) {
         const struct inventory_gpu *c = &inv->gpus[i];
-        if (c->pool == POOL_SLURM && is_whole(c) && !is_healthy(c))
-            text_addf(t, "%sgpu%u", t->len ? "," : "", c->gpu.ordinal);
+        if (c->pool != POOL_SLURM || !is_whole(c) || is_usable(c))
+            continue;
+        text_addf(t, "%sgpu%u", found ? "," : word, c->gpu.ordinal);
+        found = true;
     }
+    return found;
+}
+
+void slurm_add_drain_reason(struct text *t, const struct inventory *inv)
+{
+    if (!add_whole_gpus(t, inv, "unhealthy ", is_healthy))
+        (void)add_whole_gpus(t, inv, "reserved ", works); /* nothing follows it */
 }
 
 static bool counts_as_free(const struct holder *h, bool constant)
@@ -61,7 +72,7 @@ static void count_whole(const struct inventory_gpu *c, struct slurm_counts *ret)
     slurm_add_type(&type, &c->gpu.gpu_model);
     struct slurm_count_row *row = row_of(ret, type.buf);
     row->max++;
-    row->now++; /* Slurm cannot drain a single GPU: see slurm_add_unhealthy */
+    row->now++; /* Slurm cannot drain a single GPU: see slurm_add_drain_reason */
 }
 
 /* The occupied memory units. An idle slice counts as free space unless it is unhealthy. */

@@ -11,7 +11,8 @@
  *
  * The total of each GRES must never change, or slurmctld would drain the node at its next restart.
  * The type `none` pads it. The padding includes the GPUs of other pools, so that a GPU can move
- * between schedulers while both run.
+ * between schedulers while both run. It still depends on the GPUs' modes, so counts for a running
+ * slurmctld also pass through slurm_gres_keep_totals.
  *
  *     AUTO(slurm_counts) struct slurm_counts c = SLURM_COUNTS_INIT;
  *     slurm_count_gres(&inventory, &c);
@@ -52,8 +53,11 @@ void slurm_counts_done(struct slurm_counts *c);
  */
 void slurm_count_gres(const struct inventory *inv, struct slurm_counts *ret);
 
-/* Adds the whole GPUs of pool slurm that must get no job: "gpu2,gpu5". */
-void slurm_add_unhealthy(struct text *t, const struct inventory *inv);
+/*
+ * Adds the whole GPUs of pool slurm that must get no job: "unhealthy gpu2,gpu5", or else those in
+ * maintenance or waiting for a layout, "reserved gpu2". Adds nothing if there are none.
+ */
+void slurm_add_drain_reason(struct text *t, const struct inventory *inv);
 
 /* Appends the node's current Gres= value; nothing if no GPU could be Slurm's. */
 void slurm_add_gres(struct text *t, const struct slurm_counts *c);

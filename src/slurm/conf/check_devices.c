@@ -9,6 +9,7 @@
 
 #include "base/arch.h"
 #include "base/cleanup.h"
+#include "slurm/conf/allocatable_gres_counts.h"
 #include "slurm/conf/gpu_config_compare.h"
 #include "slurm/conf/config_lookups.h"
 
@@ -184,6 +185,21 @@ static void counts_differ(const struct slurm_rule_context *l)
                       text_fmt("NodeName=%s … Gres=gpu:%" PRIu64, l->site->node, is));
 }
 
+/* `divvy slurm sync` then has to raise the total, which slurmctld rejects when slurmd registers. */
+static void units_exceed_total(const struct slurm_rule_context *l)
+{
+    AUTO(slurm_counts) struct slurm_counts counts = SLURM_COUNTS_INIT;
+    uint64_t total = slurm_gres_sum(l->has, "unit", NULL);
+    slurm_count_gres(&l->site->inv, &counts);
+    if (!total || counts.units_max <= total)
+        return;
+    slurm_add_finding(l, SEVERITY_TROUBLE, "too_few_units", l->site->conf_name, l->node,
+                      text_fmt("the line counts %" PRIu64 " memory units, but pool slurm has %u: "
+                               "Slurm drains the node when slurmd restarts",
+                               total, counts.units_max),
+                      text_dup("drain the node and apply the patch from: divvy slurm conf --diff"));
+}
+
 /* ---- files ---- */
 
 struct file_check {
@@ -226,6 +242,45 @@ static void check_files(const struct slurm_rule_context *l)
         struct file_check f = { .look = l, .line = line };
         /* never stops early */
         (void)slurm_hostlist_for_each(slurm_line_files(line), check_file, &f);
+    }
+}
+
+struct listed {
+    const struct slurm_rule_context *look;
+    const struct inventory_gpu *gpu;
+};
+
+static bool is_file_of_gpu(const char *path, void *arg)
+{
+    const struct listed *x = arg;
+    return slurm_gpu_of(x->look, path) == x->gpu;
+}
+
+static bool is_listed(const struct slurm_rule_context *l, const struct inventory_gpu *c)
+{
+    const struct slurm_line *line;
+    for (size_t i = 0; (line = slurm_gres_line(l, &i));)
+        if (slurm_hostlist_for_each(slurm_line_files(line), is_file_of_gpu,
+                                    &(struct listed){ l, c }))
+            return true;
+    return false;
+}
+
+/* Slurm denies only the GPUs in gres.conf, and Divvy's plugin only those that Divvy allocates. */
+static void gpu_has_no_scheduler(const struct slurm_rule_context *l)
+{
+    for (size_t i = 0; l->plugin && !l->autodetect && i < l->site->inv.gpu_count; i++) {
+        const struct inventory_gpu *c = &l->site->inv.gpus[i];
+        if (slurm_is_divvy_managed(c) || c->gpu.minor == UINT32_MAX || is_listed(l, c))
+            continue;
+        slurm_add_finding(
+            l, SEVERITY_TROUBLE, "no_scheduler", GRES, NULL,
+            text_fmt("neither Slurm nor Divvy allocates gpu%u: every job can open it, and may use "
+                     "it instead of its own GPU",
+                     c->gpu.ordinal),
+            text_fmt("list /dev/nvidia%u here and count it in slurm.conf, or: divvy pool gpu%u "
+                     "queue",
+                     c->gpu.minor, c->gpu.ordinal));
     }
 }
 
@@ -319,7 +374,9 @@ slurm_rule *const slurm_device_rules[] = {
     misses_reconfiguration,
     type_matches_slice,
     counts_differ,
+    units_exceed_total,
     check_files,
+    gpu_has_no_scheduler,
     slice_files_are_stale,
     library_has_no_link,
     slices_are_not_detected,

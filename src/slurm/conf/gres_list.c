@@ -1,6 +1,7 @@
 #include "slurm/conf/gres_list.h"
 
 #include <ctype.h>
+#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -75,6 +76,22 @@ char *slurm_gres_merge(const char *site, const char *counts)
         else
             add_entry(&t, entry);
     add_divvys(&t, &counts);
+    return text_take(&t);
+}
+
+char *slurm_gres_keep_totals(const char *counts, const char *present)
+{
+    struct text t = TEXT_INIT;
+    struct slurm_gres g;
+    for (const char *entry = counts, *at = counts; slurm_gres_next(&at, &g); entry = at) {
+        uint64_t total = slurm_gres_sum(present, g.name, NULL);
+        uint64_t usable = slurm_gres_sum(counts, g.name, NULL) - g.count;
+        if (total && strcmp(g.type, "none") == 0)
+            text_addf(&t, "%s%s:none:%" PRIu64, t.len ? "," : "", g.name,
+                      total > usable ? total - usable : 0);
+        else
+            add_entry(&t, entry);
+    }
     return text_take(&t);
 }
 

@@ -44,6 +44,12 @@ bool slurm_gres_matches(const char *shown, const char *expected);
  */
 char *slurm_gres_merge(const char *site, const char *counts);
 
+/*
+ * `counts` with its filler entries (type `none`) adjusted so that each GRES keeps the total that it
+ * has in `present`. A total grows only if the other entries exceed it. Caller frees.
+ */
+char *slurm_gres_keep_totals(const char *counts, const char *present);
+
 /* Does a type name a MIG profile: "1g.10gb", "a100_1g.10gb"? */
 bool slurm_type_is_slice(const char *type);
 

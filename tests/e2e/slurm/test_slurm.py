@@ -131,3 +131,59 @@ def test_it_says_why_it_cannot_look(box: harness.Box, site: pathlib.Path) -> Non
     assert "nodes.conf" in refused("--dir", site)
     assert f"there is no slurm.conf in {site / 'none'}" in refused("--dir", site / "none")
     assert "divvy slurm check" in box.divvy.run("slurm", check=False).stderr
+
+
+def sync(box: harness.Box, site: pathlib.Path, node: str) -> "list[str]":
+    """The updates that one round sends to a slurmctld that shows `node`."""
+    (site / "sent").write_text("")
+    (site / "scontrol").write_text(f'#!/bin/sh\n[ $1 = show ] && echo "NodeName={NODE} {node}" && exit\n'
+                                   f'shift 2; echo "$@" >>{site}/sent\n')
+    (site / "squeue").write_text("#!/bin/sh\n")
+    for name in ("scontrol", "squeue"):
+        (site / name).chmod(0o755)
+    box.divvy.run("slurm", "sync", "--once", "--dir", site, env={"PATH": f"{site}:{box.divvy.env['PATH']}"})
+    return (site / "sent").read_text().splitlines()
+
+
+def test_the_mode_of_another_gpu_does_not_change_the_totals(box, site):
+    """slurmctld drains a node whose totals differ from those that slurmd registers."""
+    box.divvy.configure("cards: {default: {pool: slurm, mode: slices}}\n")
+    box.divvy.start()
+    for pool, mode, gpus in (("queue", "shared", 2), ("slurm", "whole", 2), ("queue", "auto", 1)):
+        box.divvy.run("pool", "gpu1", pool)
+        box.divvy.run("mode", "gpu1", mode)
+        assert sync(box, site, f"Gres=unit:mem:{8 * gpus},mig:1g.10gb:7,mig:none:{18 * gpus - 7} State=IDLE") == [
+            f"gres=unit:mem:8,unit:none:{8 * gpus - 8},mig:1g.10gb:7,mig:2g.20gb:3,mig:3g.40gb:2,"
+            f"mig:4g.40gb:1,mig:7g.80gb:1,mig:1g.20gb:4,mig:none:{18 * gpus - 18}"]
+
+
+def test_maintenance_of_a_whole_gpu_drains_the_node(box, site):
+    box.divvy.configure("cards: {default: {pool: slurm, mode: whole}}\n")
+    box.divvy.start()
+    drained = "Gres=gpu:2 State=IDLE+DRAIN Reason="
+    assert "gpu1: any Slurm job" in box.divvy.run("maintenance", "plan", "now+1h", "now+2h", "gpu1").stdout
+    assert sync(box, site, "Gres=gpu:2 State=IDLE") == []
+    box.divvy.run("maintenance", "begin")
+    assert sync(box, site, "Gres=gpu:2 State=IDLE") == ["state=drain reason=divvy: reserved gpu0,gpu1"]
+    assert sync(box, site, f"{drained}divvy: reserved gpu0,gpu1 [root]") == []
+    box.divvy.run("maintenance", "end")
+    assert sync(box, site, f"{drained}divvy: by hand [root]") == []
+    assert sync(box, site, f"{drained}divvy: reserved gpu0,gpu1 [root]") == ["state=resume"]
+    box.divvy.run("health", "out", "gpu1")
+    assert sync(box, site, "Gres=gpu:2 State=IDLE") == ["state=drain reason=divvy: unhealthy gpu1"]
+
+
+def test_check_follows_a_gpu_through_the_pools(box, site):
+    def found():
+        return {x["id"] for x in check(box, site)[1]} & {"no_scheduler", "too_few_units"}
+
+    (site / "nodes.conf").write_text(f"NodeName={NODE} Gres=unit:mem:8,unit:none:0,mig:1g.10gb:7\n")
+    (site / "gres.conf").write_text("")
+    (site / "plugstack.conf").write_text("optional slice.so busy=wait\n")
+    box.divvy.configure("cards: {default: {pool: slurm, mode: slices}}\n")
+    box.divvy.start()
+    for pool, expected in (("slurm", {"too_few_units"}), ("queue", set()), ("off", {"no_scheduler"})):
+        box.divvy.run("pool", "gpu1", pool)
+        assert found() == expected
+    (site / "gres.conf").write_text("Name=gpu File=/dev/nvidia1\n")
+    assert found() == set()

@@ -22,7 +22,7 @@
  */
 #define VERIFY_LIVE_US (10 * CLOCK_SECOND)
 #define VERIFY_CONSTANT_US (30 * CLOCK_SECOND)
-#define DRAIN_REASON "divvy: unhealthy "
+#define DRAIN_REASON "divvy: "
 
 int sync_command(char *const *argv, char **ret_output, struct err *e)
 {
@@ -83,13 +83,14 @@ static int send_counts(struct slurm_sync_state *s, const char *shown, const char
                        struct err *e)
 {
     auto_free char *present = sync_value(shown, " Gres=");
-    auto_free char *merged = slurm_gres_merge(present, counts);
+    auto_free char *padded = slurm_gres_keep_totals(counts, present);
+    auto_free char *merged = slurm_gres_merge(present, padded);
     auto_free char *own = slurm_gres_merge("", counts), *setting = text_fmt("gres=%s", merged);
     bool offered = slurm_gres_sum(own, "unit", "mem") || slurm_gres_sum(present, "unit", NULL);
     if (!own[0] || !offered || (text_same(s->sent, counts) && slurm_gres_matches(present, own)))
         return 0;
     s->recounted = true;
-    int r = write_file(s, counts, e);
+    int r = write_file(s, padded, e);
     if (r == 0)
         r = update_node(s, setting, NULL, e);
     if (r == 0)
@@ -97,20 +98,33 @@ static int send_counts(struct slurm_sync_state *s, const char *shown, const char
     return r;
 }
 
+/* Why sync drained the node, as slurm_add_drain_reason words it; "" if it did not. Caller frees. */
+static char *own_drain_reason(const char *shown)
+{
+    static const char *const words[] = { "unhealthy", "reserved" };
+    for (size_t i = 0; i < sizeof words / sizeof *words; i++) {
+        auto_free char *key = text_fmt(" Reason=" DRAIN_REASON "%s ", words[i]);
+        auto_free char *gpus = sync_value(shown, key);
+        if (gpus[0])
+            return text_fmt("%s %s", words[i], gpus);
+    }
+    return text_dup("");
+}
+
 /* Slurm cannot take one of several GPUs out of service. Others' drains are left alone. */
-static int send_health(struct slurm_sync_state *s, const char *shown, const char *unhealthy,
-                       struct err *e)
+static int send_drain(struct slurm_sync_state *s, const char *shown, const char *drain,
+                      struct err *e)
 {
     auto_free char *state = sync_value(shown, " State=");
-    auto_free char *named = sync_value(shown, " Reason=" DRAIN_REASON);
-    auto_free char *reason = text_fmt("reason=" DRAIN_REASON "%s", unhealthy);
+    auto_free char *named = own_drain_reason(shown);
+    auto_free char *reason = text_fmt("reason=" DRAIN_REASON "%s", drain);
     bool out = strstr(state, "DRAIN") || strstr(state, "DOWN") || strstr(state, "FAIL");
-    if (out ? !named[0] || text_same(named, unhealthy) : !unhealthy[0])
+    if (out ? !named[0] || text_same(named, drain) : !drain[0])
         return 0;
-    int r = unhealthy[0] ? update_node(s, "state=drain", reason, e)
-                         : update_node(s, "state=resume", NULL, e);
+    int r = drain[0] ? update_node(s, "state=drain", reason, e)
+                     : update_node(s, "state=resume", NULL, e);
     if (r == 0)
-        printf("%s  %s%s\n", s->node, unhealthy[0] ? "drained: unhealthy " : "resumed", unhealthy);
+        printf("%s  %s%s\n", s->node, drain[0] ? "drained: " : "resumed", drain);
     return r;
 }
 
@@ -129,11 +143,11 @@ static bool is_current(const struct slurm_sync_state *s)
     if (sync_command(argv, &shown, NULL) < 0 || !shown)
         return false;
     auto_free char *present = sync_value(shown, " Gres="), *own = slurm_gres_merge("", s->sent);
-    auto_free char *named = sync_value(shown, " Reason=" DRAIN_REASON);
-    return slurm_gres_matches(present, own) && text_same(named, s->unhealthy);
+    auto_free char *named = own_drain_reason(shown);
+    return slurm_gres_matches(present, own) && text_same(named, s->drain);
 }
 
-static int send_node(struct slurm_sync_state *s, const char *counts, const char *unhealthy,
+static int send_node(struct slurm_sync_state *s, const char *counts, const char *drain,
                      struct err *e)
 {
     char *argv[] = {
@@ -141,7 +155,7 @@ static int send_node(struct slurm_sync_state *s, const char *counts, const char 
     };
     auto_free char *shown = NULL;
     int64_t now_us = clock_now().boot_us;
-    bool same = text_same(s->sent, counts) && text_same(s->unhealthy, unhealthy);
+    bool same = text_same(s->sent, counts) && text_same(s->drain, drain);
     if (same && now_us - s->sent_boot_us < (s->jobs_wait ? VERIFY_CONSTANT_US : VERIFY_LIVE_US))
         return 0;
     s->sent_boot_us = now_us;
@@ -153,7 +167,7 @@ static int send_node(struct slurm_sync_state *s, const char *counts, const char 
         s->node = sync_value(shown, "NodeName=");
     }
     if (r == 0)
-        r = send_health(s, shown, unhealthy, e);
+        r = send_drain(s, shown, drain, e);
     if (r == 0)
         r = send_counts(s, shown, counts, e);
     (void)fflush(stdout); /* the reader may be gone */
@@ -162,9 +176,9 @@ static int send_node(struct slurm_sync_state *s, const char *counts, const char 
         return r;
     }
     free(s->sent);
-    free(s->unhealthy);
+    free(s->drain);
     s->sent = text_dup(counts);
-    s->unhealthy = text_dup(unhealthy);
+    s->drain = text_dup(drain);
     return 0;
 }
 
@@ -172,14 +186,14 @@ static int sync_node(struct slurm_sync_state *s, struct err *e)
 {
     AUTO(slurm_counts) struct slurm_counts counts = { .constant = s->jobs_wait };
     AUTO(inventory) struct inventory inv = { .gpu_count = 0 };
-    AUTO(text) struct text gres = TEXT_INIT, unhealthy = TEXT_INIT;
+    AUTO(text) struct text gres = TEXT_INIT, drain = TEXT_INIT;
     int r = client_inventory(s->client, &inv, e);
     if (r < 0)
         return r;
     slurm_count_gres(&inv, &counts);
     slurm_add_gres(&gres, &counts);
-    slurm_add_unhealthy(&unhealthy, &inv);
-    return inv.gpu_count ? send_node(s, gres.buf, unhealthy.buf, e) : 0;
+    slurm_add_drain_reason(&drain, &inv);
+    return inv.gpu_count ? send_node(s, gres.buf, drain.buf, e) : 0;
 }
 
 /* ---- main loop ---- */
@@ -276,6 +290,6 @@ int slurm_sync(const struct session *session, const struct slurm_args *c)
     free(s.node);
     free(s.file);
     free(s.sent);
-    free(s.unhealthy);
+    free(s.drain);
     return status;
 }

@@ -16,7 +16,7 @@ struct slurm_sync_state {
     bool has_placeholder_node; /* pending jobs are then never held for BadConstraints */
     bool recounted;            /* counts were sent since such jobs were last released */
     char *sent;                /* the counts that slurmctld last accepted; NULL: none yet */
-    char *unhealthy;           /* the whole GPUs that were unhealthy at that time */
+    char *drain;               /* why the node had to be drained at that time, or "" */
     int64_t sent_boot_us;
     int64_t reconciled_boot_us; /* 0: never */
     int64_t extended_wall_us;   /* waiting time up to then has been added to time limits */
