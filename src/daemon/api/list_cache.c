@@ -159,7 +159,8 @@ void list_cache_add(struct api_request *req, char *take_text, size_t len)
 void list_cache_note_private_response(struct api_request *req)
 {
     int64_t now_us = api_now(req->api).boot_us;
-    if (now_us) /* the map cannot store 0, which is also its default */
+    expire_entries(req->api, now_us); /* or the last list would stay until the next one */
+    if (now_us)                       /* the map cannot store 0, which is also its default */
         map_put(&req->api->last_response, req->from->caller.uid, (void *)(intptr_t)now_us);
 }
 
