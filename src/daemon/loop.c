@@ -399,6 +399,7 @@ static int on_iteration(sd_event_source *s, void *user)
         api_notify_events(d->api);
     cdi_update(d);
     serve_when_known(d);
+    housekeeping_release_memory(d);
     set_timers(d);
     return 0;
 }

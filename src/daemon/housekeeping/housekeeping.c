@@ -1,6 +1,7 @@
-/* Periodic maintenance of the state directory. */
+/* Periodic maintenance of the state directory and of the heap. */
 #include "daemon/housekeeping/internal.h"
 
+#include <malloc.h>
 #include <stdlib.h>
 
 #include "base/disk_space.h"
@@ -9,6 +10,8 @@
 #include "host/jobdir/disk_full_reserve.h"
 #include "daemon/store/backup.h"
 #include "daemon/store/disk_reserve.h"
+
+#define BURST_JOBS 64 /* spreads the cost of releasing memory and faulting it in again */
 
 static void fill_spares(struct daemon *d)
 {
@@ -58,6 +61,18 @@ void housekeeping_before_launch(struct daemon *d)
 {
     if (jobs_active_count(d) > d->housekeeping->spare_attempts)
         fill_spares(d);
+}
+
+void housekeeping_release_memory(struct daemon *d)
+{
+    uint64_t ended = 0;
+    for (enum job_state s = JOB_COMPLETED; s < JOB_STATES; s++)
+        ended += jobs_ended_count(d, s);
+    if (jobs_active_count(d) || ended - d->housekeeping->released_at < BURST_JOBS)
+        return;
+    d->housekeeping->released_at = ended;
+    store_release_memory(d->store);
+    (void)malloc_trim(0); /* free() returns only the top of the heap */
 }
 
 void housekeeping_add_warnings(const struct daemon *d, struct config_warnings *ret)

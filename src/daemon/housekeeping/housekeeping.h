@@ -1,5 +1,5 @@
 /*
- * housekeeping.h - periodic maintenance of the state directory.
+ * housekeeping.h - periodic maintenance of the state directory and of the heap.
  *
  * Keeps disk space reserved for controlling running work (daemon/store/disk_reserve.h,
  * host/jobdir/disk_full_reserve.h), deletes records that are past their retention, and backs up the
@@ -20,6 +20,12 @@ void housekeeping_poll(struct daemon *d);
 
 /* Reserves the files that are needed to stop new attempts, before these can fill the disk. */
 void housekeeping_before_launch(struct daemon *d);
+
+/*
+ * After each loop iteration. When a burst of jobs is over, returns the memory that it left unused
+ * to the kernel.
+ */
+void housekeeping_release_memory(struct daemon *d);
 
 /* For `divvy status`: a backup that failed. */
 void housekeeping_add_warnings(const struct daemon *d, struct config_warnings *ret);

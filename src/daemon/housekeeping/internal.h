@@ -10,6 +10,7 @@
 struct housekeeping {
     int64_t prune_boot_us;   /* next search for expired records */
     size_t spare_attempts;   /* attempts that the spare files were last created for */
+    uint64_t released_at;    /* number of ended jobs when memory was last released */
     bool disk_full;          /* as last logged */
     bool date_suspect;       /* so nothing is deleted */
     sd_event_source *backup; /* the running backup process, or NULL */

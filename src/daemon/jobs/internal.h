@@ -50,6 +50,8 @@ void jobs_queue(const struct job *j);
 
 struct job *job_storage_alloc(struct job_storage *s); /* not initialized */
 void job_storage_free(struct job_storage *s, struct job *j);
+/* Frees the blocks that a long queue has left. No job may be allocated. */
+void job_storage_shrink(struct job_storage *s);
 void job_storage_done(struct job_storage *s);
 /* Sets j->name to a copy, which may lie within the job. Does not free the previous name. */
 void job_name_store(struct job *j, const char *name);

@@ -59,6 +59,12 @@ void job_storage_free(struct job_storage *s, struct job *j)
         free(j);
 }
 
+void job_storage_shrink(struct job_storage *s)
+{
+    if (s->blocks && s->blocks->next) /* a single block is kept for the next job */
+        job_storage_done(s);
+}
+
 void job_storage_done(struct job_storage *s)
 {
     for (struct job_block *block = s->blocks, *next; block; block = next) {

@@ -27,8 +27,11 @@ static void job_free(struct job *j)
 
 void job_forget(struct job *j)
 {
-    (void)map_remove(&j->daemon->jobs->all, j->id); /* known to exist */
+    struct jobs *jobs = j->daemon->jobs;
+    (void)map_remove(&jobs->all, j->id); /* known to exist */
     job_free(j);
+    if (!jobs->all.count)
+        job_storage_shrink(&jobs->storage);
 }
 
 void jobs_done(struct daemon *d)

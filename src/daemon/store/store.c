@@ -307,6 +307,11 @@ bool store_in_transaction(const struct store *s)
     return s->tx != TX_NONE;
 }
 
+void store_release_memory(struct store *s)
+{
+    (void)sqlite3_db_release_memory(s->db); /* cannot fail on an open handle */
+}
+
 int store_set_meta(struct store *s, const char *key, const char *value, struct err *e)
 {
     AUTO(query) struct query q;

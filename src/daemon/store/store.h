@@ -83,6 +83,9 @@ int store_commit(struct store *s, struct err *e);
 void store_rollback(struct store *s);             /* does nothing without a transaction */
 bool store_in_transaction(const struct store *s); /* also true if aborted and not yet ended */
 
+/* Frees the cached pages that are not in use. An open transaction is not affected. */
+void store_release_memory(struct store *s);
+
 /* A key-value table for small items. store_meta yields NULL for a missing key; the caller frees. */
 int store_set_meta(struct store *s, const char *key, const char *value, struct err *e);
 int store_meta(struct store *s, const char *key, char **ret, struct err *e);

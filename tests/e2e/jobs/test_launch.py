@@ -77,6 +77,14 @@ def test_a_launcher_that_dies_is_asked_again_at_once(box):
     assert "started before" not in box.divvy.said()
 
 
+def test_jobs_run_after_a_long_queue_has_emptied(divvy):
+    """divvyd then frees the jobs' memory and its cache of the database."""
+    array = divvy.submit("--array", "0-199", "--hold", "--output", "/dev/null", "--", "true")
+    divvy.run("cancel", array)
+    assert divvy.wait(divvy.submit("--", "true"))["state"] == "completed"
+    assert divvy.show(array + 199)["state"] == "cancelled"
+
+
 def watched_inodes(pid):
     """The inodes that the process watches with inotify."""
     inodes = set()

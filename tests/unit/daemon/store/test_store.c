@@ -67,6 +67,35 @@ static void uncommitted_data_is_discarded(void **state)
     store_close(s);
 }
 
+static int cache_bytes(const struct store *s)
+{
+    int used, most;
+    assert_int_equal(sqlite3_db_status(s->db, SQLITE_DBSTATUS_CACHE_USED, &used, &most, 0), 0);
+    return used;
+}
+
+static void releasing_memory_frees_the_cache_and_keeps_uncommitted_data(void **state)
+{
+    (void)state;
+    auto_free char *big = text_fmt("%0*d", 300000, 7);
+    auto_free char *value = NULL;
+    struct store *s = open_store();
+    ok(store_begin(s, &err));
+    ok(store_set_meta(s, "big", big, &err));
+    ok(store_commit(s, &err));
+    ok(store_begin(s, &err));
+    ok(store_set_meta(s, "colour", "green", &err));
+    assert_true(cache_bytes(s) > 300000);
+    store_release_memory(s);
+    assert_true(cache_bytes(s) < 50000);
+    ok(store_commit(s, &err));
+    store_close(s);
+    s = open_store();
+    ok(store_meta(s, "colour", &value, &err));
+    assert_string_equal(value, "green");
+    store_close(s);
+}
+
 static void nobody_else_may_read_the_file(void **state)
 {
     (void)state;
@@ -345,6 +374,7 @@ int main(void)
         STORY(committed_data_survives_reopening),
         STORY(meta_is_listed_by_key_until_the_callback_stops),
         STORY(uncommitted_data_is_discarded),
+        STORY(releasing_memory_frees_the_cache_and_keeps_uncommitted_data),
         STORY(nobody_else_may_read_the_file),
         STORY(a_second_writer_is_refused_with_the_first_ones_pid),
         STORY(a_closed_store_can_be_opened_by_another),
