@@ -68,7 +68,7 @@ static void require_bpf(void)
     free(insns);
     cleanup_close(&fd);
     if (r == -EPERM || r == -ENOSYS) {
-        print_message("this user or kernel cannot load BPF programs\n");
+        print_message("# needs root, to load BPF programs\n");
         skip();
     }
 }
