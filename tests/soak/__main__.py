@@ -4,6 +4,8 @@ import shutil
 import signal
 import sys
 
+import pytest
+
 import harness
 
 from .deployment import Deployment
@@ -22,4 +24,8 @@ def main(server: str, seconds: str, seed: str, log_directory: str) -> None:
                 shutil.copy(file, logs)
 
 
-main(*sys.argv[1:])
+try:
+    main(*sys.argv[1:])
+except pytest.skip.Exception as missing:
+    print(missing.msg)
+    sys.exit(77)

@@ -37,6 +37,7 @@ PROFILES = {
                    "nvswitch"),
     "lab": Profile(dict.fromkeys(("user1", "user2", "user3"), "nlp-lab"), (2, 3), (0,), 2, "slow-start:50"),
 }
+USAGE_ERROR = 2
 OPERATOR = "operator1"
 SETTINGS = """
 sharing: {shim: on, borrow_grace: 1s}
@@ -59,6 +60,11 @@ esac
 exec flock /run/faults.lock apply-faults >/dev/null"""
 
 
+class Date(str):
+    """A time on the server's clock, for a command line."""
+    clock_version: int
+
+
 class Aborted(Exception):
     """Another thread has failed."""
 
@@ -73,6 +79,7 @@ class Deployment:
         self.ledger = Ledger(box.folder / "soak")
         self.clock = clocks.WallClock(box)
         self.clock_offset = 0
+        self._clock_version = 0  # changes before and after each step
         self.gpus = [card["uuid"] for card in self.server.cards()]
         models = {model["board"]: model for model in json.loads(box.machine.sim("boards", "--json").stdout)}
         self.memory_bytes = [models[card["board"]]["memory_mib"] << 20 for card in self.cards()]
@@ -184,12 +191,18 @@ class Deployment:
     def unique(self, prefix: str) -> str:
         return f"{prefix}{next(self._serial)}"
 
-    def now(self) -> float:
-        """The server's wall clock."""
-        return time.time() + self.clock_offset
+    def step_clock(self, seconds: int) -> None:
+        self.log(f"the clock steps by {seconds:+} s")
+        self._clock_version += 1
+        self.clock_offset += seconds
+        self.clock.put_forward(self.clock_offset)
+        self._clock_version += 1
 
-    def date(self, seconds_ahead: float) -> str:
-        return time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(self.now() + seconds_ahead))
+    def date(self, seconds_ahead: float) -> Date:
+        version = self._clock_version
+        date = Date(time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(time.time() + self.clock_offset + seconds_ahead)))
+        date.clock_version = version
+        return date
 
     def processes(self, *kinds: str) -> list[processes.Process]:
         return processes.of_instance(self.root, *kinds)
@@ -249,7 +262,7 @@ class Deployment:
                                 stdout=subprocess.PIPE, stderr=subprocess.PIPE)
 
     def run(self, user: str, *words: object) -> "subprocess.CompletedProcess[str]":
-        """Runs `divvy WORDS...`. It may be refused, but must neither crash nor find a usage error."""
+        """Runs `divvy WORDS...`. It must not crash, and only a step of the clock excuses a usage error."""
         process = self.spawn(user, "divvy", *words)
         try:
             output, errors = process.communicate(timeout=PATIENCE)
@@ -257,7 +270,8 @@ class Deployment:
             process.kill()
         line = f"{user}$ divvy {' '.join(map(str, words))}: {process.returncode} {errors.strip()[:400]}"
         self.log(line)
-        if process.returncode < 0 or process.returncode == 2:
+        outdated = any(isinstance(word, Date) and word.clock_version != self._clock_version for word in words)
+        if process.returncode < 0 or (process.returncode == USAGE_ERROR and not outdated):
             raise harness.Failed(line)
         return subprocess.CompletedProcess(words, process.returncode, output, errors)
 

@@ -314,12 +314,6 @@ def full_disk(site: Deployment, dice: Random) -> bool:
     return True
 
 
-def step_clock(site: Deployment, seconds: int) -> None:
-    site.log(f"the clock steps by {seconds:+} s")
-    site.clock_offset += seconds
-    site.clock.put_forward(site.clock_offset)
-
-
 @fault
 def clock_steps(site: Deployment, dice: Random) -> bool:
     """Forward past a begin time, a lease, a booking and a maintenance window, which must follow; then back."""
@@ -330,12 +324,12 @@ def clock_steps(site: Deployment, dice: Random) -> bool:
             workload.maintenance_window(site, dice.randrange(len(site.gpus)), 3600) as window:
         if site.ledger.runs(job.name):
             raise harness.Failed(f"{job} started before its time")
-        step_clock(site, seconds)
+        site.step_clock(seconds)
         for path, key, number in (("leases", "leases", lease), ("bookings", "bookings", booking),
                                   ("maintenance", "planned", window)):
             site.wait(lambda: number not in [one["id"] for one in site.get(f"/v1/{path}")[key]],
                       f"{number} in /v1/{path} expires")
     job.finish()
     time.sleep(dice.uniform(0, 2))
-    step_clock(site, -site.clock_offset - dice.choice((0, 600, 7200)))
+    site.step_clock(-site.clock_offset - dice.choice((0, 600, 7200)))
     return True

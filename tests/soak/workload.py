@@ -140,7 +140,9 @@ def service_restart(site: Deployment, dice: Random) -> bool:
         newest = max(replica["job"] or 0 for replica in service.view()["replicas"])
         service.command("restart", "--gap")
         service.serves(after_job=newest)
-        service.command("scale", dice.choice((1, 2, 3)), "--until", site.date(3600))
+        scale = ("service", "scale", service.name, dice.choice((1, 2, 3)))
+        site.wait(lambda: site.run(service.user, *scale, "--until", site.date(3600)).returncode == 0,
+                  f"{service.name} is scaled", every=0.3)
         site.linger(dice.uniform(0, 2))
     return True
 
