@@ -45,11 +45,14 @@ static size_t add_instance(struct search_gpu *c, size_t first, struct search_vie
 {
     const struct gpu *gpu = &c->from->gpu;
     const struct slice *s = &gpu->slices[first];
-    struct search_instance p = { .profile = gpu_model_profile_by_id(c->gpu_model, s->profile_id),
-                                 .start = s->start,
-                                 .units = s->units,
-                                 .first = first };
-    bool busy = c->held || !p.profile;
+    struct search_instance unlisted; /* the others are built in place: copying them is slow */
+    struct search_instance *p =
+        c->piece_count < SEARCH_INSTANCES_MAX / 2 ? &c->instances[c->piece_count++] : &unlisted;
+    *p = (struct search_instance){ .profile = gpu_model_profile_by_id(c->gpu_model, s->profile_id),
+                                   .start = s->start,
+                                   .units = s->units,
+                                   .first = first };
+    bool busy = c->held || !p->profile;
     for (size_t i = first; i < gpu->slice_count && gpu->slices[i].start == s->start; i++) {
         const struct inventory_allocation *one = &c->from->slices[i];
         bool taken = hold_counts(&one->holder, view);
@@ -57,18 +60,16 @@ static size_t add_instance(struct search_gpu *c, size_t first, struct search_vie
         taken = taken || (!health_accepts_jobs(one->health.state) && !view.nobody);
         busy = busy || taken;
         if (!taken && !c->held && !gpu->slices[i].full && !slice_is_bare(&gpu->slices[i]))
-            p.free |= UINT32_C(1) << p.count;
-        p.pinned =
-            p.pinned || c->from->slices[i].adopted || (c->from->slices[i].in_use && !view.nobody);
-        p.count++;
+            p->free |= UINT32_C(1) << p->count;
+        p->pinned =
+            p->pinned || c->from->slices[i].adopted || (c->from->slices[i].in_use && !view.nobody);
+        p->count++;
     }
-    p.state = busy ? SEARCH_INSTANCE_BUSY : SEARCH_INSTANCE_IDLE;
-    if (c->piece_count < SEARCH_INSTANCES_MAX / 2)
-        c->instances[c->piece_count++] = p;
-    account_instance(c, &p, busy || p.pinned);
-    c->keeps = c->keeps || p.pinned;
+    p->state = busy ? SEARCH_INSTANCE_BUSY : SEARCH_INSTANCE_IDLE;
+    account_instance(c, p, busy || p->pinned);
+    c->keeps = c->keeps || p->pinned;
     c->free = c->free && !busy;
-    return first + p.count;
+    return first + p->count;
 }
 
 static bool may_clear(const struct search_gpu *c, enum gpu_restriction ban, struct search_view view)

@@ -36,7 +36,9 @@ static uint64_t gpu_models_key(const struct inventory *inv)
     uint64_t h = 1;
     for (size_t i = 0; i < inv->gpu_count; i++) {
         const struct gpu_model *b = &inv->gpus[i].gpu.gpu_model;
-        for (const char *p = b->name; *p; p++)
+        bool repeats = i > 0 && strcmp(b->name, inv->gpus[i - 1].gpu.gpu_model.name) == 0;
+        h = mix(h, repeats);
+        for (const char *p = b->name; !repeats && *p; p++)
             h = mix(h, (unsigned char)*p);
         h = mix(h, b->profile_count << 2 | (uint32_t)inv->gpus[i].shim_available << 1 |
                        (inv->gpus[i].mode == MODE_SHARED));
