@@ -224,9 +224,11 @@ def test_a_reboot_in_the_middle_of_a_start(point):
         job = w.job("job", "--slice", "2g.20gb", states=["completed", "lost"])
         harness.until(lambda: point in w.killed() or w.state(job) in harness.ENDED, "it died there")
         boots.boot()
+        # A kill during the submission makes w.job() restart divvyd, which may then start the job.
+        launched = point == "COMMITTED" and (w.divvy.root / f"var/lib/divvy/jobs/{job.id}.1").exists()
         w.answering()
         w.settle()
-        if not point.startswith("SUPERVISE"):  # from there on it may have begun meanwhile
+        if not launched and not point.startswith("SUPERVISE"):  # from there on it may have begun meanwhile
             assert w.state(job) == "completed"
         assert w.stop() == []
 
