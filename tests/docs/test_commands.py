@@ -35,6 +35,7 @@ BLOCKS = {
     "TRESUsageInMax": "needs Slurm's accounting database; the same test has a stand-in",
     "jupyter lab": "a server that runs until somebody stops it",
     "daily.1.db": "needs a backup; tests/e2e/recovery/test_backup.py runs this block",
+    "--only-upgrade": "changes the machine; tests/long/upgrade runs these blocks",
     "debugpy": "waits for an editor",
     "conda activate": "needs conda, which no package of Debian has",
     "--container": "needs an image from the internet; tests/e2e/containers/test_container.py has one of its own",
