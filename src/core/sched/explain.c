@@ -110,10 +110,10 @@ static struct reason_clause trouble_of(const struct inventory_gpu *c, enum gpu_c
     return clause;
 }
 
-/* A GPU without MIG serves all other requests as it is. */
+/* False if the GPU can serve the request as it is, without MIG. */
 static bool needs_mig(const struct inventory_gpu *c, const struct request *asks)
 {
-    return c->gpu.mig_now || asks->kind == REQUEST_SLICES;
+    return c->gpu.mig_now || c->mode == MODE_SLICES || asks->kind == REQUEST_SLICES;
 }
 
 /* Lists the GPUs that accept no jobs or cannot be reconfigured, each with the cause. */

@@ -90,6 +90,15 @@ def test_a_gpu_that_refuses_mig_is_allocated_whole(box, answer, reason):
     until(lambda: reason in divvy.run("why", job).stdout, "the refusal is the reason")
 
 
+def test_a_gpu_in_mode_slices_that_refuses_mig_says_so(box):
+    box.machine.up("h100-80gb-sxm:1")
+    box.machine.sim("answer", "all", "nvmlDeviceSetMigMode=NOT_SUPPORTED")
+    box.divvy.configure("cards: {default: {pool: queue, mode: slices}}\n")
+    divvy = box.divvy.start()
+    job = submit(divvy, "--gpu-mem", "8G")
+    until(lambda: "Not Supported" in (divvy.show(job)["reason"] or ""), "the refusal is the reason")
+
+
 @pytest.mark.parametrize("answer", ["nvmlDeviceGetNumaNodeId=missing", "nvmlDeviceGetName=NOT_SUPPORTED"])
 def test_cached_pages_of_a_numa_gpu_are_no_leak(box, answer):
     box.machine.up("gh200-96gb")
