@@ -10,7 +10,7 @@
 
 #define PAUSE_FACTOR 2
 #define PAUSE_MAX_US (CLOCK_SECOND / 10) /* a list also takes long if divvyd had no CPU */
-#define BURST_US (CLOCK_SECOND / 200)    /* pauses are put off until they add up to this */
+#define BURST_US (CLOCK_SECOND / 50)     /* pauses are put off until they add up to this */
 
 static int64_t pause_left_us(const struct api *api, struct now now)
 {
