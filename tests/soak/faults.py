@@ -232,8 +232,13 @@ def raise_xid(site: Deployment, gpu: int, number: int, then: str = "true", repea
     site.wait(recorded, f"divvyd records XID {number} of gpu{gpu}", every=0.2)
 
 
+def is_usable(site: Deployment, gpu: int) -> bool:
+    """XIDs in the programs of three users make a GPU suspect, and it still accepts jobs."""
+    return health(site, gpu).get("state") in ("ok", "suspect")
+
+
 def recovers(site: Deployment, gpu: int) -> None:
-    site.wait(lambda: health(site, gpu).get("state") == "ok" and health(site, gpu)["takes_jobs"],
+    site.wait(lambda: is_usable(site, gpu) and health(site, gpu).get("takes_jobs"),
               lambda: f"gpu{gpu} recovers: {health(site, gpu)}", every=0.2)
 
 
@@ -264,8 +269,8 @@ def xid_of_a_lost_gpu(site: Deployment, dice: Random) -> bool:
         site.wait(lambda: simulate(site, f"trap apply-faults EXIT; divvy-sim fault gpu{gpu} none lost; "
                                          f"divvy-sim reset gpu{gpu}; rm /run/fault.gpu{gpu}"),
                   lambda: f"gpu{gpu} can be reset: {site.cards()[gpu]}", every=0.5)
-        site.wait(lambda: site.run(OPERATOR, "pool", f"gpu{gpu}", "queue").returncode == 0
-                  and health(site, gpu).get("state") == "ok", lambda: f"gpu{gpu} returns: {health(site, gpu)}", every=0.5)
+        site.wait(lambda: site.run(OPERATOR, "pool", f"gpu{gpu}", "queue").returncode == 0 and is_usable(site, gpu),
+                  lambda: f"gpu{gpu} returns: {health(site, gpu)}", every=0.5)
     return True
 
 
