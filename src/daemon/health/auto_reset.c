@@ -45,6 +45,8 @@ static void on_reset_done(struct daemon *d, struct reconfig *c)
                 "The GPU was reset because of a fault");
         layouts_driver_gone(d); /* the reset destroyed its slices: restore its layout */
         health_was_reset(d, p->uuid, "a reset");
+        if (wants_reset(p)) /* only a later snapshot shows whether an indicator has cleared */
+            p->again_boot_us = clock_now().boot_us + AGAIN_US;
     } else if (a.state != APPLY_DONE) {
         const char *why = a.stuck[0] ? a.stuck : a.failure;
         text_fit(p->reset_error, sizeof p->reset_error, why);

@@ -30,7 +30,7 @@ struct health_record {
     bool needs_decision;         /* quarantine withheld in a mass failure: an operator decides */
     struct reconfig reconfig;    /* its reset */
     bool resumed;                /* that reset was begun by an earlier divvyd */
-    int64_t again_boot_us;
+    int64_t again_boot_us;       /* no reset begins before this time */
     uint32_t failures;
     char reset_error[ERR_TEXT_MAX]; /* why the reset failed, or "" */
 };

@@ -370,6 +370,17 @@ def test_an_empty_card_is_reset_where_that_is_allowed(box: harness.Box, machine:
     assert divvy.wait(divvy.submit("--slice", "1g.10gb", "--output", "/dev/null", "--", "true"))["state"] == "completed"
 
 
+def test_a_fault_that_the_gpu_reports_gets_one_reset(box: harness.Box, machine: harness.Machine) -> None:
+    env, resets = box.counting_reset()
+    box.divvy.configure(CONFIG + "health: {resets: on}\n")
+    divvy = box.divvy.start(env=env)
+    for count in (1, 2):
+        machine.sim("fault", "gpu1", "remap-pending")
+        until(lambda: len(resets()) >= count, "the reset has begun")
+        until(lambda: len(resets()) > count or card_of(divvy, 1)["state"] == "ok", "gpu1 is healthy")
+        assert resets() == [card_of(divvy, 1)["uuid"]] * count
+
+
 def test_a_reset_that_died_with_divvyd_is_done_again(box: harness.Box, machine: harness.Machine) -> None:
     env, resets = box.counting_reset()
     script = box.folder / "reset"
