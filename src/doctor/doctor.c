@@ -33,7 +33,19 @@ void doctor_diagnose(const struct facts *f, struct findings *ret)
 void gpu_selection_done(struct gpu_selection *s)
 {
     text_done(&s->names);
+    text_done(&s->words);
     text_done(&s->numbers);
+}
+
+void finding_next_reset(const struct facts *f, struct finding *x, const char *words,
+                        const char *ids)
+{
+    bool held = f->daemon == FACT_YES; /* divvyd has every GPU open, which prevents a reset */
+    if (held)
+        finding_next(x, "sudo divvy maintenance begin %s", words);
+    finding_next(x, "sudo nvidia-smi --gpu-reset -i %s", ids);
+    if (held)
+        finding_next(x, "sudo divvy maintenance end");
 }
 
 bool gpu_selection_find(const struct facts *f, gpu_test_fn test, struct gpu_selection *ret)
@@ -52,6 +64,7 @@ bool gpu_selection_find(const struct facts *f, gpu_test_fn test, struct gpu_sele
                   : ret->count == count ? " and "
                                         : ", ",
                   c->ordinal);
+        text_addf(&ret->words, "%sgpu%u", ret->count == 1 ? "" : " ", c->ordinal);
         text_addf(&ret->numbers, "%s%u", ret->count == 1 ? "" : ",", c->index);
     }
     return count > 0;

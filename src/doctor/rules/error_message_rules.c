@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "doctor/rules/rules.h"
 #include "doctor/text_line_rules.h"
 #include "doctor/mig_fit.h"
 #include "doctor/shell_parse.h"
@@ -251,7 +252,7 @@ MESSAGE_RULE(xid)
     uint64_t number = at ? strtoul(at + 3, NULL, 10) : 0;
     const struct xid *known = xid_find(number);
     const struct gpu *c = gpu_of(f, l->text);
-    AUTO(text) struct text t = TEXT_INIT;
+    AUTO(text) struct text t = TEXT_INIT, word = TEXT_INIT;
     enum event_severity severity = kernel_line_severity(l->text);
     bool nvswitch = strstr(l->text, "SXid (") != NULL;
     if (nvswitch && severity == EVENT_ERROR)
@@ -273,7 +274,8 @@ MESSAGE_RULE(xid)
         break;
     case XID_RESET:
         finding_why(x, "The GPU is unusable until it is reset.");
-        finding_next(x, "sudo nvidia-smi --gpu-reset -i %s", c ? c->uuid : "0");
+        text_addf(&word, "gpu%u", c ? c->ordinal : 0);
+        finding_next_reset(f, x, word.buf, c ? c->uuid : "0");
         break;
     case XID_REBOOT:
         finding_why(x, "A reboot is required; if that does not help, power-cycle the machine.");

@@ -71,7 +71,7 @@ static void reset_required(const struct facts *f, struct findings *ret)
                                     s.names.buf, ONE_OR_MORE(s.count, "has", "have"));
     finding_why(x, "The driver requires this after a fault. A reset terminates no program: it is "
                    "refused while one is running.");
-    finding_next(x, "sudo nvidia-smi --gpu-reset -i %s", s.numbers.buf);
+    finding_next_reset(f, x, s.words.buf, s.numbers.buf);
 }
 
 static bool is_hidden(const struct facts *f, size_t i)
@@ -122,7 +122,7 @@ static void rows_pending(const struct facts *f, struct findings *ret)
                                     ONE_OR_MORE(s.count, "needs", "need"));
     finding_why(
         x, "Until then a program that accesses the faulty row is terminated (Xid 63, 94 or 95).");
-    finding_next(x, "sudo nvidia-smi --gpu-reset -i %s", s.numbers.buf);
+    finding_next_reset(f, x, s.words.buf, s.numbers.buf);
 }
 
 static bool has_failed_remap(const struct facts *f, size_t i)
@@ -166,7 +166,7 @@ static void recovery(const struct facts *f, struct findings *ret)
     else if (health_cleared_by(&h) == CLEARED_BY_REBOOT)
         finding_next(x, "sudo reboot");
     else
-        finding_next(x, "sudo nvidia-smi --gpu-reset -i %s", s.numbers.buf);
+        finding_next_reset(f, x, s.words.buf, s.numbers.buf);
 }
 
 static bool is_outside_fabric(const struct facts *f, size_t i)
@@ -334,7 +334,7 @@ static void memory_leak(const struct facts *f, struct findings *ret)
         finding_add(ret, "memory of %s is in use, but no process owns it", s.names.buf);
     finding_why(x, "%s of gpu%u are left over from a program that was killed. A reset frees them.",
                 used.buf, gpu_at(f, s.first)->ordinal);
-    finding_next(x, "sudo nvidia-smi --gpu-reset -i %s", s.numbers.buf);
+    finding_next_reset(f, x, s.words.buf, s.numbers.buf);
 }
 
 const struct rule gpu_rules[] = {

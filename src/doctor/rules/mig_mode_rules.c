@@ -90,7 +90,7 @@ static void add_reset(const struct facts *f, gpu_test_fn test, struct finding *x
 {
     AUTO(gpu_selection) struct gpu_selection s = GPU_SELECTION_INIT;
     if (x && gpu_selection_find(f, test, &s))
-        finding_next(x, "sudo nvidia-smi --gpu-reset -i %s", s.numbers.buf);
+        finding_next_reset(f, x, s.words.buf, s.numbers.buf);
 }
 
 static bool all_clients_visible(const struct facts *f)

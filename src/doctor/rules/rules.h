@@ -18,13 +18,14 @@ extern const struct rule vgpu_rules[];
 /* The GPUs that pass a test. */
 struct gpu_selection {
     struct text names;   /* "gpu0, gpu1 and gpu3" */
+    struct text words;   /* "gpu0 gpu1 gpu3", as divvy takes them */
     struct text numbers; /* "0,1,3", as nvidia-smi -i takes them */
     size_t count;
     size_t first; /* index of the first one in f->inv */
 };
 #define GPU_SELECTION_INIT                                                                         \
     {                                                                                              \
-        .names = TEXT_INIT, .numbers = TEXT_INIT                                                   \
+        .names = TEXT_INIT, .words = TEXT_INIT, .numbers = TEXT_INIT                               \
     }
 
 typedef bool (*gpu_test_fn)(const struct facts *f, size_t gpu);
@@ -32,6 +33,10 @@ typedef bool (*gpu_test_fn)(const struct facts *f, size_t gpu);
 /* Returns true if any GPU passes `test`. Free `ret` with gpu_selection_done. */
 bool gpu_selection_find(const struct facts *f, gpu_test_fn test, struct gpu_selection *ret);
 void gpu_selection_done(struct gpu_selection *s);
+
+/* Adds the commands that reset GPUs: `words` names them for divvy, `ids` for nvidia-smi -i. */
+void finding_next_reset(const struct facts *f, struct finding *x, const char *words,
+                        const char *ids);
 
 /* Selects the singular or the plural. */
 #define ONE_OR_MORE(count, one, more) ((count) == 1 ? (one) : (more))

@@ -218,10 +218,9 @@ static void unhealthy(const struct facts *f, struct findings *ret)
                                             ? "had a fault that should be investigated"
                                             : "takes no jobs after a fault");
         finding_why(x, "What happened: %s.", t.buf);
-        if (health_cleared_by(&c->health) == CLEARED_BY_RESET) { /* divvyd must close it */
-            finding_next(x, "sudo divvy maintenance begin gpu%u", c->gpu.ordinal);
-            finding_next(x, "sudo nvidia-smi --gpu-reset -i %s", c->gpu.uuid);
-            finding_next(x, "sudo divvy maintenance end");
+        if (health_cleared_by(&c->health) == CLEARED_BY_RESET) {
+            auto_free char *word = text_fmt("gpu%u", c->gpu.ordinal);
+            finding_next_reset(f, x, word, c->gpu.uuid);
         } else if (health_cleared_by(&c->health) == CLEARED_BY_REBOOT)
             finding_next(x, "sudo reboot");
         else

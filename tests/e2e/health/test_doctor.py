@@ -176,6 +176,18 @@ def test_who_keeps_a_mode_from_changing_is_named(box, machine):
             "systemctl stop nvidia-dcgm", "nvidia-smi --gpu-reset -i 0"]
 
 
+def test_the_suggested_reset_works_while_divvyd_runs(box, divvy):
+    box.machine.sim("fault", "gpu1", "remap-pending")
+    harness.until(lambda: doctor(box), "a finding")
+    [found] = doctor(box).values()
+    begin, reset, end = (line.replace("sudo ", "").split() for line in found["next"])
+    assert reset == ["nvidia-smi", "--gpu-reset", "-i", "1"]
+    divvy.run(*begin[1:])
+    box.machine.sim("reset", "gpu1")  # refused while divvyd has the GPU open
+    divvy.run(*end[1:])
+    assert doctor(box) == {}
+
+
 def test_files_of_others_are_held_against_the_cards(box, machine):
     root = machine.folder / "root"
     for folder in ("etc/cdi", "etc/slurm", "var/lib/kubelet/device-plugins"):
