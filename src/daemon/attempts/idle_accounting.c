@@ -35,8 +35,10 @@ static void account_interval(struct daemon *d, struct job *j, int64_t since_us, 
         if (!m || !m->present || !m->owners)
             continue;
         take_busy(j, item, share_of(item) * span);
-        enum presence presence = attribution_of(&m->last, m->owners, &item->part, j->id).presence;
-        if (presence != PRESENCE_UNKNOWN)
+        struct attribution use = attribution_of(&m->last, m->owners, &item->part, j->id);
+        enum presence presence = use.presence;
+        /* With host PIDs, counting only known presence would count only the idle time. */
+        if (presence != PRESENCE_UNKNOWN || (use.load_known && use.load_percent > 0))
             a->samples.seen_gpu_us += share_of(item) * span;
         if (presence == PRESENCE_NONE && !j->request.benchmark) /* its tenants use the GPU */
             a->samples.idle_gpu_us += share_of(item) * span;

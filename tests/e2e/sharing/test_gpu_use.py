@@ -98,6 +98,19 @@ def test_a_busy_job_with_host_pids_is_neither_idle_nor_unmanaged(server, asks):
     assert "--gpu-mem is not enforced" in divvy.run("status", "--json").stdout
 
 
+def test_a_busy_job_with_host_pids_is_not_reported_as_always_idle(server):
+    divvy = server.start("rtx4090:1", "whole")
+    server.sim("fault", "gpu0", "host-pids")
+    job = server.submit("--gpus 1", "--mem 4G --load 95")
+    server.await_use(1, load=50)
+    server.advance(40)
+    divvy.run("cancel", job)
+    divvy.wait(job)
+    until(lambda: divvy.json("usage")["lines"][0]["parts"], "the GPU is released")
+    [used] = divvy.json("usage")["lines"]
+    assert used["seen_card_hours"] - used["idle_card_hours"] >= used["busy_card_hours"] > 0
+
+
 @pytest.mark.root
 def test_a_local_process_with_a_host_pid_is_not_killed(server):
     server.start("rtx4090:1", "whole", END_UNMANAGED)
