@@ -1,6 +1,10 @@
 /* The per-user limit on long jobs. */
 #include "core/sched/long_jobs.h"
 
+#include <string.h>
+
+#include "base/cleanup.h"
+#include "base/text.h"
 #include "core/sched/internal.h"
 
 /* By jobs of the default QOS: a QOS that only urgent jobs preempt still locks others out. */
@@ -82,13 +86,30 @@ static void consider(struct sched *s, const struct inventory *inv, const struct 
         m->first_job = sh->first->id;
 }
 
+/* place_possible counts unhealthy GPUs, so it gets a copy in which they are out of the queue. */
+static bool fits_healthy_gpus(const struct inventory *inv, const struct request *r)
+{
+    if (limit_counters_gpu_total(inv, false) == limit_counters_gpu_total(inv, true))
+        return place_possible(inv, r, NULL, NULL) != PLACE_NEVER;
+    auto_free struct inventory_gpu *gpus = mem_new(inv->gpu_count * sizeof *gpus);
+    memcpy(gpus, inv->gpus, inv->gpu_count * sizeof *gpus);
+    for (size_t i = 0; i < inv->gpu_count; i++) {
+        enum gpu_closed_reason why = inventory_gpu_closed(&gpus[i]);
+        if (why == CLOSED_HEALTH || why == CLOSED_QUARANTINE)
+            gpus[i].pool = POOL_OFF;
+    }
+    struct inventory healthy = *inv;
+    healthy.gpus = gpus;
+    return place_possible(&healthy, r, NULL, NULL) != PLACE_NEVER;
+}
+
 /* A job that cannot run on the healthy GPUs must not hold up the user's other jobs. */
 static void reserve(const struct sched *s, const struct inventory *inv, uint64_t gpus,
                     struct limit_counter *m)
 {
     const struct fit_query *q = entries_get(&s->entries, m->first_job)->group->query;
     if (q->need.compute_ppm <= gpus * PPM &&
-        (inv->counted_gpus || place_possible(inv, &q->request, NULL, NULL) != PLACE_NEVER))
+        (inv->counted_gpus || fits_healthy_gpus(inv, &q->request)))
         m->first_ppm = larger(q->need.compute_ppm, q->need.mem_ppm);
 }
 

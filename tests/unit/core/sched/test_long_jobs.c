@@ -149,6 +149,19 @@ static void a_job_that_cannot_run_holds_up_nothing(void **state)
     assert_starts(2);
 }
 
+/* Three GPUs are healthy, but one of them cannot be allocated whole. */
+static void a_job_that_needs_a_failed_gpu_holds_up_nothing(void **state)
+{
+    (void)state;
+    begin(4);
+    inv.gpus[0].mode = MODE_SLICES;
+    submit(1, ALICE, NULL, WEEK, 3);
+    submit(2, ALICE, NULL, WEEK, 1);
+    inv.gpus[3].quarantined = true;
+    cycle();
+    assert_starts(2);
+}
+
 static void sweep_preemptible_by(const char *preemptor)
 {
     char *victims[] = { (char *)"spot", NULL };
@@ -199,6 +212,7 @@ int main(void)
         TEST(slices_with_double_memory_count_by_their_memory),
         TEST(a_job_larger_than_the_limit_is_not_starved_by_later_ones),
         TEST(a_job_that_cannot_run_holds_up_nothing),
+        TEST(a_job_that_needs_a_failed_gpu_holds_up_nothing),
         TEST(preemptible_jobs_borrow_all_gpus_and_return_them),
         TEST(preemption_by_a_special_class_is_no_exemption),
     };
