@@ -80,6 +80,7 @@ const char *gpus_driver_error(const struct daemon *d)
 bool gpus_set_driver_error(struct daemon *d, const char *why)
 {
     bool first = !d->gpus->driver_error[0];
+    d->gpus->compared = false; /* the driver may be reloaded before it responds again */
     (void)snprintf(d->gpus->driver_error, sizeof d->gpus->driver_error, "%s",
                    why); /* may truncate */
     return first;

@@ -24,7 +24,7 @@ struct gpus {
     uint64_t published_at; /* value of `inventories` when gpu_change_events.c last ran */
     json_t *published;     /* GPUs and slices as last published; NULL: no listeners */
     bool stale;            /* the inventory needs a rebuild */
-    bool compared;         /* slices were reconciled with the database since startup */
+    bool compared;         /* slices were reconciled since the driver became available */
     json_t *gone;          /* manually removed slices (manual_changes.c); NULL: none */
     struct gpu_volatile_state *volatile_states;
     size_t volatile_count;

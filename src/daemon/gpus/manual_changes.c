@@ -19,7 +19,7 @@ static void manual_changes_add_address(struct text *t, const struct gpu_record *
         text_addf(t, ".%u", row->ci_start);
 }
 
-/* A reboot destroys all slices, which is not a manual change. */
+/* A reboot or a driver reload destroys all slices, which is not a manual change. */
 static bool lost_in_reboot(const struct daemon *d, const struct gpu_record *m)
 {
     return !d->gpus->compared && m->last.slice_count == 0;

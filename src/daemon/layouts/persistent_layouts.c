@@ -432,7 +432,7 @@ json_t *persistent_layouts_json(const struct daemon *d)
         json_put(j, "slices", json_incref(json_object_get(kept, "slices")));
         json_put_bool(j, "restoring", k->seek);
         json_put_bool(j, "changed",
-                      !l->reconfig.open &&
+                      !l->reconfig.open && m->seen &&
                           is_changed(k, &m->last, json_object_get(kept, "slices")));
         json_put_text(j, "trouble", k->restore_error[0] ? k->restore_error : NULL);
         json_put(j, "identities", k->identities ? json_incref(k->identities) : json_array());

@@ -362,6 +362,17 @@ def test_slices_with_other_uuids_are_told_as_events(box, machine):
     assert lines == sorted(f"identity {place} {uuid} {after[place]}" for place, uuid in before.items())
 
 
+def test_a_layout_is_not_reported_as_changed_while_the_driver_is_unavailable(box, machine):
+    box.divvy.configure("cards:\n  default: {pool: queue, mode: slices}\n")
+    box.divvy.start()
+    apply(box, KEPT)
+    box.divvy.kill()
+    machine.sim("install", "570.133.20")
+    box.divvy.start()
+    harness.until(lambda: "different versions" in box.divvy.run("status", check=False).stdout, "the mismatch is seen")
+    assert {kept["changed"] for kept in box.divvy.ask("GET", "/v1/layout")[1]["kept"]} == {False}
+
+
 def test_a_layout_that_does_not_come_back_blocks_nothing(box, machine):
     box.divvy.configure("restore_time: 2s\ncards:\n  default: {pool: queue, mode: slices}\n")
     box.divvy.start()

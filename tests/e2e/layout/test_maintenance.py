@@ -45,6 +45,7 @@ def test_a_driver_is_loaded_anew_under_it(box, told):
     assert phase(box) == "none" and places(box) == before
     assert told.read_text().split("\n")[2:4] == ["start persist", "start dcgm"]
     assert box.divvy.wait(late)["state"] == "completed"
+    assert box.divvy.ask("GET", "/v1/layout")[1]["gone"] == [], "no other program removed a slice"
 
 
 def test_a_job_is_waited_for_and_named(box, told):

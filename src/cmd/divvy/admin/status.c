@@ -160,7 +160,7 @@ static void row_lines(struct table *t, const char *what, struct text *lines)
 {
     char *rest = lines->len ? lines->buf : NULL;
     for (char *line; (line = strsep(&rest, "\n")) && line[0]; what = "") {
-        row(t, what, line);
+        row(t, what, line + strspn(line, " "));
         table_set_colour(t, COLOUR_BAD);
     }
 }
