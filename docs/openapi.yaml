@@ -1463,6 +1463,7 @@ components:
         ids: {type: array, nullable: true, items: {type: string}, description: UUIDs or addresses of virtual functions}
         file: {type: string, nullable: true, description: A file name for messages}
         uid: {type: integer, nullable: true, description: "Whose usage the new vGPUs are. Without it and `account`, they count as user and account `vgpu`"}
+        groups: {type: array, maxItems: 256, items: {type: integer}, description: "That user's group IDs, which decide the default account"}
         account: {type: string, nullable: true}
     VgpuResult:
       type: object
@@ -1649,6 +1650,7 @@ components:
             id: {type: string, nullable: true, maxLength: 128, description: The holder's ID in its own scheduler}
             user: {type: string, nullable: true, maxLength: 32}
             uid: {type: integer, nullable: true, minimum: 0, description: "The user to charge. Without it, nobody is charged"}
+            groups: {type: array, maxItems: 256, items: {type: integer}, description: "The group IDs of a user other than the caller, which decide the default account. Ignored unless the caller is an operator"}
             account: {type: string, nullable: true, maxLength: 64}
             name: {type: string, nullable: true, maxLength: 128, description: The name of the job or pod}
         part: {type: string, nullable: true, maxLength: 63, description: "gpu3, gpu0/2g.20gb@4"}

@@ -1,5 +1,6 @@
 parse = static_library('parse',
   'config_warning.c',
+  'group_list.c',
   'json_fields.c',
   'json_writer.c',
   'shell_quote.c',

@@ -13,12 +13,12 @@
 #ifndef DIVVY_CORE_BOOKING_BOOKING_H
 #define DIVVY_CORE_BOOKING_BOOKING_H
 
+#include "base/parse/group_list.h"
 #include "base/parse/weekly_time.h"
 #include "core/job/job.h"
 
 #define BOOKINGS_MAX 64u
 #define BOOKING_NAME_MAX 64u
-#define BOOKING_GROUPS_MAX 256u
 #define BOOKING_WEEK_US (7 * CLOCK_DAY)
 #define BOOKING_LENGTH_MIN_US CLOCK_MINUTE
 #define BOOKING_WEEKLY_LENGTH_MAX_US (6 * CLOCK_DAY)
@@ -29,8 +29,7 @@
 struct booking_user {
     uid_t uid; /* BOOKING_NO_USER: the account, or else the caller */
     char name[33];
-    gid_t groups[BOOKING_GROUPS_MAX]; /* these decide their default account */
-    size_t group_count;
+    struct group_list groups;
 };
 
 /* The body of POST /v1/bookings. */

@@ -36,12 +36,10 @@ static struct request get_resources(struct fields *f)
 
 static json_t *user_to_json(const struct booking_user *u)
 {
-    json_t *j = json_object(), *groups = json_array();
+    json_t *j = json_object();
     json_put_u64(j, "uid", u->uid);
     json_put_text(j, "user", u->name);
-    json_put(j, "groups", groups);
-    for (size_t i = 0; i < u->group_count; i++)
-        json_add(groups, json_integer(u->groups[i]));
+    json_put(j, "groups", group_list_to_json(&u->groups));
     return j;
 }
 
@@ -53,14 +51,7 @@ static int read_user(json_t *j, struct booking_user *ret, struct err *e)
     fields_copy(&f, "user", FIELD_REQUIRED, ret->name, sizeof ret->name);
     if (!ret->name[0] || !text_is_printable(ret->name))
         fields_fail(&f, "'user' must be a user name");
-    json_t *groups = fields_array(&f, "groups", FIELD_OPTIONAL, BOOKING_GROUPS_MAX);
-    for (; ret->group_count < json_array_size(groups); ret->group_count++) {
-        json_t *gid = json_array_get(groups, ret->group_count);
-        json_int_t n = json_is_integer(gid) ? json_integer_value(gid) : -1;
-        if (n < 0 || n >= UINT32_MAX)
-            fields_fail(&f, "'groups' must be a list of group IDs");
-        ret->groups[ret->group_count] = (gid_t)n;
-    }
+    group_list_read(&f, &ret->groups);
     return fields_close(&f, FIELDS_STRICT);
 }
 

@@ -64,6 +64,7 @@ static int read_holder(json_t *j, enum fields_rule strict, struct lease_request 
     fields_copy(&f, "account", FIELD_OPTIONAL, o->account, sizeof o->account);
     fields_copy(&f, "name", FIELD_OPTIONAL, o->name, sizeof o->name);
     o->uid = (uid_t)fields_u64(&f, "uid", FIELD_OPTIONAL, 0, (uid_t)-2, (uid_t)-1);
+    group_list_read(&f, &o->groups);
     if (!o->kind[0])
         text_fit(o->kind, sizeof o->kind, LEASE_KIND_MANUAL);
     if (!is_kind(o->kind))

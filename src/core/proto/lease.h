@@ -12,6 +12,7 @@
 
 #include <jansson.h>
 
+#include "base/parse/group_list.h"
 #include "core/job/job.h"
 
 #define LEASE_KIND_SIZE 17u
@@ -47,6 +48,7 @@ struct lease_request {
     };
     char user[33];                     /* the user it is for; "": no local user */
     uid_t uid;                         /* that user's UID; -1: unknown, and nobody is charged */
+    struct group_list groups;          /* that user's groups; not stored */
     char account[JOB_ACCOUNT_MAX + 1]; /* the account to charge; "": the user's default */
     char name[JOB_NAME_MAX + 1];       /* job or pod name, for display */
     char reason[LEASE_REASON_SIZE];

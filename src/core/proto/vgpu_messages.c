@@ -175,6 +175,7 @@ json_t *vgpu_request_to_json(const struct vgpu_request *q)
     json_put(j, "ids", q->ids ? json_strv(q->ids) : json_null());
     json_put_text(j, "file", q->file);
     json_put_u64(j, "uid", q->has_uid ? q->uid : UINT64_MAX);
+    json_put(j, "groups", group_list_to_json(&q->groups));
     json_put_text(j, "account", q->account[0] ? q->account : NULL);
     return j;
 }
@@ -243,6 +244,7 @@ int vgpu_request_from_json(json_t *j, struct vgpu_request *ret, struct err *e)
     q.file = text_dup(fields_text(&f, "file", FIELD_OPTIONAL, 4096));
     q.uid = (uid_t)fields_u64(&f, "uid", FIELD_OPTIONAL, 0, UINT32_MAX - 1, UINT32_MAX);
     q.has_uid = q.uid != (uid_t)-1;
+    group_list_read(&f, &q.groups);
     fields_copy(&f, "account", FIELD_OPTIONAL, q.account, sizeof q.account);
     check_action(&f, &q, json_array_size(targets));
     int code = fields_close(&f, FIELDS_STRICT);

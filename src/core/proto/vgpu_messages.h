@@ -19,6 +19,7 @@
 #ifndef DIVVY_CORE_PROTO_VGPU_MESSAGES_H
 #define DIVVY_CORE_PROTO_VGPU_MESSAGES_H
 
+#include "base/parse/group_list.h"
 #include "base/parse/json_fields.h"
 #include "core/gpu/gpu.h"
 #include "core/vgpu/vgpu_target.h"
@@ -78,6 +79,7 @@ struct vgpu_request {
     /* Whose usage the new vGPUs are. Without a UID or an account, they have no owner. */
     bool has_uid;
     uid_t uid;
+    struct group_list groups;
     char account[65]; /* "": that user's default */
 };
 

@@ -82,8 +82,8 @@ static int set_holder(struct daemon *d, const struct api_caller *who,
     /* An operator may name any account for the user, but the default is the user's own. */
     const struct api_caller other = { .uid = u->uid,
                                       .gid = (gid_t)-1,
-                                      .groups = (gid_t *)u->groups,
-                                      .group_count = u->group_count,
+                                      .groups = (gid_t *)u->groups.ids,
+                                      .group_count = u->groups.count,
                                       .is_operator = o->account[0] };
     b->by_uid = who->uid;
     b->uid = for_other ? u->uid : who->uid;

@@ -42,19 +42,33 @@ static int resolve_lifetime(const struct daemon *d, struct lease_lifetime *w, st
     return w->start_ticks ? 0 : err_set(e, -ENOENT, "there is no process %d", (int)w->pid);
 }
 
+/* Only an operator is believed about another user's groups. The result borrows them. */
+static struct api_caller holder_of(const struct api_caller *who, struct lease *l)
+{
+    if (l->uid == who->uid)
+        return *who;
+    return (struct api_caller){ .uid = l->uid,
+                                .gid = (gid_t)-1,
+                                .groups = l->groups.ids,
+                                .group_count = who->is_operator ? l->groups.count : 0 };
+}
+
 static int resolve_account(struct daemon *d, const struct api_caller *who, struct lease *l,
                            struct err *e)
 {
     const char *account = NULL;
-    struct api_caller holder = { .uid = l->uid, .gid = (gid_t)-1, .is_operator = who->is_operator };
+    struct api_caller holder = holder_of(who, l);
     bool named = l->account[0] != '\0';
     if (l->uid == (uid_t)-1)
         return named ? err_set(e, -EINVAL, "'account' needs 'uid', to know whose usage it is") : 0;
+    /* divvyd may never have looked up a user whom an operator names */
+    bool described = who->is_operator && l->user[0] && users_check_known(d, l->uid, NULL) < 0;
     if (!l->user[0])
         text_fit(l->user, sizeof l->user, user_name(d, l->uid));
     /* an operator may name any account, but gets no default */
     holder.is_operator = named && who->is_operator;
-    int r = account_of(d, &holder, named ? l->account : NULL, &account, e);
+    int r = described ? account_of_user(d, &holder, l->user, l->account, &account, e)
+                      : account_of(d, &holder, l->account, &account, e);
     if (r == 0)
         (void)snprintf(l->account, sizeof l->account, "%s", account); /* account names fit */
     return named ? r : 0; /* a user without an account is not charged */

@@ -194,7 +194,11 @@ static void describe_restore(const struct daemon *d, const struct vgpu_client *c
 static int resolve_owner(struct daemon *d, struct vgpu_client *c, struct err *e)
 {
     const struct vgpu_request *q = &c->body;
-    struct api_caller owner = { .uid = q->uid, .gid = (gid_t)-1, .is_operator = true };
+    struct api_caller owner = { .uid = q->uid,
+                                .gid = (gid_t)-1,
+                                .groups = c->body.groups.ids,
+                                .group_count = q->groups.count,
+                                .is_operator = true };
     const char *account = NULL;
     if (!q->has_uid)
         return 0;

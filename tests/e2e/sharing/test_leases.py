@@ -1,5 +1,6 @@
 """Cards and slices for those whom the queue does not serve: a colleague, another scheduler."""
 import json
+import os
 import pwd
 import subprocess
 import time
@@ -334,6 +335,18 @@ def test_who_has_a_lease_pays_for_it(divvy: harness.Divvy) -> None:
     assert line["parts"] == 1 and line["held_card_hours"] >= 0.2 / 3600 - 1e-6
     share, = (one for one in divvy.json("shares")["shares"] if one["user"])
     assert share["used_card_us"] >= 200000
+
+
+@pytest.mark.parametrize("uid", [os.getuid(), 1])  # divvyd has not looked up user 1 yet
+def test_the_account_of_the_holders_group_pays(box: harness.Box, machine: harness.Machine, uid: int) -> None:
+    holder = pwd.getpwuid(uid)
+    gid = os.getgid() if uid == os.getuid() else holder.pw_gid
+    box.divvy.configure("cards: {default: {pool: queue}}\n"
+                        f"accounts: {{guests: {{users: ['*']}}, lab: {{groups: ['{gid}']}}}}\n")
+    divvy = box.divvy.start()
+    divvy.run("lease", "gpu0", "--for", holder.pw_name)
+    divvy.run("lease", "end", "1")
+    assert [line["key"] for line in divvy.json("usage", "--by", "account")["lines"]] == ["lab"]
 
 
 def test_a_slip_in_a_request_is_named(divvy: harness.Divvy) -> None:

@@ -114,6 +114,18 @@ def test_create_prints_only_its_own_vgpus_and_looks_up_their_owner(divvy):
     assert re.findall("uuid='(.*)'", xml) == [new]
 
 
+def test_the_account_of_the_owners_group_pays(box):
+    owner = pwd.getpwuid(1)
+    box.machine.up("a2", "--vgpu", "mdev")
+    box.divvy.configure(f"accounts: {{lab: {{groups: ['{owner.pw_gid}']}}}}\n")
+    divvy = box.divvy.start()
+    divvy.run("pool", "gpu0", "vgpu")
+    divvy.run("vgpu", "create", "gpu0", "A2-8Q", "--uuid", UUID, "--for", owner.pw_name)
+    box.machine.sim("vm", "start", "build-1", UUID)
+    lines = harness.until(lambda: divvy.json("usage", "--by", "account")["lines"], "the VM is charged")
+    assert [line["key"] for line in lines] == ["lab"]
+
+
 def test_enable_keeps_the_vfs_on_for_another_program(box):
     box.machine.up("a2", "--vgpu", "vfio")
     divvy = box.divvy.start()

@@ -14,6 +14,7 @@
 #include "client/render/table.h"
 #include "client/command/subcommand.h"
 #include "base/parse/time_parse.h"
+#include "cmd/divvy/user_groups.h"
 #include "core/job/job_json.h"
 #include "core/proto/lease.h"
 
@@ -107,6 +108,10 @@ static int put_holder(const struct session *s, const struct lease_call *c, json_
     json_put_u64(holder, "uid", p ? p->pw_uid : getuid());
     if (p)
         json_put_text(holder, "user", p->pw_name);
+    if (p && p->pw_uid != getuid()) {
+        struct group_list groups = user_groups_look_up(p);
+        json_put(holder, "groups", group_list_to_json(&groups));
+    }
     if (c->account)
         json_put_text(holder, "account", c->account);
     return STATUS_OK;

@@ -1,6 +1,5 @@
 /* `divvy book`: reserves GPUs or slices for a later time. */
 #include <errno.h>
-#include <grp.h>
 #include <inttypes.h>
 #include <pwd.h>
 #include <stdlib.h>
@@ -12,6 +11,7 @@
 #include "client/command/subcommand.h"
 #include "client/render/booking_view.h"
 #include "client/render/table.h"
+#include "cmd/divvy/user_groups.h"
 #include "core/gpu/gpu_model_match.h"
 
 static const char doc[] =
@@ -141,13 +141,11 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 static int look_up_user(const struct session *s, const char *name, struct booking_user *ret)
 {
     const struct passwd *p = getpwnam(name);
-    int count = BOOKING_GROUPS_MAX;
     if (!p)
         return subcommand_usage_error(s, "there is no user '%s' on this machine", name);
     ret->uid = p->pw_uid;
     text_fit(ret->name, sizeof ret->name, p->pw_name);
-    bool all = getgrouplist(name, p->pw_gid, ret->groups, &count) >= 0;
-    ret->group_count = all ? (size_t)count : BOOKING_GROUPS_MAX;
+    ret->groups = user_groups_look_up(p);
     return STATUS_OK;
 }
 

@@ -11,6 +11,7 @@
 #include "client/render/vgpu_format.h"
 #include "client/rpc/single_request.h"
 #include "cmd/divvy/gpus/gpu_inventory.h"
+#include "cmd/divvy/user_groups.h"
 #include "config/vgpu_file.h"
 
 /* Enabling the virtual functions of a GPU can take a minute, and a server has up to 16. */
@@ -137,6 +138,8 @@ static int put_options(struct vgpu_request *q, const struct session *s, const st
         return subcommand_usage_error(s, "there is no user '%.64s' on this machine", a->user);
     q->has_uid = p != NULL;
     q->uid = p ? p->pw_uid : 0;
+    if (p)
+        q->groups = user_groups_look_up(p);
     if (a->account)
         subcommand_parse_name(q->account, sizeof q->account, a->account);
     for (struct vgpu_target *t = q->targets; t < q->targets + q->target_count; t++) {
