@@ -46,9 +46,11 @@ LINES = {
     "sudo usermod": "the same",
     "sudo divvy setup": "the same; tests/e2e/admin/test_setup.py does it in a folder",
     "sudo systemctl": "needs systemd; tests/vm has it",
+    "sudo touch /etc/divvy": "changes the machine; tests/e2e/monitoring/test_exporter.py writes it elsewhere",
     "sudo sh -c 'setsid divvyd": "writes to /var/log; the fixture starts divvyd",
     "sudo apt install": "changes the machine; tests/vm installs the packages",
     "scripts/prepare package": "builds packages, as scripts/check --all does",
+    "scripts/prepare demo": "installs packages; scripts/check --long fresh does it in a minimal root",
     "meson setup": "builds all of it once more, as scripts/check does",
     "sudo meson install": "changes the machine; the packages are made with it",
     "sudo divvy lease gpu1 --for anna": "needs that user; tests/e2e/sharing/test_leases.py has others",
@@ -72,6 +74,7 @@ INLINE = {
     "divvy submit --again JOBID --failed": "needs failed tasks; tests/e2e/jobs/test_retries.py has some",
     "divvy web": "runs until it is interrupted; tests/e2e/web runs it",
     "journalctl -u": "needs systemd",
+    "sudo journalctl -u": "the same",
     "ssh ": "needs another computer",
     "divvy --host": "needs other servers; tests/e2e/cli/test_remote_hosts.py has some",
     "divvy slurm": "needs Slurm and its files; tests/slurm has them",
@@ -127,7 +130,7 @@ def sentences(page: str) -> "list[str]":
     """The distinct inline commands to run. Maintenance commands block jobs, so they come last."""
     once = {typed(one) for one in inline(page) if not one.startswith(tuple(INLINE))}
     here = {one for one in once if shutil.which(one.split()[0]) or one.startswith(("divvy", "sudo", "scripts/"))}
-    return sorted(here, key=lambda one: (one.startswith("divvy maintenance"), one))
+    return sorted(here, key=lambda one: ("divvy maintenance" in one, one))
 
 
 def make_home(box: harness.Box) -> pathlib.Path:
