@@ -327,6 +327,13 @@ static void recall_placements(const struct daemon *d, struct gpu *c)
     gpu_sort_slices(c);
 }
 
+/* Is it quarantined only because a step met it unresponsive? The text alone survives a restart. */
+static bool awaits_answer(const struct gpu_record *m)
+{
+    static const char unknown[] = "cannot tell whether Divvy got to"; /* from apply_recover */
+    return strncmp(m->row.quarantine, unknown, sizeof unknown - 1) == 0;
+}
+
 /* Stores one GPU's snapshot, unless it predates our last change to that GPU. */
 static void take_gpu(struct daemon *d, struct gpu *c, struct now taken)
 {
@@ -341,6 +348,8 @@ static void take_gpu(struct daemon *d, struct gpu *c, struct now taken)
         driver_workers_refresh(&d->gpus->children);
         return;
     }
+    if (!m->silent && c->health == GPU_OK && awaits_answer(m))
+        gpus_end_quarantine(d, m);
     m->quarantine_stays |= m->row.quarantine[0] && !m->silent && c->health == GPU_OK;
     c->xid_last = m->last.xid_last; /* not part of a snapshot */
     if (c->health != GPU_OK)
