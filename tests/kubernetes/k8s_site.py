@@ -28,8 +28,8 @@ PROBE = "test -c /dev/nvidia-uvm; ldconfig -p | busybox grep -q libcuda.so.1; ex
 
 
 def guide_block(words):
-    """The one code block of the two guides that contains these words."""
-    text = "".join((harness.SOURCE / "docs/admin" / page).read_text() for page in ("kubernetes.md", "kubernetes-dra.md"))
+    """The one code block of the guides that contains these words."""
+    text = "".join(page.read_text() for page in harness.SOURCE.glob("docs/admin/kubernetes*.md"))
     block, = [block for block in re.findall(r"^```\w+\n(.*?)^```$", text, re.M | re.S) if words in block]
     return block.replace("gpu01", NODE)
 
