@@ -122,12 +122,25 @@ static void show_expected(struct daemon *d, const struct sched_explanation *x, s
     }
 }
 
+/* Until the driver has answered, the scheduler sees a server without GPUs. */
+static void explain_missing_driver(const struct daemon *d, struct reason *why)
+{
+    struct err e = ERR_INIT;
+    struct reason_clause *first = why->clauses;
+    if (gpus_have_snapshot(d) || !why->count || first->code != REASON_NO_GPU)
+        return;
+    (void)gpus_no_snapshot_error(d, &e); /* only its text is needed */
+    first->code = REASON_VERBATIM;
+    text_fit(first->text, sizeof first->text, e.text);
+}
+
 void handlers_explain(struct daemon *d, const struct job *j, struct now now,
                       struct sched_explanation *ret)
 {
     if (sched_estimate_starts(d->sched, gpus_cached_inventory(d), now))
         start_estimates_record(d, now);
     sched_explain(d->sched, gpus_cached_inventory(d), j->id, now, ret);
+    explain_missing_driver(d, &ret->reason);
     recall_delay_start(d, ret);
     bookings_explain(d, &j->facts, now, ret);
 }

@@ -228,6 +228,9 @@ def test_jobs_wait_after_a_driver_upgrade_until_the_module_is_reloaded(box, vers
         assert divvy.json("show", waiting)["state"] == "pending"
         assert "different versions" in divvy.run("why", waiting).stdout
         assert divvy.wait(divvy.submit("--", "true"))["state"] == "completed"
+        divvy.stop()
+        divvy.start(env={"DIVVY_NVML": str(library)})
+        until(lambda: "different versions" in divvy.json("show", waiting)["reason"], "a new divvyd gives that reason")
         box.machine.sim("reload")
     assert divvy.wait(waiting)["state"] == "completed"
     assert gpu(divvy)["quarantine"] is None
