@@ -49,7 +49,7 @@ struct daemon {
     int64_t started_wall_us;
     sd_event *event;
     sd_event_source *iteration, *api_io, *api_timer, *wake_timer, *poll_timer, *wall_timer,
-        *commit_timer, *sigterm, *sigint;
+        *commit_timer, *sigterm, *sigint, *held_watch;
     struct store *store;
     struct commit *commit;
     struct events *events;

@@ -491,7 +491,8 @@ static int on_held_watch(sd_event_source *s, const struct inotify_event *ev, voi
  */
 static void hold_inotify(struct daemon *d)
 {
-    (void)sd_event_add_inotify(d->event, NULL, d->paths.jobs, IN_MOVE_SELF, on_held_watch, NULL);
+    (void)sd_event_add_inotify(d->event, &d->held_watch, d->paths.jobs, IN_MOVE_SELF, on_held_watch,
+                               NULL);
 }
 
 int daemon_loop_open(struct daemon *d, struct err *e)

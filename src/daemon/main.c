@@ -613,7 +613,8 @@ static void daemon_close(struct daemon *d)
     launcher_close(&d->launcher);
     sd_event_source **sources[] = { &d->iteration,    &d->api_io,     &d->api_timer,
                                     &d->wake_timer,   &d->poll_timer, &d->wall_timer,
-                                    &d->commit_timer, &d->sigterm,    &d->sigint };
+                                    &d->commit_timer, &d->sigterm,    &d->sigint,
+                                    &d->held_watch };
     for (size_t i = 0; i < sizeof sources / sizeof *sources; i++)
         *sources[i] = sd_event_source_disable_unref(*sources[i]);
     d->event = sd_event_unref(d->event);
