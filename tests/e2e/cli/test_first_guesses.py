@@ -115,8 +115,9 @@ def test_a_word_of_another_system(alone, typed, said):
 
 @pytest.mark.parametrize("directory", ["divvy-trial", "divvy"])
 def test_a_second_terminal_is_told_of_the_private_divvy(alone, directory):
-    env = {"DIVVY_ROOT": "/", "HOME": str(alone.root.parent)}
-    socket = alone.root.parent / directory / "run/divvy/divvyd.sock"
+    home = alone.root.parent / f"home-with-{directory}"
+    env = {"DIVVY_ROOT": "/", "HOME": str(home)}
+    socket = home / directory / "run/divvy/divvyd.sock"
     if pathlib.Path("/run/divvy/divvyd.sock").exists():
         pytest.skip("a Divvy runs on this machine")
     assert "for a private instance, set DIVVY_ROOT" in alone.run("status", check=False, env=env).stderr

@@ -122,6 +122,9 @@ def test_the_account_of_the_owners_group_pays(box):
     divvy.run("pool", "gpu0", "vgpu")
     divvy.run("vgpu", "create", "gpu0", "A2-8Q", "--uuid", UUID, "--for", owner.pw_name)
     box.machine.sim("vm", "start", "build-1", UUID)
+    harness.until(lambda: "build-1" in divvy.run("vgpu", "list").stdout, "divvyd sees the VM")
+    box.machine.sim("vm", "stop", "build-1")
+    divvy.run("vgpu", "remove", UUID)
     lines = harness.until(lambda: divvy.json("usage", "--by", "account")["lines"], "the VM is charged")
     assert [line["key"] for line in lines] == ["lab"]
 
