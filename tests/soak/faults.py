@@ -5,6 +5,7 @@ A fault that needs a victim starts one. Whatever it may end besides is recorded 
 import contextlib
 import errno
 import os
+import re
 import threading
 import time
 from collections.abc import Callable, Iterator
@@ -158,6 +159,11 @@ def new_user(site: Deployment) -> str:
     return user
 
 
+def had_client_fault(site: Deployment, uid: int) -> bool:
+    """An XID can end a server before the kill does. Its only job is then the cause, and is left running."""
+    return bool(re.search(rf"MPS server of uid {uid} on gpu\d+ reports a fatal GPU error", site.box.divvy.said()))
+
+
 def killing_mps(name: str, kind: str) -> None:
     """With a new user each time, because three deaths close a GPU to a user for ten minutes."""
     def kill_mps(site: Deployment, dice: Random) -> bool:
@@ -168,7 +174,9 @@ def killing_mps(name: str, kind: str) -> None:
             monitors = [process for process in site.processes("divvy-mps") if process.uid == uid]
             job.faults.append((name, None))
             killed = kill_one(site, kind, lambda process: any(process.pid in (m.pid, m.parent) for m in monitors))
-            site.wait(lambda: not (killed and run.alive()), f"{job} is stopped because its MPS server died")
+            site.wait(lambda: not (killed and run.alive()) or had_client_fault(site, uid),
+                      f"{job} is stopped because its MPS server died")
+            killed = killed and not run.alive()
         job.finish()
         return killed
     kill_mps.__name__ = name
