@@ -1,4 +1,4 @@
-"""A job of the soak: what its user asked for and was told, and what may legitimately happen to it."""
+"""A job of the soak: its request, the response, and what may legitimately happen to it."""
 import json
 
 import harness
