@@ -70,7 +70,7 @@ static const struct {
     [REASON_TO_END] = { "to_end", JOB_FACTS },
     [REASON_SINGLETON] = { "namesake", JOB_FACTS },
     [REASON_DROPPED] = { "dropped", JOB_FACTS },
-    [REASON_NO_GPU] = { "no_card", 0 },
+    [REASON_NO_GPU] = { "no_card", TEXT },
     [REASON_NO_GPU_OPEN] = { "no_card_open", 0 },
     [REASON_UNKNOWN_GPU] = { "unknown_card", REQUEST },
     [REASON_UNKNOWN_PROFILE] = { "unknown_profile", REQUEST },

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "core/gpu/gpu_model_match.h"
+#include "core/messages/phrase_substitution.h"
 #include "core/messages/reason_builder.h"
 #include "core/messages/reason.h"
 
@@ -10,7 +11,10 @@
 
 static void say_no_gpu(struct reason_formatter *s, const struct reason_clause *c)
 {
-    (void)c; /* it has no facts */
+    if (c->text[0]) { /* why the driver lists none */
+        reword_add(s->t, c->text, s->wording);
+        return;
+    }
     text_add(s->t,
              WORDED(s->wording, "this server has no NVIDIA card", "this server has no NVIDIA GPU"));
 }

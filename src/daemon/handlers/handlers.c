@@ -130,7 +130,6 @@ static void explain_missing_driver(const struct daemon *d, struct reason *why)
     if (gpus_have_snapshot(d) || !why->count || first->code != REASON_NO_GPU)
         return;
     (void)gpus_no_snapshot_error(d, &e); /* only its text is needed */
-    first->code = REASON_VERBATIM;
     text_fit(first->text, sizeof first->text, e.text);
 }
 

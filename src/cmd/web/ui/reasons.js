@@ -30,6 +30,7 @@ function holderOf(clause) {
 
 /** @param {Clause} clause */
 function sentence(clause) {
+  if (clause.code === 'no_card' && clause.text) return clause.text;
   /** @type {Values} */
   const values = {
     gpu: clause.gpu === undefined ? '' : gpuName(clause.gpu),
