@@ -74,7 +74,9 @@ static void describe(struct text *t, const struct replica *r, bool with_note, st
         break;
     case REPLICA_DRAINING:
     case REPLICA_STOPPING:
-        text_addf(t, "is %s: %s", replica_state_name(r->state), cause_text(r->cause));
+        /* During an update, a replica and its successor have the same name. */
+        text_addf(t, "is %s (job %" PRIu64 "): %s", replica_state_name(r->state), r->job_id,
+                  cause_text(r->cause));
         break;
     case REPLICA_BACKOFF:
         text_add(t, r->retry_us > now.boot_us ? "starts again in " : "starts again now");

@@ -64,6 +64,7 @@ def test_with_a_spare_slice_the_new_replica_is_ready_before_the_old_one_drains(b
     assert min(jobs(new)) > max(jobs(old)) and {replica["version"] for replica in new} == {2}
     assert all(server["devices"] for server in chat.servers())
     assert fewest_ready(old, events) == 3
+    assert box.divvy.said().count(f".1 is stopping (job {old[0]['job']}): it is being replaced") == 1
 
 
 def test_without_a_spare_slice_each_replica_is_replaced_in_its_place(box):
