@@ -129,6 +129,15 @@ def test_status_waits_for_a_divvyd_that_starts(box, machine):
         assert json.loads(asked.result().stdout)["cards"] == 2
 
 
+def test_status_waits_for_a_slow_driver(divvy, machine):
+    """With a running job, divvyd responds after three seconds even if it knows no GPU yet."""
+    divvy.wait_state(divvy.submit("--output", "/dev/null", "--", "sleep", "600"), "running")
+    divvy.stop()
+    machine.sim("answer", "all", "nvmlInit_v2=delay:3500")
+    divvy.launch()
+    assert divvy.json("status", "--wait", "5m")["cards"] == 2
+
+
 @pytest.mark.root
 def test_who_may_not_is_told_so(divvy):
     job = divvy.submit("--output", "/dev/null", "--", "sleep", "60")

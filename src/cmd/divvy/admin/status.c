@@ -1,6 +1,7 @@
 /* `divvy status`: a summary of the daemon, the driver, the GPUs and the queue. */
 #include <inttypes.h>
 #include <string.h>
+#include <time.h>
 
 #include "cmd/divvy/layout/layout.h"
 #include "cmd/divvy/admin/maintenance.h"
@@ -8,11 +9,14 @@
 #include "client/command/subcommand.h"
 #include "core/messages/phrase_substitution.h"
 
+#define POLL_NS 100000000
+
 static const char doc[] = "Show a summary of the daemon, the driver, the GPUs and the "
                           "queue.\vAfter starting divvyd: divvy status --wait 10s";
 
 static const struct argp_option options[] = {
-    { "wait", 'w', "TIME", 0, "wait at most this long for divvyd to respond (10s, 1m)", 1 },
+    { "wait", 'w', "TIME", 0,
+      "wait at most this long for divvyd to respond and list the GPUs (10s, 1m)", 1 },
     { 0 },
 };
 
@@ -196,6 +200,21 @@ static void row_maintenance(struct table *t, struct client *c)
     row_lines(t, "maintenance", &words);
 }
 
+/* While jobs run, a restarted divvyd responds before a slow driver has listed the GPUs. */
+static int read_status(struct client *c, int64_t until_boot_us, struct daemon_view *ret,
+                       struct err *e)
+{
+    const struct timespec pause = { .tv_nsec = POLL_NS };
+    for (;;) {
+        int r = client_daemon_status(c, ret, e);
+        if (r < 0 || ret->gpus || ret->driver_version || ret->driver_problem ||
+            clock_now().boot_us >= until_boot_us)
+            return r;
+        daemon_view_done(ret);
+        (void)nanosleep(&pause, NULL); /* an early wakeup is harmless */
+    }
+}
+
 int subcommand_status(struct session *s, int argc, char **argv)
 {
     struct daemon_view v = { .version = NULL };
@@ -206,9 +225,10 @@ int subcommand_status(struct session *s, int argc, char **argv)
     int64_t wait_us = 0;
     subcommand_parse(s, &words, argc, argv, &wait_us);
     AUTO_PTR(client_close) struct client *c = NULL;
-    if (client_open_until(s->root, clock_now().boot_us + wait_us, &c, &e) < 0)
+    int64_t until_boot_us = clock_now().boot_us + wait_us;
+    if (client_open_until(s->root, until_boot_us, &c, &e) < 0)
         return subcommand_fail(s, &e);
-    if (client_daemon_status(c, &v, &e) < 0)
+    if (read_status(c, until_boot_us, &v, &e) < 0)
         return subcommand_fail(s, &e);
     if (s->json) {
         int status = subcommand_print_json(v.json);
