@@ -130,7 +130,10 @@ static void mps_is_down(const struct kubelet_node *s, struct findings *ret)
             ret, SEVERITY_BROKEN, "no-mps-server",
             "gpu%u has no MPS server, so its replicas accept no pods", c->gpu.ordinal);
         if (c->mps_blocked[0])
-            finding_why(x, "Divvy tries again later, because %s", c->mps_blocked);
+            finding_why(x, "Divvy tries again later, because %s%s", c->mps_blocked,
+                        strlen(c->mps_blocked) + 1 < sizeof c->mps_blocked
+                            ? ""
+                            : "... (divvyd's log has the full reason)");
         else
             finding_why(x, "It may still be starting. divvyd logs the reason if it fails.");
     }

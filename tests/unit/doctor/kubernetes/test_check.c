@@ -211,10 +211,28 @@ static void test_each_fault_is_found_and_has_its_remedy(void **state)
     }
 }
 
+static void test_a_truncated_mps_reason_refers_to_the_log(void **state)
+{
+    (void)state;
+    for (int truncated = 0; truncated < 2; truncated++) {
+        AUTO(kubelet_node) struct kubelet_node s;
+        AUTO(findings) struct findings found = FINDINGS_INIT;
+        auto_free char *why = text_fmt("%0*d", truncated ? 300 : 100, 0);
+        make(&s);
+        struct inventory_gpu *c = &s.inv.gpus[0];
+        c->pod_mps.replicas = 2;
+        text_fit(c->mps_blocked, sizeof c->mps_blocked, why);
+        kubelet_check(&s, &found);
+        assert_int_equal(found.count, 1);
+        assert_int_equal(strstr(found.list[0].why, "0... (divvyd's log") != NULL, truncated);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_on_a_healthy_node_nothing_is_found),
+        cmocka_unit_test(test_a_truncated_mps_reason_refers_to_the_log),
         cmocka_unit_test(test_each_fault_is_found_and_has_its_remedy),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
