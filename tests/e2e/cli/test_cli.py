@@ -171,6 +171,10 @@ def test_people_see_that_a_card_changed_its_pool(divvy):
     assert hint not in divvy.run("status").stdout
     divvy.run("pool", "all", "off")
     assert hint in divvy.run("status").stdout
+    divvy.run("pool", "gpu0", "slurm")
+    assert hint.replace("gpu0", "gpu1") in divvy.run("status").stdout
+    divvy.run("pool", "gpu1", "kubernetes")
+    assert "divvy pool" not in divvy.run("status").stdout
     assert re.search(r"gpu0 .* off +auto", harness.on_terminal([*pool, "off"], divvy.env))
     assert re.search(r"gpu0 .* queue +auto", harness.on_terminal([*pool, "queue"], divvy.env))
     assert divvy.run("pool", "gpu0", "queue").stdout == ""

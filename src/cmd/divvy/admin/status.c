@@ -94,12 +94,27 @@ static void row_filter(struct table *t, const struct daemon_view *v)
         table_set_colour(t, COLOUR_BAD);
 }
 
-static void row_gpus(struct table *t, const struct daemon_view *v, bool tty)
+/* A GPU in another pool than off already belongs to Slurm, Kubernetes or virtual machines. */
+static void add_pool_hint(struct text *t, struct client *c)
+{
+    struct inventory inv = { .gpus = NULL };
+    if (client_inventory(c, &inv, NULL) < 0)
+        return; /* the row is useful without it */
+    for (size_t i = 0; i < inv.gpu_count; i++) {
+        if (inv.gpus[i].pool != POOL_OFF)
+            continue;
+        text_addf(t, " (to let jobs use one: divvy pool gpu%u queue)", inv.gpus[i].gpu.ordinal);
+        break;
+    }
+    inventory_done(&inv);
+}
+
+static void row_gpus(struct table *t, struct client *c, const struct daemon_view *v, bool tty)
 {
     AUTO(text) struct text words = TEXT_INIT;
     text_addf(&words, "%u, %u of them in pool queue", v->gpus, v->gpus_queue);
     if (v->gpus && !v->gpus_queue)
-        text_add(&words, " (to let jobs use one: divvy pool gpu0 queue)");
+        add_pool_hint(&words, c);
     if (v->gpus_unhealthy)
         text_addf(&words, ", %u with a problem (see divvy gpus)", v->gpus_unhealthy);
     row(t, tty ? "GPUs" : "cards", words.buf);
@@ -243,7 +258,7 @@ int subcommand_status(struct session *s, int argc, char **argv)
     row_directory(&t, &v);
     row_isolation(&t, &v, s->screen.tty);
     row_filter(&t, &v);
-    row_gpus(&t, &v, s->screen.tty);
+    row_gpus(&t, c, &v, s->screen.tty);
     row_jobs(&t, &v);
     row_machine(&t, &v);
     row_estimates(&t, &v);
