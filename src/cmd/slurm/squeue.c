@@ -77,6 +77,15 @@ struct call {
     int64_t now_wall_us;
 };
 
+static int take_interval(struct call *c)
+{
+    struct err e = ERR_INIT;
+    c->dated = true;
+    if (text_parse_u64(optarg, 1, 86400, "--iterate", &c->every_s, &e) < 0)
+        return command_fail("%s", e.text);
+    return 0;
+}
+
 static int take(struct call *c, int key, int index)
 {
     struct err e = ERR_INIT;
@@ -132,10 +141,7 @@ static int take(struct call *c, int key, int index)
         c->order = optarg;
         return 0;
     case 'i':
-        c->dated = true;
-        return text_parse_u64(optarg, 1, 86400, "--iterate", &c->every_s, &e) < 0
-                   ? command_fail("%s", e.text)
-                   : 0;
+        return take_interval(c);
     case '?':
         return command_usage();
     case 'w':
