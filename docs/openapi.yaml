@@ -2790,6 +2790,8 @@ components:
             mem_used_bytes: {type: integer, nullable: true, description: "Memory allocated to running jobs, whether or not it is used"}
             cpu_milli: {type: integer, nullable: true, description: "1000 is one CPU"}
             cpu_used_milli: {type: integer, nullable: true}
+        default_time_us: {type: integer, nullable: true, description: The time limit of a job that requests none}
+        max_time_us: {type: integer, nullable: true, description: The longest time limit that a job may request}
         cards: {type: integer}
         cards_queue: {type: integer, description: GPUs in pool `queue`}
         cards_trouble: {type: integer, description: GPUs that are unhealthy or quarantined}

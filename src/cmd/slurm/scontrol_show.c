@@ -173,20 +173,32 @@ void scontrol_add_node(struct text *t, const struct slurm_node *n, bool one_line
     add_record(t, &r, one_line);
 }
 
+static char *partition_time(int64_t us, const char *none)
+{
+    struct text t = TEXT_INIT;
+    if (us)
+        slurm_add_sacct_duration(&t, us);
+    else
+        text_add(&t, none);
+    return text_take(&t);
+}
+
 void scontrol_add_partition(struct text *t, const struct slurm_node *n, bool one_line)
 {
     AUTO(text) struct text r = TEXT_INIT;
     uint64_t cpus = n->cpu_milli / 1000;
+    auto_free char *default_time = partition_time(n->default_time_us, "NONE");
+    auto_free char *max_time = partition_time(n->max_time_us, "UNLIMITED");
     text_addf(
         &r,
         "PartitionName=" SLURM_PARTITION "\n   AllowGroups=ALL AllowAccounts=ALL AllowQos=ALL"
-        "\n   AllocNodes=ALL Default=YES QoS=N/A\n   DefaultTime=NONE DisableRootJobs=NO "
-        "ExclusiveUser=NO GraceTime=0 Hidden=NO\n   MaxNodes=1 MaxTime=UNLIMITED MinNodes=0 "
+        "\n   AllocNodes=ALL Default=YES QoS=N/A\n   DefaultTime=%s DisableRootJobs=NO "
+        "ExclusiveUser=NO GraceTime=0 Hidden=NO\n   MaxNodes=1 MaxTime=%s MinNodes=0 "
         "LLN=NO MaxCPUsPerNode=UNLIMITED\n   Nodes=%s\n   PriorityJobFactor=1 PriorityTier=1 "
         "RootOnly=NO ReqResv=NO OverSubscribe=NO\n   OverTimeLimit=NONE PreemptMode=OFF"
         "\n   State=UP TotalCPUs=%" PRIu64 " TotalNodes=1 SelectTypeParameters=NONE"
         "\n   JobDefaults=(null)\n   DefMemPerNode=UNLIMITED MaxMemPerNode=UNLIMITED\n   TRES=",
-        n->host, cpus);
+        default_time, max_time, n->host, cpus);
     slurm_add_node_tres(&r, n, false, "node=1,");
     add_record(t, &r, one_line);
 }

@@ -428,6 +428,8 @@ json_t *daemon_view_to_json(const struct daemon_view *v)
     json_put(j, "jobs", jobs);
     json_put(j, "expected_starts", estimates_to_json(&v->estimate_accuracy));
     json_put(j, "node", node_to_json(v));
+    json_put_nonzero(j, "default_time_us", v->default_time_us);
+    json_put_nonzero(j, "max_time_us", v->max_time_us);
     json_put_u64(j, "cards", v->gpus);
     json_put_u64(j, "cards_queue", v->gpus_queue);
     json_put_u64(j, "cards_trouble", v->gpus_unhealthy);
@@ -461,6 +463,8 @@ int daemon_view_from_json(json_t *j, struct daemon_view *ret, struct err *e)
     v.isolation = fields_text(&f, "isolation", FIELD_OPTIONAL, TEXT_FIELD_MAX);
     v.isolation_why = fields_text(&f, "isolation_why", FIELD_OPTIONAL, TEXT_FIELD_MAX);
     v.filter = fields_object(&f, "filter", FIELD_OPTIONAL);
+    v.default_time_us = fields_i64(&f, "default_time_us", FIELD_OPTIONAL, 0, INT64_MAX, 0);
+    v.max_time_us = fields_i64(&f, "max_time_us", FIELD_OPTIONAL, 0, INT64_MAX, 0);
     v.gpus = (uint32_t)fields_u64(&f, "cards", FIELD_OPTIONAL, 0, UINT32_MAX, 0);
     v.gpus_queue = (uint32_t)fields_u64(&f, "cards_queue", FIELD_OPTIONAL, 0, UINT32_MAX, 0);
     v.gpus_unhealthy = (uint32_t)fields_u64(&f, "cards_trouble", FIELD_OPTIONAL, 0, UINT32_MAX, 0);

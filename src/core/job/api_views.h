@@ -149,6 +149,7 @@ struct daemon_view {
         estimate_accuracy;              /* accuracy of all start estimates in the database */
     uint64_t mem_bytes, mem_used_bytes; /* host memory for jobs; 0: not tracked */
     uint64_t cpu_milli, cpu_used_milli;
+    int64_t default_time_us, max_time_us;      /* time limits of jobs; 0: none */
     uint32_t gpus, gpus_queue, gpus_unhealthy; /* total; in pool queue; unhealthy or quarantined */
     const struct config_warnings *warnings;    /* may be NULL, and is after parsing */
     json_t *filter; /* the state of the host-wide device filter; borrowed; NULL: not configured */

@@ -376,6 +376,8 @@ static void op_daemon(void *ctx, struct daemon_view *ret)
     status_warnings_collect(d, &d->handlers->config_warnings);
     ret->warnings = &d->handlers->config_warnings;
     node_view(d, ret);
+    ret->default_time_us = d->config.default_time_us;
+    ret->max_time_us = d->config.max_time_us;
     ret->gpus = (uint32_t)gpus_cached_inventory(d)->gpu_count;
     for (size_t i = 0; i < gpus_cached_inventory(d)->gpu_count; i++) {
         const struct inventory_gpu *c = &gpus_cached_inventory(d)->gpus[i];

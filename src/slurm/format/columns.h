@@ -38,6 +38,8 @@ struct slurm_node {
     uint64_t mem_bytes, mem_used_bytes;
     uint32_t gpus, gpus_used;    /* GPUs in pool queue, and those of them in use */
     struct text gres, gres_used; /* "gpu:a100:2" */
+    int64_t default_time_us;     /* 0: none */
+    int64_t max_time_us;         /* 0: none */
     int64_t now_wall_us;
 };
 

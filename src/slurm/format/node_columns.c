@@ -53,6 +53,8 @@ void slurm_node_read(const struct inventory *inv, const struct daemon_view *d,
     ret->cpu_used_milli = d->cpu_used_milli;
     ret->mem_bytes = d->mem_bytes;
     ret->mem_used_bytes = d->mem_used_bytes;
+    ret->default_time_us = d->default_time_us;
+    ret->max_time_us = d->max_time_us;
     ret->gpus = ret->gpus_used = 0;
     for (size_t i = 0; i < inv->gpu_count; i++) {
         if (inv->gpus[i].pool != POOL_QUEUE)
@@ -105,10 +107,22 @@ static void available(struct text *t, const void *row)
     text_add(t, "up");
 }
 
-static void no_limit(struct text *t, const void *row)
+static void max_time(struct text *t, const void *row)
 {
-    (void)row;
-    text_add(t, "infinite");
+    NODE;
+    if (n->max_time_us)
+        slurm_add_squeue_duration(t, n->max_time_us);
+    else
+        text_add(t, "infinite");
+}
+
+static void default_time(struct text *t, const void *row)
+{
+    NODE;
+    if (n->default_time_us)
+        slurm_add_squeue_duration(t, n->default_time_us);
+    else
+        text_add(t, n->max_time_us ? "n/a" : "infinite");
 }
 
 static void one(struct text *t, const void *row)
@@ -225,8 +239,8 @@ const struct slurm_field slurm_sinfo_fields[] = {
     { 'P', "Partition", "PARTITION", 0, partition_marked },
     { 'R', "PartitionName", "PARTITION", 0, partition },
     { 'a', "Available", "AVAIL", 0, available },
-    { 'l', "Time", "TIMELIMIT", 0, no_limit },
-    { 'L', "DefaultTime", "DEFAULTTIME", 0, no_limit },
+    { 'l', "Time", "TIMELIMIT", 0, max_time },
+    { 'L', "DefaultTime", "DEFAULTTIME", 0, default_time },
     { 'D', "Nodes", "NODES", 0, one },
     { 'F', "NodeAIOT", "NODES(A/I/O/T)", 0, nodes_by_use },
     { 't', "StateCompact", "STATE", 0, state_short },

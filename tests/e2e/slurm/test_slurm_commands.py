@@ -486,6 +486,14 @@ def test_sinfo(slurm):
     assert slurm(f"sinfo -h -t MIX,IDLE -n 'node[1-3],{HOST}' -o %N").stdout == f"{HOST}\n"
 
 
+def test_the_partition_has_the_time_limits_of_the_server(slurm, divvy):
+    assert re.findall(r"(?:Default|Max)Time=(\S+)", slurm("scontrol show partition").stdout) == ["NONE", "UNLIMITED"]
+    divvy.configure("mode_hold: 0s\ndefault_time: 1h\nmax_time: 7d\n")
+    divvy.run("reload")
+    assert slurm("sinfo -h -o '%L %l'").stdout == "1:00:00 7-00:00:00\n"
+    assert re.findall(r"(?:Default|Max)Time=(\S+)", slurm("scontrol show partition").stdout) == ["01:00:00", "7-00:00:00"]
+
+
 def test_sinfo_lists_a_type_with_several_models_once(box):
     box.machine.up("a100-80gb:1", "l40s:1", "a100-40gb:1")
     box.divvy.configure("cards: {default: {pool: queue}}\n")
