@@ -49,8 +49,10 @@ static int read_plans(struct apply *a, json_t *plan, json_t *back, json_t *aside
     a->reset_next = reset != NULL;
     if (code == 0 && a->state == APPLY_STUCK && !a->stuck[0])
         code = err_set(e, -EINVAL, "the reconfiguration is stuck, but no cause is recorded");
-    bool out = (a->state == APPLY_RUNNING && a->at >= a->plan.count) ||
-               (a->state == APPLY_ROLLING_BACK && a->rollback_at >= a->rollback.count);
+    /* The list that is not being executed may be at its end, and no further. */
+    bool out = a->at > a->plan.count || a->rollback_at > a->rollback.count ||
+               (a->state == APPLY_RUNNING && a->at == a->plan.count) ||
+               (a->state == APPLY_ROLLING_BACK && a->rollback_at == a->rollback.count);
     if (code == 0 && out)
         code = err_set(e, -EINVAL, "the reconfiguration's position is past its last step");
     return code;

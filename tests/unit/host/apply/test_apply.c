@@ -656,6 +656,24 @@ static void test_a_cancelled_change_is_rolled_back(void **state)
     assert_as_before(w);
 }
 
+static void test_a_position_past_either_list_is_refused(void **state)
+{
+    (void)state;
+    AUTO_PTR(world_free) struct world *w = world_new();
+    AUTO(apply) struct apply a;
+    apply_init(&a, &w->plan);
+    for (int past_plan = 0; past_plan < 2; past_plan++) {
+        struct apply parsed;
+        struct err e = ERR_INIT;
+        a.state = past_plan ? APPLY_ROLLED_BACK : APPLY_RUNNING;
+        a.at = past_plan ? a.plan.count + 1 : 0;
+        a.rollback_at = past_plan ? 0 : 1;
+        auto_json json_t *j = apply_to_json(&a);
+        assert_int_equal(apply_from_json(j, &parsed, &e), -EINVAL);
+        assert_non_null(strstr(e.text, "past its last step"));
+    }
+}
+
 static char *temporary(void)
 {
     char *dir = text_dup("/tmp/divvy-test-XXXXXX");
@@ -743,6 +761,7 @@ int main(void)
         cmocka_unit_test(test_a_crash_at_any_step_is_recovered),
         cmocka_unit_test(test_an_external_change_is_detected),
         cmocka_unit_test(test_a_cancelled_change_is_rolled_back),
+        cmocka_unit_test(test_a_position_past_either_list_is_refused),
         cmocka_unit_test(test_a_journal_resumes_where_it_stopped),
         cmocka_unit_test(test_a_journal_that_cannot_be_read_is_left_alone),
     };
