@@ -372,11 +372,23 @@ static bool reached(const struct job_view *v, enum client_until until)
 
 static const char *const until_words[] = { "starting", "started", "ended" };
 
+static char *wait_path(uint64_t id, enum client_until until, int64_t for_us)
+{
+    return text_fmt("/v1/jobs/%" PRIu64 "/wait?until=%s&timeout_ms=%" PRId64, id,
+                    until_words[until], for_us / 1000);
+}
+
+void client_await_end(struct client *c, uint64_t id, int64_t timeout_us)
+{
+    auto_free char *path = wait_path(id, CLIENT_UNTIL_ENDED, timeout_us);
+    auto_json json_t *response = NULL;
+    (void)client_request(c, "GET", path, NULL, (int)(timeout_us / 1000), &response, NULL);
+}
+
 static int poll_job(struct client *c, uint64_t id, enum client_until until, int64_t for_us,
                     struct job_view *ret, struct err *e)
 {
-    auto_free char *path = text_fmt("/v1/jobs/%" PRIu64 "/wait?until=%s&timeout_ms=%" PRId64, id,
-                                    until_words[until], for_us / 1000);
+    auto_free char *path = wait_path(id, until, for_us);
     auto_json json_t *response = NULL;
     int r = client_request(c, "GET", path, NULL, (int)(for_us / 1000) + TIMEOUT_MS, &response, e);
     return r < 0 ? r : read_job(response, ret, e);

@@ -127,6 +127,11 @@ enum client_until { CLIENT_UNTIL_STARTING, CLIENT_UNTIL_STARTED, CLIENT_UNTIL_EN
  */
 int client_wait(struct client *c, uint64_t id, enum client_until until, int64_t timeout_us,
                 struct job_view *ret, struct err *e);
+/*
+ * Gives divvyd at most timeout_us to record the end of a job whose command has exited. Returns at
+ * once if divvyd is down, and ignores every error.
+ */
+void client_await_end(struct client *c, uint64_t id, int64_t timeout_us);
 
 /* Free `ret` with inventory_done. */
 int client_inventory(struct client *c, struct inventory *ret, struct err *e);

@@ -18,6 +18,7 @@
 #define QUIET_US CLOCK_SECOND      /* shorter waits are not reported */
 #define RETRY_US (CLOCK_SECOND / 5)
 #define SOCKET_US (30 * CLOCK_SECOND) /* time for the supervisor to create its socket */
+#define RELEASE_US (5 * CLOCK_SECOND) /* time for divvyd to see that the GPU is vacant */
 
 struct run_call {
     struct submission submission;
@@ -244,6 +245,8 @@ static int attach(const struct session *s, struct client *c, const struct job_vi
             report_share_failure(c, v->id, &end);
         else
             report_exit(v->id, &end);
+        if (v->place.count) /* the next command expects a free GPU, and the job in the history */
+            client_await_end(c, v->id, RELEASE_US);
         return job_exit_status(&end);
     }
     if (r == -EINTR)

@@ -171,6 +171,12 @@ def test_run_passes_streams_and_exit(divvy):
     assert "err" in done.stderr
 
 
+def test_run_returns_after_its_gpu_is_released(divvy, box):
+    box.machine.sim("fault", "all", "slow:3")  # the release waits for a snapshot of the GPU
+    job = divvy.run("run", "--slice", "1g.10gb", "--", "printenv", "DIVVY_JOB_ID").stdout.strip()
+    assert divvy.show(job)["state"] == "completed"
+
+
 def test_a_job_outlives_the_daemon(divvy, out):
     job = divvy.submit("--output", out / "log", "--", "sh", "-c",
                        f"while [ ! -e {out}/go ]; do sleep 0.05; done; echo still here; exit 4")
