@@ -359,6 +359,8 @@ void api_notify_events(struct api *api);
 
 /* Calls admit_caller again for waiting requests. Admitted ones continue in the next api_run. */
 void api_recheck_callers(struct api *api);
+/* Frees the cached lists that have expired. Otherwise that waits for the next request. */
+void api_expire_cached_lists(struct api *api);
 /* Sets the operators' group, effective from each client's next request. `there` false: no group. */
 void api_set_operators(struct api *api, bool there, gid_t gid);
 

@@ -164,6 +164,11 @@ void list_cache_note_private_response(struct api_request *req)
         map_put(&req->api->last_response, req->from->caller.uid, (void *)(intptr_t)now_us);
 }
 
+void api_expire_cached_lists(struct api *api)
+{
+    expire_entries(api, api_now(api).boot_us);
+}
+
 void list_cache_done(struct api *api)
 {
     expire_entries(api, INT64_MAX);

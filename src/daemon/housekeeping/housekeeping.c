@@ -12,6 +12,7 @@
 #include "daemon/store/disk_reserve.h"
 
 #define BURST_JOBS 64 /* spreads the cost of releasing memory and faulting it in again */
+#define TRIM_INTERVAL_US (10 * CLOCK_SECOND)
 
 static void fill_spares(struct daemon *d)
 {
@@ -48,6 +49,18 @@ void housekeeping_close(struct daemon *d)
     free(take_ptr(d->housekeeping));
 }
 
+/* One page of the history takes several MiB, which would otherwise stay until the next burst. */
+static void trim_heap(struct daemon *d)
+{
+    int64_t now_us = clock_now().boot_us;
+    if (now_us < d->housekeeping->trim_boot_us)
+        return;
+    d->housekeeping->trim_boot_us = now_us + TRIM_INTERVAL_US;
+    if (d->api)
+        api_expire_cached_lists(d->api);
+    (void)malloc_trim(0);
+}
+
 void housekeeping_poll(struct daemon *d)
 {
     store_reserve_space(d->store);
@@ -55,6 +68,7 @@ void housekeeping_poll(struct daemon *d)
     log_disk_change(d);
     retention_poll(d);
     backup_poll(d);
+    trim_heap(d);
 }
 
 void housekeeping_before_launch(struct daemon *d)

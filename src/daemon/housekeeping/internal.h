@@ -9,6 +9,7 @@
 
 struct housekeeping {
     int64_t prune_boot_us;   /* next search for expired records */
+    int64_t trim_boot_us;    /* next return of free memory to the kernel */
     size_t spare_attempts;   /* attempts that the spare files were last created for */
     uint64_t released_at;    /* number of ended jobs when memory was last released */
     bool disk_full;          /* as last logged */

@@ -40,6 +40,11 @@ bool api_drain(struct api *api)
     return true;
 }
 
+void api_expire_cached_lists(struct api *api)
+{
+    (void)api;
+}
+
 void api_job_changed(struct api *api, uint64_t id)
 {
     (void)api, (void)id;
