@@ -21,6 +21,7 @@ ON_DEMAND = ("divvyd-people", "divvyd-archive")
 # Caches that fill during a run: SQLite's, the event feed and the load history.
 MEMORY_ALLOWANCE = 4 << 20
 DESCRIPTOR_ALLOWANCE = 3  # the pipes of children that start on demand
+CACHED_PROGRAM, CACHED_PROGRAMS_MAX = "anon_inode:bpf-prog", 32  # see host/cgroup/device_program_cache.h
 
 
 def eventually(site: Deployment, wrong: Callable[[], list[str]]) -> list[str]:
@@ -146,6 +147,13 @@ def no_gpu_idle_without_reason(site: Deployment) -> Iterator[str]:
 
 # ---- when nothing runs ----
 
+def descriptor_count(process: Process) -> int:
+    """Leaves out the launcher's device programs, as long as they fit into its cache."""
+    targets = process.descriptors()
+    cached = targets.count(CACHED_PROGRAM) if process.kind == "divvy-launcher" else 0
+    return len(targets) - min(cached, CACHED_PROGRAMS_MAX)
+
+
 def resources_stay_flat(site: Deployment, baselines: dict[Process, tuple[int, int]]) -> Iterator[str]:
     """Compares each process with the first time that it was seen here, which `baselines` keeps."""
     def wrong() -> list[str]:
@@ -153,7 +161,7 @@ def resources_stay_flat(site: Deployment, baselines: dict[Process, tuple[int, in
         for process in site.processes():
             if process.kind in PERMANENT:
                 with contextlib.suppress(OSError):
-                    now[process] = process.heap_bytes(), len(process.descriptors())
+                    now[process] = process.heap_bytes(), descriptor_count(process)
             elif process.kind.startswith("divvy") and process.kind not in ON_DEMAND:
                 said.append(f"{process} is left")
         for process, (memory, descriptors) in now.items():

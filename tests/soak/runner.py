@@ -87,9 +87,9 @@ class Soak:
         site.log("drained")
         self.check(invariants.no_gpu_idle_without_reason)
         self.check(invariants.no_allocation_twice)
+        self.check(invariants.resources_stay_flat, self.baselines)  # before the history is read, which takes memory
         self.check(invariants.no_job_lost_or_run_twice)
         self.check(invariants.no_job_killed_within_its_limits)
-        self.check(invariants.resources_stay_flat, self.baselines)
 
     def run(self, seconds: float = 0) -> None:
         """At least two rounds. divvyd is killed only in the first half, so that a leak can add up in the second."""
