@@ -103,7 +103,7 @@
     A job whose slice another program had removed was shown as running on it. Since 25951cfe (ebf9e692) it fails, as
     after a GPU fault.
   sites:
-    test_survival: "123 139"
+    test_survival: "123 137 139"
 
 - class: internals
   cause: >-
