@@ -14,6 +14,7 @@ from typing import Any, NamedTuple
 
 import clocks
 import harness
+import host
 import services
 from reference_server import Server
 
@@ -46,6 +47,7 @@ bookings: {per_user: 4}
 health: {resets: on}
 driver_timeout: 3s
 event_hook: /etc/divvy/hook
+pam: on
 """
 HOOK = "#!/bin/sh\nwhile [ -e /run/slow-hook ]; do sleep 0.1; done\n"
 # The simulator can only clear all faults of a GPU at once, so files record those that must stay.
@@ -73,7 +75,9 @@ class Deployment:
     """Any thread may call its methods."""
 
     def __init__(self, box: harness.Box, name: str) -> None:
+        host.require("cgroup v2")
         self.box, self.name, self.profile = box, name, PROFILES[name]
+        self.cgroup = host.writable_mount("cgroup2") / box.folder.name  # the parent of all jobs
         self.root = box.divvy.root
         self.server = Server(box, name)
         self.ledger = Ledger(box.folder / "soak")
@@ -145,7 +149,9 @@ class Deployment:
         server.first_day(self.profile.users, {f"gpu{gpu}": "shared" for gpu in self.profile.shared})
         server.add_users(OPERATOR)
         with open(self.root / "etc/divvy/divvy.yaml", "a") as file:
-            file.write(SETTINGS)
+            file.write(f"{SETTINGS}cgroup_root: /{self.cgroup.name}\n")
+        (self.root / "etc/pam.d").mkdir()
+        shutil.copy(harness.SOURCE / "dist/pam/divvy", self.root / "etc/pam.d")
         (self.root / "etc/divvy/hook").write_text(HOOK)
         (self.root / "etc/divvy/hook").chmod(0o755)
         server.shell(f"groupadd -f divvy && usermod -aG divvy {OPERATOR} && divvyd --check")

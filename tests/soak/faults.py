@@ -4,8 +4,12 @@ A fault that needs a victim starts one. Whatever it may end besides is recorded 
 """
 import contextlib
 import errno
+import fcntl
 import os
+import pathlib
 import re
+import struct
+import termios
 import threading
 import time
 from collections.abc import Callable, Iterator
@@ -13,7 +17,7 @@ from random import Random
 
 import harness
 
-from . import workload
+from . import processes, workload
 from .deployment import OPERATOR, Deployment
 from .jobs import Job
 from .processes import Process
@@ -80,6 +84,32 @@ def kill_exporter_and_page(site: Deployment, dice: Random) -> bool:
     return True
 
 
+@fault
+def kill_top(site: Deployment, dice: Random) -> bool:
+    """It gets no driver: while divvyd is down it would open the GPUs, which prevents a reset."""
+    ours, theirs = os.openpty()
+    os.set_blocking(ours, False)
+    os.fchmod(theirs, 0o666)
+    fcntl.ioctl(theirs, termios.TIOCSWINSZ, struct.pack("4H", 50, 160, 0, 0))  # a narrow view abbreviates "gpu0"
+    top = site.spawn(any_user(site, dice), "sh", "-c", f"exec divvy top <>{os.ttyname(theirs)} >&0",
+                     TERM="xterm", DIVVY_NVML="/nonexistent")
+    screen = bytearray()
+
+    def shows_gpus() -> bool:
+        if top.poll() is not None:
+            raise harness.Failed(f"divvy top exited by itself with status {top.returncode}: {bytes(screen[-400:])}")
+        with contextlib.suppress(BlockingIOError):
+            screen.extend(os.read(ours, 65536))
+        return b"gpu0" in screen
+    try:
+        return site.wait(shows_gpus, lambda: f"divvy top shows the GPUs: {bytes(screen[-400:])}")
+    finally:
+        top.kill()
+        top.communicate()
+        os.close(ours)
+        os.close(theirs)
+
+
 def killing_child(name: str, kind: str, provoke: Callable[[Deployment], object] = lambda _: None) -> None:
     def kill_child(site: Deployment, dice: Random) -> bool:
         provoke(site)
@@ -102,6 +132,52 @@ def kill_hook_child(site: Deployment, dice: Random) -> bool:
     killed = kill_one(site, "divvyd-hook")
     site.server.shell("rm /run/slow-hook")
     return killed
+
+
+@contextlib.contextmanager
+def locked(directory: pathlib.Path) -> Iterator[None]:
+    descriptor = os.open(directory, os.O_RDONLY | os.O_DIRECTORY)
+    try:
+        fcntl.flock(descriptor, fcntl.LOCK_EX)
+        yield
+    finally:
+        os.close(descriptor)
+
+
+@restart
+def kill_backup_child(site: Deployment, dice: Random) -> bool:
+    """A backup is due, and waits for the lock. Without a restart, divvyd repeats a failed one only after an hour."""
+    newest = site.state_path("backup/daily.1.db")
+    newest.parent.mkdir(mode=0o700, exist_ok=True)
+    with locked(newest.parent):
+        newest.touch()
+        os.utime(newest, (1, 1))
+        site.kill_daemon()
+        site.wait(lambda: kill_one(site, "divvyd-backup"), "a backup starts", every=0.3)
+        newest.unlink()
+    return True
+
+
+def killing_limit_helper(name: str, victim_of: Callable[[Process], "Process | None"]) -> None:
+    """After a start, the helper tries a GPU memory limit on the cgroup `held`. It waits ten seconds for its lock."""
+    def kill_limit_helper(site: Deployment, dice: Random) -> bool:
+        def killed() -> bool:
+            return any(kill(site, victim) for victim in map(victim_of, site.processes("divvyd-memory")) if victim)
+        with locked(site.cgroup / "held"):
+            site.kill_daemon()
+            give_up = time.monotonic() + 10  # none starts during a maintenance; the fault is then repeated
+            return site.wait(lambda: killed() or time.monotonic() > give_up and "missed", "a helper starts") is True
+    kill_limit_helper.__name__ = name
+    restart(kill_limit_helper)
+
+
+def watcher_of(helper: Process) -> "Process | None":
+    parent = processes.read(helper.parent)
+    return parent if parent and parent.kind == "divvy-watcher" else None
+
+
+killing_limit_helper("kill_limit_helper", lambda helper: helper)
+killing_limit_helper("kill_helper_watcher", watcher_of)
 
 
 # ---- the processes of jobs ----
@@ -128,6 +204,16 @@ def kill_supervisor(site: Deployment, dice: Random) -> bool:
         killed = kill_one(site, "divvy-supervise", lambda process: process.attempt() == job.id)
         site.wait(lambda: job.show()["attempt"] > 1 or job.ended(), f"{job} is retried")
     return job.finish() and killed
+
+
+@fault
+def kill_pam_session(site: Deployment, dice: Random) -> bool:
+    """The job is not recorded as exposed, so it must still complete."""
+    job = Job(site, any_user(site, dice), memory="none")
+    killed = job.holding() and any(kill(site, session) for supervisor in site.processes("divvy-supervise")
+                                   if supervisor.attempt() == job.id
+                                   for session in processes.children(supervisor, "divvy-session"))
+    return job.finish() and bool(killed)
 
 
 @fault

@@ -63,10 +63,16 @@ def read(pid: int) -> "Process | None":
         uid = int(pathlib.Path(f"/proc/{pid}/status").read_text().split("Uid:")[1].split()[0])
     except (OSError, IndexError):
         return None
-    if words[1:2] == ["--child"]:
-        name = "divvyd-" + words[2].partition(":")[0]
+    if words[0].endswith("divvyd") and "--child" in words or words[1:2] == ["--child"]:
+        name = "divvyd-" + words[words.index("--child") + 1].partition(":")[0]
     state, parent, *rest = fields.split()
     return None if state in "ZX" else Process(pid, int(rest[17]), int(parent), uid, " ".join(words), name)
+
+
+def children(parent: Process, kind: str) -> list[Process]:
+    """For programs that start with an empty environment, which of_instance() cannot find."""
+    found = filter(None, (read(int(pid)) for pid in os.listdir("/proc") if pid.isdigit()))
+    return [process for process in found if (process.parent, process.kind) == (parent.pid, kind)]
 
 
 def of_instance(root: pathlib.Path, *kinds: str) -> list[Process]:
