@@ -16,6 +16,8 @@
 #include "core/metrics/daemon_metrics.h"
 #include "core/gpu/predict_step.h"
 
+#define META_INTERRUPTED "interrupted_steps"
+
 struct reconfig_state {
     struct reconfig **open; /* borrowed from their owners */
     size_t count, alloc;
@@ -49,10 +51,22 @@ static bool is_cleanup(const struct journal_row *row, void *arg)
     return !row->job_id && strcmp(row->who, JOURNAL_OWNER_CLEANUP) == 0;
 }
 
+static int load_interrupted(struct daemon *d, struct err *e)
+{
+    auto_free char *text = NULL;
+    auto_json json_t *json = NULL;
+    plan_done(&d->reconfig->interrupted);
+    int r = store_meta(d->store, META_INTERRUPTED, &text, e);
+    if (r < 0 || !text)
+        return r;
+    r = json_parse(text, strlen(text), "the interrupted MIG steps", &json, e);
+    return r < 0 ? r : plan_from_json(json, &d->reconfig->interrupted, e);
+}
+
 int reconfig_load(struct daemon *d, struct err *e)
 {
     int r = reconfig_resume(d, &d->reconfig->cleanup, is_cleanup, NULL, end_cleanup, e);
-    return r < 0 ? r : 0;
+    return r < 0 ? r : load_interrupted(d, e);
 }
 
 void reconfig_unload(struct daemon *d)
@@ -339,15 +353,28 @@ static void record_job_outcome(struct daemon *d, const struct apply *a)
         reconfig_record_failure(d, a);
 }
 
+static void save_interrupted(struct daemon *d)
+{
+    struct err e = ERR_INIT;
+    auto_json json_t *json = plan_to_json(&d->reconfig->interrupted);
+    auto_free char *text = json_dumps(json, JSON_COMPACT);
+    if (text && commit_begin_write(d))
+        log_write_error(store_set_meta(d->store, META_INTERRUPTED, text, &e), &e);
+}
+
 static void remember_interrupted(struct daemon *d, const struct apply *a)
 {
+    size_t before = d->reconfig->interrupted.count;
     for (size_t i = 0; i < a->plan.count; i++) {
         const struct mig_step *s = &a->plan.steps[i];
         const struct gpu_record *m = gpus_find(d, s->gpu_uuid);
         bool begun = i <= a->at && (s->kind == STEP_GI_CREATE || s->kind == STEP_CI_CREATE);
-        if (m && m->silent && (begun || s->kind == STEP_GI_DESTROY))
+        bool hangs = m && (m->silent || m->last.health == GPU_UNRESPONSIVE);
+        if (hangs && (begun || s->kind == STEP_GI_DESTROY))
             plan_add_step(&d->reconfig->interrupted, s);
     }
+    if (d->reconfig->interrupted.count != before)
+        save_interrupted(d);
 }
 
 static void finish_if_done(struct daemon *d, struct reconfig *c)
@@ -590,8 +617,12 @@ static void examine_interrupted(struct daemon *d, const struct gpu *gpu, const s
 {
     struct mig_step step = *s;
     if (s->kind == STEP_CI_CREATE) {
-        if (apply_step_happened(s, gpu, &step) == 1)
-            gpus_step_done(d, &step, 0);
+        if (apply_step_happened(s, gpu, &step) != 1)
+            return;
+        gpus_step_done(d, &step, 0);
+        const struct slice *made = gpu_slice(gpu, step.gi, step.ci);
+        if (made) /* an earlier snapshot may have taken it for another program's */
+            gpus_claim_slice(d, gpus_find(d, gpu->uuid), made, 0);
         return;
     }
     for (size_t i = 0; i < gpu->slice_count; i++) {
@@ -621,7 +652,10 @@ void reconfig_clean_up(struct daemon *d)
         else if (gpus_lock(d, m, &e) >= 0) /* else another program manages it now */
             examine_interrupted(d, &m->last, s, &cleanup);
     }
-    all->interrupted.count = kept;
+    if (kept < all->interrupted.count) {
+        all->interrupted.count = kept;
+        save_interrupted(d);
+    }
     if (cleanup.count &&
         reconfig_begin_for(d, &all->cleanup, &cleanup, JOURNAL_OWNER_CLEANUP, end_cleanup))
         gpus_changed(d);

@@ -1,4 +1,8 @@
 """A GPU that hangs while a slice is created is quarantined until it answers."""
+import signal
+
+import pytest
+
 import harness
 
 CONFIG = "cards: {default: {pool: queue, mode: auto}}\n"
@@ -29,3 +33,32 @@ def test_the_quarantine_ends_after_a_restart_of_divvyd(box):
     harness.until(divvy.answers, "divvyd answers")
     harness.until(lambda: not quarantine(), "gpu0 returns to service", every=0.1)
     assert divvy.wait(divvy.submit("--slice", "2g.20gb", "--", "true"))["state"] == "completed"
+
+
+@pytest.mark.parametrize("restarts", [False, True])
+def test_a_slice_whose_result_was_lost_is_not_taken_for_another_programs(box, restarts):
+    if b"DIVVY_KILL" not in (harness.PROGRAMS / "divvyd").read_bytes():
+        pytest.skip("this build has no kill points (meson: -Dkillpoints=true)")
+    machine, divvy = box.machine.up("a100-80gb:1"), box.divvy
+    kills = box.folder / "kills"
+    kills.mkdir()
+    divvy.configure("mode_hold: 0s\n" + CONFIG)
+    divvy.start(env={"DIVVY_KILL": str(kills)})
+    divvy.wait(divvy.submit("--slice", "1g.10gb", "--", "true"))
+    (kills / "STEP_RESULT").write_bytes(b"xx")  # the GPU instance, then its compute instance
+    divvy.run("submit", "--slice", "2g.20gb", "--", "true", check=False)
+    assert divvy.daemon.wait(harness.PATIENCE) == -signal.SIGKILL
+    machine.sim("fault", "gpu0", "hang")
+    divvy.configure("mode_hold: 0s\ndriver_timeout: 2s\n" + CONFIG)
+    divvy.launch()
+    harness.until(lambda: "whether Divvy got to create the compute instance" in divvy.said(), "gpu0 is quarantined")
+    harness.until(divvy.answers, "the quarantine is committed")
+    if restarts:
+        divvy.kill()
+    machine.sim("fault", "gpu0", "none")
+    if restarts:
+        divvy.start()
+    harness.until(lambda: any(one["profile"] == "2g.20gb" for one in divvy.json("gpus")["cards"][0]["slices"] or ()),
+                  "the slice is seen", every=0.1)
+    assert "Divvy did not make" not in divvy.said()
+    assert divvy.wait(divvy.submit("--gpus", "1", "--", "true"))["state"] == "completed"

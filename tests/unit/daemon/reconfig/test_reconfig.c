@@ -46,6 +46,12 @@ void gpus_step_done(struct daemon *of, const struct mig_step *s, uint64_t job_id
     around.recorded += s->kind == STEP_CI_CREATE;
 }
 
+void gpus_claim_slice(struct daemon *of, const struct gpu_record *m, const struct slice *s,
+                      uint64_t job_id)
+{
+    (void)of, (void)m, (void)s, (void)job_id;
+}
+
 void gpus_quarantine(struct daemon *of, const char *uuid, const char *why)
 {
     (void)of, (void)uuid, (void)why;
