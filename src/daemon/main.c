@@ -445,6 +445,7 @@ static void on_fault(struct daemon *d, const struct driver_event *ev)
                        .pid = ev->pid,
                        .wall_us = clock_now().wall_us };
     memcpy(f.gpu_uuid, ev->uuid, sizeof f.gpu_uuid);
+    gpus_complete_uuid(d, ev->bus_id, f.gpu_uuid);
     if (xid_has_severity(ev->xid) && ev->severity != EVENT_ERROR)
         f.action = XID_IGNORED; /* the driver's recovery action still applies */
     gpus_record_xid(d, &f);

@@ -21,6 +21,13 @@ void gpus_close(struct daemon *d)
     free(take_ptr(d->gpus));
 }
 
+void gpus_complete_uuid(const struct daemon *d, const char *bus_id, char uuid[GPU_UUID_SIZE])
+{
+    for (size_t i = 0; !uuid[0] && bus_id[0] && i < d->gpus->count; i++)
+        if (strcmp(d->gpus->list[i]->row.bus_id, bus_id) == 0)
+            memcpy(uuid, d->gpus->list[i]->row.uuid, GPU_UUID_SIZE);
+}
+
 size_t gpus_count(const struct daemon *d)
 {
     return d->gpus->count;

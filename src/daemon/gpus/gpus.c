@@ -395,14 +395,6 @@ static void mark_missing(struct gpu_record *m, const struct gpu *refused)
     m->seen = true;
 }
 
-/* A lost GPU may not report its UUID. Identify it by its PCI address. */
-static void name_lost_gpu(const struct daemon *d, struct gpu *c)
-{
-    for (size_t i = 0; !c->uuid[0] && i < d->gpus->count; i++)
-        if (c->bus_id[0] && strcmp(d->gpus->list[i]->row.bus_id, c->bus_id) == 0)
-            memcpy(c->uuid, d->gpus->list[i]->row.uuid, sizeof c->uuid);
-}
-
 /* Logs each change once. gpus_set_unresponsive logs unresponsive GPUs. */
 static void log_health_change(struct gpu_record *m)
 {
@@ -439,7 +431,7 @@ void gpus_apply_snapshot(struct daemon *d, struct snapshot *take)
         d->gpus->list[i]->present = false;
     const struct gpu *refused = NULL;
     for (size_t i = 0; i < take->gpu_count; i++) {
-        name_lost_gpu(d, &take->gpus[i]);
+        gpus_complete_uuid(d, take->gpus[i].bus_id, take->gpus[i].uuid);
         if (take->gpus[i].uuid[0])
             take_gpu(d, &take->gpus[i], take->taken);
         else if (take->gpus[i].health == GPU_HIDDEN || take->gpus[i].health == GPU_UNRESPONSIVE)

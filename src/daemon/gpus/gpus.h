@@ -119,6 +119,8 @@ void gpus_set_unresponsive(struct daemon *d, const struct driver_skip *gpu, bool
 /* Updates the GPU's record and the database after a completed step. */
 void gpus_step_done(struct daemon *d, const struct mig_step *s, uint64_t job_id);
 struct gpu_record *gpus_find(const struct daemon *d, const char *uuid);
+/* Fills an empty `uuid` from the PCI address, because a lost GPU may not report its UUID. */
+void gpus_complete_uuid(const struct daemon *d, const char *bus_id, char uuid[GPU_UUID_SIZE]);
 /* The database row of an existing slice, or NULL. */
 struct slice_row *gpus_slice(const struct daemon *d, const char *uuid, uint32_t gi, uint32_t ci);
 int gpus_set_pool_and_mode(struct daemon *d, uint32_t ordinal, int pool, int mode, struct err *e);

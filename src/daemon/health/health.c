@@ -480,7 +480,6 @@ void health_snapshot(struct daemon *d)
     }
     if (clock_now().boot_us < d->health->again_boot_us)
         return;
-    unsaved_faults_write(d);
     health_save_kmsg_position(d, false);
     health_save_records(d);
 }

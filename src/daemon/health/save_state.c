@@ -131,6 +131,7 @@ void health_save_records(struct daemon *d)
     struct err e = ERR_INIT;
     auto_json json_t *j = json_object();
     json_t *gpus = json_array();
+    unsaved_faults_write(d); /* the kernel log position must not get ahead of them */
     json_put_text(j, "boot", clock_boot_id());
     for (size_t i = 0; i < d->health->count; i++)
         json_add(gpus, health_record_to_json(d->health->list[i]));

@@ -10,6 +10,7 @@
 struct health_tracker *health_detach(struct daemon *d)
 {
     struct health_tracker *kept = mem_new(sizeof *kept);
+    kept->logged = d->health->logged;
     for (size_t i = 0; i < d->health->count; i++) {
         struct health_record *p = d->health->list[i], *q = mem_new(sizeof *q);
         ARRAY_ROOM(kept->list, kept->alloc, kept->count + 1);
@@ -38,14 +39,16 @@ static bool has_row(const struct health_record *p, const struct fault_row *row)
 }
 
 /*
- * Only XIDs are kept, since other faults are reported again. Keeping the health avoids repeated
+ * Only XIDs and SXids are kept, since other faults are reported again. Keeping the health avoids repeated
  * notifications.
  */
 static void restore(struct health_record *p, struct health_record *q)
 {
-    for (size_t i = 0; i < q->count; i++)
-        if (q->rows[i].fault.kind == FAULT_XID && !has_row(p, &q->rows[i]))
+    for (size_t i = 0; i < q->count; i++) {
+        enum fault_kind kind = q->rows[i].fault.kind;
+        if ((kind == FAULT_XID || kind == FAULT_SXID) && !has_row(p, &q->rows[i]))
             health_record_add_fault(p, &q->rows[i])->seq = 0;
+    }
     p->health = q->health;
     p->part_count = q->part_count;
     free(p->parts);
@@ -62,8 +65,10 @@ void health_restore(struct daemon *d, struct health_tracker *take)
         free(q->parts);
         free(q);
     }
-    if (d->health)
+    if (d->health) {
         d->health->again_boot_us = clock_now().boot_us + AGAIN_US;
+        d->health->logged = take->logged; /* or a restart would repeat faults that were cleared */
+    }
     free(take->list);
     free(take);
 }
