@@ -213,7 +213,7 @@ def test_without_a_card_for_jobs_it_says_so(box, machine):
 def test_nothing_of_it_stays_when_it_is_stopped(gated, box, how):
     box.machine.sim("fault", "gpu0", "slow:300")  # so that it is there to be stopped
     with subprocess.Popen([gated.client, "verify"], env=gated.env, stdout=subprocess.DEVNULL) as one:
-        harness.until(lambda: any(job["state"] == "running" for job in gated.json("queue")["jobs"]),
+        harness.until(lambda: any(job["state"] in ("running", "ending") for job in gated.json("queue")["jobs"]),
                       "its jobs run")
         os.kill(one.pid, how)
     assert one.returncode == (130 if how == signal.SIGINT else -signal.SIGKILL)

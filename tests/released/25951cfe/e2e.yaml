@@ -42,7 +42,7 @@
     test_slurm: "79.1 108"
     test_slurm_commands: "79 97 277"
     test_srun: "83.1 176 227.1"
-    test_told: "32 55 89.1 89.2"
+    test_told: "32 55"
     test_usage: "153.2"
     test_verify: "169 204.3 229 244.2 250 261.2 268.2 270 279 280 285.2 298.2"
     test_when_free: "46.2 53 57.2"
@@ -204,3 +204,10 @@
   replace:
     - [test_private, 'return list(harness.processes_with("DIVVY_ATTEMPT", f"{job}.1"))',
        'return list(set(harness.processes_with("DIVVY_ATTEMPT", f"{job}.1")) & set(private.processes()))']
+
+- class: internals
+  cause: >-
+    The test polls for a state that lasts less than half a second, and misses it on a busy machine.
+  replace:
+    - [test_verify, 'job["state"] == "running" for job in gated.json("queue")',
+       'job["state"] in ("running", "ending") for job in gated.json("queue")']
