@@ -6,7 +6,6 @@
 
 #include <cmocka.h>
 
-#include <errno.h>
 #include <string.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
@@ -15,6 +14,7 @@
 #include "base/cleanup.h"
 #include "host/cgroup/device_filter.h"
 #include "host/cgroup/device_program_cache.h"
+#include "lib/host.h"
 
 static struct bpf_insn *program_granting(uint32_t minor, size_t *ret_count)
 {
@@ -60,23 +60,10 @@ static uint32_t load_in_child(uint32_t minor)
     return id;
 }
 
-static void require_bpf(void)
-{
-    size_t count;
-    struct bpf_insn *insns = program_granting(0, &count);
-    int fd = -1, r = device_program_load("divvy_test", insns, count, &fd, NULL);
-    free(insns);
-    cleanup_close(&fd);
-    if (r == -EPERM || r == -ENOSYS) {
-        print_message("# needs root, to load BPF programs\n");
-        skip();
-    }
-}
-
 static void test_only_an_identical_program_is_shared(void **state)
 {
     (void)state;
-    require_bpf();
+    host_require(host_has_bpf_device_filter(), "BPF device filter");
     uint32_t first = load_in_child(1), second = load_in_child(2);
     assert_int_not_equal(first, second);
     assert_int_equal(load_in_child(1), first);
@@ -86,7 +73,7 @@ static void test_only_an_identical_program_is_shared(void **state)
 static void test_the_oldest_program_is_replaced(void **state)
 {
     (void)state;
-    require_bpf();
+    host_require(host_has_bpf_device_filter(), "BPF device filter");
     uint32_t oldest = load_in_child(100), next = load_in_child(101);
     for (uint32_t i = 2; i <= DEVICE_PROGRAM_CACHE_ENTRIES; i++)
         (void)load_in_child(100 + i);

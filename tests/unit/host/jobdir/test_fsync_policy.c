@@ -8,6 +8,7 @@
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 #include <sys/vfs.h>
@@ -18,6 +19,7 @@
 #include "base/cleanup.h"
 #include "base/text.h"
 #include "host/jobdir/fsync_policy.h"
+#include "lib/host.h"
 
 /* The ext4 driver lists its file systems in /sys/fs/ext4, by the name of the block device. */
 static bool has_ext4_driver(int fd)
@@ -39,10 +41,13 @@ static void the_policy_follows_the_files_file_system(void **state)
     assert_true(fd >= 0);
     assert_int_equal(unlink(path), 0);
     assert_int_equal(fstatfs(fd, &fs), 0);
-    if (has_ext4_driver(fd))
+    if (has_ext4_driver(fd)) {
+        uint32_t flags = 0; /* qemu-user does not pass this request on */
+        host_require(ioctl(fd, _IOW('f', 41, uint32_t), &flags) == 0, "EXT4_IOC_GETSTATE");
         assert_true(fsync_covers_parent_dirs(fd));
-    else if (fs.f_type != EXT4_SUPER_MAGIC)
+    } else if (fs.f_type != EXT4_SUPER_MAGIC) {
         assert_int_equal(fsync_covers_parent_dirs(fd), fs.f_type == XFS_SUPER_MAGIC);
+    }
 }
 
 static void other_file_systems_need_their_directories_synced(void **state)
