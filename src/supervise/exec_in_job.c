@@ -130,6 +130,7 @@ static char **step_env(const struct jobdir_spec *spec, const struct attach_exec_
     char **all = NULL;
     char *const *env = spec->tasks[request->task].env;
     const char *gpus = environment_find(env, "SLURM_JOB_GPUS");
+    /* NOLINTNEXTLINE(clang-analyzer-core.NullDereference): an accepted step has a record */
     auto_free char *number = text_fmt("%" PRIu32, own->number);
     for (size_t i = 0; spec->task_count > 1 && env && env[i]; i++)
         if (!text_starts(env[i], "SLURM_") && !text_starts(env[i], "PATH="))

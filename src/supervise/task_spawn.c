@@ -123,6 +123,7 @@ static bool is_default(char *const *env, size_t count, const char *variable)
 
 char **payload_environment(const struct jobdir_spec *s, unsigned task)
 {
+    /* NOLINTNEXTLINE(clang-analyzer-core.NullDereference): a spec has at least one task */
     char *const *own = s->tasks[task].env;
     char **env = mem_new((strv_count(s->job.env) + strv_count(own) + 6) * sizeof *env);
     size_t defaults = add_defaults(s, env), count = defaults;

@@ -53,6 +53,7 @@ static uint64_t array_bytes(const CUDA_ARRAY3D_DESCRIPTOR *array, unsigned level
 
 static CUresult finish_array(struct handle_entry *allocation, const CUarray *array, CUresult result)
 {
+    /* NOLINTNEXTLINE(clang-analyzer-core.NullDereference): the driver rejects a null pointer */
     allocation_finish(ALLOCATION_ARRAY, allocation, result == CUDA_SUCCESS ? (uintptr_t)*array : 0);
     return result;
 }

@@ -243,6 +243,7 @@ static CUresult finish_graph(struct graph *graph, const CUgraphExec *handle, CUr
     if (!has_memory(graph))
         return result;
     LOCK_STATE();
+    /* NOLINTNEXTLINE(clang-analyzer-core.NullDereference): the driver rejects a null pointer */
     struct graph *kept = result == CUDA_SUCCESS ? find_or_add_graph(*handle) : NULL;
     if (kept)
         merge_graph(kept, graph);

@@ -470,6 +470,7 @@ static void remove_pod(struct pending_pods *w, struct pod *pod)
     release(w, pod);
     shorten_reservation(w, pod);
     free(pod->uid);
+    /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): a removed pod is overwritten below */
     free(pod->name);
     free(pod->needs);
     *pod = w->pods[--w->count];

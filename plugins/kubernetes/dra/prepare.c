@@ -100,7 +100,8 @@ static void late(void *arg)
     for (size_t left = p->names.count - p->at; left; left--) {
         char why[ERR_TEXT_MAX];
         memcpy(why, p->why, sizeof why);
-        finish(p, why); /* the last call frees `p` */
+        /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): only the last call frees `p` */
+        finish(p, why);
     }
 }
 

@@ -204,6 +204,7 @@ int apiserver_login_read(const struct apiserver_config *config, struct apiserver
         l.url = text_dup(config->url);
     else
         r = read_account(&l, config->account ? config->account : ACCOUNT, e);
+    /* NOLINTNEXTLINE(clang-analyzer-core.NonNullParamChecker): success sets the URL */
     for (size_t len = r == 0 ? strlen(l.url) : 0; len && l.url[len - 1] == '/';)
         l.url[--len] = '\0';
     if (r == 0 && !text_starts(l.url, "https://") && !text_starts(l.url, "http://"))

@@ -350,6 +350,7 @@ void apiserver_close(struct apiserver *a)
     struct helper *f = helper_of(a);
     hang_up(f);
     while (f->operations)
+        /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): the call unlinks the operation */
         operation_free(f->operations);
     loop_cancel_timer(a->loop, &f->idle);
     loop_cancel_timer(a->loop, &f->lost);

@@ -295,6 +295,7 @@ static void add_srun_variables(const char *words, struct env_list *l)
     auto_free char *number = text_fmt("%.*s", (int)strcspn(words, ":"), words);
     size_t kept = 0;
     bool inside = find_variable(l->v, "SLURM_JOB_ID", strlen("SLURM_JOB_ID"));
+    /* NOLINTNEXTLINE(clang-analyzer-core.NullDereference): `inside` implies a list */
     for (size_t i = 0; inside && l->v[i]; i++)
         if (text_starts(l->v[i], "SLURM_"))
             free(l->v[i]);

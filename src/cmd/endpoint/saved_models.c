@@ -85,6 +85,7 @@ bool saved_models_answer(const struct saved_models *s, const char *credentials, 
         copy = &s->copies[0];
     if (!copy)
         return false;
+    /* NOLINTNEXTLINE(clang-analyzer-core.NonNullParamChecker): a status implies a response */
     const char *head_end = head_only ? strstr(copy->response, "\r\n\r\n") : NULL;
     text_addn(out, copy->response, head_end ? (size_t)(head_end + 4 - copy->response) : copy->len);
     return true;

@@ -66,6 +66,7 @@ static char **make_environment(const struct server_context *c)
 static int resolve_program(char **name, struct err *e)
 {
     const char *path = getenv("PATH");
+    /* NOLINTNEXTLINE(clang-analyzer-core.NonNullParamChecker): the command is never empty */
     if (strchr(*name, '/'))
         return 0;
     char *program = file_find_program(path ? path : DEFAULT_PATH, *name);

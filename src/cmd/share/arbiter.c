@@ -115,6 +115,7 @@ static int add_holder(struct arbiter *a, const char *name, struct err *e)
 static bool was_logged(const struct arbiter *a, const char *name)
 {
     for (size_t i = 0; i < strv_count(a->unusable); i++)
+        /* NOLINTNEXTLINE(clang-analyzer-core.NullDereference): the count of NULL is 0 */
         if (strcmp(a->unusable[i], name) == 0)
             return true;
     return false;

@@ -165,6 +165,7 @@ static int update_all(const struct update *u)
     AUTO_PTR(client_close) struct client *c = command_connect();
     if (!c)
         return EXIT_FAILURE;
+    /* NOLINTNEXTLINE(clang-analyzer-core.NullDereference): the caller requires a job */
     for (const char *p = u->jobs; *p; p += strcspn(p, ","), p += *p == ',') {
         struct err e = ERR_INIT;
         auto_free char *indices = NULL;

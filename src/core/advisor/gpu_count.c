@@ -24,6 +24,7 @@ static void try_count(struct search *s, uint32_t gpus)
         virtual_gpu_add_copy(&inv, &s->current->gpus[i % now]);
         inv.gpus[i].gpu.ordinal = i;
     }
+    /* NOLINTNEXTLINE(clang-analyzer-core.DivideZero): advice needs at least one GPU */
     c.fixed_gpus = c.fixed_gpus * gpus / now;
     c.night_fixed_gpus = c.night_fixed_gpus * gpus / now;
     bool built = prediction_compute(s->study, &c, &inv, &p);

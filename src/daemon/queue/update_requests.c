@@ -107,6 +107,7 @@ static int change_waiting(struct daemon *d, const struct api_caller *who, uint64
     find_waiting(d, id, &l);
     for (size_t i = 0; i < l.count; i++) /* so that limits count it as a new job */
         job_dequeue(l.jobs[i]);
+    /* NOLINTNEXTLINE(clang-analyzer-core.NullDereference): the caller found a pending job */
     r = check(d, l.jobs[0], who, &changed, e);
     if (r == 0)
         r = write_all(d, &l, &changed, e);

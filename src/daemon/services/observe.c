@@ -189,6 +189,7 @@ static void observe_unsaved_end(struct service *s, const struct job *j, struct r
 {
     auto_close int dir = -1;
     if (run->ended || !(run->stale || commit_stalled_us(s->daemon)) ||
+        /* NOLINTNEXTLINE(clang-analyzer-core.NullDereference): a running job has one */
         jobdir_open(s->daemon->paths.jobs, j->id, j->attempt->number, &dir, NULL) < 0)
         return;
     int state = jobdir_state(dir, NULL);

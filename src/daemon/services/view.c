@@ -216,6 +216,7 @@ static void view_service(struct service *s, struct service_view *v)
 {
     AUTO(text) struct text reason = TEXT_INIT;
     struct now now = clock_now();
+    /* NOLINTNEXTLINE(clang-analyzer-core.NullDereference): a lookup sets `s` or fails */
     *v = (struct service_view){ .uid = s->owner.caller.uid,
                                 .request = s->spec.job.request,
                                 .state = service_shown_state(s),
@@ -250,6 +251,7 @@ void services_view(struct daemon *d, size_t i, struct service_view *ret)
 
 int service_check_manager(const struct service *s, const struct api_caller *who, struct err *e)
 {
+    /* NOLINTNEXTLINE(clang-analyzer-core.NullDereference): a lookup sets `s` or fails */
     if (who->is_operator || who->uid == s->owner.caller.uid)
         return 0;
     return err_set(e, -EPERM, "service %s belongs to %s; only its owner or an operator can do that",

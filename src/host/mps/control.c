@@ -58,6 +58,7 @@ static int run(const struct mps_control *c, const char *command, char **ret_repl
 
 static int unexpected(const char *command, const char *reply, struct err *e)
 {
+    /* NOLINTNEXTLINE(clang-analyzer-core.NonNullParamChecker): success sets the reply */
     return err_set(e, -EPROTO, "the reply to %s is \"%.*s\"", command, (int)strcspn(reply, "\n"),
                    reply);
 }

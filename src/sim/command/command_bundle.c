@@ -75,6 +75,7 @@ static int make_scratch(struct bundle *b, struct err *e)
 
 static int set_variable(const char *name, const char *value, struct err *e)
 {
+    /* NOLINTNEXTLINE(clang-analyzer-core.NonNullParamChecker): success sets each value */
     return setenv(name, value, 1) < 0 ? err_sys(e, "cannot set %s", name) : 0;
 }
 
