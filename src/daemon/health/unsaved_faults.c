@@ -39,8 +39,8 @@ static bool has_row(const struct health_record *p, const struct fault_row *row)
 }
 
 /*
- * Only XIDs and SXids are kept, since other faults are reported again. Keeping the health avoids repeated
- * notifications.
+ * Only XIDs and SXids are kept, since other faults are reported again. Keeping the health avoids
+ * repeated notifications.
  */
 static void restore(struct health_record *p, struct health_record *q)
 {
