@@ -1,5 +1,6 @@
-"""What the package's scripts do at a removal while jobs run, where systemd does not."""
+"""The packages' removal scripts, as far as they can be tested without systemd."""
 import os
+import re
 
 import pytest
 
@@ -38,3 +39,14 @@ def test_a_removal_waits_for_jobs_and_a_purge_leaves_them_their_folder(box):
     assert divvy.daemon.wait(harness.PATIENCE) == 0, "a divvyd that was started by hand is stopped"
     assert script(box, "postrm", "purge").returncode == 0
     assert not (divvy.root / "var/lib/divvy").exists() and not (divvy.root / "etc/divvy").exists()
+
+
+def test_each_package_stops_the_services_that_debhelper_leaves_running():
+    """With --no-start, dh_installsystemd generates no stop on removal."""
+    rules = (SCRIPTS / "rules").read_text().replace("\\\n", "")
+    calls = re.findall(r"dh_installsystemd -p(\S+) (.*--no-start.*)", rules)
+    assert calls
+    for package, arguments in calls:
+        prerm = (SCRIPTS / f"{package}.prerm").read_text()
+        stop = re.search(r"deb-systemd-invoke stop (.*) >", prerm)
+        assert stop and stop[1].split() == re.findall(r"\S+\.service", arguments), package
