@@ -1,5 +1,7 @@
 """Slices that other programs make and remove: who is told, and what becomes of their jobs."""
 
+import signal
+
 import harness
 from sim_client import nvml
 
@@ -17,6 +19,15 @@ def started(box, cards):
     return box.divvy.start(), told
 
 
+def remove_slice(box, gi):
+    """The removal takes two NVML calls. divvyd is paused, so that it changes nothing in between."""
+    box.divvy.daemon.send_signal(signal.SIGSTOP)
+    try:
+        nvml(box, "destroy", 0, gi)
+    finally:
+        box.divvy.daemon.send_signal(signal.SIGCONT)
+
+
 def test_a_job_whose_slice_is_removed_ends_as_if_its_card_had_failed(box):
     divvy, told = started(box, "a100-80gb")
     stays = divvy.submit("--slice", "3g.40gb", "-o", "/dev/null", "--", "sleep", "60")
@@ -24,7 +35,7 @@ def test_a_job_whose_slice_is_removed_ends_as_if_its_card_had_failed(box):
     divvy.wait_state(stays, "running")
     place = divvy.wait_state(lost, "running")["place"][0]
     address = f"gpu0/2g.20gb@{place['start']}"
-    nvml(box, "destroy", 0, place["gi"])
+    remove_slice(box, place["gi"])
     end = divvy.wait(lost)
     assert (end["state"], end["exit_status"], end["reason_code"]) == ("failed", 125, "slice_gone")
     words = f"{address} is gone: another program removed it"
@@ -38,10 +49,17 @@ def test_a_job_whose_slice_is_removed_ends_as_if_its_card_had_failed(box):
 
 def test_it_is_requeued_when_it_asked_for_that(box):
     divvy, _ = started(box, "a100-80gb")
-    job = divvy.submit("--slice", "2g.20gb", "--requeue-on-fault", "-o", "/dev/null", "--", "sleep", "60")
-    nvml(box, "destroy", 0, divvy.wait_state(job, "running")["place"][0]["gi"])
-    harness.until(lambda: divvy.show(job)["attempt"] == 2, "it has a second attempt")
-    assert divvy.wait_state(job, "running")["attempt"] == 2
+    runs = box.folder / "runs"
+    runs.touch()
+    job = divvy.submit("--slice", "2g.20gb", "--requeue-on-fault", "-o", "/dev/null", "--",
+                       "sh", "-c", f"echo $CUDA_VISIBLE_DEVICES >>{runs}; exec sleep 60")
+    harness.until(runs.read_text, "the command has started")
+    remove_slice(box, divvy.wait_state(job, "running")["place"][0]["gi"])
+    # Count runs, not attempts: an attempt planned on a snapshot of the half-removed slice cannot
+    # create its own, and is retried.
+    harness.until(lambda: len(runs.read_text().split()) == 2, "the command has started again")
+    assert divvy.wait_state(job, "running")["attempt"] > 1
+    assert runs.read_text().split()[1:] == [s["uuid"] for s in divvy.json("gpus")["cards"][0]["slices"]]
 
 
 def test_slices_that_keep_whole_jobs_away_are_named(box):
@@ -68,7 +86,7 @@ def test_a_layout_that_another_program_changed_says_so(box):
     lab.write_text("cards: [{card: gpu0, mode: slices, slices: [1g.10gb@0, 2g.20gb@2]}]\n")
     divvy.run("layout", "apply", "--yes", lab)
     assert not divvy.json("layout", "status")["kept"][0]["changed"]
-    nvml(box, "destroy", 0, divvy.json("gpus")["cards"][0]["slices"][1]["gi"])
+    remove_slice(box, divvy.json("gpus")["cards"][0]["slices"][1]["gi"])
     harness.until(lambda: divvy.json("layout", "status")["kept"][0]["changed"], "it is seen")
     assert "gpu0 keeps 1g.10gb@0, 2g.20gb@2 (another program changed that)" in divvy.run("layout", "status").stdout
     assert "gpu0 does not have its layout any more: another program changed it" in divvy.run("status").stdout
