@@ -140,11 +140,11 @@ static int read_row(struct query *q, struct history_row *row, struct err *e)
  */
 static int first_seq(struct store *s, const struct history_query *hq, uint64_t *ret, struct err *e)
 {
-    AUTO(query) struct query q;
     if (hq->newest_first && hq->to_wall_us == INT64_MAX) {
         *ret = INT64_MAX;
         return 0;
     }
+    AUTO(query) struct query q = { 0 };
     query_open(&q, s, hq->newest_first ? FIRST_SEQ("max") : FIRST_SEQ("min"));
     query_bind_int(&q, hq->from_wall_us);
     query_bind_int(&q, hq->to_wall_us);

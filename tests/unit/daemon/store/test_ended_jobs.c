@@ -164,6 +164,11 @@ static void history_is_paged_from_the_first_match(void **state)
                                 .limit = 3 };
     ok(store_each_history(s, &q, see_attempt, &seen, &q.after, &err));
     assert_int_equal(seen.count, 4);
+    q = (struct history_query){ .to_wall_us = INT64_MAX, .limit = 2, .newest_first = true };
+    ok(store_each_history(s, &q, see_attempt, &seen, &q.after, &err));
+    assert_int_equal(seen.count, 6);
+    assert_int_equal(seen.ids[4], 8);
+    assert_int_equal(seen.ids[5], 7);
 }
 
 #define STORY(f) cmocka_unit_test_setup_teardown(f, make_dir, remove_dir)
