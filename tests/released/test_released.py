@@ -24,7 +24,7 @@ import abbreviations  # noqa: E402
 import behaviour  # noqa: E402  (needs yaml)
 import surface  # noqa: E402  (needs yaml)
 
-RELEASES = [HERE / "64b4e49", HERE / "25951cfe"]
+RELEASES = [HERE / "64b4e49", HERE / "25951cfe", HERE / "5fc1ebdd"]
 SURFACE = json.loads((RELEASES[0] / "surface.json").read_text())
 RELEASED_API = (RELEASES[0] / "openapi.yaml").read_text()
 API = (harness.SOURCE / "docs/openapi.yaml").read_text()
@@ -87,7 +87,9 @@ def test_input_gives_the_same_job(release, todays_inputs):
 
 @pytest.mark.root
 def test_scripts_read_the_same_values(box):
-    none(behaviour.differences(expected(RELEASES[-1], "outputs"), behaviour.outputs(box)))
+    today = behaviour.outputs(box)
+    for release in RELEASES[1:]:  # the first has no such record
+        none(behaviour.differences(expected(release, "outputs"), today))
 
 
 def test_routes_keys_types_and_words_of_the_api_are_there(release):
@@ -192,7 +194,7 @@ def move_to_this_boot(path):
 @pytest.fixture
 def kept(box, release):
     """A Divvy that was upgraded while job 1 runs: the release's state, in this boot."""
-    box.machine.up("a100-80gb:2")
+    box.machine.up("a100-80gb:2", *["a2", "--vgpu", "mdev"] * (release / "state/vgpus.json").exists())
     box.divvy.configure("mode_hold: 0s\nretention: 3650d\nusage_retention: 3650d\n"
                         "qos:\n  urgent: {priority: 10}\n")
     lib = box.divvy.root / "var/lib/divvy"
@@ -216,6 +218,21 @@ def facts(job):
     return {name: job[name] for name in names}
 
 
+def check_services_bookings_and_vgpus(divvy, lib):
+    def same(name, *keys):
+        listed = json.loads((lib / f"{name}.json").read_text())[name]
+        now = divvy.ask("GET", f"/v1/{name}")[1][name]
+        assert listed and len(now) == len(listed)
+        for was, one in zip(listed, now):
+            none(behaviour.differences({key: was[key] for key in keys}, one))
+
+    same("services", "name", "uid", "account", "state", "wanted", "version", "applied_wall_us", "spec")
+    same("bookings", "id", "name", "uid", "account", "count", "profile", "length_us", "weekly")
+    (vgpu,) = json.loads((lib / "vgpus.json").read_text())["gpus"][2]["vgpus"]
+    divvy.run("vgpu", "restore")
+    assert [one["uuid"] for one in divvy.machine.status()["cards"][2]["vgpu"]["vgpus"]] == [vgpu["uuid"]]
+
+
 @pytest.mark.root
 def test_the_store_opens_whole_and_its_job_goes_on(kept):
     divvy, lib, supervisor = kept
@@ -231,7 +248,7 @@ def test_the_store_opens_whole_and_its_job_goes_on(kept):
         assert facts(now[job["id"]]) == facts(job)
     assert now[1]["state"] == "running"
     month = time.strftime("%Y-%m", time.localtime(told[0]["submit_wall_us"] / 1e6))
-    assert len(divvy.json("history", "--month", month)["jobs"]) == 6
+    assert len(divvy.json("history", "--month", month)["jobs"]) == 6 + ("services" in before)
     if "leases" in before:
         assert "gpu1/2g.20gb@4" in divvy.run("lease", "list").stdout
         assert "sick" in divvy.run("health", "gpu0", check=False).stdout
@@ -240,6 +257,8 @@ def test_the_store_opens_whole_and_its_job_goes_on(kept):
     supervisor.end()
     assert divvy.wait(1)["exit_status"] == 128 + 9
     divvy.run("release", next(job["id"] for job in told if job["hold"]))
+    if "services" in before:
+        check_services_bookings_and_vgpus(divvy, lib)
     divvy.stop()
     for table, (strict, columns) in schema(lib / "divvy.db").items():
         if table in before:
