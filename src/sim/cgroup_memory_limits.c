@@ -192,7 +192,7 @@ int sim_limit_set(const struct machine *m, uint32_t gpu, const char *cgroup, uin
     rc = check_used(m, gpu, cgroup, hard_bytes, e);
     if (rc < 0)
         return rc;
-    AUTO(sim_limits) struct sim_limits all;
+    AUTO(sim_limits) struct sim_limits all = { 0 };
     sim_limits_read(m, &all);
     put(&all, &(struct sim_limit){ .gpu = gpu,
                                    .inode = inode_of(cgroup),
@@ -219,7 +219,7 @@ const struct sim_limit *sim_limit_of(const struct sim_limits *l, uint32_t gpu, c
 int sim_limits_check(const struct machine *m, uint32_t gpu, uint64_t wanted,
                      const struct sim_proc *procs, uint32_t count, struct err *e)
 {
-    AUTO(sim_limits) struct sim_limits all;
+    AUTO(sim_limits) struct sim_limits all = { 0 };
     sim_limits_read(m, &all);
     if (!all.count)
         return 0;
@@ -244,7 +244,7 @@ int sim_limits_check(const struct machine *m, uint32_t gpu, uint64_t wanted,
 bool sim_limit_shown(const struct machine *m, uint32_t gpu, const struct sim_proc *procs,
                      uint32_t count, uint64_t *ret_total, uint64_t *ret_used)
 {
-    AUTO(sim_limits) struct sim_limits all;
+    AUTO(sim_limits) struct sim_limits all = { 0 };
     sim_limits_read(m, &all);
     for (size_t i = 0; i < all.count; i++) {
         const struct sim_limit *l = &all.list[i];

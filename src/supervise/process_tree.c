@@ -98,7 +98,7 @@ static int open_cgroup(const struct jobdir_spec *s, struct tree *t, struct err *
 {
     if (!s->cgroup_root[0])
         return err_set(e, -ENOTSUP, "no cgroup root is configured");
-    AUTO(cgroup_host) struct cgroup_host host;
+    AUTO(cgroup_host) struct cgroup_host host = { 0 };
     cgroup_host_detect(NULL, NULL, &host);
     auto_free char *name = text_fmt("%" PRIu64 ".%" PRIu32, s->job_id, s->attempt);
     int r = cgroup_create(&host, s->cgroup_root, name, (unsigned)s->task_count, &t->cgroup, e);
@@ -190,7 +190,7 @@ uint64_t tree_usage(const struct tree *t, unsigned task, struct job_exit *ret)
 
 static void remove_others(const struct cgroup *c)
 {
-    AUTO(cgroup_host) struct cgroup_host host;
+    AUTO(cgroup_host) struct cgroup_host host = { 0 };
     cgroup_host_detect(NULL, NULL, &host);
     cgroup_remove_others(&host, c);
 }

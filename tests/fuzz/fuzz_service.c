@@ -33,7 +33,7 @@ static void add_preset(const char *text, size_t len, struct presets *presets)
 
 static void assert_survives_json(const struct service_spec *spec)
 {
-    AUTO(service_spec) struct service_spec copy;
+    AUTO(service_spec) struct service_spec copy = { 0 };
     service_spec_copy(spec, &copy);
     assert(service_spec_same(spec, &copy) && service_spec_check(&copy, NULL) == 0);
     strv_free(exposed_keys_warnings(spec));

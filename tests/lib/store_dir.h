@@ -69,7 +69,7 @@ static inline void fill_spec(struct job_spec *spec, const char *name)
 static inline uint64_t add_job(struct store *s, const char *name)
 {
     static const gid_t groups[] = { 27, 4000000000u };
-    AUTO(job_spec) struct job_spec spec;
+    AUTO(job_spec) struct job_spec spec = { 0 };
     struct job_submitter who = {
         .uid = 1001, .gid = 1001, .user = "alice", .groups = groups, .group_count = 2
     };

@@ -51,3 +51,42 @@ def test_named_functions_exist():
     defined = {name for path in SOURCES for name in re.findall(r"^\w.*?\b(\w+)\(", path.read_text(), re.M)}
     named = set(re.findall(r"`([a-z]+(?:_[a-z]+)+)`", (ROOT / "ARCHITECTURE.md").read_text()))
     assert named and named - defined == set()
+
+
+OWNING_DECLARATION = re.compile(r"\b(?:auto_[a-z]+|AUTO(?:_PTR)?\(\w+\))\s+(?=(?:const|struct|\w+ )[\w\s*]*\w\s*[=,;\[])")
+
+
+def uninitialized(source):
+    """Line numbers of the declarations with a cleanup in which a variable has no initializer."""
+    code = re.sub(r'/\*.*?\*/|//[^\n]*|"(?:\\.|[^"\\\n])*"|\'(?:\\.|[^\'\\\n])*\'',
+                  lambda found: "\n" * found[0].count("\n"), source, flags=re.S)
+    for found in OWNING_DECLARATION.finditer(code):
+        depth, initialized = 0, False
+        for at in range(found.end(), len(code)):
+            depth += (code[at] in "([{") - (code[at] in ")]}")
+            if depth or code[at] not in "=,;":
+                continue
+            if code[at] != "=" and not initialized:
+                yield code.count("\n", 0, found.start()) + 1
+                break
+            if code[at] == ";":
+                break
+            initialized = code[at] == "="
+
+
+@pytest.mark.parametrize("declaration, lines", [
+    ("AUTO(query) struct query q;", [2]),
+    ("auto_free char *a = f(1, 2), *b;", [2]),
+    ("AUTO_PTR(json_decref)\njson_t *root;", [2]),
+    ("for (auto_close int fd; ;) {}", [2]),
+    ("AUTO(text) struct text a = { 0, 0 }, b = TEXT_INIT; int plain;", []),
+    ('auto_free char *a = g(",", \';\'); /* auto_free char *b; */', []),
+])
+def test_a_missing_initializer_is_found(declaration, lines):
+    assert list(uninitialized(f"{{\n{declaration}\n}}")) == lines
+
+
+def test_locals_with_a_cleanup_are_initialized():
+    """An early return would run the cleanup on whatever the stack holds (src/base/cleanup.h)."""
+    files = [*SOURCES, *(path for top in ("tests", "bench") for path in (ROOT / top).rglob("*.[ch]"))]
+    assert [f"{path.relative_to(ROOT)}:{line}" for path in files for line in uninitialized(path.read_text())] == []

@@ -72,7 +72,7 @@ static void fail_first(struct walk *w, const struct plan *p, const struct snapsh
     for (size_t i = 0; i < p->count; i++)
         creations += p->steps[i].kind == STEP_GI_CREATE || p->steps[i].kind == STEP_CI_CREATE;
     for (size_t nth = 3; nth <= 4 && nth <= creations; nth++) {
-        AUTO(apply) struct apply a;
+        AUTO(apply) struct apply a = { 0 };
         struct err e = ERR_INIT;
         auto_free char *fault = text_fmt("fault gpu0 create-fails:%zu", nth);
         apply_init(&a, p);
@@ -96,7 +96,7 @@ static void become(const struct maximal *m, void *arg)
     AUTO(snapshot) struct snapshot before = look(w);
     AUTO(inventory) struct inventory inv = { .gpus = NULL };
     AUTO(layout_change) struct layout_change ch = LAYOUT_CHANGE_INIT;
-    AUTO(apply) struct apply a;
+    AUTO(apply) struct apply a = { 0 };
     struct err e = ERR_INIT;
     inventory_from_snapshot(&before, &inv);
     layouts_plan(&inv.gpus[0], wish, &ch);

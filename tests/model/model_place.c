@@ -231,7 +231,7 @@ static void check_same(const struct inventory *a, const struct inventory *b)
 static void check_now(const struct inventory *before, const struct request *r,
                       const struct placement *place, struct plan *plan)
 {
-    AUTO(inventory) struct inventory after;
+    AUTO(inventory) struct inventory after = { 0 };
     struct mig_step reverse[MIG_STEP_REVERSE_MAX], done;
     copy_inventory(before, &after);
     check_distinct(place, r);

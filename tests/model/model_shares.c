@@ -230,7 +230,7 @@ static void nobody_is_worse_off_than_with_a_part_of_his_own(void **state)
             roll_stream(&d, true, 1, &st);
             replay(&st.trace, st.gpus, &p, &shared);
             for (uint32_t a = 0; a < st.trace.accounts.count; a++) {
-                AUTO(trace) struct trace own;
+                AUTO(trace) struct trace own = { 0 };
                 AUTO(replay_result) struct replay_result alone = REPLAY_RESULT_INIT;
                 only(&st.trace, a, &own);
                 replay(&own, st.gpus / st.accounts, &p, &alone);

@@ -279,7 +279,7 @@ int service_file_to_spec(const struct yaml_tree *file, const char *dir,
                          const struct definition_context *c, struct service_spec *ret,
                          struct text *added, struct err *e)
 {
-    AUTO(definition) struct definition d;
+    AUTO(definition) struct definition d = { 0 };
     definition_init(&d, dir);
     d.from_file = true;
     int r = field_read_map(file->root, fields, &d, e);

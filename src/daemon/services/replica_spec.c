@@ -37,7 +37,7 @@ static struct replica_check_args check_args(const struct service_check *c)
 static void build_replica(const struct daemon *d, const struct service_spec *spec, uint32_t number,
                           const char *dir, const char *log, struct job_spec *ret)
 {
-    AUTO(service_spec) struct service_spec copy;
+    AUTO(service_spec) struct service_spec copy = { 0 };
     auto_free char *program = program_path(d, REPLICA_PROGRAM);
     char *after_start[] = { "/bin/sh", "-c", spec->after_start, NULL };
     struct replica_args args = { .dir = dir,

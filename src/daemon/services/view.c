@@ -269,7 +269,7 @@ int services_lookup(const struct daemon *d, const char *name, struct service **r
 
 json_t *service_to_json(struct service *s, const struct api_caller *who)
 {
-    AUTO(service_view) struct service_view v;
+    AUTO(service_view) struct service_view v = { 0 };
     view_service(s, &v);
     return service_view_to_json(&v, service_check_manager(s, who, NULL) == 0);
 }
@@ -303,7 +303,7 @@ int services_op_addresses(void *ctx, const struct api_caller *who, const char *n
         r = service_check_manager(s, who, e);
     if (r < 0)
         return r;
-    AUTO(service_view) struct service_view v;
+    AUTO(service_view) struct service_view v = { 0 };
     view_service(s, &v);
     *ret = service_addresses_to_json(&v);
     return 0;

@@ -50,7 +50,7 @@ static int copy(struct store *s, const char *path, int64_t wall_us, struct err *
     auto_close int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     if (fd < 0)
         return err_sys(e, "cannot create %s", path);
-    AUTO(query) struct query q;
+    AUTO(query) struct query q = { 0 };
     query_open(&q, s, "VACUUM INTO ?");
     query_bind_text(&q, path);
     int r = query_next(&q, e);

@@ -25,7 +25,7 @@ static void keep_size(struct store *s, int64_t bytes)
 
 static int64_t used_bytes(struct store *s)
 {
-    AUTO(query) struct query q;
+    AUTO(query) struct query q = { 0 };
     query_open(&q, s, "PRAGMA page_count");
     return query_next(&q, NULL) > 0 ? query_int(&q) * PAGE_BYTES : 0;
 }

@@ -9,7 +9,7 @@
 
 int store_add_dependencies(struct store *s, uint64_t id, const struct job_spec *spec, struct err *e)
 {
-    AUTO(query) struct query q;
+    AUTO(query) struct query q = { 0 };
     query_open(&q, s,
                "INSERT INTO waits (job_id, array, depend, keep_invalid) VALUES (?, ?, ?, ?)");
     query_bind_u64(&q, id);
@@ -22,7 +22,7 @@ int store_add_dependencies(struct store *s, uint64_t id, const struct job_spec *
 
 int store_set_unmet_dependency(struct store *s, uint64_t id, const char *depend, struct err *e)
 {
-    AUTO(query) struct query q;
+    AUTO(query) struct query q = { 0 };
     query_open(&q, s, "UPDATE waits SET depend = ? WHERE job_id = ?");
     query_bind_text(&q, depend);
     query_bind_u64(&q, id);
@@ -31,7 +31,7 @@ int store_set_unmet_dependency(struct store *s, uint64_t id, const char *depend,
 
 int store_each_dependency(struct store *s, store_dependency_fn fn, void *arg, struct err *e)
 {
-    AUTO(query) struct query q;
+    AUTO(query) struct query q = { 0 };
     query_open(&q, s,
                "SELECT job_id, array, depend, keep_invalid FROM waits WHERE job_id IN"
                " (SELECT coalesce(array_id, id) FROM jobs WHERE ended_wall_us IS NULL)"
@@ -51,7 +51,7 @@ int store_each_dependency(struct store *s, store_dependency_fn fn, void *arg, st
 
 int store_array_indices(struct store *s, uint64_t id, char **ret, struct err *e)
 {
-    AUTO(query) struct query q;
+    AUTO(query) struct query q = { 0 };
     query_open(&q, s,
                "SELECT w.array FROM jobs j JOIN waits w ON w.job_id = j.array_id WHERE j.id = ?");
     query_bind_u64(&q, id);
@@ -73,7 +73,7 @@ int store_array_indices(struct store *s, uint64_t id, char **ret, struct err *e)
 int store_depend_counts(struct store *s, const struct depend *d, struct depend_counts *ret,
                         struct err *e)
 {
-    AUTO(query) struct query q;
+    AUTO(query) struct query q = { 0 };
     if (d->index >= 0)
         query_open(&q, s, SELECT_COUNTS " WHERE array_id = ? AND array_index = ?");
     else
@@ -95,7 +95,7 @@ int store_depend_counts(struct store *s, const struct depend *d, struct depend_c
 
 int store_last_job_id(struct store *s, uint64_t *ret, struct err *e)
 {
-    AUTO(query) struct query q;
+    AUTO(query) struct query q = { 0 };
     query_open(&q, s, "SELECT seq FROM sqlite_sequence WHERE name = 'jobs'");
     int r = query_next(&q, e);
     *ret = r > 0 ? query_u64(&q) : 0;

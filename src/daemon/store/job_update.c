@@ -11,7 +11,7 @@ int store_set_attrs(struct store *s, const struct job_attrs *f, int tells, json_
 {
     auto_free char *request = db_json(request_to_json(&f->request));
     auto_free char *facts = job_rows_attrs(f, why);
-    AUTO(query) struct query q;
+    AUTO(query) struct query q = { 0 };
     query_open(&q, s,
                "UPDATE jobs SET account = ?, qos = ?, name = ?, request = ?, limit_us = ?,"
                " mem_bytes = ?, cpu_milli = ?, begin_wall_us = ?, deadline_wall_us = ?, tells = ?,"
@@ -34,7 +34,7 @@ int store_set_attrs(struct store *s, const struct job_attrs *f, int tells, json_
 int store_set_spec(struct store *s, uint64_t id, const struct job_spec *spec, struct err *e)
 {
     auto_free char *json = db_json(job_spec_to_json(spec, false));
-    AUTO(query) struct query q;
+    AUTO(query) struct query q = { 0 };
     query_open(&q, s, "UPDATE specs SET spec = ? WHERE job_id = ?");
     query_bind_text(&q, json);
     query_bind_u64(&q, id);
@@ -43,7 +43,7 @@ int store_set_spec(struct store *s, uint64_t id, const struct job_spec *spec, st
 
 int store_set_dependencies(struct store *s, uint64_t id, const struct job_spec *spec, struct err *e)
 {
-    AUTO(query) struct query q;
+    AUTO(query) struct query q = { 0 };
     query_open(
         &q, s,
         "INSERT INTO waits (job_id, array, depend, keep_invalid) VALUES (?, ?, ?, ?)"

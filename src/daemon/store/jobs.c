@@ -57,7 +57,7 @@ static int insert_job(struct store *s, const struct insert *in, uint64_t *ret_id
 {
     const struct job_submitter *who = in->who;
     const struct job_spec *spec = in->spec;
-    AUTO(query) struct query q;
+    AUTO(query) struct query q = { 0 };
     query_open(
         &q, s,
         "INSERT INTO jobs (uid, gid, user, account, qos, name, request, limit_us, mem_bytes,"
@@ -102,7 +102,7 @@ static int insert_spec(struct store *s, uint64_t id, const struct job_submitter 
     AUTO(text) struct text groups = TEXT_INIT;
     for (size_t i = 0; i < who->group_count && i < STORE_GROUPS_MAX; i++)
         text_addf(&groups, i ? " %u" : "%u", (unsigned int)who->groups[i]);
-    AUTO(query) struct query q;
+    AUTO(query) struct query q = { 0 };
     query_open(&q, s,
                "INSERT INTO specs (job_id, spec, groups, environment)"
                " VALUES (?, ?, ?, nullif(?, 0))");
@@ -128,7 +128,7 @@ static int insert_tasks(struct store *s, struct insert *in, uint64_t *ret_id, st
     }
     if (r < 0)
         return r;
-    AUTO(query) struct query q;
+    AUTO(query) struct query q = { 0 };
     query_open(&q, s, "UPDATE jobs SET array_id = id WHERE id = ?");
     query_bind_u64(&q, in->array_id);
     *ret_id = in->array_id;
@@ -178,7 +178,7 @@ int store_add_job(struct store *s, const struct job_submitter *who, const struct
 
 static int raise_sequence(struct store *s, uint64_t id, struct err *e)
 {
-    AUTO(query) struct query q;
+    AUTO(query) struct query q = { 0 };
     query_open(&q, s, "UPDATE sqlite_sequence SET seq = max(seq, ?) WHERE name = 'jobs'");
     query_bind_u64(&q, id);
     return query_write(&q, e);
@@ -189,7 +189,7 @@ int store_reserve_job_ids(struct store *s, uint64_t id, struct err *e)
     int r = raise_sequence(s, id, e);
     if (r != 0)
         return r < 0 ? r : 0;
-    AUTO(query) struct query q; /* no job was ever submitted */
+    AUTO(query) struct query q = { 0 }; /* no job was ever submitted */
     query_open(&q, s, "INSERT INTO sqlite_sequence (name, seq) VALUES ('jobs', ?)");
     query_bind_u64(&q, id);
     r = query_write(&q, e);
@@ -201,7 +201,7 @@ int store_reserve_job_ids(struct store *s, uint64_t id, struct err *e)
 int store_set_state(struct store *s, uint64_t id, enum job_state state, enum job_state verdict,
                     const char *reason, struct now now, struct err *e)
 {
-    AUTO(query) struct query q;
+    AUTO(query) struct query q = { 0 };
     query_open(&q, s,
                "UPDATE jobs SET state = ?, verdict = ?, reason = coalesce(?, reason),"
                " ended_wall_us = nullif(?, -1) WHERE id = ?");
@@ -215,7 +215,7 @@ int store_set_state(struct store *s, uint64_t id, enum job_state state, enum job
 
 int store_set_hold(struct store *s, uint64_t id, enum job_hold hold, struct err *e)
 {
-    AUTO(query) struct query q;
+    AUTO(query) struct query q = { 0 };
     query_open(&q, s, "UPDATE jobs SET hold = ? WHERE id = ?");
     query_bind_text(&q, job_hold_name(hold));
     query_bind_u64(&q, id);
@@ -224,7 +224,7 @@ int store_set_hold(struct store *s, uint64_t id, enum job_hold hold, struct err 
 
 int store_set_requeue(struct store *s, uint64_t id, bool requeue, struct err *e)
 {
-    AUTO(query) struct query q;
+    AUTO(query) struct query q = { 0 };
     query_open(&q, s, "UPDATE jobs SET requeue = ? WHERE id = ?");
     query_bind_int(&q, requeue);
     query_bind_u64(&q, id);
@@ -234,7 +234,7 @@ int store_set_requeue(struct store *s, uint64_t id, bool requeue, struct err *e)
 int store_set_why(struct store *s, const struct job_attrs *f, json_t *why, struct err *e)
 {
     auto_free char *facts = job_rows_attrs(f, why);
-    AUTO(query) struct query q;
+    AUTO(query) struct query q = { 0 };
     query_open(&q, s, "UPDATE jobs SET facts = ? WHERE id = ?");
     query_bind_text(&q, facts);
     query_bind_u64(&q, f->id);
@@ -245,7 +245,7 @@ int store_set_why(struct store *s, const struct job_attrs *f, json_t *why, struc
 
 static int last_attempt(struct store *s, uint64_t id, uint32_t *ret, struct err *e)
 {
-    AUTO(query) struct query q;
+    AUTO(query) struct query q = { 0 };
     query_open(&q, s, "SELECT attempt FROM jobs WHERE id = ?");
     query_bind_u64(&q, id);
     int r = query_next(&q, e);
@@ -260,7 +260,7 @@ static int insert_attempt(struct store *s, uint64_t id, uint32_t attempt,
                           const struct placement *place, struct now now, struct err *e)
 {
     auto_free char *json = db_json(placement_to_json(place));
-    AUTO(query) struct query q;
+    AUTO(query) struct query q = { 0 };
     query_open(&q, s,
                "INSERT INTO attempts (job_id, attempt, place, boot, placed_boot_us,"
                " placed_wall_us) VALUES (?, ?, ?, ?, ?, ?)");
@@ -286,7 +286,7 @@ int store_add_attempt(struct store *s, uint64_t id, uint32_t attempt, const stru
         r = insert_attempt(s, id, attempt, place, now, e);
     if (r < 0)
         return r;
-    AUTO(query) struct query q;
+    AUTO(query) struct query q = { 0 };
     query_open(&q, s, "UPDATE jobs SET attempt = ? WHERE id = ?");
     query_bind_int(&q, attempt);
     query_bind_u64(&q, id);
@@ -297,7 +297,7 @@ int store_set_placement(struct store *s, uint64_t id, uint32_t attempt,
                         const struct placement *place, struct err *e)
 {
     auto_free char *json = db_json(placement_to_json(place));
-    AUTO(query) struct query q;
+    AUTO(query) struct query q = { 0 };
     query_open(&q, s, "UPDATE attempts SET place = ? WHERE job_id = ? AND attempt = ?");
     query_bind_text(&q, json);
     query_bind_u64(&q, id);
@@ -308,7 +308,7 @@ int store_set_placement(struct store *s, uint64_t id, uint32_t attempt,
 int store_attempt_started(struct store *s, uint64_t id, uint32_t attempt, struct now at,
                           struct err *e)
 {
-    AUTO(query) struct query q;
+    AUTO(query) struct query q = { 0 };
     query_open(&q, s,
                "UPDATE attempts SET started_boot_us = ?, started_wall_us = ?"
                " WHERE job_id = ? AND attempt = ?");
@@ -322,7 +322,7 @@ int store_attempt_started(struct store *s, uint64_t id, uint32_t attempt, struct
 int store_set_samples(struct store *s, uint64_t id, uint32_t attempt,
                       const struct attempt_samples *samples, struct err *e)
 {
-    AUTO(query) struct query q;
+    AUTO(query) struct query q = { 0 };
     query_open(&q, s,
                "UPDATE attempts SET gpu_mem_peak_bytes = ?, gpu_load_sum = ?, gpu_load_count = ?,"
                " looked_boot_us = ?, seen = ?, idle = ?, measured = ?, busy = ?"
@@ -343,7 +343,7 @@ int store_set_samples(struct store *s, uint64_t id, uint32_t attempt,
 int store_set_fault(struct store *s, uint64_t id, uint32_t attempt,
                     const struct attempt_fault *fault, struct err *e)
 {
-    AUTO(query) struct query q;
+    AUTO(query) struct query q = { 0 };
     query_open(&q, s,
                "UPDATE attempts SET fault_boot_us = ?, fault_xid = ?"
                " WHERE job_id = ? AND attempt = ?");
@@ -359,7 +359,7 @@ int store_end_attempt(struct store *s, uint64_t id, uint32_t attempt, enum job_s
                       struct err *e)
 {
     auto_free char *json = exit ? db_json(exit_to_json(exit)) : NULL;
-    AUTO(query) struct query q;
+    AUTO(query) struct query q = { 0 };
     query_open(&q, s,
                "UPDATE attempts SET ended_boot_us = iif(boot = ?, ?, 0), ended_wall_us = ?,"
                " outcome = ?, exit = ?, charge_ppm_us = ?"
@@ -524,7 +524,7 @@ int job_rows_walk(struct query *q, store_job_fn fn, void *arg, struct err *e)
 
 int store_each_live_job(struct store *s, store_job_fn fn, void *arg, struct err *e)
 {
-    AUTO(query) struct query q;
+    AUTO(query) struct query q = { 0 };
     query_open(&q, s, JOBS_WITH_LAST_ATTEMPT " WHERE j.ended_wall_us IS NULL ORDER BY j.id");
     return job_rows_walk(&q, fn, arg, e);
 }
@@ -566,7 +566,7 @@ int store_each_job(struct store *s, const struct job_query *q, store_job_fn fn, 
     AUTO(text) struct text sql = TEXT_INIT;
     text_add(&sql, JOBS_WITH_LAST_ATTEMPT " WHERE 1");
     add_conditions(&sql, q);
-    AUTO(query) struct query rows;
+    AUTO(query) struct query rows = { 0 };
     query_open_once(&rows, s, sql.buf);
     if (q->account)
         query_bind_text(&rows, q->account);
@@ -575,7 +575,7 @@ int store_each_job(struct store *s, const struct job_query *q, store_job_fn fn, 
 
 int store_each_attempt(struct store *s, uint64_t id, store_attempt_fn fn, void *arg, struct err *e)
 {
-    AUTO(query) struct query q;
+    AUTO(query) struct query q = { 0 };
     query_open(&q, s,
                "SELECT " ATTEMPT_COLUMNS " FROM attempts a LEFT JOIN boots b ON b.id = a.boot"
                " WHERE a.job_id = ? ORDER BY a.attempt");
@@ -603,7 +603,7 @@ static int read_spec(const char *text, struct job_spec *ret, struct err *e)
 
 int store_job_spec(struct store *s, uint64_t id, struct job_spec *ret, struct err *e)
 {
-    AUTO(query) struct query q;
+    AUTO(query) struct query q = { 0 };
     query_open(&q, s,
                "SELECT s.spec, v.content FROM specs s"
                " LEFT JOIN environments v ON v.id = s.environment"
@@ -642,7 +642,7 @@ static gid_t *split_groups(const char *text, size_t *ret_count)
 
 int store_job_groups(struct store *s, uint64_t id, gid_t **ret, size_t *ret_count, struct err *e)
 {
-    AUTO(query) struct query q;
+    AUTO(query) struct query q = { 0 };
     query_open(&q, s,
                "SELECT groups FROM specs"
                " WHERE job_id = (SELECT coalesce(array_id, id) FROM jobs WHERE id = ?)");

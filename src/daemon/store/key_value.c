@@ -15,7 +15,7 @@ int store_meta_json(struct store *s, const char *key, const char *what, json_t *
 
 int store_delete_meta(struct store *s, const char *key, struct err *e)
 {
-    AUTO(query) struct query q;
+    AUTO(query) struct query q = { 0 };
     query_open(&q, s, "DELETE FROM meta WHERE key = ?");
     query_bind_text(&q, key);
     int r = query_write(&q, e);

@@ -9,7 +9,7 @@
 
 int store_add_lease(struct store *s, struct lease *l, struct err *e)
 {
-    AUTO(query) struct query q;
+    AUTO(query) struct query q = { 0 };
     query_open(&q, s, "INSERT INTO leases (lease) VALUES ('')");
     int r = query_write(&q, e);
     if (r < 0)
@@ -20,7 +20,7 @@ int store_add_lease(struct store *s, struct lease *l, struct err *e)
 
 int store_set_lease(struct store *s, const struct lease *l, struct err *e)
 {
-    AUTO(query) struct query q;
+    AUTO(query) struct query q = { 0 };
     json_t *json = lease_to_json(l);
     json_put_text(json, "boot_id", l->boot_id[0] ? l->boot_id : NULL);
     json_put_i64(json, "clock_offset_us", l->clock_offset_us);
@@ -34,7 +34,7 @@ int store_set_lease(struct store *s, const struct lease *l, struct err *e)
 
 int store_drop_lease(struct store *s, uint64_t id, struct err *e)
 {
-    AUTO(query) struct query q;
+    AUTO(query) struct query q = { 0 };
     query_open(&q, s, "DELETE FROM leases WHERE id = ?");
     query_bind_u64(&q, id);
     int r = query_write_one(&q, e, "such lease");
@@ -50,7 +50,7 @@ static int read_lease(const char *text, struct lease *ret, struct err *e)
 
 int store_each_lease(struct store *s, store_lease_fn fn, void *arg, struct err *e)
 {
-    AUTO(query) struct query q;
+    AUTO(query) struct query q = { 0 };
     int r;
     query_open(&q, s, "SELECT lease FROM leases ORDER BY id");
     while ((r = query_next(&q, e)) > 0) {

@@ -7,7 +7,7 @@
 int store_add_preempted(struct store *s, uint64_t id, uint32_t attempt, uint64_t by,
                         const char *user, int64_t wall_us, struct err *e)
 {
-    AUTO(query) struct query q;
+    AUTO(query) struct query q = { 0 };
     query_open(&q, s,
                "INSERT INTO preempted (job_id, attempt, by_job, by_user, wall_us)"
                " VALUES (?, ?, ?, ?, ?) ON CONFLICT DO NOTHING");
@@ -23,7 +23,7 @@ int store_add_preempted(struct store *s, uint64_t id, uint32_t attempt, uint64_t
 int store_read_preempted(struct store *s, uint64_t id, uint32_t attempt, struct preempted_row *ret,
                          struct err *e)
 {
-    AUTO(query) struct query q;
+    AUTO(query) struct query q = { 0 };
     struct preempted_row row = { .times = 0 };
     int r;
     query_open(&q, s,

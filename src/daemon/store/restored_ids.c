@@ -17,7 +17,7 @@ static const char *const tables[STORE_SEQUENCES] = { "jobs", "leases", "slices" 
 static int read_sequences(struct store *s, int64_t ret[STORE_SEQUENCES], struct err *e)
 {
     int r;
-    AUTO(query) struct query q;
+    AUTO(query) struct query q = { 0 };
     query_open(&q, s, "SELECT name, seq FROM sqlite_sequence");
     while ((r = query_next(&q, e)) > 0) {
         const char *name = query_text(&q);

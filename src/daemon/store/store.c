@@ -94,7 +94,7 @@ static int configure(struct store *s, struct err *e)
 
 static int find_boot(struct store *s, struct err *e)
 {
-    AUTO(query) struct query q;
+    AUTO(query) struct query q = { 0 };
     query_open(&q, s, "SELECT id FROM boots WHERE boot_id = ?");
     query_bind_text(&q, s->boot_id);
     int r = query_next(&q, e);
@@ -105,7 +105,7 @@ static int find_boot(struct store *s, struct err *e)
 
 static int insert_boot(struct store *s, struct err *e)
 {
-    AUTO(query) struct query q;
+    AUTO(query) struct query q = { 0 };
     query_open(&q, s, "INSERT INTO boots (boot_id) VALUES (?)");
     query_bind_text(&q, s->boot_id);
     int r = query_write(&q, e);
@@ -263,7 +263,7 @@ void store_close(struct store *s)
 /* Like db_run, with the statement cache: parsing would cost more than these statements do. */
 static int run_cached(struct store *s, const char *sql, struct err *e)
 {
-    AUTO(query) struct query q;
+    AUTO(query) struct query q = { 0 };
     query_open(&q, s, sql);
     return query_next(&q, e);
 }
@@ -314,7 +314,7 @@ void store_release_memory(struct store *s)
 
 int store_set_meta(struct store *s, const char *key, const char *value, struct err *e)
 {
-    AUTO(query) struct query q;
+    AUTO(query) struct query q = { 0 };
     query_open(&q, s, "INSERT OR REPLACE INTO meta (key, value) VALUES (?, ?)");
     query_bind_text(&q, key);
     query_bind_text(&q, value);
@@ -324,7 +324,7 @@ int store_set_meta(struct store *s, const char *key, const char *value, struct e
 
 int store_meta(struct store *s, const char *key, char **ret, struct err *e)
 {
-    AUTO(query) struct query q;
+    AUTO(query) struct query q = { 0 };
     query_open(&q, s, "SELECT value FROM meta WHERE key = ?");
     query_bind_text(&q, key);
     int r = query_next(&q, e);
@@ -336,7 +336,7 @@ int store_meta(struct store *s, const char *key, char **ret, struct err *e)
 int store_each_meta(struct store *s, store_meta_fn fn, void *arg, struct err *e)
 {
     int r;
-    AUTO(query) struct query q;
+    AUTO(query) struct query q = { 0 };
     query_open(&q, s, "SELECT key, value FROM meta ORDER BY key");
     while ((r = query_next(&q, e)) > 0) {
         const char *key = query_text(&q);
@@ -350,7 +350,7 @@ int store_each_meta(struct store *s, store_meta_fn fn, void *arg, struct err *e)
 static int prune_before(struct store *s, const char *sql, int64_t before_wall_us, uint32_t max,
                         struct err *e)
 {
-    AUTO(query) struct query q;
+    AUTO(query) struct query q = { 0 };
     query_open(&q, s, sql);
     query_bind_int(&q, before_wall_us);
     query_bind_int(&q, max);
@@ -359,7 +359,7 @@ static int prune_before(struct store *s, const char *sql, int64_t before_wall_us
 
 static int prune_jobs(struct store *s, struct now before, uint32_t max, struct err *e)
 {
-    AUTO(query) struct query q;
+    AUTO(query) struct query q = { 0 };
     query_open(&q, s,
                "DELETE FROM jobs WHERE id IN (SELECT id FROM jobs j WHERE ended_wall_us < ?1"
                " AND (submit_boot <> ?2 OR submit_boot_us < ?3)"

@@ -38,7 +38,7 @@ static void read_totals(struct query *q, struct usage_totals *ret)
 
 int store_add_history(struct store *s, const struct history_row *row, struct err *e)
 {
-    AUTO(query) struct query q;
+    AUTO(query) struct query q = { 0 };
     auto_free char *request = db_json(request_to_json(&row->request));
     auto_free char *place = db_json(placement_to_json(&row->place));
     auto_free char *facts = job_rows_attrs(&row->facts, row->why);
@@ -161,7 +161,7 @@ int store_each_history(struct store *s, const struct history_query *hq, store_hi
     int r = hq->after ? 0 : first_seq(s, hq, &from, e);
     if (r < 0 || !from)
         return r;
-    AUTO(query) struct query q;
+    AUTO(query) struct query q = { 0 };
     query_open(&q, s, hq->newest_first ? HISTORY_ROWS("<=", "DESC") : HISTORY_ROWS(">=", "ASC"));
     query_bind_u64(&q, from);
     query_bind_int(&q, hq->from_wall_us);
@@ -189,7 +189,7 @@ int store_each_history(struct store *s, const struct history_query *hq, store_hi
 int store_add_ledger_usage(struct store *s, const struct ledger_key *where,
                            const struct usage_totals *h, struct err *e)
 {
-    AUTO(query) struct query q;
+    AUTO(query) struct query q = { 0 };
     query_open(&q, s,
                "INSERT INTO ledger (day, user, account, profile, card, parts, asked, held, compute,"
                " mem, seen, idle, measured, busy, outside)"
@@ -221,7 +221,7 @@ int store_add_ledger_usage(struct store *s, const struct ledger_key *where,
 /* 0 if there is none. */
 static int32_t first_ledger_day(struct store *s)
 {
-    AUTO(query) struct query q;
+    AUTO(query) struct query q = { 0 };
     query_open(&q, s, "SELECT min(day) FROM ledger");
     return query_next(&q, NULL) > 0 ? (int32_t)query_int(&q) : 0;
 }
@@ -237,7 +237,7 @@ int store_read_ledger(struct store *s, struct ledger *l, struct err *e)
     int32_t first = l->daily ? first_ledger_day(s) : 0;
     if (first && first < l->first_day)
         l->first_day = first;
-    AUTO(query) struct query q;
+    AUTO(query) struct query q = { 0 };
     query_open(&q, s, sums[l->by]);
     query_bind_int(&q, l->from_day);
     query_bind_int(&q, l->to_day);
@@ -268,7 +268,7 @@ int store_prune_ledger(struct store *s, int32_t before_day, uint32_t max, struct
     };
     int sum = 0;
     for (size_t i = 0; i < sizeof old / sizeof *old; i++) {
-        AUTO(query) struct query q;
+        AUTO(query) struct query q = { 0 };
         query_open(&q, s, old[i]);
         query_bind_int(&q, i == 0 ? day_begin(before_day) : before_day);
         query_bind_int(&q, max);
@@ -282,7 +282,7 @@ int store_prune_ledger(struct store *s, int32_t before_day, uint32_t max, struct
 
 int64_t store_newest_history_us(struct store *s)
 {
-    AUTO(query) struct query q;
+    AUTO(query) struct query q = { 0 };
     query_open(&q, s, "SELECT max(ended_wall_us) FROM history");
     return query_next(&q, NULL) > 0 ? query_int(&q) : 0;
 }

@@ -87,7 +87,7 @@ static int query_info(const struct jobdir_spec *s, const char *program, struct d
 
 static char *find_parent(const struct cgroup *c, unsigned task)
 {
-    AUTO(cgroup_host) struct cgroup_host host;
+    AUTO(cgroup_host) struct cgroup_host host = { 0 };
     cgroup_host_detect(NULL, NULL, &host);
     return cgroup_task_name(&host, c, task);
 }

@@ -163,7 +163,7 @@ static void numbers_agree_with_a_list(void **state)
     (void)state;
     struct dice d = dice_new(20240611);
     AUTO(map) struct map m = MAP_INIT;
-    AUTO(model) struct model model;
+    AUTO(model) struct model model = { 0 };
     model_init(&model, &d);
     for (size_t n = 0; n < EVENTS; n++) {
         size_t i = dice_below(&d, KEYS);
@@ -187,7 +187,7 @@ static void names_agree_with_a_list(void **state)
     (void)state;
     struct dice d = dice_new(20240612);
     AUTO(map) struct map m = MAP_INIT;
-    AUTO(model) struct model model;
+    AUTO(model) struct model model = { 0 };
     model_init(&model, &d);
     for (size_t n = 0; n < EVENTS / 4; n++) {
         size_t i = dice_below(&d, KEYS);

@@ -153,7 +153,7 @@ static void a_limit_outlives_its_cgroup(void **state)
 {
     (void)state;
     need_cgroup();
-    AUTO(sim_limits) struct sim_limits all;
+    AUTO(sim_limits) struct sim_limits all = { 0 };
     assert_int_equal(sim_limit_set(machine, 0, cgroup, MIB, MIB, NULL), 0);
     assert_int_equal(rmdir(cgroup), 0);
     assert_int_equal(mkdir(cgroup, 0755), 0); /* another one of the same name */

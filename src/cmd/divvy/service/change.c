@@ -8,7 +8,7 @@
 static int send_change(const struct session *s, const struct verb_args *a,
                        const struct service_change *change)
 {
-    AUTO(service_call) struct service_call c;
+    AUTO(service_call) struct service_call c = { 0 };
     int status = service_call_open(&c, s, a->words[0]);
     if (status != STATUS_OK)
         return status;

@@ -169,7 +169,7 @@ static int print_accepted(const struct creation *c, const struct service_view *v
 
 static int send_spec(const struct session *s, const struct creation *c)
 {
-    AUTO(service_call) struct service_call call;
+    AUTO(service_call) struct service_call call = { 0 };
     auto_json json_t *body = service_spec_to_json(&c->spec);
     auto_free char *path = text_fmt("/v1/services?replace=%s&gap=%s", c->replace ? "true" : "false",
                                     c->args.gap ? "true" : "false");

@@ -50,7 +50,7 @@ static int inspect(struct session *s, int argc, char **argv, const char *doc,
     struct verb_args a = { .needed = 1, .usage = usage };
     struct subcommand_syntax words = { options, verb_args_parser, "NAME", doc };
     subcommand_parse(s, &words, argc, argv, &a);
-    AUTO(service_call) struct service_call c;
+    AUTO(service_call) struct service_call c = { 0 };
     int status = service_call_fetch(&c, s, a.words[0], a.wait_us);
     return status == STATUS_OK ? print(&c) : status;
 }

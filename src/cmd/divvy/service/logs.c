@@ -172,7 +172,7 @@ static int print_logs(struct logs *l, const struct service_spec *spec, struct er
 
 static int fetch_spec(const struct session *s, const struct verb_args *a, struct service_spec *ret)
 {
-    AUTO(service_call) struct service_call c;
+    AUTO(service_call) struct service_call c = { 0 };
     int status = service_call_fetch(&c, s, a->words[0], a->wait_us);
     return status == STATUS_OK ? service_call_spec(&c, ret) : status;
 }

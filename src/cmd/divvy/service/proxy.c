@@ -56,7 +56,7 @@ static int print_config(const struct session *s, const struct proxy_args *a)
     const char *kind = a->common.words[0], *ip = a->listen.spec.listen_address;
     if (strcmp(kind, "nginx") != 0 && strcmp(kind, "haproxy") != 0)
         return subcommand_usage_error(s, "the proxy must be nginx or haproxy, not '%.32s'", kind);
-    AUTO(service_call) struct service_call c;
+    AUTO(service_call) struct service_call c = { 0 };
     AUTO(text) struct text t = TEXT_INIT;
     int status = service_call_fetch(&c, s, a->common.words[1], a->common.wait_us);
     if (status != STATUS_OK)

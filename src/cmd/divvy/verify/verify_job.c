@@ -31,7 +31,7 @@ char *verify_probe_path(void)
 
 void verify_client_init(struct verify_client *v, const struct session *s, struct client *c)
 {
-    AUTO(divvyd_config) struct divvyd_config config;
+    AUTO(divvyd_config) struct divvyd_config config = { 0 };
     auto_free char *root = client_root(s->root);
     auto_free char *path = file_under(root, PATH_CONFIG_FILE);
     if (divvyd_config_read(path, &config, NULL) < 0) /* missing or unreadable: no QOS is known */

@@ -5,7 +5,7 @@
 
 static int prune_oldest(struct store *s, uint32_t gpu, struct err *e)
 {
-    AUTO(query) struct query q;
+    AUTO(query) struct query q = { 0 };
     query_open(&q, s,
                "DELETE FROM gpu_events WHERE gpu = ?1 AND seq <= (SELECT seq FROM gpu_events"
                " WHERE gpu = ?1 ORDER BY seq DESC LIMIT 1 OFFSET ?2)");
@@ -17,7 +17,7 @@ static int prune_oldest(struct store *s, uint32_t gpu, struct err *e)
 
 int store_add_gpu_event(struct store *s, const struct gpu_event_row *row, struct err *e)
 {
-    AUTO(query) struct query q;
+    AUTO(query) struct query q = { 0 };
     query_open(&q, s,
                "INSERT INTO gpu_events (gpu, wall_us, address, kind, text, user)"
                " VALUES (?, ?, ?, ?, ?, ?)");
@@ -33,7 +33,7 @@ int store_add_gpu_event(struct store *s, const struct gpu_event_row *row, struct
 
 bool store_gpu_event_repeats(struct store *s, const struct gpu_event_row *row)
 {
-    AUTO(query) struct query q;
+    AUTO(query) struct query q = { 0 };
     query_open(&q, s,
                "SELECT text FROM gpu_events WHERE gpu = ? AND address = ? AND kind = ?"
                " ORDER BY seq DESC LIMIT 1");
@@ -46,7 +46,7 @@ bool store_gpu_event_repeats(struct store *s, const struct gpu_event_row *row)
 int store_each_gpu_event(struct store *s, uint32_t gpu, uint32_t limit, store_gpu_event_fn fn,
                          void *arg, struct err *e)
 {
-    AUTO(query) struct query q;
+    AUTO(query) struct query q = { 0 };
     query_open(&q, s,
                "SELECT wall_us, address, kind, text, user FROM gpu_events WHERE gpu = ?"
                " ORDER BY seq DESC LIMIT ?");

@@ -26,7 +26,7 @@ int store_each_wait_times(struct store *s, const struct history_query *hq, bool 
                           store_wait_times_fn fn, void *arg, struct err *e)
 {
     struct group g = { .key = NULL };
-    AUTO(query) struct query q;
+    AUTO(query) struct query q = { 0 };
     query_open(&q, s,
                "SELECT CASE WHEN ?1 THEN account ELSE user END,"
                " max(started_wall_us - submit_wall_us, 0) FROM history"

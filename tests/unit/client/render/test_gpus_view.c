@@ -151,7 +151,7 @@ static void expect_within(const struct inventory *inv, const struct screen *s, c
 static void test_diagram(void **state)
 {
     (void)state;
-    AUTO(inventory) struct inventory inv;
+    AUTO(inventory) struct inventory inv = { 0 };
     make_server(&inv);
     expect(&inv, &terminal,
            "GPU  MODEL             POOL   SHARING         MEMORY  LOAD  °C    W  HEALTH\n"
@@ -168,7 +168,7 @@ static void test_diagram(void **state)
 static void test_without_utf8(void **state)
 {
     (void)state;
-    AUTO(inventory) struct inventory inv;
+    AUTO(inventory) struct inventory inv = { 0 };
     make_server(&inv);
     struct gpus_view_options look = { .screen = &ascii };
     AUTO(text) struct text got = TEXT_INIT;
@@ -183,7 +183,7 @@ static void test_without_utf8(void **state)
 static void test_columns_for_scripts(void **state)
 {
     (void)state;
-    AUTO(inventory) struct inventory inv;
+    AUTO(inventory) struct inventory inv = { 0 };
     make_server(&inv);
     inv.gpus[0].gpu.slices[0].load_known = true; /* as reported by H100 and later */
     inv.gpus[0].gpu.slices[0].load_percent = 80;
@@ -208,7 +208,7 @@ static void test_columns_for_scripts(void **state)
 static void test_shares_are_listed_with_their_limits(void **state)
 {
     (void)state;
-    AUTO(inventory) struct inventory inv;
+    AUTO(inventory) struct inventory inv = { 0 };
     struct gpus_view_options look = { .screen = &terminal };
     struct holder alice = job(41, "alice", "serve", 133), bob = job(57, "bob", "train-7b", 41);
     AUTO(text) struct text got = TEXT_INIT, left = TEXT_INIT;
@@ -235,7 +235,7 @@ static void test_shares_are_listed_with_their_limits(void **state)
 static void test_share_usage_is_shown_with_its_limit(void **state)
 {
     (void)state;
-    AUTO(inventory) struct inventory inv;
+    AUTO(inventory) struct inventory inv = { 0 };
     struct holder alice = job(41, "alice", "serve", 133), bob = job(57, "bob", "train-7b", 41);
     make_server(&inv);
     struct inventory_gpu *c = &inv.gpus[2];
@@ -260,7 +260,7 @@ static void test_share_usage_is_shown_with_its_limit(void **state)
 static void test_a_holder_without_room_gets_a_line(void **state)
 {
     (void)state;
-    AUTO(inventory) struct inventory inv;
+    AUTO(inventory) struct inventory inv = { 0 };
     make_server(&inv);
     inv.gpus[0].slices[1].holder = job(43, "dorothea", "sweep", 3);
     struct gpus_view_options look = { .screen = &terminal };
@@ -272,7 +272,7 @@ static void test_a_holder_without_room_gets_a_line(void **state)
 static void test_a_lost_gpu_shows_its_reason_and_others_are_listed(void **state)
 {
     (void)state;
-    AUTO(inventory) struct inventory inv;
+    AUTO(inventory) struct inventory inv = { 0 };
     make_server(&inv);
     inv.gpus[1].gpu.health = GPU_LOST;
     inv.gpus[1].gpu.known = 0;
@@ -292,7 +292,7 @@ static void test_a_lost_gpu_shows_its_reason_and_others_are_listed(void **state)
 static void test_planned_maintenance(void **state)
 {
     (void)state;
-    AUTO(inventory) struct inventory inv;
+    AUTO(inventory) struct inventory inv = { 0 };
     AUTO(text) struct text ahead = TEXT_INIT, begun = TEXT_INIT;
     make_server(&inv);
     inv.now.wall_us = 100 * CLOCK_DAY;
@@ -319,7 +319,7 @@ static void test_planned_maintenance(void **state)
 static void test_details_fit_a_terminal(void **state)
 {
     (void)state;
-    AUTO(inventory) struct inventory inv;
+    AUTO(inventory) struct inventory inv = { 0 };
     make_server(&inv);
     name(inv.gpus[1].gpu.health_detail, sizeof inv.gpus[1].gpu.health_detail,
          "the driver says that it fell off the bus; a reboot or a reset of the machine's power may "
@@ -342,7 +342,7 @@ static void test_owners_unknown(void **state)
 {
     (void)state;
     struct snapshot s = SNAPSHOT_INIT;
-    AUTO(inventory) struct inventory inv;
+    AUTO(inventory) struct inventory inv = { 0 };
     struct gpu *c = snapshot_add_gpu(&s);
     name(c->gpu_model.name, GPU_MODEL_NAME_SIZE, "NVIDIA T4");
     c->known = KNOWN_PROCESSES;
@@ -359,7 +359,7 @@ static void test_owners_unknown(void **state)
 static void test_compute_instances(void **state)
 {
     (void)state;
-    AUTO(inventory) struct inventory inv;
+    AUTO(inventory) struct inventory inv = { 0 };
     make_server(&inv);
     struct inventory_gpu *c = &inv.gpus[0];
     struct gpu_model *b = &c->gpu.gpu_model;

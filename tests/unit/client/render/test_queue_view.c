@@ -58,7 +58,7 @@ static struct job_view running(uint64_t id, const char *user, const char *name,
 
 static void draw(const struct job_view *jobs, size_t n, const struct screen *s, struct text *ret)
 {
-    AUTO(queue_table) struct queue_table table;
+    AUTO(queue_table) struct queue_table table = { 0 };
     queue_table_init(&table, s);
     for (size_t i = 0; i < n; i++)
         queue_table_add(&table, &jobs[i], NOW_US);

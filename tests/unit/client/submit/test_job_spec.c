@@ -52,7 +52,7 @@ static void expect_refusal(const char *line, const char *words)
 static void expect_request(const char *line, enum request_kind kind, uint32_t count,
                            const char *words)
 {
-    AUTO(job_spec) struct job_spec s;
+    AUTO(job_spec) struct job_spec s = { 0 };
     AUTO(text) struct text t = TEXT_INIT;
     make(line, &s);
     request_add_text(&t, &s.request);
@@ -72,7 +72,7 @@ static void test_requests(void **state)
     expect_request("--slice 1g.10gb:3 --spread", REQUEST_SLICES, 3, "3 x 1g.10gb");
     expect_request("--slice 1g.10gb -n 3", REQUEST_SLICES, 3, "3 x 1g.10gb");
     expect_request("--gpu-mem=18G", REQUEST_BY_SIZE, 1, "18.0 GiB");
-    AUTO(job_spec) struct job_spec s;
+    AUTO(job_spec) struct job_spec s = { 0 };
     make("--gpu-mem 18G --gpu-compute 25% --tasks 2 --exact", &s);
     assert_int_equal(s.request.mem_bytes, UINT64_C(18) << 30);
     assert_int_equal(s.request.compute_ppm, 250000);
@@ -115,7 +115,7 @@ static void a_script_is_told_its_line(void **state)
 static void test_defaults(void **state)
 {
     (void)state;
-    AUTO(job_spec) struct job_spec s;
+    AUTO(job_spec) struct job_spec s = { 0 };
     make("", &s);
     assert_string_equal(s.name, "train.py");
     assert_null(s.account);
@@ -129,7 +129,7 @@ static void test_defaults(void **state)
 static void test_paths(void **state)
 {
     (void)state;
-    AUTO(job_spec) struct job_spec s;
+    AUTO(job_spec) struct job_spec s = { 0 };
     make("--chdir=exp --output=logs/%j.txt", &s);
     assert_string_equal(s.cwd, "/home/alice/exp");
     assert_string_equal(s.output, "/home/alice/logs/%j.txt");
@@ -161,7 +161,7 @@ static void test_environment(void **state)
     (void)state;
     AUTO(job_options) struct job_options o = JOB_OPTIONS_INIT;
     struct submit_context where = here();
-    AUTO(job_spec) struct job_spec s;
+    AUTO(job_spec) struct job_spec s = { 0 };
     auto_free char *left_out = NULL;
     assert_int_equal(job_options_to_spec(&o, &where, &s, &left_out, NULL), 0);
     assert_int_equal(strv_count(s.env), 2);
@@ -233,7 +233,7 @@ static void test_an_attached_job_has_no_file(void **state)
     (void)state;
     AUTO(job_options) struct job_options o = JOB_OPTIONS_INIT;
     struct submit_context where = here();
-    AUTO(job_spec) struct job_spec s;
+    AUTO(job_spec) struct job_spec s = { 0 };
     auto_free char *left_out = NULL;
     where.attached = true;
     assert_int_equal(job_options_to_spec(&o, &where, &s, &left_out, NULL), 0);
@@ -244,7 +244,7 @@ static void test_an_attached_job_has_no_file(void **state)
 static void one_task_can_have_all_slices(void **state)
 {
     (void)state;
-    AUTO(job_spec) struct job_spec s, each;
+    AUTO(job_spec) struct job_spec s = { 0 }, each = { 0 };
     make("--slice=1g.10gb:2 --tasks=1", &s);
     assert_true(s.request.together && s.request.count == 2 && request_tasks(&s.request) == 1);
     make("--slice=1g.10gb:2 --tasks=2", &each);
@@ -254,7 +254,7 @@ static void one_task_can_have_all_slices(void **state)
 static void srun_starts_one_for_each_task_or_as_many_as_said(void **state)
 {
     (void)state;
-    AUTO(job_spec) struct job_spec each, some, none;
+    AUTO(job_spec) struct job_spec each = { 0 }, some = { 0 }, none = { 0 };
     make("--slice=1g.10gb:3 --srun=each", &each);
     make("--gpus=2 --srun=8", &some);
     make("--slice=1g.10gb:3", &none);
@@ -268,7 +268,7 @@ static void srun_starts_one_for_each_task_or_as_many_as_said(void **state)
 static void a_job_for_srun_is_told_what_was_asked_for(void **state)
 {
     (void)state;
-    AUTO(job_spec) struct job_spec s, bare;
+    AUTO(job_spec) struct job_spec s = { 0 }, bare = { 0 };
     make("--srun=2:SLURM_GPUS=a100:1,SLURM_NTASKS_PER_NODE=2 "
          "--env=SLURM_JOB_ID=7,SLURM_CPUS_PER_TASK=3",
          &s);
@@ -288,7 +288,7 @@ static void a_job_for_srun_is_told_what_was_asked_for(void **state)
 static void names_of_files_know_job_and_user(void **state)
 {
     (void)state;
-    AUTO(job_spec) struct job_spec s;
+    AUTO(job_spec) struct job_spec s = { 0 };
     make("--name=50%j --output=/l/%x-%j-%%x --error=/l/%u%", &s);
     assert_string_equal(s.output, "/l/50%%j-%j-%%x");
     assert_string_equal(s.error, "/l/%u%"); /* no user name was supplied */
@@ -297,7 +297,7 @@ static void names_of_files_know_job_and_user(void **state)
 static void where_it_was_submitted_is_kept_when_it_runs_elsewhere(void **state)
 {
     (void)state;
-    AUTO(job_spec) struct job_spec there, here_too;
+    AUTO(job_spec) struct job_spec there = { 0 }, here_too = { 0 };
     make("--chdir=/data", &there);
     make("--time=1h", &here_too);
     assert_string_equal(there.cwd, "/data");

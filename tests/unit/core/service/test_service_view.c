@@ -31,7 +31,7 @@ static void fill(struct service_view *v)
 static void a_view_survives_json(void **state)
 {
     (void)state;
-    AUTO(service_view) struct service_view v, read = { .replicas = NULL };
+    AUTO(service_view) struct service_view v = { 0 }, read = { .replicas = NULL };
     fill(&v);
     auto_json json_t *first = service_view_to_json(&v, true);
     assert_int_equal(service_view_from_json(first, &read, NULL), 0);
@@ -43,7 +43,7 @@ static void a_view_survives_json(void **state)
 static void others_see_no_spec_reason_or_address(void **state)
 {
     (void)state;
-    AUTO(service_view) struct service_view v;
+    AUTO(service_view) struct service_view v = { 0 };
     fill(&v);
     auto_json json_t *j = service_view_to_json(&v, false);
     auto_free char *text = json_dumps(j, 0);
@@ -55,7 +55,7 @@ static void others_see_no_spec_reason_or_address(void **state)
 static void states_and_keys_of_a_later_release_are_accepted(void **state)
 {
     (void)state;
-    AUTO(service_view) struct service_view v, read = { .replicas = NULL };
+    AUTO(service_view) struct service_view v = { 0 }, read = { .replicas = NULL };
     fill(&v);
     auto_json json_t *j = service_view_to_json(&v, true);
     json_put_text(j, "state", "paused");

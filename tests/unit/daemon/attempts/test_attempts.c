@@ -72,7 +72,7 @@ static int tear_down(void **state)
 /* Opens the job directory, where the test plays the supervisor. The caller closes it. */
 static int run(bool requeue_on_fault, struct job **ret)
 {
-    AUTO(job_spec) struct job_spec spec;
+    AUTO(job_spec) struct job_spec spec = { 0 };
     AUTO(jobdir_spec) struct jobdir_spec s = { .attempt = 1, .job.name = text_dup("train") };
     struct job_submitter who = { .uid = ALICE, .gid = ALICE, .user = "alice" };
     const struct placement nowhere = { .count = 0 };

@@ -194,7 +194,7 @@ static int tear_down(void **state)
 
 static uint64_t submit(uid_t uid, const char *array, const char *dependency)
 {
-    AUTO(job_spec) struct job_spec spec;
+    AUTO(job_spec) struct job_spec spec = { 0 };
     struct job_submitter who = { .uid = uid, .gid = uid, .user = user_name(&d, uid) };
     uint64_t id = 0;
     fill_spec(&spec, "train");

@@ -55,7 +55,7 @@ static int tear_down(void **state)
 /* A job without a GPU; `array` and `dependency` may be NULL. */
 static uint64_t submit(const char *array, const char *dependency, bool keep_invalid)
 {
-    AUTO(job_spec) struct job_spec spec;
+    AUTO(job_spec) struct job_spec spec = { 0 };
     struct job_submitter who = { .uid = ALICE, .gid = ALICE, .user = "alice" };
     uint64_t id = 0;
     fill_spec(&spec, "train");

@@ -93,7 +93,7 @@ static int tear_down(void **state)
 
 static struct job *run(uint64_t share_limit_bytes)
 {
-    AUTO(job_spec) struct job_spec spec;
+    AUTO(job_spec) struct job_spec spec = { 0 };
     struct job_submitter who = { .uid = ALICE, .gid = ALICE, .user = "alice" };
     struct placement_item share = { .part = { .kind = ALLOCATION_SHARE,
                                               .mem_bytes = share_limit_bytes } };

@@ -102,7 +102,7 @@ static void test_on_a_healthy_node_nothing_is_found(void **state)
     };
     (void)state;
     for (size_t i = 0; i < sizeof fine / sizeof *fine; i++) {
-        AUTO(kubelet_node) struct kubelet_node s;
+        AUTO(kubelet_node) struct kubelet_node s = { 0 };
         AUTO(findings) struct findings found = FINDINGS_INIT;
         make(&s);
         change(&s, fine[i][0].field, fine[i][0].value);
@@ -194,7 +194,7 @@ static void test_each_fault_is_found_and_has_its_remedy(void **state)
 {
     (void)state;
     for (size_t i = 0; i < sizeof faults / sizeof *faults; i++) {
-        AUTO(kubelet_node) struct kubelet_node s;
+        AUTO(kubelet_node) struct kubelet_node s = { 0 };
         AUTO(findings) struct findings found = FINDINGS_INIT;
         make(&s);
         change(&s, faults[i].change.field, faults[i].change.value);
@@ -215,7 +215,7 @@ static void test_a_truncated_mps_reason_refers_to_the_log(void **state)
 {
     (void)state;
     for (int truncated = 0; truncated < 2; truncated++) {
-        AUTO(kubelet_node) struct kubelet_node s;
+        AUTO(kubelet_node) struct kubelet_node s = { 0 };
         AUTO(findings) struct findings found = FINDINGS_INIT;
         auto_free char *why = text_fmt("%0*d", truncated ? 300 : 100, 0);
         make(&s);

@@ -140,7 +140,7 @@ static void test_all_steps_make_the_wanted_layout(void **state)
 {
     (void)state;
     AUTO_PTR(world_free) struct world *w = world_new();
-    AUTO(apply) struct apply a;
+    AUTO(apply) struct apply a = { 0 };
     apply_init(&a, &w->plan);
     run(w, &a, -1, 0);
     assert_int_equal(a.state, APPLY_DONE);
@@ -154,7 +154,7 @@ static void test_a_failure_at_any_step_is_rolled_back(void **state)
     (void)state;
     for (int at = 0; at < 9; at++) {
         AUTO_PTR(world_free) struct world *w = world_new();
-        AUTO(apply) struct apply a;
+        AUTO(apply) struct apply a = { 0 };
         assert_int_equal(w->plan.count, 9);
         apply_init(&a, &w->plan);
         run(w, &a, at, -ENOSPC);
@@ -170,7 +170,7 @@ static void test_a_gpu_that_lost_mig_meanwhile_counts_as_undone(void **state)
 {
     (void)state;
     AUTO_PTR(world_free) struct world *w = world_new();
-    AUTO(apply) struct apply a;
+    AUTO(apply) struct apply a = { 0 };
     const struct mig_step *s;
     apply_init(&a, &w->plan);
     for (int n = 0; (s = apply_next(&a)); n++) {
@@ -249,7 +249,7 @@ static void test_a_reboot_at_any_step_leaves_nothing_stuck(void **state)
     for (int at = 0; at < 9; at++)
         for (int begun = 0; begun < 2; begun++) {
             AUTO_PTR(world_free) struct world *w = world_new();
-            AUTO(apply) struct apply a;
+            AUTO(apply) struct apply a = { 0 };
             apply_init(&a, &w->plan);
             run_over_a_reboot(w, &a, -1, at, begun);
             assert_string_equal(a.stuck, "");
@@ -271,7 +271,7 @@ static void test_a_reboot_during_rollback_leaves_nothing_stuck(void **state)
         for (int at = fail_at + 1; at < 2 * fail_at + 1; at++)
             for (int begun = 0; begun < 2; begun++) {
                 AUTO_PTR(world_free) struct world *w = world_new();
-                AUTO(apply) struct apply a;
+                AUTO(apply) struct apply a = { 0 };
                 apply_init(&a, &w->plan);
                 run_over_a_reboot(w, &a, fail_at, at, begun);
                 assert_string_equal(a.stuck, "");
@@ -283,7 +283,7 @@ static void test_a_destroy_without_effect_is_undone_too(void **state)
 {
     (void)state;
     AUTO_PTR(world_free) struct world *w = world_new();
-    AUTO(apply) struct apply a;
+    AUTO(apply) struct apply a = { 0 };
     const struct mig_step *s;
     apply_init(&a, &w->plan);
     for (int n = 0; (s = apply_next(&a)); n++) {
@@ -307,7 +307,7 @@ static void test_a_failed_rollback_continues_on_other_gpus(void **state)
 {
     (void)state;
     AUTO_PTR(world_free) struct world *w = world_new();
-    AUTO(apply) struct apply a;
+    AUTO(apply) struct apply a = { 0 };
     const struct mig_step *s;
     apply_init(&a, &w->plan);
     for (int n = 0; (s = apply_next(&a)); n++) {
@@ -330,7 +330,7 @@ static void test_a_mode_that_stays_pending_gets_its_reset(void **state)
 {
     (void)state;
     AUTO_PTR(world_free) struct world *w = world_new();
-    AUTO(apply) struct apply a;
+    AUTO(apply) struct apply a = { 0 };
     const struct mig_step *s;
     const struct gpu *reset = &w->inv.gpus[1].gpu;
     int resets = 0;
@@ -377,7 +377,7 @@ static void test_a_reset_that_fails_takes_the_pending_mode_back(void **state)
 {
     (void)state;
     AUTO_PTR(world_free) struct world *w = world_new();
-    AUTO(apply) struct apply a;
+    AUTO(apply) struct apply a = { 0 };
     const struct mig_step *s;
     bool taken_back = false;
     apply_init(&a, &w->plan);
@@ -430,7 +430,7 @@ static void test_a_gpu_that_cannot_be_reset_is_deferred(void **state)
                  { APPLY_RESET_NEVER, -EIO, "it waits" } };
     for (size_t i = 0; i < 2; i++) {
         AUTO_PTR(world_free) struct world *w = world_new();
-        AUTO(apply) struct apply a;
+        AUTO(apply) struct apply a = { 0 };
         AUTO(reboot) struct reboot r = REBOOT_INIT;
         AUTO(plan) struct plan rest = PLAN_INIT;
         struct gpu *late = &w->inv.gpus[1].gpu;
@@ -471,7 +471,7 @@ static void test_an_earlier_pending_mode_is_restored(void **state)
     static const int reset_codes[] = { 0, -ENOTSUP, -EBUSY };
     for (size_t i = 0; i < 3; i++) {
         AUTO_PTR(world_free) struct world *w = world_new();
-        AUTO(apply) struct apply a;
+        AUTO(apply) struct apply a = { 0 };
         AUTO(plan) struct plan p = PLAN_INIT;
         struct gpu *waits = &w->inv.gpus[1].gpu;
         const struct mig_step *s;
@@ -517,7 +517,7 @@ static void test_other_reset_failures_defer_nothing(void **state)
 {
     (void)state;
     AUTO_PTR(world_free) struct world *w = world_new();
-    AUTO(apply) struct apply a;
+    AUTO(apply) struct apply a = { 0 };
     apply_init(&a, &w->plan);
     a.resets = APPLY_RESET_OR_DEFER;
     run_aside(w, &a, -EBUSY);
@@ -531,7 +531,7 @@ static void test_deferred_steps_are_kept_in_a_file(void **state)
     (void)state;
     char dir[] = "/tmp/divvy-reboot-XXXXXX";
     AUTO_PTR(world_free) struct world *w = world_new();
-    AUTO(apply) struct apply a;
+    AUTO(apply) struct apply a = { 0 };
     AUTO(reboot) struct reboot r = REBOOT_INIT;
     AUTO(reboot) struct reboot again = REBOOT_INIT;
     struct err e = ERR_INIT;
@@ -571,7 +571,7 @@ static struct snapshot look(struct world *w)
 static void crash_at(int at, bool did_it, int fail_at)
 {
     AUTO_PTR(world_free) struct world *w = world_new();
-    AUTO(apply) struct apply a;
+    AUTO(apply) struct apply a = { 0 };
     const struct mig_step *s;
     apply_init(&a, &w->plan);
     for (int n = 0; (s = apply_next(&a)); n++) {
@@ -617,7 +617,7 @@ static void test_an_external_change_is_detected(void **state)
 {
     (void)state;
     AUTO_PTR(world_free) struct world *w = world_new();
-    AUTO(apply) struct apply a;
+    AUTO(apply) struct apply a = { 0 };
     struct err e = ERR_INIT;
     apply_init(&a, &w->plan);
     for (int n = 0; n < 4; n++) {
@@ -640,7 +640,7 @@ static void test_a_cancelled_change_is_rolled_back(void **state)
 {
     (void)state;
     AUTO_PTR(world_free) struct world *w = world_new();
-    AUTO(apply) struct apply a;
+    AUTO(apply) struct apply a = { 0 };
     apply_init(&a, &w->plan);
     for (int n = 0; n < 6; n++) {
         struct mig_step done;
@@ -660,7 +660,7 @@ static void test_a_position_past_either_list_is_refused(void **state)
 {
     (void)state;
     AUTO_PTR(world_free) struct world *w = world_new();
-    AUTO(apply) struct apply a;
+    AUTO(apply) struct apply a = { 0 };
     apply_init(&a, &w->plan);
     for (int past_plan = 0; past_plan < 2; past_plan++) {
         struct apply parsed;
@@ -686,7 +686,7 @@ static void test_a_journal_resumes_where_it_stopped(void **state)
     (void)state;
     auto_free char *dir = temporary();
     AUTO_PTR(world_free) struct world *w = world_new();
-    AUTO(apply) struct apply a;
+    AUTO(apply) struct apply a = { 0 };
     struct journal *j;
     struct err e = ERR_INIT;
     struct mig_step done;
@@ -709,7 +709,7 @@ static void test_a_journal_resumes_where_it_stopped(void **state)
     auto_close int fd = open(path, O_WRONLY | O_APPEND | O_CLOEXEC);
     assert_true(write(fd, "{\"result\": 0, \"do", 17) == 17); /* truncated */
 
-    AUTO(apply) struct apply again;
+    AUTO(apply) struct apply again = { 0 };
     assert_int_equal(journal_resume(dir, &again, &j, &e), 0);
     assert_int_equal(again.at, 5);
     assert_true(again.in_progress);

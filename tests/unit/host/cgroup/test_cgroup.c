@@ -78,7 +78,7 @@ static void unified_host_is_v2(void **state)
 {
     (void)state;
     v2_mount = "";
-    AUTO(cgroup_host) struct cgroup_host h;
+    AUTO(cgroup_host) struct cgroup_host h = { 0 };
     cgroup_host_detect(host_dir, fake_magic, &h);
     assert_int_equal(h.kind, CGROUP_V2);
     assert_string_equal(h.mounts[CGROUP_UNIFIED], host_dir);
@@ -92,7 +92,7 @@ static void unified_with_v1_controllers_is_hybrid(void **state)
     mount_dir("memory");
     mount_dir("cpu,cpuacct");
     v2_mount = "/unified";
-    AUTO(cgroup_host) struct cgroup_host h;
+    AUTO(cgroup_host) struct cgroup_host h = { 0 };
     cgroup_host_detect(host_dir, fake_magic, &h);
     assert_int_equal(h.kind, CGROUP_HYBRID);
     assert_non_null(h.mounts[CGROUP_UNIFIED]);
@@ -105,7 +105,7 @@ static void controllers_alone_are_v1(void **state)
 {
     (void)state;
     mount_dir("pids");
-    AUTO(cgroup_host) struct cgroup_host h;
+    AUTO(cgroup_host) struct cgroup_host h = { 0 };
     cgroup_host_detect(host_dir, fake_magic, &h);
     assert_int_equal(h.kind, CGROUP_V1);
     assert_null(h.mounts[CGROUP_UNIFIED]);
@@ -114,7 +114,7 @@ static void controllers_alone_are_v1(void **state)
 static void nothing_mounted_says_so(void **state)
 {
     (void)state;
-    AUTO(cgroup_host) struct cgroup_host h;
+    AUTO(cgroup_host) struct cgroup_host h = { 0 };
     cgroup_host_detect(host_dir, fake_magic, &h);
     assert_int_equal(h.kind, CGROUP_NONE);
     assert_non_null(strstr(h.reason, host_dir));
@@ -233,7 +233,7 @@ static void v2_limits_go_to_the_unified_files(void **state)
 {
     (void)state;
     v2_mount = "";
-    AUTO(cgroup_host) struct cgroup_host h;
+    AUTO(cgroup_host) struct cgroup_host h = { 0 };
     cgroup_host_detect(host_dir, fake_magic, &h);
     AUTO(cgroup) struct cgroup c = CGROUP_INIT;
     assert_int_equal(cgroup_create(&h, "/a/divvy", "7.3", 1, &c, NULL), 0);

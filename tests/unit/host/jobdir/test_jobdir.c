@@ -66,7 +66,7 @@ static void fill_spec(struct jobdir_spec *s)
 
 static int make_dir(void)
 {
-    AUTO(jobdir_spec) struct jobdir_spec s;
+    AUTO(jobdir_spec) struct jobdir_spec s = { 0 };
     struct err e = ERR_INIT;
     fill_spec(&s);
     assert_int_equal(jobdir_create(jobs, &s, &e), 0);
@@ -125,7 +125,7 @@ static void dir_is_made_once_and_only_for_its_owner(void **state)
 {
     (void)state;
     auto_close int dir = make_dir();
-    AUTO(jobdir_spec) struct jobdir_spec s;
+    AUTO(jobdir_spec) struct jobdir_spec s = { 0 };
     struct stat st;
     fill_spec(&s);
     assert_int_equal(fstat(dir, &st), 0);

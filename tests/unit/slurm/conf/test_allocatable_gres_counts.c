@@ -50,7 +50,7 @@ static void must_be(const struct inventory *inv, const char *expected)
 static void counts_include_leased_and_free_slices(void **state)
 {
     (void)state;
-    AUTO(inventory) struct inventory inv;
+    AUTO(inventory) struct inventory inv = { 0 };
     make(&inv);
     must_be(&inv, "gpu:a100:1,unit:mem:8,unit:none:0,mig:1g.10gb:7,mig:1g.20gb:4,mig:2g.20gb:3,"
                   "mig:3g.40gb:2,mig:4g.40gb:1,mig:7g.80gb:1,mig:none:0");
@@ -63,7 +63,7 @@ static void counts_include_leased_and_free_slices(void **state)
 static void an_unhealthy_gpu_offers_nothing(void **state)
 {
     (void)state;
-    AUTO(inventory) struct inventory inv;
+    AUTO(inventory) struct inventory inv = { 0 };
     make(&inv);
     lease(&inv.gpus[0], "2g.20gb", 0);
     inv.gpus[0].health.state = HEALTH_SICK;
@@ -85,7 +85,7 @@ static void the_total_never_changes(void **state)
     struct dice d = dice_new(20261224);
     static const char *const profiles[] = { "1g.10gb", "1g.20gb", "2g.20gb", "3g.40gb" };
     for (int round = 0; round < 300; round++) {
-        AUTO(inventory) struct inventory inv;
+        AUTO(inventory) struct inventory inv = { 0 };
         uint32_t start = 0;
         make(&inv);
         while (start < 7) {
@@ -109,7 +109,7 @@ static void the_total_never_changes(void **state)
 static void a_gpu_that_goes_to_another_scheduler_changes_no_total(void **state)
 {
     (void)state;
-    AUTO(inventory) struct inventory inv;
+    AUTO(inventory) struct inventory inv = { 0 };
     make(&inv);
     inv.gpus[0].pool = POOL_QUEUE;
     (void)gpu_cut(&inv.gpus[0], "2g.20gb", 0, 41); /* a job from Divvy's queue */
@@ -137,7 +137,7 @@ static void shown_counts_are_compared_with_expected_ones(void **state)
 static void a_file_for_several_nodes_leaves_the_others_alone(void **state)
 {
     (void)state;
-    AUTO(inventory) struct inventory inv;
+    AUTO(inventory) struct inventory inv = { 0 };
     AUTO(slurm_counts) struct slurm_counts c = SLURM_COUNTS_INIT;
     struct slurm_file files[SLURM_FILES_MAX];
     struct slurm_host n = { .name = "node[3-4]", .cpus = 1, .mem_mib = 1, .plugin = "slice.so" };
@@ -156,7 +156,7 @@ static void a_file_for_several_nodes_leaves_the_others_alone(void **state)
 static void whole_gpus_need_no_plugins(void **state)
 {
     (void)state;
-    AUTO(inventory) struct inventory inv;
+    AUTO(inventory) struct inventory inv = { 0 };
     AUTO(slurm_counts) struct slurm_counts c = SLURM_COUNTS_INIT;
     AUTO(text) struct text t = TEXT_INIT;
     struct slurm_file files[SLURM_FILES_MAX];
@@ -281,7 +281,7 @@ static void a_profile_of_two_models_costs_the_fewer_units(void **state)
 static void constant_counts_ignore_the_jobs_of_slurm(void **state)
 {
     (void)state;
-    AUTO(inventory) struct inventory inv;
+    AUTO(inventory) struct inventory inv = { 0 };
     AUTO(slurm_counts) struct slurm_counts c = { .constant = true };
     AUTO(text) struct text t = TEXT_INIT;
     make(&inv);

@@ -20,7 +20,7 @@
 static void the_first_non_option_starts_the_command(void **state)
 {
     (void)state;
-    AUTO(srun_options) struct srun_options w;
+    AUTO(srun_options) struct srun_options w = { 0 };
     assert_int_equal(PARSE(&w, "-n2", "--overlap", "-o", "log", "./train", "-n", "9"), 0);
     assert_int_equal(w.tasks, 2);
     assert_true(w.overlap);
@@ -33,7 +33,7 @@ static void the_first_non_option_starts_the_command(void **state)
 static void ignored_options_are_listed(void **state)
 {
     (void)state;
-    AUTO(srun_options) struct srun_options w;
+    AUTO(srun_options) struct srun_options w = { 0 };
     assert_int_equal(PARSE(&w, "--mpi=pmix", "-c", "4", "-l", "--exclusive", "-N1", "true"), 0);
     assert_string_equal(w.left_out.buf, "--mpi, --cpus-per-task");
     assert_true(w.label);
@@ -43,7 +43,7 @@ static void ignored_options_are_listed(void **state)
 static void all_gpu_options_are_parsed(void **state)
 {
     (void)state;
-    AUTO(srun_options) struct srun_options w, each;
+    AUTO(srun_options) struct srun_options w = { 0 }, each = { 0 };
     assert_int_equal(PARSE(&w, "--gres=gpu:a100:2", "--gpu-bind=single:1", "--export=NONE", "true"),
                      0);
     assert_true(w.gpus.given && w.gpus.step == 2 && !w.gpus.per_task);
@@ -59,7 +59,7 @@ static void all_gpu_options_are_parsed(void **state)
 
 static void refused(int argc, char **argv, const char *said)
 {
-    AUTO(srun_options) struct srun_options w;
+    AUTO(srun_options) struct srun_options w = { 0 };
     struct err e = ERR_INIT;
     assert_int_equal(srun_options_parse(argc, argv, &w, &e), -22);
     if (!strstr(e.text, said))
@@ -83,7 +83,7 @@ static void invalid_options_are_rejected_with_a_message(void **state)
 static void the_version_needs_no_command(void **state)
 {
     (void)state;
-    AUTO(srun_options) struct srun_options w;
+    AUTO(srun_options) struct srun_options w = { 0 };
     assert_int_equal(PARSE(&w, "-V"), 0);
     assert_true(w.version);
 }
