@@ -2,14 +2,28 @@ project('divvy', 'c',
   version: '0.2.0',
   license: 'Apache-2.0',
   meson_version: '>= 0.56',
-  default_options: ['c_std=gnu11', 'warning_level=2', 'buildtype=debugoptimized'])
+  default_options: ['c_std=gnu11', 'warning_level=2', 'buildtype=debugoptimized', 'b_pie=true'])
 
+cc = meson.get_compiler('c')
 add_project_arguments('-D_GNU_SOURCE', '-DDIVVY_VERSION="@0@"'.format(meson.project_version()),
   language: 'c')
-add_project_arguments(meson.get_compiler('c').get_supported_arguments(
+add_project_arguments(cc.get_supported_arguments(
     '-fms-extensions', '-Wno-microsoft-anon-tag', '-Wshadow', '-Wstrict-prototypes', '-Wmissing-prototypes', '-Wconversion',
     '-Wformat=2', '-Wvla', '-Wundef', '-Wno-missing-field-initializers'),
   language: 'c')
+
+# Hardening, also where no package build adds it. A test build fills uninitialized locals with a
+# pattern, so that reading one fails; a release build zeroes them.
+add_project_arguments(cc.get_supported_arguments('-fstack-protector-strong', '-fstack-clash-protection',
+    '-ftrivial-auto-var-init=' + (get_option('killpoints') ? 'pattern' : 'zero')),
+  language: 'c')
+add_project_link_arguments(cc.get_supported_link_arguments('-Wl,-z,relro', '-Wl,-z,now'), language: 'c')
+# _FORTIFY_SOURCE needs optimization, and hides errors from the sanitizers. A level that the
+# compiler or the packager has chosen stays.
+if (get_option('optimization') not in ['0', 'plain'] and get_option('b_sanitize') == 'none'
+    and cc.compiles('#ifdef _FORTIFY_SOURCE\n#error\n#endif', args: '-O2', name: '_FORTIFY_SOURCE is unset'))
+  add_project_arguments('-D_FORTIFY_SOURCE=2', language: 'c')
+endif
 
 if get_option('fuzz')
   add_project_arguments('-fsanitize=fuzzer-no-link', language: 'c')
@@ -22,7 +36,7 @@ endif
 # Static programs (see src/meson.build) need a static jansson.
 static_programs = (get_option('b_sanitize') == 'none' and not get_option('fuzz')
   and not get_option('static_programs').disabled()
-  and meson.get_compiler('c').links('int main(void) { return 0; }', args: '-static',
+  and cc.links('int main(void) { return 0; }', args: '-static',
     name: 'static programs'))
 jansson_dep = dependency('jansson', static: true,
   required: get_option('static_programs').enabled())
@@ -30,17 +44,19 @@ static_programs = static_programs and jansson_dep.found()
 if not static_programs
   jansson_dep = dependency('jansson')
 endif
+# Arguments of executable() for those programs.
+static_program = static_programs ? {'link_args': '-static', 'pie': false} : {}
 yaml_dep = dependency('yaml-0.1')
 sqlite_dep = dependency('sqlite3')
 systemd_dep = dependency('libsystemd')
 microhttpd_dep = dependency('libmicrohttpd')
 cmocka_dep = dependency('cmocka', required: get_option('tests'))
-pam_dep = meson.get_compiler('c').find_library('pam', has_headers: 'security/pam_appl.h',
+pam_dep = cc.find_library('pam', has_headers: 'security/pam_appl.h',
   required: get_option('pam'))
 curses_dep = dependency('ncursesw', required: get_option('top'))
 # For divvy-exporter only, which is a separate package: TLS and password hashes.
 gnutls_dep = dependency('gnutls', version: '>= 3.6', required: get_option('exporter'))
-crypt_dep = meson.get_compiler('c').find_library('crypt', has_headers: 'crypt.h',
+crypt_dep = cc.find_library('crypt', has_headers: 'crypt.h',
   required: get_option('exporter'))
 exporter_found = gnutls_dep.found() and crypt_dep.found()
 # For the Kubernetes package only: gRPC to the kubelet, HTTPS to the API server.
@@ -49,8 +65,8 @@ protobuf_c_dep = dependency('libprotobuf-c', required: get_option('kubernetes'))
 protoc_c = find_program('protoc-c', required: get_option('kubernetes'))
 curl_dep = dependency('libcurl', version: '>= 7.74', required: get_option('kubernetes'))
 kubernetes_found = curl_dep.found() and nghttp2_dep.found() and protobuf_c_dep.found() and protoc_c.found()
-dl_dep = meson.get_compiler('c').find_library('dl', required: false)
-math_dep = meson.get_compiler('c').find_library('m')
+dl_dep = cc.find_library('dl', required: false)
+math_dep = cc.find_library('m')
 threads_dep = dependency('threads')
 
 src_inc = include_directories('src')

@@ -27,15 +27,15 @@ executable('divvy-probe', 'sim/probe/probe.c', 'sim/probe/probe_cuda_loader.c', 
 # Static, because one starts for every attempt and dynamic loading is half of its start-up time.
 # It does not use NSS, which static glibc lacks.
 executable('divvy-supervise', 'supervise/main.c', dependencies: supervise_dep,
-  link_args: static_programs ? ['-static'] : [],
+  kwargs: static_program,
   install: true, install_dir: get_option('libexecdir') / 'divvy')
 # Static, because divvyd's pod copies it to nodes of any distribution.
 executable('divvy-cdi-hook', 'cmd/cdi-hook/cdi_hook.c', dependencies: grant_dep,
-  link_args: static_programs ? ['-static'] : [],
+  kwargs: static_program,
   install: true, install_dir: get_option('libexecdir') / 'divvy')
 # Static, because it also runs inside containers.
 executable('divvy-replica', 'cmd/replica/main.c', dependencies: replica_dep,
-  link_args: static_programs ? ['-static'] : [],
+  kwargs: static_program,
   install: true, install_dir: get_option('libexecdir') / 'divvy')
 executable('divvy-endpoint', 'cmd/endpoint/main.c', dependencies: [endpoint_dep, tcp_dep],
   install: true, install_dir: get_option('libexecdir') / 'divvy')
@@ -51,7 +51,7 @@ if pam_dep.found()
 endif
 if static_programs
   executable('divvy', 'cmd/divvy/main_static.c', dependencies: subcommands_static_dep,
-    link_args: '-static', install: true)
+    kwargs: static_program, install: true)
   executable('divvy-all', 'cmd/divvy/main.c', dependencies: subcommands_dep,
     install: true, install_dir: get_option('libexecdir') / 'divvy')
 else

@@ -69,7 +69,7 @@ static void detach(int dir)
         (void)dup2(dev_null, fd);
     log_to_file(dir, "supervise.log");
     (void)setsid(); /* fails if already a session leader */
-    (void)chdir("/");
+    (void)!chdir("/");
     (void)umask(022);
     (void)prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0);
     (void)prctl(PR_SET_DUMPABLE, 0, 0, 0, 0); /* the job's environment is in memory */

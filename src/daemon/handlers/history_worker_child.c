@@ -380,7 +380,7 @@ static int serve(struct reply *r, json_t *query, json_t *to, struct err *e)
     if (text_same(what, "waits"))
         return serve_waits(r, &f, to, e);
     int code = fields_close(&f, FIELDS_STRICT);
-    (void)nice(10); /* the check is slow, and should yield the CPU and the disk */
+    (void)!nice(10); /* the check is slow, and should yield the CPU and the disk */
     return code < 0 ? code : store_check(r->store, e);
 }
 

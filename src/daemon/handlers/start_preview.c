@@ -140,7 +140,7 @@ static void limit_copy(void)
 {
     (void)prctl(PR_SET_PDEATHSIG, SIGKILL); /* if divvyd has already ended, the alarm remains */
     (void)alarm(TIME_LIMIT_S);              /* there is no other alarm */
-    (void)nice(COPY_NICE);                  /* best effort, like the OOM score */
+    (void)!nice(COPY_NICE);                 /* best effort, like the OOM score */
     auto_close int fd = open("/proc/self/oom_score_adj", O_WRONLY | O_CLOEXEC);
     if (fd >= 0)
         (void)file_write_all(fd, "1000", strlen("1000"), NULL);

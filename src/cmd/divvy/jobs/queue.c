@@ -160,7 +160,7 @@ static int read_pages(struct output *o, struct client *c, struct job_filter *f)
         struct job_list page = { .jobs = NULL };
         more = client_jobs(c, f, &page, &e);
         if (more > 0) /* a long list yields the CPU to short commands */
-            (void)nice(LONG_LIST_NICE);
+            (void)!nice(LONG_LIST_NICE);
         status = more < 0 ? subcommand_fail(o->session, &e) : add_page(o, c, &page);
         job_list_done(&page);
     }

@@ -9,5 +9,5 @@ srun = static_library('srun',
 srun_dep = declare_dependency(link_with: srun,
   dependencies: [rpc_dep])
 srun_program = executable('srun', 'main.c', dependencies: srun_dep,
-  link_args: static_programs ? ['-static'] : [],
+  kwargs: static_program,
   install: true, install_dir: get_option('libexecdir') / 'divvy' / 'slurm')
