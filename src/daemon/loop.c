@@ -27,6 +27,7 @@
 #include "daemon/jobs/jobs.h"
 #include "daemon/layouts/layouts.h"
 #include "daemon/leases/leases.h"
+#include "daemon/store/damage.h"
 #include "daemon/telemetry/load_history.h"
 #include "daemon/maintenance/maintenance.h"
 #include "daemon/maintenance/windows.h"
@@ -109,7 +110,7 @@ int daemon_load_state(struct daemon *d, struct err *e)
     if (r == 0)
         r = jobs_load(d, e);
     if (r == 0)
-        job_slices_resume(d);
+        r = job_slices_resume(d, e);
     if (r == 0)
         r = offers_load(d, e);
     if (r == 0)
@@ -130,7 +131,9 @@ int daemon_load_state(struct daemon *d, struct err *e)
         r = benchmarks_load(d, e);
     if (r == 0)
         r = bookings_load(d, e);
-    return r == 0 ? maintenance_windows_load(d, bookings_list_overlapping, e) : r;
+    if (r == 0)
+        r = maintenance_windows_load(d, bookings_list_overlapping, e);
+    return store_explain_damage(d->store, r, e);
 }
 
 /* Reverse order of daemon_load_state. */

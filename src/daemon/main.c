@@ -28,6 +28,7 @@
 #include "daemon/config_check.h"
 #include "daemon/jobs/jobs.h"
 #include "daemon/events/events.h"
+#include "daemon/records_check.h"
 #include "daemon/telemetry/load_history.h"
 #include "daemon/filter/filter.h"
 #include "daemon/health/health.h"
@@ -169,7 +170,8 @@ static int child_main(const struct arguments *a)
     if (text_starts(a->child, LEASES_CONFINE_CHILD))
         return leases_confine_child_main(a->child + strlen(LEASES_CONFINE_CHILD));
     if (text_starts(a->child, HOUSEKEEPING_BACKUP_CHILD))
-        return housekeeping_backup_main(a->child + strlen(HOUSEKEEPING_BACKUP_CHILD));
+        return housekeeping_backup_main(a->child + strlen(HOUSEKEEPING_BACKUP_CHILD),
+                                        records_check);
     if (text_starts(a->child, MEMORY_LIMIT_CHILD))
         return limit_memory(a, a->child + strlen(MEMORY_LIMIT_CHILD));
     if (driver_child_parse(a->child, &kind, &e) < 0) {

@@ -88,7 +88,7 @@ int benchmarks_load(struct daemon *d, struct err *e)
 {
     auto_json json_t *list = NULL;
     d->benchmarks = mem_new(sizeof *d->benchmarks);
-    int r = store_meta_json(d->store, META, "the benchmarks in the database", &list, e);
+    int r = store_meta_list(d->store, META, "the benchmarks in the database", &list, e);
     for (size_t i = 0; r == 0 && i < json_array_size(list); i++)
         r = load_record(d, json_array_get(list, i), e);
     const struct job *j;

@@ -100,8 +100,11 @@ static int read_saved(struct daemon *d, json_t *j, struct err *e)
     for (size_t i = 0; r == 0 && i < json_array_size(list); i++) {
         struct booking b;
         r = booking_from_json(json_array_get(list, i), &b, e);
-        if (r == 0)
-            bookings_add(d, &b);
+        if (r < 0)
+            return err_wrap(e, r, WHAT);
+        if (b.id > d->bookings->last_id || bookings_find(d, b.id))
+            r = err_set(e, -EINVAL, WHAT ": the ID %u is not unique", b.id);
+        bookings_add(d, &b);
     }
     return r;
 }

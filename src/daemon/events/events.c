@@ -80,8 +80,10 @@ static int read_highest(struct daemon *d, uint64_t *ret, struct err *e)
     int r = store_meta(d->store, META, &text, e);
     if (r < 0 || !text)
         return r;
-    if (text_parse_u64(text, 0, INT64_MAX / 2, META, ret, NULL) < 0)
+    if (text_parse_u64(text, 0, INT64_MAX / 2, META, ret, NULL) < 0) {
+        log_line(LOG_ERROR, "the last event number in the database is damaged; skipping ahead");
         *ret = (uint64_t)clock_now().wall_us;
+    }
     return 0;
 }
 

@@ -30,12 +30,15 @@ int gpu_config_load_applied(struct store *s, const char *uuid, struct config_gpu
     enum gpu_mode mode;
     *ret = (struct config_gpu){ .pool = POOL_OFF, .mode = MODE_AUTO };
     int r = store_meta(s, key, &words, e);
-    char *mode_word = r == 0 && words ? strchr(words, ' ') : NULL;
-    if (!mode_word)
+    if (r < 0 || !words)
         return r;
-    *mode_word++ = '\0';
-    if (gpu_pool_parse(words, &pool, NULL) == 0 && gpu_mode_parse(mode_word, &mode, NULL) == 0)
-        *ret = (struct config_gpu){ .pool = (int)pool, .mode = (int)mode };
+    char *mode_word = strchr(words, ' ');
+    if (mode_word)
+        *mode_word++ = '\0';
+    if (!mode_word || gpu_pool_parse(words, &pool, NULL) < 0 ||
+        gpu_mode_parse(mode_word, &mode, NULL) < 0)
+        return err_set(e, -EINVAL, "the configured pool and mode of GPU %s are invalid", uuid);
+    *ret = (struct config_gpu){ .pool = (int)pool, .mode = (int)mode };
     return 0;
 }
 

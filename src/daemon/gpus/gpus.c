@@ -75,7 +75,7 @@ static void lock_gpu(struct daemon *d, struct gpu_record *m)
 {
     struct err e = ERR_INIT;
     m->lock_error[0] = '\0';
-    if (m->row.pool != POOL_QUEUE || m->lock.fd >= 0)
+    if (m->row.pool != POOL_QUEUE || m->lock.fd >= 0 || !d->paths.driver_root)
         return;
     if (gpu_lock_take(&m->lock, d->paths.driver_root, m->row.uuid, "divvyd", &e) < 0)
         (void)snprintf(m->lock_error, sizeof m->lock_error, "%s", e.text); /* may truncate */

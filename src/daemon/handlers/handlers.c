@@ -17,6 +17,7 @@
 #include "daemon/layouts/layouts.h"
 #include "daemon/bookings/bookings.h"
 #include "daemon/leases/leases.h"
+#include "daemon/store/damage.h"
 #include "daemon/vgpu/vgpus.h"
 #include "daemon/health/health.h"
 #include "daemon/maintenance/maintenance.h"
@@ -304,7 +305,7 @@ int handlers_view_ended(struct daemon *d, uint64_t id, struct job_view *ret, str
 {
     struct find_row f = { .daemon = d, .view = ret };
     struct job_query q = { .id = id, .limit = 1 };
-    int r = store_each_job(d->store, &q, take_row, &f, e);
+    int r = store_explain_damage(d->store, store_each_job(d->store, &q, take_row, &f, e), e);
     if (r >= 0 && !f.found)
         r = err_set(e, -ENOENT, "there is no job %" PRIu64, id);
     return r < 0 ? r : 0;
@@ -315,7 +316,7 @@ static int add_spec(struct daemon *d, uint64_t id, struct job_view *v, struct er
     job_spec_done(&d->handlers->spec);
     int r = store_job_spec(d->store, id, &d->handlers->spec, e);
     if (r < 0)
-        return r;
+        return r == -EILSEQ ? store_explain_damage(d->store, r, e) : r;
     job_view_add_spec(&d->handlers->spec, v);
     return 0;
 }

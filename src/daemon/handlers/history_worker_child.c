@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "daemon/store/damage.h"
 #include "host/driver/ipc/message.h"
 #include "base/parse/json_writer.h"
 #include "daemon/store/usage_ledger.h"
@@ -399,6 +400,8 @@ static json_t *reply_to(struct store *s, json_t *query)
         .store = s, .ids = json_array(), .rows = json_array(), .specs = json_object()
     };
     int code = serve(&r, query, to, &e);
+    if (code == -EILSEQ)
+        code = store_explain_damage(r.store, code, &e);
     job_spec_done(&r.spec);
     json_put(to, "code", json_integer(code));
     json_put_text(to, "why", code < 0 ? e.text : NULL);

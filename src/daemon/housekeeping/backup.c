@@ -9,16 +9,19 @@
 #include "base/subprocess.h"
 #include "daemon/jobs/jobs.h"
 #include "daemon/store/backup.h"
+#include "daemon/store/ended_jobs.h"
 
 #define FIRST_US CLOCK_MINUTE /* after a start without any backup: recovery comes first */
 #define RETRY_US CLOCK_HOUR
 #define LIMIT_US (30 * CLOCK_MINUTE) /* the write-ahead log grows while the child reads */
 
-int housekeeping_backup_main(const char *dir)
+int housekeeping_backup_main(const char *dir, int (*check)(struct store *s, struct err *e))
 {
     struct err e = ERR_INIT;
+    AUTO_PTR(store_close) struct store *s = NULL;
     (void)setpriority(PRIO_PROCESS, 0, 10); /* optional */
-    if (store_backup(dir, clock_now().wall_us, &e) == 0)
+    if (store_open_reader(dir, &s, &e) == 0 && check(s, &e) == 0 &&
+        store_backup(dir, clock_now().wall_us, &e) == 0)
         return EXIT_SUCCESS;
     (void)puts(e.text); /* the exit status reports the failure anyway */
     return EXIT_FAILURE;

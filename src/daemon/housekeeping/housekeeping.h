@@ -9,6 +9,8 @@
 #define DIVVY_DAEMON_HOUSEKEEPING_HOUSEKEEPING_H
 
 struct daemon;
+struct err;
+struct store;
 struct config_warnings;
 
 /* Needs the open database. */
@@ -30,8 +32,8 @@ void housekeeping_release_memory(struct daemon *d);
 /* For `divvy status`: a backup that failed. */
 void housekeeping_add_warnings(const struct daemon *d, struct config_warnings *ret);
 
-/* `divvyd --child backup:DIR`. Returns the exit status. */
+/* `divvyd --child backup:DIR`. `check` is records_check. Returns the exit status. */
 #define HOUSEKEEPING_BACKUP_CHILD "backup:"
-int housekeeping_backup_main(const char *dir);
+int housekeeping_backup_main(const char *dir, int (*check)(struct store *s, struct err *e));
 
 #endif

@@ -19,7 +19,11 @@ static struct date_check load_check(struct daemon *d, struct now now)
 {
     auto_json json_t *j = NULL;
     struct date_check c = { .expected = now };
-    if (store_meta_json(d->store, KEY, KEY, &j, NULL) < 0 || !j) {
+    int r = store_meta_json(d->store, KEY, KEY, &j, NULL);
+    bool valid = json_is_integer(json_object_get(j, "wall_us"));
+    if (r == -EINVAL || (j && !valid))
+        log_line(LOG_ERROR, "the record " KEY " in the database is damaged; replacing it");
+    if (!valid) {
         int64_t newest_us = store_newest_history_us(d->store); /* written by an older release */
         c.expected.wall_us = newest_us ? newest_us : now.wall_us;
         return c;

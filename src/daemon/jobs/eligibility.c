@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "daemon/commit/skipped_record.h"
 #include "daemon/events/changes.h"
 #include "base/log.h"
 #include "daemon/store/job_dependencies.h"
@@ -62,17 +63,20 @@ int eligibility_add(struct daemon *d, const struct dependency_row *row, struct e
     return 0;
 }
 
+struct loader {
+    struct daemon *daemon;
+    struct err *e;
+};
+
 static int load_one(const struct dependency_row *row, void *arg)
 {
-    struct err e = ERR_INIT;
-    if (eligibility_add(arg, row, &e) < 0)
-        log_line(LOG_ERROR, "%s", e.text); /* continue with the others */
-    return 0;
+    const struct loader *l = arg;
+    return eligibility_add(l->daemon, row, l->e) < 0 ? record_skip(l->daemon, NULL, l->e) : 0;
 }
 
 int eligibility_load(struct daemon *d, struct err *e)
 {
-    return store_each_dependency(d->store, load_one, d, e);
+    return store_each_dependency(d->store, load_one, &(struct loader){ d, e }, e);
 }
 
 /* ---- one job ---- */

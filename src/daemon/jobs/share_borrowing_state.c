@@ -95,6 +95,17 @@ static bool has_share(const struct placement *p)
     return false;
 }
 
+static bool is_valid(const json_t *all, size_t count)
+{
+    const json_t *items = json_object_get(all, "items");
+    for (size_t i = 0; i < count; i++) {
+        const json_t *ceiling = json_object_get(json_array_get(items, i), "ceiling_bytes");
+        if (!json_is_integer(ceiling) || json_integer_value(ceiling) < 0)
+            return false;
+    }
+    return true;
+}
+
 int share_records_load(struct job *j, struct err *e)
 {
     auto_json json_t *all = NULL;
@@ -104,6 +115,8 @@ int share_records_load(struct job *j, struct err *e)
     int code = store_meta_json(j->daemon->store, key, "the stored GPU shares of a job", &all, e);
     if (code < 0 || !all)
         return code;
+    if (!is_valid(all, j->attempt->place.count))
+        return err_set(e, -EINVAL, "the stored GPU shares of job %" PRIu64 " are invalid", j->id);
     struct share_records *r = share_records_get(j);
     for (size_t i = 0; i < j->attempt->place.count; i++)
         item_from_json(json_array_get(json_object_get(all, "items"), i), &r->items[i]);

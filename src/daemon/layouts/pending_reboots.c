@@ -79,7 +79,10 @@ int pending_reboots_load(struct daemon *d, struct err *e)
     int r = store_meta_json(d->store, META, "pending reboots in the database", &j, e);
     if (r < 0 || !j)
         return r;
-    json_t *gpus = json_object_get(j, "cards");
+    struct fields f;
+    fields_open(&f, j, "pending reboots in the database", e);
+    json_t *gpus = fields_array(&f, "cards", FIELD_REQUIRED, SIZE_MAX);
+    r = fields_close(&f, FIELDS_LENIENT);
     for (size_t i = 0; r == 0 && i < json_array_size(gpus); i++)
         r = read_waiting(json_array_get(gpus, i), l, e);
     return r < 0 ? r : plan_from_json(json_object_get(j, "steps"), &l->reboots.steps, e);

@@ -362,7 +362,8 @@ static bool is_mine(const struct journal_row *row, void *arg)
 int leases_load(struct daemon *d, struct err *e)
 {
     d->leases = mem_new(sizeof *d->leases);
-    pod_shims_load(d);
+    if (d->shim) /* not during records_check */
+        pod_shims_load(d);
     int r = store_each_lease(d->store, load_one, d, e);
     for (size_t i = 0; r >= 0 && i < d->leases->count; i++) {
         struct lease_entry *l = d->leases->list[i];

@@ -74,9 +74,8 @@ static int read_saved(json_t *j, struct maintenance *m, struct err *e)
     int r = fields_close(&f, FIELDS_LENIENT);
     for (size_t i = 0; r == 0 && i < json_array_size(out); i++)
         r = read_out(json_array_get(out, i), m, e);
-    if (r == 0)
-        /* a newer version's phase counts as none */
-        (void)maintenance_phase_parse(phase, &m->phase);
+    if (r == 0 && maintenance_phase_parse(phase, &m->phase) < 0)
+        r = err_set(e, -EINVAL, "maintenance state in the database: unknown phase '%s'", phase);
     return r;
 }
 

@@ -17,8 +17,12 @@
 
 int verified_models_load(struct daemon *d, struct err *e)
 {
-    return store_meta_json(d->store, META, "verified GPU models in the database",
-                           &d->maintenance->tried, e);
+    static const char what[] = "verified GPU models in the database";
+    int r = store_meta_list(d->store, META, what, &d->maintenance->tried, e);
+    for (size_t i = 0; r == 0 && i < json_array_size(d->maintenance->tried); i++)
+        if (!json_is_string(json_array_get(d->maintenance->tried, i)))
+            r = err_set(e, -EINVAL, "%s: must be a list of names", what);
+    return r;
 }
 
 /* "A100-SXM4-80GB, driver 535.129.03" */

@@ -89,6 +89,8 @@ static int read_window(json_t *j, struct windows *all, struct err *e)
     const char *who = fields_text(&f, "who", FIELD_REQUIRED, LOOKUP_NAME_SIZE);
     const char *reason = fields_text(&f, "reason", FIELD_OPTIONAL, MAINTENANCE_REASON_MAX);
     w.gpus = fields_strv(&f, "cards", FIELD_REQUIRED, 1024, 1024 * GPU_UUID_SIZE);
+    if (w.id > all->last_id || w.until_wall_us < w.from_wall_us)
+        fields_fail(&f, "a window has an ID that was not issued, or ends before it begins");
     int r = fields_close(&f, FIELDS_LENIENT);
     if (r < 0) {
         strv_free(w.gpus);

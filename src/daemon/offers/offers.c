@@ -54,7 +54,7 @@ int offers_load(struct daemon *d, struct err *e)
     json_t *one;
     size_t i;
     d->offers = mem_new(sizeof *d->offers);
-    int r = store_meta_json(d->store, META, "offers in the database", &all, e);
+    int r = store_meta_list(d->store, META, "offers in the database", &all, e);
     json_array_foreach(all, i, one)
     {
         struct offer o = OFFER_INIT;

@@ -5,6 +5,7 @@
 #include <inttypes.h>
 
 #include "base/log.h"
+#include "daemon/commit/skipped_record.h"
 #include "daemon/reconfig/reconfig.h"
 #include "daemon/daemon.h"
 #include "daemon/jobs/jobs.h"
@@ -75,23 +76,20 @@ static bool is_mine(const struct journal_row *row, void *arg)
     return row->job_id == j->id && row->attempt == j->attempt->number;
 }
 
-static int resume_plan(struct job *j, struct err *e)
-{
-    j->attempt->reconfig.job_id = j->id;
-    int r = reconfig_resume(j->daemon, &j->attempt->reconfig, is_mine, j, on_reconfig_finished, e);
-    return r == 0 ? err_set(e, -ENOENT, "job %" PRIu64 " has no open plan", j->id) : r;
-}
-
-void job_slices_resume(struct daemon *d)
+int job_slices_resume(struct daemon *d, struct err *e)
 {
     for (size_t i = 0; i < jobs_active_count(d); i++) {
-        struct err e = ERR_INIT;
         struct job *j = jobs_active(d, i);
         if (j->state != JOB_PREPARING || job_awaits_memory(j))
             continue;
-        if (resume_plan(j, &e) < 0)
-            log_line(LOG_WARN, "%s", e.text);
+        j->attempt->reconfig.job_id = j->id;
+        int r = reconfig_resume(d, &j->attempt->reconfig, is_mine, j, on_reconfig_finished, e);
+        if (r < 0 && record_skip(d, NULL, e) < 0)
+            return r;
+        if (r == 0 && d->event)
+            log_line(LOG_WARN, "job %" PRIu64 " has no open plan", j->id);
         j->attempt->reconfig.cancelled =
             j->attempt->reconfig.cancelled || j->verdict == JOB_CANCELLED;
     }
+    return 0;
 }

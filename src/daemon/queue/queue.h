@@ -20,7 +20,7 @@ void owner_hooks_submit(struct daemon *d);
 /* Starts creating the job's slices. The job starts when they exist, or is requeued on failure. */
 void job_slices_create(struct job *j, const struct plan *p);
 /* Resumes slice creation that the previous divvyd left unfinished. */
-void job_slices_resume(struct daemon *d);
+int job_slices_resume(struct daemon *d, struct err *e);
 
 /* ---- schedule.c ---- */
 

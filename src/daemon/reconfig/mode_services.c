@@ -12,6 +12,7 @@
 #include "daemon/reconfig/reconfig.h"
 #include "daemon/reconfig/blockers.h"
 #include "daemon/daemon.h"
+#include "daemon/store/damage.h"
 #include "daemon/store/key_value.h"
 
 #define META "mode_services"
@@ -75,13 +76,15 @@ static struct mode_service *add(struct mode_services *s, const char *name)
 static int read_owed(struct daemon *d, struct err *e)
 {
     auto_json json_t *j = NULL;
-    int r = store_meta_json(d->store, META, "mode_services in the database", &j, e);
+    int r = store_meta_list(d->store, META, "mode_services in the database", &j, e);
     for (size_t i = 0; r == 0 && i < json_array_size(j) && i < NAMES_MAX; i++) {
         const char *name = json_string_value(json_array_get(j, i));
         if (name && name[0])
             add(d->mode_services, name)->owed = true;
+        else
+            r = err_set(e, -EINVAL, "mode_services in the database: must be a list of names");
     }
-    return r;
+    return store_explain_damage(d->store, r, e);
 }
 
 int mode_services_open(struct daemon *d, struct err *e)
@@ -273,7 +276,7 @@ void mode_services_close(struct daemon *d)
         char *const argv[] = { d->config.maintenance.command, (char *)(uintptr_t) "start",
                                s->list[i - 1].name, NULL };
         struct subprocess run = { .argv = argv, .limit_us = LAST_CALL_US };
-        if (s->list[i - 1].owed && subprocess_run(&run, &end, &e) < 0)
+        if (s->list[i - 1].owed && d->event && subprocess_run(&run, &end, &e) < 0)
             log_line(LOG_WARN, "mode_services: %s", e.text);
         free(s->list[i - 1].name);
         free(s->list[i - 1].restart_error);

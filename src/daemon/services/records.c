@@ -122,7 +122,9 @@ static int read_service(const struct service_row *row, void *arg, struct err *e)
     int r = service_spec_from_json(row->spec, FIELDS_LENIENT, &spec, e);
     if (r == 0) {
         s = services_add(arg, &spec);
-        r = read_state(row->state, s, e);
+        r = text_same(s->spec.name, row->name)
+                ? read_state(row->state, s, e)
+                : err_set(e, -EINVAL, "its spec is that of service %s", s->spec.name);
     }
     if (r == 0 && row->previous_spec) {
         r = service_spec_from_json(row->previous_spec, FIELDS_LENIENT, &spec, e);

@@ -1,5 +1,6 @@
 #include "daemon/store/key_value.h"
 
+#include <errno.h>
 #include <string.h>
 
 #include "base/parse/json_fields.h"
@@ -11,6 +12,13 @@ int store_meta_json(struct store *s, const char *key, const char *what, json_t *
     int r = store_meta(s, key, &text, e);
     *ret = NULL;
     return r < 0 || !text ? r : json_parse(text, strlen(text), what, ret, e);
+}
+
+int store_meta_list(struct store *s, const char *key, const char *what, json_t **ret, struct err *e)
+{
+    int r = store_meta_json(s, key, what, ret, e);
+    return r == 0 && *ret && !json_is_array(*ret) ? err_set(e, -EINVAL, "%s: must be a list", what)
+                                                  : r;
 }
 
 int store_delete_meta(struct store *s, const char *key, struct err *e)

@@ -20,6 +20,9 @@
  */
 int store_meta_json(struct store *s, const char *key, const char *what, json_t **ret,
                     struct err *e);
+/* The same for a value that must be an array. */
+int store_meta_list(struct store *s, const char *key, const char *what, json_t **ret,
+                    struct err *e);
 /* A missing key is not an error. */
 int store_delete_meta(struct store *s, const char *key, struct err *e);
 

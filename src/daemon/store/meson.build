@@ -1,5 +1,6 @@
 store = static_library('store',
   'backup.c',
+  'damage.c',
   'db.c',
   'job_dependencies.c',
   'disk_reserve.c',

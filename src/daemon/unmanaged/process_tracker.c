@@ -182,7 +182,7 @@ json_t *process_tracker_to_json(const struct process_tracker *all)
     return j;
 }
 
-static void read_one(json_t *j, struct process_tracker *all)
+static bool read_one(json_t *j, struct process_tracker *all)
 {
     struct fields f;
     struct err e = ERR_INIT;
@@ -199,17 +199,21 @@ static void read_one(json_t *j, struct process_tracker *all)
     v.warned_us = fields_i64(&f, "warned", FIELD_REQUIRED, 0, INT64_MAX, 0);
     v.ended_us = fields_i64(&f, "ended", FIELD_REQUIRED, 0, INT64_MAX, 0);
     v.left_us = fields_i64(&f, "left", FIELD_REQUIRED, 0, INT64_MAX, 0);
-    if (fields_close(&f, FIELDS_LENIENT) == 0)
-        *add(all) = v;
+    if (fields_close(&f, FIELDS_LENIENT) < 0)
+        return false;
+    *add(all) = v;
+    return true;
 }
 
-void process_tracker_from_json(json_t *j, struct process_tracker *ret)
+bool process_tracker_from_json(json_t *j, struct process_tracker *ret)
 {
     const char *boot = json_string_value(json_object_get(j, "boot"));
     json_t *list = json_object_get(j, "list");
-    if (!boot || strcmp(boot, clock_boot_id()) != 0)
-        return; /* saved before a reboot */
+    bool valid = boot && json_is_array(list);
+    if (!valid || strcmp(boot, clock_boot_id()) != 0)
+        return valid; /* saved before a reboot */
     ret->polled_us = json_integer_value(json_object_get(j, "looked"));
     for (size_t i = 0; i < json_array_size(list) && i < SAVED_MAX; i++)
-        read_one(json_array_get(list, i), ret);
+        valid = read_one(json_array_get(list, i), ret) && valid;
+    return valid;
 }

@@ -75,7 +75,7 @@ bool tracked_process_is_unmanaged(const struct tracked_process *v);
 
 /* Serializes the present and recently exited unmanaged processes, for a restart in this boot. */
 json_t *process_tracker_to_json(const struct process_tracker *all);
-/* Adds the saved processes, skipping invalid entries. */
-void process_tracker_from_json(json_t *j, struct process_tracker *ret);
+/* Adds the saved processes, skipping invalid entries. False if there were any. */
+bool process_tracker_from_json(json_t *j, struct process_tracker *ret);
 
 #endif

@@ -11,6 +11,7 @@
 
 #include "base/log.h"
 #include "base/proc.h"
+#include "daemon/commit/skipped_record.h"
 #include "daemon/gpus/gpus.h"
 #include "daemon/daemon.h"
 #include "daemon/events/events.h"
@@ -512,10 +513,12 @@ int unmanaged_load(struct daemon *d, struct err *e)
     auto_json json_t *j = NULL;
     d->unmanaged = mem_new(sizeof *d->unmanaged);
     int r = store_meta(d->store, "strangers", &text, e);
-    if (r == 0 && text &&
-        json_parse(text, strlen(text), "unmanaged processes in the database", &j, NULL) == 0)
-        process_tracker_from_json(j, &d->unmanaged->visitors);
-    return r;
+    if (r < 0 || !text)
+        return r;
+    r = json_parse(text, strlen(text), "unmanaged processes in the database", &j, e);
+    if (r == 0 && !process_tracker_from_json(j, &d->unmanaged->visitors))
+        r = err_set(e, -EINVAL, "the list of unmanaged processes in the database is invalid");
+    return r < 0 ? record_skip(d, "strangers", e) : 0;
 }
 
 void unmanaged_done(struct daemon *d)

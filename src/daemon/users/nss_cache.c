@@ -221,7 +221,7 @@ struct nss_entry *nss_cache_update(struct nss_cache *d, const struct nss_lookup 
     return f;
 }
 
-void nss_cache_restore(struct nss_cache *d, enum lookup_kind kind, const char *key,
+bool nss_cache_restore(struct nss_cache *d, enum lookup_kind kind, const char *key,
                        const char *value)
 {
     char *rest = NULL;
@@ -232,7 +232,7 @@ void nss_cache_restore(struct nss_cache *d, enum lookup_kind kind, const char *k
     const char *digits = user ? key : what;
     if (learnt_wall_us <= 0 || (!what && *rest) ||
         (digits && text_parse_u64(digits, 0, UINT32_MAX, "number", &number, NULL) < 0))
-        return;
+        return false;
     struct nss_entry *f = user ? user_entry(d, (uint32_t)number) : group_entry(d, key);
     f->learnt_wall_us = f->saved_wall_us = learnt_wall_us;
     f->state = what ? LOOKUP_FOUND : LOOKUP_NONE;
@@ -242,6 +242,7 @@ void nss_cache_restore(struct nss_cache *d, enum lookup_kind kind, const char *k
         free(f->name);
         f->name = text_dup(what);
     }
+    return true;
 }
 
 void nss_cache_mark_unsaved(struct nss_cache *d)

@@ -78,8 +78,8 @@ bool nss_cache_next_lookup(struct nss_cache *d, bool urgent, struct nss_lookup *
 struct nss_entry *nss_cache_update(struct nss_cache *d, const struct nss_lookup *l, struct now now,
                                    bool *ret_changed);
 
-/* Restores an entry that an earlier divvyd saved with nss_entry_to_text. Ignores invalid text. */
-void nss_cache_restore(struct nss_cache *d, enum lookup_kind kind, const char *key,
+/* Restores an entry that an earlier divvyd saved with nss_entry_to_text. False: it is invalid. */
+bool nss_cache_restore(struct nss_cache *d, enum lookup_kind kind, const char *key,
                        const char *value);
 /* Marks all entries as unsaved. */
 void nss_cache_mark_unsaved(struct nss_cache *d);

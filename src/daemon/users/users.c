@@ -8,6 +8,7 @@
 
 #include "base/log.h"
 #include "base/strv.h"
+#include "daemon/commit/skipped_record.h"
 #include "daemon/daemon.h"
 #include "daemon/users/nss_workers.h"
 #include "daemon/users/nss_cache.h"
@@ -50,7 +51,8 @@ static const char *name_of(struct daemon *d, const struct nss_entry *f)
 const char *user_name(struct daemon *d, uid_t uid)
 {
     const struct nss_entry *f = nss_cache_user(&d->users->directory, uid, clock_now());
-    nss_workers_run(&d->users->workers);
+    if (d->event) /* not during records_check */
+        nss_workers_run(&d->users->workers);
     return name_of(d, f);
 }
 
@@ -214,14 +216,34 @@ static const struct nss_workers_events events = { .next = on_next,
 
 /* ---- opening ---- */
 
+struct cache_reader {
+    struct nss_cache *cache;
+    char **damaged; /* keys */
+};
+
 static int restore(const char *key, const char *value, void *arg)
 {
-    struct nss_cache *dir = arg;
+    struct cache_reader *c = arg;
+    bool valid = true;
     if (text_starts(key, USER_KEY))
-        nss_cache_restore(dir, LOOKUP_USER, key + strlen(USER_KEY), value);
+        valid = nss_cache_restore(c->cache, LOOKUP_USER, key + strlen(USER_KEY), value);
     else if (text_starts(key, GROUP_KEY))
-        nss_cache_restore(dir, LOOKUP_GROUP, key + strlen(GROUP_KEY), value);
+        valid = nss_cache_restore(c->cache, LOOKUP_GROUP, key + strlen(GROUP_KEY), value);
+    if (!valid)
+        strv_add(&c->damaged, key);
     return 0;
+}
+
+static int load_cache(struct daemon *d, struct err *e)
+{
+    struct cache_reader c = { .cache = &d->users->directory };
+    int r = store_each_meta(d->store, restore, &c, e);
+    for (char **key = c.damaged; r == 0 && key && *key; key++) {
+        (void)err_set(e, -EINVAL, "the cached lookup of %s is invalid", *key); /* for its text */
+        r = record_skip(d, *key, e);
+    }
+    strv_free(c.damaged);
+    return r;
 }
 
 static void note_groups(struct user_resolver *p, const struct divvyd_config *c)
@@ -243,9 +265,10 @@ int users_open(struct daemon *d, struct err *e)
     struct user_resolver *p = d->users = mem_new(sizeof *p);
     p->daemon = d;
     note_groups(p, &d->config);
-    int r = store_each_meta(d->store, restore, &p->directory, e);
-    if (r == 0)
-        r = nss_workers_open(&p->workers, d->event, d->paths.self, NSS_TIMEOUT_US, &events, p, e);
+    int r = load_cache(d, e);
+    if (r < 0 || !d->event)
+        return r;
+    r = nss_workers_open(&p->workers, d->event, d->paths.self, NSS_TIMEOUT_US, &events, p, e);
     if (r == 0) { /* only to start the lookups */
         (void)user_name(d, geteuid());
         (void)users_groups_resolved(d);

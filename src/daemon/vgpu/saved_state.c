@@ -87,6 +87,8 @@ static json_t *records_to_json(const struct saved_gpus *s)
 
 static int read_record(json_t *j, struct saved_gpu *g, struct err *e)
 {
+    if (!json_is_array(json_object_get(j, "vgpus")))
+        return err_set(e, -EINVAL, WHAT ": %s has no list of vGPUs", g->uuid);
     vgpu_host_free(take_ptr(g->host));
     int r = vgpu_host_from_json(j, &g->host, e);
     for (size_t k = 0; r == 0 && k < g->host->count; k++) {
@@ -113,9 +115,16 @@ int vgpus_read_saved(struct daemon *d, struct err *e)
 {
     auto_json json_t *j = NULL;
     int r = store_meta_json(d->store, META, WHAT, &j, e);
+    if (r < 0 || !j)
+        return r;
+    struct fields f;
+    fields_open(&f, j, WHAT, e);
+    json_t *saved = fields_object(&f, "saved", FIELD_REQUIRED);
+    json_t *next = fields_object(&f, "next", FIELD_REQUIRED);
+    r = fields_close(&f, FIELDS_LENIENT);
     if (r == 0)
-        r = read_records(json_object_get(j, "saved"), &d->vgpus->saved, e);
-    return r < 0 ? r : read_records(json_object_get(j, "next"), &d->vgpus->running.next, e);
+        r = read_records(saved, &d->vgpus->saved, e);
+    return r < 0 ? r : read_records(next, &d->vgpus->running.next, e);
 }
 
 void vgpus_write_saved(struct daemon *d)

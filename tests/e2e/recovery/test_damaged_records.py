@@ -1,0 +1,83 @@
+"""Records that SQLite accepts but divvyd cannot read."""
+import contextlib
+import shutil
+import sqlite3
+
+import harness
+
+# Values that are not JSON, have the wrong shape, or are out of range.
+META = {
+    "bookings": ['{"last_id":1,"bookings":{{', "[]", '{"last_id":-1,"bookings":[]}'],
+    "vgpus": ["", "[]", '{"saved":[],"next":{}}', '{"saved":{"GPU-1":{}},"next":{}}'],
+    "benchmarks": ["{}", '[{"id":0,"gpu_uuid":"GPU-1"}]'],
+    "maintenance": ['{"phase":"resting"}'],
+    "maintenance windows": ['{"last_id":1,"windows":[7]}'],
+    "interrupted_steps": ["{}"],
+    "layout_order": ["{}"],
+    "layout_reboots": ['{"cards":{},"steps":[]}'],
+    "mode_services": ["{}", "[7]"],
+    "offers": ["{}"],
+    "tried": ["[7]"],
+    "health": ["[]"],
+}
+FATAL = [f"INSERT OR REPLACE INTO meta VALUES ('{key}', '{value}')" for key, values in META.items() for value in values] + [
+    "UPDATE meta SET value = replace(value, '\"last_id\":1', '\"last_id\":0') WHERE key = 'bookings'",
+    "INSERT OR REPLACE INTO meta SELECT 'card_file:' || uuid, 'queue' FROM cards",
+    "UPDATE services SET spec = ''",
+    "UPDATE services SET state = '[]'",
+    "UPDATE services SET name = 'other'",
+    "UPDATE jobs SET request = '{' WHERE ended_wall_us IS NULL",
+    "UPDATE cards SET pool = 'lake'",
+    "INSERT INTO leases (lease) VALUES ('[]')",
+]
+SKIPPED = ["INSERT OR REPLACE INTO meta VALUES ('strangers', '[]')", "INSERT OR REPLACE INTO meta VALUES ('user 7', 'x')"]
+READ_LATER = ["UPDATE specs SET spec = '[]'", "UPDATE history SET place = '{'", "UPDATE attempts SET exit = '7'"]
+
+
+class Database:
+    """That of a stopped divvyd, with one good backup."""
+
+    def __init__(self, divvy):
+        self.divvy, self.state = divvy, divvy.root / "var/lib/divvy"
+        self.path, self.backup = self.state / "divvy.db", self.state / "backup/daily.1.db"
+        divvy.stop()
+        assert self.back_up().returncode == 0
+
+    def back_up(self):
+        return harness.run(harness.PROGRAMS / "divvyd", "--child", f"backup:{self.state}", check=False)
+
+    def damage(self, sql):
+        for path in self.state.glob("divvy.db*"):
+            path.unlink()
+        shutil.copy(self.backup, self.path)
+        with contextlib.closing(sqlite3.connect(self.path)) as db, db:
+            db.execute("DELETE FROM meta WHERE key = 'daily_backup'")
+            assert db.execute(sql).rowcount > 0, sql
+
+    def advises(self, done):
+        said = done.stdout + done.stderr
+        return done.returncode != 0 and f"{self.path} is damaged" in said and str(self.backup) in said
+
+
+def test_an_unreadable_record_is_reported_and_never_backed_up(divvy, services):
+    ended = divvy.submit("--output", "/dev/null", "--", "true")
+    divvy.wait(ended)
+    divvy.submit("--hold", "--", "true")
+    divvy.run("book", "--gpus", "1", "--from", "now+5h", "--time", "1h")
+    chat = services.apply(replicas=0)
+    db = Database(divvy)
+    for sql in FATAL + SKIPPED + READ_LATER:
+        db.damage(sql)
+        assert db.advises(db.back_up()), sql
+        if sql in FATAL:
+            assert db.advises(harness.run(harness.PROGRAMS / "divvyd", env=divvy.env, check=False)), sql
+    assert [path.name for path in db.backup.parent.glob("*.db")] == ["daily.1.db"]
+
+    db.damage(READ_LATER[1])
+    with contextlib.closing(sqlite3.connect(db.path)) as live, live:
+        for sql in SKIPPED:
+            live.execute(sql)
+    divvy.start()
+    assert chat.view()["name"] == "chat"
+    assert divvy.said().count("skipping a damaged record") == len(SKIPPED)
+    assert db.advises(divvy.run("history", check=False))
