@@ -11,6 +11,7 @@ install_man('divvy.1', 'divvy-probe.1', 'divvy-service.5', 'divvy.yaml.5', 'divv
 install_man(
   'divvy-advise.1',
   'divvy-attach.1',
+  'divvy-backup.1',
   'divvy-bench.1',
   'divvy-book.1',
   'divvy-cancel.1',

@@ -70,6 +70,14 @@
     X(SUPERVISE_LETGO)   /* tasks running */                                                       \
     X(SUPERVISE_OVER)    /* no process left; `exit` not written */                                 \
     X(SUPERVISE_EXIT)    /* `exit` is on disk */                                                   \
+    /* divvy backup; used by tests/e2e/recovery/test_backup_command.py */                          \
+    X(BACKUP_WRITTEN)    /* a copy is on disk under its temporary name */                          \
+    X(BACKUP_STAGED)     /* the copy to restore is checked; not confirmed */                       \
+    X(BACKUP_LOCKED)     /* divvyd has closed the database */                                      \
+    X(BACKUP_KEPT)       /* the old database is saved */                                           \
+    X(BACKUP_MERGED)     /* its log is merged into it */                                           \
+    X(BACKUP_CLEARED)    /* its log is removed */                                                  \
+    X(BACKUP_SWAPPED)    /* the new database is in place */                                        \
     /* layout changes without divvyd; used by tests/e2e/layout/test_layout_kill.py */              \
     X(APPLY_PLANNED)     /* plan journaled; no step begun */                                       \
     X(APPLY_BEGUN)       /* step journaled as begun, not executed */                               \

@@ -34,7 +34,7 @@ BLOCKS = {
     "advice.yaml": "needs two weeks of records; test_partitioning_page.py runs these blocks",
     "TRESUsageInMax": "needs Slurm's accounting database; the same test has a stand-in",
     "jupyter lab": "a server that runs until somebody stops it",
-    "daily.1.db": "needs a backup; tests/e2e/recovery/test_backup.py runs this block",
+    "divvy backup restore": "asks a question; tests/e2e/recovery/test_backup.py runs this block",
     "--only-upgrade": "changes the machine; tests/long/upgrade runs these blocks",
     "debugpy": "waits for an editor",
     "conda activate": "needs conda, which no package of Debian has",
@@ -87,7 +87,7 @@ RUNNING = ("divvy signal ",)
 WAITING = ("divvy change ",)
 # Placeholders in the documentation, and their values in this test.
 STANDS_FOR = {"JOBID": "$job", "NUMBER": "$job", "afterok:41": "afterok:$job", "…": "-- true",
-              "/backup/": "$HOME/", "/var/lib/divvy/": "$DIVVY_ROOT/var/lib/divvy/",
+              "/var/lib/divvy/": "$DIVVY_ROOT/var/lib/divvy/",
               "/run/divvy/": "$DIVVY_ROOT/run/divvy/"}
 PROGRAMS = r"(sudo|divvy|divvyd|divvy-sim|scripts/\w+|journalctl|sqlite3|ssh|curl|meson|nvidia-\w+|podman) "
 # divvy verify exits with 17 (inconclusive) on a host that cannot isolate jobs.
@@ -123,7 +123,7 @@ def typed(command: str) -> str:
     """Replaces placeholders. A bare subcommand is only a reference, so it is run with --help."""
     for word, here in STANDS_FOR.items():
         command = command.replace(word, here)
-    return f"{command} --help" if re.fullmatch(r"divvy( service| vgpu)? [a-z-]+", command) else command
+    return f"{command} --help" if re.fullmatch(r"divvy( service| vgpu| backup)? [a-z-]+", command) else command
 
 
 def sentences(page: str) -> "list[str]":

@@ -37,7 +37,9 @@ CLAIMS = {
         "The three most recent copies are kept": ["three_private_copies_are_kept_whatever_the_date"],
         "A damaged database never replaces a good copy": ["a_damaged_database_replaces_no_backup"],
         "A copy is made only if twice the size of the database": ["test_a_backup_does_not_fill_a_small_disk"],
-        "which is safe while divvyd runs": [RESTORE_REVERTS],
+        "which is safe while divvyd runs": ["test_a_copy_is_private_and_replaces_nothing"],
+        "A damaged or newer file is rejected, and nothing changes": ["test_a_bad_file_changes_nothing"],
+        "restoring it undoes the restore": ["test_a_running_divvyd_continues_with_the_restored_database"],
 
         "Running jobs continue, including those submitted after the backup":
             [RESTORE_KEEPS, "test_a_backup_that_is_put_back_starts_nothing_twice"],

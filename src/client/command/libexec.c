@@ -22,6 +22,12 @@ char *libexec_path(const char *name)
     return access(beside, X_OK) == 0 ? take_ptr(beside) : text_fmt(DIVVY_LIBEXECDIR "/%s", name);
 }
 
+char *libexec_daemon_path(void)
+{
+    auto_free char *beside = path_beside("divvyd");
+    return access(beside, X_OK) == 0 ? take_ptr(beside) : text_dup(DIVVY_SBINDIR "/divvyd");
+}
+
 int libexec_run(const char *name, char *const *argv)
 {
     auto_free char *beside = path_beside(name);

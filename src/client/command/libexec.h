@@ -15,4 +15,7 @@ int libexec_run(const char *name, char *const *argv);
 /* The path of `name` in the same places, for a program that a job runs. The caller frees it. */
 char *libexec_path(const char *name);
 
+/* The path of divvyd: in this program's directory, or else in SBINDIR. The caller frees it. */
+char *libexec_daemon_path(void);
+
 #endif

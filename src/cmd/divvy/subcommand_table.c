@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "cmd/divvy/admin/reload.h"
+#include "cmd/divvy/backup/backup.h"
 #include "cmd/divvy/bench/bench.h"
 #include "cmd/divvy/filter/filter.h"
 #include "base/parse/suggest.h"
@@ -70,6 +71,8 @@ const struct subcommand subcommands[] = {
     { "status", subcommand_status, SUBCOMMANDS_ADMIN,
       "summarize the state of the daemon, the driver and the queue" },
     { "reload", subcommand_reload, SUBCOMMANDS_ADMIN, "reload divvy.yaml; jobs keep running" },
+    { "backup", subcommand_backup, SUBCOMMANDS_ADMIN,
+      "list, create or restore copies of the database" },
     { "doctor", subcommand_doctor, SUBCOMMANDS_ADMIN, "diagnose GPU and driver problems" },
     { "verify", subcommand_verify, SUBCOMMANDS_ADMIN, "test GPU allocation and isolation" },
     { "filter", subcommand_filter, SUBCOMMANDS_ADMIN,
@@ -212,6 +215,8 @@ static const struct {
     { "priority", "fair-share sets the order; divvy submit --qos selects another QOS" },
     { "reserve", "to start a job later: divvy submit --begin 22:00 -- COMMAND; to reserve GPUs: "
                  "divvy book --gpus 1 --from 14:00 --time 2h" },
+    { "restore", "to restore the database: divvy backup restore; a saved layout: divvy layout "
+                 "restore" },
     { "watch", "to keep watching: divvy top" },
     { "drain", "operators drain GPUs with divvy maintenance begin" },
     { "cordon", "operators drain GPUs with divvy maintenance begin" },

@@ -1,4 +1,4 @@
-/* Runs the daily backup in a child process. */
+/* Runs the daily backup in a child process, and makes way for a restore. */
 #include "daemon/housekeeping/internal.h"
 
 #include <stdio.h>
@@ -8,8 +8,10 @@
 #include "base/log.h"
 #include "base/subprocess.h"
 #include "daemon/jobs/jobs.h"
+#include "daemon/reload/reload.h"
 #include "daemon/store/backup.h"
 #include "daemon/store/ended_jobs.h"
+#include "daemon/store/backups/restore.h"
 
 #define FIRST_US CLOCK_MINUTE /* after a start without any backup: recovery comes first */
 #define RETRY_US CLOCK_HOUR
@@ -91,6 +93,10 @@ void backup_poll(struct daemon *d)
 {
     struct err e = ERR_INIT;
     struct now now = clock_now();
+    if (restore_is_waiting(d->paths.state)) {
+        reload_reopen(d);
+        return;
+    }
     if (d->housekeeping->backup || now.boot_us < d->housekeeping->backup_boot_us)
         return;
     if (is_due(d, now) && !is_partitioning(d) && start(d, &e) < 0)

@@ -36,4 +36,13 @@ void housekeeping_add_warnings(const struct daemon *d, struct config_warnings *r
 #define HOUSEKEEPING_BACKUP_CHILD "backup:"
 int housekeeping_backup_main(const char *dir, int (*check)(struct store *s, struct err *e));
 
+/*
+ * `divvyd --root ROOT --child backup-VERB[:FILE]`, which `divvy backup` starts. `request` is
+ * "VERB[:FILE]". It writes its result as one line of JSON, which has "errno" and "error" after a
+ * failure. A restore first writes its plan in that way, and goes on only if it then reads "y".
+ */
+#define HOUSEKEEPING_BACKUP_COMMAND_CHILD "backup-"
+int housekeeping_backup_command_main(const char *dir, const char *request,
+                                     int (*check)(struct store *s, struct err *e));
+
 #endif

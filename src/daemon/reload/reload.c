@@ -223,6 +223,15 @@ int reload_request(void *ctx, struct err *e)
     return err_set(e, s->rejection.code, "%s", s->rejection.text);
 }
 
+void reload_reopen(struct daemon *d)
+{
+    struct reload *s = d->reload;
+    if (s->pending || begin(d, NULL) < 0)
+        return;
+    log_line(LOG_NOTE, "closing the database for a restore");
+    assign(&s->candidate, &s->active);
+}
+
 static int on_sighup(sd_event_source *source, const struct signalfd_siginfo *si, void *user)
 {
     (void)source, (void)si;           /* one signal */

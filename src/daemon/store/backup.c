@@ -1,6 +1,5 @@
 #include "daemon/store/backup.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -10,7 +9,11 @@
 
 #include "base/disk_space.h"
 #include "base/file.h"
+#include "base/parse/json_fields.h"
+#include "base/parse/shell_quote.h"
+#include "base/paths.h"
 #include "base/text.h"
+#include "daemon/store/backups/copies.h"
 #include "daemon/store/db.h"
 #include "daemon/store/ended_jobs.h"
 
@@ -18,7 +21,7 @@
 #define PARTIAL ".partial"
 #define MARGIN_BYTES (UINT64_C(64) << 20)
 
-static int check_space(struct store *s, const char *backups, struct err *e)
+int backup_check_space(struct store *s, const char *backups, struct err *e)
 {
     int64_t bytes = 0;
     AUTO(text) struct text size = TEXT_INIT;
@@ -34,14 +37,20 @@ static int check_space(struct store *s, const char *backups, struct err *e)
 
 static int mark_copy(const char *path, struct err *e)
 {
-    static const char sql[] =
-        "PRAGMA journal_mode = OFF;"
-        "INSERT OR REPLACE INTO meta (key, value) VALUES ('" BACKUP_MARK "', '1')";
+    static const char sql[] = "PRAGMA journal_mode = OFF;" BACKUP_MARK_SQL;
     sqlite3 *db = NULL;
     int rc = sqlite3_open_v2(path, &db, SQLITE_OPEN_READWRITE, NULL);
     int r = rc != SQLITE_OK ? db_failed(db, path, rc, e) : db_run(db, path, sql, e);
     (void)sqlite3_close(db); /* no statement is open */
     return r;
+}
+
+int backup_vacuum_into(struct store *s, const char *path, struct err *e)
+{
+    AUTO(query) struct query q = { 0 };
+    query_open(&q, s, "VACUUM INTO ?");
+    query_bind_text(&q, path);
+    return query_next(&q, e);
 }
 
 static int copy(struct store *s, const char *path, int64_t wall_us, struct err *e)
@@ -50,10 +59,7 @@ static int copy(struct store *s, const char *path, int64_t wall_us, struct err *
     auto_close int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     if (fd < 0)
         return err_sys(e, "cannot create %s", path);
-    AUTO(query) struct query q = { 0 };
-    query_open(&q, s, "VACUUM INTO ?");
-    query_bind_text(&q, path);
-    int r = query_next(&q, e);
+    int r = backup_vacuum_into(s, path, e);
     if (r == 0)
         r = mark_copy(path, e);
     if (r == 0 && (futimens(fd, (struct timespec[]){ date, date }) < 0 || fsync(fd) < 0))
@@ -86,7 +92,7 @@ int store_backup(const char *dir, int64_t wall_us, struct err *e)
     (void)unlink(partial); /* left by an interrupted backup */
     r = store_open_reader(dir, &s, e);
     if (r == 0)
-        r = check_space(s, backups, e);
+        r = backup_check_space(s, backups, e);
     if (r == 0)
         r = store_check(s, e);
     if (r == 0)
@@ -97,54 +103,56 @@ int store_backup(const char *dir, int64_t wall_us, struct err *e)
     return r;
 }
 
-static int64_t modified_wall_us(const char *path)
+int64_t store_backup_wall_us(const char *dir)
 {
     struct stat st;
+    auto_free char *path = text_fmt("%s/backup/" DAILY, dir, 1);
     return stat(path, &st) == 0 ? st.st_mtime * CLOCK_SECOND : 0;
 }
 
-int64_t store_backup_wall_us(const char *dir)
+/* The first copy that `divvy backup restore` tries, or NULL. */
+static const json_t *newest_backup(const json_t *copies)
 {
-    auto_free char *path = text_fmt("%s/backup/" DAILY, dir, 1);
-    return modified_wall_us(path);
+    for (size_t i = 0; i < json_array_size(copies); i++)
+        if (backup_is_candidate(json_array_get(copies, i)))
+            return json_array_get(copies, i);
+    return NULL;
 }
 
-/* The latest daily copy, or a later one from before a migration. NULL: none. */
-static char *newest_backup(const char *backups)
+static void add_restore_command(struct text *t, const char *dir)
 {
-    char *newest = NULL;
-    for (int i = 1; !newest && i <= STORE_DAILY_KEPT; i++) {
-        auto_free char *path = text_fmt("%s/" DAILY, backups, i);
-        if (modified_wall_us(path))
-            newest = take_ptr(path);
+    size_t len = strlen(dir), suffix = strlen(PATH_STATE_DIR);
+    bool is_private = len > suffix && text_same(dir + len - suffix, PATH_STATE_DIR);
+    text_add(t, is_private ? "divvy --root " : "sudo divvy");
+    if (is_private) {
+        auto_free char *root = text_fmt("%.*s", (int)(len - suffix), dir);
+        shell_quote_arg(t, root);
     }
-    auto_dir DIR *list = opendir(backups);
-    for (struct dirent *entry; list && (entry = readdir(list));) {
-        auto_free char *path = text_fmt("%s/%s", backups, entry->d_name);
-        if (text_starts(entry->d_name, "divvy.db.") &&
-            (!newest || modified_wall_us(path) > modified_wall_us(newest))) {
-            free(newest);
-            newest = take_ptr(path);
-        }
-    }
-    return newest;
+    text_add(t, " backup restore");
 }
 
 int backup_fail_damaged(const char *path, const char *how, struct err *e)
 {
     AUTO(text) struct text age = TEXT_INIT;
+    AUTO(text) struct text command = TEXT_INIT;
+    auto_json json_t *copies = NULL;
     const char *slash = strrchr(path, '/');
-    auto_free char *backups = text_fmt("%.*sbackup", slash ? (int)(slash - path + 1) : 0, path);
-    auto_free char *newest = newest_backup(backups);
+    if (!slash)
+        return err_set(e, -EILSEQ, "%s is damaged (%.200s)", path, how);
+    auto_free char *dir = text_fmt("%.*s", (int)(slash - path), path);
+    (void)backup_list(dir, &copies, NULL); /* then there is none to name */
+    const json_t *newest = newest_backup(copies);
+    add_restore_command(&command, dir);
     if (!newest)
         return err_set(e, -EILSEQ,
-                       "%s is damaged (%.200s), and there is no backup in %s/; move divvy.db* "
-                       "away, then restore a copy of your own or start with an empty database",
-                       path, how, backups);
-    int64_t age_us = clock_now().wall_us - modified_wall_us(newest);
+                       "%s is damaged (%.200s), and there is no backup in %s/backup/; move "
+                       "divvy.db* away to start with an empty database, or restore a copy of your "
+                       "own: %s FILE",
+                       path, how, dir, command.buf);
+    int64_t age_us = clock_now().wall_us - json_get_integer(newest, "created_wall_us");
     text_add_duration(&age, age_us > 0 ? age_us : 0);
     return err_set(e, -EILSEQ,
-                   "%s is damaged (%.200s); with divvyd stopped, move divvy.db* away and copy the "
-                   "newest backup, %s (%s old), in its place. Running jobs continue",
-                   path, how, newest, age.buf);
+                   "%s is damaged (%.200s); the newest backup is %s (%s old). Running jobs "
+                   "continue. To restore it: %s",
+                   path, how, json_get_text_or_empty(newest, "file"), age.buf, command.buf);
 }

@@ -1,5 +1,6 @@
 /*
- * backup.h - daily copies of the database, and recognizing a restored one.
+ * backup.h - daily copies of the database, and recognizing a restored one. backups/ has the other
+ * copies and the restore itself.
  *
  *     DIR/backup/daily.1.db ... daily.3.db   newest first; the modification time is the date
  *
@@ -13,6 +14,9 @@
 #include "daemon/store/store.h"
 
 #define STORE_DAILY_KEPT 3
+
+/* Parses every record of `s` without changing it. -EILSEQ: one is unreadable. */
+typedef int (*store_check_fn)(struct store *s, struct err *e);
 
 /*
  * Copies the database in `dir`, which another process has open. Reads all of it, so not for the
@@ -29,12 +33,23 @@ bool store_was_restored(const struct store *s);
 
 /* ---- internal to store ---- */
 
-/* -EILSEQ. The message names the newest backup and its age, or says that there is none. */
+/*
+ * -EILSEQ. The message names the newest backup, its age and the command that restores it, or says
+ * that there is none. A `path` without a slash describes a copy, and gets no advice.
+ */
 int backup_fail_damaged(const char *path, const char *how, struct err *e);
+
+/* -ENOSPC: a copy of `s` would leave too little space in the directory `backups`. */
+int backup_check_space(struct store *s, const char *backups, struct err *e);
+/* Writes a consistent copy to `path`, an empty file. It is neither marked nor synced. */
+int backup_vacuum_into(struct store *s, const char *path, struct err *e);
 
 /* restored_ids.c: recognizes a restored database at open, and records new IDs after a commit. */
 #define BACKUP_MARK "daily_backup" /* a key in `meta` that only a copy has */
+#define BACKUP_MARK_SQL "INSERT OR REPLACE INTO meta (key, value) VALUES ('" BACKUP_MARK "', '1')"
 int restore_detect(struct store *s, struct err *e);
 void restore_record_ids(struct store *s);
+/* Makes `copy` continue after the last IDs of `current`, as far as those are readable. */
+int restore_carry_ids(struct store *current, struct store *copy, struct err *e);
 
 #endif

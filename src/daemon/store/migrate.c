@@ -389,7 +389,7 @@ int migrate_check(sqlite3 *db, const char *path, int count, struct err *e)
         r = err_set(e, -EPROTO,
                     "%s was written by a newer Divvy (schema version %" PRId64
                     "; this one supports up to %d); reinstall that version, or restore the "
-                    "pre-upgrade backup, backup/divvy.db.*, if there is one",
+                    "pre-upgrade backup, backup/divvy.db.*, with divvy backup restore",
                     path, version, count);
     return r;
 }

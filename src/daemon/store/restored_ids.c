@@ -52,6 +52,26 @@ void restore_record_ids(struct store *s)
         memcpy(s->issued, ids, sizeof ids);
 }
 
+static void add_raise(struct text *sql, const int64_t *ids, const int64_t *issued)
+{
+    for (size_t i = 0; i < STORE_SEQUENCES; i++)
+        if (ids[i] < issued[i] && issued[i] < INT64_MAX / 2)
+            text_addf(sql,
+                      "DELETE FROM sqlite_sequence WHERE name = '%s';"
+                      "INSERT INTO sqlite_sequence (name, seq) VALUES ('%s', %" PRId64 ");",
+                      tables[i], tables[i], issued[i]);
+}
+
+int restore_carry_ids(struct store *current, struct store *copy, struct err *e)
+{
+    int64_t ids[STORE_SEQUENCES] = { 0 }, issued[STORE_SEQUENCES] = { 0 };
+    AUTO(text) struct text sql = TEXT_INIT;
+    (void)read_sequences(current, issued, NULL); /* divvy.lock has them too */
+    int r = read_sequences(copy, ids, e);
+    add_raise(&sql, ids, issued);
+    return r < 0 ? r : db_run(copy->db, copy->path, sql.buf, e);
+}
+
 int restore_detect(struct store *s, struct err *e)
 {
     int64_t ids[STORE_SEQUENCES] = { 0 };
@@ -63,12 +83,7 @@ int restore_detect(struct store *s, struct err *e)
     if (r < 0)
         return r;
     read_record(s);
-    for (size_t i = 0; i < STORE_SEQUENCES; i++)
-        if (ids[i] < s->issued[i])
-            text_addf(&sql,
-                      "DELETE FROM sqlite_sequence WHERE name = '%s';"
-                      "INSERT INTO sqlite_sequence (name, seq) VALUES ('%s', %" PRId64 ");",
-                      tables[i], tables[i], s->issued[i]);
+    add_raise(&sql, ids, s->issued);
     if (mark)
         text_add(&sql, "DELETE FROM meta WHERE key = '" BACKUP_MARK "';");
     s->restored = sql.len > 0;

@@ -11,6 +11,7 @@
 #include "base/file.h"
 #include "base/text.h"
 #include "daemon/store/backup.h"
+#include "daemon/store/backups/restore.h"
 #include "daemon/store/db.h"
 #include "daemon/store/migrate.h"
 #include "daemon/store/disk_reserve.h"
@@ -192,7 +193,13 @@ int store_mark_suspect(struct store *s, struct err *e)
 
 static int open_all(struct store *s, const char *dir, struct err *e)
 {
-    int r = take_lock(s, dir, e);
+    int r;
+    do {
+        restore_await(dir);
+        r = take_lock(s, dir, NULL);
+    } while (r == -EBUSY && restore_is_waiting(dir));
+    if (r < 0) /* for the message, and a restore may just have ended */
+        r = take_lock(s, dir, e);
     if (r == 0)
         r = check_not_emptied(s, e);
     if (r == 0)

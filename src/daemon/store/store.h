@@ -27,7 +27,7 @@
  *     DIR/divvy.db (-wal, -shm)   mode 0600, because environments may hold secrets
  *     DIR/divvy.lock              locked by the writer; records the last IDs issued
  *     DIR/divvy.suspect           marks a database that was found damaged while open
- *     DIR/backup/                 three pre-migration copies, and daily ones (backup.h)
+ *     DIR/backup/                 copies of the database (backups/copies.h)
  *
  * The main tables are accessed through jobs.h (jobs, attempts, specs), gpu_records.h (GPUs,
  * slices), reconfig_journal.h (reconfiguration steps), fairshare_usage.h (decayed usage) and
@@ -49,7 +49,7 @@ struct store;
 /*
  * Opens the database in `dir`, creating both if needed. `boot_id` (from clock_boot_id) tags every
  * boot-clock time that is written. Blocks while it checks the file (fully, if at most 16 MiB),
- * backs it up and migrates it.
+ * backs it up and migrates it, and while a restore replaces it (backups/restore.h).
  *
  *   -EBUSY   another process has it open; the message has its PID
  *   -EPROTO  it was written by a newer Divvy, or by another program

@@ -138,7 +138,8 @@ static void daemon_down(const struct facts *f, struct findings *ret)
     if (f->daemon != FACT_NO || f->configured != FACT_YES)
         return;
     struct finding *x = finding_add(ret, "divvyd is not running");
-    finding_why(x, "Running jobs continue, and new ones do not start.");
+    finding_why(x, "Running jobs continue, and new ones do not start. If its log reports a damaged "
+                   "database, sudo divvy backup restore brings back the newest copy.");
     finding_next(x, "sudo systemctl start divvyd");
     finding_next(x, "journalctl -u divvyd -n 20");
 }

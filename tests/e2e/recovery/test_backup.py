@@ -1,4 +1,4 @@
-"""The daily backup, and the manual's steps for restoring it."""
+"""The daily backup, and divvyd's recovery after it is restored."""
 import contextlib
 import re
 import sqlite3
@@ -26,9 +26,8 @@ def damage(divvy):
 
 def restore_as_documented(divvy):
     manual = (harness.SOURCE / "docs/admin/upgrade-and-backup.md").read_text()
-    stop, *steps, start = re.search(r"### Restore the database\s+```sh\n(.*?)```", manual, re.S)[1].splitlines()
-    assert (stop, start) == ("sudo systemctl stop divvyd", "sudo systemctl start divvyd")
-    harness.run("sh", "-ec", "\n".join(steps).replace("sudo ", "").replace("/var/", f"{divvy.root}/var/"))
+    command = re.search(r"### Restore the database\s+```sh\nsudo divvy (.*)\n```", manual)[1]
+    divvy.run(*command.split(), "--yes")
     divvy.start()
 
 
@@ -61,7 +60,7 @@ def test_a_restore_keeps_every_running_job_and_reuses_no_id(box):
     until(lambda: len(gpu_pids(box)) == 6, "six jobs run")
     before = gpu_pids(box)
 
-    assert re.search(rf"{backup} \(\w+ old\)", damage(divvy))
+    assert re.search(rf"{backup} \(\w+ old\).*: divvy --root {divvy.root} backup restore$", damage(divvy))
     restore_as_documented(divvy)
     running = [requeued, extended, released, array, array + 1, successor]
     assert divvy.wait(ended)["state"] == divvy.wait(gate)["state"] == "lost"

@@ -6,6 +6,7 @@
  */
 #include <string.h>
 
+#include "cmd/divvy/backup/backup.h"
 #include "cmd/divvy/completion/placeholders.h"
 #include "cmd/divvy/completion/synopsis.h"
 #include "cmd/divvy/layout/mig_parted.h"
@@ -208,9 +209,10 @@ static void inspect(struct session *s, const struct subcommand_syntax *words,
     struct line *l = s->inspect_arg;
     l->tables[0] = words->options;
     l->tables[1] = common;
-    const struct subcommand *verbs = text_same(s->subcommand, "service") ? service_verbs
-                                     : text_same(s->subcommand, "vgpu")  ? vgpu_verbs
-                                                                         : NULL;
+    const struct subcommand *verbs = text_same(s->subcommand, "service")  ? service_verbs
+                                     : text_same(s->subcommand, "vgpu")   ? vgpu_verbs
+                                     : text_same(s->subcommand, "backup") ? backup_verbs
+                                                                          : NULL;
     if (verbs) {
         const struct subcommand *verb = read_subcommand(s, l, verbs);
         auto_free char *name = verb ? text_fmt("%s %s", s->subcommand, verb->name) : NULL;

@@ -1,0 +1,11 @@
+/* backup.h - `divvy backup`: lists, creates and restores copies of divvyd's database. */
+#ifndef DIVVY_CMD_DIVVY_BACKUP_BACKUP_H
+#define DIVVY_CMD_DIVVY_BACKUP_BACKUP_H
+
+#include "client/command/subcommand.h"
+
+extern const struct subcommand backup_verbs[]; /* ends with name NULL */
+
+int subcommand_backup(struct session *s, int argc, char **argv);
+
+#endif

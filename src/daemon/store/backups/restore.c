@@ -1,0 +1,265 @@
+#include "daemon/store/backups/restore.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <sys/stat.h>
+
+#include "base/file.h"
+#include "base/killpoint.h"
+#include "base/parse/json_fields.h"
+#include "base/text.h"
+#include "daemon/store/backups/database_file.h"
+#include "daemon/store/backups/restore_changes.h"
+#include "daemon/store/db.h"
+#include "daemon/store/ended_jobs.h"
+#include "daemon/store/migrate.h"
+
+#define LOCK_PATH "%s/.restore.lock"
+#define RELEASE_WAIT_MS 30000 /* divvyd looks every 5 s, and requests get 10 s to finish */
+#define RELEASE_POLL_MS 20
+#define READER_WAIT_MS 5000
+
+enum lock_byte { BYTE_IN_PROGRESS, BYTE_WAITING };
+
+struct restore {
+    char *dir, *database, *lock_path, *staged, *backups, *kept;
+    int lock_fd;
+    struct store *copy; /* `staged`, once it is checked */
+};
+
+/* ---- the lock ---- */
+
+/*
+ * These locks belong to the open file. When the process is killed, the kernel therefore drops them
+ * after its POSIX lock on divvy.lock, which the waiting divvyd needs next.
+ */
+static struct flock one_byte(short type, enum lock_byte at)
+{
+    return (struct flock){ .l_type = type, .l_whence = SEEK_SET, .l_start = at, .l_len = 1 };
+}
+
+static int open_lock(const char *dir)
+{
+    auto_free char *path = text_fmt(LOCK_PATH, dir);
+    return open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+}
+
+bool restore_is_waiting(const char *dir)
+{
+    struct flock lock = one_byte(F_RDLCK, BYTE_WAITING);
+    auto_close int fd = open_lock(dir);
+    return fd >= 0 && fcntl(fd, F_OFD_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
+}
+
+void restore_await(const char *dir)
+{
+    struct flock lock = one_byte(F_RDLCK, BYTE_WAITING);
+    auto_close int fd = open_lock(dir);
+    if (fd >= 0)
+        (void)fcntl(fd, F_OFD_SETLKW, &lock); /* divvy.lock is what protects the database */
+}
+
+static void remove_working_files(struct restore *r)
+{
+    store_close(take_ptr(r->copy));
+    database_file_remove(r->staged);
+    database_file_remove(r->kept);
+}
+
+int restore_begin(const char *dir, struct restore **ret, struct err *e)
+{
+    struct stat st;
+    struct flock lock = one_byte(F_WRLCK, BYTE_IN_PROGRESS);
+    auto_free char *path = text_fmt(LOCK_PATH, dir);
+    auto_close int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
+    if (fd < 0)
+        return err_sys(e, "cannot write to %s", dir);
+    if (fcntl(fd, F_OFD_SETLK, &lock) < 0 || fstat(fd, &st) < 0 || st.st_nlink == 0)
+        return err_set(e, -EBUSY, "another restore is in progress in %s; finish it first", dir);
+    struct restore *r = mem_new(sizeof *r);
+    *r = (struct restore){ .dir = text_dup(dir),
+                           .database = text_fmt("%s/divvy.db", dir),
+                           .lock_path = take_ptr(path),
+                           .staged = text_fmt("%s/.restore.db", dir),
+                           .backups = text_fmt("%s/backup", dir),
+                           .kept = text_fmt("%s/backup/.replaced", dir),
+                           .lock_fd = take_fd(fd) };
+    remove_working_files(r);
+    *ret = r;
+    return 0;
+}
+
+void restore_free(struct restore *r)
+{
+    if (!r)
+        return;
+    remove_working_files(r);
+    (void)unlink(r->lock_path); /* the next restore can also reuse it */
+    cleanup_close(&r->lock_fd);
+    free(r->dir);
+    free(r->database);
+    free(r->lock_path);
+    free(r->staged);
+    free(r->backups);
+    free(r->kept);
+    free(r);
+}
+
+/* ---- before the confirmation ---- */
+
+static bool same_file(const char *a, const char *b)
+{
+    struct stat x, y;
+    return stat(a, &x) == 0 && stat(b, &y) == 0 && x.st_dev == y.st_dev && x.st_ino == y.st_ino;
+}
+
+int restore_stage(struct restore *r, const char *file, store_check_fn check, struct err *e)
+{
+    remove_working_files(r);
+    if (same_file(file, r->database))
+        return err_set(e, -EINVAL, "it is the current database; 'divvy backup' lists the copies");
+    int code = database_file_inspect(file, e);
+    if (code < 0)
+        return code;
+    auto_free char *real = realpath(file, NULL); /* the log is beside the target of a link */
+    code = database_file_copy(real ? real : file, r->staged, e);
+    if (code == 0)
+        code = database_file_open_copy(r->staged, "the copy", check, &r->copy, e);
+    KILLPOINT(BACKUP_STAGED);
+    return code;
+}
+
+/* `check` reads only the current format. */
+static bool is_intact(struct store *s, store_check_fn check)
+{
+    int64_t format = 0;
+    return db_number(s->db, s->path, "PRAGMA user_version", &format, NULL) == 0 && format > 0 &&
+           store_check(s, NULL) == 0 &&
+           (format < store_version || check(s, &(struct err)ERR_INIT) == 0);
+}
+
+void restore_preview(struct restore *r, store_check_fn check, json_t *plan)
+{
+    struct err why = ERR_INIT;
+    AUTO_PTR(store_close) struct store *current = NULL;
+    int code = database_file_open_current(r->dir, &current, &why);
+    restore_changes(current,
+                    code == -ENOENT   ? "there is no current database"
+                    : code == -EILSEQ ? "the current database is damaged"
+                    : code == -EPROTO ? "the current database has an unknown format"
+                                      : why.text,
+                    r->copy, plan);
+    json_put_bool(plan, "undoable", current && is_intact(current, check));
+}
+
+/* ---- replacing the database ---- */
+
+static int fail_not_released(const struct restore *r, struct err *e)
+{
+    pid_t pid = database_file_writer(r->dir);
+    auto_free char *who = pid > 0 ? text_fmt("divvyd (pid %d)", (int)pid) : text_dup("divvyd");
+    return err_set(e, -EBUSY,
+                   "%s did not close the database: it hangs, or is an older release; stop it and "
+                   "repeat this command",
+                   who);
+}
+
+/* Returns a descriptor that holds divvyd's own lock. */
+static int take_over(const struct restore *r, struct err *e)
+{
+    struct flock waiting = one_byte(F_WRLCK, BYTE_WAITING);
+    struct flock whole = { .l_type = F_WRLCK, .l_whence = SEEK_SET };
+    auto_free char *path = text_fmt("%s/divvy.lock", r->dir);
+    auto_close int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
+    if (fd < 0 || fcntl(r->lock_fd, F_OFD_SETLKW, &waiting) < 0)
+        return err_sys(e, "cannot lock %s", path);
+    for (int ms = 0; fcntl(fd, F_SETLK, &whole) < 0; ms += RELEASE_POLL_MS) {
+        if (errno != EACCES && errno != EAGAIN)
+            return err_sys(e, "cannot lock %s", path);
+        if (ms >= RELEASE_WAIT_MS)
+            return fail_not_released(r, e);
+        (void)sqlite3_sleep(RELEASE_POLL_MS); /* returns the time slept */
+    }
+    return take_fd(fd);
+}
+
+/* divvy.lock lacks the last IDs after a power failure, and older releases do not read it. */
+static int finish_copy(struct restore *r, struct err *e)
+{
+    AUTO_PTR(store_close) struct store *current = NULL;
+    int code = database_file_open_current(r->dir, &current, NULL) == 0
+                   ? restore_carry_ids(current, r->copy, e)
+                   : 0;
+    store_close(take_ptr(r->copy));
+    auto_close int fd = open(r->staged, O_RDONLY | O_CLOEXEC);
+    return code == 0 && (fd < 0 || fsync(fd) < 0) ? err_sys(e, "cannot write %s", r->staged) : code;
+}
+
+/* A copy, not a link: after a kill, divvyd would go on writing to a linked file. */
+static int keep_current(const struct restore *r, const char *name, struct err *e)
+{
+    int code = file_mkdirs(r->backups, 0700, e);
+    if (code == 0)
+        code = database_file_copy(r->database, r->kept, e);
+    if (code == -EIO && unlink(r->kept) == 0 && link(r->database, r->kept) == 0)
+        code = 0; /* it has unreadable blocks, so it cannot be copied */
+    if (code == 0)
+        code = database_file_rename(r->kept, name, e);
+    return code < 0 ? code : database_file_sync_dir(r->backups, e);
+}
+
+/* Makes the old file whole without its log. Damage is no obstacle: both have been kept. */
+static int merge_log(const struct restore *r, struct err *e)
+{
+    sqlite3 *db = NULL;
+    int rc = sqlite3_open_v2(r->database, &db, SQLITE_OPEN_READWRITE, NULL);
+    if (rc == SQLITE_OK)
+        rc = sqlite3_busy_timeout(db, READER_WAIT_MS);
+    if (rc == SQLITE_OK) /* the first read opens the log */
+        rc = sqlite3_exec(db, "PRAGMA user_version", NULL, NULL, NULL);
+    if (rc == SQLITE_OK)
+        rc = sqlite3_wal_checkpoint_v2(db, NULL, SQLITE_CHECKPOINT_TRUNCATE, NULL, NULL);
+    int code = rc == SQLITE_OK ? 0 : db_failed(db, r->database, rc, e);
+    (void)sqlite3_close(db); /* no statement is open */
+    return code == -EBUSY || code == -ENOSPC || code == -ENOMEM ? code : 0;
+}
+
+static int swap(const struct restore *r, struct err *e)
+{
+    KILLPOINT(BACKUP_MERGED);
+    int code = database_file_remove_companions(r->database, e);
+    if (code == 0)
+        code = database_file_sync_dir(r->dir, e);
+    if (code < 0)
+        return code;
+    KILLPOINT(BACKUP_CLEARED);
+    if (rename(r->staged, r->database) < 0)
+        return err_sys(e, "cannot replace %s", r->database);
+    KILLPOINT(BACKUP_SWAPPED);
+    return database_file_sync_dir(r->dir, e);
+}
+
+int restore_commit(struct restore *r, char **ret_replaced, struct err *e)
+{
+    auto_close int lock = take_over(r, e);
+    if (lock < 0)
+        return lock;
+    KILLPOINT(BACKUP_LOCKED);
+    auto_free char *replaced = database_file_new_name(r->backups, "replaced");
+    int code = finish_copy(r, e);
+    if (code == 0)
+        code = keep_current(r, replaced, e);
+    if (code < 0)
+        return code;
+    KILLPOINT(BACKUP_KEPT);
+    code = merge_log(r, e);
+    if (code < 0) {
+        database_file_remove(replaced);
+        return code;
+    }
+    code = swap(r, e);
+    if (code == 0)
+        *ret_replaced = access(replaced, F_OK) == 0 ? take_ptr(replaced) : NULL;
+    return code;
+}

@@ -1,0 +1,343 @@
+#include "daemon/store/backups/restore_changes.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/parse/json_fields.h"
+#include "base/text.h"
+#include "daemon/store/db.h"
+#include "daemon/store/key_value.h"
+
+#define UNREADABLE "the current database has unreadable records"
+
+/* The first formats with these tables. */
+#define FORMAT_LEASES 2 /* and with the column jobs.facts */
+#define FORMAT_SERVICES 4
+
+struct label {
+    const char *kind, *id, *name, *user;
+};
+
+static void add_change(json_t *changes, struct label l, const char *change, const char *effect)
+{
+    json_t *j = json_object();
+    json_put_text(j, "kind", l.kind);
+    json_put_text(j, "id", l.id);
+    json_put_nonempty(j, "name", l.name ? l.name : "");
+    json_put_nonempty(j, "user", l.user ? l.user : "");
+    json_put_text(j, "change", change);
+    json_put_text(j, "effect", effect);
+    json_add(changes, j);
+}
+
+static void add_not_compared(json_t *plan, const char *kind, const char *reason)
+{
+    json_t *j = json_object();
+    json_put_text(j, "kind", kind);
+    json_put_text(j, "reason", reason);
+    json_add(json_object_get(plan, "not_compared"), j);
+}
+
+static bool is_older(struct store *s, int64_t format)
+{
+    int64_t version = format;
+    (void)db_number(s->db, s->path, "PRAGMA user_version", &version, NULL); /* or a query fails */
+    return version < format;
+}
+
+/* ---- jobs: both tables are read side by side, in the order of their IDs ---- */
+
+enum phase { ABSENT, WAITING, RUNNING, ENDED };
+
+struct job_cursor {
+    struct query q;
+    int64_t id; /* INT64_MAX: past the end */
+    enum phase phase;
+    bool of_service;
+    const char *name, *user, *settings;
+};
+
+struct job_tally {
+    json_t *changes;
+    uint64_t running, forgotten;
+};
+
+static void job_cursor_done(struct job_cursor *c)
+{
+    query_done(&c->q);
+}
+
+static int job_cursor_next(struct job_cursor *c)
+{
+    int r = c->q.s ? query_next(&c->q, NULL) : 0;
+    c->id = r > 0 ? query_int(&c->q) : INT64_MAX;
+    if (r <= 0)
+        return r;
+    c->phase = (enum phase)query_int(&c->q);
+    c->of_service = query_int(&c->q) != 0;
+    c->name = query_text(&c->q);
+    c->user = query_text(&c->q);
+    c->settings = query_text(&c->q);
+    return 0;
+}
+
+/* Without a store, the cursor has no rows. */
+static int job_cursor_open(struct job_cursor *c, struct store *s)
+{
+    if (s) {
+        auto_free char *sql = text_fmt(
+            "SELECT id, CASE WHEN ended_wall_us IS NOT NULL THEN %d"
+            " WHEN state IN ('pending', 'preparing') THEN %d ELSE %d END, %s, name, user,"
+            " hold || ' ' || limit_us || ' ' || begin_wall_us || ' ' || account || ' ' || qos"
+            " || ' ' || name FROM jobs ORDER BY id",
+            ENDED, WAITING, RUNNING,
+            is_older(s, FORMAT_LEASES) ? "0" : "instr(facts, '\"service\":\"')");
+        query_open_once(&c->q, s, sql);
+    }
+    return job_cursor_next(c);
+}
+
+static void add_job(struct job_tally *t, const struct job_cursor *c, const char *change,
+                    const char *effect)
+{
+    auto_free char *id = text_fmt("%" PRId64, c->id);
+    add_change(t->changes, (struct label){ "job", id, c->name, c->user }, change, effect);
+}
+
+/* One of them may be NULL. */
+static void compare_job(struct job_tally *t, const struct job_cursor *now,
+                        const struct job_cursor *then)
+{
+    enum phase is = now ? now->phase : ABSENT, was = then ? then->phase : ABSENT;
+    if (is == RUNNING && was == ENDED)
+        add_job(t, now, "stopped", "is stopped, because it has ended in the copy");
+    else if (is == RUNNING)
+        t->running++;
+    else if (is == WAITING && was == ABSENT)
+        add_job(t, now, "removed", "leaves the queue; submit it again");
+    else if (is == WAITING && was == ENDED)
+        add_job(t, now, "removed", "leaves the queue, because it has ended in the copy");
+    else if (was == RUNNING)
+        add_job(t, then, "lost", "is recorded as lost");
+    else if (was == WAITING && is != WAITING)
+        add_job(t, then, "requeued", "is queued again; cancel it if it must not run");
+    else if (was == WAITING && !text_same(now->settings, then->settings))
+        add_job(t, then, "reverted", "gets its earlier settings back");
+    else if (is == ENDED && was == ABSENT)
+        t->forgotten++;
+}
+
+static void list_job(struct job_tally *t, const struct job_cursor *then)
+{
+    if (then->phase == WAITING)
+        add_job(t, then, "unknown", "is queued, even if it has run since");
+    else if (then->phase == RUNNING)
+        add_job(t, then, "unknown", "continues if it still runs, and is lost otherwise");
+}
+
+/* The jobs of a service are reported as that service. */
+static int walk_jobs(struct store *current, struct store *copy, struct job_tally *t)
+{
+    AUTO(job_cursor) struct job_cursor now = { .id = 0 };
+    AUTO(job_cursor) struct job_cursor then = { .id = 0 };
+    int r = job_cursor_open(&now, current);
+    if (r == 0)
+        r = job_cursor_open(&then, copy);
+    while (r == 0 && (now.id < INT64_MAX || then.id < INT64_MAX)) {
+        bool in_now = now.id <= then.id, in_copy = then.id <= now.id;
+        bool of_service = in_now ? now.of_service : then.of_service;
+        if (!of_service && current)
+            compare_job(t, in_now ? &now : NULL, in_copy ? &then : NULL);
+        else if (!of_service)
+            list_job(t, &then);
+        if (in_now)
+            r = job_cursor_next(&now);
+        if (in_copy && r == 0)
+            r = job_cursor_next(&then);
+    }
+    return r;
+}
+
+static void compare_jobs(struct store *current, const char *why_not, struct store *copy,
+                         json_t *plan)
+{
+    struct job_tally t = { .changes = json_object_get(plan, "changes") };
+    bool compared = current && walk_jobs(current, copy, &t) == 0;
+    if (!compared) {
+        (void)json_array_clear(t.changes); /* jobs come first */
+        (void)walk_jobs(NULL, copy, &t);   /* the copy has been checked */
+        add_not_compared(plan, "job", current ? UNREADABLE : why_not);
+    }
+    json_put_u64(plan, "running_jobs", compared ? t.running : UINT64_MAX);
+    json_put_u64(plan, "forgotten_jobs", compared ? t.forgotten : UINT64_MAX);
+}
+
+/* ---- the other kinds: each is read into {KEY: {"id", "name", "user", "settings"}} ---- */
+
+/* Returns the item's settings, an array for the caller to fill. */
+static json_t *put_item(json_t *items, const char *key, struct label l)
+{
+    json_t *j = json_object(), *settings = json_array();
+    json_put_text(j, "id", l.id);
+    json_put_text(j, "name", l.name);
+    json_put_text(j, "user", l.user);
+    json_put(j, "settings", settings);
+    (void)json_object_set_new_nocheck(items, key, j); /* fails only without memory */
+    return settings;
+}
+
+static void add_setting(json_t *settings, const json_t *record, const char *key)
+{
+    json_t *value = json_object_get(record, key);
+    json_add(settings, value ? json_incref(value) : json_null());
+}
+
+static json_t *column_json(struct query *q)
+{
+    return json_loads(query_text(q), 0, NULL);
+}
+
+static int read_services(struct store *s, json_t *items)
+{
+    int r;
+    AUTO(query) struct query q = { 0 };
+    if (is_older(s, FORMAT_SERVICES))
+        return 0;
+    query_open(&q, s, "SELECT name, spec, state FROM services ORDER BY name");
+    while ((r = query_next(&q, NULL)) > 0) {
+        const char *name = query_text(&q);
+        auto_json json_t *spec = column_json(&q);
+        auto_json json_t *state = column_json(&q);
+        if (!spec || !state)
+            return -EILSEQ;
+        const char *owner = json_get_text(json_object_get(state, "owner"), "name");
+        json_t *settings = put_item(items, name, (struct label){ .id = name, .user = owner });
+        json_add(settings, take_ptr(spec));
+        add_setting(settings, state, "stopped");
+        add_setting(settings, state, "removing");
+        add_setting(settings, state, "temporary_replicas");
+    }
+    return r;
+}
+
+static int read_bookings(struct store *s, json_t *items)
+{
+    auto_json json_t *all = NULL;
+    int r = store_meta_json(s, "bookings", "the bookings", &all, NULL);
+    json_t *list = json_object_get(all, "bookings");
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        const json_t *b = json_array_get(list, i);
+        auto_free char *id = text_fmt("%lld", json_get_integer(b, "id"));
+        struct label l = { .id = id,
+                           .name = json_get_text(b, "name"),
+                           .user = json_get_text(b, "user") };
+        json_t *settings = put_item(items, id, l);
+        add_setting(settings, b, "uid");
+        add_setting(settings, b, "length_us");
+        add_setting(settings, b, "weekly");
+        add_setting(settings, b, "last_wall_us");
+    }
+    return all && !json_is_array(list) ? -EILSEQ : r;
+}
+
+static int read_leases(struct store *s, json_t *items)
+{
+    int r;
+    AUTO(query) struct query q = { 0 };
+    if (is_older(s, FORMAT_LEASES))
+        return 0;
+    query_open(&q, s, "SELECT id, lease FROM leases ORDER BY id");
+    while ((r = query_next(&q, NULL)) > 0) {
+        auto_free char *id = text_fmt("%" PRId64, query_int(&q));
+        auto_json json_t *lease = column_json(&q);
+        const json_t *holder = json_object_get(lease, "holder");
+        if (!holder)
+            return -EILSEQ;
+        const char *kind = json_get_text_or_empty(holder, "kind");
+        const char *ref = json_get_text(holder, "id");
+        if (text_same(kind, "vgpu"))
+            continue; /* it follows its virtual machine */
+        auto_free char *name = ref ? text_fmt("%s %s", kind, ref) : NULL;
+        struct label l = { .id = id,
+                           .name = name ? name : json_get_text(lease, "reason"),
+                           .user = json_get_text(holder, "user") };
+        add_setting(put_item(items, id, l), lease, "until_wall_us");
+    }
+    return r;
+}
+
+static int read_vgpus(struct store *s, json_t *items)
+{
+    auto_json json_t *all = NULL;
+    int r = store_meta_json(s, "vgpus", "the vGPUs", &all, NULL);
+    json_t *gpus = json_object_get(all, "saved");
+    for (void *at = json_object_iter(gpus); at; at = json_object_iter_next(gpus, at)) {
+        json_t *list = json_object_get(json_object_iter_value(at), "vgpus");
+        for (size_t i = 0; i < json_array_size(list); i++) {
+            const json_t *v = json_array_get(list, i);
+            struct label l = { .id = json_get_text_or_empty(v, "id"),
+                               .name = json_get_text_or_empty(v, "type"),
+                               .user = json_get_text(v, "user") };
+            auto_free char *key = text_fmt("%s %s %s", json_object_iter_key(at), l.id, l.name);
+            add_setting(put_item(items, key, l), v, "user");
+        }
+    }
+    return r;
+}
+
+static const struct kind {
+    const char *name;
+    int (*read)(struct store *s, json_t *items);
+    const char *removed, *returned, *reverted; /* the effects */
+} kinds[] = {
+    { "service", read_services, "is removed, and its replicas are stopped", "is started again",
+      "gets its earlier definition back" },
+    { "booking", read_bookings, "is removed; book it again", "is back, unless it is over",
+      "gets its earlier times back" },
+    { "lease", read_leases, "is removed; its processes keep running",
+      "is back, unless it has expired or its holder is gone", "gets its earlier end back" },
+    { "vgpu", read_vgpus, "stays until the next reboot", "is created again",
+      "gets its earlier owner back" },
+};
+
+static void add_item(json_t *plan, const struct kind *k, const json_t *item, const char *change,
+                     const char *effect)
+{
+    struct label l = { k->name, json_get_text(item, "id"), json_get_text(item, "name"),
+                       json_get_text(item, "user") };
+    add_change(json_object_get(plan, "changes"), l, change, effect);
+}
+
+static void compare_kind(const struct kind *k, struct store *current, const char *why_not,
+                         struct store *copy, json_t *plan)
+{
+    auto_json json_t *now = json_object();
+    auto_json json_t *then = json_object();
+    bool compared = current && k->read(current, now) == 0;
+    (void)k->read(copy, then); /* the copy has been checked */
+    if (!compared)
+        add_not_compared(plan, k->name, current ? UNREADABLE : why_not);
+    for (void *at = json_object_iter(now); compared && at; at = json_object_iter_next(now, at))
+        if (!json_object_get(then, json_object_iter_key(at)))
+            add_item(plan, k, json_object_iter_value(at), "removed", k->removed);
+    for (void *at = json_object_iter(then); at; at = json_object_iter_next(then, at)) {
+        json_t *old = json_object_iter_value(at);
+        json_t *same = json_object_get(now, json_object_iter_key(at));
+        if (!compared)
+            add_item(plan, k, old, "unknown", "is as it was at the time of the copy");
+        else if (!same)
+            add_item(plan, k, old, "returned", k->returned);
+        else if (!json_equal(json_object_get(same, "settings"), json_object_get(old, "settings")))
+            add_item(plan, k, old, "reverted", k->reverted);
+    }
+}
+
+void restore_changes(struct store *current, const char *why_not, struct store *copy, json_t *plan)
+{
+    json_put(plan, "changes", json_array());
+    json_put(plan, "not_compared", json_array());
+    compare_jobs(current, why_not, copy, plan);
+    for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++)
+        compare_kind(&kinds[i], current, why_not, copy, plan);
+}

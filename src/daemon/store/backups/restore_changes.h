@@ -1,0 +1,28 @@
+/*
+ * restore_changes.h - what restoring a copy would undo. Internal to store.
+ *
+ * The effects describe divvyd's recovery, as does the table in docs/admin/upgrade-and-backup.md.
+ * Both databases are read as they are, in any released format.
+ */
+#ifndef DIVVY_DAEMON_STORE_BACKUPS_RESTORE_CHANGES_H
+#define DIVVY_DAEMON_STORE_BACKUPS_RESTORE_CHANGES_H
+
+#include <jansson.h>
+
+#include "daemon/store/store.h"
+
+/*
+ * Adds these keys to `plan`:
+ *
+ *     changes          [{"kind", "id", "name", "user", "change", "effect"}]; `effect` is a phrase
+ *     not_compared     [{"kind", "reason"}]; `changes` then lists what the copy has of that kind
+ *     running_jobs     the number of jobs that keep running; null if jobs were not compared
+ *     forgotten_jobs   the number of finished jobs that leave the history; likewise
+ *
+ * `kind` is "job", "service", "booking", "lease" or "vgpu". `change` is "removed", "returned",
+ * "reverted", "requeued", "lost", "stopped" or "unknown". If `current` is NULL, `why_not` is the
+ * reason for all kinds.
+ */
+void restore_changes(struct store *current, const char *why_not, struct store *copy, json_t *plan);
+
+#endif
