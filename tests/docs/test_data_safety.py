@@ -32,6 +32,7 @@ CLAIMS = {
         "New jobs are rejected, and no accepted job is lost": ["test_a_full_disk_refuses_and_loses_nothing"],
         "divvyd refuses to start and does not modify the file":
             ["test_a_damaged_store_is_refused_and_left_alone", "test_a_store_that_was_cut_short"],
+        "names the record and the newest backup": ["test_an_unreadable_record_is_reported_and_never_backed_up"],
 
         "divvyd checks its database and copies it": [RESTORE_KEEPS],
         "The three most recent copies are kept": ["three_private_copies_are_kept_whatever_the_date"],
