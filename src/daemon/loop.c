@@ -27,7 +27,7 @@
 #include "daemon/jobs/jobs.h"
 #include "daemon/layouts/layouts.h"
 #include "daemon/leases/leases.h"
-#include "daemon/store/damage.h"
+#include "daemon/store/recovery/damage.h"
 #include "daemon/telemetry/load_history.h"
 #include "daemon/maintenance/maintenance.h"
 #include "daemon/maintenance/windows.h"

@@ -29,6 +29,7 @@
 #include "daemon/jobs/jobs.h"
 #include "daemon/events/events.h"
 #include "daemon/records_check.h"
+#include "daemon/recovery.h"
 #include "daemon/telemetry/load_history.h"
 #include "daemon/filter/filter.h"
 #include "daemon/health/health.h"
@@ -576,7 +577,7 @@ static int daemon_open(struct daemon *d, const struct arguments *a, struct err *
     if (r == 0)
         r = api_start(d, e);
     if (r == 0)
-        r = daemon_load_state(d, e);
+        r = recovery_load(d, e);
     if (r == 0)
         r = mode_services_open(d, e);
     KILLPOINT(LOADED);
@@ -590,7 +591,7 @@ static int daemon_open(struct daemon *d, const struct arguments *a, struct err *
         r = reload_open(d, e);
     if (r == 0) {
         filter_open(d);
-        attempts_sweep(d);
+        r = recovery_adopt(d, e);
     }
     KILLPOINT(SWEPT);
     return r;

@@ -5,10 +5,10 @@
 #include "daemon/jobs/jobs.h"
 #include "daemon/reconfig/mode_services.h"
 #include "daemon/reconfig/reconfig.h"
-#include "daemon/store/damage.h"
+#include "daemon/store/recovery/damage.h"
 #include "daemon/users/users.h"
 
-static int records_check_loaded(struct store *s, struct err *e)
+int records_check_loaded(struct store *s, struct err *e)
 {
     char no_cgroup[] = "";
     auto_free struct daemon *d = mem_new(sizeof *d);

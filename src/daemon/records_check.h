@@ -16,5 +16,7 @@
  * the file and the newest backup.
  */
 int records_check(struct store *s, struct err *e);
+/* The same for the records that divvyd loads at startup, which is much quicker. */
+int records_check_loaded(struct store *s, struct err *e);
 
 #endif

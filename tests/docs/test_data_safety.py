@@ -12,6 +12,8 @@ from harness import SOURCE
 
 RESTORE_KEEPS = "test_a_restore_keeps_every_running_job_and_reuses_no_id"
 RESTORE_REVERTS = "test_a_restore_reverts_everything_but_running_jobs"
+RESTORE_SERVICES = "test_services_keep_their_jobs_and_definitions"
+RESTORE_PLANS = "test_plans_and_history_revert_but_maintenance_goes_on"
 FULL_DISK = "test_jobs_leases_and_gpus_can_be_controlled"
 UPGRADE = "test_the_store_opens_whole_and_its_job_goes_on"
 DOWNGRADE = "test_the_release_can_have_its_server_back"
@@ -49,6 +51,17 @@ CLAIMS = {
         "The job is `lost`": [RESTORE_KEEPS],
         "The job is unknown": [RESTORE_REVERTS],
         "Its running tasks continue as individual jobs": [RESTORE_KEEPS],
+        "The running job keeps that memory": ["test_a_resized_share_keeps_its_size"],
+        "The service stays as it is now": [RESTORE_SERVICES],
+        "The service is defined again, but stopped": [RESTORE_SERVICES],
+        "A service still takes over its running replicas":
+            ["test_a_service_takes_over_the_jobs_that_release_5fc1ebdd_started"],
+        "The change stays, also after the next reboot": ["test_vgpus_stay_as_they_are_also_after_a_reboot"],
+        "A running benchmark continues": ["test_a_benchmark_returns_its_gpu_as_it_found_it"],
+        "Maintenance began or ended": [RESTORE_PLANS],
+        "A job that runs in the booking continues": ["test_a_job_outlives_its_booking_and_no_id_is_reused"],
+        "It is back. Cancel it again": [RESTORE_PLANS],
+        "They are lost": [RESTORE_PLANS],
         "The change is undone": [RESTORE_REVERTS],
         "The slice is treated as created by another program": [RESTORE_REVERTS],
         "It creates an empty database and adopts the running jobs":

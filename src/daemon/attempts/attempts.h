@@ -64,6 +64,8 @@ bool recover_corrupt_dir(struct daemon *d, uint64_t job_id, uint32_t attempt);
 void recover_unknown(struct daemon *d, uint64_t job_id, uint32_t attempt);
 /* After a restore, the time limit in the job's directory is newer than the database's. */
 void recover_time_limit(struct job *j);
+/* After a restore, gives a running job's GPU shares the size that they had last. */
+void recover_shares(struct job *j);
 /* True for a vanished attempt whose GPU another job holds by now, so it must not be cleaned up. */
 bool recover_superseded(const struct job *j);
 /* Removes the attempts that recover_unknown stopped, once they have exited. */

@@ -11,6 +11,7 @@
 #include "daemon/gpus/gpus.h"
 #include "daemon/jobs/jobs.h"
 #include "core/job/charge.h"
+#include "daemon/jobs/share_borrowing_state.h"
 #include "daemon/store/backup.h"
 
 /* ---- missing GPUs and slices ---- */
@@ -153,9 +154,10 @@ static int note_lost_attempts(struct job *j, uint32_t until, struct err *e)
 }
 
 /* Records the attempt as placed and ready. Its job directory supplies the rest. */
-static int adopt_attempt(struct job *j, uint32_t number, const struct placement *place,
+static int adopt_attempt(struct job *j, uint32_t number, const struct jobdir_spec *spec,
                          struct err *e)
 {
+    const struct placement *place = &spec->place;
     struct daemon *d = j->daemon;
     struct now now = clock_now();
     if (!commit_begin_write(d))
@@ -166,9 +168,14 @@ static int adopt_attempt(struct job *j, uint32_t number, const struct placement 
     if (r < 0)
         return r;
     attempt_new(j, number, place)->placed_boot_us = now.boot_us;
-    sched_start(d->sched, j->id, place, placement_cost_ppm(d, place), now.boot_us);
+    j->booking = spec->job.booking;
+    j->port = spec->job.port;
+    port_reserve(j);
+    job_start_in_scheduler(j, now.boot_us);
     if (!job_transition(j, JOB_EV_PLACE, NULL) || !job_transition(j, JOB_EV_READY, NULL))
         return err_set(e, -EIO, "cannot write to the database");
+    if (share_records_load(j, e) < 0)
+        log_line(LOG_ERROR, "%s", e->text); /* it keeps its guarantee */
     attempt_watch(j);
     return 0;
 }
@@ -257,6 +264,13 @@ void recover_time_limit(struct job *j)
         take_limit(j, dir, j->limit_us);
 }
 
+void recover_shares(struct job *j)
+{
+    struct err e = ERR_INIT;
+    if (store_was_restored(j->daemon->store) && share_records_restore_size(j, &e) < 0)
+        log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
+}
+
 /* Returns true if the attempt was adopted by its job. */
 static bool try_adopt(struct daemon *d, uint64_t id, int dir, uint32_t number)
 {
@@ -268,7 +282,7 @@ static bool try_adopt(struct daemon *d, uint64_t id, int dir, uint32_t number)
     if (!j)
         j = add_missing_job(d, dir, id, &spec);
     if (!j || number <= j->attempts || spec.uid != j->uid || !make_pending(j) ||
-        adopt_attempt(j, number, &spec.place, &e) < 0)
+        adopt_attempt(j, number, &spec, &e) < 0)
         return false;
     take_limit(j, dir, spec.job.limit_us);
     log_line(LOG_WARN,

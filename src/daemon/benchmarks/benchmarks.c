@@ -41,6 +41,9 @@ static void end_job_if_due(const struct benchmark *b, struct job *j)
 static void tick(struct daemon *d, struct benchmark *b)
 {
     struct job *j = jobs_find(d, b->id);
+    const struct gpu_record *m = gpus_find(d, b->gpu_uuid);
+    if (m && b->has_gpu && !m->benchmarked) /* a new database did not have the GPU at first */
+        benchmark_flag_gpu(d, b);
     if (j && !job_state_ended(j->state))
         end_job_if_due(b, j);
     bool over = !j || job_state_ended(j->state);

@@ -134,6 +134,24 @@ bool bookings_place_job(struct daemon *d, const struct job_attrs *job, struct no
     return false;
 }
 
+void bookings_adopt_jobs(struct daemon *d)
+{
+    for (size_t i = 0; i < jobs_active_count(d); i++) {
+        const struct job *j = jobs_active(d, i);
+        if (!j->booking || j->state != JOB_RUNNING)
+            continue;
+        struct booking *b = bookings_find(d, j->booking);
+        if (!b)
+            log_line(LOG_WARN,
+                     "job %" PRIu64 " runs in booking %u, which the restored database does not "
+                     "have; the job continues until its time limit",
+                     j->id, j->booking);
+        else if (booking_is_active(b, clock_now().wall_us) &&
+                 booking_mark_used(b, &j->attempt->place))
+            bookings_changed(d);
+    }
+}
+
 /* ---- the booking for a job ---- */
 
 /* The start of the first occurrence that ends after that time; 0: none. */

@@ -48,6 +48,8 @@ void bookings_list_overlapping(const struct daemon *d, uint32_t ordinal, int64_t
 
 /* ---- booked_jobs.c ---- */
 
+/* After a restore: marks the bookings in which jobs run as used, and logs those that are gone. */
+void bookings_adopt_jobs(struct daemon *d);
 /* Begins an attempt in that booking. Returns false if the write failed. */
 typedef bool booked_start_fn(struct daemon *d, const struct sched_decision *s, uint32_t booking);
 /* Starts at most `most` pending jobs in the bookings that are under way. Returns their number. */

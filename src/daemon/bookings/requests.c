@@ -11,6 +11,7 @@
 #include "daemon/gpus/gpus.h"
 #include "daemon/jobs/jobs.h"
 #include "daemon/maintenance/windows.h"
+#include "daemon/store/restored_ids.h"
 #include "daemon/users/users.h"
 
 #define OPERATORS_ONLY 8u /* of BOOKINGS_MAX, so that users cannot lock operators out */
@@ -164,7 +165,8 @@ static int make(struct daemon *d, const struct api_caller *who, const struct boo
         booking_done(&b);
         return r;
     }
-    b.id = ++d->bookings->last_id;
+    b.id = (uint32_t)store_issue_ids(d->store, COUNTER_BOOKINGS, d->bookings->last_id, 1);
+    d->bookings->last_id = b.id;
     bookings_add(d, &b);
     log_line(LOG_NOTE, "%s made booking %u for %s", b.by, b.id, booking_holder(&b));
     return bookings_save(d, e);

@@ -9,6 +9,7 @@
 #include "daemon/daemon.h"
 #include "daemon/events/changes.h"
 #include "daemon/events/ring_buffer.h"
+#include "daemon/store/restored_ids.h"
 
 #define META "events"             /* the highest event number reserved so far */
 #define RESERVED_NUMBERS 1000000u /* reserved per feed; a new feed starts when they run out */
@@ -95,6 +96,7 @@ void events_tick(struct daemon *d)
     if (!ev->wanted || ev->begins || !commit_begin_write(d))
         return;
     int r = read_highest(d, &highest, &e);
+    highest = store_issue_ids(d->store, COUNTER_EVENTS, highest, RESERVED_NUMBERS) - 1;
     auto_free char *text = text_fmt("%" PRIu64, highest + RESERVED_NUMBERS);
     if (r >= 0)
         r = store_set_meta(d->store, META, text, &e);

@@ -17,7 +17,7 @@
 #include "daemon/layouts/layouts.h"
 #include "daemon/bookings/bookings.h"
 #include "daemon/leases/leases.h"
-#include "daemon/store/damage.h"
+#include "daemon/store/recovery/damage.h"
 #include "daemon/vgpu/vgpus.h"
 #include "daemon/health/health.h"
 #include "daemon/maintenance/maintenance.h"

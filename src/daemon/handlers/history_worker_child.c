@@ -7,7 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "daemon/store/damage.h"
+#include "daemon/store/recovery/damage.h"
 #include "host/driver/ipc/message.h"
 #include "base/parse/json_writer.h"
 #include "daemon/store/usage_ledger.h"

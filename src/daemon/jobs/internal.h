@@ -59,8 +59,6 @@ void job_name_free(struct job *j);
 
 /* ---- tcp_ports.c ---- */
 
-/* Marks j->port as used. */
-void port_reserve(const struct job *j);
 void port_release(struct job *j);
 
 /* ---- eligibility.c ---- */

@@ -182,6 +182,8 @@ void job_forget(struct job *j);
 struct job *jobs_add(struct daemon *d, const struct job_row *row);
 /* Calls sched_start for a job that has an attempt. A benchmark's tenant counts as having no GPU. */
 void job_start_in_scheduler(const struct job *j, int64_t since_us);
+/* Marks the port of a job that is already running as used. */
+void port_reserve(const struct job *j);
 /*
  * The only way to change a live job's state. Validates the event with job_next_state, writes the
  * new state and wakes waiting clients. If `why` is NULL the current reason is kept, except that

@@ -69,6 +69,9 @@ void share_records_save(struct job *j)
     json_put(all, "items", items);
     for (size_t i = 0; i < j->attempt->place.count; i++)
         json_add(items, item_to_json(&r->items[i]));
+    json_put(all, "place", placement_to_json(&j->attempt->place));
+    json_put_u64(all, "mem_bytes", j->request.mem_bytes);
+    json_put_u64(all, "mem_max_bytes", j->request.mem_max_bytes);
     json_put_i64(all, "booked_us", r->booked_us);
     json_put_bool(all, "waiting", r->waiting);
     json_put_i64(all, "held_gpu_us", (int64_t)r->booked.held);
@@ -129,6 +132,23 @@ int share_records_load(struct job *j, struct err *e)
     sched_correct_service(j->daemon->sched, j->id,
                           r->booked.held - at_this_size * (double)r->booked_us);
     return 0;
+}
+
+int share_records_restore_size(struct job *j, struct err *e)
+{
+    auto_json json_t *all = NULL;
+    AUTO(placement) struct placement place = { .items = NULL };
+    auto_free char *key = key_of(j);
+    int r = store_meta_json(j->daemon->store, key, "its stored GPU shares", &all, e);
+    struct request now = { .mem_bytes = number(all, "mem_bytes"),
+                           .mem_max_bytes = number(all, "mem_max_bytes") };
+    if (r < 0 || !json_object_get(all, "place") ||
+        (now.mem_bytes == j->request.mem_bytes && now.mem_max_bytes == j->request.mem_max_bytes))
+        return r;
+    r = placement_from_json(json_object_get(all, "place"), &place, e);
+    if (r < 0 || place.count != j->attempt->place.count || !commit_begin_write(j->daemon))
+        return r;
+    return job_resize(j, &now, &place, e);
 }
 
 /* ---- limits ---- */

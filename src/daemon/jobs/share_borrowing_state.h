@@ -50,6 +50,8 @@ struct share_records {
 struct share_records *share_records_get(struct job *j);
 /* Call after attempt_new, for an attempt that is in the database. */
 int share_records_load(struct job *j, struct err *e);
+/* Resizes a running job to the shares in its stored record, which can be newer after a restore. */
+int share_records_restore_size(struct job *j, struct err *e);
 /* If the write fails, the state is reloaded. */
 void share_records_save(struct job *j);
 /* Removes the stored record. The one in memory stays until share_records_free. */

@@ -11,6 +11,7 @@
 #include "base/log.h"
 #include "daemon/events/events.h"
 #include "daemon/offers/offers.h"
+#include "daemon/store/restored_ids.h"
 #include "daemon/users/nss_lookup.h"
 #include "daemon/users/users.h"
 #include "core/gpu/gpu_address.h"
@@ -534,7 +535,7 @@ static int accept_request(struct daemon *d, const char *who, struct layout_reque
         return r;
     layout_requests_forget(l);
     l->outcome = LAYOUT_REFUSED; /* not open until validated, so that no GPU is marked for it */
-    l->id++;
+    l->id = store_issue_ids(d->store, COUNTER_LAYOUTS, l->id, 1);
     l->who = text_dup(who);
     l->order = *o;
     *o = (struct layout_request)LAYOUT_REQUEST_INIT;

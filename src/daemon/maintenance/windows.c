@@ -10,6 +10,7 @@
 #include "base/strv.h"
 #include "daemon/gpus/gpus.h"
 #include "daemon/daemon.h"
+#include "daemon/store/restored_ids.h"
 #include "daemon/users/nss_lookup.h"
 #include "core/proto/maintenance_request.h"
 #include "core/sched/bookings/sched_bookings.h"
@@ -248,7 +249,7 @@ int maintenance_windows_add(struct daemon *d, const char *who, const struct main
     int r = name_gpus(d, o, &w.gpus, e);
     if (r < 0)
         return r;
-    w.id = ++all->last_id;
+    w.id = all->last_id = store_issue_ids(d->store, COUNTER_WINDOWS, all->last_id, 1);
     w.who = text_dup(who);
     w.reason = o->reason[0] ? text_dup(o->reason) : NULL;
     insert(all, &w);

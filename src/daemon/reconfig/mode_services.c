@@ -12,7 +12,7 @@
 #include "daemon/reconfig/reconfig.h"
 #include "daemon/reconfig/blockers.h"
 #include "daemon/daemon.h"
-#include "daemon/store/damage.h"
+#include "daemon/store/recovery/damage.h"
 #include "daemon/store/key_value.h"
 
 #define META "mode_services"

@@ -114,6 +114,11 @@ int services_read_all(struct daemon *d, struct err *e);
 void service_save(const struct service *s);
 void service_save_state(const struct service *s);
 
+/* ---- adopt.c ---- */
+
+/* Cancels running jobs that their service has no record of. Nothing else would ever end them. */
+void services_cancel_strays(struct daemon *d);
+
 /* ---- observe.c ---- */
 
 /* Finds or creates the runtime of a record. */

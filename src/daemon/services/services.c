@@ -330,16 +330,6 @@ struct now services_next(const struct daemon *d)
     return next;
 }
 
-/* Such a job was adopted after the database was restored or lost. Nothing else would ever end it. */
-static bool is_stray(const struct job *j)
-{
-    const struct service *s = services_find(j->daemon, j->service);
-    for (size_t i = 0; s && i < s->state.count; i++)
-        if (s->state.replicas[i].job_id == j->id)
-            return false;
-    return true;
-}
-
 void services_snapshot(struct daemon *d)
 {
     for (size_t i = 0; i < services_count(d); i++) {
@@ -348,13 +338,8 @@ void services_snapshot(struct daemon *d)
         if (!d->services->had_snapshot) /* the driver may have come up late in the boot */
             controller_retry_refused(&s->state, clock_now().boot_us);
     }
-    if (d->services)
-        d->services->had_snapshot = true;
-    for (size_t i = 0; d->services && i < jobs_active_count(d); i++) {
-        struct job *j = jobs_active(d, i);
-        if (j->state == JOB_RUNNING && job_is_replica(&j->facts) && is_stray(j) &&
-            job_cancel(j, "divvyd", NULL))
-            log_line(LOG_WARN, "cancelled job %" PRIu64 ": service %s has no record of it", j->id,
-                     j->service);
-    }
+    if (!d->services)
+        return;
+    d->services->had_snapshot = true;
+    services_cancel_strays(d);
 }

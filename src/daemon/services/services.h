@@ -22,6 +22,16 @@ struct job;
 struct service_spec;
 struct service_view;
 
+/* ---- for recovery.c ---- */
+
+/* Stops a service that a restored database has, although it was removed after the backup. */
+void services_keep_stopped(struct daemon *d, const char *name);
+/*
+ * Call after attempts_sweep and before services_committed. A service takes over its running jobs
+ * that it has no record of. Its other unknown jobs, and those of unknown services, are cancelled.
+ */
+void services_adopt_jobs(struct daemon *d);
+
 /* ---- for loop.c ---- */
 
 /* Call after jobs_load. */

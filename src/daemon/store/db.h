@@ -18,9 +18,8 @@
 #include <sqlite3.h>
 
 #include "base/map.h"
+#include "daemon/store/restored_ids.h"
 #include "daemon/store/store.h"
-
-#define STORE_SEQUENCES 3
 
 enum store_tx { TX_NONE = 0, TX_OPEN, TX_ABORTED };
 
@@ -33,12 +32,14 @@ struct store {
     bool unchecked; /* the integrity check was skipped at open */
     enum store_tx tx;
     struct err abort_error;
-    struct map statements;           /* cache, keyed by the address of the SQL */
-    int64_t wal_reserve_bytes;       /* 0: no space is reserved (disk_reserve.h) */
-    int wal_pages;                   /* pages in the WAL after the last commit */
-    int checked_wal_pages;           /* the same when the reserve was last checked */
-    int64_t issued[STORE_SEQUENCES]; /* last IDs, as recorded in divvy.lock (restored_ids.c) */
+    struct map statements;          /* cache, keyed by the address of the SQL */
+    int64_t wal_reserve_bytes;      /* 0: no space is reserved (disk_reserve.h) */
+    int wal_pages;                  /* pages in the WAL after the last commit */
+    int checked_wal_pages;          /* the same when the reserve was last checked */
+    int64_t issued[STORE_COUNTERS]; /* last IDs, as recorded in divvy.lock (restored_ids.c) */
     bool restored;
+    char *live_dir;      /* NULL: no live copies are kept (live_copies.h) */
+    char **live_changed; /* the copies to write after the next commit */
 };
 
 struct query {

@@ -5,6 +5,7 @@
 
 #include "base/parse/json_fields.h"
 #include "daemon/store/db.h"
+#include "daemon/store/recovery/live_copies.h"
 
 int store_meta_json(struct store *s, const char *key, const char *what, json_t **ret, struct err *e)
 {
@@ -27,5 +28,7 @@ int store_delete_meta(struct store *s, const char *key, struct err *e)
     query_open(&q, s, "DELETE FROM meta WHERE key = ?");
     query_bind_text(&q, key);
     int r = query_write(&q, e);
+    if (r > 0)
+        live_note_meta(s, key);
     return r < 0 ? r : 0;
 }

@@ -9,10 +9,12 @@
 #include <sys/stat.h>
 
 #include "base/file.h"
+#include "base/strv.h"
 #include "base/text.h"
 #include "daemon/store/backup.h"
 #include "daemon/store/backups/restore.h"
 #include "daemon/store/db.h"
+#include "daemon/store/recovery/live_copies.h"
 #include "daemon/store/migrate.h"
 #include "daemon/store/disk_reserve.h"
 
@@ -262,6 +264,8 @@ void store_close(struct store *s)
     map_done(&s->statements);
     (void)sqlite3_close(s->db); /* committed data is already on disk */
     cleanup_close(&s->lock_fd);
+    strv_free(s->live_changed);
+    free(s->live_dir);
     free(s->dir);
     free(s->path);
     free(s);
@@ -296,6 +300,7 @@ int store_commit(struct store *s, struct err *e)
     s->tx = TX_NONE;
     if (r < 0)
         return r;
+    live_write_changed(s);
     restore_record_ids(s);
     reserve_after_commit(s);
     return 0;
@@ -326,6 +331,8 @@ int store_set_meta(struct store *s, const char *key, const char *value, struct e
     query_bind_text(&q, key);
     query_bind_text(&q, value);
     int r = query_write(&q, e);
+    if (r > 0)
+        live_note_meta(s, key);
     return r < 0 ? r : 0;
 }
 

@@ -62,6 +62,7 @@ struct vgpus {
     struct api_request *requester;  /* waits for `running`; or NULL */
     bool restoring;                 /* `running` is a restore */
     int64_t ended_boot_us;          /* when the last plan ended; older snapshots are not used */
+    bool reclaiming;                /* the next snapshot may add GPUs for vgpus_reclaim_gpus */
     uint64_t restores;              /* completed since startup */
 };
 

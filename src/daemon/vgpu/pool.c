@@ -1,6 +1,7 @@
 /* Moves GPUs into and out of pool vgpu, and marks their saved state in the inventory. */
 #include <string.h>
 
+#include "base/log.h"
 #include "daemon/vgpu/internal.h"
 
 /* Other holders may be the processes of VMs that already run on it. */
@@ -108,5 +109,22 @@ void vgpus_mark(struct daemon *d)
         bool forward = next && d->vgpus->reconfig.apply.state == APPLY_RUNNING;
         if (forward || saved)
             mark_gpu(forward ? next : saved, c->gpu.vgpu);
+    }
+}
+
+void vgpus_reclaim_gpus(struct daemon *d)
+{
+    const struct saved_gpus *saved = &d->vgpus->saved;
+    d->vgpus->reclaiming = !gpus_have_snapshot(d);
+    for (size_t i = 0; i < saved->count; i++) {
+        struct err e = ERR_INIT;
+        const struct gpu_record *m = gpus_find(d, saved->list[i].uuid);
+        if (!m || m->row.pool == POOL_VGPU || !saved->list[i].host->count)
+            continue;
+        if (gpus_set_pool_and_mode(d, m->row.ordinal, POOL_VGPU, -1, &e) < 0)
+            log_line(LOG_ERROR, "gpu%u has vGPUs, but is not in pool vgpu: %s", m->row.ordinal,
+                     e.text);
+        else
+            log_line(LOG_WARN, "gpu%u stays in pool vgpu, because it has vGPUs", m->row.ordinal);
     }
 }

@@ -64,6 +64,8 @@ static void release_stopped(struct daemon *d)
 
 void vgpus_snapshot(struct daemon *d)
 {
+    if (d->vgpus->reclaiming)
+        vgpus_reclaim_gpus(d);
     release_stopped(d);
     for (size_t i = 0; i < gpus_count(d); i++) {
         const struct gpu_record *m = gpus_at(d, i);

@@ -38,6 +38,8 @@ void vgpus_tick(struct daemon *d);
 int vgpus_check_pool(struct daemon *d, uint32_t ordinal, enum gpu_pool pool, struct err *e);
 /* Call when an operator has set a pool: forgets the saved state of GPUs outside pool vgpu. */
 void vgpus_pool_changed(struct daemon *d);
+/* After a restore: returns the GPUs that have saved vGPUs to pool vgpu. */
+void vgpus_reclaim_gpus(struct daemon *d);
 
 /* ---- for the API ---- */
 void vgpus_op_list(void *ctx, struct api_request *req);

@@ -138,6 +138,22 @@ static json_t *groups_to_json(const struct jobdir_spec *s)
     return list;
 }
 
+/* What divvyd alone sets in a job, and must find again if its database is lost. */
+static void put_membership(json_t *j, const struct job_attrs *job)
+{
+    json_put(j, "service", json_string(job->service)); /* even if empty; see infer_service */
+    if (job->replica)
+        json_put_u64(j, "replica", job->replica);
+    if (job->booking)
+        json_put_u64(j, "booking", job->booking);
+    if (job->port)
+        json_put_u64(j, "port", job->port);
+    if (job->request.benchmark)
+        json_put_bool(j, "benchmark", true);
+    if (job->tenant)
+        json_put_bool(j, "tenant", true);
+}
+
 json_t *jobdir_spec_to_json(const struct jobdir_spec *s)
 {
     json_t *j = json_object();
@@ -165,8 +181,7 @@ json_t *jobdir_spec_to_json(const struct jobdir_spec *s)
         json_put(j, "docker", docker_to_json(&s->docker));
     if (s->shim.directory)
         json_put(j, "shim", shim_to_json(&s->shim));
-    if (s->job.replica)
-        json_put_u64(j, "replica", s->job.replica);
+    put_membership(j, &s->job.facts);
     json_put_text(j, "prolog", s->prolog);
     json_put_text(j, "epilog", s->epilog);
     json_put_i64(j, "hook_limit_us", s->hook_limit_us);
@@ -305,6 +320,31 @@ static void set_defaults(struct jobdir_spec *s)
         s->cgroup_root = text_dup("");
 }
 
+/* Release 5fc1ebdd did not store the service, but named its jobs SERVICE.N and SERVICE.endpoint. */
+static void infer_service(struct job_spec *job)
+{
+    const char *dot = job->name ? strrchr(job->name, '.') : NULL;
+    const char *program = job->argv && job->argv[0] ? strrchr(job->argv[0], '/') : NULL;
+    bool endpoint = text_same(dot, ".endpoint") && text_same(program, "/divvy-endpoint");
+    if (dot && (job->replica || endpoint) && dot - job->name <= JOB_SERVICE_MAX)
+        memcpy(job->service, job->name, (size_t)(dot - job->name));
+}
+
+static int read_membership(json_t *j, struct job_spec *job, struct err *e)
+{
+    struct fields f;
+    fields_open(&f, j, "spec", e);
+    fields_copy(&f, "service", FIELD_OPTIONAL, job->service, sizeof job->service);
+    job->replica = fields_u32(&f, "replica");
+    job->booking = (uint32_t)fields_u64(&f, "booking", FIELD_OPTIONAL, 0, INT32_MAX, 0);
+    job->port = (uint32_t)fields_u64(&f, "port", FIELD_OPTIONAL, 0, UINT16_MAX, 0);
+    job->request.benchmark = fields_bool(&f, "benchmark", false);
+    job->tenant = fields_bool(&f, "tenant", false);
+    if (!json_object_get(j, "service"))
+        infer_service(job);
+    return fields_close(&f, FIELDS_LENIENT);
+}
+
 static int read_nested_fields(struct fields *f, struct jobdir_spec *s, struct err *e)
 {
     json_t *groups = fields_array(f, "groups", FIELD_OPTIONAL, JOBDIR_GROUPS_MAX);
@@ -314,7 +354,6 @@ static int read_nested_fields(struct fields *f, struct jobdir_spec *s, struct er
     json_t *tasks = fields_array(f, "tasks", FIELD_REQUIRED, REQUEST_TASKS_MAX);
     json_t *docker = fields_object(f, "docker", FIELD_OPTIONAL);
     json_t *shim = fields_object(f, "shim", FIELD_OPTIONAL);
-    uint32_t replica = fields_u32(f, "replica");
     int r = fields_close(f, FIELDS_LENIENT);
     if (r == 0 && docker)
         r = docker_from_json(docker, &s->docker, e);
@@ -324,7 +363,6 @@ static int read_nested_fields(struct fields *f, struct jobdir_spec *s, struct er
         r = groups_from_json(groups, s, e);
     if (r == 0)
         r = job_spec_from_json_lenient(job, &s->job, e);
-    s->job.replica = replica;
     if (r == 0 && place)
         r = placement_from_json(place, &s->place, e);
     for (size_t i = 0; r == 0 && i < json_array_size(tasks); i++)
@@ -344,6 +382,8 @@ int jobdir_spec_from_json(json_t *j, struct jobdir_spec *ret, struct err *e)
     fields_open(&f, j, "spec", e);
     read_scalars(&f, &s);
     r = read_nested_fields(&f, &s, e);
+    if (r == 0)
+        r = read_membership(j, &s.job, e);
     if (r < 0)
         return r;
     set_defaults(&s);

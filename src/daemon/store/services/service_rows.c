@@ -4,6 +4,7 @@
 
 #include "base/parse/json_fields.h"
 #include "daemon/store/db.h"
+#include "daemon/store/recovery/live_copies.h"
 
 int store_put_service(struct store *s, const struct service_row *row, struct err *e)
 {
@@ -18,6 +19,7 @@ int store_put_service(struct store *s, const struct service_row *row, struct err
     query_bind_text(&q, spec);
     query_bind_text(&q, previous ? previous : "");
     query_bind_text(&q, state);
+    live_note_service(s, row->name);
     int r = query_write(&q, e);
     return r < 0 ? r : 0;
 }
@@ -29,6 +31,7 @@ int store_set_service_state(struct store *s, const char *name, json_t *state, st
     query_open(&q, s, "UPDATE services SET state = ? WHERE name = ?");
     query_bind_text(&q, text);
     query_bind_text(&q, name);
+    live_note_service(s, name);
     return query_write_one(&q, e, "such service");
 }
 
@@ -37,6 +40,7 @@ int store_drop_service(struct store *s, const char *name, struct err *e)
     AUTO(query) struct query q = { 0 };
     query_open(&q, s, "DELETE FROM services WHERE name = ?");
     query_bind_text(&q, name);
+    live_note_service(s, name);
     return query_write_one(&q, e, "such service");
 }
 

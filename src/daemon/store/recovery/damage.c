@@ -1,4 +1,4 @@
-#include "daemon/store/damage.h"
+#include "daemon/store/recovery/damage.h"
 
 #include <errno.h>
 #include <string.h>

@@ -1,8 +1,8 @@
 /*
  * damage.h - damage that SQLite cannot see: a row whose content is not what divvyd wrote.
  */
-#ifndef DIVVY_DAEMON_STORE_DAMAGE_H
-#define DIVVY_DAEMON_STORE_DAMAGE_H
+#ifndef DIVVY_DAEMON_STORE_RECOVERY_DAMAGE_H
+#define DIVVY_DAEMON_STORE_RECOVERY_DAMAGE_H
 
 #include "daemon/store/store.h"
 

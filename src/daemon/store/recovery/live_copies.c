@@ -1,0 +1,196 @@
+#include "daemon/store/recovery/live_copies.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/file.h"
+#include "base/strv.h"
+#include "base/text.h"
+#include "daemon/store/db.h"
+#include "daemon/store/key_value.h"
+
+#define BOOT_FILE "boot_id"
+#define TEMPORARY ".new"
+#define SHARES_PREFIX "shares:" /* one key for each attempt */
+#define COPY_MAX_BYTES (64u << 20)
+
+static bool is_live_key(const char *key)
+{
+    static const char *const keys[] = { "vgpus", "benchmarks", "maintenance", "mode_services",
+                                        "interrupted_steps" };
+    for (size_t i = 0; i < sizeof keys / sizeof *keys; i++)
+        if (text_same(key, keys[i]))
+            return true;
+    return text_starts(key, SHARES_PREFIX);
+}
+
+/* NULL: the copy is that of a `meta` key. */
+static const char *service_of(const char *name)
+{
+    return text_starts(name, LIVE_SERVICE_PREFIX) ? name + strlen(LIVE_SERVICE_PREFIX) : NULL;
+}
+
+/* The record as its copy should have it; NULL if there is none. */
+static int read_record(struct store *s, const char *name, char **ret, struct err *e)
+{
+    if (!service_of(name))
+        return store_meta(s, name, ret, e);
+    AUTO(query) struct query q = { 0 };
+    query_open(&q, s,
+               "SELECT spec || char(10) || previous_spec || char(10) || state FROM services"
+               " WHERE name = ?");
+    query_bind_text(&q, service_of(name));
+    int r = query_next(&q, e);
+    if (r >= 0)
+        *ret = r > 0 ? text_dup(query_text(&q)) : NULL;
+    return r < 0 ? r : 0;
+}
+
+static bool is_of_this_boot(const struct store *s, const char *dir)
+{
+    auto_free char *path = text_fmt("%s/" BOOT_FILE, dir), *id = NULL;
+    size_t len = 0;
+    return file_read(AT_FDCWD, path, BOOT_ID_SIZE, &id, &len, NULL) == 0 &&
+           text_same(id, s->boot_id);
+}
+
+static char **list_copies(const char *dir)
+{
+    char **names = NULL;
+    auto_dir DIR *list = opendir(dir);
+    for (struct dirent *entry; list && (entry = readdir(list));)
+        if (service_of(entry->d_name) || is_live_key(entry->d_name))
+            strv_add(&names, entry->d_name);
+    return names;
+}
+
+/* ---- writing ---- */
+
+static void note(struct store *s, const char *name)
+{
+    for (char **known = s->live_changed; known && *known; known++)
+        if (text_same(*known, name))
+            return;
+    strv_add(&s->live_changed, name);
+}
+
+/* The counter reveals a copy of the database that differs from the present one in nothing else. */
+static void note_change(struct store *s, const char *name)
+{
+    if (!s->live_dir)
+        return;
+    (void)store_issue_ids(s, COUNTER_LIVE_CHANGES, 0, 1); /* only counted */
+    note(s, name);
+}
+
+void live_note_meta(struct store *s, const char *key)
+{
+    if (is_live_key(key))
+        note_change(s, key);
+}
+
+void live_note_service(struct store *s, const char *name)
+{
+    auto_free char *copy = text_fmt(LIVE_SERVICE_PREFIX "%s", name);
+    note_change(s, copy);
+}
+
+static bool write_file(int dir, const char *name, const char *text)
+{
+    auto_close int fd = openat(dir, TEMPORARY, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    return fd >= 0 && file_write_all(fd, text, strlen(text), NULL) == 0 &&
+           renameat(dir, TEMPORARY, dir, name) == 0;
+}
+
+/* Attempts are too many to remember, and the end of one is known from its job directory. */
+static void write_copy(struct store *s, int dir, const char *name)
+{
+    auto_free char *text = NULL;
+    if (read_record(s, name, &text, NULL) < 0 || (!text && text_starts(name, SHARES_PREFIX)) ||
+        !write_file(dir, name, text ? text : ""))
+        (void)unlinkat(dir, name, 0); /* it may not exist */
+}
+
+void live_write_changed(struct store *s)
+{
+    if (!s->live_changed)
+        return;
+    auto_close int dir = open(s->live_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    for (char **name = s->live_changed; dir >= 0 && *name; name++)
+        write_copy(s, dir, *name);
+    strv_free(take_ptr(s->live_changed));
+}
+
+void store_keep_live_copies(struct store *s, const char *dir)
+{
+    AUTO(query) struct query q = { 0 };
+    if (!is_of_this_boot(s, dir))
+        (void)file_remove_tree(AT_FDCWD, dir, NULL); /* what is left is overwritten below */
+    (void)file_mkdirs(dir, 0700, NULL);              /* checked by opening it */
+    auto_close int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0)
+        return;
+    s->live_dir = text_dup(dir);
+    s->live_changed = list_copies(dir);
+    query_open(&q, s,
+               "SELECT key FROM meta UNION ALL SELECT '" LIVE_SERVICE_PREFIX "' || name"
+               " FROM services");
+    while (query_next(&q, NULL) > 0) {
+        const char *name = query_text(&q);
+        if (service_of(name) || is_live_key(name))
+            note(s, name);
+    }
+    live_write_changed(s);
+    (void)write_file(fd, BOOT_FILE, s->boot_id); /* without it, the copies are not used */
+}
+
+/* ---- importing ---- */
+
+static int put_service(struct store *s, const char *name, char *lines, struct err *e)
+{
+    AUTO(query) struct query q = { 0 };
+    query_open(&q, s,
+               "INSERT OR REPLACE INTO services (name, spec, previous_spec, state)"
+               " VALUES (?, ?, ?, ?)");
+    query_bind_text(&q, name);
+    for (int column = 0; column < 3; column++)
+        query_bind_text(&q, lines ? strsep(&lines, "\n") : "");
+    int r = query_write(&q, e);
+    return r < 0 ? r : 0;
+}
+
+/* Returns 1 if the record and its copy differed. */
+static int import_copy(struct store *s, const char *name, char *copy, struct err *e)
+{
+    auto_free char *record = NULL;
+    int r = read_record(s, name, &record, e);
+    if (r < 0 || text_same(record ? record : "", copy))
+        return r;
+    if (service_of(name))
+        r = copy[0] ? put_service(s, service_of(name), copy, e) : 0;
+    else
+        r = copy[0] ? store_set_meta(s, name, copy, e) : store_delete_meta(s, name, e);
+    return r < 0 ? r : 1;
+}
+
+int store_import_live_copies(struct store *s, const char *dir, live_copy_fn *report, void *arg,
+                             struct err *e)
+{
+    if (!is_of_this_boot(s, dir))
+        return 0;
+    char **names = list_copies(dir);
+    int r = 0;
+    for (char **name = names; r >= 0 && name && *name; name++) {
+        auto_free char *path = text_fmt("%s/%s", dir, *name), *copy = NULL;
+        size_t len = 0;
+        r = file_read(AT_FDCWD, path, COPY_MAX_BYTES, &copy, &len, e);
+        if (r == 0)
+            r = import_copy(s, *name, copy, e);
+        if (r > 0)
+            report(*name, len == 0, arg);
+    }
+    strv_free(names);
+    return r < 0 ? r : 1;
+}

@@ -1,0 +1,194 @@
+"""What runs when the database is replaced by an older copy or an empty one."""
+import contextlib
+import json
+import shutil
+import sqlite3
+
+import pytest
+
+import benchmarks
+from harness import until
+from services import free_port, request
+from vgpu_host import VgpuHost
+
+SLEEP = ["--output", "/dev/null", "--", "sleep", "600"]
+
+
+def back_up(divvy):
+    """A copy without Divvy's mark, as sqlite3's .backup command makes it."""
+    path = divvy.root.parent / "copy.db"
+    with contextlib.closing(sqlite3.connect(divvy.root / "var/lib/divvy/divvy.db")) as live, \
+            contextlib.closing(sqlite3.connect(path)) as copy:
+        live.backup(copy)
+    return path
+
+
+def replace_database(divvy, copy):
+    """`copy` None: with an empty one."""
+    divvy.stop()
+    for path in divvy.root.glob("var/lib/divvy/divvy.db*"):
+        path.unlink()
+    if copy:
+        shutil.copy(copy, divvy.root / "var/lib/divvy/divvy.db")
+
+
+def restore(divvy, copy):
+    replace_database(divvy, copy)
+    divvy.start()
+
+
+def live_jobs(divvy):
+    return {job["id"]: job["name"] for job in divvy.json("queue")["jobs"]}
+
+
+def wait_settled(divvy, service, replicas):
+    """Waits until the replaced replicas have ended too."""
+    service.wait_ready(replicas)
+    until(lambda: sum(name.startswith(f"{service.name}.") and not name.endswith(".endpoint")
+                      for name in live_jobs(divvy).values()) == replicas, "the old replicas have ended")
+
+
+def serves(port):
+    with contextlib.suppress(OSError):
+        return request(port).status == 200
+
+
+@pytest.mark.parametrize("empty", [False, True], ids=["older", "empty"])
+def test_services_keep_their_jobs_and_definitions(divvy, services, empty):
+    divvy.configure("cards: {default: {pool: queue, mode: auto}}\n")  # for the empty database
+    port = free_port()
+    chat, gone = services.apply("chat", slice="1g.10gb"), services.apply("gone", slice="1g.10gb")
+    chat.wait_ready(1), gone.wait_ready(1)
+    copy = None if empty else back_up(divvy)
+    gone.run("remove", "--wait", "20s")
+    chat.apply(slice="1g.10gb", replicas=2, env={"VERSION": "2"})
+    new = services.apply("new", slice="1g.10gb", listen=port)
+    wait_settled(divvy, chat, 2), wait_settled(divvy, new, 1)
+    until(lambda: serves(port), "the endpoint listens")
+    jobs, spec = live_jobs(divvy), chat.view()["spec"]
+
+    restore(divvy, copy)
+    assert serves(port)
+    chat.wait_ready(2), new.wait_ready(1)
+    until(lambda: live_jobs(divvy) == jobs, "only the same jobs run")
+    assert chat.view()["spec"] == spec
+    assert "service new: changed since the backup" in divvy.said()
+    if not empty:
+        gone.wait_state("stopped")
+        assert "service gone was removed after the backup" in divvy.said()
+    for service in chat, new:
+        service.run("remove", "--wait", "20s")
+    until(lambda: not live_jobs(divvy), "no job is left")
+
+
+def test_a_service_takes_over_the_jobs_that_release_5fc1ebdd_started(divvy, services):
+    port = free_port()
+    chat = services.apply("chat", slice="1g.10gb", replicas=2, listen=port)
+    chat.wait_ready(2)
+    until(lambda: serves(port), "the endpoint listens")
+    copy = back_up(divvy)
+    chat.run("stop", "--wait", "20s")
+    chat.run("restart")
+    wait_settled(divvy, chat, 2)
+    until(lambda: serves(port), "the endpoint listens again")
+    jobs = live_jobs(divvy)
+    unknown = services.apply("new", slice="1g.10gb").wait_ready(1)[0]["job"]
+
+    replace_database(divvy, copy)
+    shutil.rmtree(divvy.root / "run/divvy/records")
+    for path in divvy.root.glob("var/lib/divvy/jobs/*/spec.json"):
+        path.write_text(json.dumps({key: value for key, value in json.loads(path.read_text()).items() if key != "service"}))
+    divvy.start()
+    chat.wait_ready(2)
+    until(lambda: live_jobs(divvy) == jobs, "only the jobs of chat run")
+    assert serves(port)
+    assert f"cancelled job {unknown}: service new has no record of it" in divvy.said()
+    chat.run("remove", "--wait", "20s")
+    until(lambda: not live_jobs(divvy), "no job is left")
+
+
+def test_a_job_outlives_its_booking_and_no_id_is_reused(divvy):
+    def plan_window():
+        divvy.run("maintenance", "plan", "now+9h", "now+10h", "gpu1")
+        return max(window["id"] for window in divvy.ask("GET", "/v1/maintenance")[1]["planned"])
+    copy = back_up(divvy)
+    booking, window = divvy.json("book", "--gpus", "1", "--from", "now", "--time", "1h")["id"], plan_window()
+    job = divvy.submit("--gpus", "1", "--time", "30m", *SLEEP)
+    assert divvy.wait_state(job, "running")["booking"] == booking
+
+    restore(divvy, copy)
+    assert divvy.show(job)["state"] == "running"
+    assert f"job {job} runs in booking {booking}, which the restored database does not have" in divvy.said()
+    assert divvy.json("book", "--gpus", "1", "--from", "now+5h", "--time", "1h")["id"] == booking + 1
+    assert plan_window() == window + 1
+
+
+def test_plans_and_history_revert_but_maintenance_goes_on(divvy):
+    booking = divvy.json("book", "--gpus", "1", "--from", "now+5h", "--time", "1h")["id"]
+    copy = back_up(divvy)
+    divvy.run("book", "cancel", booking)
+    divvy.wait(divvy.submit("--output", "/dev/null", "--", "true"))
+    divvy.run("maintenance", "begin", "gpu1")
+    before = divvy.ask("GET", "/v1/maintenance")[1]["phase"]
+    restore(divvy, copy)
+    assert [b["id"] for b in divvy.json("book")["bookings"]] == [booking]
+    assert divvy.run("history", "--csv").stdout.count("\n") == 1
+    assert divvy.ask("GET", "/v1/maintenance")[1]["phase"] == before != "none"
+
+
+def test_a_resized_share_keeps_its_size(divvy):
+    divvy.run("mode", "gpu0", "shared")
+    old = divvy.submit("--gpu-mem", "4G", *SLEEP)
+    divvy.wait_state(old, "running")
+    copy = back_up(divvy)
+    new = divvy.submit("--gpu-mem", "4G", *SLEEP)
+    divvy.wait_state(new, "running")
+    for job in old, new:
+        divvy.run("change", job, "--gpu-mem", "20G")
+    restore(divvy, copy)
+    assert [divvy.show(job)["request"]["mem_bytes"] for job in (old, new)] == [20 << 30] * 2
+
+
+@pytest.mark.parametrize("empty", [False, True], ids=["older", "empty"])
+def test_vgpus_stay_as_they_are_also_after_a_reboot(box, empty):
+    host = VgpuHost(box, "a2:2", config="cards: {default: {pool: off}}\n")
+    host.divvy.run("pool", "gpu0", "vgpu")
+    deleted, _ = host.create("A2-4Q:2")
+    copy = None if empty else back_up(host.divvy)
+    host.divvy.run("pool", "gpu1", "vgpu")
+    used, = host.create("A2-8Q", gpu=1)
+    host.divvy.run("vgpu", "remove", deleted)
+    host.machine.sim("vm", "start", "build", used)
+    until(lambda: host.divvy.json("lease")["leases"], "the VM has a lease")
+    before = [host.state(0), host.state(1)]
+
+    restore(host.divvy, copy)
+    until(lambda: host.divvy.json("lease")["leases"], "the VM has a lease again")
+    assert [(v["id"], v["persistent"]) for v in host.listed(1)["vgpus"]] == [(used, True)]
+    host.divvy.kill()
+    shutil.rmtree(host.divvy.root / "run/divvy")
+    host.machine.sim("reboot")
+    host.divvy.start().run("vgpu", "restore")
+    assert [host.state(0), host.state(1)] == before
+
+
+def test_a_benchmark_returns_its_gpu_as_it_found_it(box):
+    divvy = benchmarks.start(box)
+    benchmarks.apply_layout(divvy)
+    before, copy = benchmarks.hardware(box.machine), back_up(divvy)
+    client = benchmarks.hold_on_slices(box)
+    restore(divvy, copy)
+    assert [b["state"] for b in divvy.ask("GET", "/v1/benchmarks")[1]["benchmarks"]] == ["running"]
+    client.kill()
+    client.communicate()
+    benchmarks.wait_restored(divvy)
+    assert benchmarks.hardware(box.machine) == before
+
+
+def test_an_unreadable_copy_does_not_prevent_a_restore(divvy):
+    copy = back_up(divvy)
+    divvy.submit("--hold", *SLEEP)
+    replace_database(divvy, copy)
+    (divvy.root / "run/divvy/records/vgpus").write_text("[]")
+    divvy.start()
+    assert "ignoring" in divvy.said()
