@@ -1,6 +1,7 @@
 # Needs libc only: the simulated driver's libraries link it.
 base = static_library('base',
   'clock.c',
+  'crashes/crash_log.c',
   'disk_space.c',
   'environment.c',
   'err.c',

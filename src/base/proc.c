@@ -3,12 +3,21 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "base/cleanup.h"
 
 #define PF_EXITING 0x4u /* of the kernel's include/linux/sched.h */
+
+/* Returns field 52 (exit_code), or 0 if it is missing. `at` points to the space before field 3. */
+static int parse_exit_status(const char *at)
+{
+    for (int field = 3; at && field < 52; field++)
+        at = strchr(at + 1, ' ');
+    return at ? (int)strtol(at, NULL, 10) : 0;
+}
 
 bool proc_stat_parse(const char *text, struct proc_stat *ret)
 {
@@ -26,6 +35,7 @@ bool proc_stat_parse(const char *text, struct proc_stat *ret)
                &st.parent, &flags, &user, &system, &st.start_ticks) != 5)
         return false;
     st.exiting = flags & PF_EXITING;
+    st.exit_status = parse_exit_status(end + 1);
     st.cpu_ticks = user + system;
     (void)snprintf(st.name, sizeof st.name, "%.*s", (int)(end - name - 1), name + 1); /* fits */
     *ret = st;
@@ -34,7 +44,7 @@ bool proc_stat_parse(const char *text, struct proc_stat *ret)
 
 bool proc_stat_read(int dir, const char *path, struct proc_stat *ret)
 {
-    char text[1024]; /* enough for the first 22 fields */
+    char text[1280]; /* enough for 52 fields */
     auto_close int fd = openat(dir, path, O_RDONLY | O_CLOEXEC);
     ssize_t n = fd < 0 ? -1 : read(fd, text, sizeof text - 1);
     if (n <= 0)

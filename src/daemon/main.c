@@ -17,6 +17,7 @@
 #include "base/paths.h"
 #include "base/strv.h"
 #include "config/gpu_model_file.h"
+#include "daemon/children/children.h"
 #include "daemon/handlers/handlers.h"
 #include "daemon/handlers/history_worker.h"
 #include "daemon/attempts/attempts.h"
@@ -526,10 +527,11 @@ static int loop_open(struct daemon *d, struct err *e)
     (void)sigaddset(&blocked, SIGINT);
     (void)sigaddset(&blocked, SIGHUP);
     (void)sigprocmask(SIG_BLOCK, &blocked, NULL);
-    (void)signal(SIGCHLD, SIG_IGN); /* the kernel reaps supervisors and children */
     (void)signal(SIGPIPE, SIG_IGN); /* a disconnected client yields EPIPE */
     int r = sd_event_new(&d->event);
-    return r < 0 ? err_set(e, r, "cannot create the event loop: %s", strerror(-r)) : 0;
+    if (r < 0)
+        return err_set(e, r, "cannot create the event loop: %s", strerror(-r));
+    return children_open(d->event, d->paths.state, e);
 }
 
 static int daemon_open(struct daemon *d, const struct arguments *a, struct err *e)
@@ -620,6 +622,7 @@ static void daemon_close(struct daemon *d)
     store_close(d->store);
     trash_close(&d->trash);
     launcher_close(&d->launcher);
+    children_close();
     sd_event_source **sources[] = { &d->iteration,    &d->api_io,     &d->api_timer,
                                     &d->wake_timer,   &d->poll_timer, &d->wall_timer,
                                     &d->commit_timer, &d->sigterm,    &d->sigint,

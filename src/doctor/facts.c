@@ -27,6 +27,8 @@ void facts_done(struct facts *f)
     free(f->config_warning);
     free(f->shim_warning);
     free(f->disk_shortage);
+    free(f->crashes);
+    free(f->crash_log);
     free(f->cdi);
     free(f->cdi_path);
     strv_free(f->slurm.files);

@@ -8,6 +8,7 @@
 #ifndef DIVVY_DOCTOR_FACTS_H
 #define DIVVY_DOCTOR_FACTS_H
 
+#include "base/crashes/crash_log.h"
 #include "base/text.h"
 #include "core/gpu/inventory.h"
 #include "slurm/conf/gpu_config_compare.h"
@@ -114,6 +115,12 @@ struct facts {
     char *filtered_gpus;  /* those that the host-wide device filter closes to the caller, or NULL */
     char *daemon_error;   /* why divvyd cannot reach the driver, or NULL */
     char *disk_shortage;  /* lack of space for its state directory (base/disk_space.h), or NULL */
+
+    /* crashes of Divvy's processes, oldest first */
+    struct crash *crashes;
+    size_t crash_count;
+    char *crash_log; /* the file that lists them */
+    int64_t now_wall_us;
 
     char **programs; /* names of the running programs, from /proc/PID/comm */
     bool programs_known;

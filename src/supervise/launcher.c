@@ -8,10 +8,12 @@
 #include <string.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/cleanup.h"
 #include "base/clock.h"
+#include "base/crashes/crash_log.h"
 #include "base/killpoint.h"
 #include "base/log.h"
 #include "host/cgroup/device_program_cache.h"
@@ -50,13 +52,26 @@ static int next_name(char *ret, size_t size)
     }
 }
 
+/* The handler of SIGCHLD. */
+static void reap(int number)
+{
+    int saved = errno;
+    struct crash_notice crash;
+    (void)number; /* unused */
+    while ((crash.pid = waitpid(-1, &crash.status, WNOHANG)) > 0)
+        if (crash_status_name(crash.status)) /* divvyd may be gone */
+            (void)send(STDIN_FILENO, &crash, sizeof crash, MSG_NOSIGNAL | MSG_DONTWAIT);
+    errno = saved;
+}
+
 int launcher_run(char **argv, char *ret_name, size_t size, struct err *e)
 {
     auto_close int dev_null = open("/dev/null", O_RDONLY | O_CLOEXEC);
     if (dev_null < 0)
         return err_sys(e, "cannot open /dev/null");
     (void)prctl(PR_SET_NAME, NAME_LAUNCHER);
-    (void)signal(SIGCHLD, SIG_IGN); /* the kernel reaps them */
+    (void)sigaction(SIGCHLD, &(struct sigaction){ .sa_handler = reap, .sa_flags = SA_RESTART },
+                    NULL);
     warm_caches();
     while (next_name(ret_name, size)) {
         KILLPOINT(LAUNCHER_ASKED);

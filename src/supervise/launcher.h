@@ -4,7 +4,8 @@
  * An exec costs more than the rest of a supervisor's startup, which matters for thousands of short
  * jobs. divvyd therefore runs one `divvy-supervise --launcher JOBS` and sends it each job
  * directory's name as a packet on stdin. There is no reply: the job directory shows the outcome, as
- * for any supervisor. No program is executed, so base/subprocess.h is not used.
+ * for any supervisor. Only a supervisor's crash is sent back, as a struct crash_notice. No program
+ * is executed, so base/subprocess.h is not used.
  *
  * The launcher's only state is a cache of device programs. If it is killed, its supervisors keep
  * running, and divvyd sends the attempts that have none to the next launcher. It exits when divvyd

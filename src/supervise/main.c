@@ -16,6 +16,7 @@
  * `--mps-server`, `--mps-terminate`: run as a user; see mps/monitor.h and mps/clients.h.
  */
 #include <fcntl.h>
+#include <libgen.h>
 #include <limits.h>
 #include <signal.h>
 #include <stdio.h>
@@ -25,7 +26,10 @@
 #include <sys/syscall.h>
 
 #include "base/cleanup.h"
+#include "base/clock.h"
+#include "base/crashes/crash_log.h"
 #include "base/fds.h"
+#include "base/file.h"
 #include "base/killpoint.h"
 #include "base/log.h"
 #include "host/mps/monitor_protocol.h"
@@ -160,6 +164,23 @@ static int clear(const char *path)
     return printf("cleared\n") < 0;
 }
 
+/*
+ * A supervisor that systemd starts is no child of divvyd. systemd passes its signal to the unit's
+ * ExecStopPost command (systemd.exec(5)). `path` is STATE/jobs/ID.ATTEMPT, which may be gone.
+ */
+static void record_crash(const char *path)
+{
+    struct err e = ERR_INIT;
+    const char *signal = crash_short_signal_name(getenv("EXIT_STATUS"));
+    auto_free char *copy = text_dup(path);
+    if (!signal)
+        return;
+    log_line(LOG_ERROR, "the supervisor of %s crashed with %s", file_base_name(path), signal);
+    if (crash_log_add(dirname(dirname(copy)), clock_now().wall_us, signal, CRASH_SUPERVISOR, &e) <
+        0)
+        log_line(LOG_WARN, "cannot record a crash for divvy doctor: %s", e.text);
+}
+
 /* Usually the attempt ended normally, and its directory may be gone. */
 static int unlimit(const char *path)
 {
@@ -169,6 +190,7 @@ static int unlimit(const char *path)
     if (dir >= 0 && jobdir_read_exit(dir, &x, NULL) < 0 && jobdir_read_spec(dir, &spec, NULL) == 0)
         gpu_memory_limits_clear_old(&spec);
     jobdir_exit_done(&x);
+    record_crash(path);
     return 0;
 }
 

@@ -14,7 +14,6 @@ from source_tree import BUILD, ROOT, symbols
 
 # Functions that no program calls, and why they cannot be in tests/.
 FOR_TESTS = {
-    "driver_child_pid": "reads private state",
     "layout_parse": "the file parser, on text",
     "mig_hooks_parse": "the same",
     "occupancy_usable_units": "one term of occupancy_score",

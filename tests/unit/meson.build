@@ -1,8 +1,8 @@
 # The directories mirror src/ and plugins/. A row is a directory, the modules that its tests link,
 # and the NAME of each test_NAME.c. Tests print TAP, so each cmocka case is counted.
 unit_tests = [
-  ['base', base_dep, ['clock', 'err', 'fds', 'file', 'hash', 'heap', 'http_codec', 'map', 'proc',
-    'secure_path', 'subprocess', 'text']],
+  ['base', base_dep, ['clock', 'crash_log', 'err', 'fds', 'file', 'hash', 'heap', 'http_codec',
+    'map', 'proc', 'secure_path', 'subprocess', 'text']],
   ['base/parse', parse_dep, ['config_warning', 'json_fields', 'json_writer',
     'shell_quote', 'string_table',
     'suggest', 'text_file', 'time_parse']],

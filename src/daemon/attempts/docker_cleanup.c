@@ -29,7 +29,7 @@ static void begin(struct job *j)
         return; /* out of descriptors: tried again */
     auto_close int theirs = ends[1];
     c->output_fd = ends[0];
-    /* The helper writes a byte when done; the kernel reaps our children, so there is no status. */
+    /* The helper writes a byte when done; its exit status is not kept. */
     char *const argv[] = { j->daemon->paths.supervisor, (char *)"--clear", dir, NULL };
     if (subprocess_spawn(argv, NULL, (int[]){ -1, theirs }, 2, NULL, &e) < 0)
         log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);

@@ -9,6 +9,7 @@
 #include "base/subprocess.h"
 #include "base/strv.h"
 #include "daemon/attempts/attempts.h"
+#include "daemon/children/children.h"
 #include "daemon/gpus/gpus.h"
 #include "daemon/jobs/jobs.h"
 #include "host/mps/monitor_protocol.h"
@@ -90,7 +91,7 @@ static int on_end(sd_event_source *source, int fd, uint32_t revents, void *user)
     (void)revents; /* unused */
     int code = subprocess_read_result(fd, &end, &e);
     if (code == 0 && end.status != MEMORY_LIMIT_NONE)
-        code = subprocess_check_result(&end, "the GPU memory limit helper", &e);
+        code = children_check_result(&end, "the GPU memory limit helper", &e);
     if (code == 0)
         remove_tree(r->daemon, &r->cgroup);
     else

@@ -5,10 +5,12 @@
 #include <string.h>
 #include <sys/socket.h>
 
+#include "base/crashes/crash_log.h"
 #include "base/killpoint.h"
 #include "base/log.h"
 #include "base/subprocess.h"
 #include "daemon/attempts/attempts.h"
+#include "daemon/children/children.h"
 #include "daemon/daemon.h"
 #include "daemon/jobs/jobs.h"
 
@@ -22,11 +24,16 @@ static void drop(struct launcher *l)
     l->again_us = clock_now().boot_us + AGAIN_US;
 }
 
-/* The launcher never writes, so a readable socket means that it died. */
-static int on_end(sd_event_source *s, int fd, uint32_t revents, void *user)
+/* The launcher writes only about a crashed supervisor. Any other event means that it died. */
+static int on_readable(sd_event_source *s, int fd, uint32_t revents, void *user)
 {
     struct daemon *d = user;
-    (void)s, (void)fd, (void)revents; /* unused */
+    struct crash_notice crash;
+    (void)s, (void)revents; /* unused */
+    if (recv(fd, &crash, sizeof crash, MSG_DONTWAIT) == sizeof crash) {
+        children_report(crash.pid, CRASH_SUPERVISOR, crash.status);
+        return 0;
+    }
     log_line(LOG_WARN, "the supervisor launcher died; it will be restarted when needed");
     drop(&d->launcher);
     for (size_t i = jobs_active_count(d); i > 0; i--)
@@ -42,6 +49,7 @@ static int open_launcher(struct daemon *d, struct err *e)
 {
     struct launcher *l = &d->launcher;
     int ends[2];
+    pid_t pid;
     char *const argv[] = { d->paths.supervisor, "--launcher", d->paths.jobs, NULL };
     if (clock_now().boot_us < l->again_us)
         return err_set(e, -EAGAIN, "the last launcher died a moment ago");
@@ -50,8 +58,10 @@ static int open_launcher(struct daemon *d, struct err *e)
     auto_close int theirs = ends[1];
     l->fd = ends[0];
     /* It inherits our stderr until it opens its own log, so that startup errors are visible. */
-    int r = subprocess_spawn(argv, NULL, (int[]){ theirs, -1 }, 2, NULL, e);
-    if (r == 0 && (r = sd_event_add_io(d->event, &l->io, l->fd, EPOLLIN, on_end, d)) < 0)
+    int r = subprocess_spawn(argv, NULL, (int[]){ theirs, -1 }, 2, &pid, e);
+    if (r == 0)
+        children_name(pid, "the supervisor launcher");
+    if (r == 0 && (r = sd_event_add_io(d->event, &l->io, l->fd, EPOLLIN, on_readable, d)) < 0)
         err_set(e, r, "cannot watch the launcher: %s", strerror(-r));
     if (r < 0)
         drop(l);

@@ -9,6 +9,7 @@
 
 #include "base/log.h"
 #include "base/strv.h"
+#include "daemon/children/children.h"
 
 #define TICK_US (200 * 1000)
 #define RESTART_US CLOCK_SECOND
@@ -30,6 +31,8 @@ static int slot_start(struct driver_worker *slot, struct err *e)
     strv_free(argv);
     if (r < 0)
         return r;
+    auto_free char *name = text_fmt("the driver's %s worker", driver_child_kind_name(slot->kind));
+    children_name(driver_child_pid(slot->child), name);
     r = sd_event_add_io(c->event, &slot->io, driver_child_fd(slot->child), EPOLLIN, on_readable,
                         slot);
     if (r < 0) {
@@ -40,7 +43,7 @@ static int slot_start(struct driver_worker *slot, struct err *e)
     return 0;
 }
 
-/* Children are reaped by the kernel (SIGCHLD is ignored), so no pid is kept. */
+/* daemon/children reaps the worker, so no PID is kept. */
 static void slot_drop(struct driver_worker *slot)
 {
     const char *trouble;
@@ -263,9 +266,11 @@ static int on_readable(sd_event_source *s, int fd, uint32_t revents, void *user)
         if (n == 0)
             break;
         if (n < 0) {
-            log_line(LOG_WARN, "the driver's %s worker has exited: %s",
-                     driver_child_kind_name(slot->kind), e.text);
-            slot_lost(slot, "the process that carried it out ended");
+            bool crashed = children_check(driver_child_pid(slot->child), &e) < 0;
+            if (!crashed)
+                log_line(LOG_WARN, "the driver's %s worker has exited: %s",
+                         driver_child_kind_name(slot->kind), e.text);
+            slot_lost(slot, crashed ? e.text : "the process that carried it out ended");
             break;
         }
         reply_arrived(slot, &r);

@@ -8,6 +8,7 @@
 
 #include "base/log.h"
 #include "base/subprocess.h"
+#include "daemon/children/children.h"
 #include "daemon/handlers/internal.h"
 #include "host/driver/ipc/message.h"
 
@@ -21,6 +22,7 @@ struct query {
 struct history_worker {
     struct daemon *daemon;
     int sock; /* -1: not running */
+    pid_t pid;
     sd_event_source *io;
     bool busy; /* the first query has been sent */
     struct query *queries;
@@ -66,8 +68,10 @@ static void process_died(struct history_worker *a)
         a->queries[0].again = true;
         return; /* the next loop iteration retries */
     }
-    (void)err_set(&e, -EIO, "the job history process exited before it replied");
-    log_line(LOG_ERROR, "%s", e.text);
+    if (children_check(a->pid, &e) == 0) {
+        (void)err_set(&e, -EIO, "the job history process exited before it replied");
+        log_line(LOG_ERROR, "%s", e.text);
+    }
     finish_first(a, NULL, &e);
 }
 
@@ -94,9 +98,10 @@ static int start_process(struct history_worker *a, struct err *e)
         return err_sys(e, "cannot create a socket for the job history process");
     auto_close int ours = pair[0];
     auto_close int theirs = pair[1];
-    int r = subprocess_spawn(argv, NULL, (int[]){ theirs, -1 }, 2, NULL, e);
+    int r = subprocess_spawn(argv, NULL, (int[]){ theirs, -1 }, 2, &a->pid, e);
     if (r < 0)
         return r;
+    children_name(a->pid, "the job history process");
     r = sd_event_add_io(d->event, &a->io, ours, EPOLLIN, on_reply, a);
     if (r < 0)
         return err_set(e, r, "cannot monitor the job history process: %s", strerror(-r));

@@ -30,6 +30,7 @@ struct start_preview {
     struct daemon *daemon;
     struct api_request *request; /* NULL: unused */
     uid_t uid;
+    pid_t pid;
     sd_event_source *io;
 };
 #define START_PREVIEWS_MAX 8

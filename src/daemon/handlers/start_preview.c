@@ -21,6 +21,7 @@
 #include "base/file.h"
 #include "core/messages/reason.h"
 #include "daemon/bookings/bookings.h"
+#include "daemon/children/children.h"
 #include "daemon/gpus/gpus.h"
 #include "daemon/queue/queue.h"
 #include "daemon/sharing/borrowing.h"
@@ -173,7 +174,9 @@ static int on_response(sd_event_source *s, int fd, uint32_t revents, void *user)
     ssize_t len = recv(fd, text, RESPONSE_MAX, MSG_DONTWAIT);
     if (len <= 0 || json_parse(text, (size_t)len, "the estimate", &o.json, NULL) < 0) {
         o.kind = DEFERRED_ERROR;
-        (void)err_set(&o.err, -EIO, "the process that estimates the start has failed; try again");
+        if (children_check(p->pid, &o.err) == 0)
+            (void)err_set(&o.err, -EIO,
+                          "the process that estimates the start has failed; try again");
     }
     commit_defer_reply(p->daemon, &o);
     release(p);
@@ -187,11 +190,12 @@ static int start_copy(struct start_preview *p, const struct job *j, struct err *
         return err_sys(e, "cannot estimate the start");
     auto_close int ours = pair[0];
     auto_close int theirs = pair[1];
-    pid_t pid = fork(); /* the kernel reaps it */
-    if (pid == 0)
+    p->pid = fork();
+    if (p->pid == 0)
         run_copy(p->daemon, j, theirs);
-    if (pid < 0)
+    if (p->pid < 0)
         return err_sys(e, "cannot estimate the start");
+    children_name(p->pid, "the process that estimates the start");
     int r = sd_event_add_io(p->daemon->event, &p->io, ours, EPOLLIN, on_response, p);
     if (r < 0)
         return err_set(e, r, "cannot estimate the start: %s", strerror(-r));

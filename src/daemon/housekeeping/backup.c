@@ -7,6 +7,7 @@
 
 #include "base/log.h"
 #include "base/subprocess.h"
+#include "daemon/children/children.h"
 #include "daemon/jobs/jobs.h"
 #include "daemon/reload/reload.h"
 #include "daemon/store/backup.h"
@@ -46,7 +47,7 @@ static int on_backup_end(sd_event_source *s, int fd, uint32_t revents, void *use
     AUTO(subprocess_result) struct subprocess_result end = SUBPROCESS_RESULT_INIT;
     (void)revents; /* it is readable */
     if (subprocess_read_result(fd, &end, &e) == 0)
-        (void)subprocess_check_result(&end, "the daily database backup", &e); /* e has the result */
+        (void)children_check_result(&end, "the daily database backup", &e); /* e has the result */
     d->housekeeping->backup = sd_event_source_disable_unref(s);
     record_result(d, &e);
     return 0;

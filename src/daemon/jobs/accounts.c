@@ -58,12 +58,11 @@ static enum membership is_member(struct daemon *d, const struct config_account *
     return is;
 }
 
-static int membership_unknown(const char *user, const char *what, struct err *e)
+static int membership_unknown(const struct daemon *d, const char *user, const char *what,
+                              struct err *e)
 {
-    return err_set(e, -EIO,
-                   "the user directory service is not responding, so Divvy cannot check whether %s "
-                   "is in %.64s; try again later",
-                   user, what);
+    return err_set(e, -EIO, "%s, so Divvy cannot check whether %s is in %.64s; try again later",
+                   users_failure_cause(d), user, what);
 }
 
 /*
@@ -78,7 +77,7 @@ static int first_account(struct daemon *d, const struct api_caller *who, const c
         const struct config_account *a = &d->config.accounts[i];
         enum membership is = is_member(d, a, who, user);
         if (is == MEMBER_UNKNOWN)
-            return membership_unknown(user, a->name, e);
+            return membership_unknown(d, user, a->name, e);
         if (is == MEMBER_YES) {
             *ret = a->name;
             return 0;
@@ -100,7 +99,7 @@ static int named_account(struct daemon *d, const struct api_caller *who, const c
     bool open = !a || who->is_operator || has_word(&a->users, "*");
     enum membership is = open ? MEMBER_YES : is_member(d, a, who, user);
     if (is == MEMBER_UNKNOWN)
-        return membership_unknown(user, named, e);
+        return membership_unknown(d, user, named, e);
     if (is == MEMBER_NO)
         return err_set(e, -EACCES, "%s is not in the account '%.64s'", user, named);
     *ret = intern(d, named);
@@ -156,7 +155,7 @@ int qos_resolve(struct daemon *d, const struct api_caller *who, const char *acco
         return 0;
     }
     if (may == MEMBER_UNKNOWN)
-        return membership_unknown(user_name(d, who->uid), name, e);
+        return membership_unknown(d, user_name(d, who->uid), name, e);
     add_allowed_qos(d, who, account, &all);
     if (!q)
         return err_set(e, -EINVAL, "there is no QOS '%.40s'; %s may use: %s", name,

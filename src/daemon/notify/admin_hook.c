@@ -13,6 +13,7 @@
 #include "base/subprocess.h"
 #include "base/secure_path.h"
 #include "base/strv.h"
+#include "daemon/children/children.h"
 
 #define RUNNING_MAX 8u
 #define WAITING_MAX 1000u
@@ -131,7 +132,7 @@ static int on_ended(sd_event_source *s, int fd, uint32_t revents, void *user)
     return 0; /* the next loop iteration starts the next hook */
 }
 
-/* Runs the hook under a helper divvyd, because this process cannot get exit statuses. */
+/* Runs the hook under a helper divvyd, which enforces its time limit and logs its result. */
 static int start(struct notify *n, char **env, struct err *e)
 {
     const struct notify_setup *s = &n->setup;
@@ -142,6 +143,7 @@ static int start(struct notify *n, char **env, struct err *e)
     int r = subprocess_spawn(argv, env, (int[]){ -1, STDERR_FILENO }, 2, &pid, e);
     if (r < 0)
         return err_wrap(e, r, "%s", s->hook);
+    children_name(pid, "the process that runs the event hook");
     int fd = (int)syscall(SYS_pidfd_open, pid, 0);
     sd_event_source *source = NULL;
     if (fd < 0 || sd_event_add_io(s->loop, &source, fd, EPOLLIN, on_ended, n) < 0) {

@@ -9,6 +9,7 @@
 #include "base/strv.h"
 #include "base/subprocess.h"
 #include "daemon/attempts/attempts.h"
+#include "daemon/children/children.h"
 #include "daemon/gpus/gpus.h"
 #include "daemon/jobs/jobs.h"
 #include "daemon/sharing/borrowing.h"
@@ -63,7 +64,7 @@ static int on_helper_end(sd_event_source *source, int fd, uint32_t revents, void
     (void)source, (void)revents; /* unused */
     int r = subprocess_read_result(fd, &end, &e);
     if (r == 0)
-        r = subprocess_check_result(&end, "the GPU memory limit helper", &e);
+        r = children_check_result(&end, "the GPU memory limit helper", &e);
     h->source = sd_event_source_disable_unref(h->source);
     if (r < 0) {
         record_failure(j, &e);

@@ -6,6 +6,7 @@
 
 #include "base/log.h"
 #include "base/subprocess.h"
+#include "daemon/children/children.h"
 #include "daemon/daemon.h"
 #include "daemon/gpus/gpus.h"
 #include "daemon/jobs/jobs.h"
@@ -66,9 +67,12 @@ static void start(struct daemon *d, struct arbiter *a, int64_t now_us)
     a->starts++;
     a->starting = 0;
     a->silent_checks = 0;
-    if (subprocess_spawn(argv, environ, (int[]){ -1, -1 }, 2, &a->starting, &e) < 0)
+    if (subprocess_spawn(argv, environ, (int[]){ -1, -1 }, 2, &a->starting, &e) < 0) {
         report(a, "%s", e.text);
-    else if (a->starts >= STARTS_MAX)
+        return;
+    }
+    children_name(a->starting, "the arbiter of a shared GPU");
+    if (a->starts >= STARTS_MAX)
         report(a, "%s keeps exiting; see divvyd's log", program);
     else
         log_line(LOG_INFO, "started the arbiter of gpu%u as process %d", a->ordinal, a->starting);

@@ -11,6 +11,7 @@
 #include "base/subprocess.h"
 #include "base/strv.h"
 #include "daemon/attempts/attempts.h"
+#include "daemon/children/children.h"
 #include "daemon/gpus/gpus.h"
 #include "daemon/jobs/jobs.h"
 #include "daemon/sharing/internal.h"
@@ -45,7 +46,7 @@ static int on_end(sd_event_source *source, int fd, uint32_t revents, void *user)
     struct err e = ERR_INIT;
     (void)source, (void)revents; /* unused */
     int r = subprocess_read_result(fd, &end, &e);
-    bool held = r == 0 && end.status == 0;
+    bool held = r == 0 && children_check_result(&end, "the GPU memory limit helper", &e) == 0;
     t->end = sd_event_source_disable_unref(t->end);
     if (m && m->share_limits_enforced != held) {
         m->share_limits_enforced = held;

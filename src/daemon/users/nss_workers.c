@@ -12,6 +12,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/subprocess.h"
+#include "daemon/children/children.h"
 
 #define TICK_US (CLOCK_SECOND / 5)
 #define SLOW_US (CLOCK_SECOND / 10) /* after this, urgent lookups get another worker */
@@ -22,7 +23,7 @@ static int on_readable(sd_event_source *s, int fd, uint32_t revents, void *user)
 static int worker_start(struct nss_worker *s, struct err *e)
 {
     int pair[2];
-    pid_t pid;
+    s->pid = 0;
     if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) < 0)
         return err_sys(e, "cannot create a socket for the user lookup process");
     auto_close int ours = pair[0];
@@ -30,18 +31,19 @@ static int worker_start(struct nss_worker *s, struct err *e)
     char *const argv[] = { (char *)(uintptr_t)s->owner->program, (char *)"--child",
                            (char *)"people", NULL };
     const int fds[] = { -1, -1, STDERR_FILENO, [LOOKUP_FD] = theirs };
-    int r = subprocess_spawn(argv, NULL, fds, LOOKUP_FD + 1, &pid, e);
+    int r = subprocess_spawn(argv, NULL, fds, LOOKUP_FD + 1, &s->pid, e);
     if (r < 0)
         return r;
+    children_name(s->pid, "the user lookup process");
     r = sd_event_add_io(s->owner->event, &s->io, ours, EPOLLIN, on_readable, s);
     if (r < 0) /* the worker exits when its socket closes */
         return err_set(e, r, "cannot monitor the user lookup process: %s", strerror(-r));
-    s->pidfd = (int)syscall(SYS_pidfd_open, pid, 0); /* -1: it has already exited */
+    s->pidfd = (int)syscall(SYS_pidfd_open, s->pid, 0);
     s->sock = take_fd(ours);
     return 0;
 }
 
-/* Kills the worker, since a hung one would not notice EOF. The kernel reaps it. */
+/* Kills the worker, since a hung one would not notice EOF. */
 static void worker_stop(struct nss_worker *s)
 {
     if (s->sock < 0)
@@ -59,6 +61,8 @@ static void worker_failed(struct nss_worker *s, int error)
 {
     struct nss_lookup l = s->pending;
     bool was_busy = s->busy;
+    if (was_busy && children_check(s->pid, &s->owner->crash) == 0)
+        s->owner->crash.code = 0;
     worker_stop(s);
     s->busy = false;
     l.answer = LOOKUP_UNAVAILABLE;

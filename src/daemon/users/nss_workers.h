@@ -35,6 +35,7 @@ struct nss_workers_events {
 struct nss_worker {
     struct nss_workers *owner;
     int sock, pidfd; /* sock is -1 if not running */
+    pid_t pid;
     sd_event_source *io;
     bool busy;
     struct nss_lookup pending; /* while busy */
@@ -42,6 +43,7 @@ struct nss_worker {
 };
 
 struct nss_workers {
+    struct err crash; /* set if the latest failed lookup failed because its worker crashed */
     sd_event *event;
     sd_event_source *timer;
     const char *program; /* borrowed */

@@ -67,10 +67,8 @@ int users_check_known(struct daemon *d, uid_t uid, struct err *e)
     if (nss_cache_user(&d->users->directory, uid, clock_now())->state != LOOKUP_PENDING)
         return 0;
     nss_workers_run(&d->users->workers); /* nothing else may have asked for this user */
-    return err_set(e, -EIO,
-                   "the user directory service is not responding, and Divvy does not know user %u "
-                   "yet; try again when 'id %u' works",
-                   uid, uid);
+    return err_set(e, -EIO, "%s, and Divvy does not know user %u yet; try again when 'id %u' works",
+                   users_failure_cause(d), uid, uid);
 }
 
 enum membership users_in_group(struct daemon *d, const struct api_caller *who, const char *group)
@@ -152,6 +150,12 @@ static void changed(struct daemon *d, const struct nss_entry *f)
         sched_set_user_name(d->sched, f->number, f->name);
 }
 
+const char *users_failure_cause(const struct daemon *d)
+{
+    const struct err *crash = &d->users->workers.crash;
+    return crash->code ? crash->text : "the user directory service is not responding";
+}
+
 static void log_availability(struct user_resolver *p, const struct nss_lookup *l)
 {
     AUTO(text) struct text who = TEXT_INIT;
@@ -167,9 +171,10 @@ static void log_availability(struct user_resolver *p, const struct nss_lookup *l
         text_addf(&who, "user %u", l->number);
     else
         text_addf(&who, "group %s", l->name);
+    if (!p->workers.crash.code)
+        text_addf(&who, " (%s)", strerror(l->error));
     p->trouble =
-        text_fmt("the user directory service is not responding for %s (%s); using cached results",
-                 who.buf, strerror(l->error));
+        text_fmt("%s for %s; using cached results", users_failure_cause(p->daemon), who.buf);
     log_line(LOG_WARN, "%s", p->trouble);
 }
 

@@ -60,6 +60,9 @@ void users_update_operators(struct daemon *d);
 /* A message about failing lookups, or NULL. Valid until the next loop iteration. */
 const char *users_lookup_error(const struct daemon *d);
 
+/* Says, as a clause, why a lookup has no result: the directory or a crash. Borrowed. */
+const char *users_failure_cause(const struct daemon *d);
+
 /* Marks the cache as unsaved, so that it is written again. */
 void users_on_commit_failed(struct daemon *d);
 

@@ -1,8 +1,11 @@
 /* Rules about Slurm, Kubernetes and divvyd: each must know its GPUs, and no two may share one. */
 #include <inttypes.h>
 #include <string.h>
+#include <time.h>
 
 #include "base/cleanup.h"
+#include "base/clock.h"
+#include "base/parse/shell_quote.h"
 #include "doctor/rules/rules.h"
 #include "core/messages/health.h"
 
@@ -182,6 +185,46 @@ static void daemon_without_driver(const struct facts *f, struct findings *ret)
     finding_next(x, "sudo systemctl restart divvyd");
 }
 
+#define CRASH_DAYS 7 /* for which a crash is reported */
+
+/* Counts the recent crashes of the same process and signal as crash `i`, from index `from` on. */
+static size_t count_crashes(const struct facts *f, size_t i, size_t from)
+{
+    size_t count = 0;
+    for (const struct crash *c = f->crashes + from; c < f->crashes + f->crash_count; c++)
+        count += f->now_wall_us - c->wall_us < CRASH_DAYS * CLOCK_DAY &&
+                 text_same(c->process, f->crashes[i].process) &&
+                 text_same(c->signal, f->crashes[i].signal);
+    return count;
+}
+
+static void crashed(const struct facts *f, struct findings *ret)
+{
+    for (size_t i = f->crash_count; i-- > 0;) {
+        const struct crash *c = &f->crashes[i];
+        size_t count = count_crashes(f, i, 0);
+        if (!count || count_crashes(f, i, i + 1))
+            continue; /* it is old, or a later crash stands for it */
+        char when[32] = "";
+        struct tm tm;
+        if (gmtime_r(&(time_t){ c->wall_us / CLOCK_SECOND }, &tm))
+            (void)strftime(when, sizeof when, "%F %T UTC", &tm); /* fits */
+        struct finding *x = finding_add(ret, "%s crashed with %s", c->process, c->signal);
+        if (count == 1)
+            finding_why(x, "This happened at %s.", when);
+        else
+            finding_why(x, "This happened %zu times in %d days, last at %s.", count, CRASH_DAYS,
+                        when);
+        finding_why(x, "It is a bug in Divvy or in a library that it loads, such as the driver's. "
+                       "Report it with the support bundle and any core dump, then clear the list:");
+        finding_next(x, "sudo divvy doctor --bundle snapshot.tar");
+        finding_next(x, "sudo coredumpctl list 'divvy*'");
+        AUTO(text) struct text file = TEXT_INIT;
+        shell_quote_arg(&file, f->crash_log);
+        finding_next(x, "sudo rm %s", file.buf);
+    }
+}
+
 /* True if the GPU's fault has its own finding. */
 static bool has_own_finding(const struct inventory_gpu *c)
 {
@@ -275,6 +318,7 @@ const struct rule scheduler_rules[] = {
     { "disk-full", SEVERITY_TROUBLE, disk_full },
     { "divvyd-down", SEVERITY_TROUBLE, daemon_down },
     { "divvyd-without-driver", SEVERITY_TROUBLE, daemon_without_driver },
+    { "crashed", SEVERITY_TROUBLE, crashed },
     { "config-changed", SEVERITY_TROUBLE, config_changed },
     { "shim-unavailable", SEVERITY_TROUBLE, shim_unavailable },
     { "quarantined", SEVERITY_TROUBLE, quarantined },

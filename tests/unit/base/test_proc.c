@@ -31,6 +31,18 @@ static void test_an_exiting_process_is_recognized(void **state)
     assert_false(st.exiting);
 }
 
+static void test_the_exit_status_is_the_last_field(void **state)
+{
+    struct proc_stat st;
+    (void)state;
+    assert_true(proc_stat_parse("4 (a) Z 1 4 4 0 -1 4195340 0 0 0 0 1 1 0 0 20 0 1 0 9 0 0 0 0 0 0 "
+                                "0 0 0 0 0 0 1 0 0 17 1 0 0 0 0 0 0 0 0 0 0 0 0 139\n",
+                                &st));
+    assert_int_equal(st.exit_status, 139);
+    assert_true(proc_stat_parse("41 (a)" FIELDS, &st));
+    assert_int_equal(st.exit_status, 0);
+}
+
 static void test_malformed_text_is_rejected(void **state)
 {
     struct proc_stat st = { .parent = 3 };
@@ -55,6 +67,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_fields_follow_the_last_parenthesis),
         cmocka_unit_test(test_an_exiting_process_is_recognized),
+        cmocka_unit_test(test_the_exit_status_is_the_last_field),
         cmocka_unit_test(test_malformed_text_is_rejected),
         cmocka_unit_test(test_real_processes),
     };

@@ -483,6 +483,15 @@ static void disk_full(struct facts *f, bool wrong)
     f->disk_shortage = wrong ? text_dup("the disk of /var/lib/divvy has 0 KiB left") : NULL;
 }
 
+static void crashed(struct facts *f, bool wrong)
+{
+    f->crashes = mem_new(sizeof *f->crashes);
+    f->crashes[0] = (struct crash){ .signal = "SIGSEGV", .process = "the job history process" };
+    f->crash_count = 1;
+    f->crash_log = text_dup("/var/lib/divvy/crashes");
+    f->now_wall_us = (wrong ? 6 : 8) * CLOCK_DAY;
+}
+
 static void divvyd_without_driver(struct facts *f, bool wrong)
 {
     f->daemon_error = text_dup("no NVIDIA driver here");
@@ -640,6 +649,7 @@ static const struct example {
     { "two-schedulers", two_schedulers },
     { "divvyd-down", divvyd_down },
     { "disk-full", disk_full },
+    { "crashed", crashed },
     { "divvyd-without-driver", divvyd_without_driver },
     { "config-changed", config_changed },
     { "shim-unavailable", shim_unavailable },

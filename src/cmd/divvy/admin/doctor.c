@@ -117,6 +117,9 @@ static void query_daemon(const struct session *s, struct facts *f)
     auto_free char *root = client_root(s->root);
     auto_free char *state = file_under(root, PATH_STATE_DIR);
     f->disk_shortage = disk_shortage(state);
+    f->crash_count = crash_log_read(state, &f->crashes);
+    f->crash_log = text_fmt("%s/" CRASH_LOG_NAME, state);
+    f->now_wall_us = clock_now().wall_us;
     /* a private instance is not expected to be running */
     bool whole = !root[0] || strcmp(root, "/") == 0;
     f->configured = whole && access("/etc/divvy/divvy.yaml", F_OK) == 0 ? FACT_YES : FACT_NO;

@@ -156,6 +156,6 @@ int main(int argc, char **argv)
     if (argc == 3 && strcmp(argv[1], "--child") == 0 && strcmp(argv[2], "people") == 0)
         return child();
     self = argv[0];
-    (void)signal(SIGCHLD, SIG_IGN); /* as in divvyd */
+    (void)signal(SIGCHLD, SIG_IGN); /* nothing else reaps the workers */
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

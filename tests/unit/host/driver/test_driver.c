@@ -693,7 +693,7 @@ static void test_a_released_child_pauses_until_the_next_request(void **state)
     assert_int_equal(driver_child_stop(c, 30000), 0);
 }
 
-/* NVML starts programs and waits for them, while divvyd ignores SIGCHLD. */
+/* NVML starts programs and waits for them, even if its caller ignores SIGCHLD. */
 static void test_a_child_may_have_children(void **state)
 {
     (void)state;

@@ -1,0 +1,91 @@
+"""A crashed child of divvyd is named, with its signal, in the log, in a failed request and by doctor.
+
+Divvy's real programs get SIGABRT or SIGILL, because AddressSanitizer handles the other signals itself.
+"""
+import concurrent.futures
+import os
+import pathlib
+import shutil
+import signal
+
+import harness
+from clocks import WallClock
+from harness import until
+
+
+def find(divvy, word, but=()):
+    """Waits for a process of this instance that has `word` in its command line."""
+    def there():
+        for pid in set(divvy.processes()) - set(but):
+            try:
+                if word.encode() in pathlib.Path(f"/proc/{pid}/cmdline").read_bytes():
+                    return pid
+            except OSError:
+                pass
+        return None
+    return until(there, f"a process with {word!r} runs")
+
+
+def crashes(divvy):
+    found = divvy.json("doctor", check=False)["findings"]
+    return {finding["what"]: finding for finding in found if finding["id"] == "crashed"}
+
+
+def test_each_crash_is_logged_once_and_doctor_reports_it_without_divvyd(divvy):
+    job = divvy.submit("--output", "/dev/null", "--", "sleep", "600")
+    divvy.wait_state(job, "running")
+    os.kill(find(divvy, "--child\0act"), signal.SIGKILL)
+    until(lambda: "the driver's act worker has exited" in divvy.said(), "divvyd notices the kill")
+    expected = []
+    for word, name, how in (("--child\0watch", "the driver's watch worker", signal.SIGABRT),
+                            ("--child\0people", "the user lookup process", signal.SIGILL),
+                            (f"supervise\0{job}.1", "a job's supervisor", signal.SIGABRT),
+                            ("--launcher", "the supervisor launcher", signal.SIGILL)):
+        pid = find(divvy, word)
+        os.kill(pid, how)
+        expected.append(f"{name} crashed with {how.name}")
+        until(lambda: f"{expected[-1]} (PID {pid})" in divvy.said(), f"divvyd logs that {expected[-1]}")
+        until(lambda: not os.path.exists(f"/proc/{pid}"), f"{name} is reaped")
+    assert divvy.wait(job)["state"] == "lost"
+    divvy.stop()
+    assert divvy.said().count("crashed") == len(expected)
+
+    found = crashes(divvy)
+    assert list(found) == expected[::-1]
+    harness.run("sh", "-c", found[expected[0]]["next"][-1].replace("sudo ", ""))
+    assert crashes(divvy) == {}
+
+
+def test_a_request_and_a_backup_fail_with_the_signal(box, machine):
+    clock, divvy = WallClock(box), box.divvy
+    divvy.programs = box.folder
+    divvy.daemon_env["DIVVY_LIBEXEC"] = str(harness.PROGRAMS)
+    program = pathlib.Path(shutil.copy(harness.PROGRAMS / "divvyd", box.folder))
+    divvy.start()
+    program.unlink()  # from now on, each new worker waits for its signal
+    program.write_text("#!/bin/sh\nsleep 600 <&- >&- 2>&-\n")
+    program.chmod(0o755)
+
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        request = pool.submit(divvy.run, "history", check=False)
+        killed = []
+        for _ in range(2):  # divvyd retries once
+            killed.append(find(divvy, "--child\0archive:", but=killed))
+            os.kill(killed[-1], signal.SIGSEGV)
+        assert request.result().returncode != 0
+        assert "the job history process crashed with SIGSEGV" in request.result().stderr
+
+    clock.put_forward(120)
+    os.kill(find(divvy, "--child\0backup:"), signal.SIGBUS)
+    until(lambda: "the daily database backup crashed with SIGBUS; retrying" in divvy.said(), "the backup fails")
+    found = crashes(divvy)
+    assert len(found) == 2 and "2 times" in found["the job history process crashed with SIGSEGV"]["why"]
+
+
+def test_systemd_reports_a_crashed_supervisor_to_the_units_last_command(box, machine):
+    state = box.divvy.root / "var/lib/divvy"
+    state.mkdir(parents=True, exist_ok=True)
+    for code, status in (("exited", "0"), ("killed", "KILL"), ("dumped", "SEGV")):
+        harness.run(harness.PROGRAMS / "divvy-supervise", "--unlimit", state / "jobs/7.1",
+                    env={**box.divvy.env, "EXIT_CODE": code, "EXIT_STATUS": status})
+    assert list(crashes(box.divvy)) == ["a job's supervisor crashed with SIGSEGV"]
