@@ -73,13 +73,13 @@ src_inc = include_directories('src')
 
 subdir('boards')
 subdir('presets')
+subdir('dist/systemd')
 subdir('src')
 if kubernetes_found
   subdir('plugins/kubernetes')
 endif
 subdir('plugins/cuda')
 subdir('plugins/slurm')
-subdir('dist/systemd')
 if pam_dep.found()
   subdir('dist/pam')
 endif

@@ -1,6 +1,6 @@
 # The units are always generated, because tests use them. They are installed in the directory given
-# by -Dsystemdunitdir= or pkg-config. Without either they go in the data directory, where 'divvy
-# setup' finds them.
+# by -Dsystemdunitdir=, or with a system prefix in the one that pkg-config reports. Otherwise they
+# go in the data directory, from which 'divvy setup' copies them.
 unit_words = configuration_data({
   'bindir': get_option('prefix') / get_option('bindir'),
   'sbindir': get_option('prefix') / get_option('sbindir'),
@@ -9,7 +9,8 @@ unit_words = configuration_data({
 systemd_pc = dependency('systemd', required: get_option('systemd'))
 unit_dir = get_option('systemdunitdir')
 sysusers_dir = get_option('prefix') / 'lib' / 'sysusers.d'
-if unit_dir == '' and systemd_pc.found()
+system_wide = get_option('prefix') in ['/', '/usr', '/usr/local'] or get_option('systemd').enabled()
+if unit_dir == '' and systemd_pc.found() and system_wide
   unit_dir = systemd_pc.get_variable(pkgconfig: 'systemdsystemunitdir')
   sysusers_dir = systemd_pc.get_variable(pkgconfig: 'sysusersdir', default_value: sysusers_dir)
 endif
@@ -41,9 +42,7 @@ if exporter_found
   configure_file(input: 'divvy-exporter.service.in', output: 'divvy-exporter.service',
     configuration: unit_words, install: true, install_dir: unit_home)
 endif
-if unit_dir != '' and exporter_found
+if exporter_found
   install_data('divvy-exporter.sysusers', rename: 'divvy-exporter.conf', install_dir: sysusers_dir)
 endif
-if unit_dir != ''
-  install_data('divvy.sysusers', rename: 'divvy.conf', install_dir: sysusers_dir)
-endif
+install_data('divvy.sysusers', rename: 'divvy.conf', install_dir: sysusers_dir)

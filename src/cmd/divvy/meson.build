@@ -124,7 +124,7 @@ subcommands = static_library('subcommands',
     '-DDIVVY_BUILD_DIR="@0@"'.format(meson.project_build_root()),
     '-DDIVVY_SLURM_PLUGINS="@0@"'.format(get_option('prefix') / get_option('libexecdir') / 'divvy' / 'slurm'),
     '-DDIVVY_SLURM_SOURCE="@0@"'.format(get_option('prefix') / get_option('datadir') / 'divvy' / 'slurm'),
-    '-DDIVVY_UNITS="@0@"'.format(get_option('prefix') / get_option('datadir') / 'divvy' / 'systemd'),
+    '-DDIVVY_UNITS="@0@"'.format(get_option('prefix') / unit_home),
   ],
   kwargs: module)
 subcommands_dep = declare_dependency(link_with: subcommands,
