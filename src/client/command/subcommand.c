@@ -310,9 +310,11 @@ void subcommand_reject_args(const char *fmt, ...)
 {
     va_list ap;
     va_start(ap, fmt);
-    auto_free char *words = text_vfmt(fmt, ap);
+    char *words = text_vfmt(fmt, ap);
     va_end(ap);
-    exit(subcommand_usage_error(current, "%s", words));
+    int status = subcommand_usage_error(current, "%s", words);
+    free(words); /* exit runs no cleanup */
+    exit(status);
 }
 
 void subcommand_parse_name(char *ret, size_t size, const char *name)
