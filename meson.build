@@ -31,6 +31,9 @@ endif
 
 if get_option('killpoints')
   add_project_arguments('-DDIVVY_KILLPOINTS', language: 'c')
+  if not get_option('fuzz') # libFuzzer handles crashes itself
+    add_project_link_arguments('-Wl,--undefined=test_traps_install', language: 'c')
+  endif
 endif
 
 # Static programs (see src/meson.build) need a static jansson.

@@ -6,6 +6,7 @@ import time
 
 import pytest
 
+import crashes
 import harness
 import host
 
@@ -20,6 +21,7 @@ def pytest_sessionstart():
     for number in signal.SIGHUP, signal.SIGINT, signal.SIGQUIT:
         if signal.getsignal(number) == signal.SIG_IGN:
             signal.signal(number, lambda *_: None)
+    crashes.prepare()
 
 
 # Marked here because the files of tests/released do not change. Its input has `pam: on`.
@@ -32,14 +34,24 @@ def pytest_collection_modifyitems(items):
             item.add_marker(pytest.mark.skip(reason="needs root"))
 
 
+STARTED = time.time()
+
+
 @pytest.hookimpl(hookwrapper=True)
 def pytest_runtest_makereport(item, call):
-    """What its programs said goes into the report of a test, or of its fixtures, that failed."""
+    """
+    A crash fails the test, whatever it asserts. The report of a failed test gets its programs' logs
+    and the machine's load; scripts/again reads both in the JUnit report.
+    """
     report = (yield).get_result()
-    if report.failed and hasattr(item, "box"):
-        said = item.box.said()
-        report.sections += said
-        item.user_properties += said  # in JUnit's reports, where scripts/again looks for crashes
+    crashed = crashes.take(item.nodeid.partition("::")[0], STARTED)
+    if crashed:
+        report.longrepr = "\n\n".join([f"crashed: {'; '.join(crashed)}", report.longreprtext]).strip()
+        report.outcome = "failed"
+    if report.failed:
+        logs = item.box.said() if hasattr(item, "box") else []
+        report.sections += logs
+        item.user_properties += [*logs, ("slowdown", f"{host.slowdown():.1f}")]
         report.user_properties = list(item.user_properties)
 
 

@@ -13,6 +13,7 @@ the test ends: not a process, not a file.
 Programs come from the build folder that DIVVY_BUILD names.
 """
 import fcntl
+import functools
 import http.client
 import json
 import os
@@ -34,12 +35,26 @@ BUILD = pathlib.Path(os.environ.get("DIVVY_BUILD") or SOURCE / "build/check-gcc"
 PROGRAMS = BUILD / "src"
 ENDED = ("completed", "failed", "cancelled", "timeout", "oom", "preempted", "lost")
 CRASHES = [-getattr(signal, f"SIG{name}") for name in ("ILL", "TRAP", "ABRT", "BUS", "FPE", "SEGV")]
+BOX_PREFIX = "dv-"
+BOX_NAMES = set()  # of this process
 SIM_SLOTS = 41  # as in src/sim/driver_root.c
 PATIENCE = float(os.environ.get("DIVVY_TEST_PATIENCE", 30))  # seconds until a condition that never comes true fails a test
 
 
 class Failed(AssertionError):
     """A command ended with a status that the test did not expect."""
+
+
+@functools.lru_cache(maxsize=None)
+def sanitized():
+    """Only programs of the same build can load a library that was built with AddressSanitizer."""
+    return b"__asan_" in (PROGRAMS / "divvy-probe").read_bytes() if (PROGRAMS / "divvy-probe").exists() else False
+
+
+def memory_kib(pid, field="VmRSS"):
+    """A figure of /proc/PID/status. It is 0 under the sanitizers, whose own memory is most of it."""
+    status = pathlib.Path(f"/proc/{pid}/status").read_text()
+    return 0 if sanitized() else int(status.split(f"{field}:")[1].split()[0])
 
 
 def run(*command, env=None, check=True, timeout=2 * PATIENCE, **more):
@@ -356,7 +371,8 @@ class Box:
     """One folder with a machine and a Divvy in it."""
 
     def __init__(self):
-        self.folder = pathlib.Path(tempfile.mkdtemp(prefix="dv-", dir=os.environ.get("DIVVY_TEST_DIR", "/tmp")))
+        self.folder = pathlib.Path(tempfile.mkdtemp(prefix=BOX_PREFIX, dir=os.environ.get("DIVVY_TEST_DIR", "/tmp")))
+        BOX_NAMES.add(self.folder.name)
         self.folder.chmod(0o755)
         (self.folder / "root").mkdir(mode=0o755)
         self.machine = Machine(self.folder / "sim")

@@ -15,6 +15,7 @@ import platform
 import stat
 import subprocess
 import tempfile
+import time
 from collections.abc import Callable
 
 import pytest
@@ -26,6 +27,14 @@ TEST_DIR = os.environ.get("DIVVY_TEST_DIR", "/tmp")
 
 def succeeds(*command: str) -> bool:
     return subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, check=False).returncode == 0
+
+
+def slowdown() -> float:
+    """How many times longer than on an idle machine a computation takes now."""
+    start, end = time.monotonic(), time.thread_time() + 0.1
+    while time.thread_time() < end:
+        pass
+    return (time.monotonic() - start) / 0.1
 
 
 def writable_mount(filesystem: str, option: str = "rw") -> "pathlib.Path | None":

@@ -41,11 +41,6 @@ def parse_functions(definitions):
 FUNCTIONS = parse_functions((harness.SOURCE / "src/host/cuda/functions.def").read_text())
 
 
-def sanitized():
-    """Only programs of the same build can load a proxy that was built with AddressSanitizer."""
-    return b"__asan_" in (PROXIES / "libcuda.so.1").read_bytes()
-
-
 def hooks(library="libcuda.so.1"):
     """The functions that a proxy intercepts."""
     lines = harness.run("nm", "-D", "--defined-only", PROXIES / library).stdout.splitlines()

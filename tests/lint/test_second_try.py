@@ -16,6 +16,9 @@ import pathlib
 import pytest
 
 import harness
+import host
+
+host.slowdown = lambda: 9
 
 
 def in_time(condition, what="it happens"):
@@ -118,6 +121,17 @@ def test_wrong_and_late(slow_teardown):
     assert not first("both")
 ''')
     assert status == 1 and last(said).startswith("0 passed, ") and "on retry" not in said
+
+
+def test_a_timeout_is_not_retried_unless_the_machine_is_overloaded(check):
+    status, said = check(PARALLEL, test_awaited='''
+host.slowdown = lambda: 4
+
+
+def test_right_the_second_time():
+    in_time(not first("value"))
+''')
+    assert (status, last(said)) == (1, "0 passed, 1 failed, 0 skipped") and "on retry" not in said
 
 
 def test_an_unlisted_skip_is_a_failure(check):

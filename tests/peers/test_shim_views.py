@@ -9,7 +9,7 @@ from shim import MIB
 @pytest.fixture
 def job(machine):
     """A process with 384 MiB of a 1,024 MiB share, beside another job. The machine's programs then run in the job."""
-    if shim.sanitized():
+    if harness.sanitized():
         pytest.skip("the sanitizers' libraries are in this build")
     machine.program("neighbor", "--mem", "2G")
     with shim.Holder(machine.folder.parent, machine.env, [machine.status()["cards"][0]["uuid"]]) as holder:

@@ -8,6 +8,7 @@ import pathlib
 import shutil
 import signal
 
+import crashes
 import harness
 from clocks import WallClock
 from harness import until
@@ -26,7 +27,7 @@ def find(divvy, word, but=()):
     return until(there, f"a process with {word!r} runs")
 
 
-def crashes(divvy):
+def reported(divvy):
     found = divvy.json("doctor", check=False)["findings"]
     return {finding["what"]: finding for finding in found if finding["id"] == "crashed"}
 
@@ -43,6 +44,7 @@ def test_each_crash_is_logged_once_and_doctor_reports_it_without_divvyd(divvy):
                             ("--launcher", "the supervisor launcher", signal.SIGILL)):
         pid = find(divvy, word)
         os.kill(pid, how)
+        crashes.expect(pid)
         expected.append(f"{name} crashed with {how.name}")
         until(lambda: f"{expected[-1]} (PID {pid})" in divvy.said(), f"divvyd logs that {expected[-1]}")
         until(lambda: not os.path.exists(f"/proc/{pid}"), f"{name} is reaped")
@@ -50,10 +52,10 @@ def test_each_crash_is_logged_once_and_doctor_reports_it_without_divvyd(divvy):
     divvy.stop()
     assert divvy.said().count("crashed") == len(expected)
 
-    found = crashes(divvy)
+    found = reported(divvy)
     assert list(found) == expected[::-1]
     harness.run("sh", "-c", found[expected[0]]["next"][-1].replace("sudo ", ""))
-    assert crashes(divvy) == {}
+    assert reported(divvy) == {}
 
 
 def test_a_request_and_a_backup_fail_with_the_signal(box, machine):
@@ -78,7 +80,7 @@ def test_a_request_and_a_backup_fail_with_the_signal(box, machine):
     clock.put_forward(120)
     os.kill(find(divvy, "--child\0backup:"), signal.SIGBUS)
     until(lambda: "the daily database backup crashed with SIGBUS; retrying" in divvy.said(), "the backup fails")
-    found = crashes(divvy)
+    found = reported(divvy)
     assert len(found) == 2 and "2 times" in found["the job history process crashed with SIGSEGV"]["why"]
 
 
@@ -88,4 +90,4 @@ def test_systemd_reports_a_crashed_supervisor_to_the_units_last_command(box, mac
     for code, status in (("exited", "0"), ("killed", "KILL"), ("dumped", "SEGV")):
         harness.run(harness.PROGRAMS / "divvy-supervise", "--unlimit", state / "jobs/7.1",
                     env={**box.divvy.env, "EXIT_CODE": code, "EXIT_STATUS": status})
-    assert list(crashes(box.divvy)) == ["a job's supervisor crashed with SIGSEGV"]
+    assert list(reported(box.divvy)) == ["a job's supervisor crashed with SIGSEGV"]

@@ -73,7 +73,7 @@ def test_a_function_that_the_driver_lacks_stays_missing(holder, machine):
 
 
 def test_each_way_of_loading_is_limited(any_holder):
-    lookups = ["next"] if shim.sanitized() else ["next", "deepbind", "dlmopen"]  # ASan supports neither
+    lookups = ["next"] if harness.sanitized() else ["next", "deepbind", "dlmopen"]  # ASan supports neither
     clients = [any_holder.start(lookup=lookup) for lookup in lookups]
     kept = ["DIVVY_SIM"] if any_holder.prefix else ["DIVVY_SIM", "LD_LIBRARY_PATH"]
     clients.append(any_holder.start("env", "-i", *(f"{name}={any_holder.env[name]}" for name in kept)))
@@ -142,7 +142,7 @@ def test_a_program_links_and_runs_with_stripped_proxies(machine, uuids, injectio
         harness.run("strip", "--strip-unneeded", "-R", ".comment", "-R", ".note", "-o", folder / name, shim.PROXIES / name)
     (folder / "program.c").write_text(PROGRAM)
     holder = shim.Holder(folder, machine.env, uuids, injection=injection, proxies=folder)
-    holder.run("gcc", f"-fuse-ld={linker}", *["-fsanitize=address,undefined"] * shim.sanitized(), "-o", folder / "program",
+    holder.run("gcc", f"-fuse-ld={linker}", *["-fsanitize=address,undefined"] * harness.sanitized(), "-o", folder / "program",
                folder / "program.c", "-L", holder.env["LD_LIBRARY_PATH"].split(os.pathsep)[0], "-lcuda", "-lnvidia-ml")
     assert holder.run(folder / "program").stdout == "2 1024 1024"
 
@@ -152,7 +152,7 @@ def test_a_proxy_needs_only_the_driver_and_an_old_libc(library):
     dynamic = harness.run("readelf", "--wide", "--dynamic", "--version-info", shim.PROXIES / library).stdout
     assert "rpath: [$ORIGIN/driver:/run/divvy-shim/lib/driver]" in dynamic and f"soname: [{library}]" in dynamic
     assert all(name.startswith(("cu", "nvml")) for name in shim.hooks(library))
-    if not shim.sanitized():
+    if not harness.sanitized():
         assert set(re.findall(r"Shared library: \[(\w+)", dynamic)) <= {"libdivvy", "libc", "libdl", "libpthread", "ld"}
         assert max(map(int, re.findall(r"GLIBC_2\.(\d+)", dynamic))) <= 31
         assert re.search(r"INIT_ARRAYSZ\) +8 ", dynamic), "it has a constructor besides the compiler's"

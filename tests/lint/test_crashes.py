@@ -1,0 +1,68 @@
+"""A crash of a Divvy process fails the test that ran it, and the programs are hardened."""
+import os
+import re
+import shutil
+import sys
+
+import pytest
+
+import harness
+from source_tree import BUILD
+
+TESTS = '''
+import os
+import signal
+
+import pytest
+
+import crashes
+import harness
+
+
+def crash(pid, number):
+    os.kill(pid, number)
+    harness.until(lambda: not harness.lives(str(pid)), "it has died")
+
+
+def test_a_child_of_divvyd(box):
+    box.machine.up("t4")
+    daemon = box.divvy.start().daemon.pid
+    crash(next(pid for pid in box.divvy.processes() if b"watch" in open(f"/proc/{pid}/cmdline", "rb").read()), signal.SIGSEGV)
+    assert harness.lives(str(daemon))
+
+
+def test_a_supervisor(box):
+    box.machine.up("t4")
+    job = box.divvy.start().submit("--env", "none", "--", "sh", "-c", "echo $PPID >parent; sleep 100")
+    parent = box.folder / "parent"
+    crash(int(harness.until(lambda: parent.exists() and parent.read_text(), "it runs")), signal.SIGABRT)
+    assert box.divvy.wait(job)["state"] == "lost"
+
+
+def test_on_purpose(box):
+    box.machine.up("t4")
+    process = box.machine.program("train")
+    process.send_signal(signal.SIGBUS)
+    crashes.expect(process.pid)
+    assert process.wait() == -signal.SIGBUS
+'''
+
+
+def test_a_crash_fails_a_test_whose_assertions_hold(tmp_path):
+    for name in "conftest.py", "crashes.py", "harness.py", "host.py":
+        shutil.copy(harness.SOURCE / "tests" / name, tmp_path)
+    (tmp_path / "test_crashing.py").write_text(TESTS)
+    done = harness.run(sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider", cwd=tmp_path, check=False,
+                       env={**os.environ, "DIVVY_BUILD": str(BUILD)})
+    assert re.findall(r"^crashed: (\S+) \(PID \d+\) died of (\w+)$", done.stdout, re.M) == [
+        ("divvyd", "SIGSEGV"), ("divvy-supervise", "SIGABRT")], done.stdout
+    assert re.search(r"^2 failed, 1 passed", done.stdout, re.M)
+
+
+@pytest.mark.parametrize("name", ["divvyd", "divvy", "divvy-supervise", "divvy-web", "divvy-endpoint"])
+def test_a_program_is_hardened(name):
+    elf = harness.run("readelf", "--wide", "--file-header", "--segments", "--dynamic", "--symbols",
+                      harness.PROGRAMS / name, env={**os.environ, "LC_ALL": "C"}).stdout
+    assert "GNU_RELRO" in elf and "__stack_chk_fail" in elf and re.search(r"\b__\w*printf_chk\b", elf)
+    if "INTERP" in elf:
+        assert re.search(r"Type: +DYN", elf) and "BIND_NOW" in elf
