@@ -1,4 +1,5 @@
 """reboots.py - reboots a kill_world.World: its processes die, /run is emptied and the boot ID changes."""
+import errno
 import os
 import pathlib
 import shutil
@@ -28,6 +29,17 @@ def halted(pid):
         return True
 
 
+def removed(cgroup):
+    """A dying process leaves its cgroup only after it has released its memory, and with it its environment."""
+    try:
+        cgroup.rmdir()
+    except OSError as error:
+        if error.errno != errno.EBUSY:
+            raise
+        return False
+    return True
+
+
 class Boots:
     """A kernel that says another boot id at each boot(): the processes die, the disk stays."""
 
@@ -51,7 +63,7 @@ class Boots:
         harness.until(lambda: not [kill(pid) for pid in w.divvy.processes()], "everything is dead")
         w.divvy.daemon.wait()
         for folder in invariants.cgroups(w):
-            folder.rmdir()
+            harness.until(lambda: removed(folder), "its processes have left the cgroup")
         w.box.machine.sim("reboot", "--kill")
         shutil.rmtree(w.divvy.root / "run")
         self.new_id()

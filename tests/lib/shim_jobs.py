@@ -46,7 +46,8 @@ def portable_probe(folder: pathlib.Path) -> str:
     for path in (programs[0], *libraries):
         shutil.copy(path, folder)
     (loader,) = folder.glob("ld-linux*")
-    return f"{loader} --library-path {folder} {folder}/divvy-probe"
+    # LeakSanitizer takes the memory of a loader that runs as a program for a leak.
+    return f"env ASAN_OPTIONS=detect_leaks=0 {loader} --library-path {folder} {folder}/divvy-probe"
 
 
 def check_container_limit(user, machine: Machine) -> None:

@@ -1,7 +1,6 @@
 """Whoever may connect to the socket must not be able to hurt the daemon through it."""
 import contextlib
 import json
-import pathlib
 import random
 import resource
 import socket
@@ -93,8 +92,7 @@ print(got.count("200"), got.count("429"))
 
 
 def memory_mib(box):
-    status = pathlib.Path(f"/proc/{box.divvy.daemon.pid}/status").read_text()
-    return next(int(line.split()[1]) for line in status.splitlines() if line.startswith("VmRSS")) / 1024
+    return harness.memory_kib(box.divvy.daemon.pid) / 1024
 
 
 @contextlib.contextmanager

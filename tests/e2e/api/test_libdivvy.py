@@ -49,10 +49,9 @@ def test_the_example(box, divvy, name):
     assert refused.stderr == f"cannot reach divvyd at {divvy.root}/run/divvy/divvyd.sock: Connection refused\n"
 
 
+@pytest.mark.unsanitized
 def test_it_needs_the_c_library_and_shows_its_four_names():
     needs = subprocess.run(["readelf", "--dynamic", "--wide", LIBRARY], check=True, capture_output=True, text=True).stdout
-    if "libasan" in needs:
-        pytest.skip("the sanitizers' libraries are in this build")
     assert re.findall(r"\(NEEDED\).*\[(.*)\]", needs) == ["libc.so.6"]
     assert re.findall(r"\(SONAME\).*\[(.*)\]", needs) == ["libdivvy.so.1"]
     shown = subprocess.run(["nm", "--dynamic", "--defined-only", "--format=posix", LIBRARY],

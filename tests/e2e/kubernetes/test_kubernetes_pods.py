@@ -4,6 +4,7 @@ import signal
 
 import pytest
 
+import harness
 from harness import PATIENCE, until
 from device_plugin import LARGE, SMALL, divvy, kubelet, leases  # noqa: F401
 from kubernetes_node import PODS, destroy_large, node, plugin, pytestmark, wait_for_slice  # noqa: F401
@@ -19,9 +20,8 @@ def restart(program, *options):
 
 def peak_kib(pid):
     """Peak resident memory of a process and its children."""
-    proc = pathlib.Path(f"/proc/{pid}")
-    own = int((proc / "status").read_text().split("VmHWM:")[1].split()[0])
-    return own + sum(map(peak_kib, (proc / f"task/{pid}/children").read_text().split()))
+    children = pathlib.Path(f"/proc/{pid}/task/{pid}/children").read_text().split()
+    return harness.memory_kib(pid, "VmHWM") + sum(map(peak_kib, children))
 
 
 def test_unrelated_pending_pods_take_no_memory(plugin, kubelet, node):  # noqa: F811

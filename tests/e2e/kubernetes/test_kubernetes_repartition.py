@@ -16,12 +16,6 @@ from device_plugin import CARD, LARGE, SMALL, Plugin, divvy, kubelet, leases  # 
 from kubernetes_node import LAYOUTS, NODES, PODS, Node, destroy_large, node, plugin, pytestmark, wait_for_slice  # noqa: E402, F401
 
 
-def resident(plugin: Plugin) -> int:
-    assert plugin.process
-    status = pathlib.Path(f"/proc/{plugin.process.pid}/status").read_text()
-    return next(int(line.split()[1]) for line in status.splitlines() if line.startswith("VmRSS"))
-
-
 def test_a_slice_leaves_when_the_scheduler_knows(plugin: Plugin, divvy: harness.Divvy,  # noqa: F811
                                                  kubelet: stand_in.Kubelet, node: Node) -> None:  # noqa: F811
     for i in range(25):  # more than one page
@@ -38,7 +32,7 @@ def test_a_slice_leaves_when_the_scheduler_knows(plugin: Plugin, divvy: harness.
     assert node.offers(SMALL) == 2 and kubelet.counts(SMALL) == (2, 2), "the others stayed"
     divvy.run("slice", "create", "--yes", "gpu0", "2g.20gb")
     until(lambda: node.offers(LARGE) == 1, "the scheduler learns of the new one before the kubelet reports")
-    assert resident(plugin) <= 4 << 10, "KiB: it stays small with access to the API server, too"
+    assert plugin.process and harness.memory_kib(plugin.process.pid) <= 4 << 10, "KiB: it stays small with access to the API server, too"
 
 
 def test_who_ends_tells_the_scheduler_first(plugin: Plugin, kubelet: stand_in.Kubelet, node: Node) -> None:  # noqa: F811

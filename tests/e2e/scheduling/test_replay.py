@@ -224,6 +224,7 @@ def test_rows_missing_from_the_figures_are_reported(tmp_path, form):
         assert [(p["jobs"], p["never"]) for p in json.loads(done.stdout)["policies"]] == [(2, 1), (1, 2)]
 
 
+@pytest.mark.unsanitized
 def test_a_huge_file_is_refused_without_reading_it(tmp_path):
     with open(tmp_path / "weights.bin", "wb") as file:
         file.truncate(3 << 30)
