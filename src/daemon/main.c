@@ -174,11 +174,10 @@ static int child_main(const struct arguments *a)
     if (text_starts(a->child, HOUSEKEEPING_BACKUP_CHILD))
         return housekeeping_backup_main(a->child + strlen(HOUSEKEEPING_BACKUP_CHILD),
                                         records_check);
-    if (text_starts(a->child, HOUSEKEEPING_BACKUP_COMMAND_CHILD)) {
-        auto_free char *state = file_under(a->root ? a->root : "/", PATH_STATE_DIR);
+    if (text_starts(a->child, HOUSEKEEPING_BACKUP_COMMAND_CHILD))
         return housekeeping_backup_command_main(
-            state, a->child + strlen(HOUSEKEEPING_BACKUP_COMMAND_CHILD), records_check);
-    }
+            a->root ? a->root : "/", a->child + strlen(HOUSEKEEPING_BACKUP_COMMAND_CHILD),
+            records_check);
     if (text_starts(a->child, MEMORY_LIMIT_CHILD))
         return limit_memory(a, a->child + strlen(MEMORY_LIMIT_CHILD));
     if (driver_child_parse(a->child, &kind, &e) < 0) {

@@ -18,7 +18,7 @@
 
 static char *live_dir(const struct daemon *d)
 {
-    return text_fmt("%s/records", d->paths.run);
+    return text_fmt("%s/" LIVE_DIR_NAME, d->paths.run);
 }
 
 /* What the live copies changed in a restored database. */

@@ -8,10 +8,13 @@
 #include <string.h>
 
 #include "base/disk_space.h"
+#include "base/file.h"
 #include "base/parse/json_fields.h"
+#include "base/paths.h"
 #include "base/text.h"
 #include "daemon/store/backups/copies.h"
 #include "daemon/store/backups/restore.h"
+#include "daemon/store/recovery/live_copies.h"
 
 static void reply(const json_t *j)
 {
@@ -73,18 +76,20 @@ static int stage_newest(struct restore *restore, const char *dir, store_check_fn
                    r < 0 ? "usable " : "", dir);
 }
 
-static int restore(const char *dir, const char *file, store_check_fn check, json_t *result,
+static int restore(const char *root, const char *file, store_check_fn check, json_t *result,
                    struct err *e)
 {
     AUTO_PTR(restore_free) struct restore *work = NULL;
     auto_free char *replaced = NULL;
+    auto_free char *dir = file_under(root, PATH_STATE_DIR);
+    auto_free char *live_dir = file_under(root, PATH_RUN_DIR "/" LIVE_DIR_NAME);
     json_put(result, "skipped", json_array());
     int r = restore_begin(dir, &work, e);
     if (r == 0)
         r = file ? stage(work, file, check, result, e) : stage_newest(work, dir, check, result, e);
     if (r < 0)
         return r;
-    restore_preview(work, check, result);
+    restore_preview(work, live_dir, check, result);
     reply(result);
     (void)json_object_clear(result); /* it is an object */
     if (getchar() != 'y')
@@ -95,16 +100,17 @@ static int restore(const char *dir, const char *file, store_check_fn check, json
     return r;
 }
 
-int housekeeping_backup_command_main(const char *dir, const char *request, store_check_fn check)
+int housekeeping_backup_command_main(const char *root, const char *request, store_check_fn check)
 {
     struct err e = ERR_INIT;
     auto_json json_t *result = json_object();
+    auto_free char *dir = file_under(root, PATH_STATE_DIR);
     const char *colon = strchr(request, ':');
     const char *file = colon ? colon + 1 : NULL;
     (void)signal(SIGPIPE, SIG_IGN); /* the working files must be removed */
     (void)signal(SIGXFSZ, SIG_IGN); /* likewise */
     int r = text_starts(request, "create")    ? create(dir, file, check, result, &e)
-            : text_starts(request, "restore") ? restore(dir, file, check, result, &e)
+            : text_starts(request, "restore") ? restore(root, file, check, result, &e)
                                               : list(dir, result, &e);
     if (r < 0) {
         json_put_i64(result, "errno", -r);

@@ -42,7 +42,7 @@ int housekeeping_backup_main(const char *dir, int (*check)(struct store *s, stru
  * failure. A restore first writes its plan in that way, and goes on only if it then reads "y".
  */
 #define HOUSEKEEPING_BACKUP_COMMAND_CHILD "backup-"
-int housekeeping_backup_command_main(const char *dir, const char *request,
+int housekeeping_backup_command_main(const char *root, const char *request,
                                      int (*check)(struct store *s, struct err *e));
 
 #endif

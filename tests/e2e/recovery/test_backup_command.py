@@ -100,6 +100,29 @@ def test_a_running_divvyd_continues_with_the_restored_database(box, divvy):
     assert divvy.submit(*HELD) == newer + 2
 
 
+def test_the_preview_agrees_with_the_recovery_of_services(divvy, services):
+    divvy.run("pool", "all", "queue")
+    old = services.start("old", "--gpus", "1")
+    create(divvy)
+    old.run("remove")
+    services.start("new", "--gpus", "1").wait_ready(1)
+    until(lambda: [s["name"] for s in divvy.json("service")["services"]] == ["new"], "the service is removed")
+    divvy.stop()
+    records, aside = divvy.root / "run/divvy/records", divvy.root / "records"
+    records.rename(aside)  # as after a reboot
+    plan = json.loads(divvy.run("backup", "restore", "--json", check=False).stdout)
+    assert changes(plan) == [("service", "new", "removed"), ("service", "old", "returned")]
+    aside.rename(records)
+
+    (state_of(divvy) / "divvy.db").write_bytes(b"")
+    plan = divvy.json("backup", "restore", "--yes")
+    assert {change["id"]: change["effect"] for change in plan["changes"]} == {
+        "new": "stays as it is now", "old": "is defined again, but stopped"}
+    divvy.start()
+    services.new("new").wait_ready(1)
+    old.wait_state("stopped")
+
+
 def test_a_copy_is_private_and_replaces_nothing(box, divvy):
     job = divvy.submit(*HELD)
     public = box.folder / "public"

@@ -100,7 +100,7 @@ static void add_not_compared(const json_t *kinds, struct text *ret)
         before = reason;
     }
     if (before)
-        text_add(ret, "Changes to them since the copy are undone, but cannot be listed.\n");
+        text_add(ret, "The restore may undo changes to them that are not listed.\n");
 }
 
 static void add_job_counts(const json_t *plan, struct text *ret)
@@ -136,5 +136,5 @@ void backup_view_plan(const json_t *plan, const struct screen *s, struct text *r
     }
     add_not_compared(not_compared, ret);
     add_job_counts(plan, ret);
-    text_add(ret, "Pools, modes, layouts, maintenance and usage revert to that date.\n");
+    text_add(ret, "Pools, modes, layouts, maintenance windows and usage revert to that date.\n");
 }

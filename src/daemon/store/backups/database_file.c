@@ -29,6 +29,7 @@ static int open_as(const char *path, const char *name, int flags, struct store *
     AUTO_PTR(store_close) struct store *s = mem_new(sizeof *s);
     s->lock_fd = -1;
     s->path = text_dup(name);
+    text_fit(s->boot_id, sizeof s->boot_id, clock_boot_id());
     int rc = sqlite3_open_v2(path, &s->db, flags | SQLITE_OPEN_NOMUTEX, NULL);
     if (rc != SQLITE_OK)
         return db_failed(s->db, name, rc, e);
@@ -88,14 +89,16 @@ static int check_pages(struct store *s, struct err *e)
     return text_same(verdict, "ok") ? 0 : backup_fail_damaged(s->path, verdict, e);
 }
 
-static int check_migrated(struct store *s, int64_t format, store_check_fn check, struct err *e)
+int database_file_begin_trial(struct store *s, struct err *e)
 {
-    int r = db_run(s->db, s->path, "BEGIN", e);
+    int64_t format = 0;
+    auto_free char *current = text_fmt("PRAGMA user_version = %d", store_version);
+    int r = read_format(s, &format, e);
+    if (r == 0)
+        r = store_begin(s, e);
     for (int64_t i = format; r == 0 && i < store_version; i++)
         r = db_run(s->db, s->path, store_migrations[i], e);
-    if (r == 0)
-        r = check(s, e);
-    return r < 0 ? r : db_run(s->db, s->path, "ROLLBACK", e);
+    return r < 0 ? r : db_run(s->db, s->path, current, e);
 }
 
 int database_file_open_copy(const char *path, const char *name, store_check_fn check,
@@ -111,9 +114,13 @@ int database_file_open_copy(const char *path, const char *name, store_check_fn c
     if (r == 0)
         r = check_pages(s, e);
     if (r == 0)
-        r = check_migrated(s, format, check, e);
+        r = database_file_begin_trial(s, e);
     if (r == 0)
-        r = db_run(s->db, name, BACKUP_MARK_SQL, e);
+        r = check(s, e);
+    if (r < 0)
+        return r;
+    store_rollback(s);
+    r = db_run(s->db, name, BACKUP_MARK_SQL, e);
     if (r == 0)
         *ret = take_ptr(s);
     return r;

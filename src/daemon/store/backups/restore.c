@@ -139,17 +139,17 @@ static bool is_intact(struct store *s, store_check_fn check)
            (format < store_version || check(s, &(struct err)ERR_INIT) == 0);
 }
 
-void restore_preview(struct restore *r, store_check_fn check, json_t *plan)
+void restore_preview(struct restore *r, const char *live_dir, store_check_fn check, json_t *plan)
 {
     struct err why = ERR_INIT;
     AUTO_PTR(store_close) struct store *current = NULL;
     int code = database_file_open_current(r->dir, &current, &why);
-    restore_changes(current,
-                    code == -ENOENT   ? "there is no current database"
-                    : code == -EILSEQ ? "the current database is damaged"
-                    : code == -EPROTO ? "the current database has an unknown format"
-                                      : why.text,
-                    r->copy, plan);
+    struct restore_sources from = { .current = current, .copy = r->copy, .live_dir = live_dir };
+    from.why_not = code == -ENOENT   ? "there is no current database"
+                   : code == -EILSEQ ? "the current database is damaged"
+                   : code == -EPROTO ? "the current database has an unknown format"
+                                     : why.text;
+    restore_changes(&from, plan);
     json_put_bool(plan, "undoable", current && is_intact(current, check));
 }
 
@@ -251,7 +251,7 @@ int restore_commit(struct restore *r, char **ret_replaced, struct err *e)
     if (code == 0)
         code = keep_current(r, replaced, e);
     if (code < 0)
-        return code;
+        return err_wrap(e, code, "the database was not replaced");
     KILLPOINT(BACKUP_KEPT);
     code = merge_log(r, e);
     if (code < 0) {

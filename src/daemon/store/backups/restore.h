@@ -3,7 +3,7 @@
  *
  *     restore_begin(dir, &r, e);
  *     restore_stage(r, file, check, e);      // a checked copy; nothing else has changed
- *     restore_preview(r, plan);
+ *     restore_preview(r, live_dir, check, plan);
  *     restore_commit(r, &replaced, e);
  *     restore_free(r);
  *
@@ -40,7 +40,7 @@ int restore_stage(struct restore *r, const char *file, store_check_fn check, str
  * After restore_stage: adds the keys of restore_changes.h to `plan`, and "undoable": whether the
  * current database is intact, so that it could be restored in turn.
  */
-void restore_preview(struct restore *r, store_check_fn check, json_t *plan);
+void restore_preview(struct restore *r, const char *live_dir, store_check_fn check, json_t *plan);
 
 /*
  * After restore_stage: replaces the database. *ret_replaced is the path of the old one in

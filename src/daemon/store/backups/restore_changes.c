@@ -6,8 +6,10 @@
 
 #include "base/parse/json_fields.h"
 #include "base/text.h"
+#include "daemon/store/backups/database_file.h"
 #include "daemon/store/db.h"
 #include "daemon/store/key_value.h"
+#include "daemon/store/recovery/live_copies.h"
 
 #define UNREADABLE "the current database has unreadable records"
 
@@ -289,55 +291,109 @@ static int read_vgpus(struct store *s, json_t *items)
 static const struct kind {
     const char *name;
     int (*read)(struct store *s, json_t *items);
-    const char *removed, *returned, *reverted; /* the effects */
+    bool live;                                 /* divvyd takes it from the live copies, if any */
+    const char *removed, *returned, *reverted; /* the effects otherwise */
 } kinds[] = {
-    { "service", read_services, "is removed, and its replicas are stopped", "is started again",
-      "gets its earlier definition back" },
-    { "booking", read_bookings, "is removed; book it again", "is back, unless it is over",
+    { "service", read_services, true, "is removed, and its replicas are stopped",
+      "is back, and starts unless it was stopped", "gets its earlier definition back" },
+    { "booking", read_bookings, false, "is removed; book it again", "is back, unless it is over",
       "gets its earlier times back" },
-    { "lease", read_leases, "is removed; its processes keep running",
+    { "lease", read_leases, false, "is removed; repeat it, or its processes are unmanaged",
       "is back, unless it has expired or its holder is gone", "gets its earlier end back" },
-    { "vgpu", read_vgpus, "stays until the next reboot", "is created again",
+    { "vgpu", read_vgpus, true, "stays until the next reboot", "is created again",
       "gets its earlier owner back" },
 };
 
-static void add_item(json_t *plan, const struct kind *k, const json_t *item, const char *change,
-                     const char *effect)
+/* The items of one kind. */
+struct versions {
+    json_t *now;     /* in the current database; NULL: unreadable */
+    json_t *then;    /* in the copy */
+    json_t *after;   /* in the copy with the live copies applied */
+    json_t *deleted; /* an array: the services that were removed in this boot */
+};
+
+static void versions_done(struct versions *v)
 {
+    json_decref(v->now);
+    json_decref(v->then);
+    json_decref(v->after);
+    json_decref(v->deleted);
+}
+
+static void note_deleted(const char *name, bool deleted, void *arg)
+{
+    if (deleted && text_starts(name, LIVE_SERVICE_PREFIX))
+        json_add(arg, json_string(name + strlen(LIVE_SERVICE_PREFIX)));
+}
+
+/* Tries out what divvyd does at its start. False: it would keep the records of the copy. */
+static bool read_recovered(const struct kind *k, const struct restore_sources *from,
+                           struct versions *v)
+{
+    struct err e = ERR_INIT;
+    bool applied =
+        k->live && database_file_begin_trial(from->copy, &e) == 0 &&
+        store_import_live_copies(from->copy, from->live_dir, note_deleted, v->deleted, &e) > 0 &&
+        k->read(from->copy, v->after) == 0;
+    store_rollback(from->copy);
+    return applied;
+}
+
+static bool same_item(const json_t *a, const json_t *b)
+{
+    return a && b ? json_equal(json_object_get(a, "settings"), json_object_get(b, "settings"))
+                  : a == b;
+}
+
+static void compare_item(const struct kind *k, const struct versions *v, const char *key,
+                         const json_t *item, json_t *changes)
+{
+    const json_t *now = json_object_get(v->now, key), *then = json_object_get(v->then, key);
+    const json_t *after = json_object_get(v->after, key);
     struct label l = { k->name, json_get_text(item, "id"), json_get_text(item, "name"),
                        json_get_text(item, "user") };
-    add_change(json_object_get(plan, "changes"), l, change, effect);
+    if (then && json_list_has_text(v->deleted, key))
+        add_change(changes, l, "returned", "is defined again, but stopped");
+    else if (!same_item(then, after))
+        add_change(changes, l, "kept", after ? "stays as it is now" : "stays removed");
+    else if (!v->now)
+        add_change(changes, l, "unknown", "is as it was at the time of the copy");
+    else if (!then)
+        add_change(changes, l, "removed", k->removed);
+    else if (!now)
+        add_change(changes, l, "returned", k->returned);
+    else if (!same_item(now, then))
+        add_change(changes, l, "reverted", k->reverted);
 }
 
-static void compare_kind(const struct kind *k, struct store *current, const char *why_not,
-                         struct store *copy, json_t *plan)
+static void compare_kind(const struct kind *k, const struct restore_sources *from, json_t *plan)
 {
-    auto_json json_t *now = json_object();
-    auto_json json_t *then = json_object();
-    bool compared = current && k->read(current, now) == 0;
-    (void)k->read(copy, then); /* the copy has been checked */
-    if (!compared)
-        add_not_compared(plan, k->name, current ? UNREADABLE : why_not);
-    for (void *at = json_object_iter(now); compared && at; at = json_object_iter_next(now, at))
-        if (!json_object_get(then, json_object_iter_key(at)))
-            add_item(plan, k, json_object_iter_value(at), "removed", k->removed);
-    for (void *at = json_object_iter(then); at; at = json_object_iter_next(then, at)) {
-        json_t *old = json_object_iter_value(at);
-        json_t *same = json_object_get(now, json_object_iter_key(at));
-        if (!compared)
-            add_item(plan, k, old, "unknown", "is as it was at the time of the copy");
-        else if (!same)
-            add_item(plan, k, old, "returned", k->returned);
-        else if (!json_equal(json_object_get(same, "settings"), json_object_get(old, "settings")))
-            add_item(plan, k, old, "reverted", k->reverted);
+    AUTO(versions)
+    struct versions v = { json_object(), json_object(), json_object(), json_array() };
+    auto_json json_t *all = json_object();
+    if (!from->current || k->read(from->current, v.now) < 0) {
+        json_decref(take_ptr(v.now));
+        add_not_compared(plan, k->name, from->current ? UNREADABLE : from->why_not);
     }
+    (void)k->read(from->copy, v.then); /* the copy has been checked */
+    if (!read_recovered(k, from, &v)) {
+        json_decref(v.after);
+        v.after = json_incref(v.then);
+        (void)json_array_clear(v.deleted); /* it is an array */
+    }
+    json_t *sources[] = { v.then, v.after, v.now };
+    for (size_t i = 0; i < sizeof sources / sizeof(json_t *); i++)
+        (void)json_object_update(all, sources[i]); /* fails for NULL, which has no items */
+    for (void *at = json_object_iter(all); at; at = json_object_iter_next(all, at))
+        compare_item(k, &v, json_object_iter_key(at), json_object_iter_value(at),
+                     json_object_get(plan, "changes"));
 }
 
-void restore_changes(struct store *current, const char *why_not, struct store *copy, json_t *plan)
+void restore_changes(const struct restore_sources *from, json_t *plan)
 {
     json_put(plan, "changes", json_array());
     json_put(plan, "not_compared", json_array());
-    compare_jobs(current, why_not, copy, plan);
+    compare_jobs(from->current, from->why_not, from->copy, plan);
     for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++)
-        compare_kind(&kinds[i], current, why_not, copy, plan);
+        compare_kind(&kinds[i], from, plan);
 }

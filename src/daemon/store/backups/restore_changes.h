@@ -11,6 +11,13 @@
 
 #include "daemon/store/store.h"
 
+struct restore_sources {
+    struct store *current; /* NULL: it cannot be opened */
+    const char *why_not;   /* the reason for that */
+    struct store *copy;    /* from database_file_open_copy; it is left unchanged */
+    const char *live_dir;  /* divvyd's live copies (live_copies.h) */
+};
+
 /*
  * Adds these keys to `plan`:
  *
@@ -20,9 +27,9 @@
  *     forgotten_jobs   the number of finished jobs that leave the history; likewise
  *
  * `kind` is "job", "service", "booking", "lease" or "vgpu". `change` is "removed", "returned",
- * "reverted", "requeued", "lost", "stopped" or "unknown". If `current` is NULL, `why_not` is the
- * reason for all kinds.
+ * "reverted", "requeued", "lost", "stopped", "unknown", or "kept" for a change since the copy that
+ * the restore does not undo.
  */
-void restore_changes(struct store *current, const char *why_not, struct store *copy, json_t *plan);
+void restore_changes(const struct restore_sources *from, json_t *plan);
 
 #endif

@@ -18,6 +18,7 @@
 
 #include "daemon/store/store.h"
 
+#define LIVE_DIR_NAME "records" /* DIR, under PATH_RUN_DIR */
 #define LIVE_SERVICE_PREFIX "service:"
 
 /* Writes all copies now, and the changed ones after each commit. */
