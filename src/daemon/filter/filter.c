@@ -72,8 +72,12 @@ static void begin_policy(struct daemon *d)
     AUTO(filter_policy) struct filter_policy saved = FILTER_POLICY_INIT;
     struct filter_policy *p = &d->filter->policy;
     filter_discover_policy(&d->config, d->paths.root, d->paths.driver_root, p);
-    if (host_filter_load(d->paths.root, &saved, NULL) == 0)
+    struct err e = ERR_INIT;
+    int r = host_filter_load(d->paths.root, &saved, &e);
+    if (r == 0)
         filter_policy_take_devices(p, &saved);
+    else if (r != -ENOENT)
+        log_line(LOG_WARN, "%s; it is written again once the GPUs are known", e.text);
 }
 
 /* What can change between snapshots and must take effect at once. Cheap enough for each round. */

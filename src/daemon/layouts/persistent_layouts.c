@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/log.h"
+#include "daemon/commit/skipped_record.h"
 #include "daemon/notify/notify.h"
 #include "core/gpu/gpu_address.h"
 
@@ -47,7 +48,16 @@ static int load_layout(const struct gpu_row *row, void *arg)
 
 int persistent_layouts_load(struct daemon *d, struct err *e)
 {
-    return store_each_gpu(d->store, load_layout, d, e);
+    int r = store_each_gpu(d->store, load_layout, d, e);
+    for (size_t i = 0; r == 0 && i < d->layouts->keep_count; i++) {
+        const struct persistent_layout *k = d->layouts->keeps[i];
+        auto_json json_t *j = json_loads(k->layout, 0, NULL);
+        if (json_is_array(json_object_get(j, "slices")))
+            continue;
+        (void)err_set(e, -EINVAL, "the layout of GPU %s is invalid; apply it again", k->uuid);
+        r = record_skip(d, NULL, e);
+    }
+    return r;
 }
 
 void persistent_layouts_done(struct layouts *l)

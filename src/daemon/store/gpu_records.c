@@ -29,7 +29,7 @@ static int read_gpu(struct store *s, struct query *q, struct gpu_row *c, struct 
     c->settings_known = (unsigned int)query_int(q);
     c->first_seen_wall_us = query_int(q);
     c->last_seen_wall_us = query_int(q);
-    c->mig_needs_reboot = s->boot_id[0] && strcmp(query_text(q), s->boot_id) == 0;
+    c->mig_needs_reboot = strcmp(query_text(q), s->boot_id) == 0 && s->boot_id[0];
     c->layout = query_text(q);
     return 0;
 }

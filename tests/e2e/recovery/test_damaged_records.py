@@ -30,7 +30,8 @@ FATAL = [f"INSERT OR REPLACE INTO meta VALUES ('{key}', '{value}')" for key, val
     "UPDATE cards SET pool = 'lake'",
     "INSERT INTO leases (lease) VALUES ('[]')",
 ]
-SKIPPED = ["INSERT OR REPLACE INTO meta VALUES ('strangers', '[]')", "INSERT OR REPLACE INTO meta VALUES ('user 7', 'x')"]
+SKIPPED = ["UPDATE cards SET layout = '{' WHERE ordinal = 0",
+           "INSERT OR REPLACE INTO meta VALUES ('strangers', '[]')", "INSERT OR REPLACE INTO meta VALUES ('user 7', 'x')"]
 READ_LATER = ["UPDATE specs SET spec = '[]'", "UPDATE history SET place = '{'", "UPDATE attempts SET exit = '7'"]
 
 
