@@ -50,11 +50,7 @@ static int fill_spec(struct job *j, struct jobdir_spec *s, struct err *e)
         j->request; /* the stored spec is shared by the array's tasks and may have changed */
     s->job.mem_bytes = j->mem_bytes;
     s->job.cpu_milli = j->cpu_milli;
-    text_fit(s->job.service, sizeof s->job.service, job_is_replica(&j->facts) ? j->service : "");
-    s->job.replica = j->replica;
-    s->job.booking = j->booking;
-    s->job.port = j->port;
-    s->job.tenant = j->tenant;
+    recover_note_membership(j, &s->job);
     s->job.limit_us = eligibility_time_limit(j, j->limit_us, clock_now().wall_us);
     bool array = j->waits && j->waits->array.count;
     const char **files[] = { &s->job.output, &s->job.error };

@@ -66,6 +66,8 @@ void recover_unknown(struct daemon *d, uint64_t job_id, uint32_t attempt);
 void recover_time_limit(struct job *j);
 /* After a restore, gives a running job's GPU shares the size that they had last. */
 void recover_shares(struct job *j);
+/* Adds to the spec for a job directory what recover_unknown needs and no submission has. */
+void recover_note_membership(const struct job *j, struct job_spec *spec);
 /* True for a vanished attempt whose GPU another job holds by now, so it must not be cleaned up. */
 bool recover_superseded(const struct job *j);
 /* Removes the attempts that recover_unknown stopped, once they have exited. */

@@ -140,6 +140,15 @@ bool recover_corrupt_dir(struct daemon *d, uint64_t job_id, uint32_t attempt)
 
 /* ---- attempts that are not in the database ---- */
 
+void recover_note_membership(const struct job *j, struct job_spec *spec)
+{
+    text_fit(spec->service, sizeof spec->service, job_is_replica(&j->facts) ? j->service : "");
+    spec->replica = j->replica;
+    spec->booking = j->booking;
+    spec->port = j->port;
+    spec->tenant = j->tenant;
+}
+
 static int note_lost_attempts(struct job *j, uint32_t until, struct err *e)
 {
     struct placement nowhere = { .items = NULL };
