@@ -7,8 +7,10 @@ import sqlite3
 import pytest
 
 import benchmarks
+import harness
+from growing_jobs import SharedGpu
 from harness import until
-from services import free_port, request
+from services import HeldRequest, free_port, request
 from vgpu_host import VgpuHost
 
 SLEEP = ["--output", "/dev/null", "--", "sleep", "600"]
@@ -81,6 +83,19 @@ def test_services_keep_their_jobs_and_definitions(divvy, services, empty):
     until(lambda: not live_jobs(divvy), "no job is left")
 
 
+def test_a_service_that_woke_after_the_backup_stays_awake(divvy, services):
+    chat = services.apply(slice="1g.10gb", listen=(port := free_port()), sleep_after="1s")
+    chat.wait_state("sleeping")
+    until(lambda: len(live_jobs(divvy)) == 1, "only the endpoint runs")
+    copy = back_up(divvy)
+    held = HeldRequest(port)
+    job = chat.wait_ready(1)[0]["job"]
+    restore(divvy, copy)
+    assert chat.wait_ready(1)[0]["job"] == job
+    chat.set("release")
+    assert held.completes()
+
+
 def test_a_service_takes_over_the_jobs_that_release_5fc1ebdd_started(divvy, services):
     port = free_port()
     chat = services.apply("chat", slice="1g.10gb", replicas=2, listen=port)
@@ -147,6 +162,39 @@ def test_a_resized_share_keeps_its_size(divvy):
         divvy.run("change", job, "--gpu-mem", "20G")
     restore(divvy, copy)
     assert [divvy.show(job)["request"]["mem_bytes"] for job in (old, new)] == [20 << 30] * 2
+
+
+@pytest.mark.parametrize("mechanism", ["polling", "shim"])
+def test_a_borrower_keeps_its_memory(box, mechanism):
+    gpu = SharedGpu(box, mechanism)
+    copy = back_up(gpu.divvy)
+    job = gpu.start("--gpu-mem", "4G", "--gpu-mem-max", "16G")
+    job.await_ceiling(15, 16)
+    block = job.allocate("12G")
+    restore(gpu.divvy, copy)
+    job.await_ceiling(15, 16)
+    job.allocate("2G")
+    assert job.show()["state"] == "running" and block in gpu.held()
+
+
+@pytest.mark.parametrize("option", [["--mps"], ["--gpu-compute", "30%"]], ids=["mps", "arbiter"])
+def test_the_helpers_of_a_shared_gpu_keep_running(box, option):
+    def helpers():
+        return {pid for pid in divvy.processes() if name_of(pid) in ("divvy-share", "nvidia-cuda-mps")}
+
+    def name_of(pid):
+        with contextlib.suppress(OSError), open(f"/proc/{pid}/comm") as comm:
+            return comm.read().strip()
+    box.machine.up("a100-80gb")
+    box.divvy.configure("cards: {default: {pool: queue, mode: shared}}\nsharing: {shim: on}\n")
+    divvy = box.divvy.start()
+    job = divvy.submit("--gpu-mem", "4G", *option, *SLEEP[:3], harness.PROGRAMS / "divvy-probe", "--seconds", "600")
+    divvy.wait_state(job, "running")
+    before, directories = until(helpers, "the helper runs"), sorted(divvy.root.glob("run/divvy/shim/job.*"))
+    restore(divvy, None)
+    divvy.wait(divvy.submit(*SLEEP[:3], "true"))
+    assert divvy.show(job)["state"] == "running"
+    assert before <= helpers() and sorted(divvy.root.glob("run/divvy/shim/job.*")) == directories
 
 
 @pytest.mark.parametrize("empty", [False, True], ids=["older", "empty"])
