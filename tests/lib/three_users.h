@@ -32,6 +32,12 @@ const char *user_name_cached(struct daemon *of, uid_t uid)
     return user_name(of, uid);
 }
 
+const char *users_failure_cause(const struct daemon *of)
+{
+    (void)of;
+    return "the user directory service is not responding";
+}
+
 int users_check_known(struct daemon *of, uid_t uid, struct err *e)
 {
     (void)of, (void)uid, (void)e;
