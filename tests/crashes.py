@@ -1,6 +1,6 @@
 """crashes.py - finds the Divvy processes that crashed during a test.
 
-In a test build, a crashing process leaves a file in DIRECTORY (src/base/test_traps.c).
+In a test build, a crashing process leaves a file in DIRECTORY (tests/lib/test_traps.c).
 tests/conftest.py fails the test that ran it. A test that crashes a process on purpose says so:
 
     os.kill(worker, signal.SIGSEGV)

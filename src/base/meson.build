@@ -18,7 +18,7 @@ base = static_library('base',
   'subprocess.c',
   'symlink.c',
   'text.c',
-  get_option('killpoints') ? ['killpoint.c', 'test_traps.c'] : [],
+  get_option('killpoints') ? ['killpoint.c', '../../tests/lib/test_traps.c'] : [],
   kwargs: module)
 base_dep = declare_dependency(link_with: base, include_directories: src_inc)
 

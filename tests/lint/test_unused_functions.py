@@ -48,7 +48,7 @@ def unneeded() -> "dict[str, pathlib.Path]":
                  if re.search(r"\.so[.\d]*$", path.name) and path.is_file()]
     exported = set().union(*symbols(libraries, "--dynamic", "--defined-only").values())
     exported = {name.partition("@")[0] for name in exported}
-    needed = {"main", "test_traps_install"}.union(exported, (f"body_{name}" for name in exported),  # see src/sim/lib
+    needed = {"main"}.union(exported, (f"body_{name}" for name in exported),  # see src/sim/lib
                             *symbols(objects, "--undefined-only").values(),
                             *map(names, product - {compiled[path] for path in objects}))
     return {name: compiled[path] for path, defined in symbols(objects, "--defined-only", "--extern-only").items()
