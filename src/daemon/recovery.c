@@ -7,6 +7,7 @@
 #include "daemon/attempts/attempts.h"
 #include "daemon/bookings/bookings.h"
 #include "daemon/daemon.h"
+#include "daemon/leases/leases.h"
 #include "daemon/reconfig/reconfig.h"
 #include "daemon/records_check.h"
 #include "daemon/services/services.h"
@@ -123,6 +124,7 @@ int recovery_adopt(struct daemon *d, struct err *e)
     if (!store_was_restored(d->store))
         return 0;
     bookings_adopt_jobs(d);
+    leases_adopt_processes(d);
     vgpus_reclaim_gpus(d);
     int r = store_finish_restore(d->store, e);
     if (r == 0)

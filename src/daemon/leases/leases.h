@@ -35,6 +35,12 @@ void leases_done(struct daemon *d);
 /* Fails all clients that wait for a slice. Call before the in-memory state is discarded. */
 void leases_on_commit_failed(struct daemon *d, const struct err *why);
 
+/*
+ * After a restore: a lease that has expired since the backup ends no process, because those on its
+ * GPU may have started later. Call in a transaction.
+ */
+void leases_adopt_processes(struct daemon *d);
+
 /* Marks the leases' allocations in a new inventory. Call before unmanaged_mark_allocations. */
 void leases_mark_allocations(struct daemon *d);
 /* Marks the pods' shares that the shim limits, and their MPS servers. Call after sharing_mark. */

@@ -167,6 +167,19 @@ static void check_lease(struct daemon *d, struct lease_entry *l, struct now now)
     }
 }
 
+void leases_adopt_processes(struct daemon *d)
+{
+    struct now now = clock_now();
+    for (size_t i = 0; i < d->leases->count; i++) {
+        struct lease_entry *l = d->leases->list[i];
+        struct err e = ERR_INIT;
+        if (!l->lease.end || l->lease.until_wall_us > now.wall_us)
+            continue;
+        l->lease.end = false;
+        (void)lease_entry_stored(l, store_set_lease(d->store, &l->lease, &e), &e); /* it logs */
+    }
+}
+
 /* ---- event loop ---- */
 
 /* The next charge stores the result; until then a restart derives the same one. */

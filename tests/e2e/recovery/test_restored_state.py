@@ -240,3 +240,15 @@ def test_an_unreadable_copy_does_not_prevent_a_restore(divvy):
     (divvy.root / "run/divvy/records/vgpus").write_text("[]")
     divvy.start()
     assert "ignoring" in divvy.said()
+
+
+def test_a_lease_that_has_expired_since_the_backup_ends_no_process(divvy):
+    holder = divvy.json("lease", "gpu0", "--time", "1h", "--end")["id"]
+    copy = back_up(divvy)
+    with contextlib.closing(sqlite3.connect(copy, isolation_level=None)) as db:
+        db.execute("UPDATE leases SET lease = json_set(lease, '$.until_wall_us', 1) WHERE id = ?", [holder])
+    divvy.submit("--hold", *SLEEP)  # so the copy is outdated
+    replace_database(divvy, copy)
+    later = divvy.machine.program("later", "--mem", "1G")
+    divvy.start()
+    assert [lease["end"] for lease in divvy.json("lease")["leases"]] == [False] and later.poll() is None
