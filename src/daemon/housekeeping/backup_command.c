@@ -84,17 +84,17 @@ static int restore(const char *root, const char *file, store_check_fn check, jso
     auto_free char *dir = file_under(root, PATH_STATE_DIR);
     auto_free char *live_dir = file_under(root, PATH_RUN_DIR "/" LIVE_DIR_NAME);
     json_put(result, "skipped", json_array());
-    int r = restore_begin(dir, &work, e);
+    int r = restore_begin(dir, live_dir, &work, e);
     if (r == 0)
         r = file ? stage(work, file, check, result, e) : stage_newest(work, dir, check, result, e);
     if (r < 0)
         return r;
-    restore_preview(work, live_dir, check, result);
+    restore_preview(work, check, result);
     reply(result);
     (void)json_object_clear(result); /* it is an object */
     if (getchar() != 'y')
         return err_set(e, -ECANCELED, "nothing was changed");
-    r = restore_commit(work, &replaced, e);
+    r = restore_commit(work, result, &replaced, e);
     if (r == 0)
         json_put_text(result, "replaced", replaced);
     return r;

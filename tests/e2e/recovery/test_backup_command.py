@@ -4,6 +4,7 @@ import gzip
 import json
 import os
 import pathlib
+import re
 import shutil
 import sqlite3
 
@@ -83,11 +84,13 @@ def test_a_running_divvyd_continues_with_the_restored_database(box, divvy):
     terminal = Terminal(divvy, "backup", "restore")
     terminal.until(rf"(?s)job +{newer} +sweep.*1 running job continues.*\[y/N\]")
     assert "another restore is in progress" in refusal(divvy, "restore", "--yes")
+    late = divvy.submit("--name", "late", *HELD)
     terminal.type("y\n")
     assert terminal.end() == 0 and "To undo this" in terminal.seen and "divvyd is running on it" in terminal.seen
+    assert re.search(rf"(?s)after the preview:.*job +{late} +late", terminal.seen)
     assert divvy.daemon.poll() is None
     assert [divvy.known_state(job) for job in (cancelled, running, newer)] == ["pending", "running", None]
-    assert divvy.submit(*HELD) == newer + 1
+    assert divvy.submit(*HELD) == late + 1
 
     replaced, manual = divvy.json("backup")["backups"]
     assert (replaced["kind"], manual["kind"], manual["file"]) == ("replaced", "manual", str(copy))
@@ -97,7 +100,7 @@ def test_a_running_divvyd_continues_with_the_restored_database(box, divvy):
     assert undone["start_command"] == f"divvyd --root {divvy.root} &"
     divvy.start()
     assert [divvy.show(job)["state"] for job in (cancelled, running, newer)] == ["cancelled", "running", "pending"]
-    assert divvy.submit(*HELD) == newer + 2
+    assert divvy.submit(*HELD) == late + 2
 
 
 def test_the_preview_agrees_with_the_recovery_of_services(divvy, services):
@@ -209,6 +212,15 @@ def test_a_bad_file_changes_nothing(box, divvy):
 @pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
 def test_another_user_is_refused(divvy):
     assert "repeat this with sudo" in refusal(divvy, "create", status=5, user=60001)
+
+
+@pytest.mark.root
+def test_a_log_of_another_user_is_refused(box, divvy):
+    copy = create(divvy, box.folder / "copy.db")
+    log = box.folder / "copy.db-wal"
+    log.write_bytes(bytes(64))
+    os.chown(log, 60001, 60001)
+    assert f"{log} would change the database, but has another owner" in refusal(divvy, "restore", "--yes", copy)
 
 
 def test_a_copy_of_each_release_is_restored_in_its_own_format(box):

@@ -136,13 +136,14 @@ static char *start_command(const char *root)
 
 /* ---- restore ---- */
 
-static int report_restored(const struct session *s, const char *root, json_t *plan,
-                           const char *replaced)
+static int report_restored(const struct session *s, const char *root, json_t *plan, json_t *result)
 {
     AUTO(text) struct text t = TEXT_INIT;
+    const char *replaced = json_get_text(result, "replaced");
     auto_free char *start = resume_daemon(root) ? NULL : start_command(root);
+    backup_view_late_changes(plan, result, &s->screen, &t);
+    (void)json_object_update(plan, result); /* both are objects */
     json_put_bool(plan, "restored", true);
-    json_put_text(plan, "replaced", replaced);
     json_put_text(plan, "start_command", start);
     if (s->json)
         return subcommand_print_json(plan);
@@ -219,7 +220,7 @@ static int verb_restore(struct session *s, int argc, char **argv)
     backup_worker_confirm(&w);
     if (backup_worker_read(&w, &result, &e) < 0)
         return subcommand_fail(s, &e);
-    return report_restored(s, w.root, plan, json_get_text(result, "replaced"));
+    return report_restored(s, w.root, plan, result);
 }
 
 const struct subcommand backup_verbs[] = {

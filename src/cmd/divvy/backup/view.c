@@ -138,3 +138,31 @@ void backup_view_plan(const json_t *plan, const struct screen *s, struct text *r
     add_job_counts(plan, ret);
     text_add(ret, "Pools, modes, layouts, maintenance windows and usage revert to that date.\n");
 }
+
+static char *key_of(const json_t *change)
+{
+    return text_fmt("%s %s %s", noun_of(change), json_get_text_or_empty(change, "id"),
+                    json_get_text_or_empty(change, "change"));
+}
+
+void backup_view_late_changes(const json_t *plan, const json_t *result, const struct screen *s,
+                              struct text *ret)
+{
+    auto_json json_t *shown = json_object();
+    auto_json json_t *late = json_array();
+    const json_t *before = json_object_get(plan, "changes");
+    const json_t *after = json_object_get(result, "changes");
+    for (size_t i = 0; i < json_array_size(before); i++) {
+        auto_free char *key = key_of(json_array_get(before, i));
+        json_put_bool(shown, key, true);
+    }
+    for (size_t i = 0; i < json_array_size(after); i++) {
+        auto_free char *key = key_of(json_array_get(after, i));
+        if (!json_object_get(shown, key))
+            json_add(late, json_incref(json_array_get(after, i)));
+    }
+    if (json_array_size(late)) {
+        text_add(ret, "\nAlso affected, because they changed after the preview:\n");
+        add_changes(late, s, ret);
+    }
+}

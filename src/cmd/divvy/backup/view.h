@@ -11,4 +11,8 @@ void backup_view_list(const json_t *copies, const struct screen *s, struct text 
 /* The copy, and what restoring it would undo. A long run of similar changes is shortened. */
 void backup_view_plan(const json_t *plan, const struct screen *s, struct text *ret);
 
+/* The changes of `result` that `plan` did not show, if there are any. */
+void backup_view_late_changes(const json_t *plan, const json_t *result, const struct screen *s,
+                              struct text *ret);
+
 #endif

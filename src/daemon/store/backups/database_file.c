@@ -180,14 +180,22 @@ int database_file_pour(int from, const char *from_name, int to, const char *to_n
     return n < 0 ? err_sys(e, "cannot read %s", from_name) : 0;
 }
 
-static int copy_one(const char *from, const char *to, bool companion, struct err *e)
+/* `database` is the file that `from` accompanies, or NULL if it is that file. */
+static int copy_one(const char *from, const char *to, const struct stat *database, struct err *e)
 {
     struct stat st;
-    auto_close int in = open(from, O_RDONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
+    auto_close int in =
+        open(from, O_RDONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC | (database ? O_NOFOLLOW : 0));
     if (in < 0 || fstat(in, &st) < 0)
         return errno == ENOENT ? 0 : err_sys(e, "cannot read %s", from);
-    if (companion && st.st_size == 0)
+    if (database && st.st_size == 0)
         return 0;
+    /* In a shared directory, anyone could otherwise add changes to a copy. */
+    if (database && st.st_uid != database->st_uid && st.st_uid != geteuid())
+        return err_set(e, -EINVAL,
+                       "%s would change the database, but has another owner; move it away, or "
+                       "give both files the same owner",
+                       from);
     auto_close int out = open(to, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     if (out < 0)
         return err_sys(e, "cannot create %s", to);
@@ -197,11 +205,13 @@ static int copy_one(const char *from, const char *to, bool companion, struct err
 
 int database_file_copy(const char *from, const char *to, struct err *e)
 {
+    struct stat database = { .st_uid = geteuid() };
+    (void)stat(from, &database); /* a log is kept even without its database */
     int r = 0;
     for (size_t i = 1; r == 0 && i < SUFFIXES; i++) {
         auto_free char *source = text_fmt("%s%s", from, suffixes[i]);
         auto_free char *target = text_fmt("%s%s", to, suffixes[i]);
-        r = copy_one(source, target, suffixes[i][0] != '\0', e);
+        r = copy_one(source, target, suffixes[i][0] ? &database : NULL, e);
     }
     return r;
 }

@@ -23,7 +23,7 @@
 enum lock_byte { BYTE_IN_PROGRESS, BYTE_WAITING };
 
 struct restore {
-    char *dir, *database, *lock_path, *staged, *backups, *kept;
+    char *dir, *live_dir, *database, *lock_path, *staged, *backups, *kept;
     int lock_fd;
     struct store *copy; /* `staged`, once it is checked */
 };
@@ -67,7 +67,7 @@ static void remove_working_files(struct restore *r)
     database_file_remove(r->kept);
 }
 
-int restore_begin(const char *dir, struct restore **ret, struct err *e)
+int restore_begin(const char *dir, const char *live_dir, struct restore **ret, struct err *e)
 {
     struct stat st;
     struct flock lock = one_byte(F_WRLCK, BYTE_IN_PROGRESS);
@@ -79,6 +79,7 @@ int restore_begin(const char *dir, struct restore **ret, struct err *e)
         return err_set(e, -EBUSY, "another restore is in progress in %s; finish it first", dir);
     struct restore *r = mem_new(sizeof *r);
     *r = (struct restore){ .dir = text_dup(dir),
+                           .live_dir = text_dup(live_dir),
                            .database = text_fmt("%s/divvy.db", dir),
                            .lock_path = take_ptr(path),
                            .staged = text_fmt("%s/.restore.db", dir),
@@ -98,6 +99,7 @@ void restore_free(struct restore *r)
     (void)unlink(r->lock_path); /* the next restore can also reuse it */
     cleanup_close(&r->lock_fd);
     free(r->dir);
+    free(r->live_dir);
     free(r->database);
     free(r->lock_path);
     free(r->staged);
@@ -139,17 +141,24 @@ static bool is_intact(struct store *s, store_check_fn check)
            (format < store_version || check(s, &(struct err)ERR_INIT) == 0);
 }
 
-void restore_preview(struct restore *r, const char *live_dir, store_check_fn check, json_t *plan)
+/* Returns the current database, which the caller closes, or NULL if it cannot be read. */
+static struct store *compare(const struct restore *r, json_t *plan)
 {
     struct err why = ERR_INIT;
-    AUTO_PTR(store_close) struct store *current = NULL;
+    struct store *current = NULL;
     int code = database_file_open_current(r->dir, &current, &why);
-    struct restore_sources from = { .current = current, .copy = r->copy, .live_dir = live_dir };
+    struct restore_sources from = { .current = current, .copy = r->copy, .live_dir = r->live_dir };
     from.why_not = code == -ENOENT   ? "there is no current database"
                    : code == -EILSEQ ? "the current database is damaged"
                    : code == -EPROTO ? "the current database has an unknown format"
                                      : why.text;
     restore_changes(&from, plan);
+    return current;
+}
+
+void restore_preview(struct restore *r, store_check_fn check, json_t *plan)
+{
+    AUTO_PTR(store_close) struct store *current = compare(r, plan);
     json_put_bool(plan, "undoable", current && is_intact(current, check));
 }
 
@@ -240,12 +249,13 @@ static int swap(const struct restore *r, struct err *e)
     return database_file_sync_dir(r->dir, e);
 }
 
-int restore_commit(struct restore *r, char **ret_replaced, struct err *e)
+int restore_commit(struct restore *r, json_t *plan, char **ret_replaced, struct err *e)
 {
     auto_close int lock = take_over(r, e);
     if (lock < 0)
         return lock;
     KILLPOINT(BACKUP_LOCKED);
+    store_close(compare(r, plan));
     auto_free char *replaced = database_file_new_name(r->backups, "replaced");
     int code = finish_copy(r, e);
     if (code == 0)

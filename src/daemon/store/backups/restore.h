@@ -1,10 +1,10 @@
 /*
  * restore.h - replaces the database by a copy, whether or not divvyd runs.
  *
- *     restore_begin(dir, &r, e);
+ *     restore_begin(dir, live_dir, &r, e);
  *     restore_stage(r, file, check, e);      // a checked copy; nothing else has changed
- *     restore_preview(r, live_dir, check, plan);
- *     restore_commit(r, &replaced, e);
+ *     restore_preview(r, check, plan);
+ *     restore_commit(r, plan, &replaced, e);
  *     restore_free(r);
  *
  * divvyd is neither stopped nor signalled. restore_commit locks a byte of DIR/.restore.lock.
@@ -25,7 +25,7 @@
 struct restore;
 
 /* -EBUSY: another restore is in progress. Removes the files that a killed one has left. */
-int restore_begin(const char *dir, struct restore **ret, struct err *e);
+int restore_begin(const char *dir, const char *live_dir, struct restore **ret, struct err *e);
 /* Removes the working files, and lets divvyd continue. `r` may be NULL. */
 void restore_free(struct restore *r);
 DEFINE_AUTO_PTR(struct restore, restore_free);
@@ -40,14 +40,15 @@ int restore_stage(struct restore *r, const char *file, store_check_fn check, str
  * After restore_stage: adds the keys of restore_changes.h to `plan`, and "undoable": whether the
  * current database is intact, so that it could be restored in turn.
  */
-void restore_preview(struct restore *r, const char *live_dir, store_check_fn check, json_t *plan);
+void restore_preview(struct restore *r, store_check_fn check, json_t *plan);
 
 /*
- * After restore_stage: replaces the database. *ret_replaced is the path of the old one in
+ * After restore_stage: replaces the database, and sets the keys of restore_changes.h in `plan` again,
+ * because divvyd has accepted work since the preview. *ret_replaced is the path of the old one in
  * DIR/backup, or NULL if there was none; the caller frees it. -EBUSY: divvyd did not close the
  * database within 30 seconds, or another program is using it.
  */
-int restore_commit(struct restore *r, char **ret_replaced, struct err *e);
+int restore_commit(struct restore *r, json_t *plan, char **ret_replaced, struct err *e);
 
 /* ---- for divvyd ---- */
 
