@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/prctl.h>
 
 #include "base/disk_space.h"
 #include "base/file.h"
@@ -94,6 +95,7 @@ static int restore(const char *root, const char *file, store_check_fn check, jso
     (void)json_object_clear(result); /* it is an object */
     if (getchar() != 'y')
         return err_set(e, -ECANCELED, "nothing was changed");
+    (void)prctl(PR_SET_PDEATHSIG, SIGKILL); /* an interrupted command must not go on unseen */
     r = restore_commit(work, result, &replaced, e);
     if (r == 0)
         json_put_text(result, "replaced", replaced);

@@ -32,10 +32,15 @@ static void log_disk_change(struct daemon *d)
     d->housekeeping->disk_full = full;
 }
 
+#define DATABASE_MISSING                                                                           \
+    "the database was missing, so divvyd started with an empty one; to get the old one back: %s"
+
 void housekeeping_open(struct daemon *d)
 {
     d->housekeeping = mem_new(sizeof *d->housekeeping);
-    if (store_was_restored(d->store))
+    if (store_backup_before_loss(d->store))
+        log_line(LOG_WARN, DATABASE_MISSING, store_backup_before_loss(d->store));
+    else if (store_was_restored(d->store))
         log_line(LOG_WARN,
                  "an older database was restored; running jobs continue. Check divvy queue: "
                  "jobs that were waiting at the time of the backup are queued again");
@@ -93,4 +98,7 @@ void housekeeping_add_warnings(const struct daemon *d, struct config_warnings *r
 {
     if (d->housekeeping && d->housekeeping->backup_error.code < 0)
         config_warnings_add(ret, "backup_failed", "%s", d->housekeeping->backup_error.text);
+    if (d->store && store_backup_before_loss(d->store))
+        config_warnings_add(ret, "database_missing", DATABASE_MISSING,
+                            store_backup_before_loss(d->store));
 }

@@ -7,7 +7,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "daemon/commit/skipped_record.h"
 #include "daemon/events/changes.h"
 #include "base/log.h"
 #include "daemon/store/job_dependencies.h"
@@ -71,7 +70,7 @@ struct loader {
 static int load_one(const struct dependency_row *row, void *arg)
 {
     const struct loader *l = arg;
-    return eligibility_add(l->daemon, row, l->e) < 0 ? record_skip(l->daemon, NULL, l->e) : 0;
+    return eligibility_add(l->daemon, row, l->e);
 }
 
 int eligibility_load(struct daemon *d, struct err *e)

@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/file.h>
@@ -114,7 +115,8 @@ int64_t store_backup_wall_us(const char *dir)
 static const json_t *newest_backup(const json_t *copies)
 {
     for (size_t i = 0; i < json_array_size(copies); i++)
-        if (backup_is_candidate(json_array_get(copies, i)))
+        if (backup_is_candidate(json_array_get(copies, i)) &&
+            json_get_integer(json_array_get(copies, i), "format"))
             return json_array_get(copies, i);
     return NULL;
 }
@@ -129,6 +131,20 @@ static void add_restore_command(struct text *t, const char *dir)
         shell_quote_arg(t, root);
     }
     text_add(t, " backup restore");
+}
+
+char *store_preserve_backup(const char *dir)
+{
+    struct text command = TEXT_INIT;
+    auto_free char *daily = text_fmt("%s/backup/" DAILY, dir, 1);
+    auto_free char *kept = text_fmt("%s/backup/before-loss.%" PRId64 ".db", dir,
+                                    store_backup_wall_us(dir) / CLOCK_SECOND);
+    if (link(daily, kept) < 0 && errno != EEXIST)
+        return NULL;
+    add_restore_command(&command, dir);
+    text_add(&command, " ");
+    shell_quote_arg(&command, kept);
+    return text_take(&command);
 }
 
 int backup_fail_damaged(const char *path, const char *how, struct err *e)

@@ -28,6 +28,14 @@ int store_backup(const char *dir, int64_t wall_us, struct err *e);
 /* When the newest daily copy was made; 0: there is none. */
 int64_t store_backup_wall_us(const char *dir);
 
+/*
+ * Gives the newest daily copy a second name, so that copies of a new database do not displace it.
+ * Returns the command that restores it, which the caller frees, or NULL if there is no copy.
+ */
+char *store_preserve_backup(const char *dir);
+/* That command, if store_open found no database and started an empty one; otherwise NULL. */
+const char *store_backup_before_loss(const struct store *s);
+
 /* True if store_open found a daily copy, or a database that lacks IDs that were issued. */
 bool store_was_restored(const struct store *s);
 

@@ -38,8 +38,9 @@ struct store {
     int checked_wal_pages;          /* the same when the reserve was last checked */
     int64_t issued[STORE_COUNTERS]; /* last IDs, as recorded in divvy.lock (restored_ids.c) */
     bool restored;
-    char *live_dir;      /* NULL: no live copies are kept (live_copies.h) */
-    char **live_changed; /* the copies to write after the next commit */
+    char *backup_before_loss; /* see store_backup_before_loss */
+    char *live_dir;           /* NULL: no live copies are kept (live_copies.h) */
+    char **live_changed;      /* the copies to write after the next commit */
 };
 
 struct query {

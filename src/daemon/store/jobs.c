@@ -498,7 +498,7 @@ static int read_job(struct query *q, struct job_row *j, struct err *e)
     j->array_index = (uint32_t)query_int(q);
     const char *facts = query_text(q);
     j->charged_ppm_us = (uint64_t)query_real(q);
-    if (read_request(request, &j->request, e) < 0 ||
+    if (j->id == 0 || j->id > INT64_MAX || read_request(request, &j->request, e) < 0 ||
         job_rows_read_attrs(facts, &j->facts, &j->why, e) < 0)
         return damaged(e, j->id);
     return read_attempt(q, j->id, &j->last, e);

@@ -181,6 +181,11 @@ static int check_content(struct store *s, struct err *e)
     return r;
 }
 
+const char *store_backup_before_loss(const struct store *s)
+{
+    return s->backup_before_loss;
+}
+
 bool store_is_unchecked(const struct store *s)
 {
     return s->unchecked;
@@ -204,6 +209,8 @@ static int open_all(struct store *s, const char *dir, struct err *e)
         r = take_lock(s, dir, e);
     if (r == 0)
         r = check_not_emptied(s, e);
+    if (r == 0 && access(s->path, F_OK) < 0 && errno == ENOENT)
+        s->backup_before_loss = store_preserve_backup(dir);
     if (r == 0)
         r = create_file(s->path, e);
     if (r == 0)
@@ -266,6 +273,7 @@ void store_close(struct store *s)
     cleanup_close(&s->lock_fd);
     strv_free(s->live_changed);
     free(s->live_dir);
+    free(s->backup_before_loss);
     free(s->dir);
     free(s->path);
     free(s);

@@ -1,5 +1,6 @@
 """Records that SQLite accepts but divvyd cannot read."""
 import contextlib
+import re
 import shutil
 import sqlite3
 
@@ -27,12 +28,15 @@ FATAL = [f"INSERT OR REPLACE INTO meta VALUES ('{key}', '{value}')" for key, val
     "UPDATE services SET state = '[]'",
     "UPDATE services SET name = 'other'",
     "UPDATE jobs SET request = '{' WHERE ended_wall_us IS NULL",
+    "UPDATE jobs SET id = -5 WHERE ended_wall_us IS NULL",
+    "UPDATE waits SET depend = 'x{'",
     "UPDATE cards SET pool = 'lake'",
     "INSERT INTO leases (lease) VALUES ('[]')",
 ]
 SKIPPED = ["UPDATE cards SET layout = '{' WHERE ordinal = 0",
            "INSERT OR REPLACE INTO meta VALUES ('strangers', '[]')", "INSERT OR REPLACE INTO meta VALUES ('user 7', 'x')"]
-READ_LATER = ["UPDATE specs SET spec = '[]'", "UPDATE history SET place = '{'", "UPDATE attempts SET exit = '7'"]
+READ_LATER = ["UPDATE specs SET spec = '[]'", "UPDATE history SET place = '{'", "UPDATE attempts SET exit = '7'",
+              "DELETE FROM environments"]
 
 
 class Database:
@@ -63,7 +67,7 @@ class Database:
 def test_an_unreadable_record_is_reported_and_never_backed_up(divvy, services):
     ended = divvy.submit("--output", "/dev/null", "--", "true")
     divvy.wait(ended)
-    divvy.submit("--hold", "--", "true")
+    divvy.submit("--hold", "--dependency", f"afterok:{ended}", "--", "true")
     divvy.run("book", "--gpus", "1", "--from", "now+5h", "--time", "1h")
     chat = services.apply(replicas=0)
     db = Database(divvy)
@@ -82,3 +86,17 @@ def test_an_unreadable_record_is_reported_and_never_backed_up(divvy, services):
     assert chat.view()["name"] == "chat"
     assert divvy.said().count("skipping a damaged record") == len(SKIPPED)
     assert db.advises(divvy.run("history", check=False))
+
+
+def test_the_backup_of_a_missing_database_is_named_and_outlives_the_rotation(divvy):
+    job = divvy.submit("--hold", "--", "true")
+    db = Database(divvy)
+    for path in db.state.glob("divvy.db*"):
+        path.unlink()
+    command = re.search(r"the database was missing.*: divvy (.*)", divvy.start().said())[1]
+    assert [command for warning in divvy.json("status")["warnings"] if command in str(warning)]
+    divvy.stop()
+    for _ in range(3):
+        assert db.back_up().returncode == 0
+    divvy.run(*command.split(), "--yes")
+    assert divvy.start().show(job)["state"] == "pending"

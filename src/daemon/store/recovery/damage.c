@@ -76,12 +76,28 @@ static int check_job(const struct job_row *row, void *arg)
     return r == -ENOENT && job_state_ended(row->state) ? 0 : r; /* an array that is half pruned */
 }
 
+static int check_references(struct store *s, struct err *e)
+{
+    AUTO(query) struct query q = { 0 };
+    query_open_once(&q, s,
+                    "SELECT \"table\", parent FROM pragma_foreign_key_check UNION ALL"
+                    " SELECT 'jobs', 'attempts' FROM jobs WHERE state = 'running'"
+                    " AND NOT EXISTS (SELECT 1 FROM attempts WHERE job_id = jobs.id)");
+    int r = query_next(&q, e);
+    if (r <= 0)
+        return r;
+    const char *table = query_text(&q);
+    return err_set(e, -EILSEQ, "a row of %s refers to a missing row of %s", table, query_text(&q));
+}
+
 int store_check_rows(struct store *s, struct err *e)
 {
     struct job_check c = { .store = s, .e = e };
     struct history_query all = { .to_wall_us = INT64_MAX, .limit = UINT32_MAX };
     uint64_t seq = 0;
-    int r = store_each_job(s, &(struct job_query){ .limit = UINT32_MAX }, check_job, &c, e);
+    int r = check_references(s, e);
+    if (r >= 0)
+        r = store_each_job(s, &(struct job_query){ .limit = UINT32_MAX }, check_job, &c, e);
     if (r >= 0)
         r = store_each_history(s, &all, skip_history, NULL, &seq, e);
     if (r >= 0)
