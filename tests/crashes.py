@@ -29,11 +29,10 @@ def prepare() -> None:
 
 
 def is_ours(test: str, root: str, file: str) -> bool:
-    """Other test files run at the same time. A crash that names neither a test nor a box counts for anyone."""
+    """Other test files run at the same time. A crash that names neither a test nor an instance counts for anyone."""
     if test:
         return test.partition("::")[0] == file
-    boxes = [part for part in pathlib.PurePath(root).parts if part.startswith(harness.BOX_PREFIX)]
-    return not boxes or boxes[0] in harness.BOX_NAMES
+    return not root or any(part in harness.BOX_NAMES or part.startswith("pytest-of-") for part in root.split("/"))
 
 
 def take(file: str, since: float) -> list[str]:

@@ -35,7 +35,6 @@ BUILD = pathlib.Path(os.environ.get("DIVVY_BUILD") or SOURCE / "build/check-gcc"
 PROGRAMS = BUILD / "src"
 ENDED = ("completed", "failed", "cancelled", "timeout", "oom", "preempted", "lost")
 CRASHES = [-getattr(signal, f"SIG{name}") for name in ("ILL", "TRAP", "ABRT", "BUS", "FPE", "SEGV")]
-BOX_PREFIX = "dv-"
 BOX_NAMES = set()  # of this process
 SIM_SLOTS = 41  # as in src/sim/driver_root.c
 PATIENCE = float(os.environ.get("DIVVY_TEST_PATIENCE", 30))  # seconds until a condition that never comes true fails a test
@@ -371,7 +370,7 @@ class Box:
     """One folder with a machine and a Divvy in it."""
 
     def __init__(self):
-        self.folder = pathlib.Path(tempfile.mkdtemp(prefix=BOX_PREFIX, dir=os.environ.get("DIVVY_TEST_DIR", "/tmp")))
+        self.folder = pathlib.Path(tempfile.mkdtemp(prefix="dv-", dir=os.environ.get("DIVVY_TEST_DIR", "/tmp")))
         BOX_NAMES.add(self.folder.name)
         self.folder.chmod(0o755)
         (self.folder / "root").mkdir(mode=0o755)

@@ -96,6 +96,7 @@ def test_a_large_store_is_read_through_while_it_serves(box, machine):
     box.divvy.daemon = None
 
 
+@pytest.mark.unsanitized
 def test_a_long_queue_is_not_held_in_memory(box, machine):
     """It comes page by page, and of each job only its row or its number is kept."""
     count, room = 10_000, 40 << 20  # as JSON they take 70 MB
@@ -118,6 +119,7 @@ def test_a_long_queue_is_not_held_in_memory(box, machine):
     assert len(json.loads(within("cancel", "--mine", "--json"))["cancelled"]) == count
 
 
+@pytest.mark.unsanitized
 def test_a_long_history_is_not_held_in_memory(box, machine):
     count, room = 6_000, 24 << 20  # as JSON they take 50 MB
     box.divvy.start()
