@@ -26,29 +26,37 @@ static char *live_dir(const struct daemon *d)
 struct imported {
     char **kept;    /* descriptions */
     char **removed; /* names of services */
+    bool leases;    /* `kept` mentions them; nearly all differ, in their last charge */
 };
 
 static void imported_done(struct imported *all)
 {
     strv_free(take_ptr(all->kept));
     strv_free(take_ptr(all->removed));
+    all->leases = false;
 }
 
 static void note_import(const char *name, bool deleted, void *arg)
 {
     struct imported *all = arg;
-    if (!text_starts(name, LIVE_SERVICE_PREFIX))
+    if (text_starts(name, LIVE_LEASE_PREFIX)) {
+        if (!all->leases)
+            strv_add(&all->kept, "leases");
+        all->leases = true;
+    } else if (!text_starts(name, LIVE_SERVICE_PREFIX)) {
         strv_add(&all->kept, name);
-    else if (deleted)
+    } else if (deleted) {
         strv_add(&all->removed, name + strlen(LIVE_SERVICE_PREFIX));
-    else
+    } else {
         strv_add_take(&all->kept, text_fmt("service %s", name + strlen(LIVE_SERVICE_PREFIX)));
+    }
 }
 
 static int find_outdated_plan(const struct journal_row *row, void *arg)
 {
-    if (row->job_id || !(text_starts(row->who, JOURNAL_OWNER_VGPU) ||
-                         text_starts(row->who, JOURNAL_OWNER_BENCHMARK)))
+    if (row->job_id ||
+        !(text_starts(row->who, JOURNAL_OWNER_VGPU) || text_starts(row->who, JOURNAL_OWNER_LEASE) ||
+          text_starts(row->who, JOURNAL_OWNER_BENCHMARK)))
         return 0;
     *(uint64_t *)arg = row->plan_id;
     return 1;
@@ -71,8 +79,8 @@ static int import(struct daemon *d, struct imported *ret, struct err *e)
     int r = store_import_live_copies(d->store, dir, note_import, ret, e);
     if (r == 0)
         log_line(LOG_WARN,
-                 "%s has no records from this boot, so services and vGPUs are defined "
-                 "as in the restored database; check divvy service and divvy vgpu",
+                 "%s has no records from this boot, so services, leases and vGPUs are as in "
+                 "the restored database; check divvy service, divvy lease and divvy vgpu",
                  dir);
     if (r > 0)
         r = close_outdated_plans(d->store, e);
@@ -86,7 +94,7 @@ static int import_if_readable(struct daemon *d, struct imported *ret, struct err
     if (commit_begin_write(d) && import(d, ret, &why) < 0) {
         log_line(LOG_ERROR,
                  "ignoring %s/records, with which the database cannot be loaded; "
-                 "services and vGPUs are defined as in the restored database",
+                 "services, leases and vGPUs are as in the restored database",
                  d->paths.run);
         log_line(LOG_INFO, "%s", why.text);
         store_rollback(d->store);

@@ -49,6 +49,7 @@ CLAIMS = {
         "no job ID or lease ID is reused": [RESTORE_KEEPS, RESTORE_REVERTS],
         "The job is queued again": [RESTORE_REVERTS],
         "The job is `lost`": [RESTORE_KEEPS],
+        "It is held, and that dependency becomes": ["test_the_dependents_of_a_lost_job_are_held_and_no_gpu_is_blamed"],
         "The job is unknown": [RESTORE_REVERTS],
         "Its running tasks continue as individual jobs": [RESTORE_KEEPS],
         "The running job keeps that memory": ["test_a_resized_share_keeps_its_size"],
@@ -62,7 +63,12 @@ CLAIMS = {
         "A job that runs in the booking continues": ["test_a_job_outlives_its_booking_and_no_id_is_reused"],
         "It is back. Cancel it again": [RESTORE_PLANS],
         "They are lost": [RESTORE_PLANS],
+        "It ends no process": ["test_a_lease_that_has_expired_since_the_backup_ends_no_process"],
         "The change is undone": [RESTORE_REVERTS],
+        "a lease keeps its GPU or slice": ["test_leases_stay_as_they_are_and_keep_their_slices"],
+        "Ended leases are back": ["test_leases_revert_without_live_copies"],
+        "Removed services start again":
+            ["test_a_service_that_was_gone_before_the_reboot_starts_only_on_a_new_installation"],
         "The slice is treated as created by another program": [RESTORE_REVERTS],
         "It creates an empty database and adopts the running jobs":
             ["test_without_a_backup_an_empty_database_keeps_running_jobs"],
@@ -79,7 +85,8 @@ CLAIMS = {
         "Before divvyd migrates the database to a new format, it saves a copy":
             ["an_older_store_is_backed_up_and_migrated"],
         "A failed migration leaves the database unchanged": ["a_migration_that_fails_changes_nothing"],
-        "Each earlier release rejects the current database": [DOWNGRADE, "test_a_store_from_the_future_is_left_alone"],
+        "25951cfe and 64b4e49 reject the current database":
+            [DOWNGRADE, "test_a_store_from_the_future_is_left_alone"],
     },
     "docs/admin/install.md": {
         "Running jobs continue during a reload": ["test_a_changed_file_is_reported_until_it_is_reloaded"],

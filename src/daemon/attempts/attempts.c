@@ -506,7 +506,7 @@ static void reconcile_new(struct job *j, int dir)
         relaunch(j, dir);
     else if (j->state == JOB_ENDING && !j->attempt->started_wall_us)
         take_unstarted(j, dir);
-    else
+    else if (dir >= 0 || is_requeued(j) || !recover_unknown_end(j))
         take_vanished(j, dir, "its folder is gone");
 }
 

@@ -62,6 +62,8 @@ bool recover_corrupt_dir(struct daemon *d, uint64_t job_id, uint32_t attempt);
  * contradicts the database, or cannot be read, is stopped.
  */
 void recover_unknown(struct daemon *d, uint64_t job_id, uint32_t attempt);
+/* Ends a job without a directory as lost, if a restore explains that. False: it does not. */
+bool recover_unknown_end(struct job *j);
 /* After a restore, the time limit in the job's directory is newer than the database's. */
 void recover_time_limit(struct job *j);
 /* After a restore, gives a running job's GPU shares the size that they had last. */

@@ -172,7 +172,9 @@ void faults_classify_exit(struct job *j, struct reason *why)
     struct attempt *a = j->attempt;
     AUTO(job_spec) struct job_spec spec = { .name = NULL };
     AUTO(text) struct text words = TEXT_INIT;
-    bool failed = j->verdict == JOB_FAILED || j->verdict == JOB_LOST;
+    /* A superseded attempt is cleared before the first snapshot, when every GPU seems absent. */
+    bool failed = (j->verdict == JOB_FAILED || j->verdict == JOB_LOST) &&
+                  (gpus_have_snapshot(j->daemon) || !recover_superseded(j));
     const struct gpu_record *m = failed ? failed_gpu(j) : NULL;
     const struct placement_item *gone =
         failed && a->started_boot_us ? recover_find_missing(j->daemon, &a->place) : NULL;

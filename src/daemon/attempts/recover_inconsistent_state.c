@@ -12,6 +12,7 @@
 #include "daemon/jobs/jobs.h"
 #include "core/job/charge.h"
 #include "daemon/jobs/share_borrowing_state.h"
+#include "daemon/jobs/unknown_result.h"
 #include "daemon/store/backup.h"
 
 /* ---- missing GPUs and slices ---- */
@@ -271,6 +272,28 @@ void recover_time_limit(struct job *j)
     if (store_was_restored(j->daemon->store) &&
         jobdir_open(j->daemon->paths.jobs, j->id, j->attempt->number, &dir, NULL) == 0)
         take_limit(j, dir, j->limit_us);
+}
+
+/* It may have succeeded, so it is not retried. Its GPU was cleaned up when it ended. */
+bool recover_unknown_end(struct job *j)
+{
+    struct attempt *a = j->attempt;
+    struct now now = clock_now();
+    struct reason why = { .count = 0 };
+    if (!store_was_restored(j->daemon->store) || a->watch || !commit_begin_write(j->daemon))
+        return false;
+    a->exit = (struct job_exit){ .kind = EXIT_LOST,
+                                 .ended_boot_us = now.boot_us,
+                                 .ended_wall_us = now.wall_us,
+                                 .text = "it ended after the backup that was restored" };
+    a->exit_seen_boot_us = now.boot_us;
+    a->faulted = true; /* so it is not charged */
+    j->verdict = JOB_LOST;
+    reason_add_exit(&why, &a->exit, 0);
+    unknown_result_hold_dependents(j);
+    if (j->state == JOB_ENDING || job_transition(j, JOB_EV_VANISHED, &why))
+        (void)job_transition(j, JOB_EV_CLEARED, &why); /* a failed write reloads the state */
+    return true;
 }
 
 void recover_shares(struct job *j)

@@ -9,6 +9,7 @@
 
 #include "daemon/events/changes.h"
 #include "base/log.h"
+#include "daemon/jobs/unknown_result.h"
 #include "daemon/store/job_dependencies.h"
 
 #define TERMS_REPORTED_MAX 4
@@ -189,6 +190,8 @@ static void drop_slot(struct job *j)
 
 void eligibility_on_hold_change(struct job *j)
 {
+    if (!j->hold)
+        unknown_result_released(j);
     if (j->hold && j->state == JOB_PENDING) /* an ending job still counts as running */
         drop_slot(j);
     if (lacks_slot(j) && position(j) < j->waits->next)
@@ -529,6 +532,8 @@ bool eligibility_reason(const struct job *j, struct reason *ret)
         c.code = REASON_VERBATIM;
         text_fit(c.text, sizeof c.text, j->daemon->paused);
     } else if (j->hold && j->hold != JOB_HOLD_OPERATOR) {
+        if (unknown_result_reason(j, ret))
+            return true;
         c.code = REASON_HELD_OWNER;
         c.job = j->id;
     } else if (!j->hold && j->waits && j->waits->depend.count) {

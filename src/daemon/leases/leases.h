@@ -37,7 +37,7 @@ void leases_on_commit_failed(struct daemon *d, const struct err *why);
 
 /*
  * After a restore: a lease that has expired since the backup ends no process, because those on its
- * GPU may have started later. Call in a transaction.
+ * GPU may have started later. Leases keep slices that the database lacks. Call in a transaction.
  */
 void leases_adopt_processes(struct daemon *d);
 

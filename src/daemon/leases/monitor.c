@@ -65,10 +65,10 @@ static bool allocation_exists(const struct daemon *d, const struct lease_entry *
     for (size_t i = 0; i < l->lease.place.count; i++) {
         const struct placement_item *item = &l->lease.place.items[i];
         const struct gpu_record *m = gpus_find(d, item->gpu_uuid);
-        bool there =
-            item->kind != ALLOCATION_SLICE
-                ? m && m->present
-                : gpus_slice_generation(d, item->gpu_uuid, item->gi, item->ci) == item->generation;
+        bool there = item->kind != ALLOCATION_SLICE
+                         ? m && m->present
+                         : item->generation && gpus_slice_generation(d, item->gpu_uuid, item->gi,
+                                                                     item->ci) == item->generation;
         if (!there)
             return false;
     }
@@ -134,6 +134,27 @@ static void signal_lease_processes(struct daemon *d, struct lease_entry *l, int 
     l->terminated_boot_us = clock_now().boot_us;
 }
 
+/*
+ * A slice that is newer than a restored database looks like another program's. The lease has
+ * generation 0 for it, which survives a crash, until a snapshot shows it.
+ */
+static void reclaim_slices(struct daemon *d, struct lease_entry *l)
+{
+    struct err e = ERR_INIT;
+    for (size_t i = 0; l->lease.state == LEASE_HELD && i < l->lease.place.count; i++) {
+        struct placement_item *item = &l->lease.place.items[i];
+        if (item->kind != ALLOCATION_SLICE || item->generation)
+            continue;
+        const struct gpu_record *m = gpus_find(d, item->gpu_uuid);
+        const struct slice *s = m ? gpu_slice(&m->last, item->gi, item->ci) : NULL;
+        if (!s || !text_same(s->uuid, item->uuid) || !commit_begin_write(d))
+            continue;
+        gpus_claim_slice(d, m, s, 0);
+        item->generation = gpus_slice_generation(d, item->gpu_uuid, item->gi, item->ci);
+        (void)lease_entry_stored(l, store_set_lease(d->store, &l->lease, &e), &e); /* it logs */
+    }
+}
+
 static void check_lease(struct daemon *d, struct lease_entry *l, struct now now)
 {
     if (l->reconfig.open)
@@ -142,6 +163,7 @@ static void check_lease(struct daemon *d, struct lease_entry *l, struct now now)
         lease_entry_release(d, l, "no client waits for it any more");
         return;
     }
+    reclaim_slices(d, l);
     struct lease_observation s = observe(d, l, now);
     l->over_seen = s.over;
     switch (lease_next_action(&s)) {
@@ -173,9 +195,12 @@ void leases_adopt_processes(struct daemon *d)
     for (size_t i = 0; i < d->leases->count; i++) {
         struct lease_entry *l = d->leases->list[i];
         struct err e = ERR_INIT;
-        if (!l->lease.end || l->lease.until_wall_us > now.wall_us)
-            continue;
-        l->lease.end = false;
+        l->lease.end = l->lease.end && l->lease.until_wall_us > now.wall_us;
+        for (size_t k = 0; k < l->lease.place.count; k++) {
+            struct placement_item *item = &l->lease.place.items[k];
+            if (item->generation != gpus_slice_generation(d, item->gpu_uuid, item->gi, item->ci))
+                item->generation = 0; /* for reclaim_slices */
+        }
         (void)lease_entry_stored(l, store_set_lease(d->store, &l->lease, &e), &e); /* it logs */
     }
 }

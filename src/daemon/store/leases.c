@@ -6,6 +6,7 @@
 
 #include "base/parse/json_fields.h"
 #include "daemon/store/db.h"
+#include "daemon/store/recovery/live_copies.h"
 
 int store_add_lease(struct store *s, struct lease *l, struct err *e)
 {
@@ -29,6 +30,7 @@ int store_set_lease(struct store *s, const struct lease *l, struct err *e)
     query_bind_text(&q, text);
     query_bind_u64(&q, l->id);
     int r = query_write_one(&q, e, "such lease");
+    live_note_lease(s, l->id, false);
     return r < 0 ? r : 0;
 }
 
@@ -38,6 +40,7 @@ int store_drop_lease(struct store *s, uint64_t id, struct err *e)
     query_open(&q, s, "DELETE FROM leases WHERE id = ?");
     query_bind_u64(&q, id);
     int r = query_write_one(&q, e, "such lease");
+    live_note_lease(s, id, true);
     return r < 0 ? r : 0;
 }
 

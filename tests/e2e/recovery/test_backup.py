@@ -128,10 +128,11 @@ def test_a_restore_reverts_everything_but_running_jobs(box):
     restore_as_documented(divvy)
     assert divvy.show(ran)["state"] == divvy.show(cancelled)["state"] == "pending"
     assert divvy.run("show", unknown, check=False).returncode != 0
-    assert divvy.json("lease")["leases"] == []
+    assert [kept["id"] for kept in divvy.json("lease")["leases"]] == [lease["id"]]
     gpu2 = divvy.json("gpus")["cards"][2]
     assert (gpu2["pool"], gpu2["mode"]) == ("queue", "auto")
     until(lambda: "divvy slice" in " ".join(divvy.run("status").stdout.split()), "status reports the idle slice")
+    divvy.run("lease", "end", lease["id"])
     divvy.run("lease", "gpu1")
     assert divvy.json("lease")["leases"][0]["id"] > lease["id"]
     divvy.run("release", ran)

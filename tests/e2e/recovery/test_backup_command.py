@@ -79,7 +79,7 @@ def test_a_running_divvyd_continues_with_the_restored_database(box, divvy):
     assert (plan["backup"]["file"], plan["restored"], plan["running_jobs"]) == (str(copy), False, 1)
     assert changes(plan) == [("booking", "1", "removed"), ("job", str(cancelled), "requeued"),
                              ("job", str(changed), "reverted"), ("job", str(newer), "removed"),
-                             ("lease", "1", "removed")]
+                             ("lease", "1", "kept")]
 
     terminal = Terminal(divvy, "backup", "restore")
     terminal.until(rf"(?s)job +{newer} +sweep.*1 running job continues.*\[y/N\]")
@@ -96,7 +96,7 @@ def test_a_running_divvyd_continues_with_the_restored_database(box, divvy):
     assert (replaced["kind"], manual["kind"], manual["file"]) == ("replaced", "manual", str(copy))
     divvy.stop()
     undone = divvy.json("backup", "restore", "--yes", replaced["file"])
-    assert {("booking", "1", "returned"), ("lease", "1", "returned")} <= set(changes(undone))
+    assert ("booking", "1", "returned") in changes(undone)
     assert undone["start_command"] == f"divvyd --root {divvy.root} &"
     divvy.start()
     assert [divvy.show(job)["state"] for job in (cancelled, running, newer)] == ["cancelled", "running", "pending"]

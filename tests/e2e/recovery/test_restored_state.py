@@ -39,6 +39,11 @@ def restore(divvy, copy):
     divvy.start()
 
 
+def preview(divvy, copy):
+    plan = json.loads(divvy.run("backup", "restore", "--json", copy, check=False).stdout)
+    return {(change["kind"], change["id"]): change["change"] for change in plan["changes"]}
+
+
 def live_jobs(divvy):
     return {job["id"]: job["name"] for job in divvy.json("queue")["jobs"]}
 
@@ -249,6 +254,84 @@ def test_a_lease_that_has_expired_since_the_backup_ends_no_process(divvy):
         db.execute("UPDATE leases SET lease = json_set(lease, '$.until_wall_us', 1) WHERE id = ?", [holder])
     divvy.submit("--hold", *SLEEP)  # so the copy is outdated
     replace_database(divvy, copy)
+    shutil.rmtree(divvy.root / "run/divvy/records")
     later = divvy.machine.program("later", "--mem", "1G")
     divvy.start()
     assert [lease["end"] for lease in divvy.json("lease")["leases"]] == [False] and later.poll() is None
+
+
+@pytest.mark.parametrize("empty", [False, True], ids=["older", "empty"])
+def test_leases_stay_as_they_are_and_keep_their_slices(divvy, empty):
+    def leases():
+        return [(x["id"], x["state"], x["parts"][0]["uuid"]) for x in divvy.json("lease")["leases"]]
+
+    def lease(part):
+        return divvy.json("lease", part)["id"]
+    divvy.configure("cards: {default: {pool: queue, mode: auto}}\n")  # for the empty database
+    ended = lease("gpu0/3g.40gb@0")
+    copy = back_up(divvy)
+    divvy.run("lease", "end", ended)
+    current = [lease("gpu0/3g.40gb@0"), lease("gpu0/3g.40gb@4"), lease("gpu1")]
+    before = leases()
+    user = divvy.machine.program("user", "--mem", "1G", gpu=1)
+    assert sorted(path.name for path in divvy.root.glob("run/divvy/records/lease:*")) == [f"lease:{n}" for n in current]
+    assert preview(divvy, copy) == {("lease", str(n)): "kept" for n in [ended, *current]}
+
+    restore(divvy, None if empty else copy)
+    assert leases() == before and "its slice is gone" not in divvy.said()
+    user.kill()
+    user.wait()
+    for n in current:
+        divvy.run("lease", "end", n)
+    until(lambda: divvy.run("lease", "gpu0/7g.80gb@0", check=False).returncode == 0, "the slices are Divvy's to remove")
+
+
+def test_leases_revert_without_live_copies(divvy):
+    ended = divvy.json("lease", "gpu0")["id"]
+    copy = back_up(divvy)
+    divvy.run("lease", "end", ended)
+    divvy.run("lease", "gpu1")
+    user = divvy.machine.program("user", "--mem", "1G", gpu=1)
+    replace_database(divvy, copy)
+    shutil.rmtree(divvy.root / "run/divvy/records")
+    assert [lease["id"] for lease in divvy.start().json("lease")["leases"]] == [ended]
+    user.kill()
+    user.wait()
+    until(lambda: divvy.run("lease", "gpu1", check=False).returncode == 0, "the lease can be repeated")
+
+
+def test_the_dependents_of_a_lost_job_are_held_and_no_gpu_is_blamed(divvy):
+    gate = divvy.root.parent / "gate"
+    first = divvy.submit("--gpus", "1", "--retries", "1", *SLEEP[:3], "sh", "-c", f"until [ -e {gate} ]; do sleep 0.05; done")
+    ok, not_ok = (divvy.submit("--dependency", f"{kind}:{first}", *SLEEP[:3], "true") for kind in ("afterok", "afternotok"))
+    divvy.wait_state(first, "running")
+    copy = back_up(divvy)
+    gate.touch()
+    divvy.wait(ok)
+    divvy.wait_state(divvy.submit("--gpus", "1", *SLEEP), "running")  # on the same GPU
+    until(lambda: not list(divvy.root.glob(f"var/lib/divvy/jobs/{first}.*")), "the job directory is removed")
+    assert preview(divvy, copy) == {("job", str(first)): "lost", ("job", str(ok)): "held", ("job", str(not_ok)): "held"}
+
+    restore(divvy, copy)
+    lost = divvy.wait(first)
+    assert lost["state"] == "lost" and lost["reason"].endswith("it ended after the backup that was restored")
+    divvy.stop()
+    divvy.start()
+    for job in map(divvy.show, (ok, not_ok)):
+        assert job["state"] == "pending" and f"the result of job {first}, which a restore has lost" in job["reason"]
+    divvy.run("release", ok)
+    assert divvy.wait(ok)["state"] == "completed" and divvy.show(not_ok)["state"] == "pending"
+
+
+@pytest.mark.parametrize("reinstalled", [False, True], ids=["same-database", "new-installation"])
+def test_a_service_that_was_gone_before_the_reboot_starts_only_on_a_new_installation(divvy, services, reinstalled):
+    old = services.apply("old", slice="1g.10gb")
+    old.wait_ready(1)
+    copy = back_up(divvy)
+    old.run("remove", "--wait", "20s")
+    until(lambda: not live_jobs(divvy), "no job is left")
+    replace_database(divvy, None) if reinstalled else divvy.stop()
+    shutil.rmtree(divvy.root / "run/divvy/records")
+    divvy.start()
+    restore(divvy, copy)
+    old.wait_state("ready" if reinstalled else "stopped")

@@ -6,6 +6,7 @@
 
 #include "base/parse/json_fields.h"
 #include "base/text.h"
+#include "core/job/dependency.h"
 #include "daemon/store/backups/database_file.h"
 #include "daemon/store/db.h"
 #include "daemon/store/key_value.h"
@@ -58,10 +59,13 @@ struct job_cursor {
     enum phase phase;
     bool of_service;
     const char *name, *user, *settings;
+    int64_t array_id, array_index; /* 0: not a task */
+    const char *dependency;
 };
 
 struct job_tally {
     json_t *changes;
+    json_t *lost; /* its keys are the lost jobs, in each form that a dependency can name them */
     uint64_t running, forgotten;
 };
 
@@ -81,6 +85,9 @@ static int job_cursor_next(struct job_cursor *c)
     c->name = query_text(&c->q);
     c->user = query_text(&c->q);
     c->settings = query_text(&c->q);
+    c->array_id = query_int(&c->q);
+    c->array_index = query_int(&c->q);
+    c->dependency = query_text(&c->q);
     return 0;
 }
 
@@ -92,7 +99,9 @@ static int job_cursor_open(struct job_cursor *c, struct store *s)
             "SELECT id, CASE WHEN ended_wall_us IS NOT NULL THEN %d"
             " WHEN state IN ('pending', 'preparing') THEN %d ELSE %d END, %s, name, user,"
             " hold || ' ' || limit_us || ' ' || begin_wall_us || ' ' || account || ' ' || qos"
-            " || ' ' || name FROM jobs ORDER BY id",
+            " || ' ' || name, coalesce(array_id, 0), coalesce(array_index, 0),"
+            " coalesce((SELECT depend FROM waits WHERE job_id = coalesce(array_id, id)), '')"
+            " FROM jobs ORDER BY id",
             ENDED, WAITING, RUNNING,
             is_older(s, FORMAT_LEASES) ? "0" : "instr(facts, '\"service\":\"')");
         query_open_once(&c->q, s, sql);
@@ -105,6 +114,37 @@ static void add_job(struct job_tally *t, const struct job_cursor *c, const char 
 {
     auto_free char *id = text_fmt("%" PRId64, c->id);
     add_change(t->changes, (struct label){ "job", id, c->name, c->user }, change, effect);
+}
+
+static char *lost_key(int64_t id, int64_t index)
+{
+    return text_fmt("%" PRId64 " %" PRId64, id, index);
+}
+
+static void add_lost_job(struct job_tally *t, const struct job_cursor *c)
+{
+    auto_free char *job = lost_key(c->id, -1), *array = lost_key(c->array_id, -1);
+    auto_free char *task = lost_key(c->array_id, c->array_index);
+    const char *keys[] = { job, array, task };
+    for (size_t i = 0; i < sizeof keys / sizeof *keys; i++)
+        (void)json_object_set_new(t->lost, keys[i], json_true()); /* fails only without memory */
+    add_job(t, c, "lost", "is recorded as lost");
+}
+
+/* Predicts daemon/jobs/unknown_result.h. */
+static bool needs_lost_result(const struct job_tally *t, const struct job_cursor *c)
+{
+    struct err e = ERR_INIT;
+    AUTO(depend_list) struct depend_list list = { .items = NULL };
+    if (!c->dependency[0] || depend_parse(c->dependency, &list, &e) < 0)
+        return false;
+    for (const struct depend *d = list.items; d < list.items + list.count; d++) {
+        auto_free char *key = lost_key((int64_t)d->id, d->index);
+        if ((d->kind == DEPEND_AFTEROK || d->kind == DEPEND_AFTERNOTOK) &&
+            json_object_get(t->lost, key))
+            return true;
+    }
+    return false;
 }
 
 /* One of them may be NULL. */
@@ -121,7 +161,11 @@ static void compare_job(struct job_tally *t, const struct job_cursor *now,
     else if (is == WAITING && was == ENDED)
         add_job(t, now, "removed", "leaves the queue, because it has ended in the copy");
     else if (was == RUNNING)
-        add_job(t, then, "lost", "is recorded as lost");
+        add_lost_job(t, then);
+    else if (was == WAITING && needs_lost_result(t, then))
+        add_job(t, then, "held",
+                is == WAITING ? "is held, because it depends on a lost job; release or cancel it"
+                              : "is queued again and held, because it depends on a lost job");
     else if (was == WAITING && is != WAITING)
         add_job(t, then, "requeued", "is queued again; cancel it if it must not run");
     else if (was == WAITING && !text_same(now->settings, then->settings))
@@ -164,8 +208,14 @@ static int walk_jobs(struct store *current, struct store *copy, struct job_tally
 static void compare_jobs(struct store *current, const char *why_not, struct store *copy,
                          json_t *plan)
 {
-    struct job_tally t = { .changes = json_object_get(plan, "changes") };
+    auto_json json_t *lost = json_object();
+    struct job_tally t = { .changes = json_object_get(plan, "changes"), .lost = lost };
     bool compared = current && walk_jobs(current, copy, &t) == 0;
+    if (compared && json_object_size(lost)) { /* again: a job can depend on a later one */
+        (void)json_array_clear(t.changes);    /* it is an array */
+        t.running = t.forgotten = 0;
+        compared = walk_jobs(current, copy, &t) == 0;
+    }
     if (!compared) {
         (void)json_array_clear(t.changes); /* jobs come first */
         (void)walk_jobs(NULL, copy, &t);   /* the copy has been checked */
@@ -298,9 +348,10 @@ static const struct kind {
       "is back, and starts unless it was stopped", "gets its earlier definition back" },
     { "booking", read_bookings, false, "is removed; book it again", "is back, unless it is over",
       "gets its earlier times back" },
-    { "lease", read_leases, false, "is removed; repeat it, or its processes are unmanaged",
+    { "lease", read_leases, true,
+      "is removed; its processes are unmanaged, so stop them and repeat it",
       "is back, unless it has expired or its holder is gone", "gets its earlier end back" },
-    { "vgpu", read_vgpus, true, "stays until the next reboot", "is created again",
+    { "vgpu", read_vgpus, true, "is not created again after a reboot", "is created again",
       "gets its earlier owner back" },
 };
 
@@ -352,7 +403,7 @@ static void compare_item(const struct kind *k, const struct versions *v, const c
     const json_t *after = json_object_get(v->after, key);
     struct label l = { k->name, json_get_text(item, "id"), json_get_text(item, "name"),
                        json_get_text(item, "user") };
-    if (then && json_list_has_text(v->deleted, key))
+    if (then && k->read == read_services && json_list_has_text(v->deleted, key))
         add_change(changes, l, "returned", "is defined again, but stopped");
     else if (!same_item(then, after))
         add_change(changes, l, "kept", after ? "stays as it is now" : "stays removed");

@@ -2,16 +2,20 @@
  * live_copies.h - copies of the records that describe what is running now.
  *
  * Restoring a backup does not turn the machine back: replicas keep serving, VMs keep their vGPUs,
- * and jobs keep the GPU memory that they were granted. So after each commit, the records of such
- * state are copied to a directory under /run, and a restored database takes them from there.
+ * leases stay in use, and jobs keep the GPU memory that they were granted. So after each commit,
+ * the records of such state are copied to a directory under /run, and a restored database takes them from there.
  *
  *     DIR/boot_id        the boot that the copies describe; those of another one are ignored
  *     DIR/KEY            the value of one of the `meta` keys that live_copies.c lists
  *     DIR/service:NAME   a service's spec, previous spec and state, one per line
+ *     DIR/lease:ID       a lease, until it ends
+ *     DIR/complete       exists while every record has a copy; identifies the database
  *
- * An empty file stands for a deleted record. A missing file says nothing, so a backup that is
- * restored on another machine or after a reboot keeps its own records. Nothing is synced, and a
- * copy that cannot be written is removed. Only divvyd can read DIR: specs hold environments.
+ * An empty file stands for a deleted record. While DIR is complete, so does a missing file of a
+ * lease, and that of a service if the backup was made from the same database: a new installation
+ * knows nothing about the old one's services. Any other missing file says nothing. Nothing is
+ * synced, and a copy that cannot be written is removed. Only divvyd can read DIR: specs hold
+ * environments.
  */
 #ifndef DIVVY_DAEMON_STORE_RECOVERY_LIVE_COPIES_H
 #define DIVVY_DAEMON_STORE_RECOVERY_LIVE_COPIES_H
@@ -20,6 +24,7 @@
 
 #define LIVE_DIR_NAME "records" /* DIR, under PATH_RUN_DIR */
 #define LIVE_SERVICE_PREFIX "service:"
+#define LIVE_LEASE_PREFIX "lease:"
 
 /* Writes all copies now, and the changed ones after each commit. */
 void store_keep_live_copies(struct store *s, const char *dir);
@@ -37,6 +42,7 @@ int store_import_live_copies(struct store *s, const char *dir, live_copy_fn *rep
 /* Call after writing or deleting a record. */
 void live_note_meta(struct store *s, const char *key);
 void live_note_service(struct store *s, const char *name);
+void live_note_lease(struct store *s, uint64_t id, bool deleted);
 /* Call after a commit. */
 void live_write_changed(struct store *s);
 
