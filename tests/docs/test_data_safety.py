@@ -69,6 +69,7 @@ CLAIMS = {
         "Ended leases are back": ["test_leases_revert_without_live_copies"],
         "Removed services start again":
             ["test_a_service_that_was_gone_before_the_reboot_starts_only_on_a_new_installation"],
+        "To keep a newer vGPU": ["test_a_newer_vgpu_can_be_taken_over_without_live_copies"],
         "The slice is treated as created by another program": [RESTORE_REVERTS],
         "It creates an empty database and adopts the running jobs":
             ["test_without_a_backup_an_empty_database_keeps_running_jobs"],

@@ -335,3 +335,19 @@ def test_a_service_that_was_gone_before_the_reboot_starts_only_on_a_new_installa
     divvy.start()
     restore(divvy, copy)
     old.wait_state("ready" if reinstalled else "stopped")
+
+
+def test_a_newer_vgpu_can_be_taken_over_without_live_copies(box):
+    host = VgpuHost(box)
+    old, = host.create("A2-4Q")
+    copy = back_up(host.divvy)
+    host.divvy.run("vgpu", "remove", old)
+    used, = host.create("A2-8Q")
+    host.machine.sim("vm", "start", "build", used)
+    replace_database(host.divvy, copy)
+    shutil.rmtree(host.divvy.root / "run/divvy/records")
+    divvy, file = host.divvy.start(), box.folder / "vgpus.yaml"
+    assert "gives up the missing ones" in divvy.run("vgpu", "save", file).stderr
+    divvy.run("vgpu", "apply", file)
+    divvy.run("vgpu", "restore")
+    assert [(v["id"], v["persistent"]) for v in host.listed()["vgpus"]] == [(used, True)]

@@ -248,13 +248,28 @@ int vgpu_verb_xml(struct session *s, int argc, char **argv)
 
 /* ---- save ---- */
 
-/* A file that lacks vGPUs would remove them when it is applied. */
+static bool has_foreign_vgpus(const struct vgpu_host *h)
+{
+    for (size_t i = 0; i < h->count; i++)
+        if (!h->vgpus[i].persistent)
+            return true;
+    return false;
+}
+
+/*
+ * A file that lacks vGPUs would remove them when it is applied. That is the only way forward if
+ * others have taken their place.
+ */
 static int check_complete(const struct vgpu_list *l, struct err *e)
 {
     bool any = false;
     for (const struct vgpu_gpu *g = l->gpus; g < l->gpus + l->count; g++) {
         any = any || g->in_pool;
-        if (g->in_pool && g->host->missing)
+        if (g->in_pool && g->host->missing && has_foreign_vgpus(g->host))
+            subcommand_note("gpu%u has other vGPUs in place of missing ones; applying this file "
+                            "takes them over and gives up the missing ones",
+                            g->ordinal);
+        else if (g->in_pool && g->host->missing)
             return err_set(e, -EBUSY,
                            "vGPUs of gpu%u are missing now, so the file would be incomplete; see "
                            "divvy vgpu restore",
