@@ -151,8 +151,9 @@ static void start(struct world *w, const struct sched_decision *d)
         estimate_accuracy_add(&w->result->estimate_accuracy, w->now.boot_us - run->estimate_us);
     if (r->start_us < 0)
         r->start_us = w->now.wall_us;
-    run->slowdown =
-        w->policy->slowdown ? w->policy->slowdown(job, &d->place, w->policy->slowdown_arg) : 1;
+    run->slowdown = w->policy->slowdown
+                        ? w->policy->slowdown(job, &d->place, w->policy->slowdown_arg)
+                        : slice_slowdown_on(&w->trace->jobs[job].slow, &d->place);
     int64_t needs_us = scaled_us(run->left_us, run->slowdown);
     r->timed_out = limit && limit < needs_us;
     run->since_us = w->now.boot_us;

@@ -4,7 +4,8 @@
  * The replay makes the same calls to core/sched and core/plan as divvyd. It is pure: the same
  * trace, GPUs and policy give the same schedule. It omits the delays of a real server: MIG
  * reconfiguration takes no time, and a job starts as soon as it is placed. A job runs for as long
- * as it did in the trace, or until its time limit.
+ * as it did in the trace, times its slowdown on the slice that it gets, or until its time limit.
+ * The scheduler sees neither the run time nor the slowdown.
  *
  *     AUTO(replay_result) struct replay_result res = REPLAY_RESULT_INIT;
  *     replay_run(&trace, &inv, &policy, &res);
@@ -45,7 +46,7 @@ struct replay_policy {
     size_t qos_count;
     const struct limits *limits, *user_limits; /* NULL: none */
     struct replay_night night;
-    replay_slowdown_fn slowdown; /* NULL: run times do not depend on the placement */
+    replay_slowdown_fn slowdown; /* NULL: the factors in the trace */
     const void *slowdown_arg;
 };
 

@@ -257,6 +257,9 @@ void trace_guess_limits(struct trace *t, double most, uint64_t seed)
 {
     for (size_t i = 0; i < t->count; i++) {
         double u = 1 + (most - 1) * splitmix_fraction(&seed);
-        t->jobs[i].limit_us = (int64_t)((double)t->jobs[i].run_us * u) + 1;
+        float worst = 1;
+        for (size_t k = 0; k < SLICE_SLOWDOWN_SIZES; k++)
+            worst = fmaxf(worst, t->jobs[i].slow.factors[k]);
+        t->jobs[i].limit_us = (int64_t)fmin((double)t->jobs[i].run_us * worst * u, 4e18) + 1;
     }
 }

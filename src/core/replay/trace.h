@@ -21,6 +21,7 @@
  *              run and limit are seconds, or durations as for `--time`.
  *              attached is yes for an interactive job, or no (the default).
  *              gpu_mem_used (a size) and gpu_load (percent) are what the job used; empty: unknown.
+ *              slow_1g to slow_4g are the factors of slice_slowdown.h.
  *     sacct    The output of `sacct -P`: a header line, and | as the separator. The fields used
  *              are JobID, User, Account, QOS, Submit, Start, End, Elapsed or ElapsedRaw,
  *              Timelimit or TimelimitRaw, State, and the GPUs, CPUs and memory in AllocTRES or
@@ -41,6 +42,7 @@
 #include "base/map.h"
 #include "base/parse/json_fields.h"
 #include "core/job/job.h"
+#include "core/replay/slice_slowdown.h"
 
 #define TRACE_BYTES_MAX ((size_t)1 << 30)
 
@@ -64,7 +66,8 @@ struct trace_job {
     bool unmanaged;    /* not a job, but a user's processes on one GPU or slice; wait_us is -1 */
     struct request request;
     struct trace_usage used;
-    uint64_t mem_bytes; /* RAM per task; 0: unknown */
+    struct slice_slowdown slow; /* if any factor is known, run_us is the time on a whole GPU */
+    uint64_t mem_bytes;         /* RAM per task; 0: unknown */
     uint32_t cpu_milli;
     uint32_t account, user, qos; /* indices into the name tables; qos UINT32_MAX: none */
 };

@@ -42,6 +42,10 @@ enum column {
     COL_LOAD,
     COL_TRES_MAX,
     COL_TRES_TOTAL,
+    COL_SLOW_1G,
+    COL_SLOW_2G,
+    COL_SLOW_3G,
+    COL_SLOW_4G,
     COLUMNS,
 };
 
@@ -96,6 +100,10 @@ static const struct {
     { "gpu_load", COL_LOAD },
     { "tresusageinmax", COL_TRES_MAX },
     { "tresusageintot", COL_TRES_TOTAL },
+    { "slow_1g", COL_SLOW_1G },
+    { "slow_2g", COL_SLOW_2G },
+    { "slow_3g", COL_SLOW_3G },
+    { "slow_4g", COL_SLOW_4G },
 };
 
 struct table {
@@ -403,6 +411,20 @@ static int read_attached(const struct table *t, struct trace_job *job, struct er
     return 0;
 }
 
+static int read_slowdown(const struct table *t, struct trace_job *job, struct err *e)
+{
+    for (int i = 0; i < SLICE_SLOWDOWN_SIZES; i++) {
+        const char *word = t->cells[COL_SLOW_1G + i];
+        char *end;
+        double factor = strtod(word, &end);
+        if (word[0] && (*end || !(factor >= SLICE_SLOWDOWN_MIN && factor <= SLICE_SLOWDOWN_MAX)))
+            return err_set(e, -EINVAL, "%s:%u: slow_%dg '%.40s' is not a factor from %g to %d",
+                           t->file, t->line, i + 1, word, SLICE_SLOWDOWN_MIN, SLICE_SLOWDOWN_MAX);
+        job->slow.factors[i] = (float)factor;
+    }
+    return 0;
+}
+
 /* 7.batch or 7.0. In other tables 7.0 may be a job ID written as a float, and 7.host is PBS's. */
 static bool is_step(const struct table *t)
 {
@@ -469,6 +491,8 @@ static int read_job(struct table *t, struct trace *trace, struct err *e)
         r = read_limit(t, &job, e);
     if (r >= 0)
         r = read_attached(t, &job, e);
+    if (r >= 0)
+        r = read_slowdown(t, &job, e);
     if (r < 0)
         return r;
     if (job.request.kind == REQUEST_NOTHING)

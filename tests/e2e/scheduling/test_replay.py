@@ -74,6 +74,26 @@ def test_what_if_this_card_were_shared(tmp_path):
     assert shared["wait_max_s"] == 2 * 3600 - 1
 
 
+@pytest.mark.parametrize("node, asks, factors, seconds", [
+    ("a100-40gb", "1g.5gb,", "3,2,1.5,1.25", 3000),
+    ("a100-40gb", ",18G", "3,2,1.5,1.25", 1500),  # it gets 3g.20gb
+    ("a100-40gb", "7g.40gb,", "3,2,1.5,1.25", 1000),
+    ("a100-40gb", ",", "3,2,1.5,1.25", 1000),
+    ("a100-40gb", "1g.5gb,", ",2,,", 4000),
+    ("a100-40gb", "1g.5gb,", ",,,", 1000),
+    ("a30", "2g.12gb,", "7,,,", 2000),
+])
+def test_a_job_is_slower_on_the_slice_that_it_gets(node, asks, factors, seconds):
+    table = f"submitted,run,slice,gpu_mem,slow_1g,slow_2g,slow_3g,slow_4g\n0,1000,{asks},{factors}\n"
+    one, = figures("-", "--node", node, stdin=table)
+    assert one["completion_s"] == pytest.approx(seconds)
+
+
+def test_a_slowdown_must_be_a_factor():
+    done = replay("-", "--node", "a30", stdin="submitted,run,gpus,slow_2g\n0,9,1,150%\n")
+    assert done.returncode and "-:2: slow_2g '150%' is not a factor" in done.stderr
+
+
 def test_starts_that_were_told_are_counted(tmp_path):
     """On one card: alice's first runs; bob, who has used nothing, goes before her third."""
     trace, kept = tmp_path / "trace.csv", tmp_path / "kept.yaml"
