@@ -20,7 +20,6 @@ FOR_TESTS = {
     "sched_bytes": "reads private state",
     "sched_set_policy": "changes private state",
     "sched_set_weight": "the same",
-    "setup_config_text": "the text that `divvy setup` writes",
 }
 COMMENT_OR_STRING = re.compile(r'/\*.*?\*/|\'(?:\\.|[^\'\\])\'|"(?:\\.|[^"\\\n])*"', re.DOTALL)
 

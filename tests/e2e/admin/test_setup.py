@@ -52,6 +52,13 @@ def test_dry_run_makes_nothing(tmp_path):
     assert list(tmp_path.iterdir()) == []
 
 
+def test_print_config_prints_a_real_servers_file_and_makes_nothing(tmp_path):
+    text = set_up(tmp_path, "--print-config").stdout
+    assert "\nmax_time: 7d\n" in text
+    assert json.loads(set_up(tmp_path, "--print-config", "--json").stdout) == {"config": text}
+    assert list(tmp_path.iterdir()) == []
+
+
 def test_groups_become_accounts(tmp_path):
     group = grp.getgrgid(os.getgid()).gr_name
     set_up(tmp_path, "--group", group)

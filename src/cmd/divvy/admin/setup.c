@@ -26,6 +26,7 @@ static const char doc[] =
 static const struct argp_option options[] = {
     { "group", 'g', "NAME", 0, "create an account for this Unix group (repeatable)", 1 },
     { "dry-run", 'n', NULL, 0, "only show what would be done", 1 },
+    { "print-config", 'p', NULL, 0, "only print the initial divvy.yaml of a real server", 1 },
     { 0 },
 };
 
@@ -43,6 +44,9 @@ static error_t parse(int key, char *arg, struct argp_state *state)
         return 0;
     case 'n':
         s->dry = true;
+        return 0;
+    case 'p':
+        s->print_config = true;
         return 0;
     case ARGP_KEY_ARG:
         subcommand_reject_args("unexpected argument '%.32s'; to name a group: --group %.32s", arg,
@@ -280,6 +284,19 @@ static int print_json(const struct setup *s, char *const *next)
     return subcommand_print_json(j);
 }
 
+static int print_config(const struct session *session, const struct setup *s)
+{
+    auto_free char *config = setup_config_text(s->groups, true);
+    if (session->json) {
+        auto_json json_t *j = json_object();
+        json_put_text(j, "config", config);
+        return subcommand_print_json(j);
+    }
+    AUTO(text) struct text t = TEXT_INIT;
+    text_add(&t, config);
+    return subcommand_print(&t);
+}
+
 static char *root_of(const struct session *session)
 {
     const char *env = getenv("DIVVY_ROOT");
@@ -292,10 +309,12 @@ static char *root_of(const struct session *session)
 
 int subcommand_setup(struct session *session, int argc, char **argv)
 {
-    struct setup s = { .root = NULL };
+    AUTO(setup) struct setup s = { .root = NULL };
     struct err e = ERR_INIT;
     struct subcommand_syntax words = { .options = options, .parser = parse, .doc = doc };
     subcommand_parse(session, &words, argc, argv, &s);
+    if (s.print_config)
+        return print_config(session, &s);
     s.root = root_of(session);
     s.whole = text_same(s.root, "/");
     char **next = NULL;
@@ -310,6 +329,5 @@ int subcommand_setup(struct session *session, int argc, char **argv)
     if (r < 0)
         status = subcommand_fail(session, &e);
     strv_free(next);
-    setup_done(&s);
     return status;
 }

@@ -26,7 +26,7 @@ struct setup_line {
 struct setup {
     char *root; /* "/", or the root directory of a trial */
     bool whole; /* root is "/" */
-    bool dry;
+    bool dry, print_config;
     bool running;  /* divvyd responds under this root */
     char **groups; /* --group */
     struct setup_line *lines;
