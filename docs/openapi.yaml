@@ -2358,6 +2358,11 @@ components:
             by: {type: integer, nullable: true, description: The job that caused the last preemption}
             user: {type: string, nullable: true, description: The owner of that job}
         begin_wall_us: {type: integer, nullable: true}
+        eligible_wall_us:
+          type: integer
+          description: |
+            When its latest hold, dependency, begin time or array throttle ended. Absent while one
+            of these defers the job, and if none ever did: it was then eligible at its submission.
         deadline_wall_us: {type: integer, nullable: true}
         hold: {type: string, nullable: true, enum: [user, operator, null]}
         dependency: {type: string, nullable: true, description: As submitted. Present only when a single job is requested}
@@ -2543,7 +2548,7 @@ components:
                   outside_card_hours: {type: number, description: "Usage by unmanaged processes, which is not included in `held`"}
                   daily: {$ref: "#/components/schemas/DailyUsage"}
                   jobs: {type: integer, description: "With `waits`, the jobs whose first attempt ended in the range"}
-                  wait_median_us: {type: integer, nullable: true, description: "Their time from submission to start, including holds and dependencies"}
+                  wait_median_us: {type: integer, nullable: true, description: "Their time from becoming eligible to the start"}
                   wait_p90_us: {type: integer, nullable: true}
         days: {type: array, items: {type: string, format: date}, description: "With step=day, the days of the range"}
         recorded_from: {type: string, format: date, description: "With step=day, the day of the first record, or today"}

@@ -133,7 +133,7 @@ static bool is_first_on_its_gpu(const struct placement *p, size_t at)
 
 static void add_waits(struct efficiency *r, const struct job_view *v)
 {
-    int64_t wait_us = v->start_wall_us - v->submit_wall_us;
+    int64_t wait_us = v->start_wall_us - job_eligible_wall_us(&v->facts);
     wait_us = wait_us > 0 ? wait_us : 0; /* the clock was set back */
     add_wait(&r->total, wait_us);
     add_wait(line_of(r, EFFICIENCY_USER, v->user), wait_us);

@@ -165,6 +165,7 @@ struct job_attrs {
     uint64_t array_id;                       /* job ID of the array's first task; 0: not an array */
     int64_t submit_wall_us;                  /* this and the next two: 0 if unset */
     int64_t begin_wall_us, deadline_wall_us; /* earliest start and latest end */
+    int64_t eligible_wall_us;                /* 0: never deferred; see job_eligible_wall_us */
     enum job_state state;
     enum job_hold hold;
     bool attached;          /* started by `divvy run` */
@@ -179,6 +180,15 @@ struct job_attrs {
 static inline bool job_is_replica(const struct job_attrs *f)
 {
     return f->service[0];
+}
+
+/*
+ * When the job began to wait for resources: at the end of its latest hold, dependency, --begin or
+ * array throttle, or else at its submission. Meaningless while one of these still defers it.
+ */
+static inline int64_t job_eligible_wall_us(const struct job_attrs *f)
+{
+    return f->eligible_wall_us > f->submit_wall_us ? f->eligible_wall_us : f->submit_wall_us;
 }
 
 /* Embeds the members (-fms-extensions), so both j->id and j->facts.id work. */

@@ -45,7 +45,7 @@ enum ledger_by { LEDGER_BY_USER = 0, LEDGER_BY_ACCOUNT, LEDGER_BY_PROFILE, LEDGE
 const char *ledger_by_name(enum ledger_by by);
 int ledger_by_parse(const char *word, enum ledger_by *ret, struct err *e);
 
-/* The times from submission to the first start. */
+/* The times from becoming eligible to the first start. */
 struct wait_times {
     uint64_t jobs; /* 0: the others are unknown */
     int64_t median_us, p90_us;

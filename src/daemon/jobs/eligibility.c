@@ -115,10 +115,19 @@ static bool lacks_slot(const struct job *j)
     return j->waits && j->waits->array.running_max && !j->slot;
 }
 
-static bool is_blocked(const struct job *j, struct now now)
+/* All conditions except the array's throttle. */
+static bool is_deferred(const struct job *j, struct now now)
 {
     return j->hold || j->begin_wall_us > now.wall_us || (j->waits && j->waits->depend.count) ||
-           lacks_slot(j) || j->tenant;
+           j->tenant;
+}
+
+static void record_eligible(struct job *j, struct now now)
+{
+    struct err e = ERR_INIT;
+    j->eligible_wall_us = now.wall_us;
+    if (commit_begin_write(j->daemon) && store_set_why(j->daemon->store, &j->facts, j->why, &e) < 0)
+        log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
 }
 
 void eligibility_apply(struct job *j)
@@ -126,7 +135,12 @@ void eligibility_apply(struct job *j)
     struct daemon *d = j->daemon;
     if (j->state != JOB_PENDING)
         return;
-    bool blocked = is_blocked(j, clock_now());
+    struct now now = clock_now();
+    bool blocked = is_deferred(j, now) || lacks_slot(j);
+    if (blocked && !j->blocked)
+        j->eligible_wall_us = 0;
+    else if (!blocked && j->blocked && !j->eligible_wall_us)
+        record_eligible(j, now);
     if (blocked)
         sched_hold(d->sched, j->id, INT64_MAX);
     else if (j->blocked)
@@ -157,7 +171,13 @@ void eligibility_add_job(struct job *j, uint64_t array_id)
             j->waits->slots++;
         }
     }
+    int64_t stored_us = j->eligible_wall_us;
     eligibility_apply(j);
+    /* Array slots are handed out anew after a restart, and a begin time may have passed. */
+    if (!is_deferred(j, clock_now()))
+        j->eligible_wall_us = stored_us;
+    if (!j->blocked && j->begin_wall_us > job_eligible_wall_us(&j->facts))
+        j->eligible_wall_us = j->begin_wall_us;
 }
 
 void eligibility_remove_job(struct job *j)

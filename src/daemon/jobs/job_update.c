@@ -21,7 +21,6 @@ void job_dequeue(struct job *j)
 void job_enqueue(struct job *j)
 {
     jobs_queue(j);
-    j->blocked = false;
     eligibility_schedule_times(j);
     eligibility_apply(j);
     j->daemon->schedule = true;

@@ -294,7 +294,9 @@ void slurm_add_error(struct text *t, const struct job_view *v)
 
 int64_t slurm_eligible_us(const struct job_view *v)
 {
-    return v->begin_wall_us ? v->begin_wall_us : v->submit_wall_us;
+    if (v->eligible_wall_us || !v->begin_wall_us)
+        return job_eligible_wall_us(&v->facts);
+    return v->begin_wall_us;
 }
 
 int64_t slurm_end_us(const struct job_view *v)

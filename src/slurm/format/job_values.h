@@ -63,7 +63,7 @@ void slurm_add_error(struct text *t, const struct job_view *v); /* the same for 
 
 /* The run time so far, or in total. */
 int64_t slurm_elapsed_us(const struct job_view *v, int64_t now_wall_us);
-/* When the job became eligible to start: its --begin time, or else its submission. */
+/* When the job became eligible to start. Until then, its --begin time or its submission. */
 int64_t slurm_eligible_us(const struct job_view *v);
 /* When the job ended, or reaches its time limit; 0: unknown. */
 int64_t slurm_end_us(const struct job_view *v);

@@ -5,7 +5,7 @@ import io
 import pytest
 
 import harness
-from recorded_use import GIB, add_past_jobs, database, end_program, run_job, sample
+from recorded_use import GIB, HOUR_US, add_past_jobs, database, end_program, run_job, sample
 
 pytestmark = pytest.mark.usefixtures("morning")  # no test crosses midnight
 MARKUP = "=<b>&"
@@ -78,6 +78,36 @@ def test_running_jobs_are_tenants_and_slices_are_not_measured(divvy):
     assert used["tenants_peak"] == 2 and used["held_gpu_hours"] > 0 and used["utilization_percent"] is None
     assert unused["held_gpu_hours"] == 0 and unused["tenants_mean"] is None
     assert report["notes"][0].startswith("Utilization covers only 0% of the hours in use")
+
+
+def test_a_wait_begins_when_the_job_becomes_eligible(divvy):
+    both = divvy.submit("--gpus", "2", "--", "sleep", "600")
+    divvy.wait_state(both, "running")
+    held = divvy.submit("--gpus", "1", "--hold", "--", "true")
+    begins = divvy.submit("--gpus", "1", "--begin", "now+1hour", "--", "true")
+    follows = divvy.submit("--gpus", "1", "--dependency", f"afterany:{held}", "--", "true")
+    array = divvy.submit("--gpus", "1", "--array", "0-1%1", "--", "true")
+    assert not any("eligible_wall_us" in divvy.show(job) for job in (both, held, begins, follows))
+    divvy.run("release", held)
+    divvy.run("change", begins, "--begin", "now")
+
+    def eligible():
+        return {job["id"]: job.get("eligible_wall_us") for job in divvy.ask("GET", "/v1/jobs")[1]["jobs"]}
+    before = eligible()
+    assert before[held] and before[begins] and before[array] and not before[array + 1]
+    with database(divvy) as db:
+        db.execute("UPDATE jobs SET submit_wall_us = submit_wall_us - ? WHERE state = 'pending'", [HOUR_US])
+    assert eligible() == before, "a restart changes nothing"
+
+    divvy.run("cancel", both)
+    divvy.run("wait", held, begins, follows, array)
+    history = {job["id"]: job for job in divvy.ask("GET", "/v1/history")[1]["jobs"]}
+    assert history[held]["eligible_wall_us"] == before[held]
+    for first, second in (held, follows), (array, array + 1):
+        assert history[first]["end_wall_us"] <= history[second]["eligible_wall_us"] <= history[second]["start_wall_us"]
+    longest_us = max(job["start_wall_us"] - job.get("eligible_wall_us", job["submit_wall_us"]) for job in history.values())
+    assert divvy.json("report")["total"]["wait_p90_seconds"] == pytest.approx(longest_us / 1e6, abs=0.001)
+    assert divvy.json("usage", "--waits")["lines"][0]["wait_p90_us"] == longest_us
 
 
 @pytest.mark.parametrize("words, cause", [

@@ -27,7 +27,7 @@ static const char doc[] =
     "  USED       time weighted by utilization; n/a if it was not measured\n"
     "  UTIL       utilization, over the time for which it was measured\n"
     "  IDLE       time held without any process on the GPU\n"
-    "  WAIT       mean time from submission to start\n"
+    "  WAIT       mean wait for resources, without holds, dependencies and --begin\n"
     "  TENANTS    mean number of jobs and unmanaged users on a GPU in use\n\n"
     "  divvy report --days 14 --compare\n"
     "  divvy report --month 2026-11 --html >november.html";

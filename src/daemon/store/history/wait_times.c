@@ -5,6 +5,14 @@
 #include "base/text.h"
 #include "daemon/store/db.h"
 
+/*
+ * job_eligible_wall_us of a history row. SQLite may lack its JSON functions; the key cannot occur
+ * inside a string, where quotes are escaped.
+ */
+#define ELIGIBLE_AT "nullif(instr(facts, '\"eligible_wall_us\":'), 0)"
+#define HISTORY_ELIGIBLE_SQL                                                                       \
+    "max(submit_wall_us, coalesce(CAST(substr(facts, " ELIGIBLE_AT " + 19) AS INTEGER), 0))"
+
 /* The waits of one key, in ascending order. */
 struct group {
     char *key;
@@ -29,7 +37,7 @@ int store_each_wait_times(struct store *s, const struct history_query *hq, bool 
     AUTO(query) struct query q = { 0 };
     query_open(&q, s,
                "SELECT CASE WHEN ?1 THEN account ELSE user END,"
-               " max(started_wall_us - submit_wall_us, 0) FROM history"
+               " max(started_wall_us - " HISTORY_ELIGIBLE_SQL ", 0) FROM history"
                " WHERE ended_wall_us >= ?2 AND ended_wall_us < ?3 AND attempt = 1"
                " AND (?4 IS NULL OR user = ?4) AND (?5 IS NULL OR account = ?5) ORDER BY 1, 2");
     query_bind_int(&q, by_account);

@@ -1,4 +1,4 @@
-/* wait_times.h - how long jobs waited from submission to their first start. */
+/* wait_times.h - how long jobs waited from becoming eligible to their first start. */
 #ifndef DIVVY_DAEMON_STORE_HISTORY_WAIT_TIMES_H
 #define DIVVY_DAEMON_STORE_HISTORY_WAIT_TIMES_H
 
