@@ -286,7 +286,7 @@ int main(int argc, char **argv)
         return 77;
     }
     if (file_read(AT_FDCWD, path, TRACE_BYTES_MAX, &text, &len, &e) < 0 ||
-        trace_parse(path, text, len, &t, &e) < 0) {
+        trace_parse(path, text, len, NULL, &t, &e) < 0) {
         (void)fprintf(stderr, "bench_philly: %s\n", e.text);
         return 1;
     }

@@ -1,5 +1,6 @@
 /* Fuzzes the readers of job traces: CSV, sacct, JSON and plain. */
 #include <assert.h>
+#include <string.h>
 
 #include "base/text.h"
 #include "core/replay/trace.h"
@@ -11,7 +12,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     AUTO(trace) struct trace t = TRACE_INIT;
     struct err e = ERR_INIT;
     text_addn(&text, (const char *)data, size);
-    if (trace_parse("trace", text.buf, text.len, &t, &e) < 0)
+    size_t map_len = strnlen(text.buf, text.len); /* a column map and a NUL may come first */
+    size_t skip = map_len < text.len ? map_len + 1 : 0;
+    if (trace_parse("trace", text.buf + skip, text.len - skip, skip ? text.buf : NULL, &t, &e) < 0)
         return 0;
     for (size_t i = 0; i < t.count; i++) {
         assert(t.jobs[i].run_us > 0 && t.jobs[i].used.load_percent <= 100);

@@ -128,12 +128,13 @@ static double placement_slowdown(size_t job, const struct placement *place, cons
 }
 
 /* Otherwise a slower job would end at its limit, and seem as fast as before. */
-static void extend_limits(const struct trial *t, struct trace_job *jobs)
+static void extend_limits(const struct trial *t, const struct replay_policy *p,
+                          struct trace_job *jobs)
 {
     for (size_t i = 0; i < t->sample->trace.count; i++) {
         double factor =
             sizing_worst_slowdown(t->sample->sizes[i].load, t->layout, &jobs[i].request);
-        jobs[i].limit_us = (int64_t)ceil((double)jobs[i].limit_us * factor);
+        jobs[i].limit_us = (int64_t)ceil((double)replay_time_limit_us(p, &jobs[i]) * factor);
     }
 }
 
@@ -158,7 +159,7 @@ static void replay_sample(const struct study *s, const struct trial *trial, bool
     *ret_slow = *ret_fast;
     if (!resize)
         return;
-    extend_limits(trial, jobs);
+    extend_limits(trial, &policy, jobs);
     policy.slowdown = placement_slowdown;
     policy.slowdown_arg = trial;
     replay(&t, trial->layout, &policy, ret_slow);

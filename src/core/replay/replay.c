@@ -56,10 +56,22 @@ void replay_result_done(struct replay_result *r)
 
 /* ---- jobs ------------------------------------------------------------------ */
 
+int64_t replay_time_limit_us(const struct replay_policy *p, const struct trace_job *job)
+{
+    int64_t limit_us = job->limit_us ? job->limit_us : p->default_time_us;
+    if (p->enforce_time && p->max_time_us && (!limit_us || limit_us > p->max_time_us))
+        return p->max_time_us;
+    if (p->enforce_time || !limit_us)
+        return limit_us;
+    int64_t needs_us = llrint((double)job->run_us * slice_slowdown_worst(&job->slow));
+    if (job->limit_us)
+        return needs_us > limit_us ? needs_us : limit_us;
+    return (needs_us + limit_us - 1) / limit_us * limit_us;
+}
+
 static int64_t limit_of(const struct world *w, size_t job)
 {
-    int64_t asked = w->trace->jobs[job].limit_us;
-    return asked ? asked : w->policy->default_time_us;
+    return replay_time_limit_us(w->policy, &w->trace->jobs[job]);
 }
 
 static const char *account_of(const struct world *w, size_t job)
@@ -112,17 +124,21 @@ static void submit(struct world *w, size_t job)
                            .uid = t->user,
                            .user = w->trace->users.words[t->user],
                            .account = account_of(w, job),
-                           .qos = t->qos == UINT32_MAX ? NULL : w->trace->qos.words[t->qos],
+                           .qos = t->qos == UINT32_MAX ? w->policy->default_qos
+                                                       : w->trace->qos.words[t->qos],
                            .request = request->adapted,
                            .mem_bytes = t->mem_bytes,
                            .cpu_milli = t->cpu_milli,
                            .limit_us = limit_of(w, job),
                            .attached = t->attached,
                            .submit_us = w->now.boot_us };
+    j.request.mps_uid = j.request.mps ? j.uid : 0;
     if (sched_node_check(w->queue, &j, NULL) < 0) {
         w->result->never++;
         return;
     }
+    w->result->capped += j.limit_us < t->limit_us;
+    w->result->any_type += t->request.gpu[0] && !text_same(t->request.gpu, j.request.gpu);
     w->running[job].left_us = t->run_us;
     sched_add(w->queue, &j);
 }
@@ -147,6 +163,8 @@ static void start(struct world *w, const struct sched_decision *d)
     r->share_ppm = charge_dominant_ppm(&d->place);
     r->compute_ppm = charge_compute_ppm(&d->place);
     r->mem_ppm = charge_mem_ppm(&d->place);
+    bool part = d->place.count && d->place.items[0].kind != ALLOCATION_GPU;
+    text_fit(r->profile, sizeof r->profile, part ? d->place.items[0].profile : "");
     if (r->start_us < 0 && run->estimate_us)
         estimate_accuracy_add(&w->result->estimate_accuracy, w->now.boot_us - run->estimate_us);
     if (r->start_us < 0)

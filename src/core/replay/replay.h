@@ -36,6 +36,9 @@ struct replay_policy {
     bool pooled;                      /* put all jobs in one account, which disables fair-share */
     enum sched_account_policy inside; /* for accounts that are not in `branches` */
     int64_t default_time_us;          /* time limit for jobs without one; 0: none */
+    bool enforce_time;                /* see replay_time_limit_us */
+    int64_t max_time_us;              /* 0: none */
+    const char *default_qos;          /* for jobs without one; NULL: QOS_DEFAULT */
     bool work_lost;          /* a preempted job restarts; otherwise it resumes at no cost */
     bool estimate_starts;    /* compute start estimates after each cycle and measure them; slower */
     const char *default_gpu; /* GPU type for requests without one; NULL: any */
@@ -57,8 +60,9 @@ struct replay_job {
     int64_t held_us;    /* run time, summed over all attempts */
     uint64_t share_ppm; /* dominant share of the last attempt, in ppm of a GPU */
     uint64_t compute_ppm, mem_ppm;
-    uint32_t preempted; /* number of preemptions */
-    bool timed_out;     /* reached its time limit before it finished */
+    char profile[PROFILE_NAME_SIZE]; /* of its first slice or share; "": whole GPUs */
+    uint32_t preempted;              /* number of preemptions */
+    bool timed_out;                  /* reached its time limit before it finished */
 };
 
 struct replay_result {
@@ -67,6 +71,8 @@ struct replay_result {
     uint64_t cycles, starts, preemptions, recuts;
     size_t never;      /* jobs that can never start */
     size_t over_limit; /* those that fit the server but exceed the policy's limits */
+    size_t capped;     /* jobs whose own time limit was lowered to max_time_us */
+    size_t any_type;   /* jobs for a GPU type that the server lacks, which got any type */
     struct estimate_accuracy
         estimate_accuracy; /* with `estimate_starts`: the error of each job's first start estimate */
 };
@@ -77,6 +83,14 @@ struct replay_result {
     }
 
 void replay_result_done(struct replay_result *r);
+
+/*
+ * Returns the job's time limit in a replay; 0: none. With `enforce_time` it is that of divvyd: the
+ * job's own or the default, and at most the maximum. Otherwise recorded work keeps its length: the
+ * job's own limit is raised to its run time, or the default to the next multiple that suffices.
+ * A caller with a `slowdown` function must still scale the limits by that.
+ */
+int64_t replay_time_limit_us(const struct replay_policy *p, const struct trace_job *job);
 
 /* Copies `inv`. The caller frees `ret` with replay_result_done. */
 void replay_run(const struct trace *t, const struct inventory *inv, const struct replay_policy *p,

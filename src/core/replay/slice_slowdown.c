@@ -4,7 +4,7 @@
 
 #define WHOLE 7.0 /* compute units of a GPU */
 
-double slice_slowdown_at(const struct slice_slowdown *s, uint32_t compute_ppm)
+static double factor_at(const struct slice_slowdown *s, uint32_t compute_ppm)
 {
     double units = round(compute_ppm * WHOLE / PPM * 1000) / 1000; /* 142857 ppm are 1 unit */
     double above = WHOLE, above_factor = 1;
@@ -28,7 +28,15 @@ double slice_slowdown_on(const struct slice_slowdown *s, const struct placement 
     double worst = place->count ? 0 : 1;
     for (size_t i = 0; i < place->count; i++) {
         const struct allocation *a = &place->items[i].part;
-        worst = fmax(worst, a->kind == ALLOCATION_SLICE ? slice_slowdown_at(s, a->compute_ppm) : 1);
+        worst = fmax(worst, a->kind == ALLOCATION_SLICE ? factor_at(s, a->compute_ppm) : 1);
     }
+    return worst;
+}
+
+double slice_slowdown_worst(const struct slice_slowdown *s)
+{
+    double worst = fmax(1, factor_at(s, PPM / 7));
+    for (size_t i = 0; i < SLICE_SLOWDOWN_SIZES; i++)
+        worst = fmax(worst, s->factors[i]);
     return worst;
 }

@@ -6,7 +6,7 @@
  * smallest size that has a factor, the job's speed is proportional to its compute.
  *
  *     struct slice_slowdown s = { .factors = { 3, 2, 1.5f, 1.25f } };
- *     slice_slowdown_at(&s, 2 * PPM / 7);     // 2
+ *     slice_slowdown_on(&s, &place);     // 2 on 2g.10gb; 1 if no factor is known
  */
 #ifndef DIVVY_CORE_REPLAY_SLICE_SLOWDOWN_H
 #define DIVVY_CORE_REPLAY_SLICE_SLOWDOWN_H
@@ -21,9 +21,9 @@ struct slice_slowdown {
     float factors[SLICE_SLOWDOWN_SIZES]; /* for 1g to 4g; 0: unknown */
 };
 
-/* Returns the factor for this fraction of a GPU's compute, or 1 if no factor is known. */
-double slice_slowdown_at(const struct slice_slowdown *s, uint32_t compute_ppm);
 /* Returns the factor of the slowest slice of a placement. Whole GPUs and shares have 1. */
 double slice_slowdown_on(const struct slice_slowdown *s, const struct placement *place);
+/* Returns the largest factor that any slice can have, and at least 1. */
+double slice_slowdown_worst(const struct slice_slowdown *s);
 
 #endif

@@ -88,6 +88,19 @@ static void add_to_account(struct replay_account *a, double wait_s, double compl
     a->gpu_hours += gpu_hours;
 }
 
+static void add_to_group(const struct trace_job *t, double wait_s, double completion_s,
+                         struct replay_stats *f)
+{
+    enum replay_size size = t->request.kind != REQUEST_GPUS ? REPLAY_SIZE_PART
+                            : t->request.count == 1         ? REPLAY_SIZE_ONE
+                                                            : REPLAY_SIZE_SEVERAL;
+    struct replay_group *g = &f->groups[size][(t->run_us > CLOCK_HOUR) + (t->run_us > CLOCK_DAY)];
+    g->jobs++;
+    g->wait_s += (wait_s - g->wait_s) / (double)g->jobs;
+    g->completion_s += (completion_s - g->completion_s) / (double)g->jobs;
+    g->wait_max_s = wait_s > g->wait_max_s ? wait_s : g->wait_max_s;
+}
+
 static void add_job(const struct trace_job *t, const struct replay_job *r, struct samples *s,
                     struct replay_stats *f)
 {
@@ -102,6 +115,7 @@ static void add_job(const struct trace_job *t, const struct replay_job *r, struc
                    held * (double)r->share_ppm / PPM / 3600);
     f->compute += held * (double)r->compute_ppm / PPM;
     f->mem += held * (double)r->mem_ppm / PPM;
+    add_to_group(t, wait, completion, f);
     f->timed_out += r->timed_out;
 }
 

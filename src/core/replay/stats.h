@@ -1,7 +1,7 @@
 /*
  * stats.h - statistics for comparing replayed schedules.
  *
- *     wait        time from submission to the first start
+ *     wait        time from submission (in the trace: becoming eligible) to the first start
  *     completion  time from submission to the end
  *     slowdown    bounded slowdown: completion / max(run time, 600 s), and at least 1, so that
  *                 a one-second job that waits a minute does not dominate the mean
@@ -31,8 +31,20 @@ struct replay_account {
     double gpu_hours;
 };
 
+/* By the request, not by what the job got. */
+enum replay_size { REPLAY_SIZE_PART, REPLAY_SIZE_ONE, REPLAY_SIZE_SEVERAL, REPLAY_SIZES };
+/* By the run time in the trace: up to an hour, up to a day, and longer. */
+enum replay_length { REPLAY_LENGTH_HOUR, REPLAY_LENGTH_DAY, REPLAY_LENGTH_LONGER, REPLAY_LENGTHS };
+
+struct replay_group {
+    size_t jobs;
+    double wait_s, completion_s; /* means */
+    double wait_max_s;
+};
+
 struct replay_stats {
     size_t jobs, never, over_limit, timed_out;
+    struct replay_group groups[REPLAY_SIZES][REPLAY_LENGTHS];
     double wait_mean_s, wait_p50_s, wait_p95_s, wait_max_s;
     double completion_mean_s, completion_p50_s, completion_p95_s;
     double slowdown_mean, slowdown_p95;

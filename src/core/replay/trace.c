@@ -9,6 +9,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "base/hash.h"
 #include "base/splitmix.h"
 #include "base/text.h"
 #include "base/parse/text_file.h"
@@ -31,6 +32,7 @@ void trace_done(struct trace *t)
     names_done(&t->users);
     names_done(&t->qos);
     free(t->jobs);
+    free(t->columns);
     memset(t, 0, sizeof *t);
 }
 
@@ -43,6 +45,13 @@ uint32_t trace_intern_name(struct trace_names *n, const char *word)
     n->words[n->count] = text_dup(word);
     map_put_name(&n->by_word, n->words[n->count], (void *)(uintptr_t)(n->count + 1));
     return (uint32_t)n->count++;
+}
+
+uint64_t trace_job_key(const char *id, const char *user, int64_t submit_us)
+{
+    uint64_t key = hash_add(HASH_INIT, id, strlen(id) + 1);
+    key = hash_add(key, user, strlen(user) + 1);
+    return id[0] ? hash_add(key, &submit_us, sizeof submit_us) | 1 : 0;
 }
 
 void trace_add(struct trace *t, const struct trace_job *job)
@@ -164,16 +173,19 @@ static bool is_plain(const char *first)
            (!first[between] || first[between] == '\n');
 }
 
-static int read_any_format(const char *file, const char *text, size_t len, struct trace *t,
-                           struct err *e)
+static int read_any_format(const char *file, const char *text, size_t len, const char *map,
+                           struct trace *t, struct err *e)
 {
     const char *first = text + strspn(text, " \t\r\n");
-    if (*first == '{' || *first == '[')
+    bool json = *first == '{' || *first == '[';
+    if (map && (json || is_plain(first)))
+        return err_set(e, -EINVAL, "%s: --columns needs a table with a header line", file);
+    if (json)
         return trace_read_history(file, text, len, t, e);
     auto_free char *copy = text_dup(text); /* these readers split it in place */
     if (is_plain(first))
         return trace_read_plain(file, copy, t, e);
-    return trace_read_table(file, copy, t, e);
+    return trace_read_table(file, copy, map, t, e);
 }
 
 static int by_submit(const void *a, const void *b)
@@ -182,6 +194,58 @@ static int by_submit(const void *a, const void *b)
     if (x->submit_us != y->submit_us)
         return x->submit_us < y->submit_us ? -1 : 1;
     return x->id < y->id ? -1 : x->id > y->id;
+}
+
+static int64_t recorded_start_us(const struct trace_job *job)
+{
+    return job->wait_us < 0 ? -1 : job->submit_us + job->wait_us;
+}
+
+/* Of the rows for one attempt, the most complete is first: an export may list it as it ran. */
+static int by_attempt(const void *a, const void *b)
+{
+    const struct trace_job *x = a, *y = b;
+    if (x->key != y->key)
+        return x->key < y->key ? -1 : 1;
+    if (!x->key)
+        return by_submit(a, b);
+    if (recorded_start_us(x) != recorded_start_us(y))
+        return recorded_start_us(x) < recorded_start_us(y) ? -1 : 1;
+    if (x->run_us != y->run_us)
+        return x->run_us > y->run_us ? -1 : 1;
+    return x->used.gpu_mem_bytes > y->used.gpu_mem_bytes
+               ? -1
+               : x->used.gpu_mem_bytes < y->used.gpu_mem_bytes;
+}
+
+/* A job returns to the queue when an attempt ends. */
+static void follow_attempt(const struct trace_job *previous, struct trace_job *job)
+{
+    int64_t start_us = recorded_start_us(job);
+    int64_t ended_us = recorded_start_us(previous) + previous->run_us;
+    if (previous->wait_us < 0 || ended_us <= job->submit_us || ended_us > start_us)
+        return;
+    job->submit_us = ended_us;
+    job->wait_us = start_us - ended_us;
+}
+
+static void relate_attempts(struct trace *t)
+{
+    size_t kept = 0;
+    qsort(t->jobs, t->count, sizeof *t->jobs, by_attempt);
+    for (size_t i = 0; i < t->count; i++) {
+        struct trace_job job = t->jobs[i];
+        const struct trace_job *previous = kept ? &t->jobs[kept - 1] : NULL;
+        bool same_job = previous && job.key && previous->key == job.key;
+        if (same_job && recorded_start_us(previous) == recorded_start_us(&job) &&
+            (job.wait_us >= 0 || previous->run_us == job.run_us))
+            continue;
+        if (same_job)
+            follow_attempt(previous, &job);
+        t->jobs[kept++] = job;
+    }
+    t->repeated += t->count - kept;
+    t->count = kept;
 }
 
 static bool ran_together(const struct trace_job *a, const struct trace_job *b)
@@ -214,8 +278,10 @@ static void join_sessions(struct trace *t, size_t at)
 void trace_finish(struct trace *t)
 {
     size_t kept = 0;
-    if (t->count)
-        qsort(t->jobs, t->count, sizeof *t->jobs, by_submit);
+    if (!t->count)
+        return;
+    relate_attempts(t);
+    qsort(t->jobs, t->count, sizeof *t->jobs, by_submit);
     for (size_t i = 0; i < t->count; i++) {
         const struct trace_job *job = &t->jobs[i];
         if (job->unmanaged && job->request.kind == REQUEST_GPUS && job->run_us >= LONG_SESSION_US)
@@ -226,15 +292,27 @@ void trace_finish(struct trace *t)
     t->count = kept;
 }
 
-int trace_parse(const char *file, const char *text, size_t len, struct trace *ret, struct err *e)
+static bool has_too_many_lines(const char *text, size_t len)
+{
+    size_t lines = 0;
+    for (size_t i = 0; i < len && lines <= TRACE_LINES_MAX; i++)
+        lines += text[i] == '\n';
+    return lines > TRACE_LINES_MAX;
+}
+
+int trace_parse(const char *file, const char *text, size_t len, const char *map, struct trace *ret,
+                struct err *e)
 {
     AUTO(trace) struct trace t = TRACE_INIT;
+    if (has_too_many_lines(text, len))
+        return err_set(e, -EFBIG, "%s has more than %u lines; export a shorter period", file,
+                       TRACE_LINES_MAX);
     unsigned invalid = text_file_invalid_line(text, len);
     if (invalid)
         return err_set(e, -EINVAL,
                        "%s:%u: not UTF-8 text; save it as UTF-8 (in a spreadsheet: CSV UTF-8)",
                        file, invalid);
-    int r = read_any_format(file, text, len, &t, e);
+    int r = read_any_format(file, text, len, map, &t, e);
     if (r < 0)
         return r;
     if (!t.count && t.left_out)
@@ -257,9 +335,7 @@ void trace_guess_limits(struct trace *t, double most, uint64_t seed)
 {
     for (size_t i = 0; i < t->count; i++) {
         double u = 1 + (most - 1) * splitmix_fraction(&seed);
-        float worst = 1;
-        for (size_t k = 0; k < SLICE_SLOWDOWN_SIZES; k++)
-            worst = fmaxf(worst, t->jobs[i].slow.factors[k]);
+        double worst = slice_slowdown_worst(&t->jobs[i].slow);
         t->jobs[i].limit_us = (int64_t)fmin((double)t->jobs[i].run_us * worst * u, 4e18) + 1;
     }
 }

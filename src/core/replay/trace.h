@@ -8,12 +8,14 @@
  *     csv      A header line, then one job per line. `divvy history --csv` writes
  *                  id,user,account,qos,name,gpus,slice,gpu_mem,gpu_compute,
  *                  submitted,started,ended,limit,state,attached,memory,cpus,
- *                  gpu_mem_max,mps,no_shim,gpu_mem_used,gpu_load
+ *                  gpu_mem_max,mps,no_shim,gpu_mem_used,gpu_load,gpu_options,eligible
  *              Only `submitted` and either `run` or `started` and `ended` are required, and other
  *              columns may be present. The separator is a comma, a semicolon or a tab.
  *              gpus is a number of whole GPUs, slice is "2g.20gb" or "1g.10gb:4", gpu_mem is a
  *              size and gpu_compute a fraction. A job with none of them requests one GPU.
  *              gpu_mem_max (a size), mps and no_shim (yes or no) qualify gpu_mem.
+ *              With gpus above 1, gpu_mem is the least memory of each whole GPU, and a slice or
+ *              gpu_compute is requested that many times. gpu_options is in request_options.h.
  *              memory (a size) and cpus are per task, and apply if the policy describes a node.
  *              Times are seconds from any origin, or 2026-11-30T16:40:00 (UTC unless Z or +01:00
  *              follows). A fraction, a space for the T, omitted seconds and 30.11.2026 16:40 are
@@ -23,7 +25,8 @@
  *              gpu_mem_used (a size) and gpu_load (percent) are what the job used; empty: unknown.
  *              slow_1g to slow_4g are the factors of slice_slowdown.h.
  *     sacct    The output of `sacct -P`: a header line, and | as the separator. The fields used
- *              are JobID, User, Account, QOS, Submit, Start, End, Elapsed or ElapsedRaw,
+ *              are JobID, User, Account, QOS, Submit, Eligible, Start, End, Elapsed or
+ *              ElapsedRaw,
  *              Timelimit or TimelimitRaw, State, and the GPUs, CPUs and memory in AllocTRES or
  *              ReqTRES (gres/gpu=2, gres/gpu:a100=2, gres/mig:1g.10gb=1, cpu=8, mem=64G). Times
  *              are in the time zone TZ. A GPU type applies only if the replay has such GPUs.
@@ -32,6 +35,8 @@
  *     plain    No header: submit time and duration in seconds, number of GPUs, and account name
  *              or number, separated by spaces or tabs.
  *
+ * A job enters the trace when it became eligible, and a later attempt when the previous one ended.
+ * Rows with the same ID, user, submit time and start time are one job, as exports may overlap.
  * Jobs that never started, ran for no time or have an invalid request are common in a history, so
  * they are skipped and counted. Input that cannot be parsed is an error with its line number.
  */
@@ -45,6 +50,11 @@
 #include "core/replay/slice_slowdown.h"
 
 #define TRACE_BYTES_MAX ((size_t)1 << 30)
+#define TRACE_LINES_MAX 10000000u
+
+/* Slurm's records do not say how many of these make a GPU; its examples use 100 for MPS. */
+#define TRACE_SHARDS_PER_GPU 7u
+#define TRACE_MPS_PER_GPU 100u
 
 /* What a job used, as opposed to what it requested. All zero: nothing was measured. */
 struct trace_usage {
@@ -58,10 +68,11 @@ struct trace_usage {
 
 struct trace_job {
     uint64_t id;       /* from the trace, or else the position in the file, from 1 */
-    int64_t submit_us; /* wall clock, or since the trace's own origin */
+    uint64_t key;      /* the same in all rows of one job (trace_job_key); 0: unknown */
+    int64_t submit_us; /* when it became eligible; wall clock, or since the trace's own origin */
     int64_t run_us;    /* how long it held its GPUs; above 0 */
     int64_t limit_us;  /* requested time limit; 0: none */
-    int64_t wait_us;   /* wait time in the original system; -1: unknown */
+    int64_t wait_us;   /* from submit_us to its recorded start; -1: unknown */
     bool attached;     /* interactive job */
     bool unmanaged;    /* not a job, but a user's processes on one GPU or slice; wait_us is -1 */
     struct request request;
@@ -86,6 +97,10 @@ struct trace {
     size_t left_out;        /* skipped jobs: never started, or no request that can be replayed */
     unsigned left_out_line; /* line of the first skipped job in a table; 0: unknown */
     size_t steps;           /* rows for steps of Slurm jobs, which are not jobs */
+    size_t repeated;        /* rows that were dropped because another has the same attempt */
+    size_t shards;          /* rows with Slurm's shards or MPS, whose size was assumed */
+    char *columns;          /* which columns of a table were used for what; may be NULL */
+    bool no_users;          /* a table without a column for users or accounts */
     size_t unmanaged;       /* how many of `jobs` are unmanaged */
     size_t unread_usage;    /* values of gpu_mem_used and gpu_load that count as not measured */
     char unread_why[160];   /* the line, value and remedy for the first of them */
@@ -102,12 +117,16 @@ void trace_done(struct trace *t);
 
 /*
  * Parses a trace from memory; `file` is used in messages. Fails with -EINVAL and file:line. `ret`
- * is filled only on success; free it with trace_done.
+ * is filled only on success; free it with trace_done. More than TRACE_LINES_MAX lines: -EFBIG.
+ *
+ * `map` is the column map for a table, as --columns takes it, or NULL. It is a list of
+ * FIELD=COLUMN[[KEY]][:UNIT], such as "limit=timelimit:min,gpus=tres_alloc[1002]".
  */
-int trace_parse(const char *file, const char *text, size_t len, struct trace *ret, struct err *e);
+int trace_parse(const char *file, const char *text, size_t len, const char *map, struct trace *ret,
+                struct err *e);
 
 /*
- * Sets each job's time limit to its run time × u, where u is uniform between 1 and `most` and drawn
+ * Sets each job's time limit to its run time on the slowest slice × u, where u is uniform between 1 and `most` and drawn
  * from `seed`. This models users who overestimate.
  */
 void trace_guess_limits(struct trace *t, double most, uint64_t seed);
@@ -119,7 +138,7 @@ void trace_guess_limits(struct trace *t, double most, uint64_t seed);
 int trace_add_attempts(struct trace *t, json_t *list, struct err *e);
 int trace_add_sessions(struct trace *t, json_t *list, struct err *e);
 /*
- * Sorts the jobs. Long sessions of one user that began and ended together on different GPUs become
+ * Sorts the jobs and drops repeated ones. Long sessions of one user that began and ended together on different GPUs become
  * one job with several GPUs, because distributed training looks like that.
  */
 void trace_finish(struct trace *t);
@@ -131,6 +150,8 @@ struct trace_usage trace_usage_from_json(const json_t *job);
 
 /* Returns the index of the name, and adds the name if it is new. */
 uint32_t trace_intern_name(struct trace_names *n, const char *word);
+/* Identifies a job by its original submit time. Returns 0 if `id` is empty. */
+uint64_t trace_job_key(const char *id, const char *user, int64_t submit_us);
 /* Appends the job, or counts it as skipped if it cannot be replayed. */
 void trace_add(struct trace *t, const struct trace_job *job);
 /*
@@ -142,6 +163,8 @@ bool trace_parse_time(const char *word, bool local, int64_t *ret_us);
 void trace_parse_tres(const char *tres, struct request *r);
 /* The same from AllocGRES or ReqGRES of older Slurm releases: "gpu:2", "gpu:v100:2". */
 void trace_parse_gres(const char *gres, struct request *r);
+/* Reads "gres/shard=2" or "mps:50" as a fraction of compute. False if the list has neither. */
+bool trace_parse_shards(const char *list, struct request *r);
 /* Reads the CPUs and memory, divided by the tasks of job->request. Unparsable values become 0. */
 void trace_parse_tres_cpu_mem(const char *tres, struct trace_job *job);
 bool trace_parse_cpus(const char *word, uint64_t *ret_milli);
@@ -152,7 +175,7 @@ int trace_check_seconds(const char *file, unsigned line, const char *word, struc
 /* Parses seconds or a duration; "", UNLIMITED and the like give 0. Returns false otherwise. */
 bool trace_parse_duration(const char *word, int64_t *ret_us);
 
-int trace_read_table(const char *file, char *text, struct trace *t, struct err *e);
+int trace_read_table(const char *file, char *text, const char *map, struct trace *t, struct err *e);
 int trace_read_plain(const char *file, char *text, struct trace *t, struct err *e);
 int trace_read_history(const char *file, const char *text, size_t len, struct trace *t,
                        struct err *e);

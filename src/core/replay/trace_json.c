@@ -1,5 +1,6 @@
 /* Reader for traces in Divvy's JSON format. */
 #include <errno.h>
+#include <inttypes.h>
 #include <string.h>
 
 #include "base/text.h"
@@ -30,9 +31,13 @@ static int add_job(json_t *j, struct trace *t, struct err *e)
     bool ran = v.start_wall_us && v.end_wall_us && v.request.kind != REQUEST_NOTHING;
     job.mem_bytes = v.mem_bytes;
     job.cpu_milli = v.cpu_milli;
-    job.submit_us = v.submit_wall_us;
+    auto_free char *id = text_fmt("%" PRIu64, v.id);
+    job.key = trace_job_key(id, v.user, v.submit_wall_us);
+    job.submit_us = job_eligible_wall_us(&v.facts);
+    if (job.submit_us > v.start_wall_us) /* it was deferred again after this attempt */
+        job.submit_us = v.submit_wall_us;
     job.run_us = ran ? v.end_wall_us - v.start_wall_us : 0;
-    job.wait_us = v.start_wall_us >= v.submit_wall_us ? v.start_wall_us - v.submit_wall_us : -1;
+    job.wait_us = v.start_wall_us >= job.submit_us ? v.start_wall_us - job.submit_us : -1;
     job.attached = v.attached;
     job.used = trace_usage_from_json(j);
     job.used.gpu_known = v.place.count > 0;

@@ -4,315 +4,49 @@
 #include <math.h>
 #include <stdlib.h>
 #include <string.h>
-#include <strings.h>
 
 #include "base/text.h"
 #include "core/replay/slash_dates.h"
-#include "core/replay/table_cells.h"
+#include "core/replay/trace_request.h"
 #include "core/replay/trace_usage.h"
 
-#define COLUMNS_MAX 256
 #define A_TIME "time; write it like 2026-11-30 16:40:00"
-
-enum column {
-    COL_ID,
-    COL_USER,
-    COL_ACCOUNT,
-    COL_GROUP,
-    COL_QOS,
-    COL_GPUS,
-    COL_SLICE,
-    COL_MEM,
-    COL_COMPUTE,
-    COL_MEM_MAX,
-    COL_MPS,
-    COL_NO_SHIM,
-    COL_TRES,
-    COL_GRES,
-    COL_MEMORY,
-    COL_CPUS,
-    COL_SUBMIT,
-    COL_START,
-    COL_END,
-    COL_RUN,
-    COL_LIMIT,
-    COL_LIMIT_MINUTES,
-    COL_ATTACHED,
-    COL_MEM_USED,
-    COL_LOAD,
-    COL_TRES_MAX,
-    COL_TRES_TOTAL,
-    COL_SLOW_1G,
-    COL_SLOW_2G,
-    COL_SLOW_3G,
-    COL_SLOW_4G,
-    COLUMNS,
-};
-
-static const struct {
-    const char *word;
-    enum column column;
-} names[] = {
-    { "id", COL_ID },
-    { "jobid", COL_ID },
-    { "jobidraw", COL_ID },
-    { "job_id", COL_ID },
-    { "user", COL_USER },
-    { "account", COL_ACCOUNT },
-    { "vc", COL_ACCOUNT },
-    { "group", COL_GROUP },
-    { "qos", COL_QOS },
-    { "gpus", COL_GPUS },
-    { "gpu", COL_GPUS },
-    { "num_gpus", COL_GPUS },
-    { "cards", COL_GPUS },
-    { "slice", COL_SLICE },
-    { "slices", COL_SLICE },
-    { "profile", COL_SLICE },
-    { "mig_profile", COL_SLICE },
-    { "gpu_mem", COL_MEM },
-    { "gpu_compute", COL_COMPUTE },
-    { "gpu_mem_max", COL_MEM_MAX },
-    { "mps", COL_MPS },
-    { "no_shim", COL_NO_SHIM },
-    { "memory", COL_MEMORY },
-    { "cpus", COL_CPUS },
-    { "alloctres", COL_TRES },
-    { "reqtres", COL_TRES },
-    { "allocgres", COL_GRES },
-    { "reqgres", COL_GRES },
-    { "submitted", COL_SUBMIT },
-    { "submit", COL_SUBMIT },
-    { "submit_time", COL_SUBMIT },
-    { "started", COL_START },
-    { "start", COL_START },
-    { "ended", COL_END },
-    { "end", COL_END },
-    { "run", COL_RUN },
-    { "duration", COL_RUN },
-    { "elapsed", COL_RUN },
-    { "elapsedraw", COL_RUN },
-    { "limit", COL_LIMIT },
-    { "timelimit", COL_LIMIT },
-    { "timelimitraw", COL_LIMIT_MINUTES },
-    { "attached", COL_ATTACHED },
-    { "gpu_mem_used", COL_MEM_USED },
-    { "gpu_load", COL_LOAD },
-    { "tresusageinmax", COL_TRES_MAX },
-    { "tresusageintot", COL_TRES_TOTAL },
-    { "slow_1g", COL_SLOW_1G },
-    { "slow_2g", COL_SLOW_2G },
-    { "slow_3g", COL_SLOW_3G },
-    { "slow_4g", COL_SLOW_4G },
-};
+#define DATES_FROM_US (3653 * CLOCK_DAY) /* earlier times count from the trace's own origin */
 
 struct table {
-    const char *file;
-    unsigned line;
-    struct cell_syntax syntax;
+    union {
+        struct columns; /* embeds its members (-fms-extensions) */
+        struct columns columns;
+    };
     enum date_order dates;
-    bool slurm;                 /* written by sacct, so times are local */
-    int column_of[COLUMNS_MAX]; /* enum column, or -1 */
-    bool has[COLUMNS];
-    const char *cells[COLUMNS]; /* of the current line; "" if absent */
-    double first, last;         /* numeric range of the `submitted` column */
+    bool slurm;         /* written by sacct, so times are local */
+    double first, last; /* numeric range of the `submitted` column */
     bool fractions;
     const char *last_id; /* of the last row that was a job; NULL: none */
     struct usage_reader usage;
     bool has_usage;
 };
 
-/* "GPU mem" and "gpu-mem" are gpu_mem, "Alloc TRES" is AllocTRES. */
-static bool is_named(const char *word, const char *name)
-{
-    static const char indicators[] = " _-";
-    for (;; word++, name++) {
-        word += strspn(word, indicators);
-        name += strspn(name, indicators);
-        if (!*word || tolower((unsigned char)*word) != *name)
-            return !*word && !*name;
-    }
-}
-
-static int column_named(const char *word)
-{
-    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
-        if (is_named(word, names[i].word))
-            return (int)names[i].column;
-    return -1;
-}
-
-static bool has_request(const struct table *t)
-{
-    return t->has[COL_GPUS] || t->has[COL_SLICE] || t->has[COL_MEM] || t->has[COL_COMPUTE] ||
-           t->has[COL_TRES] || t->has[COL_GRES];
-}
-
-/* Rejects an unknown GPU column; ignoring it would silently give every job one GPU. */
-static int check_gpu_column(const struct table *t, const char *gpu_column, struct err *e)
-{
-    if (!gpu_column || has_request(t))
-        return 0;
-    return err_set(e, -EINVAL,
-                   "%s:%u: column '%.40s' is not known; name it gpus (a number of GPUs), slice, "
-                   "gpu_mem or gpu_compute",
-                   t->file, t->line, gpu_column);
-}
-
-static bool may_count_gpus(const char *column)
-{
-    static const char *const labels[] = { "type", "model", "name", "kind", "uuid", "util" };
-    for (size_t i = 0; i < sizeof labels / sizeof *labels; i++)
-        if (strcasestr(column, labels[i]))
-            return false;
-    return strcasestr(column, "gpu") || strcasestr(column, "card");
-}
-
 static int read_header(struct table *t, char *line, struct err *e)
 {
-    size_t n = 0;
-    const char *gpu_column = NULL;
-    if (!strchr(line, t->syntax.separator) && strstr(line, " Submit "))
-        return err_set(e, -EINVAL,
-                       "%s:%u: the columns are aligned with spaces; export them with sacct -P",
-                       t->file, t->line);
-    for (char *cell; (cell = cells_next(&line, t->syntax)); n++) {
-        if (n == COLUMNS_MAX)
-            return err_set(e, -EINVAL, "%s:%u: more than %d columns", t->file, t->line,
-                           COLUMNS_MAX);
-        int column = column_named(cell);
-        t->column_of[n] = column;
-        if (column >= 0)
-            t->has[column] = true;
-        else if (may_count_gpus(cell))
-            gpu_column = cell;
-    }
+    int r = columns_read_header(&t->columns, line, e);
     t->slurm = t->syntax.separator == '|' || t->has[COL_TRES];
     t->has_usage =
         t->has[COL_MEM_USED] || t->has[COL_LOAD] || t->has[COL_TRES_MAX] || t->has[COL_TRES_TOTAL];
-    for (; n < COLUMNS_MAX; n++)
-        t->column_of[n] = -1;
-    if (!t->has[COL_SUBMIT])
-        return err_set(e, -EINVAL, "%s:%u: no column 'submitted' (or submit, submit_time)", t->file,
-                       t->line);
-    if (!t->has[COL_RUN] && !(t->has[COL_START] && t->has[COL_END]))
-        return err_set(e, -EINVAL, "%s:%u: neither a column 'run' nor 'started' and 'ended'",
-                       t->file, t->line);
-    return check_gpu_column(t, gpu_column, e);
-}
-
-static void read_cells(struct table *t, char *line)
-{
-    size_t n = 0;
-    for (size_t i = 0; i < COLUMNS; i++)
-        t->cells[i] = "";
-    for (char *cell; (cell = cells_next(&line, t->syntax)); n++)
-        if (n < COLUMNS_MAX && t->column_of[n] >= 0 && !t->cells[t->column_of[n]][0])
-            t->cells[t->column_of[n]] = cell;
-}
-
-static int bad(const struct table *t, const char *what, const char *word, const char *wanted,
-               struct err *e)
-{
-    return err_set(e, -EINVAL, "%s:%u: %s '%.40s' is not a %s", t->file, t->line, what, word,
-                   wanted);
+    return r;
 }
 
 static int bad_time(const struct table *t, const char *what, const char *word, const char *wanted,
                     struct err *e)
 {
     int r = trace_check_seconds(t->file, t->line, word, e);
-    return r < 0 ? r : bad(t, what, word, wanted, e);
+    return r < 0 ? r : columns_fail(&t->columns, what, word, wanted, e);
 }
 
 static bool is_absent(const char *word)
 {
     return !word[0] || strcmp(word, "Unknown") == 0 || strcmp(word, "None") == 0 ||
            strcmp(word, "-") == 0;
-}
-
-/* ---- requests ---- */
-
-/* Rejects sizes below 1 MiB: "40" almost certainly lacks its unit. */
-static int read_size(const struct table *t, const char *what, const char *word, uint64_t *ret,
-                     struct err *e)
-{
-    if (word[0] && text_parse_size(word, what, ret, NULL) < 0)
-        return bad(t, what, word, "size", e);
-    if (word[0] && *ret && *ret < UINT64_C(1) << 20)
-        return err_set(e, -EINVAL, "%s:%u: %s: %.40s needs a unit, as in 40G", t->file, t->line,
-                       what, word);
-    return 0;
-}
-
-static int read_cpus_and_memory(const struct table *t, struct trace_job *job, struct err *e)
-{
-    const char *memory = t->cells[COL_MEMORY], *cpus = t->cells[COL_CPUS];
-    uint64_t milli = 0;
-    if (t->has[COL_TRES]) {
-        trace_parse_tres_cpu_mem(t->cells[COL_TRES], job);
-        return 0;
-    }
-    int r = read_size(t, "memory", memory, &job->mem_bytes, e);
-    if (r < 0)
-        return r;
-    if (cpus[0] && !trace_parse_cpus(cpus, &milli))
-        return bad(t, "cpus", cpus, "number", e);
-    job->cpu_milli = (uint32_t)milli;
-    return 0;
-}
-
-/* Tables from other tools may use these column names differently, so other values are ignored. */
-static void read_share_options(const struct table *t, struct request *r)
-{
-    uint64_t max_bytes = 0;
-    r->no_shim = text_same(t->cells[COL_NO_SHIM], "yes");
-    r->mps = r->mem_bytes && text_same(t->cells[COL_MPS], "yes");
-    if (r->mem_bytes && t->cells[COL_MEM_MAX][0] &&
-        text_parse_size(t->cells[COL_MEM_MAX], "gpu_mem_max", &max_bytes, NULL) == 0 &&
-        max_bytes >= r->mem_bytes)
-        r->mem_max_bytes = max_bytes;
-}
-
-static int read_request(const struct table *t, struct request *r, struct err *e)
-{
-    uint64_t n = 1;
-    *r = (struct request){ .kind = REQUEST_GPUS, .count = 1 };
-    if (t->has[COL_TRES] || (t->has[COL_GRES] && !t->has[COL_GPUS])) {
-        trace_parse_tres(t->cells[COL_TRES], r);
-        if (r->kind == REQUEST_NOTHING) /* GPUs are a TRES only with AccountingStorageTRES */
-            trace_parse_gres(t->cells[COL_GRES], r);
-        return 0;
-    }
-    if (t->cells[COL_SLICE][0]) {
-        struct err why = ERR_INIT;
-        if (request_parse_slice(t->cells[COL_SLICE], r, &why) < 0)
-            return err_set(e, -EINVAL, "%s:%u: %.200s", t->file, t->line, why.text);
-        return 0;
-    }
-    if (t->cells[COL_MEM][0] || t->cells[COL_COMPUTE][0]) {
-        r->kind = REQUEST_BY_SIZE;
-        int code = read_size(t, "gpu_mem", t->cells[COL_MEM], &r->mem_bytes, e);
-        if (code < 0)
-            return code;
-        if (t->cells[COL_COMPUTE][0] &&
-            request_parse_fraction(t->cells[COL_COMPUTE], "gpu_compute", &r->compute_ppm, NULL) < 0)
-            return bad(t, "gpu_compute", t->cells[COL_COMPUTE], "fraction", e);
-        read_share_options(t, r);
-        return 0;
-    }
-    char *exponent = strstr(t->cells[COL_GPUS], "E+00");
-    if (exponent && !exponent[4])
-        *exponent = '\0'; /* a spreadsheet's scientific format */
-    char *point = strchr(t->cells[COL_GPUS], '.');
-    if (point && strspn(point + 1, "0") == strlen(point + 1))
-        *point = '\0'; /* "1.0", as a column of numbers is written that once had a gap */
-    if (t->cells[COL_GPUS][0] &&
-        text_parse_u64(t->cells[COL_GPUS], 0, UINT32_MAX, "gpus", &n, NULL) < 0)
-        return bad(t, "gpus", t->cells[COL_GPUS], "number", e);
-    r->kind = n ? REQUEST_GPUS : REQUEST_NOTHING;
-    r->count = (uint32_t)n;
-    return 0;
 }
 
 /* ---- rows ---- */
@@ -347,24 +81,44 @@ static int read_time(const struct table *t, const char *what, const char *word, 
     return 0;
 }
 
+/* A job that was held, or depended on another, did not wait for a GPU until it became eligible. */
+static int read_eligible(const struct table *t, int64_t latest_us, struct trace_job *job,
+                         struct err *e)
+{
+    int64_t eligible_us = 0;
+    if (is_absent(t->cells[COL_ELIGIBLE]))
+        return 0;
+    int r = read_time(t, "eligible", t->cells[COL_ELIGIBLE], &eligible_us, e);
+    if (r == 0 && eligible_us > job->submit_us && eligible_us <= latest_us)
+        job->submit_us = eligible_us;
+    return r;
+}
+
 static int read_times(struct table *t, struct trace_job *job, struct err *e)
 {
     const char *start = t->cells[COL_START], *end = t->cells[COL_END], *run = t->cells[COL_RUN];
     int64_t start_us = 0, end_us = 0;
+    bool started = !is_absent(start);
+    if (!started && t->has[COL_START] && is_absent(t->cells[COL_SUBMIT]))
+        return 0; /* it began before the trace, and is skipped */
     int r = read_time(t, "submitted", t->cells[COL_SUBMIT], &job->submit_us, e);
-    if (r == 0 && !is_absent(start))
+    if (r == 0 && started)
         r = read_time(t, "started", start, &start_us, e);
     if (r == 0 && !is_absent(end))
         r = read_time(t, "ended", end, &end_us, e);
+    started = started && (start_us || job->submit_us < DATES_FROM_US); /* a database's "never" */
+    job->key = trace_job_key(t->cells[COL_ID], t->cells[COL_USER], job->submit_us);
+    if (r == 0)
+        r = read_eligible(t, started ? start_us : INT64_MAX, job, e);
     if (r < 0)
         return r;
     note_number(t, t->cells[COL_SUBMIT]);
-    job->wait_us = is_absent(start) || start_us < job->submit_us ? -1 : start_us - job->submit_us;
+    job->wait_us = !started || start_us < job->submit_us ? -1 : start_us - job->submit_us;
     if (run[0] && !trace_parse_duration(run, &job->run_us))
         return bad_time(t, "run", run, "duration", e);
-    if (!is_absent(start) && !is_absent(end) && !clock_went_back(t, job->run_us, end_us - start_us))
+    if (started && !is_absent(end) && !clock_went_back(t, job->run_us, end_us - start_us))
         job->run_us = end_us - start_us;
-    if (is_absent(start) && t->has[COL_START])
+    if (!started && t->has[COL_START])
         job->run_us = 0; /* cancelled before it ever ran */
     return 0;
 }
@@ -482,9 +236,8 @@ static int read_job(struct table *t, struct trace *trace, struct err *e)
         return 0;
     }
     t->last_id = t->cells[COL_ID];
-    int r = read_request(t, &job.request, e);
-    if (r >= 0)
-        r = read_cpus_and_memory(t, &job, e);
+    int r = trace_read_request(&t->columns, &job, e);
+    bool assumed = r > 0;
     if (r >= 0)
         r = read_times(t, &job, e);
     if (r >= 0)
@@ -504,19 +257,9 @@ static int read_job(struct table *t, struct trace *trace, struct err *e)
         job.qos = trace_intern_name(&trace->qos, unescaped(t->cells[COL_QOS]));
     size_t count = trace->count;
     add_row(trace, &job, t->line);
+    trace->shards += assumed && trace->count > count;
     if (t->has_usage)
         trace_usage_add_job(&t->usage, &used, trace->count > count, trace);
-    return 0;
-}
-
-static int check_repeated_header(const struct table *t, struct err *e)
-{
-    for (int i = 0; i < COLUMNS; i++)
-        if (t->has[i] && column_named(t->cells[i]) != i)
-            return err_set(
-                e, -EINVAL,
-                "%s:%u: this header differs from the first; export all parts with the same columns",
-                t->file, t->line);
     return 0;
 }
 
@@ -529,17 +272,6 @@ static bool resembles_spreadsheet_dates(const struct table *t)
     return t->fractions && t->first >= 36526 && t->last <= 73050 && t->last - t->first <= 3600;
 }
 
-static bool names_submit(const char *line, struct cell_syntax syntax)
-{
-    auto_free char *copy = text_dup(line);
-    copy[strcspn(copy, "\r")] = '\0';
-    char *at = copy;
-    for (char *cell; (cell = cells_next(&at, syntax));)
-        if (column_named(cell) == COL_SUBMIT)
-            return true;
-    return false;
-}
-
 /* Finds the header line. A title or a spreadsheet directive ("sep=;") may precede it. */
 static char *find_header(char *text, struct table *t)
 {
@@ -550,7 +282,8 @@ static char *find_header(char *text, struct table *t)
         char kept = *end;
         struct cell_syntax syntax = cells_find_syntax(at);
         *end = '\0';
-        bool told = names_submit(at, syntax), empty = cells_are_empty(at, syntax.separator);
+        bool told = columns_is_header(&t->columns, at, syntax),
+             empty = cells_are_empty(at, syntax.separator);
         *end = kept;
         if (told || (!found && !empty)) {
             t->syntax = syntax;
@@ -564,12 +297,14 @@ static char *find_header(char *text, struct table *t)
     return found;
 }
 
-int trace_read_table(const char *file, char *text, struct trace *t, struct err *e)
+int trace_read_table(const char *file, char *text, const char *map, struct trace *t, struct err *e)
 {
     auto_free struct table *table = mem_new(sizeof *table);
     *table = (struct table){
         .file = file, .line = 1, .dates = slash_dates_order(text), .first = HUGE_VAL
     };
+    if (columns_parse_map(&table->columns, map, e) < 0)
+        return -EINVAL;
     text = find_header(text, table);
     unsigned next = table->line;
     bool unclosed = false;
@@ -584,15 +319,14 @@ int trace_read_table(const char *file, char *text, struct trace *t, struct err *
             r = fail_unclosed(file, table->line, e);
         if (unclosed || cells_are_empty(line, table->syntax.separator))
             continue;
-        read_cells(table, line);
-        /* Concatenated exports repeat the header. */
-        if (column_named(table->cells[COL_SUBMIT]) == COL_SUBMIT)
-            r = check_repeated_header(table, e);
-        else
+        r = columns_read_row(&table->columns, line, e);
+        if (r > 0)
             r = read_job(table, t, e);
     }
     trace_usage_finish(&table->usage, t);
-    t->no_requests = !has_request(table);
+    t->columns = columns_describe(&table->columns);
+    t->no_requests = !columns_have_request(&table->columns);
+    t->no_users = !table->has[COL_USER] && !table->has[COL_ACCOUNT] && !table->has[COL_GROUP];
     t->doubtful_dates = resembles_spreadsheet_dates(table);
     return r < 0 ? r : 0;
 }

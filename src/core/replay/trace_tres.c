@@ -95,6 +95,23 @@ void trace_parse_gres(const char *gres, struct request *r)
     apply_total(total, r);
 }
 
+bool trace_parse_shards(const char *list, struct request *r)
+{
+    struct gres_entry g;
+    for (const char *at = list; gres_next(&at, &g);) {
+        bool mps = gres_span_is(g.name, "mps");
+        if ((!mps && !gres_span_is(g.name, "shard")) || !g.count)
+            continue;
+        uint64_t per_gpu = mps ? TRACE_MPS_PER_GPU : TRACE_SHARDS_PER_GPU;
+        uint64_t units = g.count < per_gpu ? g.count : per_gpu; /* Slurm keeps them on one GPU */
+        *r = (struct request){ .kind = REQUEST_BY_SIZE,
+                               .count = 1,
+                               .compute_ppm = (uint32_t)(units * PPM / per_gpu) };
+        return true;
+    }
+    return false;
+}
+
 bool trace_parse_cpus(const char *word, uint64_t *ret_milli)
 {
     char *end;

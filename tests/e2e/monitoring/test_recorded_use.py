@@ -52,7 +52,7 @@ def test_the_history_has_what_a_job_used(divvy):
     used = run_job(divvy, "--gpus", "1")["exit"]
     divvy.wait(divvy.submit("--", "true"))
     measured, unmeasured = csv.DictReader(io.StringIO(divvy.run("history", "--csv").stdout))
-    assert list(measured)[-2:] == ["gpu_mem_used", "gpu_load"]
+    assert list(measured)[20:22] == ["gpu_mem_used", "gpu_load"]
     assert int(measured["gpu_mem_used"]) == used["gpu_mem_peak_bytes"] >= 6 * GIB
     assert int(measured["gpu_load"]) == used["gpu_load_percent"]
     assert unmeasured["gpu_mem_used"] == unmeasured["gpu_load"] == ""

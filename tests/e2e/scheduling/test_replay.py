@@ -172,7 +172,7 @@ def test_what_is_kept_for_attached_jobs_is_theirs_in_a_replay_too(divvy, tmp_pat
     def wait(text):
         figure, = figures("-", "--gpus", "2", "--policy", kept, stdin=text)
         return figure["wait_max_s"]
-    twice = table + "".join(line + "\n" for line in table.splitlines() if f"{batch}," in line[:9])
+    twice = table + "".join(f"9{line}\n" for line in table.splitlines() if f"{batch}," in line[:9])
     assert wait(table) == wait(json.dumps(told)) == 0, "one of each fits"
     assert wait(twice) > 0.5, "the second that nobody sits before waits for the first"
     assert wait(table.replace(",yes,", ",no,")) > 0.5
@@ -190,8 +190,8 @@ def test_what_jobs_asked_of_the_machine_counts_in_a_replay_too(divvy, tmp_path):
     def wait(text, policy):
         figure, = figures("-", "--gpus", "2", "--policy", policy, stdin=text)
         return figure["wait_max_s"]
-    twice = table + table.splitlines()[1] + "\n"
-    both = json.dumps({"jobs": told["jobs"] * 2})
+    twice = table + "9" + table.splitlines()[1] + "\n"
+    both = json.dumps({"jobs": [{**told["jobs"][0], "id": n} for n in (1, 2)]})
     assert wait(twice, large) == wait(both, large) == 0
     assert wait(twice, small) > 0.5 and wait(both, small) > 0.5
 

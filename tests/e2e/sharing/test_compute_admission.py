@@ -146,7 +146,8 @@ def test_replay_reads_share_options_from_the_history(box):
         with open(box.folder / "trace.csv", "w", newline="") as trace:
             writer = csv.DictWriter(trace, list(rows[0]))
             writer.writeheader()
-            writer.writerows({**job, "submitted": 0, "started": 0, "ended": 3600} for job in jobs)
+            writer.writerows({**job, "id": n, "submitted": 0, "eligible": 0, "started": 0, "ended": 3600}
+                             for n, job in enumerate(jobs, 1))
         result = divvy.json("replay", "trace.csv", "--node", "rtx4090", "-p", "/dev/null", "--layout", "shared.yaml",
                             "-p", "on.yaml", "--layout", "shared.yaml")
         return [policy["wait_s"] for policy in result["policies"]]

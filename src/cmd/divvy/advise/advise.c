@@ -5,11 +5,12 @@
 #include <string.h>
 
 #include "client/render/table.h"
+#include "cmd/divvy/reports/trace_source.h"
 
 #define STATUS_UNKNOWN 10
 #define PROGRESS_COLUMNS 20u
 
-enum { KEY_FIXED = 0x1401, KEY_LAYOUT, KEY_USERS };
+enum { KEY_FIXED = 0x1401, KEY_LAYOUT, KEY_USERS, KEY_COLUMNS };
 
 static const char doc[] =
     "Replays past jobs under several MIG layouts and sharing modes, and says which would shorten "
@@ -26,6 +27,7 @@ static const char doc[] =
 static const struct argp_option options[] = {
     { NULL, 0, NULL, 0, "Jobs:", 1 },
     { "jobs", 'j', "TEXT", 0, "use jobs of this description; may be repeated", 1 },
+    TRACE_COLUMNS_OPTION(KEY_COLUMNS, 1),
     DATE_RANGE_OPTIONS,
     { NULL, 0, NULL, 0, "Server:", 2 },
     { "node", 'n', "MODEL[:N]", 0, "assume N GPUs of this model; may be repeated", 2 },
@@ -60,6 +62,9 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     case KEY_LAYOUT:
         o->layout = arg;
         return 0;
+    case KEY_COLUMNS:
+        trace_take_columns(arg, &o->columns);
+        return 0;
     case KEY_FIXED:
         o->fixed = true;
         return 0;
@@ -84,6 +89,8 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 
 static int check(const struct session *s, struct advise_options *o)
 {
+    if (o->columns && !o->trace)
+        return subcommand_usage_error(s, "--columns describes a trace; name its file");
     if (o->workload_count && o->trace)
         return subcommand_usage_error(
             s, "give either a trace or --jobs; put quotes around a description of jobs");

@@ -12,7 +12,7 @@
 #define ADVISE_WORKLOADS_MAX 16u
 
 struct advise_options {
-    const char *trace, *policy, *layout, *output; /* NULL: not given */
+    const char *trace, *columns, *policy, *layout, *output; /* NULL: not given */
     struct workload workloads[ADVISE_WORKLOADS_MAX];
     size_t workload_count;
     struct inventory nodes; /* from --node */

@@ -1,12 +1,10 @@
 /* Collects the jobs, GPUs and policy for `divvy advise` from options, files and divvyd. */
 #include "cmd/divvy/advise/advise.h"
 
-#include <fcntl.h>
 #include <string.h>
 #include <time.h>
 
 #include "base/file.h"
-#include "base/parse/text_file.h"
 #include "base/paths.h"
 #include "cmd/divvy/reports/trace_source.h"
 #include "core/plan/predict_inventory.h"
@@ -67,12 +65,7 @@ static void select_period(const struct advise_options *o, struct trace *t)
 
 static int read_trace(const struct advise_options *o, struct trace *t, struct err *e)
 {
-    auto_free char *text = NULL;
-    size_t len;
-    const char *path = strcmp(o->trace, "-") == 0 ? "/dev/stdin" : o->trace;
-    int r = text_file_read(AT_FDCWD, path, TRACE_BYTES_MAX, &text, &len, e);
-    if (r >= 0)
-        r = trace_parse(o->trace, text, len, t, e);
+    int r = trace_load(o->trace, o->columns, t, e);
     if (r < 0)
         return r;
     trace_note_skipped(t);

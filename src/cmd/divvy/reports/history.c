@@ -10,6 +10,7 @@
 #include "client/command/subcommand.h"
 #include "client/rpc/reason_format.h"
 #include "core/messages/reason.h"
+#include "core/replay/request_options.h"
 
 #define HOUR_US 3.6e9
 
@@ -106,6 +107,13 @@ static void used_csv(struct text *t, json_t *j, const char *key)
         text_addf(t, "%" JSON_INTEGER_FORMAT, json_integer_value(value));
 }
 
+static void options_csv(struct text *t, const struct request *r)
+{
+    AUTO(text) struct text words = TEXT_INIT;
+    request_options_add_text(&words, r);
+    csv_add(t, words.buf);
+}
+
 static const char *state_word(const struct job_view *v)
 {
     if (v->state != JOB_PENDING)
@@ -138,6 +146,10 @@ static void row_csv(struct text *t, const struct job_view *v, json_t *j)
     share_options_csv(t, &v->request);
     used_csv(t, j, "gpu_mem_peak_bytes");
     used_csv(t, j, "gpu_load_percent");
+    text_add(t, ",");
+    options_csv(t, &v->request);
+    text_add(t, ",");
+    time_csv(t, job_eligible_wall_us(&v->facts));
     text_add(t, "\n");
 }
 
@@ -204,7 +216,7 @@ struct output {
 
 static const char csv_head[] = "id,user,account,qos,name,gpus,slice,gpu_mem,gpu_compute,submitted,"
                                "started,ended,limit,state,attached,memory,cpus,gpu_mem_max,mps,no_"
-                               "shim,gpu_mem_used,gpu_load\n";
+                               "shim,gpu_mem_used,gpu_load,gpu_options,eligible\n";
 
 static void write_json(const struct output *o, json_t *list, struct text *ret)
 {

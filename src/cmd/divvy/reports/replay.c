@@ -2,12 +2,11 @@
 #include "cmd/divvy/reports/replay.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/parse/text_file.h"
+#include "cmd/divvy/reports/trace_source.h"
 #include "core/plan/predict_inventory.h"
 
 enum {
@@ -23,11 +22,14 @@ enum {
     KEY_GUESS,
     KEY_CSV,
     KEY_ACCOUNTS,
-    KEY_STARTS
+    KEY_STARTS,
+    KEY_COLUMNS,
+    KEY_BY_SIZE,
+    KEY_PER_JOB
 };
 
 struct replay_call {
-    const char *trace;
+    const char *trace, *columns;
     uint64_t gpus; /* 0: not given */
     struct inventory inv;
     struct counted_gpus counted_gpus;
@@ -43,7 +45,8 @@ static const char doc[] =
     "times.\vTRACE is the output of divvy history --csv or --json, another CSV file, the output of "
     "sacct -P, or lines with submit time and duration in seconds, GPU count and account. --node or "
     "--gpus defines the GPUs. --policy names a divvy.yaml, whose fair-share, limit, QOS, shim and "
-    "time settings are used; /dev/null selects the defaults. Options after a --policy modify that "
+    "time settings are used; /dev/null is an empty file, and 'divvy setup --print-config' prints "
+    "the initial one. Options after a --policy modify that "
     "policy, each at most once; without --policy they modify the defaults.\n\n"
     "  WAIT        mean time until a job starts\n"
     "  P95         95th percentile of the wait time\n"
@@ -81,11 +84,15 @@ static const struct argp_option options[] = {
     { "work-lost", KEY_WORK_LOST, NULL, 0, "preempted jobs have no checkpoints and start over", 2 },
     { "layout", KEY_LAYOUT, "FILE", 0, "create these slices first, and keep them", 2 },
     { NULL, 0, NULL, 0, "Other:", 3 },
+    TRACE_COLUMNS_OPTION(KEY_COLUMNS, 3),
     { "guess-limits", KEY_GUESS, "U", 0,
       "set each time limit to the run time times a uniform random factor from 1 to U", 3 },
     { "accounts", KEY_ACCOUNTS, NULL, 0, "also show the results for each account", 3 },
+    { "by-size", KEY_BY_SIZE, NULL, 0, "also show the waits by job size and run time", 3 },
+    { "per-job", KEY_PER_JOB, NULL, 0, "also show each job: what it got, and when", 3 },
     { "starts", KEY_STARTS, NULL, 0, "measure the accuracy of start estimates (slower)", 3 },
     { "csv", KEY_CSV, NULL, 0, "print CSV", 3 },
+    { "c", KEY_CSV, NULL, OPTION_HIDDEN, NULL, 3 }, /* released before --columns */
     { 0 },
 };
 
@@ -99,7 +106,7 @@ static void add_variant(struct replay_call *c, const char *path)
                                REPLAY_POLICIES_MAX);
     if (replay_variant_init(&c->variants[c->count], path, &e) < 0)
         subcommand_reject_args("%s", e.text);
-    c->count++;
+    c->variants[c->count++].policy.enforce_time = true;
 }
 
 /* Returns the policy that options currently modify, and appends this option to its name. */
@@ -172,16 +179,9 @@ static void parse_guess(struct replay_call *c, const char *arg)
         subcommand_reject_args("--guess-limits '%.32s' is not a number from 1 to 1000", arg);
 }
 
-static error_t parse(int key, char *arg, struct argp_state *state)
+static error_t parse_policy(struct replay_call *c, int key, const char *arg)
 {
-    struct replay_call *c = state->input;
     switch (key) {
-    case 'n':
-        replay_parse_node(&c->inv, arg, "; for more, use --gpus N");
-        return 0;
-    case KEY_GPUS:
-        parse_number(arg, COUNTED_GPUS_MAX, "--gpus", &c->gpus);
-        return 0;
     case 'p':
         add_variant(c, arg);
         return 0;
@@ -213,6 +213,30 @@ static error_t parse(int key, char *arg, struct argp_state *state)
         (void)changed(c, key, "layout", arg); /* only extends the policy's name */
         c->variants[c->count - 1].layout = arg;
         return 0;
+    default:
+        return ARGP_ERR_UNKNOWN;
+    }
+}
+
+static error_t parse(int key, char *arg, struct argp_state *state)
+{
+    struct replay_call *c = state->input;
+    switch (key) {
+    case 'n':
+        replay_parse_node(&c->inv, arg, "; for more, use --gpus N");
+        return 0;
+    case KEY_GPUS:
+        parse_number(arg, COUNTED_GPUS_MAX, "--gpus", &c->gpus);
+        return 0;
+    case KEY_COLUMNS:
+        trace_take_columns(arg, &c->columns);
+        return 0;
+    case KEY_BY_SIZE:
+        c->tells.sizes = true;
+        return 0;
+    case KEY_PER_JOB:
+        c->tells.jobs = true;
+        return 0;
     case KEY_GUESS:
         parse_guess(c, arg);
         return 0;
@@ -231,24 +255,11 @@ static error_t parse(int key, char *arg, struct argp_state *state)
         c->trace = arg;
         return 0;
     default:
-        return ARGP_ERR_UNKNOWN;
+        return parse_policy(c, key, arg);
     }
 }
 
 /* ---- the subcommand ---- */
-
-static int read_trace(const struct replay_call *c, struct trace *t, struct err *e)
-{
-    auto_free char *text = NULL;
-    size_t len;
-    const char *path = strcmp(c->trace, "-") == 0 ? "/dev/stdin" : c->trace;
-    int r = text_file_read(AT_FDCWD, path, TRACE_BYTES_MAX, &text, &len, e);
-    if (r >= 0)
-        r = trace_parse(c->trace, text, len, t, e);
-    if (r >= 0 && c->guess > 0)
-        trace_guess_limits(t, c->guess, 1);
-    return r;
-}
 
 static int print(const struct session *s, const struct replay_call *c, const struct trace *t)
 {
@@ -258,7 +269,7 @@ static int print(const struct session *s, const struct replay_call *c, const str
         return subcommand_print_json(j);
     }
     if (c->csv) {
-        replay_csv(c->variants, c->count, c->tells, &out);
+        replay_csv(t, c->variants, c->count, c->tells, &out);
         return subcommand_print(&out);
     }
     text_addf(&out, "%zu jobs", t->count);
@@ -272,7 +283,7 @@ static int print(const struct session *s, const struct replay_call *c, const str
         text_addf(&out, ", %zu of them can never start under the limits of %s", first->over_limit,
                   c->variants[0].name);
     text_add(&out, "\n");
-    replay_draw(c->variants, c->count, &s->screen, c->tells, &out);
+    replay_draw(t, c->variants, c->count, &s->screen, c->tells, &out);
     return subcommand_print(&out);
 }
 
@@ -305,18 +316,19 @@ static int gpus_for(const struct replay_call *c, const struct replay_variant *v,
 static int run(const struct replay_call *c, const struct trace *t, struct replay_variant *v,
                struct err *e)
 {
-    AUTO(replay_result) struct replay_result res = REPLAY_RESULT_INIT;
     struct inventory inv;
     int r = gpus_for(c, v, &inv, e);
     if (r < 0)
         return r;
     v->policy.estimate_starts = c->tells.starts;
-    replay_run(t, &inv, &v->policy, &res);
-    replay_stats_compute(t, &res, &v->figures);
-    if (res.preemptions && !v->policy.work_lost) {
+    replay_run(t, &inv, &v->policy, &v->result);
+    replay_stats_compute(t, &v->result, &v->figures);
+    if (!c->tells.jobs)
+        free(take_ptr(v->result.jobs));
+    if (v->result.preemptions && !v->policy.work_lost) {
+        AUTO(replay_result) struct replay_result res = REPLAY_RESULT_INIT;
         struct replay_policy lost = v->policy;
         lost.work_lost = true;
-        replay_result_done(&res);
         replay_run(t, &inv, &lost, &res);
         replay_stats_compute(t, &res, &v->lost);
     }
@@ -333,8 +345,10 @@ static int replay(const struct session *s, struct replay_call *c)
 {
     AUTO(trace) struct trace t = TRACE_INIT;
     struct err e = ERR_INIT;
-    if (read_trace(c, &t, &e) < 0)
+    if (trace_load(c->trace, c->columns, &t, &e) < 0)
         return subcommand_fail(s, &e);
+    if (c->guess > 0)
+        trace_guess_limits(&t, c->guess, 1);
     for (size_t i = 0; i < c->count; i++)
         if (run(c, &t, &c->variants[i], &e) < 0)
             return subcommand_fail(s, &e);
@@ -351,6 +365,9 @@ static int check(const struct session *s, const struct replay_call *c)
             s, "which GPUs? Give --node a100-80gb:8, or --gpus N for generic whole GPUs");
     if (c->gpus && c->inv.gpu_count)
         return subcommand_usage_error(s, "either --node or --gpus, not both");
+    if (c->csv && c->tells.accounts + c->tells.sizes + c->tells.jobs > 1)
+        return subcommand_usage_error(
+            s, "CSV has one table; choose --accounts, --by-size or --per-job");
     for (size_t i = 0; c->gpus && i < c->count; i++)
         if (c->variants[i].layout)
             return subcommand_usage_error(

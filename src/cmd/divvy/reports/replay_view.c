@@ -6,13 +6,6 @@
 #include "client/render/table.h"
 #include "cmd/divvy/reports/trace_source.h"
 
-static void duration(struct table *t, double seconds)
-{
-    AUTO(text) struct text d = TEXT_INIT;
-    text_add_duration(&d, (int64_t)(seconds * 1e6));
-    table_cell(t, d.buf);
-}
-
 /* Returns the fraction of start estimates that were met, or -1 if there were none. */
 static double on_time(const struct replay_stats *f)
 {
@@ -22,9 +15,9 @@ static double on_time(const struct replay_stats *f)
 static void row(struct table *t, const char *name, const struct replay_stats *f, bool starts)
 {
     table_cell(t, name);
-    duration(t, f->wait_mean_s);
-    duration(t, f->wait_p95_s);
-    duration(t, f->completion_mean_s);
+    replay_duration_cell(t, f->wait_mean_s);
+    replay_duration_cell(t, f->wait_p95_s);
+    replay_duration_cell(t, f->completion_mean_s);
     table_cellf(t, "%.1f", f->slowdown_mean);
     table_cellf(t, "%.1f", f->worst_slowdown);
     table_cellf(t, "%.2f", f->jain);
@@ -55,8 +48,8 @@ static void add_accounts(const struct replay_variant *v, const struct screen *s,
         table_cell(&t, a->name);
         table_cellf(&t, "%zu", a->jobs);
         table_cellf(&t, "%.1f", a->gpu_hours);
-        duration(&t, a->wait_s);
-        duration(&t, a->completion_s);
+        replay_duration_cell(&t, a->wait_s);
+        replay_duration_cell(&t, a->completion_s);
         table_cellf(&t, "%.1f", a->slowdown);
     }
     table_draw(&t, s, ret);
@@ -81,8 +74,8 @@ static void add_policies(const struct replay_variant *v, size_t count, const str
     table_draw(&t, s, ret);
 }
 
-void replay_draw(const struct replay_variant *v, size_t count, const struct screen *s,
-                 struct replay_view_options tells, struct text *ret)
+void replay_draw(const struct trace *t, const struct replay_variant *v, size_t count,
+                 const struct screen *s, struct replay_view_options tells, struct text *ret)
 {
     bool lost = false;
     add_policies(v, count, s, tells, false, ret);
@@ -94,10 +87,14 @@ void replay_draw(const struct replay_variant *v, size_t count, const struct scre
     }
     for (size_t i = 0; tells.accounts && i < count; i++)
         add_accounts(&v[i], s, ret);
+    for (size_t i = 0; tells.sizes && i < count; i++)
+        replay_sizes_draw(&v[i], s, ret);
+    for (size_t i = 0; tells.jobs && i < count; i++)
+        replay_jobs_draw(t, &v[i], s, ret);
 }
 
-void replay_csv(const struct replay_variant *v, size_t count, struct replay_view_options tells,
-                struct text *ret)
+static void summary_csv(const struct replay_variant *v, size_t count,
+                        struct replay_view_options tells, struct text *ret)
 {
     bool accounts = tells.accounts;
     text_add(ret, accounts ? "policy,account,jobs,card_hours,wait_s,completion_s,slowdown"
@@ -127,6 +124,17 @@ void replay_csv(const struct replay_variant *v, size_t count, struct replay_view
             text_addf(ret, ",%" PRIu64 ",%" PRIu64, f->estimated, f->late);
         text_add(ret, "\n");
     }
+}
+
+void replay_csv(const struct trace *t, const struct replay_variant *v, size_t count,
+                struct replay_view_options tells, struct text *ret)
+{
+    if (tells.sizes)
+        replay_sizes_csv(v, count, ret);
+    else if (tells.jobs)
+        replay_jobs_csv(t, v, count, ret);
+    else
+        summary_csv(v, count, tells, ret);
 }
 
 static void put(json_t *j, const char *key, double x)
@@ -179,6 +187,7 @@ static json_t *figures_json(const struct replay_variant *v, const struct replay_
         json_put_u64(j, "late", f->late);
     }
     json_put(j, "accounts", accounts_json(f));
+    json_put(j, "by_size", replay_sizes_json(f));
     return j;
 }
 
@@ -189,9 +198,12 @@ json_t *replay_json(const struct trace *t, const struct replay_variant *v, size_
     json_put_u64(j, "jobs", t->count);
     json_put_u64(j, "left_out", t->left_out);
     json_put_u64(j, "steps", t->steps);
+    json_put_u64(j, "repeated", t->repeated);
     for (size_t i = 0; i < count; i++) {
         json_t *one = figures_json(&v[i], &v[i].figures);
         json_put(one, "work_lost", v[i].lost.jobs ? figures_json(&v[i], &v[i].lost) : json_null());
+        if (v[i].result.jobs)
+            json_put(one, "per_job", replay_jobs_json(t, &v[i]));
         json_add(list, one);
     }
     json_put(j, "policies", list);
@@ -213,6 +225,14 @@ static void report_policy(const struct replay_variant *v)
     if (f->over_limit)
         subcommand_note("%s: %zu job%s can never start under its limits; left out of the figures",
                         v->name, f->over_limit, plural(f->over_limit));
+    if (v->result.any_type)
+        subcommand_note("%s: %zu job%s asked for a GPU type that this server lacks; given any type",
+                        v->name, v->result.any_type, plural(v->result.any_type));
+    if (v->result.capped)
+        subcommand_note(
+            "%s: %zu job%s asked for more than max_time, which divvyd refuses; replayed "
+            "with max_time",
+            v->name, v->result.capped, plural(v->result.capped));
     if (f->timed_out)
         subcommand_note("%s: %zu job%s hit the time limit; counted as ended then", v->name,
                         f->timed_out, plural(f->timed_out));
@@ -226,6 +246,8 @@ static void report_policy(const struct replay_variant *v)
 void replay_report_caveats(const struct trace *t, const struct replay_variant *v, size_t count)
 {
     trace_note_skipped(t);
-    for (size_t i = 0; i < count; i++)
+    for (size_t i = 0; i < count; i++) {
+        replay_variant_note_ignored(&v[i], t);
         report_policy(&v[i]);
+    }
 }

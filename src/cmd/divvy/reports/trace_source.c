@@ -1,8 +1,26 @@
 #include "cmd/divvy/reports/trace_source.h"
 
 #include <errno.h>
+#include <fcntl.h>
 
+#include "base/parse/text_file.h"
 #include "client/command/subcommand.h"
+
+void trace_take_columns(const char *arg, const char **columns)
+{
+    if (*columns)
+        subcommand_reject_args("--columns is given twice; separate the fields with commas");
+    *columns = arg;
+}
+
+int trace_load(const char *path, const char *columns, struct trace *ret, struct err *e)
+{
+    auto_free char *text = NULL;
+    size_t len = 0;
+    int r = text_file_read(AT_FDCWD, text_same(path, "-") ? "/dev/stdin" : path, TRACE_BYTES_MAX,
+                           &text, &len, e);
+    return r < 0 ? r : trace_parse(path, text, len, columns, ret, e);
+}
 
 typedef int (*fetch_fn)(struct client *c, struct history_filter *f, json_t **ret, struct err *e);
 typedef int (*add_fn)(struct trace *t, json_t *list, struct err *e);
@@ -36,8 +54,41 @@ int trace_fetch(struct client *c, int64_t from_wall_us, int64_t to_wall_us, stru
     return 0;
 }
 
+/* Minutes that were read as seconds look like this. */
+static size_t count_far_over_limit(const struct trace *t)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < t->count; i++)
+        count += t->jobs[i].limit_us && t->jobs[i].run_us / 2 > t->jobs[i].limit_us + CLOCK_MINUTE;
+    return count;
+}
+
+static void note_assumptions(const struct trace *t)
+{
+    size_t over = count_far_over_limit(t);
+    if (t->columns)
+        subcommand_note("columns read: %s", t->columns);
+    if (t->no_users)
+        subcommand_note("the trace has no column user or account, so all jobs have one user; name "
+                        "it with --columns user=COLUMN");
+    if (over)
+        subcommand_note("%zu job%s ran for more than twice the time limit; if limits are in "
+                        "minutes, add --columns limit=COLUMN:min",
+                        over, over == 1 ? "" : "s");
+    if (t->shards)
+        subcommand_note(
+            "%zu job%s had gres/shard or gres/mps, taken as 1/%u and 1/%u of a GPU; "
+            "for 4 shards on a GPU, add --columns 'gpu_compute=AllocTRES[gres/shard]:1/4'",
+            t->shards, t->shards == 1 ? "" : "s", TRACE_SHARDS_PER_GPU, TRACE_MPS_PER_GPU);
+    if (t->repeated)
+        subcommand_note(
+            "%zu repeated row%s counted once: same ID, user, submit time and start time",
+            t->repeated, t->repeated == 1 ? "" : "s");
+}
+
 void trace_note_skipped(const struct trace *t)
 {
+    note_assumptions(t);
     auto_free char *where = text_fmt(" (first in line %u)", t->left_out_line);
     if (t->left_out)
         subcommand_note("%zu row%s left out: no run time, or no valid GPU request%s", t->left_out,

@@ -21,7 +21,7 @@ static void replay(struct replayed *r, const char *text, const struct inventory 
                    const struct replay_policy *policy)
 {
     struct err e = ERR_INIT;
-    if (trace_parse("t", text, strlen(text), &r->trace, &e) < 0)
+    if (trace_parse("t", text, strlen(text), NULL, &r->trace, &e) < 0)
         fail_msg("%s", e.text);
     replay_run(&r->trace, inv, policy, &r->result);
 }
@@ -148,7 +148,9 @@ static void a_limit_ends_a_job(void **state)
     (void)state;
     struct counted_gpus counted_gpus = { .gpus = 1, .free = 1 };
     struct inventory inv = { .counted_gpus = &counted_gpus };
-    struct replay_policy p = { .sched = SCHED_POLICY_DEFAULT, .default_time_us = CLOCK_MINUTE };
+    struct replay_policy p = { .sched = SCHED_POLICY_DEFAULT,
+                               .default_time_us = CLOCK_MINUTE,
+                               .enforce_time = true };
     struct replayed r = { 0 };
     replay(&r, "submitted,run,limit\n0,100,200\n0,100,\n", &inv, &p);
     assert_true(r.result.jobs[0].end_us == 100 * CLOCK_SECOND);

@@ -9,12 +9,13 @@
 
 #include "base/text.h"
 #include "core/job/unmanaged_session.h"
+#include "core/replay/request_options.h"
 #include "core/replay/trace.h"
 
 static void read_trace(const char *text, struct trace *ret)
 {
     struct err e = ERR_INIT;
-    if (trace_parse("t", text, strlen(text), ret, &e) < 0)
+    if (trace_parse("t", text, strlen(text), NULL, ret, &e) < 0)
         fail_msg("%s", e.text);
 }
 
@@ -22,7 +23,7 @@ static void refused(const char *text, const char *sentence)
 {
     struct err e = ERR_INIT;
     struct trace t;
-    assert_true(trace_parse("t", text, strlen(text), &t, &e) < 0);
+    assert_true(trace_parse("t", text, strlen(text), NULL, &t, &e) < 0);
     assert_string_equal(e.text, sentence);
 }
 
@@ -136,6 +137,48 @@ static void csv_asks_for_memory_too(void **state)
     assert_int_equal(t.jobs[1].request.count, 2);
 }
 
+static void gpu_options_complete_a_request(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *cells; /* gpus, slice, gpu_mem, gpu_mem_max, mps, no_shim */
+        struct request request;
+    } cases[] = {
+        { "1,,,,,", { .kind = REQUEST_GPUS, .count = 1, .mem_min_bytes = 1 << 30, .or_7g = true } },
+        { "2,,,,,yes",
+          { .kind = REQUEST_GPUS, .count = 2, .no_shim = true, .gpu = "RTX 4090,l4" } },
+        { ",1g.5gb:3,,,,",
+          { .kind = REQUEST_SLICES, .count = 3, .profile = "1g.5gb", .together = true } },
+        { ",,1G,,,",
+          { .kind = REQUEST_BY_SIZE,
+            .count = 4,
+            .mem_bytes = 1 << 30,
+            .spread = true,
+            .exact = true,
+            .dedicated = true } },
+        { ",,512M,1G,yes,",
+          { .kind = REQUEST_BY_SIZE,
+            .count = 1,
+            .mem_bytes = 1 << 29,
+            .mem_max_bytes = 1 << 30,
+            .mps = true,
+            .try_shim = true } },
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        AUTO(trace) struct trace t = TRACE_INIT;
+        AUTO(text) struct text table = TEXT_INIT;
+        text_addf(&table,
+                  "submitted,run,gpus,slice,gpu_mem,gpu_mem_max,mps,no_shim,gpu_options\n0,9,%s,\"",
+                  cases[i].cells);
+        request_options_add_text(&table, &cases[i].request);
+        text_add(&table, "\"\n");
+        read_trace(table.buf, &t);
+        assert_true(request_same(&t.jobs[0].request, &cases[i].request));
+    }
+    refused("submitted,run,gpus,gpu_options\n0,9,1,tasks=2\n",
+            "t:2: gpu_options: 'tasks=2' is not valid; divvy-history(1) lists the words");
+}
+
 static void sacct_is_read_without_its_steps(void **state)
 {
     (void)state;
@@ -242,8 +285,8 @@ static void a_column_of_gpus_by_another_name_is_not_passed_over(void **state)
     read_trace("MIG profile,gpus,submitted,run\n2g.20gb,1,0,60\n", &slices);
     assert_string_equal(slices.jobs[0].request.profile, "2g.20gb");
     refused("gpus asked,submitted,run\n4,0,60\n",
-            "t:1: column 'gpus asked' is not known; name it gpus (a number of GPUs), "
-            "slice, gpu_mem or gpu_compute");
+            "t:1: no column gpus, slice, gpu_mem or gpu_compute; if 'gpus asked' is the number of "
+            "GPUs, name it with --columns gpus=COLUMN");
 }
 
 #define JOB(id, more)                                                                              \
@@ -288,8 +331,10 @@ static void what_cannot_be_read_is_refused_with_its_line(void **state)
     refused("submitted,run\n1700000000000,2\n",
             "t:2: 1700000000000 seconds are more than 100 years, and no trace may span more; are "
             "they milliseconds?");
-    refused("a,b\n1,2\n", "t:1: no column 'submitted' (or submit, submit_time)");
-    refused("submitted,started\n1,2\n", "t:1: neither a column 'run' nor 'started' and 'ended'");
+    refused("a,b\n1,2\n", "t:1: no column 'submitted' (or submit, submit_time); name it with "
+                          "--columns submitted=COLUMN");
+    refused("submitted,started\n1,2\n",
+            "t:1: neither a column 'run' nor 'started' and 'ended'; name them with --columns");
     refused("submitted,run\n1,2\n\nsoon,3\n",
             "t:4: submitted 'soon' is not a time; write it like 2026-11-30 16:40:00");
     refused("submitted,run,gpus\n1,2,many\n", "t:2: gpus 'many' is not a number");
@@ -543,6 +588,7 @@ int main(void)
         cmocka_unit_test(sacct_says_it_of_the_whole_job),
         cmocka_unit_test(limits_in_minutes_may_be_none),
         cmocka_unit_test(csv_asks_for_memory_too),
+        cmocka_unit_test(gpu_options_complete_a_request),
         cmocka_unit_test(sacct_is_read_without_its_steps),
         cmocka_unit_test(a_slice_of_slurm_may_name_its_gpu),
         cmocka_unit_test(sacct_gpu_counts_cover_all_types),
