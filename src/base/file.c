@@ -106,11 +106,13 @@ int file_rewrite(const char *path, const void *data, size_t len, mode_t mode, st
     return replace(dir, slash ? slash + 1 : at, data, len, mode, there ? &was : NULL, e);
 }
 
-/* A stream may exhaust the memory before it reaches `max`, so that is an error and no abort. */
-static int read_to_end(int fd, const char *path, size_t max, char **ret_data, size_t *ret_len,
+/*
+ * A stream may exhaust the memory before it reaches `max`, so that is an error and no abort. The
+ * caller frees `data`, also after a failure.
+ */
+static int read_to_end(int fd, const char *path, size_t max, char **data, size_t *ret_len,
                        struct err *e)
 {
-    auto_free char *data = NULL;
     size_t len = 0, alloc = 0;
     for (;;) {
         char chunk[8192];
@@ -123,21 +125,20 @@ static int read_to_end(int fd, const char *path, size_t max, char **ret_data, si
             return err_set(e, -EFBIG, "%s is larger than %zu bytes", path, max);
         if (len + (size_t)n >= alloc) {
             alloc = len + len / 2 + (size_t)n + 1;
-            char *larger = realloc(data, alloc);
+            char *larger = realloc(*data, alloc);
             if (!larger)
                 return err_set(e, -ENOMEM, "%s does not fit in memory; it has over %zu bytes", path,
                                len);
-            data = larger;
+            *data = larger;
         }
         if (n == 0)
             break;
-        memcpy(data + len, chunk, (size_t)n);
+        memcpy(*data + len, chunk, (size_t)n);
         len += (size_t)n;
     }
-    data[len] = '\0';
+    (*data)[len] = '\0';
     if (ret_len)
         *ret_len = len;
-    *ret_data = take_ptr(data);
     return 0;
 }
 
@@ -150,7 +151,11 @@ int file_read(int dirfd, const char *path, size_t max, char **ret_data, size_t *
     struct stat st; /* files in /sys report one page, whatever they hold */
     if (fstat(fd, &st) == 0 && st.st_size > getpagesize() && (uint64_t)st.st_size > max)
         return err_set(e, -EFBIG, "%s is larger than %zu bytes", path, max);
-    return read_to_end(fd, path, max, ret_data, ret_len, e);
+    auto_free char *data = NULL;
+    int r = read_to_end(fd, path, max, &data, ret_len, e);
+    if (r == 0)
+        *ret_data = take_ptr(data);
+    return r; /* NOLINT(clang-analyzer-unix.Malloc): auto_free frees it */
 }
 
 int file_mkdirs(const char *path, mode_t mode, struct err *e)
