@@ -22,7 +22,7 @@ def test_the_html_draws_its_charts_and_loads_nothing(morning, divvy, page, tmp_p
     page.wait_text("figcaption", "Utilization: GPU hours a day", hurry=False)
     assert page.js("return document.querySelectorAll('.bar').length") == 2 * 28
     assert MARKUP in page.texts("th") and not page.js("return window.run")
-    assert any("ask for --gpu-mem 8G" in text for text in page.texts("p"))
+    assert any("ask for --gpu-mem 7G" in text for text in page.texts("p"))
     assert page.js("return performance.getEntriesByType('resource').length") == 0
     page.audit("report")
     page.emulate(PHONE)

@@ -3,24 +3,12 @@
 #include <math.h>
 #include <string.h>
 
-#include "core/gpu/gpu_request.h"
+#include "core/efficiency/right_size.h"
 #include "core/plan/mig_occupancy.h"
 
 /* Existing GPUs need fewer than 2,000 steps. The bound is for an unusual GPU model file. */
 #define STEPS_MAX 200000u
 #define EPSILON 1e-9
-
-bool arrangement_uses_profile(const struct gpu_model *model, const struct profile *p)
-{
-    if (!p->slices || !p->units || (p->units >= model->units && p->slices >= model->slices))
-        return false;
-    for (uint32_t i = 0; i < model->profile_count; i++) {
-        const struct profile *other = &model->profiles[i];
-        if (other->slices == p->slices && other->units == p->units && other->id < p->id)
-            return false;
-    }
-    return true;
-}
 
 double arrangement_profile_size(const struct gpu_model *model, const struct profile *p)
 {
@@ -91,7 +79,7 @@ bool arrangement_find(const struct gpu_model *model, const double demand[GPU_MOD
 {
     struct search s = { .model = model, .demand = demand };
     for (uint32_t i = 0; i < model->profile_count; i++)
-        s.usable[i] = arrangement_uses_profile(model, &model->profiles[i]);
+        s.usable[i] = right_size_uses_profile(model, &model->profiles[i]);
     fill_from(&s, 0);
     if (s.best_slices)
         memcpy(ret->counts, s.best.instances, sizeof ret->counts);

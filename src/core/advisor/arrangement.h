@@ -10,12 +10,6 @@ struct arrangement {
     uint8_t counts[GPU_MODEL_PROFILES_MAX]; /* indexed like gpu_model->profiles */
 };
 
-/*
- * True for the profiles that the advisor proposes: those that are smaller than the GPU, without
- * their variants of the same size (+me, +gfx).
- */
-bool arrangement_uses_profile(const struct gpu_model *model, const struct profile *p);
-
 /* Returns the larger of the profile's fractions of the GPU's compute and memory. */
 double arrangement_profile_size(const struct gpu_model *model, const struct profile *p);
 

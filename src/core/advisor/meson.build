@@ -11,4 +11,4 @@ advisor = static_library('advisor',
   dependencies: jansson_dep,
   kwargs: module)
 advisor_dep = declare_dependency(link_with: advisor,
-  dependencies: [replay_dep])
+  dependencies: [efficiency_dep, replay_dep])

@@ -4,12 +4,7 @@
 #include <string.h>
 
 #include "core/advisor/arrangement.h"
-#include "core/gpu/gpu_model_match.h"
 #include "core/gpu/shared_gpu_capacity.h"
-
-#define MIB (UINT64_C(1) << 20)
-#define GIB (UINT64_C(1) << 30)
-#define TENANTS_MAX 8u
 
 const char *job_fit_name(enum job_fit fit)
 {
@@ -26,27 +21,21 @@ void size_classes_done(struct size_classes *c)
 
 /* ---- slowdown ---- */
 
-static double slowdown_at(double load, double fraction)
-{
-    return fraction > 0 && fraction < 1 ? 1 - load + load / fraction : 1;
-}
-
 static double slice_slowdown(double load, const struct gpu_model *model, const struct profile *p)
 {
-    return slowdown_at(load, fmin(profile_compute_ppm(model, p), profile_mem_ppm(model, p)) / PPM);
+    return right_size_slowdown(load, right_size_slice_fraction(model, p));
 }
 
 static double share_slowdown(double load, const struct gpu *gpu, uint64_t mem_bytes)
 {
-    uint64_t tenants = mem_bytes ? sharing_capacity_bytes(gpu) / mem_bytes : 0;
-    return tenants ? slowdown_at(load, 1 / (double)tenants) : 1;
+    return right_size_slowdown(load, right_size_share_fraction(gpu, mem_bytes));
 }
 
 double sizing_slowdown(double load, const struct gpu *gpu, const struct allocation *a)
 {
     if (a->kind == ALLOCATION_SHARE)
         return share_slowdown(load, gpu, a->mem_bytes);
-    return slowdown_at(load, fmin(a->compute_ppm, a->mem_ppm) / PPM);
+    return right_size_slowdown(load, fmin(a->compute_ppm, a->mem_ppm) / PPM);
 }
 
 static double worst_on_gpu(double load, const struct inventory_gpu *c, const struct request *r)
@@ -78,28 +67,16 @@ double sizing_worst_slowdown(double load, const struct inventory *inv, const str
 
 /* ---- GPU models ---- */
 
-static const struct gpu *largest_gpu(const struct inventory *inv, const char *type)
-{
-    const struct gpu *best = NULL;
-    for (size_t i = 0; i < inv->gpu_count; i++) {
-        const struct gpu *gpu = &inv->gpus[i].gpu;
-        if ((!best || gpu->gpu_model.mem_bytes > best->gpu_model.mem_bytes) &&
-            gpu_model_matches(&gpu->gpu_model, type))
-            best = gpu;
-    }
-    return best;
-}
-
 /* As in a replay, a GPU type that the server lacks is ignored. */
 static const struct gpu *gpu_for(const struct inventory *inv, const struct request *r)
 {
-    const struct gpu *gpu = largest_gpu(inv, r->gpu);
-    return gpu ? gpu : largest_gpu(inv, "");
+    const struct gpu *gpu = right_size_largest_gpu(inv, r->gpu);
+    return gpu ? gpu : right_size_largest_gpu(inv, "");
 }
 
 uint64_t sizing_largest_memory(const struct inventory *inv)
 {
-    const struct gpu *gpu = largest_gpu(inv, "");
+    const struct gpu *gpu = right_size_largest_gpu(inv, "");
     return gpu ? gpu->gpu_model.mem_bytes : 0;
 }
 
@@ -123,62 +100,18 @@ void sizing_require_memory(const struct inventory *inv, struct trace_job *job)
 
 /* ---- one job ---- */
 
-/* Memory is sampled every few seconds, which misses short peaks. */
-static uint64_t with_margin(uint64_t peak_bytes)
-{
-    return peak_bytes + peak_bytes / 10;
-}
-
-static const struct profile *smallest_profile(const struct gpu_model *model, uint64_t mem_bytes,
-                                              double load)
-{
-    struct request r = {
-        .kind = REQUEST_BY_SIZE, .count = 1, .mem_bytes = mem_bytes, .exact = true
-    };
-    struct request_fit fits[GPU_MODEL_PROFILES_MAX + 1];
-    size_t count = request_fits(&r, model, fits);
-    for (size_t i = 0; i < count; i++) {
-        const struct profile *p = fits[i].profile;
-        if (p && arrangement_uses_profile(model, p) &&
-            slice_slowdown(load, model, p) <= SIZING_SLOWDOWN_MAX + 1e-6)
-            return p;
-    }
-    return NULL;
-}
-
-/* Whole GiB, so that people can type it. */
-static uint64_t share_bytes(const struct gpu *gpu, uint32_t tenants)
-{
-    return sharing_capacity_bytes(gpu) / tenants / GIB * GIB;
-}
-
-/* Returns 0 if not even two such jobs fit. */
-static uint32_t most_tenants(const struct gpu *gpu, uint64_t mem_bytes, double load)
-{
-    for (uint32_t tenants = TENANTS_MAX; tenants >= 2; tenants--) {
-        uint64_t bytes = share_bytes(gpu, tenants);
-        if (bytes >= mem_bytes && share_slowdown(load, gpu, bytes) <= SIZING_SLOWDOWN_MAX + 1e-6)
-            return tenants;
-    }
-    return 0;
-}
-
-static uint32_t class_index(struct size_classes *c, const struct gpu *gpu, const struct profile *p,
-                            uint32_t tenants)
+static uint32_t class_index(struct size_classes *c, const struct gpu *gpu,
+                            const struct right_size *size)
 {
     for (size_t i = 0; i < c->count; i++)
-        if (c->list[i].model == &gpu->gpu_model && c->list[i].profile == p &&
-            c->list[i].tenants == tenants)
+        if (c->list[i].model == &gpu->gpu_model && c->list[i].profile == size->profile &&
+            c->list[i].tenants == size->tenants)
             return (uint32_t)i;
     ARRAY_ROOM(c->list, c->alloc, c->count + 1);
-    c->list[c->count] = (struct size_class){
-        .model = &gpu->gpu_model,
-        .profile = p,
-        .tenants = tenants,
-        .request = { .kind = REQUEST_BY_SIZE,
-                     .count = 1,
-                     .mem_bytes = p ? p->mem_bytes : share_bytes(gpu, tenants) },
-    };
+    c->list[c->count] = (struct size_class){ .model = &gpu->gpu_model,
+                                             .profile = size->profile,
+                                             .tenants = size->tenants,
+                                             .request = size->request };
     return (uint32_t)c->count++;
 }
 
@@ -205,7 +138,8 @@ static struct job_size size_as_requested(struct size_classes *classes, const str
     r.gpu[0] = '\0';
     size_t count = request_fits(&r, &gpu->gpu_model, fits);
     if (count && fits[0].profile)
-        size.size_class = class_index(classes, gpu, fits[0].profile, 0);
+        size.size_class =
+            class_index(classes, gpu, &(struct right_size){ .profile = fits[0].profile });
     bool half_at_most = r.kind == REQUEST_BY_SIZE && r.mem_bytes <= gpu->gpu_model.mem_bytes / 2;
     if (had_whole_gpu && !half_at_most)
         size.fit = FIT_WHOLE;
@@ -230,17 +164,15 @@ static struct job_size size_by_usage(struct size_classes *classes, const struct 
     struct job_size size = { .fit = fit_by_usage(gpu, job), .size_class = NO_SIZE_CLASS };
     if (size.fit != FIT_SMALLER)
         return size;
-    uint64_t mem_bytes = with_margin(job->used.gpu_mem_bytes);
-    bool mig = sizing_has_mig(gpu);
-    const struct profile *p =
-        mig ? smallest_profile(&gpu->gpu_model, mem_bytes, load_of(job)) : NULL;
-    uint32_t tenants = !mig && may_share ? most_tenants(gpu, mem_bytes, load_of(job)) : 0;
-    if (!p && !tenants) {
+    struct measured_use use = { job->used.gpu_mem_bytes, load_of(job), 1 };
+    struct right_size part;
+    if (!right_size_find(gpu, &use, may_share, &part)) {
         size.fit = FIT_WHOLE;
         return size;
     }
-    size.size_class = class_index(classes, gpu, p, tenants);
-    size.load = load_of(job);
+    size.size_class = class_index(classes, gpu, &part);
+    size.load = use.load;
+    size.slowdown = part.slowdown;
     return size;
 }
 
@@ -251,6 +183,7 @@ static void add_to_class(struct size_class *c, const struct trace_job *job,
     if (size->fit != FIT_SMALLER)
         return;
     c->jobs++;
+    c->slowdown = fmax(c->slowdown, size->slowdown);
     c->gpu_hours += size->gpu_hours;
     if (job->used.gpu_mem_bytes > c->peak_bytes)
         c->peak_bytes = job->used.gpu_mem_bytes;
@@ -277,37 +210,11 @@ struct job_size sizing_add_job(struct size_classes *classes, const struct invent
 
 /* ---- requests ---- */
 
-static bool selects(const struct size_class *c)
-{
-    struct request_fit fits[GPU_MODEL_PROFILES_MAX + 1];
-    return request_fits(&c->request, c->model, fits) && fits[0].profile == c->profile;
-}
-
-/* Prefers what is easiest to type: whole GiB, and no compute fraction. */
-static void set_slice_request(struct size_class *c)
-{
-    uint64_t need = c->jobs ? with_margin(c->peak_bytes) : c->profile->mem_bytes;
-    uint64_t rounded = (need + GIB - 1) / GIB * GIB, all = c->profile->mem_bytes / MIB * MIB;
-    uint32_t compute_ppm = profile_compute_ppm(c->model, c->profile);
-    const struct {
-        uint64_t mem_bytes;
-        uint32_t compute_ppm;
-    } tries[] = { { rounded, 0 },
-                  { rounded, compute_ppm },
-                  { all / GIB * GIB, 0 },
-                  { all, 0 },
-                  { all, compute_ppm } };
-    for (size_t i = 0; i < sizeof tries / sizeof *tries; i++) {
-        c->request.mem_bytes = tries[i].mem_bytes;
-        c->request.compute_ppm = tries[i].compute_ppm;
-        if (selects(c))
-            return;
-    }
-}
-
 void sizing_set_requests(struct size_classes *classes)
 {
-    for (size_t i = 0; i < classes->count; i++)
-        if (classes->list[i].profile)
-            set_slice_request(&classes->list[i]);
+    for (size_t i = 0; i < classes->count; i++) {
+        struct size_class *c = &classes->list[i];
+        if (c->profile)
+            c->request = right_size_slice_request(c->model, c->profile, c->peak_bytes);
+    }
 }

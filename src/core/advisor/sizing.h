@@ -5,16 +5,15 @@
  * utilization is the fraction of time in which any kernel runs, however small. So low values prove
  * that a job is small, and high values prove nothing.
  *
- * A job that requested one whole GPU gets the smallest slice or share that holds its peak memory
- * plus 10 %, and on which it is at most twice as slow. On a server with several GPU models, it is
- * sized for the one with the most memory that it may use.
+ * A job that requested one whole GPU is sized by core/efficiency/right_size.h. On a server with
+ * several GPU models, it is sized for the one with the most memory that it may use.
  */
 #ifndef DIVVY_CORE_ADVISOR_SIZING_H
 #define DIVVY_CORE_ADVISOR_SIZING_H
 
+#include "core/efficiency/right_size.h"
 #include "core/replay/replay.h"
 
-#define SIZING_SLOWDOWN_MAX 2.0
 #define SIZING_FULL_PERCENT 70 /* a peak of this much of the GPU may be mere preallocation */
 #define SIZING_BUSY_PERCENT 50 /* a higher load confirms such a peak */
 
@@ -42,6 +41,7 @@ struct size_class {
     double gpu_hours;
     uint64_t peak_bytes;
     uint32_t load_percent; /* the highest */
+    double slowdown;       /* likewise */
 };
 
 #define NO_SIZE_CLASS UINT32_MAX
@@ -51,6 +51,7 @@ struct job_size {
     uint32_t size_class; /* index, or NO_SIZE_CLASS */
     /* The part of its run time that grows on a smaller allocation; 0 if it already had one. */
     double load;
+    double slowdown;  /* with FIT_SMALLER: at worst, in its class */
     double gpu_hours; /* held under the current layout */
 };
 
@@ -72,11 +73,7 @@ struct job_size sizing_add_job(struct size_classes *classes, const struct invent
 /* Sets the request of each class, once all jobs have been added. */
 void sizing_set_requests(struct size_classes *classes);
 
-/*
- * Returns the factor by which a job with that load (0 to 1) runs longer at worst: 1 - load +
- * load / s. On a slice, s is the smaller of its fractions of compute and memory. On a shared GPU, it
- * is 1 / n, where n shares of that size fit: the job's kernels always meet those of all neighbours.
- */
+/* Returns right_size_slowdown on an allocation, for a job with that load on a whole GPU. */
 double sizing_slowdown(double load, const struct gpu *gpu, const struct allocation *a);
 
 /* Returns the highest such factor for any allocation that the request can get on these GPUs. */

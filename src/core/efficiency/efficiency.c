@@ -154,6 +154,13 @@ static uint64_t reducible_bytes(struct efficiency *r, const struct job_view *v)
     return (uint64_t)((double)gpu_line(r, item->ordinal)->mem_bytes * item->mem_ppm / PPM);
 }
 
+/* A job on a share may have had the GPU to itself. */
+static double fraction_of(const struct placement_item *item)
+{
+    uint32_t ppm = item->compute_ppm < item->mem_ppm ? item->compute_ppm : item->mem_ppm;
+    return item->kind == ALLOCATION_SLICE && ppm ? (double)ppm / PPM : 1;
+}
+
 static void add_evidence(struct efficiency *r, const struct job_view *v, struct job_evidence job)
 {
     struct efficiency_line *user = line_of(r, EFFICIENCY_USER, v->user);
@@ -161,6 +168,7 @@ static void add_evidence(struct efficiency *r, const struct job_view *v, struct 
     job.run_us = v->end_wall_us - v->start_wall_us;
     job.limit_us = v->limit_us;
     job.held_bytes = reducible_bytes(r, v);
+    job.fraction = fraction_of(&v->place.items[0]);
     if (!user->recent)
         user->recent = mem_new(sizeof *user->recent);
     recent_jobs_add(user->recent, &job);

@@ -75,7 +75,7 @@ void efficiency_add_usage(struct efficiency *r, const struct ledger *l);
 void efficiency_add_day(struct efficiency *r, const struct efficiency_day *day);
 /*
  * Add attempts in the order in which they ended; end_wall_us is 0 for one that is running. Only
- * peak_bytes, load_percent, seen_us and idle_us of `measured` are read.
+ * peak_bytes, the load, seen_us and idle_us of `measured` are read.
  */
 void efficiency_add_attempt(struct efficiency *r, const struct job_view *v,
                             const struct job_evidence *measured);

@@ -2,6 +2,7 @@ efficiency = static_library('efficiency',
   'efficiency.c',
   'figures.c',
   'request_advice.c',
+  'right_size.c',
   'tenancy.c',
   dependencies: jansson_dep,
   kwargs: module)

@@ -1,13 +1,14 @@
 #include "core/efficiency/request_advice.h"
 
 #include <inttypes.h>
-#include <stdio.h>
+#include <math.h>
 
 #define GIB (UINT64_C(1) << 30)
 #define JOBS_MIN 5u
 #define RUN_MIN_US CLOCK_MINUTE
-#define LOAD_MAX_PERCENT 50 /* a busier job would be slower on a part of the GPU */
+#define LOAD_MAX_PERCENT 50 /* a busier job makes good use of its GPU */
 #define IDLE_MIN_US ((double)CLOCK_HOUR)
+#define TIME_MARGIN 1.5
 #define TIME_STEP_US (15 * CLOCK_MINUTE)
 
 void recent_jobs_add(struct recent_jobs *r, const struct job_evidence *job)
@@ -31,64 +32,113 @@ static bool is_majority(const struct request_advice *a)
     return a->jobs * 5 >= a->of_jobs * 4;
 }
 
-/* ---- memory ---- */
-
-/* Adds a tenth, because samples miss short peaks. */
-static uint64_t with_headroom_gib(uint64_t gib)
-{
-    return (gib * 11 + 9) / 10;
-}
-
-/* The whole GiB that the job stayed under; 0 if asking for them would not halve its allocation. */
-static uint64_t small_job_gib(const struct job_evidence *j)
-{
-    uint64_t gib = j->peak_bytes / GIB + 1;
-    bool small = j->peak_bytes && j->load_percent <= LOAD_MAX_PERCENT &&
-                 with_headroom_gib(gib) <= j->held_bytes / 2 / GIB;
-    return small ? gib : 0;
-}
-
-static bool advise_memory(const struct recent_jobs *r, struct request_advice *a)
-{
-    uint64_t largest = 0, second = 0;
-    for (size_t i = 0; i < a->of_jobs; i++) {
-        uint64_t gib = small_job_gib(&r->jobs[i]);
-        a->jobs += gib > 0;
-        second = gib > largest ? largest : gib > second ? gib : second;
-        largest = gib > largest ? gib : largest;
-    }
-    if (a->jobs == RECENT_JOBS && largest >= 2 * second) { /* one outlier */
-        a->jobs--;
-        largest = second;
-    }
-    a->under_bytes = largest * GIB;
-    (void)snprintf(a->option, sizeof a->option, "--gpu-mem %" PRIu64 "G", /* always fits */
-                   with_headroom_gib(largest));
-    return r->completed >= r->memory_from && is_majority(a);
-}
-
-/* ---- time ---- */
+/* ---- time limits ---- */
 
 static int64_t round_up(int64_t us, int64_t step_us)
 {
     return (us + step_us - 1) / step_us * step_us;
 }
 
+static int64_t longest_run_us(const struct recent_jobs *r, const struct request_advice *a)
+{
+    int64_t longest_us = 0;
+    for (size_t i = 0; i < a->of_jobs; i++)
+        longest_us = r->jobs[i].run_us > longest_us ? r->jobs[i].run_us : longest_us;
+    return longest_us;
+}
+
+static int64_t needed_limit_us(int64_t run_us, const struct request_advice *a)
+{
+    return llrint((double)run_us * a->slowdown * TIME_MARGIN);
+}
+
+static int64_t advised_limit_us(const struct recent_jobs *r, const struct request_advice *a)
+{
+    return round_up(needed_limit_us(longest_run_us(r, a), a), TIME_STEP_US);
+}
+
+static bool limits_suffice(const struct recent_jobs *r, const struct request_advice *a)
+{
+    for (size_t i = 0; i < a->of_jobs; i++)
+        if (r->jobs[i].limit_us && r->jobs[i].limit_us < needed_limit_us(r->jobs[i].run_us, a))
+            return false;
+    return true;
+}
+
 /* A limit that is too short kills the job, so every recent job must support it. */
 static bool advise_time(const struct recent_jobs *r, struct request_advice *a)
 {
     AUTO(text) struct text limit = TEXT_INIT;
-    int64_t longest_us = 0;
-    for (size_t i = 0; i < a->of_jobs; i++)
-        longest_us = r->jobs[i].run_us > longest_us ? r->jobs[i].run_us : longest_us;
-    a->under_us = round_up(longest_us + 1, CLOCK_MINUTE);
-    int64_t limit_us = round_up(longest_us + longest_us / 2, TIME_STEP_US);
+    int64_t limit_us = advised_limit_us(r, a);
+    a->under_us = round_up(longest_run_us(r, a) + 1, CLOCK_MINUTE);
     for (size_t i = 0; i < a->of_jobs; i++)
         a->jobs += !r->jobs[i].limit_us || r->jobs[i].limit_us >= 3 * limit_us;
     text_add(&limit, "--time ");
     text_add_limit(&limit, limit_us);
     text_fit(a->option, sizeof a->option, limit.buf);
     return r->completed >= r->time_from && a->jobs == a->of_jobs;
+}
+
+/* ---- memory ---- */
+
+static struct measured_use use_of(const struct job_evidence *j)
+{
+    return (struct measured_use){ .peak_bytes = j->peak_bytes,
+                                  .load = j->load_known ? j->load_percent / 100.0 : 1,
+                                  .fraction = j->fraction };
+}
+
+/* True if the job's right size would halve its memory. */
+static bool is_small(const struct job_evidence *j, const struct gpu *gpu)
+{
+    struct measured_use use = use_of(j);
+    struct right_size size;
+    return j->peak_bytes && j->load_percent <= LOAD_MAX_PERCENT &&
+           right_size_find(gpu, &use, true, &size) && size.request.mem_bytes <= j->held_bytes / 2;
+}
+
+/* Counts the small jobs, except for one outlier, and returns what suffices for all of them. */
+static struct measured_use small_jobs_use(const struct recent_jobs *r, const struct gpu *gpu,
+                                          struct request_advice *a)
+{
+    struct measured_use all = { .peak_bytes = 0 };
+    uint64_t second = 0;
+    for (size_t i = 0; i < a->of_jobs; i++) {
+        struct measured_use use = use_of(&r->jobs[i]);
+        if (!is_small(&r->jobs[i], gpu))
+            continue;
+        a->jobs++;
+        uint64_t lower = use.peak_bytes < all.peak_bytes ? use.peak_bytes : all.peak_bytes;
+        second = lower > second ? lower : second;
+        all.peak_bytes = use.peak_bytes > all.peak_bytes ? use.peak_bytes : all.peak_bytes;
+        all.load = fmax(all.load, use.load);
+        all.fraction = fmax(all.fraction, use.fraction);
+    }
+    if (a->jobs == RECENT_JOBS && all.peak_bytes / GIB + 1 >= 2 * (second / GIB + 1)) {
+        a->jobs--;
+        all.peak_bytes = second;
+    }
+    return all;
+}
+
+static bool advise_memory(const struct recent_jobs *r, const struct gpu *gpu,
+                          struct request_advice *a)
+{
+    AUTO(text) struct text options = TEXT_INIT;
+    struct right_size size;
+    struct measured_use use = small_jobs_use(r, gpu, a);
+    if (r->completed < r->memory_from || !is_majority(a) ||
+        !right_size_find(gpu, &use, true, &size))
+        return false;
+    a->under_bytes = (use.peak_bytes / GIB + 1) * GIB;
+    a->slowdown = size.slowdown;
+    right_size_add_options(&options, &size.request, &gpu->gpu_model, size.profile);
+    if (!limits_suffice(r, a)) {
+        text_add(&options, " --time ");
+        text_add_limit(&options, advised_limit_us(r, a));
+    }
+    text_fit(a->option, sizeof a->option, options.buf);
+    return true;
 }
 
 /* ---- idle time ---- */
@@ -105,19 +155,20 @@ static bool advise_idle(const struct recent_jobs *r, struct request_advice *a)
     return is_majority(a) && a->idle_us >= IDLE_MIN_US;
 }
 
-bool request_advice_of(const struct recent_jobs *r, enum advice_kind kind,
+bool request_advice_of(const struct recent_jobs *r, const struct gpu *gpu, enum advice_kind kind,
                        struct request_advice *ret)
 {
-    static bool (*const rules[ADVICE_KINDS])(
-        const struct recent_jobs *, struct request_advice *) = { advise_memory, advise_time,
-                                                                 advise_idle };
-    struct request_advice a = { .kind = kind,
-                                .of_jobs = r->completed < RECENT_JOBS ? (uint32_t)r->completed
-                                                                      : RECENT_JOBS };
-    if (a.of_jobs < JOBS_MIN || !rules[kind](r, &a))
+    uint32_t jobs = r->completed < RECENT_JOBS ? (uint32_t)r->completed : RECENT_JOBS;
+    struct request_advice a = { .kind = kind, .of_jobs = jobs, .slowdown = 1 }, memory = a;
+    if (jobs < JOBS_MIN)
         return false;
-    *ret = a;
-    return true;
+    bool found = gpu && advise_memory(r, gpu, &memory);
+    a.slowdown = memory.slowdown;
+    if (kind != ADVICE_GPU_MEMORY)
+        found = kind == ADVICE_TIME_LIMIT ? advise_time(r, &a) : advise_idle(r, &a);
+    if (found)
+        *ret = kind == ADVICE_GPU_MEMORY ? memory : a;
+    return found;
 }
 
 void request_advice_add_text(struct text *t, const struct request_advice *a, const char *whose)
@@ -130,10 +181,15 @@ void request_advice_add_text(struct text *t, const struct request_advice *a, con
     if (a->kind == ADVICE_GPU_MEMORY) {
         text_addf(t, "used under %" PRIu64 " GiB of GPU memory; ask for %s", a->under_bytes / GIB,
                   a->option);
+        if (a->slowdown > 1)
+            text_addf(t, ". They may then be slower, and take up to %.1f times as long",
+                      a->slowdown);
     } else if (a->kind == ADVICE_TIME_LIMIT) {
         text_add(t, "ran for under ");
         text_add_limit(t, a->under_us);
         text_addf(t, "; ask for %s, so that backfill can start them sooner", a->option);
+        if (a->slowdown > 1)
+            text_add(t, ". That allows for the slowdown with the smaller request");
     } else {
         text_addf(t,
                   "had no process on the GPU for most of their time (%.1f GPU hours); run the "

@@ -6,11 +6,15 @@
  * its peak. There is no advice from fewer than five jobs, and no lower limit is suggested after a
  * recent job exceeded its own.
  *
- *     "9 of your last 10 completed jobs used under 8 GiB of GPU memory; ask for --gpu-mem 9G"
+ *     "9 of your last 10 completed jobs used under 8 GiB of GPU memory; ask for --gpu-mem 9G.
+ *     They may then be slower, and take up to 1.7 times as long"
+ *
+ * The size is that of right_size.h. Every advised time limit allows for its slowdown.
  */
 #ifndef DIVVY_CORE_EFFICIENCY_REQUEST_ADVICE_H
 #define DIVVY_CORE_EFFICIENCY_REQUEST_ADVICE_H
 
+#include "core/efficiency/right_size.h"
 #include "core/job/job.h"
 
 #define RECENT_JOBS 10u
@@ -19,10 +23,12 @@
 struct job_evidence {
     enum job_state outcome;
     int64_t run_us;
-    int64_t limit_us;        /* 0: none */
-    uint64_t held_bytes;     /* GPU memory; 0: unknown, or it could not have had less */
-    uint64_t peak_bytes;     /* 0: unknown */
-    uint32_t load_percent;   /* 0 if unknown */
+    int64_t limit_us;    /* 0: none */
+    uint64_t held_bytes; /* GPU memory; 0: unknown, or it could not have had less */
+    uint64_t peak_bytes; /* 0: unknown */
+    double fraction;     /* of a GPU that it had, as in struct measured_use; above 0 */
+    bool load_known;
+    uint32_t load_percent;
     double seen_us, idle_us; /* as in core/proto/gpu_usage_totals.h */
 };
 
@@ -46,11 +52,15 @@ struct request_advice {
     uint64_t under_bytes;   /* ADVICE_GPU_MEMORY: what they stayed under */
     int64_t under_us;       /* ADVICE_TIME_LIMIT: likewise */
     double idle_us;         /* ADVICE_IDLE: their idle GPU time */
-    char option[32];        /* "--gpu-mem 9G"; "" for ADVICE_IDLE */
+    double slowdown;        /* at worst, if they follow ADVICE_GPU_MEMORY; 1 if there is none */
+    char option[80];        /* "--gpu-mem 9G --time 2h"; "" for ADVICE_IDLE */
 };
 
-/* Returns false if the evidence supports no advice of this kind. */
-bool request_advice_of(const struct recent_jobs *r, enum advice_kind kind,
+/*
+ * Returns false if the evidence supports no advice of this kind. Jobs are sized for `gpu`; without
+ * one (NULL), there is no advice on memory.
+ */
+bool request_advice_of(const struct recent_jobs *r, const struct gpu *gpu, enum advice_kind kind,
                        struct request_advice *ret);
 /* Appends the sentence. `whose` is "your" or "alice's". */
 void request_advice_add_text(struct text *t, const struct request_advice *a, const char *whose);

@@ -42,10 +42,11 @@ def test_two_periods_agree_with_usage_in_every_format(divvy):
         "available_gpu_hours": 144, "held_gpu_hours": 2, "utilization_percent": 20, "idle_gpu_hours": 0.5,
         "wait_mean_seconds": 10800, "tenants_mean": 2}.items()
     advice, = report["advice"]
-    assert advice.items() >= {"user": me, "kind": "gpu_memory", "jobs": 10, "option": "--gpu-mem 8G"}.items()
+    assert advice.items() >= {"user": me, "kind": "gpu_memory", "jobs": 10, "slowdown": 1.6,
+                              "option": "--gpu-mem 7G --gpu-compute 2/7 --time 2h30m"}.items()
 
     text = divvy.run("report", "--days", "7", "--compare").stdout
-    assert "All of your last 10 completed jobs used under 7 GiB of GPU memory; ask for --gpu-mem 8G" in text
+    assert "All of your last 10 completed jobs used under 7 GiB of GPU memory; ask for --gpu-mem 7G" in text
     assert ["Median", "3h00m", "30m", "-2h30m"] in [line.split() for line in text.splitlines()]
     drawn = harness.on_terminal([divvy.client, "report", "--days", "7", "--compare"], divvy.env)
     assert "TENANTS" in drawn and max(map(len, drawn.splitlines())) <= 80

@@ -88,6 +88,7 @@ static json_t *request_json(const struct advise_request *r)
     put_real(j, "gpu_hours", r->gpu_hours);
     json_put_u64(j, "peak_bytes", r->size->peak_bytes);
     json_put_u64(j, "load_percent", r->size->load_percent);
+    put_real(j, "slowdown", r->size->slowdown);
     for (size_t i = 0; i < r->user_count; i++) {
         json_t *user = json_object();
         json_put_text(user, "user", r->users[i].name);

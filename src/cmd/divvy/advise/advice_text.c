@@ -399,11 +399,16 @@ static void draw_conditions(const struct page *p, bool all_users)
             percent(p, a->profile.by_fit[FIT_UNMEASURED]));
     if (requests.count)
         say(p, "If", "these jobs request less than a whole GPU:");
-    for (size_t i = 0; i < requests.count; i++)
+    double slowdown = requests.count ? 1 : RIGHT_SIZE_SLOWDOWN_MAX;
+    for (size_t i = 0; i < requests.count; i++) {
         draw_request(p, &requests.list[i], all_users);
+        slowdown = fmax(slowdown, requests.list[i].size->slowdown);
+    }
     say(p, "Range",
-        "Jobs may keep their speed on a part of a GPU, or take up to about twice as long and need "
-        "longer time limits. The ranges cover both; they are estimates, not promises.");
+        "Jobs may keep their speed on a part of a GPU, or take up to %.1f times as long, so raise "
+        "their time limits by that factor. The ranges cover both; they are estimates, not "
+        "promises.",
+        slowdown);
     if (a->chosen->candidate.shared)
         say(p, "Caution",
             "Jobs on a shared GPU are not isolated: one job's fault can end the others.");

@@ -1,7 +1,6 @@
 /* Who must request what, so that the advised slices and shares are used. */
 #include "cmd/divvy/advise/advise.h"
 
-#include <inttypes.h>
 #include <string.h>
 
 void advise_requests_done(struct advise_requests *r)
@@ -10,18 +9,6 @@ void advise_requests_done(struct advise_requests *r)
         free(r->list[i].users);
     free(r->list);
     *r = (struct advise_requests){ .list = NULL };
-}
-
-static void add_options(struct text *t, const struct request *r, const struct size_class *c)
-{
-    uint64_t mib = r->mem_bytes >> 20;
-    if (r->kind == REQUEST_SLICES)
-        text_addf(t, "--slice %s", r->profile);
-    else
-        text_addf(t, "--gpu-mem %" PRIu64 "%s", mib % 1024 ? mib : mib / 1024,
-                  mib % 1024 ? "M" : "G");
-    if (r->compute_ppm)
-        text_addf(t, " --gpu-compute %u/%u", c->profile->slices, c->model->slices);
 }
 
 static int by_jobs(const void *a, const void *b)
@@ -76,7 +63,7 @@ struct advise_requests advise_list_requests(const struct advise_result *r)
         one->size = c;
         one->jobs = c->jobs / study->sample_count;
         one->gpu_hours = c->gpu_hours / (double)study->sample_count;
-        add_options(&options, &request, c);
+        right_size_add_options(&options, &request, c->model, c->profile);
         text_fit(one->options, sizeof one->options, options.buf);
         if (study->sample_count == 1)
             list_users(r, i, one);

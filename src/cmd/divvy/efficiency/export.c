@@ -123,6 +123,7 @@ static json_t *advice_to_json(const char *user, const struct request_advice *a)
     json_put_u64(j, "jobs", a->jobs);
     json_put_u64(j, "of_jobs", a->of_jobs);
     json_put_text(j, "option", a->option[0] ? a->option : NULL);
+    json_put(j, "slowdown", number(a->slowdown));
     json_put_text(j, "text", sentence.buf);
     return j;
 }
@@ -135,12 +136,13 @@ static void add_note(const char *sentence, void *list)
 json_t *report_to_json(const struct report *r)
 {
     const struct efficiency_group *users = &report_main_period(r)->groups[EFFICIENCY_USER];
+    const struct gpu *gpu = right_size_largest_gpu(&r->gpus, "");
     json_t *j = period_to_json(r, report_main_period(r));
     json_t *advice = json_array(), *notes = json_array();
     struct request_advice a;
     for (size_t i = 0; i < users->count; i++)
         for (enum advice_kind kind = 0; users->lines[i]->recent && kind < ADVICE_KINDS; kind++)
-            if (request_advice_of(users->lines[i]->recent, kind, &a))
+            if (request_advice_of(users->lines[i]->recent, gpu, kind, &a))
                 json_add(advice, advice_to_json(users->lines[i]->name, &a));
     report_each_caveat(r, add_note, notes);
     json_put(j, "advice", advice);

@@ -9,10 +9,9 @@
 
 static int fetch_gpus(struct client *c, struct report *r, struct err *e)
 {
-    AUTO(inventory) struct inventory inv = { .gpus = NULL };
-    int code = client_inventory(c, &inv, e);
-    for (size_t i = 0; code == 0 && i < inv.gpu_count; i++) {
-        const struct gpu *g = &inv.gpus[i].gpu;
+    int code = client_inventory(c, &r->gpus, e);
+    for (size_t i = 0; code == 0 && i < r->gpus.gpu_count; i++) {
+        const struct gpu *g = &r->gpus.gpus[i].gpu;
         for (size_t k = 0; k < r->count; k++)
             efficiency_add_gpu(&r->periods[k], g->ordinal, g->mem_total_bytes);
     }
@@ -123,6 +122,7 @@ static int add_attempt(json_t *j, struct efficiency *p, struct map *running, str
         return err_wrap(e, -EREMOTEIO, "divvyd's response");
     struct trace_usage used = trace_usage_from_json(j);
     struct job_evidence measured = { .peak_bytes = used.gpu_mem_bytes,
+                                     .load_known = used.load_known,
                                      .load_percent = used.load_percent,
                                      .seen_us = usage_us(j, "seen_card_hours"),
                                      .idle_us = usage_us(j, "idle_card_hours") };

@@ -187,5 +187,6 @@ int subcommand_report(struct session *s, int argc, char **argv)
     int status = run(s, &call);
     for (size_t i = 0; i < call.report.count; i++)
         efficiency_done(&call.report.periods[i]);
+    inventory_done(&call.report.gpus);
     return status;
 }

@@ -13,6 +13,7 @@ struct report {
     /* With --compare there are two, and the one that was asked for is the last. */
     struct efficiency periods[REPORT_PERIODS_MAX];
     size_t count;
+    struct inventory gpus;
     char user[33], account[JOB_ACCOUNT_MAX + 1]; /* filters; "": any */
     bool hidden[EFFICIENCY_GROUPS];              /* left out by --by */
     const char *reader;                          /* whose advice says "your"; may be NULL */

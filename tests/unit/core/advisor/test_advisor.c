@@ -174,7 +174,7 @@ static void every_arrangement_can_be_placed(void **state)
         add_random_gpus(&inv, &d);
         const struct gpu_model *m = &inv.gpus[0].gpu.gpu_model;
         for (const struct profile *p = m->profiles; p < m->profiles + m->profile_count; p++)
-            if (arrangement_uses_profile(m, p) && (!classes.count || dice_bool(&d)))
+            if (right_size_uses_profile(m, p) && (!classes.count || dice_bool(&d)))
                 list[classes.count++] = (struct size_class){
                     .model = m,
                     .profile = p,

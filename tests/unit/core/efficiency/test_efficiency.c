@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "config/gpu_model_file.h"
 #include "core/efficiency/figures.h"
 
 #define GIB (UINT64_C(1) << 30)
@@ -132,6 +133,8 @@ static struct job_evidence used(double gib)
                                   .run_us = 50 * CLOCK_MINUTE,
                                   .limit_us = CLOCK_DAY,
                                   .held_bytes = 80 * GIB,
+                                  .fraction = 1,
+                                  .load_known = true,
                                   .peak_bytes = (uint64_t)(gib * (double)GIB) };
 }
 
@@ -145,7 +148,10 @@ static void expect_advice(const struct recent_jobs *r, enum advice_kind kind, co
 {
     AUTO(text) struct text t = TEXT_INIT;
     struct request_advice a;
-    if (request_advice_of(r, kind, &a))
+    auto_free struct gpu *gpu = mem_new(sizeof *gpu);
+    gpu->mig_capable = true;
+    assert_int_equal(gpu_model_find("a100-80gb", &gpu->gpu_model, NULL), 0);
+    if (request_advice_of(r, gpu, kind, &a))
         request_advice_add_text(&t, &a, "your");
     assert_string_equal(t.buf, wanted);
 }
@@ -165,6 +171,33 @@ static void memory_advice_names_its_evidence(void **state)
     }
 }
 
+static void a_smaller_request_comes_with_a_limit_that_allows_for_its_slowdown(void **state)
+{
+    (void)state;
+    struct recent_jobs r = { .completed = 0 };
+    struct job_evidence job = used(6);
+    job.load_percent = 45;
+    repeat(&r, 10, job);
+    expect_advice(&r, ADVICE_GPU_MEMORY,
+                  "All of your last 10 completed jobs used under 7 GiB of GPU memory; ask for "
+                  "--gpu-mem 7G --gpu-compute 3/7. They may then be slower, and take up to 1.6 "
+                  "times as long");
+    expect_advice(&r, ADVICE_TIME_LIMIT,
+                  "All of your last 10 completed jobs ran for under 51m; ask for --time 2h, so "
+                  "that backfill can start them sooner. That allows for the slowdown with the "
+                  "smaller request");
+    job.limit_us = CLOCK_HOUR;
+    job.load_known = false; /* as on a slice of an A100 */
+    job.load_percent = 0;
+    job.held_bytes = 40 * GIB;
+    job.fraction = 3.0 / 7;
+    repeat(&r, 10, job);
+    expect_advice(&r, ADVICE_GPU_MEMORY,
+                  "All of your last 10 completed jobs used under 7 GiB of GPU memory; ask for "
+                  "--gpu-mem 7G --gpu-compute 2/7 --time 2h15m. They may then be slower, and take "
+                  "up to 1.8 times as long");
+}
+
 static void weak_evidence_gives_no_advice(void **state)
 {
     (void)state;
@@ -172,7 +205,7 @@ static void weak_evidence_gives_no_advice(void **state)
     weak[2].load_percent = 90;
     weak[3].outcome = JOB_FAILED;
     weak[4].run_us = 30 * CLOCK_SECOND;
-    weak[5].held_bytes = 6 * GIB;
+    weak[5].held_bytes = 5 * GIB;
     for (size_t i = 0; i < sizeof weak / sizeof *weak; i++) {
         struct recent_jobs r = { .completed = 0 };
         repeat(&r, 4, used(2));
@@ -234,6 +267,7 @@ int main(void)
         cmocka_unit_test(tenants_are_clipped_to_the_period),
         cmocka_unit_test(a_job_counts_once_however_many_gpus_it_has),
         cmocka_unit_test(memory_advice_names_its_evidence),
+        cmocka_unit_test(a_smaller_request_comes_with_a_limit_that_allows_for_its_slowdown),
         cmocka_unit_test(weak_evidence_gives_no_advice),
         cmocka_unit_test(a_timeout_suspends_advice_on_the_limit),
         cmocka_unit_test(idle_advice_needs_an_hour),

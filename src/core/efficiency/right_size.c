@@ -1,0 +1,153 @@
+#include "core/efficiency/right_size.h"
+
+#include <inttypes.h>
+#include <math.h>
+
+#include "core/gpu/gpu_model_match.h"
+#include "core/gpu/shared_gpu_capacity.h"
+
+#define MIB (UINT64_C(1) << 20)
+#define GIB (UINT64_C(1) << 30)
+#define TENANTS_MAX 8u
+
+double right_size_slowdown(double load, double fraction)
+{
+    return fraction > 0 && fraction < 1 ? 1 - load + load / fraction : 1;
+}
+
+double right_size_slice_fraction(const struct gpu_model *model, const struct profile *p)
+{
+    return fmin(profile_compute_ppm(model, p), profile_mem_ppm(model, p)) / PPM;
+}
+
+double right_size_share_fraction(const struct gpu *gpu, uint64_t mem_bytes)
+{
+    uint64_t tenants = mem_bytes ? sharing_capacity_bytes(gpu) / mem_bytes : 0;
+    return tenants ? 1 / (double)tenants : 1;
+}
+
+bool right_size_uses_profile(const struct gpu_model *model, const struct profile *p)
+{
+    if (!p->slices || !p->units || (p->units >= model->units && p->slices >= model->slices))
+        return false;
+    for (uint32_t i = 0; i < model->profile_count; i++) {
+        const struct profile *other = &model->profiles[i];
+        if (other->slices == p->slices && other->units == p->units && other->id < p->id)
+            return false;
+    }
+    return true;
+}
+
+const struct gpu *right_size_largest_gpu(const struct inventory *inv, const char *type)
+{
+    const struct gpu *best = NULL;
+    for (size_t i = 0; i < inv->gpu_count; i++) {
+        const struct gpu *gpu = &inv->gpus[i].gpu;
+        if ((!best || gpu->gpu_model.mem_bytes > best->gpu_model.mem_bytes) &&
+            gpu_model_matches(&gpu->gpu_model, type))
+            best = gpu;
+    }
+    return best;
+}
+
+/* Memory is sampled every few seconds, which misses short peaks. */
+static uint64_t with_margin(uint64_t peak_bytes)
+{
+    return peak_bytes + peak_bytes / 10;
+}
+
+/* Prefers what is easiest to type: whole GiB, and no compute fraction. */
+struct request right_size_slice_request(const struct gpu_model *model, const struct profile *p,
+                                        uint64_t peak_bytes)
+{
+    struct request r = { .kind = REQUEST_BY_SIZE, .count = 1 };
+    struct request_fit fits[GPU_MODEL_PROFILES_MAX + 1];
+    uint64_t need = peak_bytes ? with_margin(peak_bytes) : p->mem_bytes;
+    uint64_t rounded = (need + GIB - 1) / GIB * GIB, all = p->mem_bytes / MIB * MIB;
+    uint32_t compute_ppm = profile_compute_ppm(model, p);
+    const struct {
+        uint64_t mem_bytes;
+        uint32_t compute_ppm;
+    } tries[] = { { rounded, 0 },
+                  { rounded, compute_ppm },
+                  { all / GIB * GIB, 0 },
+                  { all, 0 },
+                  { all, compute_ppm } };
+    for (size_t i = 0; i < sizeof tries / sizeof *tries; i++) {
+        r.mem_bytes = tries[i].mem_bytes;
+        r.compute_ppm = tries[i].compute_ppm;
+        if (request_fits(&r, model, fits) && fits[0].profile == p)
+            break;
+    }
+    return r;
+}
+
+/* Rounded up to a tenth, apart from the rounding error of fractions in ppm. */
+static double slowdown_on(const struct measured_use *use, double fraction)
+{
+    return ceil(10 * right_size_slowdown(use->load, fraction / use->fraction) - 1e-3) / 10;
+}
+
+static bool find_slice(const struct gpu_model *model, const struct measured_use *use,
+                       struct right_size *ret)
+{
+    struct request r = { .kind = REQUEST_BY_SIZE,
+                         .count = 1,
+                         .mem_bytes = with_margin(use->peak_bytes),
+                         .exact = true };
+    struct request_fit fits[GPU_MODEL_PROFILES_MAX + 1];
+    size_t count = request_fits(&r, model, fits);
+    for (size_t i = 0; i < count; i++) {
+        const struct profile *p = fits[i].profile;
+        if (!p || !right_size_uses_profile(model, p))
+            continue;
+        double slowdown = slowdown_on(use, right_size_slice_fraction(model, p));
+        if (slowdown > RIGHT_SIZE_SLOWDOWN_MAX)
+            continue;
+        *ret =
+            (struct right_size){ .profile = p,
+                                 .slowdown = slowdown,
+                                 .request = right_size_slice_request(model, p, use->peak_bytes) };
+        return true;
+    }
+    return false;
+}
+
+static bool find_share(const struct gpu *gpu, const struct measured_use *use,
+                       struct right_size *ret)
+{
+    for (uint32_t tenants = TENANTS_MAX; tenants >= 2; tenants--) {
+        uint64_t bytes = sharing_capacity_bytes(gpu) / tenants / GIB * GIB; /* easy to type */
+        double slowdown = slowdown_on(use, right_size_share_fraction(gpu, bytes));
+        if (bytes < with_margin(use->peak_bytes) || slowdown > RIGHT_SIZE_SLOWDOWN_MAX)
+            continue;
+        *ret = (struct right_size){
+            .tenants = tenants,
+            .slowdown = slowdown,
+            .request = { .kind = REQUEST_BY_SIZE, .count = 1, .mem_bytes = bytes },
+        };
+        return true;
+    }
+    return false;
+}
+
+bool right_size_find(const struct gpu *gpu, const struct measured_use *use, bool may_share,
+                     struct right_size *ret)
+{
+    if (gpu->mig_capable && gpu->gpu_model.profile_count)
+        return find_slice(&gpu->gpu_model, use, ret);
+    return may_share && find_share(gpu, use, ret);
+}
+
+void right_size_add_options(struct text *t, const struct request *r, const struct gpu_model *model,
+                            const struct profile *p)
+{
+    uint64_t mib = r->mem_bytes / MIB;
+    if (r->kind == REQUEST_SLICES)
+        text_addf(t, "--slice %s", r->profile);
+    else
+        text_addf(t, "--gpu-mem %" PRIu64 "%s", mib % 1024 ? mib : mib / 1024,
+                  mib % 1024 ? "M" : "G");
+    if (r->compute_ppm)
+        text_addf(t, " --gpu-compute %u/%u", p->slices, model->slices);
+}
