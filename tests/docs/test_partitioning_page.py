@@ -83,8 +83,11 @@ def test_advice_from_sacct(box):
     def time(wall_us: int) -> str:
         return datetime.datetime.fromtimestamp(wall_us // 10**6).isoformat()
     rows = [re.search(r"-o (JobID\S+)", PAGE)[1].replace(",", "|")]
-    for job, start in enumerate(starts(1), 1):
-        times = f"{time(start)}|{time(start)}|{time(start)}|{time(start + HOUR_US)}"
+    free = [0, 0]  # when each pair of GPUs is
+    for job, submit in enumerate(starts(1), 1):
+        start = max(submit, free.pop(0))
+        free.append(start + HOUR_US)
+        times = f"{time(submit)}|{time(submit)}|{time(start)}|{time(start + HOUR_US)}"
         for task in range(2):
             rows += [f"{job}_{task}|anna|lab|{times}|02:00:00|cpu=4,gres/gpu=1,mem=8G|",
                      f"{job}_{task}.batch||lab|{times}||cpu=4,gres/gpu=1,mem=8G|gres/gpumem=6130M,gres/gpuutil=12"]

@@ -30,7 +30,7 @@ const char *advice_reason_name(enum advice_reason r)
     static const char *const names[] = { "too_few_jobs",   "unmeasured",    "preallocation",
                                          "no_waits",       "gpus_free",     "nothing_fits",
                                          "small_gain",     "excludes_jobs", "faster",
-                                         "faster_at_best", "waits_unknown" };
+                                         "faster_at_best", "waits_unknown", "waits_disagree" };
     return names[r];
 }
 
@@ -121,6 +121,7 @@ static double study_sample(struct advice *a, const struct advisor_input *in, str
         return 0;
     replay_run(t, in->gpus, in->policy, &result);
     waits_compute(t, &result, ret);
+    a->recorded = recorded_waits_of(t, &result);
     add_occupancy(a, t, &result, weight);
     for (size_t i = 0; i < t->count; i++) {
         struct job_size *size = &sample->sizes[i];
@@ -153,8 +154,12 @@ static void study_today(struct advice *a, const struct advisor_input *in)
     sizing_set_requests(&a->study.classes);
     a->jobs /= a->study.sample_count ? a->study.sample_count : 1;
     a->days = in->trace_count > 1 ? ADVISOR_DAYS : days_of(&a->study.samples[0].trace);
+    a->queue_grows = in->demand.overload_days > 0;
+    if (a->queue_grows)
+        a->days = in->demand.overload_days;
     a->today = waits_median(waits, in->trace_count);
     a->waits_known = unmanaged_hours <= a->profile.gpu_hours / 2;
+    a->recorded.known = a->recorded.known && a->waits_known;
 }
 
 /* ---- verdicts that need no candidates ---- */
@@ -171,7 +176,7 @@ static bool all_often_busy(const struct advice *a)
     return !a->waits_known && a->all_busy > RARELY;
 }
 
-static bool decide_early(struct advice *a)
+static bool decide_early(struct advice *a, bool hypothetical)
 {
     const struct job_profile *p = &a->profile;
     bool described = a->study.sample_count > 1;
@@ -183,7 +188,9 @@ static bool decide_early(struct advice *a)
     bool lacks_memory = job_profile_fraction(p, p->memory.unknown_gpu_hours) > 1 - MEASURED_MIN;
     if (!(p->gpu_hours > 0) || (lacks_memory && advice_lacks_measurements(a)))
         return conclude(a, ADVICE_UNKNOWN, ADVICE_UNMEASURED);
-    if (a->today.wait_p95_s <= NO_WAIT_S && !all_often_busy(a))
+    if (!hypothetical && a->recorded.known && recorded_waits_disagree(&a->recorded))
+        return conclude(a, ADVICE_UNKNOWN, ADVICE_WAITS_DISAGREE);
+    if (a->today.wait_p95_s <= NO_WAIT_S && !a->queue_grows && !all_often_busy(a))
         return conclude(a, ADVICE_LEAVE, a->waits_known ? ADVICE_NO_WAITS : ADVICE_GPUS_FREE);
     if (job_profile_fraction(p, p->by_fit[FIT_PREALLOCATES]) > PREALLOCATION_MAX)
         return conclude(a, ADVICE_UNKNOWN, ADVICE_PREALLOCATION);
@@ -299,19 +306,30 @@ static void report_progress(const struct advisor_input *in, size_t done, size_t 
         in->progress(done, total, in->progress_arg);
 }
 
+/* Fixed slices must clearly beat mode `auto`, which needs waits that a layout can shorten. */
+static bool rules_out_fixed(const struct advice *a, const struct advice_option *o)
+{
+    return o->candidate.kind == CANDIDATE_AUTO &&
+           (a->queue_grows || (choice_is_worthwhile(&a->today, &o->prediction.slow) &&
+                               choice_is_nearly_ideal(&o->prediction.slow)));
+}
+
 /* The current layout was the first step, and the number of GPUs may be the last. */
 static void replay_candidates(struct advice *a, const struct advisor_input *in)
 {
     size_t kept = 0;
+    bool skip_fixed = false;
     for (size_t i = 0; i < a->option_count; i++) {
         struct advice_option o = a->options[i];
         report_progress(in, i + 1, a->option_count + 2);
-        if (!prediction_compute(&a->study, &o.candidate, in->gpus, &o.prediction))
+        if ((skip_fixed && o.candidate.kind == CANDIDATE_FIXED) ||
+            !prediction_compute(&a->study, &o.candidate, in->gpus, &o.prediction))
             continue;
         double excluded = fmax(o.prediction.fast.never, o.prediction.slow.never) - a->today.never;
+        skip_fixed = skip_fixed || (excluded <= 0 && rules_out_fixed(a, &o));
         if (excluded <= 0)
             a->options[kept++] = o;
-        else if (choice_is_worthwhile(a, &o.prediction.fast) &&
+        else if (choice_is_worthwhile(&a->today, &o.prediction.fast) &&
                  (!a->excluded_jobs || excluded < (double)a->excluded_jobs))
             a->excluded_jobs = (size_t)excluded;
     }
@@ -320,6 +338,8 @@ static void replay_candidates(struct advice *a, const struct advisor_input *in)
 }
 
 /* ---- the result ---- */
+
+static const struct candidate unchanged = { .kind = CANDIDATE_ONE_RESERVATION, .as_today = true };
 
 static void build_layouts(struct advice *a, const struct inventory *current)
 {
@@ -332,15 +352,37 @@ static void build_layouts(struct advice *a, const struct inventory *current)
         (void)candidate_build(c, true, current, &a->study.classes, &a->night);
 }
 
-static void check_capacity(struct advice *a, const struct inventory *current)
+/* Returns whether the waits remain too long even without the policy's limits. */
+static bool lacks_gpus(struct advice *a, const struct inventory *current)
 {
-    static const struct candidate unchanged = { .kind = CANDIDATE_ONE_RESERVATION };
-    double wait_s = a->chosen ? a->chosen->prediction.slow.wait_s : a->today.wait_s;
-    if (a->chosen && a->verdict == ADVICE_PERHAPS) /* then only if it is certain */
-        wait_s = a->chosen->prediction.fast.wait_s;
-    a->overloaded = wait_s > ADVISOR_WAIT_MAX_HOURS * 3600;
-    if (a->overloaded)
-        gpu_count_find(a, a->chosen ? &a->chosen->candidate : &unchanged, current);
+    a->limit = limit_cause_find(&a->study, &unchanged, current, &a->today, false);
+    if (!a->chosen)
+        return choice_is_overloaded(&a->limit.without);
+    bool slow = a->verdict != ADVICE_PERHAPS; /* otherwise only if it is certain */
+    const struct waits *w = slow ? &a->chosen->prediction.slow : &a->chosen->prediction.fast;
+    if (!choice_is_overloaded(w))
+        return false;
+    struct limit_cause then = limit_cause_find(&a->study, &a->chosen->candidate, current, w, slow);
+    a->limit_after_change = !a->limit.limits && then.limits;
+    if (a->limit_after_change)
+        a->limit = then;
+    return choice_is_overloaded(&then.without);
+}
+
+static void check_capacity(struct advice *a, const struct advisor_input *in)
+{
+    a->overloaded = a->queue_grows || lacks_gpus(a, in->gpus);
+    if (!a->overloaded)
+        return;
+    if (a->verdict == ADVICE_PARTITION || a->verdict == ADVICE_SHARE)
+        a->verdict = ADVICE_MORE_GPUS;
+    if (!a->queue_grows) {
+        gpu_count_find(a, a->chosen ? &a->chosen->candidate : &unchanged, in->gpus);
+        return;
+    }
+    a->gpus_tried = (uint32_t)in->gpus->gpu_count;
+    a->gpus_fast = (uint32_t)fmax(a->gpus_tried, fmin(ceil(in->demand.fast_gpus), UINT32_MAX));
+    a->gpus_slow = (uint32_t)fmin(ceil(in->demand.slow_gpus), UINT32_MAX);
 }
 
 void advisor_run(const struct advisor_input *in, struct advice *ret)
@@ -350,7 +392,7 @@ void advisor_run(const struct advisor_input *in, struct advice *ret)
                                        .utc_offset_us = in->utc_offset_us } };
     report_progress(in, 0, 1);
     study_today(ret, in);
-    if (decide_early(ret))
+    if (decide_early(ret, in->hypothetical))
         return;
     list_candidates(ret, in);
     replay_candidates(ret, in);
@@ -366,5 +408,5 @@ void advisor_run(const struct advisor_input *in, struct advice *ret)
         ret->reason = ADVICE_NOTHING_FITS;
     else if (ret->excluded_jobs)
         ret->reason = ADVICE_EXCLUDES_JOBS;
-    check_capacity(ret, in->gpus);
+    check_capacity(ret, in);
 }

@@ -11,23 +11,25 @@
  * The first rule that applies decides:
  *   1. Too few jobs or days: unknown.
  *   2. Memory was measured for less than 60 % of the GPU hours: unknown.
- *   3. 95 % of the jobs start within 5 minutes: leave. Unmanaged processes never wait visibly, so for
+ *   3. The replayed waits are far from the recorded ones: unknown.
+ *   4. 95 % of the jobs start within 5 minutes: leave. Unmanaged processes never wait visibly, so for
  *      them a GPU must also have been free 95 % of the time.
- *   4. More than 40 % of the GPU hours may be mere preallocation: unknown.
- *   5. A candidate lowers the mean completion time by 20 % even with the longest run times: apply it.
+ *   5. More than 40 % of the GPU hours may be mere preallocation: unknown.
+ *   6. A candidate lowers the mean completion time by 20 % even with the longest run times: apply it.
  *      Within 5 % of the best, the simplest wins. Fixed slices must also beat mode `auto` in both
  *      halves of the history, and a night layout must beat every single layout by 15 %. If jobs
- *      would still wait for more than 12 hours: more GPUs.
- *   6. A candidate does so only with the recorded run times: perhaps.
- *   7. The load or memory is missing for 40 % of the GPU hours, which thus stayed whole: unknown.
- *   8. Leave.
+ *      would still wait for more than 12 hours, even without the policy's limits: more GPUs.
+ *   7. A candidate does so only with the recorded run times: perhaps.
+ *   8. The load or memory is missing for 40 % of the GPU hours, which thus stayed whole: unknown.
+ *   9. Leave.
  * GPUs are divided only if 10 % of the GPU hours fit, and only if no more jobs become impossible.
  */
 #ifndef DIVVY_CORE_ADVISOR_ADVISOR_H
 #define DIVVY_CORE_ADVISOR_ADVISOR_H
 
 #include "core/advisor/job_profile.h"
-#include "core/advisor/prediction.h"
+#include "core/advisor/limit_cause.h"
+#include "core/advisor/workload.h"
 
 #define ADVISOR_DAYS 28u /* of history by default, and of a described workload */
 #define ADVISOR_DAYS_MIN 14u
@@ -43,6 +45,8 @@ struct advisor_input {
     int64_t utc_offset_us; /* local time minus the time of the traces */
     void (*progress)(size_t done, size_t total, void *arg); /* may be NULL */
     void *progress_arg;
+    bool hypothetical; /* the GPUs or the policy are known not to be those of the history */
+    struct workload_demand demand; /* of a described workload; otherwise zero */
 };
 
 enum advice_verdict {
@@ -66,6 +70,7 @@ enum advice_reason {
     ADVICE_FASTER,          /* the chosen candidate is, even at worst */
     ADVICE_FASTER_AT_BEST,  /* it is only if jobs do not slow down much */
     ADVICE_WAITS_NOT_KNOWN, /* all GPUs were often in use, so people may have waited unseen */
+    ADVICE_WAITS_DISAGREE,  /* the replay does not reproduce the recorded waits */
 };
 
 /* "unknown", "more_gpus", "too_few_jobs", "no_waits" and so on. */
@@ -87,6 +92,9 @@ struct advice {
     double all_busy;  /* fraction of the time in which no GPU was idle */
     struct job_profile profile;
     struct waits today; /* replayed on the current layout */
+    struct recorded_waits recorded;
+    struct limit_cause limit; /* under the current layout, or else under the chosen one */
+    bool limit_after_change;  /* the latter */
     struct study study;
     struct advice_option *options; /* the candidates that can run the jobs, simplest first */
     size_t option_count, option_alloc;
@@ -97,9 +105,10 @@ struct advice {
     struct inventory layout, night;
     /*
      * If the mean wait remains above ADVISOR_WAIT_MAX_HOURS: how many GPUs bring it below, with the
-     * recorded and with the longest run times. 0: more than `gpus_tried`.
+     * recorded and with the longest run times. 0: more than `gpus_tried`. With `queue_grows`, they
+     * are instead the fewest that keep up with a described workload, and nothing was tried.
      */
-    bool overloaded;
+    bool overloaded, queue_grows;
     uint32_t gpus_fast, gpus_slow, gpus_tried;
 };
 

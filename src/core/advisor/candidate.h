@@ -25,7 +25,8 @@ const char *candidate_kind_name(enum candidate_kind kind);
 struct candidate {
     enum candidate_kind kind;
     uint32_t fixed_gpus, night_fixed_gpus;
-    bool shared; /* GPUs without MIG are in mode `shared`, not `whole` */
+    bool shared;   /* GPUs without MIG are in mode `shared`, not `whole` */
+    bool as_today; /* CANDIDATE_ONE_RESERVATION without even that change */
 };
 
 /* True if jobs can get slices or shares that the candidate adds. */

@@ -40,19 +40,29 @@ static bool is_eligible(const struct advice *a, const struct advice_option *o)
     return o->candidate.kind != CANDIDATE_DAY_NIGHT || beats_single_layouts(a, o);
 }
 
-bool choice_is_worthwhile(const struct advice *a, const struct waits *predicted)
+bool choice_is_worthwhile(const struct waits *today, const struct waits *predicted)
 {
-    return predicted->completion_s <= WORTHWHILE * a->today.completion_s;
+    return predicted->completion_s <= WORTHWHILE * today->completion_s;
+}
+
+bool choice_is_nearly_ideal(const struct waits *predicted)
+{
+    return predicted->completion_s <= NEARLY_BEST * (predicted->completion_s - predicted->wait_s);
+}
+
+bool choice_is_overloaded(const struct waits *w)
+{
+    return w->wait_s > ADVISOR_WAIT_MAX_HOURS * 3600;
 }
 
 static bool surely_helps(const struct advice *a, const struct advice_option *o)
 {
-    return is_eligible(a, o) && choice_is_worthwhile(a, &o->prediction.slow);
+    return is_eligible(a, o) && choice_is_worthwhile(&a->today, &o->prediction.slow);
 }
 
 static bool may_help(const struct advice *a, const struct advice_option *o)
 {
-    return is_eligible(a, o) && choice_is_worthwhile(a, &o->prediction.fast);
+    return is_eligible(a, o) && choice_is_worthwhile(&a->today, &o->prediction.fast);
 }
 
 static bool divides_gpus(const struct advice *a, const struct advice_option *o)
@@ -75,19 +85,17 @@ static const struct advice_option *simplest_of_best(const struct advice *a,
     return NULL;
 }
 
-static enum advice_verdict verdict_for(const struct advice_option *o)
+enum advice_verdict choice_verdict(const struct candidate *c)
 {
-    if (!candidate_divides_gpus(&o->candidate))
+    if (!candidate_divides_gpus(c))
         return ADVICE_LEAVE;
-    if (o->prediction.slow.wait_s > ADVISOR_WAIT_MAX_HOURS * 3600)
-        return ADVICE_MORE_GPUS;
-    return o->candidate.kind == CANDIDATE_WHOLE ? ADVICE_SHARE : ADVICE_PARTITION;
+    return c->kind == CANDIDATE_WHOLE ? ADVICE_SHARE : ADVICE_PARTITION;
 }
 
 void choice_make(struct advice *a, bool all_often_busy)
 {
     if ((a->chosen = simplest_of_best(a, surely_helps))) {
-        a->verdict = verdict_for(a->chosen);
+        a->verdict = choice_verdict(&a->chosen->candidate);
         a->reason = ADVICE_FASTER;
     } else if ((a->chosen = simplest_of_best(a, may_help))) {
         a->verdict = ADVICE_PERHAPS;

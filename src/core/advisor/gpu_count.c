@@ -1,5 +1,6 @@
 #include "core/advisor/gpu_count.h"
 
+#include "core/advisor/choice.h"
 #include "core/replay/virtual_gpu.h"
 
 #define FACTOR_MAX 16u
@@ -29,8 +30,8 @@ static void try_count(struct search *s, uint32_t gpus)
     c.night_fixed_gpus = c.night_fixed_gpus * gpus / now;
     bool built = prediction_compute(s->study, &c, &inv, &p);
     s->results[gpus].known = true;
-    s->results[gpus].enough[0] = built && p.fast.wait_s <= ADVISOR_WAIT_MAX_HOURS * 3600;
-    s->results[gpus].enough[1] = built && p.slow.wait_s <= ADVISOR_WAIT_MAX_HOURS * 3600;
+    s->results[gpus].enough[0] = built && !choice_is_overloaded(&p.fast);
+    s->results[gpus].enough[1] = built && !choice_is_overloaded(&p.slow);
 }
 
 static bool is_enough(struct search *s, uint32_t gpus, bool slow)
@@ -59,7 +60,11 @@ static uint32_t fewest(struct search *s, uint32_t most, bool slow)
 
 void gpu_count_find(struct advice *a, const struct candidate *c, const struct inventory *current)
 {
-    struct search s = { .study = &a->study, .candidate = c, .current = current };
+    AUTO(lifted_policy)
+    struct lifted_policy lifted = lifted_policy_of(a->study.policy, POLICY_ALL_LIMITS);
+    struct study study = a->study;
+    study.policy = &lifted.policy;
+    struct search s = { .study = &study, .candidate = c, .current = current };
     a->gpus_tried = (uint32_t)current->gpu_count;
     if (a->gpus_tried >= GPUS_MAX)
         return;

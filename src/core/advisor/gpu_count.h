@@ -8,7 +8,7 @@
 
 /*
  * Sets gpus_fast, gpus_slow and gpus_tried. Added GPUs repeat the models of `current`, and the
- * candidate partitions the same fraction of them.
+ * candidate partitions the same fraction of them. The policy's limits do not apply.
  */
 void gpu_count_find(struct advice *a, const struct candidate *c, const struct inventory *current);
 

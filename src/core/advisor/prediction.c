@@ -34,6 +34,29 @@ void waits_compute(const struct trace *t, const struct replay_result *r, struct 
     };
 }
 
+struct recorded_waits recorded_waits_of(const struct trace *t, const struct replay_result *r)
+{
+    double recorded_us = 0, replayed_us = 0;
+    size_t jobs = 0;
+    for (size_t i = 0; i < t->count; i++) {
+        if (t->jobs[i].wait_us < 0 || r->jobs[i].end_us < 0)
+            continue;
+        recorded_us += (double)t->jobs[i].wait_us;
+        replayed_us += (double)(r->jobs[i].start_us - t->jobs[i].submit_us);
+        jobs++;
+    }
+    if (!jobs || 2 * jobs < t->count)
+        return (struct recorded_waits){ .known = false };
+    return (struct recorded_waits){ .known = true,
+                                    .wait_s = recorded_us / (double)jobs / CLOCK_SECOND,
+                                    .replayed_s = replayed_us / (double)jobs / CLOCK_SECOND };
+}
+
+bool recorded_waits_disagree(const struct recorded_waits *w)
+{
+    return fmax(w->wait_s, w->replayed_s) > 3 * fmin(w->wait_s, w->replayed_s) + 15 * 60;
+}
+
 static double median(double a, double b, double c)
 {
     return fmax(fmin(a, b), fmin(fmax(a, b), c));
@@ -134,7 +157,10 @@ static void extend_limits(const struct trial *t, const struct replay_policy *p,
     for (size_t i = 0; i < t->sample->trace.count; i++) {
         double factor =
             sizing_worst_slowdown(t->sample->sizes[i].load, t->layout, &jobs[i].request);
-        jobs[i].limit_us = (int64_t)ceil((double)replay_time_limit_us(p, &jobs[i]) * factor);
+        struct trace_job slower = jobs[i]; /* it keeps the default limit if that still suffices */
+        slower.run_us = (int64_t)ceil((double)slower.run_us * factor);
+        slower.limit_us = (int64_t)ceil((double)slower.limit_us * factor);
+        jobs[i].limit_us = replay_time_limit_us(p, &slower);
     }
 }
 
@@ -174,7 +200,7 @@ bool prediction_compute(const struct study *s, const struct candidate *c,
     struct replay_policy policy = *s->policy;
     if (!candidate_build(c, false, current, &s->classes, &day))
         return false;
-    if (c->kind == CANDIDATE_ONE_RESERVATION)
+    if (c->kind == CANDIDATE_ONE_RESERVATION && !c->as_today)
         policy.sched.reservations = 1;
     if (c->kind == CANDIDATE_DAY_NIGHT) {
         (void)candidate_build(c, true, current, &s->classes, &night); /* a part of the day's */

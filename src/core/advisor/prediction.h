@@ -39,6 +39,17 @@ struct prediction {
 };
 
 void waits_compute(const struct trace *t, const struct replay_result *r, struct waits *ret);
+
+/* The waits in the input, and those of the same jobs in a replay. */
+struct recorded_waits {
+    bool known;                /* for at least half of the jobs */
+    double wait_s, replayed_s; /* means */
+};
+
+struct recorded_waits recorded_waits_of(const struct trace *t, const struct replay_result *r);
+/* True if one mean is more than three times the other, plus 15 minutes. */
+bool recorded_waits_disagree(const struct recorded_waits *w);
+
 struct waits waits_median(const struct waits *list, size_t count);
 
 /* Returns what the jobs of a class request under a layout; a whole GPU if nothing else fits. */

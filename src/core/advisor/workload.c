@@ -6,8 +6,13 @@
 #include <string.h>
 
 #include "base/splitmix.h"
+#include "core/advisor/arrangement.h"
+#include "core/advisor/sizing.h"
 
 #define RUN_MAX_US (365 * CLOCK_DAY)
+#define OVERLOAD_MIN 1.05 /* in four weeks, the mean wait then exceeds 12 hours */
+#define OVERLOAD_JOBS 2000
+#define OVERLOAD_RUNS 10 /* the jobs must have time to fill the GPUs */
 
 /* ---- parsing ---- */
 
@@ -147,6 +152,42 @@ static struct trace_job first_job(const struct workload *w, uint64_t whole_bytes
                                .used.gpu_mem_bytes = each_bytes * w->request.count,
                                .used.load_known = w->whole || w->mem_bytes,
                                .used.load_percent = (uint8_t)(w->whole ? 100 : w->load_percent) };
+}
+
+static void add_demand(const struct workload *w, const struct inventory *gpus, bool may_share,
+                       struct workload_demand *d)
+{
+    AUTO(trace) struct trace names = TRACE_INIT;
+    AUTO(size_classes) struct size_classes classes = { .list = NULL };
+    struct trace_job job = first_job(w, sizing_largest_memory(gpus), &names);
+    struct job_size size =
+        sizing_add_job(&classes, gpus, may_share, &job, &(struct replay_job){ .share_ppm = 0 });
+    const struct size_class *c = classes.count ? classes.list : NULL;
+    double each = !c           ? 1
+                  : c->profile ? arrangement_profile_size(c->model, c->profile)
+                               : 1.0 / c->tenants;
+    each *= w->request.count;
+    if (each > (double)gpus->gpu_count)
+        return; /* they never run */
+    double fast = each * w->per_day * (double)w->run_us / CLOCK_DAY;
+    d->fast_gpus += fast;
+    d->slow_gpus += fast * fmax(1, size.slowdown);
+}
+
+struct workload_demand workload_demand_of(const struct workload *list, size_t count, uint32_t days,
+                                          const struct inventory *gpus, bool may_share)
+{
+    struct workload_demand d = { .fast_gpus = 0 };
+    double per_day = 0, longest_days = 0;
+    for (size_t i = 0; i < count; i++) {
+        add_demand(&list[i], gpus, may_share, &d);
+        per_day += list[i].per_day;
+        longest_days = fmax(longest_days, (double)list[i].run_us / CLOCK_DAY);
+    }
+    double enough = ceil(fmax(OVERLOAD_JOBS / per_day, OVERLOAD_RUNS * longest_days));
+    if (d.slow_gpus > OVERLOAD_MIN * (double)gpus->gpu_count && per_day * days > OVERLOAD_JOBS)
+        d.overload_days = (uint32_t)fmin(enough, days);
+    return d;
 }
 
 static void add_jobs(const struct workload *w, uint32_t days, uint64_t seed, uint64_t whole_bytes,

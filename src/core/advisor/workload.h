@@ -14,6 +14,7 @@
 #ifndef DIVVY_CORE_ADVISOR_WORKLOAD_H
 #define DIVVY_CORE_ADVISOR_WORKLOAD_H
 
+#include "core/gpu/inventory.h"
 #include "core/replay/trace.h"
 
 #define WORKLOAD_RATE_MAX 10000 /* jobs a day */
@@ -30,6 +31,19 @@ struct workload {
 
 /* -EINVAL or -ERANGE, with a message that names the word. */
 int workload_parse(const char *text, struct workload *ret, struct err *e);
+
+/* The mean number of GPUs that jobs occupy if each has the smallest part of one that suits it. */
+struct workload_demand {
+    double fast_gpus, slow_gpus; /* without and with the worst slowdown */
+    /*
+     * If many jobs arrive faster than these GPUs can run them, the queue only grows, and this many
+     * days show that as well as `days` would. Otherwise 0.
+     */
+    uint32_t overload_days;
+};
+
+struct workload_demand workload_demand_of(const struct workload *list, size_t count, uint32_t days,
+                                          const struct inventory *gpus, bool may_share);
 
 /*
  * Generates `days` days of jobs, all of one user; time 0 is midnight. Entry i of the list draws from

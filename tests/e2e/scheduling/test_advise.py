@@ -99,6 +99,52 @@ def test_an_overload_is_named_even_if_the_gain_is_uncertain(box):
     assert (box.folder / "advice.yaml").read_text().count("- card:") == 1
 
 
+def test_a_queue_that_only_grows_is_not_replayed_to_the_end(box):
+    advice = box.divvy.json("advise", *NODE, "--jobs", "2000/day 10m 6G 12%")
+    assert (advice["verdict"], advice["days"], advice["layout"][0]["mode"]) == ("more_gpus", 1, "auto")
+    assert advice["gpus_needed"] == {"fast": 2, "slow": 4, "tried": 1, "queue_grows": True}
+
+
+def with_policy(box, text, rows, gpus):
+    (box.folder / "policy.yaml").write_text(text)
+    return "advise", history(box, rows), "--node", f"a100-80gb:{gpus}", "--policy", "policy.yaml"
+
+
+def test_default_time_does_not_shorten_recorded_work(box):
+    rows = [f"u{gpu},{k * 432000},431000,,1,8G,15" for gpu in range(4) for k in range(5)]
+    done = box.divvy.run(*with_policy(box, "default_time: 1d\n", rows, 5), "--json", check=False)
+    assert json.loads(done.stdout)["allocated"] == pytest.approx(0.8, abs=0.01)
+    assert "20 jobs without a time limit ran for longer than default_time (1d)" in done.stderr
+
+
+@pytest.mark.parametrize("policy, key", [
+    ("long_jobs: {over: 4h, per_user: 50%}\nlimits: {running: 100}\n", "long_jobs"),
+    ("accounts: {ann: {limits: {cards: 4}}}\n", "accounts"),
+])
+def test_a_limit_that_causes_the_waits_is_named_instead_of_a_purchase(box, policy, key):
+    rows = [f"ann,{hour * 3600},21600,1d,1,70G,95" for hour in range(15 * 24)]
+    command = with_policy(box, policy, rows, 8)
+    advice = box.divvy.json(*command)
+    assert (advice["limits"]["keys"], advice["limits"]["without"]["wait_mean_s"], advice["gpus_needed"]) == ([key], 0, None)
+    assert f"Jobs wait for the limits of {key} in divvy.yaml" in box.divvy.run(*command).stdout
+    assert box.divvy.json(*with_policy(box, policy, rows, 4))["gpus_needed"]["slow"] == 6, "counted without the limit"
+
+
+def test_a_dependency_is_no_wait_and_a_replay_that_takes_it_for_one_gives_no_verdict(box):
+    """Two users submit a chain of 40 jobs each week, and never use more than 2 of the GPUs."""
+    def advise(eligible):
+        rows = [f"u{user},{week * 168 * 3600},{at},{at},{at + 14400},1,30G,45\n" for week in range(3)
+                for user in range(2) for at in range(week * 168 * 3600, (week * 168 + 160) * 3600, 14400)]
+        (box.folder / "chains.csv").write_text(
+            f"user,submitted,{eligible},started,ended,gpus,gpu_mem_used,gpu_load\n" + "".join(rows))
+        return json.loads(box.divvy.run("advise", "chains.csv", "--node", "a100-80gb:16", "--json", check=False).stdout)
+    advice = advise("eligible")
+    assert (advice["reason"], advice["recorded"]) == ("no_waits", {"wait_mean_s": 0, "replayed_wait_mean_s": 0})
+    advice = advise("other")
+    assert (advice["verdict"], advice["reason"]) == ("unknown", "waits_disagree")
+    assert advice["recorded"] == {"wait_mean_s": 78 * 3600, "replayed_wait_mean_s": 8 * 3600}
+
+
 def sacct(box, *jobs):
     """Each job is its arrival and run time in seconds, and its peak memory and load."""
     rows = [f"{i}|anna|{at}|{run}|gres/gpu=1|\n{i}.0||{at}|{run}|gres/gpu=1|gres/gpumem={memory},gres/gpuutil={load}\n"

@@ -117,6 +117,32 @@ static json_t *gpus_needed_json(const struct advice *a)
     json_put(j, "fast", a->gpus_fast ? json_integer(a->gpus_fast) : json_null());
     json_put(j, "slow", a->gpus_slow ? json_integer(a->gpus_slow) : json_null());
     json_put_u64(j, "tried", a->gpus_tried);
+    json_put_bool(j, "queue_grows", a->queue_grows);
+    return j;
+}
+
+static json_t *recorded_json(const struct recorded_waits *w)
+{
+    if (!w->known)
+        return json_null();
+    json_t *j = json_object();
+    json_put_i64(j, "wait_mean_s", llrint(w->wait_s));
+    json_put_i64(j, "replayed_wait_mean_s", llrint(w->replayed_s));
+    return j;
+}
+
+static json_t *limit_json(const struct advice *a)
+{
+    if (!a->limit.limits)
+        return json_null();
+    json_t *j = json_object(), *keys = json_array();
+    for (unsigned i = 0; i < POLICY_LIMIT_KINDS; i++)
+        if (a->limit.limits & 1u << i)
+            json_add(keys, json_string(policy_limit_name((enum policy_limit)i)));
+    json_put(j, "keys", keys);
+    json_put_text(j, "layout", a->limit_after_change ? "chosen" : "current");
+    json_put(j, "with", waits_json(&a->limit.with));
+    json_put(j, "without", waits_json(&a->limit.without));
     return j;
 }
 
@@ -133,6 +159,7 @@ static void put_input(json_t *j, const struct advise_result *r)
     json_put(j, "gpus", layout_json(&r->site->gpus));
     json_put(j, "profile", profile_json(&a->profile));
     json_put(j, "today", a->jobs ? waits_json(&a->today) : json_null());
+    json_put(j, "recorded", recorded_json(&a->recorded));
 }
 
 json_t *advise_json(const struct advise_result *r)
@@ -149,6 +176,7 @@ json_t *advise_json(const struct advise_result *r)
     json_put(j, "layout", layout_json(&a->layout));
     json_put(j, "night_layout", layout_json(&a->night));
     json_put(j, "requests", requests_json(r));
+    json_put(j, "limits", limit_json(a));
     json_put(j, "gpus_needed", gpus_needed_json(a));
     json_put_text(j, "file", r->file);
     json_put_text(j, "night_file", r->night_file);

@@ -149,6 +149,13 @@ static void draw_summary(const struct page *p)
     if (a->jobs)
         text_addf(&t, " The GPUs %s allocated %.0f%% of the time.",
                   is_described(p) ? "are" : "were", 100 * a->allocated);
+    if (a->recorded.known) {
+        text_add(&t, " The mean wait was ");
+        add_range(&t, a->recorded.wait_s, a->recorded.wait_s);
+        text_add(&t, ", and is ");
+        add_range(&t, a->recorded.replayed_s, a->recorded.replayed_s);
+        text_add(&t, " in the replay.");
+    }
     if (!a->waits_known)
         text_add(&t,
                  " Waits are unknown, because these processes went through no queue; the replay "
@@ -234,6 +241,23 @@ static void draw_too_few_jobs(const struct page *p)
     text_add(p->out, "If you know what will run: divvy advise --jobs '44/day 1h 6G 12%'\n");
 }
 
+static void draw_disagreement(const struct page *p)
+{
+    const struct recorded_waits *w = &p->advice->recorded;
+    bool file = p->result->site->from_file;
+    say(p, NULL, "No advice: the replay does not reproduce the recorded waits. %s %s",
+        !file
+            ? "If the GPUs, their layout or the limits have changed, select later jobs with --from."
+            : "Check that --node, --layout and --policy describe the server of these jobs.",
+        w->wait_s > w->replayed_s ? "The replay does not know of maintenance, leases, or CPUs and "
+                                    "RAM unless the policy has them."
+                                  : "");
+    if (file)
+        say(p, NULL,
+            "Dependencies and holds count as waits unless there is a column 'eligible' (sacct: "
+            "Eligible). To ask about a different server, give run times instead of start times.");
+}
+
 static void draw_unknown(const struct page *p)
 {
     const double *by_fit = p->advice->profile.by_fit;
@@ -241,6 +265,8 @@ static void draw_unknown(const struct page *p)
         draw_too_few_jobs(p);
     else if (p->advice->reason == ADVICE_UNMEASURED)
         draw_unmeasured(p, "No advice:");
+    else if (p->advice->reason == ADVICE_WAITS_DISAGREE)
+        draw_disagreement(p);
     else
         say(p, NULL,
             "No advice: %.0f%% of the GPU hours went to jobs that filled the memory at a low load. "
@@ -290,9 +316,35 @@ static void draw_overload(const struct page *p)
         text_addf(&count, "%u to %u", a->gpus_fast, a->gpus_slow);
     else
         text_addf(&count, "%u", a->gpus_slow);
-    say(p, NULL, "There are too few GPUs: a mean wait below %d hours takes %s of them%s.",
-        ADVISOR_WAIT_MAX_HOURS, count.buf,
-        a->verdict == ADVICE_MORE_GPUS ? ", divided as below" : "");
+    const char *how = a->verdict == ADVICE_MORE_GPUS ? ", divided as below" : "";
+    if (a->queue_grows)
+        say(p, NULL,
+            "There are too few GPUs: just keeping up takes %s of them%s. With fewer, the queue and "
+            "the waits grow without end; the replay stops after %u day%s of arrivals.",
+            count.buf, how, a->days, plural(a->days));
+    else
+        say(p, NULL, "There are too few GPUs: a mean wait below %d hours takes %s of them%s%s.",
+            ADVISOR_WAIT_MAX_HOURS, count.buf, how, a->limit.limits ? ", even without limits" : "");
+}
+
+static void draw_limit(const struct page *p)
+{
+    const struct limit_cause *l = &p->advice->limit;
+    AUTO(text) struct text t = TEXT_INIT;
+    const char *before = p->advice->limit_after_change
+                             ? "With the layout below, jobs wait for the limits of "
+                             : "Jobs wait for the limits of ";
+    for (unsigned i = 0; i < POLICY_LIMIT_KINDS; i++)
+        if (l->limits & 1u << i) {
+            text_addf(&t, "%s%s", before, policy_limit_name((enum policy_limit)i));
+            before = " and ";
+        }
+    text_add(&t, " in divvy.yaml: the mean wait is ");
+    add_range(&t, l->with.wait_s, l->with.wait_s);
+    text_add(&t, ", and ");
+    add_range(&t, l->without.wait_s, l->without.wait_s);
+    text_add(&t, " without any limit. Compare other settings with divvy replay --policy.");
+    add_paragraph(p, NULL, t.buf);
 }
 
 /* ---- the chosen layout ---- */
@@ -504,6 +556,8 @@ void advise_draw(const struct advise_result *r, const struct screen *s, bool all
     if (a->jobs)
         draw_profile(&p);
     text_add(ret, "\n");
+    if (a->limit.limits)
+        draw_limit(&p);
     if (a->overloaded)
         draw_overload(&p);
     if (a->chosen)

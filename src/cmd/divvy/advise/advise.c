@@ -120,6 +120,8 @@ static void run_advisor(struct advise_result *r)
                                 .gpus = &site->gpus,
                                 .policy = &site->policy.policy,
                                 .fixed = site->fixed,
+                                .hypothetical = site->hypothetical,
+                                .demand = site->demand,
                                 .utc_offset_us = site->utc_offset_us,
                                 .progress = isatty(STDERR_FILENO) ? draw_progress : NULL };
     advisor_run(&in, &r->advice);

@@ -7,7 +7,6 @@
 #include "client/command/date_range.h"
 #include "cmd/divvy/reports/replay.h"
 #include "core/advisor/advisor.h"
-#include "core/advisor/workload.h"
 
 #define ADVISE_WORKLOADS_MAX 16u
 
@@ -30,7 +29,9 @@ struct advise_site {
     bool has_pool_off;     /* some of the real ones are in pool `off` */
     struct replay_variant policy;
     bool fixed;
-    bool from_file; /* the jobs are from a trace */
+    bool from_file;    /* the jobs are from a trace */
+    bool hypothetical; /* divvyd's jobs, on other GPUs or under another policy */
+    struct workload_demand demand;
     int64_t utc_offset_us;
     char *only_user; /* the one user whose name may be shown; NULL: all */
 };

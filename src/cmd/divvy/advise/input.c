@@ -94,9 +94,12 @@ static int fetch_trace(struct client *c, const struct advise_options *o, struct 
 
 static void generate_traces(const struct advise_options *o, struct advise_site *site)
 {
+    site->demand = workload_demand_of(o->workloads, o->workload_count, ADVISOR_DAYS, &site->gpus,
+                                      !site->fixed);
+    uint32_t days = site->demand.overload_days ? site->demand.overload_days : ADVISOR_DAYS;
     site->trace_count = STUDY_SAMPLES_MAX;
     for (size_t i = 0; i < site->trace_count; i++)
-        workload_generate(o->workloads, o->workload_count, ADVISOR_DAYS, SEED_STEP * (i + 1),
+        workload_generate(o->workloads, o->workload_count, days, SEED_STEP * (i + 1),
                           sizing_largest_memory(&site->gpus), &site->traces[i]);
 }
 
@@ -227,6 +230,21 @@ static void note_oversized_jobs(const struct advise_site *site)
                         count, plural(count));
 }
 
+static void note_jobs_beyond_default_time(const struct advise_site *site)
+{
+    AUTO(text) struct text limit = TEXT_INIT;
+    const struct trace *t = &site->traces[0];
+    int64_t default_us = site->policy.policy.default_time_us;
+    size_t count = 0;
+    for (size_t i = 0; default_us && i < t->count; i++)
+        count += !t->jobs[i].limit_us && t->jobs[i].run_us > default_us;
+    text_add_limit(&limit, default_us);
+    if (count)
+        subcommand_note("%zu job%s without a time limit ran for longer than default_time (%s); the "
+                        "replay keeps their length, but in the queue they need a longer --time",
+                        count, plural(count), limit.buf);
+}
+
 /* ---- everything ---- */
 
 static int read_policy(const struct session *s, const struct advise_options *o, bool from_daemon,
@@ -262,6 +280,7 @@ static int load(struct client *c, const struct advise_options *o, struct advise_
     if (o->workload_count)
         generate_traces(o, site);
     note_oversized_jobs(site);
+    note_jobs_beyond_default_time(site);
     if (o->nodes.gpu_count)
         assume_modes(site);
     return o->layout ? assume_layout(o->layout, &site->gpus, e) : 0;
@@ -276,6 +295,7 @@ int advise_site_load(const struct session *s, const struct advise_options *o,
     int status = STATUS_OK;
     *ret =
         (struct advise_site){ .trace_count = 1, .fixed = o->fixed, .from_file = o->trace != NULL };
+    ret->hypothetical = !has_jobs && (o->nodes.gpu_count || o->policy);
     if ((!has_jobs || !o->nodes.gpu_count) && !(c = subcommand_connect(s, &status))) {
         subcommand_note("without divvyd, give --node MODEL:N and either a trace or --jobs");
         return status;
