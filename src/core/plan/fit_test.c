@@ -15,11 +15,11 @@ static bool fits_by_search(const struct inventory *inv, const struct request *r,
 bool search_fits(const struct inventory *inv, const struct request *r,
                  const struct place_rules *rules, struct search_view view)
 {
+    struct search_gpu c;
     bool only_whole = false;
     if (search_task_count(r) != 1 || r->or_7g)
         return fits_by_search(inv, r, rules, view);
     for (size_t i = 0; i < inv->gpu_count; i++) {
-        struct search_gpu c;
         search_gpu_init(&c, inv, i, rules, view);
         if (search_gpu_serves_task(&c, r, true))
             return true;

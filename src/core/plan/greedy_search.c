@@ -214,13 +214,16 @@ static void offer_new(struct choice *best, struct choice base)
     if (c->reconfig_paused || (!c->mig && !c->may_switch_mig))
         return;
     bool idle = memcmp(&c->all, &c->busy, sizeof c->all) != 0;
-    uint32_t room = room_now(c);
-    uint32_t room_all = idle ? occupancy_free_placements(&c->all, c->gpu_model) : room;
+    uint32_t room = 0, room_all = 0; /* computed when they are first needed */
     for (uint32_t k = 0; k < p->start_count; k++) {
         base.start = p->starts[k];
         if (!occupancy_fits(&c->busy, c->gpu_model, p, base.start) ||
             !fewest_to_destroy(&base, base.start, &base.destroy))
             continue;
+        if (!room) {
+            room = room_now(c);
+            room_all = idle ? occupancy_free_placements(&c->all, c->gpu_model) : room;
+        }
         struct occupancy o = without(c, base.destroy);
         base.destroyed = (uint32_t)__builtin_popcount(base.destroy);
         base.way = !c->mig ? WAY_TURN : base.destroy ? WAY_DESTROY : WAY_CREATE;
@@ -259,11 +262,11 @@ static bool whole_choice(struct search_gpu *c, const struct request *r, struct c
     return true;
 }
 
-/* A new instance cannot beat an existing one with the same fit. */
-static bool reused(const struct choice *best, const struct choice *base)
+/* A new instance cannot beat a choice with the same fit that needs fewer MIG steps. */
+static bool beats_new(const struct choice *best, const struct choice *base)
 {
     return best->gpu && best->dominant == base->dominant && best->gpu_mib <= base->gpu_mib &&
-           best->fit == base->fit && best->way == WAY_REUSE;
+           best->fit == base->fit && best->way < (base->gpu->mig ? WAY_CREATE : WAY_TURN);
 }
 
 static uint32_t score_lost(const struct choice *c)
@@ -359,7 +362,7 @@ static void offer_profile(struct choice *best, const struct choice *base)
     }
     if (base->gpu->mig)
         offer_existing(&here, *base);
-    if (!reused(best, base) && !reused(&here, base))
+    if (!beats_new(best, base) && !beats_new(&here, base))
         offer_new(&here, *base);
     if (!here.gpu)
         return;
