@@ -2196,6 +2196,7 @@ components:
         ended_wall_us: {type: integer}
         mem_peak_bytes: {type: integer, nullable: true}
         cpu_us: {type: integer, nullable: true}
+        cpu_throttled_us: {type: integer, nullable: true, description: The final value of the job's field of that name}
         gpu_mem_peak_bytes: {type: integer, nullable: true, description: "Peak GPU memory of the job's processes, sampled every 2 seconds"}
         gpu_load_percent: {type: integer, nullable: true, description: Mean utilization of the job's GPUs and slices. Null if any of them does not report it}
         text: {type: string}
@@ -2384,7 +2385,9 @@ components:
         needs_mem_bytes: {type: integer, nullable: true, description: "The host memory accounted to all tasks of the job. It is a lower bound before placement, and the final value for a finished job. Null if there is none"}
         needs_cpu_milli: {type: integer, nullable: true, description: "Like `needs_mem_bytes`, for CPU time. 1000 is one CPU"}
         mem_bytes: {type: integer, nullable: true, description: "The memory limit of each task, as requested or derived from its GPUs"}
-        cpu_milli: {type: integer, nullable: true, description: "Like `mem_bytes`, for CPU time. 1000 is one CPU"}
+        cpu_milli: {type: integer, nullable: true, description: "Like `mem_bytes`, for CPU time. 1000 is one CPU. Null if the job has only a weight"}
+        cpu_weight_milli: {type: integer, nullable: true, description: "The CPU weight of each task of a running job, which divides busy CPUs among jobs. 1000 is one CPU"}
+        cpu_throttled_us: {type: integer, nullable: true, description: "The sum of the 100 ms periods in which a task used up its CPU quota, for the task with the most. Null without a quota, and for a running job in a list"}
         pids: {type: integer, nullable: true, description: The limit on processes and threads of each task}
         cpus: {type: string, nullable: true, description: "The CPUs on which the tasks can run, such as 0-7,16"}
         enforced:

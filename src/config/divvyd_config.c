@@ -215,6 +215,11 @@ static const struct field_choice share_words[] = { { "auto", TASK_LIMIT_AUTO },
                                                    { "share", TASK_LIMIT_SHARE },
                                                    { "none", TASK_LIMIT_NONE },
                                                    { NULL } };
+static const struct field_choice cpu_words[] = { { "auto", TASK_LIMIT_AUTO },
+                                                 { "share", TASK_LIMIT_SHARE },
+                                                 { "weight", TASK_LIMIT_WEIGHT },
+                                                 { "none", TASK_LIMIT_NONE },
+                                                 { NULL } };
 static const struct field_choice near_words[] = {
     { "auto", TASK_LIMIT_AUTO }, { "near", TASK_LIMIT_SHARE }, { "none", TASK_LIMIT_NONE }, { NULL }
 };
@@ -236,7 +241,7 @@ static int read_pids(const struct yaml_node *n, const struct field *f, void *pla
 
 static const struct field task_limits_fields[] = {
     { "memory", field_enum, offsetof(struct config_task_limits, memory), .choices = share_words },
-    { "cpu", field_enum, offsetof(struct config_task_limits, cpu), .choices = share_words },
+    { "cpu", field_enum, offsetof(struct config_task_limits, cpu), .choices = cpu_words },
     { "cpuset", field_enum, offsetof(struct config_task_limits, cpuset), .choices = near_words },
     { "pids", read_pids, 0 },
     { NULL },

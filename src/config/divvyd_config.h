@@ -43,6 +43,7 @@ enum config_limit {
     TASK_LIMIT_AUTO = 0, /* as TASK_LIMIT_SHARE */
     TASK_LIMIT_SHARE,    /* proportional to its GPU fraction; for cpuset, the CPUs near its GPU */
     TASK_LIMIT_NONE,
+    TASK_LIMIT_WEIGHT, /* for cpu only: the same amount as a weight, without a quota */
 };
 
 #define CONFIG_NODE_CPUS_MAX 65536

@@ -460,6 +460,7 @@ static int on_poll(sd_event_source *s, uint64_t usec, void *user)
             attempt_reconcile(jobs_active(d, i - 1));
     recover_orphans(d);
     systemd_units_poll(d);
+    limits_restore_weights(d);
     housekeeping_poll(d);
     d->schedule = d->schedule || d->paused;
     int64_t stalled_us = commit_stalled_us(d); /* attempts are not checked while stalled */

@@ -56,6 +56,9 @@ void exit_status_of_job(const struct job_exit *tasks, size_t count, int first_fa
     ret->cpu_us = 0;
     for (size_t i = 0; i < count; i++) {
         ret->cpu_us += tasks[i].cpu_us;
+        ret->cpu_throttled_known |= tasks[i].cpu_throttled_known;
+        if (tasks[i].cpu_throttled_us > ret->cpu_throttled_us)
+            ret->cpu_throttled_us = tasks[i].cpu_throttled_us;
         if (tasks[i].mem_peak_bytes > ret->mem_peak_bytes)
             ret->mem_peak_bytes = tasks[i].mem_peak_bytes;
     }

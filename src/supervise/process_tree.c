@@ -27,6 +27,19 @@ static void record_limits(const struct jobdir_limits *l, int enforced,
         FILL(ret->cpus, "%s", l->cpus);
 }
 
+static void set_weights(const struct jobdir_spec *s, const struct tree *t,
+                        struct jobdir_started *ret)
+{
+    if (!s->task_count || !s->tasks[0].limits.cpu_weight_milli)
+        return;
+    auto_free uint32_t *milli = mem_new(s->task_count * sizeof *milli);
+    for (size_t i = 0; i < s->task_count; i++)
+        milli[i] = s->tasks[i].limits.cpu_weight_milli;
+    bool accepted = cgroup_set_cpu_weights(&t->cgroup, milli);
+    for (size_t i = 0; accepted && i < s->task_count; i++)
+        ret->tasks[i].cpu_weight_milli = milli[i];
+}
+
 static int set_limits(const struct jobdir_spec *s, struct tree *t, struct jobdir_started *ret,
                       struct err *e)
 {
@@ -42,6 +55,7 @@ static int set_limits(const struct jobdir_spec *s, struct tree *t, struct jobdir
             return enforced;
         record_limits(l, enforced, &ret->tasks[i]);
     }
+    set_weights(s, t, ret);
     return 0;
 }
 
@@ -185,6 +199,10 @@ uint64_t tree_usage(const struct tree *t, unsigned task, struct job_exit *ret)
         ret->mem_peak_bytes = u.mem_peak_bytes;
     if (u.cpu_us)
         ret->cpu_us = u.cpu_us;
+    if (u.cpu_quota) {
+        ret->cpu_throttled_known = true;
+        ret->cpu_throttled_us = u.cpu_throttled_us;
+    }
     return u.oom_kills;
 }
 

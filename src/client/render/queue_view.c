@@ -278,6 +278,9 @@ static void rows_limits(struct table *t, const struct job_view *v)
     if (v->cpu_milli) {
         auto_free char *cpus = text_fmt("%g CPUs", v->cpu_milli / 1000.0);
         add_limit(&limits, v, cpus, JOB_ENFORCES_CPU);
+    } else if (v->cpu_weight_milli) {
+        text_addf(&limits, "%s%g CPUs plus idle ones", limits.len ? ", " : "",
+                  v->cpu_weight_milli / 1000.0);
     }
     if (v->cpus && v->enforced >= 0) {
         auto_free char *near = text_fmt("CPUs %s", v->cpus);
@@ -290,6 +293,18 @@ static void rows_limits(struct table *t, const struct job_view *v)
     if (limits.len && v->tasks > 1)
         text_add(&limits, " for each task");
     row(t, "may use", limits.buf);
+}
+
+/* Less than a second is normal while a program starts. */
+static void row_throttled(struct table *t, const struct job_view *v)
+{
+    AUTO(text) struct text text = TEXT_INIT;
+    if (v->exit.cpu_throttled_us < CLOCK_SECOND)
+        return;
+    text_add(&text, "for ");
+    text_add_duration(&text, v->exit.cpu_throttled_us);
+    text_add(&text, " by its CPU limit; raise --cpus, or use fewer threads");
+    row(t, "throttled", text.buf);
 }
 
 /* The RAM and CPUs that the scheduler counts for the job. */
@@ -471,6 +486,7 @@ void job_draw(const struct job_view *v, int64_t now_wall_us, const struct screen
     rows_fields(&t, v);
     row_needs(&t, v);
     rows_limits(&t, v);
+    row_throttled(&t, v);
     rows_placement(&t, v);
     rows_times(&t, v, now_wall_us);
     row_preempted(&t, v, now_wall_us);

@@ -111,6 +111,9 @@ static void put_limits(json_t *j, const struct job_view *v)
             (void)json_array_append_new(held, json_string(enforced_words[i]));
     json_put(j, "pids", v->pids ? json_integer(v->pids) : json_null());
     json_put_text(j, "cpus", v->cpus);
+    json_put_u64(j, "cpu_weight_milli", v->cpu_weight_milli ? v->cpu_weight_milli : UINT64_MAX);
+    json_put_u64(j, "cpu_throttled_us",
+                 v->exit.cpu_throttled_known ? (uint64_t)v->exit.cpu_throttled_us : UINT64_MAX);
     json_put(j, "enforced", held);
 }
 
@@ -279,6 +282,11 @@ static void read_view_fields(struct fields *f, struct job_view *v)
         fields_u64(f, "share_borrowed_bytes", FIELD_OPTIONAL, 0, INT64_MAX, 0);
     v->share_ceiling_bytes = fields_u64(f, "share_ceiling_bytes", FIELD_OPTIONAL, 0, INT64_MAX, 0);
     v->cpus = fields_text(f, "cpus", FIELD_OPTIONAL, TEXT_FIELD_MAX);
+    v->cpu_weight_milli =
+        (uint32_t)fields_u64(f, "cpu_weight_milli", FIELD_OPTIONAL, 0, UINT32_MAX, 0);
+    int64_t throttled_us = fields_i64(f, "cpu_throttled_us", FIELD_OPTIONAL, 0, INT64_MAX, -1);
+    v->exit.cpu_throttled_known = throttled_us >= 0;
+    v->exit.cpu_throttled_us = throttled_us >= 0 ? throttled_us : 0;
     v->pids = (uint32_t)fields_u64(f, "pids", FIELD_OPTIONAL, 0, UINT32_MAX, 0);
     v->attempt = (uint32_t)fields_u64(f, "attempt", FIELD_OPTIONAL, 0, UINT32_MAX, 0);
     v->tasks = (uint32_t)fields_u64(f, "tasks", FIELD_OPTIONAL, 0, UINT32_MAX, 1);

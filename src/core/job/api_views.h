@@ -51,7 +51,8 @@ struct job_view {
     int64_t expected_start_wall_us; /* 0: unknown, or already started */
     const char *expected_placement; /* "gpu0/3g.40gb@4"; NULL: unknown, or already started */
     struct job_preempted preempted;
-    struct job_exit exit;      /* kind EXIT_NONE while it has not ended */
+    struct job_exit exit;      /* kind EXIT_NONE until it has ended; throttling may be known */
+    uint32_t cpu_weight_milli; /* CPU weight per task while it runs; 0: none */
     uint32_t pids;             /* process limit per task; set by the server, not requested */
     const char *cpus;          /* "0-7,16"; NULL: any */
     int enforced;              /* enum job_enforced bits; -1: not running */

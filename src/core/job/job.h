@@ -96,8 +96,10 @@ struct job_exit {
     int value;
     int task; /* the first task that failed; 0 with one task */
     int64_t ended_boot_us, ended_wall_us;
-    uint64_t mem_peak_bytes; /* 0: not known */
-    int64_t cpu_us;          /* 0: not known */
+    uint64_t mem_peak_bytes;  /* 0: not known */
+    int64_t cpu_us;           /* 0: not known */
+    bool cpu_throttled_known; /* false without a CPU quota */
+    int64_t cpu_throttled_us; /* time at the quota, of the task that had the most */
     /* Sampled by divvyd every few seconds. */
     uint64_t gpu_mem_peak_bytes; /* total over its processes and GPUs; 0: not known */
     bool gpu_load_known;         /* available for whole GPUs, and for slices on some models */

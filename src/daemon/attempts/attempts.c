@@ -298,6 +298,7 @@ static void take_limits(struct attempt *a, const struct jobdir_started *s)
         return;
     a->mem_bytes = s->tasks[0].mem_bytes;
     a->cpu_milli = s->tasks[0].cpu_milli;
+    a->cpu_weight_milli = s->tasks[0].cpu_weight_milli;
     a->pids = s->tasks[0].pids;
     a->cpus = s->tasks[0].cpus[0] ? text_dup(s->tasks[0].cpus) : NULL;
 }

@@ -94,6 +94,15 @@ int bind_devices(struct daemon *d, const struct allocation *part, struct jobdir_
 
 /* Fills in the cgroup limits of one task from the placement. */
 void limits_bind(struct daemon *d, struct jobdir_spec *s, uint32_t task, const struct placement *p);
+/* Opens the cgroup of an attempt that has started. -ENOENT: it has none. */
+int limits_open_cgroup(const struct job *j, struct cgroup *ret, struct err *e);
+/* Sets the throttled time in `x` to that so far, if the job is running under a CPU quota. */
+void limits_read_throttling(const struct job *j, struct job_exit *x);
+/*
+ * Call periodically. With cgroup v2, a job's weight is on the cgroup of its systemd unit, where
+ * `systemctl daemon-reload` resets it. The unit's own CPUWeight= would leave a file per job in /run.
+ */
+void limits_restore_weights(const struct daemon *d);
 
 /* ---- gpu_memory_limits.c ---- */
 

@@ -1,7 +1,9 @@
-/* Computes a task's cgroup limits: memory, CPU time, CPU set and process count. */
+/* A task's cgroup limits: memory, CPU quota or weight, CPU set and process count. */
 #include "daemon/daemon.h"
 
+#include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <sched.h>
 #include <stdlib.h>
 #include <string.h>
@@ -118,10 +120,13 @@ static void fill_defaults(struct daemon *d, const struct job *j, struct jobdir_l
                                 task_gpu_ppm(p, task, false), task_gpu_ppm(p, ALL_TASKS, false));
     if (memory && !l->mem_bytes && c->memory != TASK_LIMIT_NONE)
         l->mem_bytes = at_least(memory, LEAST_BYTES);
-    if (milli && !l->cpu_milli && c->cpu != TASK_LIMIT_NONE)
-        l->cpu_milli = (uint32_t)at_least(milli, 1000);
+    uint32_t cpus = l->cpu_milli ? l->cpu_milli : (uint32_t)at_least(milli, 1000);
+    if (c->cpu == TASK_LIMIT_WEIGHT) /* for every job, since weights are relative */
+        l->cpu_weight_milli = cpus;
+    else if (milli && c->cpu != TASK_LIMIT_NONE)
+        l->cpu_milli = cpus;
     if (!l->cpus && c->cpuset != TASK_LIMIT_NONE)
-        l->cpus = cpus_near(d, p, task, l->cpu_milli);
+        l->cpus = cpus_near(d, p, task, l->cpu_milli ? l->cpu_milli : l->cpu_weight_milli);
     if (c->pids != TASK_LIMIT_NONE)
         l->pids = c->pids_max;
 }
@@ -135,4 +140,61 @@ void limits_bind(struct daemon *d, struct jobdir_spec *s, uint32_t task, const s
         l->cpus = cpus_near(d, p, task, l->cpu_milli);
     if (d->cgroup_root[0])
         fill_defaults(d, jobs_find(d, s->job_id), l, task, p);
+}
+
+/* ---- running attempts ---- */
+
+static int open_started(const struct job *j, struct jobdir_started *started, struct cgroup *ret,
+                        struct err *e)
+{
+    const struct daemon *d = j->daemon;
+    auto_free char *name = text_fmt("%" PRIu64 ".%" PRIu32, j->id, j->attempt->number);
+    auto_close int dir = -1;
+    int r = jobdir_open(d->paths.jobs, j->id, j->attempt->number, &dir, e);
+    if (r == 0)
+        r = jobdir_read_started(dir, started, e);
+    if (r < 0)
+        return r;
+    if (!started->cgroup)
+        return err_set(e, -ENOENT, "the job has no cgroup");
+    return cgroup_open(&d->cgroup_host, started->cgroup, name, ret, e);
+}
+
+int limits_open_cgroup(const struct job *j, struct cgroup *ret, struct err *e)
+{
+    AUTO(jobdir_started) struct jobdir_started started = JOBDIR_STARTED_INIT;
+    return open_started(j, &started, ret, e);
+}
+
+void limits_read_throttling(const struct job *j, struct job_exit *x)
+{
+    AUTO(cgroup) struct cgroup c = CGROUP_INIT;
+    if (!j->attempt || !j->attempt->cpu_milli || limits_open_cgroup(j, &c, NULL) < 0)
+        return;
+    for (unsigned task = 0; task < c.tasks; task++) {
+        struct cgroup_usage u;
+        cgroup_usage(&c, task, &u);
+        x->cpu_throttled_known |= u.cpu_quota;
+        if (u.cpu_throttled_us > x->cpu_throttled_us)
+            x->cpu_throttled_us = u.cpu_throttled_us;
+    }
+}
+
+static void restore_weight(const struct job *j)
+{
+    AUTO(jobdir_started) struct jobdir_started started = JOBDIR_STARTED_INIT;
+    AUTO(cgroup) struct cgroup c = CGROUP_INIT;
+    if (open_started(j, &started, &c, NULL) < 0 || !c.self || c.tasks != started.task_count)
+        return;
+    auto_free uint32_t *milli = mem_new(c.tasks * sizeof *milli);
+    for (unsigned task = 0; task < c.tasks; task++)
+        milli[task] = started.tasks[task].cpu_weight_milli;
+    (void)cgroup_set_cpu_weights(&c, milli); /* the job may just have ended */
+}
+
+void limits_restore_weights(const struct daemon *d)
+{
+    for (size_t i = 0; d->units && i < jobs_active_count(d); i++)
+        if (jobs_active(d, i)->attempt->cpu_weight_milli)
+            restore_weight(jobs_active(d, i));
 }

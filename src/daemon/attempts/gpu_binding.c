@@ -164,7 +164,10 @@ static void add_slurm_gpu_env(const struct placement *p, struct jobdir_task *t)
 static void add_slurm_cpu_env(struct daemon *d, const struct jobdir_spec *s, struct jobdir_task *t)
 {
     uint64_t tasks = request_tasks(&s->job.request);
-    uint64_t milli = t->limits.cpu_milli ? t->limits.cpu_milli * tasks : node_cpu_milli(d);
+    /* A weight stands for the default CPUs, which only a job with a GPU has. */
+    uint64_t each =
+        t->limits.cpu_milli || !s->place.count ? t->limits.cpu_milli : t->limits.cpu_weight_milli;
+    uint64_t milli = each ? each * tasks : node_cpu_milli(d);
     uint64_t cpus = (milli + 999) / 1000;
     add_number(t, "SLURM_CPUS_ON_NODE", cpus ? cpus : 1);
     add_number(t, "SLURM_JOB_CPUS_PER_NODE", cpus ? cpus : 1);

@@ -58,24 +58,15 @@ static int64_t cpu_of_gpu_processes(const struct job *j)
 /* CPU time of the whole job so far; 0: not counted here. */
 static int64_t cpu_of_cgroup(const struct job *j)
 {
-    const struct daemon *d = j->daemon;
-    struct jobdir_started s = JOBDIR_STARTED_INIT;
-    struct cgroup c = CGROUP_INIT;
-    auto_close int dir = -1;
-    auto_free char *name = text_fmt("%" PRIu64 ".%u", j->id, j->attempt->number);
+    AUTO(cgroup) struct cgroup c = CGROUP_INIT;
     int64_t sum_us = 0;
-    if (jobdir_open(d->paths.jobs, j->id, j->attempt->number, &dir, NULL) < 0 ||
-        jobdir_read_started(dir, &s, NULL) < 0)
+    if (limits_open_cgroup(j, &c, NULL) < 0)
         return 0;
-    if (s.cgroup && cgroup_open(&d->cgroup_host, s.cgroup, name, &c, NULL) == 0) {
-        for (unsigned task = 0; task < request_tasks(&j->request); task++) {
-            struct cgroup_usage u;
-            cgroup_usage(&c, task, &u);
-            sum_us += u.cpu_us;
-        }
-        cgroup_done(&c);
+    for (unsigned task = 0; task < request_tasks(&j->request); task++) {
+        struct cgroup_usage u;
+        cgroup_usage(&c, task, &u);
+        sum_us += u.cpu_us;
     }
-    jobdir_started_done(&s);
     return sum_us;
 }
 

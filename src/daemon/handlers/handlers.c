@@ -247,6 +247,7 @@ void handlers_view_live(struct daemon *d, const struct job *j, bool explain, str
         show_sharing(d, j, v);
         v->mem_bytes = a->mem_bytes;
         v->cpu_milli = a->cpu_milli;
+        v->cpu_weight_milli = a->cpu_weight_milli;
         v->pids = a->pids;
         v->cpus = a->cpus;
     }
@@ -328,6 +329,7 @@ static int op_job(void *ctx, uint64_t id, struct job_view *ret, struct err *e)
     (void)gpus_current_inventory(d);
     if (j && !job_state_ended(j->state)) {
         handlers_view_live(d, j, true, ret);
+        limits_read_throttling(j, &ret->exit); /* too slow for lists */
         return add_spec(d, id, ret, e);
     }
     int r = handlers_view_ended(d, id, ret, e);

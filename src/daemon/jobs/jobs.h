@@ -97,7 +97,7 @@ struct attempt {
     int enforced;                   /* enum job_enforced: limits that hold for every task */
     bool gpu_memory_enforced;       /* the driver enforces each task's GPU share */
     uint64_t mem_bytes;             /* limits of the first task; 0: none, or not enforced */
-    uint32_t cpu_milli, pids;
+    uint32_t cpu_milli, cpu_weight_milli, pids;
     char *cpus;             /* owned, or NULL */
     char *isolation_why;    /* why isolation is none; owned, or NULL */
     sd_event_source *watch; /* inotify on its job directory */

@@ -101,22 +101,6 @@ static int watch_helper(struct job *j, int take_fd, struct err *e)
 }
 
 /* Only the supervisor knows the root: under systemd it is the cgroup of the job's unit. */
-static int open_cgroup(const struct job *j, struct cgroup *ret, struct err *e)
-{
-    const struct daemon *d = j->daemon;
-    AUTO(jobdir_started) struct jobdir_started started = JOBDIR_STARTED_INIT;
-    auto_free char *name = text_fmt("%" PRIu64 ".%" PRIu32, j->id, j->attempt->number);
-    auto_close int dir = -1;
-    int r = jobdir_open(d->paths.jobs, j->id, j->attempt->number, &dir, e);
-    if (r == 0)
-        r = jobdir_read_started(dir, &started, e);
-    if (r < 0)
-        return r;
-    if (!started.cgroup)
-        return err_set(e, -ENOENT, "the job has no cgroup");
-    return cgroup_open(&d->cgroup_host, started.cgroup, name, ret, e);
-}
-
 /* The helper is tied to divvyd, so that it cannot overwrite a limit of the next one. */
 static int start_helper(struct job *j, struct err *e)
 {
@@ -124,7 +108,7 @@ static int start_helper(struct job *j, struct err *e)
     AUTO(cgroup) struct cgroup c = CGROUP_INIT;
     AUTO(text) struct text lines = TEXT_INIT;
     int fd = -1;
-    int r = open_cgroup(j, &c, e);
+    int r = limits_open_cgroup(j, &c, e);
     if (r < 0)
         return r;
     add_lines(&lines, j, &c);

@@ -398,7 +398,7 @@ static int remove_in(const struct cgroup *c, enum cgroup_hierarchy h, struct err
 {
     auto_free char *payload = cgroupfs_payload_path(c, h);
     int r = remove_tasks(c, h);
-    if (r == 0 && (c->alike || h == cgroupfs_tracking_hierarchy(c)))
+    if (r == 0 && !cgroupfs_is_flat(c, h))
         (void)rmdir(payload); /* cgroupfs_remove reports any error */
     if (r == 0)
         r = cgroupfs_remove(c->self ? payload : c->paths[h]);

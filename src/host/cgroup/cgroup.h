@@ -157,6 +157,14 @@ enum cgroup_enforced {
 int cgroup_limit(const struct cgroup *c, unsigned task, const struct cgroup_limits *limits,
                  struct err *e);
 
+/*
+ * Sets the weight of each task, in thousandths of a CPU, for `milli[0]` to `milli[c->tasks - 1]`.
+ * Busy CPUs are divided in proportion to the weights, and idle ones are free for all. The kernel
+ * compares only siblings, so the attempt's own cgroup gets the sum. A cgroup without a weight
+ * counts as 4 CPUs. Returns true if the kernel accepted all weights. It can be repeated.
+ */
+bool cgroup_set_cpu_weights(const struct cgroup *c, const uint32_t *milli);
+
 /* Opens the task's unified cgroup directory, for CLONE_INTO_CGROUP and BPF. -ENOTSUP on v1. */
 int cgroup_task_fd(const struct cgroup *c, unsigned task, int *ret_fd, struct err *e);
 
@@ -205,9 +213,11 @@ int cgroup_oom_fd(const struct cgroup *c, int *ret_fd, struct err *e);
 
 /* A task's resource usage so far. */
 struct cgroup_usage {
-    uint64_t mem_peak_bytes; /* 0: unknown */
-    int64_t cpu_us;          /* 0: unknown */
-    uint64_t oom_kills;      /* processes killed by the task's own memory limit */
+    uint64_t mem_peak_bytes;  /* 0: unknown */
+    int64_t cpu_us;           /* 0: unknown */
+    bool cpu_quota;           /* it has one */
+    int64_t cpu_throttled_us; /* total length of the periods in which it used up that quota */
+    uint64_t oom_kills;       /* processes killed by the task's own memory limit */
 };
 void cgroup_usage(const struct cgroup *c, unsigned task, struct cgroup_usage *ret);
 

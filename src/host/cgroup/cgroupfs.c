@@ -102,9 +102,14 @@ enum cgroup_hierarchy cgroupfs_tracking_hierarchy(const struct cgroup *c)
     return CGROUP_CPUSET;
 }
 
+bool cgroupfs_is_flat(const struct cgroup *c, enum cgroup_hierarchy h)
+{
+    return !c->alike && h != cgroupfs_tracking_hierarchy(c);
+}
+
 char *cgroupfs_task_path(const struct cgroup *c, enum cgroup_hierarchy h, unsigned task)
 {
-    if (c->alike || h == cgroupfs_tracking_hierarchy(c))
+    if (!cgroupfs_is_flat(c, h))
         return text_fmt("%s/payload/task-%u", c->paths[h], task);
     /* A v1 hierarchy used only for limits gets a flat layout, since each level takes time. */
     return text_fmt("%s.task-%u", c->paths[h], task);

@@ -23,6 +23,9 @@ bool cgroupfs_read_key(const char *dir, const char *name, const char *key, uint6
 char *cgroupfs_payload_path(const struct cgroup *c, enum cgroup_hierarchy h);
 char *cgroupfs_task_path(const struct cgroup *c, enum cgroup_hierarchy h, unsigned task);
 
+/* True if the tasks are beside the attempt's directory in hierarchy `h`, not below it. */
+bool cgroupfs_is_flat(const struct cgroup *c, enum cgroup_hierarchy h);
+
 /* Like mkdir -p, with mode 0755. */
 int cgroupfs_mkdirs(const char *path, struct err *e);
 

@@ -11,6 +11,7 @@
 #include "host/cgroup/cgroupfs.h"
 
 #define CPU_PERIOD_US 100000u
+#define DEFAULT_WEIGHT_MILLI 4000u /* keeps hundreds of CPUs within the kernel's range */
 
 /*
  * Writes one limit. Returns 1 if the kernel accepted it, 0 if the controller is missing or not
@@ -161,6 +162,29 @@ int cgroup_limit(const struct cgroup *c, unsigned task, const struct cgroup_limi
     return enforced;
 }
 
+/* The defaults and ranges are those of the kernel's cgroup-v2.rst and sched-design-CFS.rst. */
+static bool set_weight(const char *dir, bool v2, uint64_t milli)
+{
+    uint64_t least = v2 ? 1 : 2, most = v2 ? 10000 : 262144;
+    uint64_t weight = milli * (v2 ? 100 : 1024) / DEFAULT_WEIGHT_MILLI;
+    weight = weight < least ? least : weight > most ? most : weight;
+    return dir && set_u64(dir, v2 ? "cpu.weight" : "cpu.shares", weight, NULL) > 0;
+}
+
+bool cgroup_set_cpu_weights(const struct cgroup *c, const uint32_t *milli)
+{
+    bool v2 = c->kind == CGROUP_V2;
+    enum cgroup_hierarchy h = v2 ? CGROUP_UNIFIED : CGROUP_CPU;
+    bool accepted = c->paths[h];
+    uint64_t sum = 0;
+    for (unsigned i = 0; accepted && i < c->tasks; i++) {
+        auto_free char *dir = v2 ? cgroupfs_task_path(c, h, i) : v1_task_dir(c, h, i);
+        accepted = set_weight(dir, v2, milli[i]);
+        sum += milli[i];
+    }
+    return accepted && (cgroupfs_is_flat(c, h) || set_weight(c->paths[h], v2, sum));
+}
+
 /* Registers eventfd `fd` for a task's OOM events. -ENOENT: the task has no memory limit. */
 static int watch_oom(const struct cgroup *c, unsigned task, int fd)
 {
@@ -210,9 +234,34 @@ static void usage_v1(const char *dir, struct cgroup_usage *ret)
     (void)cgroupfs_read_key(dir, "memory.oom_control", "oom_kill", &ret->oom_kills);
 }
 
+/*
+ * The kernel's own throttled time is a sum over all CPUs, which can exceed the run time many times
+ * over. The number of throttled periods gives a time that users can compare with it.
+ */
+static void usage_throttled(const struct cgroup *c, unsigned task, struct cgroup_usage *ret)
+{
+    bool v2 = c->kind == CGROUP_V2;
+    enum cgroup_hierarchy h = v2 ? CGROUP_UNIFIED : CGROUP_CPU;
+    uint64_t periods = 0;
+    if (!c->paths[h])
+        return;
+    auto_free char *dir = cgroupfs_task_path(c, h, task);
+    if (access(dir, F_OK) < 0) { /* cgroup_open cannot know of `alike` */
+        struct cgroup nested = *c;
+        nested.alike = true;
+        free(dir);
+        dir = cgroupfs_task_path(&nested, h, task);
+    }
+    auto_free char *quota = cgroupfs_read(dir, v2 ? "cpu.max" : "cpu.cfs_quota_us");
+    ret->cpu_quota = quota && quota[0] >= '0' && quota[0] <= '9' && /* otherwise "max" or -1 */
+                     cgroupfs_read_key(dir, "cpu.stat", "nr_throttled", &periods);
+    ret->cpu_throttled_us = (int64_t)(periods * CPU_PERIOD_US);
+}
+
 void cgroup_usage(const struct cgroup *c, unsigned task, struct cgroup_usage *ret)
 {
     *ret = (struct cgroup_usage){ .mem_peak_bytes = 0 };
+    usage_throttled(c, task, ret);
     if (c->paths[CGROUP_UNIFIED]) {
         auto_free char *dir = cgroupfs_task_path(c, CGROUP_UNIFIED, task);
         uint64_t us = 0;

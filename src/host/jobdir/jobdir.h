@@ -50,8 +50,9 @@ struct jobdir_device {
 
 /* Requested limits of one task; 0 or NULL: none. `started` records which are enforced. */
 struct jobdir_limits {
-    uint64_t mem_bytes; /* exceeding it kills the whole task; no swap */
-    uint32_t cpu_milli; /* 1000 = one CPU */
+    uint64_t mem_bytes;        /* exceeding it kills the whole task; no swap */
+    uint32_t cpu_milli;        /* 1000 = one CPU */
+    uint32_t cpu_weight_milli; /* its part of the CPUs while they are busy; all tasks or none */
     uint32_t pids;
     char *cpus;  /* kernel list format, "0-7,16" */
     char *mems;  /* NUMA nodes, same format; NULL with `cpus`: all nodes */
@@ -128,7 +129,7 @@ struct jobdir_started_task {
     bool memory_enforced, cpu_enforced, cpus_enforced, pids_enforced;
     bool gpus_enforced; /* the driver enforces its memory limits on shared GPUs */
     uint64_t mem_bytes; /* enforced limits; 0 or "" if unset or not enforced */
-    uint32_t cpu_milli, pids;
+    uint32_t cpu_milli, cpu_weight_milli, pids;
     char cpus[JOBDIR_TEXT_MAX]; /* omitted if too long */
 };
 

@@ -86,6 +86,8 @@ static json_t *limits_to_json(const struct jobdir_limits *l)
     json_t *j = json_object();
     json_put_u64(j, "mem_bytes", l->mem_bytes);
     json_put_u64(j, "cpu_milli", l->cpu_milli);
+    if (l->cpu_weight_milli)
+        json_put_u64(j, "cpu_weight_milli", l->cpu_weight_milli);
     json_put_u64(j, "pids", l->pids);
     json_put_text(j, "cpus", l->cpus);
     json_put_text(j, "mems", l->mems);
@@ -224,6 +226,8 @@ static int limits_from_json(json_t *j, struct jobdir_limits *l, struct err *e)
     fields_open(&f, j, "limits", e);
     l->mem_bytes = fields_u64(&f, "mem_bytes", FIELD_OPTIONAL, 0, INT64_MAX, 0);
     l->cpu_milli = (uint32_t)fields_u64(&f, "cpu_milli", FIELD_OPTIONAL, 0, UINT32_MAX, 0);
+    l->cpu_weight_milli =
+        (uint32_t)fields_u64(&f, "cpu_weight_milli", FIELD_OPTIONAL, 0, UINT32_MAX, 0);
     l->pids = (uint32_t)fields_u64(&f, "pids", FIELD_OPTIONAL, 0, UINT32_MAX, 0);
     l->cpus = text_dup(fields_text(&f, "cpus", FIELD_OPTIONAL, LIST_BYTES));
     l->mems = text_dup(fields_text(&f, "mems", FIELD_OPTIONAL, LIST_BYTES));

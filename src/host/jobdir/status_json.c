@@ -40,6 +40,8 @@ static json_t *started_task_to_json(const struct jobdir_started_task *t)
     json_put_bool(j, "cards_enforced", t->gpus_enforced);
     json_put_u64(j, "mem_bytes", t->mem_bytes);
     json_put_u64(j, "cpu_milli", t->cpu_milli);
+    if (t->cpu_weight_milli)
+        json_put_u64(j, "cpu_weight_milli", t->cpu_weight_milli);
     json_put_u64(j, "pids", t->pids);
     json_put_text(j, "cpus", t->cpus);
     return j;
@@ -89,6 +91,8 @@ static int started_task_from_json(json_t *j, struct jobdir_started *s, struct er
     t->gpus_enforced = fields_bool(&f, "cards_enforced", false);
     t->mem_bytes = fields_u64(&f, "mem_bytes", FIELD_OPTIONAL, 0, INT64_MAX, 0);
     t->cpu_milli = (uint32_t)fields_u64(&f, "cpu_milli", FIELD_OPTIONAL, 0, UINT32_MAX, 0);
+    t->cpu_weight_milli =
+        (uint32_t)fields_u64(&f, "cpu_weight_milli", FIELD_OPTIONAL, 0, UINT32_MAX, 0);
     t->pids = (uint32_t)fields_u64(&f, "pids", FIELD_OPTIONAL, 0, UINT32_MAX, 0);
     fields_copy(&f, "cpus", FIELD_OPTIONAL, t->cpus, sizeof t->cpus);
     int r = fields_close(&f, FIELDS_LENIENT);

@@ -251,6 +251,89 @@ static void v2_limits_go_to_the_unified_files(void **state)
     assert_string_equal(group, "1");
 }
 
+static void expect(const char *path, const char *text)
+{
+    auto_free char *found = get(path);
+    assert_string_equal(found, text);
+}
+
+static void v2_weights_count_between_jobs_and_between_tasks(void **state)
+{
+    (void)state;
+    v2_mount = "";
+    AUTO(cgroup_host) struct cgroup_host h = { 0 };
+    cgroup_host_detect(host_dir, fake_magic, &h);
+    static const char *const roots[] = { "/divvy", "self:/job.service" };
+    static const char *const dirs[] = { "divvy/7.3", "job.service" };
+    for (size_t i = 0; i < 2; i++) {
+        AUTO(cgroup) struct cgroup c = CGROUP_INIT;
+        auto_free char *job = text_fmt("%s/cpu.weight", dirs[i]);
+        auto_free char *first = text_fmt("%s/payload/task-0/cpu.weight", dirs[i]);
+        auto_free char *second = text_fmt("%s/payload/task-1/cpu.weight", dirs[i]);
+        auto_free char *supervisor = text_fmt("%s/%s/supervisor", host_dir, dirs[i]);
+        auto_free char *procs = text_fmt("%s/supervisor/cgroup.procs", dirs[i]);
+        if (i == 1) {
+            assert_int_equal(file_mkdirs(supervisor, 0755, NULL), 0);
+            put(procs, "");
+        }
+        assert_int_equal(cgroup_create(&h, roots[i], "7.3", 2, &c, NULL), 0);
+        put(first, "");
+        put(second, "");
+        assert_false(cgroup_set_cpu_weights(&c, (uint32_t[]){ 10, 1000 }));
+        expect(first, "1"); /* the kernel's minimum */
+        put(job, "");
+        assert_true(cgroup_set_cpu_weights(&c, (uint32_t[]){ 2000, 6000 }));
+        expect(first, "50");
+        expect(second, "150");
+        expect(job, "200");
+        assert_true(cgroup_set_cpu_weights(&c, (uint32_t[]){ 300000, 300000 }));
+        expect(job, "10000"); /* and its maximum */
+    }
+}
+
+static void v2_throttling_is_known_only_under_a_quota(void **state)
+{
+    (void)state;
+    v2_mount = "";
+    AUTO(cgroup_host) struct cgroup_host h = { 0 };
+    AUTO(cgroup) struct cgroup c = CGROUP_INIT;
+    struct cgroup_usage u;
+    cgroup_host_detect(host_dir, fake_magic, &h);
+    assert_int_equal(cgroup_create(&h, "/divvy", "7.3", 1, &c, NULL), 0);
+    put("divvy/7.3/payload/task-0/cpu.stat",
+        "nr_periods 40\nnr_throttled 25\nthrottled_usec 90000000\n");
+    put("divvy/7.3/payload/task-0/cpu.max", "max 100000\n");
+    cgroup_usage(&c, 0, &u);
+    assert_false(u.cpu_quota);
+    put("divvy/7.3/payload/task-0/cpu.max", "50000 100000\n");
+    cgroup_usage(&c, 0, &u);
+    assert_true(u.cpu_quota);
+    assert_int_equal(u.cpu_throttled_us, 2500000);
+}
+
+/* The layout of a Docker job, which divvyd opens without knowing that. */
+static void a_nested_v1_tree_has_weights_and_throttling(void **state)
+{
+    (void)state;
+    mount_dir("cpu");
+    AUTO(cgroup_host) struct cgroup_host h = fake_hybrid();
+    AUTO(cgroup) struct cgroup c = CGROUP_INIT;
+    AUTO(cgroup) struct cgroup opened = CGROUP_INIT;
+    struct cgroup_usage u;
+    assert_int_equal(cgroup_create(&h, "/divvy", "41.1", 1, &c, NULL), 0);
+    c.alike = true;
+    assert_false(cgroup_set_cpu_weights(&c, (uint32_t[]){ 2000 })); /* makes the directory */
+    put("cpu/divvy/41.1/cpu.shares", "");
+    put("cpu/divvy/41.1/payload/task-0/cpu.shares", "");
+    assert_true(cgroup_set_cpu_weights(&c, (uint32_t[]){ 2000 }));
+    expect("cpu/divvy/41.1/cpu.shares", "512");
+    put("cpu/divvy/41.1/payload/task-0/cpu.cfs_quota_us", "200000\n");
+    put("cpu/divvy/41.1/payload/task-0/cpu.stat", "nr_periods 9\nnr_throttled 3\n");
+    assert_int_equal(cgroup_open(&h, "/divvy", "41.1", &opened, NULL), 0);
+    cgroup_usage(&opened, 0, &u);
+    assert_int_equal(u.cpu_throttled_us, 300000);
+}
+
 static void a_root_that_is_held_stays_in_each_hierarchy(void **state)
 {
     (void)state;
@@ -341,6 +424,9 @@ int main(void)
         WITH_HOST(v1_limits_are_removed_with_the_tree),
         WITH_HOST(the_cpu_period_matches_the_quota),
         WITH_HOST(v2_limits_go_to_the_unified_files),
+        WITH_HOST(v2_weights_count_between_jobs_and_between_tasks),
+        WITH_HOST(v2_throttling_is_known_only_under_a_quota),
+        WITH_HOST(a_nested_v1_tree_has_weights_and_throttling),
         WITH_HOST(a_root_that_is_held_stays_in_each_hierarchy),
         WITH_HOST(usage_is_read_where_available),
         WITH_HOST(a_tree_can_have_the_same_name_everywhere),
