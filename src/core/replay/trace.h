@@ -100,7 +100,7 @@ struct trace {
     size_t repeated;        /* rows that were dropped because another has the same attempt */
     size_t shards;          /* rows with Slurm's shards or MPS, whose size was assumed */
     char *columns;          /* which columns of a table were used for what; may be NULL */
-    bool no_users;          /* a table without a column for users or accounts */
+    bool no_users;          /* a table that names no user or account */
     size_t unmanaged;       /* how many of `jobs` are unmanaged */
     size_t unread_usage;    /* values of gpu_mem_used and gpu_load that count as not measured */
     char unread_why[160];   /* the line, value and remedy for the first of them */

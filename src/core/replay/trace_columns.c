@@ -340,6 +340,20 @@ static const char *convert(struct column_source *s, int field, const char *cell)
     return s->value;
 }
 
+/* In a semicolon-separated file, 3.600 probably means 3600; elsewhere it means 3.6. */
+static int check_point(const struct columns *c, int field, const char *word, struct err *e)
+{
+    size_t whole = strspn(word, "0123456789");
+    bool grouped = whole && whole <= 3 && word[whole] == '.' &&
+                   strspn(word + whole + 1, "0123456789") == 3 && !word[whole + 4];
+    if (c->syntax.separator != ';' || !grouped || (field != COL_RUN && field != COL_LIMIT))
+        return 0;
+    return err_set(e, -EINVAL,
+                   "%s:%u: %s %s may be %.*s%s or %.*s and a fraction; write it without a point",
+                   c->file, c->line, fields[field].names[0], word, (int)whole, word,
+                   word + whole + 1, (int)whole, word);
+}
+
 static int check_repeated_header(const struct columns *c, char *const *row, size_t count,
                                  struct err *e)
 {
@@ -366,8 +380,11 @@ int columns_read_row(struct columns *c, char *line, struct err *e)
             c->cells[c->field_of[count]] = row[count];
     for (int field = 0; field < COLUMNS; field++) {
         struct column_source *s = &c->sources[field];
-        if (s->title[0] && s->position < count)
-            c->cells[field] = convert(s, field, row[s->position]);
+        bool mapped = s->title[0] && s->position < count;
+        const char *cell = mapped ? row[s->position] : c->cells[field];
+        if (check_point(c, field, cell, e) < 0)
+            return -EINVAL;
+        c->cells[field] = mapped ? convert(s, field, cell) : cell;
     }
     const char *submitted = c->cells[COL_SUBMIT];
     if (!isdigit((unsigned char)submitted[0]) && is_submit_title(c, submitted))

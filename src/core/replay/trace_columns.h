@@ -89,7 +89,7 @@ bool columns_is_header(const struct columns *c, const char *line, struct cell_sy
 int columns_read_header(struct columns *c, char *line, struct err *e);
 /*
  * Splits `line` in place and fills `cells`. Returns 1 for a row, 0 for a repetition of the header,
- * or -EINVAL for a different header.
+ * or -EINVAL for a different header or an ambiguous number.
  */
 int columns_read_row(struct columns *c, char *line, struct err *e);
 

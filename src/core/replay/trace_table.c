@@ -123,29 +123,9 @@ static int read_times(struct table *t, struct trace_job *job, struct err *e)
     return 0;
 }
 
-/* In a semicolon-separated file, 3.600 probably means 3600; elsewhere it means 3.6. */
-static int check_point(const struct table *t, const char *what, const char *word, struct err *e)
-{
-    size_t whole = strspn(word, "0123456789");
-    bool grouped = whole && whole <= 3 && word[whole] == '.' &&
-                   strspn(word + whole + 1, "0123456789") == 3 && !word[whole + 4];
-    if (t->syntax.separator != ';' || !grouped)
-        return 0;
-    return err_set(e, -EINVAL,
-                   "%s:%u: %s %s may be %.*s%s or %.*s and a fraction; write it without "
-                   "a point",
-                   t->file, t->line, what, word, (int)whole, word, word + whole + 1, (int)whole,
-                   word);
-}
-
 static int read_limit(const struct table *t, struct trace_job *job, struct err *e)
 {
     uint64_t minutes = 0;
-    int r = check_point(t, "run", t->cells[COL_RUN], e);
-    if (r == 0)
-        r = check_point(t, "limit", t->cells[COL_LIMIT], e);
-    if (r < 0)
-        return r;
     if (!trace_parse_duration(t->cells[COL_LIMIT], &job->limit_us))
         return bad_time(t, "limit", t->cells[COL_LIMIT], "duration", e);
     /* A value that does not parse, such as UNLIMITED, means no limit. */
@@ -326,7 +306,7 @@ int trace_read_table(const char *file, char *text, const char *map, struct trace
     trace_usage_finish(&table->usage, t);
     t->columns = columns_describe(&table->columns);
     t->no_requests = !columns_have_request(&table->columns);
-    t->no_users = !table->has[COL_USER] && !table->has[COL_ACCOUNT] && !table->has[COL_GROUP];
+    t->no_users = t->accounts.count == 1 && text_same(t->accounts.words[0], "-");
     t->doubtful_dates = resembles_spreadsheet_dates(table);
     return r < 0 ? r : 0;
 }

@@ -167,6 +167,11 @@ def test_a_wrong_column_map_is_refused(columns, says):
     assert done.returncode and says in done.stderr
 
 
+def test_a_unit_does_not_hide_an_ambiguous_number():
+    done = replay("submitted;minutes\n0;1.200\n", "--gpus", "1", "--columns", "run=minutes:min")
+    assert done.returncode and "run 1.200 may be 1200 or 1 and a fraction" in done.stderr
+
+
 def test_advise_maps_columns_and_keeps_the_length_of_work(tmp_path, policy):
     """Without a limit of their own, five-day runs would end after default_time."""
     trace = tmp_path / "jobs.csv"

@@ -69,8 +69,8 @@ static void note_assumptions(const struct trace *t)
     if (t->columns)
         subcommand_note("columns read: %s", t->columns);
     if (t->no_users)
-        subcommand_note("the trace has no column user or account, so all jobs have one user; name "
-                        "it with --columns user=COLUMN");
+        subcommand_note("the trace names no user or account, so all jobs have one user; name "
+                        "the column with --columns user=COLUMN");
     if (over)
         subcommand_note("%zu job%s ran for more than twice the time limit; if limits are in "
                         "minutes, add --columns limit=COLUMN:min",
