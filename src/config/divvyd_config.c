@@ -446,9 +446,28 @@ static int read_percent(const struct yaml_node *n, const struct field *f, void *
 
 static const struct field long_jobs_fields[] = {
     { "over", field_duration, offsetof(struct config_long_jobs, over_us), .required = true },
-    { "per_user", read_percent, offsetof(struct config_long_jobs, per_user_ppm), .required = true },
+    { "per_user", read_percent, offsetof(struct config_long_jobs, per_user_ppm) },
+    { "spare_gpus", field_u32, offsetof(struct config_long_jobs, spare_gpus), .min = 1,
+      .max = 1024 },
     { NULL },
 };
+
+static int read_long_jobs(const struct yaml_node *n, const struct field *f, void *place,
+                          struct err *e)
+{
+    const struct config_long_jobs *l = place;
+    int r = field_map(n, f, place, e);
+    if (r >= 0 && !l->per_user_ppm && !l->spare_gpus)
+        return yaml_node_fail(n, e,
+                              "long_jobs needs spare_gpus or per_user, as in "
+                              "{over: 1d, spare_gpus: 1}");
+    return r;
+}
+
+static const struct field_choice gpu_mem_words[] = { { "smallest", CONFIG_GPU_MEM_SMALLEST },
+                                                     { "fallback", CONFIG_GPU_MEM_FALLBACK },
+                                                     { "grow", CONFIG_GPU_MEM_GROW },
+                                                     { NULL } };
 
 static const struct field_choice host_labels[] = { { "Hostname", 0 }, { "hostname", 1 }, { NULL } };
 
@@ -469,7 +488,9 @@ static const struct field config_fields[] = {
     { "board", field_map, AT(board), .sub = board_fields },
     { "idle", field_map, AT(idle), .sub = idle_fields },
     { "keep", field_map, AT(keep), .sub = keep_fields },
-    { "long_jobs", field_map, AT(long_jobs), .sub = long_jobs_fields },
+    { "long_jobs", read_long_jobs, AT(long_jobs), .sub = long_jobs_fields },
+    { "gpu_mem", field_enum, AT(gpu_mem), .choices = gpu_mem_words },
+    { "shortest_first", read_bool_choice, AT(shortest_first), .choices = switch_words },
     { "services", config_read_services, AT(services) },
     { "bookings", config_read_bookings, AT(bookings) },
     { "strangers", config_read_unmanaged, AT(unmanaged) },

@@ -97,11 +97,15 @@ struct config_short_job_reserve {
     int64_t for_us;    /* the longest time limit that counts as short */
 };
 
-/* The per-user limit on long jobs; divvy.yaml's long_jobs. */
+/* The limits on long jobs; divvy.yaml's long_jobs. */
 struct config_long_jobs {
     uint32_t per_user_ppm; /* of all GPUs; 0: no limit */
     int64_t over_us;       /* a job with a longer time limit is long */
+    uint32_t spare_gpus;   /* GPUs that all long jobs together leave; 0: none */
 };
+
+/* What --gpu-mem can get; divvy.yaml's gpu_mem. */
+enum config_gpu_mem { CONFIG_GPU_MEM_FALLBACK = 0, CONFIG_GPU_MEM_SMALLEST, CONFIG_GPU_MEM_GROW };
 
 /* Cleanup when a GPU passes from one user to another; divvy.yaml's between_owners. */
 struct config_between_owners {
@@ -199,6 +203,8 @@ struct divvyd_config {
     struct config_unmanaged unmanaged;
     struct config_short_job_reserve keep;
     struct config_long_jobs long_jobs;
+    int gpu_mem;         /* enum config_gpu_mem */
+    bool shortest_first; /* a user's job with the shortest time limit goes first; off */
     struct config_services services;
     struct config_bookings bookings;
     /* without --bind, use device indexes if there is a device filter; default: UUIDs */

@@ -15,6 +15,9 @@ static struct sched_node node_of(const struct divvyd_config *c)
 
 struct sched_policy policy_from_config(const struct divvyd_config *c)
 {
+    static const enum sched_gpu_mem gpu_mem[] = { [CONFIG_GPU_MEM_FALLBACK] = GPU_MEM_FALLBACK,
+                                                  [CONFIG_GPU_MEM_SMALLEST] = GPU_MEM_SMALLEST,
+                                                  [CONFIG_GPU_MEM_GROW] = GPU_MEM_GROW };
     struct sched_policy p = SCHED_POLICY_DEFAULT;
     p.half_life_us = c->half_life_us;
     p.mode_hold_us = c->mode_hold_us;
@@ -28,6 +31,9 @@ struct sched_policy policy_from_config(const struct divvyd_config *c)
     p.long_jobs.per_user_ppm = c->long_jobs.per_user_ppm;
     p.long_jobs.over_us = c->long_jobs.over_us;
     text_fit(p.long_jobs.default_qos, sizeof p.long_jobs.default_qos, c->default_qos);
+    p.long_jobs.spare_gpus = c->long_jobs.spare_gpus;
+    p.gpu_mem = gpu_mem[c->gpu_mem];
+    p.shortest_first = c->shortest_first;
     p.node = node_of(c);
     p.service_gpus = c->services.gpus;
     p.preempt_las = c->preempt_las;

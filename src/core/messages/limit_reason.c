@@ -57,7 +57,7 @@ static void add_counted(struct reason_formatter *s, const struct reason_clause *
 
 static void add_long_jobs(struct reason_formatter *s, const struct reason_clause *c)
 {
-    text_addf(s->t, "%s's jobs longer than ", c->user);
+    text_addf(s->t, "%s%s jobs longer than ", c->user, c->user[0] ? "'s" : "all users'");
     text_add_limit(s->t, c->length_us);
     text_addf(s->t, " may use %.4g GPU%s in total (long_jobs)", (double)c->max / PPM,
               c->max == PPM ? "" : "s");
@@ -71,7 +71,7 @@ static void add_long_jobs(struct reason_formatter *s, const struct reason_clause
 
 static void add_limit(struct reason_formatter *s, const struct reason_clause *c)
 {
-    if (c->scope == SCOPE_LONG && c->user[0]) {
+    if (c->scope == SCOPE_LONG && (c->user[0] || c->name[0])) {
         add_long_jobs(s, c);
         return;
     }

@@ -3,7 +3,9 @@
 #include <string.h>
 
 #include "core/sched/internal.h"
+#include "core/sched/larger_allocation.h"
 #include "core/sched/load_balance.h"
+#include "core/sched/long_jobs.h"
 
 #define ROUNDS_MAX 1000
 
@@ -259,7 +261,7 @@ static bool try_start(struct sched *s, const struct inventory *inv, struct entry
 /* True if this placement would exceed a limit. The group is then skipped for this cycle. */
 static bool exceeds_limit(struct sched *s, struct entry *e, struct sched_decision *d)
 {
-    if (!e->group->counter_count || !limit_counters_check_placement(e->group, &d->place).counter)
+    if (!e->group->counter_count || !limit_counters_check_job(s, e, &d->place).counter)
         return false;
     e->group->limited = s->cycle;
     sched_decision_done(d);
@@ -284,8 +286,8 @@ static void transfer_untimed(struct sched *s, const struct inventory *inv, struc
 static bool is_limited(struct sched *s, const struct inventory *inv, struct entry *e)
 {
     fit_query_refresh(s, inv, e->group->query);
-    return e->group->counter_count &&
-           (limit_counters_check(e->group).counter || soft_limit_exceeded(s, inv, e->group, NULL));
+    return e->group->counter_count && (limit_counters_check_job(s, e, NULL).counter ||
+                                       soft_limit_exceeded(s, inv, e->group, NULL));
 }
 
 /* True if the job is short enough to backfill the untimed reservation. */
@@ -542,8 +544,8 @@ static bool try_queue(struct sched *s, const struct inventory *inv, struct now n
     return false;
 }
 
-int sched_next(struct sched *s, const struct inventory *inv, struct now now,
-               struct sched_decision *ret)
+static bool next_smallest_fit(struct sched *s, const struct inventory *inv, struct now now,
+                              struct sched_decision *ret)
 {
     struct sched_decision d;
     s->rounds = 0;
@@ -555,21 +557,32 @@ int sched_next(struct sched *s, const struct inventory *inv, struct now now,
         untimed_reservation_refresh(s, inv);
         short_job_reserve_refresh(s, inv, false);
         soft_limit_refresh(s, inv);
+        if (long_jobs_choose_first(s, inv, now))
+            restart_cycle(s); /* other GPUs drain now */
         scheduled_replicas_update(s, inv, now);
         if (try_preemptor(s, inv, now, &d) || try_reservations(s, inv, now, &d)) {
             *ret = d;
-            return 1;
+            return true;
         }
         do {
             if (try_queue(s, inv, now, &d)) {
                 *ret = d;
-                return 1;
+                return true;
             }
         } while (soft_limit_relax(s));
         if (!inv->counted_gpus)
             reserve_more(s, inv, now);
     } while (must_restart(s)); /* a reservation was inserted ahead of others */
-    return 0;
+    return false;
+}
+
+int sched_next(struct sched *s, const struct inventory *inv, struct now now,
+               struct sched_decision *ret)
+{
+    if (!next_smallest_fit(s, inv, now, ret))
+        return whole_gpu_fallback(s, inv, now, ret);
+    allocation_grow(s, inv, now, ret);
+    return 1;
 }
 
 int64_t sched_wake_us(const struct sched *s)

@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/sched/long_jobs.h"
+
 enum fit_result fit_query_result(const struct sched *s, struct fit_query *q)
 {
     if (q->cycle == s->cycle && (!q->copied_serial || q->copied_serial == s->representative_serial))
@@ -70,17 +72,19 @@ static void query_unlink(struct sched *s, struct fit_query *q)
 }
 
 static struct fit_query *query_get(struct sched *s, const struct request *r,
-                                   const struct node_need *requested, struct replica *take_replica)
+                                   const struct node_need *requested, bool long_job,
+                                   struct replica *take_replica)
 {
     uint64_t hash = query_hash(r, requested);
     struct fit_query *first = map_get(&s->queries_by_hash, hash);
     for (struct fit_query *q = first; q && !take_replica; q = q->same_hash)
-        if (!q->replica && request_same(&q->request, r) &&
+        if (!q->replica && q->long_job == long_job && request_same(&q->request, r) &&
             node_needs_equal(&q->requested, requested))
             return q;
     struct fit_query *q = mem_new(sizeof *q);
     q->request = *r;
     q->requested = *requested;
+    q->long_job = long_job;
     q->replica = take_replica;
     q->hash = hash;
     query_link(s, q, first);
@@ -114,7 +118,8 @@ struct job_group *job_group_get(struct sched *s, struct fairshare_leaf *l,
     uint32_t count;
     auto_free struct limit_counter **counters = limit_counters_find(s, l->account, c, job, &count);
     struct node_need requested = node_need_requested(s, job);
-    struct fit_query *q = query_get(s, &job->request, &requested, replica_new(job));
+    bool long_job = long_jobs_counts(s, &s->all_long_jobs, c, job);
+    struct fit_query *q = query_get(s, &job->request, &requested, long_job, replica_new(job));
     for (struct job_group *sh = q->groups ? l->groups : NULL; sh; sh = sh->next)
         if (sh->nice == job->nice && job_group_same(sh, q, c, counters, count))
             return sh;
@@ -155,7 +160,8 @@ int job_group_compare(const struct job_group *a, const struct job_group *b)
 
 bool job_group_has_local_priority(const struct job_group *sh)
 {
-    return sh->nice || sh->leaf->account->inside == ACCOUNT_POLICY_LAS;
+    return sh->nice || sh->leaf->account->inside == ACCOUNT_POLICY_LAS ||
+           (sh->first && sh->first->shortest_first);
 }
 
 void job_group_overtake(struct sched *s, const struct entry *e)

@@ -3,8 +3,10 @@
 #include <string.h>
 
 #include "core/gpu/shared_gpu_capacity.h"
+#include "core/plan/fit_test.h"
 #include "core/plan/share_rejection.h"
 #include "core/sched/internal.h"
+#include "core/sched/larger_allocation.h"
 
 #define LISTED_MAX 3 /* the most GPUs or jobs listed in one reason */
 
@@ -458,8 +460,16 @@ static void add_estimate(const struct sched *s, const struct entry *e, struct no
 {
     const struct reservation *b = start_estimate_find(s, e);
     bool waits = x->why == WHY_NO_ROOM || x->why == WHY_DRAINING || x->why == WHY_MAINTENANCE;
-    if (!b || !waits || b->from_us <= now.boot_us)
+    if (b && waits && b->from_us > now.boot_us) {
+        x->expected_boot_us = b->from_us;
+        x->expected_placement = &b->place;
+    }
+    b = start_estimate_on_whole_gpus(s, e);
+    if (!b || !(waits || x->why == WHY_RESERVED) || b->from_us <= now.boot_us)
         return;
+    x->expected_on_whole_gpus = true;
+    if (x->earliest_boot_us > b->from_us)
+        x->earliest_boot_us = b->from_us;
     x->expected_boot_us = b->from_us;
     x->expected_placement = &b->place;
 }
@@ -566,17 +576,22 @@ static bool explain_hard_limit(struct sched *s, const struct inventory *inv, con
         return false;
     size_t level = reservation_level(s, inv, e->limit_us, now);
     rules.reserved = reserved_capacity_for_query(s, inv, e->group->query, level, now);
-    over = limit_counters_check(e->group);
+    over = limit_counters_check_job(s, e, NULL);
+    /* If a long job fits only on a spare GPU, the limit is what keeps it. */
+    if (e->group->query->long_job &&
+        place_test(inv, &e->group->query->request, &rules) != PLACE_NOW)
+        rules.bans = untimed_reservation_rules(s, true).bans;
     if (!over.counter &&
         place_request(inv, &e->group->query->request, &rules, &place, &plan, NULL) == PLACE_NOW) {
-        over = limit_counters_check_placement(e->group, &place);
+        over = limit_counters_check_job(s, e, &place);
         placement_done(&place);
         plan_done(&plan);
     }
     if (over.counter)
         explain_limit(s, &over, now, x);
     if (over.counter && over.counter->limit_scope->scope == SCOPE_LONG &&
-        !e->group->query->replica && try_place(s, inv, e, level, true, now, NULL) == PLACE_NOW)
+        !e->group->query->replica &&
+        place_test(inv, &e->group->query->request, &rules) == PLACE_NOW)
         x->short_limit_us = over.counter->limit_scope->over_us;
     return over.counter;
 }
@@ -628,5 +643,7 @@ void sched_explain(struct sched *s, const struct inventory *inv, uint64_t id, st
     else
         explain_pending(s, inv, e, now, ret);
     add_estimate(s, e, now, ret);
+    if (e->state == ENTRY_PENDING)
+        ret->free_gpu = whole_gpu_explain(s, inv, e, now);
     explain_add_services(s, inv, e, now, ret);
 }

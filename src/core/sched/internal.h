@@ -61,6 +61,7 @@ struct fit_query {
     uint64_t gpu_models;    /* hash of the GPU models that `signature` is for; 0: none yet */
     uint64_t signature;     /* hash of the matching profiles: equal for "18G" and "18.5G" */
     struct gpu_demand need;
+    bool long_job;           /* its jobs count against all_long_jobs, which restricts their GPUs */
     struct replica *replica; /* owned; NULL unless it is the query of a service's job */
 };
 
@@ -195,6 +196,7 @@ struct sched {
     struct limit_scope keep;          /* covers all jobs that are neither short nor interactive */
     struct limit_scope long_jobs;     /* see long_jobs.h */
     struct limit_scope multiday_jobs; /* see long_jobs.h */
+    struct limit_scope all_long_jobs; /* see long_jobs.h */
     struct soft_limit soft_limit;
     struct fairtree_node *tree; /* accounts, parents first, then leaves */
     size_t tree_alloc;
@@ -230,7 +232,7 @@ struct sched {
     int64_t wall_offset_us;      /* wall time minus boot time, for the windows of bookings */
     int64_t exact_weeks_wall_us; /* earlier occurrences of bookings have their own windows */
     struct services services;
-    struct start_estimates estimates;
+    struct start_estimates estimates, whole_gpu_estimates;
     struct counted_reservation *planned; /* in this cycle (backfill_by_count.c) */
     size_t planned_count, planned_alloc;
     struct entry *claim;    /* the preemptor, which starts first; NULL: none */
@@ -254,6 +256,11 @@ void fairshare_leaf_refund(const struct sched *s, struct fairshare_leaf *l, uint
                            int64_t since_us);
 /* Settles all usage, and ranks the tree by usage and running jobs. */
 void fairshare_rank(struct sched *s, int64_t now_us);
+static inline bool fairshare_leaf_shortest_first(const struct sched *s,
+                                                 const struct fairshare_leaf *l)
+{
+    return s->policy.shortest_first && l->account->inside == ACCOUNT_POLICY_USERS;
+}
 void account_free(struct account *a);
 void fairshare_leaf_free(struct fairshare_leaf *l);
 
@@ -313,7 +320,7 @@ void job_group_drop(struct sched *s, struct job_group *sh);
  * does.
  */
 int job_group_compare(const struct job_group *a, const struct job_group *b);
-/* True if the order within its leaf can differ from the order between leaves (nice or LAS). */
+/* True if the order within its leaf can differ from the order between leaves. */
 bool job_group_has_local_priority(const struct job_group *sh);
 /* Called when `e` is queued. Drops or suspends the reservations of the jobs that it precedes. */
 void job_group_overtake(struct sched *s, const struct entry *e);

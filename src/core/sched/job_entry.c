@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/text.h"
+#include "core/sched/internal.h"
 
 #define BLOCK 256 /* entries per allocation */
 
@@ -19,6 +20,8 @@ bool entry_before(const struct entry *a, const struct entry *b)
 {
     if (a->level != b->level)
         return a->level < b->level;
+    if (a->shortest_first && a->limit_us != b->limit_us && a->group->leaf == b->group->leaf)
+        return a->limit_us < b->limit_us;
     return a->order != b->order ? a->order < b->order : a->id < b->id;
 }
 

@@ -2,7 +2,7 @@
  * job_entry.h - the compact record of one job, and the tree that orders a group's pending jobs.
  * Private to core/sched.
  *
- * The tree is a treap. It is ordered by level and then by queue position, and balanced by a hash of
+ * The tree is a treap. It is ordered by level or time limit, then by queue position, and balanced by a hash of
  * the job ID, so its form depends only on its content. Each node stores the shortest time limit in
  * its subtree, so one descent finds the first job with a limit of at most X.
  */
@@ -47,8 +47,10 @@ struct entry {
         uint32_t size; /* pending: number of nodes in this subtree */
         uint32_t slot; /* held: index in the heap of held jobs */
     };
-    uint16_t level; /* thresholds of attained service passed; 0 without LAS */
-    uint16_t state; /* enum entry_state */
+    uint16_t level;          /* thresholds of attained service passed; 0 without LAS */
+    uint8_t state;           /* enum entry_state */
+    bool shortest_first : 1; /* its leaf is ordered by time limit */
+    bool may_grow : 1;       /* see larger_allocation.h */
 };
 
 /* Both return the new root. `e` is in no tree before an insertion or after a removal. */

@@ -121,8 +121,18 @@ struct limit_counter **limit_counters_find(struct sched *s, struct account *a, s
         add(&found, user_counter(&s->multiday_jobs, job->uid, job->user));
     if (long_jobs_counts(s, &s->long_jobs, c, job))
         add(&found, user_counter(&s->long_jobs, job->uid, job->user));
+    if (long_jobs_counts(s, &s->all_long_jobs, c, job))
+        add(&found, &s->all_long_jobs.counter);
     *ret_count = found.count;
     return found.counters;
+}
+
+bool limit_counters_include(const struct job_group *sh, const struct limit_counter *m)
+{
+    for (uint32_t i = 0; i < sh->counter_count; i++)
+        if (sh->counters[i] == m)
+            return true;
+    return false;
 }
 
 /* ---- a job's demand ---- */
@@ -132,6 +142,7 @@ struct demand {
     uint64_t compute_ppm, mem_ppm, gpus;
     const struct request *request; /* NULL: the slices are in `place` */
     const struct placement *place;
+    bool reserved; /* the job has a reservation */
 };
 
 static struct demand demand_of_place(const struct placement *p)
@@ -166,6 +177,16 @@ static uint64_t slices_of(const struct demand *t, const char *profile)
     return n;
 }
 
+static void charge(struct limit_counter *m, const struct demand *t)
+{
+    m->running++;
+    m->gpus += t->gpus;
+    m->compute_ppm += t->compute_ppm;
+    m->mem_ppm += t->mem_ppm;
+    for (uint32_t k = 0; k < m->limits->slice_count; k++)
+        m->slices[k] += slices_of(t, m->limits->slices[k].profile);
+}
+
 static bool over(struct limit_excess *x, const struct limit_counter *m, enum limit_kind kind,
                  uint64_t used, uint64_t asks, uint64_t max)
 {
@@ -177,13 +198,26 @@ static bool over(struct limit_excess *x, const struct limit_counter *m, enum lim
     return true;
 }
 
+static uint64_t added_spread_ppm(const struct limit_counter *m, const struct demand *t)
+{
+    if (!m->spread)
+        return 0;
+    if (t->place)
+        return long_jobs_added_spread_ppm(m, t->place);
+    return t->mem_ppm >= (uint64_t)t->request->count * PPM ? t->mem_ppm : 0; /* whole GPUs */
+}
+
 /* With `empty`, ignores the running jobs. */
 static bool check(const struct limit_counter *m, const struct demand *t, bool empty,
                   struct limit_excess *x)
 {
     const struct limits *l = m->limits;
-    if (m->limit_scope->scope == SCOPE_LONG && m->user)
-        return !empty && long_jobs_exceeded(m, t->compute_ppm, t->mem_ppm, x);
+    if (m->limit_scope->long_jobs)
+        return !empty &&
+               long_jobs_exceeded(m,
+                                  (struct long_job_demand){ t->compute_ppm, t->mem_ppm,
+                                                            added_spread_ppm(m, t), t->reserved },
+                                  x);
     if (over(x, m, LIMIT_RUNNING, empty ? 0 : m->running, 1, l->running) ||
         over(x, m, LIMIT_GPUS, empty ? 0 : m->gpus, t->gpus, l->gpus) ||
         over(x, m, LIMIT_COMPUTE, empty ? 0 : m->compute_ppm, t->compute_ppm, l->compute_ppm) ||
@@ -218,6 +252,52 @@ struct limit_excess limit_counters_check_placement(const struct job_group *sh,
 {
     struct demand t = demand_of_place(p);
     return check_all(sh, &t, false);
+}
+
+struct limit_excess limit_counters_check_job(struct sched *s, const struct entry *e,
+                                             const struct placement *p)
+{
+    struct demand t = p ? demand_of_place(p) : demand_of_query(e->group->query);
+    t.reserved = reservation_find(s, e) != SIZE_MAX;
+    struct limit_excess x = check_all(e->group, &t, false);
+    return x.counter || !p ? x : limit_counters_check_reserved(s, e, p, &s->all_long_jobs.counter);
+}
+
+static bool newly_exceeded(const struct limit_counter *before, const struct limit_counter *after,
+                           const struct demand *t, struct limit_excess *x)
+{
+    return !check(before, t, false, x) && check(after, t, false, x);
+}
+
+struct limit_excess limit_counters_check_reserved(struct sched *s, const struct entry *e,
+                                                  const struct placement *p,
+                                                  const struct limit_counter *only)
+{
+    const struct reservation *list = s->timed_reservations.list;
+    for (size_t i = 0; i < s->timed_reservations.count && list[i].entry != e; i++) {
+        if (e == s->claim || priority_outranks(e, list[i].entry))
+            continue;
+        struct demand own = demand_of_place(p), placed = demand_of_place(&list[i].place);
+        struct demand least = demand_of_query(list[i].entry->group->query);
+        placed.reserved = least.reserved = true;
+        for (uint32_t k = 0; k < e->group->counter_count; k++) {
+            const struct limit_counter *m = e->group->counters[k];
+            struct limit_excess x;
+            if ((only && m != only) || !limit_counters_include(list[i].entry->group, m))
+                continue;
+            struct limit_counter after = *m;
+            charge(&after, &own);
+            after.spread_ppm += added_spread_ppm(m, &own);
+            if (after.first_job == e->id)
+                after.first_ppm = 0;
+            if (newly_exceeded(m, &after, &least, &x) || newly_exceeded(m, &after, &placed, &x)) {
+                x.counter = m;
+                x.reserved_for = list[i].entry->id;
+                return x;
+            }
+        }
+    }
+    return (struct limit_excess){ .counter = NULL };
 }
 
 struct limit_excess limit_counters_check_possible(const struct job_group *sh)
@@ -255,13 +335,9 @@ void limit_counters_charge(const struct job_group *sh, const struct placement *p
 {
     struct demand t = demand_of_place(p);
     for (uint32_t i = 0; i < sh->counter_count; i++) {
-        struct limit_counter *m = sh->counters[i];
-        m->running++;
-        m->gpus += t.gpus;
-        m->compute_ppm += t.compute_ppm;
-        m->mem_ppm += t.mem_ppm;
-        for (uint32_t k = 0; k < m->limits->slice_count; k++)
-            m->slices[k] += slices_of(&t, m->limits->slices[k].profile);
+        charge(sh->counters[i], &t);
+        if (sh->counters[i]->spread)
+            long_jobs_count_spread(sh->counters[i], p, 1);
     }
 }
 
@@ -270,6 +346,8 @@ void limit_counters_release(const struct job_group *sh, const struct placement *
     struct demand t = demand_of_place(p);
     for (uint32_t i = 0; i < sh->counter_count; i++) {
         struct limit_counter *m = sh->counters[i];
+        if (m->spread)
+            long_jobs_count_spread(m, p, -1);
         m->running--;
         m->gpus -= t.gpus;
         m->compute_ppm -= t.compute_ppm;
@@ -358,10 +436,7 @@ static uint64_t released_amount(const struct entry *e, const struct limit_excess
 {
     const struct job_group *sh = e->group;
     struct demand t = demand_of_place(&e->run->place);
-    uint32_t i = 0;
-    while (i < sh->counter_count && sh->counters[i] != x->counter)
-        i++;
-    if (i == sh->counter_count)
+    if (!limit_counters_include(sh, x->counter))
         return 0;
     switch (x->kind) {
     case LIMIT_COMPUTE:
@@ -381,6 +456,8 @@ static uint64_t released_amount(const struct entry *e, const struct limit_excess
 
 int64_t limit_excess_ends_us(const struct sched *s, const struct limit_excess *x, uint64_t *ret_job)
 {
+    if (x->counter->spread && x->kind == LIMIT_GPUS)
+        return long_jobs_spread_ends_us(s, x, ret_job);
     auto_free struct release *releases = mem_new((s->running + 1) * sizeof *releases);
     size_t n = 0;
     for (const struct entry *e = s->runs; e; e = e->right) {

@@ -15,6 +15,7 @@
 #include "core/job/account_limits.h"
 #include "core/job/reason.h"
 
+struct entry;
 struct sched;
 struct job_group;
 struct account;
@@ -29,12 +30,15 @@ struct limit_counter {
     uint64_t slices[LIMIT_SLICES_MAX]; /* by index in limits->slices */
     int64_t submits_until_us;          /* the submission rate allowance is used up to this time */
     uint64_t first_job, first_ppm;     /* long_jobs.h: the first pending job, and its size */
+    struct gpu_spread *spread;         /* long_jobs.h: only for all_long_jobs; else NULL */
+    uint64_t spread_ppm;               /* the GPUs on which these jobs run, each counted whole */
 };
 
 struct limit_scope {
     enum reason_scope scope;
     char *name;      /* owned; of the account or QOS, else NULL */
     int64_t over_us; /* SCOPE_LONG: applies to longer time limits */
+    bool long_jobs;  /* checked by long_jobs_exceeded */
     struct limits all, each_user;
     struct limit_counter counter; /* for `all` */
     struct map users;             /* uid + 1 -> counter for `each_user` */
@@ -65,6 +69,7 @@ struct limit_excess {
 /* Returns the counters for a job; the account and QOS may be NULL. The caller frees the list. */
 struct limit_counter **limit_counters_find(struct sched *s, struct account *a, struct sched_qos *c,
                                            const struct sched_job *job, uint32_t *ret_count);
+bool limit_counters_include(const struct job_group *sh, const struct limit_counter *m);
 /*
  * Checks whether a job of this group exceeds a limit on every placement, using its minimum demand.
  */
@@ -72,6 +77,16 @@ struct limit_excess limit_counters_check(const struct job_group *sh);
 /* Checks the demand of this placement. */
 struct limit_excess limit_counters_check_placement(const struct job_group *sh,
                                                    const struct placement *p);
+/* Either check for one pending job (`p` may be NULL), with the rules for long reserved jobs. */
+struct limit_excess limit_counters_check_job(struct sched *s, const struct entry *e,
+                                             const struct placement *p);
+/*
+ * Checks whether a start of `e` at `p` would put a job with an earlier reservation over a limit,
+ * which would cost it the reservation. `only` names the one counter to check, or is NULL.
+ */
+struct limit_excess limit_counters_check_reserved(struct sched *s, const struct entry *e,
+                                                  const struct placement *p,
+                                                  const struct limit_counter *only);
 /* True if this many of its jobs may run at once when nothing else runs. */
 bool limit_counters_allow_jobs(const struct job_group *sh, uint32_t jobs);
 /* Checks whether the job exceeds a limit even when nothing else runs. */

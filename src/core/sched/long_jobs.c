@@ -1,10 +1,12 @@
-/* The per-user limit on long jobs. */
+/* The limits on long jobs. */
 #include "core/sched/long_jobs.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/cleanup.h"
 #include "base/text.h"
+#include "core/plan/earliest_start.h"
 #include "core/sched/internal.h"
 
 /* By jobs of the default QOS: a QOS that only urgent jobs preempt still locks others out. */
@@ -20,14 +22,30 @@ void long_jobs_init(struct sched *s)
     int64_t over_us = s->policy.long_jobs.over_us;
     limit_scope_init(&s->long_jobs, SCOPE_LONG, NULL);
     limit_scope_init(&s->multiday_jobs, SCOPE_LONG, NULL);
-    s->long_jobs.over_us = over_us;
+    limit_scope_init(&s->all_long_jobs, SCOPE_LONG, "spare_gpus");
+    s->long_jobs.long_jobs = s->multiday_jobs.long_jobs = s->all_long_jobs.long_jobs = true;
+    s->long_jobs.over_us = s->all_long_jobs.over_us = over_us;
     s->multiday_jobs.over_us = over_us > CLOCK_DAY ? over_us : CLOCK_DAY;
+    s->all_long_jobs.counter.spread = mem_new(sizeof(struct gpu_spread));
+}
+
+void long_jobs_done(struct sched *s)
+{
+    struct gpu_spread *g = s->all_long_jobs.counter.spread;
+    free(g->gpus);
+    free(g->bans);
+    free(g);
+    limit_scope_done(&s->long_jobs);
+    limit_scope_done(&s->multiday_jobs);
+    limit_scope_done(&s->all_long_jobs);
 }
 
 bool long_jobs_counts(const struct sched *s, const struct limit_scope *f, const struct sched_qos *c,
                       const struct sched_job *job)
 {
-    return s->policy.long_jobs.per_user_ppm && job->request.kind != REQUEST_NOTHING &&
+    const struct sched_long_jobs *p = &s->policy.long_jobs;
+    return (f == &s->all_long_jobs ? p->spare_gpus : p->per_user_ppm) &&
+           job->request.kind != REQUEST_NOTHING &&
            (job->limit_us <= 0 || job->limit_us > f->over_us) && !is_preemptible(s, c) &&
            !job_is_replica(&job->facts);
 }
@@ -37,25 +55,172 @@ static uint64_t larger(uint64_t a, uint64_t b)
     return a > b ? a : b;
 }
 
-bool long_jobs_exceeded(const struct limit_counter *m, uint64_t compute_ppm, uint64_t mem_ppm,
+static uint64_t size_ppm(const struct fit_query *q)
+{
+    return larger(q->need.compute_ppm, q->need.mem_ppm);
+}
+
+bool long_jobs_exceeded(const struct limit_counter *m, struct long_job_demand d,
                         struct limit_excess *ret)
 {
-    uint64_t used = larger(m->compute_ppm, m->mem_ppm), asks = larger(compute_ppm, mem_ppm);
-    uint64_t total = larger(m->compute_ppm + compute_ppm, m->mem_ppm + mem_ppm);
-    uint64_t max = m->limits->compute_ppm;
-    bool full = used && total > max;
+    uint64_t used = larger(m->compute_ppm, m->mem_ppm), asks = larger(d.compute_ppm, d.mem_ppm);
+    uint64_t total = larger(m->compute_ppm + d.compute_ppm, m->mem_ppm + d.mem_ppm);
+    uint64_t spread = m->spread_ppm + d.spread_ppm, max = m->limits->compute_ppm;
+    bool full = used && total > max, too_wide = used && d.spread_ppm && spread > max;
     bool reserved = asks < m->first_ppm && total + m->first_ppm > max;
-    if (!asks || (!full && !reserved))
+    if (m->spread && m->spread->first_is_whole)
+        reserved = asks < m->first_ppm && (d.spread_ppm ? spread : PPM) + m->first_ppm > max;
+    reserved = reserved && !(m->spread && d.reserved);
+    if (!asks || (!full && !too_wide && !reserved))
         return false;
+    enum limit_kind kind = total > m->compute_ppm + d.compute_ppm ? LIMIT_MEMORY : LIMIT_COMPUTE;
     *ret = (struct limit_excess){ .counter = m,
-                                  .kind = total > m->compute_ppm + compute_ppm ? LIMIT_MEMORY
-                                                                               : LIMIT_COMPUTE,
-                                  .used = used,
-                                  .requested = asks,
+                                  .kind = too_wide ? LIMIT_GPUS : kind,
+                                  .used = too_wide ? m->spread_ppm : used,
+                                  .requested = too_wide ? d.spread_ppm : asks,
                                   .max = max,
-                                  .reserved_for = full ? 0 : m->first_job };
+                                  .reserved_for = full || too_wide ? 0 : m->first_job };
     return true;
 }
+
+/* ---- the GPUs with long jobs ---- */
+
+static bool may_join(const struct limit_counter *m, uint32_t ordinal)
+{
+    const struct gpu_spread *g = m->spread;
+    return ordinal < g->count && g->gpus[ordinal].allocations && !g->gpus[ordinal].draining;
+}
+
+uint64_t long_jobs_added_spread_ppm(const struct limit_counter *m, const struct placement *p)
+{
+    uint64_t gpus = 0;
+    for (size_t i = 0; i < p->count; i++) {
+        size_t first = 0;
+        while (p->items[first].ordinal != p->items[i].ordinal)
+            first++;
+        gpus += first == i && !may_join(m, p->items[i].ordinal);
+    }
+    return gpus * PPM;
+}
+
+static void grow_to(struct gpu_spread *g, uint32_t ordinal)
+{
+    size_t known = g->count;
+    ARRAY_ROOM(g->gpus, g->count, (size_t)ordinal + 1);
+    memset(g->gpus + known, 0, (g->count - known) * sizeof *g->gpus);
+}
+
+void long_jobs_count_spread(struct limit_counter *m, const struct placement *p, int change)
+{
+    struct gpu_spread *g = m->spread;
+    for (size_t i = 0; i < p->count; i++) {
+        uint32_t at = p->items[i].ordinal;
+        grow_to(g, at);
+        m->spread_ppm -= g->gpus[at].allocations ? PPM : 0;
+        g->gpus[at].allocations +=
+            (uint32_t)change; /* a negative value wraps around, as intended */
+        m->spread_ppm += g->gpus[at].allocations ? PPM : 0;
+    }
+}
+
+const enum gpu_restriction *long_jobs_bans(const struct sched *s, const struct inventory *inv,
+                                           const struct fit_query *q,
+                                           const enum gpu_restriction *others)
+{
+    const struct limit_counter *m = &s->all_long_jobs.counter;
+    struct gpu_spread *g = m->spread;
+    bool yields = g->first_is_whole && size_ppm(q) < m->first_ppm;
+    if (!m->spread_ppm ||
+        m->spread_ppm + PPM + (yields ? m->first_ppm : 0) <= m->limits->compute_ppm)
+        return others;
+    ARRAY_ROOM(g->bans, g->ban_alloc, inv->gpu_count + 1);
+    for (size_t i = 0; i < inv->gpu_count; i++) {
+        uint32_t at = inv->gpus[i].gpu.ordinal;
+        bool open = may_join(m, at) || (q->reserved_jobs && at < g->count && g->gpus[at].reserved);
+        g->bans[i] = !open ? RESTRICT_ALL : others ? others[i] : RESTRICT_NONE;
+    }
+    return g->bans;
+}
+
+/* The long job that ends last on one GPU. */
+struct last_job {
+    int64_t ends_us; /* 0: it has none */
+    uint64_t id;
+    uint32_t ordinal;
+};
+
+static int latest_first(const void *a, const void *b)
+{
+    const struct last_job *x = a, *y = b;
+    if (x->ends_us != y->ends_us)
+        return x->ends_us > y->ends_us ? -1 : 1;
+    return x->ordinal < y->ordinal ? -1 : x->ordinal > y->ordinal;
+}
+
+/* Returns an item for each GPU of the spread, latest end first. The caller frees the list. */
+static struct last_job *list_last_jobs(const struct sched *s)
+{
+    size_t count = s->all_long_jobs.counter.spread->count;
+    struct last_job *last = mem_new((count + 1) * sizeof *last);
+    for (const struct entry *e = s->runs; e; e = e->right)
+        for (size_t i = 0; e->group->query->long_job && i < e->run->place.count; i++) {
+            uint32_t at = e->run->place.items[i].ordinal;
+            if (entry_ends_us(e) > last[at].ends_us)
+                last[at] = (struct last_job){ entry_ends_us(e), e->id, at };
+        }
+    qsort(last, count, sizeof *last, latest_first);
+    return last;
+}
+
+/* The number of GPUs that may keep their long jobs when a job needs this much. */
+static size_t gpus_beside(const struct limit_counter *m, uint64_t ppm)
+{
+    return ppm < m->limits->compute_ppm ? (m->limits->compute_ppm - ppm) / PPM : 0;
+}
+
+int64_t long_jobs_spread_ends_us(const struct sched *s, const struct limit_excess *x,
+                                 uint64_t *ret_job)
+{
+    auto_free struct last_job *last = list_last_jobs(s);
+    size_t at = gpus_beside(x->counter, x->requested);
+    *ret_job = at < x->counter->spread->count ? last[at].id : 0;
+    return *ret_job ? last[at].ends_us : INT64_MAX;
+}
+
+/* Returns the number of GPUs that are reserved for long jobs. */
+static size_t mark_reserved(const struct sched *s, struct gpu_spread *g)
+{
+    const struct reservation *list = s->timed_reservations.list;
+    size_t count = 0;
+    for (size_t i = 0; i < g->count; i++)
+        g->gpus[i].reserved = false;
+    for (const struct reservation *b = list; b < list + s->timed_reservations.count; b++)
+        for (size_t i = 0; b->entry->group->query->long_job && i < b->place.count; i++) {
+            grow_to(g, b->place.items[i].ordinal);
+            count += !g->gpus[b->place.items[i].ordinal].reserved;
+            g->gpus[b->place.items[i].ordinal].reserved = true;
+        }
+    return count;
+}
+
+/* Returns true if a GPU stops draining. */
+static bool drain_for_first(const struct sched *s, const struct limit_counter *m)
+{
+    struct gpu_spread *g = m->spread;
+    size_t staying = mark_reserved(s, g);
+    bool drains = g->first_is_whole && m->spread_ppm + m->first_ppm > m->limits->compute_ppm;
+    bool freed = false;
+    auto_free struct last_job *last = list_last_jobs(s);
+    for (size_t i = 0; i < g->count && last[i].ends_us; i++) {
+        struct long_job_gpu *gpu = &g->gpus[last[i].ordinal];
+        bool before = gpu->draining;
+        gpu->draining = drains && !gpu->reserved && ++staying > gpus_beside(m, m->first_ppm);
+        freed = freed || (before && !gpu->draining);
+    }
+    return freed;
+}
+
+/* ---- the first pending job ---- */
 
 static struct limit_counter *counter_of(const struct limit_scope *f, const struct job_group *sh)
 {
@@ -82,7 +247,8 @@ static void consider(struct sched *s, const struct inventory *inv, const struct 
         return;
     fit_query_refresh(s, inv, sh->query);
     const struct limit_counter *full = limit_counters_check(sh).counter;
-    if (!full || full == m || full->limit_scope == &s->long_jobs)
+    if (!full || full == m || full->limit_scope == &s->long_jobs ||
+        full->limit_scope == &s->all_long_jobs)
         m->first_job = sh->first->id;
 }
 
@@ -110,7 +276,7 @@ static void reserve(const struct sched *s, const struct inventory *inv, uint64_t
     const struct fit_query *q = entries_get(&s->entries, m->first_job)->group->query;
     if (q->need.compute_ppm <= gpus * PPM &&
         (inv->counted_gpus || fits_healthy_gpus(inv, &q->request)))
-        m->first_ppm = larger(q->need.compute_ppm, q->need.mem_ppm);
+        m->first_ppm = size_ppm(q);
 }
 
 static void update_scope(struct sched *s, const struct inventory *inv, struct limit_scope *f,
@@ -128,8 +294,61 @@ static void update_scope(struct sched *s, const struct inventory *inv, struct li
             reserve(s, inv, limit_counters_gpu_total(inv, false), m);
 }
 
+static void update_all_users(struct sched *s, const struct inventory *inv)
+{
+    struct limit_scope *f = &s->all_long_jobs;
+    uint64_t all = limit_counters_gpu_total(inv, false) * PPM;
+    uint64_t spare = (uint64_t)s->policy.long_jobs.spare_gpus * PPM;
+    f->all.compute_ppm = f->all.mem_ppm = all - (spare < all / 2 ? spare : all / 2);
+}
+
+/* Nothing is kept for a job that another limit blocks, or whose start time cannot be known. */
+static bool may_be_first(struct sched *s, const struct inventory *inv, const struct job_group *sh)
+{
+    fit_query_refresh(s, inv, sh->query);
+    const struct limit_counter *full = limit_counters_check(sh).counter;
+    struct node_need least = node_need_min(s, sh->query);
+    return (!full || full == &s->all_long_jobs.counter) && !node_exceeds_capacity(s, &least) &&
+           (inv->counted_gpus || place_fits_at(inv, &sh->query->request, NULL, INT64_MAX - 1));
+}
+
+static struct entry *first_by_priority(struct sched *s, const struct inventory *inv, struct now now)
+{
+    struct entry *first = NULL;
+    for (struct fit_query *q = s->queries; q; q = q->next) {
+        struct job_group *sh;
+        for (size_t i = 0; q->long_job && (sh = heap_next_at_most(&q->waiting, INT64_MAX, &i));) {
+            priority_refresh(s, inv, now);
+            fit_query_refresh(s, inv, q);
+            if ((!first || priority_before(s, sh->first, first, now.boot_us)) &&
+                may_be_first(s, inv, sh))
+                first = sh->first;
+        }
+    }
+    return first;
+}
+
+bool long_jobs_choose_first(struct sched *s, const struct inventory *inv, struct now now)
+{
+    struct limit_counter *m = &s->all_long_jobs.counter;
+    if (!s->policy.long_jobs.spare_gpus)
+        return false;
+    uint64_t before_ppm = m->first_ppm;
+    const struct entry *first = first_by_priority(s, inv, now);
+    const struct fit_query *q = first ? first->group->query : NULL;
+    m->first_job = first ? first->id : 0;
+    m->first_ppm = q ? size_ppm(q) : 0;
+    m->spread->first_is_whole = q && q->need.mem_ppm >= (uint64_t)q->request.count * PPM;
+    bool freed = drain_for_first(s, m) || m->first_ppm < before_ppm;
+    if (freed)
+        reservation_note_freed(s, NULL, 0);
+    return freed;
+}
+
 void long_jobs_update(struct sched *s, const struct inventory *inv)
 {
+    if (s->policy.long_jobs.spare_gpus)
+        update_all_users(s, inv);
     if (!s->policy.long_jobs.per_user_ppm || s->soft_limit.long_jobs_current)
         return;
     s->soft_limit.long_jobs_current = true;

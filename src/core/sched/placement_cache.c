@@ -132,7 +132,7 @@ void fit_query_refresh(struct sched *s, const struct inventory *inv, struct fit_
         s->gpu_models = gpu_models_key(inv);
     if (q->gpu_models == s->gpu_models)
         return;
-    q->signature = compute_signature(inv, &q->request);
+    q->signature = mix(compute_signature(inv, &q->request), q->long_job);
     if (q->replica) /* its service decides where it fits, so it is equivalent to no other query */
         q->signature = mix(mix(q->signature, UINT64_MAX), q->replica->job_id);
     q->need = find_need(inv, &q->request);

@@ -509,8 +509,10 @@ static int by_priority(const void *x, const void *y)
     int first = job_group_compare(a->entry->group, b->entry->group);
     if (first)
         return first;
-    if (a->entry->group->leaf == b->entry->group->leaf && a->entry->level != b->entry->level)
-        return a->entry->level < b->entry->level ? -1 : 1;
+    bool by_limit = a->entry->shortest_first && a->entry->limit_us != b->entry->limit_us;
+    if (a->entry->group->leaf == b->entry->group->leaf &&
+        (by_limit || a->entry->level != b->entry->level))
+        return entry_before(a->entry, b->entry) ? -1 : 1;
     if (a->turn.points < b->turn.points || a->turn.points > b->turn.points)
         return a->turn.points > b->turn.points ? -1 : 1;
     return entry_before(a->entry, b->entry) ? -1 : 1;

@@ -94,7 +94,7 @@ static struct priority_key key_of_group(struct sched *s, const struct inventory 
     return st;
 }
 
-/* The order within a leaf: QOS and nice, attained service, points, queue position. */
+/* The order within a leaf: QOS and nice, attained service or time limit, points, queue position. */
 static bool before(const struct priority_key *a, const struct priority_key *b)
 {
     int first = job_group_compare(a->entry->group, b->entry->group);
@@ -102,6 +102,8 @@ static bool before(const struct priority_key *a, const struct priority_key *b)
         return first < 0;
     if (a->level != b->level)
         return a->level < b->level;
+    if (a->entry->shortest_first && a->entry->limit_us != b->entry->limit_us)
+        return a->entry->limit_us < b->entry->limit_us;
     if (a->points < b->points || a->points > b->points)
         return a->points > b->points;
     return a->order != b->order ? a->order < b->order : a->entry->id < b->entry->id;
@@ -243,8 +245,8 @@ static struct priority_key upper_bound(const struct sched *s, const struct fairs
     struct priority_key st = { .tier = tier };
     st.points = o->share * s->tree[l->node].factor + (o->age > 0 ? o->age : 0) +
                 (o->size > 0 ? o->size : 0);
-    st.order =
-        l->account->inside == ACCOUNT_POLICY_LAS ? 0 : l->first->order; /* LAS may pick any job */
+    bool any_job = l->account->inside == ACCOUNT_POLICY_LAS || fairshare_leaf_shortest_first(s, l);
+    st.order = any_job ? 0 : l->first->order;
     return st;
 }
 

@@ -8,6 +8,7 @@
 
 #include "base/text.h"
 #include "core/job/charge.h"
+#include "core/sched/larger_allocation.h"
 #include "core/sched/long_jobs.h"
 #include "core/sched/internal.h"
 
@@ -43,8 +44,7 @@ void sched_free(struct sched *s)
         sched_qos_free(s->qos_list[i]);
     limit_scope_done(&s->limit_scope);
     limit_scope_done(&s->keep);
-    limit_scope_done(&s->long_jobs);
-    limit_scope_done(&s->multiday_jobs);
+    long_jobs_done(s);
     for (struct fit_query *q = s->queries, *next; q; q = next) {
         next = q->next;
         heap_done(&q->waiting);
@@ -83,6 +83,8 @@ void sched_set_policy(struct sched *s, const struct sched_policy *policy, struct
     s->policy.keep_ppm = old.keep_ppm; /* existing groups depend on these */
     s->policy.keep_for_us = old.keep_for_us;
     s->policy.long_jobs = old.long_jobs;
+    s->policy.gpu_mem = old.gpu_mem;
+    s->policy.shortest_first = old.shortest_first;
     s->policy.node = old.node; /* existing queries depend on this */
 }
 
@@ -200,6 +202,8 @@ void sched_add(struct sched *s, const struct sched_job *job)
     e->attained_gpu_us = job->attained_gpu_us;
     e->group = job_group_get(s, l, job);
     e->group->jobs++;
+    e->shortest_first = fairshare_leaf_shortest_first(s, l);
+    e->may_grow = allocation_may_grow(s, job);
     e->level = level_of(s, e);
     if (!job_is_replica(&job->facts))
         limit_counters_add_submit(e->group, job->submit_us);
@@ -221,7 +225,8 @@ static void stop_running(struct sched *s, struct entry *e, int64_t at_us)
     int64_t since_us = e->run->since_us;
     fairshare_leaf_settle(s, l, at_us);
     fairshare_leaf_refund(s, l, e->run->share_ppm, at_us > since_us ? at_us : since_us);
-    reservation_note_freed(s, &e->run->place, entry_ends_us(e));
+    /* The end of a long job may lift long_jobs_bans. */
+    reservation_note_freed(s, e->group->query->long_job ? NULL : &e->run->place, entry_ends_us(e));
     e->attained_gpu_us = attained(e, at_us);
     preempt_ended(s, e);
     limit_counters_release(e->group, &e->run->place);

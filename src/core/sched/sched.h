@@ -27,7 +27,8 @@
  *      where factor is (leaves - rank + 1) / leaves, which is 1 for the best rank;
  *   3. queue position (`order`, or else the job ID).
  * Within a leaf, all jobs have the same factor, and a lower nice value comes before points. If a
- * whole account is one leaf, that applies across its users. With ACCOUNT_POLICY_LAS, the job that
+ * whole account is one leaf, that applies across its users. With shortest_first, a user's jobs of
+ * equal nice value are ordered by time limit, unless the account is one leaf. With ACCOUNT_POLICY_LAS, the job that
  * has passed fewer thresholds of attained service goes first. Nice values are never compared
  * between leaves.
  *
@@ -55,6 +56,9 @@
  * long is likely to continue. Their idle capacity is backfilled only by jobs whose limit is at most
  * the age of the oldest holder, and at most one hour. So the wait at most doubles, and the server
  * does not idle behind a service that runs for weeks.
+ *
+ * A request by size is scheduled by its smallest fit, but may get more when it starts; see
+ * larger_allocation.h.
  *
  * Time windows keep resources for maintenance, scheduled replicas or bookings, ahead of all
  * reservations (windows/time_window.h). services/sched_services.h and bookings/sched_bookings.h have
@@ -90,6 +94,7 @@ struct sched;
 #define SCHED_LAS_MAX 8
 #define SCHED_RESERVATIONS_MAX 64
 #define SCHED_ESTIMATES_MAX 8 /* pending jobs with a start time, including reservations */
+#define SCHED_SOON_US (10 * CLOCK_MINUTE) /* a job waits this long for a slice beside a free GPU */
 
 /* The weights in the formula for points; see above. */
 struct sched_priority_weights {
@@ -107,11 +112,19 @@ struct sched_node {
     bool mem_auto; /* mem_bytes was not configured: a GPU with unified memory determines it */
 };
 
-/* The per-user limit on long jobs; see long_jobs.h. */
+/* What a request by size can get; see larger_allocation.h. */
+enum sched_gpu_mem {
+    GPU_MEM_SMALLEST = 0, /* only its smallest fit */
+    GPU_MEM_FALLBACK,     /* also a whole GPU that would otherwise stay idle */
+    GPU_MEM_GROW,         /* also a larger slice, while the server has room */
+};
+
+/* The limits on long jobs; see long_jobs.h. */
 struct sched_long_jobs {
     uint32_t per_user_ppm;              /* of all GPUs; 0: no limit */
     int64_t over_us;                    /* a job with a longer time limit is long */
     char default_qos[QOS_NAME_MAX + 1]; /* a QOS that this one preempts is exempt */
+    uint32_t spare_gpus;                /* GPUs that all long jobs together leave; 0: none */
 };
 
 struct sched_policy {
@@ -140,6 +153,8 @@ struct sched_policy {
     int64_t keep_for_us; /* the longest time limit of a short job */
     struct sched_node node;
     struct sched_long_jobs long_jobs;
+    enum sched_gpu_mem gpu_mem;
+    bool shortest_first; /* among one user's jobs */
 };
 
 /*
@@ -452,6 +467,19 @@ enum sched_why {
     WHY_LIMIT,       /* blocked by a limit of its user, account, QOS or the server */
 };
 
+/* Why a request by size waits beside free whole GPUs that it would fit. */
+enum sched_free_gpu_rule {
+    FREE_GPU_NONE = 0, /* there are none, or the reason applies to them as well */
+    FREE_GPU_TAKEN,    /* nothing keeps it: it takes them in the next cycle */
+    FREE_GPU_POLICY,   /* GPU_MEM_SMALLEST */
+    FREE_GPU_SERVICE,  /* it is a replica */
+    FREE_GPU_MPS,      /* it needs a share */
+    FREE_GPU_SOON,     /* its reservation begins within SCHED_SOON_US */
+    FREE_GPU_RESERVED, /* it would delay a reservation or run into a time window */
+    FREE_GPU_LIMIT,    /* whole GPUs would exceed a limit */
+    FREE_GPU_NODE,     /* the CPUs or RAM that go with whole GPUs are not free */
+};
+
 #define SCHED_WHY_GPUS 16
 
 struct sched_explanation {
@@ -483,7 +511,9 @@ struct sched_explanation {
     int64_t held_until_us;  /* WHY_HELD; INT64_MAX: until released */
     uint32_t gpu_count;     /* WHY_RESERVED, WHY_NO_ROOM: the GPUs that it waits for */
     uint32_t gpus[SCHED_WHY_GPUS]; /* ordinals */
-    struct reason reason;          /* empty: WHY_UNKNOWN, WHY_RUNNING */
+    enum sched_free_gpu_rule free_gpu;
+    bool expected_on_whole_gpus; /* the expected start is an estimate for that fallback */
+    struct reason reason;        /* empty: WHY_UNKNOWN, WHY_RUNNING */
 };
 
 /*

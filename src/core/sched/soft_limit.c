@@ -1,6 +1,7 @@
 /* The per-user soft limit. */
 #include "core/sched/soft_limit.h"
 
+#include "core/job/charge.h"
 #include "core/sched/long_jobs.h"
 #include "core/sched/internal.h"
 
@@ -87,6 +88,12 @@ bool soft_limit_exceeded(struct sched *s, const struct inventory *inv, const str
 bool soft_limit_defers(struct sched *s, const struct inventory *inv, const struct job_group *sh)
 {
     return !s->soft_limit.open && soft_limit_exceeded(s, inv, sh, NULL);
+}
+
+bool soft_limit_allows(const struct sched *s, const struct job_group *sh, const struct placement *p)
+{
+    const struct limit_counter *m = s->soft_limit.max_ppm ? of_user(s, sh) : NULL;
+    return !m || m->compute_ppm + charge_compute_ppm(p) <= s->soft_limit.max_ppm;
 }
 
 bool soft_limit_relax(struct sched *s)

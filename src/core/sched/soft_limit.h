@@ -37,6 +37,9 @@ bool soft_limit_exceeded(struct sched *s, const struct inventory *inv, const str
                          struct limit_excess *ret_over);
 /* The same, but false during the second pass. */
 bool soft_limit_defers(struct sched *s, const struct inventory *inv, const struct job_group *sh);
+/* True if the group's user would be within the limit with this placement, whoever waits. */
+bool soft_limit_allows(const struct sched *s, const struct job_group *sh,
+                       const struct placement *p);
 /* Begins the second pass. Returns false if it has already begun or does not apply. */
 bool soft_limit_relax(struct sched *s);
 #endif

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "core/sched/internal.h"
+#include "core/sched/larger_allocation.h"
 
 static void drop(struct start_estimates *f, size_t at)
 {
@@ -16,6 +17,8 @@ void start_estimates_clear(struct sched *s)
 {
     while (s->estimates.count)
         drop(&s->estimates, s->estimates.count - 1);
+    while (s->whole_gpu_estimates.count)
+        drop(&s->whole_gpu_estimates, s->whole_gpu_estimates.count - 1);
 }
 
 void start_estimate_drop(struct sched *s, const struct entry *e)
@@ -23,14 +26,27 @@ void start_estimate_drop(struct sched *s, const struct entry *e)
     const struct reservation *b = start_estimate_find(s, e);
     if (b)
         drop(&s->estimates, (size_t)(b - s->estimates.list));
+    b = start_estimate_on_whole_gpus(s, e);
+    if (b)
+        drop(&s->whole_gpu_estimates, (size_t)(b - s->whole_gpu_estimates.list));
+}
+
+static const struct reservation *find(const struct start_estimates *f, const struct entry *e)
+{
+    for (size_t i = 0; i < f->count; i++)
+        if (f->list[i].entry == e)
+            return &f->list[i];
+    return NULL;
 }
 
 const struct reservation *start_estimate_find(const struct sched *s, const struct entry *e)
 {
-    for (size_t i = 0; i < s->estimates.count; i++)
-        if (s->estimates.list[i].entry == e)
-            return &s->estimates.list[i];
-    return NULL;
+    return find(&s->estimates, e);
+}
+
+const struct reservation *start_estimate_on_whole_gpus(const struct sched *s, const struct entry *e)
+{
+    return find(&s->whole_gpu_estimates, e);
 }
 
 /* Adds tentative reservations after the real ones, and skips jobs whose start time is unknown. */
@@ -50,6 +66,31 @@ static void reserve_tentatively(struct sched *s, const struct inventory *inv, st
     }
 }
 
+/* The fallback comes last in a cycle, so it is estimated behind all the other starts. */
+static void estimate_on_whole_gpus(struct sched *s, const struct inventory *inv, struct now now)
+{
+    struct whole_gpu_job copies[SCHED_ESTIMATES_MAX];
+    struct entry *jobs[SCHED_ESTIMATES_MAX];
+    const struct reservation *list = s->timed_reservations.list;
+    size_t count = s->timed_reservations.count, n = 0;
+    for (size_t i = 0; i < count; i++) {
+        if (!whole_gpu_job_init(&copies[n], s, inv, list[i].entry) ||
+            !reservation_push_tentative(s, inv, &copies[n].entry, now))
+            continue;
+        if (list[count + n].from_us < list[i].from_us - SCHED_SOON_US) {
+            jobs[n++] = list[i].entry;
+            continue;
+        }
+        struct reservation later = reservation_pop_tentative(s);
+        placement_done(&later.place);
+    }
+    s->whole_gpu_estimates.count = n;
+    while (n-- > 0) {
+        s->whole_gpu_estimates.list[n] = reservation_pop_tentative(s);
+        s->whole_gpu_estimates.list[n].entry = jobs[n];
+    }
+}
+
 bool sched_estimate_starts(struct sched *s, const struct inventory *inv, struct now now)
 {
     struct start_estimates *f = &s->estimates;
@@ -65,6 +106,8 @@ bool sched_estimate_starts(struct sched *s, const struct inventory *inv, struct 
     short_job_reserve_refresh(s, inv, false);
     soft_limit_refresh(s, inv);
     reserve_tentatively(s, inv, now);
+    if (s->pending - s->held.count <= SCHED_ESTIMATES_MAX) /* others could take the GPUs first */
+        estimate_on_whole_gpus(s, inv, now);
     f->count = s->timed_reservations.count - kept;
     for (size_t i = f->count; i > 0; i--)
         f->list[i - 1] = reservation_pop_tentative(s);

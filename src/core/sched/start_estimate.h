@@ -22,5 +22,8 @@ void start_estimates_clear(struct sched *s);
 void start_estimate_drop(struct sched *s, const struct entry *e);
 /* Returns the job's estimate, or NULL. */
 const struct reservation *start_estimate_find(const struct sched *s, const struct entry *e);
+/* Returns an earlier start by the fallback to whole GPUs (larger_allocation.h), or NULL. */
+const struct reservation *start_estimate_on_whole_gpus(const struct sched *s,
+                                                       const struct entry *e);
 
 #endif

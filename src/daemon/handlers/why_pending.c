@@ -9,7 +9,6 @@
 
 #include "daemon/leases/leases.h"
 #include "core/messages/reason.h"
-#include "core/plan/fit_test.h"
 
 void why_add_reason(struct why_view *v, const char *what, const struct reason *r, struct now now)
 {
@@ -90,23 +89,29 @@ static void why_sooner(const struct sched_explanation *x, struct why_view *v)
 }
 
 /* Otherwise the rows of the GPUs say "free", and nothing says why the job does not take one. */
-static void why_not_whole(const struct daemon *d, const struct job *j, struct why_view *v)
+static void why_not_whole(const struct sched_explanation *x, struct why_view *v)
 {
-    const struct inventory *inv = gpus_cached_inventory(d);
-    struct request part = job_effective_request(j);
-    struct request whole = { .kind = REQUEST_GPUS, .count = 1, .mem_min_bytes = part.mem_bytes };
-    text_fit(whole.gpu, sizeof whole.gpu, part.gpu);
-    if (part.kind == REQUEST_BY_SIZE && part.count == 1 && !part.mps &&
-        place_test(inv, &part, NULL) == PLACE_LATER && place_test(inv, &whole, NULL) == PLACE_NOW)
-        why_view_add(v, "way out",
-                     "a job that fits a share or a slice does not get a free whole GPU instead; "
-                     "to request one, submit it with --gpus 1");
+    static const char *const rules[] = {
+        [FREE_GPU_POLICY] =
+            "this server sets gpu_mem: smallest; to request one, submit the job with --gpus 1",
+        [FREE_GPU_SERVICE] = "it is a replica of a service; to request one, use --gpus 1",
+        [FREE_GPU_MPS] = "--mps needs a shared GPU",
+        [FREE_GPU_SOON] = "its slice or share will be free within 10 minutes",
+        [FREE_GPU_RESERVED] = "that GPU is reserved before its time limit would end",
+        [FREE_GPU_LIMIT] = "that would exceed a limit",
+        [FREE_GPU_NODE] =
+            "the CPUs or RAM for a whole GPU are not free; request less with --cpus or --mem",
+    };
+    if (rules[x->free_gpu])
+        why_view_add(v, "free GPU", "the job does not take a free whole GPU, because %s",
+                     rules[x->free_gpu]);
 }
 
 static void why_start(const struct sched_explanation *x, struct now now, struct why_view *v)
 {
     AUTO(text) struct text where = TEXT_INIT;
-    struct reason_clause c = { .code = x->why == WHY_RESERVED ? REASON_STARTS : REASON_EXPECTED };
+    bool reserved = x->why == WHY_RESERVED && !x->expected_on_whole_gpus;
+    struct reason_clause c = { .code = reserved ? REASON_STARTS : REASON_EXPECTED };
     if (!x->expected_boot_us || !x->expected_placement)
         return;
     int64_t in_us = x->expected_boot_us > now.boot_us ? x->expected_boot_us - now.boot_us : 0;
@@ -185,7 +190,7 @@ void why_pending(struct daemon *d, const struct job *j, struct why_view *v)
     why_before(d, j, now, v);
     why_gpus(d, now, v);
     if (!blocked)
-        why_not_whole(d, j, v);
+        why_not_whole(&x, v);
     auto_free char *advice = leases_advice(d, j);
     if (advice)
         why_view_add(v, "lease", "%s", advice);

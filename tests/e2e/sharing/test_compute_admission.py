@@ -162,7 +162,7 @@ def test_lab_guarantees_compute_beside_a_desktop(box):
         server.start_program("Xorg", 3, "200M", kind="graphics")
         server.first_day({"user1": "nlp-lab", "user2": "nlp-lab"}, modes={"gpu3": "shared"})
         server.shell("echo 'sharing: {shim: on}' >>/etc/divvy/divvy.yaml && divvy reload")
-        share = "--gpu-mem", "6G", "--card", "4090", "--gpu-compute"
+        share = "--gpu-mem", "6G", "--card", "gpu3", "--gpu-compute"
         jobs = server.submit("user1", *share, "0.75"), server.submit("user2", *share, "0.25")
         assert [server.gpus_of(job) for job in jobs] == [[3], [3]]
         assert "100% of its compute is guaranteed" in server.reason(server.submit("user2", *share, "0.1"))

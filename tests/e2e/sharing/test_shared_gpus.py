@@ -62,11 +62,18 @@ def test_jobs_share_a_card_as_long_as_their_promises_fit_it(shared):
     assert cards(divvy, whole) == ["gpu0"]
 
 
-def test_why_says_that_a_job_waits_for_a_share_beside_a_free_gpu(shared):
+def test_a_job_takes_a_free_gpu_when_no_share_is_free(shared):
     divvy = shared("rtx4090:2")
     submit(divvy, "--gpu-mem", "20G")
+    job, _ = submit(divvy, "--gpu-mem", "8G")
+    assert cards(divvy, job) == ["gpu1"]
+
+
+def test_why_says_that_a_job_waits_for_a_share_beside_a_free_gpu(shared):
+    divvy = shared("rtx4090:2", more="gpu_mem: smallest\n")
+    submit(divvy, "--gpu-mem", "20G")
     waits, _ = submit(divvy, "--gpu-mem", "8G")
-    assert "does not get a free whole GPU instead; to request one, submit it with --gpus 1" in divvy.run("why", waits).stdout
+    assert "sets gpu_mem: smallest; to request one, submit the job with --gpus 1" in divvy.run("why", waits).stdout
     whole, _ = submit(divvy, "--gpus", "1")
     assert cards(divvy, whole) == ["gpu1"]
     assert divvy.show(waits)["state"] == "pending"

@@ -239,6 +239,9 @@ static void bad_values_are_refused_at_their_place(void **state)
             "h100-80gb or a100,rtx4090");
     refused("default_time: 3h\nmax_time: 2h\n",
             "divvy.yaml:1:15: default_time is longer than max_time");
+    refused(
+        "long_jobs: {over: 1d}\n",
+        "divvy.yaml:1:12: long_jobs needs spare_gpus or per_user, as in {over: 1d, spare_gpus: 1}");
     refused("keep: {part: 0.1}\n", "divvy.yaml:1:7: for is missing");
     refused("keep: {part: 2, for: 1h}\n",
             "divvy.yaml:1:14: part must be between 0 and 1, like 0.1 for a tenth");

@@ -176,14 +176,6 @@ static void check_untimed(struct check *c, struct now now)
 
 /* ---- limits ---- */
 
-static bool counts_against(const struct job_group *g, const struct limit_counter *m)
-{
-    for (uint32_t i = 0; i < g->counter_count; i++)
-        if (g->counters[i] == m)
-            return true;
-    return false;
-}
-
 static void offer_limit(struct check *c, const struct limit_excess *excess, int64_t max_us)
 {
     struct sched_extension x = { .verdict = EXTENSION_LIMIT,
@@ -211,9 +203,12 @@ static void check_limits(struct check *c, const struct sched_job *job)
                                   .max = (uint64_t)m->limits->time_us };
         if (m->limits->time_us > 0)
             offer_limit(c, &x, m->limits->time_us);
-        if (counts_against(g, m))
+        if (limit_counters_include(g, m))
             continue;
         x = limit_counters_check_placement(&alone, &c->e->run->place);
+        if (!x.counter && m == &c->s->all_long_jobs.counter)
+            x = limit_counters_check_reserved(c->s, &(struct entry){ .group = &alone },
+                                              &c->e->run->place, m);
         if (x.counter)
             offer_limit(c, &x, m->limit_scope->over_us);
     }

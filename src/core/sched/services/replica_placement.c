@@ -5,6 +5,7 @@
 
 #include "core/plan/predict_inventory.h"
 #include "core/sched/blocked_capacity.h"
+#include "core/sched/long_jobs.h"
 
 struct replica *replica_new(const struct sched_job *job)
 {
@@ -204,6 +205,8 @@ struct place_rules replica_rules(const struct sched *s, const struct inventory *
 {
     struct place_rules rules = untimed_reservation_rules(s, with_bans);
     struct replica *r = q->replica;
+    if (q->long_job)
+        rules.bans = long_jobs_bans(s, inv, q, rules.bans);
     if (!r || q->request.kind == REQUEST_NOTHING || inv->counted_gpus)
         return rules;
     AUTO(census) struct census c = take_census(s, inv, r);

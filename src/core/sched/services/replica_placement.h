@@ -45,8 +45,8 @@ void replica_free(struct replica *r);
 void replica_set_group_hints(struct job_group *sh, const struct replica_hints *hints);
 
 /*
- * untimed_reservation_rules, plus the limit on service GPUs if the query is a replica's. Valid
- * until the next call for that query.
+ * untimed_reservation_rules, plus the limit on service GPUs if the query is a replica's, or
+ * long_jobs_bans if it is a long job's. Valid until the next call.
  */
 struct place_rules replica_rules(const struct sched *s, const struct inventory *inv,
                                  const struct fit_query *q, bool with_bans, struct now now);

@@ -1,0 +1,324 @@
+/* Growth of slices, and the fallback to whole GPUs. */
+#include "core/sched/larger_allocation.h"
+
+#include <string.h>
+
+#include "core/job/charge.h"
+#include "core/plan/fit_test.h"
+#include "core/sched/long_jobs.h"
+
+/* A dedicated allocation with at least this much compute for each task. */
+static struct request with_compute(const struct request *r, uint32_t compute_ppm)
+{
+    struct request more = *r;
+    more.compute_ppm = compute_ppm;
+    more.dedicated = true;
+    return more;
+}
+
+/* Places `r` in place of the job's request. `model` restricts the GPUs and may be NULL. */
+static enum sched_free_gpu_rule place_larger(struct sched *s, const struct inventory *inv,
+                                             const struct entry *e, const struct request *r,
+                                             const struct gpu_model *model, struct now now,
+                                             struct sched_decision *ret)
+{
+    size_t own = reservation_find(s, e);
+    struct node_view view = { .without = own,
+                              .first = SIZE_MAX,
+                              .with_untimed = s->reservation.entry != e };
+    struct place_rules rules = replica_rules(s, inv, e->group->query, view.with_untimed, now);
+    auto_free enum gpu_restriction *bans = mem_new((inv->gpu_count + 1) * sizeof *bans);
+    for (size_t i = 0; i < inv->gpu_count; i++)
+        if (model && strcmp(inv->gpus[i].gpu.gpu_model.name, model->name) != 0)
+            bans[i] = RESTRICT_ALL;
+        else if (rules.bans)
+            bans[i] = rules.bans[i];
+    rules.bans = bans;
+    rules.reserved =
+        own != SIZE_MAX
+            ? reserved_capacity_of_others(s, inv, own, false, now)
+            : reserved_capacity_at_level(s, inv, reservation_level(s, inv, e->limit_us, now), now);
+    AUTO(sched_decision) struct sched_decision d = { .job_id = e->id };
+    if (place_request(inv, r, &rules, &d.place, &d.plan, NULL) != PLACE_NOW)
+        return e->group->query->long_job && long_jobs_bans(s, inv, e->group->query, NULL)
+                   ? FREE_GPU_LIMIT
+                   : FREE_GPU_RESERVED;
+    if (limit_counters_check_placement(e->group, &d.place).counter ||
+        limit_counters_check_reserved(s, e, &d.place, NULL).counter)
+        return FREE_GPU_LIMIT;
+    struct node_need need = node_need_for_placement(s, e->group->query, &d.place);
+    if (node_max_runtime_us(s, &need, view, now) < e->limit_us)
+        return FREE_GPU_NODE;
+    *ret = d;
+    d = (struct sched_decision){ .job_id = 0 };
+    return FREE_GPU_TAKEN;
+}
+
+/* ---- growth ---- */
+
+bool allocation_may_grow(const struct sched *s, const struct sched_job *job)
+{
+    return s->policy.gpu_mem == GPU_MEM_GROW && job->request.kind == REQUEST_BY_SIZE &&
+           job->request.mem_bytes && !job->request.exact && !job->attached &&
+           !job_is_replica(&job->facts);
+}
+
+static int64_t free_ppm(const struct inventory_gpu *c)
+{
+    int64_t units = c->gpu.gpu_model.units, held = 0;
+    if (c->holder.kind != HOLDER_NOBODY || c->mode == MODE_SHARED || c->share_count)
+        return 0;
+    for (size_t i = 0, counted = SIZE_MAX; i < c->gpu.slice_count; i++)
+        if (c->slices[i].holder.kind != HOLDER_NOBODY && c->gpu.slices[i].start != counted) {
+            counted = c->gpu.slices[i].start; /* once for all its compute instances */
+            held += c->gpu.slices[i].units;
+        }
+    return (units - held) * PPM / units;
+}
+
+/* The smallest fits of the pending jobs that could use this model. Stops counting above `most`. */
+static int64_t pending_ppm(struct sched *s, const struct inventory *inv,
+                           const struct gpu_model *model, int64_t most)
+{
+    struct request_fit fits[GPU_MODEL_PROFILES_MAX + 1];
+    int64_t sum = 0;
+    for (struct fit_query *q = s->queries; q && sum <= most; q = q->next) {
+        const struct job_group *g;
+        if (!q->waiting.count || q->never || !request_fits(&q->request, model, fits))
+            continue;
+        fit_query_refresh(s, inv, q);
+        for (size_t i = 0; sum <= most && (g = heap_next_at_most(&q->waiting, INT64_MAX, &i));)
+            sum += (int64_t)(job_tree_size(g->root) * q->need.dominant_ppm);
+    }
+    return sum;
+}
+
+/* Returns the largest memory fraction that the room allows each task; 0: no more than it has. */
+static uint32_t memory_bound_ppm(struct sched *s, const struct inventory *inv,
+                                 const struct fit_query *q, const struct gpu_model *model)
+{
+    int64_t all = 0, room = (int64_t)q->need.dominant_ppm; /* the job itself is still pending */
+    for (size_t i = 0; i < inv->gpu_count; i++) {
+        const struct inventory_gpu *c = &inv->gpus[i];
+        if (inventory_gpu_closed(c) != GPU_OPEN || strcmp(c->gpu.gpu_model.name, model->name) != 0)
+            continue;
+        all += PPM;
+        room += free_ppm(c);
+    }
+    room = (room - pending_ppm(s, inv, model, room + all)) / q->request.count;
+    if (room >= 4 * (int64_t)PPM)
+        return PPM;
+    if (room >= 2 * (int64_t)PPM)
+        return PPM / 2;
+    return room >= (q->request.count > 1 ? (int64_t)PPM : -all) ? PPM / 4 : 0;
+}
+
+/* Returns the most compute below `below_ppm` of a profile within that memory fraction, or 0. */
+static uint32_t next_compute_ppm(const struct request *r, const struct gpu_model *model,
+                                 uint32_t mem_ppm, uint32_t below_ppm)
+{
+    struct request_fit fits[GPU_MODEL_PROFILES_MAX + 1];
+    uint32_t most = 0;
+    for (size_t n = request_fits(r, model, fits), i = 0; i < n; i++) {
+        const struct profile *p = fits[i].profile;
+        uint32_t compute = p ? profile_compute_ppm(model, p) : PPM;
+        if ((p ? profile_mem_ppm(model, p) : PPM) <= mem_ppm && compute < below_ppm &&
+            compute > most)
+            most = compute;
+    }
+    return most;
+}
+
+/* Returns the model of a placement that has only slices of one model, or NULL. */
+static const struct gpu_model *sliced_model(const struct inventory *inv, const struct placement *p)
+{
+    const struct gpu_model *model = NULL;
+    for (size_t i = 0; i < p->count; i++) {
+        const struct gpu_model *own = &inventory_gpu(inv, p->items[i].ordinal)->gpu.gpu_model;
+        if (p->items[i].kind != ALLOCATION_SLICE || (model && strcmp(model->name, own->name) != 0))
+            return NULL;
+        model = own;
+    }
+    return model;
+}
+
+void allocation_grow(struct sched *s, const struct inventory *inv, struct now now,
+                     struct sched_decision *d)
+{
+    const struct entry *e = entries_get(&s->entries, d->job_id);
+    const struct gpu_model *model =
+        e->may_grow && e != s->claim ? sliced_model(inv, &d->place) : NULL;
+    if (!model)
+        return;
+    const struct request *r = &e->group->query->request;
+    uint32_t has_ppm = (uint32_t)(charge_compute_ppm(&d->place) / r->count);
+    uint32_t mem_ppm = (uint32_t)(charge_mem_ppm(&d->place) / r->count);
+    uint32_t bound_ppm = memory_bound_ppm(s, inv, e->group->query, model);
+    bound_ppm = bound_ppm > mem_ppm ? bound_ppm : mem_ppm;
+    for (uint32_t ppm = PPM + 1; (ppm = next_compute_ppm(r, model, bound_ppm, ppm)) > has_ppm;) {
+        struct request more = with_compute(r, ppm);
+        struct sched_decision larger;
+        if (place_larger(s, inv, e, &more, model, now, &larger) != FREE_GPU_TAKEN)
+            continue;
+        /* A layout may offer only a still larger slice. */
+        if (charge_mem_ppm(&larger.place) <= (uint64_t)bound_ppm * r->count &&
+            soft_limit_allows(s, e->group, &larger.place)) {
+            larger.backfill = d->backfill;
+            sched_decision_done(d);
+            *d = larger;
+            return;
+        }
+        sched_decision_done(&larger);
+    }
+}
+
+/* ---- fallback ---- */
+
+static enum sched_free_gpu_rule rule_for_query(const struct sched *s, const struct fit_query *q)
+{
+    if (q->request.kind != REQUEST_BY_SIZE)
+        return FREE_GPU_NONE;
+    if (q->replica)
+        return FREE_GPU_SERVICE;
+    if (q->request.mps)
+        return FREE_GPU_MPS;
+    return s->policy.gpu_mem == GPU_MEM_SMALLEST || s->policy.strict ? FREE_GPU_POLICY
+                                                                     : FREE_GPU_TAKEN;
+}
+
+/* Equivalent queries stay equivalent, so the cache of refusals serves these too. */
+static struct fit_query whole_query(struct sched *s, const struct inventory *inv,
+                                    struct fit_query *q)
+{
+    uint64_t all = (uint64_t)q->request.count * PPM;
+    fit_query_refresh(s, inv, q);
+    return (struct fit_query){ .request = with_compute(&q->request, PPM),
+                               .requested = q->requested,
+                               .long_job = q->long_job,
+                               .gpu_models = q->gpu_models,
+                               .signature = ~q->signature,
+                               .need = { all, all, all, all, .gpus = 0 } };
+}
+
+/* The job was not warned of a mix of models when it was submitted. */
+static bool adds_mix(const struct inventory *inv, const struct request *whole,
+                     const struct request *r)
+{
+    return r->count > 1 && place_mixes_models(inv, whole) && !place_mixes_models(inv, r);
+}
+
+bool whole_gpu_job_init(struct whole_gpu_job *w, struct sched *s, const struct inventory *inv,
+                        const struct entry *e)
+{
+    if (rule_for_query(s, e->group->query) != FREE_GPU_TAKEN)
+        return false;
+    w->query = whole_query(s, inv, e->group->query);
+    w->group = *e->group;
+    w->group.query = &w->query;
+    w->entry = *e;
+    w->entry.group = &w->group;
+    return !adds_mix(inv, &w->query.request, &e->group->query->request) &&
+           !limit_counters_check(&w->group).counter;
+}
+
+static bool has_free_gpu(const struct inventory *inv)
+{
+    for (size_t i = 0; i < inv->gpu_count; i++)
+        if (inventory_gpu_closed(&inv->gpus[i]) == GPU_OPEN && inventory_gpu_free(&inv->gpus[i]))
+            return true;
+    return false;
+}
+
+static bool starts_soon(const struct sched *s, const struct entry *e, struct now now)
+{
+    size_t at = reservation_find(s, e);
+    return at != SIZE_MAX && s->timed_reservations.list[at].from_us <= now.boot_us + SCHED_SOON_US;
+}
+
+/* Returns the longest time limit with which the query fits on whole GPUs now, or 0. */
+static int64_t longest_on_whole_us(struct sched *s, const struct inventory *inv,
+                                   struct fit_query *q, struct now now)
+{
+    struct fit_query whole = whole_query(s, inv, q);
+    struct node_need need = node_need_min(s, &whole);
+    struct sched_decision unused = { .job_id = 0 };
+    size_t level = reservation_level(s, inv, heap_min_key(&q->waiting), now);
+    int64_t longest_us = 0, node_us = node_max_runtime_us(s, &need, NODE_VIEW_ALL, now);
+    while (longest_us < node_us &&
+           fit_query_place(s, inv, &whole, NULL, level, true, now, &unused) == PLACE_NOW)
+        longest_us = reservation_level_us(s, level++, now);
+    return longest_us < node_us ? longest_us : node_us;
+}
+
+/* The highest-priority job so far that can start on whole GPUs. */
+struct candidate {
+    struct entry *entry; /* NULL: none */
+    struct sched_decision decision;
+};
+
+static void offer_job(struct sched *s, const struct inventory *inv, struct entry *e, struct now now,
+                      struct candidate *best)
+{
+    struct whole_gpu_job w;
+    struct sched_decision found;
+    if (!whole_gpu_job_init(&w, s, inv, e) ||
+        (best->entry && !priority_before(s, e, best->entry, now.boot_us)) ||
+        place_larger(s, inv, e, &w.query.request, NULL, now, &found) != FREE_GPU_TAKEN)
+        return;
+    sched_decision_done(&best->decision);
+    *best = (struct candidate){ .entry = e, .decision = found };
+}
+
+static void offer_query(struct sched *s, const struct inventory *inv, struct fit_query *q,
+                        struct now now, struct candidate *best)
+{
+    int64_t longest_us = longest_on_whole_us(s, inv, q, now);
+    struct job_group *g;
+    for (size_t i = 0; longest_us && (g = heap_next_at_most(&q->waiting, longest_us, &i));)
+        offer_job(s, inv, job_group_first_within(g, longest_us), now, best);
+}
+
+bool whole_gpu_fallback(struct sched *s, const struct inventory *inv, struct now now,
+                        struct sched_decision *ret)
+{
+    const struct reservations *reserved = &s->timed_reservations;
+    struct candidate best = { .entry = NULL };
+    if (s->policy.gpu_mem == GPU_MEM_SMALLEST || !s->pending || !has_free_gpu(inv))
+        return false;
+    priority_refresh(s, inv, now);
+    if (s->reservation.entry)
+        offer_job(s, inv, s->reservation.entry, now, &best);
+    /* Reserved jobs are tried singly. They leave their groups, to uncover the jobs behind them. */
+    for (size_t i = 0; i < reserved->count; i++) {
+        if (!starts_soon(s, reserved->list[i].entry, now))
+            offer_job(s, inv, reserved->list[i].entry, now, &best);
+        job_group_dequeue(reserved->list[i].entry);
+    }
+    for (struct fit_query *q = s->queries; q; q = q->next)
+        if (q->waiting.count && rule_for_query(s, q) == FREE_GPU_TAKEN)
+            offer_query(s, inv, q, now, &best);
+    for (size_t i = 0; i < reserved->count; i++)
+        job_group_enqueue(reserved->list[i].entry);
+    best.decision.backfill = s->passed_over;
+    if (best.entry)
+        *ret = best.decision;
+    return best.entry;
+}
+
+enum sched_free_gpu_rule whole_gpu_explain(struct sched *s, const struct inventory *inv,
+                                           const struct entry *e, struct now now)
+{
+    const struct request *r = &e->group->query->request;
+    enum sched_free_gpu_rule rule = rule_for_query(s, e->group->query);
+    struct request whole = with_compute(r, PPM);
+    AUTO(sched_decision) struct sched_decision d = { .job_id = 0 };
+    whole.mps = false;
+    if (!rule || !has_free_gpu(inv) || place_test(inv, &whole, NULL) != PLACE_NOW ||
+        adds_mix(inv, &whole, r))
+        return FREE_GPU_NONE;
+    if (rule == FREE_GPU_TAKEN)
+        rule =
+            starts_soon(s, e, now) ? FREE_GPU_SOON : place_larger(s, inv, e, &whole, NULL, now, &d);
+    /* If its smallest fit is free as well, the reason already says what keeps it. */
+    return rule != FREE_GPU_TAKEN && place_test(inv, r, NULL) == PLACE_NOW ? FREE_GPU_NONE : rule;
+}

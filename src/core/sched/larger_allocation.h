@@ -1,0 +1,52 @@
+/*
+ * larger_allocation.h - when a request by size gets more than its smallest fit (enum sched_gpu_mem).
+ * Private to core/sched.
+ *
+ * Jobs are ordered, reserved and limited by their smallest fit. A larger allocation is decided only
+ * at a start, and only if it delays no reservation and stays within all limits and node resources.
+ *
+ * Fallback. Once nothing else can start in a cycle, a job that has found no slice or share takes a
+ * free whole GPU. So jobs that need whole GPUs go first. A job whose reservation begins within
+ * SCHED_SOON_US waits for that instead. Replicas and MPS jobs never take a whole GPU in this way.
+ *
+ * Growth. A job that is about to start on slices gets more compute on GPUs of the same model. Its
+ * memory fraction is bounded by the room: the free capacity of these GPUs, less the smallest fits
+ * of the other pending jobs, per task.
+ *
+ *     room in GPUs                     at most
+ *     4 or more                        a whole GPU
+ *     2 or more                        a half
+ *     above minus the number of GPUs   a quarter (for several tasks: room of 1 or more)
+ *     below that                       the memory of its smallest fit
+ *
+ * Within that bound it gets the profile with the most compute that fits now: 2g.20gb, not 1g.20gb.
+ * Interactive jobs, replicas, preemptors and requests with `exact` do not grow, nor do shares.
+ */
+#ifndef DIVVY_CORE_SCHED_LARGER_ALLOCATION_H
+#define DIVVY_CORE_SCHED_LARGER_ALLOCATION_H
+
+#include "core/sched/internal.h"
+
+bool allocation_may_grow(const struct sched *s, const struct sched_job *job);
+/* Replaces the placement and plan of `d`, if the job may grow and there is room. */
+void allocation_grow(struct sched *s, const struct inventory *inv, struct now now,
+                     struct sched_decision *d);
+
+/* A copy of a job that requests a whole GPU for each task. It is in no queue, and must not move. */
+struct whole_gpu_job {
+    struct entry entry;
+    struct job_group group;
+    struct fit_query query;
+};
+/* Returns false if the job may not fall back to whole GPUs. */
+bool whole_gpu_job_init(struct whole_gpu_job *w, struct sched *s, const struct inventory *inv,
+                        const struct entry *e);
+
+/* Finds the highest-priority job that can start on free whole GPUs. Call it last in a cycle. */
+bool whole_gpu_fallback(struct sched *s, const struct inventory *inv, struct now now,
+                        struct sched_decision *ret);
+/* Returns the rule that keeps a pending job from free whole GPUs. */
+enum sched_free_gpu_rule whole_gpu_explain(struct sched *s, const struct inventory *inv,
+                                           const struct entry *e, struct now now);
+
+#endif

@@ -1,0 +1,201 @@
+/*
+ * Checks on mixed servers, with the initial policy and its variants, that no GPU idles without a
+ * rule that names the cause, that no reserved start is delayed, and that long jobs leave a GPU.
+ *
+ *     DIVVY_TEST_SEED=N model_idle    repeats a run
+ */
+#include "lib/random.h"
+#include "lib/queued_server.h"
+#include "core/plan/fit_test.h"
+
+#define SERVERS 40
+#define JOBS 60
+
+static struct model_job {
+    struct request request;
+    enum { ABSENT, PENDING, RUNNING } state;
+    int64_t ends_us;
+    uint32_t gpus; /* bit mask of the ordinals that it runs on */
+} jobs[JOBS + 1];
+
+static uint64_t reserved_job; /* 0: none */
+static int64_t reserved_us;
+static unsigned int rules_seen[FREE_GPU_NODE + 1];
+
+static void begin(struct dice *d, struct sched_policy *policy)
+{
+    *policy = (struct sched_policy)SCHED_POLICY_DEFAULT;
+    policy->gpu_mem = dice_below(d, 8) ? GPU_MEM_FALLBACK + dice_bool(d) : GPU_MEM_SMALLEST;
+    policy->shortest_first = dice_bool(d);
+    policy->long_jobs =
+        (struct sched_long_jobs){ .over_us = CLOCK_DAY, .spare_gpus = dice_below(d, 4) > 0 };
+    if (!dice_below(d, 3))
+        policy->node = (struct sched_node){ .cpu_milli = 16000, .cpu_shares = true };
+    begin_server(policy);
+    for (uint64_t n = 2 + dice_below(d, 4); n > 0; n--) {
+        uint64_t kind = dice_below(d, 5);
+        struct inventory_gpu *c = inventory_add(&inv, kind < 2    ? gpu_model_a100_80()
+                                                      : kind == 2 ? gpu_model_a30()
+                                                                  : gpu_model_rtx4090());
+        if (!dice_below(d, 3))
+            c->mode = kind > 2 ? MODE_SHARED : MODE_WHOLE;
+    }
+    memset(jobs, 0, sizeof jobs);
+    reserved_job = 0;
+}
+
+static void submit(struct dice *d, uint64_t id)
+{
+    static const char *const users[] = { "alice", "bob", "carol" };
+    static const int64_t minutes[] = { 5, 60, 240, 1440, 2880, 10080 };
+    uint64_t user = dice_below(d, 3), kind = dice_below(d, 8);
+    struct sched_job job = { .id = id,
+                             .uid = 1000 + (uid_t)user,
+                             .user = users[user],
+                             .account = users[user],
+                             .request = { .kind = REQUEST_BY_SIZE, .count = 1 },
+                             .cpu_milli = dice_below(d, 4) ? 0 : 6000,
+                             .limit_us = minutes[dice_below(d, 6)] * CLOCK_MINUTE,
+                             .submit_us = now.boot_us };
+    job.request.mem_bytes = (2 + 4 * dice_below(d, 5)) * GIB;
+    job.request.mps = kind == 0;
+    if (kind > 5)
+        job.request = ask_gpus(1 + (uint32_t)dice_below(d, 3) / 2);
+    if (place_possible(&inv, &job.request, NULL, NULL) == PLACE_NEVER || hand_in(&job, NULL) < 0)
+        return;
+    limits[id] = job.limit_us;
+    jobs[id] = (struct model_job){ .request = job.request, .state = PENDING };
+    sched_add(queue, &job);
+}
+
+static uint32_t gpus_of(uint64_t id)
+{
+    uint32_t gpus = 0;
+    const struct inventory_allocation *p;
+    for (size_t i = 0; i < inv.gpu_count; i++)
+        for (size_t k = 0; (p = inventory_allocation(&inv.gpus[i], k)); k++)
+            gpus |= (uint32_t)(p->holder.kind == HOLDER_JOB && p->holder.job_id == id) << i;
+    return gpus;
+}
+
+/* A reservation may pass to a job with the same request, which then gets at least as early a start. */
+static void check_reservation(void)
+{
+    struct sched_reservation r = { .job_id = 0 };
+    bool any = sched_reservation(queue, 0, &r) && !r.estimate_only;
+    bool kept = reserved_job && jobs[reserved_job].state == PENDING;
+    for (size_t i = 0; kept && i < start_count; i++)
+        kept = !request_same(&jobs[started[i]].request, &jobs[reserved_job].request);
+    if (kept) {
+        assert_true(any && request_same(&jobs[r.job_id].request, &jobs[reserved_job].request));
+        assert_true(r.when_us <= reserved_us);
+    }
+    reserved_job = any ? r.job_id : 0;
+    reserved_us = r.when_us;
+}
+
+static void check_spare_gpu(void)
+{
+    uint32_t gpus = 0, count = 0;
+    for (uint64_t id = 1; id <= JOBS; id++)
+        if (jobs[id].state == RUNNING && limits[id] > CLOCK_DAY) {
+            gpus |= jobs[id].gpus;
+            count++;
+        }
+    assert_true(count <= 1 || (size_t)__builtin_popcount(gpus) < inv.gpu_count);
+}
+
+static bool fits_free_gpu(const struct request *r)
+{
+    for (size_t i = 0; r->kind == REQUEST_BY_SIZE && i < inv.gpu_count; i++)
+        if (inventory_gpu_free(&inv.gpus[i]) && inv.gpus[i].gpu.gpu_model.mem_bytes >= r->mem_bytes)
+            return true;
+    return false;
+}
+
+static void check_wait(uint64_t id, const struct sched_policy *policy)
+{
+    struct told x = why(id);
+    /* With CPUs, one verdict covers time limits whose placements need different amounts. */
+    assert_true(x.why != WHY_NEXT || policy->node.cpu_milli);
+    assert_int_not_equal(x.free_gpu, FREE_GPU_TAKEN);
+    if (x.why == WHY_LIMIT) {
+        assert_true(policy->long_jobs.spare_gpus && limits[id] > CLOCK_DAY);
+    } else if (place_test(&inv, &jobs[id].request, NULL) == PLACE_NOW) {
+        assert_true(reserved_job || policy->node.cpu_milli);
+    } else if (fits_free_gpu(&jobs[id].request)) {
+        const bool applies[] = {
+            [FREE_GPU_POLICY] = policy->gpu_mem == GPU_MEM_SMALLEST,
+            [FREE_GPU_MPS] = jobs[id].request.mps,
+            [FREE_GPU_SOON] = reserved_job == id && reserved_us <= now.boot_us + SCHED_SOON_US,
+            [FREE_GPU_RESERVED] = reserved_job && reserved_job != id,
+            [FREE_GPU_LIMIT] = policy->long_jobs.spare_gpus && limits[id] > CLOCK_DAY,
+            [FREE_GPU_NODE] = policy->node.cpu_milli,
+        };
+        assert_true(applies[x.free_gpu]);
+        rules_seen[x.free_gpu]++;
+    }
+}
+
+/* Returns the time of the next end of a job, or INT64_MAX. */
+static int64_t step(struct dice *d, const struct sched_policy *policy)
+{
+    int64_t next_us = INT64_MAX;
+    for (uint64_t id = 1; id <= JOBS; id++)
+        if (jobs[id].state == RUNNING && jobs[id].ends_us <= now.boot_us) {
+            end(id);
+            jobs[id].state = ABSENT;
+        }
+    start_count = 0;
+    size_t before;
+    do { /* a start may move another job's smallest fit to a GPU that needs fewer CPUs */
+        before = start_count;
+        cycle();
+    } while (policy->node.cpu_milli && start_count > before);
+    for (size_t i = 0; i < start_count; i++) {
+        struct model_job *j = &jobs[started[i]];
+        j->state = RUNNING;
+        j->gpus = gpus_of(started[i]);
+        j->ends_us = now.boot_us + limits[started[i]] / (1 + (int64_t)dice_below(d, 2));
+    }
+    check_reservation();
+    if (policy->long_jobs.spare_gpus)
+        check_spare_gpu();
+    if (!dice_below(d, 4))
+        (void)sched_estimate_starts(queue, &inv, now);
+    for (uint64_t id = 1; id <= JOBS; id++)
+        if (jobs[id].state == PENDING)
+            check_wait(id, policy);
+        else if (jobs[id].state == RUNNING && jobs[id].ends_us < next_us)
+            next_us = jobs[id].ends_us;
+    return next_us;
+}
+
+static void no_gpu_idles_without_a_rule(void **state)
+{
+    struct dice d = dice_new(1);
+    struct sched_policy policy;
+    (void)state;
+    for (int i = 0; i < SERVERS; i++) {
+        begin(&d, &policy);
+        for (uint64_t id = 1;;) {
+            bool arrives = id <= JOBS && dice_below(&d, 5) < 3;
+            if (arrives)
+                submit(&d, id++);
+            int64_t next_us = step(&d, &policy);
+            if (next_us == INT64_MAX && id > JOBS)
+                break;
+            if (!arrives && next_us < INT64_MAX)
+                pass(next_us - now.boot_us);
+        }
+        assert_int_equal(sched_pending(queue), 0);
+        end_server(NULL);
+    }
+    assert_true(rules_seen[FREE_GPU_POLICY] + rules_seen[FREE_GPU_RESERVED] > 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = { cmocka_unit_test(no_gpu_idles_without_a_rule) };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,323 @@
+/* The policy that `divvy setup` writes: a spare GPU, --gpu-mem as a minimum, and shortest first. */
+#include "lib/queued_server.h"
+
+#include <string.h>
+
+#define HOUR CLOCK_HOUR
+#define WEEK (7 * CLOCK_DAY)
+enum { ALICE, BOB, CAROL };
+
+static void begin_with(enum sched_gpu_mem gpu_mem, size_t a100s, size_t rtx4090s)
+{
+    struct sched_policy policy = SCHED_POLICY_DEFAULT;
+    policy.long_jobs = (struct sched_long_jobs){ .over_us = CLOCK_DAY, .spare_gpus = 1 };
+    policy.gpu_mem = gpu_mem;
+    policy.shortest_first = true;
+    begin_server(&policy);
+    for (size_t i = 0; i < a100s + rtx4090s; i++)
+        (void)inventory_add(&inv, i < a100s ? gpu_model_a100_80() : gpu_model_rtx4090());
+}
+
+static void begin(size_t a100s)
+{
+    begin_with(GPU_MEM_GROW, a100s, 0);
+}
+
+static struct request ask_mem(uint64_t gib)
+{
+    return (struct request){ .kind = REQUEST_BY_SIZE, .count = 1, .mem_bytes = gib * GIB };
+}
+
+static struct request on(const char *gpu, struct request r)
+{
+    text_fit(r.gpu, sizeof r.gpu, gpu);
+    return r;
+}
+
+static struct sched_job job_of(uint64_t id, uid_t user, int64_t limit_us, struct request r)
+{
+    static const char *const names[] = { "alice", "bob", "carol" };
+    limits[id] = limit_us;
+    return (struct sched_job){ .id = id,
+                               .uid = 1000 + user,
+                               .user = names[user],
+                               .account = names[user],
+                               .request = r,
+                               .limit_us = limit_us };
+}
+
+static void enqueue(struct sched_job job)
+{
+    assert_int_equal(hand_in(&job, NULL), 0);
+    sched_add(queue, &job);
+}
+
+static void submit(uint64_t id, uid_t user, int64_t limit_us, struct request r)
+{
+    enqueue(job_of(id, user, limit_us, r));
+    cycle();
+}
+
+/* The profile that a running job holds, or "whole". */
+static const char *held_by(uint64_t id)
+{
+    for (const struct inventory_gpu *c = inv.gpus; c < inv.gpus + inv.gpu_count; c++) {
+        if (c->holder.kind == HOLDER_JOB && c->holder.job_id == id)
+            return "whole";
+        for (size_t i = 0; i < c->gpu.slice_count; i++)
+            if (c->slices[i].holder.kind == HOLDER_JOB && c->slices[i].holder.job_id == id)
+                return gpu_model_profile_by_id(&c->gpu.gpu_model, c->gpu.slices[i].profile_id)
+                    ->name;
+    }
+    return "nothing";
+}
+
+/* ---- the spare GPU ---- */
+
+static void a_notebook_does_not_block_its_owners_training(void **state)
+{
+    (void)state;
+    begin(4);
+    submit(1, ALICE, 8 * HOUR, ask_slices("1g.10gb", 1));
+    submit(2, ALICE, 12 * HOUR, ask_gpus(2));
+    assert_starts(1, 2);
+}
+
+static void two_sweeps_leave_a_gpu_to_a_third_user(void **state)
+{
+    (void)state;
+    begin(4);
+    for (uint64_t id = 1; id <= 6; id++)
+        submit(id, id % 2 ? ALICE : BOB, WEEK, ask_gpus(1));
+    assert_starts(1, 2, 3);
+    struct told x = why(4);
+    assert_int_equal(x.why, WHY_LIMIT);
+    assert_int_equal(x.short_limit_us, CLOCK_DAY);
+    assert_int_equal(x.limit_frees_us, now.boot_us + WEEK);
+    assert_non_null(strstr(x.text, "all users' jobs longer than 1d may use 3 GPUs in total"));
+    submit(7, CAROL, 5 * CLOCK_MINUTE, ask_gpus(1));
+    assert_starts(7);
+}
+
+static void long_slices_do_not_spread_to_the_spare_gpu(void **state)
+{
+    (void)state;
+    begin(2);
+    submit(1, ALICE, WEEK, ask_slices("3g.40gb", 1));
+    submit(2, BOB, HOUR, ask_slices("4g.40gb", 1));
+    submit(3, BOB, WEEK, ask_slices("1g.10gb", 1));
+    assert_starts(1, 2);
+    assert_int_equal(why(3).why, WHY_LIMIT);
+    end(2);
+    cycle();
+    assert_starts(3);
+    assert_true(inventory_gpu_free(&inv.gpus[1]));
+}
+
+static void a_long_job_on_all_gpus_is_not_starved(void **state)
+{
+    (void)state;
+    begin(4);
+    submit(1, ALICE, WEEK, ask_gpus(1));
+    submit(2, BOB, WEEK, ask_gpus(4));
+    submit(3, CAROL, WEEK, ask_gpus(1));
+    assert_starts(1);
+    assert_non_null(strstr(why(3).text, "#2 goes first"));
+    end(1);
+    cycle();
+    assert_starts(2);
+}
+
+static void a_long_job_without_a_known_start_holds_up_nothing(void **state)
+{
+    (void)state;
+    begin(4);
+    inv.gpus[3].holder.kind = HOLDER_LEASE;
+    submit(1, ALICE, WEEK, ask_gpus(1));
+    submit(2, BOB, WEEK, ask_gpus(4));
+    submit(3, CAROL, WEEK, ask_gpus(1));
+    assert_starts(1, 3);
+}
+
+static void long_jobs_leave_half_of_a_single_gpu(void **state)
+{
+    (void)state;
+    begin(1);
+    for (uint64_t id = 1; id <= 3; id++)
+        submit(id, (uid_t)id - 1, WEEK, ask_slices("1g.20gb", 1));
+    assert_starts(1, 2);
+}
+
+/* ---- growth ---- */
+
+static void no_compute_is_stranded(void **state)
+{
+    (void)state;
+    begin(1);
+    for (uint64_t id = 1; id <= 4; id++)
+        submit(id, ALICE, HOUR, ask_mem(18));
+    for (uint64_t id = 1; id <= 4; id++)
+        assert_string_equal(held_by(id), id < 4 ? "2g.20gb" : "1g.20gb");
+}
+
+static void the_size_follows_the_room(void **state)
+{
+    (void)state;
+    begin(4);
+    for (uint64_t id = 1; id <= 5; id++)
+        submit(id, ALICE, HOUR, ask_mem(8));
+    assert_string_equal(held_by(1), "whole");
+    for (uint64_t id = 2; id <= 4; id++)
+        assert_string_equal(held_by(id), "4g.40gb");
+    assert_string_equal(held_by(5), "2g.20gb");
+    pass(HOUR);
+    assert_true(sched_attained_service(queue, 1, now.boot_us) >= (double)HOUR);
+}
+
+static void a_backlog_gets_the_smallest_fit(void **state)
+{
+    (void)state;
+    begin(1);
+    for (uint64_t id = 1; id <= 30; id++)
+        enqueue(job_of(id, ALICE, HOUR, ask_mem(8)));
+    cycle();
+    assert_starts(1, 2, 3, 4, 5, 6, 7);
+}
+
+static void interactive_and_exact_jobs_keep_their_size(void **state)
+{
+    (void)state;
+    begin(8);
+    struct sched_job job = job_of(1, ALICE, HOUR, ask_mem(8));
+    job.attached = true;
+    enqueue(job);
+    job = job_of(2, ALICE, HOUR, ask_mem(8));
+    job.request.exact = true;
+    enqueue(job);
+    job = job_of(3, ALICE, 0, ask_mem(8));
+    job.replica = 1;
+    text_fit(job.service, sizeof job.service, "chat");
+    enqueue(job);
+    submit(4, ALICE, HOUR, ask_slices("1g.10gb", 1));
+    for (uint64_t id = 1; id <= 4; id++)
+        assert_string_equal(held_by(id), "1g.10gb");
+}
+
+static void growth_stays_within_limits(void **state)
+{
+    struct limits each = LIMITS_NONE;
+    (void)state;
+    begin(8);
+    each.compute_ppm = PPM / 2;
+    sched_set_limits(queue, NULL, &each);
+    submit(1, ALICE, HOUR, ask_mem(8));
+    assert_string_equal(held_by(1), "3g.40gb");
+}
+
+/* ---- the fallback to a whole GPU ---- */
+
+static void a_free_gpu_is_taken_unless_the_policy_forbids_it(void **state)
+{
+    for (enum sched_gpu_mem policy = GPU_MEM_SMALLEST; policy <= GPU_MEM_GROW; policy++) {
+        begin_with(policy, 1, 2);
+        submit(1, ALICE, 3 * CLOCK_DAY, on("a100", ask_gpus(1)));
+        submit(2, BOB, 2 * HOUR, ask_mem(18));
+        assert_string_equal(held_by(2), policy == GPU_MEM_SMALLEST ? "nothing" : "whole");
+        assert_int_equal(why(2).free_gpu,
+                         policy == GPU_MEM_SMALLEST ? FREE_GPU_POLICY : FREE_GPU_NONE);
+        end_server(state);
+    }
+}
+
+static void only_the_job_whose_share_is_free_soon_waits(void **state)
+{
+    (void)state;
+    begin_with(GPU_MEM_FALLBACK, 0, 3);
+    inv.gpus[2].mode = MODE_SHARED;
+    submit(1, ALICE, 5 * CLOCK_MINUTE, ask_mem(18));
+    submit(2, ALICE, HOUR, ask_mem(18));
+    submit(3, ALICE, HOUR, ask_mem(18));
+    assert_starts(1, 3);
+    assert_int_equal(why(2).free_gpu, FREE_GPU_SOON);
+}
+
+static void jobs_that_need_whole_gpus_go_first(void **state)
+{
+    (void)state;
+    begin_with(GPU_MEM_FALLBACK, 1, 2);
+    submit(1, ALICE, CLOCK_DAY, on("a100", ask_gpus(1)));
+    enqueue(job_of(2, BOB, 3 * HOUR, ask_mem(18)));
+    enqueue(job_of(3, CAROL, HOUR, ask_gpus(2)));
+    cycle();
+    assert_starts(1, 3);
+    assert_true(sched_estimate_starts(queue, &inv, now));
+    assert_int_equal(why(2).expected_boot_us, now.boot_us + HOUR);
+}
+
+static void the_fallback_delays_no_reservation(void **state)
+{
+    (void)state;
+    begin_with(GPU_MEM_FALLBACK, 1, 2);
+    submit(1, ALICE, CLOCK_DAY, on("a100", ask_gpus(1)));
+    submit(2, ALICE, 2 * HOUR, ask_gpus(1));
+    submit(3, CAROL, HOUR, ask_gpus(2));
+    submit(4, BOB, 3 * HOUR, ask_mem(18));
+    assert_int_equal(why(4).free_gpu, FREE_GPU_RESERVED);
+    submit(5, BOB, HOUR, ask_mem(18));
+    assert_starts(1, 2, 5);
+}
+
+/* ---- order ---- */
+
+static void a_users_shortest_job_goes_first_after_nice(void **state)
+{
+    (void)state;
+    begin(1);
+    enqueue(job_of(1, ALICE, 8 * HOUR, ask_gpus(1)));
+    enqueue(job_of(2, ALICE, 8 * HOUR, ask_gpus(1)));
+    enqueue(job_of(3, ALICE, HOUR, ask_gpus(1)));
+    struct sched_job nice = job_of(4, ALICE, CLOCK_MINUTE, ask_gpus(1));
+    nice.nice = 1;
+    enqueue(nice);
+    assert_int_equal(why(1).ahead, 1);
+    for (size_t i = 0; i < 4; i++) {
+        cycle();
+        end(started[i]);
+    }
+    assert_starts(3, 1, 2, 4);
+}
+
+static void time_limits_are_not_compared_between_users(void **state)
+{
+    (void)state;
+    begin(1);
+    enqueue(job_of(1, ALICE, 8 * HOUR, ask_gpus(1)));
+    submit(2, BOB, HOUR, ask_gpus(1));
+    assert_starts(1);
+}
+
+#define TEST(f) cmocka_unit_test_teardown(f, end_server)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(a_notebook_does_not_block_its_owners_training),
+        TEST(two_sweeps_leave_a_gpu_to_a_third_user),
+        TEST(long_slices_do_not_spread_to_the_spare_gpu),
+        TEST(a_long_job_on_all_gpus_is_not_starved),
+        TEST(a_long_job_without_a_known_start_holds_up_nothing),
+        TEST(long_jobs_leave_half_of_a_single_gpu),
+        TEST(no_compute_is_stranded),
+        TEST(the_size_follows_the_room),
+        TEST(a_backlog_gets_the_smallest_fit),
+        TEST(interactive_and_exact_jobs_keep_their_size),
+        TEST(growth_stays_within_limits),
+        TEST(a_free_gpu_is_taken_unless_the_policy_forbids_it),
+        TEST(only_the_job_whose_share_is_free_soon_waits),
+        TEST(jobs_that_need_whole_gpus_go_first),
+        TEST(the_fallback_delays_no_reservation),
+        TEST(a_users_shortest_job_goes_first_after_nice),
+        TEST(time_limits_are_not_compared_between_users),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
