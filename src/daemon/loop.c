@@ -50,7 +50,7 @@ static void send_reply(struct daemon *d, struct deferred_reply *o)
 {
     switch (o->kind) {
     case DEFERRED_SUBMITTED:
-        submit_warn_small_slice(d, o->id, &o->note);
+        submit_note_size(d, o->id, &o->note);
         submit_note_share(d, o->id, &o->note);
         submit_note_lease(d, o->id, &o->note);
         api_respond_submitted(o->request, o->id, submit_gpu_types(d, o->id), o->note);

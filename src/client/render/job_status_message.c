@@ -26,6 +26,18 @@ void job_format_pending(struct text *t, const struct job_view *v)
         format_wait_predicate(t, v->reason ? v->reason : "", v->wording);
 }
 
+bool job_format_slice_timeout(struct text *t, const struct job_view *v)
+{
+    const struct placement_item *p = v->place.items;
+    if (v->state != JOB_TIMEOUT || v->request.kind != REQUEST_BY_SIZE || !v->place.count ||
+        p->kind != ALLOCATION_SLICE || p->compute_ppm >= PPM)
+        return false;
+    text_addf(
+        t, "it ran on a %s slice, with %.0f%% of a GPU's compute; for more, add --gpu-compute %s",
+        p->profile, p->compute_ppm * 100.0 / PPM, p->compute_ppm < PPM / 3 ? "40%" : "100%");
+    return true;
+}
+
 static void add_time_limit(struct text *t, const struct job_view *v)
 {
     text_add(t, v->wording == WORDING_STANDARD ? "reached its time limit"
@@ -34,6 +46,9 @@ static void add_time_limit(struct text *t, const struct job_view *v)
         text_add(t, " of ");
         text_add_limit(t, v->limit_us);
     }
+    AUTO(text) struct text slice = TEXT_INIT;
+    if (v->wording == WORDING_STANDARD && job_format_slice_timeout(&slice, v))
+        text_addf(t, "; %s", slice.buf);
 }
 
 /* For a cancelled, preempted or lost job: its reason, or else the supervisor's text. */

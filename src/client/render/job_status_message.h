@@ -19,6 +19,12 @@ void job_format_pending(struct text *t, const struct job_view *v);
 /* Appends how the job ended; nothing if it completed or has not ended. */
 void job_format_end(struct text *t, const struct job_view *v);
 
+/*
+ * For a request by size that timed out on a slice, appends "it ran on a 1g.10gb slice, ..." and how
+ * to get more compute. Returns false for other jobs.
+ */
+bool job_format_slice_timeout(struct text *t, const struct job_view *v);
+
 /* Appends the job's state and placement, or how it ended. */
 void job_format_status(struct text *t, const struct job_view *v);
 

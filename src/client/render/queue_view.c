@@ -9,6 +9,7 @@
 #include "client/render/job_name.h"
 #include "client/render/job_status_message.h"
 #include "client/render/table.h"
+#include "core/job/charge.h"
 #include "core/job/job_array.h"
 #include "core/job/job_field_table.h"
 #include "core/messages/reason.h"
@@ -332,6 +333,20 @@ static void row_sharing(struct table *t, const struct job_view *v)
     row(t, "sharing", words);
 }
 
+/* The size of a slice or GPU that a request by size gets varies with the load. */
+static void row_granted(struct table *t, const struct job_view *v)
+{
+    if (v->request.kind != REQUEST_BY_SIZE || !v->place.count ||
+        v->place.items[0].kind == ALLOCATION_SHARE)
+        return;
+    const struct placement_item *p = v->place.items;
+    auto_free char *words = text_fmt(
+        "%.0f%% of a GPU's compute and %.0f%% of its memory%s; charged for %.2f GPUs",
+        p->compute_ppm * 100.0 / PPM, p->mem_ppm * 100.0 / PPM,
+        v->place.count > 1 ? " for each task" : "", (double)charge_dominant_ppm(&v->place) / PPM);
+    row(t, "granted", words);
+}
+
 static void rows_placement(struct table *t, const struct job_view *v)
 {
     bool standard = v->wording == WORDING_STANDARD;
@@ -345,6 +360,7 @@ static void rows_placement(struct table *t, const struct job_view *v)
         format_share_compute(&words, "  ", &p->terms);
         row(t, i ? "" : standard ? "placement" : "place", words.buf);
     }
+    row_granted(t, v);
     row(t, standard ? "GPU type" : "card", v->gpu_model);
     if (v->sharing) {
         row_sharing(t, v); /* jobs on a shared GPU are not isolated */
@@ -416,6 +432,23 @@ static void row_gpu_use(struct table *t, const struct job_view *v)
                   : v->place.items[0].kind == ALLOCATION_SHARE ? " (not reported for shares)"
                                                                : " (not reported for slices)");
     row(t, "", used.buf);
+}
+
+static void rows_size_notes(struct table *t, const struct job_view *v)
+{
+    AUTO(text) struct text words = TEXT_INIT;
+    if (job_format_slice_timeout(&words, v))
+        row(t, "note", words.buf);
+    if (!v->request.mem_bytes || !v->place.count || v->place.items[0].kind == ALLOCATION_SHARE)
+        return;
+    uint64_t each_bytes = v->exit.gpu_mem_peak_bytes / v->place.count;
+    if (each_bytes <= v->request.mem_bytes)
+        return;
+    auto_free char *note =
+        text_fmt("it used more GPU memory than it requested, so it may fail on a "
+                 "smaller slice; request --gpu-mem %" PRIu64 "G",
+                 ((each_bytes - 1) >> 30) + 1);
+    row(t, "note", note);
 }
 
 static void rows_end(struct table *t, const struct job_view *v)
@@ -491,6 +524,7 @@ void job_draw(const struct job_view *v, int64_t now_wall_us, const struct screen
     rows_times(&t, v, now_wall_us);
     row_preempted(&t, v, now_wall_us);
     rows_end(&t, v);
+    rows_size_notes(&t, v);
     rows_private(&t, v);
     table_draw(&t, s, ret);
 }

@@ -27,7 +27,7 @@ static const struct row table[] = {
     { "slice", 0, "PROFILE[:N]", OPT_SLICE, NULL,
       "a slice, or N of them for N tasks: each task is a separate process", 1 },
     { "gpu-mem", 0, "SIZE", OPT_GPU_MEM, NULL,
-      "the smallest allocation with this much GPU memory, as in 18G; 10G also matches a 1g.10gb "
+      "a slice, share or GPU with at least this much memory, as in 18G; 10G also matches a 1g.10gb "
       "slice, which has 9.5 GiB; with --gpus: the memory of each GPU",
       1 },
     { "dedicated", 0, NULL, OPT_DEDICATED, NULL,
@@ -53,7 +53,9 @@ static const struct row table[] = {
       "use only these GPU types, as in a100 or a100,h100, or these GPUs, as in gpu2; all GPUs of a "
       "job have the same type",
       1 },
-    { "exact", 0, NULL, OPT_EXACT, NULL, "refuse slices that are slightly smaller than --gpu-mem",
+    { "exact", 0, NULL, OPT_EXACT, NULL,
+      "the smallest slice that has all of --gpu-mem: none that is slightly smaller, and no larger "
+      "one when the server has room",
       1 },
     { "or-7g", 0, NULL, OPT_OR_7G, NULL,
       "with --gpus: also accept a GPU in MIG mode, as one 7g slice", 1 },

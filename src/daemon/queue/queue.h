@@ -102,7 +102,7 @@ void queue_op_signal(void *ctx, struct api_request *req, const struct api_caller
 
 /* Only a mix of GPU models can serve the request. */
 char *submit_warn_mixed_models(const struct daemon *d, const struct request *r);
-/* The job has or may get a slice smaller than --gpu-mem. Replaces *note, which may be NULL. */
-void submit_warn_small_slice(const struct daemon *d, uint64_t id, char **note);
+/* The job may get a slice below --gpu-mem, or has a larger one. Replaces *note, which may be NULL. */
+void submit_note_size(const struct daemon *d, uint64_t id, char **note);
 
 #endif

@@ -458,7 +458,7 @@ static int enter_one(struct daemon *d, const struct api_caller *who, const struc
     if (r < 0)
         return r;
     auto_free char *note = notes_of(d, s, id, limited);
-    submit_warn_small_slice(d, id, &note);
+    submit_note_size(d, id, &note);
     (void)json_array_append_new(m->ids, json_integer((json_int_t)id)); /* aborts if out of memory */
     (void)json_array_append_new(m->notes, note ? json_string(note) : json_null()); /* likewise */
     return 0;

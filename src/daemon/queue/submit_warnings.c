@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "core/gpu/shared_gpu_capacity.h"
 #include "daemon/attempts/attempts.h"
 #include "daemon/gpus/gpus.h"
 #include "daemon/jobs/jobs.h"
@@ -38,7 +39,7 @@ static char *expected_slice_note(const struct daemon *d, const struct request *r
 {
     const struct inventory *inv = gpus_cached_inventory(d);
     const struct profile *first = NULL;
-    bool certain = true;
+    bool certain = d->config.gpu_mem != CONFIG_GPU_MEM_GROW;
     for (size_t i = 0; r->kind == REQUEST_BY_SIZE && i < inv->gpu_count; i++) {
         const struct inventory_gpu *c = &inv->gpus[i];
         struct request_fit fits[GPU_MODEL_PROFILES_MAX + 1];
@@ -68,13 +69,46 @@ static char *allocated_slice_note(const struct daemon *d, const struct job *j)
     return NULL;
 }
 
-void submit_warn_small_slice(const struct daemon *d, uint64_t id, char **note)
+/* True if the GPU has a share for the request, or a slice with less compute than that. */
+static bool offers_less(const struct inventory_gpu *c, const struct request *r,
+                        uint32_t compute_ppm)
+{
+    struct request_fit fits[GPU_MODEL_PROFILES_MAX + 1];
+    bool sliced = gpu_mode_allows_slices(c->mode) && !c->mig_refused && !c->mig_needs_reboot;
+    return (compute_ppm == PPM && r->compute_ppm < PPM && sharing_can_serve(c, r)) ||
+           (sliced && request_fits_gpu(r, &c->gpu, fits) && fits[0].profile &&
+            profile_compute_ppm(&c->gpu.gpu_model, fits[0].profile) < compute_ppm);
+}
+
+static char *larger_allocation_note(const struct daemon *d, const struct job *j)
+{
+    const struct inventory *inv = gpus_cached_inventory(d);
+    const struct placement_item *item = j->attempt->place.items;
+    bool larger = false;
+    if (j->request.kind != REQUEST_BY_SIZE || !j->attempt->place.count ||
+        item->kind == ALLOCATION_SHARE)
+        return NULL;
+    bool whole = item->kind == ALLOCATION_GPU;
+    bool grows = d->config.gpu_mem == CONFIG_GPU_MEM_GROW && !j->request.exact && !j->attached;
+    for (const struct inventory_gpu *c = inv->gpus; c < inv->gpus + inv->gpu_count; c++)
+        if (c->pool == POOL_QUEUE && (whole || (grows && c->gpu.ordinal == item->ordinal)))
+            larger = larger || offers_less(c, &j->request, item->compute_ppm);
+    if (!larger)
+        return NULL;
+    return text_fmt("you get a %s %s, more than you asked for, and are charged for it; "
+                    "another run may get less and take longer",
+                    whole ? "whole" : item->profile, whole ? "GPU" : "slice");
+}
+
+void submit_note_size(const struct daemon *d, uint64_t id, char **note)
 {
     const struct job *j = jobs_find(d, id);
     if (!j)
         return;
     auto_free char *slice =
         j->attempt ? allocated_slice_note(d, j) : expected_slice_note(d, &j->request);
+    if (!slice && j->attempt)
+        slice = larger_allocation_note(d, j);
     if (!slice)
         return;
     auto_free char *rest = *note;

@@ -257,6 +257,27 @@ static void test_private_fields_are_omitted(void **state)
     assert_null(strstr(got.buf, "(null)"));
 }
 
+static void details_note_a_timeout_on_a_slice_and_a_peak_above_the_request(void **state)
+{
+    struct placement_item p;
+    AUTO(text) struct text t = TEXT_INIT;
+    struct job_view v = running(41, "alice", "train", at(&p, "2g.20gb", 0));
+    (void)state;
+    p.kind = ALLOCATION_SLICE;
+    p.compute_ppm = 285714;
+    v.request =
+        (struct request){ .kind = REQUEST_BY_SIZE, .count = 1, .mem_bytes = UINT64_C(8) << 30 };
+    v.exit.gpu_mem_peak_bytes = v.request.mem_bytes;
+    job_draw(&v, NOW_US, &file, &t);
+    assert_null(strstr(t.buf, "note"));
+    v.state = JOB_TIMEOUT;
+    v.exit.gpu_mem_peak_bytes = (UINT64_C(12) << 30) + 1;
+    job_draw(&v, NOW_US, &file, &t);
+    assert_non_null(strstr(
+        t.buf, "2g.20gb slice, with 29% of a GPU's compute; for more, add --gpu-compute 40%"));
+    assert_non_null(strstr(t.buf, "may fail on a smaller slice; request --gpu-mem 13G"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -268,6 +289,7 @@ int main(void)
         cmocka_unit_test(test_one_line_a_job_for_scripts),
         cmocka_unit_test(test_an_empty_queue_has_its_titles),
         cmocka_unit_test(test_a_job_in_full),
+        cmocka_unit_test(details_note_a_timeout_on_a_slice_and_a_peak_above_the_request),
         cmocka_unit_test(test_private_fields_are_omitted),
     };
     return cmocka_run_group_tests(tests, utc, NULL);
