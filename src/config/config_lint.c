@@ -93,7 +93,15 @@ void config_lint(const struct divvyd_config *c, uint64_t gpus, struct config_war
         config_warnings_add(
             ret, "one_user_holds_all",
             "one user can hold every GPU indefinitely, because jobs have no time limit; on a "
-            "shared server, set max_time: 7d and user_limits: {compute: 50%%}");
+            "shared server, set max_time: 7d and long_jobs: {over: 1d, spare_gpus: 1}");
+}
+
+bool config_has_earlier_policy(const struct divvyd_config *c)
+{
+    const struct config_long_jobs *l = &c->long_jobs;
+    bool limits = c->user_limits.compute_part_ppm == PPM / 2 ||
+                  (l->per_user_ppm == PPM / 2 && l->over_us == 4 * CLOCK_HOUR);
+    return limits && !l->spare_gpus && !c->shortest_first && c->gpu_mem == CONFIG_GPU_MEM_FALLBACK;
 }
 
 static void warn_gpu_differs(uint32_t ordinal, const char *what, const char *is,

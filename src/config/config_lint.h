@@ -21,6 +21,9 @@
  */
 void config_lint(const struct divvyd_config *c, uint64_t gpus, struct config_warnings *ret);
 
+/* True if it has the per-user limits that earlier releases wrote, and none of the current policy. */
+bool config_has_earlier_policy(const struct divvyd_config *c);
+
 /*
  * Adds card_differs if the file's pool or mode for a known GPU was edited without effect, since it
  * applies only to new GPUs. `is` is the GPU's actual setting, `previous` the file's setting when

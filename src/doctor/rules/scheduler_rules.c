@@ -157,6 +157,20 @@ static void config_changed(const struct facts *f, struct findings *ret)
     finding_next(x, "sudo divvy reload");
 }
 
+static void earlier_policy(const struct facts *f, struct findings *ret)
+{
+    if (!f->earlier_policy)
+        return;
+    struct finding *x =
+        finding_add(ret, "divvy.yaml has the scheduling policy of an earlier release");
+    finding_why(x, "Its per-user limits leave GPUs idle while jobs wait, and --gpu-mem gets the "
+                   "slowest slice that fits. Remove 'user_limits: {compute: 50%%}', and set "
+                   "'long_jobs: {over: 1d, spare_gpus: 1}', 'gpu_mem: grow' and "
+                   "'shortest_first: on'. divvy replay compares both files on your own jobs.");
+    finding_next(x, "divvy setup --print-config");
+    finding_next(x, "sudo divvy reload");
+}
+
 static void shim_unavailable(const struct facts *f, struct findings *ret)
 {
     if (!f->shim_warning)
@@ -320,6 +334,7 @@ const struct rule scheduler_rules[] = {
     { "divvyd-without-driver", SEVERITY_TROUBLE, daemon_without_driver },
     { "crashed", SEVERITY_TROUBLE, crashed },
     { "config-changed", SEVERITY_TROUBLE, config_changed },
+    { "earlier-policy", SEVERITY_NOTE, earlier_policy },
     { "shim-unavailable", SEVERITY_TROUBLE, shim_unavailable },
     { "quarantined", SEVERITY_TROUBLE, quarantined },
     { "unhealthy", SEVERITY_TROUBLE, unhealthy },

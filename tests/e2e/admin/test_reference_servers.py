@@ -30,7 +30,7 @@ def test_hgx_alternates_between_slices_and_training_on_eight_gpus(box):
         assert server.gpus_of(training) == list(range(8))
         assert server.divvy("show", training)["limit_us"] == 86400 * 10**6  # the default that setup wrote
 
-        later = server.submit("user2", "--gpu-mem", "8G", *HOUR)
+        later = server.submit("user2", "--gpu-mem", "8G", "--exact", *HOUR)
         assert f"#{training}" in server.reason(later)
         assert server.shell(f"divvy cancel {training}", "user2", check=False).returncode != 0
         server.shell("divvy-sim fault gpu3 sxid:12028,nonfatal")
@@ -61,8 +61,8 @@ def test_lab_runs_notebooks_a_sweep_and_cpu_jobs_beside_a_desktop(box):
         assert "python" in server.reason(whole)
 
         sweep = server.submit("user2", "--array", "1-9", "--gpu-mem", "8G", "--card", "a100", *HOUR, seconds=0)
-        assert {device["name"] for task in range(1, 10) for device in server.devices_of(f"{sweep}_{task}")} == {
-            "NVIDIA A100-SXM4-80GB MIG 1g.10gb"}
+        assert {device["name"] for task in range(1, 10) for device in server.devices_of(f"{sweep}_{task}")} - {
+            "NVIDIA A100-SXM4-80GB MIG 1g.10gb"} == {"NVIDIA A100-SXM4-80GB MIG 2g.20gb"}  # they grow as there is room
         unset = "env -u CUDA_VISIBLE_DEVICES" if has("device filter") and has("device nodes") else ""
         cpu_only = server.shell(f"divvy run -- sh -c 'id -un; ! {unset} divvy-probe'", "user3")
         assert cpu_only.stdout == "user3\n" and "CUDA_ERROR" in cpu_only.stderr

@@ -81,7 +81,7 @@ def test_groups_that_come_later_go_into_a_file_that_nobody_has_changed(tmp_path)
     assert file.read_text() == at_once + "# mine\n"
 
 
-@pytest.mark.parametrize("name", ["divvy-25951cfe.yaml", "divvy-first-reload.yaml"])
+@pytest.mark.parametrize("name", ["divvy-25951cfe.yaml", "divvy-first-reload.yaml", "divvy-5fc1ebdd.yaml"])
 def test_groups_are_added_to_an_unmodified_file_of_an_earlier_release(tmp_path, name):
     group = grp.getgrgid(os.getgid()).gr_name
     before = (harness.SOURCE / "tests/e2e/admin/earlier_setup" / name).read_text()
@@ -265,7 +265,7 @@ def test_the_first_file_of_a_server_leaves_nothing_to_ask(tmp_path):
     room = ('cp -a /etc "$0"/etc && rm -rf "$0"/etc/divvy && mount --bind "$0"/etc /etc && '
             'mount -t tmpfs none /run && '  # setup must not reload the host's own divvyd
             'mount -t tmpfs none /var/lib && unset DIVVY_ROOT && "$1"/divvy setup >&2 && '
-            '"$1"/divvyd --check && grep -c "^user_limits: {compute: 50%}$" /etc/divvy/divvy.yaml')
+            '"$1"/divvyd --check && grep -c "^gpu_mem: grow$" /etc/divvy/divvy.yaml')
     said = harness.run("unshare", "--mount", "--propagation", "private", "sh", "-c", room,
                        tmp_path, harness.PROGRAMS)
     assert said.stdout.splitlines() == ["/etc/divvy/divvy.yaml can be used", "1"]

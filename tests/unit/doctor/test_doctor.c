@@ -503,6 +503,11 @@ static void config_changed(struct facts *f, bool wrong)
     f->config_warning = wrong ? text_dup("divvy.yaml has changed") : NULL;
 }
 
+static void earlier_policy(struct facts *f, bool wrong)
+{
+    f->earlier_policy = wrong;
+}
+
 static void shim_unavailable(struct facts *f, bool wrong)
 {
     f->shim_warning = wrong ? text_dup("libcuda.so.1 is missing") : NULL;
@@ -652,6 +657,7 @@ static const struct example {
     { "crashed", crashed },
     { "divvyd-without-driver", divvyd_without_driver },
     { "config-changed", config_changed },
+    { "earlier-policy", earlier_policy },
     { "shim-unavailable", shim_unavailable },
     { "quarantined", quarantined },
     { "unhealthy", unhealthy },

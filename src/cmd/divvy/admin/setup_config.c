@@ -16,7 +16,7 @@
 
 /* The sections of the file whose wording has changed between releases. */
 struct template_text {
-    const char *head, *gpus, *sharing, *for_trial, *rest, *monitors;
+    const char *head, *gpus, *sharing, *user_limits, *idle, *for_trial, *rest, *monitors;
 };
 
 static const struct template_text current_text = {
@@ -43,15 +43,16 @@ static const struct template_text current_text = {
         "# The longest time limit that a job may request, so that nobody keeps a GPU forever.\n"
         "# Longer work must write checkpoints and continue in another job.\n"
         "max_time: 7d\n"
-        "\n"
+        "\n",
+    .user_limits =
         "# While others wait, one user gets at most this fraction of the GPUs, but at least\n"
         "# one. GPUs that nobody else can use are still allocated, and no job is rejected.\n"
         "user_limits: {compute: 50%}\n"
-        "\n"
-        "# 'divvy queue' marks jobs that have not used their GPU for this long; most are\n"
-        "# forgotten notebooks. 'then: end' would terminate them.\n"
-        "idle: {after: 30m, then: warn}\n"
         "\n",
+    .idle = "# 'divvy queue' marks jobs that have not used their GPU for this long; most are\n"
+            "# forgotten notebooks. 'then: end' would terminate them.\n"
+            "idle: {after: 30m, then: warn}\n"
+            "\n",
     .for_trial =
         "# The time limit of jobs that specify none, and the longest that a job may request.\n"
         "# Without these lines there is no limit: fine for a trial, not for a shared server.\n"
@@ -97,15 +98,16 @@ static const struct template_text earlier_text = {
         "# The longest time limit that a job may ask for, so that nobody keeps a card for\n"
         "# ever. Longer work saves its state and continues in another job.\n"
         "max_time: 7d\n"
-        "\n"
+        "\n",
+    .user_limits =
         "# While others wait, one user gets at most this part of the cards, but at least one.\n"
         "# Cards that nobody else can use are still given out, and no job is refused.\n"
         "user_limits: {compute: 50%}\n"
-        "\n"
-        "# 'divvy queue' marks jobs that have not used their card for this long; most are\n"
-        "# forgotten notebooks. 'then: end' would end the job.\n"
-        "idle: {after: 30m, then: warn}\n"
         "\n",
+    .idle = "# 'divvy queue' marks jobs that have not used their card for this long; most are\n"
+            "# forgotten notebooks. 'then: end' would end the job.\n"
+            "idle: {after: 30m, then: warn}\n"
+            "\n",
     .for_trial =
         "# The time limit of jobs that name none, and the longest that a job may ask for.\n"
         "# Without these lines there is no limit: right for a trial, wrong for a shared server.\n"
@@ -127,17 +129,21 @@ static const struct template_text earlier_text = {
         "# be cut into slices, so Divvy stops them for a few seconds during a change.\n",
 };
 
+/* The scheduling policy that a template has. */
+enum template_policy { TEMPLATE_USER_LIMITS, TEMPLATE_LONG_JOBS_PER_USER, TEMPLATE_SPARE_GPU };
+
 struct config_template {
     const struct template_text *text;
     const char *apply_command;
-    bool has_long_jobs_and_bind;
+    enum template_policy policy;
 };
 
 /* Newest first. A file keeps its template when groups are added, so no other setting changes. */
 static const struct config_template templates[] = {
-    { &current_text, "'divvy reload'", true },
-    { &earlier_text, "divvy\n# reload", true },
-    { &earlier_text, "systemctl\n# restart divvyd", false },
+    { &current_text, "'divvy reload'", TEMPLATE_SPARE_GPU },
+    { &current_text, "'divvy reload'", TEMPLATE_LONG_JOBS_PER_USER },
+    { &earlier_text, "divvy\n# reload", TEMPLATE_LONG_JOBS_PER_USER },
+    { &earlier_text, "systemctl\n# restart divvyd", TEMPLATE_USER_LIMITS },
 };
 
 /* The following sections are shared by several templates; changing one needs a new template. */
@@ -147,9 +153,9 @@ static const char long_jobs_comment[] =
     "# for a week. A larger job still runs, as that user's only long job. With a single user,\n"
     "# remove this line.\n";
 
-static const char long_jobs[] =
-    "long_jobs: {over: 4h, per_user: 50%}\n"
-    "\n"
+static const char long_jobs[] = "long_jobs: {over: 4h, per_user: 50%}\n\n";
+
+static const char spot_qos[] =
     "# Exempts jobs with '--qos spot' from that; they are requeued when others need the GPU.\n"
     "#qos: {normal: {priority: 1, preempts: [spot]}, spot: {preempt: requeue}}\n"
     "\n";
@@ -159,6 +165,21 @@ static const char binding[] =
     "# DeepSpeed expect, and holds UUIDs elsewhere; uuid: always UUIDs.\n"
     "bind: auto\n"
     "\n";
+
+/* The policy of the newest template. A trial has each setting as a comment. */
+static const struct {
+    const char *comment, *line, *after;
+} policy_settings[] = {
+    { "# Jobs with a time limit over a day, of all users together, leave one GPU (half of a\n"
+      "# single GPU), so that sweeps cannot lock others out for a week. A larger job still\n"
+      "# runs, as the only long job. With a single user, remove this line.\n",
+      "long_jobs: {over: 1d, spare_gpus: 1}", spot_qos },
+    { "# --gpu-mem is a minimum: while the server has room, a batch job gets a larger slice or\n"
+      "# a whole GPU, and ends sooner. 'fallback' gives the smallest slice that fits.\n",
+      "gpu_mem: grow", "" },
+    { "# Among one user's jobs, the one with the shortest time limit starts first.\n",
+      "shortest_first: on", "" },
+};
 
 static const char no_accounts[] = "# Without accounts every user is a separate account.\n"
                                   "#accounts:\n"
@@ -174,15 +195,31 @@ static void add_quoted(struct text *t, const char *word)
     text_add(t, quoted ? quoted : "\"\"");
 }
 
+static void add_policy(struct text *t, bool shared, const struct config_template *tpl)
+{
+    const struct template_text *text = tpl->text;
+    const char *mark = shared ? "" : "#";
+    bool newest = tpl->policy == TEMPLATE_SPARE_GPU;
+    if (shared)
+        text_addf(t, "%s%s%s", text->sharing, newest ? "" : text->user_limits, text->idle);
+    else
+        text_add(t, text->for_trial);
+    if (tpl->policy == TEMPLATE_LONG_JOBS_PER_USER)
+        text_addf(t, "%s%s%s%s", long_jobs_comment, mark, long_jobs, spot_qos);
+    for (size_t i = 0; newest && i < sizeof policy_settings / sizeof *policy_settings; i++)
+        text_addf(t, "%s%s%s\n\n%s", policy_settings[i].comment, mark, policy_settings[i].line,
+                  policy_settings[i].after);
+    if (tpl->policy != TEMPLATE_USER_LIMITS)
+        text_add(t, binding);
+}
+
 static char *config_text(char *const *groups, bool shared, const struct config_template *tpl)
 {
     AUTO(text) struct text t = TEXT_INIT;
     text_add(&t, tpl->text->head);
     text_add(&t, tpl->apply_command);
     text_add(&t, tpl->text->gpus);
-    text_add(&t, shared ? tpl->text->sharing : tpl->text->for_trial);
-    if (tpl->has_long_jobs_and_bind)
-        text_addf(&t, "%s%s%s%s", long_jobs_comment, shared ? "" : "#", long_jobs, binding);
+    add_policy(&t, shared, tpl);
     text_add(&t, tpl->text->rest);
     if (!groups || !groups[0]) {
         text_add(&t, no_accounts);

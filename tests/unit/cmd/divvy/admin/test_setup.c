@@ -44,7 +44,7 @@ static void each_group_is_an_account(void **state)
     divvyd_config_done(&c);
 }
 
-/* A shared server gets per-user and time limits, and its file causes no warning. */
+/* A shared server gets a policy and time limits, and its file causes no warning. */
 static void a_shared_server_has_limits_and_a_trial_has_none(void **state)
 {
     struct divvyd_config c;
@@ -52,10 +52,14 @@ static void a_shared_server_has_limits_and_a_trial_has_none(void **state)
     read_back(NULL, &c);
     assert_int_equal(c.default_time_us, CLOCK_DAY);
     assert_int_equal(c.max_time_us, 7 * CLOCK_DAY);
-    assert_int_equal(c.user_limits.compute_part_ppm, PPM / 2);
+    assert_int_equal(c.user_limits.compute_part_ppm, 0);
     assert_int_equal(c.idle.after_us, 30 * CLOCK_MINUTE);
-    assert_int_equal(c.long_jobs.per_user_ppm, PPM / 2);
-    assert_int_equal(c.long_jobs.over_us, 4 * CLOCK_HOUR);
+    assert_int_equal(c.long_jobs.per_user_ppm, 0);
+    assert_int_equal(c.long_jobs.spare_gpus, 1);
+    assert_int_equal(c.long_jobs.over_us, CLOCK_DAY);
+    assert_int_equal(c.gpu_mem, CONFIG_GPU_MEM_GROW);
+    assert_true(c.shortest_first);
+    assert_false(config_has_earlier_policy(&c));
     assert_int_equal(c.idle.then, IDLE_WARN);
     config_lint(&c, 0, &c.config_warnings);
     assert_int_equal(c.config_warnings.count, 0);
@@ -66,7 +70,7 @@ static void a_shared_server_has_limits_and_a_trial_has_none(void **state)
     assert_int_equal(c.max_time_us, 0);
     assert_int_equal(c.user_limits.compute_part_ppm, 0);
     assert_int_equal(c.idle.after_us, 0);
-    assert_int_equal(c.long_jobs.per_user_ppm, 0);
+    assert_int_equal(c.long_jobs.spare_gpus, 0);
     divvyd_config_done(&c);
 }
 
@@ -86,7 +90,7 @@ static void commented_out_examples_are_valid(void **state)
         fail_msg("%s", e.text);
     assert_int_equal(c.account_count, 3);
     assert_string_equal(c.operators, "divvy");
-    assert_int_equal(c.long_jobs.per_user_ppm, PPM / 2);
+    assert_int_equal(c.long_jobs.spare_gpus, 1);
     divvyd_config_done(&c);
 }
 

@@ -1,0 +1,46 @@
+"""The policy that `divvy setup` writes, in divvyd and in a replay."""
+import csv
+import io
+import json
+
+import harness
+
+DIVVY = harness.PROGRAMS / "divvy"
+
+
+def initial_config():
+    return harness.run(DIVVY, "setup", "--print-config").stdout.replace("pool: off", "pool: queue")
+
+
+def test_two_sweeps_do_not_lock_out_a_third_user(tmp_path):
+    (tmp_path / "divvy.yaml").write_text(initial_config())
+    sweeps = "".join(f"{user},{i},600000,604800,1\n" for i in range(8) for user in "ab")
+    (tmp_path / "jobs.csv").write_text(f"user,submitted,run,limit,gpus\n{sweeps}c,3600,300,600,1\n")
+    output = harness.run(DIVVY, "replay", tmp_path / "jobs.csv", "--node", "a100-80gb:8", "--policy",
+                         tmp_path / "divvy.yaml", "--accounts", "--csv").stdout
+    (row,) = [row for row in csv.DictReader(io.StringIO(output)) if row["account"] == "c"]
+    assert float(row["wait_s"]) == 0
+
+
+def test_gpu_mem_is_a_minimum_and_the_user_is_told(box):
+    box.machine.up("a100-80gb:2")
+    box.divvy.configure(initial_config())
+    divvy = box.divvy.start()
+    request = ("--gpu-mem", "8G", "--time", "1h")
+    assert "/4g.40gb@" in divvy.json("submit", "--when", *request)["expected_place"]
+    submitted = json.loads(divvy.run("submit", "--json", *request, "--", "sleep", "600").stdout)
+    assert "you get a 4g.40gb slice" in submitted["note"]
+    divvy.wait_state(submitted["id"], "running")
+    assert "57% of a GPU's compute and 50% of its memory; charged for 0.57 GPUs" in divvy.run("show", submitted["id"]).stdout
+    exact = divvy.submit(*request, "--exact", "--", "sleep", "600")
+    divvy.wait_state(exact, "running")
+    assert "/1g.10gb@" in divvy.run("show", exact).stdout
+    assert "scheduling policy" not in divvy.run("doctor", check=False).stdout
+
+
+def test_doctor_names_the_changes_to_an_earlier_policy(box):
+    box.machine.up("a100-80gb")
+    box.divvy.configure("user_limits: {compute: 50%}\nlong_jobs: {over: 4h, per_user: 50%}\n")
+    advice = " ".join(box.divvy.run("doctor", check=False).stdout.split())
+    for setting in ("long_jobs: {over: 1d, spare_gpus: 1}", "gpu_mem: grow", "shortest_first: on"):
+        assert setting in advice and f"\n{setting}\n" in initial_config()
