@@ -280,7 +280,7 @@ static void rows_limits(struct table *t, const struct job_view *v)
         auto_free char *cpus = text_fmt("%g CPUs", v->cpu_milli / 1000.0);
         add_limit(&limits, v, cpus, JOB_ENFORCES_CPU);
     } else if (v->cpu_weight_milli) {
-        text_addf(&limits, "%s%g CPUs plus idle ones", limits.len ? ", " : "",
+        text_addf(&limits, "%sidle CPUs (weight %g)", limits.len ? ", " : "",
                   v->cpu_weight_milli / 1000.0);
     }
     if (v->cpus && v->enforced >= 0) {

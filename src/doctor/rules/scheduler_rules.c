@@ -165,8 +165,9 @@ static void earlier_policy(const struct facts *f, struct findings *ret)
         finding_add(ret, "divvy.yaml has the scheduling policy of an earlier release");
     finding_why(x, "Its per-user limits leave GPUs idle while jobs wait, and --gpu-mem gets the "
                    "slowest slice that fits. Remove 'user_limits: {compute: 50%%}', and set "
-                   "'long_jobs: {over: 1d, spare_gpus: 1}', 'gpu_mem: grow' and "
-                   "'shortest_first: on'. divvy replay compares both files on your own jobs.");
+                   "'long_jobs: {over: 1d, spare_gpus: 1}', 'gpu_mem: grow', "
+                   "'shortest_first: on' and 'task_limits: {cpu: weight}'. divvy replay compares "
+                   "both files on your own jobs.");
     finding_next(x, "divvy setup --print-config");
     finding_next(x, "sudo divvy reload");
 }

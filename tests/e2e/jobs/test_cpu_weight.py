@@ -34,8 +34,9 @@ def running(box, name, *words):
     return job, None if quota in ("max", "-1") else int(quota) / 100000, weight
 
 
-def test_a_default_is_a_weight_and_a_request_is_also_a_quota(box):
-    divvy = start(box, "cards: {default: {pool: queue}}\ntask_limits: {cpu: weight}\n")
+def test_initially_a_default_is_a_weight_and_a_request_is_also_a_quota(box):
+    initial = harness.run(harness.PROGRAMS / "divvy", "setup", "--print-config").stdout
+    divvy = start(box, initial.replace("pool: off", "pool: queue"))
     job, *kernel = running(box, "default", "--gpus", "2")
     assert kernel == [None, 8]
     assert running(box, "asked", "--gpus", "1", "--cpus", "1.5")[1:] == (1.5, 1.5)
@@ -43,7 +44,7 @@ def test_a_default_is_a_weight_and_a_request_is_also_a_quota(box):
     divvy.kill()
     seen = divvy.start().show(job)
     assert [seen[key] for key in ("cpu_milli", "cpu_weight_milli", "needs_cpu_milli", "cpu_throttled_us")] == [None, 8000, 8000, None]
-    assert "8 CPUs plus idle ones" in divvy.run("show", job).stdout
+    assert "idle CPUs (weight 8)" in divvy.run("show", job).stdout
 
     script = box.folder / "script.sh"
     script.write_text("#!/bin/sh\n#SBATCH --gres=gpu:1\necho $SLURM_CPUS_ON_NODE\n")

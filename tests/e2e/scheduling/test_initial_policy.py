@@ -42,5 +42,5 @@ def test_doctor_names_the_changes_to_an_earlier_policy(box):
     box.machine.up("a100-80gb")
     box.divvy.configure("user_limits: {compute: 50%}\nlong_jobs: {over: 4h, per_user: 50%}\n")
     advice = " ".join(box.divvy.run("doctor", check=False).stdout.split())
-    for setting in ("long_jobs: {over: 1d, spare_gpus: 1}", "gpu_mem: grow", "shortest_first: on"):
+    for setting in ("long_jobs: {over: 1d, spare_gpus: 1}", "gpu_mem: grow", "shortest_first: on", "task_limits: {cpu: weight}"):
         assert setting in advice and f"\n{setting}\n" in initial_config()

@@ -179,6 +179,9 @@ static const struct {
       "gpu_mem: grow", "" },
     { "# Among one user's jobs, the one with the shortest time limit starts first.\n",
       "shortest_first: on", "" },
+    { "# A job without --cpus can use idle CPUs; busy ones are divided in proportion to the\n"
+      "# jobs' GPUs. 'cpu: share' limits each job to that part even on an idle server.\n",
+      "task_limits: {cpu: weight}", "" },
 };
 
 static const char no_accounts[] = "# Without accounts every user is a separate account.\n"
