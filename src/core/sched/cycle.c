@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "core/sched/internal.h"
-#include "core/sched/larger_allocation.h"
+#include "core/sched/sizing/larger_allocation.h"
 #include "core/sched/load_balance.h"
 #include "core/sched/long_jobs.h"
 

@@ -6,7 +6,7 @@
 #include "core/plan/fit_test.h"
 #include "core/plan/share_rejection.h"
 #include "core/sched/internal.h"
-#include "core/sched/larger_allocation.h"
+#include "core/sched/sizing/larger_allocation.h"
 
 #define LISTED_MAX 3 /* the most GPUs or jobs listed in one reason */
 

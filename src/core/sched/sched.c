@@ -8,7 +8,7 @@
 
 #include "base/text.h"
 #include "core/job/charge.h"
-#include "core/sched/larger_allocation.h"
+#include "core/sched/sizing/larger_allocation.h"
 #include "core/sched/long_jobs.h"
 #include "core/sched/internal.h"
 

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "core/sched/internal.h"
-#include "core/sched/larger_allocation.h"
+#include "core/sched/sizing/larger_allocation.h"
 
 static void drop(struct start_estimates *f, size_t at)
 {

@@ -1,5 +1,5 @@
 /* Growth of slices, and the fallback to whole GPUs. */
-#include "core/sched/larger_allocation.h"
+#include "core/sched/sizing/larger_allocation.h"
 
 #include <string.h>
 

@@ -22,8 +22,8 @@
  * Within that bound it gets the profile with the most compute that fits now: 2g.20gb, not 1g.20gb.
  * Interactive jobs, replicas, preemptors and requests with `exact` do not grow, nor do shares.
  */
-#ifndef DIVVY_CORE_SCHED_LARGER_ALLOCATION_H
-#define DIVVY_CORE_SCHED_LARGER_ALLOCATION_H
+#ifndef DIVVY_CORE_SCHED_SIZING_LARGER_ALLOCATION_H
+#define DIVVY_CORE_SCHED_SIZING_LARGER_ALLOCATION_H
 
 #include "core/sched/internal.h"
 
