@@ -566,6 +566,32 @@ paths:
           description: One line per group
           content: {application/json: {schema: {$ref: "#/components/schemas/Usage"}}}
         default: {$ref: "#/components/responses/Error"}
+  /v1/usage/summary:
+    get:
+      operationId: getUsageSummary
+      summary: Summarize the jobs of a range of days, as `divvy report` shows them
+      parameters:
+        - name: from
+          in: query
+          description: The first day, in the server's time zone. The default is today
+          schema: {type: string, format: date}
+        - name: to
+          in: query
+          description: The day after the last day. The default is the day after `from`
+          schema: {type: string, format: date}
+        - name: user
+          in: query
+          description: Count only the jobs of this user
+          schema: {type: string, maxLength: 32}
+        - name: account
+          in: query
+          description: Count only the jobs of this account
+          schema: {type: string, maxLength: 64}
+      responses:
+        "200":
+          description: The total, and a line for each user, account and GPU
+          content: {application/json: {schema: {$ref: "#/components/schemas/UsageSummary"}}}
+        default: {$ref: "#/components/responses/Error"}
   /v1/load:
     get:
       operationId: getLoadHistory
@@ -2532,6 +2558,65 @@ components:
         idle_card_hours: {type: number, nullable: true}
         measured_card_hours: {type: number}
         busy_card_hours: {type: number, nullable: true}
+    UsageSummary:
+      type: object
+      required: [total, users, accounts, gpus, idle_waiting_gpu_hours]
+      properties:
+        total: {$ref: "#/components/schemas/SummaryLine"}
+        users: {type: object, additionalProperties: {$ref: "#/components/schemas/SummaryLine"}}
+        accounts: {type: object, additionalProperties: {$ref: "#/components/schemas/SummaryLine"}}
+        gpus: {type: object, additionalProperties: {$ref: "#/components/schemas/SummaryLine"}}
+        idle_waiting_gpu_hours:
+          type: object
+          nullable: true
+          description: |
+            The capacity that was free while jobs waited, by cause; see divvy-report(1). Null with
+            `user` or `account`, and if none of the days was observed.
+          properties:
+            limit: {type: number}
+            reservation: {type: number}
+            node: {type: number}
+            fit: {type: number}
+    SummaryLine:
+      type: object
+      required: [wait, completion]
+      properties:
+        wait: {$ref: "#/components/schemas/JobTimes"}
+        completion: {$ref: "#/components/schemas/JobTimes"}
+        tenant_us: {type: number, description: "For a GPU that was used: the time of all its tenants together"}
+        in_use_us: {type: number, description: The time in which it had a tenant}
+        tenants_peak: {type: integer}
+        recent:
+          type: object
+          description: "For a user: the evidence for advice on requests"
+          required: [jobs, out_of_memory, timed_out]
+          properties:
+            out_of_memory: {type: boolean, description: A job ran out of memory and fewer than ten have completed since}
+            timed_out: {type: boolean, description: The same for a time limit}
+            jobs:
+              type: array
+              description: The last ten completed GPU jobs that ran for at least a minute
+              items:
+                type: object
+                properties:
+                  run_us: {type: integer}
+                  limit_us: {type: integer, description: 0 for none}
+                  held_bytes: {type: integer, description: Its GPU memory; 0 if it could not have had less}
+                  peak_bytes: {type: integer, description: 0 if unknown}
+                  fraction: {type: number, description: "The fraction of a GPU that its slice had, or else 1"}
+                  load_percent: {type: integer, nullable: true}
+                  seen_us: {type: integer, description: The GPU time in which its processes were observed}
+                  idle_us: {type: integer, description: The part of that without any process}
+    JobTimes:
+      type: object
+      nullable: true
+      description: The time from becoming eligible to the first start (`wait`) or to the end (`completion`). Null without jobs
+      required: [jobs, mean_us, median_us, p90_us]
+      properties:
+        jobs: {type: integer}
+        mean_us: {type: integer}
+        median_us: {type: integer}
+        p90_us: {type: integer}
     Usage:
       type: object
       required: [by, from, to, lines]

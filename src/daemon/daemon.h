@@ -91,6 +91,8 @@ struct daemon {
     struct reload *reload;
     struct housekeeping *housekeeping;
     struct load_history *load_history;
+    int64_t idle_sampled_boot_us; /* the last sample of telemetry/idle_waiting.h; 0: none */
+    int32_t idle_recorded_day;    /* the last day for which it wrote a value */
 
     struct cdi_driver *cdi_driver; /* NULL: no CDI specification is kept */
     char *cdi_written;             /* inputs of the current specification; NULL: none written */

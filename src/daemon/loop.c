@@ -28,6 +28,7 @@
 #include "daemon/layouts/layouts.h"
 #include "daemon/leases/leases.h"
 #include "daemon/store/recovery/damage.h"
+#include "daemon/telemetry/idle_waiting.h"
 #include "daemon/telemetry/load_history.h"
 #include "daemon/maintenance/maintenance.h"
 #include "daemon/maintenance/windows.h"
@@ -99,6 +100,7 @@ void daemon_on_snapshot(struct daemon *d, struct snapshot *take)
     services_snapshot(d);      /* detect hung replicas */
     filter_snapshot(d);
     gpu_cleanup_record_baseline(d);
+    idle_waiting_snapshot(d);
 }
 
 /* Runs at startup and after a failed commit. */

@@ -153,6 +153,8 @@ def test_progress_bars_keep_their_last_state(web, page):
 
 def test_the_csv_has_the_months_usage_and_no_formula(divvy, web, page, tmp_path):
     divvy.wait(divvy.submit("--gpus", "1", "--", "divvy-probe"))
+    page.go("#/usage?by=user")
+    page.wait_text("thead", "Mean completion time")
     page.go("#/usage?by=card")
     page.cdp("Browser.setDownloadBehavior", behavior="allow", downloadPath=str(tmp_path))
     page.click("button:enabled", "Download CSV")

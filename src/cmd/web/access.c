@@ -66,7 +66,8 @@ static const char *const read_routes[] = {
     "/v1/status",  "/v1/inventory",  "/v1/shares",   "/v1/layout",     "/v1/maintenance",
     "/v1/health",  "/v1/leases",     "/v1/leases/#", "/v1/events",     "/v1/usage",
     "/v1/history", "/v1/jobs",       "/v1/jobs/#",   "/v1/jobs/#/why", "/v1/load",
-    "/v1/me",      "/v1/gpu-events", "/v1/services", "/v1/services/*", NULL,
+    "/v1/me",      "/v1/gpu-events", "/v1/services", "/v1/services/*", "/v1/usage/summary",
+    NULL,
 };
 static const char *const write_routes[] = { "/v1/jobs/#/cancel", "/v1/jobs/#/hold",
                                             "/v1/jobs/#/release", NULL };

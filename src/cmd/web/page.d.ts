@@ -300,6 +300,17 @@ interface Usage {
   daily_other?: Maybe<Daily>;
 }
 
+interface SummaryLine {
+  completion: Maybe<{ mean_us: number }>;
+}
+
+interface UsageSummary {
+  total: SummaryLine;
+  users: Record<string, SummaryLine>;
+  accounts: Record<string, SummaryLine>;
+  idle_waiting_gpu_hours: Maybe<Record<string, number>>;
+}
+
 interface GpuEvent {
   wall_us: number;
   address: string;

@@ -85,7 +85,7 @@ static const struct advice_option *simplest_of_best(const struct advice *a,
     return NULL;
 }
 
-enum advice_verdict choice_verdict(const struct candidate *c)
+static enum advice_verdict verdict_for(const struct candidate *c)
 {
     if (!candidate_divides_gpus(c))
         return ADVICE_LEAVE;
@@ -95,7 +95,7 @@ enum advice_verdict choice_verdict(const struct candidate *c)
 void choice_make(struct advice *a, bool all_often_busy)
 {
     if ((a->chosen = simplest_of_best(a, surely_helps))) {
-        a->verdict = choice_verdict(&a->chosen->candidate);
+        a->verdict = verdict_for(&a->chosen->candidate);
         a->reason = ADVICE_FASTER;
     } else if ((a->chosen = simplest_of_best(a, may_help))) {
         a->verdict = ADVICE_PERHAPS;

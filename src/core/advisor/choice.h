@@ -18,7 +18,4 @@ bool choice_is_nearly_ideal(const struct waits *predicted);
 /* Returns whether the mean wait is above ADVISOR_WAIT_MAX_HOURS. */
 bool choice_is_overloaded(const struct waits *w);
 
-/* Returns the verdict for applying the candidate, if the GPUs suffice. */
-enum advice_verdict choice_verdict(const struct candidate *c);
-
 #endif

@@ -1,5 +1,6 @@
 #include "core/efficiency/efficiency.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -7,6 +8,12 @@ const char *efficiency_by_name(enum efficiency_by by)
 {
     static const char *const names[EFFICIENCY_GROUPS] = { "user", "account", "gpu" };
     return names[by];
+}
+
+const char *idle_cause_name(enum idle_cause cause)
+{
+    static const char *const names[IDLE_CAUSES] = { "limit", "reservation", "node", "fit" };
+    return names[cause];
 }
 
 void efficiency_init(struct efficiency *r, int32_t from_day, int32_t to_day, int64_t now_wall_us)
@@ -22,7 +29,8 @@ static void line_done(struct efficiency_line *l)
 {
     free(l->name);
     free(l->recent);
-    free(l->waits_us);
+    free(l->waits.list_us);
+    free(l->completions.list_us);
     tenancy_done(&l->tenancy);
 }
 
@@ -49,8 +57,8 @@ const struct efficiency_line *efficiency_find(const struct efficiency *r, enum e
     return map_get_name(&r->groups[by].by_name, name);
 }
 
-static struct efficiency_line *line_of(struct efficiency *r, enum efficiency_by by,
-                                       const char *name)
+struct efficiency_line *efficiency_line_of(struct efficiency *r, enum efficiency_by by,
+                                           const char *name)
 {
     struct efficiency_group *g = &r->groups[by];
     struct efficiency_line *l = map_get_name(&g->by_name, name);
@@ -66,8 +74,9 @@ static struct efficiency_line *line_of(struct efficiency *r, enum efficiency_by 
 
 static struct efficiency_line *gpu_line(struct efficiency *r, uint32_t ordinal)
 {
-    auto_free char *name = text_fmt("gpu%u", ordinal);
-    return line_of(r, EFFICIENCY_GPU, name);
+    char name[16];
+    (void)snprintf(name, sizeof name, "gpu%u", ordinal); /* always fits */
+    return efficiency_line_of(r, EFFICIENCY_GPU, name);
 }
 
 void efficiency_add_gpu(struct efficiency *r, uint32_t ordinal, uint64_t mem_bytes)
@@ -79,7 +88,7 @@ void efficiency_add_names(struct efficiency *r, const struct efficiency *other)
 {
     for (enum efficiency_by by = 0; by < EFFICIENCY_GROUPS; by++)
         for (size_t i = 0; i < other->groups[by].count; i++)
-            (void)line_of(r, by, other->groups[by].lines[i]->name);
+            (void)efficiency_line_of(r, by, other->groups[by].lines[i]->name);
 }
 
 /* ---- hours ---- */
@@ -90,7 +99,7 @@ void efficiency_add_usage(struct efficiency *r, const struct ledger *l)
                             : l->by == LEDGER_BY_ACCOUNT ? EFFICIENCY_ACCOUNT
                                                          : EFFICIENCY_GPU;
     for (size_t i = 0; l->by != LEDGER_BY_PROFILE && i < l->count; i++) {
-        usage_totals_add(&line_of(r, by, l->lines[i]->key)->usage, &l->lines[i]->sum);
+        usage_totals_add(&efficiency_line_of(r, by, l->lines[i]->key)->usage, &l->lines[i]->sum);
         if (by == EFFICIENCY_USER)
             usage_totals_add(&r->total.usage, &l->lines[i]->sum);
     }
@@ -117,10 +126,19 @@ void efficiency_add_session(struct efficiency *r, const struct unmanaged_session
     add_tenant(r, s->part.ordinal, s->start_wall_us, s->end_wall_us);
 }
 
-static void add_wait(struct efficiency_line *l, int64_t wait_us)
+static void add_time(struct job_times *t, int64_t us)
 {
-    ARRAY_ROOM(l->waits_us, l->wait_alloc, l->wait_count + 1);
-    l->waits_us[l->wait_count++] = wait_us;
+    ARRAY_ROOM(t->list_us, t->alloc, t->count + 1);
+    t->list_us[t->count++] = us > 0 ? us : 0; /* the clock may have been set back */
+}
+
+static void add_job_times(struct efficiency_line *l, const struct job_view *v)
+{
+    int64_t eligible_us = job_eligible_wall_us(&v->facts);
+    if (v->attempt == 1)
+        add_time(&l->waits, v->start_wall_us - eligible_us);
+    if (job_state_ended(v->state) && !job_is_replica(&v->facts))
+        add_time(&l->completions, v->end_wall_us - eligible_us);
 }
 
 static bool is_first_on_its_gpu(const struct placement *p, size_t at)
@@ -131,16 +149,14 @@ static bool is_first_on_its_gpu(const struct placement *p, size_t at)
     return true;
 }
 
-static void add_waits(struct efficiency *r, const struct job_view *v)
+static void add_times(struct efficiency *r, const struct job_view *v)
 {
-    int64_t wait_us = v->start_wall_us - job_eligible_wall_us(&v->facts);
-    wait_us = wait_us > 0 ? wait_us : 0; /* the clock was set back */
-    add_wait(&r->total, wait_us);
-    add_wait(line_of(r, EFFICIENCY_USER, v->user), wait_us);
-    add_wait(line_of(r, EFFICIENCY_ACCOUNT, v->account ? v->account : v->user), wait_us);
+    add_job_times(&r->total, v);
+    add_job_times(efficiency_line_of(r, EFFICIENCY_USER, v->user), v);
+    add_job_times(efficiency_line_of(r, EFFICIENCY_ACCOUNT, v->account ? v->account : v->user), v);
     for (size_t i = 0; i < v->place.count; i++)
         if (is_first_on_its_gpu(&v->place, i))
-            add_wait(gpu_line(r, v->place.items[i].ordinal), wait_us);
+            add_job_times(gpu_line(r, v->place.items[i].ordinal), v);
 }
 
 /* See job_evidence.held_bytes. A job that asked for a size is judged by that, whatever it got. */
@@ -163,7 +179,7 @@ static double fraction_of(const struct placement_item *item)
 
 static void add_evidence(struct efficiency *r, const struct job_view *v, struct job_evidence job)
 {
-    struct efficiency_line *user = line_of(r, EFFICIENCY_USER, v->user);
+    struct efficiency_line *user = efficiency_line_of(r, EFFICIENCY_USER, v->user);
     job.outcome = v->state;
     job.run_us = v->end_wall_us - v->start_wall_us;
     job.limit_us = v->limit_us;
@@ -185,8 +201,7 @@ void efficiency_add_attempt(struct efficiency *r, const struct job_view *v,
             add_tenant(r, v->place.items[i].ordinal, v->start_wall_us, end_us);
     if (end_us < r->from_us || end_us >= r->to_us)
         return;
-    if (v->attempt == 1)
-        add_waits(r, v);
+    add_times(r, v);
     if (v->place.count && !v->request.benchmark)
         add_evidence(r, v, *measured);
 }
@@ -217,21 +232,22 @@ static int by_hours(const void *a, const void *b)
     return more > 0 ? 1 : more < 0 ? -1 : by_name(a, b);
 }
 
-static void finish_waits(struct efficiency_line *l)
+static void finish_times(struct job_times *t)
 {
-    if (!l->wait_count)
+    if (!t->count)
         return;
-    qsort(l->waits_us, l->wait_count, sizeof *l->waits_us, by_value);
-    l->waits = wait_times_of_sorted(l->waits_us, l->wait_count);
-    for (size_t i = 0; i < l->wait_count; i++)
-        l->wait_mean_us += (double)l->waits_us[i] / (double)l->wait_count;
+    qsort(t->list_us, t->count, sizeof *t->list_us, by_value);
+    t->ranks = wait_times_of_sorted(t->list_us, t->count);
+    for (size_t i = 0; i < t->count; i++)
+        t->mean_us += (double)t->list_us[i] / (double)t->count;
 }
 
 static void finish_gpu(struct efficiency *r, struct efficiency_line *l)
 {
     struct tenancy_totals *all = &r->total.tenants;
     l->available_us = r->day_count ? (double)(r->to_us - day_begin(r->days[0].day)) : 0;
-    l->tenants = tenancy_sum(&l->tenancy);
+    if (l->tenancy.count)
+        l->tenants = tenancy_sum(&l->tenancy);
     r->total.available_us += l->available_us;
     all->tenant_us += l->tenants.tenant_us;
     all->in_use_us += l->tenants.in_use_us;
@@ -242,14 +258,16 @@ void efficiency_finish(struct efficiency *r)
 {
     if (r->day_count)
         qsort(r->days, r->day_count, sizeof *r->days, by_day);
-    finish_waits(&r->total);
+    finish_times(&r->total.waits);
+    finish_times(&r->total.completions);
     for (enum efficiency_by by = 0; by < EFFICIENCY_GROUPS; by++) {
         struct efficiency_group *g = &r->groups[by];
         if (g->count)
             qsort(g->lines, g->count, sizeof(struct efficiency_line *),
                   by == EFFICIENCY_GPU ? by_name : by_hours);
         for (size_t i = 0; i < g->count; i++) {
-            finish_waits(g->lines[i]);
+            finish_times(&g->lines[i]->waits);
+            finish_times(&g->lines[i]->completions);
             if (by == EFFICIENCY_GPU)
                 finish_gpu(r, g->lines[i]);
         }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #define HOUR_US ((double)CLOCK_HOUR)
+#define WAITED "Idle while jobs waited"
 
 /* clang-format off: a table */
 const struct figure_info figures[FIGURES] = {
@@ -23,6 +24,14 @@ const struct figure_info figures[FIGURES] = {
     { "Waits", "wait_p90_seconds", "90th percentile", NULL, UNIT_SECONDS },
     { "Tenants per GPU", "tenants_mean", "Mean, while in use", "Tenants", UNIT_MEAN, true },
     { "Tenants per GPU", "tenants_peak", "Peak", NULL, UNIT_COUNT, true },
+    { "Completion time", "completion_mean_seconds", "Mean", "Completion", UNIT_SECONDS },
+    { "Completion time", "completion_median_seconds", "Median", NULL, UNIT_SECONDS },
+    { "Completion time", "completion_p90_seconds", "90th percentile", NULL, UNIT_SECONDS },
+    { WAITED, "idle_waiting_gpu_hours", "GPU hours", NULL, UNIT_GPU_HOURS, true, true },
+    { WAITED, "idle_limit_gpu_hours", "Kept by a limit", NULL, UNIT_GPU_HOURS, true, true },
+    { WAITED, "idle_reservation_gpu_hours", "Reserved", NULL, UNIT_GPU_HOURS, true, true },
+    { WAITED, "idle_node_gpu_hours", "No CPUs or RAM", NULL, UNIT_GPU_HOURS, true, true },
+    { WAITED, "idle_fit_gpu_hours", "No job fitted", NULL, UNIT_GPU_HOURS, true, true },
 };
 /* clang-format on */
 
@@ -36,14 +45,19 @@ static double hours_if(bool known, double us)
     return known ? us / HOUR_US : NAN;
 }
 
-static double wait_seconds(const struct efficiency_line *l, double us)
+static double seconds(const struct job_times *t, double us)
 {
-    return l->waits.jobs ? us / (double)CLOCK_SECOND : NAN;
+    return t->ranks.jobs ? us / (double)CLOCK_SECOND : NAN;
 }
 
 double figure_value(enum figure f, const struct efficiency_line *l)
 {
     const struct usage_totals *u = &l->usage;
+    const struct job_times *waits = &l->waits, *ends = &l->completions;
+    const struct idle_waiting *idle = &l->idle_waiting;
+    double idle_us = 0;
+    for (enum idle_cause c = 0; c < IDLE_CAUSES; c++)
+        idle_us += idle->gpu_us[c];
     const double values[FIGURES] = {
         [FIGURE_AVAILABLE] = hours_if(l->available_us > 0, l->available_us),
         [FIGURE_REQUESTED] = u->requested / HOUR_US,
@@ -55,12 +69,20 @@ double figure_value(enum figure f, const struct efficiency_line *l)
         [FIGURE_USED] = hours_if(u->measured > 0, u->busy),
         [FIGURE_UTILIZATION] = 100 * ratio(u->busy, u->measured),
         [FIGURE_IDLE] = hours_if(u->seen > 0, u->idle),
-        [FIGURE_JOBS] = (double)l->waits.jobs,
-        [FIGURE_WAIT_MEAN] = wait_seconds(l, l->wait_mean_us),
-        [FIGURE_WAIT_MEDIAN] = wait_seconds(l, (double)l->waits.median_us),
-        [FIGURE_WAIT_P90] = wait_seconds(l, (double)l->waits.p90_us),
+        [FIGURE_JOBS] = (double)waits->ranks.jobs,
+        [FIGURE_WAIT_MEAN] = seconds(waits, waits->mean_us),
+        [FIGURE_WAIT_MEDIAN] = seconds(waits, (double)waits->ranks.median_us),
+        [FIGURE_WAIT_P90] = seconds(waits, (double)waits->ranks.p90_us),
         [FIGURE_TENANTS_MEAN] = ratio(l->tenants.tenant_us, l->tenants.in_use_us),
         [FIGURE_TENANTS_PEAK] = l->tenants.peak ? (double)l->tenants.peak : NAN,
+        [FIGURE_COMPLETION_MEAN] = seconds(ends, ends->mean_us),
+        [FIGURE_COMPLETION_MEDIAN] = seconds(ends, (double)ends->ranks.median_us),
+        [FIGURE_COMPLETION_P90] = seconds(ends, (double)ends->ranks.p90_us),
+        [FIGURE_IDLE_WAITING] = hours_if(idle->known, idle_us),
+        [FIGURE_IDLE_LIMIT] = hours_if(idle->known, idle->gpu_us[IDLE_CAUSE_LIMIT]),
+        [FIGURE_IDLE_RESERVATION] = hours_if(idle->known, idle->gpu_us[IDLE_CAUSE_RESERVATION]),
+        [FIGURE_IDLE_NODE] = hours_if(idle->known, idle->gpu_us[IDLE_CAUSE_NODE]),
+        [FIGURE_IDLE_FIT] = hours_if(idle->known, idle->gpu_us[IDLE_CAUSE_FIT]),
     };
     return values[f];
 }

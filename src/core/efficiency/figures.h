@@ -26,6 +26,14 @@ enum figure {
     FIGURE_WAIT_P90,
     FIGURE_TENANTS_MEAN,
     FIGURE_TENANTS_PEAK,
+    FIGURE_COMPLETION_MEAN, /* new figures go last, because this is the order of the CSV columns */
+    FIGURE_COMPLETION_MEDIAN,
+    FIGURE_COMPLETION_P90,
+    FIGURE_IDLE_WAITING,
+    FIGURE_IDLE_LIMIT,
+    FIGURE_IDLE_RESERVATION,
+    FIGURE_IDLE_NODE,
+    FIGURE_IDLE_FIT,
     FIGURES,
 };
 
@@ -38,6 +46,7 @@ struct figure_info {
     const char *column;  /* in the tables by user, account and GPU; NULL: not there */
     enum figure_unit unit;
     bool gpus_only; /* users and accounts do not have it */
+    bool total_only;
 };
 
 extern const struct figure_info figures[FIGURES];

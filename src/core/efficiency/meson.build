@@ -1,6 +1,7 @@
 efficiency = static_library('efficiency',
   'efficiency.c',
   'figures.c',
+  'job_summary.c',
   'request_advice.c',
   'right_size.c',
   'tenancy.c',

@@ -162,14 +162,14 @@ static json_t *line_to_json(const struct ledger_line *line)
     return j;
 }
 
-void wait_times_put_json(json_t *j, const struct wait_times *w)
+static void wait_times_put_json(json_t *j, const struct wait_times *w)
 {
     json_put_u64(j, "jobs", w->jobs);
     json_put(j, "wait_median_us", w->jobs ? json_integer(w->median_us) : json_null());
     json_put(j, "wait_p90_us", w->jobs ? json_integer(w->p90_us) : json_null());
 }
 
-struct wait_times wait_times_from_json(const json_t *j)
+static struct wait_times wait_times_from_json(const json_t *j)
 {
     return (struct wait_times){ .jobs = (uint64_t)json_integer_value(json_object_get(j, "jobs")),
                                 .median_us =

@@ -52,9 +52,6 @@ struct wait_times {
 };
 /* Percentiles by nearest rank. `count` must be above 0. */
 struct wait_times wait_times_of_sorted(const int64_t *waits_us, size_t count);
-/* Write and read "jobs", "wait_median_us" and "wait_p90_us". */
-void wait_times_put_json(json_t *j, const struct wait_times *w);
-struct wait_times wait_times_from_json(const json_t *j);
 
 #define LEDGER_DAYS_MAX 92u
 

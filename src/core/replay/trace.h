@@ -143,9 +143,6 @@ int trace_add_sessions(struct trace *t, json_t *list, struct err *e);
  */
 void trace_finish(struct trace *t);
 
-/* Reads what an attempt of /v1/history, or an ended job, used. */
-struct trace_usage trace_usage_from_json(const json_t *job);
-
 /* ---- for the format readers in core/replay ---- */
 
 /* Returns the index of the name, and adds the name if it is new. */

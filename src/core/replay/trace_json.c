@@ -8,7 +8,8 @@
 #include "core/job/unmanaged_session.h"
 #include "core/replay/trace.h"
 
-struct trace_usage trace_usage_from_json(const json_t *job)
+/* Reads what an attempt of /v1/history, or an ended job, used. */
+static struct trace_usage trace_usage_from_json(const json_t *job)
 {
     const json_t *from = json_object_get(job, "exit");
     from = json_is_object(from) ? from : job;

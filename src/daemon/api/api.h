@@ -298,6 +298,8 @@ struct api_ops {
     int (*gpu_events)(void *ctx, uint32_t gpu, uint32_t limit, json_t **ret, struct err *e);
     /* Takes a ledger from `usage`, and responds with its JSON and its waiting times. */
     void (*add_waits)(void *ctx, struct api_request *req, struct ledger *take);
+    /* Responds with the summary of the jobs in an empty ledger's days, user and account. */
+    void (*usage_summary)(void *ctx, struct api_request *req, const struct ledger *period);
     /* Like `submit`, but only responds with the job's expected start (api_respond_json). */
     void (*when)(void *ctx, struct api_request *req, const struct api_caller *who,
                  struct job_spec *take_spec);

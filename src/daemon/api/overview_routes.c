@@ -55,6 +55,17 @@ int route_get_usage(struct route_call *c, struct err *e)
     return 0;
 }
 
+int route_get_usage_summary(struct route_call *c, struct err *e)
+{
+    AUTO(ledger) struct ledger l = LEDGER_INIT;
+    int r = api_read_usage_summary(c->parameters, c->parameter_count, &l, e);
+    if (r < 0)
+        return r;
+    defer_response(c->req);
+    c->ops->usage_summary(c->ctx, c->req, &l);
+    return 0;
+}
+
 int route_get_unmanaged_history(struct route_call *c, struct err *e)
 {
     struct history_filter filter;

@@ -7,6 +7,7 @@
 int route_get_inventory(struct route_call *c, struct err *e);
 int route_get_me(struct route_call *c, struct err *e);
 int route_get_usage(struct route_call *c, struct err *e);
+int route_get_usage_summary(struct route_call *c, struct err *e);
 int route_get_unmanaged_history(struct route_call *c, struct err *e);
 int route_get_load(struct route_call *c, struct err *e);
 int route_get_gpu_events(struct route_call *c, struct err *e);

@@ -321,14 +321,9 @@ static int usage_waits(const char *value, void *ret, struct err *e)
     return read_bool(value, "waits", &((struct ledger *)ret)->waits, e);
 }
 
-int api_read_usage(const struct api_parameter *p, size_t n, struct ledger *ret, struct err *e)
+static int read_usage(const struct parameter *table, const struct api_parameter *p, size_t n,
+                      struct ledger *ret, struct err *e)
 {
-    static const struct parameter table[] = {
-        { "by", usage_by },           { "from", usage_from },
-        { "to", usage_to },           { "user", usage_user },
-        { "account", usage_account }, { "step", usage_step },
-        { "waits", usage_waits },     { NULL, NULL },
-    };
     struct ledger l = LEDGER_INIT;
     int r = read_parameters(table, p, n, &l, e);
     if (r < 0)
@@ -345,6 +340,27 @@ int api_read_usage(const struct api_parameter *p, size_t n, struct ledger *ret, 
         return r;
     *ret = l;
     return 0;
+}
+
+int api_read_usage(const struct api_parameter *p, size_t n, struct ledger *ret, struct err *e)
+{
+    static const struct parameter table[] = {
+        { "by", usage_by },           { "from", usage_from },
+        { "to", usage_to },           { "user", usage_user },
+        { "account", usage_account }, { "step", usage_step },
+        { "waits", usage_waits },     { NULL, NULL },
+    };
+    return read_usage(table, p, n, ret, e);
+}
+
+int api_read_usage_summary(const struct api_parameter *p, size_t n, struct ledger *ret,
+                           struct err *e)
+{
+    static const struct parameter table[] = {
+        { "from", usage_from },       { "to", usage_to }, { "user", usage_user },
+        { "account", usage_account }, { NULL, NULL },
+    };
+    return read_usage(table, p, n, ret, e);
 }
 
 #define GPU_NOT_GIVEN (LOAD_ALL_GPUS - 1)

@@ -96,6 +96,9 @@ int api_read_unmanaged_history(const struct api_parameter *p, size_t n, struct h
  * by user. Also user, account, step (day) and waits. -EINVAL.
  */
 int api_read_usage(const struct api_parameter *p, size_t n, struct ledger *ret, struct err *e);
+/* GET /v1/usage/summary: only from, to, user and account. */
+int api_read_usage_summary(const struct api_parameter *p, size_t n, struct ledger *ret,
+                           struct err *e);
 
 /*
  * GET /v1/events: after (the client's last event; 0: none), topics (0: not given), timeout_ms as

@@ -497,6 +497,7 @@ static const struct route routes[] = {
     { "POST", "/v1/benchmarks/{}/tenants", OPERATOR, false, route_add_tenant },
     { "GET", "/v1/events", ANYBODY, true, get_events },
     { "GET", "/v1/usage", ANYBODY, true, route_get_usage },
+    { "GET", "/v1/usage/summary", ANYBODY, true, route_get_usage_summary },
     { "GET", "/v1/load", ANYBODY, true, route_get_load },
     { "GET", "/v1/gpu-events", ANYBODY, true, route_get_gpu_events },
     { "POST", "/v1/when", ANYBODY, false, route_post_when },

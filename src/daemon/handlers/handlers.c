@@ -463,6 +463,7 @@ const struct api_ops daemon_api_ops = {
     .load = gpu_history_op_load,
     .gpu_events = gpu_history_op_events,
     .add_waits = usage_waits_op,
+    .usage_summary = usage_summary_op,
     .when = start_preview_op,
     .change_maintenance = test_job_op_maintenance,
     .confine = leases_op_confine,

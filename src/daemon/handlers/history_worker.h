@@ -9,7 +9,7 @@
  * A query is sent only after all earlier writes are committed, so a client that was told that a job
  * ended finds it in the history. Messages are JSON (host/driver/ipc/message.h):
  *
- *     {what: jobs|history|unmanaged|waits|check, …} -> {code, why, ids: […], rows: ["{…}", …], more, specs}
+ *     {what: jobs|history|unmanaged|summary|check, …} -> {code, why, ids: […], rows: ["{…}", …], more, specs}
  *
  * `rows` are jobs in the API's format, in ascending ID order. `more` means that there is another
  * page. A `jobs` reply also has `older`, which is true if there are more than the newest
@@ -35,8 +35,12 @@ json_t *history_request_jobs(const struct job_filter *f, json_t *take_specs);
 json_t *history_request_attempts(const struct history_filter *f);
 /* The reply has `page`, the response to GET /v1/history/unmanaged. */
 json_t *history_request_unmanaged(const struct history_filter *f);
-/* The reply has `waits`, which maps each key of the ledger to its wait_times_put_json. */
-json_t *history_request_waits(const struct ledger *l);
+/*
+ * The reply has `page`, the response to GET /v1/usage/summary for the ledger's days, user and
+ * account. The period ends at `now_wall_us` at the latest. `inv` may be NULL.
+ */
+json_t *history_request_summary(const struct ledger *l, const struct inventory *inv,
+                                int64_t now_wall_us);
 json_t *history_request_integrity(void);
 
 /*

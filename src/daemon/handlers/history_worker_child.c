@@ -12,9 +12,10 @@
 #include "base/parse/json_writer.h"
 #include "daemon/store/usage_ledger.h"
 #include "daemon/store/history/unmanaged_sessions.h"
-#include "daemon/store/history/wait_times.h"
+#include "daemon/store/history/period_summary.h"
 #include "daemon/store/ended_jobs.h"
 #include "daemon/store/preemptions.h"
+#include "core/efficiency/job_summary.h"
 #include "core/messages/reason.h"
 
 /* Size limits for a page with details: a command can be 128 KiB, and the loop parses each spec. */
@@ -328,40 +329,56 @@ static int serve_unmanaged(struct reply *r, struct fields *f, json_t *to, struct
     return code;
 }
 
-/* ---- waiting times ---- */
+/* ---- the summary of a period ---- */
 
-json_t *history_request_waits(const struct ledger *l)
+json_t *history_request_summary(const struct ledger *l, const struct inventory *inv,
+                                int64_t now_wall_us)
 {
-    json_t *j = json_object();
-    json_put_text(j, "what", "waits");
-    json_put_bool(j, "by_account", l->by == LEDGER_BY_ACCOUNT);
-    json_put(j, "from", json_integer(day_begin(l->from_day)));
-    json_put(j, "to", json_integer(day_begin(l->to_day)));
+    AUTO(efficiency) struct efficiency period = { .days = NULL };
+    json_t *j = json_object(), *gpus = json_array();
+    efficiency_init(&period, l->from_day, l->to_day, now_wall_us);
+    json_put_text(j, "what", "summary");
+    json_put_i64(j, "from_day", period.from_day);
+    json_put_i64(j, "to_day", period.to_day);
+    json_put(j, "from", json_integer(period.from_us));
+    json_put(j, "to", json_integer(period.to_us));
     json_put_text(j, "user", l->user[0] ? l->user : NULL);
     json_put_text(j, "account", l->account[0] ? l->account : NULL);
+    for (size_t i = 0; inv && i < inv->gpu_count; i++) {
+        json_t *gpu = json_array();
+        json_add(gpu, json_integer(inv->gpus[i].gpu.ordinal));
+        json_add(gpu, json_integer((json_int_t)inv->gpus[i].gpu.mem_total_bytes));
+        json_add(gpus, gpu);
+    }
+    json_put(j, "gpus", gpus);
     return j;
 }
 
-static void add_waits(const char *key, const struct wait_times *w, void *arg)
+static int serve_summary(struct reply *r, struct fields *f, json_t *to, struct err *e)
 {
-    json_t *j = json_object();
-    wait_times_put_json(j, w);
-    (void)json_object_set_new(arg, key, j); /* a name that is not UTF-8 is omitted */
-}
-
-static int serve_waits(struct reply *r, struct fields *f, json_t *to, struct err *e)
-{
-    struct history_query q = {
-        .from_wall_us = fields_i64(f, "from", FIELD_REQUIRED, INT64_MIN, INT64_MAX, 0),
-        .to_wall_us = fields_i64(f, "to", FIELD_REQUIRED, INT64_MIN, INT64_MAX, 0),
-        .user = fields_text(f, "user", FIELD_OPTIONAL, 32),
-        .account = fields_text(f, "account", FIELD_OPTIONAL, JOB_ACCOUNT_MAX),
+    AUTO(efficiency)
+    struct efficiency period = {
+        .from_day = (int32_t)fields_i64(f, "from_day", FIELD_REQUIRED, 0, INT32_MAX, 0),
+        .to_day = (int32_t)fields_i64(f, "to_day", FIELD_REQUIRED, 0, INT32_MAX, 0),
+        .from_us = fields_i64(f, "from", FIELD_REQUIRED, INT64_MIN, INT64_MAX, 0),
+        .to_us = fields_i64(f, "to", FIELD_REQUIRED, INT64_MIN, INT64_MAX, 0),
     };
-    bool by_account = fields_bool(f, "by_account", false);
-    json_t *waits = json_object();
-    json_put(to, "waits", waits);
+    const char *user = fields_text(f, "user", FIELD_OPTIONAL, 32);
+    const char *account = fields_text(f, "account", FIELD_OPTIONAL, JOB_ACCOUNT_MAX);
+    json_t *gpus = fields_array(f, "gpus", FIELD_REQUIRED, SIZE_MAX);
+    for (size_t i = 0; i < json_array_size(gpus); i++) {
+        json_t *gpu = json_array_get(gpus, i);
+        efficiency_add_gpu(&period, (uint32_t)json_integer_value(json_array_get(gpu, 0)),
+                           (uint64_t)json_integer_value(json_array_get(gpu, 1)));
+    }
     int code = fields_close(f, FIELDS_STRICT);
-    return code < 0 ? code : store_each_wait_times(r->store, &q, by_account, add_waits, waits, e);
+    if (code == 0)
+        code = store_summarize_period(r->store, user, account, &period, e);
+    if (code < 0)
+        return code;
+    efficiency_finish(&period);
+    json_put(to, "page", job_summary_to_json(&period));
+    return 0;
 }
 
 /* ---- dispatch ---- */
@@ -378,8 +395,8 @@ static int serve(struct reply *r, json_t *query, json_t *to, struct err *e)
         return serve_history(r, &f, e);
     if (text_same(what, "unmanaged"))
         return serve_unmanaged(r, &f, to, e);
-    if (text_same(what, "waits"))
-        return serve_waits(r, &f, to, e);
+    if (text_same(what, "summary"))
+        return serve_summary(r, &f, to, e);
     int code = fields_close(&f, FIELDS_STRICT);
     (void)!nice(10); /* the check is slow, and should yield the CPU and the disk */
     return code < 0 ? code : store_check(r->store, e);

@@ -94,6 +94,7 @@ int change_detection_op(void *ctx, uint64_t after, unsigned topics, bool over, c
 int gpu_history_op_load(void *ctx, const struct load_query *q, json_t **ret, struct err *e);
 int gpu_history_op_events(void *ctx, uint32_t gpu, uint32_t limit, json_t **ret, struct err *e);
 void usage_waits_op(void *ctx, struct api_request *req, struct ledger *take);
+void usage_summary_op(void *ctx, struct api_request *req, const struct ledger *period);
 void start_preview_op(void *ctx, struct api_request *req, const struct api_caller *who,
                       struct job_spec *take_spec);
 /* Fails the clients that are waiting for one. */

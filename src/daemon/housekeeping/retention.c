@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "daemon/housekeeping/clock_sanity.h"
 #include "base/parse/json_fields.h"
+#include "daemon/store/history/idle_waiting.h"
 #include "daemon/store/history/load_history.h"
 #include "daemon/store/history/unmanaged_sessions.h"
 #include "daemon/store/usage_ledger.h"
@@ -79,7 +80,8 @@ void retention_poll(struct daemon *d)
     int old = n < 0 ? n : store_prune_ledger(d->store, day, PRUNE_ROWS, &e);
     if (old >= 0 && old < PRUNE_ROWS)
         old = store_prune_unmanaged_sessions(d->store, day_begin(day), PRUNE_ROWS, &e);
-    if (n < 0 || old < 0 || store_prune_load_history(d->store, now.wall_us, &e) < 0)
+    if (n < 0 || old < 0 || store_prune_idle_waiting(d->store, day, &e) < 0 ||
+        store_prune_load_history(d->store, now.wall_us, &e) < 0)
         log_line(LOG_ERROR, "cannot delete old jobs: %s", e.text);
     if (n == PRUNE_ROWS || old >= PRUNE_ROWS)
         d->housekeeping->prune_boot_us = now.boot_us;

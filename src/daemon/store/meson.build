@@ -27,10 +27,11 @@ store = static_library('store',
   'backups/restore.c',
   'backups/restore_changes.c',
   'history/gpu_events.c',
+  'history/idle_waiting.c',
   'history/load_history.c',
+  'history/period_summary.c',
   'history/unmanaged_sessions.c',
-  'history/wait_times.c',
   dependencies: [jansson_dep, sqlite_dep],
   kwargs: module)
 store_dep = declare_dependency(link_with: store,
-  dependencies: [history_dep, proto_dep, sqlite_dep])
+  dependencies: [efficiency_dep, history_dep, proto_dep, sqlite_dep])

@@ -165,6 +165,7 @@ def test_answers_are_as_the_document_says(api):
     assert expect(api, "POST", "/v1/reload") == {"changed": False}
     assert expect(api, "GET", "/v1/health")["cards"][1]["events"][0]["kind"] == "by_hand"
     assert expect(api, "GET", "/v1/gpu-events")["events"]
+    assert "gpu0" in expect(api, "GET", "/v1/usage/summary")["gpus"]
     assert expect(api, "GET", "/v1/history/unmanaged")["next"] is None
     assert expect(api, "GET", "/v1/layout")["outcome"] is None
     wish = {"text": "cards: [{card: gpu1, slices: [7g.80gb]}]", "agreed": True}

@@ -5,7 +5,8 @@ import io
 import pytest
 
 import harness
-from recorded_use import GIB, HOUR_US, add_past_jobs, database, end_program, run_job, sample
+from clocks import Clock
+from recorded_use import GIB, HOUR_US, add_past_jobs, database, end_program, run_job, sample, snapshot
 
 pytestmark = pytest.mark.usefixtures("morning")  # no test crosses midnight
 MARKUP = "=<b>&"
@@ -40,7 +41,7 @@ def test_two_periods_agree_with_usage_in_every_format(divvy):
     assert [len(period["days"]) for period in (report["compared"], report)] == [3, 7], "from the first record on"
     assert report["compared"]["total"].items() >= {
         "available_gpu_hours": 144, "held_gpu_hours": 2, "utilization_percent": 20, "idle_gpu_hours": 0.5,
-        "wait_mean_seconds": 10800, "tenants_mean": 2}.items()
+        "wait_mean_seconds": 10800, "completion_mean_seconds": 14400, "tenants_mean": 2}.items()
     advice, = report["advice"]
     assert advice.items() >= {"user": me, "kind": "gpu_memory", "jobs": 10, "slowdown": 1.6,
                               "option": "--gpu-mem 7G --gpu-compute 2/7 --time 2h30m"}.items()
@@ -109,6 +110,31 @@ def test_a_wait_begins_when_the_job_becomes_eligible(divvy):
     longest_us = max(job["start_wall_us"] - job.get("eligible_wall_us", job["submit_wall_us"]) for job in history.values())
     assert divvy.json("report")["total"]["wait_p90_seconds"] == pytest.approx(longest_us / 1e6, abs=0.001)
     assert divvy.json("usage", "--waits")["lines"][0]["wait_p90_us"] == longest_us
+
+
+def test_gpu_hours_that_idle_while_jobs_wait_are_counted_by_cause(box):
+    box.machine.up("a100-80gb:2")
+    box.divvy.configure("node: {memory: 4G}\nqos: {one: {limits: {running: 1}}}\n"
+                        "cards: {default: {pool: queue, mode: whole}}\n")
+    clock = Clock(box)
+    divvy = box.divvy.start()
+    assert divvy.json("report")["total"]["idle_waiting_gpu_hours"] is None, "nothing was observed yet"
+    divvy.wait_state(divvy.submit("--gpus", "1", "--qos", "one", "--mem", "3G", "--time", "1h", "--", "sleep", "600"), "running")
+
+    def minutes_after_one_more():
+        clock.move(60)
+        snapshot(divvy)
+        total = divvy.json("report")["total"]
+        return [round(total[f"idle_{cause}_gpu_hours"] * 60) for cause in ("limit", "reservation", "node", "fit", "waiting")]
+    divvy.submit("--gpus", "1", "--hold", "--", "true")
+    assert minutes_after_one_more() == [0, 0, 0, 0, 0]
+    for options, expected in (("--gpus 2 --mem 100M", [0, 0, 0, 1, 1]), ("--gpus 1 --mem 2G", [0, 0, 1, 1, 2]),
+                              ("--gpus 1 --mem 100M --time 9h", [0, 1, 1, 1, 3]),
+                              ("--gpus 1 --mem 100M --qos one", [1, 1, 1, 1, 4])):
+        divvy.submit(*options.split(), "--", "true")
+        assert minutes_after_one_more() == expected, options
+    assert divvy.json("report", "--user", divvy.show(1)["user"])["total"]["idle_waiting_gpu_hours"] is None
+    assert "Kept by a limit" in divvy.run("report").stdout and "Kept by a limit" in divvy.run("report", "--html").stdout
 
 
 @pytest.mark.parametrize("words, cause", [

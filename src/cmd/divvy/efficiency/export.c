@@ -69,7 +69,7 @@ static json_t *line_to_json(const struct efficiency_line *l, bool of_gpus)
     for (enum figure f = 0; f < FIGURES; f++) {
         double value = figure_value(f, l);
         bool whole = figures[f].unit == UNIT_COUNT && !isnan(value);
-        if (of_gpus || !figures[f].gpus_only)
+        if (figures[f].total_only ? !l->name : of_gpus || !figures[f].gpus_only)
             json_put(j, figures[f].key, whole ? json_integer((json_int_t)value) : number(value));
     }
     return j;

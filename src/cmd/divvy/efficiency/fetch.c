@@ -1,11 +1,12 @@
-/* Fetches the usage, attempts and unmanaged sessions of a report from divvyd. */
+/* Fetches the usage and the summary of the jobs for a report from divvyd. */
 #include "cmd/divvy/efficiency/report.h"
 
 #include <errno.h>
 #include <math.h>
 #include <string.h>
 
-#include "core/replay/trace.h"
+#include "client/rpc/single_request.h"
+#include "core/efficiency/job_summary.h"
 
 static int fetch_gpus(struct client *c, struct report *r, struct err *e)
 {
@@ -96,125 +97,26 @@ static int fetch_days(struct client *c, const struct report *r, struct efficienc
     return 0;
 }
 
-/* ---- attempts and sessions ---- */
+/* ---- jobs ---- */
 
-static struct history_filter overlapping(const struct report *r, const struct efficiency *p)
-{
-    struct history_filter f = { .from_wall_us = p->from_us > 0 ? p->from_us : 0,
-                                .to_wall_us = INT64_MAX,
-                                .started_before_us = p->to_us > 1 ? p->to_us : 1 };
-    text_fit(f.user, sizeof f.user, r->user);
-    text_fit(f.account, sizeof f.account, r->account);
-    return f;
-}
-
-static double usage_us(const json_t *attempt, const char *key)
-{
-    const json_t *hours = json_object_get(json_object_get(attempt, "usage"), key);
-    return json_number_value(hours) * (double)CLOCK_HOUR;
-}
-
-/* An attempt that ended while the report was being fetched is removed from `running`. */
-static int add_attempt(json_t *j, struct efficiency *p, struct map *running, struct err *e)
-{
-    struct job_view v;
-    if (job_view_from_json(j, &v, e) < 0)
-        return err_wrap(e, -EREMOTEIO, "divvyd's response");
-    struct trace_usage used = trace_usage_from_json(j);
-    struct job_evidence measured = { .peak_bytes = used.gpu_mem_bytes,
-                                     .load_known = used.load_known,
-                                     .load_percent = used.load_percent,
-                                     .seen_us = usage_us(j, "seen_card_hours"),
-                                     .idle_us = usage_us(j, "idle_card_hours") };
-    const struct job_view *live = map_get(running, v.id);
-    if (live && live->attempt == v.attempt)
-        (void)map_remove(running, v.id);
-    efficiency_add_attempt(p, &v, &measured);
-    job_view_done(&v);
-    return 0;
-}
-
-static int fetch_history(struct client *c, struct history_filter f, struct efficiency *p,
-                         struct map *running, struct err *e)
-{
-    int more;
-    do {
-        auto_json json_t *list = NULL;
-        more = client_history(c, &f, &list, e);
-        for (size_t i = 0; more >= 0 && i < json_array_size(list); i++)
-            if (add_attempt(json_array_get(list, i), p, running, e) < 0)
-                return e->code;
-    } while (more > 0);
-    return more;
-}
-
-/* The pages of running jobs, whose number the server's CPUs limit. */
-struct job_pages {
-    struct job_list *pages;
-    size_t count, alloc;
-    struct map by_id;
-};
-
-static void job_pages_done(struct job_pages *all)
-{
-    for (size_t i = 0; i < all->count; i++)
-        job_list_done(&all->pages[i]);
-    free(all->pages);
-    map_done(&all->by_id);
-}
-
-static int fetch_running(struct client *c, const struct report *r, struct job_pages *ret,
+static int fetch_summary(struct client *c, const struct report *r, struct efficiency *p,
                          struct err *e)
 {
-    struct job_filter f = { .states = 1u << JOB_RUNNING | 1u << JOB_ENDING };
-    int more;
-    text_fit(f.user, sizeof f.user, r->user);
-    text_fit(f.account, sizeof f.account, r->account);
-    do {
-        struct job_list page = { .jobs = NULL };
-        more = client_jobs(c, &f, &page, e);
-        if (more < 0)
-            return more;
-        ARRAY_ROOM(ret->pages, ret->alloc, ret->count + 1);
-        ret->pages[ret->count++] = page;
-        for (size_t i = 0; i < page.count; i++)
-            if (!page.jobs[i].tenant) /* its benchmark has the GPU, as in the history */
-                map_put(&ret->by_id, page.jobs[i].id, &page.jobs[i]);
-    } while (more);
-    return 0;
-}
-
-/* The running jobs are fetched first, so that none can slip between the two lists. */
-static int fetch_attempts(struct client *c, const struct report *r, struct efficiency *p,
-                          struct err *e)
-{
-    AUTO(job_pages) struct job_pages running = { .pages = NULL };
-    int code = fetch_running(c, r, &running, e);
+    AUTO(text) struct text path = TEXT_INIT;
+    auto_json json_t *summary = NULL;
+    char from[11], to[11];
+    day_text(p->from_day, from);
+    day_text(p->to_day, to);
+    text_addf(&path, "/v1/usage/summary?from=%s&to=%s%s", from, to, r->user[0] ? "&user=" : "");
+    client_add_escaped(&path, r->user);
+    text_add(&path, r->account[0] ? "&account=" : "");
+    client_add_escaped(&path, r->account);
+    int code = client_get(c, path.buf, &summary, e);
+    if (code == -ENOENT)
+        return err_set(e, -EREMOTEIO, "divvyd is older than this command; restart it");
     if (code == 0)
-        code = fetch_history(c, overlapping(r, p), p, &running.by_id, e);
-    struct job_view *v;
-    for (size_t i = 0; code == 0 && (v = map_next(&running.by_id, &i));) {
-        v->end_wall_us = 0;
-        efficiency_add_attempt(p, v, &(struct job_evidence){ .run_us = 0 });
-    }
+        job_summary_from_json(summary, p);
     return code;
-}
-
-static int fetch_sessions(struct client *c, struct history_filter f, struct efficiency *p,
-                          struct err *e)
-{
-    int more;
-    do {
-        auto_json json_t *list = NULL;
-        more = client_unmanaged_history(c, &f, &list, e);
-        for (size_t i = 0; more >= 0 && i < json_array_size(list); i++) {
-            struct unmanaged_session s;
-            if (unmanaged_session_from_json(json_array_get(list, i), &s, e) < 0)
-                return err_wrap(e, -EREMOTEIO, "divvyd's response");
-            efficiency_add_session(p, &s);
-        }
-    } while (more > 0);
-    return more;
 }
 
 static int fetch_period(struct client *c, const struct report *r, struct efficiency *p,
@@ -223,9 +125,7 @@ static int fetch_period(struct client *c, const struct report *r, struct efficie
     int code = fetch_usage(c, r, p, e);
     if (code == 0)
         code = fetch_days(c, r, p, e);
-    if (code == 0)
-        code = fetch_attempts(c, r, p, e);
-    return code < 0 ? code : fetch_sessions(c, overlapping(r, p), p, e);
+    return code < 0 ? code : fetch_summary(c, r, p, e);
 }
 
 int report_fetch(struct client *c, struct report *r, struct err *e)

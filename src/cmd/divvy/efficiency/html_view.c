@@ -166,7 +166,8 @@ void report_add_html(struct text *t, const struct report *r)
     report_each_caveat(r, add_paragraph, &notes);
     add_paragraph("Requested, held, unmanaged, used and idle are GPU hours; a slice counts as its "
                   "fraction of the GPU. Held is allocated to jobs and leases. Used is weighted by "
-                  "utilization, and idle is held without any process. Wait is the mean.",
+                  "utilization, and idle is held without any process. Wait and completion time are "
+                  "means, and count from when a job became eligible.",
                   &notes);
     text_addf(t,
               "<!doctype html>\n<html lang=en>\n<meta charset=utf-8>\n"

@@ -28,6 +28,7 @@ static const char doc[] =
     "  UTIL       utilization, over the time for which it was measured\n"
     "  IDLE       time held without any process on the GPU\n"
     "  WAIT       mean wait for resources, without holds, dependencies and --begin\n"
+    "  COMPLETION mean time from the beginning of that wait to the job's end\n"
     "  TENANTS    mean number of jobs and unmanaged users on a GPU in use\n\n"
     "  divvy report --days 14 --compare\n"
     "  divvy report --month 2026-11 --html >november.html";

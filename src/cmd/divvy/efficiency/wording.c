@@ -47,6 +47,8 @@ bool report_has_column(const struct report *r, enum efficiency_by by, enum figur
 {
     if (f == FIGURE_UNMANAGED)
         return has_unmanaged(r);
+    if (f == FIGURE_COMPLETION_MEAN) /* the table of GPUs has no room for it */
+        return by != EFFICIENCY_GPU;
     return figures[f].column && (by == EFFICIENCY_GPU || !figures[f].gpus_only);
 }
 

@@ -9,6 +9,7 @@
 
 #include "config/gpu_model_file.h"
 #include "core/efficiency/figures.h"
+#include "core/efficiency/job_summary.h"
 
 #define GIB (UINT64_C(1) << 30)
 #define HOUR ((double)CLOCK_HOUR)
@@ -125,6 +126,37 @@ static void a_job_counts_once_however_many_gpus_it_has(void **state)
     expect(efficiency_find(&r, EFFICIENCY_ACCOUNT, "lab"), FIGURE_JOBS, "2");
 }
 
+static void completion_runs_from_eligibility_to_the_last_attempt(void **state)
+{
+    (void)state;
+    AUTO(efficiency) struct efficiency r = one_day();
+    AUTO(efficiency) struct efficiency client = one_day();
+    const struct job_evidence none = { .peak_bytes = 0 };
+    struct job_view v = { .user = "ann",
+                          .state = JOB_PENDING, /* requeued */
+                          .attempt = 1,
+                          .submit_wall_us = at(0),
+                          .eligible_wall_us = at(2),
+                          .start_wall_us = at(3),
+                          .end_wall_us = at(4) };
+    efficiency_add_attempt(&r, &v, &none);
+    v.state = JOB_COMPLETED;
+    v.attempt = 2;
+    v.start_wall_us = at(6);
+    v.end_wall_us = at(9);
+    efficiency_add_attempt(&r, &v, &none);
+    text_fit(v.service, sizeof v.service, "chat");
+    v.end_wall_us = at(23);
+    efficiency_add_attempt(&r, &v, &none);
+    efficiency_finish(&r);
+    auto_json json_t *summary = job_summary_to_json(&r);
+    job_summary_from_json(summary, &client);
+    efficiency_finish(&client);
+    expect(&client.total, FIGURE_WAIT_MEAN, "1h00m");
+    expect(efficiency_find(&client, EFFICIENCY_USER, "ann"), FIGURE_COMPLETION_MEAN, "7h00m");
+    expect(&client.total, FIGURE_IDLE_WAITING, "n/a");
+}
+
 /* ---- advice ---- */
 
 static struct job_evidence used(double gib)
@@ -221,6 +253,12 @@ static void a_timeout_suspends_advice_on_the_limit(void **state)
     repeat(&r, 1, (struct job_evidence){ .outcome = JOB_TIMEOUT });
     repeat(&r, 9, used(2));
     expect_advice(&r, ADVICE_TIME_LIMIT, "");
+    AUTO(efficiency) struct efficiency server = one_day();
+    AUTO(efficiency) struct efficiency client = one_day();
+    efficiency_line_of(&server, EFFICIENCY_USER, "ann")->recent = mem_dup(&r, sizeof r);
+    auto_json json_t *summary = job_summary_to_json(&server);
+    job_summary_from_json(summary, &client);
+    expect_advice(efficiency_find(&client, EFFICIENCY_USER, "ann")->recent, ADVICE_TIME_LIMIT, "");
     repeat(&r, 1, used(2));
     expect_advice(&r, ADVICE_TIME_LIMIT,
                   "All of your last 10 completed jobs ran for under 51m; ask for --time 1h15m, so "
@@ -266,6 +304,7 @@ int main(void)
         cmocka_unit_test(unmeasured_is_not_zero),
         cmocka_unit_test(tenants_are_clipped_to_the_period),
         cmocka_unit_test(a_job_counts_once_however_many_gpus_it_has),
+        cmocka_unit_test(completion_runs_from_eligibility_to_the_last_attempt),
         cmocka_unit_test(memory_advice_names_its_evidence),
         cmocka_unit_test(a_smaller_request_comes_with_a_limit_that_allows_for_its_slowdown),
         cmocka_unit_test(weak_evidence_gives_no_advice),

@@ -87,18 +87,24 @@ function saveCsv(by, month, lines) {
   );
 }
 
-/** @type {(by: string, usage: Usage, lines: UsageLine[], waits: boolean) => Child} */
-function report(by, usage, lines, waits) {
+/** @param {Maybe<number>} value */
+const hours = (value) =>
+  value?.toLocaleString(locale, { minimumFractionDigits: 1, maximumFractionDigits: 1 }) ?? t('unknown');
+
+/** @type {(by: string, usage: Usage, lines: UsageLine[], waits: boolean, summary: UsageSummary) => Child} */
+function report(by, usage, lines, waits, summary) {
   const total = totalOf(lines);
   const { held_card_hours: held, busy_card_hours: busy, idle_card_hours: idle } = total;
-  /** @param {Maybe<number>} value */
-  const hours = (value) =>
-    value?.toLocaleString(locale, { minimumFractionDigits: 1, maximumFractionDigits: 1 }) ?? t('unknown');
+  const causes = Object.entries(summary.idle_waiting_gpu_hours ?? {});
+  const unused = sum(causes.map(([, value]) => value));
+  /** @param {UsageLine} line */
+  const completion = (line) =>
+    (line === total ? summary.total : summary[by === 'user' ? 'users' : 'accounts'][line.key])?.completion?.mean_us;
   /** @param {UsageLine} line */
   const row = (line) => [
     by === 'user' && line !== total ? userLink(line.key) : line.key,
     ...hoursOf(line).map(hours),
-    ...(waits ? [number(line.jobs), duration(line.wait_median_us)] : []),
+    ...(waits ? [number(line.jobs), duration(line.wait_median_us), duration(completion(line))] : []),
   ];
   const figures = [
     'requested.wide',
@@ -106,7 +112,7 @@ function report(by, usage, lines, waits) {
     'busy',
     'idle',
     'unmanaged.wide',
-    ...(waits ? ['jobs.wide', 'wait.wide'] : []),
+    ...(waits ? ['jobs.wide', 'wait.wide', 'completion.wide'] : []),
   ];
   return [
     h(
@@ -119,10 +125,18 @@ function report(by, usage, lines, waits) {
         held > 0 &&
         answer(t('column.idle'), percent((100 * idle) / held), `${number(idle, 1)} ${t('usage.unit')}`, 'warn'),
       total.jobs != null && answer(t('column.jobs'), number(total.jobs)),
+      summary.total.completion && answer(t('column.completion'), duration(completion(total))),
     ),
     dailyChart(usage, lines),
     table(t('nav.usage'), [`${by}.title`, ...figures.map((key) => `${key}.number`)], lines.map(row), row(total)),
     h('p.muted.note', t('usage.note')),
+    unused != null &&
+      table(
+        t('column.idle_waiting'),
+        ['idle_waiting', 'gpu_hours.number'],
+        causes.map(([cause, value]) => [t(`usage.cause.${cause}`), hours(value)]),
+        [t('usage.total'), hours(unused)],
+      ),
   ];
 }
 
@@ -133,6 +147,8 @@ export async function usageView({ id, query }, me) {
   const waits = by === 'account' || by === 'user';
   /** @type {Usage} */
   const usage = await read(url('usage', { by, ...monthRange(month), step: 'day', waits: waits ? 'true' : null }), []);
+  /** @type {UsageSummary} */
+  const summary = await read(url('usage/summary', monthRange(month)), []);
   const lines = [...usage.lines].sort((a, b) => b.held_card_hours - a.held_card_hours);
   const title = monthName(Date.parse(month) * 1000);
   /** @param {number} months */
@@ -154,7 +170,7 @@ export async function usageView({ id, query }, me) {
         h('button', { onclick: () => print() }, t('usage.print')),
       ),
     ),
-    lines.length ? report(by, usage, lines, waits) : h('p.empty', t('usage.empty')),
+    lines.length ? report(by, usage, lines, waits, summary) : h('p.empty', t('usage.empty')),
   ];
   return { title, body };
 }

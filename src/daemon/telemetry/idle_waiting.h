@@ -1,0 +1,16 @@
+/*
+ * idle_waiting.h - records how much GPU capacity is free while jobs wait, and why.
+ *
+ * It takes a sample every 30 seconds, because explaining a job costs several placement searches.
+ * Free capacity is that of the open GPUs of the queue; a slice or share counts as its dominant
+ * fraction. The cause is found from a few eligible jobs with different owners or requests.
+ */
+#ifndef DIVVY_DAEMON_TELEMETRY_IDLE_WAITING_H
+#define DIVVY_DAEMON_TELEMETRY_IDLE_WAITING_H
+
+struct daemon;
+
+/* After a snapshot, once ended jobs have released their GPUs. */
+void idle_waiting_snapshot(struct daemon *d);
+
+#endif
