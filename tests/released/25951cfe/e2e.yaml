@@ -211,3 +211,9 @@
   replace:
     - [test_verify, 'job["state"] == "running" for job in gated.json("queue")',
        'job["state"] in ("running", "ending") for job in gated.json("queue")']
+
+- class: internals
+  cause: >-
+    The test looks for a line of the policy that setup writes into a new file. Existing files keep their meaning.
+  replace:
+    - [test_setup, '^user_limits: {compute: 50%}$', '^gpu_mem: grow$']
