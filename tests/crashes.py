@@ -24,8 +24,9 @@ def prepare() -> None:
         DIRECTORY.mkdir()
         DIRECTORY.chmod(0o1777)  # processes of every user write there
     if harness.sanitized():
-        for name in "ASAN_OPTIONS", "UBSAN_OPTIONS":
-            os.environ.setdefault(name, f"log_path={DIRECTORY}/{REPORT}")
+        log = f"log_path={DIRECTORY}/{REPORT}"
+        os.environ.setdefault("ASAN_OPTIONS", f"{log}:verify_asan_link_order=0")  # python3 loads the simulated driver
+        os.environ.setdefault("UBSAN_OPTIONS", log)
 
 
 def is_ours(test: str, root: str, file: str) -> bool:
