@@ -206,7 +206,7 @@ static struct {
 static void listen(struct daemon *of, struct deferred_reply *o)
 {
     if (o->kind == DEFERRED_SUBMITTED)
-        submit_warn_small_slice(of, o->id, &o->note);
+        submit_note_size(of, o->id, &o->note);
     const char *text = o->kind == DEFERRED_ERROR ? o->err.text : o->note;
     json_decref(said.json);
     said.id = o->id;
