@@ -129,6 +129,7 @@ foreach row : unit_tests
     test(path, skips,
       args: executable('test_' + path.underscorify(), row[0] / 'test_' + name + '.c',
         dependencies: [row[1], test_dep], link_args: link_args,
+        c_args: '-U_FORTIFY_SOURCE', # glibc warns of it without optimization
         override_options: 'optimization=0'), # halves their build time
       suite: 'unit', protocol: 'tap', timeout: 120, depends: [nvidia_ml, libcuda, divvy_sim],
       env: ['CMOCKA_MESSAGE_OUTPUT=TAP', 'DIVVY_SOURCE=' + meson.project_source_root(),
