@@ -115,7 +115,7 @@ endif
 wrapped = {
   'core/sched/sched_cost': ['place_request', 'priority_next'],
   'daemon/handlers/handlers': ['map_next'],
-  'libdivvy/divvy': ['malloc', 'calloc', 'asprintf'],
+  'libdivvy/divvy': ['malloc', 'calloc', 'asprintf', '__asprintf_chk'],
 }
 
 skips = find_program('skips')

@@ -130,4 +130,4 @@ def test_a_backup_does_not_fill_a_small_disk(box, machine, disk):
     os.utime(old, (1, 1))
     divvy = box.divvy.start()
     until(lambda: "of free space" in " ".join(divvy.run("status").stdout.split()), "status reports it")
-    assert [path.read_text() for path in old.parent.iterdir()] == ["kept"]
+    assert {path.read_text() for path in old.parent.iterdir()} == {"kept"}

@@ -61,6 +61,19 @@ int __wrap_asprintf(char **ret, const char *format, ...)
     return n;
 }
 
+/* What _FORTIFY_SOURCE makes of asprintf. */
+__attribute__((format(printf, 3, 4))) int __wrap___asprintf_chk(char **ret, int level,
+                                                                const char *format, ...);
+int __wrap___asprintf_chk(char **ret, int level, const char *format, ...)
+{
+    va_list args;
+    (void)level;
+    va_start(args, format);
+    int n = starved() ? -1 : vasprintf(ret, format, args);
+    va_end(args);
+    return n;
+}
+
 /* ---- a server for one call, in a process of its own ------------------------ */
 
 static int listener = -1;
