@@ -2,7 +2,7 @@
 
 Both live in a short folder of their own below /tmp (socket paths have 107
 bytes, and other users must be able to enter), and nothing of them is left when
-the test ends: not a process, not a file.
+the test ends: not a process, not a file, not a cgroup.
 
     with Box() as box:
         box.machine.up("a100-80gb:2")
@@ -12,6 +12,7 @@ the test ends: not a process, not a file.
 
 Programs come from the build folder that DIVVY_BUILD names.
 """
+import errno
 import fcntl
 import functools
 import http.client
@@ -36,6 +37,7 @@ PROGRAMS = BUILD / "src"
 ENDED = ("completed", "failed", "cancelled", "timeout", "oom", "preempted", "lost")
 CRASHES = [-getattr(signal, f"SIG{name}") for name in ("ILL", "TRAP", "ABRT", "BUS", "FPE", "SEGV")]
 BOX_NAMES = set()  # of this process
+CGROUPS = pathlib.Path("/sys/fs/cgroup")
 SIM_SLOTS = 41  # as in src/sim/driver_root.c
 PATIENCE = float(os.environ.get("DIVVY_TEST_PATIENCE", 30))  # seconds until a condition that never comes true fails a test
 
@@ -135,6 +137,20 @@ def kill_all(pids) -> None:
                 pass
         return not left
     until(gone, "what was killed is gone")
+
+
+def remove_cgroups(paths) -> None:
+    """Thousands of empty cgroups would slow the kernel, and so the later tests. A killed process needs a moment to leave."""
+    deadline = time.monotonic() + 0.2
+    for path in paths:
+        while True:
+            try:
+                path.rmdir()
+            except OSError as error:
+                if error.errno == errno.EBUSY and time.monotonic() < deadline:
+                    time.sleep(0.005)
+                    continue
+            break
 
 
 def lives(pid: str) -> bool:
@@ -347,6 +363,19 @@ class Divvy:
         """Pids of everything that belongs to this root: daemon, children, supervisors, tasks."""
         return list(processes_with("DIVVY_ROOT", self.root))
 
+    @property
+    def cgroup_name(self):
+        """What src/host/cgroup/detect_mounts.c makes of a private root: its FNV-1a hash."""
+        value = 14695981039346656037
+        for byte in str(self.root).encode():
+            value = (value ^ byte) * 1099511628211 % 2 ** 64
+        return f"divvy-{value & 0xffffffffffff:012x}"
+
+    def cgroups(self):
+        """Those of this root in every hierarchy, the innermost first."""
+        tops = [CGROUPS / self.cgroup_name, *CGROUPS.glob(f"*/{self.cgroup_name}")]
+        return [pathlib.Path(path) for top in tops for path, _, _ in os.walk(top, topdown=False)]
+
     def end(self):
         try:
             self.stop()
@@ -401,5 +430,6 @@ class Box:
             self.divvy.end()
         finally:
             self.machine.down()
+            remove_cgroups(self.divvy.cgroups())
             self.slot.close()
             shutil.rmtree(self.folder, ignore_errors=True)

@@ -5,7 +5,6 @@ and /proc with the files. Each check gives sentences that say what is wrong;
 broken(world) gives those of all checks. World is kill_world.World.
 """
 import json
-import os
 import pathlib
 import sqlite3
 
@@ -317,14 +316,4 @@ def cgroups_are_gone(w):
 
 def cgroups(w):
     """Those below this root's own, the innermost first."""
-    root = f"divvy-{fnv(str(w.divvy.root)):012x}"
-    return [pathlib.Path(parent, name) for mount in ("", *os.listdir("/sys/fs/cgroup"))
-            for parent, names, _ in os.walk(f"/sys/fs/cgroup/{mount}/{root}", topdown=False) for name in names]
-
-
-def fnv(text):
-    """The name that src/host/cgroup/detect_mounts.c gives a private root."""
-    value = 14695981039346656037
-    for byte in text.encode():
-        value = (value ^ byte) * 1099511628211 % 2 ** 64
-    return value & 0xffffffffffff
+    return [path for path in w.divvy.cgroups() if path.name != w.divvy.cgroup_name]

@@ -19,7 +19,6 @@ import pytest
 import harness
 from harness import run, until
 from host import require
-from invariants import fnv
 from container_image import make_image
 from container_service import allow_services, check_container_service
 from shim_jobs import check_container_limit, install_driver, serve
@@ -167,7 +166,7 @@ def test_it_runs_the_replica_of_a_service(docker, user):
 
 def no_cgroup_of(divvy, job):
     """In whatever hierarchy; they go moments after the end is told."""
-    tree = f"/divvy-{fnv(str(divvy.root)):012x}/{job}.1"
+    tree = f"/{divvy.cgroup_name}/{job}.1"
     until(lambda: not [path for path, _, _ in os.walk("/sys/fs/cgroup") if path.endswith(tree)],
           "its cgroups are gone")
 
