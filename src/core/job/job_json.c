@@ -7,6 +7,7 @@
 
 #include "base/parse/string_table.h"
 #include "core/job/job_field_table.h"
+#include "core/job/request_json.h"
 
 static const char *const request_words[] = { "nothing", "cards", "slices", "need" };
 static const char *const bind_words[] = { "uuid", "index", "none" };
@@ -84,6 +85,11 @@ static int read_request(json_t *j, enum fields_rule rule, struct request *ret, s
 int request_from_json(json_t *j, struct request *ret, struct err *e)
 {
     return read_request(j, FIELDS_STRICT, ret, e);
+}
+
+int request_from_json_lenient(json_t *j, struct request *ret, struct err *e)
+{
+    return read_request(j, FIELDS_LENIENT, ret, e);
 }
 
 json_t *placement_to_json(const struct placement *p)

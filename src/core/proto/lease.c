@@ -7,7 +7,7 @@
 #include "base/parse/json_table.h"
 #include "base/parse/string_table.h"
 #include "core/gpu/gpu_address.h"
-#include "core/job/job_json.h"
+#include "core/job/request_json.h"
 #include "core/gpu/allocation.h"
 
 void lease_done(struct lease *l)
@@ -170,10 +170,12 @@ static int read_request_fields(struct fields *f, enum fields_rule strict, struct
         r = json_table_read(holder_rows, holder, "holder", strict, o, e);
     if (r == 0)
         r = read_lifetime(lives, strict, &o->lives, e);
+    int (*read_request)(json_t *, struct request *, struct err *) =
+        strict == FIELDS_STRICT ? request_from_json : request_from_json_lenient;
     if (r == 0 && request)
-        r = request_from_json(request, &o->request, e);
+        r = read_request(request, &o->request, e);
     for (; r == 0 && o->also_count < json_array_size(also); o->also_count++)
-        r = request_from_json(json_array_get(also, o->also_count), &o->also[o->also_count], e);
+        r = read_request(json_array_get(also, o->also_count), &o->also[o->also_count], e);
     if (r == 0)
         memcpy(o->request.gpu, gpu, sizeof gpu);
     return r;

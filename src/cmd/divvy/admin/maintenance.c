@@ -9,7 +9,8 @@
 #include "cmd/divvy/gpus/gpu_inventory.h"
 #include "cmd/divvy/admin/maintenance.h"
 #include "cmd/divvy/verify/verify_return_to_service.h"
-#include "base/parse/json_fields.h"
+#include "cmd/divvy/gpus/health.h"
+#include "base/parse/json_table.h"
 #include "base/parse/time_parse.h"
 
 static const char doc[] =
@@ -36,67 +37,111 @@ struct maintenance_call {
     const char *reason;
 };
 
-static void add_gpus(struct text *t, json_t *gpus)
+#define ITEMS_MAX 256
+
+struct gpu_list {
+    uint32_t ordinals[ITEMS_MAX];
+    size_t count;
+};
+
+/* The response of /v1/maintenance. Strings and lists of strings are borrowed from `json`. */
+struct maintenance_view {
+    json_t *json, *holders;
+    const char *phase, *who, *error;
+    bool ending;
+    struct gpu_list gpus;
+    struct verify_out_gpu out[ITEMS_MAX];
+    struct planned_window {
+        uint64_t id;
+        int64_t from_wall_us, until_wall_us;
+        bool begun;
+        const char *who, *reason;
+        struct gpu_list gpus;
+        json_t *holders;
+    } planned[ITEMS_MAX];
+    size_t out_count, planned_count;
+};
+
+#define VIEW(member) JSON_AT(struct maintenance_view, member)
+#define LIST(items, count) JSON_ARRAY_AT(struct maintenance_view, items, count)
+#define WINDOW(member) JSON_AT(struct planned_window, member)
+
+static const struct json_row out_rows[] = {
+    { "gpu", JSON_AT(struct verify_out_gpu, gpu), JSON_REQUIRED },
+    { "why", JSON_AT(struct verify_out_gpu, why), JSON_REQUIRED },
+    { "untried", JSON_AT(struct verify_out_gpu, untried) },
+    { NULL },
+};
+
+static const struct json_row window_rows[] = {
+    { "id", WINDOW(id), JSON_REQUIRED },
+    { "from_wall_us", WINDOW(from_wall_us), JSON_REQUIRED },
+    { "until_wall_us", WINDOW(until_wall_us), JSON_REQUIRED },
+    { "begun", WINDOW(begun) },
+    { "who", WINDOW(who) },
+    { "reason", WINDOW(reason) },
+    { "gpus", JSON_ARRAY_AT(struct planned_window, gpus.ordinals, gpus.count), JSON_REQUIRED },
+    { "holders", WINDOW(holders), .max = INT32_MAX },
+    { NULL },
+};
+
+static const struct json_row view_rows[] = {
+    { "phase", VIEW(phase), JSON_REQUIRED },
+    { "who", VIEW(who) },
+    { "trouble", VIEW(error) },
+    { "ending", VIEW(ending) },
+    { "gpus", LIST(gpus.ordinals, gpus.count), JSON_REQUIRED },
+    { "holders", VIEW(holders), JSON_REQUIRED, .max = INT32_MAX },
+    { "out", LIST(out, out_count), JSON_REQUIRED, .rows = out_rows },
+    { "planned", LIST(planned, planned_count), JSON_REQUIRED, .rows = window_rows },
+    { NULL },
+};
+
+static void maintenance_view_done(struct maintenance_view *v)
 {
-    for (size_t i = 0; i < json_array_size(gpus); i++)
-        text_addf(t, " gpu%" PRIu64, (uint64_t)json_integer_value(json_array_get(gpus, i)));
+    json_decref(v->json);
+}
+
+/* Posts `body`, or with NULL only asks. The response replaces `v`, unless the request fails. */
+static int fetch(struct client *c, json_t *body, struct maintenance_view *v, struct err *e)
+{
+    json_t *json = NULL;
+    int r = body ? client_post(c, "/v1/maintenance", body, &json, e)
+                 : client_get(c, "/v1/maintenance", &json, e);
+    if (r < 0)
+        return r;
+    maintenance_view_done(v);
+    memset(v, 0, sizeof *v);
+    v->json = json;
+    return json_table_read(view_rows, json, "divvyd's maintenance status", FIELDS_LENIENT, v, e);
 }
 
 /* "gpu0, gpu1 and gpu2" */
-static void add_list(struct text *t, json_t *gpus)
+static void add_list(struct text *t, const struct gpu_list *gpus)
 {
-    size_t n = json_array_size(gpus);
-    for (size_t i = 0; i < n; i++)
-        text_addf(t, "%sgpu%" PRIu64,
-                  !i          ? ""
-                  : i + 1 < n ? ", "
-                              : " and ",
-                  (uint64_t)json_integer_value(json_array_get(gpus, i)));
+    for (size_t i = 0; i < gpus->count; i++)
+        text_addf(t, "%sgpu%u", !i ? "" : i + 1 < gpus->count ? ", " : " and ", gpus->ordinals[i]);
 }
 
-static void add_window(struct text *t, json_t *w, int64_t now_us)
+static void add_window(struct text *t, const struct planned_window *w, int64_t now_us)
 {
-    json_t *holders = json_object_get(w, "holders");
-    text_addf(t, "Plan %" PRIu64 ":", (uint64_t)json_integer_value(json_object_get(w, "id")));
-    add_gpus(t, json_object_get(w, "gpus"));
-    text_add(t, json_is_true(json_object_get(w, "begun")) ? ", since " : ", from ");
-    screen_add_timestamp(t, json_integer_value(json_object_get(w, "from_wall_us")), now_us);
+    text_addf(t, "Plan %" PRIu64 ":", w->id);
+    for (size_t i = 0; i < w->gpus.count; i++)
+        text_addf(t, " gpu%u", w->gpus.ordinals[i]);
+    text_add(t, w->begun ? ", since " : ", from ");
+    screen_add_timestamp(t, w->from_wall_us, now_us);
     text_add(t, " until ");
-    screen_add_timestamp(t, json_integer_value(json_object_get(w, "until_wall_us")), now_us);
-    text_addf(t, ", by %s%s%s\n", json_get_text(w, "who"), json_get_text(w, "reason") ? ": " : "",
-              json_get_text(w, "reason") ? json_get_text(w, "reason") : "");
-    for (size_t i = 0; i < json_array_size(holders); i++)
+    screen_add_timestamp(t, w->until_wall_us, now_us);
+    text_addf(t, ", by %s%s%s\n", w->who, w->reason ? ": " : "", w->reason ? w->reason : "");
+    for (size_t i = 0; i < json_array_size(w->holders); i++)
         text_addf(t, "  may still be running then: %s\n",
-                  json_string_value(json_array_get(holders, i)));
-}
-
-static void add_planned(struct text *t, json_t *j)
-{
-    json_t *planned = json_object_get(j, "planned");
-    for (size_t i = 0; i < json_array_size(planned); i++)
-        add_window(t, json_array_get(planned, i), clock_now().wall_us);
-}
-
-/*
- * Appends a line with the reason for each GPU in `out`, the list in GET /v1/maintenance of GPUs
- * that did not return to service.
- */
-static void maintenance_add_unavailable_gpus(struct text *t, json_t *out)
-{
-    for (size_t i = 0; i < json_array_size(out); i++) {
-        json_t *gpu = json_array_get(out, i);
-        text_addf(t, "  gpu%" PRIu64 " stays out: %s\n",
-                  (uint64_t)json_integer_value(json_object_get(gpu, "gpu")),
-                  json_get_text(gpu, "why"));
-    }
+                  json_string_value(json_array_get(w->holders, i)));
 }
 
 /* True once the driver is released and the administrator can start work. */
-static bool is_released(json_t *j)
+static bool is_released(const struct maintenance_view *v)
 {
-    return text_same(json_get_text(j, "phase"), "away") &&
-           !json_is_true(json_object_get(j, "ending")) &&
-           json_array_size(json_object_get(j, "gpus"));
+    return text_same(v->phase, "away") && !v->ending && v->gpus.count;
 }
 
 /* Describes a phase. An unknown phase is returned unchanged. */
@@ -116,166 +161,139 @@ static const char *phase_text(const char *phase)
     return phase;
 }
 
-void maintenance_add_state(struct text *t, json_t *j)
+static void add_state(struct text *t, const struct maintenance_view *v)
 {
-    json_t *gpus = json_object_get(j, "gpus");
-    json_t *holders = json_object_get(j, "holders");
-    const char *phase = json_get_text(j, "phase");
-    if (phase && strcmp(phase, "none") != 0) {
-        if (is_released(j)) {
+    if (!text_same(v->phase, "none")) {
+        if (is_released(v)) {
             text_add(t, "Divvy has released ");
-            add_list(t, gpus);
-            text_addf(t, " for maintenance by %s\n", json_get_text(j, "who"));
+            add_list(t, &v->gpus);
+            text_addf(t, " for maintenance by %s\n", v->who);
         } else {
-            text_addf(t, "Maintenance by %s%s", json_get_text(j, "who"),
-                      json_array_size(gpus) ? " of " : "");
-            add_list(t, gpus);
-            text_addf(t, ": %s\n", phase_text(phase));
+            text_addf(t, "Maintenance by %s%s", v->who, v->gpus.count ? " of " : "");
+            add_list(t, &v->gpus);
+            text_addf(t, ": %s\n", phase_text(v->phase));
         }
-        for (size_t i = 0; i < json_array_size(holders); i++)
-            text_addf(t, "  blocked by: %s\n", json_string_value(json_array_get(holders, i)));
-        if (json_get_text(j, "trouble"))
-            text_addf(t, "  %s\n", json_get_text(j, "trouble"));
-    } else if (json_array_size(json_object_get(j, "out"))) {
+        for (size_t i = 0; i < json_array_size(v->holders); i++)
+            text_addf(t, "  blocked by: %s\n", json_string_value(json_array_get(v->holders, i)));
+        if (v->error)
+            text_addf(t, "  %s\n", v->error);
+    } else if (v->out_count) {
         text_add(t, "Maintenance has ended.\n");
     }
-    maintenance_add_unavailable_gpus(t, json_object_get(j, "out"));
+    for (size_t i = 0; i < v->out_count; i++)
+        text_addf(t, "  gpu%u stays out: %s\n", v->out[i].gpu, v->out[i].why);
 }
 
-static int show(const struct session *s, json_t *j)
+void maintenance_add_state(struct text *t, struct client *c)
+{
+    AUTO(maintenance_view) struct maintenance_view v = { .json = NULL };
+    if (fetch(c, NULL, &v, NULL) >= 0)
+        add_state(t, &v);
+}
+
+static int show(const struct session *s, const struct maintenance_view *v)
 {
     AUTO(text) struct text t = TEXT_INIT;
     if (s->json)
-        return subcommand_print_json(j);
-    maintenance_add_state(&t, j);
-    if (is_released(j))
+        return subcommand_print_json(v->json);
+    add_state(&t, v);
+    if (is_released(v))
         text_add(&t, "You can work on the driver now. Afterwards: divvy maintenance end\n");
-    add_planned(&t, j);
+    for (size_t i = 0; i < v->planned_count; i++)
+        add_window(&t, &v->planned[i], clock_now().wall_us);
     if (!t.len)
         text_add(&t, "No maintenance is planned or in progress.\n");
     return subcommand_print(&t);
 }
 
 /* Prints the holders that block maintenance whenever they change. Output errors are ignored. */
-static void print_new_holders(const struct session *s, json_t *now, json_t **shown_holders)
+static void print_new_holders(const struct session *s, const struct maintenance_view *v,
+                              json_t **shown_holders)
 {
-    json_t *holders = json_object_get(now, "holders");
-    if (s->json || !json_array_size(holders) || json_equal(holders, *shown_holders))
+    if (s->json || !json_array_size(v->holders) || json_equal(v->holders, *shown_holders))
         return;
-    (void)show(s, now);
+    (void)show(s, v);
     json_decref(*shown_holders);
-    *shown_holders = json_incref(holders);
+    *shown_holders = json_incref(v->holders);
 }
 
-static int print_finished(json_t *gpus)
+/* Prints the final state. `gpus` lists the GPUs that were under maintenance. */
+static int show_end(const struct session *s, const struct maintenance_view *v,
+                    const struct gpu_list *gpus)
 {
     AUTO(text) struct text t = TEXT_INIT;
+    bool ended = text_same(v->phase, "none");
+    if (s->json || !gpus->count || !ended || v->out_count) {
+        int status = show(s, v);
+        return status == STATUS_OK && ended && v->out_count ? STATUS_PARTIAL : status;
+    }
     text_add(&t, "Maintenance is over: ");
     add_list(&t, gpus);
-    text_addf(&t, " %s back.\n", json_array_size(gpus) == 1 ? "is" : "are");
+    text_addf(&t, " %s back.\n", gpus->count == 1 ? "is" : "are");
     return subcommand_print(&t);
 }
 
-/*
- * Prints the final state, or the current one if the wait timed out (`late`). `gpus` lists the GPUs
- * under maintenance.
- */
-static int show_end(const struct session *s, json_t *now, bool late, json_t *gpus)
-{
-    bool over = !late && !s->json && json_array_size(gpus) &&
-                text_same(json_get_text(now, "phase"), "none") &&
-                !json_array_size(json_object_get(now, "out"));
-    int status = over ? print_finished(gpus) : show(s, now);
-    if (late)
-        return STATUS_BUSY;
-    bool ended = text_same(json_get_text(now, "phase"), "none");
-    return status == STATUS_OK && ended && json_array_size(json_object_get(now, "out"))
-               ? STATUS_PARTIAL
-               : status;
-}
-
 /* Maintenance has ended, except for the GPUs that wait for verification. */
-static int end_with_verification(const struct session *s, struct client *c, json_t *now)
+static int end_with_verification(const struct session *s, struct client *c,
+                                 struct maintenance_view *v)
 {
-    int status = verify_after_maintenance(s, c, json_object_get(now, "out"));
-    auto_json json_t *after = NULL;
+    int status = verify_after_maintenance(s, c, v->out, v->out_count);
     struct err e = ERR_INIT;
     if (!s->json)
         return status;
-    if (client_get(c, "/v1/maintenance", &after, &e) < 0)
+    if (fetch(c, NULL, v, &e) < 0)
         return subcommand_fail(s, &e);
-    int shown = subcommand_print_json(after);
+    int shown = show(s, v);
     return status == STATUS_OK ? shown : status;
 }
 
-static bool is_checking_cuda(json_t *gpus)
+/* divvyd checks CUDA once the GPUs are back. False: it is still checking, for a few seconds. */
+static bool note_cuda_failures(struct client *c)
 {
-    for (size_t i = 0; i < json_array_size(gpus); i++) {
-        json_t *cuda = json_object_get(json_array_get(gpus, i), "cuda");
-        if (text_same(json_get_text(cuda, "result"), "checking"))
-            return true;
-    }
-    return false;
-}
-
-/* divvyd checks CUDA once the GPUs are back, and says "checking" for a few seconds at most. */
-static void note_cuda_failures(struct client *c)
-{
-    auto_json json_t *health = NULL;
-    while (client_get(c, "/v1/health", &health, NULL) >= 0 &&
-           is_checking_cuda(json_object_get(health, "cards"))) {
-        json_decref(take_ptr(health));
-        (void)nanosleep(&(struct timespec){ .tv_nsec = 20L * 1000 * 1000 }, NULL); /* or less */
-    }
-    json_t *gpus = json_object_get(health, "cards");
-    for (size_t i = 0; i < json_array_size(gpus); i++) {
-        json_t *gpu = json_array_get(gpus, i);
-        if (text_same(json_get_text(gpu, "cause"), "cuda"))
-            subcommand_note("gpu%" PRIu64 ": %s",
-                            (uint64_t)json_integer_value(json_object_get(gpu, "gpu")),
-                            json_get_text(gpu, "reason"));
-    }
+    auto_json json_t *json = NULL;
+    auto_free struct health_view *v =
+        client_get(c, "/v1/health", &json, NULL) < 0 ? NULL : health_view_new(json, NULL);
+    for (size_t i = 0; v && i < v->gpu_count; i++)
+        if (text_same(v->gpus[i].cuda_result, "checking"))
+            return false;
+    for (size_t i = 0; v && i < v->gpu_count; i++)
+        if (text_same(v->gpus[i].health.cause, "cuda"))
+            subcommand_note("gpu%u: %s", v->gpus[i].ordinal, v->gpus[i].health.reason);
+    return true;
 }
 
 /* Polls until maintenance reaches `phase`, reports a problem, or the time limit expires. */
-static int wait_for(const struct session *s, struct client *c, const char *phase, json_t *j,
-                    const struct maintenance_call *m)
+static int wait_for(const struct session *s, struct client *c, const char *phase,
+                    struct maintenance_view *v, const struct maintenance_call *m)
 {
-    int64_t limit_us = m->limit_us;
     const struct timespec pause = { .tv_nsec = 100L * 1000 * 1000 };
-    int64_t until_us = limit_us ? clock_now().boot_us + limit_us : INT64_MAX;
+    int64_t until_us = m->limit_us ? clock_now().boot_us + m->limit_us : INT64_MAX;
     auto_json json_t *shown_holders = NULL;
-    auto_json json_t *now = json_incref(j);
-    auto_json json_t *gpus = json_incref(json_object_get(j, "gpus"));
-    while (json_get_text(now, "phase") && strcmp(json_get_text(now, "phase"), phase) != 0) {
+    struct gpu_list gpus = v->gpus;
+    bool ends = text_same(phase, "none");
+    while (!text_same(v->phase, phase)) {
         struct err e = ERR_INIT;
-        json_t *next = NULL;
-        print_new_holders(s, now, &shown_holders);
-        if (clock_now().boot_us > until_us)
-            return show_end(s, now, true, gpus);
+        print_new_holders(s, v, &shown_holders);
+        if (clock_now().boot_us > until_us) {
+            (void)show(s, v); /* the timeout's status takes precedence */
+            return STATUS_BUSY;
+        }
         (void)nanosleep(&pause, NULL); /* an interrupted sleep is harmless */
-        int r = client_get(c, "/v1/maintenance", &next, &e);
-        if (r < 0 && r != -EHOSTDOWN && r != -EREMOTEIO)
-            return subcommand_fail(s, &e);
-        if (!next)
+        int r = fetch(c, NULL, v, &e);
+        if (r == -EHOSTDOWN || r == -EREMOTEIO)
             continue; /* divvyd is restarting */
-        json_decref(now);
-        now = next;
-        bool back = strcmp(phase, "none") == 0 && text_same(json_get_text(now, "phase"), "away") &&
-                    !json_is_true(json_object_get(now, "ending"));
-        if (back || json_get_text(now, "trouble")) {
-            subcommand_note("%s",
-                            json_get_text(now, "trouble")
-                                ? json_get_text(now, "trouble")
-                                : "maintenance has not ended: the GPUs are still out of service");
+        if (r < 0)
+            return subcommand_fail(s, &e);
+        if (v->error || (ends && text_same(v->phase, "away") && !v->ending)) {
+            subcommand_note(
+                "%s", v->error ? v->error
+                               : "maintenance has not ended: the GPUs are still out of service");
             return STATUS_REFUSED;
         }
     }
-    if (strcmp(phase, "none") == 0)
-        note_cuda_failures(c);
-    return m->verify && json_array_size(json_object_get(now, "out"))
-               ? end_with_verification(s, c, now)
-               : show_end(s, now, false, gpus);
+    while (ends && !note_cuda_failures(c))
+        (void)nanosleep(&(struct timespec){ .tv_nsec = 20L * 1000 * 1000 }, NULL); /* or less */
+    return m->verify && v->out_count ? end_with_verification(s, c, v) : show_end(s, v, &gpus);
 }
 
 /* Adds the GPUs named from argument `first` on. Returns false if one is invalid. */
@@ -293,20 +311,22 @@ static bool put_gpus(struct session *s, const struct maintenance_call *m, size_t
     return true;
 }
 
+/* Without `body`, only shows the state. */
 static int send(struct session *s, const struct maintenance_call *m, json_t *body)
 {
     int status = STATUS_OK;
     struct err e = ERR_INIT;
-    bool begin = strcmp(m->words[0], "begin") == 0, end = strcmp(m->words[0], "end") == 0;
-    auto_json json_t *answer = NULL;
+    const char *verb = body ? m->words[0] : "status";
+    bool begin = strcmp(verb, "begin") == 0, end = strcmp(verb, "end") == 0;
+    AUTO(maintenance_view) struct maintenance_view v = { .json = NULL };
     AUTO_PTR(client_close) struct client *c = subcommand_connect(s, &status);
     if (!c)
         return status;
-    if (client_post(c, "/v1/maintenance", body, &answer, &e) < 0)
+    if (fetch(c, body, &v, &e) < 0)
         return subcommand_fail(s, &e);
     if (m->no_wait || !(begin || end))
-        return show(s, answer);
-    return wait_for(s, c, begin ? "away" : "none", answer, m);
+        return show(s, &v);
+    return wait_for(s, c, begin ? "away" : "none", &v, m);
 }
 
 static int change(struct session *s, const struct maintenance_call *m)
@@ -383,11 +403,5 @@ int subcommand_maintenance(struct session *s, int argc, char **argv)
         return subcommand_usage_error(
             s,
             "specify a subcommand: divvy maintenance begin [GPU...], end, plan, cancel or status");
-    int status = STATUS_OK;
-    struct err e = ERR_INIT;
-    auto_json json_t *j = NULL;
-    AUTO_PTR(client_close) struct client *c = subcommand_connect(s, &status);
-    if (!c)
-        return status;
-    return client_get(c, "/v1/maintenance", &j, &e) < 0 ? subcommand_fail(s, &e) : show(s, j);
+    return send(s, &m, NULL);
 }

@@ -7,9 +7,9 @@
 #include "client/command/subcommand.h"
 
 /*
- * Appends the response of GET /v1/maintenance as lines of text. Appends nothing if no maintenance
- * is in progress and no GPU is out of service.
+ * Appends divvyd's maintenance state as lines of text. Appends nothing if no maintenance is in
+ * progress and no GPU is out of service, or if the request fails.
  */
-void maintenance_add_state(struct text *t, json_t *j);
+void maintenance_add_state(struct text *t, struct client *c);
 
 #endif

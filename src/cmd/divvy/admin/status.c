@@ -175,12 +175,13 @@ static void row_lines(struct table *t, const char *what, struct text *lines)
 static void row_layouts(struct table *t, struct client *c)
 {
     AUTO(text) struct text words = TEXT_INIT;
-    auto_json json_t *j = NULL;
-    if (client_get(c, "/v1/layout", &j, NULL) < 0)
+    AUTO_PTR(layout_view_free) struct layout_view *v = NULL;
+    if (layout_view_fetch(c, NULL, &v, NULL) < 0)
         return; /* the other rows are still useful */
-    layout_add_reboots(&words, json_object_get(j, "reboots"));
-    layout_add_restores(&words, json_object_get(j, "kept"));
-    layout_add_external_changes(&words, j);
+    layout_add_reboots(&words, v);
+    for (size_t i = 0; i < v->kept_count; i++)
+        layout_add_restore(&words, &v->kept[i]);
+    layout_add_external_changes(&words, v);
     row_lines(t, "layouts", &words);
 }
 
@@ -195,10 +196,7 @@ static void row_warnings(struct table *t, const struct daemon_view *v)
 static void row_maintenance(struct table *t, struct client *c)
 {
     AUTO(text) struct text words = TEXT_INIT;
-    auto_json json_t *j = NULL;
-    if (client_get(c, "/v1/maintenance", &j, NULL) < 0)
-        return; /* as above */
-    maintenance_add_state(&words, j);
+    maintenance_add_state(&words, c);
     row_lines(t, "maintenance", &words);
 }
 

@@ -2,10 +2,11 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "base/parse/json_fields.h"
+#include "base/parse/json_table.h"
 #include "client/command/option_rows.h"
 #include "cmd/divvy/gpus/gpu_events.h"
 #include "cmd/divvy/gpus/gpu_inventory.h"
+#include "cmd/divvy/gpus/health.h"
 #include "client/render/table.h"
 #include "core/messages/health.h"
 
@@ -21,155 +22,202 @@ static const char doc[] =
 
 #define ARGS_MAX 66
 
-static bool is_healthy(json_t *part)
+#define PART(member) JSON_AT(struct health_view_part, member)
+#define EVENT(member) JSON_AT(struct health_view_event, member)
+#define GPU(member) JSON_AT(struct health_view_gpu, member)
+
+static const struct json_row part_rows[] = {
+    { "state", PART(state), JSON_REQUIRED },
+    { "where", PART(where) },
+    { "cause", PART(cause) },
+    { "reason", PART(reason) },
+    { "cleared_by", PART(cleared_by) },
+    { "number", PART(number), .unset = -1 }, /* some released daemons lack it */
+    { "since_wall_us", PART(since_wall_us), .unset = -1 },
+    { NULL },
+};
+
+static const struct json_row event_rows[] = {
+    { "wall_us", EVENT(wall_us), JSON_REQUIRED },
+    { "where", EVENT(where), JSON_REQUIRED },
+    { "kind", EVENT(kind), JSON_REQUIRED },
+    { "text", EVENT(text) },
+    { "number", EVENT(number) },
+    { "job", EVENT(job) },
+    { "job_label", EVENT(job_label) },
+    { "user", EVENT(user) },
+    { "over", EVENT(over) },
+    { NULL },
+};
+
+static const struct json_row cuda_rows[] = {
+    { "result", GPU(cuda_result), JSON_REQUIRED },
+    { "error", GPU(cuda_error) },
+    { "cause", GPU(cuda_cause) },
+    { "remedy", GPU(cuda_remedy) },
+    { "library", GPU(cuda_library) },
+    { NULL },
+};
+
+static const struct json_row gpu_rows[] = {
+    { "gpu", GPU(ordinal), JSON_REQUIRED },
+    { "", JSON_STRUCT_AT(struct health_view_gpu, health), .rows = part_rows },
+    { "cuda", JSON_GROUP, .rows = cuda_rows },
+    { "asks", GPU(needs_decision) },
+    { "trouble", GPU(reset_error) },
+    { "slices", JSON_ARRAY_AT(struct health_view_gpu, slices, slice_count), .rows = part_rows },
+    { "events", JSON_ARRAY_AT(struct health_view_gpu, events, event_count), .rows = event_rows },
+    { NULL },
+};
+
+static const struct json_row view_rows[] = {
+    { "driver_problem", JSON_AT(struct health_view, driver_problem) },
+    { "cards", JSON_ARRAY_AT(struct health_view, gpus, gpu_count), JSON_REQUIRED,
+      .rows = gpu_rows },
+    { NULL },
+};
+
+struct health_view *health_view_new(json_t *json, struct err *e)
 {
-    return text_same(json_get_text(part, "state"), "ok");
+    auto_free struct health_view *v = mem_new(sizeof *v);
+    int r = json_table_read(view_rows, json, "divvyd's health report", FIELDS_LENIENT, v, e);
+    return r < 0 ? NULL : take_ptr(v);
 }
 
 /* ---- showing health ---- */
 
 /* A terminal gets the standard wording if divvyd sent the facts; a pipe gets divvyd's text. */
-static void add_cause(struct text *t, json_t *part, bool tty)
+static void add_cause(struct text *t, const struct health_view_part *part, bool tty)
 {
-    json_t *number = json_object_get(part, "number");
-    const char *cleared_by = json_get_text(part, "cleared_by");
-    struct health h = { .number = (uint64_t)json_integer_value(number) };
-    if (tty && number && json_get_text(part, "cause")) {
-        h.state = health_state_from_name(json_get_text(part, "state"));
-        h.cause = fault_kind_from_name(json_get_text(part, "cause"));
+    struct health h = { .number = (uint64_t)part->number };
+    if (tty && part->number >= 0 && part->cause) {
+        h.state = health_state_from_name(part->state);
+        h.cause = fault_kind_from_name(part->cause);
     }
     if (h.state != HEALTH_OK && h.cause != FAULT_NONE)
         format_health_as(t, &h, WORDING_STANDARD);
     else
-        text_add(t, json_get_text(part, "reason"));
-    if (tty && text_same(cleared_by, health_cleared_by_text(CLEARED_BY_ITSELF)))
+        text_add(t, part->reason);
+    if (tty && text_same(part->cleared_by, health_cleared_by_text(CLEARED_BY_ITSELF)))
         text_add(t, h.cause == FAULT_GONE ? "; clears when it responds again"
                                           : "; clears automatically");
     else
-        text_addf(t, "; cleared by %s", cleared_by);
+        text_addf(t, "; cleared by %s", part->cleared_by);
 }
 
-static void add_row(struct table *t, const char *name, json_t *part, bool tty, int64_t now_us)
+static void add_row(struct table *t, const char *name, const struct health_view_part *part,
+                    bool tty, int64_t now_us)
 {
     AUTO(text) struct text since = TEXT_INIT, why = TEXT_INIT;
-    json_t *from = json_object_get(part, "since_wall_us");
-    if (json_is_integer(from))
-        screen_add_elapsed(&since, json_integer_value(from), now_us);
-    if (json_get_text(part, "reason"))
+    if (part->since_wall_us >= 0)
+        screen_add_elapsed(&since, part->since_wall_us, now_us);
+    if (part->reason)
         add_cause(&why, part, tty);
     table_cell(t, name);
-    table_cell(t, json_get_text(part, "state"));
-    if (!is_healthy(part))
+    table_cell(t, part->state);
+    if (!text_same(part->state, "ok"))
         table_set_colour(t, COLOUR_BAD);
     table_cell(t, since.len ? since.buf : "-");
     table_cell(t, why.len ? why.buf : "-");
 }
 
 /* A slice gets a row only if it is unhealthy and its state differs from its GPU's. */
-static void add_gpu(struct table *t, json_t *gpu, bool tty, int64_t now_us)
+static void add_gpu(struct table *t, const struct health_view_gpu *gpu, bool tty, int64_t now_us)
 {
-    json_t *slices = json_object_get(gpu, "slices");
-    auto_free char *name =
-        text_fmt("gpu%" PRIu64, (uint64_t)json_integer_value(json_object_get(gpu, "gpu")));
-    add_row(t, name, gpu, tty, now_us);
-    for (size_t i = 0; i < json_array_size(slices); i++) {
-        json_t *slice = json_array_get(slices, i);
-        if (!is_healthy(slice) &&
-            !text_same(json_get_text(slice, "state"), json_get_text(gpu, "state")))
-            add_row(t, json_get_text(slice, "where"), slice, tty, now_us);
+    auto_free char *name = text_fmt("gpu%u", gpu->ordinal);
+    add_row(t, name, &gpu->health, tty, now_us);
+    for (size_t i = 0; i < gpu->slice_count; i++) {
+        const struct health_view_part *slice = &gpu->slices[i];
+        if (!text_same(slice->state, "ok") && !text_same(slice->state, gpu->health.state))
+            add_row(t, slice->where, slice, tty, now_us);
     }
 }
 
 /* The error of a CUDA check may be its library's alone, so the library is named. */
-static void add_cuda_note(struct text *t, json_t *gpu, uint64_t ordinal)
+static void add_cuda_note(struct text *t, const struct health_view_gpu *gpu)
 {
-    json_t *cuda = json_object_get(gpu, "cuda");
-    const char *library = json_get_text(cuda, "library"), *cause = json_get_text(cuda, "cause");
-    if (!library || !cause || !json_is_integer(json_object_get(cuda, "error")))
+    if (!gpu->cuda_library || !gpu->cuda_cause || !gpu->cuda_error)
         return;
-    if (json_get_text(cuda, "remedy"))
+    if (gpu->cuda_remedy)
         text_addf(t,
-                  "gpu%" PRIu64 " was checked with %s.\n  If jobs work, overrule the check: "
-                  "divvy health clear gpu%" PRIu64 "\n",
-                  ordinal, library, ordinal);
+                  "gpu%u was checked with %s.\n  If jobs work, overrule the check: "
+                  "divvy health clear gpu%u\n",
+                  gpu->ordinal, gpu->cuda_library, gpu->ordinal);
     else
-        text_addf(t, "gpu%" PRIu64 ": %s.\n  It was checked with %s.\n", ordinal, cause, library);
+        text_addf(t, "gpu%u: %s.\n  It was checked with %s.\n", gpu->ordinal, gpu->cuda_cause,
+                  gpu->cuda_library);
 }
 
 /* Adds decisions that are left to an operator, and failed resets. */
-static void add_notes(struct text *t, json_t *gpu)
+static void add_notes(struct text *t, const struct health_view_gpu *gpu)
 {
-    uint64_t ordinal = (uint64_t)json_integer_value(json_object_get(gpu, "gpu"));
-    if (json_is_true(json_object_get(gpu, "asks")))
-        text_addf(
-            t,
-            "gpu%" PRIu64
-            " still accepts jobs: otherwise more than a third of the GPUs would have been taken "
-            "out of service within ten minutes.\n  Keep it:         divvy health clear gpu%" PRIu64
-            "\n  Take it out:     divvy health out gpu%" PRIu64 "\n",
-            ordinal, ordinal, ordinal);
-    if (json_get_text(gpu, "trouble"))
-        text_addf(t, "gpu%" PRIu64 " could not be reset: %s\n", ordinal,
-                  json_get_text(gpu, "trouble"));
-    add_cuda_note(t, gpu, ordinal);
+    if (gpu->needs_decision)
+        text_addf(t,
+                  "gpu%u still accepts jobs: otherwise more than a third of the GPUs would have "
+                  "been taken out of service within ten minutes.\n"
+                  "  Keep it:         divvy health clear gpu%u\n"
+                  "  Take it out:     divvy health out gpu%u\n",
+                  gpu->ordinal, gpu->ordinal, gpu->ordinal);
+    if (gpu->reset_error)
+        text_addf(t, "gpu%u could not be reset: %s\n", gpu->ordinal, gpu->reset_error);
+    add_cuda_note(t, gpu);
 }
 
-static void add_event(struct table *t, json_t *event, bool tty, int64_t now_us)
+static void add_event(struct table *t, const struct health_view_event *event, bool tty,
+                      int64_t now_us)
 {
     AUTO(text) struct text when = TEXT_INIT, whose = TEXT_INIT, over = TEXT_INIT;
-    json_t *job = json_object_get(event, "job");
-    screen_add_timestamp(&when, json_integer_value(json_object_get(event, "wall_us")), now_us);
-    const char *label = tty ? json_get_text(event, "job_label") : NULL;
-    if (json_is_integer(job))
+    screen_add_timestamp(&when, event->wall_us, now_us);
+    if (event->job)
         text_addf(&whose, "#%s %s",
-                  label ? label : job_label_of((uint64_t)json_integer_value(job), 0, 0).text,
-                  json_get_text(event, "user") ? json_get_text(event, "user") : "");
-    enum fault_kind kind = tty ? fault_kind_from_name(json_get_text(event, "kind")) : FAULT_NONE;
-    uint64_t number = (uint64_t)json_integer_value(json_object_get(event, "number"));
+                  tty && event->job_label ? event->job_label : job_label_of(event->job, 0, 0).text,
+                  event->user ? event->user : "");
+    enum fault_kind kind = tty ? fault_kind_from_name(event->kind) : FAULT_NONE;
     if (kind != FAULT_NONE)
-        format_fault_as(&over, kind, number, WORDING_STANDARD);
+        format_fault_as(&over, kind, event->number, WORDING_STANDARD);
     else
-        text_add(&over, json_get_text(event, "text"));
-    if (json_get_text(event, "over"))
-        text_addf(&over, "; cleared by %s", json_get_text(event, "over"));
+        text_add(&over, event->text);
+    if (event->over)
+        text_addf(&over, "; cleared by %s", event->over);
     table_cell(t, when.buf);
-    table_cell(t, json_get_text(event, "where"));
+    table_cell(t, event->where);
     table_cell(t, whose.len ? whose.buf : "-");
     table_cell(t, over.buf);
 }
 
-static void draw_events(const struct session *s, json_t *gpu, int64_t now_us, struct text *ret)
+static void draw_events(const struct session *s, const struct health_view_gpu *gpu, int64_t now_us,
+                        struct text *ret)
 {
     AUTO(table) struct table t = TABLE_INIT;
-    json_t *events = json_object_get(gpu, "events");
-    if (!json_array_size(events))
+    if (!gpu->event_count)
         return;
     table_column(&t, "WHEN", 0);
     table_column(&t, "WHERE", 0);
     table_column(&t, "JOB", 0);
     table_column(&t, "WHAT", TABLE_WRAP);
-    for (size_t i = 0; i < json_array_size(events); i++)
-        add_event(&t, json_array_get(events, i), s->screen.tty, now_us);
+    for (size_t i = 0; i < gpu->event_count; i++)
+        add_event(&t, &gpu->events[i], s->screen.tty, now_us);
     text_add(ret, "\n");
     table_draw(&t, &s->screen, ret);
 }
 
-/* Returns the GPUs in `ordinals`, or all of them if `count` is 0. */
-static json_t *choose(json_t *all, const uint32_t *ordinals, size_t count)
+/* Drops the GPUs that are not in `ordinals` from the view and its JSON; none if `count` is 0. */
+static void choose(struct health_view *v, json_t *json, const uint32_t *ordinals, size_t count)
 {
-    json_t *chosen = json_array();
-    for (size_t i = 0; i < json_array_size(all); i++) {
-        json_t *gpu = json_array_get(all, i);
+    size_t kept = 0;
+    for (size_t i = 0; i < v->gpu_count; i++) {
         bool named = !count;
         for (size_t k = 0; k < count; k++)
-            named = named || json_integer_value(json_object_get(gpu, "gpu")) == ordinals[k];
+            named = named || v->gpus[i].ordinal == ordinals[k];
         if (named)
-            (void)json_array_append(chosen, gpu); /* out of memory: the list is shorter */
+            v->gpus[kept++] = v->gpus[i];
+        else
+            (void)json_array_remove(json_object_get(json, "cards"), kept); /* it exists */
     }
-    return chosen;
+    v->gpu_count = kept;
 }
 
-static int draw(const struct session *s, json_t *gpus, bool events)
+static int draw(const struct session *s, const struct health_view *v, bool events)
 {
     AUTO(table) struct table t = TABLE_INIT;
     AUTO(text) struct text out = TEXT_INIT;
@@ -178,29 +226,31 @@ static int draw(const struct session *s, json_t *gpus, bool events)
     table_column(&t, "HEALTH", 0);
     table_column(&t, "SINCE", 0);
     table_column(&t, "WHY", TABLE_WRAP);
-    for (size_t i = 0; i < json_array_size(gpus); i++)
-        add_gpu(&t, json_array_get(gpus, i), s->screen.tty, now_us);
+    for (size_t i = 0; i < v->gpu_count; i++)
+        add_gpu(&t, &v->gpus[i], s->screen.tty, now_us);
     table_draw(&t, &s->screen, &out);
-    for (size_t i = 0; i < json_array_size(gpus); i++)
-        add_notes(&out, json_array_get(gpus, i));
-    for (size_t i = 0; events && i < json_array_size(gpus); i++)
-        draw_events(s, json_array_get(gpus, i), now_us, &out);
+    for (size_t i = 0; i < v->gpu_count; i++)
+        add_notes(&out, &v->gpus[i]);
+    for (size_t i = 0; events && i < v->gpu_count; i++)
+        draw_events(s, &v->gpus[i], now_us, &out);
     return subcommand_print(&out);
 }
 
-static int show(const struct session *s, json_t *answer, const uint32_t *ordinals, size_t count)
+/* After a change, `brief` leaves out everything but the states. */
+static int show(const struct session *s, json_t *answer, const uint32_t *ordinals, size_t count,
+                bool brief)
 {
-    auto_json json_t *gpus = choose(json_object_get(answer, "cards"), ordinals, count);
-    if (count && !json_array_size(gpus))
+    struct err e = ERR_INIT;
+    auto_free struct health_view *v = health_view_new(answer, &e);
+    if (!v)
+        return subcommand_fail(s, &e);
+    choose(v, answer, ordinals, count);
+    if (count && !v->gpu_count && !brief)
         return subcommand_usage_error(s, "there is no such GPU here; divvy gpus lists the GPUs");
-    const char *problem = json_string_value(json_object_get(answer, "driver_problem"));
-    if (problem && !s->json)
+    if (v->driver_problem && !s->json && !brief)
         subcommand_note("these are the last known states, because the driver is unavailable: %s",
-                        problem);
-    if (!s->json)
-        return draw(s, gpus, count > 0);
-    (void)json_object_set(answer, "cards", gpus); /* drop the GPUs that were not requested */
-    return subcommand_print_json(answer);
+                        v->driver_problem);
+    return s->json ? subcommand_print_json(answer) : draw(s, v, count && !brief);
 }
 
 /* ---- clear and out ---- */
@@ -219,8 +269,7 @@ static int set_health(const struct session *s, struct client *c, const char *act
     json_put(body, "gpus", list);
     if (client_post(c, "/v1/health", body, &answer, &e) < 0)
         return subcommand_fail(s, &e);
-    auto_json json_t *gpus = choose(json_object_get(answer, "cards"), ordinals, count);
-    return s->json ? show(s, answer, ordinals, count) : draw(s, gpus, false);
+    return show(s, answer, ordinals, count, !s->json);
 }
 
 int subcommand_health(struct session *s, int argc, char **argv)
@@ -253,6 +302,7 @@ int subcommand_health(struct session *s, int argc, char **argv)
     if (has_action)
         return set_health(s, c, first, ordinals, args.count - 1);
     auto_json json_t *answer = NULL;
-    return client_get(c, "/v1/health", &answer, &e) < 0 ? subcommand_fail(s, &e)
-                                                        : show(s, answer, ordinals, args.count);
+    return client_get(c, "/v1/health", &answer, &e) < 0
+               ? subcommand_fail(s, &e)
+               : show(s, answer, ordinals, args.count, false);
 }

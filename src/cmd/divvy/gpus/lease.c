@@ -109,26 +109,28 @@ static int put_request(const struct session *s, const char *what, json_t *body)
     return STATUS_OK;
 }
 
-static void add_allocations(struct text *t, json_t *lease)
+static void add_allocations(struct text *t, const struct lease *lease)
 {
-    json_t *parts = json_object_get(lease, "parts");
-    for (size_t i = 0; i < json_array_size(parts); i++)
-        text_addf(t, "%s%s", i ? ", " : "", json_get_text(json_array_get(parts, i), "address"));
+    for (size_t i = 0; i < lease->place.count; i++) {
+        text_add(t, i ? ", " : "");
+        allocation_add_text(t, &lease->place.items[i].part);
+    }
 }
 
-static int print_created(const struct session *s, json_t *lease)
+static int print_created(const struct session *s, json_t *json)
 {
+    struct err e = ERR_INIT;
     AUTO(text) struct text t = TEXT_INIT;
-    json_t *until = json_object_get(lease, "until_wall_us");
-    const char *user = json_get_text(json_object_get(lease, "holder"), "user");
+    AUTO(lease) struct lease lease = { .id = 0 };
     if (s->json)
-        return subcommand_print_json(lease);
-    text_addf(&t, "Lease %" PRIu64 ": %s has ",
-              (uint64_t)json_integer_value(json_object_get(lease, "id")), user ? user : "its user");
-    add_allocations(&t, lease);
-    if (json_is_integer(until)) {
+        return subcommand_print_json(json);
+    if (lease_from_json(json, &lease, &e) < 0)
+        return subcommand_fail(s, &e);
+    text_addf(&t, "Lease %" PRIu64 ": %s has ", lease.id, lease.user[0] ? lease.user : "its user");
+    add_allocations(&t, &lease);
+    if (lease.until_wall_us) {
         text_add(&t, " until ");
-        screen_add_timestamp(&t, json_integer_value(until), clock_now().wall_us);
+        screen_add_timestamp(&t, lease.until_wall_us, clock_now().wall_us);
     }
     text_add(&t, "\n");
     return subcommand_print(&t);
@@ -161,34 +163,37 @@ static int create(const struct session *s, struct client *c, const struct lease_
 
 /* ---- list ---- */
 
-static void add_row(struct table *t, json_t *lease, struct now now)
+static int add_row(struct table *t, json_t *json, struct now now, struct err *e)
 {
     AUTO(text)
     struct text parts = TEXT_INIT, since = TEXT_INIT, until = TEXT_INIT, what = TEXT_INIT;
-    json_t *holder = json_object_get(lease, "holder");
-    json_t *end = json_object_get(lease, "until_wall_us");
-    const char *user = json_get_text(holder, "user"), *kind = json_get_text(holder, "kind");
-    const char *words[] = { json_get_text(holder, "name"), json_get_text(lease, "reason"),
-                            json_get_text(lease, "trouble") };
-    add_allocations(&parts, lease);
-    screen_add_elapsed(&since, json_integer_value(json_object_get(lease, "since_wall_us")),
-                       now.wall_us);
-    if (json_is_true(json_object_get(lease, "overdue")))
+    AUTO(lease) struct lease lease = { .id = 0 };
+    struct fields f;
+    fields_open(&f, json, "lease", e);
+    bool overdue = fields_bool(&f, "overdue", false);
+    const char *error = fields_text(&f, "trouble", FIELD_OPTIONAL, SIZE_MAX);
+    int r = f.code ? f.code : lease_from_json(json, &lease, e);
+    if (r < 0)
+        return r;
+    const char *texts[] = { lease.name, lease.reason, error ? error : "" };
+    add_allocations(&parts, &lease);
+    screen_add_elapsed(&since, lease.since_wall_us, now.wall_us);
+    if (overdue)
         text_add(&until, "overdue");
-    else if (json_is_integer(end))
-        screen_add_timestamp(&until, json_integer_value(end), now.wall_us);
-    if (!text_same(kind, LEASE_KIND_MANUAL))
-        text_addf(&what, "%s %s", kind,
-                  json_get_text(holder, "id") ? json_get_text(holder, "id") : "");
-    for (size_t i = 0; i < sizeof words / sizeof *words; i++)
-        if (words[i])
-            text_addf(&what, "%s%s", what.len ? ": " : "", words[i]);
-    table_cellf(t, "%" PRIu64, (uint64_t)json_integer_value(json_object_get(lease, "id")));
-    table_cell(t, user ? user : kind);
+    else if (lease.until_wall_us)
+        screen_add_timestamp(&until, lease.until_wall_us, now.wall_us);
+    if (!text_same(lease.kind, LEASE_KIND_MANUAL))
+        text_addf(&what, "%s %s", lease.kind, lease.ref);
+    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
+        if (texts[i][0])
+            text_addf(&what, "%s%s", what.len ? ": " : "", texts[i]);
+    table_cellf(t, "%" PRIu64, lease.id);
+    table_cell(t, lease.user[0] ? lease.user : lease.kind);
     table_cell(t, parts.buf);
     table_cell(t, since.buf);
     table_cell(t, until.len ? until.buf : "-");
     table_cell(t, what.len ? what.buf : "-");
+    return 0;
 }
 
 static int list(const struct session *s, struct client *c)
@@ -207,7 +212,8 @@ static int list(const struct session *s, struct client *c)
         table_column(&t, titles[i], 0);
     table_column(&t, "REASON", TABLE_WRAP);
     for (size_t i = 0; i < json_array_size(all); i++)
-        add_row(&t, json_array_get(all, i), clock_now());
+        if (add_row(&t, json_array_get(all, i), clock_now(), &e) < 0)
+            return subcommand_fail(s, &e);
     if (json_array_size(all))
         table_draw(&t, &s->screen, &out);
     else
@@ -227,7 +233,7 @@ static int end_one(const struct session *s, struct client *c, uint64_t id)
 /* `all` maps names to values. Device lists are joined, without repeats. */
 static void merge_variable(json_t *all, const char *assignment)
 {
-    const char *value = assignment ? strchr(assignment, '=') : NULL;
+    const char *value = strchr(assignment, '=');
     if (!value)
         return;
     auto_free char *name = text_fmt("%.*s", (int)(value++ - assignment), assignment);
@@ -262,10 +268,13 @@ static int env_of(const struct session *s, struct client *c, uint64_t id, json_t
         return subcommand_fail(s, &e);
     if (s->json)
         return subcommand_print_json(answer);
-    json_t *env = json_object_get(answer, "env");
-    for (size_t i = 0; i < json_array_size(env); i++)
-        merge_variable(all, json_string_value(json_array_get(env, i)));
-    return STATUS_OK;
+    struct fields f;
+    fields_open(&f, answer, "the lease's grant", &e);
+    char **env = fields_strv(&f, "env", FIELD_REQUIRED, SIZE_MAX, SIZE_MAX);
+    for (size_t i = 0; env && env[i]; i++)
+        merge_variable(all, env[i]);
+    strv_free(env);
+    return f.code ? subcommand_fail(s, &e) : STATUS_OK;
 }
 
 static int end_or_env(const struct session *s, struct client *c, const struct lease_call *call)

@@ -9,6 +9,7 @@
 
 #include "host/apply/pending_reboot.h"
 #include "client/command/subcommand.h"
+#include "cmd/divvy/layout/layout_view.h"
 #include "config/layout_file.h"
 #include "host/driver/gpu_openers.h"
 #include "core/plan/layout.h"
@@ -115,9 +116,10 @@ int layout_report(const struct layout_work *w, const struct session *s, uint64_t
 int layout_apply(struct session *s, const struct layout_args *call);
 /*
  * Sends a layout request (core/proto/layout_request.h) to divvyd and waits until it has finished.
- * `*ret_change` must be NULL on entry; it receives the change as GET /v1/layout reports it.
+ * `*ret_change` must be NULL on entry; the caller frees it, even after a failure.
  */
-int layout_request_post(struct client *c, json_t *order, json_t **ret_change, struct err *e);
+int layout_request_post(struct client *c, json_t *order, struct layout_view **ret_change,
+                        struct err *e);
 
 /* Like layout_apply, through the divvyd connected on `c`. `w` holds the parsed file. */
 int layout_apply_via_daemon(struct layout_work *w, struct session *s,
@@ -128,15 +130,12 @@ int layout_restore(struct session *s, const struct layout_args *call);
 /* Report each slice whose UUID differs from the one in the layout, as a line or a JSON object. */
 void layout_add_uuid_changes(const struct layout_work *w, struct text *ret);
 json_t *layout_uuid_changes_json(const struct layout_work *w);
-/* Appends a line for each GPU in the `reboots` list of GET /v1/layout. */
-void layout_add_reboots(struct text *t, json_t *list);
-/*
- * Appends lines for the `kept` list of GET /v1/layout: GPUs whose layout has not been restored, and
- * slices whose UUID has changed.
- */
-void layout_add_restores(struct text *t, json_t *kept);
-/* Appends lines for the slices that other programs removed or created, from GET /v1/layout. */
-void layout_add_external_changes(struct text *t, json_t *layout);
+/* Appends a line for each GPU that waits for a reboot. */
+void layout_add_reboots(struct text *t, const struct layout_view *v);
+/* Appends lines if the GPU's layout has not been restored, or a slice's UUID has changed. */
+void layout_add_restore(struct text *t, const struct layout_view_kept *k);
+/* Appends lines for the slices that other programs removed or created. */
+void layout_add_external_changes(struct text *t, const struct layout_view *v);
 /* `divvy layout status` and `divvy layout stop`: show or cancel divvyd's current change. */
 int layout_show_change(struct session *s, const struct layout_args *call);
 int layout_stop_change(struct session *s, const struct layout_args *call);

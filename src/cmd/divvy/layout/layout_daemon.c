@@ -44,43 +44,37 @@ static json_t *request_json(const struct layout_work *w, const struct layout_arg
     return j;
 }
 
-static bool is_finished(json_t *j, uint64_t id)
-{
-    const char *outcome = json_string_value(json_object_get(j, "outcome"));
-    return (uint64_t)json_integer_value(json_object_get(j, "id")) != id ||
-           (outcome && strcmp(outcome, "open") != 0);
-}
-
-static int wait_for(struct client *c, json_t **change, struct err *e)
+static int wait_for(struct client *c, struct layout_view **change, struct err *e)
 {
     const struct timespec pause = { .tv_nsec = POLL_NS };
-    uint64_t id = (uint64_t)json_integer_value(json_object_get(*change, "id"));
+    uint64_t id = (*change)->id;
     struct outage outage = { 0 }; /* the change is in the database, and a new divvyd resumes it */
-    while (!is_finished(*change, id)) {
-        json_t *now = NULL;
+    while ((*change)->id == id && (!(*change)->outcome || text_same((*change)->outcome, "open"))) {
+        struct layout_view *now = NULL;
         (void)nanosleep(&pause, NULL); /* an interrupted sleep is harmless */
-        int r = client_get(c, "/v1/layout", &now, e);
+        int r = layout_view_fetch(c, NULL, &now, e);
         if (outage_should_retry(&outage, r))
             continue;
         if (r < 0)
             return r;
-        json_decref(*change);
+        layout_view_free(*change);
         *change = now;
     }
-    if ((uint64_t)json_integer_value(json_object_get(*change, "id")) != id)
+    if ((*change)->id != id)
         return err_set(e, -EREMOTEIO,
                        "another layout has been requested in the meantime; divvy gpus shows the "
                        "current state");
     return 0;
 }
 
-int layout_request_post(struct client *c, json_t *order, json_t **ret_change, struct err *e)
+int layout_request_post(struct client *c, json_t *order, struct layout_view **ret_change,
+                        struct err *e)
 {
-    int r = client_post(c, "/v1/layout", order, ret_change, e);
+    int r = layout_view_fetch(c, order, ret_change, e);
     return r < 0 ? r : wait_for(c, ret_change, e);
 }
 
-static int status_of(const struct layout_work *w, json_t *change)
+static int status_of(const struct layout_work *w, const struct layout_view *change)
 {
     static const int statuses[] = {
         [LAYOUT_OPEN] = STATUS_REFUSED,          [LAYOUT_DONE] = STATUS_OK,
@@ -90,43 +84,39 @@ static int status_of(const struct layout_work *w, json_t *change)
         [LAYOUT_REBOOT] = LAYOUT_STATUS_RESET
     };
     enum layout_outcome o = LAYOUT_FAILED;
-    const char *word = json_string_value(json_object_get(change, "outcome"));
-    if (!word || layout_outcome_parse(word, &o, NULL) < 0)
+    if (layout_outcome_parse(change->outcome, &o, NULL) < 0)
         return STATUS_REFUSED;
     return o == LAYOUT_REFUSED && layout_is_refused(w) ? layout_work_status(w) : statuses[o];
 }
 
-static int finish(struct layout_work *w, const struct session *s, json_t *change)
+static int finish(struct layout_work *w, const struct session *s, const struct layout_view *change)
 {
-    const char *reason = json_string_value(json_object_get(change, "reason"));
-    uint64_t changed = (uint64_t)json_integer_value(json_object_get(change, "changed"));
     int status = status_of(w, change);
     bool told = status == STATUS_OK || status == STATUS_PARTIAL;
-    if (reason && !told)
-        subcommand_note("%s", reason);
+    if (change->reason && !told)
+        subcommand_note("%s", change->reason);
     bool waits = layout_work_worst_verdict(w) == LAYOUT_NEEDS_REBOOT;
     if (!told && !waits && status != STATUS_BUSY && !s->json)
         return status;
-    int printed = layout_report(w, s, changed);
+    int printed = layout_report(w, s, change->changed);
     return printed == STATUS_OK || printed >= STATUS_ACTION_NEEDED ? status : printed;
 }
 
 /* Prints the warning of each pool that loses a device, once. */
 static void warn_of_pools(const struct layout_work *w, struct client *c)
 {
-    auto_json json_t *j = NULL;
-    if (client_get(c, "/v1/layout", &j, NULL) < 0)
+    AUTO_PTR(layout_view_free) struct layout_view *v = NULL;
+    if (layout_view_fetch(c, NULL, &v, NULL) < 0)
         return; /* the request that follows reports the error */
-    json_t *warnings = json_object_get(j, "pool_warnings");
     for (size_t i = 0; i < w->inv.gpu_count; i++) {
         const struct layout_change *ch = &w->changes[i];
         const char *pool = gpu_pool_name(w->inv.gpus[i].pool);
-        const char *warning = json_string_value(json_object_get(warnings, pool));
+        const char *warning = json_get_text(v->pool_warnings, pool);
         if (!warning || !w->rules[i] ||
             !(ch->destroyed || ch->moved || ch->mig_switch >= 0 || ch->verdict == LAYOUT_BUSY))
             continue;
         subcommand_note("warning: %s", warning);
-        (void)json_object_del(warnings, pool); /* the key exists */
+        (void)json_object_del(v->pool_warnings, pool); /* the key exists */
     }
 }
 
@@ -155,7 +145,7 @@ int layout_apply_via_daemon(struct layout_work *w, struct session *s,
         return status;
     w->sets_modes = layout_count_mode_changes(w) > 0;
     auto_json json_t *body = request_json(w, call);
-    auto_json json_t *change = NULL;
+    AUTO_PTR(layout_view_free) struct layout_view *change = NULL;
     if (layout_request_post(c, body, &change, &e) < 0)
         return subcommand_fail(s, &e);
     status = fetch_and_plan(w, s, call, c, false);
@@ -164,131 +154,93 @@ int layout_apply_via_daemon(struct layout_work *w, struct session *s,
 
 /* ---- status, stop ---- */
 
-static void add_gpus(struct text *t, json_t *gpus)
+/* Ends a line, with ": detail" if there is one. */
+static void end_line(struct text *t, const char *detail)
 {
-    for (size_t i = 0; i < json_array_size(gpus); i++) {
-        json_t *c = json_array_get(gpus, i);
-        const char *why = json_string_value(json_object_get(c, "why"));
-        text_addf(t, "  gpu%" PRIu64 "  %s%s%s\n",
-                  (uint64_t)json_integer_value(json_object_get(c, "gpu")),
-                  json_string_value(json_object_get(c, "verdict")), why ? ": " : "",
-                  why ? why : "");
+    text_addf(t, "%s%s\n", detail ? ": " : "", detail ? detail : "");
+}
+
+static void add_uuid_changes(struct text *t, const struct layout_view_kept *k)
+{
+    for (size_t i = 0; i < k->identity_count; i++)
+        text_addf(t, "  %s is %s now; it was %s\n", k->identities[i].name,
+                  k->identities[i].new_uuid, k->identities[i].old_uuid);
+}
+
+void layout_add_restore(struct text *t, const struct layout_view_kept *k)
+{
+    if (k->restoring || k->error) {
+        text_addf(t, "gpu%u does not have its layout back%s", k->gpu, k->restoring ? " yet" : "");
+        end_line(t, k->error);
     }
+    if (k->changed)
+        text_addf(t,
+                  "gpu%u does not have its layout any more: another program changed "
+                  "it; 'divvy layout apply FILE' or a restart of divvyd makes it again\n",
+                  k->gpu);
+    add_uuid_changes(t, k);
 }
 
-static void add_uuid_changes(struct text *t, json_t *list)
+void layout_add_external_changes(struct text *t, const struct layout_view *v)
 {
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        json_t *j = json_array_get(list, i);
-        text_addf(t, "  %s is %s now; it was %s\n",
-                  json_string_value(json_object_get(j, "address")),
-                  json_string_value(json_object_get(j, "new")),
-                  json_string_value(json_object_get(j, "old")));
-    }
-}
-
-void layout_add_restores(struct text *t, json_t *kept)
-{
-    for (size_t i = 0; i < json_array_size(kept); i++) {
-        json_t *k = json_array_get(kept, i);
-        const char *trouble = json_string_value(json_object_get(k, "trouble"));
-        uint64_t gpu = (uint64_t)json_integer_value(json_object_get(k, "gpu"));
-        if (json_is_true(json_object_get(k, "restoring")) || trouble)
-            text_addf(t, "gpu%" PRIu64 " does not have its layout back%s%s%s\n", gpu,
-                      json_is_true(json_object_get(k, "restoring")) ? " yet" : "",
-                      trouble ? ": " : "", trouble ? trouble : "");
-        if (json_is_true(json_object_get(k, "changed")))
-            text_addf(t,
-                      "gpu%" PRIu64 " does not have its layout any more: another program changed "
-                      "it; 'divvy layout apply FILE' or a restart of divvyd makes it again\n",
-                      gpu);
-        add_uuid_changes(t, json_object_get(k, "identities"));
-    }
-}
-
-/* "gpu0/1g.10gb@0 gpu0/2g.20gb@4" */
-static void add_strings(struct text *t, json_t *list)
-{
-    for (size_t i = 0; i < json_array_size(list); i++)
-        text_addf(t, "%s%s", i ? " " : "", json_string_value(json_array_get(list, i)));
-}
-
-void layout_add_external_changes(struct text *t, json_t *layout)
-{
-    json_t *gone = json_object_get(layout, "gone"), *found = json_object_get(layout, "found");
-    for (size_t i = 0; i < json_array_size(gone); i++) {
-        json_t *j = json_array_get(gone, i);
-        text_addf(t, "%s is gone: another program removed it at ",
-                  json_string_value(json_object_get(j, "address")));
-        format_date(t, json_integer_value(json_object_get(j, "wall_us")), clock_now());
+    for (size_t i = 0; i < v->gone_count; i++) {
+        text_addf(t, "%s is gone: another program removed it at ", v->gone[i].address);
+        format_date(t, v->gone[i].wall_us, clock_now());
         text_add(t, "\n");
     }
-    for (size_t i = 0; i < json_array_size(found); i++) {
-        json_t *j = json_array_get(found, i), *slices = json_object_get(j, "slices");
-        text_addf(t, "gpu%" PRIu64 " keeps slices that Divvy did not make: ",
-                  (uint64_t)json_integer_value(json_object_get(j, "gpu")));
-        add_strings(t, slices);
+    for (size_t i = 0; i < v->found_count; i++) {
+        text_addf(t, "gpu%u keeps slices that Divvy did not make:", v->found[i].gpu);
+        for (size_t k = 0; k < json_array_size(v->found[i].addresses); k++)
+            text_addf(t, " %s", json_string_value(json_array_get(v->found[i].addresses, k)));
         text_add(t, "; 'divvy slice destroy ADDRESS' removes one\n");
     }
 }
 
-static void add_kept(struct text *t, json_t *kept)
+static void add_kept(struct text *t, const struct layout_view_kept *k)
 {
-    for (size_t i = 0; i < json_array_size(kept); i++) {
-        json_t *k = json_array_get(kept, i);
-        json_t *slices = json_object_get(k, "slices");
-        const char *trouble = json_string_value(json_object_get(k, "trouble"));
-        text_addf(t, "gpu%" PRIu64 " keeps",
-                  (uint64_t)json_integer_value(json_object_get(k, "gpu")));
-        for (size_t n = 0; n < json_array_size(slices); n++)
-            text_addf(t, "%s %s", n ? "," : "",
-                      json_string_value(json_object_get(json_array_get(slices, n), "slice")));
-        text_addf(t, "%s%s%s%s\n", json_array_size(slices) ? "" : " no slices",
-                  json_is_true(json_object_get(k, "restoring")) ? " (being restored)"
-                  : json_is_true(json_object_get(k, "changed")) ? " (another program changed that)"
-                                                                : "",
-                  trouble ? ": " : "", trouble ? trouble : "");
-        add_uuid_changes(t, json_object_get(k, "identities"));
+    text_addf(t, "gpu%u keeps%s", k->gpu, k->slice_count ? "" : " no slices");
+    for (size_t i = 0; i < k->slice_count; i++)
+        text_addf(t, "%s %s", i ? "," : "", k->slices[i].name);
+    text_add(t, k->restoring ? " (being restored)"
+                : k->changed ? " (another program changed that)"
+                             : "");
+    end_line(t, k->error);
+    add_uuid_changes(t, k);
+}
+
+void layout_add_reboots(struct text *t, const struct layout_view *v)
+{
+    for (size_t i = 0; i < v->reboot_count; i++) {
+        const struct layout_view_reboot *r = &v->reboots[i];
+        text_addf(t, "gpu%u waits for a reboot of this machine: MIG %s is stored", r->gpu,
+                  r->mig ? "on" : "off");
+        if (r->steps)
+            text_addf(t, ", and %u more steps will follow automatically", r->steps);
+        text_addf(t, "%s%s%s\n", r->who ? " (" : "", r->who ? r->who : "", r->who ? ")" : "");
     }
 }
 
-void layout_add_reboots(struct text *t, json_t *list)
+static void draw_change(struct text *t, const struct layout_view *v)
 {
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        json_t *j = json_array_get(list, i);
-        uint64_t steps = (uint64_t)json_integer_value(json_object_get(j, "steps"));
-        const char *who = json_string_value(json_object_get(j, "who"));
-        text_addf(t, "gpu%" PRIu64 " waits for a reboot of this machine: MIG %s is stored",
-                  (uint64_t)json_integer_value(json_object_get(j, "gpu")),
-                  json_is_true(json_object_get(j, "mig")) ? "on" : "off");
-        if (steps)
-            text_addf(t, ", and %" PRIu64 " more steps will follow automatically", steps);
-        text_addf(t, "%s%s%s\n", who ? " (" : "", who ? who : "", who ? ")" : "");
-    }
-}
-
-static void draw_change(struct text *t, json_t *j)
-{
-    const char *outcome = json_string_value(json_object_get(j, "outcome"));
-    const char *who = json_string_value(json_object_get(j, "who"));
-    const char *step = json_string_value(json_object_get(j, "step"));
-    const char *reason = json_string_value(json_object_get(j, "reason"));
-    if (!outcome) {
+    if (!v->outcome) {
         text_add(t, "No layout has been applied yet.\n");
-    } else if (strcmp(outcome, "open") != 0) {
-        text_addf(t, "The last change (%s): %s%s%s\n", who, outcome, reason ? ": " : "",
-                  reason ? reason : "");
-    } else if (step) {
-        text_addf(t, "A change (%s) is in progress, step %" PRIu64 " of %" PRIu64 ": %s\n", who,
-                  (uint64_t)json_integer_value(json_object_get(j, "steps_done")) + 1,
-                  (uint64_t)json_integer_value(json_object_get(j, "steps")), step);
+    } else if (strcmp(v->outcome, "open") != 0) {
+        text_addf(t, "The last change (%s): %s", v->who, v->outcome);
+        end_line(t, v->reason);
+    } else if (v->step) {
+        text_addf(t, "A change (%s) is in progress, step %" PRIu64 " of %" PRIu64 ": %s\n", v->who,
+                  v->steps_done + 1, v->steps, v->step);
     } else {
-        text_addf(t, "A change (%s) waits:\n", who);
-        add_gpus(t, json_object_get(j, "cards"));
+        text_addf(t, "A change (%s) waits:\n", v->who);
+        for (size_t i = 0; i < v->verdict_count; i++) {
+            text_addf(t, "  gpu%u  %s", v->verdicts[i].gpu, v->verdicts[i].verdict);
+            end_line(t, v->verdicts[i].why);
+        }
     }
-    layout_add_reboots(t, json_object_get(j, "reboots"));
-    add_kept(t, json_object_get(j, "kept"));
-    layout_add_external_changes(t, j);
+    layout_add_reboots(t, v);
+    for (size_t i = 0; i < v->kept_count; i++)
+        add_kept(t, &v->kept[i]);
+    layout_add_external_changes(t, v);
 }
 
 int layout_show_change(struct session *s, const struct layout_args *call)
@@ -296,17 +248,17 @@ int layout_show_change(struct session *s, const struct layout_args *call)
     int status = STATUS_OK;
     struct err e = ERR_INIT;
     AUTO(text) struct text t = TEXT_INIT;
-    auto_json json_t *j = NULL;
+    AUTO_PTR(layout_view_free) struct layout_view *v = NULL;
     if (call->file)
         return subcommand_usage_error(s, "'divvy layout status' does not take a file");
     AUTO_PTR(client_close) struct client *c = subcommand_connect(s, &status);
     if (!c)
         return status;
-    if (client_get(c, "/v1/layout", &j, &e) < 0)
+    if (layout_view_fetch(c, NULL, &v, &e) < 0)
         return subcommand_fail(s, &e);
     if (s->json)
-        return subcommand_print_json(j);
-    draw_change(&t, j);
+        return subcommand_print_json(v->json);
+    draw_change(&t, v);
     return subcommand_print(&t);
 }
 

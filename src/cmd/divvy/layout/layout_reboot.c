@@ -14,24 +14,21 @@ void layout_work_mark_reboots(struct layout_work *w, const struct reboot *r)
 }
 
 /* Adds a waiting GPU with the only data that reboot_check needs: its pending mode. */
-static void add_waiting(struct reboot *r, json_t *j)
+static void add_waiting(struct reboot *r, const struct layout_view_reboot *waiting)
 {
-    struct gpu c = { .ordinal = (uint32_t)json_integer_value(json_object_get(j, "gpu")) };
-    const char *uuid = json_string_value(json_object_get(j, "uuid"));
-    bool on = json_is_true(json_object_get(j, "mig"));
-    (void)snprintf(c.uuid, sizeof c.uuid, "%s", uuid ? uuid : ""); /* fits */
-    (void)plan_add(&r->steps, on ? STEP_MIG_ON : STEP_MIG_OFF, &c);
+    struct gpu gpu = { .ordinal = waiting->gpu };
+    text_fit(gpu.uuid, sizeof gpu.uuid, waiting->uuid);
+    (void)plan_add(&r->steps, waiting->mig ? STEP_MIG_ON : STEP_MIG_OFF, &gpu);
 }
 
 void layout_work_fetch_reboots(struct layout_work *w, struct client *c)
 {
     AUTO(reboot) struct reboot r = REBOOT_INIT;
-    auto_json json_t *j = NULL;
-    if (client_get(c, "/v1/layout", &j, NULL) < 0)
+    AUTO_PTR(layout_view_free) struct layout_view *v = NULL;
+    if (layout_view_fetch(c, NULL, &v, NULL) < 0)
         return; /* the change is shown as possible; divvyd decides */
-    json_t *list = json_object_get(j, "reboots");
-    for (size_t i = 0; i < json_array_size(list); i++)
-        add_waiting(&r, json_array_get(list, i));
+    for (size_t i = 0; i < v->reboot_count; i++)
+        add_waiting(&r, &v->reboots[i]);
     layout_work_mark_reboots(w, &r);
 }
 

@@ -80,7 +80,7 @@ static int fetch_and_plan(struct direct_apply *a, struct client *c)
 static int send_request(struct client *c, const struct text *t, struct err *e)
 {
     auto_json json_t *body = json_object();
-    auto_json json_t *change = NULL;
+    AUTO_PTR(layout_view_free) struct layout_view *change = NULL;
     json_put_text(body, "text", t->buf);
     json_put_text(body, "file", "mig-parted");
     json_put_bool(body, "wait", false);
@@ -89,8 +89,8 @@ static int send_request(struct client *c, const struct text *t, struct err *e)
     int r = layout_request_post(c, body, &change, e);
     if (r < 0)
         return r;
-    const char *outcome = json_string_value(json_object_get(change, "outcome"));
-    const char *reason = json_string_value(json_object_get(change, "reason"));
+    const char *outcome = change->outcome;
+    const char *reason = change->reason;
     if (outcome && strcmp(outcome, "done") == 0)
         return 0;
     return err_set(e, -ECANCELED, "divvyd did not apply the configuration (%s)%s%s",

@@ -110,13 +110,13 @@ int verify_loan_take(struct verify_loan *l, struct err *e)
 static int apply_layout(struct verify_loan *l, const char *text, struct err *e)
 {
     auto_json json_t *order = json_object();
-    auto_json json_t *change = NULL;
+    AUTO_PTR(layout_view_free) struct layout_view *change = NULL;
     json_put_text(order, "text", text);
     json_put_bool(order, "agreed", true);
     l->layout_sent = true;
     int r = layout_request_post(l->client, order, &change, e);
-    const char *outcome = json_string_value(json_object_get(change, "outcome"));
-    const char *why = json_string_value(json_object_get(change, "reason"));
+    const char *outcome = change ? change->outcome : NULL;
+    const char *why = change ? change->reason : NULL;
     if (r < 0 || text_same(outcome, "done"))
         return r;
     if (text_same(outcome, "needs reboot")) /* divvyd's reason promises what is withdrawn */

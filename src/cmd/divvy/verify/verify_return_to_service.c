@@ -70,23 +70,21 @@ static int return_one(struct verify_client *v, uint32_t gpu, struct text *output
     return r < 0 ? r : !failed;
 }
 
-int verify_after_maintenance(const struct session *s, struct client *c, json_t *out)
+int verify_after_maintenance(const struct session *s, struct client *c,
+                             const struct verify_out_gpu *out, size_t n)
 {
     struct err e = ERR_INIT;
     struct verify_client v;
     AUTO(text) struct text output = TEXT_INIT;
-    size_t back = 0, n = json_array_size(out);
+    size_t back = 0;
     int r = 0;
     interrupt_catch();
     verify_client_init(&v, s, c);
     for (size_t i = 0; i < n && r >= 0 && !interrupted; i++) {
-        json_t *entry = json_array_get(out, i);
-        uint32_t gpu = (uint32_t)json_integer_value(json_object_get(entry, "gpu"));
-        if (json_is_true(json_object_get(entry, "untried")))
-            r = return_one(&v, gpu, &output, &e);
+        if (out[i].untried)
+            r = return_one(&v, out[i].gpu, &output, &e);
         else
-            text_addf(&output, "  gpu%u stays out: %s\n", gpu,
-                      json_string_value(json_object_get(entry, "why")));
+            text_addf(&output, "  gpu%u stays out: %s\n", out[i].gpu, out[i].why);
         back += r > 0;
         r = r < 0 ? r : 0;
     }

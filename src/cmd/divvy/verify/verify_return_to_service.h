@@ -7,12 +7,20 @@
 
 #include "client/command/subcommand.h"
 
+/* A GPU that did not return to service after maintenance. */
+struct verify_out_gpu {
+    uint32_t gpu;
+    const char *why;
+    bool untried; /* it waits for verification */
+};
+
 /*
- * Tests each GPU in `out` (from GET /v1/maintenance) that waits for verification. A GPU that breaks
- * no guarantee returns to service; the others stay out, with the reason. Prints each result.
+ * Tests each GPU in `out` that waits for verification. A GPU that breaks no guarantee returns to
+ * service; the others stay out, with the reason. Prints each result.
  * Returns STATUS_OK if all are back, STATUS_PARTIAL if not, or the status of an error.
  */
-int verify_after_maintenance(const struct session *s, struct client *c, json_t *out);
+int verify_after_maintenance(const struct session *s, struct client *c,
+                             const struct verify_out_gpu *out, size_t n);
 
 /*
  * `divvy verify --first`: takes an idle GPU out of service, partitions it, tests all slices at

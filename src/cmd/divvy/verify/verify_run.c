@@ -332,15 +332,15 @@ static int destroy_slices(struct round *r, struct err *e)
     for (size_t i = 0; code == 0 && i < r->count; i++) {
         AUTO(text) struct text address = TEXT_INIT;
         auto_json json_t *order = json_object();
-        auto_json json_t *change = NULL;
+        AUTO_PTR(layout_view_free) struct layout_view *change = NULL;
         if (!r->jobs[i].view.place.count)
             continue;
         allocation_add_text(&address, &r->jobs[i].view.place.items[0].part);
         json_put_text(order, "unmake", address.buf);
         json_put_bool(order, "agreed", true);
         code = layout_request_post(r->v->client, order, &change, e);
-        const char *outcome = json_string_value(json_object_get(change, "outcome"));
-        const char *why = json_string_value(json_object_get(change, "reason"));
+        const char *outcome = change ? change->outcome : NULL;
+        const char *why = change ? change->reason : NULL;
         auto_free char *stays = text_fmt("%s was not cleared: %s", address.buf, why ? why : "?");
         if (code == 0 && (!outcome || strcmp(outcome, "done") != 0))
             verify_finding_record(&r->all[VERIFY_RELEASED], VERIFY_BROKEN, stays);

@@ -8,29 +8,28 @@
 
 #include "cmd/divvy/layout/layout.h"
 
-static void expect(const char *kept, const char *wanted)
+static void expect(const struct layout_view_kept *kept, const char *wanted)
 {
     AUTO(text) struct text t = TEXT_INIT;
-    auto_json json_t *j = json_loads(kept, 0, NULL);
-    assert_non_null(j);
-    layout_add_restores(&t, j);
+    layout_add_restore(&t, kept);
     assert_string_equal(t.buf, wanted);
 }
 
 static void a_gpu_without_its_layout_is_reported_with_the_reason(void **state)
 {
     (void)state;
-    expect("[{\"gpu\": 0, \"restoring\": true}]", "gpu0 does not have its layout back yet\n");
-    expect("[{\"gpu\": 1, \"restoring\": true, \"trouble\": \"it is in use\"}]",
+    expect(&(struct layout_view_kept){ .gpu = 0, .restoring = true },
+           "gpu0 does not have its layout back yet\n");
+    expect(&(struct layout_view_kept){ .gpu = 1, .restoring = true, .error = "it is in use" },
            "gpu1 does not have its layout back yet: it is in use\n");
-    expect("[{\"gpu\": 1, \"trouble\": \"it has no MIG\"}]",
+    expect(&(struct layout_view_kept){ .gpu = 1, .error = "it has no MIG" },
            "gpu1 does not have its layout back: it has no MIG\n");
 }
 
 static void a_gpu_with_its_layout_is_not_reported(void **state)
 {
     (void)state;
-    expect("[{\"gpu\": 0}]", "");
+    expect(&(struct layout_view_kept){ .gpu = 0 }, "");
 }
 
 int main(void)
