@@ -335,6 +335,8 @@ void json_table_get(struct fields *f, const struct json_row *rows, enum fields_r
     for (const struct json_row *r = rows; r->key && !f->code; r++) {
         if (r->flags & JSON_WRITE_ONLY)
             continue;
+        if (r->flags & JSON_PRESET && !fields_value(f, r->key, FIELD_OPTIONAL))
+            continue;
         json_t *value = r->get ? get_value(f, r) : NULL;
         if (r->read)
             r->read(f, object);

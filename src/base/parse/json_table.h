@@ -36,6 +36,7 @@ enum json_row_flag {
     JSON_TOLERANT = 1 << 4, /* for later releases: cuts a long text; an unknown name is `.other` */
     JSON_WRITE_ONLY = 1 << 5,
     JSON_READ_ONLY = 1 << 6,
+    JSON_PRESET = 1 << 7, /* an absent key leaves the member as the caller has set it */
 };
 
 enum json_row_type {

@@ -218,6 +218,22 @@ static void checks_and_limits_of_borrowed_members_apply(void **state)
     }
 }
 
+static void a_preset_member_is_kept_if_its_key_is_absent(void **state)
+{
+    (void)state;
+    struct pair {
+        uint32_t first, second;
+    } pair = { 1, 2 };
+    static const struct json_row rows[] = {
+        { "first", JSON_AT(struct pair, first), JSON_PRESET },
+        { "second", JSON_AT(struct pair, second), JSON_PRESET },
+        { NULL },
+    };
+    auto_json json_t *j = json_pack("{sn si}", "first", "second", 0);
+    assert_int_equal(json_table_read(rows, j, "pair", FIELDS_STRICT, &pair, NULL), 0);
+    assert_written(json_table_write(rows, &pair), "{'first':1,'second':0}");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -227,6 +243,7 @@ int main(void)
         cmocka_unit_test(a_value_that_does_not_fit_is_refused),
         cmocka_unit_test(members_can_be_borrowed_or_have_one_direction),
         cmocka_unit_test(checks_and_limits_of_borrowed_members_apply),
+        cmocka_unit_test(a_preset_member_is_kept_if_its_key_is_absent),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
