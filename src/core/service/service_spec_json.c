@@ -7,47 +7,67 @@
 #include "base/strv.h"
 #include "core/job/job_json.h"
 
-static json_t *check_to_json(const struct service_check *c)
+#define INTERVAL JSON_PRESET, .max = SERVICE_INTERVAL_MAX_US
+#define CHECK(member) JSON_AT(struct service_check, member)
+#define SPEC(member) JSON_AT(struct service_spec, member)
+
+static const struct json_row check_rows[] = {
+    { "http", CHECK(http), JSON_OR_NULL },
+    { "every_us", CHECK(every_us), INTERVAL },
+    { "timeout_us", CHECK(timeout_us), INTERVAL },
+    { "fails", CHECK(fails), JSON_PRESET, .min = 1, .max = SERVICE_FAILS_MAX },
+    { NULL },
+};
+
+static const struct json_row ready_rows[] = {
+    { "", JSON_GROUP, .rows = check_rows },
+    { "within_us", CHECK(within_us), JSON_OMITTED | INTERVAL },
+    { NULL },
+};
+
+static json_t *put_when(const void *object)
 {
-    json_t *j = json_object();
-    json_put_text(j, "http", c->http[0] ? c->http : NULL);
-    json_put_i64(j, "every_us", c->every_us);
-    json_put_i64(j, "timeout_us", c->timeout_us);
-    json_put_u64(j, "fails", c->fails);
-    if (c->within_us)
-        json_put_i64(j, "within_us", c->within_us);
-    return j;
+    const struct service_at *at = object;
+    AUTO(text) struct text when = TEXT_INIT;
+    weekly_time_add_text(&when, &at->when);
+    return when.buf ? json_text(when.buf) : json_null();
 }
 
-static json_t *schedule_to_json(const struct service_spec *s)
+static void read_when(struct fields *f, void *object)
 {
-    json_t *list = json_array();
-    for (size_t i = 0; i < s->at_count; i++) {
-        AUTO(text) struct text when = TEXT_INIT;
-        json_t *j = json_object();
-        weekly_time_add_text(&when, &s->at[i].when);
-        json_put_text(j, "when", when.buf);
-        json_put_u64(j, "replicas", s->at[i].replicas);
-        json_add(list, j);
-    }
-    return list;
+    struct service_at *at = object;
+    const char *when = fields_text(f, "when", FIELD_REQUIRED, 128);
+    if (when)
+        f->code = weekly_time_parse(when, "at", &at->when, f->e);
 }
 
-static json_t *listen_to_json(const struct service_spec *s)
+static const struct json_row at_rows[] = {
+    { "when", .put = put_when, .read = read_when },
+    { "replicas", JSON_AT(struct service_at, replicas), JSON_REQUIRED,
+      .max = SERVICE_REPLICAS_MAX },
+    { NULL },
+};
+
+static const struct json_row listen_rows[] = {
+    { "address", SPEC(listen_address), JSON_PRESET },
+    { "port", SPEC(listen_port), JSON_REQUIRED, .min = 1, .max = UINT16_MAX },
+    { NULL },
+};
+
+static json_t *put_job(const void *object)
 {
-    if (!s->listen_port)
-        return json_null();
-    json_t *j = json_object();
-    json_put_text(j, "address", s->listen_address);
-    json_put_u64(j, "port", s->listen_port);
-    return j;
+    const struct service_spec *s = object;
+    struct job_spec borrowed = s->job;
+    borrowed.name = s->name;
+    return job_spec_to_json(&borrowed, true);
 }
 
-static json_t *secrets_to_json(char *const *secrets)
+static json_t *put_secrets(const void *object)
 {
+    const struct service_spec *s = object;
     json_t *j = json_object();
-    for (; secrets && *secrets; secrets++) {
-        auto_free char *name = text_dup(*secrets);
+    for (char **secret = s->secrets; secret && *secret; secret++) {
+        auto_free char *name = text_dup(*secret);
         char *path = name;
         (void)strsep(&path, "="); /* returns `name` */
         json_put_text(j, name, path);
@@ -55,91 +75,36 @@ static json_t *secrets_to_json(char *const *secrets)
     return j;
 }
 
-/* The part of a spec that a running replica depends on. */
-static json_t *replica_to_json(const struct service_spec *s)
-{
-    json_t *j = json_object();
-    struct job_spec borrowed = s->job;
-    borrowed.name = s->name;
-    json_put_text(j, "name", s->name);
-    json_put(j, "job", job_spec_to_json(&borrowed, true));
-    json_put(j, "ready", check_to_json(&s->ready));
-    json_put(j, "alive", check_to_json(&s->alive));
-    json_put(j, "secrets", secrets_to_json(s->secrets));
-    json_put_text(j, "after_start", s->after_start);
-    json_put_text(j, "log", s->log);
-    return j;
-}
+/* The part of a spec that a running replica depends on. read_spec reads `job` and `secrets`. */
+static const struct json_row replica_rows[] = {
+    { "name", SPEC(name), JSON_REQUIRED },
+    { "job", .put = put_job },
+    { "ready", JSON_STRUCT_AT(struct service_spec, ready), .rows = ready_rows },
+    { "alive", JSON_STRUCT_AT(struct service_spec, alive), .rows = check_rows },
+    { "secrets", .put = put_secrets },
+    { "after_start", SPEC(after_start), .max = JOB_NOTIFY_COMMAND_MAX },
+    { "log", SPEC(log), .max = 4096 },
+    { NULL },
+};
+
+static const struct json_row spec_rows[] = {
+    { "", JSON_GROUP, .rows = replica_rows },
+    { "replicas", SPEC(replicas), JSON_PRESET, .max = SERVICE_REPLICAS_MAX },
+    { "at", JSON_ARRAY_AT(struct service_spec, at, at_count), .rows = at_rows },
+    { "drain_us", SPEC(drain_us), INTERVAL },
+    { "spread", SPEC(spread), JSON_PRESET },
+    { "listen", JSON_GROUP, .rows = listen_rows, JSON_IF(struct service_spec, listen_port) },
+    { "sleep_after_us", SPEC(sleep_after_us), JSON_OR_NULL | INTERVAL },
+    /* Only where they are set: an older divvyd, or client, rejects keys that it does not know. */
+    { "model", SPEC(model), JSON_OMITTED },
+    { "keys", SPEC(keys), JSON_OMITTED, .max = 4096, JSON_IF(struct service_spec, keys) },
+    { "affinity", SPEC(affinity), JSON_OMITTED },
+    { NULL },
+};
 
 json_t *service_spec_to_json(const struct service_spec *s)
 {
-    json_t *j = replica_to_json(s);
-    json_put_u64(j, "replicas", s->replicas);
-    json_put(j, "at", schedule_to_json(s));
-    json_put_i64(j, "drain_us", s->drain_us);
-    json_put_bool(j, "spread", s->spread);
-    json_put(j, "listen", listen_to_json(s));
-    json_put(j, "sleep_after_us",
-             s->sleep_after_us ? json_integer(s->sleep_after_us) : json_null());
-    /* Only where they are set: an older divvyd, or client, rejects keys that it does not know. */
-    if (s->model[0])
-        json_put_text(j, "model", s->model);
-    if (s->keys)
-        json_put_text(j, "keys", s->keys);
-    if (s->affinity)
-        json_put_bool(j, "affinity", true);
-    return j;
-}
-
-static void read_interval(struct fields *f, const char *key, int64_t *us)
-{
-    *us = fields_i64(f, key, FIELD_OPTIONAL, 0, SERVICE_INTERVAL_MAX_US, *us);
-}
-
-static int read_check(json_t *j, const char *what, enum fields_rule rule, struct service_check *c,
-                      struct err *e)
-{
-    struct fields f;
-    if (!j)
-        return 0;
-    fields_open(&f, j, what, e);
-    fields_copy(&f, "http", FIELD_OPTIONAL, c->http, sizeof c->http);
-    read_interval(&f, "every_us", &c->every_us);
-    read_interval(&f, "timeout_us", &c->timeout_us);
-    c->fails = (uint32_t)fields_u64(&f, "fails", FIELD_OPTIONAL, 1, SERVICE_FAILS_MAX, c->fails);
-    if (c->within_us)
-        read_interval(&f, "within_us", &c->within_us);
-    return fields_close(&f, rule);
-}
-
-static int read_schedule(json_t *list, enum fields_rule rule, struct service_spec *s, struct err *e)
-{
-    int r = 0;
-    for (; r == 0 && s->at_count < json_array_size(list); s->at_count++) {
-        struct fields f;
-        struct service_at *at = &s->at[s->at_count];
-        fields_open(&f, json_array_get(list, s->at_count), "at", e);
-        const char *when = fields_text(&f, "when", FIELD_REQUIRED, 128);
-        at->replicas =
-            (uint32_t)fields_u64(&f, "replicas", FIELD_REQUIRED, 0, SERVICE_REPLICAS_MAX, 0);
-        r = fields_close(&f, rule);
-        if (r == 0)
-            r = weekly_time_parse(when, "at", &at->when, e);
-    }
-    return r;
-}
-
-static int read_listen(json_t *j, enum fields_rule rule, struct service_spec *s, struct err *e)
-{
-    struct fields f;
-    if (!j)
-        return 0;
-    fields_open(&f, j, "listen", e);
-    const char *address = fields_text(&f, "address", FIELD_OPTIONAL, SERVICE_ADDRESS_MAX);
-    if (address)
-        text_fit(s->listen_address, sizeof s->listen_address, address);
-    s->listen_port = (uint32_t)fields_u64(&f, "port", FIELD_REQUIRED, 1, UINT16_MAX, 0);
-    return fields_close(&f, rule);
+    return json_table_write(spec_rows, s);
 }
 
 static int read_secrets(json_t *j, struct service_spec *s, struct err *e)
@@ -168,45 +133,18 @@ static int read_job(json_t *j, enum fields_rule rule, struct service_spec *s, st
                                  : job_spec_from_json_lenient(named, &s->job, e);
 }
 
-static void read_scalars(struct fields *f, struct service_spec *s)
-{
-    fields_copy(f, "name", FIELD_REQUIRED, s->name, sizeof s->name);
-    s->replicas = (uint32_t)fields_u64(f, "replicas", FIELD_OPTIONAL, 0, SERVICE_REPLICAS_MAX, 1);
-    read_interval(f, "drain_us", &s->drain_us);
-    read_interval(f, "sleep_after_us", &s->sleep_after_us);
-    s->spread = fields_bool(f, "spread", true);
-    s->after_start =
-        text_dup(fields_text(f, "after_start", FIELD_OPTIONAL, JOB_NOTIFY_COMMAND_MAX));
-    s->log = text_dup(fields_text(f, "log", FIELD_OPTIONAL, 4096));
-    fields_copy(f, "model", FIELD_OPTIONAL, s->model, sizeof s->model);
-    s->keys = text_dup(fields_text(f, "keys", FIELD_OPTIONAL, 4096));
-    s->affinity = fields_bool(f, "affinity", false);
-}
-
 /* Leaves what it has read in `s`, also after a failure. */
 static int read_spec(json_t *j, enum fields_rule rule, struct service_spec *s, struct err *e)
 {
     struct fields f;
     service_spec_init(s);
     fields_open(&f, j, "service", e);
-    read_scalars(&f, s);
+    json_table_get(&f, spec_rows, rule, s);
     json_t *job = fields_object(&f, "job", FIELD_REQUIRED);
-    json_t *ready = fields_object(&f, "ready", FIELD_OPTIONAL);
-    json_t *alive = fields_object(&f, "alive", FIELD_OPTIONAL);
-    json_t *at = fields_array(&f, "at", FIELD_OPTIONAL, SERVICE_AT_MAX);
-    json_t *listen = fields_object(&f, "listen", FIELD_OPTIONAL);
     json_t *secrets = fields_object(&f, "secrets", FIELD_OPTIONAL);
     int r = fields_close(&f, rule);
     if (r == 0)
         r = read_job(job, rule, s, e);
-    if (r == 0)
-        r = read_check(ready, "ready", rule, &s->ready, e);
-    if (r == 0)
-        r = read_check(alive, "alive", rule, &s->alive, e);
-    if (r == 0)
-        r = read_schedule(at, rule, s, e);
-    if (r == 0)
-        r = read_listen(listen, rule, s, e);
     return r < 0 ? r : read_secrets(secrets, s, e);
 }
 
@@ -240,7 +178,7 @@ bool service_spec_same(const struct service_spec *a, const struct service_spec *
 
 bool service_spec_same_replica(const struct service_spec *a, const struct service_spec *b)
 {
-    auto_json json_t *first = replica_to_json(a);
-    auto_json json_t *second = replica_to_json(b);
+    auto_json json_t *first = json_table_write(replica_rows, a);
+    auto_json json_t *second = json_table_write(replica_rows, b);
     return json_equal(first, second);
 }
