@@ -3,18 +3,47 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "base/parse/json_table.h"
 #include "base/text.h"
+
+#define SKIP(member) JSON_AT(struct driver_skip, member)
+#define EVENT(member) JSON_AT(struct driver_event, member)
+#define RESTORE(member) JSON_AT(struct driver_restore, member)
+
+static const struct json_row skip_rows[] = {
+    { "uuid", SKIP(uuid) },
+    { "bus_id", SKIP(bus_id) },
+    { "index", SKIP(index), .min = INT64_MIN, .unset = -1 },
+    { NULL },
+};
+
+static const struct json_row event_rows[] = {
+    { "uuid", EVENT(uuid) },
+    { "bus_id", EVENT(bus_id) },
+    { "xid", EVENT(xid) },
+    { "gi", EVENT(gi), .unset = NOT_AN_INSTANCE },
+    { "ci", EVENT(ci), .unset = NOT_AN_INSTANCE },
+    { "pid", EVENT(pid) },
+    { "severity", EVENT(severity), .max = EVENT_ERROR },
+    { "nvswitch", EVENT(nvswitch) },
+    { NULL },
+};
+
+static const struct json_row restore_rows[] = {
+    { "uuid", RESTORE(uuid), JSON_REQUIRED },
+    { "known", RESTORE(known), JSON_REQUIRED },
+    { "compute_mode", RESTORE(settings.compute_mode), JSON_REQUIRED },
+    { "app_sm_mhz", RESTORE(settings.app_sm_mhz), JSON_REQUIRED },
+    { "app_mem_mhz", RESTORE(settings.app_mem_mhz), JSON_REQUIRED },
+    { "unlock", RESTORE(unlock) },
+    { NULL },
+};
 
 json_t *skips_to_json(const struct driver_skip *skip, size_t n)
 {
     json_t *list = json_array();
-    for (size_t i = 0; i < n; i++) {
-        json_t *j = json_object();
-        json_put_text(j, "uuid", skip[i].uuid);
-        json_put_text(j, "bus_id", skip[i].bus_id);
-        json_put_i64(j, "index", skip[i].index);
-        json_add(list, j);
-    }
+    for (size_t i = 0; i < n; i++)
+        json_add(list, json_table_write(skip_rows, &skip[i]));
     return list;
 }
 
@@ -25,14 +54,10 @@ int skips_from_json(json_t *j, struct driver_skip **ret, size_t *ret_count, stru
         return err_set(e, -EPROTO, "more than %u GPUs to skip", WIRE_SKIPS_MAX);
     auto_free struct driver_skip *list = mem_new((n + 1) * sizeof *list);
     for (size_t i = 0; i < n; i++) {
-        struct fields f;
-        fields_open(&f, json_array_get(j, i), "skip", e);
-        fields_copy(&f, "uuid", FIELD_OPTIONAL, list[i].uuid, sizeof list[i].uuid);
-        fields_copy(&f, "bus_id", FIELD_OPTIONAL, list[i].bus_id, sizeof list[i].bus_id);
-        list[i].index = fields_i64(&f, "index", FIELD_OPTIONAL, INT64_MIN, INT64_MAX, -1);
-        int code = fields_close(&f, FIELDS_LENIENT);
-        if (code < 0)
-            return code;
+        int r =
+            json_table_read(skip_rows, json_array_get(j, i), "skip", FIELDS_LENIENT, &list[i], e);
+        if (r < 0)
+            return r;
     }
     *ret = take_ptr(list);
     *ret_count = n;
@@ -41,66 +66,28 @@ int skips_from_json(json_t *j, struct driver_skip **ret, size_t *ret_count, stru
 
 void event_put(json_t *j, const struct driver_event *ev)
 {
-    json_put_text(j, "uuid", ev->uuid);
-    json_put_text(j, "bus_id", ev->bus_id);
-    json_put_u64(j, "xid", ev->xid);
-    json_put_u64(j, "gi", ev->gi);
-    json_put_u64(j, "ci", ev->ci);
-    json_put_i64(j, "pid", ev->pid);
-    json_put_u64(j, "severity", ev->severity);
-    json_put_bool(j, "nvswitch", ev->nvswitch);
+    json_table_put(j, event_rows, ev);
 }
 
 int event_from_json(json_t *j, struct driver_event *ret, struct err *e)
 {
-    struct fields f;
-    struct driver_event ev = { .xid = 0 };
-    fields_open(&f, j, "event", e);
-    fields_copy(&f, "uuid", FIELD_OPTIONAL, ev.uuid, sizeof ev.uuid);
-    fields_copy(&f, "bus_id", FIELD_OPTIONAL, ev.bus_id, sizeof ev.bus_id);
-    ev.xid = fields_u64(&f, "xid", FIELD_OPTIONAL, 0, UINT64_MAX, 0);
-    ev.gi = (uint32_t)fields_u64(&f, "gi", FIELD_OPTIONAL, 0, UINT32_MAX, NOT_AN_INSTANCE);
-    ev.ci = (uint32_t)fields_u64(&f, "ci", FIELD_OPTIONAL, 0, UINT32_MAX, NOT_AN_INSTANCE);
-    ev.severity =
-        (enum event_severity)fields_u64(&f, "severity", FIELD_OPTIONAL, 0, EVENT_ERROR, 0);
-    ev.nvswitch = fields_bool(&f, "nvswitch", false);
-    ev.pid = (pid_t)fields_i64(&f, "pid", FIELD_OPTIONAL, 0, INT32_MAX, 0);
-    int code = fields_close(&f, FIELDS_LENIENT);
-    if (code == 0)
-        *ret = ev;
-    return code;
+    struct driver_event event = { .xid = 0 };
+    int r = json_table_read(event_rows, j, "event", FIELDS_LENIENT, &event, e);
+    if (r == 0)
+        *ret = event;
+    return r;
 }
 
 json_t *restore_to_json(const struct driver_restore *r)
 {
-    json_t *j = json_object();
-    json_put_text(j, "uuid", r->uuid);
-    json_put_u64(j, "known", r->known);
-    json_put_u64(j, "compute_mode", r->settings.compute_mode);
-    json_put_u64(j, "app_sm_mhz", r->settings.app_sm_mhz);
-    json_put_u64(j, "app_mem_mhz", r->settings.app_mem_mhz);
-    json_put_bool(j, "unlock", r->unlock);
-    return j;
-}
-
-static uint32_t read_u32(struct fields *f, const char *key)
-{
-    return (uint32_t)fields_u64(f, key, FIELD_REQUIRED, 0, UINT32_MAX, 0);
+    return json_table_write(restore_rows, r);
 }
 
 int restore_from_json(json_t *j, struct driver_restore *ret, struct err *e)
 {
-    struct fields f;
-    struct driver_restore r = { .known = 0 };
-    fields_open(&f, j, "restore", e);
-    fields_copy(&f, "uuid", FIELD_REQUIRED, r.uuid, sizeof r.uuid);
-    r.known = read_u32(&f, "known");
-    r.settings.compute_mode = read_u32(&f, "compute_mode");
-    r.settings.app_sm_mhz = read_u32(&f, "app_sm_mhz");
-    r.settings.app_mem_mhz = read_u32(&f, "app_mem_mhz");
-    r.unlock = fields_bool(&f, "unlock", false);
-    int code = fields_close(&f, FIELDS_LENIENT);
-    if (code == 0)
-        *ret = r;
-    return code;
+    struct driver_restore restore = { .known = 0 };
+    int r = json_table_read(restore_rows, j, "restore", FIELDS_LENIENT, &restore, e);
+    if (r == 0)
+        *ret = restore;
+    return r;
 }
