@@ -2,6 +2,7 @@
 #include "daemon/benchmarks/internal.h"
 
 #include "base/log.h"
+#include "base/parse/json_table.h"
 #include "daemon/store/key_value.h"
 
 #define META "benchmarks"
@@ -28,25 +29,25 @@ void benchmark_remove(struct daemon *d, struct benchmark *b)
 
 void benchmark_flag_gpu(struct daemon *d, const struct benchmark *b)
 {
-    struct gpu_record *m = gpus_find(d, b->gpu_uuid);
-    if (m)
-        m->benchmarked = b->has_gpu;
+    struct gpu_record *record = gpus_find(d, b->gpu_uuid);
+    if (record)
+        record->benchmarked = b->has_gpu;
     gpus_changed(d);
 }
 
-static json_t *record_json(const struct benchmark *b)
-{
-    json_t *j = json_object();
-    json_put_u64(j, "id", b->id);
-    json_put_text(j, "gpu_uuid", b->gpu_uuid);
-    json_put_i64(j, "pid", b->client.pid);
-    json_put_u64(j, "start_ticks", b->client.start_ticks);
-    json_put_text(j, "boot_id", b->boot_id);
-    json_put_bool(j, "has_gpu", b->has_gpu);
-    json_put_bool(j, "mig_frozen", b->mig_frozen);
-    json_put_text(j, "layout", b->layout);
-    return j;
-}
+#define BENCHMARK(member) JSON_AT(struct benchmark, member)
+
+static const struct json_row benchmark_rows[] = {
+    { "id", BENCHMARK(id), JSON_REQUIRED, .min = 1 },
+    { "gpu_uuid", BENCHMARK(gpu_uuid), JSON_REQUIRED },
+    { "pid", BENCHMARK(client.pid) },
+    { "start_ticks", BENCHMARK(client.start_ticks) },
+    { "boot_id", BENCHMARK(boot_id) },
+    { "has_gpu", BENCHMARK(has_gpu) },
+    { "mig_frozen", BENCHMARK(mig_frozen) },
+    { "layout", BENCHMARK(layout) },
+    { NULL },
+};
 
 void benchmarks_save(struct daemon *d)
 {
@@ -54,7 +55,7 @@ void benchmarks_save(struct daemon *d)
     auto_json json_t *list = json_array();
     for (const struct benchmark *b = d->benchmarks->first; b; b = b->next)
         if (!b->failed)
-            json_add(list, record_json(b));
+            json_add(list, json_table_write(benchmark_rows, b));
     auto_free char *text = json_dumps(list, JSON_COMPACT);
     if (!text || !commit_begin_write(d))
         return;
@@ -66,18 +67,8 @@ void benchmarks_save(struct daemon *d)
 
 static int load_record(struct daemon *d, json_t *j, struct err *e)
 {
-    struct fields f;
     struct benchmark *b = benchmark_add(d);
-    fields_open(&f, j, "a benchmark in the database", e);
-    b->id = fields_u64(&f, "id", FIELD_REQUIRED, 1, INT64_MAX, 0);
-    fields_copy(&f, "gpu_uuid", FIELD_REQUIRED, b->gpu_uuid, sizeof b->gpu_uuid);
-    b->client.pid = (pid_t)fields_i64(&f, "pid", FIELD_OPTIONAL, 0, INT32_MAX, 0);
-    b->client.start_ticks = fields_u64(&f, "start_ticks", FIELD_OPTIONAL, 0, INT64_MAX, 0);
-    fields_copy(&f, "boot_id", FIELD_OPTIONAL, b->boot_id, sizeof b->boot_id);
-    b->has_gpu = fields_bool(&f, "has_gpu", false);
-    b->mig_frozen = fields_bool(&f, "mig_frozen", false);
-    b->layout = text_dup(fields_text(&f, "layout", FIELD_OPTIONAL, SIZE_MAX));
-    int r = fields_close(&f, FIELDS_LENIENT);
+    int r = json_table_read(benchmark_rows, j, "a benchmark in the database", FIELDS_LENIENT, b, e);
     if (r < 0)
         return r;
     benchmark_flag_gpu(d, b);

@@ -3,88 +3,55 @@
 #include <string.h>
 
 #include "base/log.h"
+#include "base/parse/json_table.h"
 #include "daemon/health/internal.h"
 
 #define META "health"
+#define WHAT "GPU health in the database"
 #define SINCE_BOOT 1u /* for driver_workers_settings.logged: read the whole kernel log */
 
-static json_t *baseline_to_json(const struct health_baseline *p)
-{
-    json_t *j = json_object();
-    json_t *slices = json_array();
-    for (size_t i = 0; i < p->slice_count; i++) {
-        json_t *one = json_object();
-        json_put_u64(one, "gi", p->slices[i].gi);
-        json_put_u64(one, "ci", p->slices[i].ci);
-        json_put_u64(one, "errors", p->slices[i].errors);
-        json_add(slices, one);
-    }
-    json_put(j, "slices", slices);
-    json_put_u64(j, "ecc", p->indicators.ecc_uncorrected);
-    json_put_bool(j, "remap_pending", p->indicators.remap_pending);
-    json_put_bool(j, "remap_failed", p->indicators.remap_failed);
-    json_put_u64(j, "recovery", p->indicators.recovery);
-    return j;
-}
+#define SLICE(member) JSON_AT(struct slice_baseline, member)
+#define INDICATOR(member) JSON_AT(struct health_baseline, indicators.member)
+#define RECORD(member) JSON_AT(struct health_record, member)
 
-static int read_slice(json_t *j, struct slice_baseline *s, struct err *e)
-{
-    struct fields f;
-    fields_open(&f, j, "GPU health in the database", e);
-    s->gi = fields_u32(&f, "gi");
-    s->ci = fields_u32(&f, "ci");
-    s->errors = fields_u64(&f, "errors", FIELD_REQUIRED, 0, INT64_MAX, 0);
-    return fields_close(&f, FIELDS_LENIENT);
-}
+static const struct json_row slice_rows[] = {
+    { "gi", SLICE(gi) },
+    { "ci", SLICE(ci) },
+    { "errors", SLICE(errors), JSON_REQUIRED },
+    { NULL },
+};
 
-static int read_baseline(json_t *j, struct health_baseline *p, struct err *e)
-{
-    struct fields f;
-    if (!j)
-        return 0;
-    fields_open(&f, j, "GPU health in the database", e);
-    p->indicators.ecc_uncorrected = fields_u64(&f, "ecc", FIELD_OPTIONAL, 0, INT64_MAX, 0);
-    p->indicators.remap_pending = fields_bool(&f, "remap_pending", false);
-    p->indicators.remap_failed = fields_bool(&f, "remap_failed", false);
-    p->indicators.recovery = fields_u32(&f, "recovery");
-    json_t *slices = fields_array(&f, "slices", FIELD_OPTIONAL, HEALTH_BASELINE_SLICES_MAX);
-    int r = fields_close(&f, FIELDS_LENIENT);
-    for (; r == 0 && p->slice_count < json_array_size(slices); p->slice_count++)
-        r = read_slice(json_array_get(slices, p->slice_count), &p->slices[p->slice_count], e);
-    return r;
-}
+static const struct json_row baseline_rows[] = {
+    { "slices", JSON_ARRAY_AT(struct health_baseline, slices, slice_count), .rows = slice_rows },
+    { "ecc", INDICATOR(ecc_uncorrected) },
+    { "remap_pending", INDICATOR(remap_pending) },
+    { "remap_failed", INDICATOR(remap_failed) },
+    { "recovery", INDICATOR(recovery) },
+    { NULL },
+};
 
-static json_t *health_record_to_json(const struct health_record *p)
-{
-    json_t *j = json_object();
-    json_put_text(j, "uuid", p->uuid);
-    json_put_text(j, "state", health_state_name(p->health.state));
-    json_put_text(j, "cause", fault_kind_name(p->health.cause));
-    json_put_i64(j, "out_wall_us", p->quarantined_wall_us);
-    json_put_bool(j, "asks", p->needs_decision);
-    json_put(j, "pardon", baseline_to_json(&p->baseline));
-    return j;
-}
+/* The state and its cause are saved so that only changes are reported again. */
+static const struct json_row record_rows[] = {
+    { "uuid", RECORD(uuid), JSON_WRITE_ONLY },
+    { "state", RECORD(health.state), JSON_TOLERANT, JSON_NAMED_BY(health_state_name, HEALTH_LOST),
+      .other = HEALTH_SUSPECT },
+    { "cause", RECORD(health.cause), JSON_TOLERANT,
+      JSON_NAMED_BY(fault_kind_name, FAULT_KINDS - 1) },
+    { "out_wall_us", RECORD(quarantined_wall_us) },
+    { "asks", RECORD(needs_decision) },
+    { "pardon", JSON_STRUCT_AT(struct health_record, baseline), .rows = baseline_rows },
+    { NULL },
+};
 
 static int read_record(struct daemon *d, json_t *j, struct err *e)
 {
     struct fields f;
-    fields_open(&f, j, "GPU health in the database", e);
+    fields_open(&f, j, WHAT, e);
     const char *uuid = fields_text(&f, "uuid", FIELD_REQUIRED, GPU_UUID_SIZE - 1);
-    const char *state = fields_text(&f, "state", FIELD_OPTIONAL, 32);
-    const char *cause = fields_text(&f, "cause", FIELD_OPTIONAL, 32);
-    int64_t out = fields_i64(&f, "out_wall_us", FIELD_OPTIONAL, 0, INT64_MAX, 0);
-    bool asks = fields_bool(&f, "asks", false);
-    json_t *pardon = fields_object(&f, "pardon", FIELD_OPTIONAL);
+    if (uuid)
+        json_table_get(&f, record_rows, FIELDS_LENIENT, health_record_of(d, uuid));
     int r = fields_close(&f, FIELDS_LENIENT);
-    if (r < 0)
-        return r;
-    struct health_record *p = health_record_of(d, uuid);
-    p->health.state = health_state_from_name(state); /* so that only changes are reported again */
-    p->health.cause = fault_kind_from_name(cause);
-    p->quarantined_wall_us = out;
-    p->needs_decision = asks;
-    return read_baseline(pardon, &p->baseline, e);
+    return r < 0 && uuid ? err_wrap(e, r, "the health of GPU %s", uuid) : r;
 }
 
 int health_load_records(struct daemon *d, struct err *e)
@@ -95,10 +62,10 @@ int health_load_records(struct daemon *d, struct err *e)
     const char *text = d->health->saved;
     if (r < 0 || !text)
         return r;
-    r = json_parse(text, strlen(text), "GPU health in the database", &j, e);
+    r = json_parse(text, strlen(text), WHAT, &j, e);
     if (r < 0)
         return r;
-    fields_open(&f, j, "GPU health in the database", e);
+    fields_open(&f, j, WHAT, e);
     const char *boot = fields_text(&f, "boot", FIELD_OPTIONAL, 64);
     uint64_t logged = fields_u64(&f, "logged", FIELD_OPTIONAL, 0, INT64_MAX, 0);
     json_t *gpus = fields_array(&f, "cards", FIELD_OPTIONAL, 1024);
@@ -134,7 +101,7 @@ void health_save_records(struct daemon *d)
     unsaved_faults_write(d); /* the kernel log position must not get ahead of them */
     json_put_text(j, "boot", clock_boot_id());
     for (size_t i = 0; i < d->health->count; i++)
-        json_add(gpus, health_record_to_json(d->health->list[i]));
+        json_add(gpus, json_table_write(record_rows, d->health->list[i]));
     json_put(j, "cards", gpus);
     json_put_u64(j, "logged", d->health->logged);
     auto_free char *text = json_dumps(j, JSON_COMPACT | JSON_SORT_KEYS);

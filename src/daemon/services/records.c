@@ -4,38 +4,68 @@
 #include <string.h>
 
 #include "base/log.h"
+#include "base/parse/json_table.h"
 #include "daemon/store/services/service_rows.h"
 
-static json_t *owner_to_json(const struct service_owner *o)
+static json_t *put_groups(const void *object)
 {
-    json_t *j = json_object(), *groups = json_array();
-    for (size_t i = 0; i < o->caller.group_count; i++)
-        json_add(groups, json_integer(o->caller.groups[i]));
-    json_put_text(j, "name", o->name);
-    json_put_u64(j, "uid", o->caller.uid);
-    json_put_u64(j, "gid", o->caller.gid);
-    json_put(j, "groups", groups);
-    json_put_bool(j, "operator", o->caller.is_operator);
-    return j;
+    const struct service_owner *owner = object;
+    json_t *groups = json_array();
+    for (size_t i = 0; i < owner->caller.group_count; i++)
+        json_add(groups, json_integer(owner->caller.groups[i]));
+    return groups;
 }
+
+static int get_groups(json_t *groups, void *object, struct err *e)
+{
+    (void)e;
+    struct api_caller *caller = &((struct service_owner *)object)->caller;
+    caller->group_count = json_array_size(groups);
+    caller->groups = mem_new((caller->group_count + 1) * sizeof *caller->groups);
+    for (size_t i = 0; i < caller->group_count; i++)
+        caller->groups[i] = (gid_t)json_integer_value(json_array_get(groups, i));
+    return 0;
+}
+
+JSON_DEFINE_WITH(controller_state)
+
+#define OWNER(member) JSON_AT(struct service_owner, member)
+#define SERVICE(member) JSON_AT(struct service, member)
+
+static const struct json_row owner_rows[] = {
+    { "name", OWNER(name), JSON_REQUIRED },
+    { "uid", OWNER(caller.uid), JSON_REQUIRED },
+    { "gid", OWNER(caller.gid), JSON_REQUIRED },
+    { "groups", .flags = JSON_REQUIRED, .max = STORE_GROUPS_MAX, .put = put_groups,
+      .get = get_groups },
+    { "operator", OWNER(caller.is_operator) },
+    { NULL },
+};
+
+static const struct json_row state_rows[] = {
+    { "controller", JSON_STRUCT_AT(struct service, state), JSON_REQUIRED,
+      JSON_WITH(controller_state) },
+    { "owner", JSON_STRUCT_AT(struct service, owner), JSON_REQUIRED, .rows = owner_rows },
+    { "scaled_wall_us", SERVICE(scaling.set_wall_us), JSON_TIME },
+    { "temporary_replicas", SERVICE(scaling.temporary) },
+    { "temporary_until_wall_us", SERVICE(scaling.until_wall_us), JSON_TIME },
+    { "stopped", SERVICE(stopped) },
+    { "removing", SERVICE(removing) },
+    { "account", SERVICE(account) },
+    { "qos", SERVICE(qos) },
+    { "applied_wall_us", SERVICE(applied_wall_us), JSON_TIME },
+    { "applied_by", SERVICE(applied_by) },
+    { "state", SERVICE(shown), JSON_TOLERANT, JSON_NAMED_BY(service_state_name, SERVICE_UNKNOWN),
+      .unset = SERVICE_UNKNOWN, .other = SERVICE_UNKNOWN },
+    { "state_wall_us", SERVICE(shown_wall_us), JSON_TIME },
+    { NULL },
+};
 
 static json_t *state_to_json(const struct service *s)
 {
     json_t *j = json_object();
     json_put_text(j, "boot_id", clock_boot_id());
-    json_put(j, "controller", controller_state_to_json(&s->state));
-    json_put(j, "owner", owner_to_json(&s->owner));
-    json_put_i64(j, "scaled_wall_us", s->scaling.set_wall_us);
-    json_put_u64(j, "temporary_replicas", s->scaling.temporary);
-    json_put_i64(j, "temporary_until_wall_us", s->scaling.until_wall_us);
-    json_put_bool(j, "stopped", s->stopped);
-    json_put_bool(j, "removing", s->removing);
-    json_put_text(j, "account", s->account);
-    json_put_text(j, "qos", s->qos);
-    json_put_i64(j, "applied_wall_us", s->applied_wall_us);
-    json_put_text(j, "applied_by", s->applied_by);
-    json_put_text(j, "state", service_state_name(s->shown));
-    json_put_i64(j, "state_wall_us", s->shown_wall_us);
+    json_table_put(j, state_rows, s);
     return j;
 }
 
@@ -62,54 +92,13 @@ void service_save_state(const struct service *s)
 
 /* ---- reading ---- */
 
-static int read_owner(json_t *json, struct service_owner *o, struct err *e)
-{
-    struct fields f;
-    fields_open(&f, json, "owner", e);
-    fields_copy(&f, "name", FIELD_REQUIRED, o->name, sizeof o->name);
-    o->caller.uid = (uid_t)fields_u64(&f, "uid", FIELD_REQUIRED, 0, UINT32_MAX, 0);
-    o->caller.gid = (gid_t)fields_u64(&f, "gid", FIELD_REQUIRED, 0, UINT32_MAX, 0);
-    o->caller.is_operator = fields_bool(&f, "operator", false);
-    json_t *groups = fields_array(&f, "groups", FIELD_REQUIRED, STORE_GROUPS_MAX);
-    o->caller.group_count = json_array_size(groups);
-    o->caller.groups = mem_new((o->caller.group_count + 1) * sizeof *o->caller.groups);
-    for (size_t i = 0; i < o->caller.group_count; i++)
-        o->caller.groups[i] = (gid_t)json_integer_value(json_array_get(groups, i));
-    return fields_close(&f, FIELDS_LENIENT);
-}
-
-static enum service_state read_shown(struct fields *f)
-{
-    const char *name = fields_text(f, "state", FIELD_OPTIONAL, 32);
-    enum service_state state = SERVICE_READY;
-    while (state < SERVICE_UNKNOWN && !text_same(name, service_state_name(state)))
-        state++;
-    return state;
-}
-
 static int read_state(json_t *json, struct service *s, struct err *e)
 {
     struct fields f;
     fields_open(&f, json, "state", e);
     const char *boot_id = fields_text(&f, "boot_id", FIELD_REQUIRED, BOOT_ID_SIZE);
-    json_t *controller = fields_object(&f, "controller", FIELD_REQUIRED);
-    json_t *owner = fields_object(&f, "owner", FIELD_REQUIRED);
-    s->scaling.set_wall_us = fields_time_us(&f, "scaled_wall_us");
-    s->scaling.temporary = fields_u32(&f, "temporary_replicas");
-    s->scaling.until_wall_us = fields_time_us(&f, "temporary_until_wall_us");
-    s->stopped = fields_bool(&f, "stopped", false);
-    s->removing = fields_bool(&f, "removing", false);
-    fields_copy(&f, "account", FIELD_OPTIONAL, s->account, sizeof s->account);
-    fields_copy(&f, "qos", FIELD_OPTIONAL, s->qos, sizeof s->qos);
-    s->applied_wall_us = fields_time_us(&f, "applied_wall_us");
-    fields_copy(&f, "applied_by", FIELD_OPTIONAL, s->applied_by, sizeof s->applied_by);
-    s->shown = read_shown(&f);
-    s->shown_wall_us = fields_time_us(&f, "state_wall_us");
+    json_table_get(&f, state_rows, FIELDS_LENIENT, s);
     int r = fields_close(&f, FIELDS_LENIENT);
-    if (r == 0)
-        r = read_owner(owner, &s->owner, e);
-    if (r == 0)
-        r = controller_state_from_json(controller, &s->state, e);
     if (r == 0)
         controller_recover(&s->state, !text_same(boot_id, clock_boot_id()), clock_now().boot_us);
     return r;

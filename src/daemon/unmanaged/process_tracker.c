@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/parse/json_fields.h"
+#include "base/parse/json_table.h"
 
 #define SAVED_MAX 1000u /* processes saved in the database */
 
@@ -152,20 +152,27 @@ bool process_tracker_end(struct process_tracker *all, int64_t now_us)
 
 /* ---- persistence ---- */
 
+#define SAVED(member) JSON_AT(struct tracked_process, member), JSON_REQUIRED
+
+static const struct json_row process_rows[] = {
+    { "pid", SAVED(pid) },
+    { "start_ticks", SAVED(start_ticks) },
+    { "uid", SAVED(shown_uid) },
+    { "name", SAVED(name) },
+    { "since", SAVED(since_us) },
+    { "seen", SAVED(seen_us) },
+    { "told", SAVED(reported_us) },
+    { "warned", SAVED(warned_us) },
+    { "ended", SAVED(ended_us) },
+    { "left", SAVED(left_us) },
+    { NULL },
+};
+
 static json_t *to_json(const struct tracked_process *v)
 {
     json_t *j = json_object();
     allocation_put_json(j, &v->part);
-    json_put_i64(j, "pid", v->pid);
-    json_put_u64(j, "start_ticks", v->start_ticks);
-    json_put_i64(j, "uid", v->shown_uid);
-    json_put_text(j, "name", v->name);
-    json_put_i64(j, "since", v->since_us);
-    json_put_i64(j, "seen", v->seen_us);
-    json_put_i64(j, "told", v->reported_us);
-    json_put_i64(j, "warned", v->warned_us);
-    json_put_i64(j, "ended", v->ended_us);
-    json_put_i64(j, "left", v->left_us);
+    json_table_put(j, process_rows, v);
     return j;
 }
 
@@ -189,16 +196,8 @@ static bool read_one(json_t *j, struct process_tracker *all)
     struct tracked_process v = { .whose = PROCESS_CLASS_UNMANAGED };
     fields_open(&f, j, "an unmanaged process", &e);
     allocation_get_json(&f, &v.part);
-    v.pid = (pid_t)fields_i64(&f, "pid", FIELD_REQUIRED, 0, INT32_MAX, 0);
-    v.start_ticks = fields_u64(&f, "start_ticks", FIELD_REQUIRED, 0, INT64_MAX, 0);
-    v.uid = v.shown_uid = (uid_t)fields_i64(&f, "uid", FIELD_REQUIRED, 0, UINT32_MAX, 0);
-    fields_copy(&f, "name", FIELD_REQUIRED, v.name, sizeof v.name);
-    v.since_us = fields_i64(&f, "since", FIELD_REQUIRED, 0, INT64_MAX, 0);
-    v.seen_us = fields_i64(&f, "seen", FIELD_REQUIRED, 0, INT64_MAX, 0);
-    v.reported_us = fields_i64(&f, "told", FIELD_REQUIRED, 0, INT64_MAX, 0);
-    v.warned_us = fields_i64(&f, "warned", FIELD_REQUIRED, 0, INT64_MAX, 0);
-    v.ended_us = fields_i64(&f, "ended", FIELD_REQUIRED, 0, INT64_MAX, 0);
-    v.left_us = fields_i64(&f, "left", FIELD_REQUIRED, 0, INT64_MAX, 0);
+    json_table_get(&f, process_rows, FIELDS_LENIENT, &v);
+    v.uid = v.shown_uid;
     if (fields_close(&f, FIELDS_LENIENT) < 0)
         return false;
     *add(all) = v;
