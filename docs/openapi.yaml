@@ -615,6 +615,8 @@ paths:
         divvyd keeps steps of 5 seconds for an hour, of 1 minute for 25 hours, and of 15 minutes for
         35 days. The response uses the finest that reach back to the start of the range. The default
         range is the latest attempt of a job, or the last 10 minutes.
+
+        The history is saved once a minute, and limited to about 50 MB by deleting the oldest first.
       parameters:
         - name: job
           in: query
