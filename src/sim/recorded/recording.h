@@ -3,7 +3,7 @@
  *
  * The input comes from other people's machines: sizes are limited, nothing is unpacked to disk,
  * and `phase`, `name` and `on` are checked to be printable. `in` and `out` can hold any JSON.
- * docs/reference/hardware.md describes the format.
+ * divvy-sim(1) describes the format.
  *
  *     AUTO(recording) struct recording r = RECORDING_INIT;
  *     rc = recording_read("bundle.tar", &r, e);

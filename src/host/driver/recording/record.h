@@ -5,7 +5,7 @@
  *
  *     {"call":"nvmlDeviceGetMigMode","on":"gpu0","in":[],"code":0,"out":[1,1],"us":12}
  *
- * docs/reference/hardware.md describes the format. The wrappers are generated from the table and
+ * divvy-sim(1) describes the format. The wrappers are generated from the table and
  * decode arguments by their C type, so a new entry needs no code here. A structure that
  * record_value.h does not list is left out of its line.
  *
