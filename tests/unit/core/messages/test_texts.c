@@ -1,0 +1,88 @@
+/* The sentences of every reason code and GPU fault, in both wordings, against texts.golden. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include <cmocka.h>
+
+#include "base/cleanup.h"
+#include "base/parse/json_fields.h"
+#include "core/messages/health.h"
+#include "core/messages/reason.h"
+
+static const struct now NOW = { .wall_us = INT64_C(1772377200) * CLOCK_SECOND };
+
+static void add_sentence(struct text *t, json_t *facts, enum wording w, bool *seen)
+{
+    struct reason r;
+    if (json_is_object(facts)) {
+        struct health h = { .state = health_state_from_name(json_get_text(facts, "state")),
+                            .cause = fault_kind_from_name(json_get_text(facts, "cause")) };
+        h.number = (uint64_t)json_integer_value(json_object_get(facts, "number"));
+        format_health_as(t, &h, w);
+        return;
+    }
+    assert_int_equal(reason_from_json(facts, &r, NULL), 0);
+    assert_int_equal(r.count, json_array_size(facts));
+    for (uint32_t i = 0; i < r.count; i++)
+        seen[r.clauses[i].code] = true;
+    format_reason_as(t, &r, w, NOW);
+}
+
+/* `lines` follow the facts in the file. */
+static void check_case(const char *facts_line, const char *lines, bool *seen)
+{
+    AUTO(text) struct text released = TEXT_INIT, standard = TEXT_INIT, actual = TEXT_INIT;
+    auto_json json_t *facts = json_loads(facts_line, 0, NULL);
+    assert_non_null(facts);
+    add_sentence(&released, facts, WORDING_RELEASED, seen);
+    add_sentence(&standard, facts, WORDING_STANDARD, seen);
+    text_addf(&actual, "    released \"%s\"\n", released.buf);
+    if (!text_same(released.buf, standard.buf))
+        text_addf(&actual, "    standard \"%s\"\n", standard.buf);
+    if (!text_same(actual.buf, lines))
+        fail_msg("%s%sis now\n%s", facts_line, lines, actual.buf);
+}
+
+static void every_code_has_its_recorded_sentences(void **state)
+{
+    (void)state;
+    bool seen[REASON_CODES] = { [REASON_NONE] = true };
+    const char *source = getenv("DIVVY_SOURCE");
+    auto_free char *path =
+        text_fmt("%s/tests/unit/core/messages/texts.golden", source ? source : ".");
+    auto_file FILE *file = fopen(path, "r");
+    auto_free char *line = NULL, *facts = NULL;
+    AUTO(text) struct text lines = TEXT_INIT;
+    size_t size = 0;
+    assert_non_null(file);
+    while (getline(&line, &size, file) > 0) {
+        if (line[0] == ' ') {
+            text_add(&lines, line);
+        } else if (line[0] != '#') {
+            if (facts)
+                check_case(facts, lines.buf, seen);
+            free(facts);
+            facts = text_dup(line);
+            text_clear(&lines);
+        }
+    }
+    check_case(facts, lines.buf, seen);
+    for (unsigned int code = 0; code < REASON_CODES; code++)
+        if (!seen[code])
+            fail_msg("%s has no case for %s", path, reason_code_name((enum reason_code)code));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = { cmocka_unit_test(every_code_has_its_recorded_sentences) };
+    if (setenv("TZ", "UTC0", 1) < 0)
+        return 1;
+    tzset();
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
