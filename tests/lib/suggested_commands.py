@@ -41,6 +41,16 @@ def c_strings(path):
             yield source.count("\n", 0, found.start()) + 1, CONVERSION.sub("%", text).replace(" \\\n      ", " ")
 
 
+def template_strings(path):
+    """The same for a file of templates (core/messages/template.h), once with all tests true and once with all false."""
+    for line, template in c_strings(path):
+        for branch in r"\1", r"\2":
+            text, count = re.sub(r"\{[\w.:]+\}", "%", template), 1
+            while count:
+                text, count = re.subn(r"\{[\w.=<>]+\?([^{|}]*)\|?([^{|}]*)\}", branch, text)
+            yield line, text
+
+
 def page_strings(path):
     """The same for a file of the web page."""
     if path.suffix == ".json":
@@ -95,7 +105,8 @@ def commands_in(text):
 def suggested():
     """Maps each template to the places that suggest it, as "FILE:LINE"."""
     page = ROOT / "src/cmd/web/ui"
-    files = [(path, c_strings) for top in ("src", "plugins") for path in (ROOT / top).rglob("*.[ch]")]
+    files = [(path, template_strings if path.match("messages/*_texts.c") else c_strings)
+             for top in ("src", "plugins") for path in (ROOT / top).rglob("*.[ch]")]
     files += [(path, page_strings) for path in (*page.rglob("*.js"), *page.glob("*.html"), page / "words/en.json")]
     found = {}
     for path, strings in sorted(files, key=lambda file: file[0]):

@@ -27,7 +27,7 @@ HABITS = {
 RELEASED = {
     "host/driver/mig_step.c": "the card tells no more",
     "cmd/slurm/srun/main.c": "this is no job of Divvy",
-    "core/messages/reason.c": "would do",
+    "core/messages/released_texts.c": "would do",
 }
 TOKEN = re.compile(r'//[^\n]*|/\*.*?\*/|\'(?:\\.|[^\'\\])+\'|((?:"(?:\\.|[^"\\\n])*"\s*)+)', re.DOTALL)
 

@@ -2,7 +2,9 @@
 
 #include <string.h>
 
-#include "core/messages/reason_builder.h"
+struct phrase {
+    const char *released, *standard;
+};
 
 /* Each phrase must be long enough that it does not occur in a name or a path. */
 static const struct phrase phrases[] = {

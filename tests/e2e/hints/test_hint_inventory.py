@@ -12,6 +12,7 @@ ELSEWHERE = {
     "divvy --host": "cli/test_remote_hosts.py",
     "divvy attach --resume": "jobs/test_resume.py",
     "divvy bench": "sharing/test_bench.py",
+    "divvy change % --account": "scheduling/test_bookings.py",
     "divvy filter dry-run": "admin/test_host_filter.py",
     "divvy filter install": "admin/test_host_filter.py",
     "divvy kubernetes": "kubernetes/test_kubernetes_check.py",
@@ -29,7 +30,7 @@ NOT_SUGGESTED = {
     "divvy command line ...": "complete.c",
     "divvy failed ...": "remote_hosts.c",
     "divvy health clear": "health.c",
-    "divvy layout apply": "layout_standalone.c unmet_request_reason.c",  # the second is a released reason
+    "divvy layout apply": "layout_standalone.c released_texts.c",  # the second is a released reason
     "divvy layout check": "layout.c",
     "divvy layout plan": "advice_text.c",
     "divvy mig-parted": "mig_parted.c",

@@ -1,0 +1,33 @@
+/*
+ * phrase.h - texts other than reasons that have two wordings (see core/messages/reason.h).
+ *
+ * These are the headings and sentences that were released in JSON or piped output in other terms
+ * than the manual's. A new text has one wording, and is an ordinary string in its source file.
+ *
+ *     table_column(&t, phrase_text(PHRASE_REQUEST_COLUMN, w), 0);
+ *     phrase_add(&t, PHRASE_MODE_PENDING, w, TEMPLATE_VALUES({ "mode", .text = "whole" }));
+ */
+#ifndef DIVVY_CORE_MESSAGES_PHRASE_H
+#define DIVVY_CORE_MESSAGES_PHRASE_H
+
+#include "core/job/reason.h"
+#include "core/messages/template.h"
+
+/* A comment lists the values that the phrase needs. */
+enum phrase {
+    /* Pending jobs. */
+    PHRASE_WAITS,
+    PHRASE_WAITS_FOR,
+    PHRASE_WAITS_FOR_TURN,
+    PHRASE_REQUESTS,
+    /* The health of a GPU. */
+    PHRASE_DEGRADED,
+    PHRASE_SUSPECT, /* users */
+    PHRASES,
+};
+
+/* Returns a phrase that needs no values. */
+const char *phrase_text(enum phrase p, enum wording w);
+void phrase_add(struct text *t, enum phrase p, enum wording w, const struct template_value *values);
+
+#endif

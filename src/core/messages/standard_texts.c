@@ -1,0 +1,271 @@
+/*
+ * The texts for people, which may be reworded at any time. A new text is added only here. A text
+ * without a row is shown as in released_texts.c; add a row to reword it.
+ */
+#include "core/messages/texts.h"
+
+#define AND_MORE "{count? and {count} more}"
+#define CAUSE "{previous?: }"
+#define TERM(past, awaited)                                                                        \
+    "{later_term?{any_term? or |, }}{same_verb?|{from?starts|waiting for} }"                       \
+    "{from?{length:minutes} after #{text} " past ": at {from:date}|"                               \
+    "#{text} " awaited "{length? and {length:minutes} more}}" AND_MORE
+#define LONG_JOBS(rest)                                                                            \
+    "{user?{user}'s|all users'} jobs longer than {length:limit} may use {max:gpus} GPU"            \
+    "{max=1000000?|s} in total (long_jobs)" rest
+#define LONG_JOBS_USE                                                                              \
+    " and use {used:gpus}; this one needs {requested:gpus}{requested>max?, so it runs after them}"
+
+static const char *const reasons[REASON_CODES] = {
+    /* Causes. */
+    [REASON_NO_ROOM] = "waiting for {request}",
+    [REASON_RESERVED] = "waiting for {request}",
+    [REASON_NEXT] = "{request} available: the job starts next{count?, unless the {count} ahead of "
+                    "it in {name} get{count=1?s} the GPUs first}",
+    [REASON_GPUS_RESERVED] = "{job?{items} could run it, but {items=1?is|are} reserved for "
+                             "#{job}|the suitable GPUs are reserved for other jobs}",
+    [REASON_NODE_RESERVED] =
+        "the free CPUs and RAM are reserved for {job?#{job}|scheduled replicas or a booking}",
+    [REASON_MAINTENANCE] = "gpu{gpu} could run it, but maintenance {from>now?starts there at "
+                           "{from:time}|lasts there until {until:time}}",
+    [REASON_HELD_OPERATOR] = "held by an operator; only an operator can release it",
+    [REASON_BEGINS] = "deferred until {from:date}",
+    [REASON_ARRAY] = "its array may run only {max} tasks at a time",
+    [REASON_DEADLINE] =
+        "waiting for an earlier start than the estimate of {from:date}: to meet its deadline of "
+        "{until:date} it must start by {latest_start:date}, or it will be cancelled",
+    [REASON_LIMIT] = "limit reached: {long_jobs?" LONG_JOBS(
+        "{job?, and #{job} goes first|" LONG_JOBS_USE "}") "|{rule}}",
+    [REASON_OVER_LIMIT] = "{long_jobs?" LONG_JOBS(
+        LONG_JOBS_USE) "|{rule}}"
+                       "{limits_submits?; try again in {retry_in:limit}|"
+                       "{limits_pending?; wait for some to start, or cancel them|"
+                       "{limits_time? at most; set a shorter limit with --time|"
+                       ", so the job could never start{long? unless its --time is at most "
+                       "{length:limit}}}}}",
+    [REASON_MEMORY] = "waiting for RAM: needs {requested:size}, with {free?{used:size}|{max:size}} "
+                      "of {max:size} already allocated",
+    [REASON_CPUS] = "waiting for CPUs: needs {requested:cpus}, with {free?{used:cpus}|{max:cpus}} "
+                    "of {max:cpus} already allocated",
+    [REASON_JOBS] = "{used} job{used:s} without a GPU {used=1?is|are} running, which is the limit "
+                    "on this server",
+    [REASON_MEMORY_NEVER] =
+        "requests {requested:size} of RAM, but this server has {max:size} for jobs",
+    [REASON_CPUS_NEVER] = "requests {requested:cpus} CPUs, but this server has {max:cpus} for jobs",
+    [REASON_MEMORY_ASKED] =
+        "this server has {max:size} of RAM for jobs, but the job requests {requested:size}{used? "
+        "with --mem and --gpu-mem together, because the GPU uses the server's RAM|{count>1?: "
+        "{count} tasks with --mem {each:size}| with --mem}}",
+    [REASON_CPUS_ASKED] =
+        "this server has {max:cpus} CPU{max=1000?|s} for jobs, but the job requests "
+        "{requested:cpus}{count>1?: {count} tasks with --cpus {each:cpus}| with --cpus}",
+    [REASON_TO_START] = TERM("started", "to start"),
+    [REASON_TO_COMPLETE] = TERM("started", "to complete"),
+    [REASON_TO_FAIL] = TERM("started", "to fail"),
+    [REASON_TO_END] = TERM("started", "to end"),
+    [REASON_SINGLETON] = TERM("started", "of the same name to end"),
+    [REASON_DROPPED] = TERM("was cancelled", "to start"),
+
+    /* Requests that cannot be satisfied. */
+    [REASON_NO_GPU] = "{text?{text}|this server has no NVIDIA GPU}",
+    [REASON_NO_GPU_OPEN] =
+        "no GPU is in the queue pool yet; an operator can add one: divvy pool gpu0 queue",
+    [REASON_UNKNOWN_GPU] = "{request.names_gpus?{request.type} is not a GPU in the queue pool; "
+                           "divvy gpus lists the GPUs|no GPU model matches '{request.type}'; "
+                           "--gpu-type takes a model, and this server has {item_texts}}",
+    [REASON_UNKNOWN_PROFILE] =
+        "no GPU here has the profile {request.profile}{request.splits_instance?; only a layout can "
+        "create slices that share a GPU instance}.{items? {items}}.",
+    [REASON_TOO_LARGE] =
+        "no GPU here has {request}: the largest is gpu{gpu}, {text} with {max:size}{barely_more? "
+        "({max:mib} MiB for programs, not {barely_more:mib})}. {request.min_bytes?With --gpus, "
+        "--gpu-mem is the memory of each GPU|--gpu-mem applies to one GPU; for several whole GPUs, "
+        "use --gpus}",
+    [REASON_FEW_GPUS] = "this server has {max} GPU{max:s} for jobs, not {requested}",
+    [REASON_FEW_WHOLE] =
+        "this server has {max} whole GPU{max:s}{request.constrained?{request.constraints} for "
+        "jobs, not {request.count}|{request.type? of type {request.type}} for jobs, not "
+        "{request.count}; slices cannot be combined into one GPU}",
+    [REASON_FEW_OF_ONE_TYPE] =
+        "this server has at most {max} whole GPU{max:s} of one type for a job, not {request.count} "
+        "({items}); a list in --gpu-type selects one of its models; omit --gpu-type to allow a mix",
+    [REASON_FEW_SLICES] =
+        "this server has {max?room for {max} x {request} at a time ({items}), not {request.count}; "
+        "request fewer{request.spread?, or omit --spread, which puts each task on a different "
+        "GPU}|no room for {request} ({items})}",
+    [REASON_MODE] = "{request} could come from {items}, but the mode there allows only "
+                    "{request.whole?slices|whole GPUs}; an operator can change that: divvy mode "
+                    "gpu{item_gpu} auto",
+    [REASON_NO_SLICES] =
+        "GPUs given only as a count have no slices; request whole GPUs, or specify the GPU model",
+    [REASON_SHARE_MEMORY] = "gpu{gpu} is shared by memory: request an amount, such as --gpu-mem "
+                            "6G, or the whole GPU with --gpus 1",
+    [REASON_BUSY] = "waiting for {request}{count? ({count} free now)}",
+    [REASON_BUSY_ONE_TYPE] = "waiting for {request} of one type{count? ({count} free now)}",
+    [REASON_ONE_GPU_TYPE] = ". All tasks of a job run on one GPU type",
+    [REASON_NEAREST] =
+        " Nearest: --slice {profile}{count? (or request memory: --gpu-mem {count}G)}.",
+
+    /* The state of one GPU, and holders. */
+    [REASON_GPU_RESERVED_FOR_IT] = "{next_gpu} is free and reserved for it",
+    [REASON_GPU_HELD] = "{same_gpu?; the last share to end|{next_gpu}} is {holder.id?in use "
+                        "{until>now?until {until:time}|{until?but about to be freed|without a time "
+                        "limit}} ({holder.id}{holder.who? {holder.who}})|used by unmanaged process "
+                        "{holder.pid}{holder.name? {holder.name}}}" AND_MORE,
+    [REASON_GPU_CLOSED] = "{next_gpu} is not accepting jobs ({text})",
+    [REASON_GPU_MIG_ON] = "{next_gpu} needs a reset to enable MIG",
+    [REASON_GPU_MIG_OFF] = "{next_gpu} needs a reset to disable MIG",
+    [REASON_GPU_STUCK] = "{next_gpu} cannot be reconfigured now ({text})",
+    [REASON_GPU_LAYOUT] =
+        ". gpu{gpu} has a fixed layout; an operator can change that: divvy layout apply FILE",
+    [REASON_GPU_FOUND] = ". gpu{gpu} has slices that Divvy did not create; they stay until an "
+                         "operator destroys them",
+    [REASON_GPU_QUARANTINE] = "{next_gpu} is quarantined: {text}",
+    [REASON_GPU_RESERVED_FOR_OTHER] = "{next_gpu} is reserved for a job that has waited longer",
+    [REASON_GPU_SHARED] = "{next_gpu} is shared, with {used:size} of {max:size} allocated",
+    [REASON_GPU_MPS_FULL] = ", but this user's jobs count as {used} MPS clients, and the limit is "
+                            "{max}{requested>1? (a new job counts as {requested})}",
+    [REASON_GPU_EXCLUSIVE] = ", and its compute mode EXCLUSIVE_PROCESS allows only one process",
+    [REASON_GPU_KEEPS_LAYOUT] = "{next_gpu} is in a fixed layout",
+    [REASON_GPU_FIXED] = "{next_gpu} is free, but cannot be reconfigured now: {text}",
+    [REASON_GPU_RECONFIG_PAUSED] = "{next_gpu} is not available for MIG reconfiguration now",
+    [REASON_GPU_STAYS_ON] =
+        "{next_gpu} is free, but MIG stays enabled until the server is rebooted",
+    [REASON_GPU_STAYS_OFF] =
+        "{next_gpu} is free, but MIG stays disabled until the server is rebooted",
+    [REASON_GPU_FOREIGN] = "{next_gpu} is free, but has slices that Divvy did not create",
+    [REASON_GPU_WHOLE] =
+        "{next_gpu} is free, but only as a whole GPU, which is more than was requested",
+    [REASON_GPU_PASSED] = "{next_gpu} is free, but reserved for a job with a higher priority",
+    [REASON_MORE_GPUS] = "; and {count} more GPUs",
+    [REASON_JOB_BEFORE] = "{previous=job_before?, #{job}{next=job_before?|" AND_MORE
+                          " have earlier reservations there}|; #{job}{next=job_before?|" AND_MORE
+                          " {count?have earlier reservations|has an earlier reservation} there}}",
+    [REASON_JOB_HAS] = "; #{job}{user? ({user})} {previous=jobs?runs|has "
+                       "{previous=memory?{used:size}|{used:cpus}}} {until>now?until "
+                       "{until:time}|{until?and is about to end|without a time limit}}",
+    [REASON_ROOM_BY] = "{until?; below the limit by {until:time}, when #{job} ends at the latest|; "
+                       "the start time is unknown because #{job} has no time limit}",
+    [REASON_NO_END] = ": the current holders have no time limit",
+    [REASON_NO_LIMIT] = ", and this job has no time limit",
+
+    /* The details of `divvy why`. */
+    [REASON_STARTS] =
+        "about {from:date}, in {from:left} at the latest, if running jobs end within their time "
+        "limits and no job ahead of it needs the same resources, on {text}",
+    [REASON_EXPECTED] = "about {from:date}, in {from:left}, if running jobs use their full time "
+                        "and no other job goes first, on {text}",
+    [REASON_RESERVED_FOR] =
+        "{previous?, }#{job} ({user}{name? of {name}}, {text}, {request}{from>now?, about "
+        "{from:date}}), whose reservation there must not be delayed",
+    [REASON_USES] =
+        "{previous?; }{holder.id?{until?until {until>now?{until:date}|about now}|without a time "
+        "limit}: {holder.id}{holder.user? of {holder.user}}{holder.kind=job? "
+        "({holder.name})|{holder.name? ({holder.name})}}|unmanaged: {holder.name?{holder.name}|a "
+        "process}{holder.user? of {holder.user}}}{from?{from>now?|, {from:ago}}}{holder.pid?, pid "
+        "{holder.pid}}",
+
+    /* Why a job ended or was requeued. */
+    [REASON_RETRIED] = "{max?retry {count} of {max}|retried}",
+    [REASON_RETRIED_LATER] = "retrying every minute",
+    [REASON_OUT_OF_MEMORY] = CAUSE "it exceeded its RAM limit; raise it with --mem",
+    [REASON_OVER_SHARE] =
+        CAUSE "it used {used:size} of gpu{gpu}'s memory with a limit of {max:size}",
+    [REASON_LOST] =
+        CAUSE "{text?{previous?|its exit was not recorded: }{text}|its exit was not recorded}",
+    [REASON_MPS_FULL] = CAUSE "it failed while gpu{gpu} was at or near its limit of {max} MPS "
+                              "clients; each CUDA process is one",
+    [REASON_RECALL_FAILED] = CAUSE
+    "it failed while its borrowed memory on gpu{gpu} was recalled for {job?#{job}|another job}",
+    [REASON_DEADLINE_LOST] = CAUSE "it could no longer finish by its deadline ({until:date})",
+    [REASON_RECONFIG_FAILED] = CAUSE "its slices could not be created: {text}",
+    [REASON_REBOOT] = CAUSE "enabling MIG requires a reboot: {text}",
+
+    /* Layouts. */
+    [REASON_RECONFIG_BUSY] = "in use: {items}; the layout can be applied once the GPU is released",
+    [REASON_MIG_ON_BUSY] = "in use: {items}; MIG can be enabled once the GPU is released",
+    [REASON_MIG_OFF_BUSY] = "in use: {items}; MIG can be disabled once the GPU is released",
+    [REASON_PROFILE_MAX] = ": needs {requested} {profile}, but a GPU holds at most {max}",
+    [REASON_OVERLAP] = ": {text} would overlap in memory",
+    [REASON_BESIDE_UNKNOWN_SLICE] = ": it does not fit beside the slice at {requested}, whose "
+                                    "profile this version of Divvy does not know",
+    [REASON_ARRANGEMENT] = ": the total size fits, but no arrangement does, because each profile "
+                           "can start only at certain positions",
+    [REASON_NO_PROFILE] = "this GPU has no profile {name}; {text}{profile?. Nearest: {profile}}",
+    [REASON_CI_WHOLE] = "{profile} fills its GPU instance and must start at .0",
+    [REASON_CI_START] = "{profile} cannot start at compute slice {requested} of its GPU instance",
+    [REASON_PROFILE_START] =
+        "{profile} cannot start at position {requested}; valid positions: {text}",
+    [REASON_SLICE_UNKNOWN] = "MIG stays enabled because the GPU has slices whose profile this "
+                             "version of Divvy does not know",
+    [REASON_RESET_FIRST] = "{text?{text}|the driver requires a GPU reset first}",
+    [REASON_GPU_UNHEALTHY] = "the GPU is {name}{text?: {text}}",
+    [REASON_GPU_NO_MIG] = "{text} does not support MIG; use mode: whole",
+
+    /* Bookings. An estimate has no job ID yet. */
+    [REASON_OTHER_BOOKING] =
+        "{previous?; }it could use booking {count} of account {name}{from>now? from "
+        "{from:time}}{until? until {until:time}}{job?: divvy change {job:number} --account {name}| "
+        "with --account {name}}{length? --time {length:limit}}",
+    [REASON_RECURRING] =
+        "{previous?; }it {until?cannot start before {until:date}|can never start}, because it does "
+        "not fit between the {count?{until?|weekly }bookings (booking {count})|{name?scheduled "
+        "replicas of service {name}|maintenance windows}}{length? unless its time limit is at most "
+        "{length:limit}}",
+};
+
+static const char *const scopes[SCOPE_LONG + 1] = {
+    [SCOPE_QOS] = "{user?{user} in }QOS {name}",
+    [SCOPE_LONG] =
+        "jobs longer than {length:limit} (the rest is reserved for short and interactive jobs)",
+};
+
+#define WORTH(of)                                                                                  \
+    " may use the " of " of {max:gpus} GPU{max=1000000?|s} {rival?while {rival} is waiting|in "    \
+    "total}; {used:gpus} in use, {requested:gpus} requested"
+#define COUNTED(unit)                                                                              \
+    " may use {max} " unit                                                                         \
+    "{max:s}{profile? {profile}} at a time; {used} in use, {requested} requested"
+
+static const char *const limits[LIMIT_KINDS] = {
+    [LIMIT_COMPUTE] = WORTH("compute"),
+    [LIMIT_MEMORY] = WORTH("memory"),
+    [LIMIT_GPUS] = COUNTED("whole GPU"),
+    [LIMIT_SLICES] = COUNTED("slice"),
+    [LIMIT_RUNNING] = " may run {max} job{max:s} at a time; {used} running",
+    [LIMIT_PENDING] = " may have {max} pending job{max:s} and has {used}",
+    [LIMIT_SUBMITS] = " may submit {max} jobs in {length:limit} and has submitted {used}",
+};
+
+static const char *const faults[FAULT_KINDS] = {
+    [FAULT_ECC] = "{number} uncorrectable memory error{number:s}",
+    [FAULT_RECOVERY] =
+        "the driver requires {action?{action}|an unknown recovery action ({number})}",
+    [FAULT_REMAP_PENDING] = "row remapping is pending until the next reset",
+    [FAULT_REMAP_FAILED] = "row remapping failed: no spare memory rows are left",
+    [FAULT_HOT] = "thermal throttling: the GPU is too hot",
+    [FAULT_POWER] = "throttled by the power supply (power brake)",
+    [FAULT_UNRESPONSIVE] = "GPU not responding to the driver",
+    [FAULT_GONE] = "GPU unreachable",
+    [FAULT_MANUAL] = "quarantined by an operator",
+    [FAULT_UNREPORTED] = "neither the driver nor the kernel log reports its errors",
+    [FAULT_RETIRE_PENDING] = "page retirement is pending until the next reboot",
+};
+
+static const char *const recoveries[RECOVERY_ACTIONS] = {
+    [RECOVERY_REBOOT] = "a reboot",
+    [RECOVERY_DRAIN_P2P] = "all peer-to-peer traffic to stop",
+    [RECOVERY_DRAIN_AND_RESET] = "a reset once the GPU is idle",
+};
+
+static const char *const phrases[PHRASES] = {
+    [PHRASE_WAITS] = "is waiting",
+    [PHRASE_WAITS_FOR] = "waiting for ",
+    [PHRASE_WAITS_FOR_TURN] = "is waiting for its turn",
+    [PHRASE_REQUESTS] = "requests ",
+    [PHRASE_DEGRADED] = "partly unusable until it is reset: ",
+    [PHRASE_SUSPECT] = "programs of {users} users failed on it within a day: ",
+};
+
+const char *const *const standard_texts[TEXT_TABLES] = { reasons, scopes,     limits,
+                                                         faults,  recoveries, phrases };
