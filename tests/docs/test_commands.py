@@ -224,3 +224,9 @@ def test_nothing_is_left_out_without_need() -> None:
     assert [word for word in LINES if not re.search(f"^{re.escape(word)}", every, re.MULTILINE)] == []
     said = [one for page in PAGES for one in inline(page)]
     assert [word for word in INLINE if not any(one.startswith(word) for one in said)] == []
+
+
+@pytest.mark.parametrize("script", ["advise", "policy", "policy-input"])
+def test_the_help_of_a_benchmark_can_contain_percentages(script: str) -> None:
+    """The performance page leaves the methods and assumptions to these texts."""
+    assert re.search(r"\d%[^%]", harness.run(harness.SOURCE / "bench" / script, "--help").stdout)
