@@ -602,6 +602,10 @@ static int read_root(struct yaml_tree *t, struct divvyd_config *ret, struct err 
     struct divvyd_config c;
     divvyd_config_init(&c);
     int r = field_read_map(t->root, config_fields, &c, e);
+    if (r < 0 && e && strstr(e->text, "there is no key ")) {
+        auto_free char *text = text_fmt("%s (see divvy.yaml(5))", e->text);
+        r = err_set(e, r, "%s", text);
+    }
     if (r >= 0)
         r = check_times(t->root, &c, e);
     if (r >= 0)

@@ -6,6 +6,8 @@
 #include "base/parse/suggest.h"
 
 #define FIELDS_MAX 64
+#define LISTED_KEYS_MAX 40 /* a larger table is not listed in an error */
+#define RELATED_KEYS_MAX 5
 
 void field_strings_done(struct field_strings *w)
 {
@@ -28,13 +30,26 @@ static const struct yaml_node *get_by_alias(const struct yaml_node *map, const s
     return f->alias ? yaml_node_get(map, f->alias) : NULL;
 }
 
+/* True if `key` contains one of the words that underscores separate in `given`. */
+static bool shares_word(const char *key, const char *given)
+{
+    auto_free char *copy = text_dup(given);
+    for (char *rest = copy, *word; (word = strsep(&rest, "_-"));)
+        if (strlen(word) >= 3 && strcasestr(key, word))
+            return true;
+    return false;
+}
+
 static int fail_unknown(const struct yaml_node *n, const struct field *fields, struct err *e)
 {
-    const char *names[2 * FIELDS_MAX];
+    const char *names[2 * FIELDS_MAX] = { NULL };
     size_t count = 0;
-    AUTO(text) struct text all = TEXT_INIT;
+    size_t key_count = 0, related_count = 0;
+    AUTO(text) struct text all = TEXT_INIT, related = TEXT_INIT;
     for (const struct field *f = fields; f->key && f - fields < FIELDS_MAX; f++) {
-        text_addf(&all, "%s%s", count ? ", " : "", f->key);
+        text_addf(&all, "%s%s", key_count++ ? ", " : "", f->key);
+        if (related_count < RELATED_KEYS_MAX && shares_word(f->key, n->key))
+            text_addf(&related, "%s%s", related_count++ ? ", " : "; the nearest keys: ", f->key);
         names[count++] = f->key;
         if (f->alias)
             names[count++] = f->alias;
@@ -43,6 +58,9 @@ static int fail_unknown(const struct yaml_node *n, const struct field *fields, s
     if (near)
         return yaml_node_fail_key(n, e, "there is no key '%.64s' here; did you mean '%s'?", n->key,
                                   find(fields, near)->key);
+    if (key_count > LISTED_KEYS_MAX)
+        return yaml_node_fail_key(n, e, "there is no key '%.64s' here%s", n->key,
+                                  related.len ? related.buf : "");
     return yaml_node_fail_key(n, e, "there is no key '%.64s' here; valid keys: %s", n->key,
                               all.buf);
 }

@@ -208,13 +208,18 @@ static void nothing_is_deleted_by_a_number_without_a_unit(void **state)
 static void an_unknown_key_is_refused_with_the_nearest(void **state)
 {
     (void)state;
-    refused("mode_hodl: 10m\n",
-            "divvy.yaml:1:1: there is no key 'mode_hodl' here; did you mean 'mode_hold'?");
-    refused("accounts:\n  nlp: {user: [alice]}\n",
-            "divvy.yaml:2:9: there is no key 'user' here; did you mean 'users'?");
+    refused("mode_hodl: 10m\n", "divvy.yaml:1:1: there is no key 'mode_hodl' here; did you mean "
+                                "'mode_hold'? (see divvy.yaml(5))");
+    refused(
+        "accounts:\n  nlp: {user: [alice]}\n",
+        "divvy.yaml:2:9: there is no key 'user' here; did you mean 'users'? (see divvy.yaml(5))");
     refused("accounts:\n  nlp: {zzz: 1}\n",
             "divvy.yaml:2:9: there is no key 'zzz' here; valid keys: users, groups, share, "
-            "parent, user_shares, inside, limits, user_limits");
+            "parent, user_shares, inside, limits, user_limits (see divvy.yaml(5))");
+    refused("zzz: 1\n", "divvy.yaml:1:1: there is no key 'zzz' here (see divvy.yaml(5))");
+    refused("longest_job_time: 1d\n", "divvy.yaml:1:1: there is no key 'longest_job_time' here; "
+                                      "the nearest keys: event_time, prolog_time, long_jobs, "
+                                      "default_time, max_time (see divvy.yaml(5))");
 }
 
 static void bad_values_are_refused_at_their_place(void **state)
@@ -336,8 +341,9 @@ static void invalid_accounts_and_qos_are_rejected(void **state)
     refused("accounts:\n  a: {inside: fifo}\n  b: {parent: a}\n",
             "divvy.yaml:2:15: inside: remove this key; a has sub-accounts (b), which are always "
             "ordered by fair-share");
-    refused("limits: {card: 2}\n",
-            "divvy.yaml:1:10: there is no key 'card' here; did you mean 'gpus'?");
+    refused(
+        "limits: {card: 2}\n",
+        "divvy.yaml:1:10: there is no key 'card' here; did you mean 'gpus'? (see divvy.yaml(5))");
     refused("limits: {submits: 60}\n",
             "divvy.yaml:1:19: submits: '60' is not a rate; write it like "
             "60/h, 5/s or 100/30m");
@@ -413,8 +419,8 @@ static void renamed_keys_and_values_have_two_names(void **state)
             "divvy.yaml:2:1: 'cards' is another name for 'gpus'; keep only one of them");
     refused("unmanaged: {end: 1m, terminate: 2m}\n",
             "divvy.yaml:1:13: 'end' is another name for 'terminate'; keep only one of them");
-    refused("default_gpu: a100\n",
-            "divvy.yaml:1:1: there is no key 'default_gpu' here; did you mean 'default_gpu_type'?");
+    refused("default_gpu: a100\n", "divvy.yaml:1:1: there is no key 'default_gpu' here; did you "
+                                   "mean 'default_gpu_type'? (see divvy.yaml(5))");
 }
 
 static void refuse_takes_units_and_combines_with_end(void **state)
