@@ -307,29 +307,44 @@ static void quarantined(const struct facts *f, struct findings *ret)
     }
 }
 
-/*
- * Reports XIDs that divvyd has recorded. Faults that the GPU itself reports have their own rules.
- */
+/* Reports a fault that divvyd has recorded, unless the GPU's own report of it has a rule. */
+static void add_fault(const struct facts *f, const struct gpu *gpu, const char *where,
+                      const struct health *h, struct findings *ret)
+{
+    AUTO(text) struct text t = TEXT_INIT;
+    auto_free char *name = text_fmt("gpu%u", gpu->ordinal);
+    if (h->state < HEALTH_SUSPECT || (h->cause != FAULT_XID && h->cause != FAULT_SXID &&
+                                      h->cause != FAULT_FABRIC && h->cause != FAULT_RETIRE_PENDING))
+        return;
+    format_health(&t, h);
+    struct finding *x =
+        finding_add(ret, "%s %s", where ? where : name,
+                    health_accepts_jobs(h->state) ? "had a fault that should be investigated"
+                                                  : "takes no jobs after a fault");
+    finding_why(x, "What happened: %s.", t.buf);
+    if (health_cleared_by(h) == CLEARED_BY_RESET)
+        finding_next_reset(f, x, name, gpu->uuid);
+    else if (health_cleared_by(h) == CLEARED_BY_REBOOT)
+        finding_next(x, "sudo reboot");
+    else if (h->cause == FAULT_FABRIC)
+        finding_next(x, "divvy health");
+    else
+        finding_next(x, "divvy health clear gpu%u", gpu->ordinal);
+}
+
+/* As in `divvy health`, a slice is listed only if its state differs from its GPU's. */
 static void unhealthy(const struct facts *f, struct findings *ret)
 {
     for (size_t i = 0; i < f->managed.gpu_count; i++) {
         const struct inventory_gpu *c = &f->managed.gpus[i];
-        AUTO(text) struct text t = TEXT_INIT;
-        if (c->health.state < HEALTH_SUSPECT || c->health.cause != FAULT_XID)
-            continue;
-        format_health(&t, &c->health);
-        struct finding *x = finding_add(ret, "gpu%u %s", c->gpu.ordinal,
-                                        health_accepts_jobs(c->health.state)
-                                            ? "had a fault that should be investigated"
-                                            : "takes no jobs after a fault");
-        finding_why(x, "What happened: %s.", t.buf);
-        if (health_cleared_by(&c->health) == CLEARED_BY_RESET) {
-            auto_free char *word = text_fmt("gpu%u", c->gpu.ordinal);
-            finding_next_reset(f, x, word, c->gpu.uuid);
-        } else if (health_cleared_by(&c->health) == CLEARED_BY_REBOOT)
-            finding_next(x, "sudo reboot");
-        else
-            finding_next(x, "divvy health clear gpu%u", c->gpu.ordinal);
+        add_fault(f, &c->gpu, NULL, &c->health, ret);
+        for (size_t k = 0; c->slices && k < c->gpu.slice_count; k++) {
+            AUTO(text) struct text where = TEXT_INIT;
+            if (c->slices[k].health.state == c->health.state)
+                continue;
+            inventory_add_address(&where, c, k + 1);
+            add_fault(f, &c->gpu, where.buf, &c->slices[k].health, ret);
+        }
     }
 }
 

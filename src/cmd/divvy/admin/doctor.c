@@ -15,6 +15,7 @@
 #include "cmd/divvy/verify/doctor_bundle.h"
 #include "client/render/doctor_view.h"
 #include "base/parse/config_warning.h"
+#include "cmd/divvy/admin/doctor_checks.h"
 #include "cmd/divvy/admin/reload.h"
 #include "cmd/divvy/filter/filter.h"
 #include "config/config_lint.h"
@@ -27,7 +28,9 @@
 
 static const char doc[] =
     "Diagnose GPU problems on this machine, with their causes and fixes. Changes nothing, and "
-    "needs neither divvyd nor root; as root it can check more.\vIt can also check a command, an "
+    "needs neither divvyd nor root; as root it can check more.\vIt includes the checks of divvyd "
+    "--check, divvy health, divvy slurm check and divvy kubernetes check, where they apply.\n\nIt "
+    "can also check a command, an "
     "error message, scripts or logs against the GPUs of this machine, without running anything:\n  "
     "divvy doctor -- nvidia-smi mig -cgi 3,2,2\n  divvy doctor -- 'CUDA error: invalid device "
     "ordinal'\n  divvy doctor setup.sh; dmesg | divvy doctor -\nExit status: 0 nothing found, 10 "
@@ -212,15 +215,18 @@ static int check_arguments(const struct session *s, const struct doctor_call *c,
 }
 
 static int print(const struct session *s, const struct doctor_call *c, const struct facts *f,
-                 const struct findings *found)
+                 const struct findings *found, char *const *warnings)
 {
     AUTO(text) struct text t = TEXT_INIT;
     if (s->json) {
         auto_json json_t *j = json_object();
         json_put(j, "findings", findings_json(found));
         json_put(j, "unseen", f->unseen ? json_strv(f->unseen) : json_array());
+        json_put(j, "warnings", warnings ? json_strv(warnings) : json_array());
         return subcommand_print_json(j);
     }
+    for (size_t i = 0; warnings && warnings[i]; i++)
+        subcommand_note("warning: %s", warnings[i]);
     doctor_draw(found, c->verbose ? f->unseen : NULL, &s->screen, &t);
     return subcommand_print(&t);
 }
@@ -268,11 +274,15 @@ int subcommand_doctor(struct session *s, int argc, char **argv)
         collect_facts(s, &c, &f);
     if (status == STATUS_OK && c.words)
         status = check_arguments(s, &c, &f, &found);
-    if (!c.words)
+    char **warnings = NULL;
+    if (!c.words) {
         doctor_diagnose(&f, &found);
+        doctor_checks_run(s, &f, &found, &warnings);
+    }
     if (status == STATUS_OK && c.bundle)
         status = doctor_bundle(s, c.bundle, &f, &found, NULL);
     if (status == STATUS_OK && !text_same(c.bundle, "-"))
-        status = print(s, &c, &f, &found);
+        status = print(s, &c, &f, &found, warnings);
+    strv_free(warnings);
     return status == STATUS_OK && found.count ? STATUS_ACTION_NEEDED : status;
 }

@@ -1,0 +1,23 @@
+/*
+ * doctor_checks.h - the read-only checks of other commands, as part of `divvy doctor`.
+ *
+ *     divvyd --check           if divvy.yaml exists
+ *     divvy slurm check        if slurm.conf lists this node
+ *     divvy kubernetes check   if a GPU is in pool kubernetes
+ *
+ * What `divvy health` shows is among the facts, and has rules in doctor/rules.
+ */
+#ifndef DIVVY_CMD_DIVVY_ADMIN_DOCTOR_CHECKS_H
+#define DIVVY_CMD_DIVVY_ADMIN_DOCTOR_CHECKS_H
+
+#include "client/command/subcommand.h"
+#include "doctor/doctor.h"
+
+/*
+ * Adds to `found`, and sorts it again. A check that applies but cannot run is added to f->unseen.
+ * Warnings about a usable divvy.yaml are no findings: they are appended to the strv `warnings`.
+ */
+void doctor_checks_run(const struct session *s, struct facts *f, struct findings *found,
+                       char ***warnings);
+
+#endif

@@ -1,0 +1,74 @@
+"""divvy doctor includes the checks of divvyd --check, health, slurm check and kubernetes check."""
+import json
+import os
+import socket
+
+import harness
+
+
+def doctor(box, **more):
+    done = box.divvy.run("doctor", "--json", check=False, **more)
+    report = json.loads(done.stdout)
+    assert done.returncode == (10 if report["findings"] else 0), done.stderr
+    return report
+
+
+def ids(report):
+    return {finding["id"] for finding in report["findings"]}
+
+
+def test_an_unusable_configuration_is_a_finding_without_divvyd(box, machine):
+    box.divvy.configure("mode_hodl: 1m\n")
+    (finding,) = doctor(box)["findings"]
+    assert finding["id"] == "config-invalid"
+    assert "did you mean 'mode_hold'?" in finding["why"] and "divvy.yaml(5)" in finding["why"]
+
+
+def test_a_warning_about_the_configuration_keeps_the_exit_status(box, machine):
+    box.divvy.configure("prolog: /no/such/prolog\n")
+    report = doctor(box)
+    assert report["findings"] == []
+    assert report["warnings"][0].startswith("prolog: /no/such/prolog cannot be run")
+    assert not any("can be used" in warning for warning in report["warnings"])
+    assert "/no/such/prolog" in box.divvy.run("doctor").stderr
+
+
+def test_an_unhealthy_slice_is_a_finding(box, divvy):
+    job = divvy.submit("--slice", "1g.10gb", "--output", "/dev/null", "--", "sleep", "1000")
+    divvy.wait_state(job, "running")
+    shown = divvy.show(job)
+    gpu, address = shown["place"][0], shown["addresses"][0]
+    box.machine.sim("fault", f"gpu{gpu['gpu']}", f"xid:998@{gpu['gi']}")
+    harness.until(lambda: address in divvy.run("health").stdout, "the slice is unhealthy")
+    assert [finding["what"].split()[0] for finding in doctor(box)["findings"] if finding["id"] == "unhealthy"] == [address]
+
+
+def test_slurm_is_checked_on_its_nodes(box, machine):
+    slurm = machine.folder / "root/etc/slurm"
+    slurm.mkdir(parents=True)
+    (slurm / "gres.conf").write_text("AutoDetect=nvml\n")
+    (slurm / "slurm.conf").write_text("NodeName=another-node Gres=gpu:2\n")
+    assert doctor(box)["findings"] == []
+    (slurm / "slurm.conf").write_text(f"NodeName={socket.gethostname().split('.')[0]} Gres=gpu:2\n")
+    alone = json.loads(box.divvy.run("--json", "slurm", "check", "--dir", slurm, check=False).stdout)
+    assert ids(doctor(box)) == ids(alone) != set()
+    if os.getuid() == 0:
+        assert ids(doctor(box, user=65534)) == ids(alone)
+    (slurm / "slurm.conf").write_text(f"NodeName={socket.gethostname().split('.')[0]} Gres=gpu:3\n")
+    assert len(ids(doctor(box)) & {"count", "slurm-too-many"}) == 1, "one problem is one finding"
+
+
+def test_kubernetes_is_checked_if_it_has_a_gpu(box, divvy):
+    programs = box.folder / "programs"
+    programs.mkdir()
+    for name, text in (("containerd", "echo containerd github.com/containerd/containerd 1.7.24 abc"),
+                       ("kubectl", """printf '%s\\n%s' v1.34.3 '{"nvidia.com/gpu.deploy.mig-manager": "true"}'""")):
+        (programs / name).write_text(f"#!/bin/sh\n{text}\n")
+        (programs / name).chmod(0o755)
+    kubelet = box.machine.folder / "root/var/lib/kubelet"
+    kubelet.mkdir(parents=True)
+    env = {"PATH": f"{programs}:{divvy.env['PATH']}"}
+    assert doctor(box, env=env)["findings"] == []
+    divvy.run("pool", "gpu0", "kubernetes")
+    alone = json.loads(divvy.run("--json", "kubernetes", "check", "--kubelet", kubelet, env=env, check=False).stdout)
+    assert "two-managers" in ids(alone) <= ids(doctor(box, env=env))
