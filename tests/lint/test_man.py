@@ -46,12 +46,13 @@ def test_libdivvy_page_matches_the_header():
 
 
 def help_text(*subcommand):
-    return harness.run(harness.PROGRAMS / "divvy", *subcommand, "--help").stdout
+    text = harness.run(harness.PROGRAMS / "divvy", *subcommand, "--help").stdout
+    return harness.run(harness.PROGRAMS / "divvy", *subcommand, "--help-all").stdout if "--help-all" in text else text
 
 
 def subcommands():
-    """The indented "NAME  summary" lines of `divvy --help`, under any headings."""
-    names = set(re.findall(r"^ {2,4}([a-z][a-z-]*) +\S", help_text(), re.M)) - {"divvy"}
+    """The indented "NAME  summary" lines of `divvy help --all`, and the hidden subcommand."""
+    names = set(re.findall(r"^ {2,4}([a-z][a-z-]*) +\S", help_text("help", "--all"), re.M)) - {"divvy"} | {"complete"}
     assert {"submit", "maintenance", "mig-parted", "replay"} <= names
     return sorted(names)
 

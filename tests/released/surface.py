@@ -51,20 +51,24 @@ def mig_parted_options(text):
 
 # Released names that the help no longer lists. read_options tries them.
 HIDDEN_OPTIONS = {"--gpu-type": "--card"}
-HIDDEN_SIM_VERBS = ["boards"]
+HIDDEN_VERBS = ["divvy complete", "divvy-sim boards"]
 
 
 def read_options():
     def said(*words):
         return harness.run(harness.PROGRAMS / words[0], *words[1:]).stdout
 
+    def full_help(*words):
+        text = said(*words, "--help")
+        return said(*words, "--help-all") if "--help-all" in text else text
+
     found = {name: options_of(said(name, "--help")) for name in ("divvyd", "divvy-probe")}
-    for program, more in ("divvy", ["help"]), ("divvy-sim", ["--help"]):
+    for program, more in ("divvy", ["help", "--all"]), ("divvy-sim", ["--help"]):
         for verb in re.findall(r"^  ([a-z-]+) +\S", said(program, *more), re.M):
             if verb not in ("divvy", "divvy-sim", "eval"):
-                found[f"{program} {verb}"] = options_of(said(program, verb, "--help"))
-    for verb in HIDDEN_SIM_VERBS:
-        found[f"divvy-sim {verb}"] = options_of(said("divvy-sim", verb, "--help"))
+                found[f"{program} {verb}"] = options_of(full_help(program, verb))
+    for command in HIDDEN_VERBS:
+        found[command] = options_of(full_help(*command.split()))
     for command, options in found.items():
         for name in options.keys() & HIDDEN_OPTIONS.keys():
             said(*command.split(), f"{HIDDEN_OPTIONS[name]}=a100", "--help")

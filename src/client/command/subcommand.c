@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "client/command/foreign_option_hint.h"
+#include "client/command/short_help.h"
 #include "slurm/options/sbatch_translate.h"
 #include "client/render/table.h"
 #include "base/parse/suggest.h"
@@ -119,8 +120,14 @@ int subcommand_print_json(json_t *j)
 #define KEY_ROOT 0x1001
 #define KEY_JSON 0x1002
 #define KEY_USAGE 0x1003
+#define KEY_HELP 0x1004
+#define KEY_HELP_ALL 0x1005
 
-static const struct argp_option common_options[] = {
+/* The first three rows are only for subcommands with a short help. */
+static const struct argp_option shared_options[] = {
+    { "help-all", KEY_HELP_ALL, NULL, 0, "show all options, with details", 90 },
+    { "he", KEY_HELP, NULL, OPTION_HIDDEN, NULL, 90 }, /* released abbreviations */
+    { "hel", KEY_HELP, NULL, OPTION_HIDDEN, NULL, 90 },
     { NULL, 0, NULL, 0, "Common options:", 90 },
     { "root", KEY_ROOT, "DIR", 0, "use the private instance in DIR (or set DIVVY_ROOT)", 90 },
     { "json", KEY_JSON, NULL, 0, "print JSON, with more details", 90 },
@@ -129,6 +136,19 @@ static const struct argp_option common_options[] = {
     { "usage", KEY_USAGE, NULL, 0, "show a short usage summary", 90 },
     { 0 },
 };
+static const struct argp_option *const common_options = shared_options + 3;
+
+static bool is_row(const struct argp_option *o)
+{
+    return o && (o->name || o->key || o->doc);
+}
+
+static bool has_short_help(const struct argp_option *o)
+{
+    while (is_row(o) && !(o->flags & OPTION_EVERYDAY))
+        o++;
+    return is_row(o);
+}
 
 /* The state of one argp_parse call: the subcommand's parser and the common options. */
 struct parse {
@@ -142,12 +162,35 @@ struct parse {
 /* For subcommand_reject_args, which takes no context, and may be called after the parse. */
 static const struct session *current;
 
-static void help(const struct parse *p, unsigned flags)
+static void help(const struct parse *p, const struct argp *argp, unsigned flags)
 {
     /* suppresses argp's note on mandatory arguments */
     (void)setenv("ARGP_HELP_FMT", "no-dup-args-note", 0);
-    argp_help(p->argp, stdout, flags, (char *)p->name);
+    argp_help(argp, stdout, flags, (char *)p->name);
     exit(fflush(stdout) == 0 ? STATUS_OK : STATUS_REFUSED);
+}
+
+#define HELP_PARTS (ARGP_HELP_SHORT_USAGE | ARGP_HELP_LONG | ARGP_HELP_DOC)
+#define SHORT_HELP_ROWS 24
+
+/* Shows the headings and the everyday options. */
+static void short_help(const struct parse *p)
+{
+    struct argp_option rows[SHORT_HELP_ROWS + 1] = { { 0 } };
+    char docs[SHORT_HELP_ROWS][128];
+    struct argp argp = *p->argp;
+    size_t n = 0;
+    for (const struct argp_option *o = argp.options; is_row(o) && n < SHORT_HELP_ROWS; o++) {
+        if (o->name && !(o->flags & OPTION_EVERYDAY))
+            continue;
+        text_fit(docs[n], sizeof docs[n], o->doc);
+        docs[n][strcspn(docs[n], ";")] = '\0';
+        rows[n] = *o;
+        rows[n].doc = docs[n];
+        n++;
+    }
+    argp.options = rows;
+    help(p, &argp, HELP_PARTS);
 }
 
 static error_t parse_common(int key, char *arg, struct argp_state *state)
@@ -162,25 +205,25 @@ static error_t parse_common(int key, char *arg, struct argp_state *state)
         p->session->json = true;
         return 0;
     case 'h':
-        help(p, ARGP_HELP_SHORT_USAGE | ARGP_HELP_LONG | ARGP_HELP_DOC);
+    case KEY_HELP:
+    case KEY_HELP_ALL:
+        if (key != KEY_HELP_ALL && has_short_help(p->argp->options))
+            short_help(p);
+        help(p, p->argp, HELP_PARTS);
         return 0;
     case KEY_USAGE:
-        help(p, ARGP_HELP_USAGE);
+        help(p, p->argp, ARGP_HELP_USAGE);
         return 0;
     default:
         return ARGP_ERR_UNKNOWN;
     }
 }
 
-static const struct argp common_argp = {
-    common_options, parse_common, NULL, NULL, NULL, NULL, NULL
-};
-
 /* Returns the option in `table` that `word` names, or NULL. */
 static const struct argp_option *find_option(const struct argp_option *table, const char *word)
 {
     size_t len = strcspn(word + 2, "=");
-    for (const struct argp_option *o = table; o && (o->name || o->key || o->doc); o++)
+    for (const struct argp_option *o = table; is_row(o); o++)
         if (word[1] == '-' ? o->name && strlen(o->name) == len && !strncmp(o->name, word + 2, len)
                            : o->key == word[1])
             return o;
@@ -197,13 +240,13 @@ static const char *nearest_option(const struct argp_option *own, const char *wor
     if (letter && !slurms)
         return NULL;
     auto_free char *given = text_fmt("%.*s", (int)strcspn(word + 2, "="), word + 2);
-    for (const struct argp_option *o = own; o && (o->name || o->key || o->doc); o++) {
+    for (const struct argp_option *o = own; is_row(o); o++) {
         if (o->name && slurms && strcmp(o->name, slurms) == 0)
             return slurms;
         if (o->name && !(o->flags & OPTION_HIDDEN) && n < 90)
             names[n++] = o->name;
     }
-    for (const struct argp_option *o = common_options; o->name || o->key || o->doc; o++)
+    for (const struct argp_option *o = common_options; is_row(o); o++)
         if (o->name)
             names[n++] = o->name;
     return letter ? NULL : suggest_name(given, names, n);
@@ -264,8 +307,8 @@ static int explain(const struct parse *p, char *const *words, int at)
     if (near)
         return subcommand_usage_error(s, "there is no option '%.64s'; did you mean --%s?", word,
                                       near);
-    return subcommand_usage_error(s, "there is no option '%.64s'; '%s --help' lists them", word,
-                                  p->name);
+    return subcommand_usage_error(s, "there is no option '%.64s'; '%s --help%s' lists them", word,
+                                  p->name, has_short_help(p->argp->options) ? "-all" : "");
 }
 
 /* Calls the subcommand's parser with its own input in state->input. */
@@ -289,7 +332,9 @@ static error_t parse_subcommand(int key, char *arg, struct argp_state *state)
 void subcommand_parse(struct session *s, const struct subcommand_syntax *words, int argc,
                       char **argv, void *arg)
 {
-    static const struct argp_child children[] = { { &common_argp, 0, NULL, 0 }, { 0 } };
+    const struct argp common = { has_short_help(words->options) ? shared_options : common_options,
+                                 parse_common };
+    const struct argp_child children[] = { { &common, 0, NULL, 0 }, { 0 } };
     struct argp argp = {
         words->options, parse_subcommand, words->args, words->doc, children, NULL, NULL
     };
@@ -298,7 +343,7 @@ void subcommand_parse(struct session *s, const struct subcommand_syntax *words, 
     unsigned flags = words->flags | ARGP_NO_ERRS | ARGP_NO_HELP;
     int at = 0;
     if (s->inspect)
-        s->inspect(s, words, common_options);
+        s->inspect(s, words, common.options);
     current = s;
     /* Replace argp's errors and help: they differ in style and cannot suggest an option. */
     error_t r = argp_parse(&argp, argc, argv, flags, &at, &p);

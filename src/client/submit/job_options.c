@@ -9,6 +9,7 @@
 #include "base/cleanup.h"
 #include "base/text.h"
 #include "base/parse/suggest.h"
+#include "client/command/short_help.h"
 #include "core/job/job_field_table.h"
 #include "core/proto/job_change.h"
 
@@ -20,6 +21,7 @@ enum {
     NOT_FOR_RUN = 1 << 3,  /* unknown to `divvy run` */
     NOT_FOR_IDE = 1 << 4,  /* a session is one process on the host, and is wanted at once */
     FOR_SERVICES = 1 << 5, /* also an option of `divvy service start` */
+    EVERYDAY = 1 << 6,     /* in the short help, with its text up to the first semicolon */
 };
 
 /* One option, or a group heading if `name` is NULL. */
@@ -36,14 +38,17 @@ struct row {
 
 static const struct row table[] = {
     { .doc = "GPU request (default: no GPU):", .group = 1 },
-    { "gpus", 'G', "N", OPT_GPUS, "request", "N whole GPUs, with the best available interconnect",
-      FOR_SERVICES },
+    { "gpus", 'G', "N", OPT_GPUS, "request",
+      "N whole GPUs; those with the best available interconnect are chosen",
+      FOR_SERVICES | EVERYDAY },
     { "slice", 0, "PROFILE[:N]", OPT_SLICE, "request",
-      "a slice, or N of them for N tasks: each task is a separate process", FOR_SERVICES },
+      "a MIG slice, as in 2g.20gb; PROFILE:N gives N of them for N tasks, and each task is a "
+      "separate process",
+      FOR_SERVICES | EVERYDAY },
     { "gpu-mem", 0, "SIZE", OPT_GPU_MEM, "request",
-      "a slice, share or GPU with at least this much memory, as in 18G; 10G also matches a 1g.10gb "
-      "slice, which has 9.5 GiB; with --gpus: the memory of each GPU",
-      FOR_SERVICES },
+      "at least this much GPU memory, as in 18G; the job gets a slice, a share or a GPU; 10G also "
+      "matches a 1g.10gb slice, which has 9.5 GiB; with --gpus: the memory of each GPU",
+      FOR_SERVICES | EVERYDAY },
     { "dedicated", 0, NULL, OPT_DEDICATED, "dedicated",
       "with --gpu-mem: use a slice or a whole GPU, never a share of a shared GPU", FOR_SERVICES },
     { "gpu-mem-max", 0, "SIZE", OPT_GPU_MEM_MAX, "gpu_mem_max_bytes",
@@ -67,9 +72,9 @@ static const struct row table[] = {
       "place tasks on different GPUs, so that one GPU failure does not stop them all",
       NOT_FOR_IDE },
     { "gpu-type", 0, "TYPE[,TYPE]", OPT_GPU, "card",
-      "use only these GPU types, as in a100 or a100,h100, or these GPUs, as in gpu2; all GPUs of a "
-      "job have the same type",
-      VERBATIM | CLEARABLE | FOR_SERVICES },
+      "only these GPU types, as in a100,h100; or only these GPUs, as in gpu2; all GPUs of a job "
+      "have the same type",
+      VERBATIM | CLEARABLE | FOR_SERVICES | EVERYDAY },
     { "exact", 0, NULL, OPT_EXACT, "request",
       "the smallest slice that has all of --gpu-mem: none that is slightly smaller, and no larger "
       "one when the server has room (a free whole GPU may still replace a wait; --slice fixes the "
@@ -83,20 +88,20 @@ static const struct row table[] = {
       FOR_SERVICES },
     { .doc = "Scheduling:", .group = 2 },
     { "array", 'a', "INDICES", OPT_ARRAY, "array",
-      "submit a job array, as in 0-99, 1,3,5-9:2 or 0-99%4 (at most 4 at a time); "
-      "DIVVY_ARRAY_INDEX has each task's index",
-      VERBATIM },
+      "a job array, as in 0-99; also 1,3,5-9:2, or 0-99%4 (at most 4 at a time); DIVVY_ARRAY_INDEX "
+      "has each task's index",
+      VERBATIM | EVERYDAY },
     { "dependency", 'd', "WHAT", OPT_PLAIN, "dependency",
-      "after:ID (has started; after:ID+10: ten minutes later), afterok:ID (has completed), "
-      "afternotok:ID, afterany:ID (has ended); join several with , (all) or ? (any); singleton: "
-      "one job with this name at a time",
-      CLEARABLE | NOT_FOR_IDE },
+      "wait for other jobs, as in afterok:ID; after:ID (has started; after:ID+10: ten minutes "
+      "later), afterok:ID (has completed), afternotok:ID, afterany:ID (has ended); join several "
+      "with , (all) or ? (any); singleton: one job with this name at a time",
+      CLEARABLE | NOT_FOR_IDE | EVERYDAY },
     { "keep-invalid", 0, NULL, OPT_PLAIN, "keep_invalid",
       "stay in the queue when the dependency can no longer be met (default: the job is cancelled)",
       NOT_FOR_IDE },
     { "begin", 'b', "TIME", OPT_BEGIN, "begin_wall_us",
-      "start no earlier than this, as in 16:40, tomorrow, now+2h or 2026-11-30T08:00",
-      CLEARABLE | NOT_FOR_IDE },
+      "earliest start, as in 16:40 or now+2h; also tomorrow or 2026-11-30T08:00",
+      CLEARABLE | NOT_FOR_IDE | EVERYDAY },
     { "deadline", 0, "TIME", OPT_DEADLINE, "deadline_wall_us",
       "cancel the job if it cannot end by this time", CLEARABLE },
     { "hold", 'H', NULL, OPT_HOLD, "hold", "hold the job until divvy release", NOT_FOR_IDE },
@@ -105,29 +110,29 @@ static const struct row table[] = {
     { "no-requeue", 0, NULL, OPT_PLAIN, "no_requeue", "never start the job a second time" },
     { .doc = "Job settings:", .group = 3 },
     { "name", 'J', "NAME", OPT_NAME, "name",
-      "the name in the queue (default: that of the script or command)" },
+      "the name in the queue; by default that of the script or command", EVERYDAY },
     { "account", 'A', "NAME", OPT_ACCOUNT, "account", "the account to charge", FOR_SERVICES },
     { "qos", 0, "NAME", OPT_PLAIN, "qos", "the quality of service (QOS)", FOR_SERVICES },
     { "time", 't', "LIMIT", OPT_TIME, "limit_us",
       "time limit, as in 90m, 2h or 1-12:00:00; jobs with short limits start sooner (backfill)",
-      CLEARABLE },
+      CLEARABLE | EVERYDAY },
     { "mem", 0, "SIZE", OPT_MEM, "mem_bytes",
-      "RAM limit of each task; a task that exceeds it is killed (default: in proportion to its "
-      "GPUs)",
-      CLEARABLE | FOR_SERVICES },
+      "RAM limit of each task, as in 32G; a task that exceeds it is killed (default: in proportion "
+      "to its GPUs)",
+      CLEARABLE | FOR_SERVICES | EVERYDAY },
     { "cpus", 0, "N", OPT_CPUS, "cpu_milli",
-      "CPU limit of each task, as in 4 or 1.5, on CPUs near its GPU (default: in proportion to its "
-      "GPUs, plus idle CPUs if the server allows)",
-      CLEARABLE | FOR_SERVICES },
+      "CPU limit of each task, as in 4 or 1.5; the CPUs are near its GPU (default: in proportion "
+      "to its GPUs, plus idle CPUs if the server allows)",
+      CLEARABLE | FOR_SERVICES | EVERYDAY },
     { "signal", 0, "SIGNAL[@TIME]", OPT_SIGNAL, "signal",
       "send SIGNAL to every process of the job TIME (default 60s) before its time limit; "
       "programs:SIGNAL skips shells, shell:SIGNAL goes only to the script's shell",
       CLEARABLE },
     { "output", 'o', "FILE", OPT_OUTPUT, "output",
-      "file for standard output and error; %j is the job ID, %t the task, %A_%a the array ID and "
-      "index, %x the job name, %u the user name (default: divvy-%j.out; for arrays "
-      "divvy-%A_%a.out)",
-      OUTPUT_FILE | NOT_FOR_RUN },
+      "output file (default: divvy-%j.out); it gets standard output and error; %j is the job ID, "
+      "%t the task, %A_%a the array ID and index, %x the job name, %u the user name; for arrays "
+      "the default is divvy-%A_%a.out",
+      OUTPUT_FILE | NOT_FOR_RUN | EVERYDAY },
     { "error", 'e', "FILE", OPT_ERROR, "error",
       "file for standard error (default: the output file)", OUTPUT_FILE },
     { "srun", 0, "N", OPT_SRUN, "srun_tasks",
@@ -248,6 +253,9 @@ static struct argp_option describe(const struct row *t, enum job_options_use use
         o.doc = "not supported by divvy run; use divvy submit";
     if (use == JOB_OPTIONS_RUN && t->flags & OUTPUT_FILE)
         o.doc = "ignored: divvy run writes no output files";
+    if ((use == JOB_OPTIONS_SUBMIT || use == JOB_OPTIONS_RUN) && t->flags & EVERYDAY &&
+        o.doc == t->doc)
+        o.flags = OPTION_EVERYDAY;
     if (use == JOB_OPTIONS_IDE && !suits_ide(t))
         o.flags = OPTION_HIDDEN;
     if (use == JOB_OPTIONS_CHANGE && t->option == OPT_ARRAY) {
@@ -350,7 +358,7 @@ static int unknown_option(const char *file, unsigned line, const char *word, str
         return err_set(e, -EINVAL, "%s:%u: there is no option '%.64s'; did you mean --%s?", file,
                        line, word, near);
     return err_set(e, -EINVAL,
-                   "%s:%u: there is no option '%.64s'; 'divvy submit --help' lists them", file,
+                   "%s:%u: there is no option '%.64s'; 'divvy submit --help-all' lists them", file,
                    line, word);
 }
 

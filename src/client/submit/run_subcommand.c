@@ -7,6 +7,7 @@
 
 #include "base/file.h"
 #include "base/paths.h"
+#include "client/command/short_help.h"
 #include "client/command/interrupt.h"
 #include "client/render/job_status_message.h"
 #include "client/submit/submission.h"
@@ -29,7 +30,7 @@ struct run_call {
 
 static const struct argp_option own_options[] = {
     { NULL, 0, NULL, 0, "Terminal:", 4 },
-    { "no-pty", KEY_NO_PTY, NULL, 0, "do not give the command a terminal", 4 },
+    { "no-pty", KEY_NO_PTY, NULL, OPTION_EVERYDAY, "do not give the command a terminal", 4 },
     { "keep-on-hangup", KEY_KEEP, NULL, 0,
       "keep the job running when this terminal closes; divvy attach --resume returns to it", 4 },
     { 0 },
@@ -40,7 +41,7 @@ static const char doc[] =
     "while it waits; once it runs, Ctrl-C goes to the command. The exit status is the command's, "
     "or 125 if Divvy itself fails. Without a terminal, standard input, output and error are passed "
     "through unchanged.\n\n"
-    "  divvy run --slice 1g.10gb -- nvidia-smi -L\n"
+    "  divvy run --gpu-mem 8G -- nvidia-smi -L\n"
     "  divvy run --gpus 1 --time 2h -- bash";
 
 static error_t parse(int key, char *arg, struct argp_state *state)

@@ -11,6 +11,7 @@
 #include "base/cleanup.h"
 #include "cmd/divvy/remote_hosts.h"
 #include "base/parse/shell_quote.h"
+#include "base/parse/string_table.h"
 #include "client/submit/command_check.h"
 
 static const char *const group_titles[SUBCOMMAND_GROUPS] = {
@@ -28,12 +29,21 @@ static void add_entry(struct text *t, const char *name, const char *summary)
     text_addf(t, "  %-12s %s\n", name, summary);
 }
 
-static void add_group(struct text *t, enum subcommand_group group)
+static bool is_everyday(const char *name)
 {
-    text_addf(t, "\n%s:\n", group_titles[group]);
+    static const char *const names[] = { "gpus", "submit", "run", "queue", "logs",   "cancel",
+                                         "show", "why",    "top", "setup", "status", "doctor" };
+    return STRING_TABLE_FIND(name, names) >= 0;
+}
+
+static void add_group(struct text *t, enum subcommand_group group, bool all)
+{
+    size_t count = 0;
     for (const struct subcommand *v = subcommands; v->name; v++) {
-        if (v->group != group)
+        if (v->group != group || v->run == subcommand_complete || !(all || is_everyday(v->name)))
             continue;
+        if (!count++)
+            text_addf(t, "\n%s:\n", group_titles[group]);
         if (v->run != subcommand_slurm) {
             add_entry(t, v->name, v->summary);
             continue;
@@ -44,20 +54,24 @@ static void add_group(struct text *t, enum subcommand_group group)
     }
 }
 
-static void add_subcommands(struct text *t)
+static void add_subcommands(struct text *t, bool all)
 {
     text_add(t, "divvy shares the GPUs of this server among users and jobs.\n\n"
-                "  divvy [--root DIR] SUBCOMMAND [OPTIONS]\n"
-                "  divvy --host SERVER,... gpus|queue [OPTIONS]\n");
+                "  divvy [--root DIR] SUBCOMMAND [OPTIONS]\n");
+    if (all)
+        text_add(t, "  divvy --host SERVER,... gpus|queue [OPTIONS]\n");
     for (int group = 0; group < SUBCOMMAND_GROUPS; group++)
-        add_group(t, (enum subcommand_group)group);
+        add_group(t, (enum subcommand_group)group, all);
     text_add(t, "\nExamples:\n"
-                "  divvy submit --slice 2g.20gb --time 2h -- python3 train.py\n"
-                "  divvy run --gpu-mem 10G -- nvidia-smi -L\n\n"
-                "'divvy SUBCOMMAND --help' lists its options; 'man divvy' has the details.\n"
-                "Exit status: 0 success, 1 refused or failed, 2 usage, 3 divvyd unreachable,\n"
-                "4 no such job or GPU, 5 permission denied, 10 to 15 see man 5 layout.\n"
-                "run and wait exit with the job's status.\n");
+                "  divvy submit --gpus 1 --time 2h -- python3 train.py\n"
+                "  divvy run --gpu-mem 8G -- nvidia-smi -L\n\n");
+    if (!all)
+        text_add(t, "'divvy help --all' lists all subcommands.\n");
+    text_add(t, "'divvy SUBCOMMAND --help' lists its options; 'man divvy' has the details.\n");
+    if (all)
+        text_add(t, "Exit status: 0 success, 1 refused or failed, 2 usage, 3 divvyd unreachable,\n"
+                    "4 no such job or GPU, 5 permission denied, 10 to 15 see man 5 layout.\n"
+                    "run and wait exit with the job's status.\n");
 }
 
 int subcommand_help(struct session *s, int argc, char **argv)
@@ -67,12 +81,12 @@ int subcommand_help(struct session *s, int argc, char **argv)
         subcommand_fn run = subcommand_find(argv[1]);
         if (!run || run == subcommand_help)
             return subcommand_usage_error(
-                s, "there is no subcommand '%.32s'; 'divvy help' lists them", argv[1]);
+                s, "there is no subcommand '%.32s'; 'divvy help --all' lists them", argv[1]);
         char *help[] = { argv[1], (char *)"--help", NULL };
         s->subcommand = argv[1];
         return run(s, 2, help);
     }
-    add_subcommands(&t);
+    add_subcommands(&t, argc > 1 && strcmp(argv[1], "--all") == 0);
     return subcommand_print(&t);
 }
 
@@ -128,8 +142,8 @@ static int unknown_subcommand(const struct session *s, char *const *words, size_
     if (!near && is_command(name))
         return refuse_command(s, words, n);
     if (!near)
-        return subcommand_usage_error(s, "there is no subcommand '%.32s'; 'divvy help' lists them",
-                                      name);
+        return subcommand_usage_error(
+            s, "there is no subcommand '%.32s'; 'divvy help --all' lists them", name);
     text_addf(&t, "divvy %s", near);
     if (of_jobs)
         shell_quote_args(&t, words + 1, n - 1);

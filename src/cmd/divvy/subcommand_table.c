@@ -89,7 +89,7 @@ const struct subcommand subcommands[] = {
     { "mig-parted", subcommand_mig_parted, SUBCOMMANDS_INTEGRATION,
       "run nvidia-mig-parted commands" },
 
-    { "help", subcommand_help, SUBCOMMANDS_HELP, "show this list, or the options of a subcommand" },
+    { "help", subcommand_help, SUBCOMMANDS_HELP, "list the subcommands, or the options of one" },
     { "version", subcommand_version, SUBCOMMANDS_HELP, "print the version" },
     { "complete", subcommand_complete, SUBCOMMANDS_HELP,
       "list the completions of a command line, for shells" },

@@ -56,7 +56,7 @@ def test_every_verb_has_help(box, machine, verb):
 def test_no_line_that_is_drawn_is_too_long_for_its_help(box, machine):
     """Paragraphs are filled, and so is what stands beside an option; argp breaks other lines in their middle."""
     wide = {**box.divvy.env, "ARGP_HELP_FMT": "rmargin=250"}
-    listed = box.divvy.run("help").stdout
+    listed = box.divvy.run("help", "--all").stdout
     for verb in (verb for verb in re.findall(r"^  ([a-z-]+) ", listed, re.M) if verb != "divvy"):
         whole = box.divvy.run(verb, "--help", env=wide).stdout.splitlines()
         assert [line for line in whole if re.match(r"  (?! {4}--|-\w,)", line) and len(line) > 78] == [], verb
@@ -78,14 +78,14 @@ def test_the_list_of_verbs(box, machine):
 
 
 def test_help_groups_subcommands_like_the_manual():
-    shown = harness.run(harness.PROGRAMS / "divvy", "--help").stdout
+    shown = harness.run(harness.PROGRAMS / "divvy", "help", "--all").stdout
     groups = {title: re.findall(r"^  (\S+(?: \S+)?)  ", lines, re.M)
               for title, lines in re.findall(r"^(\w[\w ]*):\n((?:  .*\n)+)", shown, re.M) if title != "Examples"}
     assert next(iter(groups.items())) == ("Getting started", ["gpus", "submit", "run", "queue", "logs", "cancel"])
     assert {"slurm check", "slurm conf", "slurm sync"} <= set(groups["Integration"])
 
     manual = (harness.SOURCE / "man/divvy.1").read_text().split(".Sh SUBCOMMANDS\n")[1].split("\n.Sh ")[0]
-    documented = [(section.splitlines()[0], re.findall(r"^\.It Xr divvy-(\S+) 1", section, re.M))
+    documented = [(section.splitlines()[0], re.findall(r"^\.It Xr divvy-(?!complete)(\S+) 1", section, re.M))
                   for section in manual.split(".Ss ")[1:]]
     assert [(title, list(dict.fromkeys(entry.split()[0] for entry in entries)))
             for title, entries in groups.items()] == documented

@@ -23,9 +23,11 @@ def test_every_option_in_the_help_is_offered(box):
     commands += [f"service {verb}" for verb in words(divvy, "service ")]
     assert {"submit", "layout", "service scale"} < set(commands)
     for command in commands:
-        usage = divvy.run(*command.split(), "--help").stdout.split("Common options:")[0]
+        full = "--help-all" if command in ("submit", "run") else "--help"
+        usage = divvy.run(*command.split(), full).stdout.split("Common options:")[0]
         listed = re.findall(r"^(?:  -\w,|     ) (--[a-z][\w-]*)", usage, re.M)
-        assert set(words(divvy, f"{command} --")) == {*listed, "--root", "--json", "--help", "--usage"}, command
+        assert set(words(divvy, f"{command} --")) == {*listed, "--root", "--json", "--help", "--usage", full}, command
+    assert words(divvy, "help --") == ["--all"]
 
 
 def test_verbs_values_and_commands_without_divvyd(box):

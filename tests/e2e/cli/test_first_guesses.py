@@ -76,7 +76,7 @@ VERBS = [
     # no verb does that; and no guess may end or change something
     ("modify 7 --time 1h", CHANGED), ("update 7", CHANGED), ("change 7", "nothing to change"), ("edit 7", CHANGED),
     ("set 7", CHANGED), ("nice 7", "divvy submit --nice 10"), ("reserve", "divvy submit --begin 22:00"),
-    ("relate", "'divvy replay'"), ("canvas", "'divvy help' lists them"),
+    ("relate", "'divvy replay'"), ("canvas", "'divvy help --all' lists them"),
     ("cancel all", "divvy cancel --mine"), ("cancel --all", "divvy cancel --mine"),
 ]
 OPTIONS = [

@@ -268,7 +268,9 @@ int subcommand_complete(struct session *s, int argc, char **argv)
     s->inspect = inspect;
     s->inspect_arg = &l;
     const struct subcommand *v = read_subcommand(s, &l, subcommands);
-    if (v && v->run == subcommand_help && l.at == l.last)
+    if (v && v->run == subcommand_help && l.at == l.last && l.found.typed[0] == '-')
+        candidates_add(&l.found, "--all", "list all subcommands");
+    else if (v && v->run == subcommand_help && l.at == l.last)
         add_subcommands(&l, subcommands);
     else if (v && v->run == subcommand_mig_parted)
         complete_mig_parted(s, &l);

@@ -6,6 +6,7 @@
 #include "cmd/divvy/jobs/array_summary.h"
 #include "cmd/divvy/jobs/submit_list.h"
 #include "cmd/divvy/jobs/submit_when.h"
+#include "client/command/short_help.h"
 #include "client/submit/change_options.h"
 #include "client/command/job_ids.h"
 #include "client/submit/submission.h"
@@ -36,7 +37,7 @@ static const struct argp_option own_options[] = {
       4 },
     { "failed", KEY_FAILED, NULL, 0,
       "with --again: only the tasks of an array that ended without completing", 4 },
-    { "wait", KEY_WAIT, NULL, 0, "wait until the job has ended, and exit with its status", 4 },
+    { "wait", KEY_WAIT, NULL, OPTION_EVERYDAY, "wait for the job, and exit with its status", 4 },
     { "w", 0, NULL, OPTION_ALIAS | OPTION_HIDDEN, NULL, 4 }, /* a released abbreviation */
     { "when", KEY_WHEN, NULL, 0,
       "submit nothing, and print when and where the job would start; the command is optional", 4 },
@@ -46,10 +47,10 @@ static const struct argp_option own_options[] = {
 
 static const char doc[] =
     "Submits a command or a script as a batch job and prints its job ID.\vA script may set options "
-    "in #DIVVY lines; the command line overrides them. The script is copied, so later changes to "
-    "the file do not affect the job.\n\n"
-    "  divvy submit --slice 2g.20gb --time 2h -- python3 train.py\n"
-    "  divvy submit --gpu-mem 18G train.sh data/";
+    "in #DIVVY lines; the command line overrides them. The script is copied, so later changes do "
+    "not affect the job.\n\n"
+    "  divvy submit --gpus 1 --time 2h -- python3 train.py\n"
+    "  divvy submit --gpu-mem 8G train.sh data/";
 
 static error_t parse(int key, char *arg, struct argp_state *state)
 {
