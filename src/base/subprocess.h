@@ -37,6 +37,8 @@ struct subprocess {
     bool shown;        /* inherit the caller's stdout and stderr instead of capturing them */
     bool tied;         /* terminate it, as at its limit, when the caller exits or closes the fd */
     bool swept;        /* when it exits, kill the rest of its process group */
+
+    const int *stdout_fd; /* gets its stdout, so that only stderr is captured; may be NULL */
 };
 
 struct subprocess_result {
