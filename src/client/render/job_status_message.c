@@ -120,6 +120,8 @@ void job_format_status(struct text *t, const struct job_view *v)
     }
     add_id(t, v);
     text_add(t, doing[v->state]);
+    if (v->nodes && !job_state_ended(v->state))
+        text_addf(t, " on %s", v->nodes);
     if (v->place.count && !job_state_ended(v->state)) {
         text_add(t, " on ");
         placement_add_text(t, &v->place);

@@ -124,6 +124,10 @@ static void add_where_or_why(struct text *t, const struct job_view *v, int64_t n
         add_end_and_reason(t, v);
         return;
     }
+    if (v->nodes) {
+        text_addf(t, "%s%s%s", v->nodes, v->reason ? "; " : "", v->reason ? v->reason : "");
+        return;
+    }
     if (v->place.count) {
         placement_add_text(t, &v->place);
         format_share_compute(t, ", ", &v->place.items[0].terms);
@@ -360,6 +364,7 @@ static void rows_placement(struct table *t, const struct job_view *v)
         format_share_compute(&words, "  ", &p->terms);
         row(t, i ? "" : standard ? "placement" : "place", words.buf);
     }
+    row(t, "nodes", v->nodes);
     row_granted(t, v);
     row(t, standard ? "GPU type" : "card", v->gpu_model);
     if (v->sharing) {

@@ -170,6 +170,7 @@ static const struct json_row view_rows[] = {
     { "place", JSON_STRUCT_AT(struct job_view, place), .max = 65536, JSON_WITH(placement) },
     { "addresses", .put = put_addresses },
     { "board", VIEW(gpu_model), LONG_TEXT },
+    { "nodes", VIEW(nodes), JSON_OMITTED, LONG_TEXT, VIEW_IF(nodes) },
     { "attempt", VIEW(attempt) },
     { "tasks", VIEW(tasks), .unset = 1 },
     { "start_wall_us", VIEW(start_wall_us), WALL_TIME },

@@ -42,6 +42,7 @@ struct job_view {
     const struct reason *why; /* the same in structured form; may be NULL, and is after parsing */
     struct placement place;   /* empty until the job is placed; kept after it ends */
     const char *gpu_model; /* model of its GPUs, if the server has several models; otherwise NULL */
+    const char *nodes;     /* where Slurm runs it: "node[1-2]"; NULL for a job of divvyd */
     uint32_t attempt;      /* 0: never started */
     uint32_t tasks;
     int64_t start_wall_us, end_wall_us;
