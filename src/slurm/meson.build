@@ -1,3 +1,4 @@
 subdir('conf')
+subdir('client')
 subdir('options')
 subdir('format')

@@ -22,6 +22,7 @@ fuzz_targets = {
   'board': config_dep,
   'recording': sim_command_dep,
   'script': config_dep,
+  'slurm_rows': slurm_client_dep,
   'service': client_service_dep,
   'layout': [config_dep, plan_dep],
   'mig_files': [config_dep, plan_dep],

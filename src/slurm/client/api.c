@@ -1,0 +1,350 @@
+#include "slurm/client/api.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <string.h>
+#include <time.h>
+
+#include "core/job/job_array.h"
+#include "slurm/client/job_actions.h"
+#include "slurm/client/job_query.h"
+#include "slurm/client/usage.h"
+
+#define POLL_MIN_US (CLOCK_SECOND / 2)
+#define POLL_MAX_US (5 * CLOCK_SECOND)
+#define PAUSE_NS 100000000
+
+struct slurm_api {
+    /* The job or array that was last asked for. */
+    uint32_t id;
+    struct slurm_jobs jobs;
+    char *indices;   /* of all tasks; NULL: not an array */
+    bool from_sacct; /* `jobs` includes those that slurmctld has forgotten */
+    int64_t first_boot_us, read_boot_us;
+};
+
+struct request_in {
+    struct slurm_api *api;
+    uint64_t key; /* the job in the path */
+    const char *query;
+    json_t *body;
+};
+
+struct slurm_api *slurm_api_new(void)
+{
+    return mem_new(sizeof(struct slurm_api));
+}
+
+void slurm_api_free(struct slurm_api *api)
+{
+    if (!api)
+        return;
+    slurm_jobs_done(&api->jobs);
+    free(api->indices);
+    free(api);
+}
+
+/* ---- query parameters ---- */
+
+struct parameter {
+    char text[256]; /* "": absent */
+};
+
+static struct parameter parameter(const struct request_in *in, const char *name)
+{
+    struct parameter value = { "" };
+    auto_free char *query = text_fmt("&%s", in->query), *key = text_fmt("&%s=", name);
+    const char *p = strstr(query, key);
+    p = p ? p + strlen(key) : "";
+    for (size_t n = 0; *p && *p != '&' && n + 1 < sizeof value.text; n++) {
+        bool escaped = p[0] == '%' && p[1] && p[2];
+        value.text[n] = escaped ? (char)strtoul((char[]){ p[1], p[2], '\0' }, NULL, 16) : *p;
+        p += escaped ? 3 : 1;
+    }
+    return value;
+}
+
+static bool has(const struct request_in *in, const char *name)
+{
+    return parameter(in, name).text[0];
+}
+
+static int64_t number(const struct request_in *in, const char *name)
+{
+    return strtoll(parameter(in, name).text, NULL, 10);
+}
+
+/* Each kind of filter has these two members. */
+#define READ_NAMES(in, filter)                                                                     \
+    (text_fit((filter).user, sizeof(filter).user, parameter(in, "user").text),                     \
+     text_fit((filter).account, sizeof(filter).account, parameter(in, "account").text))
+
+/* ---- one job ---- */
+
+static json_t *job_to_json(const struct job_view *v, bool details)
+{
+    bool own = getuid() == v->uid || getuid() == 0;
+    return job_view_to_json(v, details && own ? JOB_VIEW_PRIVATE : JOB_VIEW_PUBLIC);
+}
+
+static char *array_indices(const struct slurm_jobs *jobs, uint32_t id)
+{
+    AUTO(job_array) struct job_array tasks = { .indices = NULL };
+    struct text t = TEXT_INIT;
+    ARRAY_ROOM(tasks.indices, tasks.alloc, jobs->count + 1);
+    for (size_t i = 0; i < jobs->count; i++)
+        if (jobs->items[i].view.array_id == id)
+            tasks.indices[tasks.count++] = jobs->items[i].view.array_index;
+    if (!tasks.count)
+        return NULL;
+    job_array_add_text(&t, tasks.indices, tasks.count);
+    return text_take(&t);
+}
+
+static bool is_fresh(const struct slurm_api *api, const struct slurm_job *job)
+{
+    int64_t interval_us = POLL_MIN_US + (api->read_boot_us - api->first_boot_us) / 10;
+    if (job && job_state_ended(job->view.state))
+        return true;
+    return clock_now().boot_us - api->read_boot_us <
+           (interval_us < POLL_MAX_US ? interval_us : POLL_MAX_US);
+}
+
+/* slurmdbd is asked for a job that slurmctld lacks, and once for the other tasks of an array. */
+static int refresh(struct slurm_api *api, uint64_t key, struct err *e)
+{
+    uint32_t id = (uint32_t)key;
+    bool first = api->id != id;
+    AUTO(slurm_jobs) struct slurm_jobs jobs = { .items = NULL };
+    int r = slurm_jobs_get(SLURM_SQUEUE, id, &jobs, e);
+    const struct slurm_job *job = slurm_jobs_find(&jobs, key);
+    bool from_sacct = !job || (job->view.array_id == key && first);
+    if (r == 0 && from_sacct)
+        r = slurm_jobs_get(SLURM_SACCT, id, &jobs, e);
+    if (r < 0)
+        return r;
+    struct slurm_jobs before = api->jobs;
+    api->jobs = jobs;
+    jobs = before;
+    api->id = id;
+    api->from_sacct = from_sacct;
+    api->read_boot_us = clock_now().boot_us;
+    if (first) {
+        api->first_boot_us = api->read_boot_us;
+        free(api->indices);
+        api->indices = array_indices(&api->jobs, id);
+    }
+    return 0;
+}
+
+/* The view's strings are valid until the next call. */
+static int find_job(const struct request_in *in, struct job_view *ret, struct err *e)
+{
+    struct slurm_api *api = in->api;
+    uint32_t id = (uint32_t)in->key;
+    const struct slurm_job *job = slurm_jobs_find(&api->jobs, in->key);
+    bool cached = api->id == id && (job || api->from_sacct) && is_fresh(api, job);
+    int r = cached || !id ? 0 : refresh(api, in->key, e);
+    if (r < 0)
+        return r;
+    job = slurm_jobs_find(&api->jobs, in->key);
+    if (!job && (in->key == id || api->id != id || !api->indices))
+        return err_set(e, -ENOENT, "Slurm has no job %" PRIu64, in->key);
+    if (!job) /* Slurm keeps no record of a task that was cancelled before its array reached it */
+        return err_set(e, -ENOENT,
+                       "Slurm has no record of job %u_%" PRIu64 "; it may have been "
+                       "cancelled before it started",
+                       id, (in->key >> SLURM_ID_BITS) - 1);
+    *ret = job->view;
+    if (ret->array_id == id)
+        ret->array = api->indices;
+    if (ret->array_id == in->key)
+        ret->id = id; /* as in Divvy, the ID of an array also names its first task */
+    return 0;
+}
+
+static int get_job(const struct request_in *in, json_t **ret, struct err *e)
+{
+    struct job_view v;
+    int r = find_job(in, &v, e);
+    if (r == 0)
+        *ret = job_to_json(&v, true);
+    return r;
+}
+
+static int wait_for_job(const struct request_in *in, json_t **ret, struct err *e)
+{
+    int64_t end_us = clock_now().boot_us + number(in, "timeout_ms") * 1000;
+    bool until_ended = text_same(parameter(in, "until").text, "ended");
+    for (;;) {
+        struct job_view v;
+        int r = find_job(in, &v, e);
+        if (r < 0)
+            return r;
+        if (v.state >= (until_ended ? JOB_COMPLETED : JOB_RUNNING) ||
+            clock_now().boot_us >= end_us) {
+            *ret = job_to_json(&v, true);
+            return 0;
+        }
+        if (nanosleep(&(struct timespec){ .tv_nsec = PAUSE_NS }, NULL) < 0)
+            return err_set(e, -EINTR, "interrupted while waiting for Slurm");
+    }
+}
+
+static int explain_job(const struct request_in *in, json_t **ret, struct err *e)
+{
+    AUTO(text) struct text request = TEXT_INIT, start = TEXT_INIT;
+    struct job_view v;
+    int r = find_job(in, &v, e);
+    if (r < 0)
+        return r;
+    bool pending = v.state == JOB_PENDING && v.reason;
+    int64_t left_us = v.expected_start_wall_us - clock_now().wall_us;
+    auto_free char *summary =
+        text_fmt("#%s is %s%s", job_label(&v.facts).text, pending ? "waiting: " : "",
+                 pending ? v.reason : job_state_name(v.state));
+    AUTO(why_view) struct why_view why = { .id = v.id, .summary = summary };
+    request_add_text(&request, &v.request);
+    text_add_duration(&start, left_us > 0 ? left_us : 0);
+    if (pending)
+        why_view_add(&why, "asks", "%s", request.buf);
+    if (pending && v.dependency)
+        why_view_add(&why, "after", "%s", v.dependency);
+    if (pending && v.expected_start_wall_us)
+        why_view_add(&why, "start", "Slurm expects it in %s%s%s", start.buf,
+                     v.expected_placement ? " on " : "",
+                     v.expected_placement ? v.expected_placement : "");
+    *ret = why_view_to_json(&why);
+    return 0;
+}
+
+static int set_hold(const struct request_in *in, bool hold, json_t **ret, struct err *e)
+{
+    int r = slurm_hold(in->key, json_get_text(in->body, "indices"), hold, e);
+    if (r == 0)
+        *ret = json_object();
+    return r;
+}
+
+static int hold_job(const struct request_in *in, json_t **ret, struct err *e)
+{
+    return set_hold(in, true, ret, e);
+}
+
+static int release_job(const struct request_in *in, json_t **ret, struct err *e)
+{
+    return set_hold(in, false, ret, e);
+}
+
+/* ---- lists ---- */
+
+static int list_jobs(const struct request_in *in, json_t **ret, struct err *e)
+{
+    AUTO(slurm_jobs) struct slurm_jobs jobs = { .items = NULL };
+    struct job_filter f = { .has_uid = has(in, "uid"),
+                            .uid = (uid_t)number(in, "uid"),
+                            .fold = has(in, "fold"),
+                            .by_start = text_same(parameter(in, "order").text, "start") };
+    struct parameter states = parameter(in, "state");
+    enum job_state state;
+    READ_NAMES(in, f);
+    for (char *rest = states.text, *name; (name = strsep(&rest, ","));)
+        f.states |= job_state_parse(name, &state) == 0 ? 1u << state : 0;
+    int r = slurm_jobs_list(&f, &jobs, e);
+    if (r < 0)
+        return r;
+    json_t *list = json_array();
+    for (size_t i = 0; i < jobs.count; i++)
+        json_add(list, job_to_json(&jobs.items[i].view, false));
+    *ret = json_pack("{so}", "jobs", list);
+    return 0;
+}
+
+static int list_history(const struct request_in *in, json_t **ret, struct err *e)
+{
+    AUTO(slurm_jobs) struct slurm_jobs jobs = { .items = NULL };
+    struct history_filter f = { .from_wall_us = number(in, "from"),
+                                .to_wall_us = number(in, "to"),
+                                .after = (uint64_t)number(in, "after"),
+                                .limit = (uint32_t)number(in, "limit"),
+                                .newest_first = has(in, "order") };
+    READ_NAMES(in, f);
+    f.limit += (uint32_t)f.after; /* only the newest jobs come in pages */
+    int r = slurm_jobs_history(&f, &jobs, e);
+    if (r < 0)
+        return r;
+    json_t *list = json_array();
+    for (size_t i = f.after; i < jobs.count; i++) {
+        struct usage_totals usage = slurm_usage_of(&jobs.items[i], 0, INT64_MAX);
+        json_t *job = job_to_json(&jobs.items[i].view, false);
+        json_put(job, "usage", usage_totals_to_json(&usage));
+        json_add(list, job);
+    }
+    *ret = json_pack("{so}", "jobs", list);
+    if (f.newest_first && jobs.count == f.limit)
+        json_put_u64(*ret, "next", f.limit);
+    return 0;
+}
+
+static int report_usage(const struct request_in *in, json_t **ret, struct err *e)
+{
+    AUTO(slurm_jobs) struct slurm_jobs jobs = { .items = NULL };
+    AUTO(ledger) struct ledger l = LEDGER_INIT;
+    if (ledger_by_parse(parameter(in, "by").text, &l.by, e) < 0 ||
+        day_parse(parameter(in, "from").text, "from", &l.from_day, e) < 0 ||
+        day_parse(parameter(in, "to").text, "to", &l.to_day, e) < 0 ||
+        (has(in, "step") && ledger_set_daily(&l, e) < 0))
+        return -EINVAL;
+    if (l.by == LEDGER_BY_GPU || has(in, "waits"))
+        return err_set(e, -ENOTSUP, "%s has no equivalent on a Slurm cluster",
+                       l.by == LEDGER_BY_GPU ? "--by gpu" : "--waits");
+    struct history_filter f = { .from_wall_us = day_begin(l.from_day),
+                                .to_wall_us = day_begin(l.to_day) };
+    READ_NAMES(in, f);
+    int r = slurm_jobs_during(&f, &jobs, e);
+    if (r < 0)
+        return r;
+    slurm_usage_add(&jobs, clock_now().wall_us, &l);
+    *ret = ledger_to_json(&l);
+    return 0;
+}
+
+/* ---- routes ---- */
+
+static const struct {
+    const char *route; /* # stands for a job */
+    int (*handle)(const struct request_in *in, json_t **ret, struct err *e);
+    int (*handle_body)(json_t *body, json_t **ret, struct err *e);
+} routes[] = {
+    { "GET /v1/jobs", list_jobs },
+    { "GET /v1/jobs/#", get_job },
+    { "GET /v1/jobs/#/wait", wait_for_job },
+    { "GET /v1/jobs/#/why", explain_job },
+    { "GET /v1/history", list_history },
+    { "GET /v1/usage", report_usage },
+    { "POST /v1/jobs/#/hold", hold_job },
+    { "POST /v1/jobs/#/release", release_job },
+    { "POST /v1/jobs", .handle_body = slurm_submit },
+    { "POST /v1/batch", .handle_body = slurm_submit_batch },
+    { "POST /v1/when", .handle_body = slurm_estimate_start },
+    { "POST /v1/cancel", .handle_body = slurm_cancel },
+};
+
+int slurm_api_request(struct slurm_api *api, const char *method, const char *path, json_t *body,
+                      json_t **ret, struct err *e)
+{
+    const char *query = strchrnul(path, '?'), *prefix = "";
+    struct request_in in = { .api = api, .query = query + (*query == '?'), .body = body };
+    if (text_starts(path, "/v1/jobs/")) {
+        char *rest = NULL;
+        in.key = strtoull(path + strlen("/v1/jobs/"), &rest, 10);
+        prefix = "/v1/jobs/#";
+        path = rest;
+    }
+    auto_free char *route = text_fmt("%s %s%.*s", method, prefix, (int)(query - path), path);
+    for (size_t i = 0; i < sizeof routes / sizeof *routes; i++)
+        if (text_same(routes[i].route, route))
+            return routes[i].handle ? routes[i].handle(&in, ret, e)
+                                    : routes[i].handle_body(body, ret, e);
+    return err_set(e, -ENOTSUP, "%s has no equivalent on a Slurm cluster", route);
+}

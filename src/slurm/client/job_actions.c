@@ -1,0 +1,281 @@
+#include "slurm/client/job_actions.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <signal.h>
+#include <string.h>
+
+#include "base/environment.h"
+#include "base/strv.h"
+#include "core/job/job_array.h"
+#include "core/job/job_json.h"
+#include "slurm/client/gpu_gres.h"
+#include "slurm/client/job_query.h"
+#include "slurm/client/program.h"
+#include "slurm/client/submit_command.h"
+
+/* ---- submission ---- */
+
+/* `site` caches the GRES of all nodes, which only some requests need. */
+static int translate(const struct job_spec *spec, struct slurm_output *site,
+                     struct slurm_command *ret, struct err *e)
+{
+    char *sinfo[] = { (char *)"sinfo", (char *)"--noheader", (char *)"--all", (char *)"--format=%G",
+                      NULL };
+    AUTO(text) struct text gres = TEXT_INIT;
+    enum request_kind kind = spec->request.kind;
+    int r = 0;
+    if (!site->out && (kind == REQUEST_GPUS || kind == REQUEST_BY_SIZE))
+        r = slurm_program_run(sinfo, NULL, NULL, site, e);
+    if (r == 0)
+        r = slurm_gres_add_request(&gres, &spec->request, site->out ? site->out : "", e);
+    return r < 0 ? r : slurm_command_make(spec, gres.buf, environ, ret, e);
+}
+
+static int run_sbatch(json_t *job, bool test_only, struct slurm_output *site,
+                      struct slurm_output *ret, struct err *e)
+{
+    AUTO(job_spec) struct job_spec spec = { .name = NULL };
+    AUTO(slurm_command) struct slurm_command c = { NULL };
+    int r = job_spec_from_json(job, &spec, e);
+    if (r == 0)
+        r = translate(&spec, site, &c, e);
+    if (r < 0)
+        return r;
+    if (test_only) {
+        strv_add(&c.argv, "--test-only");
+        size_t last = strv_count(c.argv) - 1;
+        char *option = c.argv[last];
+        memmove(c.argv + 2, c.argv + 1, (last - 1) * sizeof *c.argv);
+        c.argv[1] = option;
+        environment_remove_prefix(c.env, "SLURM_TIME_FORMAT=");
+        environment_add(&c.env, "SLURM_TIME_FORMAT", "%s");
+    }
+    return slurm_program_run(c.argv, c.env, c.script, ret, e);
+}
+
+/* Returns {"id", "note"}. A site's job_submit plugin may have a notice for the user. */
+static int submit(json_t *job, struct slurm_output *site, json_t **ret, struct err *e)
+{
+    AUTO(slurm_output) struct slurm_output output = { NULL };
+    int r = run_sbatch(job, false, site, &output, e);
+    if (r < 0)
+        return r;
+    uint64_t id = strtoull(output.out, NULL, 10);
+    if (!id)
+        return err_set(e, -EPROTO, "sbatch accepted the job but printed no job ID");
+    auto_free char *note = slurm_program_message("sbatch", output.errors);
+    *ret = json_object();
+    json_put_u64(*ret, "id", id);
+    json_put_nonempty(*ret, "note", note);
+    return 0;
+}
+
+int slurm_submit(json_t *body, json_t **ret, struct err *e)
+{
+    AUTO(slurm_output) struct slurm_output site = { NULL };
+    return submit(body, &site, ret, e);
+}
+
+static json_t *failure_to_json(const char *key, uint64_t which, const struct err *why)
+{
+    json_t *j = json_object();
+    json_put_u64(j, key, which);
+    json_put_i64(j, "code", why->code);
+    json_put_text(j, "message", why->text);
+    return j;
+}
+
+int slurm_submit_batch(json_t *body, json_t **ret, struct err *e)
+{
+    AUTO(slurm_output) struct slurm_output site = { NULL };
+    json_t *ids = json_array(), *notes = json_array(), *env = json_object_get(body, "env"), *job;
+    size_t i;
+    (void)e; /* a refusal is part of the response */
+    *ret = json_pack("{so so}", "ids", ids, "notes", notes);
+    json_array_foreach(json_object_get(body, "jobs"), i, job)
+    {
+        auto_json json_t *accepted = NULL;
+        struct err why = ERR_INIT;
+        if (env && !json_object_get(job, "env"))
+            json_put(job, "env", json_incref(env));
+        if (submit(job, &site, &accepted, &why) < 0) {
+            json_put(*ret, "refused", failure_to_json("index", i, &why));
+            break;
+        }
+        json_add(ids, json_incref(json_object_get(accepted, "id")));
+        json_add(notes, json_incref(json_object_get(accepted, "note")));
+    }
+    return 0;
+}
+
+/* sbatch prints "Job 7 to start at TIME using 2 processors on nodes NODES in partition main". */
+int slurm_estimate_start(json_t *body, json_t **ret, struct err *e)
+{
+    AUTO(slurm_output) struct slurm_output site = { NULL }, output = { NULL };
+    int r = run_sbatch(body, true, &site, &output, e);
+    if (r < 0)
+        return r;
+    const char *time = strstr(output.errors, " to start at ");
+    char *nodes = strstr(output.errors, " on nodes ");
+    if (!time || !nodes)
+        return err_set(e, -EPROTO, "sbatch --test-only printed no start time");
+    int64_t start_us = (uint32_t)strtoul(time + strlen(" to start at "), NULL, 10) * CLOCK_SECOND;
+    nodes += strlen(" on nodes ");
+    *ret = json_object();
+    json_put_bool(*ret, "starts_now", start_us <= clock_now().wall_us);
+    json_put_i64(*ret, "expected_start_wall_us", start_us);
+    json_put_text(*ret, "expected_place", strsep(&nodes, " \n"));
+    return 0;
+}
+
+int slurm_exec_attached(const struct job_spec *spec, int failure_status, struct err *e)
+{
+    AUTO(slurm_output) struct slurm_output site = { NULL };
+    AUTO(slurm_command) struct slurm_command c = { NULL };
+    auto_free char *path = NULL;
+    int r = translate(spec, &site, &c, e);
+    if (r == 0)
+        r = slurm_program_find(c.argv[0], &path, e);
+    if (r < 0)
+        return r;
+    environment_remove_prefix(c.env, "SLURM_EXIT_ERROR=");
+    strv_add_take(&c.env, text_fmt("SLURM_EXIT_ERROR=%d", failure_status));
+    (void)signal(SIGPIPE, SIG_DFL); /* restore the disposition at startup */
+    (void)execve(path, c.argv, c.env);
+    return err_sys(e, "cannot execute %s", path);
+}
+
+/* ---- cancel, hold and release ---- */
+
+/* The jobs to which an action applies, as arguments of scancel or scontrol. */
+struct selection {
+    char **labels; /* "41", "41_[3-9]" */
+    size_t count;  /* with each task of an array */
+    bool own;
+};
+
+static void selection_done(struct selection *s)
+{
+    strv_free(s->labels);
+}
+
+static bool applies(enum job_action action, const struct job_view *v)
+{
+    if (action == JOB_ACTION_CANCEL)
+        return !job_state_ended(v->state);
+    return v->state == JOB_PENDING && (action == JOB_ACTION_HOLD || v->hold);
+}
+
+/* A range of consecutive tasks takes one request to slurmctld. */
+static void add_task_labels(uint64_t array_id, const struct job_array *tasks, char ***labels)
+{
+    for (size_t first = 0, last = 0; first < tasks->count; first = ++last) {
+        while (last + 1 < tasks->count && tasks->indices[last + 1] == tasks->indices[last] + 1)
+            last++;
+        strv_add_take(labels, text_fmt("%" PRIu64 "_[%u-%u]", array_id, tasks->indices[first],
+                                       tasks->indices[last]));
+    }
+}
+
+static int refuse_action(enum job_action action, const char *label, bool found, struct err *e)
+{
+    if (!found)
+        return err_set(e, -ENOENT, "job %s is not in Slurm's queue", label);
+    if (action == JOB_ACTION_HOLD)
+        return err_set(e, -EBUSY, "job %s is not waiting, so it cannot be held", label);
+    return err_set(e, -EALREADY, "job %s %s", label,
+                   action == JOB_ACTION_CANCEL ? "has already ended" : "is not held");
+}
+
+/* Slurm's programs ignore an unknown job and hold a running one, so the states are checked here. */
+static int select_jobs(const struct slurm_jobs *queue, uint64_t id, const char *indices,
+                       enum job_action action, struct selection *ret, struct err *e)
+{
+    AUTO(job_array) struct job_array named = { .indices = NULL }, tasks = { .indices = NULL };
+    const struct slurm_job *job = id >> SLURM_ID_BITS ? NULL : slurm_jobs_find(queue, id);
+    bool found = false;
+    if (indices && job_array_parse(indices, &named, e) < 0)
+        return -EINVAL;
+    for (; job && job < queue->items + queue->count; job++) {
+        const struct job_view *v = &job->view;
+        if (v->id != id && v->array_id != id)
+            break;
+        if (indices && (v->array_id != id || job_array_position(&named, v->array_index) < 0))
+            continue;
+        found = true;
+        ret->own = v->uid == getuid();
+        ARRAY_ROOM(tasks.indices, tasks.alloc, tasks.count + 1);
+        if (applies(action, v) && v->array_id == id)
+            tasks.indices[tasks.count++] = v->array_index;
+        ret->count += applies(action, v);
+    }
+    auto_free char *label = text_fmt(indices ? "%" PRIu64 "_[%s]" : "%" PRIu64, id, indices);
+    if (!ret->count)
+        return refuse_action(action, label, found, e);
+    if (tasks.count && (indices || action != JOB_ACTION_CANCEL))
+        add_task_labels(id, &tasks, &ret->labels);
+    else
+        strv_add(&ret->labels, label);
+    return 0;
+}
+
+/* `verb` may be NULL. */
+static int run_on_jobs(const char *program, const char *verb, char *const *labels, struct err *e)
+{
+    AUTO(slurm_output) struct slurm_output output = { NULL };
+    size_t count = strv_count(labels), before = verb ? 2 : 1;
+    auto_free const char **argv = mem_new((count + before + 1) * sizeof *argv);
+    argv[0] = program;
+    argv[1] = verb;
+    for (size_t i = 0; i < count; i++)
+        argv[before + i] = labels[i];
+    return count ? slurm_program_run((char *const *)argv, NULL, NULL, &output, e) : 0;
+}
+
+int slurm_hold(uint64_t id, const char *indices, bool hold, struct err *e)
+{
+    AUTO(slurm_jobs) struct slurm_jobs queue = { .items = NULL };
+    AUTO(selection) struct selection jobs = { NULL };
+    int r = slurm_jobs_get(SLURM_SQUEUE, (uint32_t)id, &queue, e);
+    if (r == 0)
+        r = select_jobs(&queue, id, indices, hold ? JOB_ACTION_HOLD : JOB_ACTION_RELEASE, &jobs, e);
+    return r < 0 ? r : run_on_jobs("scontrol", hold ? "hold" : "release", jobs.labels, e);
+}
+
+/*
+ * The caller's own jobs share one call of scancel, which begins with the pending ones. Each other
+ * job gets its own, because Slurm may refuse it.
+ */
+int slurm_cancel(json_t *body, json_t **ret, struct err *e)
+{
+    AUTO(slurm_jobs) struct slurm_jobs queue = { .items = NULL };
+    AUTO(selection) struct selection all = { NULL };
+    auto_json json_t *done = json_array(), *failed = json_array();
+    json_t *list = json_object_get(body, "jobs"), *item;
+    json_int_t only =
+        json_array_size(list) == 1 ? json_get_integer(json_array_get(list, 0), "id") : 0;
+    size_t i;
+    int r = slurm_jobs_get(SLURM_SQUEUE, (uint32_t)only, &queue, e);
+    if (r < 0)
+        return r;
+    json_array_foreach(list, i, item)
+    {
+        AUTO(selection) struct selection jobs = { NULL };
+        struct err why = ERR_INIT;
+        uint64_t id = (uint64_t)json_get_integer(item, "id");
+        r = select_jobs(&queue, id, json_get_text(item, "indices"), JOB_ACTION_CANCEL, &jobs, &why);
+        if (r == 0 && !jobs.own)
+            r = run_on_jobs("scancel", NULL, jobs.labels, &why);
+        for (char **label = jobs.labels; jobs.own && label && *label; label++)
+            strv_add(&all.labels, *label);
+        json_add(r < 0 ? failed : done,
+                 r < 0 ? failure_to_json("id", id, &why) : json_integer((json_int_t)id));
+        all.count += r < 0 ? 0 : jobs.count;
+    }
+    r = run_on_jobs("scancel", NULL, all.labels, e);
+    if (r == 0)
+        *ret =
+            json_pack("{sO sO sI}", "done", done, "failed", failed, "count", (json_int_t)all.count);
+    return r;
+}

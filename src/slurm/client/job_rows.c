@@ -1,0 +1,429 @@
+#include "slurm/client/job_rows.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <signal.h>
+#include <string.h>
+#include <sys/wait.h>
+
+#include "core/job/default_output.h"
+#include "core/job/filename_pattern.h"
+#include "core/job/job_array.h"
+#include "slurm/client/gpu_gres.h"
+
+/* clang-format off */
+enum column {
+    ID, LABEL, UID, GID, USER, ACCOUNT, QOS, NAME, STATE, REASON, SUBMIT, ELIGIBLE, START, END,
+    LIMIT, NODES, PLANNED_NODES, EXIT, GRES, JOB_GRES, TRES, DEPENDENCY, NICE, BATCH, RESTARTS,
+    DIRECTORY, OUTPUT, ERROR, SUBMIT_LINE, COLUMNS,
+};
+/* clang-format on */
+
+/* The name of each column in squeue and in sacct; NULL: that program lacks it in Slurm 22.05. */
+static const char *const column_names[COLUMNS][2] = {
+    [ID] = { "JobID", "JobIDRaw" },
+    [LABEL] = { "JobArrayID", "JobID" },
+    [UID] = { "UserID", "UID" },
+    [GID] = { "GroupID", "GID" },
+    [USER] = { "UserName", "User" },
+    [ACCOUNT] = { "Account", "Account" },
+    [QOS] = { "QOS", "QOS" },
+    [NAME] = { "Name", "JobName" },
+    [STATE] = { "State", "State" },
+    [REASON] = { "Reason", NULL },
+    [SUBMIT] = { "SubmitTime", "Submit" },
+    [ELIGIBLE] = { "EligibleTime", "Eligible" },
+    [START] = { "StartTime", "Start" },
+    [END] = { "EndTime", "End" },
+    [LIMIT] = { "TimeLimit", "Timelimit" },
+    [NODES] = { "NodeList", "NodeList" },
+    [PLANNED_NODES] = { "SchedNodes", NULL },
+    [EXIT] = { "exit_code", "ExitCode" },
+    [GRES] = { "tres-per-node", NULL },
+    [JOB_GRES] = { "tres-per-job", "ReqTRES" },
+    [TRES] = { "tres-alloc", "AllocTRES" },
+    [DEPENDENCY] = { "Dependency", NULL },
+    [NICE] = { "Nice", NULL },
+    [BATCH] = { "BatchFlag", NULL },
+    [RESTARTS] = { "RestartCnt", NULL },
+    [DIRECTORY] = { "WorkDir", "WorkDir" },
+    [OUTPUT] = { "StdOut", NULL },
+    [ERROR] = { "StdErr", NULL },
+    [SUBMIT_LINE] = { NULL, "SubmitLine" },
+};
+
+/* Any other state, such as REQUEUED or REQUEUE_HOLD, counts as pending. */
+static const struct {
+    const char *name;
+    enum job_state state;
+    enum exit_kind exit;
+    const char *reason;
+} states[] = {
+    { "CONFIGURING", JOB_STARTING },
+    { "RUNNING", JOB_RUNNING },
+    { "RESIZING", JOB_RUNNING },
+    { "SIGNALING", JOB_RUNNING },
+    { "SUSPENDED", JOB_RUNNING, .reason = "suspended" },
+    { "STOPPED", JOB_RUNNING, .reason = "stopped by SIGSTOP" },
+    { "COMPLETING", JOB_ENDING },
+    { "STAGE_OUT", JOB_ENDING },
+    { "COMPLETED", JOB_COMPLETED, EXIT_CODE },
+    { "FAILED", JOB_FAILED, EXIT_CODE },
+    { "CANCELLED", JOB_CANCELLED, EXIT_CANCELLED },
+    { "REVOKED", JOB_CANCELLED, EXIT_CANCELLED, "it runs on another cluster" },
+    { "DEADLINE", JOB_CANCELLED, EXIT_CANCELLED, "it could not end by its deadline" },
+    { "TIMEOUT", JOB_TIMEOUT, EXIT_TIMEOUT },
+    { "OUT_OF_MEMORY", JOB_OOM, EXIT_OOM },
+    { "PREEMPTED", JOB_PREEMPTED, EXIT_CANCELLED, "preempted for another job" },
+    { "NODE_FAIL", JOB_LOST, EXIT_LOST, "its node failed" },
+    { "BOOT_FAIL", JOB_LOST, EXIT_LOST, "its node did not boot" },
+};
+
+/* The first row whose name begins Slurm's reason applies. */
+static const struct {
+    const char *prefix, *text;
+} reasons[] = {
+    { "None", "Slurm has not considered it yet" },
+    { "Resources", "the GPUs, CPUs or RAM that it needs are in use" },
+    { "Priority", "jobs with a higher priority are ahead of it" },
+    { "DependencyNeverSatisfied", "its dependency can no longer be met" },
+    { "Dependency", "its dependency is not met yet" },
+    { "JobHeldUser", "its owner has held it" },
+    { "JobHeldAdmin", "an administrator has held it" },
+    { "BeginTime", "its earliest start is later" },
+    { "JobArrayTaskLimit", "its array runs as many tasks as it may" },
+    { "ReqNodeNotAvail", "the nodes that it needs are down, drained or reserved" },
+    { "Assoc", "a limit of its account applies" },
+    { "QOS", "a limit of its QOS applies" },
+    { "Partition", "its partition cannot run it now" },
+};
+
+void slurm_jobs_done(struct slurm_jobs *jobs)
+{
+    for (size_t i = 0; i < jobs->string_count; i++)
+        free(jobs->strings[i]);
+    free(jobs->strings);
+    free(jobs->items);
+    *jobs = (struct slurm_jobs){ .items = NULL };
+}
+
+static char *keep(struct slurm_jobs *jobs, char *take_text)
+{
+    ARRAY_ROOM(jobs->strings, jobs->string_alloc, jobs->string_count + 1);
+    return jobs->strings[jobs->string_count++] = take_text;
+}
+
+static void append(struct slurm_jobs *jobs, const struct slurm_job *job)
+{
+    ARRAY_ROOM(jobs->items, jobs->alloc, jobs->count + 1);
+    jobs->items[jobs->count++] = *job;
+}
+
+char *slurm_rows_format(enum slurm_source source, const char *separator)
+{
+    struct text t = TEXT_INIT;
+    for (size_t i = 0; i < COLUMNS; i++) {
+        if (!column_names[i][source])
+            continue;
+        text_addf(&t, "%s%s", t.len ? "," : "", column_names[i][source]);
+        if (source == SLURM_SQUEUE)
+            text_addf(&t, ":0%s", separator); /* no padding, no truncation */
+    }
+    return text_take(&t);
+}
+
+/* ---- values ---- */
+
+static const char *known(const char *value)
+{
+    bool absent = !value[0] || text_same(value, "(null)") || text_same(value, "N/A") ||
+                  text_same(value, "None assigned");
+    return absent ? NULL : value;
+}
+
+/* 0 for anything but a number, such as "N/A" or "Unknown". */
+static uint32_t number(const char *value)
+{
+    uint32_t n = 0;
+    (void)text_parse_u32(value, 0, UINT32_MAX, "a column", &n, NULL); /* stays 0 */
+    return n;
+}
+
+static int64_t wall_us(const char *value)
+{
+    return number(value) * CLOCK_SECOND;
+}
+
+/* Reads "41", "41_7" or "41_[3-9%2]". */
+static void read_label(char *label, struct job_view *v)
+{
+    AUTO(job_array) struct job_array tasks = { .indices = NULL };
+    char *indices = strchr(label, '_');
+    if (!indices)
+        return;
+    *indices++ = '\0';
+    indices += *indices == '[';
+    indices[strcspn(indices, "]")] = '\0';
+    char *limit = indices;
+    indices = strsep(&limit, "%");
+    v->array_id = number(label);
+    v->array_max = limit ? number(limit) : 0;
+    v->array_index = (uint32_t)strtoul(indices, NULL, 10) & JOB_ARRAY_INDEX_MAX;
+    v->indices = text_is_digits(indices) ? NULL : indices;
+    if (v->indices && job_array_parse(indices, &tasks, NULL) == 0)
+        v->array_tasks = (uint32_t)tasks.count;
+}
+
+/* Reads "CODE:SIGNAL", or the status of wait(2), which squeue prints in Slurm 22.05. */
+static void read_exit(char *value, struct job_view *v)
+{
+    char *signal = value;
+    uint32_t code = number(strsep(&signal, ":"));
+    uint32_t killed_by = signal ? number(signal) : WTERMSIG(code);
+    code = signal ? code : WEXITSTATUS(code);
+    if (v->state != JOB_FAILED)
+        return;
+    if (killed_by && killed_by <= (uint32_t)SIGRTMAX)
+        v->exit = (struct job_exit){ .kind = EXIT_SIGNAL, .value = (int)killed_by };
+    else /* a job also fails, without a code, if it cannot be launched */
+        v->exit.value = code && code <= UINT8_MAX ? (int)code : 1;
+}
+
+static char *pending_reason(const char *reason)
+{
+    for (size_t i = 0; i < sizeof reasons / sizeof *reasons; i++)
+        if (text_starts(reason, reasons[i].prefix))
+            return i ? text_fmt("%s (%s)", reasons[i].text, reason) : text_dup(reasons[i].text);
+    return text_fmt("Slurm's reason is: %s", reason);
+}
+
+static void read_state(char **row, struct slurm_jobs *jobs, struct job_view *v)
+{
+    row[STATE][strcspn(row[STATE], " ")] = '\0'; /* "CANCELLED by 1000" */
+    for (size_t i = 0; i < sizeof states / sizeof *states; i++) {
+        if (!text_same(states[i].name, row[STATE]))
+            continue;
+        v->state = states[i].state;
+        v->exit.kind = states[i].exit;
+        v->reason = states[i].reason;
+    }
+    read_exit(row[EXIT], v);
+    if (v->state != JOB_PENDING || !row[REASON][0])
+        return;
+    v->reason = keep(jobs, pending_reason(row[REASON]));
+    if (strcasestr(row[REASON], "held") && !strchr(row[REASON], ',')) /* not merged reasons */
+        v->hold = text_same(row[REASON], "JobHeldUser") ? JOB_HOLD_USER : JOB_HOLD_OPERATOR;
+}
+
+/* squeue shows expected times until the actual ones are known, and sacct only actual ones. */
+static void read_times(char **row, enum slurm_source source, struct job_view *v)
+{
+    bool queued = source == SLURM_SQUEUE && v->state == JOB_PENDING;
+    v->submit_wall_us = wall_us(row[SUBMIT]);
+    v->eligible_wall_us = wall_us(row[ELIGIBLE]);
+    (void)text_parse_duration(row[LIMIT], "limit", &v->limit_us, NULL); /* or "UNLIMITED" */
+    v->nodes = queued ? NULL : known(row[NODES]);
+    v->start_wall_us = v->nodes ? wall_us(row[START]) : 0;
+    if (source == SLURM_SACCT || job_state_ended(v->state))
+        v->end_wall_us = wall_us(row[END]);
+    v->attempt = number(row[RESTARTS]) % UINT16_MAX + (v->start_wall_us != 0);
+    v->exit.ended_wall_us = v->end_wall_us;
+    if (!v->start_wall_us && v->state == JOB_CANCELLED)
+        v->exit.kind = EXIT_NONE;
+    if (!queued)
+        return;
+    v->expected_start_wall_us = wall_us(row[START]);
+    v->expected_placement = known(row[PLANNED_NODES]);
+}
+
+/* The text after an option such as " --gres" in a command line, or "". */
+static const char *option_value(const char *line, const char *option)
+{
+    size_t len = strlen(option);
+    for (const char *at = line; (at = strstr(at, option)); at += len)
+        if (at[len] == '=' || at[len] == ' ')
+            return at + len + 1;
+    return "";
+}
+
+/* sacct has the profile of a slice only in the command line. */
+static struct request read_request(char **row)
+{
+    const char *slice = option_value(row[SUBMIT_LINE], " --slice");
+    auto_free char *mig = text_fmt("%s%s", slice[0] ? "mig:" : "", slice);
+    const char *lists[] = { row[GRES], option_value(row[SUBMIT_LINE], " --gres"), mig,
+                            row[JOB_GRES], row[TRES] };
+    struct request r = { .kind = REQUEST_NOTHING };
+    for (size_t i = 0; r.kind == REQUEST_NOTHING && i < sizeof lists / sizeof *lists; i++)
+        r = slurm_gres_to_request(lists[i]);
+    return r;
+}
+
+/* ---- output files ---- */
+
+static void add_literal(struct text *t, const char *text)
+{
+    for (const char *p = text; *p; p++)
+        text_addn(t, *p == '%' ? "%%" : p, *p == '%' ? 2 : 1);
+}
+
+/* Converts Slurm's file name pattern to Divvy's, in which only %A, %a and %t remain. */
+static char *file_pattern(const char *pattern, const struct job_view *v)
+{
+    struct text t = TEXT_INIT;
+    struct filename_specifier s;
+    if (pattern[0] != '/' && v->cwd) {
+        add_literal(&t, v->cwd);
+        text_add(&t, "/");
+    }
+    for (const char *p = pattern; *p; p += s.len) {
+        s = filename_specifier(p);
+        if (s.letter == 'j' || s.letter == 'J')
+            text_addf(&t, "%0*" PRIu64, s.width, v->id);
+        else if (s.letter == 'a' && !v->array_id)
+            text_add(&t, "4294967294"); /* Slurm's NO_VAL */
+        else if (s.letter == 'N' && v->nodes && !strpbrk(v->nodes, "[,"))
+            add_literal(&t, v->nodes);
+        else if (s.letter == 'x' || s.letter == 'u')
+            add_literal(&t, s.letter == 'x' ? v->name : v->user);
+        else
+            text_addn(&t, p, s.len);
+    }
+    return text_take(&t);
+}
+
+/* sacct 22.05 has no column for the file. submit_command.c puts these options side by side. */
+static const char *output_in_line(char *line, const struct job_view *v)
+{
+    char *output = strstr(line, " --output=");
+    char *end = output ? strstr(output, " --job-name=") : NULL;
+    if (!output)
+        return default_output_pattern(true, v->array_id);
+    *(end ? end : strchrnul(output + 1, ' ')) = '\0';
+    return output + strlen(" --output=");
+}
+
+static void read_files(char **row, enum slurm_source source, struct slurm_jobs *jobs,
+                       struct job_view *v)
+{
+    char *line = row[SUBMIT_LINE];
+    bool by_sbatch = memmem(line, strcspn(line, " "), "sbatch", strlen("sbatch"));
+    v->attached = source == SLURM_SQUEUE ? !number(row[BATCH]) : line[0] && !by_sbatch;
+    v->cwd = known(row[DIRECTORY]);
+    const char *output = source == SLURM_SQUEUE ? known(row[OUTPUT]) : output_in_line(line, v);
+    if (v->attached || !output)
+        return;
+    v->output = keep(jobs, file_pattern(output, v));
+    if (known(row[ERROR]) && !text_same(row[ERROR], output))
+        v->error = keep(jobs, file_pattern(row[ERROR], v));
+}
+
+/* ---- rows ---- */
+
+static void read_row(char **row, enum slurm_source source, struct slurm_jobs *jobs)
+{
+    struct slurm_job job = { .source = source, .view = { .tasks = 1, .enforced = -1 } };
+    struct job_view *v = &job.view;
+    for (size_t i = 0; i < DIRECTORY; i++)
+        text_make_printable(row[i]);
+    v->id = number(row[ID]);
+    v->uid = number(row[UID]);
+    v->gid = number(row[GID]);
+    v->user = row[USER];
+    v->account = known(row[ACCOUNT]) ? row[ACCOUNT] : "";
+    v->qos = known(row[QOS]);
+    v->name = row[NAME];
+    v->nice = number(row[NICE]);
+    v->dependency = known(row[DEPENDENCY]);
+    v->request = read_request(row);
+    read_label(row[LABEL], v);
+    read_state(row, jobs, v);
+    read_times(row, source, v);
+    read_files(row, source, jobs, v);
+    job.gpus = v->start_wall_us ? slurm_tres_gpus(row[TRES]) : 0;
+    append(jobs, &job);
+}
+
+int slurm_rows_parse(enum slurm_source source, char *take_output, const char *separator,
+                     struct slurm_jobs *jobs, struct err *e)
+{
+    char *rest = keep(jobs, take_output), *none = rest + strlen(rest);
+    while (*(rest += strspn(rest, "\n"))) {
+        char *row[COLUMNS];
+        for (size_t i = 0; i < COLUMNS; i++) {
+            char *end = column_names[i][source] ? strstr(rest, separator) : NULL;
+            if (column_names[i][source] && !end)
+                return err_set(e, -EPROTO, "Slurm printed a job without the column %s",
+                               column_names[i][source]);
+            row[i] = end ? rest : none;
+            if (end) {
+                *end = '\0';
+                rest = end + strlen(separator);
+            }
+        }
+        if (!number(row[ID]))
+            return err_set(e, -EPROTO, "Slurm printed '%.32s' instead of a job ID", row[ID]);
+        read_row(row, source, jobs);
+    }
+    return 0;
+}
+
+/* ---- lists ---- */
+
+void slurm_jobs_unfold(struct slurm_jobs *jobs)
+{
+    for (size_t i = 0, count = jobs->count; i < count; i++) {
+        AUTO(job_array) struct job_array tasks = { .indices = NULL };
+        struct slurm_job task = jobs->items[i];
+        if (!task.view.indices || job_array_parse(task.view.indices, &tasks, NULL) < 0)
+            continue;
+        task.view.indices = NULL;
+        task.view.array_tasks = 0;
+        for (size_t k = 0; k < tasks.count; k++) {
+            task.view.array_index = tasks.indices[k];
+            if (k)
+                append(jobs, &task);
+            else
+                jobs->items[i] = task;
+        }
+    }
+}
+
+static uint64_t position(const struct job_view *v)
+{
+    return v->array_id ? v->array_id << SLURM_ID_BITS | v->array_index : v->id << SLURM_ID_BITS;
+}
+
+static int by_position(const void *a, const void *b)
+{
+    const struct slurm_job *x = a, *y = b;
+    uint64_t of_x = position(&x->view), of_y = position(&y->view);
+    return (of_x > of_y) - (of_x < of_y);
+}
+
+void slurm_jobs_sort(struct slurm_jobs *jobs)
+{
+    size_t kept = 0;
+    if (jobs->count)
+        qsort(jobs->items, jobs->count, sizeof *jobs->items, by_position);
+    for (const struct slurm_job *j = jobs->items; j && j < jobs->items + jobs->count; j++) {
+        if (!kept || by_position(j, &jobs->items[kept - 1]) != 0)
+            jobs->items[kept++] = *j;
+        else if (j->source == SLURM_SQUEUE)
+            jobs->items[kept - 1] = *j;
+    }
+    jobs->count = kept;
+}
+
+const struct slurm_job *slurm_jobs_find(const struct slurm_jobs *jobs, uint64_t key)
+{
+    if (key >> SLURM_ID_BITS && jobs->count) {
+        struct slurm_job task = { .view = { .array_id = (uint32_t)key,
+                                            .array_index = (uint32_t)(key >> SLURM_ID_BITS) - 1 } };
+        return bsearch(&task, jobs->items, jobs->count, sizeof task, by_position);
+    }
+    for (size_t i = 0; i < jobs->count; i++)
+        if (jobs->items[i].view.id == key || jobs->items[i].view.array_id == key)
+            return &jobs->items[i];
+    return NULL;
+}
