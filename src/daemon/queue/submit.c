@@ -74,6 +74,14 @@ static bool may_become_possible(const struct inventory *inv, const struct job_sp
     return place_possible(&then, &s->request, NULL, NULL) != PLACE_NEVER;
 }
 
+static bool has_slurm_gpu(const struct inventory *inv)
+{
+    for (size_t i = 0; i < inv->gpu_count; i++)
+        if (inv->gpus[i].pool == POOL_SLURM)
+            return true;
+    return false;
+}
+
 static int check_possible(struct daemon *d, struct job_spec *s, struct err *e)
 {
     struct request *r = &s->request;
@@ -89,6 +97,10 @@ static int check_possible(struct daemon *d, struct job_spec *s, struct err *e)
     if (place_possible(gpus_cached_inventory(d), r, NULL, &why) != PLACE_NEVER ||
         may_become_possible(gpus_cached_inventory(d), s))
         return 0;
+    if (why.clauses[0].code == REASON_NO_GPU_OPEN && has_slurm_gpu(gpus_cached_inventory(d)))
+        return err_set(e, -EINVAL,
+                       "Slurm allocates the GPUs of this node; use sbatch or srun, or ask the "
+                       "administrator to put 'cluster: slurm' in divvy.yaml");
     struct request any = { .kind = REQUEST_GPUS, .count = r->count };
     if (!typed || place_possible(gpus_cached_inventory(d), &any, NULL, NULL) == PLACE_NEVER)
         return format_reason_to_err(e, -EINVAL, &why, clock_now());

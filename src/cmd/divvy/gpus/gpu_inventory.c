@@ -3,6 +3,8 @@
 #include <errno.h>
 #include <string.h>
 
+#include "base/file.h"
+#include "base/paths.h"
 #include "base/strv.h"
 #include "cmd/divvy/filter/filter.h"
 #include "config/divvyd_config.h"
@@ -10,6 +12,7 @@
 #include "host/driver/ipc/child.h"
 #include "core/gpu/gpu_address.h"
 #include "core/messages/phrase_substitution.h"
+#include "slurm/conf/site_read.h"
 
 /* An old driver does not report the MIG geometry; take it from the matching GPU model file. */
 static bool gpu_model_by_name(const char *name, uint32_t pci_device_id, struct gpu_model *ret,
@@ -62,6 +65,15 @@ static void report_driver_problem(struct client *c)
     daemon_view_done(&v);
 }
 
+/* Slurm is configured here, and divvyd has never run. */
+static bool is_login_node(const struct session *s)
+{
+    AUTO(slurm_site) struct slurm_site site = { 0 };
+    auto_free char *root = client_root(s->root);
+    return !file_exists_under(root, PATH_STATE_DIR) &&
+           slurm_site_read(NULL, NULL, &site, NULL) == 0;
+}
+
 static int fetch_with(const struct session *s,
                       int (*ask)(struct client *c, struct inventory *ret, struct err *e),
                       struct inventory *ret)
@@ -79,7 +91,15 @@ static int fetch_with(const struct session *s,
     if (r != -EHOSTDOWN)
         return subcommand_fail(s, &e);
     struct err from_driver = ERR_INIT;
-    if (read_from_driver(s, ret, &from_driver) < 0) {
+    r = read_from_driver(s, ret, &from_driver);
+    if (r < 0 && is_login_node(s)) {
+        (void)err_set(
+            &e, -EHOSTDOWN,
+            "this node of a Slurm cluster has neither divvyd nor a working GPU driver; "
+            "sinfo -N -o '%%N %%G' lists the GPUs of the others, and sbatch submits a job");
+        return subcommand_fail(s, &e);
+    }
+    if (r < 0) {
         subcommand_note("%s", e.text);
         return subcommand_fail(s, &from_driver);
     }
