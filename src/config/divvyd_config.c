@@ -9,6 +9,7 @@
 #include "base/paths.h"
 #include "base/strv.h"
 #include "base/text.h"
+#include "config/cluster_key.h"
 #include "core/gpu/gpu_model_match.h"
 #include "core/gpu/gpu_request.h"
 
@@ -498,6 +499,7 @@ static const struct field config_fields[] = {
     { "driver_root", field_path, AT(driver_root) },
     { "nvml", field_path, AT(nvml) },
     { "cgroup_root", field_path, AT(cgroup_root) },
+    { "cluster", cluster_key_check },
     { "cdi", read_cdi, AT(cdi) },
     { "docker", field_enum, AT(docker), .choices = docker_words },
     { "docker_socket", field_path, AT(docker_socket) },

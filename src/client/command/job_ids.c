@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "client/command/cluster.h"
 #include "client/command/own_jobs.h"
 #include "core/job/job_array.h"
 
@@ -55,8 +56,8 @@ void job_ids_parse_arg(struct job_ids *l, const char *word)
 }
 
 /* Adds the array tasks selected by `id` to `ret`. */
-static int add_tasks(const struct job_id_arg *id, const struct job_view *v, struct job_ids *ret,
-                     struct err *e)
+static int add_tasks(const struct client *c, const struct job_id_arg *id, const struct job_view *v,
+                     struct job_ids *ret, struct err *e)
 {
     AUTO(job_array) struct job_array all = { .indices = NULL };
     AUTO(job_array) struct job_array some = { .indices = NULL };
@@ -70,7 +71,7 @@ static int add_tasks(const struct job_id_arg *id, const struct job_view *v, stru
         if (at < 0)
             return err_set(e, -ENOENT, "array %" PRIu64 " has no task %u; it has %s", id->id,
                            some.indices[i], v->array);
-        job_ids_add(ret, id->id + (uint64_t)at);
+        job_ids_add(ret, cluster_job_key(c, id->id + (uint64_t)at, id->id, some.indices[i]));
         ret->items[ret->count - 1].by_index = id->indices != NULL;
     }
     return r;
@@ -86,7 +87,7 @@ static int resolve(struct client *c, const struct job_id_arg *id, bool whole, st
     }
     int r = whole ? client_job_with_retry(c, id->id, &v, e) : client_job(c, id->id, &v, e);
     if (r == 0 && (id->indices || (v.array && v.array_id == id->id)))
-        r = add_tasks(id, &v, ret, e);
+        r = add_tasks(c, id, &v, ret, e);
     else if (r == 0)
         job_ids_add(ret, id->id);
     job_view_done(&v);

@@ -1,4 +1,5 @@
 command = static_library('command',
+  'cluster.c',
   'date_range.c',
   'interrupt.c',
   'job_filter.c',
@@ -18,4 +19,4 @@ command = static_library('command',
   c_args: [libexec_arg, '-DDIVVY_SBINDIR="@0@"'.format(get_option('prefix') / get_option('sbindir'))],
   kwargs: module)
 command_dep = declare_dependency(link_with: command,
-  dependencies: [render_dep, rpc_dep, slurm_options_dep])
+  dependencies: [render_dep, rpc_dep, slurm_client_dep, slurm_options_dep])

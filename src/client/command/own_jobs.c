@@ -4,9 +4,13 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "client/command/cluster.h"
+#include "client/rpc/single_request.h"
+
 #define FIRST_SPAN 64 /* job IDs that the first search for the latest job goes back */
 
-typedef void (*own_job_fn)(const struct job_view *v, void *arg);
+/* `key` is the ID with which the client finds the job. */
+typedef void (*own_job_fn)(const struct job_view *v, uint64_t key, void *arg);
 
 /* Visits the caller's jobs that match `filter`, in ID order. */
 static int for_each(struct client *c, struct job_filter filter, own_job_fn fn, void *arg,
@@ -20,7 +24,7 @@ static int for_each(struct client *c, struct job_filter filter, own_job_fn fn, v
         more = client_jobs(c, &filter, &page, e);
         for (const struct job_view *v = page.jobs; v && v < page.jobs + page.count; v++)
             if (!job_is_replica(&v->facts) && !v->tenant && !v->notify_only)
-                fn(v, arg);
+                fn(v, cluster_job_key(c, v->id, v->array_id, v->array_index), arg);
         job_list_done(&page);
     }
     return more;
@@ -34,14 +38,14 @@ struct latest {
     char name[JOB_NAME_MAX + 1];
 };
 
-static void keep_latest(const struct job_view *v, void *arg)
+static void keep_latest(const struct job_view *v, uint64_t key, void *arg)
 {
     struct latest *l = arg;
     uint64_t id = v->array_id ? v->array_id : v->id;
     if (id != l->id)
         *l = (struct latest){ .id = id };
     if (!l->pending && v->state == JOB_PENDING)
-        l->pending = v->id;
+        l->pending = key;
     text_fit(l->name, sizeof l->name, v->name);
 }
 
@@ -52,7 +56,7 @@ static uint64_t recent_id(struct client *c)
                                    .limit = 1,
                                    .newest_first = true };
     auto_json json_t *jobs = NULL;
-    if (client_history(c, &last, &jobs, NULL) < 0)
+    if (client_has_backend(c) || client_history(c, &last, &jobs, NULL) < 0)
         return 0;
     return (uint64_t)json_integer_value(json_object_get(json_array_get(jobs, 0), "id"));
 }
@@ -95,7 +99,7 @@ struct unfinished {
     size_t interactive;
 };
 
-static void add_unfinished(const struct job_view *v, void *arg)
+static void add_unfinished(const struct job_view *v, uint64_t key, void *arg)
 {
     struct unfinished *u = arg;
     if (v->id == u->enclosing)
@@ -103,7 +107,7 @@ static void add_unfinished(const struct job_view *v, void *arg)
     if (v->attached)
         u->interactive++;
     else
-        job_ids_add(u->ids, v->id);
+        job_ids_add(u->ids, key);
 }
 
 int own_jobs_add_unfinished(const struct session *s, struct client *c, struct job_ids *ret)

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "client/command/cluster.h"
 #include "client/command/foreign_option_hint.h"
 #include "client/command/short_help.h"
 #include "slurm/options/sbatch_translate.h"
@@ -94,7 +95,7 @@ struct client *subcommand_connect(const struct session *s, int *ret_status)
 {
     struct client *c = NULL;
     struct err e = ERR_INIT;
-    if (client_open(s->root, &c, &e) < 0)
+    if ((s->cluster ? cluster_connect(s, &c, &e) : client_open(s->root, &c, &e)) < 0)
         *ret_status = subcommand_fail(s, &e);
     return c;
 }
@@ -349,6 +350,9 @@ void subcommand_parse(struct session *s, const struct subcommand_syntax *words, 
     error_t r = argp_parse(&argp, argc, argv, flags, &at, &p);
     if (r == 0 && at > 0 && at < argc)
         exit(explain(&p, argv, at));
+    int status = s->read_cluster_key ? s->read_cluster_key(s) : STATUS_OK;
+    if (status != STATUS_OK)
+        exit(status);
 }
 
 void subcommand_reject_args(const char *fmt, ...)

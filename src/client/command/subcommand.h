@@ -33,6 +33,7 @@ struct session {
     char *root;  /* --root; NULL: DIVVY_ROOT, else "/" */
     char *hosts; /* --host: remote servers (cmd/divvy/remote_hosts.h); NULL: local */
     bool json;
+    bool cluster; /* divvy.yaml has `cluster: slurm` (client/command/cluster.h) */
     struct screen screen;
     const char *subcommand;
     int own_failure; /* exit status for all of Divvy's own failures; 0: chosen by error code */
@@ -43,6 +44,8 @@ struct session {
      */
     const char *(*caller_name)(void);
     int (*hand_over)(const struct session *s);
+    /* Sets `cluster` once --root is known, or hands over. Returns an exit status; may be NULL. */
+    int (*read_cluster_key)(struct session *s);
     char **argv; /* main's argv, for hand_over; NULL if hand_over is NULL */
     /* For completion: subcommand_parse passes the option tables to this, which does not return. */
     void (*inspect)(struct session *s, const struct subcommand_syntax *words,
@@ -146,7 +149,7 @@ void subcommand_note(const char *fmt, ...) __attribute__((format(printf, 1, 2)))
  */
 bool subcommand_confirm(const char *action);
 
-/* Connects to divvyd. On failure, prints the error, sets *ret_status and returns NULL. */
+/* Connects to divvyd or Slurm. On failure, prints the error, sets *ret_status and returns NULL. */
 struct client *subcommand_connect(const struct session *s, int *ret_status);
 
 /* Writes to stdout. Returns STATUS_REFUSED if that fails, for example on a full disk. */

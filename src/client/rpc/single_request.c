@@ -26,6 +26,7 @@ struct client {
     char *path; /* of the socket */
     int fd;     /* -1: not connected */
     int64_t used_boot_us;
+    struct client_backend backend;
 };
 
 char *client_root(const char *root)
@@ -44,9 +45,19 @@ int client_open_until(const char *root, int64_t until_boot_us, struct client **r
     return r;
 }
 
+struct client *client_open_backend(const struct client_backend *backend)
+{
+    return mem_dup(&(struct client){ .fd = -1, .backend = *backend }, sizeof(struct client));
+}
+
+bool client_has_backend(const struct client *c)
+{
+    return c->backend.request;
+}
+
 bool client_is_connected(const struct client *c)
 {
-    return c->fd >= 0;
+    return c->fd >= 0 || client_has_backend(c);
 }
 
 static void disconnect(struct client *c)
@@ -61,6 +72,8 @@ void client_close(struct client *c)
     if (!c)
         return;
     disconnect(c);
+    if (client_has_backend(c))
+        c->backend.free(c->backend.state);
     free(c->root);
     free(c->path);
     free(c);
@@ -241,6 +254,8 @@ static int perform_request(struct client *c, const char *method, const char *pat
                            int timeout_ms, struct http_response *a, struct err *e)
 {
     auto_free char *request = NULL;
+    if (client_has_backend(c))
+        return err_set(e, -ENOTSUP, "only divvyd answers %s", path);
     if (http_format_request(method, path, body, true, &request) < 0)
         return err_set(e, -ENOMEM, "there is no memory for the request");
     bool reading = text_same(method, "GET");
@@ -260,6 +275,9 @@ int client_request(struct client *c, const char *method, const char *path, json_
                    int timeout_ms, json_t **ret, struct err *e)
 {
     AUTO(http_response) struct http_response a = HTTP_RESPONSE_INIT(CLIENT_RESPONSE_MAX);
+    auto_json json_t *unused = NULL;
+    if (client_has_backend(c))
+        return c->backend.request(c->backend.state, method, path, body, ret ? ret : &unused, e);
     auto_free char *text = body ? json_write_compact(body) : NULL;
     if (body && !text)
         return err_set(e, -EINVAL,

@@ -7,6 +7,18 @@
 #include "client/rpc/client.h"
 #include "client/rpc/http_response.h"
 
+/* Answers requests in place of divvyd, inside this process. */
+struct client_backend {
+    int (*request)(void *state, const char *method, const char *path, json_t *body, json_t **ret,
+                   struct err *e);
+    void (*free)(void *state);
+    void *state;
+};
+
+/* The client takes `backend->state`. It supports neither client_forward nor client_get_text. */
+struct client *client_open_backend(const struct client_backend *backend);
+bool client_has_backend(const struct client *c);
+
 /*
  * Sends `body` (borrowed; may be NULL) and waits at most timeout_ms for the response. For an HTTP
  * status below 300, returns 0 with the JSON in `ret` (may be NULL). Otherwise returns divvyd's

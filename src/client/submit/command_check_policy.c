@@ -7,6 +7,7 @@
 
 #include "base/file.h"
 #include "base/paths.h"
+#include "client/command/cluster.h"
 #include "client/submit/command_check.h"
 #include "client/submit/visible_devices.h"
 
@@ -119,6 +120,11 @@ int preflight_check(const struct session *session, const struct preflight *p,
         return 0;
     bool is_path = spec->argv[0][0] == '/' || text_starts(spec->argv[0], "./");
     bool needs_shell = bad_command && !is_path && command_check_shell_syntax(&call, NULL) < 0;
+    if (cluster_uses_slurm(session) && !needs_shell) { /* a login node may lack nvidia-smi */
+        (void)err_set(e, r, "this job will fail unless its node differs from this one: %s",
+                      problem.text); /* only the text is used */
+        return 1;
+    }
     if (is_deferred(session, spec) ||
         (!needs_shell && (p->follows_jobs || may_wait(session, spec))))
         return warn(&problem, e);

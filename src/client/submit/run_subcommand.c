@@ -8,11 +8,13 @@
 #include "base/file.h"
 #include "base/paths.h"
 #include "client/command/short_help.h"
+#include "client/command/cluster.h"
 #include "client/command/interrupt.h"
 #include "client/render/job_status_message.h"
 #include "client/submit/submission.h"
 #include "client/rpc/interactive_client.h"
 #include "client/rpc/outage.h"
+#include "slurm/client/job_actions.h"
 
 #define KEY_NO_PTY 'T'
 #define KEY_KEEP 0x1101
@@ -336,6 +338,17 @@ static int run_job(struct session *s, struct job_spec *spec)
     return status;
 }
 
+/* Returns only on failure. */
+static int run_with_slurm(const struct session *s, const struct job_spec *spec)
+{
+    struct err e = ERR_INIT;
+    if (spec->keep_on_hangup)
+        return subcommand_usage_error(s, "--keep-on-hangup has no equivalent on a Slurm cluster; "
+                                         "use tmux or screen on this node");
+    (void)slurm_exec_attached(spec, STATUS_DIVVY_FAILED, &e); /* `e` has the reason */
+    return subcommand_fail(s, &e);
+}
+
 int subcommand_run(struct session *s, int argc, char **argv)
 {
     struct run_call call = { .keep = false };
@@ -353,5 +366,5 @@ int subcommand_run(struct session *s, int argc, char **argv)
         return status;
     spec.pty = !call.no_pty && isatty(STDIN_FILENO) == 1 && isatty(STDOUT_FILENO) == 1;
     spec.keep_on_hangup = call.keep;
-    return run_job(s, &spec);
+    return cluster_uses_slurm(s) ? run_with_slurm(s, &spec) : run_job(s, &spec);
 }

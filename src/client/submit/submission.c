@@ -9,15 +9,18 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/environment.h"
 #include "base/fds.h"
 #include "base/file.h"
 #include "base/strv.h"
 #include "base/parse/text_file.h"
+#include "client/command/cluster.h"
 #include "client/submit/distributed_launcher.h"
 #include "client/render/job_status_message.h"
 #include "base/parse/shell_quote.h"
 #include "client/submit/command_check_policy.h"
 #include "client/submit/command_check.h"
+#include "slurm/client/submit_command.h"
 #include "slurm/options/sbatch_translate.h"
 #include "config/script_directives.h"
 #include "core/job/default_output.h"
@@ -197,6 +200,52 @@ static int read_sbatch_options(const char *path, const char *text, size_t len, b
                  : job_options_parse_directives(path, ours->argv, ours->lines, ours->count, ret, e);
 }
 
+/*
+ * On a cluster, sbatch reads the #SBATCH directives. Only those are read here that a default on its
+ * command line would override, or that the job's variables depend on.
+ */
+static int read_sbatch_defaults(const char *path, const char *text, size_t len,
+                                struct script_options *ours, struct job_options *ret, struct err *e)
+{
+    static const enum job_option needed[] = { OPT_NAME, OPT_OUTPUT, OPT_CHDIR, OPT_ARRAY };
+    AUTO(script_options) struct script_options found = SCRIPT_OPTIONS_INIT;
+    AUTO(job_options) struct job_options all = JOB_OPTIONS_INIT;
+    int r = script_parse_sbatch(path, text, len, &found, e);
+    for (size_t i = 0, n; r == 0 && i < found.count; i += n) {
+        AUTO(script_options) struct script_options translated = SCRIPT_OPTIONS_INIT;
+        auto_free char *note = NULL;
+        n = sbatch_option_arg_count(found.argv + i);
+        n = n && i + n <= found.count ? n : 1;
+        struct script_options one = { .argv = found.argv + i,
+                                      .count = n,
+                                      .lines = found.lines + i };
+        if (sbatch_translate(path, &one, true, &translated, &note, NULL) < 0)
+            continue; /* such as --nodes=2 */
+        for (size_t k = 0; k < translated.count; k++)
+            script_options_add(ours, found.lines[i], text_dup(translated.argv[k]));
+    }
+    if (r == 0)
+        r = job_options_parse_directives(path, ours->argv, ours->lines, ours->count, &all, e);
+    for (size_t i = 0; i < sizeof needed / sizeof *needed; i++)
+        ret->values[needed[i]] = all.values[needed[i]];
+    return r;
+}
+
+/* Refuses what Slurm cannot do, and leaves the mail to Slurm. */
+static int adapt_to_slurm(const struct job_options *o, struct job_spec *spec, struct err *e)
+{
+    struct job_option_given given;
+    for (size_t i = 0; job_options_next(o, &i, &given);) {
+        const struct job_option_value *v = given.source;
+        if (slurm_command_check_option(given.name, e) < 0)
+            return v->file ? err_wrap(e, -EINVAL, "%s:%u", v->file, v->line) : -EINVAL;
+    }
+    environment_remove_prefix(spec->env, SLURM_MAIL_PREFIX);
+    environment_add(&spec->env, SLURM_MAIL_PREFIX "TYPE", o->values[OPT_MAIL_TYPE].value);
+    environment_add(&spec->env, SLURM_MAIL_PREFIX "USER", o->values[OPT_MAIL_USER].value);
+    return slurm_command_check(spec, e);
+}
+
 static int check_directory(const char *cwd, struct err *e)
 {
     struct stat st;
@@ -302,6 +351,7 @@ static int make_spec(const struct session *session, const struct submission *s, 
 {
     auto_free char *cwd = getcwd(NULL, 0);
     auto_free char *left_out = NULL;
+    bool slurm = cluster_uses_slurm(session);
     char host[HOST_NAME_MAX + 1] = "localhost";
     (void)gethostname(host, sizeof host - 1); /* on failure: truncated, or "localhost" */
     if (!cwd)
@@ -313,9 +363,9 @@ static int make_spec(const struct session *session, const struct submission *s, 
         .command = s->command,
         .script = script,
         .attached = attached,
-        .no_mail = s->options.values[OPT_MAIL_TYPE].value && !has_sendmail(cwd),
+        .no_mail = s->options.values[OPT_MAIL_TYPE].value && (slurm || !has_sendmail(cwd)),
         .user = needs_user_name(s, script) ? session->caller_name() : NULL,
-        .host = host,
+        .host = slurm ? NULL : host,
         .now_wall_us = clock_now().wall_us,
         .account_hint = getenv("DIVVY_ACCOUNT")
     };
@@ -323,7 +373,7 @@ static int make_spec(const struct session *session, const struct submission *s, 
     if (r < 0)
         return r;
     job_umask_set(&ret->env, fds_umask());
-    if (where.no_mail && !s->quiet)
+    if (where.no_mail && !slurm && !s->quiet)
         subcommand_note("--mail-type: no mail will be sent, because this server has no sendmail; "
                         "%s--on-end COMMAND can notify you instead",
                         strcmp(subcommand_message_prefix, "sbatch") == 0 ? "in a script, #DIVVY "
@@ -331,7 +381,9 @@ static int make_spec(const struct session *session, const struct submission *s, 
     if (left_out && !s->quiet)
         subcommand_note("left out of the job's environment because they are not UTF-8: %s",
                         left_out);
-    r = check_paths(s, ret, e);
+    r = slurm ? adapt_to_slurm(&s->options, ret, e) : 0;
+    if (r == 0)
+        r = check_paths(s, ret, e);
     if (r == 0 && !s->quiet)
         warn_of_slices(ret);
     if (r < 0)
@@ -450,7 +502,9 @@ static int load_script(const struct session *session, struct submission *s, stru
     }
     if (r == 0)
         r = read_divvy_options(s->command, before, ret->text, len, &ret->divvy, &ret->below, e);
-    if (r == 0)
+    if (r == 0 && cluster_uses_slurm(session))
+        r = read_sbatch_defaults(s->command[0], ret->text, len, &ret->slurm, &ret->lowest, e);
+    else if (r == 0)
         r = read_sbatch_options(s->command[0], ret->text, len,
                                 job_options_request_gpu(&s->options) ||
                                     job_options_request_gpu(&ret->below),

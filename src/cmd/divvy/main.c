@@ -13,6 +13,8 @@
 #include "base/parse/shell_quote.h"
 #include "base/parse/string_table.h"
 #include "client/submit/command_check.h"
+#include "client/command/cluster.h"
+#include "config/cluster_key.h"
 
 static const char *const group_titles[SUBCOMMAND_GROUPS] = {
     [SUBCOMMANDS_BASIC] = "Getting started",
@@ -186,9 +188,19 @@ static const char *caller_name(void)
     return user ? user->pw_name : NULL;
 }
 
+/* The other subcommands must keep working, so that an administrator can repair the file. */
+static int read_cluster_key(struct session *s)
+{
+    struct err e = ERR_INIT;
+    auto_free char *root = client_root(s->root);
+    int r = cluster_key_read(root, &e);
+    s->cluster = r != 0;
+    return r < 0 && cluster_uses_slurm(s) ? subcommand_fail(s, &e) : STATUS_OK;
+}
+
 int main(int argc, char **argv)
 {
-    struct session s = { .caller_name = caller_name };
+    struct session s = { .caller_name = caller_name, .read_cluster_key = read_cluster_key };
     /* LC_NUMERIC stays "C", so that "0.25" always parses. Without a locale, output is ASCII. */
     (void)setlocale(LC_CTYPE, "");
     (void)setlocale(LC_TIME, "");

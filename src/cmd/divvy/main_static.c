@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "client/command/libexec.h"
+#include "config/cluster_key.h"
 
 static const struct {
     const char *name;
@@ -25,6 +26,13 @@ static int hand_over(const struct session *s)
     return libexec_run("divvy-all", s->argv);
 }
 
+/* Only divvy-all has a YAML parser. */
+static int read_cluster_key(struct session *s)
+{
+    auto_free char *root = client_root(s->root);
+    return cluster_key_may_be_set(root) ? hand_over(s) : STATUS_OK;
+}
+
 static subcommand_fn find(const char *word)
 {
     for (size_t i = 0; i < sizeof quick / sizeof *quick; i++)
@@ -35,7 +43,9 @@ static subcommand_fn find(const char *word)
 
 int main(int argc, char **argv)
 {
-    struct session s = { .hand_over = hand_over, .argv = argv };
+    struct session s = { .hand_over = hand_over,
+                         .read_cluster_key = read_cluster_key,
+                         .argv = argv };
     int at = session_parse_global_options(&s, argc, argv);
     bool ours = at < argc && !s.hosts && !session_is_mig_parted(argc, argv);
     subcommand_fn run = ours ? find(argv[at]) : NULL;

@@ -3,7 +3,9 @@
 #include <errno.h>
 #include <inttypes.h>
 
+#include "client/command/cluster.h"
 #include "client/render/table.h"
+#include "client/rpc/single_request.h"
 #include "core/job/job_array.h"
 
 struct task_groups {
@@ -85,19 +87,21 @@ static int read_tasks(struct client *c, const struct job_view *first, const stru
                       struct task_groups *g, struct err *e)
 {
     auto_free enum job_state *states = mem_new(all->count * sizeof *states);
-    uint64_t listed_from = 0;
+    bool consecutive = !client_has_backend(c); /* Slurm's tasks are read one by one */
+    uint64_t listed_from = consecutive ? 0 : UINT64_MAX;
     for (size_t i = 0; i < all->count; i++)
         states[i] = JOB_COMPLETED;
-    int r = list_tasks(c, first, all, 0, states, &listed_from, e);
-    if (r == 0)
+    int r = consecutive ? list_tasks(c, first, all, 0, states, &listed_from, e) : 0;
+    if (r == 0 && consecutive)
         r = list_tasks(c, first, all, JOB_STATES_ENDED & ~(1u << JOB_COMPLETED), states,
                        &listed_from, e);
     for (size_t i = 0; r == 0 && i < all->count; i++) {
         struct job_view task = { .state = states[i] };
+        uint64_t id = cluster_job_key(c, first->id + i, first->id, all->indices[i]);
         if (task.state == JOB_COMPLETED && first->id + i < listed_from)
-            r = client_job(c, first->id + i, &task, e);
+            r = client_job(c, id, &task, e);
         if (r == 0)
-            add_task(g, first->id + i, all->indices[i], task.state);
+            add_task(g, id, all->indices[i], task.state);
         if (r == -ENOENT)
             r = 0; /* past the retention time */
         job_view_done(&task);

@@ -104,7 +104,8 @@ static int print_json_end(const struct output *o)
 static void add_row(struct output *o, struct client *c, struct job_view *v)
 {
     struct job_view own = { .id = 0 };
-    bool ask = o->session->screen.tty && o->commands_fetched < COMMANDS_MAX && v->uid == getuid();
+    bool ask = o->session->screen.tty && !o->session->cluster &&
+               o->commands_fetched < COMMANDS_MAX && v->uid == getuid();
     if (ask && client_job(c, v->id, &own, NULL) == 0) {
         v->argv = own.argv;
         o->commands_fetched++;

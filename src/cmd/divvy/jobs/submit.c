@@ -9,6 +9,7 @@
 #include "client/command/short_help.h"
 #include "client/submit/change_options.h"
 #include "client/command/job_ids.h"
+#include "client/rpc/single_request.h"
 #include "client/submit/submission.h"
 #include "core/job/default_output.h"
 #include "core/job/job_array.h"
@@ -125,7 +126,9 @@ static void add_output(struct text *t, struct client *c, const struct job_spec *
     auto_free char *first = job_array_output(spec->output, id, array ? a.indices[0] : 0);
     auto_free char *last = job_array_output(spec->output, id, array ? a.indices[a.count - 1] : 0);
     auto_free char *path = job_output_path(first, id, 0);
-    auto_free char *actual = default_output_is_exclusive(spec) ? output_beside(c, id, path) : NULL;
+    auto_free char *actual = default_output_is_exclusive(spec) && !client_has_backend(c)
+                                 ? output_beside(c, id, path)
+                                 : NULL;
     text_addf(t, "%s%s", actual ? actual : path, text_same(first, last) ? "" : " and so on");
 }
 
@@ -306,6 +309,8 @@ int subcommand_submit(struct session *s, int argc, char **argv)
     if (call.failed && !call.again.count)
         return subcommand_usage_error(s,
                                       "--failed needs an array: divvy submit --again 41 --failed");
+    if (call.again.count && s->cluster)
+        return subcommand_usage_error(s, "--again has no equivalent on a Slurm cluster");
     if (call.when)
         return submit_when(s, &call.submission);
     s->own_failure = call.wait ? STATUS_DIVVY_FAILED : 0;

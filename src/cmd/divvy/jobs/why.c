@@ -6,11 +6,11 @@ static const char doc[] =
     "Explains why a job is waiting: the jobs ahead of it, the holders of the "
     "GPUs, and what would start it sooner.\vOn a terminal, the default is your latest job.";
 
-static void draw(struct client *c, const struct why_view *v, const struct screen *s,
+static void draw(struct client *c, uint64_t id, const struct why_view *v, const struct screen *s,
                  struct text *ret)
 {
     AUTO(job_view) struct job_view job = { .id = 0 };
-    why_draw(v, client_job(c, v->id, &job, NULL) == 0 ? &job : NULL, s, ret);
+    why_draw(v, client_job(c, id, &job, NULL) == 0 ? &job : NULL, s, ret);
 }
 
 static int explain(const struct session *s, struct client *c, const struct job_id_arg *id,
@@ -24,7 +24,7 @@ static int explain(const struct session *s, struct client *c, const struct job_i
     if (s->json)
         status = subcommand_print_json(v.json);
     else
-        draw(c, &v, &s->screen, ret);
+        draw(c, id->id, &v, &s->screen, ret);
     why_view_done(&v);
     return status;
 }

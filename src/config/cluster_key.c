@@ -1,0 +1,33 @@
+#include "config/cluster_key.h"
+
+#include "base/file.h"
+#include "base/paths.h"
+
+static int read_value(const struct yaml_node *n, struct err *e)
+{
+    static const struct field_choice choices[] = { { "none", 0 }, { "slurm", 1 }, { NULL } };
+    static const struct field field = { "cluster", .choices = choices };
+    int slurm = 0;
+    int r = field_enum(n, &field, &slurm, e);
+    return r < 0 ? r : slurm;
+}
+
+int cluster_key_check(const struct yaml_node *n, const struct field *f, void *place, struct err *e)
+{
+    (void)f, (void)place; /* divvyd does not use the value */
+    int r = read_value(n, e);
+    return r < 0 ? r : 0;
+}
+
+int cluster_key_read(const char *root, struct err *e)
+{
+    AUTO_PTR(yaml_tree_free) struct yaml_tree *tree = NULL;
+    if (!cluster_key_may_be_set(root))
+        return 0;
+    auto_free char *path = file_under(root, PATH_CONFIG_FILE);
+    int r = yaml_tree_read(path, &tree, e);
+    if (r < 0)
+        return r;
+    const struct yaml_node *n = yaml_node_get(tree->root, "cluster");
+    return n && !yaml_node_is_null(n) ? read_value(n, e) : 0;
+}

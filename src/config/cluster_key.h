@@ -1,0 +1,29 @@
+/*
+ * cluster_key.h - the key `cluster` of divvy.yaml, which the commands read and divvyd ignores.
+ *
+ * With `cluster: slurm`, the job subcommands use Slurm instead of divvyd. The other keys are not
+ * validated here, so a mistake in one of them stops no command.
+ *
+ *     int slurm = cluster_key_read("/", e);
+ */
+#ifndef DIVVY_CONFIG_CLUSTER_KEY_H
+#define DIVVY_CONFIG_CLUSTER_KEY_H
+
+#include "config/yaml_fields.h"
+
+/*
+ * Returns 1 for `slurm`, and 0 for `none` or if the divvy.yaml below `root` cannot be opened.
+ * -EINVAL: the file seems to have the key, but its syntax or the value is wrong.
+ */
+int cluster_key_read(const char *root, struct err *e);
+
+/* Validates the value for divvyd's table of keys, and stores nothing. */
+field_read_fn cluster_key_check;
+
+/*
+ * False if the file certainly lacks the key. It needs no libyaml, so the static `divvy` can use it
+ * (cluster_key_scan.c).
+ */
+bool cluster_key_may_be_set(const char *root);
+
+#endif

@@ -1,0 +1,23 @@
+/* The part of cluster_key.h that is linked without libyaml. */
+#include "config/cluster_key.h"
+
+#include <fcntl.h>
+#include <string.h>
+
+#include "base/file.h"
+#include "base/paths.h"
+
+bool cluster_key_may_be_set(const char *root)
+{
+    auto_free char *path = file_under(root, PATH_CONFIG_FILE);
+    auto_free char *text = NULL;
+    if (file_read(AT_FDCWD, path, YAML_BYTES_MAX, &text, NULL, NULL) < 0)
+        return false;
+    for (char *rest = text, *line; (line = strsep(&rest, "\n"));) {
+        const char *word = strstr(line, "cluster");
+        if (word && line[strspn(line, " \t")] != '#' &&
+            word[strlen("cluster") + strspn(word + strlen("cluster"), "\"' \t")] == ':')
+            return true;
+    }
+    return false;
+}
