@@ -131,6 +131,8 @@ def test_adoption_work_and_removal(site):
     assert_exclusive(site, requests)
 
     follow_guide(site, "Remove Divvy")
-    assert {file.name: file.read_text() for file in (site.dir / "etc").iterdir()} == FILES
+    files = {file.name: file.read_text() for file in (site.dir / "etc").iterdir()}
+    assert set(files) == set(FILES) and files["job_submit.lua"] == FILES["job_submit.lua"]
+    assert not re.search("mig|unit", files["slurm.conf"]) and site.gres() == site.gres("node2")
     devices = json.loads(site.run("srun", "--gres=gpu:8,scratch:100", "divvy-probe", "--json").stdout)["devices"]
     assert [device["uuid"][:3] for device in devices] == ["GPU"] * 8

@@ -28,3 +28,31 @@ def test_jobs_of_users_run_on_each_model_and_through_a_reboot(cluster):
     cluster.settled()
     login.run("scancel", job)
     finished(login, cluster.bob.submit(PROBE, "--slice=7g.80gb"))
+
+
+def test_nodes_leave_one_after_the_other(cluster):
+    login, (a100, h200, rtx) = cluster.login, cluster.nodes
+
+    def leave(node):
+        node.systemctl("disable", "--now", "divvy-slurm-sync")
+        node.run("bash", "-eo", "pipefail", "-c", """
+            divvy layout apply <(echo 'gpus: [{gpu: gpu0, mode: whole}]') --yes
+            divvy slurm conf --diff --remove | patch -d /etc/slurm -p1""")
+        assert node.run("divvy", "slurm", "conf", "--diff", "--remove").stdout == ""
+        node.divvy.run("pool", "gpu0", "off")
+        login.systemctl("restart", "slurmctld")
+        for one in cluster.nodes:
+            one.systemctl("restart", "slurmd")
+        until(lambda: login.run("scontrol", "update", f"nodename={node.name}", "state=resume", check=False) and
+              login.state(node.name) == "idle", "the node is back", every=0.3)
+
+    finished(login, cluster.alice.submit(PROBE, "--slice=2g.20gb"))
+    refused = a100.run("divvy", "slurm", "conf", "--diff", "--remove", check=False)
+    assert (refused.returncode, refused.stdout) == (13, "") and "gpu0 is in MIG mode" in refused.stderr
+    leave(a100)
+    assert "MIG 1g.18gb" in cluster.alice.run("srun", "--slice=1g.18gb", "divvy-probe").stdout
+    assert "A100" in cluster.alice.run("srun", "-w", a100.name, "--gres=gpu:1", "divvy-probe").stdout
+    leave(rtx)
+    leave(h200)
+    assert sorted(file.name for file in cluster.etc.iterdir()) == ["cgroup.conf", "gres.conf", "slurm.conf", "slurmdbd.conf"]
+    assert cluster.bob.run("srun", "-N3", "--gres=gpu:1", *PROBE.split()).stdout.count('"taken_bytes"') == 3

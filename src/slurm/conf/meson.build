@@ -12,6 +12,7 @@ slurm_conf = static_library('slurm_conf',
   'line_edits.c',
   'gpu_config_compare.c',
   'parser.c',
+  'remove_divvy_from_site.c',
   'site_read.c',
   dependencies: jansson_dep,
   kwargs: module)

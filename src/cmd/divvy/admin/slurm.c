@@ -65,6 +65,9 @@ int subcommand_slurm(struct session *s, int argc, char **argv)
         { "once", 'o', NULL, "sync: update once, then exit", OPTION_FLAG(&c.once) },
         { "diff", 0, NULL, "conf: print the changes to this site's files as a patch",
           OPTION_FLAG(&c.diff) },
+        { "remove", 0, NULL, "conf --diff: the patch removes Divvy from the node",
+          OPTION_FLAG(&c.remove) },
+        { "r", 0, "DIR", NULL, OPTION_ROOT(s) },
         { 0 },
     };
     struct option_syntax syntax = { rows, .max_args = 1, .args = "check\nconf\nsync", .doc = doc };
@@ -76,6 +79,8 @@ int subcommand_slurm(struct session *s, int argc, char **argv)
                                c.subcommand);
     if (c.diff && !text_same(c.subcommand, "conf"))
         subcommand_reject_args("--diff is an option of divvy slurm conf");
+    if (c.remove && !c.diff)
+        subcommand_reject_args("--remove is an option of divvy slurm conf --diff");
     return strcmp(c.subcommand, "check") == 0  ? check(s, &c)
            : strcmp(c.subcommand, "conf") == 0 ? slurm_conf(s, &c)
                                                : slurm_sync(s, &c);

@@ -13,6 +13,7 @@ struct slurm_args {
     const char *node; /* NULL: this machine's short name */
     bool once;
     bool diff; /* conf: `dir` is read, and a patch is printed */
+    bool remove; /* with `diff`: the patch removes Divvy from the nodes */
 };
 
 /* `divvy slurm conf`: prints the files for this node, or writes them to an empty directory. */
@@ -24,6 +25,9 @@ int slurm_conf(const struct session *s, const struct slurm_args *c);
  */
 int slurm_diff(const struct slurm_site *site, const struct slurm_adoption *a,
                const struct slurm_host *host, const struct slurm_counts *counts, struct err *e);
+
+/* Prints the patch that removes Divvy from `host`, likewise. Changes `site->inv`. */
+int slurm_diff_removal(struct slurm_site *site, const struct slurm_host *host, struct err *e);
 
 /* `divvy slurm sync`: updates Slurm's GRES counts after every MIG change, until terminated. */
 int slurm_sync(const struct session *s, const struct slurm_args *c);

@@ -119,8 +119,8 @@ static int configure(const struct session *s, const struct slurm_args *c, struct
     slurm_count_gres(&site->inv, &counts);
     n->fixed_slices = slurm_has_fixed_slices(site);
     if (r == 0)
-        r = slurm_adopt(site, n, &counts, &a, &e);
-    if (r == 0 && c->diff)
+        r = c->remove ? slurm_diff_removal(site, n, &e) : slurm_adopt(site, n, &counts, &a, &e);
+    if (r == 0 && c->diff && !c->remove)
         r = slurm_diff(site, &a, n, &counts, &e);
     if (c->diff)
         return r < 0 ? subcommand_fail(s, &e) : STATUS_OK;
@@ -142,7 +142,7 @@ int slurm_conf(const struct session *s, const struct slurm_args *c)
     int status = gpu_inventory_get(s, &site.inv);
     if (status != STATUS_OK)
         return status;
-    if (!has_gpu(&site.inv)) {
+    if (!c->remove && !has_gpu(&site.inv)) {
         err_set(&e, -ENOENT, "no GPU is in pool slurm; add one with: divvy pool gpu0 slurm");
         return subcommand_fail(s, &e);
     }

@@ -9,6 +9,7 @@
 #include "base/subprocess.h"
 #include "cmd/divvy/admin/slurm.h"
 #include "slurm/conf/job_submit.h"
+#include "slurm/conf/remove_divvy_from_site.h"
 
 #define FILE_MAX (16u << 20)
 
@@ -33,18 +34,20 @@ static char *patch_name(const char *dir, const char *path)
     return text_dup(name + (name[0] == '/'));
 }
 
+/* `after` NULL: the file is deleted. */
 static int print_diff(const char *dir, const char *path, const char *before, const char *after,
                       struct err *e)
 {
-    if (text_same(before, after))
+    const char *text = after ? after : "";
+    if (text_same(before, text))
         return 0;
     auto_close int fd = memfd_create("after", MFD_CLOEXEC);
     int r = fd < 0 ? err_sys(e, "cannot create a file in memory")
-                   : file_write_all(fd, after, strlen(after), e);
+                   : file_write_all(fd, text, strlen(text), e);
     bool exists = access(path, F_OK) == 0;
     auto_free char *name = patch_name(dir, path);
     auto_free char *from = exists ? text_fmt("--label=a/%s", name) : text_dup("--label=/dev/null");
-    auto_free char *to = text_fmt("--label=b/%s", name);
+    auto_free char *to = after ? text_fmt("--label=b/%s", name) : text_dup("--label=/dev/null");
     auto_free char *copy = text_fmt("/proc/%d/fd/%d", (int)getpid(), fd);
     char *argv[] = {
         (char *)"diff", (char *)"-uN", from, to, (char *)"--", (char *)path, copy, NULL
@@ -55,7 +58,7 @@ static int print_diff(const char *dir, const char *path, const char *before, con
     return r < 0 || end.status == 1 ? r : subprocess_check_result(&end, "diff", e);
 }
 
-static int diff_edits(const char *dir, const struct slurm_edits *edits, struct err *e)
+static int diff_edits(const struct slurm_site *site, const char *dir, const struct slurm_edits *edits, struct err *e)
 {
     int r = 0;
     for (size_t i = 0; r == 0 && i < edits->count; i++) {
@@ -67,7 +70,8 @@ static int diff_edits(const char *dir, const struct slurm_edits *edits, struct e
         if (first < i || (r = read_text(path, &before, e)) < 0)
             continue;
         after = slurm_edits_apply(edits, path, before);
-        r = print_diff(dir, path, before, after, e);
+        bool deleted = !after[0] && text_same(path, site->plugstack_name);
+        r = print_diff(dir, path, before, deleted ? NULL : after, e);
     }
     return r;
 }
@@ -98,17 +102,22 @@ static void warn_of_unused_script(const struct slurm_site *site, const char *dir
                         path);
 }
 
+static char *site_dir(const struct slurm_site *site)
+{
+    const char *name = site->conf_name;
+    return text_fmt("%.*s", (int)(strrchr(name, '/') - name), name);
+}
+
 int slurm_diff(const struct slurm_site *site, const struct slurm_adoption *a,
                const struct slurm_host *host, const struct slurm_counts *counts, struct err *e)
 {
-    const char *name = site->conf_name;
-    auto_free char *dir = text_fmt("%.*s", (int)(strrchr(name, '/') - name), name);
-    if (slurm_is_cached_copy(name))
+    auto_free char *dir = site_dir(site);
+    if (slurm_is_cached_copy(site->conf_name))
         return err_set(e, -EINVAL,
                        "%s is slurmd's copy, which lacks job_submit.lua; copy the controller's "
                        "configuration directory to this node, and name it with --dir",
                        dir);
-    int r = diff_edits(dir, &a->edits, e);
+    int r = diff_edits(site, dir, &a->edits, e);
     if (r == 0 && counts->units_max)
         r = diff_script(dir, "job_submit.lua", host, counts, e);
     if (r == 0 && counts->units_max)
@@ -119,4 +128,38 @@ int slurm_diff(const struct slurm_site *site, const struct slurm_adoption *a,
         subcommand_note("%s is missing: install divvy-slurm, or build the plugin for this Slurm",
                         host->plugin);
     return r;
+}
+
+/* A site's own script stays. So does the module, if that script loads it in a way of its own. */
+static int diff_script_removal(const char *dir, const char *path, const char *script, struct err *e)
+{
+    if (slurm_job_submit_is_generated(script))
+        return print_diff(dir, path, script, NULL, e);
+    auto_free char *module = text_fmt("%s/" SLURM_SUBMIT_MODULE, dir), *text = NULL;
+    auto_free char *after = slurm_remove_chain(script);
+    int r = print_diff(dir, path, script, after, e);
+    if (strstr(after, SLURM_SUBMIT_MODULE)) {
+        subcommand_note("%s still names " SLURM_SUBMIT_MODULE "; remove both by hand", path);
+        return r;
+    }
+    if (r == 0)
+        r = read_text(module, &text, e);
+    return r < 0 ? r : print_diff(dir, module, text, NULL, e);
+}
+
+int slurm_diff_removal(struct slurm_site *site, const struct slurm_host *host, struct err *e)
+{
+    AUTO(slurm_adoption) struct slurm_adoption a = SLURM_ADOPTION_INIT;
+    const struct slurm_counts none = SLURM_COUNTS_INIT;
+    auto_free char *dir = site_dir(site), *script = NULL;
+    auto_free char *path = text_fmt("%s/job_submit.lua", dir);
+    bool last = slurm_plugin_line(site) && !slurm_is_needed_elsewhere(site, host->name);
+    int r = read_text(path, &script, e);
+    if (r == 0)
+        r = slurm_remove(site, host, &a, e);
+    if (r == 0 && last)
+        slurm_remove_shared(site, slurm_job_submit_is_generated(script), &a);
+    if (r == 0)
+        r = slurm_diff(site, &a, host, &none, e);
+    return r == 0 && last ? diff_script_removal(dir, path, script, e) : r;
 }
