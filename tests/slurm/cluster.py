@@ -45,7 +45,6 @@ AccountingStorageEnforce=associations,limits,qos
 AccountingStorageTRES=gres/gpu
 """
 SLURMDBD = """DbdHost=login
-SlurmUser=root
 LogFile=/run/slurm/slurmdbd.log
 PidFile=/run/slurm/slurmdbd.pid
 StorageType=accounting_storage/mysql
@@ -68,11 +67,16 @@ mkdir -p /etc/divvy
 for file in hosts passwd group slurm; do mount --bind "$0/$file" "/etc/$file"; done
 mount --bind "$1" /etc/divvy
 mount -t tmpfs none "$2"
+mount -t tmpfs -o mode=755 none /var/spool
 mkdir /dev/pts
 mount -t devpts -o newinstance,ptmxmode=666 none /dev/pts
 ln -s pts/ptmx /dev/ptmx
 ln -s fd/0 /dev/stdin && ln -s fd/1 /dev/stdout && ln -s fd/2 /dev/stderr
 chmod 1777 /dev/shm
+mount -t tmpfs none /sys/bus
+for gpu in /proc/driver/nvidia/gpus/*; do # slurmd -C of Slurm 24.11 crashes without this file
+    echo 0 | install -D /dev/stdin "/sys/bus/pci/drivers/nvidia/${gpu##*/}/local_cpulist"
+done
 """
 # divvyd runs outside of its node's namespaces, but with its host name, users and boot ID.
 AS_ON_NODE = """hostname "$0"
@@ -304,9 +308,10 @@ class Cluster(contextlib.ExitStack):
             node.run("bash", "-eo", "pipefail", "-c", f"divvy slurm conf --diff {shlex.join(options)} | patch -d /etc/slurm -p1")
         return self
 
-    def start_accounting(self) -> None:
-        (self.etc / "slurmdbd.conf").write_text(SLURMDBD)
+    def start_accounting(self, user: str = "root") -> None:
+        (self.etc / "slurmdbd.conf").write_text(f"{SLURMDBD}SlurmUser={user}\n")
         (self.etc / "slurmdbd.conf").chmod(0o600)
+        self.login.run("chown", user, "/etc/slurm/slurmdbd.conf", "/run/slurm")
         harness.until(lambda: not self.login.run("test", "-S", "/run/db/socket", check=False).returncode, "MariaDB listens", every=0.1)
         self.login.systemctl("restart", "slurmdbd")
         harness.until(lambda: self.login.run("ss", "-Hltn", "sport = 6819").stdout, "slurmdbd listens", every=0.1)
@@ -330,6 +335,28 @@ class Cluster(contextlib.ExitStack):
 
     def up(self, *options: str, settings: str = "") -> "Cluster":
         return self.boot().configure(*options, settings=settings).start()
+
+    def follow_page(self, heading: str, steps: slice = slice(None)) -> str:
+        """Runs the commands of a section of "Adding servers", for these nodes."""
+        section = (harness.SOURCE / "docs/admin/cluster.md").read_text().split(f"## {heading}\n")[1].split("\n## ")[0]
+        commands = re.sub(r"gpu01([ ,])gpu02.gpu03", lambda found: found[1].join(node.name for node in self.nodes),
+                          "".join(re.findall(r"```\n(.*?)```", section, re.S)[steps]))
+        return str(self.login.run("bash", "-ec", f"HOME={self.login.dir}\n{commands}").stdout)
+
+    def grow(self) -> "Cluster":
+        """Instead of `configure` and `start`: sets up the booted servers by that page alone."""
+        for node, (_, mode) in zip(self.nodes, self.models):
+            node.divvy.run("pool", "gpu0", "queue")
+            node.divvy.run("mode", "gpu0", mode)
+        self.start_accounting("slurm")
+        self.follow_page("Set up the cluster", slice(2))
+        with open(self.login.dir / "slurm/slurm.conf", "a") as conf:  # this host's paths, and a prompt scheduler
+            conf.writelines(re.findall(r"^(?:\w+File|SlurmdSpoolDir|MailProg|SchedulerParameters)=.*\n", BASICS, re.M))
+        with open(self.login.dir / "slurm/cgroup.conf", "a") as conf:
+            conf.write(CGROUP_CONF.partition("\n")[2])
+        self.follow_page("Set up the cluster", slice(2, None))
+        self.settled()
+        return self
 
     def settled(self) -> None:
         harness.until(lambda: all(self.login.state(node.name) in ("idle", "mixed", "allocated") for node in self.nodes),

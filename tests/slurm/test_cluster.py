@@ -5,6 +5,19 @@ from cluster import Cluster
 from harness import until
 from probe import PROBE, finished, hold, seen
 
+POLICY = """mode_hold: 0s
+default_time: 1h
+limits: {running: 50}
+user_limits: {compute: 50%}
+accounts:
+  nlp: {parent: lab, users: [alice, "x; touch /run/injected", "a,root"],
+        user_shares: {alice: 2.5}, user_limits: {slices: {1g.10gb: 1}}}
+  lab: {share: 3, limits: {memory: 1.5, max_time: 2h}}
+  course: {groups: [students], share: 0.5, user_limits: {running: 2}}
+qos:
+  urgent: {priority: 10, charge: 2, accounts: [lab], user_limits: {running: 1}}
+"""
+
 
 @pytest.fixture
 def cluster():
@@ -48,7 +61,7 @@ def test_nodes_leave_one_after_the_other(cluster):
 
     finished(login, cluster.alice.submit(PROBE, "--slice=2g.20gb"))
     refused = a100.run("divvy", "slurm", "conf", "--diff", "--remove", check=False)
-    assert (refused.returncode, refused.stdout) == (13, "") and "gpu0 is in MIG mode" in refused.stderr
+    assert (refused.returncode, refused.stdout) == (1, "") and "gpu0 is in MIG mode" in refused.stderr
     leave(a100)
     assert "MIG 1g.18gb" in cluster.alice.run("srun", "--slice=1g.18gb", "divvy-probe").stdout
     assert "A100" in cluster.alice.run("srun", "-w", a100.name, "--gres=gpu:1", "divvy-probe").stdout
@@ -56,3 +69,37 @@ def test_nodes_leave_one_after_the_other(cluster):
     leave(h200)
     assert sorted(file.name for file in cluster.etc.iterdir()) == ["cgroup.conf", "gres.conf", "slurm.conf", "slurmdbd.conf"]
     assert cluster.bob.run("srun", "-N3", "--gres=gpu:1", *PROBE.split()).stdout.count('"taken_bytes"') == 3
+
+
+def test_servers_become_a_cluster_by_the_page_and_go_back():
+    with Cluster() as cluster:
+        login, (a100, h200, rtx), alice = cluster.login, cluster.nodes, cluster.alice
+        a100.config.write_text(POLICY)
+        cluster.boot()
+        for hosts, status, reason in ((a100.name, 1, f"no GPU of {a100.name} is in pool slurm"),
+                                      (f"{a100.name},absent", 3, "absent: ssh: connect to host absent")):
+            done = login.run("divvy", "--host", hosts, "slurm", "conf", check=False)
+            assert (done.returncode, done.stdout) == (status, "") and reason in done.stderr
+        cluster.grow()
+        assert [node.run("divvy", "slurm", "conf", "--diff").stdout for node in cluster.nodes] == [""] * 3
+
+        script = (login.dir / "slurm/accounts.sh").read_text()
+        assert "# Not carried over: the user x; touch /run/injected\n# Not carried over: the user a,root\n" in script
+        assert "# Not carried over: the percentage of compute" in script
+        shown = login.run("sacctmgr", "-nP", "show", "assoc", "format=account,user,parentname,share,grpjobs,grptres,maxwall,qos")
+        assert sorted(shown.stdout.splitlines()) == sorted([
+            "root|||1|50|||normal", "root|root||1||||normal", "course||root|50||||normal", "course|bob||100|2|||normal",
+            "course|carol||100|2|||normal", "lab||root|300||gres/gpu=1,gres/unit=12||normal", "nlp||lab|100||||normal",
+            "nlp|alice||250||gres/mig:1g.10gb=1|02:00:00|normal,urgent"])
+
+        finished(login, alice.submit(PROBE, "--slice=1g.18gb", "--qos=urgent"))
+        finished(login, cluster.bob.submit(PROBE, "--gres=gpu:1", "-w", rtx.name))
+        assert "MIG 2g.20gb" in cluster.carol.run("divvy", "run", "--slice", "2g.20gb", "--", "divvy-probe").stdout
+        assert cluster.bob.run("srun", "--qos=urgent", "true", check=False).returncode
+        first, second = (alice.submit("sleep 600", "--slice=1g.10gb") for _ in range(2))
+        until(lambda: "AssocGrp" in login.run("squeue", "-hj", second, "-o%r").stdout, "the limit holds the second job", every=0.3)
+        login.run("scancel", second, first)
+        until(lambda: not login.run("squeue", "-h").stdout, "all have ended", every=0.3)
+
+        cluster.follow_page("Go back")
+        assert h200.divvy.wait(h200.divvy.submit("--gpus", "1", "--", "divvy-probe"))["state"] == "completed"

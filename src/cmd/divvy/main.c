@@ -173,7 +173,7 @@ static int dispatch(struct session *s, int argc, char **argv)
         return subcommand_usage_error(
             s, "there is no option '%.32s' before the subcommand; see 'divvy help'", word);
     subcommand_fn run = subcommand_find(word);
-    if (s->hosts && run != subcommand_help && run != subcommand_version)
+    if (s->hosts && run != subcommand_help && run != subcommand_version && run != subcommand_slurm)
         return hosts_run(s, argc - at, argv + at);
     if (!run)
         return unknown_subcommand(s, argv + at, (size_t)(argc - at));

@@ -9,6 +9,7 @@
 #include <sys/wait.h>
 
 #include "base/file.h"
+#include "base/strv.h"
 #include "base/subprocess.h"
 
 #define TIMEOUT_US CLOCK_MINUTE /* ssh times out sooner on an unreachable server */
@@ -256,6 +257,39 @@ static void record_failure(struct host *h)
     h->status = reached ? h->status : STATUS_NO_DAEMON;
 }
 
+/* Fails only if it cannot try; a host has its own failure. */
+static int run_everywhere(struct hosts *h, char *command, struct err *e)
+{
+    const char *path = getenv("PATH");
+    auto_free char *ssh = file_find_program(path ? path : "/usr/bin:/bin", "ssh");
+    if (!ssh)
+        return err_set(e, -EINVAL, "--host needs ssh, which is not installed");
+    for (size_t i = 0; i < h->count; i++)
+        if (start(&h->list[i], ssh, command, &h->list[i].failure) < 0)
+            h->list[i].status = STATUS_REFUSED;
+    wait_all(h);
+    for (size_t i = 0; i < h->count; i++)
+        record_failure(&h->list[i]);
+    return 0;
+}
+
+int hosts_output(const char *names, const char *command, const char *argument, char ***ret,
+                 struct err *e)
+{
+    AUTO(hosts) struct hosts h = { .count = 0 };
+    AUTO(text) struct text line = TEXT_INIT;
+    text_addf(&line, "%s ", command);
+    if (read_names(&h, names, e) < 0 || (argument && hosts_quote_arg(&line, argument, e) < 0) ||
+        run_everywhere(&h, line.buf, e) < 0)
+        return e->code;
+    for (const struct host *o = h.list; o < h.list + h.count; o++)
+        if (o->failure.code)
+            return err_set(e, o->failure.code, "%s: %s", o->name, o->failure.text);
+    for (size_t i = 0; i < h.count; i++)
+        strv_add(ret, h.list[i].output.buf);
+    return 0;
+}
+
 static json_t *failure_json(const struct err *e)
 {
     json_t *error = json_object();
@@ -331,22 +365,13 @@ int hosts_run(const struct session *s, int argc, char **argv)
     struct err e = ERR_INIT;
     AUTO(hosts) struct hosts h = { .json = s->json || asks_for_json(argc, argv) };
     AUTO(text) struct text command = TEXT_INIT;
-    const char *path = getenv("PATH");
     if (argc < 1 || !only_reads(argv[0]))
         return subcommand_usage_error(
             s, "--host works with gpus and queue; for more, log in: ssh %.*s",
             (int)strcspn(s->hosts, ","), s->hosts);
-    if (read_names(&h, s->hosts, &e) < 0 || add_command(s, argc, argv, h.json, &command, &e) < 0)
+    if (read_names(&h, s->hosts, &e) < 0 || add_command(s, argc, argv, h.json, &command, &e) < 0 ||
+        run_everywhere(&h, command.buf, &e) < 0)
         return subcommand_usage_error(s, "%s", e.text);
-    auto_free char *ssh = file_find_program(path ? path : "/usr/bin:/bin", "ssh");
-    if (!ssh)
-        return subcommand_usage_error(s, "--host needs ssh, which is not installed");
-    for (size_t i = 0; i < h.count; i++)
-        if (start(&h.list[i], ssh, command.buf, &h.list[i].failure) < 0)
-            h.list[i].status = STATUS_REFUSED;
-    wait_all(&h);
-    for (size_t i = 0; i < h.count; i++)
-        record_failure(&h.list[i]);
     int status = h.json ? print_json(&h) : print_outputs(s, &h);
     for (size_t i = 0; status == STATUS_OK && i < h.count; i++)
         status = h.list[i].status;

@@ -18,4 +18,11 @@
  */
 int hosts_run(const struct session *s, int argc, char **argv);
 
+/*
+ * Runs a shell command on each of the comma-separated `names`, with `argument` quoted and appended
+ * unless it is NULL. Stores their outputs in that order, for strv_free. Fails if one of them does.
+ */
+int hosts_output(const char *names, const char *command, const char *argument, char ***ret,
+                 struct err *e);
+
 #endif

@@ -29,6 +29,7 @@ NOT_SUGGESTED = {
     "divvy change modify ...": "submit.c",
     "divvy command line ...": "complete.c",
     "divvy failed ...": "remote_hosts.c",
+    "divvy gpus --json --root": "slurm_cluster.c",
     "divvy health clear": "health.c",
     "divvy layout apply": "layout_standalone.c released_texts.c",  # the second is a released reason
     "divvy layout check": "layout.c",

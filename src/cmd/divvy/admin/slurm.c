@@ -81,6 +81,11 @@ int subcommand_slurm(struct session *s, int argc, char **argv)
         subcommand_reject_args("--diff is an option of divvy slurm conf");
     if (c.remove && !c.diff)
         subcommand_reject_args("--remove is an option of divvy slurm conf --diff");
+    if (s->hosts && (!text_same(c.subcommand, "conf") || c.diff || c.node))
+        subcommand_reject_args("--host works with divvy slurm conf [--dir DIR], for a new cluster; "
+                               "for more, log in to the node");
+    if (s->hosts)
+        return slurm_cluster_conf(s, &c);
     return strcmp(c.subcommand, "check") == 0  ? check(s, &c)
            : strcmp(c.subcommand, "conf") == 0 ? slurm_conf(s, &c)
                                                : slurm_sync(s, &c);

@@ -12,12 +12,23 @@ struct slurm_args {
     const char *dir;  /* Slurm's configuration directory; for conf, the output. NULL: not given */
     const char *node; /* NULL: this machine's short name */
     bool once;
-    bool diff; /* conf: `dir` is read, and a patch is printed */
+    bool diff;   /* conf: `dir` is read, and a patch is printed */
     bool remove; /* with `diff`: the patch removes Divvy from the nodes */
 };
 
 /* `divvy slurm conf`: prints the files for this node, or writes them to an empty directory. */
 int slurm_conf(const struct session *s, const struct slurm_args *c);
+
+/* The same with --host: all files of a new cluster of those servers, and its accounts. */
+int slurm_cluster_conf(const struct session *s, const struct slurm_args *c);
+
+/* Prints the files, or writes them to `dir` unless that is NULL. Returns the exit status. */
+int slurm_output_files(const struct session *s, const char *dir, const struct slurm_file *files);
+
+/* Returns 2205 for "slurm-wlm 22.05.8", or 0. */
+uint32_t slurm_parse_release(const char *version);
+/* The path of slice.so for that release. Caller frees. */
+char *slurm_plugin_path(uint32_t release);
 
 /*
  * Prints the changes in `a` to the site's files as a unified diff, and their notes on standard

@@ -15,17 +15,29 @@
 
 #define RESERVED_MIB 1024u /* host memory reserved for the operating system */
 
-/* Returns 2205 for "slurm-wlm 22.05.8", or 0 if Slurm is not installed. */
+uint32_t slurm_parse_release(const char *version)
+{
+    const char *number = strpbrk(version, "0123456789");
+    unsigned year, month;
+    return number && sscanf(number, "%2u.%2u", &year, &month) == 2 ? year * 100 + month : 0;
+}
+
+char *slurm_plugin_path(uint32_t release)
+{
+    return release
+               ? text_fmt("%s/%u.%02u/slice.so", DIVVY_SLURM_PLUGINS, release / 100, release % 100)
+               : text_dup(DIVVY_SLURM_PLUGINS "/slice.so");
+}
+
+/* Returns 0 if Slurm is not installed. */
 static uint32_t find_release(void)
 {
     char *argv[] = { (char *)"slurmd", (char *)"-V", NULL };
     AUTO(subprocess_result) struct subprocess_result end = SUBPROCESS_RESULT_INIT;
     struct subprocess r = { .argv = argv, .limit_us = 10 * CLOCK_SECOND, .keep_bytes = 256 };
-    unsigned year, month;
     if (subprocess_run(&r, &end, NULL) < 0 || end.status != 0)
         return 0;
-    const char *number = strpbrk(end.output, "0123456789");
-    return number && sscanf(number, "%2u.%2u", &year, &month) == 2 ? year * 100 + month : 0;
+    return slurm_parse_release(end.output);
 }
 
 static bool is_empty(const char *dir)
@@ -53,6 +65,16 @@ static int write_files(const struct session *s, const char *dir, const struct sl
     for (; r == 0 && files->name; files++)
         r = file_replace(fd, files->name, files->text, strlen(files->text), 0644, &e);
     return r < 0 ? subcommand_fail(s, &e) : STATUS_OK;
+}
+
+int slurm_output_files(const struct session *s, const char *dir, const struct slurm_file *files)
+{
+    AUTO(text) struct text t = TEXT_INIT;
+    if (dir)
+        return write_files(s, dir, files);
+    for (size_t i = 0; files[i].name; i++)
+        text_addf(&t, "%s# ---- %s ----\n%s", i ? "\n" : "", files[i].name, files[i].text);
+    return subcommand_print(&t);
 }
 
 /* Appends the remaining manual steps. */
@@ -91,9 +113,7 @@ static int print_files(const struct session *s, const struct slurm_args *c,
     struct slurm_file files[SLURM_FILES_MAX];
     const struct slurm_line *old = n->node_lines ? slurm_node_line(site) : NULL;
     slurm_write_files(n, &site->inv, counts, files);
-    int status = c->dir ? write_files(s, c->dir, files) : STATUS_OK;
-    for (size_t i = 0; !c->dir && files[i].name; i++)
-        text_addf(&t, "%s# ---- %s ----\n%s", i ? "\n" : "", files[i].name, files[i].text);
+    int status = slurm_output_files(s, c->dir, files);
     add_steps(n, counts, n->plugin, &t);
     slurm_files_done(files);
     if (old && !strstr(old->file, "divvy-node.conf"))
@@ -149,9 +169,7 @@ int slurm_conf(const struct session *s, const struct slurm_args *c)
     const char *driver = getenv("DIVVY_DRIVER_ROOT");
     (void)device_numbers_read(driver ? driver : "/", &site.numbers, NULL); /* for fixed slices */
     uint32_t release = find_release();
-    auto_free char *plugin =
-        release ? text_fmt("%s/%u.%02u/slice.so", DIVVY_SLURM_PLUGINS, release / 100, release % 100)
-                : text_dup(DIVVY_SLURM_PLUGINS "/slice.so");
+    auto_free char *plugin = slurm_plugin_path(release);
     uint64_t mib = sysinfo(&machine) < 0 ? 0 : machine.totalram * machine.mem_unit >> 20;
     struct slurm_host n = { .cpus = (uint32_t)sysconf(_SC_NPROCESSORS_ONLN),
                             .mem_mib = mib > 2 * RESERVED_MIB ? mib - RESERVED_MIB : mib,

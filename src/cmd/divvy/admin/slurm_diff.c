@@ -58,7 +58,8 @@ static int print_diff(const char *dir, const char *path, const char *before, con
     return r < 0 || end.status == 1 ? r : subprocess_check_result(&end, "diff", e);
 }
 
-static int diff_edits(const struct slurm_site *site, const char *dir, const struct slurm_edits *edits, struct err *e)
+static int diff_edits(const struct slurm_site *site, const char *dir,
+                      const struct slurm_edits *edits, struct err *e)
 {
     int r = 0;
     for (size_t i = 0; r == 0 && i < edits->count; i++) {
