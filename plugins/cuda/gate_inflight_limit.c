@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/macros.h"
 #include "core/sharing/gpu_time_arbitration.h"
 #include "cuda/capture_mode.h"
 
@@ -40,7 +41,7 @@ void windows_load_driver(void)
         DRIVER_cuEventElapsedTime,
         DRIVER_cuThreadExchangeStreamCaptureMode,
     };
-    for (size_t i = 0; i < sizeof used / sizeof *used; i++)
+    for (size_t i = 0; i < ARRAY_LEN(used); i++)
         (void)driver_address(used[i]); /* only to have it cached */
 }
 

@@ -8,6 +8,8 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "base/macros.h"
+
 #ifndef SYS_close_range
 #define SYS_close_range 436 /* on every architecture */
 #endif
@@ -23,7 +25,7 @@ static int named_by(const char *path)
     for (int fd = 0; fd < 3; fd++)
         if (strcmp(path, streams[fd]) == 0)
             return fd;
-    for (size_t i = 0; i < sizeof directories / sizeof *directories; i++) {
+    for (size_t i = 0; i < ARRAY_LEN(directories); i++) {
         if (strncmp(path, directories[i], strlen(directories[i])) != 0)
             continue;
         const char *number = path + strlen(directories[i]);

@@ -5,6 +5,8 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/macros.h"
+
 int http_format_request(const char *method, const char *path, const char *json, bool keep_alive,
                         char **ret)
 {
@@ -95,7 +97,7 @@ int http_status_errno(unsigned status)
         int code;
     } codes[] = { { 400, -EINVAL }, { 403, -EACCES }, { 404, -ENOENT },
                   { 409, -EBUSY },  { 413, -E2BIG },  { 429, -EDQUOT } };
-    for (size_t i = 0; i < sizeof codes / sizeof *codes; i++)
+    for (size_t i = 0; i < ARRAY_LEN(codes); i++)
         if (codes[i].status == status)
             return codes[i].code;
     return -EREMOTEIO;

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/macros.h"
 #include "base/strv.h"
 #include "base/text.h"
 #include "config/divvyd_config.h"
@@ -129,7 +130,7 @@ static int read_rate(const struct yaml_node *n, const struct field *f, void *pla
     if (slash) {
         *slash++ = '\0';
         bool bare = false;
-        for (size_t i = 0; i < sizeof units / sizeof *units; i++)
+        for (size_t i = 0; i < ARRAY_LEN(units); i++)
             bare = bare || strcmp(slash, units[i]) == 0;
         auto_free char *time = text_fmt("%s%s", bare ? "1" : "", slash);
         if (text_parse_u64(count, 1, 1000000, "jobs", &l->submits, NULL) == 0 &&

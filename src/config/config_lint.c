@@ -3,6 +3,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/macros.h"
 #include "base/parse/pci_address.h"
 #include "core/gpu/gpu_model_match.h"
 
@@ -72,7 +73,7 @@ static void warn_unreachable_rules(const struct divvyd_config *c, struct config_
         { "keep: for", "every job counts as short", c->keep.part_ppm ? c->keep.for_us : 0 },
         { "idle: after", "every job ends before that", c->idle.after_us },
     };
-    for (size_t i = 0; i < sizeof rules / sizeof *rules; i++) {
+    for (size_t i = 0; i < ARRAY_LEN(rules); i++) {
         AUTO(text) struct text is = TEXT_INIT, most = TEXT_INIT;
         if (!c->max_time_us || rules[i].us < c->max_time_us)
             continue;

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "core/gpu/gpu_address.h"
+#include "base/macros.h"
 #include "base/parse/json_fields.h"
 
 #define STATE_GPUS_MAX 256
@@ -273,7 +274,7 @@ static void add_word(struct text *t, const char *word)
     for (const char *at = word; plain && *at; at++)
         plain = isalnum((unsigned char)*at) || strchr(".+-_", *at);
     static const char *const other[] = { "true", "false", "yes", "no", "on", "off", "null" };
-    for (size_t i = 0; plain && i < sizeof other / sizeof *other; i++)
+    for (size_t i = 0; plain && i < ARRAY_LEN(other); i++)
         plain = strcmp(word, other[i]) != 0;
     if (plain) {
         text_add(t, word);
@@ -426,7 +427,7 @@ static const struct profile *by_index(const struct gpu_model *b, uint64_t index)
 static uint32_t ci_slices(uint64_t index)
 {
     static const uint32_t slices[] = { 1, 2, 3, 4, 7, 8, 6, 1 };
-    return index < sizeof slices / sizeof *slices ? slices[index] : 0;
+    return index < ARRAY_LEN(slices) ? slices[index] : 0;
 }
 
 static int add_ci(const struct restore_context *r, const struct profile *p, uint32_t start,

@@ -8,6 +8,7 @@
 #include <strings.h>
 #include <yaml.h>
 
+#include "base/macros.h"
 #include "base/parse/text_file.h"
 #include "base/map.h"
 #include "base/text.h"
@@ -619,7 +620,7 @@ int yaml_node_bool(const struct yaml_node *n, bool *ret_b, struct err *e)
     int r = yaml_node_text(n, &text, e);
     if (r < 0)
         return r;
-    for (size_t i = 0; i < sizeof words / sizeof *words; i++) {
+    for (size_t i = 0; i < ARRAY_LEN(words); i++) {
         if (strcasecmp(text, words[i].word) == 0) {
             *ret_b = words[i].value;
             return 0;

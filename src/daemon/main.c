@@ -14,6 +14,7 @@
 #include "base/file.h"
 #include "base/killpoint.h"
 #include "base/log.h"
+#include "base/macros.h"
 #include "base/paths.h"
 #include "base/strv.h"
 #include "daemon/children/children.h"
@@ -606,7 +607,7 @@ static void daemon_close(struct daemon *d)
                                     &d->wake_timer,   &d->poll_timer, &d->wall_timer,
                                     &d->commit_timer, &d->sigterm,    &d->sigint,
                                     &d->held_watch };
-    for (size_t i = 0; i < sizeof sources / sizeof *sources; i++)
+    for (size_t i = 0; i < ARRAY_LEN(sources); i++)
         *sources[i] = sd_event_source_disable_unref(*sources[i]);
     d->event = sd_event_unref(d->event);
     if (d->cgroup_root && !filter_needs_cgroup_root(d))

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/macros.h"
 
 #define NAME_MAX_BYTES 256u
 
@@ -34,7 +35,7 @@ static bool is_product(const char *name)
 {
     static const char *const products[] = { "nvidia", "divvy",  "gpu",    "cuda",
                                             "slurm",  "docker", "ubuntu", "debian" };
-    for (size_t i = 0; i < sizeof products / sizeof *products; i++)
+    for (size_t i = 0; i < ARRAY_LEN(products); i++)
         if (strcasecmp(products[i], name) == 0)
             return true;
     return false;
@@ -83,7 +84,7 @@ static bool is_domain(const char *s)
                                          ".timer",   ".mount",  ".target" };
     auto_free char *name = text_fmt("%.*s", (int)name_len(s), s);
     const char *last = strrchr(name, '.');
-    for (size_t i = 0; last && i < sizeof units / sizeof *units; i++)
+    for (size_t i = 0; last && i < ARRAY_LEN(units); i++)
         if (strcmp(last, units[i]) == 0)
             return false;
     return last && has_letter(last);

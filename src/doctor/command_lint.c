@@ -3,13 +3,14 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/macros.h"
 #include "doctor/text_line_rules.h"
 
 static const struct command_rule *const lists[] = { smi_rules, mig_create_rules, launch_rules };
 
 const struct command_rule *command_rule(size_t n)
 {
-    for (size_t i = 0; i < sizeof lists / sizeof *lists; i++)
+    for (size_t i = 0; i < ARRAY_LEN(lists); i++)
         for (const struct command_rule *r = lists[i]; r->id; r++)
             if (n-- == 0)
                 return r;
@@ -24,7 +25,7 @@ const struct command *command_context_current(const struct command_context *p)
 const struct line_rule *line_rule(size_t n)
 {
     static const struct line_rule *const all[] = { setting_rules, error_message_rules };
-    for (size_t i = 0; i < sizeof all / sizeof *all; i++)
+    for (size_t i = 0; i < ARRAY_LEN(all); i++)
         for (const struct line_rule *r = all[i]; r->id; r++)
             if (n-- == 0)
                 return r;
@@ -48,7 +49,7 @@ static void add_nested(struct commands *all, size_t at)
 {
     static const char *const shells[] = { "ssh", "bash", "sh", "su", "pdsh", "clush" };
     bool runs = false;
-    for (size_t i = 0; i < sizeof shells / sizeof *shells; i++)
+    for (size_t i = 0; i < ARRAY_LEN(shells); i++)
         runs = runs || command_args_after(&all->list[at], shells[i]);
     for (size_t i = 0; runs && i < all->list[at].count; i++) {
         const char *word = all->list[at].words[i]; /* stays valid if the list is reallocated */

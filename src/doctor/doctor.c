@@ -1,6 +1,7 @@
 #include "doctor/doctor.h"
 
 #include "base/cleanup.h"
+#include "base/macros.h"
 #include "doctor/rules/rules.h"
 
 static const struct rule *const lists[] = { driver_rules,    gpu_rules,     mig_mode_rules,
@@ -9,7 +10,7 @@ static const struct rule *const lists[] = { driver_rules,    gpu_rules,     mig_
 
 const struct rule *doctor_rule(size_t n)
 {
-    for (size_t i = 0; i < sizeof lists / sizeof *lists; i++)
+    for (size_t i = 0; i < ARRAY_LEN(lists); i++)
         for (const struct rule *r = lists[i]; r->id; r++)
             if (n-- == 0)
                 return r;

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <sys/wait.h>
 
+#include "base/macros.h"
 #include "base/strv.h"
 #include "doctor/gather.h"
 #include "host/driver/ipc/child.h"
@@ -85,7 +86,7 @@ static int query_once(struct driver_query *a, struct snapshot *ret, struct err *
 static int known_code(int code)
 {
     static const int known[] = { 0, -ENOENT, -ENODEV, -EPROTO, -ELIBBAD, -EACCES, -ETIMEDOUT };
-    for (size_t i = 0; i < sizeof known / sizeof *known; i++)
+    for (size_t i = 0; i < ARRAY_LEN(known); i++)
         if (code == known[i])
             return code;
     return -EIO;

@@ -6,6 +6,7 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
+#include "base/macros.h"
 #include "base/strv.h"
 #include "doctor/gather.h"
 #include "host/driver/gpu_openers.h"
@@ -33,7 +34,7 @@ bool container_from_cgroup(const char *cgroup, struct gpu_client *ret)
     if (!id)
         return false;
     (void)snprintf(ret->id, sizeof ret->id, "%.*s", (int)SHORT_ID_LEN, id); /* fits */
-    for (size_t i = 0; i < sizeof engines / sizeof *engines && !ret->engine[0]; i++)
+    for (size_t i = 0; i < ARRAY_LEN(engines) && !ret->engine[0]; i++)
         if (strstr(cgroup, engines[i][0]))
             text_fit(ret->engine, sizeof ret->engine, engines[i][1]);
     return true;

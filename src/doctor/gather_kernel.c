@@ -11,6 +11,7 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
+#include "base/macros.h"
 #include "base/strv.h"
 #include "doctor/gather.h"
 #include "host/driver/host_memory.h"
@@ -106,7 +107,7 @@ bool module_listed(const char *modules_dep)
         auto_free char *path = text_fmt("%.*s", (int)strcspn(line, ":\n"), line);
         const char *name = file_base_name(path);
         bool other = !text_starts(name, "nvidia") || !strstr(name, ".ko");
-        for (size_t i = 0; i < sizeof others / sizeof *others && !other; i++)
+        for (size_t i = 0; i < ARRAY_LEN(others) && !other; i++)
             other = text_starts(name, others[i]);
         if (!other)
             return true;
@@ -136,7 +137,7 @@ static void collect_library(const char *root, struct facts *f)
 {
     static const char *const dirs[] = { "/usr/lib/x86_64-linux-gnu", "/usr/lib/aarch64-linux-gnu",
                                         "/usr/lib64", "/usr/lib" };
-    for (size_t i = 0; i < sizeof dirs / sizeof *dirs && !f->library[0]; i++) {
+    for (size_t i = 0; i < ARRAY_LEN(dirs) && !f->library[0]; i++) {
         auto_free char *name = text_fmt("%s/libnvidia-ml.so.1", dirs[i]);
         auto_free char *path = file_under(root, name);
         auto_free char *real = realpath(path, NULL);

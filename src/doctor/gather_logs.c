@@ -7,6 +7,7 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
+#include "base/macros.h"
 #include "doctor/gather.h"
 
 #define LOG_MAX (8u << 20)
@@ -20,7 +21,7 @@ void log_filter_gpu_lines(const char *text, struct text *ret)
         size_t len = strcspn(text, "\n");
         auto_free char *line = text_fmt("%.*s", (int)len, text);
         bool about = false;
-        for (size_t i = 0; i < sizeof words / sizeof *words && !about; i++)
+        for (size_t i = 0; i < ARRAY_LEN(words) && !about; i++)
             about = strcasestr(line, words[i]) != NULL;
         if (about)
             text_addf(ret, "%s\n", line);

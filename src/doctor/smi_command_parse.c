@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/macros.h"
 
 enum takes { NOTHING = 0, VALUE, OPTIONAL_VALUE };
 
@@ -54,7 +55,7 @@ static bool is_known_mistake(const char *word)
                                             "--enable-mig", "--mig-enable", "--lgip",
                                             "--create-mig" };
     size_t len = strcspn(word, "=");
-    for (size_t i = 0; i < sizeof invented / sizeof *invented; i++)
+    for (size_t i = 0; i < ARRAY_LEN(invented); i++)
         if (strlen(invented[i]) == len && strncmp(invented[i], word, len) == 0)
             return true;
     return false;
@@ -73,8 +74,7 @@ void smi_read(char *const *words, struct smi *ret)
 {
     *ret = (struct smi){ .mig = words[0] && strcmp(words[0], "mig") == 0 };
     const struct smi_option *list = ret->mig ? mig_options : main_options;
-    size_t n = ret->mig ? sizeof mig_options / sizeof *mig_options
-                        : sizeof main_options / sizeof *main_options;
+    size_t n = ret->mig ? ARRAY_LEN(mig_options) : ARRAY_LEN(main_options);
     for (words += ret->mig; *words; words++) {
         const struct smi_option *o = find(list, n, *words);
         const char *equals = strchr(*words, '=');

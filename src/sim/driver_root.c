@@ -10,6 +10,7 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
+#include "base/macros.h"
 #include "base/text.h"
 #include "sim/driver_root_optional_files.h"
 #include "sim/vgpu/manager_client.h"
@@ -241,7 +242,7 @@ static int put_nodes(int root, const struct sim_state *st, const struct majors *
         { "dev/nvidia-uvm-tools", makedev(majors->uvm, 1) },
     };
     int rc = 0;
-    for (size_t i = 0; i < sizeof fixed / sizeof *fixed && rc >= 0; i++)
+    for (size_t i = 0; i < ARRAY_LEN(fixed) && rc >= 0; i++)
         rc = put_node(root, fixed[i].path, real, fixed[i].number, 0666, e);
     for (uint32_t i = 0; i < st->gpu_count && rc >= 0; i++) {
         uint32_t minor = st->gpus[i].minor;
@@ -355,7 +356,7 @@ static int put_sysfs(int root, const struct sim_gpu *c, const struct sim_gpu_mod
         { "local_cpulist", text_dup(cpus) },
     };
     int rc = make_dirs(root, dir, e);
-    for (size_t i = 0; i < sizeof files / sizeof *files; i++) {
+    for (size_t i = 0; i < ARRAY_LEN(files); i++) {
         auto_free char *path = text_fmt("%s/%s", dir, files[i].name);
         if (rc >= 0)
             rc = put(root, path, 0444, files[i].content, e);
@@ -371,7 +372,7 @@ static int put_all(int root, const struct machine *m, const struct sim_state *st
                                         "proc/driver/nvidia/capabilities/mig",
                                         "sys/bus/pci/devices" };
     int rc = 0;
-    for (size_t i = 0; i < sizeof dirs / sizeof *dirs && rc >= 0; i++)
+    for (size_t i = 0; i < ARRAY_LEN(dirs) && rc >= 0; i++)
         rc = make_dirs(root, dirs[i], e);
     struct majors majors;
     if (rc >= 0)

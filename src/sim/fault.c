@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/macros.h"
 #include "host/nvml/nvml.h"
 #include "sim/machine_state.h"
 
@@ -169,7 +170,7 @@ static bool set_recovery(struct sim_gpu *c, const char *words)
 {
     if (!take_word(&words, "recovery:"))
         return false;
-    for (uint32_t i = 0; i < sizeof recovery_words / sizeof *recovery_words; i++)
+    for (uint32_t i = 0; i < ARRAY_LEN(recovery_words); i++)
         if (strcmp(words, recovery_words[i]) == 0) {
             c->errors.recovery = i;
             return true;
@@ -179,7 +180,7 @@ static bool set_recovery(struct sim_gpu *c, const char *words)
 
 static bool set_fabric(struct sim_gpu *c, const char *words)
 {
-    for (uint32_t i = 0; i < sizeof fabric_words / sizeof *fabric_words; i++)
+    for (uint32_t i = 0; i < ARRAY_LEN(fabric_words); i++)
         if (strcmp(words, fabric_words[i]) == 0) {
             c->fabric = i;
             c->faults |= SIM_FAULT_NVSWITCH;
@@ -207,7 +208,7 @@ static bool set_pci_driver(struct sim_state *st, uint32_t gpu, const char *words
 
 static bool set_bit(struct sim_gpu *c, const char *words)
 {
-    for (size_t i = 0; i < sizeof fault_words / sizeof fault_words[0]; i++)
+    for (size_t i = 0; i < ARRAY_LEN(fault_words); i++)
         if (strcmp(words, fault_words[i].word) == 0) {
             c->faults |= fault_words[i].bit;
             c->errors.rows += fault_words[i].bit == SIM_FAULT_REMAP_PENDING;
@@ -279,7 +280,7 @@ static void add_number(struct text *t, const char *word, uint32_t n)
 
 void sim_fault_format(const struct sim_gpu *c, struct text *ret)
 {
-    for (size_t i = 0; i < sizeof fault_words / sizeof fault_words[0]; i++)
+    for (size_t i = 0; i < ARRAY_LEN(fault_words); i++)
         if (c->faults & fault_words[i].bit)
             text_addf(ret, "%s%s", ret->len ? " " : "", fault_words[i].word);
     add_number(ret, "slow", c->slow_ms);

@@ -3,21 +3,18 @@
 #include <errno.h>
 #include <string.h>
 
-static uint32_t larger(uint32_t a, uint32_t b)
-{
-    return a > b ? a : b;
-}
+#include "base/macros.h"
 
 static void fill_engines(struct sim_gpu_model *b)
 {
     struct sim_engines max = { 0 };
     for (uint32_t i = 0; i < b->profile_count; i++) {
         const struct sim_engines *g = &b->profiles[i].engines;
-        max.copy = larger(max.copy, g->copy);
-        max.decoder = larger(max.decoder, g->decoder);
-        max.encoder = larger(max.encoder, g->encoder);
-        max.jpeg = larger(max.jpeg, g->jpeg);
-        max.ofa = larger(max.ofa, g->ofa);
+        max.copy = MAX_OF(max.copy, g->copy);
+        max.decoder = MAX_OF(max.decoder, g->decoder);
+        max.encoder = MAX_OF(max.encoder, g->encoder);
+        max.jpeg = MAX_OF(max.jpeg, g->jpeg);
+        max.ofa = MAX_OF(max.ofa, g->ofa);
     }
     struct sim_engines *t = &b->engines;
     t->copy = t->copy ? t->copy : max.copy;

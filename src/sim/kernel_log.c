@@ -9,6 +9,7 @@
 #include "base/cleanup.h"
 #include "base/clock.h"
 #include "base/file.h"
+#include "base/macros.h"
 #include "host/nvml/nvml.h"
 
 static const struct {
@@ -28,7 +29,7 @@ static const struct {
 
 static const char *xid_message(uint64_t xid)
 {
-    for (size_t i = 0; i < sizeof messages / sizeof *messages; i++)
+    for (size_t i = 0; i < ARRAY_LEN(messages); i++)
         if (messages[i].xid == xid)
             return messages[i].words;
     return "Ch 00000008";

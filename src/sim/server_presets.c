@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/macros.h"
 
 static const struct sim_server servers[] = {
     { .name = "hgx",
@@ -32,7 +33,7 @@ static const struct sim_server servers[] = {
 int sim_server_find(const char *name, const struct sim_server **ret, struct err *e)
 {
     AUTO(text) struct text names = TEXT_INIT;
-    for (size_t i = 0; i < sizeof servers / sizeof *servers; i++) {
+    for (size_t i = 0; i < ARRAY_LEN(servers); i++) {
         if (text_same(servers[i].name, name)) {
             *ret = &servers[i];
             return 0;

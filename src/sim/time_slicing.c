@@ -3,6 +3,8 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+#include "base/macros.h"
+
 #define NO_RUNNER SIM_RUNNERS_MAX
 
 int64_t sim_quantum_us(uint32_t timeslice)
@@ -49,11 +51,6 @@ static uint32_t next_runner(const struct sim_runqueue *l, uint32_t from)
     return NO_RUNNER;
 }
 
-static int64_t least(int64_t a, int64_t b)
-{
-    return a < b ? a : b;
-}
-
 static bool is_at_full_rate(const struct sim_interval *i)
 {
     return i->to_us - i->from_us == i->done_to_us - i->done_from_us;
@@ -96,7 +93,7 @@ static int64_t run_clients(struct sim_runqueue *l, struct sim_history *histories
     for (uint32_t i = 0; i < SIM_RUNNERS_MAX; i++) {
         const struct sim_runner *r = &l->runners[i];
         if (is_busy_client(r, server) && left_of(r) < step)
-            step = least(step, (left_of(r) * total + percent_of(r) - 1) / percent_of(r));
+            step = MIN_OF(step, (left_of(r) * total + percent_of(r) - 1) / percent_of(r));
     }
     for (uint32_t i = 0; i < SIM_RUNNERS_MAX; i++) {
         struct sim_runner *r = &l->runners[i];
@@ -104,7 +101,7 @@ static int64_t run_clients(struct sim_runqueue *l, struct sim_history *histories
             continue;
         int64_t scaled = step * percent_of(r) + r->carry;
         r->carry = (uint16_t)(scaled % total);
-        credit(l, histories, i, least(scaled / total, left_of(r)), step);
+        credit(l, histories, i, MIN_OF(scaled / total, left_of(r)), step);
     }
     return step;
 }
@@ -129,11 +126,11 @@ void sim_runqueue_advance_recorded(struct sim_runqueue *l, struct sim_history *h
             l->quantum_left_us = quantum_us;
             continue;
         }
-        int64_t step = least(l->quantum_left_us, now_us - l->at_us);
+        int64_t step = MIN_OF(l->quantum_left_us, now_us - l->at_us);
         if (r->mps_server) {
             step = run_clients(l, histories, r->mps_server, step);
         } else {
-            step = least(step, left_of(r));
+            step = MIN_OF(step, left_of(r));
             credit(l, histories, l->turn, step, step);
         }
         l->quantum_left_us -= step;
@@ -149,7 +146,7 @@ int64_t sim_runqueue_finish_time(const struct sim_runqueue *l, uint32_t runner, 
     struct sim_runqueue ahead = *l;
     while (ahead.runners[runner].done_us < target_us && ahead.at_us < until_us)
         sim_runqueue_advance(
-            &ahead, least(until_us, ahead.at_us + target_us - ahead.runners[runner].done_us),
+            &ahead, MIN_OF(until_us, ahead.at_us + target_us - ahead.runners[runner].done_us),
             quantum_us);
     return ahead.at_us;
 }

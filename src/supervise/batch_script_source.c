@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "base/macros.h"
 #include "base/strv.h"
 
 #define BLANK " \t"
@@ -57,7 +58,7 @@ static bool has_any(const char *text, const char *const list[], size_t count)
     return false;
 }
 
-#define HAS_ANY(text, list) has_any(text, list, sizeof(list) / sizeof *(list))
+#define HAS_ANY(text, list) has_any(text, list, ARRAY_LEN(list))
 
 enum script_path_need script_classify(const char *text)
 {

@@ -8,6 +8,7 @@
 #include "base/cleanup.h"
 #include "base/environment.h"
 #include "base/log.h"
+#include "base/macros.h"
 #include "base/strv.h"
 #include "supervise/exit_status.h"
 
@@ -115,7 +116,7 @@ static void add_gpus(char *const *env, const struct job_step *own, const struct 
                                             { "NVIDIA_VISIBLE_DEVICES", "NVIDIA_VISIBLE_DEVICES" },
                                             { "DIVVY_SLICES", "DIVVY_SLICES" },
                                             { "SLURM_JOB_GPUS", "SLURM_STEP_GPUS" } };
-    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
         const char *all = environment_find(env, names[i][0]);
         auto_free char *some = all ? steps_select_gpus(all, own, c) : NULL;
         if (some)

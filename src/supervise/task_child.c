@@ -17,6 +17,7 @@
 #include "base/cleanup.h"
 #include "base/fds.h"
 #include "base/file.h"
+#include "base/macros.h"
 #include "core/job/default_output.h"
 #include "host/servicedir/replica_secrets.h"
 #include "supervise/container/podman_apptainer.h"
@@ -95,7 +96,7 @@ static int drop_capabilities(bool runtime, struct err *e)
     static const unsigned long dropped[] = { CAP_SYS_ADMIN,  CAP_MKNOD,  CAP_SYS_MODULE,
                                              CAP_SYS_RAWIO,  CAP_BPF,    CAP_SYS_BOOT,
                                              CAP_SYS_PTRACE, CAP_PERFMON };
-    for (size_t i = runtime; i < sizeof dropped / sizeof *dropped; i++)
+    for (size_t i = runtime; i < ARRAY_LEN(dropped); i++)
         if (prctl(PR_CAPBSET_DROP, dropped[i], 0, 0, 0) < 0 && errno != EINVAL)
             return err_sys(e, "cannot drop capability %lu", dropped[i]);
     return 0;

@@ -15,6 +15,7 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
+#include "base/macros.h"
 #include "base/strv.h"
 #include "core/job/job_umask.h"
 #include "supervise/task_child.h"
@@ -89,7 +90,7 @@ static bool is_stale(const struct jobdir_spec *s, const char *variable)
                                          "DBUS_SESSION_BUS_ADDRESS=unix:path=" };
     static const char dirs[] = "/run/user/";
     struct stat st;
-    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
         if (!text_starts(variable, names[i]))
             continue;
         const char *dir = variable + strlen(names[i]);

@@ -7,6 +7,7 @@
 #include <time.h>
 
 #include "base/cleanup.h"
+#include "base/macros.h"
 #include "supervise/signal_delivery.h"
 
 #define POLL_US (CLOCK_SECOND / 10) /* there is no event for the other processes exiting */
@@ -31,7 +32,7 @@ enum container_role container_role(const char *status)
     if (inner != 1)
         return CONTAINER_ROLE_INSIDE;
     (void)sscanf(status, "Name: %31s", name); /* stays "" on failure */
-    for (size_t i = 0; i < sizeof inits / sizeof *inits; i++)
+    for (size_t i = 0; i < ARRAY_LEN(inits); i++)
         if (strcmp(name, inits[i]) == 0)
             return CONTAINER_ROLE_INIT;
     return CONTAINER_ROLE_FIRST;

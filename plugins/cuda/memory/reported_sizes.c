@@ -6,20 +6,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/macros.h"
 #include "cuda/memory/charge.h"
 #include "cuda/memory/contexts.h"
 #include "cuda/memory/overhead.h"
 #include "cuda/memory/pools.h"
-
-static uint64_t smaller(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
-static uint64_t larger(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
 
 /* Upper bounds for the driver's figures. */
 struct sizes {
@@ -30,7 +21,7 @@ static struct sizes sizes_of(struct shim_gpu *gpu)
 {
     if (!gpu)
         return (struct sizes){ UINT64_MAX, UINT64_MAX };
-    uint64_t used = ledger_total_bytes(&gpu->ledger), total = larger(gpu->limits->mem_bytes, used);
+    uint64_t used = ledger_total_bytes(&gpu->ledger), total = MAX_OF(gpu->limits->mem_bytes, used);
     return (struct sizes){ .free_bytes = total - used, .total_bytes = total };
 }
 
@@ -51,9 +42,9 @@ HOOK(cuMemGetInfo, unsigned *free_bytes, unsigned *total_bytes)
     CUresult r = DRIVER(cuMemGetInfo)(free_bytes, total_bytes);
     struct sizes most = current_sizes(r);
     if (r == CUDA_SUCCESS && free_bytes)
-        *free_bytes = (unsigned)smaller(*free_bytes, most.free_bytes);
+        *free_bytes = (unsigned)MIN_OF(*free_bytes, most.free_bytes);
     if (r == CUDA_SUCCESS && total_bytes)
-        *total_bytes = (unsigned)smaller(*total_bytes, most.total_bytes);
+        *total_bytes = (unsigned)MIN_OF(*total_bytes, most.total_bytes);
     return r;
 }
 
@@ -62,9 +53,9 @@ HOOK(cuMemGetInfo_v2, size_t *free_bytes, size_t *total_bytes)
     CUresult r = DRIVER(cuMemGetInfo_v2)(free_bytes, total_bytes);
     struct sizes most = current_sizes(r);
     if (r == CUDA_SUCCESS && free_bytes)
-        *free_bytes = smaller(*free_bytes, most.free_bytes);
+        *free_bytes = MIN_OF(*free_bytes, most.free_bytes);
     if (r == CUDA_SUCCESS && total_bytes)
-        *total_bytes = smaller(*total_bytes, most.total_bytes);
+        *total_bytes = MIN_OF(*total_bytes, most.total_bytes);
     return r;
 }
 
@@ -88,14 +79,14 @@ static uint64_t device_total_bytes(CUdevice device)
     struct shim_gpu *gpu = gpu_of_device(device);
     bool expands = gpu && (enables_expandable_segments("PYTORCH_ALLOC_CONF") ||
                            enables_expandable_segments("PYTORCH_CUDA_ALLOC_CONF"));
-    return larger(sizes_of(gpu).total_bytes, expands ? gpu->limits->max_bytes : 0);
+    return MAX_OF(sizes_of(gpu).total_bytes, expands ? gpu->limits->max_bytes : 0);
 }
 
 HOOK(cuDeviceTotalMem, unsigned *bytes, CUdevice device)
 {
     CUresult r = DRIVER(cuDeviceTotalMem)(bytes, device);
     if (r == CUDA_SUCCESS)
-        *bytes = (unsigned)smaller(*bytes, device_total_bytes(device));
+        *bytes = (unsigned)MIN_OF(*bytes, device_total_bytes(device));
     return r;
 }
 
@@ -103,6 +94,6 @@ HOOK(cuDeviceTotalMem_v2, size_t *bytes, CUdevice device)
 {
     CUresult r = DRIVER(cuDeviceTotalMem_v2)(bytes, device);
     if (r == CUDA_SUCCESS)
-        *bytes = smaller(*bytes, device_total_bytes(device));
+        *bytes = MIN_OF(*bytes, device_total_bytes(device));
     return r;
 }

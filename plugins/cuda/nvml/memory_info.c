@@ -1,18 +1,15 @@
 /* The hooks that report a GPU's memory. As in CUDA, the total is the guarantee or the usage. */
 #include "cuda/nvml/share.h"
 
-static unsigned long long smaller(unsigned long long a, unsigned long long b)
-{
-    return a < b ? a : b;
-}
+#include "base/macros.h"
 
 static void limit_sizes(const struct share *share, unsigned long long *total,
                         unsigned long long *used, unsigned long long *free_bytes)
 {
     uint64_t held = share->usage.mem_bytes;
-    *total = smaller(*total, held > share->mem_bytes ? held : share->mem_bytes);
-    *used = smaller(*total, held);
-    *free_bytes = smaller(*free_bytes, *total - *used);
+    *total = MIN_OF(*total, held > share->mem_bytes ? held : share->mem_bytes);
+    *used = MIN_OF(*total, held);
+    *free_bytes = MIN_OF(*free_bytes, *total - *used);
 }
 
 NVML_HOOK(nvmlDeviceGetMemoryInfo, nvmlDevice_t device, nvmlMemory_t *memory)

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/macros.h"
 #include "base/text.h"
 #include "kubernetes/transport/apiserver.h"
 #include "base/parse/json_fields.h"
@@ -112,7 +113,7 @@ json_t *node_affinity_extract(const json_t *spec)
 {
     static const char *const parts[] = { "nodeSelector", "affinity", "tolerations" };
     json_t *kept = json_object();
-    for (size_t i = 0; i < sizeof parts / sizeof *parts; i++) {
+    for (size_t i = 0; i < ARRAY_LEN(parts); i++) {
         json_t *part = json_object_get(spec, parts[i]);
         if (part)
             json_put(kept, parts[i], json_incref(part));

@@ -9,6 +9,7 @@
 
 #include "base/cleanup.h"
 #include "base/clock.h"
+#include "base/macros.h"
 #include "base/text.h"
 
 #define KUBELET "/var/lib/kubelet"
@@ -34,7 +35,7 @@ static int take_strategy(struct settings *s, const struct setting *what, const c
                          struct err *e)
 {
     static const char *const words[] = { "none", "single", "mixed" };
-    for (size_t i = 0; i < sizeof words / sizeof *words; i++)
+    for (size_t i = 0; i < ARRAY_LEN(words); i++)
         if (strcmp(value, words[i]) == 0) {
             s->strategy = (enum mig_strategy)i;
             return 0;
@@ -54,7 +55,7 @@ static int take_lists(struct settings *s, const struct setting *what, const char
                   { "volume-mounts", LIST_VOLUME_MOUNTS } };
     unsigned lists = 0;
     for (const char *p = value + strspn(value, " "); *p;) {
-        size_t len = strcspn(p, ", "), i = 0, count = sizeof words / sizeof *words;
+        size_t len = strcspn(p, ", "), i = 0, count = ARRAY_LEN(words);
         while (i < count && (strlen(words[i].word) != len || strncmp(p, words[i].word, len) != 0))
             i++;
         if (i == count)
@@ -202,7 +203,7 @@ static bool is_false(const char *value)
     static const char *const nothing[] = { "",      "0",   "f",   "F",  "false", "False",
                                            "FALSE", "no",  "No",  "NO", "n",     "N",
                                            "off",   "Off", "OFF", "[]", "null" };
-    for (size_t i = 0; i < sizeof nothing / sizeof *nothing; i++)
+    for (size_t i = 0; i < ARRAY_LEN(nothing); i++)
         if (strcmp(value, nothing[i]) == 0)
             return true;
     return false;
@@ -337,7 +338,7 @@ static const struct setting settings[] = {
     { "imex-channel-ids", "IMEX_CHANNEL_IDS", NULL, ignore, INSTEAD(SETTINGS_IMEX) },
     { "imex-required", "IMEX_REQUIRED", NULL, ignore_if_on, INSTEAD(SETTINGS_IMEX) },
 };
-#define SETTINGS (sizeof settings / sizeof *settings)
+#define SETTINGS ARRAY_LEN(settings)
 
 /* Environment variables without an option. */
 #define HEALTH                                                                                     \
@@ -347,7 +348,7 @@ static const struct setting variables[] = {
     { "health checks", "DP_DISABLE_HEALTHCHECKS", NULL, ignore_if_on, HEALTH },
     { "health checks", "DP_ENABLE_HEALTHCHECKS", NULL, ignore_if_on, HEALTH },
 };
-#define VARIABLES (sizeof variables / sizeof *variables)
+#define VARIABLES ARRAY_LEN(variables)
 
 const char *settings_option(size_t i, const char **ret_arg, const char **ret_doc)
 {

@@ -7,6 +7,7 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
+#include "base/macros.h"
 #include "kubernetes/transport/apiserver_internal.h"
 #include "base/parse/json_fields.h"
 
@@ -220,7 +221,7 @@ static struct apiserver_call *call_new(struct apiserver *a, const char *method, 
                                   .envelope = TEXT_INIT,
                                   .on_response = callback,
                                   .arg = arg };
-    for (size_t i = 0; i < sizeof methods / sizeof *methods; i++)
+    for (size_t i = 0; i < ARRAY_LEN(methods); i++)
         if (strcmp(method, methods[i]) == 0)
             c->method = methods[i];
     a->calls = c;

@@ -7,6 +7,7 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
+#include "base/macros.h"
 #include "config/yaml.h"
 #include "kubernetes/transport/base64.h"
 #include "kubernetes/transport/apiserver_internal.h"
@@ -16,7 +17,7 @@
 
 void apiserver_login_done(struct apiserver_login *l)
 {
-    for (size_t i = 0; i < sizeof l->files / sizeof *l->files; i++)
+    for (size_t i = 0; i < ARRAY_LEN(l->files); i++)
         if (l->files[i] >= 0)
             (void)close(l->files[i]); /* a memfd */
     free(l->url);
@@ -131,7 +132,7 @@ static int read_user(struct apiserver_login *l, const char *config, const struct
                      struct err *e)
 {
     static const char *const unsupported[] = { "exec", "auth-provider", "username" };
-    for (size_t i = 0; i < sizeof unsupported / sizeof *unsupported; i++) {
+    for (size_t i = 0; i < ARRAY_LEN(unsupported); i++) {
         const struct yaml_node *n = yaml_node_get(user, unsupported[i]);
         if (n && !yaml_node_is_null(n))
             return yaml_node_fail_key(

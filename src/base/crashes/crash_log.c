@@ -10,6 +10,7 @@
 #include "base/cleanup.h"
 #include "base/clock.h"
 #include "base/file.h"
+#include "base/macros.h"
 #include "base/text.h"
 
 #define BYTES_MAX 65536
@@ -19,7 +20,7 @@ static const char *const names[] = { [SIGSEGV] = "SIGSEGV",
                                      [SIGBUS] = "SIGBUS",
                                      [SIGILL] = "SIGILL",
                                      [SIGFPE] = "SIGFPE" };
-#define NAME_COUNT ((int)(sizeof names / sizeof *names))
+#define NAME_COUNT ((int)(ARRAY_LEN(names)))
 
 const char *crash_signal_name(int signal)
 {

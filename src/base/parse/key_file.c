@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/macros.h"
 #include "base/text.h"
 
 #define BLANKS " \t\r"
@@ -19,7 +20,7 @@ static void blank_invisible_characters(char *line)
 {
     static const char *const invisible[] = { "\xc2\xa0", "\xe2\x80\x8b", "\xe3\x80\x80",
                                              "\xef\xbb\xbf", "\x1a" };
-    for (size_t i = 0; i < sizeof invisible / sizeof *invisible; i++)
+    for (size_t i = 0; i < ARRAY_LEN(invisible); i++)
         for (char *p = line; (p = strstr(p, invisible[i]));)
             memset(p, ' ', strlen(invisible[i]));
 }

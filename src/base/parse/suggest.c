@@ -4,12 +4,9 @@
 #include <string.h>
 #include <strings.h>
 
-#define NAME_MAX_BYTES 63
+#include "base/macros.h"
 
-static unsigned least(unsigned a, unsigned b)
-{
-    return a < b ? a : b;
-}
+#define NAME_MAX_BYTES 63
 
 static int lower(char c)
 {
@@ -31,10 +28,10 @@ static unsigned distance(const char *a, const char *b)
         now[0] = (unsigned)i;
         for (size_t j = 1; j <= lb; j++) {
             unsigned change = lower(a[i - 1]) != lower(b[j - 1]);
-            now[j] = least(up[j - 1] + change, least(up[j], now[j - 1]) + 1);
+            now[j] = MIN_OF(up[j - 1] + change, MIN_OF(up[j], now[j - 1]) + 1);
             if (i > 1 && j > 1 && lower(a[i - 1]) == lower(b[j - 2]) &&
                 lower(a[i - 2]) == lower(b[j - 1]))
-                now[j] = least(now[j], upup[j - 2] + 1);
+                now[j] = MIN_OF(now[j], upup[j - 2] + 1);
         }
     }
     return rows[la % 3][lb];
@@ -53,7 +50,7 @@ const char *suggest_name(const char *given, const char *const *names, size_t cou
             continue;
         unsigned d = distance(given, names[i]);
         if (len >= 3 && strncasecmp(given, names[i], len) == 0)
-            d = least(d, 1);
+            d = MIN_OF(d, 1);
         if (d < best_distance || (d == best_distance && !best)) {
             best = names[i];
             best_distance = d;

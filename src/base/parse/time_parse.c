@@ -10,6 +10,7 @@
 
 #include "base/cleanup.h"
 #include "base/clock.h"
+#include "base/macros.h"
 #include "base/text.h"
 
 static int fail_syntax(const char *words, const char *what, struct err *e)
@@ -55,7 +56,7 @@ static int read_duration(const char *words, const char *what, int64_t *ret_us, s
     if (digits && !words[digits])
         return err_set(e, -EINVAL, "%s: now+%.32s needs a unit: s, m, h or d, as in now+%.32ss",
                        what, words, words);
-    for (size_t i = 0; i < sizeof units / sizeof *units; i++) {
+    for (size_t i = 0; i < ARRAY_LEN(units); i++) {
         size_t len = strlen(units[i].word);
         if (strncasecmp(words + digits, units[i].word, len) != 0 ||
             (words[digits + len] && strcasecmp(words + digits + len, "s") != 0))
@@ -145,7 +146,7 @@ static int read_word(const char *words, struct tm *tm, int *ret_every)
                    ? 0
                    : -EINVAL;
     }
-    for (size_t i = 0; i < sizeof known / sizeof *known; i++) {
+    for (size_t i = 0; i < ARRAY_LEN(known); i++) {
         size_t len = strlen(known[i].word);
         const char *rest = words + len;
         if (strncasecmp(words, known[i].word, len) != 0)
@@ -209,7 +210,7 @@ int timestamp_parse_end(const char *words, int64_t now_wall_us, int64_t begin_wa
     if (r < 0)
         return r;
     *ret_wall_us = at;
-    for (size_t i = 0; i < sizeof once / sizeof *once; i++)
+    for (size_t i = 0; i < ARRAY_LEN(once); i++)
         if (strncasecmp(words, once[i], strlen(once[i])) == 0)
             return 0;
     return at > begin_wall_us ? 0 : timestamp_parse(words, begin_wall_us, what, ret_wall_us, e);

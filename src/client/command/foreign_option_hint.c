@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/macros.h"
 #include "base/parse/shell_quote.h"
 #include "slurm/options/sbatch_translate.h"
 
@@ -55,7 +56,7 @@ static const struct foreign_option {
 static const struct foreign_option *find_foreign_option(const char *word)
 {
     size_t len = word[1] == '-' ? strcspn(word + 2, "=") : 0;
-    for (size_t i = 0; i < sizeof foreign_options / sizeof *foreign_options; i++) {
+    for (size_t i = 0; i < ARRAY_LEN(foreign_options); i++) {
         const struct foreign_option *h = &foreign_options[i];
         if (len ? strlen(h->name) == len && strncmp(h->name, word + 2, len) == 0
                 : h->letter && h->letter == word[1])

@@ -5,6 +5,7 @@
 #include <stddef.h>
 
 #include "base/ignored_signals.h"
+#include "base/macros.h"
 
 volatile sig_atomic_t interrupted;
 
@@ -18,7 +19,7 @@ static void on_signal(int sig)
 static void set_handler(void (*handler)(int))
 {
     struct sigaction action = { .sa_handler = handler };
-    for (size_t i = 0; i < sizeof signals / sizeof *signals; i++)
+    for (size_t i = 0; i < ARRAY_LEN(signals); i++)
         if (!signal_is_ignored(signals[i]))
             (void)sigaction(signals[i], &action, NULL); /* known signals: cannot fail */
 }
@@ -32,7 +33,7 @@ void interrupt_defer(bool on)
 {
     sigset_t set;
     (void)sigemptyset(&set); /* these calls cannot fail for known signals */
-    for (size_t i = 0; i < sizeof signals / sizeof *signals; i++)
+    for (size_t i = 0; i < ARRAY_LEN(signals); i++)
         (void)sigaddset(&set, signals[i]);
     (void)sigprocmask(on ? SIG_BLOCK : SIG_UNBLOCK, &set, NULL);
 }

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "base/macros.h"
 #include "client/rpc/reason_format.h"
 
 /* Parses "--root DIR" or "--root=DIR" at argv[*i], and leaves *i at the last argument consumed. */
@@ -35,7 +36,7 @@ void session_select_wording(const struct session *s)
     /* These subcommands print reasons as messages on standard error, never in a table. */
     static const char *const in_messages[] = { "run", "submit", "wait", "logs", "attach" };
     bool standard = s->screen.tty && !text_same(s->subcommand, "verify"); /* its JSON quotes them */
-    for (size_t i = 0; i < sizeof in_messages / sizeof *in_messages; i++)
+    for (size_t i = 0; i < ARRAY_LEN(in_messages); i++)
         standard = standard || text_same(s->subcommand, in_messages[i]);
     client_set_wording(standard ? WORDING_STANDARD : WORDING_RELEASED);
 }

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/macros.h"
 #include "client/render/table.h"
 
 static void cell_name(struct table *t, const struct fairshare_row *r)
@@ -49,7 +50,7 @@ void fairshare_draw(const struct fairshare_report *v, const struct screen *s, st
         return;
     }
     table_column(&t, "ACCOUNT / USER", TABLE_TRUNCATE);
-    for (size_t i = 0; i < sizeof titles / sizeof *titles; i++)
+    for (size_t i = 0; i < ARRAY_LEN(titles); i++)
         table_column(&t, titles[i], TABLE_RIGHT);
     for (size_t i = 0; i < v->count; i++)
         draw_row(&t, &v->rows[i]);

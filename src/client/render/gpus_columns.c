@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 
+#include "base/macros.h"
 #include "client/render/booking_view.h"
 #include "client/render/share_format.h"
 #include "client/render/vgpu_format.h"
@@ -194,7 +195,7 @@ void gpus_draw_columns(const struct inventory *inv, const struct gpus_view_optio
                                           "USED_MIB", "TOTAL_MIB", "LOAD", "TEMP",
                                           "POWER",    "HEALTH",    "UUID", "HOLDER" };
     AUTO(table) struct table t = TABLE_INIT;
-    for (size_t i = 0; i < sizeof titles / sizeof *titles; i++)
+    for (size_t i = 0; i < ARRAY_LEN(titles); i++)
         table_column(&t, titles[i], i >= 4 && i <= 8 ? TABLE_RIGHT : 0);
     for (size_t i = 0; i < inv->gpu_count; i++) {
         cells_of_gpu(&t, inv, &inv->gpus[i], options);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/macros.h"
 #include "base/parse/shell_quote.h"
 #include "core/job/job.h"
 
@@ -26,7 +27,7 @@ static bool runs_scripts(const char *name)
                                          "mpirun",  "torchrun", "deepspeed", "accelerate",
                                          "Rscript", "julia",    "node",      "perl",
                                          "ruby",    "time",     "nice",      "micromamba" };
-    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+    for (size_t i = 0; i < ARRAY_LEN(names); i++)
         if (strcmp(names[i], name) == 0)
             return true;
     return is_python(name);
@@ -36,7 +37,7 @@ static bool is_script(const char *word)
 {
     static const char *const ends[] = { ".py", ".sh", ".R", ".r", ".jl", ".js", ".pl", ".rb" };
     size_t len = strlen(word);
-    for (size_t i = 0; i < sizeof ends / sizeof *ends; i++)
+    for (size_t i = 0; i < ARRAY_LEN(ends); i++)
         if (len > strlen(ends[i]) && strcmp(word + len - strlen(ends[i]), ends[i]) == 0)
             return word[0] != '-';
     return false;

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/macros.h"
 #include "client/render/table.h"
 #include "core/plan/availability.h"
 
@@ -32,7 +33,7 @@ static void add_engines(struct text *t, const struct profile *p)
                     { "enc", p->encoders },
                     { "jpeg", p->jpegs },
                     { "ofa", p->ofas } };
-    for (size_t i = 0; i < sizeof engines / sizeof *engines; i++)
+    for (size_t i = 0; i < ARRAY_LEN(engines); i++)
         if (engines[i].n)
             text_addf(t, "%s%u %s", t->len ? ", " : "", engines[i].n, engines[i].name);
     if (!t->len)

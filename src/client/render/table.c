@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/macros.h"
 
 #define GAP 2u          /* spaces between columns */
 #define TRUNCATE_MIN 6u /* minimum width of a truncated cell */
@@ -309,7 +310,7 @@ static bool starts_formula(const char *s)
 {
     static const char *const signs[] = { "=", "+", "-", "@", "＝", "＋", "－", "＠", "\t", "\r" };
     s += strspn(s, " \n\"");
-    for (size_t i = 0; i < sizeof signs / sizeof *signs; i++)
+    for (size_t i = 0; i < ARRAY_LEN(signs); i++)
         if (text_starts(s, signs[i]))
             return true;
     return false;

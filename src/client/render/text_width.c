@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "base/macros.h"
+
 static const struct range {
     uint32_t from, to;
     uint8_t wide;
@@ -15,7 +17,7 @@ static const struct range {
 
 static size_t code_wide(uint32_t code)
 {
-    for (size_t i = 0; i < sizeof ranges / sizeof *ranges; i++)
+    for (size_t i = 0; i < ARRAY_LEN(ranges); i++)
         if (code >= ranges[i].from && code <= ranges[i].to)
             return ranges[i].wide;
     return 1;

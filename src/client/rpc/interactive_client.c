@@ -16,6 +16,7 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "base/ignored_signals.h"
+#include "base/macros.h"
 #include "base/paths.h"
 #include "client/rpc/supervisor_packet.h"
 #include "core/proto/terminal_modes.h"
@@ -117,7 +118,7 @@ static int open_signals(struct relay *r, struct err *e)
     static const int relayed[] = { SIGINT, SIGTERM, SIGQUIT, SIGHUP, SIGUSR1, SIGUSR2, SIGWINCH };
     sigset_t set;
     sigemptyset(&set);
-    for (size_t i = 0; i < sizeof relayed / sizeof *relayed; i++)
+    for (size_t i = 0; i < ARRAY_LEN(relayed); i++)
         if (!signal_is_ignored(relayed[i]))
             sigaddset(&set, relayed[i]);
     r->signals = signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);

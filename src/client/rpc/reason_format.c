@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/macros.h"
 #include "core/messages/reason.h"
 #include "core/messages/phrase_substitution.h"
 
@@ -52,7 +53,7 @@ static char *reword_term(const char *text)
     };
     if (wording != WORDING_STANDARD || !text)
         return NULL;
-    for (size_t i = 0; i < sizeof phrases / sizeof *phrases; i++) {
+    for (size_t i = 0; i < ARRAY_LEN(phrases); i++) {
         const char *at = strstr(text, phrases[i].released);
         if (at)
             return text_fmt("%.*s%s%s", (int)(at - text), text, phrases[i].standard,

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/macros.h"
 #include "base/parse/json_writer.h"
 #include "base/parse/shell_quote.h"
 #include "base/paths.h"
@@ -84,7 +85,7 @@ static char *private_root(void)
 {
     static const char *const names[] = { "divvy-trial", "divvy" };
     const char *home = getenv("HOME");
-    for (size_t i = 0; home && i < sizeof names / sizeof *names; i++) {
+    for (size_t i = 0; home && i < ARRAY_LEN(names); i++) {
         auto_free char *root = text_fmt("%s/%s", home[0] == '/' ? home : "", names[i]);
         if (file_exists_under(root, PATH_DAEMON_SOCKET))
             return take_ptr(root);

@@ -5,6 +5,7 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
+#include "base/macros.h"
 #include "base/strv.h"
 #include "base/text.h"
 
@@ -38,7 +39,7 @@ static int check_placeholders(char *const *words, struct err *e)
 {
     static const char *const names[] = { "${port}", "${socket}", "${dir}" };
     for (; words && *words; words++)
-        for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+        for (size_t i = 0; i < ARRAY_LEN(names); i++)
             if (strstr(*words, names[i]))
                 return err_set(e, -EINVAL,
                                "the command or a variable has %s; write Divvy's placeholder "

@@ -5,6 +5,7 @@
 #include <stddef.h>
 #include <string.h>
 
+#include "base/macros.h"
 #include "base/strv.h"
 
 #define FIRST_KEY 0x400 /* above the keys of job options */
@@ -277,7 +278,7 @@ static const struct setting settings[] = {
       "consecutive failures before a restart (default: 5)", 2 },
     { .doc = "Each replica, as in divvy submit:", .group = 3 },
 };
-#define SETTINGS (sizeof settings / sizeof *settings)
+#define SETTINGS ARRAY_LEN(settings)
 
 /* Returns a job option with the help text for a replica, where that of a job does not fit. */
 static struct argp_option for_replica(struct argp_option o)

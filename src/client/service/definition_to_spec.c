@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "base/macros.h"
 #include "base/strv.h"
 #include "client/service/command_mistakes.h"
 #include "client/service/variables.h"
@@ -15,7 +16,7 @@ static const char *const basic_variables[] = {
     "PATH", "LD_LIBRARY_PATH", "PYTHONPATH", "VIRTUAL_ENV", "CONDA_PREFIX", "CUDA_HOME", "HOME",
     "USER", "LOGNAME",         "LANG",       "LC_ALL",      "TZ",           "DIVVY_SIM",
 };
-#define BASIC_VARIABLES (sizeof basic_variables / sizeof *basic_variables)
+#define BASIC_VARIABLES ARRAY_LEN(basic_variables)
 
 static int make_job(const struct definition *d, struct job_spec *ret, struct err *e)
 {

@@ -3,6 +3,7 @@
 #include <ctype.h>
 #include <string.h>
 
+#include "base/macros.h"
 #include "base/strv.h"
 
 #define KEY_MIN 20 /* bytes of a value that is recognized by its prefix alone */
@@ -17,7 +18,7 @@ static bool is_name_of_key(const char *name, size_t len)
     auto_free char *plain = text_fmt("%.*s", (int)len, name);
     for (char *p = plain; *p; p++)
         *p = (char)(*p == '-' ? '_' : tolower((unsigned char)*p));
-    for (size_t i = 0; i < sizeof endings / sizeof *endings; i++)
+    for (size_t i = 0; i < ARRAY_LEN(endings); i++)
         if (len >= strlen(endings[i]) && strcmp(plain + len - strlen(endings[i]), endings[i]) == 0)
             return true;
     return false;
@@ -28,7 +29,7 @@ static bool has_prefix_of_key(const char *value)
     static const char *const prefixes[] = { "sk-", "hf_", "nvapi-", "ghp_", "github_pat_", "AKIA" };
     if (strlen(value) < KEY_MIN || strpbrk(value, "/. "))
         return false;
-    for (size_t i = 0; i < sizeof prefixes / sizeof *prefixes; i++)
+    for (size_t i = 0; i < ARRAY_LEN(prefixes); i++)
         if (text_starts(value, prefixes[i]))
             return true;
     return false;

@@ -3,6 +3,8 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/macros.h"
+
 static const char *plural(uint32_t n)
 {
     return n == 1 ? "" : "s";
@@ -85,7 +87,7 @@ static void add_next_change(struct text *t, const struct service_view *v, int64_
 void service_table_columns(struct table *t, const struct screen *s)
 {
     static const char *const titles[] = { "NAME", "USER", "READY", "REQUEST", "STATE", "SINCE" };
-    for (size_t i = 0; i < sizeof titles / sizeof *titles; i++)
+    for (size_t i = 0; i < ARRAY_LEN(titles); i++)
         table_column(t, titles[i], 0);
     if (s->tty) {
         table_column(t, "PORT", TABLE_RIGHT);
@@ -169,7 +171,7 @@ static void add_replicas(struct text *out, const struct screen *s, const struct 
 {
     static const char *const titles[] = { "REPLICA", "STATE", "SINCE", "WHERE", "JOB", "OPEN" };
     AUTO(table) struct table t = TABLE_INIT;
-    for (size_t i = 0; i < sizeof titles / sizeof *titles; i++)
+    for (size_t i = 0; i < ARRAY_LEN(titles); i++)
         table_column(&t, titles[i], 0);
     table_column(&t, "NOTE", TABLE_WRAP);
     for (size_t i = 0; i < v->count; i++)

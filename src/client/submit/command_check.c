@@ -12,6 +12,7 @@
 #include "base/cleanup.h"
 #include "base/environment.h"
 #include "base/file.h"
+#include "base/macros.h"
 #include "base/strv.h"
 #include "client/submit/distributed_launcher.h"
 #include "client/submit/visible_devices.h"
@@ -90,8 +91,6 @@ static const char *const shell_keywords[] = { "eval",  "exec", "if",   "for",   
                                               "trap",  "!",    "time", "function" };
 static const char *const condas[] = { "conda", "mamba", "micromamba" };
 
-#define COUNT(list) (sizeof(list) / sizeof *(list))
-
 static size_t first_operator(char *const *argv)
 {
     size_t i = 0;
@@ -110,7 +109,7 @@ static bool is_assignment(const char *word)
 
 static bool is_activate(char *const *argv)
 {
-    return is_word_of(file_base_name(argv[0]), condas, COUNT(condas)) &&
+    return is_word_of(file_base_name(argv[0]), condas, ARRAY_LEN(condas)) &&
            text_same(argv[1], "activate");
 }
 
@@ -140,7 +139,7 @@ static int refuse_shell_word(const struct command_check_input *c, struct err *e)
     AUTO(text) struct text t = TEXT_INIT;
     const char *word = c->argv[0];
     bool alone = !c->argv[first_operator(c->argv)];
-    bool prepares = is_word_of(word, state_builtins, COUNT(state_builtins));
+    bool prepares = is_word_of(word, state_builtins, ARRAY_LEN(state_builtins));
     text_addf(&t, "%s -- ", c->before);
     shell_quote_bash_command(&t, c->argv, prepares && alone ? "python3 train.py" : NULL);
     return err_set(e, -ENOENT, "%s is a shell command, not a program. Let a shell run it%s: %s",
@@ -181,8 +180,8 @@ static int refuse_shell_syntax(const struct command_check_input *c, struct err *
     const char *word = c->argv[0];
     if (is_activate(c->argv))
         return refuse_activate(c, e);
-    if (is_word_of(word, state_builtins, COUNT(state_builtins)) ||
-        is_word_of(word, shell_keywords, COUNT(shell_keywords)))
+    if (is_word_of(word, state_builtins, ARRAY_LEN(state_builtins)) ||
+        is_word_of(word, shell_keywords, ARRAY_LEN(shell_keywords)))
         return refuse_shell_word(c, e);
     if (is_assignment(word) && !strchr(word, ' '))
         return refuse_setting(c, e);
@@ -274,7 +273,7 @@ static int refuse_missing_path(const struct command_check_input *c, struct err *
 static char *line_for_typo(const struct command_check_input *c)
 {
     static const char *const programs[] = { "python3", "python", "bash", "torchrun", "accelerate" };
-    const char *program = suggest_name(c->argv[0], programs, COUNT(programs));
+    const char *program = suggest_name(c->argv[0], programs, ARRAY_LEN(programs));
     if (program && command_in_path(program, c->cwd, c->env))
         return line_with(c, program, 1);
     auto_free char *near = near_file(c->cwd, c->argv[0]);
@@ -437,7 +436,7 @@ char *command_unexpanded_variable(char *const *argv)
         for (const char *p = strchr(argv[i], '$'); p; p = strchr(p + 1, '$')) {
             const char *name = p + 1 + (p[1] == '{');
             size_t len = strspn(name, "ABCDEFGHIJKLMNOPQRSTUVWXYZ_");
-            for (size_t k = 0; k < COUNT(ours); k++)
+            for (size_t k = 0; k < ARRAY_LEN(ours); k++)
                 if (text_starts(name, ours[k]))
                     return text_fmt("$%.*s", (int)len, name);
         }

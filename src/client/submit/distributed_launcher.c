@@ -6,6 +6,7 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
+#include "base/macros.h"
 #include "base/strv.h"
 #include "base/text.h"
 #include "core/job/job.h"
@@ -30,10 +31,10 @@ static const char *launcher_of(const char *word, const char *next)
                     { "accelerate.commands.launch", "accelerate" },
                     { "deepspeed.launcher.runner", "deepspeed" } };
     const char *name = file_base_name(word);
-    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+    for (size_t i = 0; i < ARRAY_LEN(names); i++)
         if (strcmp(name, names[i]) == 0)
             return names[i];
-    for (size_t i = 0; i < sizeof modules / sizeof *modules; i++)
+    for (size_t i = 0; i < ARRAY_LEN(modules); i++)
         if (next && strcmp(word, "-m") == 0 && strcmp(next, modules[i].module) == 0)
             return modules[i].name;
     return next && strcmp(name, "accelerate") == 0 && strcmp(next, "launch") == 0 ? "accelerate"

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/macros.h"
 #include "base/text.h"
 #include "base/parse/suggest.h"
 #include "client/command/short_help.h"
@@ -178,7 +179,7 @@ static const struct row table[] = {
       "repeated",
       FOR_SERVICES | NOT_FOR_IDE },
 };
-#define ROWS (sizeof table / sizeof *table)
+#define ROWS ARRAY_LEN(table)
 static_assert(ROWS <= JOB_OPTION_SLOTS - JOB_OPTIONS, "every option needs a slot");
 
 static size_t slot_of(const struct row *t)
@@ -199,7 +200,7 @@ static const struct {
     { "m", "mem" },         { "gpu-m", "gpu-mem" },  { "gpu-me", "gpu-mem" },
     { "no", "no-requeue" }, { "no-", "no-requeue" }, { "re", "requeue-on-fault" },
 };
-#define ALIASES (sizeof aliases / sizeof *aliases)
+#define ALIASES ARRAY_LEN(aliases)
 #define KEY_CARD (0x100 + JOB_OPTION_SLOTS) /* --card, the released name of --gpu-type */
 
 static const struct row *find_long(const char *name, size_t len)

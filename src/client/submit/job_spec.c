@@ -8,6 +8,7 @@
 
 #include "base/cleanup.h"
 #include "base/environment.h"
+#include "base/macros.h"
 #include "base/strv.h"
 #include "base/parse/text_file.h"
 #include "client/render/job_name.h"
@@ -142,7 +143,7 @@ static int needs_gpu(const struct job_options *o, const struct request *r, struc
                   { OPT_GPU, "--gpu-type" },
                   { OPT_DEDICATED, "--dedicated" },
                   { OPT_OR_7G, "--or-7g" } };
-    for (size_t i = 0; i < sizeof parts / sizeof *parts; i++)
+    for (size_t i = 0; i < ARRAY_LEN(parts); i++)
         if (o->values[parts[i].option].value && r->kind == REQUEST_NOTHING)
             return with_location(&o->values[parts[i].option],
                                  err_set(e, -EINVAL,

@@ -12,6 +12,7 @@
 #include "base/environment.h"
 #include "base/fds.h"
 #include "base/file.h"
+#include "base/macros.h"
 #include "base/strv.h"
 #include "base/parse/text_file.h"
 #include "client/command/cluster.h"
@@ -340,7 +341,7 @@ static bool has_sendmail(const char *cwd)
 {
     static const char *const places[] = { "/usr/sbin/sendmail", "/usr/lib/sendmail",
                                           "/usr/bin/sendmail" };
-    for (size_t i = 0; i < sizeof places / sizeof *places; i++)
+    for (size_t i = 0; i < ARRAY_LEN(places); i++)
         if (access(places[i], X_OK) == 0)
             return true;
     return command_in_path("sendmail", cwd, environ);

@@ -7,6 +7,7 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
+#include "base/macros.h"
 #include "base/parse/shell_quote.h"
 #include "base/strv.h"
 #include "base/text.h"
@@ -192,7 +193,7 @@ static bool reads_shell_script(const char *program)
 static bool takes_assignments_or_scripts(const char *program)
 {
     static const char *const builtins[] = { "export", "declare", "typeset", "source", "." };
-    for (size_t i = 0; i < sizeof builtins / sizeof *builtins; i++)
+    for (size_t i = 0; i < ARRAY_LEN(builtins); i++)
         if (text_same(program, builtins[i]))
             return true;
     return gpu_launcher_runs_arguments(program);

@@ -17,6 +17,7 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
+#include "base/macros.h"
 #include "base/subprocess.h"
 #include "core/health/cuda_start.h"
 #include "host/cgroup/device_filter.h"
@@ -40,7 +41,7 @@ static void load_uvm(const char *driver_root, bool await)
     };
     for (int i = 0; await && i < UVM_POLLS && !driver_uvm_is_loaded(driver_root); i++)
         (void)nanosleep(&(struct timespec){ .tv_nsec = UVM_POLL_NS }, NULL); /* may end early */
-    for (size_t i = 0; i < sizeof commands / sizeof *commands; i++) {
+    for (size_t i = 0; i < ARRAY_LEN(commands); i++) {
         if (driver_uvm_is_loaded(driver_root))
             return;
         AUTO(subprocess_result) struct subprocess_result end = SUBPROCESS_RESULT_INIT;

@@ -11,6 +11,7 @@
 #include <signal.h>
 #include <string.h>
 
+#include "base/macros.h"
 #include "client/command/libexec.h"
 #include "config/cluster_key.h"
 
@@ -35,7 +36,7 @@ static int read_cluster_key(struct session *s)
 
 static subcommand_fn find(const char *word)
 {
-    for (size_t i = 0; i < sizeof quick / sizeof *quick; i++)
+    for (size_t i = 0; i < ARRAY_LEN(quick); i++)
         if (strcmp(quick[i].name, word) == 0)
             return quick[i].run;
     return NULL;

@@ -8,6 +8,7 @@
 #include "cmd/divvy/bench/bench.h"
 #include "cmd/divvy/filter/filter.h"
 #include "cmd/divvy/ide/ide.h"
+#include "base/macros.h"
 #include "base/parse/suggest.h"
 
 const struct subcommand subcommands[] = {
@@ -230,7 +231,7 @@ static const struct {
 
 const char *subcommand_advice(const char *name)
 {
-    for (size_t i = 0; i < sizeof advices / sizeof *advices; i++)
+    for (size_t i = 0; i < ARRAY_LEN(advices); i++)
         if (strcmp(advices[i].word, name) == 0)
             return advices[i].advice;
     return NULL;
@@ -243,7 +244,7 @@ static bool is_destructive(const char *subcommand)
                                          "maintenance", "lease",   "slice",   "layout",
                                          "health",      "mode",    "pool",    "setup",
                                          "mig-parted",  "signal",  "change",  "reload" };
-    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+    for (size_t i = 0; i < ARRAY_LEN(names); i++)
         if (strcmp(names[i], subcommand) == 0)
             return true;
     return false;
@@ -251,11 +252,11 @@ static bool is_destructive(const char *subcommand)
 
 const char *subcommand_suggest(const char *name, bool of_job)
 {
-    const char *names[sizeof subcommands / sizeof *subcommands];
+    const char *names[ARRAY_LEN(subcommands)];
     size_t n = 0;
     if (of_job && strcmp(name, "info") == 0)
         return "show";
-    for (size_t i = 0; i < sizeof synonyms / sizeof *synonyms; i++)
+    for (size_t i = 0; i < ARRAY_LEN(synonyms); i++)
         if (strcmp(synonyms[i].word, name) == 0)
             return synonyms[i].subcommand;
     for (const struct subcommand *v = subcommands; v->name; v++)

@@ -12,6 +12,7 @@
 
 #include "base/cleanup.h"
 #include "base/log.h"
+#include "base/macros.h"
 #include "host/tcp/tcp_listener.h"
 #include "cmd/endpoint/endpoint.h"
 #include "cmd/endpoint/router/key_opener.h"
@@ -105,7 +106,7 @@ static int configure_listener(int fd, struct err *e)
         { IPPROTO_TCP, TCP_KEEPIDLE, 60 }, { IPPROTO_TCP, TCP_KEEPINTVL, 10 },
         { IPPROTO_TCP, TCP_KEEPCNT, 6 },
     };
-    for (size_t i = 0; i < sizeof settings / sizeof *settings; i++)
+    for (size_t i = 0; i < ARRAY_LEN(settings); i++)
         if (setsockopt(fd, settings[i].level, settings[i].name, &settings[i].value, sizeof(int)) <
             0)
             return err_sys(e, "cannot configure the listening socket");

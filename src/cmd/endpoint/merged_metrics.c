@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/macros.h"
 
 #define BLANKS " \t"
 #define NAME "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_:"
@@ -95,7 +96,7 @@ static bool belongs_to(const struct merged_family *f, const char *name, size_t l
 {
     static const char *const suffixes[] = { "", "_bucket", "_sum", "_count" };
     size_t own = strlen(f->name);
-    for (size_t i = 0; i < sizeof suffixes / sizeof *suffixes; i++)
+    for (size_t i = 0; i < ARRAY_LEN(suffixes); i++)
         if (len == own + strlen(suffixes[i]) && text_starts(name, f->name) &&
             text_starts(name + own, suffixes[i]))
             return true;

@@ -4,6 +4,7 @@
 #include <strings.h>
 
 #include "base/hash.h"
+#include "base/macros.h"
 
 #define DIGITS "0123456789"
 #define TOKEN "!#$%&'*+-.^_`|~" DIGITS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
@@ -116,7 +117,7 @@ enum request_kind request_kind_of(const char *target)
         { "/v1/models", REQUEST_MODELS },
     };
     size_t len = strcspn(target, "?");
-    for (size_t i = 0; i < sizeof known / sizeof *known; i++)
+    for (size_t i = 0; i < ARRAY_LEN(known); i++)
         if (strlen(known[i].path) == len && strncmp(target, known[i].path, len) == 0)
             return known[i].kind;
     return REQUEST_ORDINARY;
@@ -257,7 +258,7 @@ char *request_head_credentials(const struct request_head *head)
 {
     static const char *const names[] = { "Authorization", "X-Api-Key", "Api-Key", "Origin" };
     struct text lines = TEXT_INIT;
-    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
         const char *value = request_head_field(head, names[i]);
         if (value)
             add_field(&lines, names[i], value);

@@ -10,6 +10,7 @@
 
 #include "base/cleanup.h"
 #include "base/fds.h"
+#include "base/macros.h"
 #include "base/strv.h"
 #include "cmd/replica/checks.h"
 #include "cmd/replica/open_connections.h"
@@ -52,11 +53,6 @@ struct replica {
     struct replica_status status, reported;
     bool must_report;
 };
-
-static int64_t earlier(int64_t a, int64_t b)
-{
-    return a < b ? a : b;
-}
 
 /* ---- the status file ---- */
 
@@ -240,10 +236,10 @@ static void wait_for_events(const struct replica *r)
         { .fd = r->alive.probe.fd, .events = http_probe_events(&r->alive.probe) },
     };
     char events[4096];
-    int64_t due_us = earlier(check_deadline(&r->ready), check_deadline(&r->alive));
-    int64_t wait_us = earlier(due_us, r->count_due_us) - clock_now().boot_us;
-    wait_us = earlier(wait_us, r->inotify_fd < 0 ? WITHOUT_INOTIFY_US : REPORT_US);
-    (void)poll(fds, sizeof fds / sizeof *fds, wait_us > 0 ? (int)((wait_us + 999) / 1000) : 0);
+    int64_t due_us = MIN_OF(check_deadline(&r->ready), check_deadline(&r->alive));
+    int64_t wait_us = MIN_OF(due_us, r->count_due_us) - clock_now().boot_us;
+    wait_us = MIN_OF(wait_us, r->inotify_fd < 0 ? WITHOUT_INOTIFY_US : REPORT_US);
+    (void)poll(fds, ARRAY_LEN(fds), wait_us > 0 ? (int)((wait_us + 999) / 1000) : 0);
     if (fds[0].revents)
         (void)!read(r->inotify_fd, events, sizeof events); /* they only end the wait */
 }

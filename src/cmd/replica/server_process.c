@@ -8,6 +8,7 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
+#include "base/macros.h"
 #include "base/proc.h"
 #include "base/strv.h"
 #include "base/subprocess.h"
@@ -95,7 +96,7 @@ int server_open_signals(void)
     static const int kept[] = { SIGABRT, SIGBUS, SIGFPE, SIGILL, SIGSEGV, SIGSYS, SIGTRAP };
     sigset_t signals;
     sigfillset(&signals);
-    for (size_t i = 0; i < sizeof kept / sizeof *kept; i++)
+    for (size_t i = 0; i < ARRAY_LEN(kept); i++)
         sigdelset(&signals, kept[i]);
     (void)signal(SIGCHLD, SIG_DFL); /* if it were ignored, there would be no exit status */
     (void)sigprocmask(SIG_BLOCK, &signals, NULL);

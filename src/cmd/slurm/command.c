@@ -8,6 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/macros.h"
 #include "slurm/conf/parser.h"
 #include "slurm/format/job_values.h"
 
@@ -106,7 +107,7 @@ const char *command_group(gid_t gid)
         gid_t gid;
         char name[64];
     } known[64]; /* a cache: lookups can be slow, and jobs share few groups */
-    size_t at = gid % (sizeof known / sizeof *known);
+    size_t at = gid % ARRAY_LEN(known);
     if (!known[at].name[0] || known[at].gid != gid) {
         const struct group *group = getgrgid(gid);
         text_fit(known[at].name, sizeof known[at].name, group ? group->gr_name : "nobody");

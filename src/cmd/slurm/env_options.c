@@ -1,6 +1,7 @@
 /* Default job options from environment variables such as SBATCH_TIMELIMIT. */
 #include <string.h>
 
+#include "base/macros.h"
 #include "slurm/options/sbatch_translate.h"
 #include "cmd/slurm/command.h"
 
@@ -35,7 +36,7 @@ static const struct {
 char *command_add_env_options(const char *prefix, struct script_options *ret)
 {
     AUTO(text) struct text taken = TEXT_INIT;
-    for (size_t i = 0; i < sizeof variables / sizeof *variables; i++) {
+    for (size_t i = 0; i < ARRAY_LEN(variables); i++) {
         auto_free char *name = text_fmt("%s%s", prefix, variables[i].name);
         const char *value = getenv(name);
         auto_free char *word =

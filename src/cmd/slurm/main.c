@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/file.h"
+#include "base/macros.h"
 
 static const struct {
     const char *name;
@@ -17,7 +18,7 @@ static const struct {
     { "sinfo", command_sinfo },     { "squeue", command_squeue },
     { "srun", command_srun },       { "sshare", command_sshare },
 };
-#define COMMANDS (sizeof commands / sizeof *commands)
+#define COMMANDS ARRAY_LEN(commands)
 
 static int run(int argc, char **argv)
 {

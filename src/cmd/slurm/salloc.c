@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/file.h"
+#include "base/macros.h"
 #include "base/strv.h"
 #include "slurm/options/sbatch_translate.h"
 #include "client/command/subcommand.h"
@@ -95,7 +96,7 @@ static const struct {
 /* The number of arguments that a step option occupies; 0: not a step option. */
 static size_t step_option_arg_count(char *const *words)
 {
-    for (size_t i = 0; i < sizeof step_options / sizeof *step_options; i++) {
+    for (size_t i = 0; i < ARRAY_LEN(step_options); i++) {
         size_t len = strlen(step_options[i].name);
         if (strncmp(words[0], step_options[i].name, len) != 0)
             continue;

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/arch.h"
+#include "base/macros.h"
 #include "cmd/slurm/scontrol.h"
 #include "core/job/job_array.h"
 #include "slurm/format/job_values.h"
@@ -221,7 +222,7 @@ void scontrol_add_config(struct text *t, const struct slurm_node *n)
     text_add(t, "Configuration data as of ");
     slurm_add_timestamp(t, n->now_wall_us, "Unknown");
     text_add(t, "\n");
-    for (size_t i = 0; i < sizeof lines / sizeof *lines; i++)
+    for (size_t i = 0; i < ARRAY_LEN(lines); i++)
         text_addf(t, "%-23s = %s\n", lines[i].key, lines[i].value);
     text_add(t, "\n");
 }

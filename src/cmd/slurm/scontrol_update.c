@@ -3,6 +3,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/macros.h"
 #include "client/submit/change_options.h"
 #include "slurm/options/sbatch_translate.h"
 #include "cmd/slurm/command.h"
@@ -42,7 +43,7 @@ static const struct {
     { "UserID", NULL },
     { "WCKey", NULL },
 };
-#define KEYS (sizeof keys / sizeof *keys)
+#define KEYS ARRAY_LEN(keys)
 
 /* The update as sbatch options (`said`), and translated to Divvy options (`ours`). */
 struct update {

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "base/file.h"
+#include "base/macros.h"
 #include "base/paths.h"
 #include "cmd/top/model/requests.h"
 
@@ -60,7 +61,7 @@ static void disconnect(struct daemon_feed *f, struct model *m, const struct err 
     static const int64_t back_off_ms[] = { 200, 500, 1000, 2000 };
     daemon_feed_reconnect(f);
     f->poll_at_boot_us = m->server.now.boot_us + back_off_ms[f->failures] * 1000;
-    f->failures += f->failures + 1 < sizeof back_off_ms / sizeof *back_off_ms;
+    f->failures += f->failures + 1 < ARRAY_LEN(back_off_ms);
     mark_down(m, e);
 }
 

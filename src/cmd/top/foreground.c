@@ -7,6 +7,8 @@
 #include <sys/signalfd.h>
 #include <sys/wait.h>
 
+#include "base/macros.h"
+
 /* In the build directory, `divvy` is beside this program. */
 static char *find_divvy(void)
 {
@@ -91,7 +93,7 @@ int foreground_run(enum action a, const char *job, struct err *e)
     sigset_t set, before;
     pid_t pid = 0;
     (void)sigemptyset(&set);
-    for (size_t i = 0; i < sizeof caught / sizeof *caught; i++)
+    for (size_t i = 0; i < ARRAY_LEN(caught); i++)
         (void)sigaddset(&set, caught[i]);
     auto_close int signals = signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
     if (signals < 0)

@@ -9,6 +9,7 @@
 #include <string.h>
 #include <sys/signalfd.h>
 
+#include "base/macros.h"
 #include "client/command/top_options.h"
 #include "client/rpc/reason_format.h"
 #include "cmd/top/action_queue.h"
@@ -49,16 +50,11 @@ static void top_done(struct top *t)
     cleanup_close(&t->signals);
 }
 
-static int64_t earlier(int64_t a, int64_t b)
-{
-    return a < b ? a : b;
-}
-
 static void schedule_frame(struct top *t, enum urgency urgency)
 {
     if (urgency != URGENCY_NONE)
-        t->draw_at_boot_us = earlier(t->draw_at_boot_us,
-                                     urgency == URGENCY_NOW ? 0 : t->drawn_boot_us + CLOCK_SECOND);
+        t->draw_at_boot_us = MIN_OF(t->draw_at_boot_us,
+                                    urgency == URGENCY_NOW ? 0 : t->drawn_boot_us + CLOCK_SECOND);
 }
 
 static bool needs_driver(const struct top *t)
@@ -120,9 +116,9 @@ static void wait_for_events(const struct top *t, struct pollfd ret[POLL_FDS])
         { .fd = t->daemon.data.fd < 0 ? t->users.fd : -1, .events = POLLIN },
     };
     if (!m->once && !frame_due)
-        until = earlier(until, t->draw_at_boot_us);
+        until = MIN_OF(until, t->draw_at_boot_us);
     if (m->server.down_since_wall_us)
-        until = earlier(until, now_boot_us + DRIVER_STEP_US);
+        until = MIN_OF(until, now_boot_us + DRIVER_STEP_US);
     memcpy(ret, fds, sizeof fds);
     int timeout_ms = until > now_boot_us ? (int)((until - now_boot_us + 999) / 1000) : 0;
     (void)poll(ret, POLL_FDS, timeout_ms); /* after EINTR, no revents are set */
@@ -219,7 +215,7 @@ static int catch_signals(struct top *t, struct err *e)
     static const int caught[] = { SIGWINCH, SIGCONT, SIGINT, SIGQUIT, SIGTERM, SIGHUP };
     sigset_t set;
     (void)sigemptyset(&set); /* these cannot fail with valid arguments */
-    for (size_t i = 0; i < sizeof caught / sizeof *caught; i++)
+    for (size_t i = 0; i < ARRAY_LEN(caught); i++)
         (void)sigaddset(&set, caught[i]);
     (void)sigprocmask(SIG_BLOCK, &set, NULL);
     t->signals = signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
@@ -286,7 +282,7 @@ static void set_character_locale(void)
     const char *name = NULL;
     if (setlocale(LC_CTYPE, ""))
         return;
-    for (size_t i = 0; i < sizeof variables / sizeof *variables && !(name && name[0]); i++)
+    for (size_t i = 0; i < ARRAY_LEN(variables) && !(name && name[0]); i++)
         name = getenv(variables[i]);
     if (name && (strcasestr(name, "UTF-8") || strcasestr(name, "UTF8")))
         (void)setlocale(LC_CTYPE, "C.UTF-8");

@@ -4,6 +4,7 @@
 #include <sys/ioctl.h>
 #include <wchar.h>
 
+#include "base/macros.h"
 #include "cmd/top/model/keys.h"
 
 #define NCURSES_NOMACROS
@@ -146,7 +147,7 @@ static int key_of_sequence(const char *sequence)
         { "[18~", PRESS_F(7) },   { "[19~", PRESS_F(8) },     { "[20~", PRESS_F(9) },
         { "[21~", PRESS_F(10) },
     };
-    for (size_t i = 0; i < sizeof keys / sizeof *keys; i++)
+    for (size_t i = 0; i < ARRAY_LEN(keys); i++)
         if (text_same(keys[i].sequence, sequence))
             return keys[i].key;
     return PRESS_OTHER;
@@ -195,7 +196,7 @@ int terminal_read_key(void)
         continue; /* SIGWINCH reports it */
     if (key == PRESS_ESCAPE)
         return read_after_escape();
-    for (size_t i = 0; i < sizeof keys / sizeof *keys; i++)
+    for (size_t i = 0; i < ARRAY_LEN(keys); i++)
         if (keys[i][0] == key)
             return keys[i][1];
     if (key >= KEY_F(1) && key <= KEY_F(12))

@@ -5,6 +5,7 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
+#include "base/macros.h"
 
 #define FILE_MAX (1024u * 1024u)
 
@@ -19,7 +20,7 @@ static const char *const types[][2] = {
 const char *assets_type(const char *name)
 {
     const char *extension = strrchr(name, '.');
-    for (size_t i = 0; i < sizeof types / sizeof *types; i++)
+    for (size_t i = 0; i < ARRAY_LEN(types); i++)
         if (text_same(extension, types[i][0]))
             return types[i][1];
     return NULL;

@@ -1,5 +1,6 @@
 #include "cmd/web/board.h"
 
+#include "base/macros.h"
 #include "client/rpc/client.h"
 #include "cmd/web/board_filter.h"
 
@@ -23,7 +24,7 @@ static char *build(const struct board *b)
     auto_json json_t *all = json_object();
     if (client_open(b->root, &daemon, NULL) < 0)
         return NULL;
-    for (size_t i = 0; i < sizeof parts / sizeof *parts; i++) {
+    for (size_t i = 0; i < ARRAY_LEN(parts); i++) {
         json_t *part = NULL;
         if (client_get(daemon, parts[i].path, &part, NULL) < 0)
             return NULL;

@@ -3,6 +3,7 @@
 #include <microhttpd.h>
 #include <string.h>
 
+#include "base/macros.h"
 #include "cmd/web/assets.h"
 
 #define JSON_TYPE "application/json"
@@ -57,7 +58,7 @@ static enum MHD_Result send_reply(const struct http_call *c)
     struct MHD_Response *r =
         MHD_create_response_from_buffer(c->reply.len, c->reply.buf, MHD_RESPMEM_MUST_COPY);
     bool whole = r && MHD_add_response_header(r, MHD_HTTP_HEADER_CONTENT_TYPE, c->type);
-    for (size_t i = 0; whole && i < sizeof security_headers / sizeof *security_headers; i++)
+    for (size_t i = 0; whole && i < ARRAY_LEN(security_headers); i++)
         whole = MHD_add_response_header(r, security_headers[i][0], security_headers[i][1]);
     if (whole && c->set_cookie)
         whole = MHD_add_response_header(r, MHD_HTTP_HEADER_SET_COOKIE, c->set_cookie);

@@ -7,6 +7,7 @@
 #include <sys/signalfd.h>
 
 #include "base/file.h"
+#include "base/macros.h"
 #include "base/paths.h"
 #include "host/tcp/tcp_listener.h"
 #include "client/command/web_options.h"
@@ -26,7 +27,7 @@ static int open_signals(struct err *e)
     static const int numbers[] = { SIGINT, SIGTERM, SIGHUP, SIGUSR1 };
     sigset_t signals;
     (void)sigemptyset(&signals); /* these calls cannot fail */
-    for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++) {
+    for (size_t i = 0; i < ARRAY_LEN(numbers); i++) {
         struct sigaction now;
         /* Under nohup, a hangup must stay ignored. */
         if (sigaction(numbers[i], NULL, &now) < 0 || now.sa_handler != SIG_IGN)

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <math.h>
 
+#include "base/macros.h"
 #include "core/gpu/gpu_model_match.h"
 #include "core/gpu/shared_gpu_capacity.h"
 
@@ -73,7 +74,7 @@ struct request right_size_slice_request(const struct gpu_model *model, const str
                   { all / GIB * GIB, 0 },
                   { all, 0 },
                   { all, compute_ppm } };
-    for (size_t i = 0; i < sizeof tries / sizeof *tries; i++) {
+    for (size_t i = 0; i < ARRAY_LEN(tries); i++) {
         r.mem_bytes = tries[i].mem_bytes;
         r.compute_ppm = tries[i].compute_ppm;
         if (request_fits(&r, model, fits) && fits[0].profile == p)

@@ -3,13 +3,14 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/macros.h"
 #include "base/text.h"
 
 /* Older drivers cannot report that a GPU is a NUMA node. */
 bool gpu_name_is_coherent(const char *name)
 {
     static const char *const coherent[] = { "GH200", "GB200", "GB300", "GB10" };
-    for (size_t i = 0; i < sizeof coherent / sizeof *coherent; i++)
+    for (size_t i = 0; i < ARRAY_LEN(coherent); i++)
         if (strstr(name, coherent[i]))
             return true;
     return false;

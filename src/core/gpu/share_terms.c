@@ -1,5 +1,6 @@
 #include "core/gpu/share_terms.h"
 
+#include "base/macros.h"
 #include "core/gpu/gpu_request.h"
 
 bool share_terms_equal(const struct share_terms *a, const struct share_terms *b)
@@ -63,23 +64,18 @@ static uint32_t committed_ppm(const struct compute_load *l)
     return l->guaranteed_ppm + l->unguaranteed_ppm;
 }
 
-static uint32_t larger(uint32_t a, uint32_t b)
-{
-    return a > b ? a : b;
-}
-
 /* The guarantees and the total can peak at different times. */
 void compute_load_peak(struct compute_load *l, const struct compute_load *other)
 {
-    uint32_t committed = larger(committed_ppm(l), committed_ppm(other));
-    l->guaranteed_ppm = larger(l->guaranteed_ppm, other->guaranteed_ppm);
+    uint32_t committed = MAX_OF(committed_ppm(l), committed_ppm(other));
+    l->guaranteed_ppm = MAX_OF(l->guaranteed_ppm, other->guaranteed_ppm);
     l->unguaranteed_ppm = committed - l->guaranteed_ppm;
     l->unscheduled = l->unscheduled || other->unscheduled;
     l->taken = l->taken || other->taken;
-    l->other_mps_clients = larger(l->other_mps_clients, other->other_mps_clients);
+    l->other_mps_clients = MAX_OF(l->other_mps_clients, other->other_mps_clients);
     for (size_t i = 0; i < MPS_USERS_MAX && other->mps[i].count; i++) {
         uint32_t *count = clients_of(l, other->mps[i].uid);
-        *count = larger(*count, other->mps[i].count);
+        *count = MAX_OF(*count, other->mps[i].count);
     }
 }
 
@@ -88,7 +84,7 @@ uint32_t compute_load_mps_clients(const struct compute_load *l, uint32_t uid)
 {
     for (size_t i = 0; i < MPS_USERS_MAX; i++)
         if (l->mps[i].count && l->mps[i].uid == uid)
-            return larger(l->mps[i].count, l->other_mps_clients);
+            return MAX_OF(l->mps[i].count, l->other_mps_clients);
     return l->other_mps_clients;
 }
 

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/macros.h"
 
 #define RETRY_FIRST_US (2 * CLOCK_SECOND)
 #define RETRY_LONGEST_US (10 * CLOCK_SECOND)
@@ -95,7 +96,7 @@ struct cuda_diagnosis cuda_start_diagnose(const struct cuda_observation *o)
     if (!o->uvm_loaded && (o->code < 802 || o->code > 804))
         return failed("the kernel module nvidia-uvm is not loaded",
                       "run 'sudo modprobe nvidia-uvm'");
-    for (size_t i = 0; i < sizeof causes / sizeof *causes; i++)
+    for (size_t i = 0; i < ARRAY_LEN(causes); i++)
         if (causes[i].code == o->code)
             return failed(causes[i].cause, causes[i].remedy);
     return failed("cuInit fails", RELOAD);

@@ -2,6 +2,8 @@
 
 #include <stddef.h>
 
+#include "base/macros.h"
+
 /* XIDs that are not listed have the class XID_INVESTIGATE. */
 static const struct xid list[] = {
     { 8, 8, XID_PROGRAM, .description = "GPU stopped processing" },
@@ -71,7 +73,7 @@ static const struct xid list[] = {
 const struct xid *xid_find(uint64_t number)
 {
     static const struct xid unknown = { .class = XID_INVESTIGATE, .description = "" };
-    for (size_t i = 0; i < sizeof list / sizeof *list; i++)
+    for (size_t i = 0; i < ARRAY_LEN(list); i++)
         if (number >= list[i].first && number <= list[i].last)
             return &list[i];
     return &unknown;

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/macros.h"
 #include "base/strv.h"
 #include "base/parse/json_table.h"
 #include "base/parse/string_table.h"
@@ -97,7 +98,7 @@ static void put_private(json_t *j, const struct job_view *v)
 }
 
 static const char *const enforced_names[] = { "memory", "cpu", "cpus", "pids" };
-#define ENFORCED (sizeof enforced_names / sizeof *enforced_names)
+#define ENFORCED ARRAY_LEN(enforced_names)
 
 static json_t *put_enforced(const void *view)
 {
@@ -246,7 +247,7 @@ json_t *job_view_to_brief_json(const struct job_view *v)
     json_t *j = json_object();
     if (v->why)
         json_put(all, "reason_facts", brief_facts(v->why));
-    for (size_t i = 0; i < sizeof brief_keys / sizeof *brief_keys; i++) {
+    for (size_t i = 0; i < ARRAY_LEN(brief_keys); i++) {
         json_t *value = json_object_get(all, brief_keys[i]);
         if (value && !json_is_null(value) && !json_is_false(value))
             json_put(j, brief_keys[i], json_incref(value));

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/macros.h"
 #include "base/strv.h"
 #include "base/text.h"
 #include "core/job/job.h"
@@ -64,7 +65,7 @@ static bool is_reserved(const char *arg)
     if (arg[1] != '-') /* -d, and -itd */
         return memchr(arg + 1, 'd', strspn(arg + 1, "itPqd")) != NULL;
     size_t len = strcspn(arg, "=");
-    for (size_t i = 0; i < sizeof reserved / sizeof *reserved; i++)
+    for (size_t i = 0; i < ARRAY_LEN(reserved); i++)
         if (strlen(reserved[i]) == len && strncmp(arg, reserved[i], len) == 0)
             return true;
     return false;
@@ -102,7 +103,7 @@ static int check_docker_arg(const char *arg, struct err *e)
     static const char *const known[] = { "--entrypoint=",  "--env=",      "--network=none",
                                          "--network=host", "--read-only", "--shm-size=",
                                          "--tmpfs=",       "--volume=",   "--workdir=" };
-    for (size_t i = 0; i < sizeof known / sizeof *known; i++) {
+    for (size_t i = 0; i < ARRAY_LEN(known); i++) {
         size_t len = strlen(known[i]);
         bool whole = known[i][len - 1] != '=';
         if (strncmp(arg, known[i], len) == 0 && (!whole || !arg[len]))

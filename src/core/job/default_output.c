@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/macros.h"
 #include "base/text.h"
 
 static const char *const patterns[] = { "divvy-%j.out", "divvy-%A_%a.out", "slurm-%j.out",
@@ -16,7 +17,7 @@ const char *default_output_pattern(bool slurm, bool array)
 bool default_output_is_exclusive(const struct job_spec *s)
 {
     const char *slash = s->output ? strrchr(s->output, '/') : NULL;
-    for (size_t i = 0; !s->append && i < sizeof patterns / sizeof *patterns; i++)
+    for (size_t i = 0; !s->append && i < ARRAY_LEN(patterns); i++)
         if (text_same(slash ? slash + 1 : s->output, patterns[i]))
             return true;
     return false;

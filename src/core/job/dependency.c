@@ -6,11 +6,12 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/macros.h"
 #include "base/parse/string_table.h"
 
 static const char *const kind_words[] = { "after", "afterok", "afternotok", "afterany",
                                           "singleton" };
-#define KINDS (sizeof kind_words / sizeof *kind_words)
+#define KINDS ARRAY_LEN(kind_words)
 
 static const char *depend_kind_name(enum depend_kind k)
 {

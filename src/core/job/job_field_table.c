@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/macros.h"
 #include "base/text.h"
 #include "core/job/job_array.h"
 #include "core/gpu/gpu_model_match.h"
@@ -142,7 +143,7 @@ static const struct job_field table[] = {
       NOT_FOR_REPLICAS("a requeue policy") },
     { "pty", AT(pty), 0, IN_SPEC | ALWAYS, NOT_FOR_REPLICAS("a terminal") },
 };
-#define FIELDS (sizeof table / sizeof *table)
+#define FIELDS ARRAY_LEN(table)
 
 static_assert(offsetof(struct job_spec, facts) == 0 && offsetof(struct job_view, facts) == 0 &&
                   offsetof(struct job_spec, command) == offsetof(struct job_view, command),

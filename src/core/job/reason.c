@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/macros.h"
 #include "base/parse/string_table.h"
 #include "base/parse/json_table.h"
 #include "core/job/job_json.h"
@@ -232,7 +233,7 @@ static const struct fact {
     WORDS(PROFILE, "profile", profile),
     WORDS(TEXT, "text", text),
 };
-#define FACTS (sizeof facts / sizeof *facts)
+#define FACTS ARRAY_LEN(facts)
 
 static const char *const limit_words[LIMIT_KINDS] = {
     [LIMIT_COMPUTE] = "compute", [LIMIT_MEMORY] = "memory",   [LIMIT_GPUS] = "cards",
@@ -240,7 +241,7 @@ static const char *const limit_words[LIMIT_KINDS] = {
     [LIMIT_SUBMITS] = "submits", [LIMIT_TIME] = "time",
 };
 static const char *const scope_words[] = { "account", "class", "server", "long" };
-#define SCOPES (sizeof scope_words / sizeof *scope_words)
+#define SCOPES ARRAY_LEN(scope_words)
 
 /* ---- construction ---- */
 

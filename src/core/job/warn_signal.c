@@ -7,6 +7,7 @@
 
 #include "base/cleanup.h"
 #include "base/clock.h"
+#include "base/macros.h"
 #include "base/text.h"
 #include "base/parse/string_table.h"
 
@@ -21,7 +22,7 @@ static const struct {
 
 const char *signal_to_name(int sig)
 {
-    for (size_t i = 0; i < sizeof words / sizeof *words; i++)
+    for (size_t i = 0; i < ARRAY_LEN(words); i++)
         if (words[i].signal == sig)
             return words[i].word;
     return NULL;
@@ -32,7 +33,7 @@ int signal_parse(const char *word, int *ret, struct err *e)
     uint64_t number = 0;
     const char *bare = strncasecmp(word, "SIG", 3) == 0 ? word + 3 : word;
     bool is_number = text_parse_u64(word, 1, 31, "signal", &number, NULL) == 0;
-    for (size_t i = 0; i < sizeof words / sizeof *words; i++)
+    for (size_t i = 0; i < ARRAY_LEN(words); i++)
         if (is_number ? words[i].signal == (int)number : strcasecmp(bare, words[i].word) == 0) {
             *ret = words[i].signal;
             return 0;

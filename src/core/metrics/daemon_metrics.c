@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/macros.h"
 #include "base/map.h"
 #include "core/metrics/gpu_metrics.h"
 #include "core/metrics/vgpu_metrics.h"
@@ -163,7 +164,7 @@ static void add_accounts(struct metrics *m, const struct metrics_account *list, 
         { "divvy_account_cards", "Current allocations of the account's jobs, in GPUs.",
           account_gpus },
     };
-    for (size_t k = 0; k < sizeof families / sizeof *families; k++) {
+    for (size_t k = 0; k < ARRAY_LEN(families); k++) {
         metrics_family(m, families[k].name, METRICS_GAUGE, families[k].help);
         for (size_t i = 0; i < count; i++) {
             AUTO(text) struct text labels = TEXT_INIT;
@@ -259,7 +260,7 @@ static void add_estimate_accuracy(struct metrics *m, const struct estimate_accur
 
 /* Clients choose the kind freely, so the label is limited to these values. */
 static const char *const lease_kinds[] = { "hand", "slurm", "kubernetes", "vm", "other" };
-#define LEASE_KINDS (sizeof lease_kinds / sizeof *lease_kinds)
+#define LEASE_KINDS ARRAY_LEN(lease_kinds)
 
 static size_t lease_kind(const struct lease *l)
 {

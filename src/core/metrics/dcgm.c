@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/macros.h"
 #include "core/health/xid.h"
 #include "core/metrics/gpu_metrics.h"
 #include "core/metrics/prometheus.h"
@@ -45,7 +46,7 @@ static const char *const label_fields[] = { "DCGM_FI_DRIVER_VERSION", "DCGM_FI_D
 /* Index in label_fields, or -1. */
 static int find_label(const struct dcgm_counter *c)
 {
-    for (size_t i = 0; c->label && i < sizeof label_fields / sizeof *label_fields; i++)
+    for (size_t i = 0; c->label && i < ARRAY_LEN(label_fields); i++)
         if (text_same(label_fields[i], c->field))
             return (int)i;
     return -1;
@@ -414,7 +415,7 @@ static const struct series all[] = {
       "payloads - in bytes per second.",
       GAUGE, gpu_telemetry, TELEMETRY_PCIE_RECEIVED_BYTES },
 };
-#define ALL (sizeof all / sizeof *all)
+#define ALL ARRAY_LEN(all)
 
 /* ---- output ---- */
 

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/macros.h"
 
 #define MIB 1048576
 #define BLANKS " \t\r"
@@ -139,7 +140,7 @@ static void resolve_alias(struct dcgm_counter *c)
 {
     c->field = c->name;
     c->scale = 1;
-    for (size_t i = 0; i < sizeof aliases / sizeof *aliases; i++)
+    for (size_t i = 0; i < ARRAY_LEN(aliases); i++)
         if (text_same(aliases[i].name, c->name)) {
             c->field = aliases[i].field;
             c->scale = aliases[i].scale;

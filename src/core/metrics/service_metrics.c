@@ -3,6 +3,7 @@
 #include <math.h>
 
 #include "base/cleanup.h"
+#include "base/macros.h"
 #include "core/metrics/prometheus.h"
 
 /* ---- one value for each service; NAN omits the series ---- */
@@ -169,6 +170,6 @@ void service_metrics(const struct service_view *services, size_t count, struct t
     metrics_family(&m, "divvy_service_replicas", METRICS_GAUGE, "Replicas in each state.");
     for (size_t i = 0; i < count; i++)
         add_replica_states(&m, &services[i]);
-    for (size_t i = 0; i < sizeof families / sizeof *families; i++)
+    for (size_t i = 0; i < ARRAY_LEN(families); i++)
         add_family(&m, &families[i], services, count);
 }

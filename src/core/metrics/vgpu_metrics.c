@@ -1,5 +1,6 @@
 #include "core/metrics/vgpu_metrics.h"
 
+#include "base/macros.h"
 #include "core/metrics/gpu_metrics.h"
 
 /* Adds the vGPU's sample, if it has one. `labels` identifies the vGPU, and may be extended. */
@@ -92,7 +93,7 @@ void vgpu_metrics(struct metrics *m, const struct inventory *inv)
         any = any || inv->gpus[i].gpu.vgpu;
     if (!any)
         return;
-    for (size_t i = 0; i < sizeof families / sizeof *families; i++)
+    for (size_t i = 0; i < ARRAY_LEN(families); i++)
         add_family(m, &families[i], inv);
     add_missing(m, inv);
 }

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/macros.h"
 #include "core/gpu/gpu_model_match.h"
 #include "core/plan/place.h"
 
@@ -48,7 +49,7 @@ static struct request closest(const struct inventory *frozen, const struct reque
     };
     if (request_tasks(r) < r->count) /* one task has them all */
         options[0].mem_bytes *= r->count;
-    for (size_t i = 0; i < sizeof options / sizeof *options; i++) {
+    for (size_t i = 0; i < ARRAY_LEN(options); i++) {
         memcpy(options[i].gpu, r->gpu, sizeof r->gpu);
         if (is_possible(frozen, &options[i]))
             return options[i];

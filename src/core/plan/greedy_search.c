@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/macros.h"
 #include "base/text.h"
 #include "core/gpu/compute_instance.h"
 #include "core/gpu/gpu_model_match.h"
@@ -56,7 +57,7 @@ static bool better(const struct choice *a, const struct choice *b)
     const uint32_t kb[] = { b->dominant,  b->gpu_mib, b->fit,   b->way,
                             b->destroyed, b->worth,   b->later, b->lost,
                             b->lost_idle, b->ordinal, b->start };
-    for (size_t i = 0; i < sizeof ka / sizeof *ka; i++)
+    for (size_t i = 0; i < ARRAY_LEN(ka); i++)
         if (ka[i] != kb[i])
             return ka[i] < kb[i];
     return false;

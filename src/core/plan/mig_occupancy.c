@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "base/macros.h"
+
 uint32_t occupancy_mask(const struct profile *p, uint32_t start)
 {
     return ((UINT32_C(1) << p->units) - 1) << start;
@@ -49,21 +51,16 @@ void occupancy_add_all(struct occupancy *o, const struct occupancy *more)
         o->instances[i] = (uint8_t)(o->instances[i] + more->instances[i]);
 }
 
-static uint32_t most_of(uint32_t a, uint32_t b)
-{
-    return a > b ? a : b;
-}
-
 void occupancy_union(struct occupancy *o, const struct occupancy *other)
 {
     o->units |= other->units;
-    o->slices = most_of(o->slices, other->slices);
-    o->decoders = most_of(o->decoders, other->decoders);
-    o->encoders = most_of(o->encoders, other->encoders);
-    o->jpegs = most_of(o->jpegs, other->jpegs);
-    o->ofas = most_of(o->ofas, other->ofas);
+    o->slices = MAX_OF(o->slices, other->slices);
+    o->decoders = MAX_OF(o->decoders, other->decoders);
+    o->encoders = MAX_OF(o->encoders, other->encoders);
+    o->jpegs = MAX_OF(o->jpegs, other->jpegs);
+    o->ofas = MAX_OF(o->ofas, other->ofas);
     for (size_t i = 0; i < GPU_MODEL_PROFILES_MAX; i++)
-        o->instances[i] = (uint8_t)most_of(o->instances[i], other->instances[i]);
+        o->instances[i] = (uint8_t)MAX_OF(o->instances[i], other->instances[i]);
 }
 
 static uint32_t beyond(uint32_t a, uint32_t b)

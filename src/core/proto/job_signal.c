@@ -5,6 +5,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/macros.h"
 #include "base/text.h"
 
 /* These kill or stop a job, so they are allowed here but not as warning signals. */
@@ -15,7 +16,7 @@ static const struct {
 
 static const char *signal_name(int sig)
 {
-    for (size_t i = 0; i < sizeof stop_signals / sizeof *stop_signals; i++)
+    for (size_t i = 0; i < ARRAY_LEN(stop_signals); i++)
         if (stop_signals[i].signal == sig)
             return stop_signals[i].word;
     return signal_to_name(sig);
@@ -26,7 +27,7 @@ static int parse_signal(const char *word, int *ret, struct err *e)
     uint64_t number = 0;
     const char *bare = strncasecmp(word, "SIG", 3) == 0 ? word + 3 : word;
     (void)text_parse_u64(word, 1, 31, "signal", &number, NULL); /* stays 0 for a name */
-    for (size_t i = 0; i < sizeof stop_signals / sizeof *stop_signals; i++)
+    for (size_t i = 0; i < ARRAY_LEN(stop_signals); i++)
         if (number ? stop_signals[i].signal == (int)number
                    : strcasecmp(bare, stop_signals[i].word) == 0) {
             *ret = stop_signals[i].signal;

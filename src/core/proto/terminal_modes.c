@@ -1,5 +1,7 @@
 #include "core/proto/terminal_modes.h"
 
+#include "base/macros.h"
+
 #define ESCAPE '\033'
 #define NUMBER_MAX 100000u
 #define SCREEN_BITS 7u /* the first three modes */
@@ -18,7 +20,7 @@ static const struct {
     { 1004, false },                                                    /* focus events */
     { 2004, false },                                                    /* bracketed paste */
 };
-#define KNOWN (sizeof known / sizeof *known)
+#define KNOWN ARRAY_LEN(known)
 
 static void end_number(struct terminal_modes *m)
 {

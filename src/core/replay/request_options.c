@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/macros.h"
 
 static const struct {
     const char *word;
@@ -25,7 +26,7 @@ void request_options_add_text(struct text *t, const struct request *r)
         text_addf(&words, " gpu-mem=%" PRIu64, r->mem_min_bytes);
     if (r->together || (r->kind == REQUEST_BY_SIZE && r->count > 1))
         text_addf(&words, " tasks=%u", request_tasks(r));
-    for (size_t i = 0; i < sizeof flags / sizeof *flags; i++)
+    for (size_t i = 0; i < ARRAY_LEN(flags); i++)
         if (*(const bool *)((const char *)r + flags[i].offset))
             text_addf(&words, " %s", flags[i].word);
     if (r->gpu[0])
@@ -47,7 +48,7 @@ static bool parse_tasks(const char *word, struct request *r)
 
 static bool parse_word(const char *word, struct request *r)
 {
-    for (size_t i = 0; i < sizeof flags / sizeof *flags; i++)
+    for (size_t i = 0; i < ARRAY_LEN(flags); i++)
         if (text_same(word, flags[i].word))
             return *(bool *)((char *)r + flags[i].offset) = true;
     if (text_starts(word, "gpu-mem="))

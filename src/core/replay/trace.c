@@ -10,6 +10,7 @@
 #include <time.h>
 
 #include "base/hash.h"
+#include "base/macros.h"
 #include "base/splitmix.h"
 #include "base/text.h"
 #include "base/parse/text_file.h"
@@ -183,7 +184,7 @@ bool trace_parse_duration(const char *word, int64_t *ret_us)
     static const char *const none[] = {
         "", "-", "none", "UNLIMITED", "Partition_Limit", "Unknown", "INVALID", "-1"
     };
-    for (size_t i = 0; i < sizeof none / sizeof *none; i++)
+    for (size_t i = 0; i < ARRAY_LEN(none); i++)
         if (strcmp(word, none[i]) == 0) {
             *ret_us = 0;
             return true;

@@ -9,6 +9,7 @@
 
 #include "base/cleanup.h"
 #include "base/clock.h"
+#include "base/macros.h"
 #include "base/text.h"
 
 #define DIGITS "0123456789"
@@ -201,7 +202,7 @@ bool columns_have_request(const struct columns *c)
 static bool may_count_gpus(const char *column)
 {
     static const char *const labels[] = { "type", "model", "name", "kind", "uuid", "util" };
-    for (size_t i = 0; i < sizeof labels / sizeof *labels; i++)
+    for (size_t i = 0; i < ARRAY_LEN(labels); i++)
         if (strcasestr(column, labels[i]))
             return false;
     return strcasestr(column, "gpu") || strcasestr(column, "card");

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/macros.h"
 #include "base/text.h"
 
 #define BYTES_MIN (UINT64_C(1) << 20) /* a smaller number almost certainly lacks its unit */
@@ -17,7 +18,7 @@
 static bool is_unknown(const char *word)
 {
     static const char *const words[] = { "", "-", "n/a", "#n/a", "na", "nan", "none", "null" };
-    for (size_t i = 0; i < sizeof words / sizeof *words; i++)
+    for (size_t i = 0; i < ARRAY_LEN(words); i++)
         if (strcasecmp(word, words[i]) == 0)
             return true;
     return false;

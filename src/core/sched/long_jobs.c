@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/macros.h"
 #include "base/text.h"
 #include "core/plan/earliest_start.h"
 #include "core/sched/internal.h"
@@ -50,21 +51,16 @@ bool long_jobs_counts(const struct sched *s, const struct limit_scope *f, const 
            !job_is_replica(&job->facts);
 }
 
-static uint64_t larger(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
 static uint64_t size_ppm(const struct fit_query *q)
 {
-    return larger(q->need.compute_ppm, q->need.mem_ppm);
+    return MAX_OF(q->need.compute_ppm, q->need.mem_ppm);
 }
 
 bool long_jobs_exceeded(const struct limit_counter *m, struct long_job_demand d,
                         struct limit_excess *ret)
 {
-    uint64_t used = larger(m->compute_ppm, m->mem_ppm), asks = larger(d.compute_ppm, d.mem_ppm);
-    uint64_t total = larger(m->compute_ppm + d.compute_ppm, m->mem_ppm + d.mem_ppm);
+    uint64_t used = MAX_OF(m->compute_ppm, m->mem_ppm), asks = MAX_OF(d.compute_ppm, d.mem_ppm);
+    uint64_t total = MAX_OF(m->compute_ppm + d.compute_ppm, m->mem_ppm + d.mem_ppm);
     uint64_t spread = m->spread_ppm + d.spread_ppm, max = m->limits->compute_ppm;
     bool full = used && total > max, too_wide = used && d.spread_ppm && spread > max;
     bool reserved = asks < m->first_ppm && total + m->first_ppm > max;
@@ -358,7 +354,7 @@ int64_t long_jobs_backfill_us(const struct sched *s, const struct fit_query *q, 
 {
     const struct limit_counter *m = &s->all_long_jobs.counter;
     int64_t us = m->spread->first_room_us - now.boot_us;
-    bool fits = larger(m->compute_ppm + q->need.compute_ppm, m->mem_ppm + q->need.mem_ppm) <=
+    bool fits = MAX_OF(m->compute_ppm + q->need.compute_ppm, m->mem_ppm + q->need.mem_ppm) <=
                 m->limits->compute_ppm;
     bool yields = q->long_job && size_ppm(q) < m->first_ppm;
     return yields && fits && !s->policy.strict && us > m->limit_scope->over_us ? us : 0;
@@ -385,7 +381,7 @@ void long_jobs_update(struct sched *s, const struct inventory *inv)
     uint64_t max = gpus * s->policy.long_jobs.per_user_ppm;
     update_scope(s, inv, &s->multiday_jobs, max && max < PPM ? max : UINT64_MAX);
     /* A limit of the only GPU restricts nothing, but would deny waiting jobs a reservation. */
-    update_scope(s, inv, &s->long_jobs, gpus == 1 ? UINT64_MAX : larger(max, PPM));
+    update_scope(s, inv, &s->long_jobs, gpus == 1 ? UINT64_MAX : MAX_OF(max, PPM));
 }
 
 static bool runs_on(const struct sched *s, const struct limit_counter *m, uint32_t ordinal)

@@ -1,21 +1,12 @@
 #include "core/sharing/borrowing.h"
 
 #include "base/cleanup.h"
+#include "base/macros.h"
 #include "base/text.h"
 #include "core/sharing/memory_enforcement.h"
 
 /* Ceilings move in steps, because each change of the driver's limit costs a process. */
 #define STEP_BYTES (UINT64_C(64) << 20)
-
-static uint64_t smaller(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
-static uint64_t larger(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
 
 static uint64_t beyond(uint64_t bytes, uint64_t limit)
 {
@@ -24,7 +15,7 @@ static uint64_t beyond(uint64_t bytes, uint64_t limit)
 
 uint64_t borrow_limit_bytes(uint64_t mem_bytes, uint64_t max_bytes, const struct borrow_record *r)
 {
-    return larger(mem_bytes, smaller(max_bytes, r ? r->bound_bytes : 0));
+    return MAX_OF(mem_bytes, MIN_OF(max_bytes, r ? r->bound_bytes : 0));
 }
 
 uint64_t borrow_lent_bytes(uint64_t mem_bytes, uint64_t max_bytes, const struct borrow_record *r,
@@ -52,13 +43,13 @@ static uint64_t used(const struct borrow_share *s)
 /* What no other share can have now. */
 static uint64_t held(const struct borrow_share *s)
 {
-    return larger(s->mem_bytes, used(s));
+    return MAX_OF(s->mem_bytes, used(s));
 }
 
 /* The part of that which it was allowed to take. */
 static uint64_t allowed(const struct borrow_share *s)
 {
-    return smaller(held(s), borrow_limit_bytes(s->mem_bytes, s->max_bytes, &s->record));
+    return MIN_OF(held(s), borrow_limit_bytes(s->mem_bytes, s->max_bytes, &s->record));
 }
 
 static uint64_t lent(const struct borrow_share *s)
@@ -77,7 +68,7 @@ static uint64_t in_force(const struct borrow_share *s)
 /* The most that it can hold before the next decision. */
 static uint64_t reach(const struct borrow_share *s)
 {
-    return larger(held(s), in_force(s));
+    return MAX_OF(held(s), in_force(s));
 }
 
 static bool stays(const struct borrow_share *s)
@@ -94,7 +85,7 @@ struct amounts {
 
 static uint64_t available_to(const struct borrow_share *s, struct amounts a)
 {
-    return stays(s) ? smaller(a.now, a.then) : a.now;
+    return stays(s) ? MIN_OF(a.now, a.then) : a.now;
 }
 
 static void subtract(struct amounts *a, const struct borrow_share *s, uint64_t bytes)
@@ -119,8 +110,8 @@ static void start_from_usage(const struct borrow_gpu *c, const struct borrow_sha
         subtract(&spare, &shares[i], borrows(&shares[i]) ? allowed(&shares[i]) : held(&shares[i]));
     for (size_t i = 0; i < count; i++) {
         const struct borrow_share *s = &shares[i];
-        uint64_t taken = borrows(s) ? beyond(smaller(held(s), s->max_bytes), allowed(s)) : 0;
-        taken = smaller(taken, available_to(s, spare));
+        uint64_t taken = borrows(s) ? beyond(MIN_OF(held(s), s->max_bytes), allowed(s)) : 0;
+        taken = MIN_OF(taken, available_to(s, spare));
         subtract(&spare, s, taken);
         targets[i] = allowed(s) + taken;
     }
@@ -137,11 +128,11 @@ static bool divide_once(const struct borrow_share *shares, size_t count, struct 
         takers += takes;
         stayers += takes && stays(s);
     }
-    struct amounts each = { spare->now / larger(takers, 1), spare->then / larger(stayers, 1) };
+    struct amounts each = { spare->now / MAX_OF(takers, 1), spare->then / MAX_OF(stayers, 1) };
     for (size_t i = 0; i < count; i++) {
         const struct borrow_share *s = &shares[i];
         uint64_t headroom = borrows(s) ? beyond(s->max_bytes, targets[i]) : 0;
-        uint64_t part = smaller(headroom, available_to(s, each));
+        uint64_t part = MIN_OF(headroom, available_to(s, each));
         targets[i] += part;
         given += part;
         subtract(spare, s, part);
@@ -159,9 +150,9 @@ static void find_targets(const struct borrow_gpu *c, const struct borrow_share *
     while (divide_once(shares, count, &spare, targets))
         ;
     for (size_t i = 0; i < count; i++) {
-        uint64_t least = smaller(targets[i], held(&shares[i]));
+        uint64_t least = MIN_OF(targets[i], held(&shares[i]));
         if (targets[i] < shares[i].max_bytes)
-            targets[i] = larger(least, targets[i] - targets[i] % STEP_BYTES);
+            targets[i] = MAX_OF(least, targets[i] - targets[i] % STEP_BYTES);
     }
 }
 
@@ -173,9 +164,9 @@ static void move_ceilings(const struct borrow_gpu *c, struct borrow_share *share
         unreachable = beyond(unreachable, reach(&shares[i]));
     for (size_t i = 0; i < count; i++) {
         struct borrow_share *s = &shares[i];
-        uint64_t ceiling = smaller(targets[i], reach(s) + unreachable);
+        uint64_t ceiling = MIN_OF(targets[i], reach(s) + unreachable);
         unreachable -= beyond(ceiling, reach(s));
-        s->record.bound_bytes = larger(ceiling, in_force(s));
+        s->record.bound_bytes = MAX_OF(ceiling, in_force(s));
         s->record.ceiling_bytes = ceiling;
     }
 }
@@ -197,7 +188,7 @@ static void start_waiting(const struct borrow_gpu *c, struct borrow_share *share
     uint64_t taken = c->other_bytes;
     for (size_t i = 0; i < count; i++)
         if (shares[i].phase != BORROW_WAITING)
-            taken += larger(held(&shares[i]), shares[i].record.bound_bytes);
+            taken += MAX_OF(held(&shares[i]), shares[i].record.bound_bytes);
     for (size_t i = 0; i < count; i++) {
         struct borrow_share *s = &shares[i];
         if (s->phase != BORROW_WAITING)
@@ -244,12 +235,12 @@ static struct amounts shortfall(const struct borrow_gpu *c, const struct borrow_
 
 static uint64_t needed_from(const struct borrow_share *s, struct amounts need)
 {
-    return larger(need.now, stays(s) ? need.then : 0);
+    return MAX_OF(need.now, stays(s) ? need.then : 0);
 }
 
 static uint64_t owed(const struct borrow_share *s)
 {
-    return beyond(s->mem_bytes + lent(s), larger(s->mem_bytes, s->record.recall.keep_bytes));
+    return beyond(s->mem_bytes + lent(s), MAX_OF(s->mem_bytes, s->record.recall.keep_bytes));
 }
 
 static bool is_recalled(const struct borrow_share *s)
@@ -260,8 +251,8 @@ static bool is_recalled(const struct borrow_share *s)
 static void review_recall(const struct borrow_gpu *c, struct borrow_share *s, struct amounts *need)
 {
     struct borrow_recall *r = &s->record.recall;
-    uint64_t due = smaller(owed(s), needed_from(s, *need));
-    if (!owed(s) && s->record.bound_bytes > larger(r->keep_bytes, s->record.ceiling_bytes))
+    uint64_t due = MIN_OF(owed(s), needed_from(s, *need));
+    if (!owed(s) && s->record.bound_bytes > MAX_OF(r->keep_bytes, s->record.ceiling_bytes))
         return; /* it may have taken the memory again since the reading */
     if (!due) {
         s->action = owed(s) ? BORROW_WITHDRAW : BORROW_RETURNED;
@@ -306,7 +297,7 @@ static struct borrow_share *choose_borrower(struct borrow_share *shares, size_t 
     uint64_t most = 0;
     for (size_t i = 0; i < count; i++) {
         struct borrow_share *s = &shares[i];
-        uint64_t relief = smaller(lent(s), needed_from(s, need));
+        uint64_t relief = MIN_OF(lent(s), needed_from(s, need));
         if (borrows(s) && !is_recalled(s) && relief && relief >= most) {
             best = s;
             most = relief;
@@ -334,7 +325,7 @@ static void recall(const struct borrow_gpu *c, struct borrow_share *shares, size
             subtract(&need, s, beyond(s->record.recall.keep_bytes, s->mem_bytes));
     }
     for (struct borrow_share *s; (s = choose_borrower(shares, count, need));) {
-        uint64_t due = smaller(lent(s), needed_from(s, need));
+        uint64_t due = MIN_OF(lent(s), needed_from(s, need));
         s->record.recall = (struct borrow_recall){ .deadline_us = c->deadline_us,
                                                    .keep_bytes = s->mem_bytes + lent(s) - due };
         s->action = BORROW_RECALL;
@@ -349,7 +340,7 @@ static uint64_t unused_until_recalled(const struct borrow_gpu *c, const struct b
     uint64_t unused = lendable(c).now;
     for (size_t i = 0; i < count; i++)
         if (shares[i].phase != BORROW_WAITING)
-            unused = beyond(unused, larger(held(&shares[i]), shares[i].record.ceiling_bytes));
+            unused = beyond(unused, MAX_OF(held(&shares[i]), shares[i].record.ceiling_bytes));
     for (size_t i = 0; i < count; i++) {
         if (shares[i].phase != BORROW_WAITING)
             continue;
@@ -369,8 +360,8 @@ static void restore_ceilings(const struct borrow_gpu *c, struct borrow_share *sh
         struct borrow_share *s = &shares[i];
         if (!is_recalled(s) || !owed(s) || s->record.ceiling_bytes < held(s))
             continue;
-        uint64_t old = smaller(old_ceilings[i], s->max_bytes);
-        uint64_t restored = smaller(beyond(old, s->record.ceiling_bytes), unused);
+        uint64_t old = MIN_OF(old_ceilings[i], s->max_bytes);
+        uint64_t restored = MIN_OF(beyond(old, s->record.ceiling_bytes), unused);
         s->record.ceiling_bytes += restored;
         unused -= restored;
     }

@@ -1,5 +1,7 @@
 #include "core/sharing/gpu_time_arbitration.h"
 
+#include "base/macros.h"
+
 #define PPM 1e6
 #define UNGUARANTEED_MIN 0.05
 /* So that the time lost between turns does not come out of a cap. Tokens still limit the holder. */
@@ -37,16 +39,6 @@ struct arbitration {
 #define EACH_HOLDER(h, a)                                                                          \
     for (struct time_share * (h) = (a)->holders; (h) != (a)->holders + (a)->count; (h)++)
 
-static double lesser(double a, double b)
-{
-    return a < b ? a : b;
-}
-
-static double greater(double a, double b)
-{
-    return a > b ? a : b;
-}
-
 static bool has_cap(const struct time_share *h)
 {
     return h->capped && h->guarantee_ppm > 0 && h->guarantee_ppm < PPM;
@@ -69,7 +61,7 @@ static bool makes_progress(const struct arbitration *a, const struct time_share 
 
 static double processes_of(const struct time_share *h)
 {
-    return greater(h->report.running + h->report.waiting, 1);
+    return MAX_OF(h->report.running + h->report.waiting, 1);
 }
 
 /* GPU time is reported when kernels finish. Until then, its part of the elapsed time counts. */
@@ -85,21 +77,21 @@ static double virtual_time(const struct time_share *h)
 
 static void raise_virtual_time(struct time_share *h, double least_us)
 {
-    h->virtual_us += greater(least_us - virtual_time(h), 0);
+    h->virtual_us += MAX_OF(least_us - virtual_time(h), 0);
 }
 
 static void set_weights(const struct arbitration *a)
 {
     double rest = 1, others = 0;
     EACH_HOLDER (h, a) {
-        h->weight = lesser(h->guarantee_ppm / PPM, 1);
+        h->weight = MIN_OF(h->guarantee_ppm / PPM, 1);
         rest -= h->weight;
         others += h->guarantee_ppm == 0;
         h->weight *= has_cap(h) ? CAPPED_WEIGHT : 1;
     }
     EACH_HOLDER (h, a)
         if (h->guarantee_ppm == 0)
-            h->weight = greater(rest, UNGUARANTEED_MIN) / others;
+            h->weight = MAX_OF(rest, UNGUARANTEED_MIN) / others;
 }
 
 /* ---- accounting ---- */
@@ -113,7 +105,7 @@ static void earn_tokens(const struct arbitration *a, struct time_share *h)
     if (!h->known || !has_cap(h))
         h->tokens_us = GRANT_QUANTUM_US;
     else if (!h->wants && !h->in_flight && !is_active(a, h))
-        h->tokens_us = lesser(h->tokens_us, GRANT_QUANTUM_US + (pauses ? SAVED_PAUSE_US * cap : 0));
+        h->tokens_us = MIN_OF(h->tokens_us, GRANT_QUANTUM_US + (pauses ? SAVED_PAUSE_US * cap : 0));
     h->known = true;
 }
 
@@ -138,33 +130,33 @@ static void pass_time(const struct arbitration *a)
 /* A report includes the time slices of others, and counts concurrent streams separately. */
 static void charge(struct time_share *h)
 {
-    int64_t us = (int64_t)lesser((double)h->report.gpu_us, h->unreported_us);
+    int64_t us = (int64_t)MIN_OF((double)h->report.gpu_us, h->unreported_us);
     if (us <= 0)
         return;
     h->unreported_us -= (double)us;
     h->charged_us += us;
     h->virtual_us += (double)us / h->weight;
-    h->tokens_us = lesser(h->tokens_us - (double)us, greater(h->token_limit_us, GRANT_QUANTUM_US));
+    h->tokens_us = MIN_OF(h->tokens_us - (double)us, MAX_OF(h->token_limit_us, GRANT_QUANTUM_US));
 }
 
 /* With nothing in flight, what is still unreported was not used, unless by the others. */
 static void pass_on_unused(const struct arbitration *a, struct time_share *h)
 {
-    double kept_us = h->report.running ? greater((double)a->elapsed_us, GRANT_STEP_US) : 0;
-    double unused_us = greater(h->unreported_us - kept_us, 0), others = 0;
+    double kept_us = h->report.running ? MAX_OF((double)a->elapsed_us, GRANT_STEP_US) : 0;
+    double unused_us = MAX_OF(h->unreported_us - kept_us, 0), others = 0;
     h->unreported_us -= unused_us;
     EACH_HOLDER (other, a)
         others += other == h ? 0 : other->running;
     EACH_HOLDER (other, a)
         if (other != h && other->running)
-            other->unreported_us += lesser(unused_us, GRANT_QUANTUM_US) * other->running / others;
+            other->unreported_us += MIN_OF(unused_us, GRANT_QUANTUM_US) * other->running / others;
 }
 
 static void note_gap(const struct arbitration *a, struct time_share *h)
 {
-    double from_us = greater((double)(h->saturated_us - a->now_us), -LASTING_BACKLOG_US) +
+    double from_us = MAX_OF((double)(h->saturated_us - a->now_us), -LASTING_BACKLOG_US) +
                      (double)a->elapsed_us / BACKLOG_GAPS;
-    h->saturated_us = a->now_us + (int64_t)lesser(from_us, LASTING_BACKLOG_US);
+    h->saturated_us = a->now_us + (int64_t)MIN_OF(from_us, LASTING_BACKLOG_US);
 }
 
 static void read_report(const struct arbitration *a, struct time_share *h)
@@ -197,7 +189,7 @@ static void limit_credit(const struct arbitration *a)
         if (h->least_charge > 0)
             raise_virtual_time(h, h->floor_us);
         if (h->open && makes_progress(a, h))
-            s->virtual_us = greater(s->virtual_us, virtual_time(h));
+            s->virtual_us = MAX_OF(s->virtual_us, virtual_time(h));
     }
     EACH_HOLDER (h, a)
         if (h->running || !h->in_flight) /* overdue work is charged later */
@@ -213,7 +205,7 @@ static void count_idle_time(const struct arbitration *a)
 {
     struct time_shares *s = a->shares;
     s->idle_us += (double)a->elapsed_us * (s->idle - IDLE_BUDGET);
-    s->idle_us = lesser(greater(s->idle_us, 0), IDLE_SAVED_US + IDLE_OWED_US);
+    s->idle_us = MIN_OF(MAX_OF(s->idle_us, 0), IDLE_SAVED_US + IDLE_OWED_US);
     s->idle = a->now_us < s->blamed_until_us;
     bool used = false;
     EACH_HOLDER (h, a) {
@@ -253,7 +245,7 @@ static int64_t queue_length_us(const struct arbitration *a, const struct time_sh
         if (has_cap(h) || (has_cap(other) && may_return(a, other)))
             return GRANT_QUEUE_MIN_US;
         if (must_yield(a, h, other))
-            us = lesser(us, GRANT_QUEUE_MIN_US * processes * (is_saturated(a, other) ? 4 : 1));
+            us = MIN_OF(us, GRANT_QUEUE_MIN_US * processes * (is_saturated(a, other) ? 4 : 1));
     }
     return (int64_t)us;
 }
@@ -351,7 +343,7 @@ static void set_least_charge(const struct arbitration *a, struct time_share *h)
         bool blocked = !other->open && !other->running && contends(other);
         if (other != h && blocked)
             h->least_charge =
-                greater(h->least_charge, has_cap(other) && !has_cap(h) ? 1 : BLOCKING_CHARGE);
+                MAX_OF(h->least_charge, has_cap(other) && !has_cap(h) ? 1 : BLOCKING_CHARGE);
     }
 }
 
@@ -366,7 +358,7 @@ static void open_gate(struct time_share *h, int64_t now_us)
 {
     h->open = true;
     h->opened_us = now_us;
-    h->tokens_us = lesser(h->tokens_us, GRANT_QUANTUM_US + GRANT_DRAIN_US / PPM * h->guarantee_ppm);
+    h->tokens_us = MIN_OF(h->tokens_us, GRANT_QUANTUM_US + GRANT_DRAIN_US / PPM * h->guarantee_ppm);
     h->token_limit_us = h->tokens_us;
 }
 

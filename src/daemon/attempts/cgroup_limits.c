@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/file.h"
+#include "base/macros.h"
 #include "daemon/attempts/attempts.h"
 #include "daemon/gpus/gpus.h"
 #include "daemon/jobs/jobs.h"
@@ -111,11 +112,6 @@ static uint64_t task_gpu_ppm(const struct job *j, const struct placement *p, uin
     return ppm;
 }
 
-static uint64_t at_least(uint64_t n, uint64_t least)
-{
-    return n < least ? least : n;
-}
-
 /* A task's part of the machine, or of `granted` if the queue shrank the job's default to that. */
 static uint64_t default_of(const struct daemon *d, uint64_t whole, uint64_t granted,
                            uint64_t task_ppm, uint64_t job_ppm)
@@ -139,8 +135,8 @@ static void fill_defaults(struct daemon *d, const struct job *j, struct jobdir_l
         default_of(d, node_cpu_milli(d), j->needs_cpu_milli, task_gpu_ppm(j, p, task, false),
                    task_gpu_ppm(j, p, ALL_TASKS, false));
     if (memory && !l->mem_bytes && c->memory != TASK_LIMIT_NONE)
-        l->mem_bytes = at_least(memory, LEAST_BYTES);
-    uint32_t cpus = l->cpu_milli ? l->cpu_milli : (uint32_t)at_least(milli, 1000);
+        l->mem_bytes = MAX_OF(memory, LEAST_BYTES);
+    uint32_t cpus = l->cpu_milli ? l->cpu_milli : (uint32_t)MAX_OF(milli, 1000);
     if (c->cpu == TASK_LIMIT_WEIGHT) /* for every job, since weights are relative */
         l->cpu_weight_milli = l->cpu_milli || !milli ? cpus : (uint32_t)milli;
     else if (milli && c->cpu != TASK_LIMIT_NONE)

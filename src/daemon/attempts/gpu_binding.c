@@ -14,6 +14,7 @@
 #include "base/environment.h"
 #include "base/file.h"
 #include "base/log.h"
+#include "base/macros.h"
 #include "base/strv.h"
 #include "daemon/attempts/attempts.h"
 #include "daemon/attempts/gpu_env.h"
@@ -190,9 +191,9 @@ static void add_slurm_env(struct daemon *d, const struct job *j, const struct jo
                                          "SLURM_SUBMIT_HOST", "SLURM_CLUSTER_NAME" };
     static const char *const zeros[] = { "SLURM_NODEID", "SLURM_PROCID", "SLURM_LOCALID",
                                          "SLURM_GTIDS" };
-    for (size_t i = 0; i < sizeof hosts / sizeof *hosts; i++)
+    for (size_t i = 0; i < ARRAY_LEN(hosts); i++)
         add_env(t, hosts[i], host);
-    for (size_t i = 0; i < sizeof zeros / sizeof *zeros; i++)
+    for (size_t i = 0; i < ARRAY_LEN(zeros); i++)
         add_number(t, zeros[i], 0);
     add_number(t, "SLURM_JOB_ID", j->id);
     add_number(t, "SLURM_JOBID", j->id);

@@ -10,6 +10,7 @@
 #include <systemd/sd-daemon.h>
 
 #include "base/log.h"
+#include "base/macros.h"
 #include "daemon/attempts/attempts.h"
 #include "daemon/daemon.h"
 #include "daemon/jobs/jobs.h"
@@ -43,7 +44,7 @@ static const char *const unit_dirs[] = { "/etc/systemd/system", "/run/systemd/sy
 
 static bool template_known(void)
 {
-    for (size_t i = 0; i < sizeof unit_dirs / sizeof *unit_dirs; i++) {
+    for (size_t i = 0; i < ARRAY_LEN(unit_dirs); i++) {
         auto_free char *path = text_fmt("%s/" TEMPLATE, unit_dirs[i]);
         if (access(path, F_OK) == 0)
             return true;
@@ -127,7 +128,7 @@ static bool is_transient_error(const char *error)
         "System.Error.ECONNRESET",
         "System.Error.ETIMEDOUT",
     };
-    for (size_t i = 0; i < sizeof errors / sizeof *errors; i++)
+    for (size_t i = 0; i < ARRAY_LEN(errors); i++)
         if (strcmp(error, errors[i]) == 0)
             return true;
     return false;
@@ -167,7 +168,7 @@ static bool is_failure_result(const char *result)
 {
     static const char *const results[] = { "failed",  "timeout",     "dependency",
                                            "invalid", "unsupported", "assert" };
-    for (size_t i = 0; i < sizeof results / sizeof *results; i++)
+    for (size_t i = 0; i < ARRAY_LEN(results); i++)
         if (strcmp(result, results[i]) == 0)
             return true;
     return false;

@@ -1,4 +1,5 @@
 /* Builds the `divvy why` explanation of a pending job, one labelled row at a time. */
+#include "base/macros.h"
 #include "base/strv.h"
 #include "daemon/handlers/internal.h"
 #include "daemon/gpus/gpus.h"
@@ -58,7 +59,7 @@ static void why_points(const struct sched_explanation *x, struct why_view *v)
     } terms[] = { { "share", o->share, x->factor },
                   { "age", o->age, x->age },
                   { "size", o->size, x->size } };
-    for (size_t i = 0; i < sizeof terms / sizeof *terms; i++)
+    for (size_t i = 0; i < ARRAY_LEN(terms); i++)
         if (terms[i].weight > 0 || terms[i].weight < 0)
             text_addf(&t, "%s%s %.4g x %.4f", t.len ? " + " : "", terms[i].what, terms[i].weight,
                       terms[i].value);

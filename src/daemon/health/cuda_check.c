@@ -9,6 +9,7 @@
 
 #include "base/hash.h"
 #include "base/log.h"
+#include "base/macros.h"
 #include "base/strv.h"
 #include "daemon/attempts/attempts.h"
 #include "daemon/attempts/gpu_faults.h"
@@ -268,7 +269,7 @@ static char **command_for(const struct daemon *d, const struct target *r, bool a
     strv_add(&words, d->isolation == ISOLATION_NONE ? "" : d->cgroup_root);
     strv_add(&words, nvml ? nvml : "");
     strv_add(&words, r->uuid);
-    for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++) {
+    for (size_t i = 0; i < ARRAY_LEN(numbers); i++) {
         auto_free char *number = text_fmt("%" PRIu32, numbers[i]);
         strv_add(&words, number);
     }

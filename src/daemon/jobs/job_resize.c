@@ -1,6 +1,7 @@
 /* Changes the GPU shares of a job that has been placed, in the database and in memory. */
 #include "daemon/jobs/internal.h"
 
+#include "base/macros.h"
 #include "core/sched/resize.h"
 #include "daemon/store/job_update.h"
 
@@ -31,19 +32,14 @@ static int save(const struct job *j, struct now now, struct err *e)
     return r < 0 ? r : save_spec(j, e);
 }
 
-static uint64_t larger(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
 /* The old ceiling remains a bound until the new one is in force. */
 static void resize_record(struct job *j, size_t index, const struct placement_item *to)
 {
     uint64_t old = job_share_ceiling_bytes(j, index);
-    uint64_t most = larger(to->mem_bytes, to->mem_max_bytes);
+    uint64_t most = MAX_OF(to->mem_bytes, to->mem_max_bytes);
     struct share_record *r = &share_records_get(j)->items[index];
-    r->borrow.ceiling_bytes = larger(to->mem_bytes, old < most ? old : most);
-    r->borrow.bound_bytes = larger(larger(r->borrow.bound_bytes, old), r->borrow.ceiling_bytes);
+    r->borrow.ceiling_bytes = MAX_OF(to->mem_bytes, old < most ? old : most);
+    r->borrow.bound_bytes = MAX_OF(MAX_OF(r->borrow.bound_bytes, old), r->borrow.ceiling_bytes);
     r->in_force_boot_us = 0;
 }
 

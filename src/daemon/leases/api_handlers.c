@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/macros.h"
 #include "base/strv.h"
 #include "daemon/gpus/gpus.h"
 #include "daemon/jobs/jobs.h"
@@ -150,7 +151,7 @@ static int make_lease(struct daemon *d, struct route_call *c, struct err *e)
     if (r < 0)
         return r;
     char *const texts[] = { request.ref, request.user, request.name, request.reason };
-    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
+    for (size_t i = 0; i < ARRAY_LEN(texts); i++)
         text_make_printable(texts[i]); /* they are shown to other users */
     if (check_caller(d, c->who, &request, e) < 0)
         return commit_defer_error(d, c->req, e);

@@ -5,6 +5,7 @@
 
 #include "base/file.h"
 #include "base/log.h"
+#include "base/macros.h"
 #include "base/strv.h"
 #include "base/symlink.h"
 #include "daemon/daemon.h"
@@ -54,7 +55,7 @@ static int link_libraries(const struct daemon *d, const struct shim_libraries *l
                                      { SHIM_DRIVER_CUDA, l->cuda },
                                      { SHIM_DRIVER_NVML, l->nvml } };
     int r = file_mkdirs(directory, 0755, e);
-    for (size_t i = 0; r == 0 && i < sizeof links / sizeof *links; i++) {
+    for (size_t i = 0; r == 0 && i < ARRAY_LEN(links); i++) {
         auto_free char *target = cdi_node_path(d->paths.driver_root, links[i][1]);
         r = symlink_replace(directory, links[i][0], target, e);
     }
@@ -85,7 +86,7 @@ static json_t *cdi_mounts(const struct daemon *d, const struct pod_shim *c, char
     AUTO(shim_mounts) struct shim_mounts m = SHIM_MOUNTS_INIT;
     json_t *list = json_array();
     shim_pod_mounts_add_directory(&m, shim_root(d), c->id, c->uuids);
-    for (size_t i = 0; i < sizeof searched / sizeof *searched; i++)
+    for (size_t i = 0; i < ARRAY_LEN(searched); i++)
         shim_pod_mounts_add_proxy(&m, shim_root(d), searched[i]);
     for (char *const *path = replaced; path && *path; path++)
         shim_pod_mounts_add_proxy(&m, shim_root(d), *path);

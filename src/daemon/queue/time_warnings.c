@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "base/log.h"
+#include "base/macros.h"
 #include "core/messages/timestamp.h"
 #include "daemon/daemon.h"
 #include "daemon/jobs/jobs.h"
@@ -14,7 +15,7 @@ static const struct threshold {
 } thresholds[] = { { JOB_NOTIFY_TIME_50, 50 },
                    { JOB_NOTIFY_TIME_80, 80 },
                    { JOB_NOTIFY_TIME_90, 90 } };
-#define THRESHOLDS (sizeof thresholds / sizeof *thresholds)
+#define THRESHOLDS ARRAY_LEN(thresholds)
 
 /* A deadline may have shortened the limit of this attempt. */
 static int64_t limit_of(const struct job *j)

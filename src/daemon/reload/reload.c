@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 
 #include "daemon/api/route.h"
+#include "base/macros.h"
 #include "base/secure_path.h"
 #include "base/parse/text_file.h"
 #include "core/messages/phrase_substitution.h"
@@ -63,7 +64,7 @@ static int paths_secure(const struct paths *p, struct err *e)
     struct secure_path_rules s = { .owner = geteuid(),
                                    .refused = geteuid() == 0 ? 022 : 002,
                                    .top = whole ? NULL : p->root };
-    for (size_t i = 0; i < sizeof kept / sizeof *kept; i++) {
+    for (size_t i = 0; i < ARRAY_LEN(kept); i++) {
         struct err found = ERR_INIT;
         int r = secure_path_check(&s, kept[i], &found);
         if (r < 0 && r != -ENOENT) {

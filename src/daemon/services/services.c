@@ -6,17 +6,13 @@
 
 #include "base/killpoint.h"
 #include "base/log.h"
+#include "base/macros.h"
 #include "daemon/store/services/service_rows.h"
 #include "daemon/users/users.h"
 
 /* Status files are watched. Polling covers a missing inotify instance and failed file updates. */
 #define POLL_US CLOCK_SECOND
 #define STEPS_MAX 256 /* per service and call */
-
-static int64_t earlier(int64_t a, int64_t b)
-{
-    return a < b ? a : b;
-}
 
 /* ---- loading and freeing ---- */
 
@@ -297,11 +293,11 @@ struct now services_next(const struct daemon *d)
     struct now next = { .boot_us = INT64_MAX, .wall_us = INT64_MAX };
     for (size_t i = 0; d->serving && i < services_count(d); i++) {
         const struct service *s = d->services->all[i];
-        next.boot_us = earlier(next.boot_us, d->services->ticked ? s->wake_boot_us : 0);
-        next.boot_us = earlier(next.boot_us, d->services->yield_wake_us);
-        next.wall_us = earlier(next.wall_us, s->wake_wall_us);
+        next.boot_us = MIN_OF(next.boot_us, d->services->ticked ? s->wake_boot_us : 0);
+        next.boot_us = MIN_OF(next.boot_us, d->services->yield_wake_us);
+        next.wall_us = MIN_OF(next.wall_us, s->wake_wall_us);
         if (needs_polling(s))
-            next.boot_us = earlier(next.boot_us, d->services->poll_boot_us);
+            next.boot_us = MIN_OF(next.boot_us, d->services->poll_boot_us);
     }
     return next;
 }

@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 
+#include "base/macros.h"
 #include "core/gpu/shared_gpu_capacity.h"
 #include "daemon/attempts/attempts.h"
 #include "daemon/attempts/mps_client.h"
@@ -15,11 +16,6 @@
 /* The most clients that a job is assumed to start and lose between two readings. */
 #define BURST_CLIENTS 8
 #define FULL_TOPIC "MPS clients, so"
-
-static uint32_t larger(uint32_t a, uint32_t b)
-{
-    return a > b ? a : b;
-}
 
 static bool is_task_of_array(const struct job *j)
 {
@@ -64,7 +60,7 @@ static void drop_old_estimates(struct daemon *d)
 
 static uint32_t placed_for(const struct job *j)
 {
-    return larger(1, j->attempt->place.items[0].mps_clients);
+    return MAX_OF(1u, j->attempt->place.items[0].mps_clients);
 }
 
 static uint32_t processes_on(const struct job *j, const char *gpu_uuid)
@@ -80,8 +76,8 @@ static uint32_t claim_of(const struct job *j, int64_t now_us)
 {
     const struct attempt *a = j->attempt;
     bool known = a->mps.clients && now_us - a->placed_boot_us > RECENT_US;
-    uint32_t expected = larger(placed_for(j), estimate_for(j->daemon->mps, j->uid));
-    return larger(a->mps.clients, known ? 0 : expected);
+    uint32_t expected = MAX_OF(placed_for(j), estimate_for(j->daemon->mps, j->uid));
+    return MAX_OF(a->mps.clients, known ? 0 : expected);
 }
 
 static void observe(struct job *j, int64_t now_us)
@@ -89,7 +85,7 @@ static void observe(struct job *j, int64_t now_us)
     struct attempt_mps *s = &j->attempt->mps;
     uint32_t count = 0;
     for (size_t i = 0; i < j->attempt->place.count; i++)
-        count = larger(count, processes_on(j, j->attempt->place.items[i].gpu_uuid));
+        count = MAX_OF(count, processes_on(j, j->attempt->place.items[i].gpu_uuid));
     if (count >= s->clients || now_us - s->clients_boot_us > RECENT_US) {
         s->clients = count;
         s->clients_boot_us = now_us;
@@ -109,7 +105,7 @@ static void learn_from_refusal(const struct job *j)
 {
     uint32_t got = j->attempt->mps.clients;
     if (got > placed_for(j) || (got == placed_for(j) && !is_first_try_of_task(j)))
-        raise_estimate(j, larger(got + !is_task_of_array(j), 2 * placed_for(j)));
+        raise_estimate(j, MAX_OF(got + !is_task_of_array(j), 2 * placed_for(j)));
 }
 
 /* ---- the clients of one server ---- */
@@ -142,7 +138,7 @@ static struct server_use use_of(const struct daemon *d, const struct mps_server 
         use.claimed = (uint32_t)s->status.clients.count;
         use.unplanned = true;
     }
-    use.seen = larger(use.seen, (uint32_t)s->status.clients.count);
+    use.seen = MAX_OF(use.seen, (uint32_t)s->status.clients.count);
     return use;
 }
 
@@ -196,7 +192,7 @@ static void check_server(struct daemon *d, struct mps_server *s, int64_t now_us)
         if (overfull || cramped || doubtful)
             j->attempt->mps.full = (struct mps_full){ now_us, s->ordinal, limit, use.jobs == 1 };
         if (cramped)
-            raise_estimate(j, larger(room + 1, 2 * placed_for(j)));
+            raise_estimate(j, MAX_OF(room + 1, 2 * placed_for(j)));
         if (overfull && use.seen >= limit)
             note_full(j, s->ordinal, limit);
     }

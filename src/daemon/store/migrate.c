@@ -12,6 +12,7 @@
 #include "base/cleanup.h"
 #include "base/clock.h"
 #include "base/file.h"
+#include "base/macros.h"
 #include "base/text.h"
 #include "daemon/store/backup.h"
 #include "daemon/store/db.h"
@@ -349,7 +350,7 @@ static const char version_4[] =
 /* clang-format on */
 
 const char *const store_migrations[] = { version_1, version_2, version_3, version_4 };
-const int store_version = sizeof store_migrations / sizeof *store_migrations;
+const int store_version = ARRAY_LEN(store_migrations);
 
 static int check_owner(sqlite3 *db, const char *path, int64_t version, struct err *e)
 {

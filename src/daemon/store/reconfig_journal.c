@@ -4,13 +4,14 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/macros.h"
 #include "daemon/store/db.h"
 
 static const char *const state_names[] = { "planned", "sent", "done", "failed", "undone" };
 
 static int parse_state(const char *word, enum journal_state *ret, uint64_t plan_id, struct err *e)
 {
-    for (size_t i = 0; i < sizeof state_names / sizeof *state_names; i++)
+    for (size_t i = 0; i < ARRAY_LEN(state_names); i++)
         if (strcmp(word, state_names[i]) == 0) {
             *ret = (enum journal_state)i;
             return 0;

@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 
 #include "base/file.h"
+#include "base/macros.h"
 #include "base/strv.h"
 #include "base/text.h"
 #include "daemon/store/backup.h"
@@ -59,7 +60,7 @@ static int create_file(const char *path, struct err *e)
 static void revoke_public_access(const char *database)
 {
     static const char *const suffixes[] = { "", "-wal", "-shm" };
-    for (size_t i = 0; i < sizeof suffixes / sizeof *suffixes; i++) {
+    for (size_t i = 0; i < ARRAY_LEN(suffixes); i++) {
         struct stat st;
         auto_free char *path = text_fmt("%s%s", database, suffixes[i]);
         if (lstat(path, &st) == 0 && S_ISREG(st.st_mode) && st.st_mode & S_IRWXO)

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/macros.h"
 #include "core/job/job_json.h"
 #include "daemon/store/job_rows.h"
 
@@ -270,7 +271,7 @@ int store_prune_ledger(struct store *s, int32_t before_day, uint32_t max, struct
         " LIMIT ?2)",
     };
     int sum = 0;
-    for (size_t i = 0; i < sizeof old / sizeof *old; i++) {
+    for (size_t i = 0; i < ARRAY_LEN(old); i++) {
         AUTO(query) struct query q = { 0 };
         query_open(&q, s, old[i]);
         query_bind_int(&q, i == 0 ? day_begin(before_day) : before_day);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/macros.h"
 #include "base/text.h"
 
 #define REGULAR_UID_MIN 1000
@@ -59,7 +60,7 @@ static bool runs_user_programs(const char *unit)
 {
     static const char *const units[] = { "cron.service", "crond.service", "atd.service",
                                          "ssh.service", "sshd.service" };
-    for (size_t i = 0; i < sizeof units / sizeof *units; i++)
+    for (size_t i = 0; i < ARRAY_LEN(units); i++)
         if (text_starts(unit, units[i]))
             return true;
     return false;

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/macros.h"
 #include "doctor/kubernetes/rule_helpers.h"
 #include "base/parse/json_fields.h"
 
@@ -127,7 +128,7 @@ static void gates(const struct kubelet_node *s, struct findings *ret)
           "pods that request nvidia.com/mig-… get nothing; only claims work" },
         { "gate-taints", "DRADeviceTaints", "pods are also scheduled on unhealthy GPUs" },
     };
-    for (size_t i = 0; s->driver && i < sizeof all / sizeof *all; i++) {
+    for (size_t i = 0; s->driver && i < ARRAY_LEN(all); i++) {
         if (!is_off(s, all[i].name))
             continue;
         struct finding *x = kubelet_add_finding(ret, SEVERITY_NOTE, all[i].id, "%s is off: %s",

@@ -12,6 +12,7 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
+#include "base/macros.h"
 #include "base/subprocess.h"
 #include "base/strv.h"
 #include "base/parse/json_fields.h"
@@ -280,7 +281,7 @@ static char *find_kubeconfig(void)
     auto_free char *own = text_fmt("%s/.kube/config", home ? home : "");
     if (getenv("KUBECONFIG") || access(own, R_OK) == 0)
         return NULL;
-    for (size_t i = 0; i < sizeof files / sizeof *files; i++)
+    for (size_t i = 0; i < ARRAY_LEN(files); i++)
         if (access(files[i], R_OK) == 0)
             return text_dup(files[i]);
     return NULL;

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/macros.h"
 #include "doctor/rules/rules.h"
 
 #define LOG "sudo dmesg | grep -iE 'nvrm|xid' | tail"
@@ -301,7 +302,7 @@ static void cuda_too_new(const struct facts *f, struct findings *ret)
     } needs[] = { { 13, 580 }, { 12, 525 }, { 11, 450 } };
     unsigned have = f->driver_queried && !f->driver_code ? facts_driver_branch(f) : 0;
     unsigned cuda = (unsigned)strtoul(f->cuda, NULL, 10);
-    for (size_t i = 0; have && i < sizeof needs / sizeof *needs; i++) {
+    for (size_t i = 0; have && i < ARRAY_LEN(needs); i++) {
         if (needs[i].cuda != cuda || have >= needs[i].branch)
             continue;
         struct finding *x = finding_add(ret, "CUDA %s in /usr/local/cuda is too new for driver %s",

@@ -10,6 +10,7 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
+#include "base/macros.h"
 #include "host/cgroup/cgroupfs.h"
 
 #define SELF "self"
@@ -41,7 +42,7 @@ static void enable_controllers(const char *dir)
 {
     auto_free char *there = cgroupfs_read(dir, "cgroup.controllers");
     auto_free char *on = cgroupfs_read(dir, "cgroup.subtree_control");
-    for (size_t i = 0; i < sizeof controllers / sizeof *controllers; i++) {
+    for (size_t i = 0; i < ARRAY_LEN(controllers); i++) {
         auto_free char *word = text_fmt("+%s", controllers[i]);
         if (has_word(there, controllers[i]) && !has_word(on, controllers[i]))
             (void)cgroupfs_write(dir, "cgroup.subtree_control", word);

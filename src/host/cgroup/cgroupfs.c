@@ -10,6 +10,7 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
+#include "base/macros.h"
 
 #define CONTROL_BYTES_MAX (64u << 10)
 #define PROCS_BYTES_MAX (16u << 20)
@@ -96,7 +97,7 @@ enum cgroup_hierarchy cgroupfs_tracking_hierarchy(const struct cgroup *c)
 {
     static const enum cgroup_hierarchy order[] = { CGROUP_UNIFIED, CGROUP_PIDS, CGROUP_MEMORY,
                                                    CGROUP_DEVICES, CGROUP_CPU };
-    for (size_t i = 0; i < sizeof order / sizeof *order; i++)
+    for (size_t i = 0; i < ARRAY_LEN(order); i++)
         if (c->paths[order[i]])
             return order[i];
     return CGROUP_CPUSET;

@@ -8,6 +8,7 @@
 #include <sys/eventfd.h>
 
 #include "base/cleanup.h"
+#include "base/macros.h"
 #include "host/cgroup/cgroupfs.h"
 
 #define CPU_PERIOD_US 100000u
@@ -144,7 +145,7 @@ int cgroup_limit(const struct cgroup *c, unsigned task, const struct cgroup_limi
                  struct err *e)
 {
     int enforced = 0;
-    for (size_t i = 0; i < sizeof table / sizeof *table && c->kind != CGROUP_NONE; i++) {
+    for (size_t i = 0; i < ARRAY_LEN(table) && c->kind != CGROUP_NONE; i++) {
         if (!(wanted(limits) & (int)table[i].bit))
             continue;
         bool v2 = c->kind == CGROUP_V2;

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/macros.h"
 #include "base/text.h"
 #include "host/cuda/kernels.h"
 #include "host/cuda/memory.h"
@@ -79,7 +80,7 @@ static int load_library(struct err *e)
     void *library = dlopen("libcuda.so.1", RTLD_NOW | RTLD_LOCAL);
     if (!library)
         return err_set(e, -ENOENT, "cannot load the CUDA driver: %s", dlerror());
-    for (const struct symbol *s = symbols; s < symbols + sizeof symbols / sizeof *symbols; s++) {
+    for (const struct symbol *s = symbols; s < symbols + ARRAY_LEN(symbols); s++) {
         void *function = dlsym(library, s->name);
         if (!function)
             return err_set(e, -ENOTSUP, "libcuda.so.1 lacks %s", s->name);

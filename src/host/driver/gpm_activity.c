@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/macros.h"
 #include "base/text.h"
 #include "host/driver/internal.h"
 
@@ -41,7 +42,7 @@ static const struct {
     { NVML_GPM_METRIC_PCIE_TX_PER_SEC, TELEMETRY_PCIE_SENT_BYTES, 1 << 20, 1e15 },
     { NVML_GPM_METRIC_PCIE_RX_PER_SEC, TELEMETRY_PCIE_RECEIVED_BYTES, 1 << 20, 1e15 },
 };
-#define GPM_METRIC_COUNT (sizeof gpm_metrics / sizeof *gpm_metrics)
+#define GPM_METRIC_COUNT ARRAY_LEN(gpm_metrics)
 
 /* GPM is used only if the library has all of these functions. */
 static bool has_gpm_functions(const struct library *lib)

@@ -11,6 +11,7 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
+#include "base/macros.h"
 #include "host/grant/grant.h"
 #include "base/parse/json_fields.h"
 
@@ -131,7 +132,7 @@ void opener_attempt_id(pid_t pid, char *ret, size_t size)
 
 const struct opener_service *opener_service_of(const char *name)
 {
-    for (size_t i = 0; i < sizeof services / sizeof *services; i++)
+    for (size_t i = 0; i < ARRAY_LEN(services); i++)
         if (strncmp(services[i].comm, name, 15) == 0)
             return &services[i];
     return NULL;

@@ -1,6 +1,7 @@
 /* Reads and restores a GPU's compute mode and clocks. */
 #include <errno.h>
 
+#include "base/macros.h"
 #include "host/driver/internal.h"
 
 void driver_read_settings(const struct library *lib, nvmlDevice_t dev, struct gpu *c)
@@ -64,7 +65,7 @@ static int unlock_clocks(const struct library *lib, nvmlDevice_t dev, struct err
 {
     nvmlReturn_t (*const unlock_fns[])(nvmlDevice_t) = { lib->nvmlDeviceResetGpuLockedClocks,
                                                          lib->nvmlDeviceResetMemoryLockedClocks };
-    for (size_t i = 0; i < sizeof unlock_fns / sizeof *unlock_fns; i++) {
+    for (size_t i = 0; i < ARRAY_LEN(unlock_fns); i++) {
         nvmlReturn_t r = unlock_fns[i] ? unlock_fns[i](dev) : NVML_ERROR_NOT_SUPPORTED;
         if (r != NVML_SUCCESS && !driver_call_was_refused(r)) /* if refused, so was locking them */
             return failed(lib, r, "locked clocks of it cannot be lifted", e);

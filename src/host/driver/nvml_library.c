@@ -9,6 +9,7 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
+#include "base/macros.h"
 #include "base/text.h"
 #include "host/driver/recording/record.h"
 
@@ -148,7 +149,7 @@ static void *load_from_root(const char *driver_root)
                                         "/usr/lib64",
                                         "/usr/lib" };
     void *so = NULL;
-    for (size_t i = 0; !so && i < sizeof dirs / sizeof *dirs; i++) {
+    for (size_t i = 0; !so && i < ARRAY_LEN(dirs); i++) {
         auto_free char *path = text_fmt("%s%s/" LIBRARY_NAME, driver_root, dirs[i]);
         so = dlopen(path, RTLD_NOW | RTLD_LOCAL);
     }

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "base/macros.h"
 #include "base/proc.h"
 #include "base/text.h"
 #include "host/driver/process_details.h"
@@ -110,7 +111,7 @@ static bool add_list(const struct library *lib, nvmlDevice_t dev, const struct l
         { l->v3, wide ? sizeof(nvmlProcessDetail_v1_t) : sizeof(nvmlProcessInfo_v2_t), true },
         { l->v1, sizeof(nvmlProcessInfo_v1_t), false },
     };
-    for (size_t i = 0; i < sizeof versions / sizeof *versions; i++)
+    for (size_t i = 0; i < ARRAY_LEN(versions); i++)
         if (add_records(dev, versions[i], l->graphics, c))
             return true;
     return false;

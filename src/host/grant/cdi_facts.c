@@ -16,6 +16,7 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
+#include "base/macros.h"
 
 #ifndef SYS_openat2
 #define SYS_openat2 437 /* on every architecture */
@@ -133,13 +134,13 @@ static void find_files(struct cdi_facts *f, const char *driver_version)
     if (!driver_version[0])
         return;
     auto_free char *end = text_fmt(".so.%s", driver_version);
-    for (size_t i = 0; i < sizeof dirs / sizeof *dirs; i++)
+    for (size_t i = 0; i < ARRAY_LEN(dirs); i++)
         scan_library_dir(f, dirs[i], end);
     if (!f->file_count)
         return; /* a program without its libraries is of no use */
     mirror_libraries(f, CDI_MULTIARCH);
     mirror_libraries(f, "/usr/lib64");
-    for (size_t i = 0; i < sizeof programs / sizeof *programs; i++) {
+    for (size_t i = 0; i < ARRAY_LEN(programs); i++) {
         char *real = relative_realpath(f->driver_root, programs[i]);
         if (real)
             add_file(f, programs[i], real);
@@ -189,7 +190,7 @@ static char *find_hook(const char *driver_root)
         (DIVVY_LIBEXECDIR "/" CDI_OWN_HOOK),
         ("/var/lib/divvy/" CDI_OWN_HOOK), /* copied by divvyd's pod */
     };
-    for (size_t i = 0; i < sizeof candidates / sizeof *candidates; i++)
+    for (size_t i = 0; i < ARRAY_LEN(candidates); i++)
         if (is_program(root, candidates[i]))
             return text_dup(candidates[i]);
     return NULL;
@@ -235,7 +236,7 @@ void cdi_facts_fingerprint(const char *driver_root, struct text *t)
     add_change_time(t, driver_root, "/dev");
     add_change_time(t, driver_root, "/dev/dri");
     add_change_time(t, driver_root, "/usr/bin");
-    for (size_t i = 0; i < sizeof dirs / sizeof *dirs; i++)
+    for (size_t i = 0; i < ARRAY_LEN(dirs); i++)
         add_change_time(t, driver_root, dirs[i]);
 }
 

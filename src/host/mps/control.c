@@ -5,6 +5,7 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
+#include "base/macros.h"
 #include "base/subprocess.h"
 #include "base/text.h"
 
@@ -17,7 +18,7 @@ char *mps_search_path(const char *driver_root)
                                         "/usr/bin",        "/sbin",          "/bin" };
     AUTO(text) struct text path = TEXT_INIT;
     const char *own = getenv("PATH");
-    for (size_t i = 0; i < sizeof dirs / sizeof *dirs; i++) {
+    for (size_t i = 0; i < ARRAY_LEN(dirs); i++) {
         auto_free char *dir = file_under(driver_root, dirs[i]);
         text_addf(&path, "%s%s", i ? ":" : "", dir);
     }

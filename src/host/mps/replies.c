@@ -2,10 +2,10 @@
 
 #include <string.h>
 
+#include "base/macros.h"
 #include "base/text.h"
 
 #define DIGITS_MAX 9 /* cannot overflow a PID or the arithmetic below */
-#define COUNT(array) (sizeof(array) / sizeof *(array))
 
 /* Reads a decimal number and advances *s. */
 static bool take_number(const char **s, uint32_t *ret)
@@ -111,7 +111,7 @@ static bool is_routine(const char *message)
     };
     bool value = !message[strspn(message, "0123456789.MG ")];
     return value || is_word(message, "ACTIVE") || is_word(message, "INITIALIZING") ||
-           contains_any(message, parts, COUNT(parts));
+           contains_any(message, parts, ARRAY_LEN(parts));
 }
 
 bool mps_log_add(struct mps_log *log, const char *line)
@@ -125,7 +125,7 @@ bool mps_log_add(struct mps_log *log, const char *line)
     log->server_exited = log->server_exited || strstr(message, "exited with status");
     text_fit(log->last, sizeof log->last, message);
     text_make_printable(log->last);
-    if (contains_any(message, errors, COUNT(errors)))
+    if (contains_any(message, errors, ARRAY_LEN(errors)))
         memcpy(log->error, log->last, sizeof log->error);
     return true;
 }

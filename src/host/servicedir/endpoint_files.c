@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 
 #include "base/file.h"
+#include "base/macros.h"
 #include "base/parse/json_table.h"
 #include "base/strv.h"
 #include "base/text.h"
@@ -20,7 +21,7 @@ char **endpoint_argv(const char *program, const struct endpoint_args *args)
 {
     const char *words[] = { program, "--dir", args->dir, "--listen", args->listen };
     char **argv = NULL;
-    for (size_t i = 0; i < sizeof words / sizeof *words; i++)
+    for (size_t i = 0; i < ARRAY_LEN(words); i++)
         strv_add(&argv, words[i]);
     if (args->model) {
         strv_add(&argv, "--model");

@@ -4,6 +4,7 @@
 
 #include "base/cleanup.h"
 #include "base/environment.h"
+#include "base/macros.h"
 #include "base/text.h"
 #include "core/sharing/shim_abi.h"
 
@@ -51,7 +52,7 @@ static void extend(const struct bind_list *l, char ***env, const char *name)
 /* Apptainer's name would hide Singularity's, which the script may yet set, so it is never added. */
 void apptainer_binds_add(char ***env)
 {
-    for (const struct bind_list *l = lists; l < lists + sizeof lists / sizeof *lists; l++) {
+    for (const struct bind_list *l = lists; l < lists + ARRAY_LEN(lists); l++) {
         bool has_own = environment_find(*env, l->names[0]);
         if (has_own)
             extend(l, env, l->names[0]);
@@ -62,7 +63,7 @@ void apptainer_binds_add(char ***env)
 
 void apptainer_binds_remove(char ***env)
 {
-    for (const struct bind_list *l = lists; l < lists + sizeof lists / sizeof *lists; l++)
+    for (const struct bind_list *l = lists; l < lists + ARRAY_LEN(lists); l++)
         for (size_t i = 0; i < 2; i++) {
             const char *value = environment_find(*env, l->names[i]);
             auto_free char *others =

@@ -1,6 +1,7 @@
 #include "host/shimdir/pod_mounts.h"
 
 #include "base/cleanup.h"
+#include "base/macros.h"
 #include "base/text.h"
 #include "core/sharing/grant_abi.h"
 #include "host/shimdir/shimdir.h"
@@ -33,7 +34,7 @@ static void add_gpu(struct shim_mounts *m, const char *root, const char *id, con
                   { GRANT_FILE, false },
                   { DEMAND_FILE, true },
                   { WAKE_FILE, true } };
-    for (size_t i = 0; i < sizeof files / sizeof *files; i++) {
+    for (size_t i = 0; i < ARRAY_LEN(files); i++) {
         const char *name = files[i].name;
         auto_free char *source = text_fmt("%s/" SHIM_POD_PREFIX "%s/%s/%s", root, id, uuid, name);
         auto_free char *target = text_fmt(SHIM_MOUNT "/%s/%s", uuid, name);

@@ -9,6 +9,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "base/macros.h"
 #include "base/text.h"
 #include "base/parse/suggest.h"
 
@@ -157,7 +158,7 @@ static const struct subcommand subcommands[] = {
       "function or the UUID of an mdev. The keys are license (licensed, unlicensed, restricted, "
       "unrestricted, uninitialized or unknown), memory (MiB in use), load (percent) and uuid." },
 };
-#define SUBCOMMAND_COUNT (sizeof subcommands / sizeof *subcommands)
+#define SUBCOMMAND_COUNT ARRAY_LEN(subcommands)
 
 static error_t take_option(int key, char *arg, struct argp_state *state)
 {

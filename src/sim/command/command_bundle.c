@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/file.h"
+#include "base/macros.h"
 #include "base/subprocess.h"
 #include "sim/command/command.h"
 #include "sim/recorded/model_files.h"
@@ -167,7 +168,7 @@ static int isolate_children(const char *machine, struct err *e)
         { "DIVVY_DRIVER_ROOT", root }, { "LD_LIBRARY_PATH", libraries },
     };
     int rc = 0;
-    for (size_t i = 0; i < sizeof variables / sizeof *variables && rc >= 0; i++)
+    for (size_t i = 0; i < ARRAY_LEN(variables) && rc >= 0; i++)
         rc = set_variable(variables[i][0], variables[i][1], e);
     return rc;
 }

@@ -9,6 +9,7 @@
 #include <strings.h>
 
 #include "base/file.h"
+#include "base/macros.h"
 #include "base/text.h"
 #include "base/parse/suggest.h"
 #include "sim/command/command.h"
@@ -86,7 +87,7 @@ static uint32_t cuda_version(const char *driver)
     uint32_t cuda = cuda_of_branch[0].cuda;
     if (parse_version(driver, &v, NULL) < 0)
         return cuda;
-    for (size_t i = 0; i < sizeof cuda_of_branch / sizeof *cuda_of_branch; i++)
+    for (size_t i = 0; i < ARRAY_LEN(cuda_of_branch); i++)
         if (cuda_of_branch[i].branch <= v.part[0])
             cuda = cuda_of_branch[i].cuda;
     return cuda;

@@ -2,6 +2,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/macros.h"
 #include "host/nvml/vgpu.h"
 #include "sim/command/command.h"
 #include "sim/driver_root.h"
@@ -34,7 +35,7 @@ static const struct sim_vgpu_type *type_of(const struct machine *m, const struct
 
 static int set_license(struct sim_vm *vm, const char *word, struct err *e)
 {
-    for (uint32_t i = 0; i < sizeof license_words / sizeof *license_words; i++) {
+    for (uint32_t i = 0; i < ARRAY_LEN(license_words); i++) {
         if (text_same(word, license_words[i])) {
             vm->license = i;
             return 0;

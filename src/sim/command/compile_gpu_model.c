@@ -2,6 +2,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/macros.h"
 #include "base/text.h"
 #include "sim/command/command.h"
 
@@ -10,7 +11,7 @@ static const char *arch_name(uint32_t arch)
 {
     static const char *const names[] = { [5] = "Volta",        [6] = "Turing", [7] = "Ampere",
                                          [8] = "Ada Lovelace", [9] = "Hopper", [10] = "Blackwell" };
-    return arch < sizeof names / sizeof *names && names[arch] ? names[arch] : "";
+    return arch < ARRAY_LEN(names) && names[arch] ? names[arch] : "";
 }
 
 static enum sim_mig_enable mig_enable(enum mig_activation a)

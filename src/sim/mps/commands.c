@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/macros.h"
 #include "host/cuda/cuda.h"
 
 #define WORDS_MAX 4
@@ -198,7 +199,7 @@ static const struct command_entry {
 static const struct command_entry *find_command(const struct mps_daemon *d, const char *name)
 {
     bool old = d->machine && machine_branch(d->machine) < STATUS_BRANCH;
-    for (size_t i = 0; i < sizeof commands / sizeof *commands; i++)
+    for (size_t i = 0; i < ARRAY_LEN(commands); i++)
         if (text_same(commands[i].name, name) && !(old && commands[i].run == get_status))
             return &commands[i];
     return NULL;

@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/macros.h"
+
 struct probe_cuda cuda;
 
 static const struct symbol {
@@ -103,7 +105,7 @@ int probe_cuda_open(bool get_proc_address)
     void *lookup = get_proc_address ? dlsym(library, "cuGetProcAddress_v2") : NULL;
     if (get_proc_address && !lookup && !(lookup = dlsym(library, "cuGetProcAddress")))
         return lacks("cuGetProcAddress", "");
-    for (const struct symbol *s = symbols; s < symbols + sizeof symbols / sizeof *symbols; s++) {
+    for (const struct symbol *s = symbols; s < symbols + ARRAY_LEN(symbols); s++) {
         void *function = resolve(library, (lookup_fn)lookup, s);
         if (!function && !s->optional)
             return lacks(s->name, s->suffix);

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/macros.h"
 #include "host/nvml/nvml.h"
 
 /* For values that are neither recorded nor in a GPU model file. A sensor of 0 is unsupported. */
@@ -20,11 +21,6 @@ static const struct gpu_model placeholder = {
     .temp_slowdown_c = 90,
     .temp_shutdown_c = 95,
 };
-
-static uint32_t larger(uint32_t a, uint32_t b)
-{
-    return a > b ? a : b;
-}
 
 static uint32_t same_model(const struct recording *r, uint32_t gpu)
 {
@@ -272,14 +268,14 @@ static void complete_profile(struct profile *p, const struct gpu_model *b,
 static void add_totals(struct gpu_model *b, const struct profile *p)
 {
     for (uint32_t i = 0; i < p->start_count; i++)
-        b->units = larger(b->units, p->starts[i] + p->units);
-    b->slices = larger(b->slices, p->slices);
-    b->sms = larger(b->sms, p->sms);
-    b->copy_engines = larger(b->copy_engines, p->copy_engines);
-    b->decoders = larger(b->decoders, p->decoders);
-    b->encoders = larger(b->encoders, p->encoders);
-    b->jpegs = larger(b->jpegs, p->jpegs);
-    b->ofas = larger(b->ofas, p->ofas);
+        b->units = MAX_OF(b->units, p->starts[i] + p->units);
+    b->slices = MAX_OF(b->slices, p->slices);
+    b->sms = MAX_OF(b->sms, p->sms);
+    b->copy_engines = MAX_OF(b->copy_engines, p->copy_engines);
+    b->decoders = MAX_OF(b->decoders, p->decoders);
+    b->encoders = MAX_OF(b->encoders, p->encoders);
+    b->jpegs = MAX_OF(b->jpegs, p->jpegs);
+    b->ofas = MAX_OF(b->ofas, p->ofas);
 }
 
 static void derive_mig(const struct recording *r, uint32_t gpu, const struct gpu_model *known,

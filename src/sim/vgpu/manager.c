@@ -10,6 +10,7 @@
 
 #include "base/cleanup.h"
 #include "base/fds.h"
+#include "base/macros.h"
 #include "base/subprocess.h"
 #include "sim/driver_root.h"
 #include "sim/vgpu/manager_client.h"
@@ -124,7 +125,7 @@ static int serve_once(struct manager *g, struct err *e)
     struct pollfd fds[] = { { .fd = LISTENER, .events = POLLIN },
                             { .fd = g->controls.notify_fd, .events = POLLIN },
                             { .fd = g->controls.signal_fd, .events = POLLIN } };
-    (void)poll(fds, sizeof fds / sizeof *fds, IDLE_CHECK_MS); /* everything is checked anyway */
+    (void)poll(fds, ARRAY_LEN(fds), IDLE_CHECK_MS); /* everything is checked anyway */
     auto_close int client = fds[0].revents ? accept4(LISTENER, NULL, NULL, SOCK_CLOEXEC) : -1;
     int rc = catch_up(g, e);
     return client < 0 ? rc : reply(client, rc, e);
@@ -199,7 +200,7 @@ static int spawn(const char *machine, struct err *e)
     char *const argv[] = { self, arg, dir, NULL };
     const int fds[] = { listener, -1, -1 };
     (void)unsetenv("DIVVY_ROOT"); /* it is not part of the Divvy instance of this shell */
-    return subprocess_spawn(argv, environ, fds, sizeof fds / sizeof *fds, NULL, e);
+    return subprocess_spawn(argv, environ, fds, ARRAY_LEN(fds), NULL, e);
 }
 
 int sim_vgpu_manager_start(const struct machine *m, struct err *e)

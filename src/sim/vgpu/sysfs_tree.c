@@ -1,6 +1,7 @@
 #include "sim/vgpu/sysfs_tree.h"
 
 #include "base/cleanup.h"
+#include "base/macros.h"
 
 #define DEVICES "sys/bus/pci/devices"
 #define GROUPS "sys/kernel/iommu_groups"
@@ -229,7 +230,7 @@ void sysfs_tree_list(const struct sim_state *st, const struct sim_gpu_model *gpu
                                          "bus/pci/drivers/vfio-pci",
                                          "bus/mdev/devices",
                                          "bus/mdev/drivers/nvidia-vgpu-vfio" };
-    for (size_t i = 0; i < sizeof fixed / sizeof *fixed; i++)
+    for (size_t i = 0; i < ARRAY_LEN(fixed); i++)
         file_list_add_directory(ret, "sys", fixed[i]);
     add_bind_files(ret, st);
     if (!st->host.no_iommu)

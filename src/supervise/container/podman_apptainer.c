@@ -11,6 +11,7 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "base/log.h"
+#include "base/macros.h"
 #include "base/strv.h"
 #include "core/job/job_umask.h"
 #include "host/mps/monitor_protocol.h"
@@ -186,7 +187,7 @@ void container_each_env_name(const struct jobdir_spec *s, unsigned task, contain
     for (size_t i = 0; env && env[i]; i++)
         if (!text_starts(env[i], "DIVVY_ROOT=") && !text_starts(env[i], "NVIDIA_VISIBLE_DEVICES="))
             each(user, env[i], strcspn(env[i], "="));
-    for (size_t i = 0; i < sizeof marks / sizeof *marks; i++)
+    for (size_t i = 0; i < ARRAY_LEN(marks); i++)
         each(user, marks[i], strlen(marks[i]));
     for (char **name = s->job.container.env; name && *name; name++)
         each(user, *name, strlen(*name));
@@ -258,7 +259,7 @@ static int podman_args(const struct jobdir_spec *s, unsigned task, const struct 
 static bool apptainer_contains(const struct jobdir_spec *s)
 {
     static const char *const options[] = { "--contain", "-c", "--containall", "-C", "--compat" };
-    for (size_t i = 0; i < sizeof options / sizeof *options; i++)
+    for (size_t i = 0; i < ARRAY_LEN(options); i++)
         if (user_passed(s, options[i]))
             return true;
     return false;
@@ -369,7 +370,7 @@ static bool is_unsafe_for_runtime(const char *variable)
     /* A remote podman service, and systemd sockets that belong to another process. */
     static const char *const names[] = { "CONTAINER_HOST=", "CONTAINER_CONNECTION=",
                                          "NOTIFY_SOCKET=", "LISTEN_FDS=", "LISTEN_PID=" };
-    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+    for (size_t i = 0; i < ARRAY_LEN(names); i++)
         if (text_starts(variable, names[i]))
             return true;
     return false;

@@ -4,17 +4,13 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/macros.h"
 #include "base/text.h"
 
 #define CAPACITY (2 * SCROLLBACK_BYTES)
 #define LINE_BYTES 4096 /* how far to look back for the start of a line */
 #define SEQUENCE_BYTES 32
 #define ESCAPE '\033'
-
-static size_t least(size_t a, size_t b)
-{
-    return a < b ? a : b;
-}
 
 void scrollback_done(struct scrollback *s)
 {
@@ -40,7 +36,7 @@ static void drop_oldest(struct scrollback *s)
     size_t drop = (size_t)(boundary_before(s->bytes + CAPACITY - SCROLLBACK_BYTES) - s->bytes);
     terminal_modes_follow(&s->dropped, s->bytes, drop);
     s->len -= drop;
-    s->cursor -= least(s->cursor, drop);
+    s->cursor -= MIN_OF(s->cursor, drop);
     memmove(s->bytes, s->bytes + drop, s->len);
 }
 
@@ -51,7 +47,7 @@ void scrollback_add(struct scrollback *s, const char *bytes, size_t len)
     while (len) {
         if (s->len == CAPACITY)
             drop_oldest(s);
-        size_t n = least(len, CAPACITY - s->len);
+        size_t n = MIN_OF(len, CAPACITY - s->len);
         memcpy(s->bytes + s->len, bytes, n);
         s->len += n;
         bytes += n;
@@ -61,7 +57,7 @@ void scrollback_add(struct scrollback *s, const char *bytes, size_t len)
 
 static size_t copy_unread(const char *bytes, size_t len, size_t *cursor, char *ret, size_t size)
 {
-    size_t n = least(size, len - *cursor);
+    size_t n = MIN_OF(size, len - *cursor);
     if (n)
         memcpy(ret, bytes + *cursor, n);
     *cursor += n;
@@ -105,7 +101,7 @@ static size_t query_length(const char *p, size_t len)
 {
     if (len < 3 || p[0] != ESCAPE)
         return 0;
-    len = least(len, SEQUENCE_BYTES);
+    len = MIN_OF(len, SEQUENCE_BYTES);
     if (p[1] == '[')
         return control_query_length(p, len);
     return p[1] == ']' ? command_query_length(p, len) : 0;
@@ -132,7 +128,7 @@ void scrollback_rewind(struct scrollback *s)
 static size_t screen_switch_length(const char *p, size_t len)
 {
     static const char *const switches[] = { "\033[?1049", "\033[?1047", "\033[?47" };
-    for (size_t i = 0; i < sizeof switches / sizeof *switches; i++) {
+    for (size_t i = 0; i < ARRAY_LEN(switches); i++) {
         size_t n = strlen(switches[i]);
         if (len > n && memcmp(p, switches[i], n) == 0 && (p[n] == 'h' || p[n] == 'l'))
             return n + 1;

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/macros.h"
 #include "kubernetes/transport/apiserver.h"
 #include "core/gpu/gpu_address.h"
 #include "kubernetes/device-plugin/replicas.h"
@@ -161,7 +162,7 @@ static const char *family(int64_t major, int64_t minor)
         return minor < 5 ? "volta" : "turing";
     if (major == 8 && minor >= 9)
         return "ada-lovelace";
-    bool known = major < (int64_t)(sizeof names / sizeof *names) && names[major];
+    bool known = major < (int64_t)(ARRAY_LEN(names)) && names[major];
     return known ? names[major] : "undefined";
 }
 

@@ -11,6 +11,7 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
+#include "base/macros.h"
 #include "base/paths.h"
 #include "base/strv.h"
 #include "client/command/option_rows.h"
@@ -128,7 +129,7 @@ static int make_dirs(struct setup *s, struct err *e)
         const char *path;
         mode_t mode;
     } dirs[] = { { PATH_ETC_DIR, 0755 }, { PATH_STATE_DIR, 0755 }, { PATH_JOBS_DIR, 0700 } };
-    for (size_t i = 0; i < sizeof dirs / sizeof *dirs; i++) {
+    for (size_t i = 0; i < ARRAY_LEN(dirs); i++) {
         auto_free char *path = file_under(s->root, dirs[i].path);
         bool there = access(path, F_OK) == 0;
         int r = there || s->dry ? 0 : file_mkdirs(path, dirs[i].mode, e);

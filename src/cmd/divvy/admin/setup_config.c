@@ -8,6 +8,7 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
+#include "base/macros.h"
 #include "base/paths.h"
 #include "base/strv.h"
 #include "config/divvyd_config.h"
@@ -207,7 +208,7 @@ static void add_policy(struct text *t, bool shared, const struct config_template
         text_add(t, text->for_trial);
     if (tpl->policy == TEMPLATE_LONG_JOBS_PER_USER)
         text_addf(t, "%s%s%s%s", long_jobs_comment, mark, long_jobs, spot_qos);
-    for (size_t i = 0; newest && i < sizeof policy_settings / sizeof *policy_settings; i++)
+    for (size_t i = 0; newest && i < ARRAY_LEN(policy_settings); i++)
         text_addf(t, "%s%s%s\n\n%s", policy_settings[i].comment, mark, policy_settings[i].line,
                   policy_settings[i].after);
     if (tpl->policy != TEMPLATE_USER_LIMITS)
@@ -332,7 +333,7 @@ static int add_groups(struct setup *s, const struct divvyd_config *c, const char
     for (size_t i = 0; i < c->account_count; i++)
         strv_add(&groups, c->accounts[i].name);
     const struct config_template *tpl = NULL;
-    for (size_t i = 0; s->groups && !tpl && i < sizeof templates / sizeof *templates; i++)
+    for (size_t i = 0; s->groups && !tpl && i < ARRAY_LEN(templates); i++)
         if (is_untouched(s, file, groups, &templates[i]))
             tpl = &templates[i];
     AUTO(text) struct text added = TEXT_INIT;

@@ -5,6 +5,7 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
+#include "base/macros.h"
 
 /* A client precedes the service that it uses, so it is stopped first and started last. */
 static const char *const monitors[] = { "dcgm-exporter", "nvidia-dcgm-exporter", "nvsm",
@@ -17,7 +18,7 @@ static const char *const dirs[] = { "/etc/systemd/system", "/usr/local/lib/syste
 /* A masked unit is a link to /dev/null, and counts as not installed. */
 static bool is_installed(const char *root, const char *name)
 {
-    for (size_t i = 0; i < sizeof dirs / sizeof *dirs; i++) {
+    for (size_t i = 0; i < ARRAY_LEN(dirs); i++) {
         struct stat st;
         auto_free char *below = text_fmt("%s/%s.service", dirs[i], name);
         auto_free char *path = file_under(root, below);
@@ -30,7 +31,7 @@ static bool is_installed(const char *root, const char *name)
 char *setup_monitors(const char *root)
 {
     AUTO(text) struct text t = TEXT_INIT;
-    for (size_t i = 0; i < sizeof monitors / sizeof *monitors; i++)
+    for (size_t i = 0; i < ARRAY_LEN(monitors); i++)
         if (is_installed(root, monitors[i]))
             text_addf(&t, "%s%s", t.len ? ", " : "mode_services: [", monitors[i]);
     if (!t.len)

@@ -8,6 +8,7 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
+#include "base/macros.h"
 #include "base/subprocess.h"
 
 #define UNIT_BYTES_MAX 65536
@@ -33,7 +34,7 @@ int setup_run(char *const argv[], struct err *e)
 /* Returns the path of the installed unit, or NULL. Caller frees. */
 static char *find_unit(const struct setup *s, const char *name)
 {
-    for (size_t i = 0; i < sizeof dirs / sizeof *dirs; i++) {
+    for (size_t i = 0; i < ARRAY_LEN(dirs); i++) {
         auto_free char *dir = file_under(s->root, dirs[i]);
         auto_free char *path = text_fmt("%s/%s", dir, name);
         if (access(path, F_OK) == 0)
@@ -86,7 +87,7 @@ int setup_units(struct setup *s, struct err *e)
         setup_report(s, SETUP_SKIP, "units", "systemd is not running on this machine");
         return 0;
     }
-    for (size_t i = 0; r == 0 && i < sizeof names / sizeof *names; i++)
+    for (size_t i = 0; r == 0 && i < ARRAY_LEN(names); i++)
         r = install_unit(s, names[i], e);
     for (size_t i = before; i < s->count; i++)
         made = made || s->lines[i].state == SETUP_DONE;

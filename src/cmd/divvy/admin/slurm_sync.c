@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/macros.h"
 #include "base/paths.h"
 #include "base/subprocess.h"
 #include "slurm/conf/allocatable_gres_counts.h"
@@ -102,7 +103,7 @@ static int send_counts(struct slurm_sync_state *s, const char *shown, const char
 static char *own_drain_reason(const char *shown)
 {
     static const char *const words[] = { "unhealthy", "reserved" };
-    for (size_t i = 0; i < sizeof words / sizeof *words; i++) {
+    for (size_t i = 0; i < ARRAY_LEN(words); i++) {
         auto_free char *key = text_fmt(" Reason=" DRAIN_REASON "%s ", words[i]);
         auto_free char *gpus = sync_value(shown, key);
         if (gpus[0])

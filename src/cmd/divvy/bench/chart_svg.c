@@ -1,6 +1,7 @@
 /* The results as bar charts: throughput, latency and slowdown, with one row for each mode. */
 #include "cmd/divvy/bench/results_view.h"
 
+#include "base/macros.h"
 #include "base/strv.h"
 #include "client/render/table.h"
 
@@ -154,7 +155,7 @@ void bench_report_add_svg(const struct bench_report *r, struct text *ret)
         add_line(&c, " font-weight=\"bold\" fill=\"#b00020\"", BENCH_SIMULATED_TEXT);
     bench_add_heading(&heading, r);
     add_line(&c, "", heading.buf);
-    for (size_t i = 0; i < sizeof panels / sizeof *panels; i++)
+    for (size_t i = 0; i < ARRAY_LEN(panels); i++)
         add_panel(&c, &panels[i]);
     add_notes(&c);
     text_addf(ret,

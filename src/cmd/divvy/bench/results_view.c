@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/macros.h"
 #include "base/strv.h"
 #include "client/render/table.h"
 
@@ -134,7 +135,7 @@ void bench_report_draw(const struct bench_report *r, const struct screen *screen
     bench_add_heading(ret, r);
     text_add(ret, "\n\n");
     table_column(&t, "MODE", 0);
-    for (size_t i = 0; i < sizeof titles / sizeof *titles; i++)
+    for (size_t i = 0; i < ARRAY_LEN(titles); i++)
         table_column(&t, titles[i], TABLE_RIGHT);
     for (enum bench_mode m = BENCH_ALONE; m < BENCH_MODES; m++)
         if (r->results[m].outcome == BENCH_MEASURED)

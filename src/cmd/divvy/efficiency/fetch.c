@@ -5,6 +5,7 @@
 #include <math.h>
 #include <string.h>
 
+#include "base/macros.h"
 #include "client/rpc/single_request.h"
 #include "core/efficiency/job_summary.h"
 
@@ -34,7 +35,7 @@ static int fetch_usage(struct client *c, const struct report *r, struct efficien
                        struct err *e)
 {
     static const enum ledger_by groups[] = { LEDGER_BY_USER, LEDGER_BY_ACCOUNT, LEDGER_BY_GPU };
-    for (size_t i = 0; i < sizeof groups / sizeof *groups; i++) {
+    for (size_t i = 0; i < ARRAY_LEN(groups); i++) {
         AUTO(ledger) struct ledger l = usage_query(r, groups[i], p->from_day, p->to_day);
         int code = client_usage(c, &l, e);
         if (code < 0)

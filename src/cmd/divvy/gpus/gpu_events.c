@@ -1,5 +1,6 @@
 #include "cmd/divvy/gpus/gpu_events.h"
 
+#include "base/macros.h"
 #include "client/render/table.h"
 
 static void add_row(struct table *t, const json_t *event, int64_t now_us)
@@ -8,7 +9,7 @@ static void add_row(struct table *t, const json_t *event, int64_t now_us)
     AUTO(text) struct text when = TEXT_INIT;
     screen_add_timestamp(&when, json_integer_value(json_object_get(event, "wall_us")), now_us);
     table_cell(t, when.buf);
-    for (size_t i = 0; i < sizeof keys / sizeof *keys; i++)
+    for (size_t i = 0; i < ARRAY_LEN(keys); i++)
         table_cell(t, json_string_value(json_object_get(event, keys[i])));
 }
 

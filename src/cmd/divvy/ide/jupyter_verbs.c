@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/file.h"
+#include "base/macros.h"
 #include "base/parse/json_fields.h"
 #include "base/parse/shell_quote.h"
 #include "base/strv.h"
@@ -51,7 +52,7 @@ static char *environment_name(const char *python)
     for (char *slash; (slash = strrchr(path, '/')) && slash != path;) {
         bool telling = true;
         *slash = '\0';
-        for (size_t i = 0; i < sizeof generic / sizeof *generic; i++)
+        for (size_t i = 0; i < ARRAY_LEN(generic); i++)
             telling = telling && !text_same(file_base_name(path), generic[i]);
         if (telling)
             return text_dup(file_base_name(path));
@@ -71,7 +72,7 @@ static char *describe_request(const struct job_options *o)
                   { OPT_GPU_COMPUTE, "gpu-compute" },
                   { OPT_GPU, "gpu-type" } };
     struct text t = TEXT_INIT;
-    for (size_t i = 0; i < sizeof parts / sizeof *parts; i++)
+    for (size_t i = 0; i < ARRAY_LEN(parts); i++)
         if (o->values[parts[i].option].value)
             text_addf(&t, "%s%s %s", t.len ? ", " : "", parts[i].name,
                       o->values[parts[i].option].value);

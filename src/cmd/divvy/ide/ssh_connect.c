@@ -12,6 +12,7 @@
 
 #include "base/file.h"
 #include "base/hash.h"
+#include "base/macros.h"
 #include "base/paths.h"
 #include "base/strv.h"
 #include "base/subprocess.h"
@@ -297,7 +298,7 @@ static int start_attach(const struct connection *c, pid_t *ret, struct err *e)
     strv_add(&argv, c->sshd);
     strv_add(&argv, c->host_key);
     strv_add(&argv, c->entry->host);
-    int r = subprocess_spawn(argv, environ, fds, sizeof fds / sizeof *fds, ret, e);
+    int r = subprocess_spawn(argv, environ, fds, ARRAY_LEN(fds), ret, e);
     strv_free(argv);
     return r;
 }

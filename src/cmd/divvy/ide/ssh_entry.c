@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/macros.h"
 #include "base/strv.h"
 #include "cmd/divvy/ide/ssh_vscode.h"
 
@@ -112,7 +113,7 @@ static char *host_name(const struct job_options *o)
     add_host_part(&t, server, strcspn(server, "."));
     add_host_part(&t, "-", 1);
     size_t prefix = t.len;
-    for (size_t i = 0; i < sizeof labels / sizeof *labels; i++) {
+    for (size_t i = 0; i < ARRAY_LEN(labels); i++) {
         const char *value = o->values[labels[i]].value;
         if (!value)
             continue;
@@ -145,7 +146,7 @@ static void add_remote_command(struct text *t, const struct session *s, const st
     char **divvy = ide_divvy_command(s);
     text_addf(t, "%s ide ssh " SSH_ROLE_CONNECT, is_plain(divvy[0]) ? divvy[0] : "divvy");
     char **const lists[] = { divvy + 1, n->job.args };
-    for (size_t i = 0; i < sizeof lists / sizeof *lists; i++)
+    for (size_t i = 0; i < ARRAY_LEN(lists); i++)
         for (char **word = lists[i]; word && *word; word++) {
             text_add(t, " ");
             add_encoded(t, *word);
@@ -204,7 +205,7 @@ static void reject_unsupported(char *const *args)
 {
     static const char *const names[] = { "--chdir=", "--signal=", "--recall-signal=" };
     for (; args && *args; args++)
-        for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+        for (size_t i = 0; i < ARRAY_LEN(names); i++)
             if (text_starts(*args, names[i]))
                 subcommand_reject_args("%.*s does not apply to an SSH session",
                                        (int)strlen(names[i]) - 1, names[i]);

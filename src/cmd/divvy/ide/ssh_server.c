@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/macros.h"
 #include "base/strv.h"
 #include "base/subprocess.h"
 #include "cmd/divvy/ide/ssh_vscode.h"
@@ -94,7 +95,7 @@ static bool is_per_session(const char *assignment)
 {
     static const char *const prefixes[] = { "SSH_",    "TERM=", "DISPLAY=", "SHLVL=",
                                             "OLDPWD=", "PWD=",  "_=",       "BASH_FUNC_" };
-    for (size_t i = 0; i < sizeof prefixes / sizeof *prefixes; i++)
+    for (size_t i = 0; i < ARRAY_LEN(prefixes); i++)
         if (text_starts(assignment, prefixes[i]))
             return true;
     return false;
@@ -155,7 +156,7 @@ static int start_server(const char *sshd, int config, pid_t *ret, struct err *e)
     strv_add(&argv, sshd);
     strv_add(&argv, "-ie");
     strv_add_take(&argv, text_fmt("-f/proc/%d/fd/%d", (int)getpid(), config));
-    int r = subprocess_spawn(argv, no_variables, fds, sizeof fds / sizeof *fds, ret, e);
+    int r = subprocess_spawn(argv, no_variables, fds, ARRAY_LEN(fds), ret, e);
     strv_free(argv);
     return r;
 }

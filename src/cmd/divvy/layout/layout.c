@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/macros.h"
 #include "base/parse/text_file.h"
 #include "client/command/option_rows.h"
 #include "cmd/divvy/gpus/gpu_inventory.h"
@@ -31,7 +32,7 @@ static const char doc[] =
 static int add_model(const struct option_row *row, const char *value, struct err *e)
 {
     struct layout_args *c = row->target;
-    size_t max = sizeof c->gpu_models / sizeof *c->gpu_models;
+    size_t max = ARRAY_LEN(c->gpu_models);
     if (c->gpu_model_count == max)
         return err_set(e, -EINVAL, "too many --board options; the maximum is %zu", max);
     c->gpu_models[c->gpu_model_count++] = value;
@@ -559,7 +560,7 @@ int subcommand_layout(struct session *s, int argc, char **argv)
     struct option_args args = option_rows_parse(s, &syntax, argc, argv);
     call.word = args.values[0];
     call.file = args.count ? args.values[1] : NULL;
-    for (size_t i = 0; call.word && i < sizeof words / sizeof *words; i++)
+    for (size_t i = 0; call.word && i < ARRAY_LEN(words); i++)
         if (strcmp(words[i].word, call.word) == 0)
             return words[i].run(s, &call);
     if (!call.word)

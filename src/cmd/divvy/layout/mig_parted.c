@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/file.h"
+#include "base/macros.h"
 #include "cmd/divvy/gpus/gpu_inventory.h"
 #include "config/mig_parted_export.h"
 #include "base/parse/json_fields.h"
@@ -63,14 +64,14 @@ static const struct mig_option {
            "checkpoint file"),
 #undef OPTION
 };
-#define OPTION_COUNT (sizeof options / sizeof *options)
+#define OPTION_COUNT ARRAY_LEN(options)
 
 /* Accepts the spellings of Go's strconv.ParseBool, as mig-parted does. */
 static bool parse_bool(const char *word, bool *ret)
 {
     static const char *const yes[] = { "1", "t", "T", "true", "TRUE", "True" };
     static const char *const no[] = { "0", "f", "F", "false", "FALSE", "False" };
-    for (size_t i = 0; i < sizeof yes / sizeof *yes; i++) {
+    for (size_t i = 0; i < ARRAY_LEN(yes); i++) {
         if (strcmp(word, yes[i]) != 0 && strcmp(word, no[i]) != 0)
             continue;
         *ret = strcmp(word, yes[i]) == 0;
@@ -387,7 +388,7 @@ static const struct word {
     { "checkpoint", CHECKPOINT, run_checkpoint, "save the exact MIG state to a file" },
     { "restore", RESTORE, run_restore, "restore the state from a checkpoint" },
 };
-#define SUBCOMMAND_COUNT (sizeof words / sizeof *words)
+#define SUBCOMMAND_COUNT ARRAY_LEN(words)
 
 static int help(void)
 {

@@ -1,9 +1,10 @@
 #include "cmd/divvy/reports/daily_usage.h"
 
+#include "base/macros.h"
 #include "client/render/table.h"
 
 static const char *const value_keys[] = { "held_gpu_hours", "idle_gpu_hours", "busy_gpu_hours" };
-#define VALUES (sizeof value_keys / sizeof *value_keys)
+#define VALUES ARRAY_LEN(value_keys)
 
 struct output {
     struct table table;

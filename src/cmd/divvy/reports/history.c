@@ -4,6 +4,7 @@
 #include <time.h>
 
 #include "base/clock.h"
+#include "base/macros.h"
 #include "client/command/job_filter.h"
 #include "client/command/date_range.h"
 #include "client/render/table.h"
@@ -178,7 +179,7 @@ static void add_columns(struct table *t, bool tty)
                     { "RAN", TABLE_RIGHT },
                     { tty ? "GPU-H" : "CARD-H", TABLE_RIGHT },
                     { "IDLE", TABLE_RIGHT } };
-    for (size_t i = 0; i < sizeof columns / sizeof *columns; i++)
+    for (size_t i = 0; i < ARRAY_LEN(columns); i++)
         table_column(t, columns[i].title, columns[i].flags);
 }
 

@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 
+#include "base/macros.h"
 #include "core/messages/reason.h"
 
 #define GROUPS ((size_t)REPLAY_SIZES * REPLAY_LENGTHS)
@@ -42,7 +43,7 @@ void replay_sizes_draw(const struct replay_variant *v, const struct screen *s, s
     static const char *const titles[] = { "REQUEST", "RUN TIME", "JOBS",
                                           "WAIT",    "LONGEST",  "COMPLETION" };
     AUTO(table) struct table t = TABLE_INIT;
-    for (size_t i = 0; i < sizeof titles / sizeof *titles; i++)
+    for (size_t i = 0; i < ARRAY_LEN(titles); i++)
         table_column(&t, titles[i], i < 2 ? 0 : TABLE_RIGHT);
     for (size_t i = 0; i < GROUPS; i++) {
         const struct replay_group *g = group_at(&v->figures, i);
@@ -136,7 +137,7 @@ void replay_jobs_draw(const struct trace *t, const struct replay_variant *v, con
     static const char *const titles[] = { "ID",   "USER", "REQUEST", "GRANTED",
                                           "WAIT", "RAN",  "DONE",    "RESULT" };
     AUTO(table) struct table rows = TABLE_INIT;
-    for (size_t i = 0; i < sizeof titles / sizeof *titles; i++)
+    for (size_t i = 0; i < ARRAY_LEN(titles); i++)
         table_column(&rows, titles[i], i < 3 ? TABLE_TRUNCATE : 0);
     for (size_t i = 0; i < t->count; i++) {
         AUTO(job_row) struct job_row row = job_row_of(t, v, i);
@@ -145,7 +146,7 @@ void replay_jobs_draw(const struct trace *t, const struct replay_variant *v, con
         table_cell(&rows, row.user);
         table_cell(&rows, row.request.buf);
         table_cell(&rows, row.ran ? row.granted.buf : NULL);
-        for (size_t k = 0; k < sizeof times / sizeof *times; k++)
+        for (size_t k = 0; k < ARRAY_LEN(times); k++)
             if (row.ran)
                 replay_duration_cell(&rows, times[k]);
             else
@@ -166,7 +167,7 @@ void replay_jobs_csv(const struct trace *t, const struct replay_variant *v, size
         const char *const words[] = { row.id.buf, row.user, row.account, row.request.buf,
                                       row.granted.buf };
         csv_add_quoted(ret, v[i / t->count].name);
-        for (size_t k = 0; k < sizeof words / sizeof *words; k++) {
+        for (size_t k = 0; k < ARRAY_LEN(words); k++) {
             text_add(ret, ",");
             csv_add(ret, words[k]);
         }

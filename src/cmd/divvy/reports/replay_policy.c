@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/macros.h"
+
 static void set_policy(struct replay_variant *v)
 {
     const struct divvyd_config *c = &v->config;
@@ -99,7 +101,7 @@ void replay_variant_note_ignored(const struct replay_variant *v, const struct tr
           "pools and modes of GPUs (use --layout)" },
     };
     AUTO(text) struct text list = TEXT_INIT;
-    for (size_t i = 0; i < sizeof settings / sizeof *settings; i++)
+    for (size_t i = 0; i < ARRAY_LEN(settings); i++)
         if (settings[i].set)
             text_addf(&list, "%s%s", list.len ? "; " : "", settings[i].what);
     if (list.len)

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <math.h>
 
+#include "base/macros.h"
 #include "client/render/table.h"
 #include "cmd/divvy/reports/trace_source.h"
 
@@ -68,7 +69,7 @@ static void add_policies(const struct replay_variant *v, size_t count, const str
                                    "PREEMPT" };
     AUTO(table) struct table t = TABLE_INIT;
     table_column(&t, "POLICY", TABLE_TRUNCATE);
-    for (size_t i = 0; i < sizeof titles / sizeof *titles; i++)
+    for (size_t i = 0; i < ARRAY_LEN(titles); i++)
         table_column(&t, titles[i], TABLE_RIGHT);
     if (tells.starts)
         table_column(&t, "ON TIME", TABLE_RIGHT);

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/macros.h"
 #include "base/subprocess.h"
 #include "doctor/gather.h"
 #include "doctor/host_report.h"
@@ -110,7 +111,7 @@ static void learn_names(const struct session *s, const struct facts *f, struct a
 {
     static const char *const variables[] = { "USER", "LOGNAME", "SUDO_USER" };
     add_passwd(m, "/etc/passwd");
-    for (size_t i = 0; i < sizeof variables / sizeof *variables; i++) {
+    for (size_t i = 0; i < ARRAY_LEN(variables); i++) {
         const char *name = getenv(variables[i]);
         if (name && strcmp(name, "root") != 0)
             anonymizer_add(m, "person", name);
@@ -225,7 +226,7 @@ static void add_machine(struct bundle *b, const struct facts *f)
                   f->devices[i].pci_class, f->devices[i].driver);
     rows(&t, "no node", f->missing_nodes);
     rows(&t, "tool", f->tools);
-    for (size_t i = 0; i < sizeof daemons / sizeof *daemons; i++)
+    for (size_t i = 0; i < ARRAY_LEN(daemons); i++)
         if (facts_is_running(f, daemons[i]))
             row(&t, "runs", daemons[i]);
     rows(&t, "not seen", f->unseen);
@@ -262,7 +263,7 @@ static void add_config(const struct session *s, struct bundle *b)
         if (line[0] && line[0] != ' ' && line[0] != '-' && line[0] != '}') {
             size_t len = strcspn(line, ":");
             keep = false;
-            for (size_t i = 0; i < sizeof keys / sizeof *keys; i++)
+            for (size_t i = 0; i < ARRAY_LEN(keys); i++)
                 keep = keep || (strlen(keys[i]) == len && strncmp(keys[i], line, len) == 0);
         }
         if (keep && line[0])

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/macros.h"
 #include "base/strv.h"
 #include "base/parse/json_fields.h"
 #include "core/health/cuda_start.h"
@@ -439,7 +440,7 @@ enum verify_wait verify_wait_of(const char *code)
     static const char *const for_gpu[] = { "no_room", "reserved", "kept", "busy", "busy_alike" };
     if (!code || strcmp(code, "none") == 0 || strcmp(code, "next") == 0)
         return WAIT_UNDECIDED;
-    for (size_t i = 0; i < sizeof for_gpu / sizeof *for_gpu; i++)
+    for (size_t i = 0; i < ARRAY_LEN(for_gpu); i++)
         if (strcmp(for_gpu[i], code) == 0)
             return WAIT_FOR_GPU;
     return WAIT_OTHERWISE;

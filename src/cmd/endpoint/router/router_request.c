@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "base/macros.h"
 #include "cmd/endpoint/own_responses.h"
 #include "cmd/endpoint/router/port_answers.h"
 #include "cmd/endpoint/router/siblings.h"
@@ -123,7 +124,7 @@ static bool manages_models(const struct request_head *head)
     static const char *const paths[] = { "/api/pull",     "/api/push", "/api/create",
                                          "/api/delete",   "/api/copy", "/models/load",
                                          "/models/unload" };
-    for (size_t i = 0; i < sizeof paths / sizeof *paths; i++)
+    for (size_t i = 0; i < ARRAY_LEN(paths); i++)
         if (text_starts(head->target, paths[i]))
             return true;
     return !text_same(head->method, "POST");

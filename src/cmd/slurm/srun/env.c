@@ -6,6 +6,7 @@
 #include <strings.h>
 
 #include "base/cleanup.h"
+#include "base/macros.h"
 #include "base/strv.h"
 #include "base/text.h"
 #include "core/job/job.h"
@@ -15,7 +16,7 @@ static bool is_kept(const char *entry)
 {
     static const char *const names[] = { "SLURM", "DIVVY_",   "CUDA_", "NVIDIA_", "SPANK_", "PATH=",
                                          "HOME=", "LOGNAME=", "USER=", "SHELL=",  "TMPDIR=" };
-    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+    for (size_t i = 0; i < ARRAY_LEN(names); i++)
         if (text_starts(entry, names[i]))
             return true;
     return false;
@@ -84,11 +85,11 @@ char **srun_env(char *const *env, const char *words, const struct srun_process *
     char **ret = exported(env, words);
     for (uint32_t i = 0; i < p->count; i++)
         text_addf(&all, "%s%" PRIu32, i ? "," : "", i);
-    for (size_t i = 0; i < sizeof counts / sizeof *counts; i++)
+    for (size_t i = 0; i < ARRAY_LEN(counts); i++)
         put_text(&ret, counts[i], count);
-    for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++)
+    for (size_t i = 0; i < ARRAY_LEN(numbers); i++)
         put_text(&ret, numbers[i], number);
-    for (size_t i = 0; i < sizeof here / sizeof *here; i++)
+    for (size_t i = 0; i < ARRAY_LEN(here); i++)
         put_text(&ret, here[i], "127.0.0.1");
     put_text(&ret, "SLURM_GTIDS", all.buf);
     put_text(&ret, "SLURM_STEP_NUM_NODES", "1");

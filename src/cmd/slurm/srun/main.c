@@ -21,6 +21,7 @@
 #include "base/file.h"
 #include "base/paths.h"
 #include "base/ignored_signals.h"
+#include "base/macros.h"
 #include "base/strv.h"
 #include "client/rpc/srun_step.h"
 #include "cmd/slurm/srun/gpu_binding.h"
@@ -107,7 +108,7 @@ static int open_signals(struct step *s, struct err *e)
     static const int relayed[] = { SIGINT, SIGTERM, SIGQUIT, SIGHUP, SIGUSR1, SIGUSR2 };
     sigset_t set;
     sigemptyset(&set);
-    for (size_t i = 0; i < sizeof relayed / sizeof *relayed; i++)
+    for (size_t i = 0; i < ARRAY_LEN(relayed); i++)
         if (!signal_is_ignored(relayed[i]))
             sigaddset(&set, relayed[i]);
     s->signals = signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);

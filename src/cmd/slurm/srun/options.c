@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/macros.h"
 #include "core/gpu/gpu_request.h"
 
 enum {
@@ -217,7 +218,7 @@ static const struct option *by_key(int key, int index)
 {
     if (index >= 0)
         return &table[index];
-    for (size_t i = 0; i < sizeof letters / sizeof *letters; i++)
+    for (size_t i = 0; i < ARRAY_LEN(letters); i++)
         if (letters[i].letter == key)
             return by_name(letters[i].name);
     for (const struct option *o = table; o->name; o++)

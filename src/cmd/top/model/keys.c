@@ -3,6 +3,8 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/macros.h"
+
 #define ORDER_KEPT_US (5 * CLOCK_SECOND)
 #define FAR 1000000 /* further than any list or page is long */
 
@@ -264,7 +266,7 @@ static void cycle_sort(struct model *m, bool back)
 {
     static const enum column order[] = { COLUMN_START, COLUMN_ID,   COLUMN_USER,  COLUMN_NAME,
                                          COLUMN_LEFT,  COLUMN_LOAD, COLUMN_MEMORY };
-    const size_t count = sizeof order / sizeof *order;
+    const size_t count = ARRAY_LEN(order);
     size_t i = 0;
     while (i + 1 < count && order[i] != m->sort)
         i++;

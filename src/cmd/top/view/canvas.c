@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/macros.h"
 #include "client/render/table.h"
 
 static const struct cell blank = { " ", 1, STYLE_PLAIN };
@@ -52,7 +53,7 @@ static const char *ascii_for(const char *character)
         { "×", "x" }, { "▶", ">" }, { "▁", "_" }, { "▂", "_" }, { "▃", "." }, { "▄", "-" },
         { "▅", "=" }, { "▆", "#" }, { "▇", "%" }, { "█", "@" }, { "━", "=" },
     };
-    for (size_t i = 0; i < sizeof pairs / sizeof *pairs; i++)
+    for (size_t i = 0; i < ARRAY_LEN(pairs); i++)
         if (strcmp(pairs[i][0], character) == 0)
             return pairs[i][1];
     return NULL;

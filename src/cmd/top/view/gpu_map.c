@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/macros.h"
 #include "base/parse/json_fields.h"
 #include "client/render/terminal_capabilities.h"
 #include "cmd/top/model/short_text.h"
@@ -87,7 +88,7 @@ static void draw_held(const struct box *b, const struct tile *tile, unsigned wan
     AUTO(text) struct text notes = TEXT_INIT;
     const char *who = tile->who[0] ? tile->who : tile->tag; /* a pod has no user */
     int who_width = canvas_text_width(who), space = b->width;
-    for (size_t i = 0; i < sizeof choices / sizeof *choices; i++) {
+    for (size_t i = 0; i < ARRAY_LEN(choices); i++) {
         int name_width = i ? 0 : 5; /* the start of the name is worth more than the time */
         text_clear(&notes);
         add_notes(&notes, tile, choices[i] & wanted, now_wall_us);

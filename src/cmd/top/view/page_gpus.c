@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 
+#include "base/macros.h"
 #include "base/parse/json_fields.h"
 #include "client/render/booking_view.h"
 #include "client/render/gpus_view.h"
@@ -79,7 +80,7 @@ static void add_gpus(const struct model *m, struct canvas *c)
     table_column(&t, "HEALTH", 0);
     table_column(&t, "POOL", 0);
     table_column(&t, "MODE", 0);
-    for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++)
+    for (size_t i = 0; i < ARRAY_LEN(numbers); i++)
         table_column(&t, numbers[i], TABLE_RIGHT);
     if (wide) {
         table_column(&t, "LIMIT", TABLE_RIGHT);

@@ -1,6 +1,7 @@
 /* The page of users: the fair-share tree, and this month's GPU hours. */
 #include "cmd/top/view/pages.h"
 
+#include "base/macros.h"
 #include "cmd/top/model/short_text.h"
 
 #define BAR_WIDTH 16
@@ -76,7 +77,7 @@ static void add_month(const struct model *m, struct canvas *c)
     }
     ledger_sort(&ledger);
     table_column(&t, "USER", TABLE_TRUNCATE);
-    for (size_t i = 0; i < sizeof titles / sizeof *titles; i++)
+    for (size_t i = 0; i < ARRAY_LEN(titles); i++)
         table_column(&t, titles[i], TABLE_RIGHT);
     for (size_t i = 0; i < ledger.count; i++) {
         const struct ledger_line *line = ledger.lines[i];

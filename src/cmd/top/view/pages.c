@@ -1,6 +1,8 @@
 /* What all pages share, and the help page. */
 #include "cmd/top/view/pages.h"
 
+#include "base/macros.h"
+
 struct screen page_screen(const struct canvas *c)
 {
     return (struct screen){ .tty = true,
@@ -59,7 +61,7 @@ static void add_legend(struct canvas *c)
                     { STYLE_IDLE, " idle " },     { STYLE_GOOD | STYLE_STRONG, "free ╌╌" },
                     { STYLE_FAILED, " FAILED " }, { STYLE_DIM, "── unusable" } };
     int x = 1, y = c->height;
-    for (size_t i = 0; i < sizeof entries / sizeof *entries; i++) {
+    for (size_t i = 0; i < ARRAY_LEN(entries); i++) {
         if (x + canvas_text_width(entries[i].text) > c->width) {
             x = 1;
             y++;
@@ -95,7 +97,7 @@ void page_draw_help(const struct model *m, struct canvas *c)
     t.untitled = true;
     table_column(&t, "", 0);
     table_column(&t, "", TABLE_WRAP);
-    for (size_t i = 0; i < sizeof lines / sizeof *lines; i++) {
+    for (size_t i = 0; i < ARRAY_LEN(lines); i++) {
         if (m->readonly && lines[i].changes)
             continue;
         table_cell(&t, lines[i].keys);

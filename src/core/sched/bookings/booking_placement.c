@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/macros.h"
 #include "core/plan/earliest_start.h"
 #include "core/plan/predict_inventory.h"
 #include "core/plan/release_times.h"
@@ -20,11 +21,6 @@ struct search {
     uint64_t endless;        /* reservations_endless_that_hold, without the new booking */
 };
 
-static int64_t latest(int64_t a, int64_t b)
-{
-    return a > b ? a : b;
-}
-
 static int64_t wall_of(int64_t boot_us, struct now now)
 {
     return now.wall_us + (boot_us - now.boot_us);
@@ -32,7 +28,7 @@ static int64_t wall_of(int64_t boot_us, struct now now)
 
 static void set_exact_windows(const struct search *a, const struct booking *b)
 {
-    int64_t length_us = latest(b->length_us, b->length_us - b->shortened_us);
+    int64_t length_us = MAX_OF(b->length_us, b->length_us - b->shortened_us);
     booking_windows_set_exact(a->s, a->others, b->id, a->horizon_wall_us + length_us, a->now);
 }
 
@@ -41,12 +37,12 @@ static struct search search_begin(struct sched *s, const struct inventory *inv,
                                   struct booking_list others, const struct booking *b,
                                   struct now now)
 {
-    int64_t last_us = latest(booking_regular_from_us(b), booking_reservations_end_us(s, now));
+    int64_t last_us = MAX_OF(booking_regular_from_us(b), booking_reservations_end_us(s, now));
     for (size_t i = 0; i < others.count; i++)
-        last_us = latest(last_us, booking_regular_from_us(&others.list[i]));
+        last_us = MAX_OF(last_us, booking_regular_from_us(&others.list[i]));
     for (size_t i = 0; i < s->windows.count; i++)
         if (s->windows.list[i].holder.kind != WINDOW_BOOKING)
-            last_us = latest(last_us, wall_of(s->windows.list[i].kept.from_us, now));
+            last_us = MAX_OF(last_us, wall_of(s->windows.list[i].kept.from_us, now));
     struct search a = { s, inv, now, others, .horizon_wall_us = last_us + 2 * BOOKING_WEEK_US };
     node_refresh(s, inv);
     untimed_reservation_refresh(s, inv);
@@ -68,12 +64,12 @@ static void keep_positions_only(struct placement *p)
 static struct window_request request_from(struct fit_query *q, const struct window_user *user,
                                           int64_t from_us, int64_t until_us, struct now now)
 {
-    from_us = latest(from_us, now.boot_us);
+    from_us = MAX_OF(from_us, now.boot_us);
     return (struct window_request){ .query = q,
                                     .user = user,
                                     .from_us = from_us,
                                     .before_us = from_us + 1,
-                                    .length_us = latest(until_us - from_us, 1) };
+                                    .length_us = MAX_OF(until_us - from_us, 1) };
 }
 
 /*
@@ -199,9 +195,9 @@ static bool period_is_free(const struct search *a, const struct inventory *vacat
     AUTO(placement) struct placement remaining = booking_remaining(b);
     struct time_window w = { .holder = { .kind = WINDOW_BOOKING, .later = !vacated },
                              .kept = { .place = vacated ? remaining : b->place } };
-    int64_t from_us = latest(sched_boot_us(a->s, p.from_wall_us, a->now), a->now.boot_us);
+    int64_t from_us = MAX_OF(sched_boot_us(a->s, p.from_wall_us, a->now), a->now.boot_us);
     w.kept.from_us = from_us;
-    w.kept.until_us = latest(sched_boot_us(a->s, p.until_wall_us, a->now), from_us + 1);
+    w.kept.until_us = MAX_OF(sched_boot_us(a->s, p.until_wall_us, a->now), from_us + 1);
     w.kept.need = node_need_for_placement(a->s, &q, &w.kept.place);
     if (!gpus_are_free(a, vacated ? vacated : a->inv, b, &w.kept))
         return false;
@@ -217,8 +213,8 @@ bool sched_booking_can_stay(struct sched *s, const struct inventory *inv,
     AUTO(inventory) struct inventory vacated = { .gpus = NULL };
     copy_without_jobs(s, inv, b->id, &vacated);
     struct search a = search_begin(s, inv, others, b, now);
-    size_t count = booking_list_added(b, old, now.wall_us, a.horizon_wall_us,
-                                      sizeof added / sizeof *added, added);
+    size_t count =
+        booking_list_added(b, old, now.wall_us, a.horizon_wall_us, ARRAY_LEN(added), added);
     bool stays = !delays_endless_job(&a, b, &b->place);
     for (size_t i = 0; stays && i < count; i++) {
         bool continues =
@@ -275,13 +271,13 @@ static struct search search_begin_wide(struct sched *s, const struct inventory *
     struct booking last = *b;
     AUTO(release_times) struct release_times ends = release_times_list(inv, NULL, now);
     for (size_t i = 0; i < ends.count; i++)
-        last.from_wall_us = latest(last.from_wall_us, wall_of(ends.list[i], now));
+        last.from_wall_us = MAX_OF(last.from_wall_us, wall_of(ends.list[i], now));
     for (size_t i = 0; i < others.count; i++)
-        last.from_wall_us = latest(last.from_wall_us, booking_until_us(&others.list[i]));
+        last.from_wall_us = MAX_OF(last.from_wall_us, booking_until_us(&others.list[i]));
     for (size_t i = 0; i < s->windows.count; i++)
         if (s->windows.list[i].holder.kind == WINDOW_MAINTENANCE)
             last.from_wall_us =
-                latest(last.from_wall_us, wall_of(s->windows.list[i].kept.until_us, now));
+                MAX_OF(last.from_wall_us, wall_of(s->windows.list[i].kept.until_us, now));
     return search_begin(s, inv, others, &last, now);
 }
 
@@ -316,7 +312,7 @@ bool sched_booking_is_possible(struct sched *s, const struct inventory *inv,
     AUTO(placement) struct placement booked = booking_remaining(b);
     struct request r = b->request;
     int64_t from_us = sched_boot_us(s, b->from_wall_us, now);
-    struct reservation_window sp = { .from_us = latest(from_us + CLOCK_MINUTE / 2, now.boot_us),
+    struct reservation_window sp = { .from_us = MAX_OF(from_us + CLOCK_MINUTE / 2, now.boot_us),
                                      .until_us = from_us + b->length_us - b->shortened_us,
                                      .without = SIZE_MAX,
                                      .first = 0,

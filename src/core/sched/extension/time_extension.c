@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "base/macros.h"
 #include "core/gpu/shared_gpu_capacity.h"
 #include "core/sched/blocked_capacity.h"
 #include "core/sched/bookings/booking_windows.h"
@@ -16,11 +17,6 @@ struct check {
     int64_t ends_us; /* under its present limit */
     struct sched_extension result;
 };
-
-static int64_t latest(int64_t a, int64_t b)
-{
-    return a > b ? a : b;
-}
 
 static struct entry *running_entry(const struct sched *s, uint64_t id)
 {
@@ -43,7 +39,7 @@ static int64_t expected_end_us(const struct inventory *inv, const struct entry *
     int64_t end_us = entry_ends_us(e);
     for (size_t i = 0; c && (a = inventory_allocation(c, i)); i++)
         if (is_holder(&a->holder, e))
-            end_us = latest(end_us, a->holder.until_boot_us);
+            end_us = MAX_OF(end_us, a->holder.until_boot_us);
     return end_us;
 }
 
@@ -56,7 +52,7 @@ static void offer(struct check *c, const struct sched_extension *x)
 
 static int64_t limit_until(const struct check *c, int64_t at_us)
 {
-    return c->e->limit_us + (latest(at_us, c->ends_us) - c->ends_us);
+    return c->e->limit_us + (MAX_OF(at_us, c->ends_us) - c->ends_us);
 }
 
 /* ---- reservations and time windows ---- */
@@ -124,7 +120,7 @@ static bool node_suffices_at(const struct check *c, int64_t at_us)
 static void check_reserved(struct check *c, const struct reservation *b, struct sched_extension *x)
 {
     const struct placement *own = &c->e->run->place;
-    int64_t at_us = latest(b->from_us, c->ends_us);
+    int64_t at_us = MAX_OF(b->from_us, c->ends_us);
     x->from_us = b->from_us;
     x->max_limit_us = limit_until(c, at_us);
     if (at_us >= b->until_us || x->max_limit_us >= c->result.max_limit_us)
@@ -179,7 +175,7 @@ static void check_untimed(struct check *c, struct now now)
 static void offer_limit(struct check *c, const struct limit_excess *excess, int64_t max_us)
 {
     struct sched_extension x = { .verdict = EXTENSION_LIMIT,
-                                 .max_limit_us = latest(max_us, c->e->limit_us),
+                                 .max_limit_us = MAX_OF(max_us, c->e->limit_us),
                                  .limit = limit_excess_clause(excess) };
     x.limit.code = excess->kind == LIMIT_TIME ? REASON_OVER_LIMIT : REASON_LIMIT;
     offer(c, &x);
@@ -201,7 +197,7 @@ static int64_t longest_beside_us(const struct check *c, struct limit_counter *m)
     long_jobs_set_backfilling(c->s, true);
     bool backfills = m->spread && !excess_on_joining(c, m).counter;
     long_jobs_set_backfilling(c->s, false);
-    return latest(m->limit_scope->over_us,
+    return MAX_OF(m->limit_scope->over_us,
                   backfills ? limit_until(c, m->spread->first_room_us) : 0);
 }
 
@@ -235,7 +231,7 @@ static void check_limits(struct check *c, const struct sched_job *job)
             continue;
         x = excess_on_joining(c, m);
         if (x.counter)
-            offer_limit(c, &x, latest(longest_beside_us(c, m), longest_booked_us(c)));
+            offer_limit(c, &x, MAX_OF(longest_beside_us(c, m), longest_booked_us(c)));
     }
 }
 

@@ -1,6 +1,7 @@
 /* Checks that each reservation still holds, and moves it to the earliest start that is possible. */
 #include <assert.h>
 
+#include "base/macros.h"
 #include "core/gpu/shared_gpu_capacity.h"
 #include "core/sched/blocked_capacity.h"
 #include "core/sched/internal.h"
@@ -170,7 +171,7 @@ static uint64_t capacity_digest(const struct inventory *inv)
                                c->mps_blocked[0],
                                sharing_is_exclusive(&c->gpu),
                                inventory_mig_mode_is_fixed(c) };
-        for (size_t k = 0; k < sizeof facts / sizeof *facts; k++)
+        for (size_t k = 0; k < ARRAY_LEN(facts); k++)
             h = h << 1 | (h >> 63 ^ facts[k]);
         h = hold_key(mix(mix(h, (uint64_t)c->pool), (uint64_t)c->mode), &c->holder);
         for (size_t k = 0; k < c->gpu.slice_count; k++)

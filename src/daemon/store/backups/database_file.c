@@ -9,6 +9,7 @@
 #include <time.h>
 
 #include "base/file.h"
+#include "base/macros.h"
 #include "base/text.h"
 #include "daemon/store/db.h"
 #include "daemon/store/migrate.h"
@@ -20,7 +21,7 @@
 
 /* The database comes last. -shm is only an index of the log, and is not copied. */
 static const char *const suffixes[] = { "-shm", "-journal", "-wal", "" };
-#define SUFFIXES (sizeof suffixes / sizeof *suffixes)
+#define SUFFIXES ARRAY_LEN(suffixes)
 
 /* ---- opening ---- */
 
@@ -134,7 +135,7 @@ static const char *unpacker_of(const unsigned char header[PAGE_MIN])
     } formats[] = { { 0, "\x1f\x8b", "gunzip" }, { 0, "\x28\xb5\x2f\xfd", "unzstd" },
                     { 0, "\3757zXZ", "unxz" },   { 0, "BZh", "bunzip2" },
                     { 0, "PK\3\4", "unzip" },    { 257, "ustar", "tar" } };
-    for (size_t i = 0; i < sizeof formats / sizeof *formats; i++)
+    for (size_t i = 0; i < ARRAY_LEN(formats); i++)
         if (memcmp(header + formats[i].at, formats[i].magic, strlen(formats[i].magic)) == 0)
             return formats[i].program;
     return NULL;

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/macros.h"
 #include "base/parse/json_fields.h"
 #include "base/text.h"
 #include "core/job/dependency.h"
@@ -126,7 +127,7 @@ static void add_lost_job(struct job_tally *t, const struct job_cursor *c)
     auto_free char *job = lost_key(c->id, -1), *array = lost_key(c->array_id, -1);
     auto_free char *task = lost_key(c->array_id, c->array_index);
     const char *keys[] = { job, array, task };
-    for (size_t i = 0; i < sizeof keys / sizeof *keys; i++)
+    for (size_t i = 0; i < ARRAY_LEN(keys); i++)
         (void)json_object_set_new(t->lost, keys[i], json_true()); /* fails only without memory */
     add_job(t, c, "lost", "is recorded as lost");
 }
@@ -463,6 +464,6 @@ void restore_changes(const struct restore_sources *from, json_t *plan)
     json_put(plan, "changes", json_array());
     json_put(plan, "not_compared", json_array());
     compare_jobs(from->current, from->why_not, from->copy, plan);
-    for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++)
+    for (size_t i = 0; i < ARRAY_LEN(kinds); i++)
         compare_kind(&kinds[i], from, plan);
 }

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/macros.h"
 #include "core/job/job_json.h"
 #include "daemon/store/db.h"
 #include "daemon/store/history/idle_waiting.h"
@@ -131,7 +132,7 @@ static int add_attempts(struct store *s, const struct history_query *hq, struct 
     };
     AUTO(cache) struct cache cache = { .by_text.count = 0 };
     int code = 0;
-    for (size_t i = 0; code == 0 && i < sizeof sql / sizeof *sql; i++) {
+    for (size_t i = 0; code == 0 && i < ARRAY_LEN(sql); i++) {
         AUTO(query) struct query q = { 0 };
         query_open(&q, s, sql[i]);
         query_bind_int(&q, hq->from_wall_us);

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/macros.h"
 #include "base/strv.h"
 #include "base/text.h"
 #include "daemon/store/db.h"
@@ -23,7 +24,7 @@ static bool is_live_key(const char *key)
 {
     static const char *const keys[] = { "vgpus", "benchmarks", "maintenance", "mode_services",
                                         "interrupted_steps" };
-    for (size_t i = 0; i < sizeof keys / sizeof *keys; i++)
+    for (size_t i = 0; i < ARRAY_LEN(keys); i++)
         if (text_same(key, keys[i]))
             return true;
     return text_starts(key, SHARES_PREFIX);

@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 
 #include "base/file.h"
+#include "base/macros.h"
 #include "base/text.h"
 #include "host/driver/recording/record_value.h"
 #include "base/parse/json_fields.h"
@@ -67,7 +68,7 @@ static nvmlReturn_t log_call(const char *name, nvmlReturn_t code, int64_t start_
         const struct record_arg args[] = { EACH(DESCRIPTION, types) };                             \
         int64_t start_us = clock_now().boot_us;                                                    \
         nvmlReturn_t code = real.name(EACH(ARGUMENT, types));                                      \
-        return log_call(#name, code, start_us, args, sizeof args / sizeof *args);                  \
+        return log_call(#name, code, start_us, args, ARRAY_LEN(args));                             \
     }
 #define WRAP_VOID(name, types)                                                                     \
     static nvmlReturn_t wrap_##name(void)                                                          \

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/file.h"
+#include "base/macros.h"
 #include "base/text.h"
 #include "host/driver/recording/record.h"
 
@@ -39,7 +40,7 @@ static void add_types(const struct source *s, const char *parent, const struct v
     for (size_t i = 0; i < h->type_count; i++) {
         auto_free char *type =
             text_fmt("%smdev_supported_types/nvidia-%u/", parent, h->types[i].id);
-        for (size_t k = 0; k < sizeof files / sizeof *files; k++)
+        for (size_t k = 0; k < ARRAY_LEN(files); k++)
             add_file(s, type, files[k]);
     }
 }

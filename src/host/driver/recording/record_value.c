@@ -4,6 +4,7 @@
 #include <pthread.h>
 #include <string.h>
 
+#include "base/macros.h"
 #include "base/text.h"
 #include "base/parse/json_fields.h"
 
@@ -299,7 +300,7 @@ static size_t process_size(const struct record_call *c)
 /* Position in `versioned`, or -1. */
 static int find_version(const struct record_call *c, const unsigned int *tag)
 {
-    for (size_t i = 0; tag && i < sizeof versioned / sizeof *versioned; i++)
+    for (size_t i = 0; tag && i < ARRAY_LEN(versioned); i++)
         if (strcmp(versioned[i].call, c->name) == 0 && versioned[i].version == *tag >> 24)
             return (int)i;
     return -1;

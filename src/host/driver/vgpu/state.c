@@ -1,6 +1,7 @@
 /* Reads a vGPU host's types and settings from NVML, and its vGPUs from sysfs. */
 #include <string.h>
 
+#include "base/macros.h"
 #include "host/driver/recording/record_sysfs.h"
 #include "host/driver/vgpu/internal.h"
 
@@ -13,7 +14,7 @@ static void read_placements(const struct library *lib, nvmlDevice_t dev, struct 
 {
     unsigned int ids[VGPU_PLACEMENT_MAX + 1];
     nvmlVgpuPlacementList_v2_t v2 = { .version = NVML_TAG(nvmlVgpuPlacementList_v2_t, 2),
-                                      .count = sizeof ids / sizeof *ids,
+                                      .count = ARRAY_LEN(ids),
                                       .placementIds = ids,
                                       .mode = NVML_VGPU_PGPU_HETEROGENEOUS_MODE };
     nvmlVgpuPlacementList_v1_t v1 = { .version = NVML_TAG(nvmlVgpuPlacementList_v1_t, 1),

@@ -11,6 +11,7 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
+#include "base/macros.h"
 #include "base/text.h"
 #include "sim/lib/cuda/mps_client.h"
 #include "sim/cgroup_memory_limits.h"
@@ -473,7 +474,7 @@ static int attribute(const struct device *d, int which)
         { 111, reserved_shared_bytes(d) },        /* RESERVED_SHARED_MEMORY_PER_BLOCK */
         { 133, mps_client_grant()->server != 0 }, /* MPS_ENABLED; 0 before the first context */
     };
-    for (size_t i = 0; i < sizeof own / sizeof *own; i++)
+    for (size_t i = 0; i < ARRAY_LEN(own); i++)
         if (own[i].which == which)
             return (int)own[i].value;
     return common_attributes[which];

@@ -1,6 +1,8 @@
 /* CUDA's error names and descriptions. */
 #include "sim/lib/cuda/exports_and_handles.h"
 
+#include "base/macros.h"
+
 static const struct {
     CUresult code;
     const char *name;
@@ -82,7 +84,7 @@ static const struct {
 
 static CUresult find(CUresult error, size_t *ret_at)
 {
-    for (size_t i = 0; i < sizeof errors / sizeof *errors; i++) {
+    for (size_t i = 0; i < ARRAY_LEN(errors); i++) {
         if (errors[i].code == error) {
             *ret_at = i;
             return CUDA_SUCCESS;

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/macros.h"
 #include "sim/lib/cuda/exports_and_handles.h"
 
 static CUresult unsupported(void)
@@ -35,4 +36,4 @@ const struct function_row function_table[] = {
 #undef CUDA_FUNCTION
 };
 
-const size_t function_table_count = sizeof function_table / sizeof *function_table;
+const size_t function_table_count = ARRAY_LEN(function_table);

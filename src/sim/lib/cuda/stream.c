@@ -2,6 +2,7 @@
 
 #include <pthread.h>
 
+#include "base/macros.h"
 #include "sim/lib/cuda/graph/capture.h"
 #include "sim/lib/cuda/memory/pool.h"
 #include "sim/lib/cuda/work_queue.h"
@@ -62,11 +63,6 @@ struct device *stream_device(CUstream s)
 
 /* ---- order ---- */
 
-static int64_t later(int64_t a_us, int64_t b_us)
-{
-    return a_us > b_us ? a_us : b_us;
-}
-
 int64_t stream_position(CUstream s)
 {
     const struct context_state *c = &s->object.context->state;
@@ -74,16 +70,16 @@ int64_t stream_position(CUstream s)
         return c->blocking_position_us;
     if (s->flags & CU_STREAM_NON_BLOCKING || !c->legacy_stream)
         return s->position_us;
-    return later(s->position_us, c->legacy_stream->position_us);
+    return MAX_OF(s->position_us, c->legacy_stream->position_us);
 }
 
 void stream_depend_on(CUstream s, int64_t position_us)
 {
     struct context_state *c = &s->object.context->state;
-    s->position_us = later(stream_position(s), position_us);
-    c->position_us = later(c->position_us, s->position_us);
+    s->position_us = MAX_OF(stream_position(s), position_us);
+    c->position_us = MAX_OF(c->position_us, s->position_us);
     if (!(s->flags & CU_STREAM_NON_BLOCKING))
-        c->blocking_position_us = later(c->blocking_position_us, s->position_us);
+        c->blocking_position_us = MAX_OF(c->blocking_position_us, s->position_us);
 }
 
 CUresult stream_launch(CUstream s, uint64_t duration_ns)

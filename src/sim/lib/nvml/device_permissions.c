@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/cleanup.h"
+#include "base/macros.h"
 #include "sim/driver_root.h"
 
 /* Only a permission error denies access; a missing node or driver does not. */
@@ -72,7 +73,7 @@ static bool is_privileged(const char *function)
         "nvmlGpuInstanceGetComputeInstanceById",
         "nvmlComputeInstanceDestroy",
     };
-    for (size_t i = 0; i < sizeof prefixes / sizeof *prefixes; i++)
+    for (size_t i = 0; i < ARRAY_LEN(prefixes); i++)
         if (text_starts(function, prefixes[i]))
             return true;
     return false;

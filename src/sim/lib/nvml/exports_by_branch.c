@@ -4,6 +4,7 @@
  */
 #include <string.h>
 
+#include "base/macros.h"
 #include "sim/lib/entry_points.h"
 
 static const struct {
@@ -77,7 +78,7 @@ static const struct {
 bool entry_is_newer_than(const char *function, const struct sim_state *st)
 {
     uint32_t branch = sim_branch(st);
-    for (size_t i = 0; i < sizeof added / sizeof *added; i++)
+    for (size_t i = 0; i < ARRAY_LEN(added); i++)
         if (added[i].branch > branch && strcmp(added[i].function, function) == 0)
             return true;
     return false;

@@ -2,6 +2,7 @@
 #include <time.h>
 
 #include "base/clock.h"
+#include "base/macros.h"
 #include "sim/lib/nvml/core.h"
 #include "sim/lib/nvml/memory_errors.h"
 #include "sim/lib/nvml/sensor.h"
@@ -197,7 +198,7 @@ static const struct {
 
 static nvmlReturn_t read_field(const struct view *v, nvmlFieldValue_t *f)
 {
-    for (size_t i = 0; i < sizeof fields / sizeof fields[0]; i++)
+    for (size_t i = 0; i < ARRAY_LEN(fields); i++)
         if (fields[i].id == f->fieldId)
             return fields[i].query(v, f);
     return NVML_ERROR_NOT_SUPPORTED;

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/cleanup.h"
+#include "base/macros.h"
 #include "base/text.h"
 #include "sim/lib/nvml/core.h"
 
@@ -147,7 +148,7 @@ static void fill_metric(nvmlGpmMetric_t *m, const struct nvmlGpmSample_st *a,
                         const struct nvmlGpmSample_st *b)
 {
     m->nvmlReturn = NVML_ERROR_NOT_SUPPORTED;
-    for (size_t i = 0; i < sizeof metrics / sizeof *metrics; i++) {
+    for (size_t i = 0; i < ARRAY_LEN(metrics); i++) {
         if (metrics[i].id != m->metricId ||
             (a->gi != SIM_NO_INSTANCE && m->metricId >= NVML_GPM_METRIC_PCIE_TX_PER_SEC))
             continue;

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/macros.h"
 #include "sim/lib/nvml/core.h"
 
 /* The number of profile indexes that a branch knows; higher ones are INVALID_ARGUMENT. */
@@ -12,7 +13,7 @@ static uint32_t known_indexes(uint32_t branch)
         uint32_t branch, count;
     } steps[] = { { 595, 18 }, { 575, 17 }, { 570, 13 }, { 525, 10 },
                   { 470, 8 },  { 465, 7 },  { 455, 6 } };
-    for (size_t i = 0; i < sizeof steps / sizeof steps[0]; i++)
+    for (size_t i = 0; i < ARRAY_LEN(steps); i++)
         if (branch >= steps[i].branch)
             return steps[i].count;
     return 5;

@@ -5,6 +5,7 @@
 #include <strings.h>
 
 #include "base/cleanup.h"
+#include "base/macros.h"
 #include "base/text.h"
 #include "sim/lib/nvml/device_permissions.h"
 #include "sim/lib/nvml/core.h"
@@ -67,7 +68,7 @@ static const struct {
 __attribute__((visibility("default"))) const char *nvmlErrorString(nvmlReturn_t code);
 const char *nvmlErrorString(nvmlReturn_t code)
 {
-    for (size_t i = 0; i < sizeof error_texts / sizeof error_texts[0]; i++)
+    for (size_t i = 0; i < ARRAY_LEN(error_texts); i++)
         if (error_texts[i].code == code)
             return error_texts[i].text;
     return "Unknown Error";
