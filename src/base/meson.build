@@ -18,6 +18,7 @@ base = static_library('base',
   'subprocess.c',
   'symlink.c',
   'text.c',
+  'unix_socket.c',
   get_option('killpoints') ? ['killpoint.c', '../../tests/lib/test_traps.c'] : [],
   kwargs: module)
 base_dep = declare_dependency(link_with: base, include_directories: src_inc)

@@ -7,13 +7,12 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/ioctl.h>
-#include <sys/socket.h>
 #include <sys/stat.h>
-#include <sys/un.h>
 
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "base/strv.h"
+#include "base/unix_socket.h"
 #include "core/job/job_json.h"
 #include "supervise/terminal/saved_output.h"
 
@@ -38,15 +37,11 @@ static void close_fd(int *fd)
 /* Binds to a temporary name; the socket is renamed once it is the user's and is listening. */
 static int bind_temporary(int sock, int dir, const char *hidden, const char *path, struct err *e)
 {
-    struct sockaddr_un a = { .sun_family = AF_UNIX };
     /* Go through the directory's descriptor, since a socket path is limited to 107 bytes. */
     auto_free char *at = text_fmt("/proc/self/fd/%d/%s", dir, hidden);
-    if (strlen(at) >= sizeof a.sun_path)
-        return err_set(e, -ENAMETOOLONG, "the name of the attach socket %s is too long", path);
-    memcpy(a.sun_path, at, strlen(at) + 1);
     (void)unlinkat(dir, hidden, 0); /* left by a supervisor that died early */
     mode_t mask = umask(0177);
-    int r = bind(sock, (struct sockaddr *)&a, sizeof a);
+    int r = unix_socket_bind(sock, at);
     (void)umask(mask);
     return r < 0 ? err_sys(e, "cannot make the attach socket %s", path) : 0;
 }
@@ -184,24 +179,6 @@ static void close_streams(int streams[3])
 {
     for (int i = 0; i < 3; i++)
         close_fd(&streams[i]);
-}
-
-/* Stores up to three passed descriptors, and closes the rest; all if `streams` is NULL. */
-static void take_descriptors(int streams[3], struct msghdr *msg)
-{
-    for (struct cmsghdr *c = CMSG_FIRSTHDR(msg); c; c = CMSG_NXTHDR(msg, c)) {
-        if (c->cmsg_level != SOL_SOCKET || c->cmsg_type != SCM_RIGHTS)
-            continue;
-        size_t count = (c->cmsg_len - CMSG_LEN(0)) / sizeof(int);
-        int fds[8];
-        memcpy(fds, CMSG_DATA(c), count * sizeof(int));
-        for (size_t i = 0; i < count; i++) {
-            if (i < 3 && streams && streams[i] < 0)
-                streams[i] = fds[i];
-            else
-                (void)close(fds[i]); /* unexpected */
-        }
-    }
 }
 
 static void set_window(struct attach *a, uint32_t rows, uint32_t columns)
@@ -382,20 +359,15 @@ static enum attach_event handle(struct attach *a, const struct packet *p, size_t
 /* Returns the body's length; -EAGAIN if there is no packet; -EPIPE on EOF or a malformed one. */
 static ssize_t receive(int sock, struct packet *p, int streams[3])
 {
-    struct iovec iov = { .iov_base = p, .iov_len = sizeof *p };
-    union {
-        struct cmsghdr head;
-        char bytes[CMSG_SPACE(8 * sizeof(int))];
-    } control;
-    struct msghdr msg = {
-        .msg_iov = &iov, .msg_iovlen = 1, .msg_control = &control, .msg_controllen = sizeof control
-    };
-    ssize_t n = recvmsg(sock, &msg, MSG_CMSG_CLOEXEC);
-    if (n < 0 && (errno == EAGAIN || errno == EINTR))
+    int fds[3];
+    ssize_t n = unix_socket_receive(sock, p, sizeof *p, MSG_TRUNC, fds, 3);
+    for (int i = 0; streams && i < 3; i++)
+        if (streams[i] < 0)
+            streams[i] = take_fd(fds[i]);
+    close_streams(fds); /* unexpected ones */
+    if (n == -EAGAIN)
         return -EAGAIN;
-    if (n > 0)
-        take_descriptors(streams, &msg);
-    if (n < (ssize_t)sizeof p->head || (msg.msg_flags & MSG_TRUNC))
+    if (n < (ssize_t)sizeof p->head || n > (ssize_t)sizeof *p)
         return -EPIPE;
     return n - (ssize_t)sizeof p->head;
 }

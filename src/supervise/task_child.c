@@ -10,7 +10,6 @@
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/prctl.h>
-#include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 
@@ -18,6 +17,7 @@
 #include "base/fds.h"
 #include "base/file.h"
 #include "base/macros.h"
+#include "base/unix_socket.h"
 #include "core/job/default_output.h"
 #include "host/servicedir/replica_secrets.h"
 #include "supervise/container/podman_apptainer.h"
@@ -317,25 +317,9 @@ static int prepare(struct child *c, struct err *e)
 /* Blocks until released. 0 without descriptors, 3 with; -EPIPE when the supervisor is gone. */
 static int wait_for_go(int go, char *ret_byte, int streams[3])
 {
-    struct iovec iov = { .iov_base = ret_byte, .iov_len = 1 };
-    union {
-        struct cmsghdr head;
-        char bytes[CMSG_SPACE(3 * sizeof(int))];
-    } control;
-    struct msghdr msg = {
-        .msg_iov = &iov, .msg_iovlen = 1, .msg_control = &control, .msg_controllen = sizeof control
-    };
-    ssize_t n;
-    do
-        n = recvmsg(go, &msg, MSG_CMSG_CLOEXEC);
-    while (n < 0 && errno == EINTR);
-    if (n != 1)
+    if (unix_socket_receive(go, ret_byte, 1, 0, streams, 3) != 1)
         return -EPIPE;
-    struct cmsghdr *head = CMSG_FIRSTHDR(&msg);
-    if (!head || head->cmsg_len != CMSG_LEN(3 * sizeof(int)))
-        return 0;
-    memcpy(streams, CMSG_DATA(head), 3 * sizeof(int));
-    return 3;
+    return streams[2] >= 0 ? 3 : 0;
 }
 
 /*

@@ -8,7 +8,6 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
@@ -17,6 +16,7 @@
 #include "base/file.h"
 #include "base/macros.h"
 #include "base/strv.h"
+#include "base/unix_socket.h"
 #include "core/job/job_umask.h"
 #include "supervise/task_child.h"
 #include "supervise/container/podman_apptainer.h"
@@ -381,23 +381,9 @@ void payload_await(const struct payload_process *c)
 int payload_release(struct payload_process *c, const int streams[3], bool terminal, struct err *e)
 {
     char byte = terminal ? CHILD_GO_TERMINAL : CHILD_GO;
-    struct iovec iov = { .iov_base = &byte, .iov_len = 1 };
-    union {
-        struct cmsghdr head;
-        char bytes[CMSG_SPACE(3 * sizeof(int))];
-    } control;
-    memset(&control, 0, sizeof control);
-    struct msghdr msg = { .msg_iov = &iov, .msg_iovlen = 1 };
-    if (streams) {
-        msg.msg_control = &control;
-        msg.msg_controllen = sizeof control;
-        struct cmsghdr *head = CMSG_FIRSTHDR(&msg);
-        head->cmsg_level = SOL_SOCKET;
-        head->cmsg_type = SCM_RIGHTS;
-        head->cmsg_len = CMSG_LEN(3 * sizeof(int));
-        memcpy(CMSG_DATA(head), streams, 3 * sizeof(int));
-    }
-    int r = sendmsg(c->go, &msg, MSG_NOSIGNAL) < 0 ? err_sys(e, "cannot release the task") : 0;
+    int r = unix_socket_send(c->go, &byte, 1, streams, streams ? 3 : 0, 0);
+    if (r < 0)
+        r = err_sys(e, "cannot release the task");
     payload_drop(c);
     return r;
 }

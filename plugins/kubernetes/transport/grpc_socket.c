@@ -1,21 +1,17 @@
 /* Creation of gRPC connections: accepted by a server, or opened for a client call. */
 #include <errno.h>
 #include <string.h>
-#include <sys/socket.h>
-#include <sys/un.h>
 
 #include "base/cleanup.h"
+#include "base/unix_socket.h"
 #include "kubernetes/transport/grpc_internal.h"
 
-static int open_socket(const char *path, struct sockaddr_un *ret, struct err *e)
+static int check_path(const char *path, struct err *e)
 {
-    *ret = (struct sockaddr_un){ .sun_family = AF_UNIX };
-    if (strlen(path) >= sizeof ret->sun_path)
-        return err_set(e, -ENAMETOOLONG, "%.200s: a socket path can have at most %zu characters",
-                       path, sizeof ret->sun_path - 1);
-    memcpy(ret->sun_path, path, strlen(path));
-    int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-    return fd < 0 ? err_sys(e, "cannot create a socket") : fd;
+    if (strlen(path) <= UNIX_SOCKET_PATH_MAX)
+        return 0;
+    return err_set(e, -ENAMETOOLONG, "%.200s: a socket path can have at most %d characters", path,
+                   UNIX_SOCKET_PATH_MAX);
 }
 
 static void server_ready(void *arg, uint32_t events)
@@ -34,11 +30,10 @@ static void server_ready(void *arg, uint32_t events)
 int grpc_serve(struct loop *l, const char *path, grpc_handler_fn *asked, void *arg,
                struct grpc_server **ret, struct err *e)
 {
-    struct sockaddr_un at;
-    auto_close int fd = open_socket(path, &at, e);
-    if (fd < 0)
-        return fd;
-    if (bind(fd, (const struct sockaddr *)&at, sizeof at) < 0 || listen(fd, 16) < 0)
+    if (check_path(path, e) < 0)
+        return -ENAMETOOLONG;
+    auto_close int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    if (fd < 0 || unix_socket_bind(fd, path) < 0 || listen(fd, 16) < 0)
         return err_sys(e, "cannot listen at %s", path);
     struct grpc_server *s = mem_new(sizeof *s);
     *s = (struct grpc_server){ .loop = l,
@@ -106,11 +101,10 @@ struct grpc_client_call *grpc_client_call_new(struct loop *l, int fd, const stru
 int grpc_client_call_start(struct loop *l, const struct grpc_request *r, grpc_response_fn *callback,
                            void *arg, struct grpc_client_call **ret, struct err *e)
 {
-    struct sockaddr_un at;
-    auto_close int fd = open_socket(r->socket, &at, e);
+    if (check_path(r->socket, e) < 0)
+        return -ENAMETOOLONG;
+    auto_close int fd = unix_socket_open(r->socket, SOCK_STREAM | SOCK_NONBLOCK);
     if (fd < 0)
-        return fd;
-    if (connect(fd, (const struct sockaddr *)&at, sizeof at) < 0)
         return err_sys(e, "cannot connect to %s", r->socket);
     *ret = grpc_client_call_new(l, take_fd(fd), r, callback, arg);
     return 0;

@@ -4,23 +4,18 @@
 #include <dirent.h>
 #include <errno.h>
 #include <string.h>
-#include <sys/socket.h>
-#include <sys/un.h>
 
 #include "base/cleanup.h"
 #include "base/text.h"
+#include "base/unix_socket.h"
 
 #define SOCKETS "nvidia-"
 
 static bool listens(const char *dir, const char *name)
 {
-    struct sockaddr_un address = { .sun_family = AF_UNIX };
     auto_free char *path = text_fmt("%s/%s", dir, name);
-    if (strlen(path) >= sizeof address.sun_path)
-        return false;
-    text_fit(address.sun_path, sizeof address.sun_path, path);
-    auto_close int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-    return connect(fd, (const struct sockaddr *)&address, sizeof address) == 0 || errno == EAGAIN;
+    auto_close int fd = unix_socket_open(path, SOCK_STREAM | SOCK_NONBLOCK);
+    return fd >= 0 || fd == -EAGAIN;
 }
 
 bool nvidia_plugin_offers(const char *dir, const char *name)

@@ -8,8 +8,6 @@
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/signalfd.h>
-#include <sys/socket.h>
-#include <sys/un.h>
 #include <termios.h>
 #include <time.h>
 
@@ -18,6 +16,7 @@
 #include "base/ignored_signals.h"
 #include "base/macros.h"
 #include "base/paths.h"
+#include "base/unix_socket.h"
 #include "client/rpc/supervisor_packet.h"
 #include "core/proto/terminal_modes.h"
 
@@ -57,7 +56,6 @@ struct relay {
 /* Connects through a directory descriptor, because a socket path is limited to 107 bytes. */
 static int connect_at(int sock, const char *path)
 {
-    struct sockaddr_un a = { .sun_family = AF_UNIX };
     const char *slash = strrchr(path, '/');
     if (!slash)
         return -EINVAL;
@@ -66,10 +64,7 @@ static int connect_at(int sock, const char *path)
     if (dir < 0)
         return -errno;
     auto_free char *at = text_fmt("/proc/self/fd/%d%s", dir, slash);
-    if (strlen(at) >= sizeof a.sun_path)
-        return -ENAMETOOLONG;
-    memcpy(a.sun_path, at, strlen(at) + 1);
-    return connect(sock, (struct sockaddr *)&a, sizeof a) < 0 ? -errno : 0;
+    return unix_socket_connect(sock, at);
 }
 
 int attach_open(const char *path, int64_t wait_us, int *ret_sock, struct err *e)

@@ -5,9 +5,7 @@
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/socket.h>
 #include <sys/time.h>
-#include <sys/un.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -16,6 +14,7 @@
 #include "base/parse/json_writer.h"
 #include "base/parse/shell_quote.h"
 #include "base/paths.h"
+#include "base/unix_socket.h"
 #include "client/rpc/http_response.h"
 
 /* divvyd closes idle connections after 10 s. Reconnect before a request that cannot be retried. */
@@ -117,22 +116,20 @@ static int no_daemon_error(const struct client *c, struct err *e)
 /* Connects if there is no connection. -EHOSTDOWN, -EACCES. */
 static int client_dial(struct client *c, struct err *e)
 {
-    struct sockaddr_un addr = { .sun_family = AF_UNIX };
     if (c->fd >= 0)
         return 0;
-    if (strlen(c->path) >= sizeof addr.sun_path)
+    if (strlen(c->path) > UNIX_SOCKET_PATH_MAX)
         return err_set(e, -EHOSTDOWN,
-                       "the path of divvyd's socket has %zu bytes, but the maximum is %zu; choose "
+                       "the path of divvyd's socket has %zu bytes, but the maximum is %d; choose "
                        "a shorter root than %.200s",
-                       strlen(c->path), sizeof addr.sun_path - 1, c->root);
-    memcpy(addr.sun_path, c->path, strlen(c->path) + 1);
+                       strlen(c->path), UNIX_SOCKET_PATH_MAX, c->root);
     auto_close int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
     if (fd < 0)
         return err_set(e, -EREMOTEIO, "cannot create a socket: %s", strerror(errno));
     /* If divvyd stops accepting, its listen backlog fills up and connect blocks. */
     const struct timeval timeout = { .tv_sec = CLIENT_TIMEOUT_S };
     (void)setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof timeout); /* best effort */
-    if (connect(fd, (const struct sockaddr *)&addr, sizeof addr) < 0) {
+    if (unix_socket_connect(fd, c->path) < 0) {
         if (errno == EACCES || errno == EPERM)
             return err_set(e, -EACCES, "you may not open %s; its owner can use it", c->path);
         return no_daemon_error(c, e);

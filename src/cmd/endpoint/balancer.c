@@ -1,12 +1,11 @@
 #include "cmd/endpoint/balancer.h"
 
 #include <string.h>
-#include <sys/socket.h>
-#include <sys/un.h>
 
 #include "base/cleanup.h"
 #include "base/clock.h"
 #include "base/text.h"
+#include "base/unix_socket.h"
 
 #define FAILING_AFTER 3
 #define AVOID_FIRST_US (10 * CLOCK_SECOND)
@@ -112,12 +111,10 @@ static struct balancer_replica *choose(const struct balancer *b,
 /* A Unix socket connects at once or not at all. */
 static int connect_socket(const char *path)
 {
-    struct sockaddr_un address = { .sun_family = AF_UNIX };
-    text_fit(address.sun_path, sizeof address.sun_path, path);
     auto_close int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (fd < 0)
         return -EAGAIN;
-    if (connect(fd, (struct sockaddr *)&address, sizeof address) < 0)
+    if (unix_socket_connect(fd, path) < 0)
         return errno == EAGAIN || errno == ENOENT ? -errno : -ECONNREFUSED;
     return take_fd(fd);
 }

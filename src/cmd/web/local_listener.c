@@ -3,11 +3,11 @@
 #include <netinet/in.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/un.h>
 
 #include "base/cleanup.h"
 #include "host/tcp/tcp_listener.h"
 #include "base/text.h"
+#include "base/unix_socket.h"
 
 #define ANY_PORT_TRIES 8
 
@@ -40,30 +40,27 @@ int local_listener_open_port(unsigned port, bool or_any, struct err *e)
     return fd;
 }
 
-static bool is_own_stale_socket(const struct sockaddr_un *address)
+static bool is_own_stale_socket(const char *path)
 {
     struct stat st;
-    auto_close int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-    return fd >= 0 && lstat(address->sun_path, &st) == 0 && S_ISSOCK(st.st_mode) &&
-           st.st_uid == geteuid() &&
-           connect(fd, (const struct sockaddr *)address, sizeof *address) < 0 &&
-           errno == ECONNREFUSED;
+    if (lstat(path, &st) < 0 || !S_ISSOCK(st.st_mode) || st.st_uid != geteuid())
+        return false;
+    auto_close int fd = unix_socket_open(path, SOCK_STREAM | SOCK_NONBLOCK);
+    return fd == -ECONNREFUSED;
 }
 
 int local_listener_open_socket(const char *path, struct err *e)
 {
-    struct sockaddr_un address = { .sun_family = AF_UNIX };
-    if (strlen(path) >= sizeof address.sun_path)
-        return err_set(e, -EINVAL, "--socket: the path has %zu bytes, but the maximum is %zu",
-                       strlen(path), sizeof address.sun_path - 1);
-    memcpy(address.sun_path, path, strlen(path));
-    if (is_own_stale_socket(&address))
+    if (strlen(path) > UNIX_SOCKET_PATH_MAX)
+        return err_set(e, -EINVAL, "--socket: the path has %zu bytes, but the maximum is %d",
+                       strlen(path), UNIX_SOCKET_PATH_MAX);
+    if (is_own_stale_socket(path))
         (void)unlink(path); /* bind reports a failure */
     auto_close int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
     if (fd < 0)
         return err_sys(e, "cannot create a socket");
     mode_t mask = umask(0177);
-    int r = bind(fd, (const struct sockaddr *)&address, sizeof address);
+    int r = unix_socket_bind(fd, path);
     (void)umask(mask); /* returns ours, and keeps errno */
     if (r < 0 && errno == EADDRINUSE)
         return err_set(e, -EADDRINUSE, "%s already exists; choose another path for --socket", path);

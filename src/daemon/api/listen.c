@@ -4,9 +4,10 @@
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/socket.h>
 #include <sys/stat.h>
-#include <sys/un.h>
+
+#include "base/text.h"
+#include "base/unix_socket.h"
 
 /* Removes a stale socket, but no other type of file. */
 static int clear_path(const char *path, struct err *e)
@@ -24,27 +25,25 @@ static int clear_path(const char *path, struct err *e)
 /* Binds to a temporary name, so the socket appears only once it has its mode and is listening. */
 int api_listen(const char *path, mode_t mode, struct err *e)
 {
-    struct sockaddr_un addr = { .sun_family = AF_UNIX };
     size_t len = strlen(path);
-    if (len >= sizeof addr.sun_path)
+    if (len > UNIX_SOCKET_PATH_MAX)
         return err_set(
             e, -ENAMETOOLONG,
-            "the socket path is %zu bytes long, but the limit is %zu; choose a shorter root: %s",
-            len, sizeof addr.sun_path - 1, path);
-    memcpy(addr.sun_path, path, len + 1);
-    addr.sun_path[len - 1] = '~'; /* same directory and length */
+            "the socket path is %zu bytes long, but the limit is %d; choose a shorter root: %s",
+            len, UNIX_SOCKET_PATH_MAX, path);
+    auto_free char *temporary = text_dup(path);
+    temporary[len - 1] = '~'; /* same directory and length */
     int r = clear_path(path, e);
     if (r == 0)
-        r = clear_path(addr.sun_path, e);
+        r = clear_path(temporary, e);
     if (r < 0)
         return r;
     auto_close int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     if (fd < 0)
         return err_sys(e, "cannot create a socket");
-    if (bind(fd, (const struct sockaddr *)&addr, sizeof addr) < 0)
+    if (unix_socket_bind(fd, temporary) < 0)
         return err_sys(e, "cannot create the socket %s", path);
-    if (chmod(addr.sun_path, mode) < 0 || listen(fd, SOMAXCONN) < 0 ||
-        rename(addr.sun_path, path) < 0)
+    if (chmod(temporary, mode) < 0 || listen(fd, SOMAXCONN) < 0 || rename(temporary, path) < 0)
         return err_sys(e, "cannot listen at %s", path);
     return take_fd(fd);
 }

@@ -3,10 +3,10 @@
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/socket.h>
 
 #include "base/cleanup.h"
 #include "base/text.h"
+#include "base/unix_socket.h"
 
 #define PROGRAM_BYTES_MAX 4096 /* larger programs are not cached */
 
@@ -14,11 +14,6 @@ struct entry {
     void *insns; /* NULL: unused */
     size_t bytes;
     int fd;
-};
-
-union descriptor_space {
-    struct cmsghdr head;
-    char bytes[CMSG_SPACE(sizeof(int))];
 };
 
 static struct entry entries[DEVICE_PROGRAM_CACHE_ENTRIES];
@@ -47,34 +42,13 @@ static void add(const void *insns, size_t bytes, int fd)
 static bool receive_program(void)
 {
     char insns[PROGRAM_BYTES_MAX];
-    union descriptor_space space;
-    struct iovec part = { .iov_base = insns, .iov_len = sizeof insns };
-    struct msghdr m = {
-        .msg_iov = &part, .msg_iovlen = 1, .msg_control = &space, .msg_controllen = sizeof space
-    };
-    ssize_t n = recvmsg(sockets[0], &m, MSG_CMSG_CLOEXEC);
-    const struct cmsghdr *head = n > 0 ? CMSG_FIRSTHDR(&m) : NULL;
-    if (!head || head->cmsg_len != CMSG_LEN(sizeof(int)))
-        return false;
     auto_close int fd = -1;
-    memcpy(&fd, CMSG_DATA(head), sizeof fd);
-    if (!(m.msg_flags & MSG_TRUNC) && !find(insns, (size_t)n))
+    ssize_t n = unix_socket_receive(sockets[0], insns, sizeof insns, MSG_TRUNC, &fd, 1);
+    if (n <= 0 || fd < 0)
+        return false;
+    if ((size_t)n <= sizeof insns && !find(insns, (size_t)n))
         add(insns, (size_t)n, take_fd(fd));
     return true;
-}
-
-static void send_program(const void *insns, size_t bytes, int fd)
-{
-    union descriptor_space space = { .bytes = { 0 } };
-    struct iovec part = { .iov_base = (void *)(uintptr_t)insns, .iov_len = bytes };
-    struct msghdr m = {
-        .msg_iov = &part, .msg_iovlen = 1, .msg_control = &space, .msg_controllen = sizeof space
-    };
-    space.head.cmsg_level = SOL_SOCKET;
-    space.head.cmsg_type = SCM_RIGHTS;
-    space.head.cmsg_len = CMSG_LEN(sizeof fd);
-    memcpy(CMSG_DATA(&space.head), &fd, sizeof fd);
-    (void)sendmsg(sockets[1], &m, MSG_NOSIGNAL); /* on failure the next child loads it again */
 }
 
 void device_program_cache_update(void)
@@ -97,7 +71,7 @@ int device_program_cache_load(const char *name, const struct bpf_insn *insns, si
         return 0;
     }
     int r = device_program_load(name, insns, count, ret_fd, e);
-    if (r == 0 && sockets[1] >= 0)
-        send_program(insns, bytes, *ret_fd);
+    if (r == 0 && sockets[1] >= 0) /* on failure the next child loads it again */
+        (void)unix_socket_send(sockets[1], insns, bytes, ret_fd, 1, 0);
     return r;
 }

@@ -4,13 +4,13 @@
 #include <inttypes.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/un.h>
 
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "base/paths.h"
 #include "base/symlink.h"
 #include "base/text.h"
+#include "base/unix_socket.h"
 #include "host/servicedir/endpoint_files.h"
 
 #define PUBLISHED_SUFFIX ".sock"
@@ -54,7 +54,7 @@ int servicedir_check_path(const char *dir, struct err *e)
 {
     auto_free char *replica = servicedir_replica_path(dir, SERIAL_ALLOWANCE);
     size_t size = strlen(replica) + sizeof "/" SERVICEDIR_SOCKET;
-    size_t max = sizeof((struct sockaddr_un){ 0 }).sun_path;
+    size_t max = UNIX_SOCKET_PATH_MAX + 1;
     if (size <= max)
         return 0;
     return err_set(e, -ENAMETOOLONG,

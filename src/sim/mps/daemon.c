@@ -6,12 +6,12 @@
 #include <stdarg.h>
 #include <string.h>
 #include <sys/file.h>
-#include <sys/socket.h>
 #include <sys/stat.h>
 #include <time.h>
 
 #include "base/cleanup.h"
 #include "base/file.h"
+#include "base/unix_socket.h"
 
 #define TICK_MS 25 /* the machine's events and the server's exit are polled */
 #define PID_FILE "nvidia-cuda-mps-control.pid"
@@ -102,12 +102,12 @@ static int open_shared(int dir, const char *name)
     return fd;
 }
 
-static int listen_at(const struct sockaddr_un *address)
+static int listen_at(const char *path)
 {
     auto_close int fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0);
-    (void)unlink(address->sun_path); /* left by a daemon that was killed */
-    if (fd < 0 || bind(fd, (const struct sockaddr *)address, sizeof *address) < 0 ||
-        chmod(address->sun_path, 0666) < 0 || listen(fd, MPS_CONNECTIONS_MAX) < 0)
+    (void)unlink(path); /* left by a daemon that was killed */
+    if (fd < 0 || unix_socket_bind(fd, path) < 0 || chmod(path, 0666) < 0 ||
+        listen(fd, MPS_CONNECTIONS_MAX) < 0)
         return -1;
     return take_fd(fd);
 }
@@ -162,9 +162,9 @@ static int serve_until_quit(struct mps_daemon *d, int dir, const char *machine_d
 int mps_daemon_run(const char *machine_dir, bool foreground)
 {
     struct mps_daemon d = { .server.ready_pipe = -1 };
-    struct sockaddr_un address;
+    auto_free char *socket_path = sim_mps_socket_path();
     const char *path = getenv("CUDA_MPS_PIPE_DIRECTORY");
-    if (!path || !sim_mps_address(&address))
+    if (!path || !socket_path)
         return 1;
     (void)mkdir(path, 0755); /* usually it exists */
     auto_close int dir = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -173,13 +173,13 @@ int mps_daemon_run(const char *machine_dir, bool foreground)
         (void)fputs("An instance of this daemon is already running\n", stderr);
         return 1;
     }
-    d.listener = lock < 0 ? -1 : listen_at(&address);
+    d.listener = lock < 0 ? -1 : listen_at(socket_path);
     if (d.listener < 0) {
         (void)fprintf(stderr, "Cannot access CUDA_MPS_PIPE_DIRECTORY=%s\n", path);
         return 1;
     }
     d.log_fd = foreground ? STDOUT_FILENO : open_log_file();
-    mps_log(&d, "Control", "Starting control daemon using socket %s", address.sun_path);
+    mps_log(&d, "Control", "Starting control daemon using socket %s", socket_path);
     if (!foreground && daemon(1, 0) < 0)
         return 1;
     (void)signal(SIGPIPE, SIG_IGN); /* the reader of its log may go first */

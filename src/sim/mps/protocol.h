@@ -14,7 +14,6 @@
 
 #include <stdbool.h>
 #include <stdint.h>
-#include <sys/un.h>
 
 #define SIM_MPS_CONNECT "\001connect"
 #define SIM_MPS_PACKET_MAX 4096
@@ -28,10 +27,10 @@ struct sim_mps_grant {
 };
 
 /*
- * The socket's address. False if the variable is unset or too long. There is no default directory,
+ * The socket's path, which the caller frees. NULL if the variable is unset or too long. There is no default directory,
  * because /tmp/nvidia-mps may belong to a real daemon.
  */
-bool sim_mps_address(struct sockaddr_un *ret);
+char *sim_mps_socket_path(void);
 /* Connects to the daemon, close-on-exec. -1: there is none. */
 int sim_mps_connect(void);
 

@@ -5,13 +5,13 @@
 #include <poll.h>
 #include <string.h>
 #include <sys/prctl.h>
-#include <sys/socket.h>
 #include <sys/stat.h>
 
 #include "base/cleanup.h"
 #include "base/fds.h"
 #include "base/macros.h"
 #include "base/subprocess.h"
+#include "base/unix_socket.h"
 #include "sim/driver_root.h"
 #include "sim/vgpu/manager_client.h"
 #include "sim/vgpu/sysfs_tree.h"
@@ -178,10 +178,10 @@ static int create_socket(const char *dir, struct err *e)
     struct stat st;
     auto_close int dir_fd = open(dir, O_DIRECTORY | O_PATH | O_CLOEXEC);
     auto_close int fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0);
-    const struct sockaddr_un a = sim_vgpu_socket_address(dir_fd);
+    auto_free char *path = sim_vgpu_socket_path(dir_fd);
     (void)unlinkat(dir_fd, SIM_VGPU_SOCKET, 0); /* usually absent */
-    if (fd < 0 || fstatat(dir_fd, "state", &st, 0) < 0 ||
-        bind(fd, (const struct sockaddr *)&a, sizeof a) < 0 || listen(fd, SOMAXCONN) < 0 ||
+    if (fd < 0 || fstatat(dir_fd, "state", &st, 0) < 0 || unix_socket_bind(fd, path) < 0 ||
+        listen(fd, SOMAXCONN) < 0 ||
         fchownat(dir_fd, SIM_VGPU_SOCKET, st.st_uid, (gid_t)-1, AT_SYMLINK_NOFOLLOW) < 0)
         return err_sys(e, "cannot create %s/" SIM_VGPU_SOCKET, dir);
     return take_fd(fd);

@@ -1,25 +1,23 @@
 #include "sim/vgpu/manager_client.h"
 
 #include <fcntl.h>
-#include <sys/socket.h>
 
 #include "base/cleanup.h"
 #include "base/text.h"
+#include "base/unix_socket.h"
 
-struct sockaddr_un sim_vgpu_socket_address(int dir_fd)
+char *sim_vgpu_socket_path(int dir_fd)
 {
-    struct sockaddr_un a = { .sun_family = AF_UNIX };
-    (void)snprintf(a.sun_path, sizeof a.sun_path, "/proc/self/fd/%d/" SIM_VGPU_SOCKET, dir_fd);
-    return a;
+    return text_fmt("/proc/self/fd/%d/" SIM_VGPU_SOCKET, dir_fd);
 }
 
 int sim_vgpu_settle(const char *dir, struct err *e)
 {
     char reply[256] = "";
     auto_close int dir_fd = open(dir, O_DIRECTORY | O_PATH | O_CLOEXEC);
-    auto_close int fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0);
-    const struct sockaddr_un a = sim_vgpu_socket_address(dir_fd);
-    if (dir_fd < 0 || fd < 0 || connect(fd, (const struct sockaddr *)&a, sizeof a) < 0)
+    auto_free char *path = sim_vgpu_socket_path(dir_fd);
+    auto_close int fd = unix_socket_open(path, SOCK_SEQPACKET);
+    if (fd < 0)
         return err_sys(e, "cannot reach the simulated vGPU manager of %s", dir);
     while (recv(fd, reply, sizeof reply - 1, 0) < 0 && errno == EINTR)
         ;

@@ -5,15 +5,13 @@
 #ifndef DIVVY_SIM_VGPU_MANAGER_CLIENT_H
 #define DIVVY_SIM_VGPU_MANAGER_CLIENT_H
 
-#include <sys/un.h>
-
 #include "base/err.h"
 
 #define SIM_VGPU_SOCKET "vgpu-manager"
 #define SIM_VGPU_SETTLED "ok"
 
-/* The socket's address by way of the open directory, whose path may be too long for one. */
-struct sockaddr_un sim_vgpu_socket_address(int dir_fd);
+/* The socket by way of the open directory, whose own path may be too long. The caller frees. */
+char *sim_vgpu_socket_path(int dir_fd);
 
 /*
  * Waits until the manager has handled all earlier writes and the files show the current state. Do

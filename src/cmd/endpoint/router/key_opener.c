@@ -7,7 +7,7 @@
 #include <sys/stat.h>
 
 #include "base/text.h"
-#include "cmd/endpoint/router/fd_packet.h"
+#include "base/unix_socket.h"
 #include "host/servicedir/endpoint_routes.h"
 
 static int child = -1; /* the socket to it */
@@ -40,7 +40,7 @@ static void serve(int socket, int dir, const struct endpoint_args *args)
     for (ssize_t len; (len = recv(socket, path, PATH_MAX, 0)) > 0;) {
         path[len] = '\0';
         auto_close int fd = is_key_file(dir, args, path) ? open_regular(path) : -EACCES;
-        if (fd_packet_send(socket, &fd, sizeof fd, (int[]){ fd, -1 }) < 0)
+        if (unix_socket_send(socket, &fd, sizeof fd, &fd, 1, 0) < 0)
             return;
     }
 }
@@ -67,11 +67,11 @@ int key_opener_start(int dir, const struct endpoint_args *args, struct err *e)
 
 int key_opener_open(const char *path)
 {
-    int result = 0, fds[FD_PACKET_FDS];
+    int result = 0, fd;
     if (child < 0)
         return open_regular(path);
     if (send(child, path, strlen(path), MSG_NOSIGNAL) < 0 ||
-        fd_packet_receive(child, &result, sizeof result, fds) != sizeof result)
+        unix_socket_receive(child, &result, sizeof result, 0, &fd, 1) != sizeof result)
         return -ECHILD;
-    return result < 0 ? result : fds[0] < 0 ? -EMFILE : fds[0];
+    return result < 0 ? result : fd < 0 ? -EMFILE : fd;
 }

@@ -2,10 +2,9 @@
 
 #include <string.h>
 #include <sys/epoll.h>
-#include <sys/socket.h>
-#include <sys/un.h>
 
 #include "base/parse/json_fields.h"
+#include "base/unix_socket.h"
 #include "cmd/endpoint/saved_models.h"
 #include "host/servicedir/servicedir.h"
 
@@ -93,13 +92,11 @@ static void ask(const struct served_names *n, struct served_name *s, const char 
 {
     AUTO(text) struct text request = TEXT_INIT;
     auto_free char *path = servicedir_published_path(".", s->serial);
-    struct sockaddr_un address = { .sun_family = AF_UNIX };
-    text_fit(address.sun_path, sizeof address.sun_path, path);
     saved_models_add_request(&request, credentials ? credentials : "");
     s->asked_us = now_us;
     s->for_request = credentials != NULL;
     s->fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    if (s->fd < 0 || connect(s->fd, (struct sockaddr *)&address, sizeof address) < 0 ||
+    if (s->fd < 0 || unix_socket_connect(s->fd, path) < 0 ||
         send(s->fd, request.buf, request.len, MSG_NOSIGNAL) != (ssize_t)request.len ||
         epoll_ctl(n->fd, EPOLL_CTL_ADD, s->fd, &(struct epoll_event){ .events = EPOLLIN }) < 0)
         end_question(s);

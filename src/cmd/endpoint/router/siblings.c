@@ -4,11 +4,10 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
-#include <sys/un.h>
 
 #include "base/cleanup.h"
 #include "base/file.h"
-#include "cmd/endpoint/router/fd_packet.h"
+#include "base/unix_socket.h"
 #include "host/servicedir/endpoint_files.h"
 
 #define SOCKET_PATH ENDPOINT_DIR "/siblings.sock"
@@ -19,34 +18,29 @@ enum { ASK_FOR_LISTENER = 'L', REQUEST_INLINE = 'R', REQUEST_IN_FILE = 'F' };
 
 int siblings_open(struct err *e)
 {
-    struct sockaddr_un address = { .sun_family = AF_UNIX, .sun_path = SOCKET_PATH };
     auto_close int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     (void)unlink(SOCKET_PATH); /* the previous endpoint's */
     /* The file gets the socket's mode, so it is never open to others. */
-    if (fd < 0 || fchmod(fd, 0600) < 0 || bind(fd, (struct sockaddr *)&address, sizeof address) < 0)
+    if (fd < 0 || fchmod(fd, 0600) < 0 || unix_socket_bind(fd, SOCKET_PATH) < 0)
         return err_sys(e, "cannot create %s", SOCKET_PATH);
     return take_fd(fd);
 }
 
 static int connect_to(const char *service)
 {
-    struct sockaddr_un address = { .sun_family = AF_UNIX };
+    auto_free char *path = text_fmt("../%s/" SOCKET_PATH, service);
     struct stat st;
-    (void)snprintf(address.sun_path, sizeof address.sun_path, "../%s/" SOCKET_PATH, service);
-    if (lstat(address.sun_path, &st) < 0)
+    if (lstat(path, &st) < 0)
         return -errno;
     if (st.st_uid != geteuid()) /* the service was removed, and another user took its name */
         return -EPERM;
-    auto_close int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    if (fd < 0 || connect(fd, (struct sockaddr *)&address, sizeof address) < 0)
-        return -errno;
-    return take_fd(fd);
+    return unix_socket_open(path, SOCK_DGRAM | SOCK_NONBLOCK);
 }
 
 int siblings_ask_for_listener(const char *service, const char *listen)
 {
     auto_free char *message = text_fmt("%c%s", ASK_FOR_LISTENER, listen);
-    int ends[2], fds[FD_PACKET_FDS];
+    int ends[2], fd;
     char byte;
     auto_close int sibling = connect_to(service);
     if (sibling < 0)
@@ -54,25 +48,25 @@ int siblings_ask_for_listener(const char *service, const char *listen)
     if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) < 0)
         return -errno;
     auto_close int ours = ends[0];
-    int r = fd_packet_send(sibling, message, strlen(message), (int[]){ ends[1], -1 });
+    int r = unix_socket_send(sibling, message, strlen(message), &ends[1], 1, 0);
     (void)close(ends[1]);
     if (r < 0)
         return r;
     if (poll(&(struct pollfd){ .fd = ours, .events = POLLIN }, 1, ASK_TIMEOUT_MS) <= 0)
         return -ETIMEDOUT;
-    return fd_packet_receive(ours, &byte, 1, fds) == 1 && fds[0] >= 0 ? fds[0] : -ECONNREFUSED;
+    return unix_socket_receive(ours, &byte, 1, 0, &fd, 1) == 1 && fd >= 0 ? fd : -ECONNREFUSED;
 }
 
 static int send_request(int socket, int client, struct text *request)
 {
     request->buf[0] = request->len <= DATAGRAM_MAX ? REQUEST_INLINE : REQUEST_IN_FILE;
     if (request->len <= DATAGRAM_MAX)
-        return fd_packet_send(socket, request->buf, request->len, (int[]){ client, -1 });
+        return unix_socket_send(socket, request->buf, request->len, &client, 1, 0);
     if (poll(&(struct pollfd){ .fd = socket, .events = POLLOUT }, 1, 0) <= 0)
         return -EAGAIN; /* before copying it */
     auto_close int file = memfd_create("divvy-request", MFD_CLOEXEC);
     int r = file < 0 ? -errno : file_write_all(file, request->buf, request->len, NULL);
-    return r < 0 ? r : fd_packet_send(socket, request->buf, 1, (int[]){ client, file });
+    return r < 0 ? r : unix_socket_send(socket, request->buf, 1, (int[]){ client, file }, 2, 0);
 }
 
 int siblings_hand_over(const char *service, int *socket, int client, struct text *request)
@@ -96,14 +90,14 @@ int siblings_receive(int socket, int listener, const char *listen, int *ret_clie
                      struct text *request)
 {
     static char data[DATAGRAM_MAX + 1]; /* the build would fill one on the stack for each call */
-    int fds[FD_PACKET_FDS];
-    ssize_t len = fd_packet_receive(socket, data, DATAGRAM_MAX, fds);
+    int fds[2];
+    ssize_t len = unix_socket_receive(socket, data, DATAGRAM_MAX, 0, fds, 2);
     auto_close int first = fds[0], second = fds[1];
     if (len <= 0)
         return -EAGAIN;
     data[len] = '\0';
     if (first >= 0 && data[0] == ASK_FOR_LISTENER && text_same(data + 1, listen))
-        (void)fd_packet_send(first, data, 1, (int[]){ listener, -1 }); /* or it asks again */
+        (void)unix_socket_send(first, data, 1, &listener, 1, 0); /* or it asks again */
     if (first < 0 || (data[0] != REQUEST_INLINE && data[0] != REQUEST_IN_FILE))
         return 0;
     if (data[0] == REQUEST_INLINE)

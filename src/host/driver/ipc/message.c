@@ -4,37 +4,16 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <sys/socket.h>
 #include <sys/stat.h>
 
 #include "base/file.h"
 #include "base/parse/json_writer.h"
 #include "base/text.h"
-
-union descriptor_space {
-    struct cmsghdr align;
-    char bytes[CMSG_SPACE(sizeof(int))];
-};
+#include "base/unix_socket.h"
 
 static int send_packet(int sock, const char *data, size_t len, int fd, int flags, struct err *e)
 {
-    union descriptor_space space = { .bytes = { 0 } };
-    struct iovec part = { .iov_base = (void *)data, .iov_len = len };
-    struct msghdr m = { .msg_iov = &part, .msg_iovlen = 1 };
-    if (fd >= 0) {
-        m.msg_control = space.bytes;
-        m.msg_controllen = sizeof space.bytes;
-        struct cmsghdr *c = CMSG_FIRSTHDR(&m);
-        c->cmsg_level = SOL_SOCKET;
-        c->cmsg_type = SCM_RIGHTS;
-        c->cmsg_len = CMSG_LEN(sizeof fd);
-        memcpy(CMSG_DATA(c), &fd, sizeof fd);
-    }
-    ssize_t n;
-    do
-        n = sendmsg(sock, &m, flags | MSG_NOSIGNAL);
-    while (n < 0 && errno == EINTR);
-    if (n >= 0)
+    if (unix_socket_send(sock, data, len, &fd, 1, flags) == 0)
         return 0;
     if (errno == ECONNRESET)
         errno = EPIPE;
@@ -65,15 +44,6 @@ int message_send(int sock, json_t *take_message, int flags, struct err *e)
                                  : send_by_memory(sock, data, len, flags, e);
 }
 
-static int take_descriptor(struct msghdr *m)
-{
-    int fd = -1;
-    for (struct cmsghdr *c = CMSG_FIRSTHDR(m); c; c = CMSG_NXTHDR(m, c))
-        if (c->cmsg_level == SOL_SOCKET && c->cmsg_type == SCM_RIGHTS && fd < 0)
-            memcpy(&fd, CMSG_DATA(c), sizeof fd);
-    return fd;
-}
-
 static int parse_memory(int fd, json_t **ret, struct err *e)
 {
     struct stat st;
@@ -91,24 +61,15 @@ static int parse_memory(int fd, json_t **ret, struct err *e)
 int message_receive(int sock, int flags, json_t **ret, struct err *e)
 {
     auto_free char *buf = mem_new(MESSAGE_INLINE + 1);
-    union descriptor_space space = { .bytes = { 0 } };
-    struct iovec part = { .iov_base = buf, .iov_len = MESSAGE_INLINE + 1 };
-    struct msghdr m = { .msg_iov = &part,
-                        .msg_iovlen = 1,
-                        .msg_control = space.bytes,
-                        .msg_controllen = sizeof space.bytes };
-    ssize_t n;
-    do
-        n = recvmsg(sock, &m, flags | MSG_CMSG_CLOEXEC);
-    while (n < 0 && errno == EINTR);
-    if (n < 0 && (errno == EAGAIN || errno == EWOULDBLOCK))
+    auto_close int fd = -1;
+    ssize_t n = unix_socket_receive(sock, buf, MESSAGE_INLINE + 1, flags | MSG_TRUNC, &fd, 1);
+    if (n == -EAGAIN)
         return 0;
-    if (n == 0 || (n < 0 && (errno == ECONNRESET || errno == EPIPE)))
+    if (n == 0 || n == -ECONNRESET || n == -EPIPE)
         return err_set(e, -EPIPE, "the other process is gone");
     if (n < 0)
         return err_sys(e, "cannot receive from the other process");
-    auto_close int fd = take_descriptor(&m);
-    if (m.msg_flags & MSG_TRUNC)
+    if (n > MESSAGE_INLINE + 1)
         return err_set(e, -EPROTO, "a message of another process is too long");
     int code = fd >= 0 ? parse_memory(fd, ret, e) : json_parse(buf, (size_t)n, "message", ret, e);
     return code < 0 ? err_set(e, -EPROTO, "a message of another process is not readable") : 1;
