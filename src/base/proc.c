@@ -8,8 +8,11 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "base/file.h"
+#include "base/text.h"
 
-#define PF_EXITING 0x4u /* of the kernel's include/linux/sched.h */
+#define FILE_MAX (1u << 20) /* `status` lists up to 65,536 groups */
+#define PF_EXITING 0x4u     /* of the kernel's include/linux/sched.h */
 
 /* Returns field 52 (exit_code), or 0 if it is missing. `at` points to the space before field 3. */
 static int parse_exit_status(const char *at)
@@ -58,4 +61,41 @@ bool proc_stat_of(pid_t pid, struct proc_stat *ret)
     char path[sizeof "/proc/-2147483648/stat"];
     (void)snprintf(path, sizeof path, "/proc/%d/stat", (int)pid); /* fits */
     return proc_stat_read(AT_FDCWD, path, ret);
+}
+
+const char *proc_next(DIR *proc, pid_t *ret_pid)
+{
+    for (const struct dirent *entry; proc && (entry = readdir(proc));) {
+        uint64_t pid;
+        if (text_parse_u64(entry->d_name, 1, INT32_MAX, "pid", &pid, NULL) < 0)
+            continue;
+        if (ret_pid)
+            *ret_pid = (pid_t)pid;
+        return entry->d_name;
+    }
+    return NULL;
+}
+
+char *proc_read(pid_t pid, const char *name, struct err *e)
+{
+    auto_free char *path = text_fmt("/proc/%d/%s", (int)pid, name);
+    char *text = NULL;
+    return file_read(AT_FDCWD, path, FILE_MAX, &text, NULL, e) < 0 ? NULL : text;
+}
+
+const char *proc_status_value(const char *status, const char *key)
+{
+    size_t len = strlen(key);
+    for (const char *line = status; line; line = strchr(line, '\n')) {
+        line += *line == '\n';
+        if (strncmp(line, key, len) == 0 && line[len] == ':')
+            return line + len + 1;
+    }
+    return NULL;
+}
+
+char *proc_cgroup_v2_path(const char *cgroups)
+{
+    const char *rest = proc_status_value(cgroups, "0:"); /* the line is "0::PATH" */
+    return rest ? text_fmt("%.*s", (int)strcspn(rest, "\n"), rest) : NULL;
 }

@@ -1,19 +1,23 @@
 /*
- * proc.h - the fields of /proc/PID/stat that Divvy uses (proc(5)).
+ * proc.h - lists processes, and reads their files in /proc (proc(5)).
  *
- *     struct proc_stat st;
- *     if (proc_stat_of(pid, &st))
- *         ... st.parent, st.start_ticks
+ *     auto_dir DIR *proc = opendir("/proc");
+ *     for (pid_t pid; proc_next(proc, &pid);)
+ *         if (proc_stat_of(pid, &st))
+ *             ... st.parent, st.start_ticks
  *
- * Each function returns false, and leaves `ret` unchanged, if the process is gone or hidden or the
- * text is malformed. None allocates memory.
+ * The proc_stat functions return false, and leave `ret` unchanged, if the process is gone or hidden
+ * or the text is malformed. They allocate no memory.
  */
 #ifndef DIVVY_BASE_PROC_H
 #define DIVVY_BASE_PROC_H
 
+#include <dirent.h>
 #include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
+
+#include "base/err.h"
 
 struct proc_stat {
     char name[64]; /* the process chooses it, so it can hold any byte */
@@ -28,5 +32,18 @@ bool proc_stat_parse(const char *text, struct proc_stat *ret);
 /* Reads a stat file at `path`, relative to `dir` as in openat(2). */
 bool proc_stat_read(int dir, const char *path, struct proc_stat *ret);
 bool proc_stat_of(pid_t pid, struct proc_stat *ret);
+
+/*
+ * Returns the name of the next process's directory, which is valid until the next call, or NULL at
+ * the end. `proc` and `ret_pid` may be NULL.
+ */
+const char *proc_next(DIR *proc, pid_t *ret_pid);
+
+/* The text of /proc/PID/NAME, which the caller frees; NULL if it cannot be read. */
+char *proc_read(pid_t pid, const char *name, struct err *e);
+/* What follows "KEY:" in the text of a `status` file; NULL if it has no such line or is NULL. */
+const char *proc_status_value(const char *status, const char *key);
+/* The cgroup v2 path in the text of a `cgroup` file, which the caller frees; NULL if it has none. */
+char *proc_cgroup_v2_path(const char *cgroups);
 
 #endif

@@ -1,6 +1,5 @@
 #include "doctor/gather.h"
 
-#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -8,6 +7,7 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "base/parse/pci_address.h"
+#include "base/proc.h"
 #include "base/strv.h"
 #include "core/job/job.h"
 
@@ -31,12 +31,9 @@ static void collect_caller(struct facts *f)
 static void collect_programs(struct facts *f)
 {
     auto_dir DIR *d = opendir("/proc");
-    for (struct dirent *entry; d && (entry = readdir(d));) {
-        uint64_t pid;
-        auto_free char *path = text_fmt("/proc/%s/comm", entry->d_name);
-        auto_free char *comm = NULL;
-        if (text_parse_u64(entry->d_name, 1, INT32_MAX, "pid", &pid, NULL) < 0 ||
-            file_read(AT_FDCWD, path, 4096, &comm, NULL, NULL) < 0)
+    for (pid_t pid; proc_next(d, &pid);) {
+        auto_free char *comm = proc_read(pid, "comm", NULL);
+        if (!comm)
             continue;
         comm[strcspn(comm, "\n")] = '\0';
         /* without PID 1, /proc hides processes */

@@ -1,12 +1,11 @@
 /* Collects the processes that have a GPU open, and the commands that stop them. */
 #include <ctype.h>
-#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "base/cleanup.h"
-#include "base/file.h"
 #include "base/macros.h"
+#include "base/proc.h"
 #include "base/strv.h"
 #include "doctor/gather.h"
 #include "host/driver/gpu_openers.h"
@@ -42,10 +41,8 @@ bool container_from_cgroup(const char *cgroup, struct gpu_client *ret)
 
 static bool in_container(pid_t pid, struct gpu_client *ret)
 {
-    auto_free char *path = text_fmt("/proc/%d/cgroup", (int)pid);
-    auto_free char *text = NULL;
-    return file_read(AT_FDCWD, path, 1u << 16, &text, NULL, NULL) == 0 &&
-           container_from_cgroup(text, ret);
+    auto_free char *text = proc_read(pid, "cgroup", NULL);
+    return text && container_from_cgroup(text, ret);
 }
 
 static void set_stop_command(struct gpu_client *k, const struct opener *o)

@@ -11,12 +11,12 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
+#include "base/proc.h"
 #include "base/text.h"
 #include "sim/memory_fit_cache.h"
 
 #define ROOT "/sys/fs/cgroup"
 #define FILE_MAX (1u << 20)
-#define CGROUP_FILE_MAX 65536
 
 /* ---- the file ---- */
 
@@ -105,10 +105,7 @@ static bool is_same(const char *path, const char *cgroup)
  */
 static bool process_is(pid_t pid, const char *cgroup, match_fn match)
 {
-    auto_free char *file = text_fmt("/proc/%d/cgroup", (int)pid);
-    auto_free char *text = NULL;
-    if (file_read(AT_FDCWD, file, CGROUP_FILE_MAX, &text, NULL, NULL) < 0)
-        return false;
+    auto_free char *text = proc_read(pid, "cgroup", NULL);
     for (char *line = text, *next; line && *line; line = next) {
         next = strchr(line, '\n');
         if (next)

@@ -113,10 +113,10 @@ static bool has_inner_pid(const char *pid, pid_t inner)
 static pid_t translate_pid(pid_t inner, unsigned long namespace)
 {
     auto_dir DIR *dir = opendir("/proc");
-    for (struct dirent *d; dir && (d = readdir(dir));)
-        if (isdigit((unsigned char)d->d_name[0]) && pid_namespace(d->d_name) == namespace &&
-            has_inner_pid(d->d_name, inner))
-            return (pid_t)strtol(d->d_name, NULL, 10);
+    pid_t pid;
+    for (const char *name; (name = proc_next(dir, &pid));)
+        if (pid_namespace(name) == namespace && has_inner_pid(name, inner))
+            return pid;
     return 0;
 }
 

@@ -1,7 +1,6 @@
 #include "supervise/descendants.h"
 
 #include <dirent.h>
-#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -58,9 +57,8 @@ int descendants_each(pid_t top, descendants_fn each, void *user, struct err *e)
     if (!proc)
         return err_sys(e, "cannot list /proc");
     struct family f = { .all = NULL };
-    for (struct dirent *entry; (entry = readdir(proc));)
-        if (entry->d_name[0] >= '1' && entry->d_name[0] <= '9')
-            add(&f, dirfd(proc), entry->d_name);
+    for (const char *pid; (pid = proc_next(proc, NULL));)
+        add(&f, dirfd(proc), pid);
     mark(&f, top);
     int count = 0;
     for (size_t i = 0; i < f.count; i++) {

@@ -13,6 +13,7 @@
 #include "base/cleanup.h"
 #include "base/clock.h"
 #include "base/file.h"
+#include "base/proc.h"
 #include "base/text.h"
 
 #define DEPTH_MAX 16
@@ -104,10 +105,8 @@ static bool has_process(const struct shm_cleanup *l)
     auto_dir DIR *d = opendir(l->proc);
     if (!d)
         return true; /* unknown: assume there is one */
-    for (struct dirent *entry; (entry = readdir(d));) {
-        if (entry->d_name[0] < '1' || entry->d_name[0] > '9')
-            continue;
-        auto_free char *path = text_fmt("%s/%s/status", l->proc, entry->d_name);
+    for (const char *pid; (pid = proc_next(d, NULL));) {
+        auto_free char *path = text_fmt("%s/%s/status", l->proc, pid);
         auto_free char *status = NULL;
         int r = file_read(AT_FDCWD, path, STATUS_BYTES, &status, NULL, NULL);
         if (r == -ENOENT || r == -ESRCH)

@@ -77,10 +77,8 @@ static int holds_socket(pid_t pid, uint64_t inode)
 static pid_t find_holder(const struct listener *l, bool descendant)
 {
     auto_dir DIR *d = opendir("/proc");
-    for (struct dirent *entry; d && (entry = readdir(d));) {
-        pid_t pid = (pid_t)strtol(entry->d_name, NULL, 10);
-        int holds =
-            pid > 0 && (!descendant || is_descendant(pid)) ? holds_socket(pid, l->inode) : 0;
+    for (pid_t pid; proc_next(d, &pid);) {
+        int holds = !descendant || is_descendant(pid) ? holds_socket(pid, l->inode) : 0;
         if (holds > 0 || (holds < 0 && descendant && l->uid == getuid()))
             return pid;
     }

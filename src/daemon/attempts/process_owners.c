@@ -1,13 +1,11 @@
 /* Maps the processes that the driver lists to jobs. */
 #include "daemon/daemon.h"
 
-#include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/file.h"
 #include "base/proc.h"
 #include "daemon/attempts/attempts.h"
 #include "daemon/gpus/gpus.h"
@@ -15,14 +13,12 @@
 #include "core/sharing/usage_attribution.h"
 
 #define ANCESTORS_MAX 64
-#define PROC_FILE_MAX 65536
 
 /* The attempt whose cgroup it is in: ".../41.1/payload/task-0", or its unit's, in any hierarchy. */
 static struct job *by_cgroup(const struct daemon *d, pid_t pid)
 {
-    auto_free char *path = text_fmt("/proc/%d/cgroup", (int)pid);
-    auto_free char *text = NULL;
-    if (file_read(AT_FDCWD, path, PROC_FILE_MAX, &text, NULL, NULL) < 0)
+    auto_free char *text = proc_read(pid, "cgroup", NULL);
+    if (!text)
         return NULL;
     for (size_t i = 0; i < jobs_active_count(d); i++) {
         struct job *j = jobs_active(d, i);

@@ -8,6 +8,7 @@
 
 #include "base/file.h"
 #include "base/log.h"
+#include "base/proc.h"
 #include "base/strv.h"
 #include "daemon/gpus/gpus.h"
 #include "daemon/leases/internal.h"
@@ -16,7 +17,6 @@
 #include "daemon/api/route.h"
 
 #define STEP "step_" /* prefix of a step's cgroup in every Slurm release */
-#define PROC_MAX 65536
 #define FALLBACK "slurm-fallback"
 #define CAP_MIG_CONFIG 1 /* fixed minors in /proc/driver/nvidia-caps/mig-minors */
 #define CAP_MIG_MONITOR 2
@@ -90,11 +90,9 @@ static bool isolates(const struct daemon *d)
 static int attach(const struct cgroup_host *h, const struct device_filter *g, pid_t pid,
                   struct err *e)
 {
-    auto_free char *path = text_fmt("/proc/%d/cgroup", (int)pid);
-    auto_free char *groups = NULL;
-    int r = file_read(AT_FDCWD, path, PROC_MAX, &groups, NULL, e);
-    if (r < 0)
-        return r;
+    auto_free char *groups = proc_read(pid, "cgroup", e);
+    if (!groups)
+        return e->code;
     enum isolation got = device_filter_attach_to(g, h, groups, STEP, e);
     return got != ISOLATION_NONE ? (int)got : e->code;
 }

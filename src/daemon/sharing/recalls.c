@@ -1,13 +1,12 @@
 /* Warns the jobs whose borrowed memory is needed, and stops those that do not return it. */
 #include "daemon/daemon.h"
 
-#include <fcntl.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/file.h"
 #include "base/log.h"
+#include "base/proc.h"
 #include "core/gpu/shared_gpu_capacity.h"
 #include "core/gpu/unified_memory.h"
 #include "core/messages/reason.h"
@@ -17,7 +16,6 @@
 #include "daemon/sharing/borrowing.h"
 #include "daemon/sharing/internal.h"
 
-#define STATUS_BYTES 65536u
 #define UNSENT                                                                                     \
     "; --recall-signal was not sent, because none of its processes on that GPU handles it"
 
@@ -57,11 +55,9 @@ static struct reason_clause clause_of(const struct job *j, size_t index, uint64_
 
 static bool has_handler(pid_t pid, int sig)
 {
-    auto_free char *path = text_fmt("/proc/%d/status", (int)pid), *status = NULL;
-    if (file_read(AT_FDCWD, path, STATUS_BYTES, &status, NULL, NULL) < 0)
-        return false;
-    const char *line = strstr(status, "\nSigCgt:");
-    return line && strtoull(line + strlen("\nSigCgt:"), NULL, 16) >> (sig - 1) & 1;
+    auto_free char *status = proc_read(pid, "status", NULL);
+    const char *caught = proc_status_value(status, "SigCgt");
+    return caught && strtoull(caught, NULL, 16) >> (sig - 1) & 1;
 }
 
 /* Any other process could only die of it, as `tee` does, or pass it on, as `timeout` does. */

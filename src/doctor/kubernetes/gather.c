@@ -16,6 +16,7 @@
 #include "base/subprocess.h"
 #include "base/strv.h"
 #include "base/parse/json_fields.h"
+#include "base/proc.h"
 #include "core/job/job.h"
 
 #define FILE_MAX (4u << 20)
@@ -175,9 +176,8 @@ static void collect_process(const char *pid, struct kubelet_node *s, struct proc
 static void collect_processes(struct kubelet_node *s, struct processes *f)
 {
     auto_dir DIR *d = opendir("/proc");
-    for (struct dirent *entry; d && (entry = readdir(d));)
-        if (isdigit((unsigned char)entry->d_name[0]))
-            collect_process(entry->d_name, s, f);
+    for (const char *pid; (pid = proc_next(d, NULL));)
+        collect_process(pid, s, f);
 }
 
 /* Compares inodes, because a pod can mount the right directory under any name. */

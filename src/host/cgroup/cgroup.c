@@ -11,6 +11,7 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "base/macros.h"
+#include "base/proc.h"
 #include "host/cgroup/cgroupfs.h"
 
 #define SELF "self"
@@ -79,16 +80,10 @@ static char *own_path(void)
     auto_free char *text = NULL;
     if (file_read(AT_FDCWD, "/proc/self/cgroup", 65536, &text, NULL, NULL) < 0)
         return NULL;
-    for (char *line = text, *next; line && *line; line = next) {
-        next = strchr(line, '\n');
-        if (next)
-            *next++ = '\0';
-        if (!text_starts(line, "0::"))
-            continue;
-        strip_suffix(line, "/.control"); /* where systemd runs a unit's ExecStopPost */
-        return text_dup(line + 3);
-    }
-    return NULL;
+    char *path = proc_cgroup_v2_path(text);
+    if (path)
+        strip_suffix(path, "/.control"); /* where systemd runs a unit's ExecStopPost */
+    return path;
 }
 
 static int check_names(const char *root, const char *name, struct err *e)

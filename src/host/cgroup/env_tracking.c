@@ -2,13 +2,13 @@
 
 #include <dirent.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <signal.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "base/cleanup.h"
 #include "base/file.h"
+#include "base/proc.h"
 #include "base/text.h"
 
 #define ENVIRON_BYTES_MAX (4u << 20)
@@ -39,14 +39,12 @@ int env_tracking_signal(const char *root, const char *attempt, int sig, struct e
     auto_free char *attempt_entry = text_fmt("DIVVY_ATTEMPT=%s", attempt);
     auto_free char *root_entry = text_fmt("DIVVY_ROOT=%s", root);
     int count = 0;
-    for (struct dirent *entry; (entry = readdir(proc));) {
-        uint64_t pid;
-        if (text_parse_u64(entry->d_name, 1, INT32_MAX, "pid", &pid, NULL) < 0 ||
-            (pid_t)pid == getpid() ||
-            !is_marked(dirfd(proc), entry->d_name, attempt_entry, root_entry))
+    pid_t pid;
+    for (const char *name; (name = proc_next(proc, &pid));) {
+        if (pid == getpid() || !is_marked(dirfd(proc), name, attempt_entry, root_entry))
             continue;
         if (sig)
-            (void)kill((pid_t)pid, sig); /* it may have exited already */
+            (void)kill(pid, sig); /* it may have exited already */
         count++;
     }
     return count;

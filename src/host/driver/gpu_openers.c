@@ -14,6 +14,7 @@
 #include "base/macros.h"
 #include "host/grant/grant.h"
 #include "base/parse/json_fields.h"
+#include "base/proc.h"
 
 #define ENVIRON_BYTES_MAX (4u << 20)
 #define SMALL_BYTES_MAX (1u << 20)
@@ -206,16 +207,13 @@ static bool is_divvy_process(int proc, pid_t pid)
 
 static void add_openers(struct openers *h, const struct nodes *n, DIR *proc)
 {
-    for (struct dirent *entry; (entry = readdir(proc));) {
-        uint64_t pid;
+    for (pid_t pid; proc_next(proc, &pid);) {
         bool hidden = false;
-        if (text_parse_u64(entry->d_name, 1, INT32_MAX, "pid", &pid, NULL) < 0)
-            continue;
-        const struct node *node = open_node(n, dirfd(proc), (pid_t)pid, &hidden);
+        const struct node *node = open_node(n, dirfd(proc), pid, &hidden);
         h->hidden += hidden && pid != 1; /* init does not use GPUs */
-        if (!node || is_divvy_process(dirfd(proc), (pid_t)pid))
+        if (!node || is_divvy_process(dirfd(proc), pid))
             continue;
-        struct opener *holder = add_opener(h, dirfd(proc), (pid_t)pid);
+        struct opener *holder = add_opener(h, dirfd(proc), pid);
         memcpy(holder->node, node->name, sizeof holder->node);
     }
 }

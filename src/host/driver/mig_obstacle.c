@@ -6,6 +6,7 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
+#include "base/proc.h"
 #include "host/driver/gpu_openers.h"
 #include "host/driver/internal.h"
 
@@ -14,13 +15,12 @@
 
 static bool lacks_sys_admin(const struct driver *d)
 {
-    static const char key[] = "\nCapEff:";
     auto_free char *path = file_under(d->driver_root, "/proc/self/status");
     auto_free char *status = NULL;
     if (file_read(AT_FDCWD, path, STATUS_MAX, &status, NULL, NULL) < 0)
         return false;
-    const char *line = strstr(status, key);
-    return line && !(strtoull(line + strlen(key), NULL, 16) >> CAP_SYS_ADMIN & 1);
+    const char *effective = proc_status_value(status, "CapEff");
+    return effective && !(strtoull(effective, NULL, 16) >> CAP_SYS_ADMIN & 1);
 }
 
 /* Slices cannot be managed without their list. With MIG on, slice_list.c has asked for it. */

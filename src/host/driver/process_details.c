@@ -1,7 +1,6 @@
 #include "host/driver/process_details.h"
 
 #include <dirent.h>
-#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,11 +9,11 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
+#include "base/proc.h"
 #include "base/text.h"
 #include "host/driver/gpu_openers.h"
 
 #define HOST_PID_NAMESPACE 0xEFFFFFFCu /* the kernel's PROC_PID_INIT_INO */
-#define STATUS_BYTES_MAX (1u << 20)
 /* The driver samples one process at a time, so a short window would miss some. */
 #define LOAD_WINDOW_US (10 * CLOCK_SECOND)
 #define SAMPLES_FIRST 128u
@@ -27,11 +26,9 @@ enum client { CLIENT_UNKNOWN, CLIENT_NO, CLIENT_YES };
 /* /proc also answers for thread IDs, which NVML never lists. */
 static bool is_thread(pid_t pid)
 {
-    auto_free char *path = text_fmt("/proc/%d/status", (int)pid);
-    auto_free char *leader = text_fmt("\nTgid:\t%d\n", (int)pid);
-    auto_free char *status = NULL;
-    return file_read(AT_FDCWD, path, STATUS_BYTES_MAX, &status, NULL, NULL) >= 0 &&
-           !strstr(status, leader);
+    auto_free char *status = proc_read(pid, "status", NULL);
+    const char *leader = proc_status_value(status, "Tgid");
+    return leader && strtol(leader, NULL, 10) != pid;
 }
 
 static bool has_device_open(pid_t pid)

@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 
 #include "base/file.h"
+#include "base/proc.h"
 #include "host/grant/render_nodes.h"
 
 #define FILE_MAX 65536
@@ -183,16 +184,12 @@ void filter_discover_rules(const struct filter_policy *p, struct filter_rules *r
 
 bool filter_process_read(pid_t pid, struct filter_process *ret)
 {
-    auto_free char *status_path = text_fmt("/proc/%d/status", (int)pid);
-    auto_free char *cgroup_path = text_fmt("/proc/%d/cgroup", (int)pid);
-    auto_free char *status = read_text(status_path);
-    auto_free char *cgroups = read_text(cgroup_path);
+    auto_free char *status = proc_read(pid, "status", NULL);
+    auto_free char *cgroups = proc_read(pid, "cgroup", NULL);
     uint32_t uid = number_after(status, "\nUid:", UINT32_MAX);
     if (uid == UINT32_MAX || !cgroups)
         return false;
-    auto_free char *lines = text_fmt("\n%s", cgroups);
-    const char *line = strstr(lines, "\n0::");
-    const char *path = line ? line + strlen("\n0::") : "/";
-    *ret = (struct filter_process){ uid, text_fmt("%.*s", (int)strcspn(path, "\n"), path) };
+    char *path = proc_cgroup_v2_path(cgroups);
+    *ret = (struct filter_process){ uid, path ? path : text_dup("/") };
     return true;
 }

@@ -6,6 +6,8 @@
 
 #include <cmocka.h>
 
+#include "base/cleanup.h"
+#include "base/file.h"
 #include "base/proc.h"
 
 #define FIELDS " S 7 41 41 0 -1 4194560 90 0 0 0 120 30 5 6 20 -5 1 0 987654 8192 200\n"
@@ -62,6 +64,30 @@ static void test_real_processes(void **state)
     assert_false(proc_stat_of(-1, &st));
 }
 
+static void test_a_key_begins_a_line(void **state)
+{
+    (void)state;
+    assert_string_equal(proc_status_value("Name:\tUid:\t1\nUids:\t2\nUid:\t3\n", "Uid"), "\t3\n");
+    assert_null(proc_status_value("Name:\ta\n", "Uid"));
+    assert_null(proc_status_value(NULL, "Uid"));
+    auto_free char *path = proc_cgroup_v2_path("10::/a\n0::/b/c\n1:cpu:/d\n");
+    assert_string_equal(path, "/b/c");
+    assert_null(proc_cgroup_v2_path("1:cpu:/d\n"));
+}
+
+static void test_the_list_has_this_process(void **state)
+{
+    (void)state;
+    auto_dir DIR *proc = opendir("/proc");
+    pid_t pid = 0;
+    while (proc_next(proc, &pid) && pid != getpid())
+        continue;
+    auto_free char *status = proc_read(pid, "status", NULL);
+    assert_int_equal(strtol(proc_status_value(status, "Pid"), NULL, 10), getpid());
+    assert_null(proc_read(-1, "status", NULL));
+    assert_null(proc_next(NULL, &pid));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -70,6 +96,8 @@ int main(void)
         cmocka_unit_test(test_the_exit_status_is_the_last_field),
         cmocka_unit_test(test_malformed_text_is_rejected),
         cmocka_unit_test(test_real_processes),
+        cmocka_unit_test(test_a_key_begins_a_line),
+        cmocka_unit_test(test_the_list_has_this_process),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,6 +1,5 @@
 #include "host/driver/vgpu/binding.h"
 
-#include <ctype.h>
 #include <fcntl.h>
 #include <limits.h>
 #include <string.h>
@@ -8,6 +7,7 @@
 
 #include "base/clock.h"
 #include "base/file.h"
+#include "base/proc.h"
 #include "base/text.h"
 #include "host/grant/render_nodes.h"
 
@@ -87,9 +87,8 @@ static bool is_script(int proc, const char *pid, const char *script)
 static bool script_is_running(const char *script)
 {
     auto_dir DIR *proc = opendir("/proc");
-    for (const struct dirent *entry; proc && (entry = readdir(proc));)
-        if (isdigit((unsigned char)entry->d_name[0]) &&
-            is_script(dirfd(proc), entry->d_name, script))
+    for (const char *pid; (pid = proc_next(proc, NULL));)
+        if (is_script(dirfd(proc), pid, script))
             return true;
     return false;
 }

@@ -4,10 +4,10 @@
  * its address in the command line of the VM's QEMU process, which also has the VM's name.
  */
 #include <ctype.h>
-#include <fcntl.h>
 #include <string.h>
 
 #include "base/file.h"
+#include "base/proc.h"
 #include "host/driver/vgpu/internal.h"
 
 #define COMMAND_LINE_MAX (256u * 1024u)
@@ -47,9 +47,8 @@ static void find_process(const struct driver *d, struct vgpu_vm *vm)
 {
     auto_free char *path = file_under(d->driver_root, "/proc");
     auto_dir DIR *proc = vm->id[0] ? opendir(path) : NULL;
-    for (const struct dirent *entry; proc && !vm->arguments && (entry = readdir(proc));)
-        if (isdigit((unsigned char)entry->d_name[0]))
-            vm->arguments = read_arguments(dirfd(proc), entry->d_name, vm->id);
+    for (const char *pid; proc && !vm->arguments && (pid = proc_next(proc, NULL));)
+        vm->arguments = read_arguments(dirfd(proc), pid, vm->id);
     if (vm->arguments)
         read_name(vm);
 }
