@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/macros.h"
+#include "base/parse/string_table.h"
 #include "base/strv.h"
 #include "base/text.h"
 #include "config/divvyd_config.h"
@@ -129,9 +129,7 @@ static int read_rate(const struct yaml_node *n, const struct field *f, void *pla
     char *slash = strchr(count, '/');
     if (slash) {
         *slash++ = '\0';
-        bool bare = false;
-        for (size_t i = 0; i < ARRAY_LEN(units); i++)
-            bare = bare || strcmp(slash, units[i]) == 0;
+        bool bare = STRING_TABLE_HAS(slash, units);
         auto_free char *time = text_fmt("%s%s", bare ? "1" : "", slash);
         if (text_parse_u64(count, 1, 1000000, "jobs", &l->submits, NULL) == 0 &&
             text_parse_duration(time, "time", &l->submits_per_us, NULL) == 0 &&

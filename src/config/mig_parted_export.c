@@ -10,6 +10,7 @@
 #include "core/gpu/gpu_address.h"
 #include "base/macros.h"
 #include "base/parse/json_fields.h"
+#include "base/parse/string_table.h"
 
 #define STATE_GPUS_MAX 256
 
@@ -274,9 +275,7 @@ static void add_word(struct text *t, const char *word)
     for (const char *at = word; plain && *at; at++)
         plain = isalnum((unsigned char)*at) || strchr(".+-_", *at);
     static const char *const other[] = { "true", "false", "yes", "no", "on", "off", "null" };
-    for (size_t i = 0; plain && i < ARRAY_LEN(other); i++)
-        plain = strcmp(word, other[i]) != 0;
-    if (plain) {
+    if (plain && !STRING_TABLE_HAS(word, other)) {
         text_add(t, word);
         return;
     }

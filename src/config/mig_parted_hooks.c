@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/parse/string_table.h"
 #include "base/text.h"
 #include "config/kubernetes_configmap.h"
 #include "config/mig_parted.h"
@@ -106,11 +107,11 @@ static const struct field hook_fields[] = {
 
 static int find_point(const struct yaml_node *n, int *ret, struct err *e)
 {
-    for (int p = 0; p < MIG_HOOK_POINTS; p++)
-        if (strcmp(n->key, point_words[p]) == 0) {
-            *ret = p;
-            return 0;
-        }
+    int p = STRING_TABLE_FIND(n->key, point_words);
+    if (p >= 0) {
+        *ret = p;
+        return 0;
+    }
     const char *near = suggest_name(n->key, point_words, MIG_HOOK_POINTS);
     return yaml_node_fail_key(n, e, "there is no hook '%.64s'; %s%s%s", n->key,
                               near ? "did you mean " : "the hooks are ",

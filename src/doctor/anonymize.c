@@ -7,6 +7,7 @@
 
 #include "base/cleanup.h"
 #include "base/macros.h"
+#include "base/parse/string_table.h"
 
 #define NAME_MAX_BYTES 256u
 
@@ -84,10 +85,7 @@ static bool is_domain(const char *s)
                                          ".timer",   ".mount",  ".target" };
     auto_free char *name = text_fmt("%.*s", (int)name_len(s), s);
     const char *last = strrchr(name, '.');
-    for (size_t i = 0; last && i < ARRAY_LEN(units); i++)
-        if (strcmp(last, units[i]) == 0)
-            return false;
-    return last && has_letter(last);
+    return last && !STRING_TABLE_HAS(last, units) && has_letter(last);
 }
 
 void anonymizer_learn(struct anonymizer *m, const char *text)

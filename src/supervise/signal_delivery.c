@@ -10,7 +10,7 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
-#include "base/macros.h"
+#include "base/parse/string_table.h"
 #include "base/text.h"
 #include "supervise/container/podman_apptainer.h"
 #include "supervise/container/docker.h"
@@ -30,10 +30,7 @@ bool signal_skips_shell(const char *program, const char *cmdline, const char *st
         return false;
     if (strcmp(name, "busybox") == 0) /* a multi-call binary: use argv[0] */
         name = file_base_name(cmdline);
-    for (size_t i = 0; i < ARRAY_LEN(shells); i++)
-        if (strcmp(name, shells[i]) == 0)
-            return true;
-    return false;
+    return STRING_TABLE_HAS(name, shells);
 }
 
 static char *read_proc(pid_t pid, const char *name, size_t max, size_t *ret_len)

@@ -7,7 +7,7 @@
 #include <time.h>
 
 #include "base/cleanup.h"
-#include "base/macros.h"
+#include "base/parse/string_table.h"
 #include "supervise/signal_delivery.h"
 
 #define POLL_US (CLOCK_SECOND / 10) /* there is no event for the other processes exiting */
@@ -32,10 +32,7 @@ enum container_role container_role(const char *status)
     if (inner != 1)
         return CONTAINER_ROLE_INSIDE;
     (void)sscanf(status, "Name: %31s", name); /* stays "" on failure */
-    for (size_t i = 0; i < ARRAY_LEN(inits); i++)
-        if (strcmp(name, inits[i]) == 0)
-            return CONTAINER_ROLE_INIT;
-    return CONTAINER_ROLE_FIRST;
+    return STRING_TABLE_HAS(name, inits) ? CONTAINER_ROLE_INIT : CONTAINER_ROLE_FIRST;
 }
 
 static enum container_role role_of(pid_t pid)

@@ -10,6 +10,7 @@
 #include "base/cleanup.h"
 #include "base/clock.h"
 #include "base/macros.h"
+#include "base/parse/string_table.h"
 #include "base/text.h"
 
 #define KUBELET "/var/lib/kubelet"
@@ -35,11 +36,11 @@ static int take_strategy(struct settings *s, const struct setting *what, const c
                          struct err *e)
 {
     static const char *const words[] = { "none", "single", "mixed" };
-    for (size_t i = 0; i < ARRAY_LEN(words); i++)
-        if (strcmp(value, words[i]) == 0) {
-            s->strategy = (enum mig_strategy)i;
-            return 0;
-        }
+    int i = STRING_TABLE_FIND(value, words);
+    if (i >= 0) {
+        s->strategy = (enum mig_strategy)i;
+        return 0;
+    }
     return err_set(e, -EINVAL, "%s: '%.64s' is not none, single or mixed", what->option, value);
 }
 
@@ -203,10 +204,7 @@ static bool is_false(const char *value)
     static const char *const nothing[] = { "",      "0",   "f",   "F",  "false", "False",
                                            "FALSE", "no",  "No",  "NO", "n",     "N",
                                            "off",   "Off", "OFF", "[]", "null" };
-    for (size_t i = 0; i < ARRAY_LEN(nothing); i++)
-        if (strcmp(value, nothing[i]) == 0)
-            return true;
-    return false;
+    return STRING_TABLE_HAS(value, nothing);
 }
 
 static int take_nodes(struct settings *s, const struct setting *what, const char *value,

@@ -13,5 +13,6 @@
 int string_table_find(const char *word, const char *const *words, size_t count);
 #define STRING_TABLE_FIND(word, words)                                                             \
     string_table_find((word), (words), sizeof(words) / sizeof *(words))
+#define STRING_TABLE_HAS(word, words) (STRING_TABLE_FIND(word, words) >= 0)
 
 #endif

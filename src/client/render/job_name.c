@@ -6,6 +6,7 @@
 #include "base/cleanup.h"
 #include "base/macros.h"
 #include "base/parse/shell_quote.h"
+#include "base/parse/string_table.h"
 #include "core/job/job.h"
 
 static const char *base_name(const char *path)
@@ -27,10 +28,7 @@ static bool runs_scripts(const char *name)
                                          "mpirun",  "torchrun", "deepspeed", "accelerate",
                                          "Rscript", "julia",    "node",      "perl",
                                          "ruby",    "time",     "nice",      "micromamba" };
-    for (size_t i = 0; i < ARRAY_LEN(names); i++)
-        if (strcmp(names[i], name) == 0)
-            return true;
-    return is_python(name);
+    return STRING_TABLE_HAS(name, names) || is_python(name);
 }
 
 static bool is_script(const char *word)

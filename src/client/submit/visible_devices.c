@@ -7,8 +7,8 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
-#include "base/macros.h"
 #include "base/parse/shell_quote.h"
+#include "base/parse/string_table.h"
 #include "base/strv.h"
 #include "base/text.h"
 #include "client/submit/distributed_launcher.h"
@@ -193,10 +193,7 @@ static bool reads_shell_script(const char *program)
 static bool takes_assignments_or_scripts(const char *program)
 {
     static const char *const builtins[] = { "export", "declare", "typeset", "source", "." };
-    for (size_t i = 0; i < ARRAY_LEN(builtins); i++)
-        if (text_same(program, builtins[i]))
-            return true;
-    return gpu_launcher_runs_arguments(program);
+    return STRING_TABLE_HAS(program, builtins) || gpu_launcher_runs_arguments(program);
 }
 
 /* Also finds the assignment in "--export=ALL,NAME=2". */

@@ -9,6 +9,7 @@
 #include "cmd/divvy/filter/filter.h"
 #include "cmd/divvy/ide/ide.h"
 #include "base/macros.h"
+#include "base/parse/string_table.h"
 #include "base/parse/suggest.h"
 
 const struct subcommand subcommands[] = {
@@ -244,10 +245,7 @@ static bool is_destructive(const char *subcommand)
                                          "maintenance", "lease",   "slice",   "layout",
                                          "health",      "mode",    "pool",    "setup",
                                          "mig-parted",  "signal",  "change",  "reload" };
-    for (size_t i = 0; i < ARRAY_LEN(names); i++)
-        if (strcmp(names[i], subcommand) == 0)
-            return true;
-    return false;
+    return STRING_TABLE_HAS(subcommand, names);
 }
 
 const char *subcommand_suggest(const char *name, bool of_job)

@@ -3,7 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "base/macros.h"
+#include "base/parse/string_table.h"
 #include "base/text.h"
 
 static const char *const patterns[] = { "divvy-%j.out", "divvy-%A_%a.out", "slurm-%j.out",
@@ -17,10 +17,7 @@ const char *default_output_pattern(bool slurm, bool array)
 bool default_output_is_exclusive(const struct job_spec *s)
 {
     const char *slash = s->output ? strrchr(s->output, '/') : NULL;
-    for (size_t i = 0; !s->append && i < ARRAY_LEN(patterns); i++)
-        if (text_same(slash ? slash + 1 : s->output, patterns[i]))
-            return true;
-    return false;
+    return !s->append && STRING_TABLE_HAS(slash ? slash + 1 : s->output, patterns);
 }
 
 bool default_output_is_taken(const struct stat *file, uid_t uid)

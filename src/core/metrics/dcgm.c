@@ -5,6 +5,7 @@
 
 #include "base/cleanup.h"
 #include "base/macros.h"
+#include "base/parse/string_table.h"
 #include "core/health/xid.h"
 #include "core/metrics/gpu_metrics.h"
 #include "core/metrics/prometheus.h"
@@ -46,10 +47,7 @@ static const char *const label_fields[] = { "DCGM_FI_DRIVER_VERSION", "DCGM_FI_D
 /* Index in label_fields, or -1. */
 static int find_label(const struct dcgm_counter *c)
 {
-    for (size_t i = 0; c->label && i < ARRAY_LEN(label_fields); i++)
-        if (text_same(label_fields[i], c->field))
-            return (int)i;
-    return -1;
+    return c->label ? STRING_TABLE_FIND(c->field, label_fields) : -1;
 }
 
 static void add_field_labels(struct row *r, const struct dcgm_input *f)

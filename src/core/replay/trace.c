@@ -10,7 +10,7 @@
 #include <time.h>
 
 #include "base/hash.h"
-#include "base/macros.h"
+#include "base/parse/string_table.h"
 #include "base/splitmix.h"
 #include "base/text.h"
 #include "base/parse/text_file.h"
@@ -184,11 +184,10 @@ bool trace_parse_duration(const char *word, int64_t *ret_us)
     static const char *const none[] = {
         "", "-", "none", "UNLIMITED", "Partition_Limit", "Unknown", "INVALID", "-1"
     };
-    for (size_t i = 0; i < ARRAY_LEN(none); i++)
-        if (strcmp(word, none[i]) == 0) {
-            *ret_us = 0;
-            return true;
-        }
+    if (STRING_TABLE_HAS(word, none)) {
+        *ret_us = 0;
+        return true;
+    }
     return seconds(word, ret_us) || text_parse_duration(word, "", ret_us, NULL) >= 0;
 }
 

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "base/parse/string_table.h"
 #include "base/text.h"
 
 static void set_number(const struct query_row *row, void *member, uint64_t n)
@@ -24,11 +25,11 @@ static int read_choice(const struct query_row *row, const char *text, void *memb
     static const struct query_row boolean = { .names = { "false", "true" },
                                               .expected = "true or false" };
     const struct query_row *choices = row->expected ? row : &boolean;
-    for (size_t i = 0; i < QUERY_NAMES_MAX; i++)
-        if (choices->names[i] && strcmp(choices->names[i], text) == 0) {
-            set_number(row, member, i);
-            return 0;
-        }
+    int found = STRING_TABLE_FIND(text, choices->names);
+    if (found >= 0) {
+        set_number(row, member, (size_t)found);
+        return 0;
+    }
     return err_set(e, -EINVAL, "%s must be %s", row->key, choices->expected);
 }
 

@@ -11,6 +11,7 @@
 
 #include "base/log.h"
 #include "base/macros.h"
+#include "base/parse/string_table.h"
 #include "daemon/attempts/attempts.h"
 #include "daemon/daemon.h"
 #include "daemon/jobs/jobs.h"
@@ -128,10 +129,7 @@ static bool is_transient_error(const char *error)
         "System.Error.ECONNRESET",
         "System.Error.ETIMEDOUT",
     };
-    for (size_t i = 0; i < ARRAY_LEN(errors); i++)
-        if (strcmp(error, errors[i]) == 0)
-            return true;
-    return false;
+    return STRING_TABLE_HAS(error, errors);
 }
 
 static int on_start_reply(sd_bus_message *m, void *user, sd_bus_error *ret_error)
@@ -168,10 +166,7 @@ static bool is_failure_result(const char *result)
 {
     static const char *const results[] = { "failed",  "timeout",     "dependency",
                                            "invalid", "unsupported", "assert" };
-    for (size_t i = 0; i < ARRAY_LEN(results); i++)
-        if (strcmp(result, results[i]) == 0)
-            return true;
-    return false;
+    return STRING_TABLE_HAS(result, results);
 }
 
 static int on_job_removed(sd_bus_message *m, void *user, sd_bus_error *ret_error)

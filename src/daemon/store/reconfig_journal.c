@@ -4,18 +4,18 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "base/macros.h"
+#include "base/parse/string_table.h"
 #include "daemon/store/db.h"
 
 static const char *const state_names[] = { "planned", "sent", "done", "failed", "undone" };
 
 static int parse_state(const char *word, enum journal_state *ret, uint64_t plan_id, struct err *e)
 {
-    for (size_t i = 0; i < ARRAY_LEN(state_names); i++)
-        if (strcmp(word, state_names[i]) == 0) {
-            *ret = (enum journal_state)i;
-            return 0;
-        }
+    int i = STRING_TABLE_FIND(word, state_names);
+    if (i >= 0) {
+        *ret = (enum journal_state)i;
+        return 0;
+    }
     return err_set(e, -EILSEQ,
                    "plan %" PRIu64 " in the database has a step in the unknown state '%.32s'",
                    plan_id, word);

@@ -7,6 +7,7 @@
 #include "base/macros.h"
 #include "base/parse/json_fields.h"
 #include "base/parse/shell_quote.h"
+#include "base/parse/string_table.h"
 #include "base/strv.h"
 #include "base/subprocess.h"
 #include "client/command/option_rows.h"
@@ -50,11 +51,8 @@ static char *environment_name(const char *python)
     static const char *const generic[] = { "bin", "venv", ".venv", "env", ".env", "local", "usr" };
     auto_free char *path = text_dup(python);
     for (char *slash; (slash = strrchr(path, '/')) && slash != path;) {
-        bool telling = true;
         *slash = '\0';
-        for (size_t i = 0; i < ARRAY_LEN(generic); i++)
-            telling = telling && !text_same(file_base_name(path), generic[i]);
-        if (telling)
+        if (!STRING_TABLE_HAS(file_base_name(path), generic))
             return text_dup(file_base_name(path));
     }
     return text_dup("python3");

@@ -2,9 +2,9 @@
 
 #include <string.h>
 
-#include "base/macros.h"
 #include "base/strv.h"
 #include "base/parse/json_fields.h"
+#include "base/parse/string_table.h"
 #include "core/health/cuda_start.h"
 
 /* The driver and the CUDA context may use the larger of these. */
@@ -440,10 +440,7 @@ enum verify_wait verify_wait_of(const char *code)
     static const char *const for_gpu[] = { "no_room", "reserved", "kept", "busy", "busy_alike" };
     if (!code || strcmp(code, "none") == 0 || strcmp(code, "next") == 0)
         return WAIT_UNDECIDED;
-    for (size_t i = 0; i < ARRAY_LEN(for_gpu); i++)
-        if (strcmp(for_gpu[i], code) == 0)
-            return WAIT_FOR_GPU;
-    return WAIT_OTHERWISE;
+    return STRING_TABLE_HAS(code, for_gpu) ? WAIT_FOR_GPU : WAIT_OTHERWISE;
 }
 
 void verify_check_exclusive(const struct verify_competing_job *n, struct verify_finding *f)

@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
-#include "base/macros.h"
+#include "base/parse/string_table.h"
 #include "base/strv.h"
 #include "base/text.h"
 #include "daemon/store/db.h"
@@ -24,10 +24,7 @@ static bool is_live_key(const char *key)
 {
     static const char *const keys[] = { "vgpus", "benchmarks", "maintenance", "mode_services",
                                         "interrupted_steps" };
-    for (size_t i = 0; i < ARRAY_LEN(keys); i++)
-        if (text_same(key, keys[i]))
-            return true;
-    return text_starts(key, SHARES_PREFIX);
+    return STRING_TABLE_HAS(key, keys) || text_starts(key, SHARES_PREFIX);
 }
 
 /* These two return NULL for a copy of another kind. */
