@@ -1,4 +1,5 @@
 rpc = static_library('rpc',
+  'api_call.c',
   'interactive_client.c',
   'client.c',
   'single_request.c',

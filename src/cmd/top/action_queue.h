@@ -7,7 +7,7 @@
 #ifndef DIVVY_CMD_TOP_ACTION_QUEUE_H
 #define DIVVY_CMD_TOP_ACTION_QUEUE_H
 
-#include "cmd/top/api_call.h"
+#include "client/rpc/api_call.h"
 #include "cmd/top/model/actions.h"
 
 struct queued_action {

@@ -8,7 +8,7 @@
 #ifndef DIVVY_CMD_TOP_DAEMON_FEED_H
 #define DIVVY_CMD_TOP_DAEMON_FEED_H
 
-#include "cmd/top/api_call.h"
+#include "client/rpc/api_call.h"
 #include "cmd/top/model/model.h"
 
 /* How soon the screen should follow a change of the model. */

@@ -29,7 +29,6 @@ top_layout_dep = declare_dependency(link_with: top_layout,
 if curses_dep.found()
   top = static_library('top',
     'action_queue.c',
-    'api_call.c',
     'daemon_feed.c',
     'driver_feed.c',
     'foreground.c',

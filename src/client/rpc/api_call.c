@@ -1,4 +1,4 @@
-#include "cmd/top/api_call.h"
+#include "client/rpc/api_call.h"
 
 #include <string.h>
 #include <sys/socket.h>

@@ -8,8 +8,8 @@
  *
  * After a result or an error, the call is inactive and can be started again.
  */
-#ifndef DIVVY_CMD_TOP_API_CALL_H
-#define DIVVY_CMD_TOP_API_CALL_H
+#ifndef DIVVY_CLIENT_RPC_API_CALL_H
+#define DIVVY_CLIENT_RPC_API_CALL_H
 
 #include <poll.h>
 
