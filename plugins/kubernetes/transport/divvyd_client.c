@@ -1,47 +1,32 @@
-/* Non-blocking HTTP requests on divvyd's socket. */
+/* Runs the requests of client/rpc/api_call.h in the event loop. */
 #include "kubernetes/transport/divvyd_client.h"
 
 #include <errno.h>
-#include <stdio.h>
 #include <string.h>
-#include <sys/socket.h>
-#include <sys/un.h>
 
 #include "base/cleanup.h"
 #include "base/parse/json_fields.h"
 #include "base/paths.h"
-#include "client/rpc/http_response.h"
+#include "base/unix_socket.h"
+#include "client/rpc/api_call.h"
 #include "kubernetes/transport/apiserver.h"
-
-#define RESPONSE_MAX (16u * 1024u * 1024u)
 
 struct divvyd_call {
     struct loop *loop;
     struct watch watch;
     struct timer timer;
-    char *request;
-    size_t size, sent; /* bytes of the request */
-    struct http_response answer;
+    struct api_call call;
     divvyd_response_fn *callback;
     void *arg;
     struct err err; /* why the request could not be sent */
 };
 
-static int address_of(const char *root, struct sockaddr_un *ret, struct err *e)
-{
-    *ret = (struct sockaddr_un){ .sun_family = AF_UNIX };
-    if (strlen(root) + sizeof PATH_DAEMON_SOCKET > sizeof ret->sun_path)
-        return err_set(e, -ENAMETOOLONG, "the root directory %.200s is too long for a socket path",
-                       root);
-    (void)snprintf(ret->sun_path, sizeof ret->sun_path, "%s" PATH_DAEMON_SOCKET,
-                   root); /* it fits */
-    return 0;
-}
-
 int divvyd_check_socket_path(const char *root, struct err *e)
 {
-    struct sockaddr_un at;
-    return address_of(root, &at, e);
+    if (strlen(root) + strlen(PATH_DAEMON_SOCKET) <= UNIX_SOCKET_PATH_MAX)
+        return 0;
+    return err_set(e, -ENAMETOOLONG, "the root directory %.200s is too long for a socket path",
+                   root);
 }
 
 void divvyd_call_cancel(struct divvyd_call *a)
@@ -50,10 +35,7 @@ void divvyd_call_cancel(struct divvyd_call *a)
         return;
     loop_cancel_timer(a->loop, &a->timer);
     loop_unwatch(a->loop, &a->watch);
-    if (a->watch.fd >= 0)
-        (void)close(a->watch.fd);
-    free(a->request);
-    http_response_done(&a->answer);
+    api_call_done(&a->call);
     free(a);
 }
 
@@ -68,7 +50,7 @@ static void finish(struct divvyd_call *a, int code, const char *text)
 static void on_timeout(void *arg)
 {
     struct divvyd_call *a = arg;
-    finish(a, a->err.code ? a->err.code : -ETIMEDOUT,
+    finish(a, a->err.code ? -EHOSTDOWN : -ETIMEDOUT,
            a->err.code ? a->err.text : "divvyd did not respond in time");
 }
 
@@ -80,13 +62,13 @@ static int code_of(unsigned status)
 
 static void on_response(struct divvyd_call *a)
 {
-    if (a->answer.head.status < 300) {
-        finish(a, 0, a->answer.body.buf);
+    if (a->call.response.head.status < 300) {
+        finish(a, 0, a->call.response.body.buf);
         return;
     }
-    auto_json json_t *j = json_loads(a->answer.body.buf, 0, NULL);
+    auto_json json_t *j = json_loads(a->call.response.body.buf, 0, NULL);
     const char *why = apiserver_text(j, "error.message");
-    finish(a, code_of(a->answer.head.status),
+    finish(a, code_of(a->call.response.head.status),
            why[0] ? why : "divvyd rejected the request without a reason");
 }
 
@@ -94,35 +76,13 @@ static void ready(void *arg, uint32_t events)
 {
     struct divvyd_call *a = arg;
     struct err e = ERR_INIT;
-    char buf[16384];
-    if (a->sent < a->size && events & EPOLLOUT) {
-        ssize_t n = send(a->watch.fd, a->request + a->sent, a->size - a->sent, MSG_NOSIGNAL);
-        a->sent += n > 0 ? (size_t)n : 0;
-        if (a->sent == a->size || (n < 0 && errno != EAGAIN))
-            loop_watch(a->loop, &a->watch, EPOLLIN); /* a rejected client still gets a response */
-        return;
-    }
-    ssize_t n = recv(a->watch.fd, buf, sizeof buf, 0);
-    if (n < 0 && (errno == EAGAIN || errno == EINTR))
-        return;
-    int r = n > 0 ? http_feed(&a->answer, buf, (size_t)n, &e) : http_end(&a->answer, &e);
+    int r = api_call_exchange(&a->call, &e);
     if (r == HTTP_DONE)
         on_response(a);
     else if (r < 0)
-        finish(a, -EHOSTDOWN, "divvyd closed the connection");
-}
-
-static int dial(struct divvyd_call *a, const char *root)
-{
-    struct sockaddr_un at;
-    int r = address_of(root, &at, &a->err);
-    if (r < 0)
-        return r;
-    a->watch.fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-    if (a->watch.fd < 0 || connect(a->watch.fd, (const struct sockaddr *)&at, sizeof at) < 0)
-        return err_set(&a->err, -EHOSTDOWN, "cannot reach divvyd at %s: %s", at.sun_path,
-                       strerror(errno));
-    return 0;
+        finish(a, -EHOSTDOWN, e.text);
+    else if (events & EPOLLOUT && !(api_call_pollfd(&a->call).events & POLLOUT))
+        loop_watch(a->loop, &a->watch, EPOLLIN);
 }
 
 struct divvyd_call *divvyd_call_start(struct loop *l, const char *root, const char *method,
@@ -133,18 +93,16 @@ struct divvyd_call *divvyd_call_start(struct loop *l, const char *root, const ch
     *a = (struct divvyd_call){ .loop = l,
                                .watch = { .fd = -1, .ready = ready, .arg = a },
                                .timer = { .due = on_timeout, .arg = a },
-                               .answer = HTTP_RESPONSE_INIT(RESPONSE_MAX),
+                               .call = API_CALL_INIT,
                                .callback = callback,
                                .arg = arg };
-    int size = http_format_request(method, path, json, false, &a->request);
-    if (size < 0)
-        abort(); /* out of memory, as in base/text.h */
-    a->size = (size_t)size;
-    if (dial(a, root) < 0) {
+    auto_free char *socket_path = text_fmt("%s" PATH_DAEMON_SOCKET, root);
+    if (api_call_start(&a->call, socket_path, method, path, json, &a->err) < 0) {
         loop_after(l, &a->timer, 0); /* the callback always runs from the loop */
         return a;
     }
-    loop_watch(l, &a->watch, EPOLLOUT);
+    a->watch.fd = a->call.fd;
+    loop_watch(l, &a->watch, EPOLLIN | EPOLLOUT);
     loop_after(l, &a->timer, timeout_us);
     return a;
 }

@@ -1,9 +1,8 @@
 #include "client/rpc/api_call.h"
 
 #include <string.h>
-#include <sys/socket.h>
-#include <sys/un.h>
 
+#include "base/unix_socket.h"
 #include "client/rpc/single_request.h"
 
 #define RESPONSE_MAX (16u * 1024u * 1024u)
@@ -19,31 +18,27 @@ void api_call_done(struct api_call *c)
 
 static int connect_to(const char *path, struct err *e)
 {
-    struct sockaddr_un address = { .sun_family = AF_UNIX };
-    if (strlen(path) >= sizeof address.sun_path)
+    int fd = unix_socket_open(path, SOCK_STREAM | SOCK_NONBLOCK);
+    if (fd >= 0)
+        return fd;
+    if (fd == -ENAMETOOLONG)
         return err_set(e, -EINVAL, "the path of divvyd's socket is too long: %s", path);
-    memcpy(address.sun_path, path, strlen(path) + 1);
-    auto_close int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-    if (fd < 0)
-        return err_sys(e, "cannot create a socket");
-    if (connect(fd, (const struct sockaddr *)&address, sizeof address) == 0)
-        return take_fd(fd);
-    if (errno == EACCES || errno == EPERM)
+    if (fd == -EACCES || fd == -EPERM)
         return err_set(e, -EACCES, "you may not open %s", path);
-    if (errno == EAGAIN)
+    if (fd == -EAGAIN)
         return err_set(e, -EREMOTEIO, "divvyd accepts no connections");
-    return err_set(e, -EHOSTDOWN, "divvyd does not answer at %s", path);
+    return err_set(e, -EHOSTDOWN, "divvyd does not answer at %s: %s", path, strerror(-fd));
 }
 
-int api_call_start(struct api_call *c, const char *socket_path, const char *path, const char *body,
-                   struct err *e)
+int api_call_start(struct api_call *c, const char *socket_path, const char *method,
+                   const char *path, const char *body, struct err *e)
 {
     char *request = NULL;
     c->refused = false;
     auto_close int fd = connect_to(socket_path, e);
     if (fd < 0)
         return fd;
-    if (http_format_request(body ? "POST" : "GET", path, body, false, &request) < 0)
+    if (http_format_request(method, path, body, false, &request) < 0)
         return err_set(e, -ENOMEM, "there is no memory for the request");
     *c = (struct api_call){ .fd = take_fd(fd),
                             .started_boot_us = clock_now().boot_us,
@@ -58,7 +53,7 @@ struct pollfd api_call_pollfd(const struct api_call *c)
     return (struct pollfd){ .fd = c->fd, .events = sending ? POLLIN | POLLOUT : POLLIN };
 }
 
-static int exchange(struct api_call *c, struct err *e)
+int api_call_exchange(struct api_call *c, struct err *e)
 {
     char buf[65536];
     size_t left = strlen(c->request + c->sent);
@@ -75,7 +70,7 @@ static int exchange(struct api_call *c, struct err *e)
 
 int api_call_continue(struct api_call *c, json_t **ret, struct err *e)
 {
-    int r = c->fd < 0 ? HTTP_MORE : exchange(c, e);
+    int r = c->fd < 0 ? HTTP_MORE : api_call_exchange(c, e);
     if (r == HTTP_MORE)
         return 0;
     if (r == HTTP_DONE) {

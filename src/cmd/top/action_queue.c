@@ -61,7 +61,9 @@ static int send_next(struct action_queue *q, const char *socket_path, int64_t no
 {
     const struct queued_action *item = &q->items[q->next];
     /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): a freed queue has a count of 0 */
-    int r = q->call.fd < 0 ? api_call_start(&q->call, socket_path, item->path, item->body, e) : 0;
+    int r = q->call.fd < 0
+                ? api_call_start(&q->call, socket_path, "POST", item->path, item->body, e)
+                : 0;
     if (r < 0)
         return r;
     r = api_call_continue(&q->call, ret, e);

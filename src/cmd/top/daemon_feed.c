@@ -71,7 +71,7 @@ static int start_poll(struct daemon_feed *f, const struct model *m, struct err *
         text_fmt("/v1/events?topics=" REQUEST_TOPICS "&after=%" PRIu64 "&timeout_ms=%d", f->last,
                  f->connected ? POLL_MS : 0);
     f->poll_at_boot_us = m->server.now.boot_us + CLOCK_SECOND;
-    return api_call_start(&f->events, f->socket_path, path, NULL, e);
+    return api_call_start(&f->events, f->socket_path, "GET", path, NULL, e);
 }
 
 static void note_changes(struct daemon_feed *f, const struct model *m, const json_t *response)
@@ -134,7 +134,7 @@ static int start_fetch(struct daemon_feed *f, struct model *m, struct err *e)
         f->outdated[r] = false;
         f->fetching = (enum resource)r;
         f->fetched = moved || f->fetched == URGENCY_NOW ? URGENCY_NOW : URGENCY_ROUTINE;
-        return api_call_start(&f->data, f->socket_path, path, NULL, e);
+        return api_call_start(&f->data, f->socket_path, "GET", path, NULL, e);
     }
     return 0;
 }
