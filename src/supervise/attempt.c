@@ -60,7 +60,7 @@ static void abort_held_tasks(struct attempt *a, enum exit_kind kind, const char 
 {
     set_failure(a, kind, text);
     for (size_t i = 0; i < a->spec->task_count; i++)
-        payload_drop(&a->tasks[i].process);
+        task_drop(&a->tasks[i].process);
     a->stage = STAGE_TERMINATING;
     termination_begin(&a->ending, SIGKILL, boot_us() + CLOCK_SECOND);
 }
@@ -389,7 +389,7 @@ static void task_ended(struct attempt *a, unsigned i, int status, const struct r
     uint64_t oom_kills = tree_usage(&a->tree, i, &t->exit);
     if (oom_kills < t->oom_kills)
         oom_kills = t->oom_kills;
-    if (!payload_report(&t->process, &t->exit))
+    if (!task_report(&t->process, &t->exit))
         exit_status_of_task(status, oom_kills, a->stop, &t->exit);
     if (exit_status_is_failure(&t->exit) && a->first_failed < 0)
         a->first_failed = (int)i;
@@ -431,7 +431,7 @@ void attempt_release(struct attempt *a)
     int dev_null = open("/dev/null", O_RDONLY | O_CLOEXEC);
     a->stage = STAGE_RUNNING;
     for (unsigned i = 0; own_tasks(a->spec) > 1 && i < own_tasks(a->spec); i++)
-        payload_await(&a->tasks[i].process);
+        task_await(&a->tasks[i].process);
     for (unsigned i = 0; i < own_tasks(a->spec); i++) {
         int streams[3];
         bool attached = a->spec->job.attached;
@@ -440,8 +440,8 @@ void attempt_release(struct attempt *a)
         if (i > 0)
             streams[0] = dev_null; /* only task 0 gets stdin */
         struct err e = ERR_INIT;
-        if (payload_release(&a->tasks[i].process, attached ? streams : NULL,
-                            i == 0 && a->attach.pty, &e) < 0)
+        if (task_release(&a->tasks[i].process, attached ? streams : NULL, i == 0 && a->attach.pty,
+                         &e) < 0)
             log_line(LOG_WARN, "task %u: %s", i, e.text); /* it already died and will be reaped */
     }
     if (dev_null >= 0)
@@ -455,14 +455,14 @@ void attempt_release(struct attempt *a)
 static int spawn_tasks(struct attempt *a, struct err *e)
 {
     for (unsigned i = 0; i < own_tasks(a->spec); i++) {
-        struct payload p = { .spec = a->spec,
-                             .task = i,
-                             .session = &a->session,
-                             .cgroup = &a->tree.cgroup,
-                             .together = own_tasks(a->spec) > 1,
-                             .dir = a->dir };
+        struct task_setup p = { .spec = a->spec,
+                                .task = i,
+                                .session = &a->session,
+                                .cgroup = &a->tree.cgroup,
+                                .together = own_tasks(a->spec) > 1,
+                                .dir = a->dir };
         struct attempt_task *t = &a->tasks[i];
-        int r = payload_spawn(&p, &t->process, e);
+        int r = task_spawn(&p, &t->process, e);
         if (r < 0)
             return r;
         t->running = true;
@@ -680,7 +680,7 @@ int attempt_run(int dir, struct jobdir_spec *spec, struct err *e)
                          .first_failed = -1 };
     a.tasks = mem_new(spec->task_count * sizeof *a.tasks);
     for (size_t i = 0; i < spec->task_count; i++)
-        a.tasks[i].process = (struct payload_process)PAYLOAD_PROCESS_INIT;
+        a.tasks[i].process = (struct task_process)TASK_PROCESS_INIT;
     struct err why = ERR_INIT;
     AUTO(loop) struct loop l = LOOP_INIT;
     int r = loop_open(&l, dir, &why);

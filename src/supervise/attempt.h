@@ -28,7 +28,7 @@ enum stage {
 };
 
 struct attempt_task {
-    struct payload_process process;
+    struct task_process process;
     bool running;
     struct job_exit exit;
     uint64_t oom_kills; /* highest count seen */

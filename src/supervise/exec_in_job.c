@@ -161,7 +161,7 @@ static int start(struct job_exec *w, const struct jobdir_spec *spec, const struc
                  const struct job_step *own_step, struct err *e)
 {
     struct jobdir_spec own = *spec;
-    struct payload p = {
+    struct task_setup p = {
         .spec = &own, .task = request->task, .session = session, .cgroup = cgroup, .inside = true
     };
     int streams[3];
@@ -173,8 +173,8 @@ static int start(struct job_exec *w, const struct jobdir_spec *spec, const struc
     }
     own.job.script = NULL;
     own.job.pty = w->attach.pty;
-    own.job.attached = true; /* payload_release passes the streams */
-    int r = payload_spawn(&p, &w->process, e);
+    own.job.attached = true; /* task_release passes the streams */
+    int r = task_spawn(&p, &w->process, e);
     strv_free(own.job.env);
     if (request->step) {
         strv_free(own.tasks[request->task].env);
@@ -183,7 +183,7 @@ static int start(struct job_exec *w, const struct jobdir_spec *spec, const struc
     if (r < 0)
         return r;
     attach_streams(&w->attach, streams);
-    r = payload_release(&w->process, streams, w->attach.pty, e);
+    r = task_release(&w->process, streams, w->attach.pty, e);
     attach_close_task_streams(&w->attach);
     return r;
 }
@@ -215,7 +215,7 @@ void job_execs_start(struct job_execs *v, const struct jobdir_spec *spec,
         attach_refuse(&attach, "too many clients are attached to this job already");
     } else {
         *w = (struct job_exec){ .attach = attach,
-                                .process = PAYLOAD_PROCESS_INIT,
+                                .process = TASK_PROCESS_INIT,
                                 .step = request.step,
                                 .task = request.task,
                                 .number = own ? own->number : 0,
@@ -223,7 +223,7 @@ void job_execs_start(struct job_execs *v, const struct jobdir_spec *spec,
         if (start(w, spec, v->session, cgroup, &request, own, &e) < 0) {
             log_line(LOG_WARN, "a command could not be run inside the job: %s", e.text);
             attach_refuse(&w->attach, e.text);
-            payload_drop(&w->process);
+            task_drop(&w->process);
             w->process.pid = 0; /* a spawned child exits by itself */
         } else {
             if (own)
@@ -266,7 +266,7 @@ bool job_execs_reaped(struct job_execs *v, pid_t pid, int status)
         struct job_exit x = { .kind = EXIT_NONE };
         if (w->process.pid != pid)
             continue;
-        if (!payload_report(&w->process, &x))
+        if (!task_report(&w->process, &x))
             exit_status_of_task(status, 0, JOBDIR_STOP_NONE, &x);
         attach_end(&w->attach, &x);
         if (w->step)
@@ -296,7 +296,7 @@ void job_execs_done(struct job_execs *v)
     for (size_t i = 0; i < v->count; i++)
         if (v->all[i].process.pid) {
             attach_done(&v->all[i].attach);
-            payload_drop(&v->all[i].process);
+            task_drop(&v->all[i].process);
         }
     steps_done(&v->steps);
     free(v->all);

@@ -26,7 +26,7 @@
 
 struct job_exec {
     struct attach attach;
-    struct payload_process process; /* pid 0: this slot is free */
+    struct task_process process; /* pid 0: this slot is free */
     bool step;
     unsigned task;   /* for a step: the task that it runs in */
     uint32_t number; /* step ID, from 0 */

@@ -180,7 +180,7 @@ static int open_output(const struct child *c, const char *output, int *ret_fd, s
     const char *path = named ? named : "/dev/null";
     /*
      * Truncate output from an earlier job with this ID, but keep that of earlier attempts. All
-     * tasks open the file before any runs (payload_await). A claimed file is empty, and truncating
+     * tasks open the file before any runs (task_await). A claimed file is empty, and truncating
      * it would remove its mark (default_output.h).
      */
     bool claimed = s->claim_output && output == s->job.output;

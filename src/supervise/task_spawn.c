@@ -123,7 +123,7 @@ static bool is_default(char *const *env, size_t count, const char *variable)
     return false;
 }
 
-char **payload_environment(const struct jobdir_spec *s, unsigned task)
+char **task_environment(const struct jobdir_spec *s, unsigned task)
 {
     /* NOLINTNEXTLINE(clang-analyzer-core.NullDereference): a spec has at least one task */
     char *const *own = s->tasks[task].env;
@@ -156,7 +156,7 @@ static int open_channels(int go[2], int error_pipe[2], struct err *e)
 }
 
 struct plan {
-    const struct payload *p;
+    const struct task_setup *p;
     int into; /* cgroup directory for CLONE_INTO_CGROUP, or -1 */
     int script;
     int go[2], error_pipe[2];
@@ -213,7 +213,7 @@ static bool receive_byte(int go)
     return n == 1;
 }
 
-static int try_spawn(struct plan *plan, bool into, struct payload_process *ret, struct err *e)
+static int try_spawn(struct plan *plan, bool into, struct task_process *ret, struct err *e)
 {
     int r = open_channels(plan->go, plan->error_pipe, e);
     if (r < 0)
@@ -222,9 +222,9 @@ static int try_spawn(struct plan *plan, bool into, struct payload_process *ret, 
     (void)close(plan->go[1]); /* the child's ends */
     (void)close(plan->error_pipe[1]);
     if (pid > 0 && receive_byte(plan->go[0])) {
-        *ret = (struct payload_process){ .pid = pid,
-                                         .go = plan->go[0],
-                                         .error_pipe = plan->error_pipe[0] };
+        *ret = (struct task_process){ .pid = pid,
+                                      .go = plan->go[0],
+                                      .error_pipe = plan->error_pipe[0] };
         return 0;
     }
     (void)close(plan->go[0]); /* there is no child */
@@ -239,7 +239,7 @@ static int try_spawn(struct plan *plan, bool into, struct payload_process *ret, 
  * Tries CLONE_INTO_CGROUP, then a plain fork. Old kernels lack the former, and since Linux 6.16 the
  * child is killed if the supervisor's own cgroup was ever the target of cgroup.kill.
  */
-static int spawn(struct plan *plan, struct payload_process *ret, struct err *e)
+static int spawn(struct plan *plan, struct task_process *ret, struct err *e)
 {
     if (plan->into >= 0 && try_spawn(plan, true, ret, NULL) == 0)
         return 0;
@@ -247,7 +247,7 @@ static int spawn(struct plan *plan, struct payload_process *ret, struct err *e)
 }
 
 /* Writes the script for dockerd to mount. Only root can modify the job directory. */
-static int docker_script(const struct payload *p, struct docker_host *d, struct err *e)
+static int docker_script(const struct task_setup *p, struct docker_host *d, struct err *e)
 {
     const char *script = p->spec->job.script;
     auto_free char *link = text_fmt("/proc/self/fd/%d", p->dir);
@@ -267,7 +267,7 @@ static int docker_script(const struct payload *p, struct docker_host *d, struct 
 /* Passes the job's variables in a file, so that none is in the docker client's own environment. */
 static int prepare_docker_env(struct plan *plan, int *ret_fd, struct err *e)
 {
-    const struct payload *p = plan->p;
+    const struct task_setup *p = plan->p;
     AUTO(text) struct text text = TEXT_INIT;
     int r = docker_env_file(p->spec, p->task, plan->env, &text, e);
     if (r == 0)
@@ -279,7 +279,7 @@ static int prepare_docker_env(struct plan *plan, int *ret_fd, struct err *e)
 
 static int prepare_docker(struct plan *plan, int *ret_fd, struct err *e)
 {
-    const struct payload *p = plan->p;
+    const struct task_setup *p = plan->p;
     AUTO(container_host) struct container_host h = CONTAINER_HOST_INIT;
     AUTO(docker_host) struct docker_host d = DOCKER_HOST_INIT;
     plan->client = true;
@@ -300,7 +300,7 @@ static int prepare_docker(struct plan *plan, int *ret_fd, struct err *e)
 /* Builds the argv and environment of the container runtime, if the job has an image. */
 static int prepare_runtime(struct plan *plan, struct err *e)
 {
-    const struct payload *p = plan->p;
+    const struct task_setup *p = plan->p;
     AUTO(container_host) struct container_host found = CONTAINER_HOST_INIT;
     const struct container_host *h = p->runtime;
     int r = 0;
@@ -321,7 +321,7 @@ static int prepare_runtime(struct plan *plan, struct err *e)
     return r;
 }
 
-static int spawn_payload(const struct payload *p, char **secrets, struct payload_process *ret,
+static int spawn_payload(const struct task_setup *p, char **secrets, struct task_process *ret,
                          struct err *e)
 {
     auto_close int into = -1;
@@ -335,7 +335,7 @@ static int spawn_payload(const struct payload *p, char **secrets, struct payload
     struct plan plan = { .p = p,
                          .into = into,
                          .script = script,
-                         .env = payload_environment(p->spec, p->task),
+                         .env = task_environment(p->spec, p->task),
                          .secrets = secrets };
     if (p->session)
         session_add_env(p->session, &plan.env);
@@ -353,14 +353,14 @@ static int spawn_payload(const struct payload *p, char **secrets, struct payload
     return r;
 }
 
-int payload_spawn(const struct payload *p, struct payload_process *ret, struct err *e)
+int task_spawn(const struct task_setup *p, struct task_process *ret, struct err *e)
 {
     const struct job_spec *job = &p->spec->job;
     if (!job->replica || !job->container.image || p->inside || p->runtime)
         return spawn_payload(p, NULL, ret, e);
     AUTO(container_host) struct container_host h = CONTAINER_HOST_INIT;
     AUTO(container_replica) struct container_replica replica = CONTAINER_REPLICA_INIT;
-    struct payload adapted = *p;
+    struct task_setup adapted = *p;
     adapted.spec = &replica.spec;
     int r = container_find_runtime(&job->container, &h, e);
     if (r == 0)
@@ -371,30 +371,30 @@ int payload_spawn(const struct payload *p, struct payload_process *ret, struct e
 /* Bounds the wait, since a hung file system would block the other tasks and stop requests. */
 #define AWAIT_MS 30000
 
-void payload_await(const struct payload_process *c)
+void task_await(const struct task_process *c)
 {
     struct pollfd p = { .fd = c->go, .events = POLLIN };
     if (poll(&p, 1, AWAIT_MS) > 0)
         (void)receive_byte(c->go); /* a failure is in its error report */
 }
 
-int payload_release(struct payload_process *c, const int streams[3], bool terminal, struct err *e)
+int task_release(struct task_process *c, const int streams[3], bool terminal, struct err *e)
 {
     char byte = terminal ? CHILD_GO_TERMINAL : CHILD_GO;
     int r = unix_socket_send(c->go, &byte, 1, streams, streams ? 3 : 0, 0);
     if (r < 0)
         r = err_sys(e, "cannot release the task");
-    payload_drop(c);
+    task_drop(c);
     return r;
 }
 
-void payload_drop(struct payload_process *c)
+void task_drop(struct task_process *c)
 {
     if (c->go >= 0)
         (void)close(take_fd(c->go)); /* the child can still read what was sent */
 }
 
-bool payload_report(struct payload_process *c, struct job_exit *ret)
+bool task_report(struct task_process *c, struct job_exit *ret)
 {
     struct child_report report;
     auto_close int error_pipe = take_fd(c->error_pipe);

@@ -4,10 +4,10 @@
  * The child sets itself up while the supervisor syncs `started`, and runs no user code until it is
  * released. If the supervisor dies, the release socket closes and the child exits.
  *
- *     payload_spawn(&p, &child, e);
+ *     task_spawn(&p, &child, e);
  *     … write `started` …
- *     payload_release(&child, streams, terminal, e);
- *     … waitpid …; if (payload_report(&child, &exit)) it failed before exec
+ *     task_release(&child, streams, terminal, e);
+ *     … waitpid …; if (task_report(&child, &exit)) it failed before exec
  *
  * The setup order is: cgroups, setsid, oom_score_adj, the CUDA shim, PAM limits, capability bounding
  * set, groups, GID, UID (verified), no_new_privs, descriptors, working directory, output. The user's
@@ -23,12 +23,12 @@
 struct container_host;
 struct session;
 
-struct payload {
+struct task_setup {
     const struct jobdir_spec *spec;
     unsigned task;
     const struct session *session; /* NULL: none */
     const struct cgroup *cgroup;   /* kind CGROUP_NONE: no cgroup to join */
-    bool together;                 /* other tasks share its output file; see payload_await */
+    bool together;                 /* other tasks share its output file; see task_await */
     int dir;                       /* the job directory, for a script that dockerd mounts */
     /* For container jobs: */
     bool inside; /* run the command in the existing container */
@@ -36,38 +36,38 @@ struct payload {
     const struct container_host *runtime;
 };
 
-struct payload_process {
+struct task_process {
     pid_t pid;      /* 0: none */
     int go;         /* release socket; -1 once released */
     int error_pipe; /* error pipe for failures before exec */
 };
 
-#define PAYLOAD_PROCESS_INIT                                                                       \
+#define TASK_PROCESS_INIT                                                                          \
     {                                                                                              \
         .go = -1, .error_pipe = -1                                                                 \
     }
 
-int payload_spawn(const struct payload *p, struct payload_process *ret, struct err *e);
+int task_spawn(const struct task_setup *p, struct task_process *ret, struct err *e);
 
 /*
  * Waits until a child spawned with `together` is ready or has failed. Wait for all of them before
  * releasing any, because each truncates the output file when it opens it.
  */
-void payload_await(const struct payload_process *c);
+void task_await(const struct task_process *c);
 
 /*
  * Lets the child exec. `streams` are its stdin, stdout and stderr (borrowed), or NULL to use the
  * spec's output files. With `terminal`, stdin becomes its controlling terminal.
  */
-int payload_release(struct payload_process *c, const int streams[3], bool terminal, struct err *e);
+int task_release(struct task_process *c, const int streams[3], bool terminal, struct err *e);
 
 /* Closes the release socket. A child that was not released exits without running anything. */
-void payload_drop(struct payload_process *c);
+void task_drop(struct task_process *c);
 
 /* Call after reaping. Returns true and fills `ret` if it failed before exec. Closes the pipe. */
-bool payload_report(struct payload_process *c, struct job_exit *ret);
+bool task_report(struct task_process *c, struct job_exit *ret);
 
 /* Builds a task's environment: the job's, then the task's, then the variables of env_tracking.h. */
-char **payload_environment(const struct jobdir_spec *s, unsigned task);
+char **task_environment(const struct jobdir_spec *s, unsigned task);
 
 #endif

@@ -47,10 +47,10 @@ static void try_wire(json_t *j)
     struct err e = ERR_INIT;
     struct driver_skip *skips = NULL;
     size_t count = 0;
-    if (skips_from_json(j, &skips, &count, &e) == 0)
+    if (message_skips_from_json(j, &skips, &count, &e) == 0)
         free(skips);
     struct driver_event event;
-    if (event_from_json(j, &event, &e) < 0)
+    if (message_event_from_json(j, &event, &e) < 0)
         assert(e.code < 0);
 }
 

@@ -425,7 +425,7 @@ static int remove_task_container(const struct jobdir_spec *s, unsigned task, con
                                  const struct container_host *h, struct err *e)
 {
     char **cmd = container_remove_argv(s, task, h);
-    struct payload_process process = PAYLOAD_PROCESS_INIT;
+    struct task_process process = TASK_PROCESS_INIT;
     struct job_exit ignored;
     if (!cmd)
         return 0;
@@ -435,10 +435,10 @@ static int remove_task_container(const struct jobdir_spec *s, unsigned task, con
     quiet.job.script = quiet.job.output = NULL;
     quiet.job.cwd = (char *)"/";
     quiet.job.attached = false;
-    struct payload p = { .spec = &quiet, .task = task, .cgroup = &t->cgroup, .runtime = h };
-    int r = payload_spawn(&p, &process, e);
+    struct task_setup p = { .spec = &quiet, .task = task, .cgroup = &t->cgroup, .runtime = h };
+    int r = task_spawn(&p, &process, e);
     if (r == 0)
-        r = payload_release(&process, NULL, false, e);
+        r = task_release(&process, NULL, false, e);
     strv_free(cmd);
     if (r < 0)
         return r;
@@ -451,7 +451,7 @@ static int remove_task_container(const struct jobdir_spec *s, unsigned task, con
         r = err_set(e, -EAGAIN, "%s rm exited with %d", h->runtime,
                     WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status));
     }
-    (void)payload_report(&process, &ignored); /* closes the error pipe */
+    (void)task_report(&process, &ignored); /* closes the error pipe */
     return r;
 }
 

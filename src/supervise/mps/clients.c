@@ -99,15 +99,15 @@ static bool run_helper(const struct jobdir_spec *s, char **argv, char *pipe_vari
                                .tasks = &task,
                                .task_count = 1,
                                .root = s->root };
-    struct payload_process helper = PAYLOAD_PROCESS_INIT;
+    struct task_process helper = TASK_PROCESS_INIT;
     struct job_exit ignored;
     own.job.argv = argv;
     own.job.cwd = "/";
-    if (payload_spawn(&(struct payload){ .spec = &own, .cgroup = &none }, &helper, NULL) < 0)
+    if (task_spawn(&(struct task_setup){ .spec = &own, .cgroup = &none }, &helper, NULL) < 0)
         return false;
-    (void)payload_release(&helper, NULL, false, NULL); /* its exit status shows a failure */
+    (void)task_release(&helper, NULL, false, NULL); /* its exit status shows a failure */
     int status = wait_for_helper(helper.pid);
-    (void)payload_report(&helper, &ignored); /* closes the error pipe */
+    (void)task_report(&helper, &ignored); /* closes the error pipe */
     return status == 0;
 }
 

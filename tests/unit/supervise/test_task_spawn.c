@@ -31,7 +31,7 @@ static char **environment_with(const char *entry)
     };
     strv_add(&s.job.env, "HOME=/home/anna");
     strv_add(&s.job.env, entry);
-    char **env = payload_environment(&s, 0);
+    char **env = task_environment(&s, 0);
     strv_free(s.job.env);
     return env;
 }
@@ -105,18 +105,18 @@ static void a_task_that_is_ready_has_its_output(void **state)
                              .task_count = 1,
                              .root = (char *)"/",
                              .job = { .argv = argv, .cwd = dir, .output = output } };
-    struct payload p = { .spec = &s, .cgroup = &none, .together = true, .dir = -1 };
-    struct payload_process child = PAYLOAD_PROCESS_INIT;
+    struct task_setup p = { .spec = &s, .cgroup = &none, .together = true, .dir = -1 };
+    struct task_process child = TASK_PROCESS_INIT;
     struct job_exit x;
     int status = 0;
-    if (payload_spawn(&p, &child, &e) < 0)
+    if (task_spawn(&p, &child, &e) < 0)
         fail_msg("%s", e.text);
-    payload_await(&child);
+    task_await(&child);
     assert_int_equal(access(output, F_OK), 0);
-    assert_int_equal(payload_release(&child, NULL, false, &e), 0);
+    assert_int_equal(task_release(&child, NULL, false, &e), 0);
     assert_int_equal(waitpid(child.pid, &status, 0), child.pid);
     assert_int_equal(status, 0);
-    assert_false(payload_report(&child, &x));
+    assert_false(task_report(&child, &x));
     assert_int_equal(file_remove_tree(AT_FDCWD, dir, NULL), 0);
 }
 

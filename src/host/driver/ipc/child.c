@@ -213,14 +213,14 @@ static void do_restore(struct server *s, uint64_t seq, json_t *what_json)
 {
     struct err e = ERR_INIT;
     struct driver_restore what = { .known = 0 };
-    int code = restore_from_json(what_json, &what, &e);
+    int code = message_restore_from_json(what_json, &what, &e);
     if (code == 0)
         code = need_driver(s, &e);
     if (code == 0)
         code = driver_restore(s->d, &what, &e);
     release_if_needed(s);
     json_t *j = result("restored", seq, code, &e);
-    json_put(j, "restore", restore_to_json(&what));
+    json_put(j, "restore", message_restore_to_json(&what));
     send_message(s, j);
 }
 
@@ -263,7 +263,7 @@ static int serve_request(struct server *s, json_t *request, struct err *e)
     uint64_t logged = fields_u64(&f, "logged", FIELD_OPTIONAL, 0, INT64_MAX, 0);
     int code = fields_close(&f, FIELDS_LENIENT);
     if (code == 0 && skips)
-        code = skips_from_json(skips, &skip, &skip_count, e);
+        code = message_skips_from_json(skips, &skip, &skip_count, e);
     if (code < 0)
         return code;
     if (s->paused)
@@ -337,7 +337,7 @@ static void send_events(struct server *s)
     collect_events(s);
     while (!s->gone && event_dedup_next(&s->reports, clock_now().boot_us, &ev)) {
         json_t *j = message("event", s->watch_seq);
-        event_put(j, &ev);
+        message_event_put(j, &ev);
         send_message(s, j);
     }
 }

@@ -111,7 +111,7 @@ int driver_child_request_snapshot(struct driver_child *c, const struct driver_sk
                                   size_t skip_count, uint64_t *ret_seq, struct err *e)
 {
     json_t *j = request("snapshot");
-    json_put(j, "skip", skips_to_json(skip, skip_count));
+    json_put(j, "skip", message_skips_to_json(skip, skip_count));
     return send_request(c, j, true, ret_seq, e);
 }
 
@@ -127,7 +127,7 @@ int driver_child_request_restore(struct driver_child *c, const struct driver_res
                                  uint64_t *ret_seq, struct err *e)
 {
     json_t *j = request("restore");
-    json_put(j, "restore", restore_to_json(what));
+    json_put(j, "restore", message_restore_to_json(what));
     return send_request(c, j, true, ret_seq, e);
 }
 
@@ -142,7 +142,7 @@ int driver_child_request_watch(struct driver_child *c, int every_ms, const struc
     json_t *j = request("watch");
     json_put_i64(j, "every_ms", every_ms);
     json_put_u64(j, "logged", c->logged);
-    json_put(j, "skip", skips_to_json(skip, skip_count));
+    json_put(j, "skip", message_skips_to_json(skip, skip_count));
     return send_request(c, j, false, ret_seq, e);
 }
 
@@ -303,7 +303,7 @@ static int on_restored(json_t *j, struct driver_reply *ret, struct err *e)
     json_t *what = fields_object(&f, "restore", FIELD_REQUIRED);
     int code = fields_close(&f, FIELDS_LENIENT);
     if (code == 0)
-        code = restore_from_json(what, &ret->restore, e);
+        code = message_restore_from_json(what, &ret->restore, e);
     ret->kind = DRIVER_REPLY_RESTORED;
     return code < 0 ? code : 1;
 }
@@ -336,7 +336,7 @@ static int on_message(struct driver_child *c, json_t *j, struct driver_reply *re
     }
     if (text_same(word, "event")) {
         ret->kind = DRIVER_REPLY_EVENT;
-        int code = event_from_json(j, &ret->event, e);
+        int code = message_event_from_json(j, &ret->event, e);
         return code < 0 ? code : 1;
     }
     return err_set(e, -EPROTO, "the driver's process sent an unreadable answer");

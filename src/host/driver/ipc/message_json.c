@@ -39,7 +39,7 @@ static const struct json_row restore_rows[] = {
     { NULL },
 };
 
-json_t *skips_to_json(const struct driver_skip *skip, size_t n)
+json_t *message_skips_to_json(const struct driver_skip *skip, size_t n)
 {
     json_t *list = json_array();
     for (size_t i = 0; i < n; i++)
@@ -47,7 +47,7 @@ json_t *skips_to_json(const struct driver_skip *skip, size_t n)
     return list;
 }
 
-int skips_from_json(json_t *j, struct driver_skip **ret, size_t *ret_count, struct err *e)
+int message_skips_from_json(json_t *j, struct driver_skip **ret, size_t *ret_count, struct err *e)
 {
     size_t n = json_array_size(j);
     if (n > WIRE_SKIPS_MAX)
@@ -64,12 +64,12 @@ int skips_from_json(json_t *j, struct driver_skip **ret, size_t *ret_count, stru
     return 0;
 }
 
-void event_put(json_t *j, const struct driver_event *ev)
+void message_event_put(json_t *j, const struct driver_event *ev)
 {
     json_table_put(j, event_rows, ev);
 }
 
-int event_from_json(json_t *j, struct driver_event *ret, struct err *e)
+int message_event_from_json(json_t *j, struct driver_event *ret, struct err *e)
 {
     struct driver_event event = { .xid = 0 };
     int r = json_table_read(event_rows, j, "event", FIELDS_LENIENT, &event, e);
@@ -78,12 +78,12 @@ int event_from_json(json_t *j, struct driver_event *ret, struct err *e)
     return r;
 }
 
-json_t *restore_to_json(const struct driver_restore *r)
+json_t *message_restore_to_json(const struct driver_restore *r)
 {
     return json_table_write(restore_rows, r);
 }
 
-int restore_from_json(json_t *j, struct driver_restore *ret, struct err *e)
+int message_restore_from_json(json_t *j, struct driver_restore *ret, struct err *e)
 {
     struct driver_restore restore = { .known = 0 };
     int r = json_table_read(restore_rows, j, "restore", FIELDS_LENIENT, &restore, e);
