@@ -14,7 +14,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "base/http_codec.h"
+#include "base/net/http_codec.h"
 #include "base/paths.h"
 #include "libdivvy/divvy.h"
 

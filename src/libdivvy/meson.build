@@ -1,6 +1,6 @@
 # libdivvy.so.1: needs libc only and exports only what divvy.h declares, so that it can be loaded
 # into other programs.
-libdivvy_parts = static_library('divvy_parts', 'http_request.c', 'json_value.c', '../base/http_codec.c',
+libdivvy_parts = static_library('divvy_parts', 'http_request.c', 'json_value.c', '../base/net/http_codec.c',
   include_directories: src_inc, gnu_symbol_visibility: 'hidden', pic: true)
 libdivvy_dep = declare_dependency(link_with: libdivvy_parts, include_directories: src_inc)
 libdivvy = shared_library('divvy', link_whole: libdivvy_parts,

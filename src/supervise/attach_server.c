@@ -11,8 +11,8 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
+#include "base/net/unix_socket.h"
 #include "base/strv.h"
-#include "base/unix_socket.h"
 #include "core/job/job_json.h"
 #include "supervise/terminal/saved_output.h"
 

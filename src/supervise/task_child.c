@@ -17,7 +17,7 @@
 #include "base/fds.h"
 #include "base/file.h"
 #include "base/macros.h"
-#include "base/unix_socket.h"
+#include "base/net/unix_socket.h"
 #include "core/job/default_output.h"
 #include "host/servicedir/replica_secrets.h"
 #include "supervise/container/podman_apptainer.h"

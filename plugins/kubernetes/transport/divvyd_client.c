@@ -5,9 +5,9 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/net/unix_socket.h"
 #include "base/parse/json_fields.h"
 #include "base/paths.h"
-#include "base/unix_socket.h"
 #include "client/rpc/api_call.h"
 #include "kubernetes/transport/apiserver.h"
 

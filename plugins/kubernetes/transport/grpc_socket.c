@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
-#include "base/unix_socket.h"
+#include "base/net/unix_socket.h"
 #include "kubernetes/transport/grpc_internal.h"
 
 static int check_path(const char *path, struct err *e)

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "base/unix_socket.h"
+#include "base/net/unix_socket.h"
 #include "client/rpc/single_request.h"
 
 #define RESPONSE_MAX (16u * 1024u * 1024u)

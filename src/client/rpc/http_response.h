@@ -1,7 +1,7 @@
 /*
  * http_response.h - collects one HTTP response of divvyd as its bytes arrive.
  *
- * It does no I/O, so blocking clients, event loops and tests all use it. base/http_codec.h parses
+ * It does no I/O, so blocking clients, event loops and tests all use it. base/net/http_codec.h parses
  * the head.
  *
  *     AUTO(http_response) struct http_response a = HTTP_RESPONSE_INIT(max_body_bytes);
@@ -12,7 +12,7 @@
 #ifndef DIVVY_CLIENT_RPC_HTTP_RESPONSE_H
 #define DIVVY_CLIENT_RPC_HTTP_RESPONSE_H
 
-#include "base/http_codec.h"
+#include "base/net/http_codec.h"
 #include "base/text.h"
 
 enum http_progress { HTTP_MORE = 0, HTTP_DONE = 1 };

@@ -15,8 +15,8 @@
 #include "base/file.h"
 #include "base/ignored_signals.h"
 #include "base/macros.h"
+#include "base/net/unix_socket.h"
 #include "base/paths.h"
-#include "base/unix_socket.h"
 #include "client/rpc/supervisor_packet.h"
 #include "core/proto/terminal_modes.h"
 

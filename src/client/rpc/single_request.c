@@ -11,10 +11,10 @@
 
 #include "base/file.h"
 #include "base/macros.h"
+#include "base/net/unix_socket.h"
 #include "base/parse/json_writer.h"
 #include "base/parse/shell_quote.h"
 #include "base/paths.h"
-#include "base/unix_socket.h"
 #include "client/rpc/http_response.h"
 
 /* divvyd closes idle connections after 10 s. Reconnect before a request that cannot be retried. */

@@ -2,8 +2,8 @@
 #include "client/rpc/supervisor_packet.h"
 
 #include "base/cleanup.h"
+#include "base/net/unix_socket.h"
 #include "base/text.h"
-#include "base/unix_socket.h"
 #include "core/job/job_json.h"
 
 int packet_send(int sock, enum attach_type type, const void *body, size_t len, const int streams[3])

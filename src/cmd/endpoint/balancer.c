@@ -4,8 +4,8 @@
 
 #include "base/cleanup.h"
 #include "base/clock.h"
+#include "base/net/unix_socket.h"
 #include "base/text.h"
-#include "base/unix_socket.h"
 
 #define FAILING_AFTER 3
 #define AVOID_FIRST_US (10 * CLOCK_SECOND)

@@ -6,8 +6,8 @@
 
 #include "base/cleanup.h"
 #include "host/tcp/tcp_listener.h"
+#include "base/net/unix_socket.h"
 #include "base/text.h"
-#include "base/unix_socket.h"
 
 #define ANY_PORT_TRIES 8
 

@@ -6,8 +6,8 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "base/net/unix_socket.h"
 #include "base/text.h"
-#include "base/unix_socket.h"
 
 /* Removes a stale socket, but no other type of file. */
 static int clear_path(const char *path, struct err *e)

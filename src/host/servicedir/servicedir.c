@@ -7,10 +7,10 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
+#include "base/net/unix_socket.h"
 #include "base/paths.h"
 #include "base/symlink.h"
 #include "base/text.h"
-#include "base/unix_socket.h"
 #include "host/servicedir/endpoint_files.h"
 
 #define PUBLISHED_SUFFIX ".sock"

@@ -11,7 +11,7 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
-#include "base/unix_socket.h"
+#include "base/net/unix_socket.h"
 
 #define TICK_MS 25 /* the machine's events and the server's exit are polled */
 #define PID_FILE "nvidia-cuda-mps-control.pid"

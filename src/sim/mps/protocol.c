@@ -3,8 +3,8 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/net/unix_socket.h"
 #include "base/text.h"
-#include "base/unix_socket.h"
 
 #define DIR_BYTES_MAX 87 /* the real daemon also has the socket control_privileged */
 

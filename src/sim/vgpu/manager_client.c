@@ -3,8 +3,8 @@
 #include <fcntl.h>
 
 #include "base/cleanup.h"
+#include "base/net/unix_socket.h"
 #include "base/text.h"
-#include "base/unix_socket.h"
 
 char *sim_vgpu_socket_path(int dir_fd)
 {

@@ -1,4 +1,4 @@
-/* base/http_codec.h: requests and response heads. */
+/* base/net/http_codec.h: requests and response heads. */
 #include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "base/cleanup.h"
-#include "base/http_codec.h"
+#include "base/net/http_codec.h"
 
 #define BODY_MAX 67108864
 

@@ -1,4 +1,4 @@
-/* base/unix_socket.h: paths at the length limit, and the descriptors of a message. */
+/* base/net/unix_socket.h: paths at the length limit, and the descriptors of a message. */
 #include <fcntl.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "base/cleanup.h"
-#include "base/unix_socket.h"
+#include "base/net/unix_socket.h"
 
 static void a_path_is_never_truncated(void **state)
 {

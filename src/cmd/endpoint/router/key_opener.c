@@ -6,8 +6,8 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "base/net/unix_socket.h"
 #include "base/text.h"
-#include "base/unix_socket.h"
 #include "host/servicedir/endpoint_routes.h"
 
 static int child = -1; /* the socket to it */

@@ -3,8 +3,8 @@
 #include <string.h>
 #include <sys/epoll.h>
 
+#include "base/net/unix_socket.h"
 #include "base/parse/json_fields.h"
-#include "base/unix_socket.h"
 #include "cmd/endpoint/saved_models.h"
 #include "host/servicedir/servicedir.h"
 

@@ -7,7 +7,7 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
-#include "base/unix_socket.h"
+#include "base/net/unix_socket.h"
 #include "host/servicedir/endpoint_files.h"
 
 #define SOCKET_PATH ENDPOINT_DIR "/siblings.sock"

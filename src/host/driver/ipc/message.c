@@ -7,9 +7,9 @@
 #include <sys/stat.h>
 
 #include "base/file.h"
+#include "base/net/unix_socket.h"
 #include "base/parse/json_writer.h"
 #include "base/text.h"
-#include "base/unix_socket.h"
 
 static int send_packet(int sock, const char *data, size_t len, int fd, int flags, struct err *e)
 {

@@ -8,8 +8,8 @@
  * On failure each function returns a negative errno and also sets errno. A path that is too long is
  * -ENAMETOOLONG; it is never truncated. All descriptors are close-on-exec. None allocates memory.
  */
-#ifndef DIVVY_BASE_UNIX_SOCKET_H
-#define DIVVY_BASE_UNIX_SOCKET_H
+#ifndef DIVVY_BASE_NET_UNIX_SOCKET_H
+#define DIVVY_BASE_NET_UNIX_SOCKET_H
 
 #include <sys/socket.h>
 

@@ -7,8 +7,8 @@
  *     int size = http_format_request("GET", "/v1/jobs", NULL, false, &request);
  *     ... send it, then receive until http_parse_head(buf, len, max, &head) returns 1
  */
-#ifndef DIVVY_BASE_HTTP_CODEC_H
-#define DIVVY_BASE_HTTP_CODEC_H
+#ifndef DIVVY_BASE_NET_HTTP_CODEC_H
+#define DIVVY_BASE_NET_HTTP_CODEC_H
 
 #include <stdbool.h>
 #include <stddef.h>

@@ -1,4 +1,4 @@
-#include "base/http_codec.h"
+#include "base/net/http_codec.h"
 
 #include <errno.h>
 #include <stdio.h>
