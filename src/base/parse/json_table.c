@@ -311,20 +311,24 @@ static bool is_scalar(const struct json_row *r)
            r->at.type == JSON_ROW_UNSIGNED;
 }
 
-/* A bit that several rows share needs all of them, or the missing one would be taken for 0. */
-static void mark_known(const json_t *json, const struct json_row *rows, void *object)
+/*
+ * Sets the known bits of the rows before `end`. A bit that several rows share needs all of them, or
+ * the missing one would be taken for 0.
+ */
+static void mark_known(const json_t *json, const struct json_row *rows, const struct json_row *end,
+                       void *object)
 {
-    for (const struct json_row *r = rows; r->key; r++)
+    for (const struct json_row *r = rows; r < end; r++)
         if (r->known_bit)
             store(object, r->known, load(object, r->known) | r->known_bit);
-    for (const struct json_row *r = rows; r->key; r++) {
+    for (const struct json_row *r = rows; r < end; r++) {
         if (!r->known_bit)
             continue;
         const json_t *value = json_object_get(json, r->key);
         if (!value || json_is_null(value))
             store(object, r->known, load(object, r->known) & ~(uint64_t)r->known_bit);
     }
-    for (const struct json_row *r = rows; r->key; r++)
+    for (const struct json_row *r = rows; r < end; r++)
         if (r->known_bit && is_scalar(r) && !(load(object, r->known) & r->known_bit))
             store(object, r->at.value, (uint64_t)r->unset);
 }
@@ -332,20 +336,23 @@ static void mark_known(const json_t *json, const struct json_row *rows, void *ob
 void json_table_get(struct fields *f, const struct json_row *rows, enum fields_rule rule,
                     void *object)
 {
-    for (const struct json_row *r = rows; r->key && !f->code; r++) {
+    const struct json_row *r = rows;
+    for (; r->key && !f->code; r++) {
         if (r->flags & JSON_WRITE_ONLY)
             continue;
         if (r->flags & JSON_PRESET && !fields_value(f, r->key, FIELD_OPTIONAL))
             continue;
         json_t *value = r->get ? get_value(f, r) : NULL;
-        if (r->read)
+        if (r->read) {
+            mark_known(f->object, rows, r, object);
             r->read(f, object);
-        else if (value)
+        } else if (value) {
             f->code = r->get(value, (char *)object + hook_offset(r), f->e);
-        else if (!r->get && r->at.type != JSON_ROW_CUSTOM)
+        } else if (!r->get && r->at.type != JSON_ROW_CUSTOM) {
             get_member(f, r, rule, object);
+        }
     }
-    mark_known(f->object, rows, object);
+    mark_known(f->object, rows, r, object);
 }
 
 int json_table_read(const struct json_row *rows, json_t *json, const char *what,

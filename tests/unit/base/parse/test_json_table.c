@@ -234,6 +234,34 @@ static void a_preset_member_is_kept_if_its_key_is_absent(void **state)
     assert_written(json_table_write(rows, &pair), "{'first':1,'second':0}");
 }
 
+struct limit {
+    uint32_t value;
+    bool known;
+};
+
+static void require_limit(struct fields *f, void *object)
+{
+    const struct limit *limit = object;
+    if (!limit->known)
+        fields_fail(f, "it has no value");
+}
+
+static void a_check_sees_which_earlier_members_are_known(void **state)
+{
+    (void)state;
+    static const struct json_row rows[] = {
+        { "value", JSON_AT(struct limit, value), JSON_KNOWN(struct limit, known, true) },
+        { "", .read = require_limit },
+        { NULL },
+    };
+    auto_json json_t *zero = json_pack("{si}", "value", 0);
+    auto_json json_t *null = json_pack("{sn}", "value");
+    struct limit limit = { .known = false };
+    assert_int_equal(json_table_read(rows, zero, "limit", FIELDS_STRICT, &limit, NULL), 0);
+    assert_true(limit.known);
+    assert_int_equal(json_table_read(rows, null, "limit", FIELDS_STRICT, &limit, NULL), -EINVAL);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -244,6 +272,7 @@ int main(void)
         cmocka_unit_test(members_can_be_borrowed_or_have_one_direction),
         cmocka_unit_test(checks_and_limits_of_borrowed_members_apply),
         cmocka_unit_test(a_preset_member_is_kept_if_its_key_is_absent),
+        cmocka_unit_test(a_check_sees_which_earlier_members_are_known),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
