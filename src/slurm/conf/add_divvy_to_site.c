@@ -8,6 +8,7 @@
 #include "base/cleanup.h"
 #include "base/strv.h"
 #include "slurm/conf/config_lookups.h"
+#include "slurm/conf/site_policy.h"
 
 void slurm_adoption_done(struct slurm_adoption *a)
 {
@@ -176,6 +177,24 @@ static void edit_plugin(const struct slurm_site *s, const struct slurm_host *hos
         set(ret, s->plugstack_name, line, "busy", "wait");
 }
 
+static void edit_accounting(const struct slurm_site *s, const struct slurm_counts *counts,
+                            struct slurm_adoption *ret)
+{
+    if (!slurm_policy_has_database(&s->conf))
+        return;
+    if (extend(s, "AccountingStorageTRES", "", "gres/unit", ret))
+        text_addf(&ret->notes,
+                  "Limits on gres/gpu do not cover slices. Add gres/unit to each of them with "
+                  "sacctmgr, at %u per GPU.\n",
+                  counts->gpu_units);
+    for (size_t i = 0; i < s->conf.count; i++) {
+        const struct slurm_line *line = &s->conf.lines[i];
+        auto_free char *weights = slurm_policy_billing_weights(line, counts->gpu_units);
+        if (weights)
+            set(ret, s->conf_name, line, "TRESBillingWeights", weights);
+    }
+}
+
 static int check_nodes(const struct slurm_site *site, const char *nodes, struct err *e)
 {
     struct slurm_site other = *site;
@@ -225,6 +244,9 @@ int slurm_adopt(const struct slurm_site *site, const struct slurm_host *host,
     edit_confinement(site, ret);
     if (counts->units_max) {
         (void)extend(site, "JobSubmitPlugins", "job_submit/", "lua", ret); /* needs no note */
+        if (!slurm_policy_prolog_at_allocation(&site->conf))
+            (void)extend(site, "PrologFlags", "", "Alloc", ret); /* likewise */
+        edit_accounting(site, counts, ret);
         edit_plugin(site, host, ret);
     }
     return 0;

@@ -1,8 +1,8 @@
 /*
  * add_divvy_to_site.h - the changes that add Divvy to a Slurm site that already works.
  *
- * The GPUs that Divvy allocates leave the nodes' gpu GRES, and mig and unit are added. Other GRES,
- * other nodes and all other settings stay. Settings whose change would cost running jobs anywhere
+ * The GPUs that Divvy allocates leave the nodes' gpu GRES, and mig and unit are added, also to
+ * the accounting (site_policy.h). Other GRES and other nodes stay. Settings whose change would cost running jobs anywhere
  * (SelectType, ProctrackType) are left to `slurm check`. Applying the edits is idempotent: a site
  * that is set up needs none.
  *

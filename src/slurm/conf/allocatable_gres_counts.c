@@ -140,6 +140,7 @@ static void count_partitioned(const struct inventory_gpu *c, struct slurm_counts
     ret->units_total += b->units;
     ret->units_max += ours ? b->units : 0;
     ret->units += units_of(c);
+    ret->gpu_units = b->units > ret->gpu_units ? b->units : ret->gpu_units;
     for (uint32_t i = 0; i < b->profile_count; i++) {
         const struct profile *p = &b->profiles[i];
         if (strpbrk(p->name, "+")) /* not every Slurm release allows + in a type */

@@ -39,6 +39,7 @@ struct slurm_counts {
     struct slurm_count_row *rows; /* whole GPUs, then profiles in GPU model order */
     size_t count, alloc;
     uint32_t units, units_max, units_total; /* of partitionable GPUs: now, max and total */
+    uint32_t gpu_units;                     /* of the one that has the most */
 };
 
 #define SLURM_COUNTS_INIT                                                                          \

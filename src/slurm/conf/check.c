@@ -24,6 +24,8 @@ void slurm_site_done(struct slurm_site *s)
     free(s->gres_name);
     free(s->cgroup_name);
     free(s->plugstack_name);
+    free(s->submit_name);
+    free(s->submit_script);
     *s = (struct slurm_site)SLURM_SITE_INIT;
 }
 
@@ -35,7 +37,8 @@ static bool diff_fixes(const struct inventory *inv, const char *id)
     bool always = slurm_list_has("two_masters,autodetect,partitioned,no_gpu_files,"
                                  "constrain_devices,task_plugin",
                                  id);
-    bool with_slices = slurm_list_has("no_could_be,no_units", id);
+    bool with_slices =
+        slurm_list_has("no_could_be,no_units,late_prolog,not_accounted,not_billed", id);
     for (size_t i = 0; i < inv->gpu_count; i++)
         if (inv->gpus[i].pool == POOL_SLURM &&
             (always || (with_slices && slurm_is_partitioned(&inv->gpus[i]))))
@@ -274,6 +277,8 @@ int slurm_check(const struct slurm_site *s, struct findings *ret, struct err *e)
         slurm_device_rules[i](&l);
     for (size_t i = 0; slurm_job_rules[i]; i++)
         slurm_job_rules[i](&l);
+    for (size_t i = 0; l.plugin && slurm_gres_sum(l.has, "mig", NULL) && slurm_policy_rules[i]; i++)
+        slurm_policy_rules[i](&l);
     findings_finalize(ret, false);
     return 0;
 }

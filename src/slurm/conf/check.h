@@ -9,8 +9,8 @@
  *     AUTO(findings) struct findings found = FINDINGS_INIT;
  *     r = slurm_check(&site, &found, e);
  *
- * To add a rule, write a function in check_devices.c or check_job_settings.c, add it to the table
- * there, and add a site that triggers it to tests/unit/slurm/conf/test_check.c.
+ * To add a rule, write a function in check_devices.c, check_job_settings.c or check_policy.c, add it
+ * to the table there, and add a site that triggers it to tests/unit/slurm/conf/test_check.c.
  */
 #ifndef DIVVY_SLURM_CONF_CHECK_H
 #define DIVVY_SLURM_CONF_CHECK_H
@@ -25,6 +25,7 @@ struct slurm_site {
     char *node; /* this host's NodeName */
     struct slurm_lines conf, gres, cgroup, plugstack;
     char *conf_name, *gres_name, *cgroup_name, *plugstack_name; /* paths, for messages */
+    char *submit_name, *submit_script; /* Divvy's Lua script; NULL: this host has no copy */
     struct inventory inv;
     struct device_numbers numbers;
     /* Paths in gres.conf and plugstack.conf that do not exist; only the first of each list. */

@@ -157,6 +157,20 @@ static void one_job_takes_all_memory(const struct slurm_rule_context *l)
             text_fmt("DefMemPerCPU=%" PRIu64, n && mb / n ? mb / n : 1000));
 }
 
+static void node_has_one_cpu(const struct slurm_rule_context *l)
+{
+    static const char *const keys[] = { "CPUs",          "Procs",           "Boards",
+                                        "Sockets",       "SocketsPerBoard", "CoresPerSocket",
+                                        "ThreadsPerCore" };
+    for (size_t i = 0; i < sizeof keys / sizeof *keys; i++)
+        if (slurm_node_value(l->site, l->node, keys[i]))
+            return;
+    if (slurm_gres_sum(l->has, "gpu", NULL) + slurm_gres_sum(l->has, "mig", NULL) > 1)
+        slurm_add_finding(l, SEVERITY_TROUBLE, "one_cpu", CONF, l->node,
+                          text_dup("a node without CPUs= has one CPU, and runs one job at a time"),
+                          text_dup("add the CPUs and the memory that slurmd -C prints"));
+}
+
 /* ---- Divvy's plugin ---- */
 
 static void plugin_can_drain_the_node(const struct slurm_rule_context *l)
@@ -223,15 +237,8 @@ static void hybrid_cgroups(const struct slurm_rule_context *l)
 }
 
 slurm_rule *const slurm_job_rules[] = {
-    node_is_defined_twice,
-    devices_are_open,
-    tasks_are_not_confined,
-    slices_are_only_counted,
-    type_is_not_known,
-    gpus_cannot_be_asked_for,
-    one_job_takes_all_memory,
-    plugin_can_drain_the_node,
-    slices_cannot_be_waited_for,
-    hybrid_cgroups,
-    NULL,
+    node_is_defined_twice,       devices_are_open,  tasks_are_not_confined,
+    slices_are_only_counted,     type_is_not_known, gpus_cannot_be_asked_for,
+    one_job_takes_all_memory,    node_has_one_cpu,  plugin_can_drain_the_node,
+    slices_cannot_be_waited_for, hybrid_cgroups,    NULL,
 };

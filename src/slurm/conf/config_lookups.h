@@ -19,6 +19,7 @@ typedef void slurm_rule(const struct slurm_rule_context *l);
 
 extern slurm_rule *const slurm_device_rules[]; /* NULL-terminated */
 extern slurm_rule *const slurm_job_rules[];
+extern slurm_rule *const slurm_policy_rules[]; /* only for a node that has slices on demand */
 
 /*
  * Adds a finding for the line `at`, or for `file` if `at` is NULL (a missing setting). `take_wrong`

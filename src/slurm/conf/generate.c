@@ -117,8 +117,8 @@ void slurm_add_conf_lines(struct text *t, const struct slurm_host *n, const stru
                 "ConstrainDevices\nTaskPlugin=task/cgroup\nProctrackType=proctrack/cgroup\n# "
                 "required by --gpus and related options\nSelectType=select/cons_tres\n");
     if (partitioned)
-        text_add(t,
-                 "# job_submit.lua is needed only on the slurmctld host\nJobSubmitPlugins=lua\n");
+        text_add(t, "# job_submit.lua is needed only on the slurmctld host\nJobSubmitPlugins=lua\n"
+                    "# a job gets its slices on all of its nodes at once\nPrologFlags=Alloc\n");
     text_add(t, "# without a path, so that configless nodes get it too\ninclude divvy-node.conf\n");
     if (partitioned)
         text_addf(t,

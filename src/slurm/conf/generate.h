@@ -8,15 +8,17 @@
 #define DIVVY_SLURM_CONF_GENERATE_H
 
 #include "slurm/conf/allocatable_gres_counts.h"
+#include "slurm/conf/parser.h"
 
 struct slurm_host {
     const char *name; /* or a host list of identical nodes: "node[1-8]" */
     uint32_t cpus;
     uint64_t mem_mib;
-    const char *plugin; /* path of slice.so */
-    const char *root;   /* DIVVY_ROOT of a private instance, or NULL */
-    uint32_t release;   /* Slurm release: 2205, 2411; 0: unknown */
-    bool fixed_slices;  /* some node of the site has a type such as gpu:2g.20gb */
+    const char *plugin;             /* path of slice.so */
+    const char *root;               /* DIVVY_ROOT of a private instance, or NULL */
+    uint32_t release;               /* Slurm release: 2205, 2411; 0: unknown */
+    bool fixed_slices;              /* some node of the site has a type such as gpu:2g.20gb */
+    const struct slurm_lines *conf; /* the site's slurm.conf; may be NULL */
     /* Set if the site already defines these nodes (add_divvy_to_site.h); otherwise NULL. */
     const char *node_lines, *gres_lines, *gres_types;
 };

@@ -5,86 +5,23 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "slurm/conf/site_policy.h"
 
 #define MARK "-- made by divvy slurm conf\n"
+#define GPU_UNITS "\nlocal gpu_units = "
 #define ROW "\n  [\""
 #define GRES_WITH_SLASH 2311u /* since this release, plugins write gres/mig, not gres:mig */
-
-/* clang-format off */
-static const char functions[] =
-    "local option = '_SLURM_SPANK_OPTION_slice_slice='\n"
-    "\n"
-    "local function refuse(message)\n"
-    "  slurm.log_user('%s', message)\n"
-    "  return slurm.ERROR\n"
-    "end\n"
-    "\n"
-    "local function slice_option(job)\n"
-    "  for i = 0, (job.spank_job_env_size or 0) - 1 do\n"
-    "    local line = job.spank_job_env[i] or ''\n"
-    "    if line:sub(1, #option) == option then return line:sub(#option + 1) end\n"
-    "  end\n"
-    "  return ''\n"
-    "end\n"
-    "\n"
-    "-- Adds '2g.20gb' or '2g.20gb:2' to a table of counts.\n"
-    "local function add(counts, item)\n"
-    "  local profile, count = item:match('^([^:=]+)[:=](%d%d?%d?)$')\n"
-    "  counts[profile or item] = (counts[profile or item] or 0) + (tonumber(count) or 1)\n"
-    "end\n"
-    "\n"
-    "-- Rewrites the slices of a request and adds their memory units. Other GRES stay as they are.\n"
-    "local function rewrite(job, slices)\n"
-    "  local kept, counts, more, profiles, total = {}, {}, {}, {}, 0\n"
-    "  for entry in (job.tres_per_node or ''):gmatch('[^,;]+') do\n"
-    "    local name, item = entry:gsub('^gres[:/]', ''):match('^([^:=]*)[:=]?(.*)$')\n"
-    "    local alias = name == 'gpu' and gpu_means_slice and units[item:match('^[^:=]*')]\n"
-    "    if alias and not job.script then -- srun would still ask for gpu in its step\n"
-    "      return refuse('write --slice ' .. item .. ' instead of --gres=gpu:' .. item)\n"
-    "    elseif alias or name == 'mig' then\n"
-    "      add(counts, item)\n"
-    "    elseif name ~= 'unit' then\n"
-    "      kept[#kept + 1] = entry\n"
-    "    end\n"
-    "  end\n"
-    "  for item in slices:gmatch('[^,]+') do add(more, item) end\n"
-    "  for profile, count in pairs(more) do counts[profile] = math.max(count, counts[profile] or 0) end\n"
-    "  for profile, count in pairs(counts) do\n"
-    "    if not units[profile] then\n"
-    "      return refuse('there is no slice ' .. profile .. ' here; there are ' .. names)\n"
-    "    end\n"
-    "    if count > 0 then profiles[#profiles + 1] = profile end\n"
-    "  end\n"
-    "  if (job.tres_per_task or ''):find('gres[:/]mig%f[^%w_]') then\n"
-    "    return refuse('slices are requested per node: use --slice or --gres=mig:PROFILE:COUNT')\n"
-    "  end\n"
-    "  if #profiles == 0 then return slurm.SUCCESS end\n"
-    "  table.sort(profiles)\n"
-    "  for _, profile in ipairs(profiles) do\n"
-    "    kept[#kept + 1] = string.format('%smig:%s:%d', gres, profile, counts[profile])\n"
-    "    total = total + counts[profile] * units[profile]\n"
-    "  end\n"
-    "  job.tres_per_node = string.format('%s,%sunit:mem:%d', table.concat(kept, ','), gres, total)\n"
-    "  return slurm.SUCCESS\n"
-    "end\n"
-    "\n"
-    "-- If this text follows a site's own script, the site's functions run first.\n"
-    "local site_submit, site_modify = slurm_job_submit, slurm_job_modify\n"
-    "\n"
-    "function slurm_job_submit(job, ...)\n"
-    "  local code = site_submit and site_submit(job, ...) or slurm.SUCCESS\n"
-    "  return code ~= slurm.SUCCESS and code or rewrite(job, slice_option(job))\n"
-    "end\n"
-    "\n"
-    "function slurm_job_modify(job, ...)\n"
-    "  local code = site_modify and site_modify(job, ...) or slurm.SUCCESS\n"
-    "  return code ~= slurm.SUCCESS and code or rewrite(job, '')\n"
-    "end\n";
-/* clang-format on */
 
 bool slurm_job_submit_is_generated(const char *script)
 {
     return !script[0] || text_starts(script, MARK);
+}
+
+bool slurm_job_submit_is_current(const char *script, const struct slurm_lines *conf)
+{
+    AUTO(text) struct text defaults = TEXT_INIT;
+    slurm_policy_add_gpu_defaults(&defaults, conf);
+    return strstr(script, defaults.buf) && strstr(script, slurm_job_submit_functions);
 }
 
 /* The end of the long bracket, [[...]] or [==[...]==], that begins at `p`; NULL: none does. */
@@ -168,11 +105,15 @@ char *slurm_job_submit_script(const struct slurm_host *n, const struct slurm_cou
     }
     for (size_t i = 0; i < c->count; i++)
         add_profile(&t, &names, c, c->rows[i].name, c->rows[i].units);
+    const char *before = strstr(previous, GPU_UNITS);
+    unsigned long gpu_units = before ? strtoul(before + strlen(GPU_UNITS), NULL, 10) : 0;
     text_addf(&t,
-              "}\nlocal names = '%s'\nlocal gres = 'gres%c'\n"
+              "}" GPU_UNITS "%lu\nlocal names = '%s'\nlocal gres = 'gres%c'\n"
               "-- Must be false if other nodes have fixed slices, such as Gres=gpu:2g.20gb:3.\n"
-              "local gpu_means_slice = %s\n%s",
-              names.buf, n->release >= GRES_WITH_SLASH ? '/' : ':',
-              n->fixed_slices ? "false" : "true", functions);
+              "local gpu_means_slice = %s\n-- DefMemPerGPU and DefCpuPerGPU of slurm.conf.\n",
+              gpu_units > c->gpu_units ? gpu_units : c->gpu_units, names.buf,
+              n->release >= GRES_WITH_SLASH ? '/' : ':', n->fixed_slices ? "false" : "true");
+    slurm_policy_add_gpu_defaults(&t, n->conf);
+    text_addf(&t, "\n%s", slurm_job_submit_functions);
     return text_take(&t);
 }

@@ -14,6 +14,7 @@
 #include "base/file.h"
 #include "base/strv.h"
 #include "core/job/job.h"
+#include "slurm/conf/job_submit.h"
 #include "slurm/conf/line_edits.h"
 #include "slurm/conf/gpu_config_compare.h"
 #include "slurm/conf/config_lookups.h"
@@ -114,6 +115,19 @@ static int read_optional(const char *dir, const char *name, struct reader rd, ch
     return r == -ENOENT && !rd.lines->count ? 0 : r;
 }
 
+static void read_submit_script(const char *dir, struct slurm_site *ret)
+{
+    static const char *const names[] = { "job_submit.lua", SLURM_SUBMIT_MODULE };
+    for (size_t i = 0; !ret->submit_script && i < sizeof names / sizeof *names; i++) {
+        auto_free char *path = text_fmt("%s/%s", dir, names[i]), *text = NULL;
+        if (file_read(AT_FDCWD, path, FILE_MAX, &text, NULL, NULL) < 0 || !text[0] ||
+            !slurm_job_submit_is_generated(text))
+            continue;
+        ret->submit_name = take_ptr(path);
+        ret->submit_script = take_ptr(text);
+    }
+}
+
 static char *find_dir(const char *dir)
 {
     const char *conf = getenv("SLURM_CONF");
@@ -183,6 +197,7 @@ int slurm_site_read(const char *dir, const char *node, struct slurm_site *ret, s
     if (r == -ENOENT && ret->conf.count == 0)
         return err_set(
             e, r, "there is no slurm.conf in %s; specify Slurm's directory with --dir DIR", where);
+    read_submit_script(where, ret);
     const struct slurm_line *plug = slurm_find(&ret->conf, "PlugStackConfig");
     if (r == 0)
         r = read_optional(where, "gres.conf", (struct reader){ where, &ret->gres }, &ret->gres_name,

@@ -22,7 +22,7 @@ def site(box: harness.Box, machine: harness.Machine) -> pathlib.Path:
     folder = box.folder / "slurm"
     folder.mkdir()
     (folder / "slurm.conf").write_text(CONF)
-    (folder / "nodes.conf").write_text(f"NodeName={NODE},other Gres=gpu:2\n")
+    (folder / "nodes.conf").write_text(f"NodeName={NODE},other CPUs=8 Gres=gpu:2\n")
     (folder / "gres.conf").write_text("Name=gpu File=/dev/nvidia[0-1]\n")
     (folder / "cgroup.conf").write_text("ConstrainDevices=yes\n")
     return folder
@@ -39,7 +39,7 @@ def test_on_a_healthy_node_it_says_so(box: harness.Box, site: pathlib.Path) -> N
 
 
 def test_a_finding_names_file_and_line(box: harness.Box, site: pathlib.Path) -> None:
-    (site / "nodes.conf").write_text(f"# four?\nNodeName={NODE} Gres=gpu:4\n")
+    (site / "nodes.conf").write_text(f"# four?\nNodeName={NODE} CPUs=8 Gres=gpu:4\n")
     (site / "gres.conf").write_text("Name=gpu File=/dev/nvidia[0-1]\nName=gpu File=/dev/nvidia[7-9]\n")
     status, found = check(box, site)
     assert status == 10
@@ -54,8 +54,8 @@ def test_included_lines_keep_their_position(box, site):
     (site / "lab").mkdir()
     (site / "lab/first.conf").write_text("TaskPlugin=task/none\nInclude nodes.conf\n")
     (site / "nodes.conf").write_text(f"NodeName=gpu[1-2] NodeHostname=other,{NODE}.example.org\n")
-    (site / "slurm.conf").write_text("ClusterName=Lab\nGresTypes=gpu\nNodeName=DEFAULT Gres=gpu:2\n"
-                                     "Include %c/first.conf\nNodeName=DEFAULT Gres=gpu:8\nTaskPlugin=cgroup\n")
+    (site / "slurm.conf").write_text("ClusterName=Lab\nGresTypes=gpu\nNodeName=DEFAULT CPUs=8 Gres=gpu:2\n"
+                                     "Include %c/first.conf\nNodeName=DEFAULT CPUs=8 Gres=gpu:8\nTaskPlugin=cgroup\n")
     (site / "gres.conf").write_text("NodeName=gpu2 AutoDetect=nvidia\n")
     assert check(box, site) == (0, [])
     (site / "gres.conf").unlink()
@@ -65,7 +65,7 @@ def test_included_lines_keep_their_position(box, site):
 def test_default_memory_matters_only_with_several_gpus(box, site):
     for count, expected in ((1, []), (2, ["default_memory"])):
         (site / "nodes.conf").write_text("SelectTypeParameters=CR_Core_Memory\nNodeName=DEFAULT RealMemory=9000\n"
-                                         f"NodeName=localhost Gres=gpu:{count}\n")
+                                         f"NodeName=localhost CPUs=8 Gres=gpu:{count}\n")
         (site / "gres.conf").write_text(f"Name=gpu File=/dev/nvidia[0-{count - 1}]\n")
         assert check(box, site)[0] == (10 if expected else 0)
         assert [x["id"] for x in check(box, site)[1]] == expected

@@ -47,7 +47,7 @@ def test_shared_lines_are_split_and_everything_else_stays(box, etc):
         "cgroup.conf": "ConstrainDevices=true\n",
         "job_submit.lua": "function slurm_job_submit()\nend\nreturn slurm.SUCCESS\n"})
     assert after["slurm.conf"] == ("grestypes=gpu,ssd,mig,unit\n# ours\nTaskPlugin=affinity,cgroup\n"
-                                   "JobSubmitPlugins=throttle,lua\ninclude nodes")
+                                   "JobSubmitPlugins=throttle,lua\ninclude nodes\nPrologFlags=Alloc\n")
     assert after["nodes"].splitlines() == [
         f'NodeName=g02 NodeAddr=10.0.0.9 Gres=gpu:big:3,ssd:no_consume:2T,{SLICES} Reason="a b"',
         'NodeName=g[01,03-04] NodeAddr=10.0.0.[8,10-11] Gres=gpu:big:4,ssd:no_consume:2T Reason="a b"',
@@ -73,6 +73,16 @@ def test_an_older_setup_is_upgraded_and_keeps_the_profiles_of_other_nodes(box, e
         "job_submit.lua": '-- made by divvy slurm conf\nlocal units = {\n  ["2g.12gb"] = 2,\n}\n'})
     assert after["plugstack.conf"] == "optional /opt/slice.so refuse=fail busy=wait\n"
     assert '["2g.12gb"] = 2' in after["job_submit.lua"] and '["7g.80gb"] = 8' in after["job_submit.lua"]
+
+
+def test_slices_are_recorded_and_billed_like_gpus(box, etc):
+    after = adopt(box, etc, "n", {"slurm.conf": (
+        "NodeName=n\nPrologFlags=Contain\nAccountingStorageType=accounting_storage/slurmdbd\n"
+        'AccountingStorageTRES=gres/gpu\nPartitionName=a TRESBillingWeights="CPU=1,GRES/gpu=64"\n'
+        "PartitionName=b TRESBillingWeights=CPU=1\n")})
+    assert {"PrologFlags=Contain", "AccountingStorageTRES=gres/gpu,gres/unit",
+            "PartitionName=a TRESBillingWeights=CPU=1,GRES/gpu=64,GRES/unit=8",
+            "PartitionName=b TRESBillingWeights=CPU=1"} <= set(after["slurm.conf"].splitlines())
 
 
 def test_whole_files_start_from_the_site_and_conflicts_are_named(box, etc):

@@ -138,6 +138,7 @@ static int configure(const struct session *s, const struct slurm_args *c, struct
     strv_free(names);
     slurm_count_gres(&site->inv, &counts);
     n->fixed_slices = slurm_has_fixed_slices(site);
+    n->conf = &site->conf;
     if (r == 0)
         r = c->remove ? slurm_diff_removal(site, n, &e) : slurm_adopt(site, n, &counts, &a, &e);
     if (r == 0 && c->diff && !c->remove)

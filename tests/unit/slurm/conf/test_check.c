@@ -11,6 +11,7 @@
 #include "lib/gpu_models.h"
 #include "base/strv.h"
 #include "slurm/conf/check.h"
+#include "slurm/conf/job_submit.h"
 
 enum file { CONF, GRES, CGROUP, PLUGSTACK, FILES };
 
@@ -29,6 +30,7 @@ struct node {
 #define BASICS                                                                                     \
     "TaskPlugin=task/affinity,task/cgroup\nProctrackType=proctrack/cgroup\n"                       \
     "SelectType=select/cons_tres\nSelectTypeParameters=CR_Core_Memory\nDefMemPerCPU=1000\n"
+#define DATABASE "AccountingStorageType=accounting_storage/slurmdbd\n"
 #define ONE "/dev/nvidia0,/dev/nvidia-caps/nvidia-cap30,/dev/nvidia-caps/nvidia-cap31"
 #define TWO "/dev/nvidia0,/dev/nvidia-caps/nvidia-cap48,/dev/nvidia-caps/nvidia-cap49"
 
@@ -51,7 +53,8 @@ static const struct node found = {
 static const struct node sliced = {
     CUT,
     POOL_OFF,
-    { BASICS "GresTypes=gpu\nNodeName=node1 Gres=gpu:a100:1,gpu:1g.10gb:1,gpu:2g.20gb:1\n",
+    { BASICS
+      "GresTypes=gpu\nNodeName=node1 Sockets=2 Gres=gpu:a100:1,gpu:1g.10gb:1,gpu:2g.20gb:1\n",
       "Name=gpu Type=a100 File=/dev/nvidia1\n"
       "Name=gpu Type=1g.10gb MultipleFiles=" ONE "\n"
       "Name=gpu Type=2g.20gb MultipleFiles=" TWO "\n",
@@ -125,6 +128,17 @@ static const struct {
       "divvy slurm conf prints the line" },
     { &on_demand, CGROUP, "yes\n", "yes\nCgroupPlugin=cgroup/v2\n", 0, "hybrid_cgroups", 2,
       "CgroupPlugin=cgroup/v1" },
+    { &listed, CONF, "CPUs=64 ", "", 0, "one_cpu", 7,
+      "add the CPUs and the memory that slurmd -C prints" },
+    { &on_demand, CONF, "NodeName=node1", "PrologFlags=Serial\nNodeName=node[1-2]", 0,
+      "late_prolog", 7, "PrologFlags=Serial,Alloc" },
+    { &on_demand, CONF, "GresTypes", DATABASE "AccountingStorageTRES=gres/gpu\nGresTypes", 0,
+      "not_accounted", 7, "AccountingStorageTRES=gres/gpu,gres/unit" },
+    { &on_demand, CONF, "GresTypes",
+      "PartitionName=p TRESBillingWeights=GRES/gpu:h100=9,gres/gpu=2.0\nGresTypes", 0, "not_billed",
+      6, "TRESBillingWeights=GRES/gpu:h100=9,gres/gpu=2.0,GRES/unit=0.25" },
+    { &on_demand, CONF, "GresTypes", "PreemptType=preempt/qos\nGresTypes", 0, "preemption", 6,
+      "let preempting and preemptible jobs use the same profile, or whole GPUs" },
 };
 
 static char capabilities[] = "gpu0/gi20/access 30\ngpu0/gi20/ci0/access 31\n"
@@ -198,6 +212,9 @@ static void valid_spellings_are_accepted(void **state)
         { &listed, GRES, "Name=gpu Type=a100", "AutoDetect=rsmi #" },
         { &found, GRES, "nvml", "full" },
         { &found, GRES, "AutoDetect=nvml", "NodeName=node1 AutoDetect=full\nAutoDetect=off" },
+        { &on_demand, CONF, "NodeName=node1", "PrologFlags=x11\nNodeName=node[1-2]" },
+        { &on_demand, CONF, "GresTypes", "PreemptType=preempt/none\nGresTypes" },
+        { &on_demand, CONF, "GresTypes", DATABASE "AccountingStorageTRES=GRES/unit\nGresTypes" },
         { &sliced, GRES, "Type=1g.10gb ", "" },
         { &sliced, GRES, "nvidia1\n", "nvidia1\nName=shard Count=4 File=/dev/nvidia0\n" },
     };
@@ -264,6 +281,34 @@ static void a_missing_nvml_symlink_is_reported(void **state)
     assert_string_equal(all.list[0].id, "nvml_link");
 }
 
+static bool script_is_reported(const struct slurm_site *s)
+{
+    AUTO(findings) struct findings all = FINDINGS_INIT;
+    assert_int_equal(slurm_check(s, &all, NULL), 0);
+    return find(&all, "old_script");
+}
+
+static void the_script_must_have_the_defaults_per_gpu(void **state)
+{
+    (void)state;
+    AUTO(slurm_site) struct slurm_site s = SLURM_SITE_INIT;
+    AUTO(slurm_counts) struct slurm_counts counts = SLURM_COUNTS_INIT;
+    make(&on_demand, 0, &s);
+    for (int f = 0; f < FILES; f++)
+        parse(&s, (enum file)f, on_demand.files[f]);
+    parse(&s, CONF,
+          "DefCpuPerGPU=4\nPartitionName=a\nPartitionName=DEFAULT DefMemPerGPU=800\n"
+          "PartitionName=b DefCpuPerGPU=2\n");
+    slurm_count_gres(&s.inv, &counts);
+    s.submit_name = text_dup("job_submit.lua");
+    s.submit_script = slurm_job_submit_script(&(struct slurm_host){ .conf = &s.conf }, &counts, "");
+    assert_non_null(strstr(s.submit_script, "per_gpu = { ['b'] = { mem = 800, cpus = 2, }, "
+                                            "[''] = { cpus = 4, }, }\n"));
+    assert_false(script_is_reported(&s));
+    parse(&s, CONF, "PartitionName=c\n");
+    assert_true(script_is_reported(&s));
+}
+
 static void an_undefined_node_is_an_error(void **state)
 {
     (void)state;
@@ -283,6 +328,7 @@ int main(void)
         cmocka_unit_test(valid_spellings_are_accepted),
         cmocka_unit_test(each_mistake_is_reported_at_its_line),
         cmocka_unit_test(a_missing_nvml_symlink_is_reported),
+        cmocka_unit_test(the_script_must_have_the_defaults_per_gpu),
         cmocka_unit_test(an_undefined_node_is_an_error),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,105 @@
+/* Rules for the site's scheduling and accounting policy, as it applies to slices on demand. */
+#include <string.h>
+
+#include "base/cleanup.h"
+#include "slurm/conf/config_lookups.h"
+#include "slurm/conf/job_submit.h"
+#include "slurm/conf/site_policy.h"
+
+#define CONF l->site->conf_name
+
+static uint32_t gpu_units(const struct slurm_rule_context *l)
+{
+    AUTO(slurm_counts) struct slurm_counts counts = SLURM_COUNTS_INIT;
+    slurm_count_gres(&l->site->inv, &counts);
+    return counts.gpu_units;
+}
+
+/* The list `key` of slurm.conf with one more word, as a setting. */
+static char *extended(const struct slurm_line *line, const char *key, const char *word)
+{
+    const char *old = line ? slurm_value(line, key) : "";
+    return text_fmt("%s=%s%s%s", key, old, old[0] ? "," : "", word);
+}
+
+static bool is_other_node(const char *name, void *own)
+{
+    return strcmp(name, own) != 0 && !slurm_list_has("DEFAULT,could-be", name);
+}
+
+static bool other_nodes_have_slices(const struct slurm_site *site)
+{
+    for (size_t i = 0; i < site->conf.count; i++) {
+        const struct slurm_line *line = &site->conf.lines[i];
+        const char *nodes = slurm_value(line, "NodeName");
+        if (nodes && slurm_gres_sum(slurm_node_gres(site, line), "mig", NULL) &&
+            slurm_hostlist_for_each(nodes, is_other_node, site->node))
+            return true;
+    }
+    return false;
+}
+
+static void slices_are_leased_late(const struct slurm_rule_context *l)
+{
+    const struct slurm_line *at = slurm_find(&l->site->conf, "PrologFlags");
+    if (!slurm_policy_prolog_at_allocation(&l->site->conf) && other_nodes_have_slices(l->site))
+        slurm_add_finding(l, SEVERITY_TROUBLE, "late_prolog", CONF, at,
+                          text_dup("a job on several nodes gets its slices on each only at its "
+                                   "first step there: later jobs can take their place"),
+                          extended(at, "PrologFlags", "Alloc"));
+}
+
+static void slices_are_not_accounted(const struct slurm_rule_context *l)
+{
+    const struct slurm_line *at = slurm_find(&l->site->conf, "AccountingStorageTRES");
+    if (!slurm_policy_has_database(&l->site->conf) ||
+        (at && slurm_list_has(slurm_value(at, "AccountingStorageTRES"), "gres/unit")))
+        return;
+    auto_free char *setting = extended(at, "AccountingStorageTRES", "gres/unit");
+    slurm_add_finding(
+        l, SEVERITY_TROUBLE, "not_accounted", CONF, at,
+        text_dup("Slurm does not record slices, and limits on gres/gpu do not cover them"),
+        text_fmt("%s\nthen add gres/unit to each limit on gres/gpu with sacctmgr, at %u per GPU",
+                 setting, gpu_units(l)));
+}
+
+static void slices_are_not_billed(const struct slurm_rule_context *l)
+{
+    uint32_t units = gpu_units(l);
+    for (size_t i = 0; i < l->site->conf.count; i++) {
+        const struct slurm_line *line = &l->site->conf.lines[i];
+        auto_free char *weights = slurm_policy_billing_weights(line, units);
+        if (weights)
+            slurm_add_finding(l, SEVERITY_TROUBLE, "not_billed", CONF, line,
+                              text_dup("GPUs are billed here, but slices are free, also for "
+                                       "fair-share"),
+                              text_fmt("TRESBillingWeights=%s", weights));
+    }
+}
+
+static void script_is_outdated(const struct slurm_rule_context *l)
+{
+    const struct slurm_site *site = l->site;
+    if (site->submit_script && !slurm_job_submit_is_current(site->submit_script, &site->conf))
+        slurm_add_finding(l, SEVERITY_NOTE, "old_script", site->submit_name, NULL,
+                          text_dup("the script is from another release of Divvy, or slurm.conf has "
+                                   "changed since: slices may not get their part of DefMemPerGPU "
+                                   "and DefCpuPerGPU"),
+                          text_dup("apply the patch from: divvy slurm conf --diff"));
+}
+
+static void preemption_can_be_in_vain(const struct slurm_rule_context *l)
+{
+    const struct slurm_line *at = slurm_find(&l->site->conf, "PreemptType");
+    if (at && !slurm_list_has("none,preempt/none", slurm_value(at, "PreemptType")))
+        slurm_add_finding(l, SEVERITY_NOTE, "preemption", CONF, at,
+                          text_dup("Slurm preempts jobs to free memory units, not placements: they "
+                                   "can lose their work while the preempting job still waits"),
+                          text_dup("let preempting and preemptible jobs use the same profile, or "
+                                   "whole GPUs"));
+}
+
+slurm_rule *const slurm_policy_rules[] = {
+    slices_are_leased_late, slices_are_not_accounted,  slices_are_not_billed,
+    script_is_outdated,     preemption_can_be_in_vain, NULL,
+};

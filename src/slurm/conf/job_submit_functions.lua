@@ -1,0 +1,141 @@
+local function refuse(message)
+  slurm.log_user('%s', message)
+  return slurm.ERROR
+end
+
+-- The value of one of the plugin's options; '' if the job does not have it.
+local function option(job, name)
+  local prefix = '_SLURM_SPANK_OPTION_slice_' .. name .. '='
+  for i = 0, (job.spank_job_env_size or 0) - 1 do
+    local line = job.spank_job_env[i] or ''
+    if line:sub(1, #prefix) == prefix then return line:sub(#prefix + 1) end
+  end
+  return ''
+end
+
+-- Adds '2g.20gb' or '2g.20gb:2' to a table of counts.
+local function add(counts, item)
+  local profile, count = item:match('^([^:=]+)[:=](%d%d?%d?)$')
+  counts[profile or item] = (counts[profile or item] or 0) + (tonumber(count) or 1)
+end
+
+-- The value of --slice that a request for the GRES gpu stands for; nil if Slurm serves it.
+local function alias(item)
+  return gpu_means_slice and units[item:match('^[^:=]*')] and item or nil
+end
+
+-- Splits a TRES list into counts of slices and the other entries. The third result is the
+-- last of those slices that was written as gpu.
+local function split(list)
+  local counts, others, aliased = {}, {}, nil
+  for entry in (list or ''):gmatch('[^,;]+') do
+    local name, item = entry:gsub('^gres[:/]', ''):match('^([^:=]*)[:=]?(.*)$')
+    if name == 'gpu' and alias(item) then
+      aliased = alias(item)
+      add(counts, aliased)
+    elseif name == 'mig' then
+      add(counts, item)
+    elseif name ~= 'unit' then
+      others[#others + 1] = entry
+    end
+  end
+  return counts, others, aliased
+end
+
+-- Gathers the slices of each node from all the fields that can name them. Returns their counts
+-- and the other GRES of a node, or nil and the reason for a refusal.
+local function gather(job)
+  local counts, others, aliased = split(job.tres_per_node)
+  local of_job, job_others, job_aliased = split(job.tres_per_job)
+  aliased = aliased or job_aliased
+  if next((split(job.tres_per_task))) or next((split(job.tres_per_socket))) or
+     aliased and (job.ntasks_per_tres or slurm.NO_VAL16) ~= slurm.NO_VAL16 then
+    return nil, 'slices are requested per node: use --slice PROFILE:COUNT, and ' ..
+                '--gpu-bind=single:1 to give each task its own'
+  elseif aliased and not job.script then -- srun would still ask for gpu in its step
+    return nil, 'write --slice ' .. aliased .. ' instead of requesting it as gpu'
+  end
+  local more = {}
+  for item in option(job, 'slice'):gmatch('[^,]+') do add(more, item) end
+  for profile, count in pairs(of_job) do
+    local nodes = job.min_nodes ~= slurm.NO_VAL and math.max(job.min_nodes, 1) or 1
+    if count % nodes ~= 0 then
+      return nil, 'each node gets the same slices: use --slice with the count for one node'
+    end
+    more[profile] = math.max(math.floor(count / nodes), more[profile] or 0)
+    job.min_nodes, job.max_nodes, job.tres_per_job = nodes, nodes, table.concat(job_others, ',')
+  end
+  for profile, count in pairs(more) do counts[profile] = math.max(count, counts[profile] or 0) end
+  return counts, others
+end
+
+local function default_per_gpu(job, partitions, key)
+  local partition = (job.partition or ''):match('[^,]+')
+  for name, p in pairs(partitions) do
+    if not partition and p.flag_default ~= 0 then partition = name end
+  end
+  return (per_gpu[partition or ''] or {})[key] or (per_gpu[''] or {})[key]
+end
+
+-- Slurm applies its per-GPU settings only to the GRES gpu. An option counts for each slice, and a
+-- default for the fraction of a GPU that the slices take.
+local function apply_per_gpu(job, partitions, slices, fraction)
+  for _, field in ipairs({ 'tres_per_node', 'tres_per_job', 'tres_per_task', 'tres_per_socket' }) do
+    if (job[field] or ''):find('gres[:/]gpu%f[^%w_]') then return slurm.SUCCESS end
+  end
+  local mem = tonumber((job.mem_per_tres or ''):match('gpu[:=](%d+)$'))
+  local cpus = tonumber((job.cpus_per_tres or ''):match('gpu[:=](%d+)$'))
+  if (mem or cpus) and not job.script then
+    return refuse('with slices, use --mem and --cpus-per-task instead of the options per GPU')
+  end
+  if mem then
+    job.mem_per_tres, job.min_mem_per_node = '', mem * slices
+  elseif not job.min_mem_per_node and not job.min_mem_per_cpu then
+    mem = default_per_gpu(job, partitions, 'mem')
+    if mem then job.min_mem_per_node = math.ceil(mem * fraction) end
+  end
+  if cpus then
+    job.cpus_per_tres, cpus = '', cpus * slices
+  elseif job.cpus_per_task == slurm.NO_VAL16 then
+    cpus = math.ceil((default_per_gpu(job, partitions, 'cpus') or 0) * fraction)
+  end
+  if (cpus or 0) > (job.pn_min_cpus ~= slurm.NO_VAL16 and job.pn_min_cpus or 1) then
+    job.pn_min_cpus = cpus
+  end
+  return slurm.SUCCESS
+end
+
+-- Rewrites the slices of a request and adds their memory units. Other GRES stay as they are.
+-- `partitions` is nil for a change to a job that was submitted earlier.
+local function rewrite(job, partitions)
+  local counts, entries = gather(job)
+  if not counts then return refuse(entries) end
+  local profiles, slices, total = {}, 0, 0
+  for profile, count in pairs(counts) do
+    if not units[profile] then
+      return refuse('there is no slice ' .. profile .. ' here; there are ' .. names)
+    end
+    if count > 0 then profiles[#profiles + 1] = profile end
+  end
+  if #profiles == 0 then return slurm.SUCCESS end
+  table.sort(profiles)
+  for _, profile in ipairs(profiles) do
+    entries[#entries + 1] = string.format('%smig:%s:%d', gres, profile, counts[profile])
+    slices, total = slices + counts[profile], total + counts[profile] * units[profile]
+  end
+  job.tres_per_node = string.format('%s,%sunit:mem:%d', table.concat(entries, ','), gres, total)
+  return partitions and apply_per_gpu(job, partitions, slices, total / gpu_units) or slurm.SUCCESS
+end
+
+-- If this text follows a site's own script, the site's functions run first.
+local site_submit, site_modify = slurm_job_submit, slurm_job_modify
+
+function slurm_job_submit(job, partitions, ...)
+  local code = site_submit and site_submit(job, partitions, ...) or slurm.SUCCESS
+  return code ~= slurm.SUCCESS and code or rewrite(job, partitions)
+end
+
+function slurm_job_modify(job, ...)
+  local code = site_modify and site_modify(job, ...) or slurm.SUCCESS
+  return code ~= slurm.SUCCESS and code or rewrite(job)
+end
