@@ -103,13 +103,30 @@ static int64_t minutes_due(int64_t waited_us)
     return waited_us < UNCOUNTED_WAIT_US ? 0 : (waited_us - UNCOUNTED_WAIT_US) / CLOCK_MINUTE + 1;
 }
 
-int64_t slurm_time_extension_minutes(json_t *lease, int64_t from_wall_us, int64_t to_wall_us)
+int64_t slurm_extended_limit_minutes(json_t *lease, int64_t from_wall_us, int64_t to_wall_us)
 {
     int64_t since = json_integer_value(json_object_get(lease, "since_wall_us"));
-    if (!is_waiting(lease) || json_is_true(json_object_get(lease, "used")) ||
-        !json_integer_value(json_object_get(lease, "expected_us")))
+    int64_t limit_us = json_integer_value(json_object_get(lease, "expected_us"));
+    int64_t due = minutes_due(to_wall_us - since);
+    if (!is_waiting(lease) || json_is_true(json_object_get(lease, "used")) || !limit_us ||
+        due <= minutes_due(from_wall_us - since))
         return 0;
-    return minutes_due(to_wall_us - since) - minutes_due(from_wall_us - since);
+    return limit_us / CLOCK_MINUTE + due;
+}
+
+/* squeue writes [[DAYS-]HOURS:]MINUTES:SECONDS, or a word. */
+int64_t slurm_job_limit_minutes(const char *squeue, uint64_t job)
+{
+    auto_free char *id = text_fmt("%" PRIu64, job);
+    const char *line = find_line(squeue, id);
+    auto_free char *limit = line ? field(line, 7) : NULL;
+    if (!limit || !strchr(limit, ':'))
+        return INT64_MAX;
+    int64_t minutes = 0;
+    char *p = limit;
+    for (int64_t factor = 0; strchr(p, ':'); factor = *p++ == '-' ? 24 : 60)
+        minutes = minutes * factor + (strtoll(p, &p, 10) & INT32_MAX);
+    return minutes;
 }
 
 static void reconcile_lease(const char *squeue, json_t *lease, const char *node,

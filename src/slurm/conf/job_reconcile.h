@@ -15,7 +15,7 @@
 #include <stdint.h>
 
 /* For squeue -o. */
-#define SLURM_JOBS_FORMAT "%A|%T|%r|%b|%B|%i|%N"
+#define SLURM_JOBS_FORMAT "%A|%T|%r|%b|%B|%i|%N|%l"
 
 enum slurm_action_kind {
     SLURM_RETURN_LEASE, /* the job has ended or left the node: release the lease */
@@ -49,10 +49,14 @@ uint64_t slurm_lease_job(json_t *lease);
 char *slurm_job_name(const char *squeue, uint64_t job);
 
 /*
- * Minutes to add to the time limit of a job whose lease is queued, for its wait between the two
- * times. Each minute is due ten seconds after it begins, so short waits change nothing.
+ * The time limit, in minutes, that makes up for the wait of a queued lease, if it has grown between
+ * the two times; otherwise 0. Each minute is due ten seconds after it begins, so short waits change
+ * nothing. All nodes of a job arrive at the same limit, so their waits do not add up.
  */
-int64_t slurm_time_extension_minutes(json_t *lease, int64_t from_wall_us, int64_t to_wall_us);
+int64_t slurm_extended_limit_minutes(json_t *lease, int64_t from_wall_us, int64_t to_wall_us);
+
+/* The job's present time limit in minutes; INT64_MAX: it has none, or is not listed. */
+int64_t slurm_job_limit_minutes(const char *squeue, uint64_t job);
 
 /*
  * `leases` is the response of GET /v1/leases on `node`. A job may start nothing on some of its

@@ -125,9 +125,11 @@ static int extend(uint64_t job, int64_t minutes, struct err *e)
     AUTO(text) struct text jobs = TEXT_INIT;
     int r = list_job(job, &jobs, e);
     auto_free char *name = slurm_job_name(jobs.buf, job), *which = text_fmt("jobid=%s", name);
-    auto_free char *limit = text_fmt("timelimit=+%" PRId64, minutes);
+    auto_free char *limit = text_fmt("timelimit=%" PRId64, minutes);
     char *argv[] = { (char *)"scontrol", (char *)"update", which, limit, NULL };
-    return r < 0 ? r : sync_command(argv, NULL, e);
+    if (r < 0 || slurm_job_limit_minutes(jobs.buf, job) >= minutes)
+        return r;
+    return sync_command(argv, NULL, e);
 }
 
 static void extend_waiting(struct slurm_sync_state *s, json_t *list, int64_t now_wall_us)
@@ -135,7 +137,7 @@ static void extend_waiting(struct slurm_sync_state *s, json_t *list, int64_t now
     for (size_t i = 0; s->extended_wall_us && i < json_array_size(list); i++) {
         struct err e = ERR_INIT;
         json_t *lease = json_array_get(list, i);
-        int64_t minutes = slurm_time_extension_minutes(lease, s->extended_wall_us, now_wall_us);
+        int64_t minutes = slurm_extended_limit_minutes(lease, s->extended_wall_us, now_wall_us);
         if (minutes > 0 && extend(slurm_lease_job(lease), minutes, &e) < 0)
             subcommand_note("cannot add a job's wait for slices to its time limit: %s", e.text);
     }

@@ -311,14 +311,19 @@ static void a_merge_keeps_the_gres_of_the_site(void **state)
 static void waiting_time_is_owed_once(void **state)
 {
     (void)state;
-    auto_json json_t *l =
-        json_pack("{s:s, s:i, s:i}", "state", "waiting", "since_wall_us", 0, "expected_us", 1);
-    assert_int_equal(slurm_time_extension_minutes(l, 0, 9 * CLOCK_SECOND), 0);
-    assert_int_equal(slurm_time_extension_minutes(l, 9 * CLOCK_SECOND, 14 * CLOCK_SECOND), 1);
-    assert_int_equal(slurm_time_extension_minutes(l, 14 * CLOCK_SECOND, CLOCK_MINUTE), 0);
-    assert_int_equal(slurm_time_extension_minutes(l, CLOCK_MINUTE, CLOCK_HOUR), 59);
+    auto_json json_t *l = json_pack("{s:s, s:i, s:i}", "state", "waiting", "since_wall_us", 0,
+                                    "expected_us", (int)(5 * CLOCK_MINUTE));
+    assert_int_equal(slurm_extended_limit_minutes(l, 0, 9 * CLOCK_SECOND), 0);
+    assert_int_equal(slurm_extended_limit_minutes(l, 9 * CLOCK_SECOND, 14 * CLOCK_SECOND), 6);
+    assert_int_equal(slurm_extended_limit_minutes(l, 14 * CLOCK_SECOND, CLOCK_MINUTE), 0);
+    assert_int_equal(slurm_extended_limit_minutes(l, CLOCK_MINUTE, CLOCK_HOUR), 65);
     json_put_text(l, "state", "held");
-    assert_int_equal(slurm_time_extension_minutes(l, 0, CLOCK_HOUR), 0);
+    assert_int_equal(slurm_extended_limit_minutes(l, 0, CLOCK_HOUR), 0);
+    const char *jobs = "1|||||||6:00\n2|||||||1:05:00\n3|||||||2-00:01:00\n4|||||||UNLIMITED\n";
+    assert_int_equal(slurm_job_limit_minutes(jobs, 1), 6);
+    assert_int_equal(slurm_job_limit_minutes(jobs, 2), 65);
+    assert_int_equal(slurm_job_limit_minutes(jobs, 3), 2881);
+    assert_int_equal(slurm_job_limit_minutes(jobs, 4), INT64_MAX);
     auto_free char *name = slurm_job_name("41|RUNNING|None||n|40_0\n40|RUNNING|None||n|40_1\n", 40);
     assert_string_equal(name, "40_1");
 }
