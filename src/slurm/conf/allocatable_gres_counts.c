@@ -148,6 +148,9 @@ static void count_partitioned(const struct inventory_gpu *c, struct slurm_counts
         struct slurm_count_row *row = row_of(ret, p->name);
         if (!row->units || p->units < row->units) /* models differ: see job_submit.c */
             row->units = p->units;
+        row->compute_slices = p->slices;
+        row->mem_bytes = p->mem_bytes;
+        row->leased += ours ? in_use(c, p) : 0;
         row->total += p->max;
         row->max += ours ? p->max : 0;
         row->now +=

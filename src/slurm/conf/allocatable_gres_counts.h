@@ -6,7 +6,8 @@
  * overbooking.
  *
  * With `constant`, a profile's count is what would fit without Slurm's own jobs. Slurm can then
- * plan ahead for a large slice, and a job whose units are fragmented waits on the node (busy=wait).
+ * plan ahead for a large slice, and a job whose units are fragmented waits on the node (busy=wait),
+ * unless node_weight.h steers it to another.
  * Otherwise the count is the slices in use plus those that fit now.
  *
  * The total of each GRES must never change, or slurmctld would drain the node at its next restart.
@@ -32,6 +33,9 @@ struct slurm_count_row {
     uint32_t now, max;           /* the current count, and that of an idle node */
     uint32_t total;              /* `max` if all GPUs were in pool slurm */
     uint32_t units;              /* memory units per slice; 0: a whole GPU */
+    uint32_t leased;             /* slices that Slurm's jobs hold */
+    uint32_t compute_slices;     /* of one slice */
+    uint64_t mem_bytes;          /* likewise */
 };
 
 struct slurm_counts {

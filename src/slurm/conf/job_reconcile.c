@@ -98,6 +98,15 @@ static bool is_waiting(json_t *lease)
     return text_same(json_string_value(json_object_get(lease, "state")), "waiting");
 }
 
+bool slurm_job_waits(json_t *leases)
+{
+    json_t *list = json_object_get(leases, "leases");
+    for (size_t i = 0; i < json_array_size(list); i++)
+        if (slurm_lease_job(json_array_get(list, i)) && is_waiting(json_array_get(list, i)))
+            return true;
+    return false;
+}
+
 static int64_t minutes_due(int64_t waited_us)
 {
     return waited_us < UNCOUNTED_WAIT_US ? 0 : (waited_us - UNCOUNTED_WAIT_US) / CLOCK_MINUTE + 1;

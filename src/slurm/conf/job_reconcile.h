@@ -11,6 +11,7 @@
 #define DIVVY_SLURM_CONF_JOB_RECONCILE_H
 
 #include <jansson.h>
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -44,6 +45,9 @@ const char *slurm_action_text(enum slurm_action_kind a);
 
 /* The ID of the Slurm job that holds a lease of GET /v1/leases; 0: it is not Slurm's. */
 uint64_t slurm_lease_job(json_t *lease);
+
+/* Does a Slurm job wait for its lease? `leases` is the response of GET /v1/leases. */
+bool slurm_job_waits(json_t *leases);
 
 /* "40_2" for an array task, whose plain ID may mean the whole array to scontrol. Caller frees. */
 char *slurm_job_name(const char *squeue, uint64_t job);

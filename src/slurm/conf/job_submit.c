@@ -24,6 +24,13 @@ bool slurm_job_submit_is_current(const char *script, const struct slurm_lines *c
     return strstr(script, defaults.buf) && strstr(script, slurm_job_submit_functions);
 }
 
+uint32_t slurm_job_submit_units(const char *script, const char *profile)
+{
+    auto_free char *key = text_fmt(ROW "%s\"] = ", profile);
+    const char *row = strstr(script, key);
+    return row ? (uint8_t)strtoul(row + strlen(key), NULL, 10) : 0;
+}
+
 /* The end of the long bracket, [[...]] or [==[...]==], that begins at `p`; NULL: none does. */
 static const char *long_bracket_end(const char *p)
 {

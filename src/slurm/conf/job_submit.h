@@ -27,6 +27,9 @@ bool slurm_job_submit_is_generated(const char *script);
 /* Does a generated script have this release's functions, and the defaults of `conf`? */
 bool slurm_job_submit_is_current(const char *script, const struct slurm_lines *conf);
 
+/* The memory units that a generated script charges for a profile; 0: it has no such profile. */
+uint32_t slurm_job_submit_units(const char *script, const char *profile);
+
 /* A site's script with a line that loads SLURM_SUBMIT_MODULE, if it had none. Caller frees. */
 char *slurm_job_submit_chain(const char *script);
 

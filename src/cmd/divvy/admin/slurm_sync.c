@@ -12,7 +12,9 @@
 #include "base/paths.h"
 #include "base/subprocess.h"
 #include "slurm/conf/allocatable_gres_counts.h"
-#include "slurm/conf/gres_list.h"
+#include "slurm/conf/config_lookups.h"
+#include "slurm/conf/job_reconcile.h"
+#include "slurm/conf/node_weight.h"
 #include "slurm/conf/site_read.h"
 #include "slurm/conf/generate.h"
 
@@ -129,8 +131,8 @@ static int send_drain(struct slurm_sync_state *s, const char *shown, const char 
     return r;
 }
 
-/* `scontrol show node` loads all nodes of the cluster; `sinfo -n` loads one. */
-static bool is_current(const struct slurm_sync_state *s)
+/* `scontrol show node` loads all nodes of the cluster; `sinfo -n` loads one. Caller frees. */
+static int show_briefly(const struct slurm_sync_state *s, char **ret, struct err *e)
 {
     char *argv[] = { (char *)"sinfo",
                      (char *)"--local",
@@ -138,30 +140,46 @@ static bool is_current(const struct slurm_sync_state *s)
                      (char *)"-n",
                      s->node,
                      (char *)"-o",
-                     (char *)"%N Gres=%G Reason=%E",
+                     (char *)"%N Weight=%w Gres=%G Reason=%E",
                      NULL };
-    auto_free char *shown = NULL;
-    if (sync_command(argv, &shown, NULL) < 0 || !shown)
-        return false;
+    return sync_command(argv, ret, e);
+}
+
+static bool is_current(const struct slurm_sync_state *s, const char *shown)
+{
     auto_free char *present = sync_value(shown, " Gres="), *own = slurm_gres_merge("", s->sent);
     auto_free char *named = own_drain_reason(shown);
     return slurm_gres_matches(present, own) && text_same(named, s->drain);
 }
 
+static int send_weight(struct slurm_sync_state *s, const char *shown, uint32_t penalty,
+                       struct err *e)
+{
+    auto_free char *value = sync_value(shown, " Weight=");
+    uint32_t present = (uint32_t)strtoul(value, NULL, 10);
+    uint32_t weight = slurm_weight_with_penalty(s->weight, present, penalty);
+    auto_free char *setting = text_fmt("weight=%" PRIu32, weight);
+    int r = value[0] && weight != present ? update_node(s, setting, NULL, e) : 0;
+    if (r == 0)
+        s->penalty = penalty;
+    return r;
+}
+
 static int send_node(struct slurm_sync_state *s, const char *counts, const char *drain,
-                     struct err *e)
+                     uint32_t penalty, struct err *e)
 {
     char *argv[] = {
         (char *)"scontrol", (char *)"show", (char *)"node", s->node, (char *)"-o", NULL
     };
-    auto_free char *shown = NULL;
+    auto_free char *shown = NULL, *brief = NULL;
     int64_t now_us = clock_now().boot_us;
     bool same = text_same(s->sent, counts) && text_same(s->drain, drain);
-    if (same && now_us - s->sent_boot_us < (s->jobs_wait ? VERIFY_CONSTANT_US : VERIFY_LIVE_US))
+    if (same && penalty == s->penalty &&
+        now_us - s->sent_boot_us < (s->jobs_wait ? VERIFY_CONSTANT_US : VERIFY_LIVE_US))
         return 0;
     s->sent_boot_us = now_us;
-    if (same && is_current(s))
-        return 0;
+    if (same && show_briefly(s, &brief, NULL) == 0 && is_current(s, brief))
+        return send_weight(s, brief, penalty, e);
     int r = sync_command(argv, &shown, e);
     if (r == 0 && text_starts(shown, "NodeName=")) { /* as squeue spells it */
         free(s->node);
@@ -171,6 +189,8 @@ static int send_node(struct slurm_sync_state *s, const char *counts, const char 
         r = send_drain(s, shown, drain, e);
     if (r == 0)
         r = send_counts(s, shown, counts, e);
+    if (r == 0)
+        r = send_weight(s, shown, penalty, e);
     (void)fflush(stdout); /* the reader may be gone */
     if (r < 0) {
         s->sent_boot_us = 0; /* the next round must not pass without verifying */
@@ -183,7 +203,16 @@ static int send_node(struct slurm_sync_state *s, const char *counts, const char 
     return 0;
 }
 
-static int sync_node(struct slurm_sync_state *s, struct err *e)
+/* A job that waits has reserved a placement which the inventory shows as free. */
+static uint32_t penalty_of(const struct slurm_sync_state *s, const struct inventory *inv,
+                           json_t *leases)
+{
+    if (!s->jobs_wait)
+        return 0; /* the counts show what fits */
+    return slurm_job_waits(leases) ? SLURM_PENALTY_MAX : slurm_weight_penalty(inv, s->script);
+}
+
+static int sync_node(struct slurm_sync_state *s, json_t *leases, struct err *e)
 {
     AUTO(slurm_counts) struct slurm_counts counts = { .constant = s->jobs_wait };
     AUTO(inventory) struct inventory inv = { .gpu_count = 0 };
@@ -194,7 +223,7 @@ static int sync_node(struct slurm_sync_state *s, struct err *e)
     slurm_count_gres(&inv, &counts);
     slurm_add_gres(&gres, &counts);
     slurm_add_drain_reason(&drain, &inv);
-    return inv.gpu_count ? send_node(s, gres.buf, drain.buf, e) : 0;
+    return inv.gpu_count ? send_node(s, gres.buf, drain.buf, penalty_of(s, &inv, leases), e) : 0;
 }
 
 /* ---- main loop ---- */
@@ -222,8 +251,11 @@ static void record_success(const struct slurm_sync_state *s)
 
 static int sync_once(struct slurm_sync_state *s, struct err *e)
 {
-    int r = sync_node(s, e);
-    return r < 0 ? r : sync_jobs(s, e);
+    auto_json json_t *leases = NULL;
+    int r = client_get(s->client, "/v1/leases", &leases, e);
+    if (r == 0)
+        r = sync_node(s, leases, e);
+    return r < 0 ? r : sync_jobs(s, leases, e);
 }
 
 static int run_iteration(struct slurm_sync_state *s)
@@ -266,6 +298,9 @@ static int find_file(struct slurm_sync_state *s, struct err *e)
     bool sites = s->jobs_wait && !strstr(line->file, "divvy-node.conf");
     s->file = text_dup(copy || sites || !alone || access(line->file, W_OK) < 0 ? "" : line->file);
     s->node = text_dup(site.node);
+    const char *weight = slurm_node_value(&site, line, "Weight");
+    s->weight = weight ? (uint32_t)strtoul(weight, NULL, 10) : 1;
+    s->script = take_ptr(site.submit_script);
     s->has_placeholder_node = slurm_has_placeholder_node(&site);
     return 0;
 }
@@ -292,5 +327,6 @@ int slurm_sync(const struct session *session, const struct slurm_args *c)
     free(s.file);
     free(s.sent);
     free(s.drain);
+    free(s.script);
     return status;
 }

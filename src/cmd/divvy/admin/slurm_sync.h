@@ -17,6 +17,9 @@ struct slurm_sync_state {
     bool recounted;            /* counts were sent since such jobs were last released */
     char *sent;                /* the counts that slurmctld last accepted; NULL: none yet */
     char *drain;               /* why the node had to be drained at that time, or "" */
+    char *script;              /* the site's job_submit.lua; NULL: this node has no copy */
+    uint32_t weight;           /* the node's Weight in slurm.conf */
+    uint32_t penalty;          /* that slurmctld last accepted (slurm/conf/node_weight.h) */
     int64_t sent_boot_us;
     int64_t reconciled_boot_us; /* 0: never */
     int64_t extended_wall_us;   /* waiting time up to then has been added to time limits */
@@ -31,7 +34,7 @@ int sync_command(char *const *argv, char **ret_output, struct err *e);
  * Extends the time limits of jobs that wait for slices. Once a minute, also repairs what a crash
  * left between jobs and leases (slurm/conf/job_reconcile.h).
  */
-int sync_jobs(struct slurm_sync_state *s, struct err *e);
+int sync_jobs(struct slurm_sync_state *s, json_t *leases, struct err *e);
 
 /* The value after " Key=" in scontrol's output; "" if it is missing. Caller frees. */
 char *sync_value(const char *shown, const char *key);

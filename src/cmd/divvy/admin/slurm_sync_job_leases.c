@@ -144,17 +144,13 @@ static void extend_waiting(struct slurm_sync_state *s, json_t *list, int64_t now
     s->extended_wall_us = now_wall_us;
 }
 
-int sync_jobs(struct slurm_sync_state *s, struct err *e)
+int sync_jobs(struct slurm_sync_state *s, json_t *leases, struct err *e)
 {
-    auto_json json_t *leases = NULL;
     struct now now = clock_now();
-    int r = client_get(s->client, "/v1/leases", &leases, e);
-    if (r < 0)
-        return r;
     extend_waiting(s, json_object_get(leases, "leases"), now.wall_us);
     if (s->reconciled_boot_us && now.boot_us - s->reconciled_boot_us < RECONCILE_US)
         return 0;
-    r = reconcile(s, leases, now.wall_us, e);
+    int r = reconcile(s, leases, now.wall_us, e);
     s->reconciled_boot_us = now.boot_us;
     return r;
 }
