@@ -22,6 +22,8 @@
 
 #define JOB_FILES "/run/divvy-slurm"
 #define OPTION_ENV "_SLURM_SPANK_OPTION_slice_slice"
+#define COMPONENTS_ENV "SLURM_DIVVY_COMPONENTS" /* srun always exports names with this prefix */
+#define DEVICES_ENV "DIVVY_SLURM_DEVICES"
 #define POLL_US 250000
 #define BUSY_S 10      /* prolog and epilog retry this long */
 #define OUTAGE_S 600   /* a step waits this long for divvyd */
@@ -54,6 +56,12 @@ struct job {
     char refusal[512]; /* why it gets no lease; "" if it was not refused */
 };
 
+/* What slurmctld knows of a step. */
+struct step_options {
+    struct request gres;
+    unsigned tasks_per_device; /* --gpu-bind=single:N; 0: each task sees all devices */
+};
+
 enum outcome { PENDING, READY, FAILED };
 
 /* Shared between slurmstepd and its tasks until they exec. One of them prepares the step. */
@@ -63,21 +71,20 @@ struct step {
     uint32_t id;
     struct job job;
     char parts[4 * SLICES_MAX + 16]; /* the "parts" member of the confine request; "": all */
-    bool chosen;                     /* `parts` is valid */
-    char answer[ANSWER_SIZE];        /* READY: divvyd's JSON, or "". Else the reason */
+    struct step_options options;
+    bool chosen;              /* `parts` is valid */
+    char answer[ANSWER_SIZE]; /* READY: divvyd's JSON, or "". Else the reason */
 };
 
 #pragma GCC visibility push(hidden)
 
 /* ---- plugin.c ---- */
 
-extern struct request asked;   /* from --slice */
 extern const char *divvy_root; /* root=DIR, or "" */
 extern bool fails, waits;      /* refuse=fail, busy=wait */
 extern bool in_prolog;
 extern int job_fd;        /* the job's record, after job_open; else -1 */
 extern struct step *step; /* only in slurmstepd and its tasks */
-extern struct spank_option slice_option;
 
 /* Appends to a string, and truncates what does not fit. */
 __attribute__((format(printf, 3, 4))) void text_append(char *buf, size_t size, const char *fmt,
@@ -86,6 +93,14 @@ time_t monotonic_seconds(void);
 /* In a child of slurmstepd, which blocks these signals or handles them. */
 void restore_default_signals(void);
 void plugin_read_settings(int argc, char **argv);
+
+/* ---- options.c ---- */
+
+extern struct request asked; /* from --slice */
+extern struct spank_option slice_option;
+
+/* In sbatch, salloc and srun, after the options of each component of a job. */
+void options_end_component(spank_t sp);
 
 /* ---- request.c ---- */
 
@@ -104,9 +119,9 @@ bool request_contains(const struct request *all, const struct request *part);
  * some errors, and a prolog that exits that way drains the node.
  */
 bool slurmctld_call(bool (*fn)(void *data), void *data, size_t size);
-/* For slurmctld_call. Their data is a struct job, a struct request and a struct job. */
+/* For slurmctld_call. Their data is a struct job, a struct step_options and a struct job. */
 bool slurmctld_load_job(void *data);
-bool slurmctld_load_step(void *request);
+bool slurmctld_load_step(void *data);
 /* Slurm holds a requeued job back for two minutes. Any sooner, it would start without a prolog. */
 bool slurmctld_requeue(void *data);
 

@@ -1,6 +1,7 @@
 # The plugin works only with the Slurm release whose headers it was built with. Its source is also
 # installed, for sites that build their own.
-slice_sources = files('plugin.c', 'request.c', 'slurmctld.c', 'divvyd.c', 'job.c', 'step.c', 'task_env.c')
+slice_sources = files('plugin.c', 'options.c', 'request.c', 'slurmctld.c', 'divvyd.c', 'job.c', 'step.c',
+  'task_env.c')
 install_data('slice.c', 'internal.h', slice_sources, install_dir: get_option('datadir') / 'divvy' / 'slurm')
 slurm_found = meson.get_compiler('c').has_header('slurm/spank.h', required: get_option('slurm'))
 if slurm_found

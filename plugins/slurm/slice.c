@@ -21,6 +21,7 @@
  * This file includes the other sources for that command; the build compiles them separately.
  */
 #include "plugin.c"
+#include "options.c"
 #include "request.c"
 #include "slurmctld.c"
 #include "divvyd.c"

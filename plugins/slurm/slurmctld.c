@@ -3,6 +3,8 @@
 
 #include <fcntl.h>
 #include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -50,8 +52,18 @@ bool slurmctld_load_job(void *data)
     return true;
 }
 
-bool slurmctld_load_step(void *request)
+/* "gpu:single:2" or "gres/gpu:verbose,single:2", perhaps among the bindings of other GRES. */
+static unsigned tasks_per_device(const char *tres_bind)
 {
+    const char *gpu = tres_bind ? strstr(tres_bind, "gpu:") : NULL;
+    const char *single = gpu ? strstr(gpu, "single:") : NULL;
+    return single && single < gpu + strcspn(gpu, "+;") ? (unsigned)strtoul(single + 7, NULL, 10)
+                                                       : 0;
+}
+
+bool slurmctld_load_step(void *data)
+{
+    struct step_options *ret = data;
     job_step_info_response_msg_t *msg = NULL;
 #if SLURM_VERSION_NUMBER >= SLURM_VERSION_NUM(25, 11, 0)
     slurm_step_id_t id = { .job_id = step->job.id, .step_id = step->id, .step_het_comp = NO_VAL };
@@ -61,7 +73,8 @@ bool slurmctld_load_step(void *request)
 #endif
     for (uint32_t i = 0; r == SLURM_SUCCESS && i < msg->job_step_count; i++)
         if (msg->job_steps[i].step_id.job_id == step->job.id) {
-            request_parse_tres(msg->job_steps[i].tres_per_node, request);
+            request_parse_tres(msg->job_steps[i].tres_per_node, &ret->gres);
+            ret->tasks_per_device = tasks_per_device(msg->job_steps[i].tres_bind);
             return true;
         }
     return false;

@@ -65,15 +65,15 @@ static struct request step_request(const struct request *all, const struct reque
 static int choose_slices(void)
 {
     const struct request *all = &step->job.request;
-    struct request part = *all, gres = { .profiles = 0 };
+    struct request part = *all;
     bool is_srun = step->id <= SLURM_MAX_NORMAL_STEP_ID;
     if (!request_contains(all, &asked) && (is_srun || !all->slices))
         return report(-EINVAL, "this step asks for slices that its job does not have; "
                                "add --slice to sbatch or salloc");
     if (all->slices && is_srun) {
-        if (!slurmctld_call(slurmctld_load_step, &gres, sizeof gres))
+        if (!slurmctld_call(slurmctld_load_step, &step->options, sizeof step->options))
             return report(-ETIMEDOUT, "slurmctld does not respond");
-        part = step_request(all, &gres);
+        part = step_request(all, &step->options.gres);
     }
     if (part.slices < all->slices)
         take_slices(all, &part);
@@ -143,14 +143,19 @@ static enum outcome prepare_waiting(void)
     return FAILED;
 }
 
-/* In slurmstepd, as root. */
+/* In sbatch, salloc and srun; and in slurmstepd, as root. */
 int slurm_spank_init_post_opt(spank_t sp, int argc, char **argv)
 {
     static struct step unshared; /* without shared memory, each task prepares itself */
     pthread_mutexattr_t kind;
+    char value[8];
     (void)argc, (void)argv;
-    if (spank_context() != S_CTX_REMOTE)
+    if (spank_context() != S_CTX_REMOTE) {
+        options_end_component(sp);
         return 0;
+    }
+    if (spank_getenv(sp, COMPONENTS_ENV, value, sizeof value) == ESPANK_SUCCESS)
+        asked = (struct request){ .profiles = 0 }; /* it may be another component's */
     step = mmap(NULL, sizeof *step, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     if (step == MAP_FAILED)
         step = &unshared;

@@ -36,18 +36,34 @@ static void add_whole_gpu(unsigned long index, char visible[ANSWER_SIZE])
     }
 }
 
-/* Appends the GPUs that Slurm itself allocated. */
-static void add_slurm_gpus(spank_t sp, char *list, char visible[ANSWER_SIZE])
+/* Appends the GPUs that Slurm itself allocated. False: there are none. */
+static bool add_slurm_gpus(spank_t sp, char *list, char visible[ANSWER_SIZE])
 {
     char ids[256], *rest = NULL;
     const char *name = step->id <= SLURM_MAX_NORMAL_STEP_ID ? "SLURM_STEP_GPUS" : "SLURM_JOB_GPUS";
     if (spank_getenv(sp, name, ids, sizeof ids) != ESPANK_SUCCESS)
-        return;
+        return false;
     for (char *gpu = strtok_r(list, ",", &rest); gpu; gpu = strtok_r(NULL, ",", &rest))
         if (*gpu >= '0' && *gpu <= '9')
             add_whole_gpu(strtoul(gpu, NULL, 10), visible);
         else
             text_append(visible, ANSWER_SIZE, ",%s", gpu);
+    return true;
+}
+
+/* Keeps one device, as --gpu-bind=single does with Slurm's own GPUs. */
+static void bind_task(spank_t sp, char visible[ANSWER_SIZE])
+{
+    int task = 0;
+    unsigned devices = 1;
+    for (const char *p = visible; (p = strchr(p, ',')); p++)
+        devices++;
+    spank_get_item(sp, S_TASK_ID, &task);
+    char *own = visible;
+    for (unsigned n = (unsigned)task / step->options.tasks_per_device % devices; n; n--)
+        own += strcspn(own, ",") + 1;
+    own[strcspn(own, ",")] = '\0';
+    memmove(visible, own, strlen(own) + 1);
 }
 
 /*
@@ -61,9 +77,10 @@ int slurm_spank_task_init(spank_t sp, int argc, char **argv)
     if (step->outcome != READY)
         _exit(1); /* Slurm ignores the error of an optional plugin */
     spank_unsetenv(sp, "SLURM_SPANK_" OPTION_ENV);
+    spank_unsetenv(sp, COMPONENTS_ENV);
     spank_getenv(sp, "CUDA_VISIBLE_DEVICES", present, sizeof present);
-    spank_getenv(sp, "DIVVY_SLURM_DEVICES", inherited, sizeof inherited);
-    spank_unsetenv(sp, "DIVVY_SLURM_DEVICES");
+    spank_getenv(sp, DEVICES_ENV, inherited, sizeof inherited);
+    spank_unsetenv(sp, DEVICES_ENV);
     if (inherited[0] && strcmp(present, inherited) == 0) {
         spank_unsetenv(sp, "CUDA_VISIBLE_DEVICES");
         present[0] = '\0';
@@ -71,9 +88,10 @@ int slurm_spank_task_init(spank_t sp, int argc, char **argv)
     read_slices(visible);
     if (!visible[0])
         return 0;
-    add_slurm_gpus(sp, present, visible);
+    if (!add_slurm_gpus(sp, present, visible) && step->options.tasks_per_device)
+        bind_task(sp, visible);
     if (spank_setenv(sp, "CUDA_VISIBLE_DEVICES", visible, 1) != ESPANK_SUCCESS ||
-        spank_setenv(sp, "DIVVY_SLURM_DEVICES", visible, 1) != ESPANK_SUCCESS)
+        spank_setenv(sp, DEVICES_ENV, visible, 1) != ESPANK_SUCCESS)
         _exit(1);
     return 0;
 }
