@@ -137,6 +137,19 @@ static int refresh(struct slurm_api *api, uint64_t key, struct err *e)
     return 0;
 }
 
+/* Slurm may keep no record of a task that was cancelled while its array was pending. */
+static struct job_view dropped_task(const struct job_view *sibling, uint64_t key)
+{
+    struct job_view v = {
+        .facts = sibling->facts, .command = sibling->command, .tasks = 1, .enforced = -1
+    };
+    v.id = v.array_id;
+    v.array_index = (uint32_t)(key >> SLURM_ID_BITS) - 1;
+    v.state = JOB_CANCELLED;
+    v.hold = JOB_HOLD_NONE;
+    return v;
+}
+
 /* The view's strings are valid until the next call. */
 static int find_job(const struct request_in *in, struct job_view *ret, struct err *e)
 {
@@ -148,14 +161,10 @@ static int find_job(const struct request_in *in, struct job_view *ret, struct er
     if (r < 0)
         return r;
     job = slurm_jobs_find(&api->jobs, in->key);
-    if (!job && (in->key == id || api->id != id || !api->indices))
-        return err_set(e, -ENOENT, "Slurm has no job %" PRIu64, in->key);
-    if (!job) /* Slurm keeps no record of a task that was cancelled before its array reached it */
-        return err_set(e, -ENOENT,
-                       "Slurm has no record of job %u_%" PRIu64 "; it may have been "
-                       "cancelled before it started",
-                       id, (in->key >> SLURM_ID_BITS) - 1);
-    *ret = job->view;
+    const struct slurm_job *sibling = in->key == id ? NULL : slurm_jobs_find(&api->jobs, id);
+    if (!job && !sibling)
+        return err_set(e, -ENOENT, "Slurm has no job %" PRIu32, id);
+    *ret = job ? job->view : dropped_task(&sibling->view, in->key);
     if (ret->array_id == id)
         ret->array = api->indices;
     if (ret->array_id == in->key)

@@ -142,6 +142,7 @@ int slurm_exec_attached(const struct job_spec *spec, int failure_status, struct 
     environment_remove_prefix(c.env, "SLURM_EXIT_ERROR=");
     strv_add_take(&c.env, text_fmt("SLURM_EXIT_ERROR=%d", failure_status));
     (void)signal(SIGPIPE, SIG_DFL); /* restore the disposition at startup */
+    /* NOLINTNEXTLINE(clang-analyzer-core.NonNullParamChecker): r is 0, so `path` is set */
     (void)execve(path, c.argv, c.env);
     return err_sys(e, "cannot execute %s", path);
 }

@@ -96,6 +96,7 @@ static int explain_failure(const char *name, const struct subprocess_result *end
         { "accounting storage is disabled", -ENOTSUP, "this needs slurmdbd, Slurm's database" },
         { "Invalid job id specified", -ENOENT, "Slurm does not know the job" },
         { "Access/permission denied", -EACCES, "permission denied" },
+        { "Invalid user id:", -ENOENT, "there is no such user" },
         { "Invalid user id", -EACCES, "permission denied" },
         { "Job dependency problem", -EIO,
           "Slurm refused the dependency; it forgets a job some minutes after its end" },
