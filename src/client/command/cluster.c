@@ -2,6 +2,7 @@
 
 #include <errno.h>
 
+#include "base/macros.h"
 #include "base/parse/string_table.h"
 #include "client/rpc/single_request.h"
 #include "slurm/client/api.h"
@@ -44,7 +45,7 @@ int cluster_connect(const struct session *s, struct client **ret, struct err *e)
         *ret = client_open_backend(&(struct client_backend){ request, free_api, slurm_api_new() });
         return 0;
     }
-    for (size_t i = 0; i < sizeof refused / sizeof *refused; i++)
+    for (size_t i = 0; i < ARRAY_LEN(refused); i++)
         if (text_same(s->subcommand, refused[i].subcommand))
             return err_set(e, -ENOTSUP, "divvy %s does not work on a Slurm cluster; use: %s",
                            s->subcommand, refused[i].instead);

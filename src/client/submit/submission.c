@@ -227,7 +227,7 @@ static int read_sbatch_defaults(const char *path, const char *text, size_t len,
     }
     if (r == 0)
         r = job_options_parse_directives(path, ours->argv, ours->lines, ours->count, &all, e);
-    for (size_t i = 0; i < sizeof needed / sizeof *needed; i++)
+    for (size_t i = 0; i < ARRAY_LEN(needed); i++)
         ret->values[needed[i]] = all.values[needed[i]];
     return r;
 }

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "base/macros.h"
 #include "core/job/job_array.h"
 #include "slurm/client/job_actions.h"
 #include "slurm/client/job_query.h"
@@ -106,8 +107,7 @@ static bool is_fresh(const struct slurm_api *api, const struct slurm_job *job)
     int64_t interval_us = POLL_MIN_US + (api->read_boot_us - api->first_boot_us) / 10;
     if (job && job_state_ended(job->view.state))
         return true;
-    return clock_now().boot_us - api->read_boot_us <
-           (interval_us < POLL_MAX_US ? interval_us : POLL_MAX_US);
+    return clock_now().boot_us - api->read_boot_us < MIN_OF(interval_us, POLL_MAX_US);
 }
 
 /* slurmdbd is asked for a job that slurmctld lacks, and once for the other tasks of an array. */
@@ -214,7 +214,7 @@ static int explain_job(const struct request_in *in, json_t **ret, struct err *e)
                  pending ? v.reason : job_state_name(v.state));
     AUTO(why_view) struct why_view why = { .id = v.id, .summary = summary };
     request_add_text(&request, &v.request);
-    text_add_duration(&start, left_us > 0 ? left_us : 0);
+    text_add_duration(&start, MAX_OF(left_us, 0));
     if (pending)
         why_view_add(&why, "asks", "%s", request.buf);
     if (pending && v.dependency)
@@ -351,7 +351,7 @@ int slurm_api_request(struct slurm_api *api, const char *method, const char *pat
         path = rest;
     }
     auto_free char *route = text_fmt("%s %s%.*s", method, prefix, (int)(query - path), path);
-    for (size_t i = 0; i < sizeof routes / sizeof *routes; i++)
+    for (size_t i = 0; i < ARRAY_LEN(routes); i++)
         if (text_same(routes[i].route, route))
             return routes[i].handle ? routes[i].handle(&in, ret, e)
                                     : routes[i].handle_body(body, ret, e);

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/macros.h"
 #include "base/cleanup.h"
 
 #define GIB_SHIFT 30
@@ -60,7 +61,7 @@ struct request slurm_gres_to_request(const char *list)
             continue;
         bool slice = mig ? !text_same(g.type, "whole") : strstr(g.type, "g.") != NULL;
         r = (struct request){ .kind = slice ? REQUEST_SLICES : REQUEST_GPUS,
-                              .count = g.count < REQUEST_TASKS_MAX ? g.count : REQUEST_TASKS_MAX };
+                              .count = MIN_OF(g.count, REQUEST_TASKS_MAX) };
         if (slice) /* TRES omit the profile */
             text_fit(r.profile, sizeof r.profile, g.type[0] ? g.type : "mig");
         text_make_printable(r.profile);

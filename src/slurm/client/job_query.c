@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <sys/random.h>
 
+#include "base/macros.h"
 #include "base/strv.h"
 #include "slurm/client/program.h"
 
@@ -70,8 +71,8 @@ static int query_period(const struct history_filter *f, const char *more, bool a
 {
     char **options = NULL;
     int64_t now_us = clock_now().wall_us;
-    int64_t from_us = f->from_wall_us > EARLIEST_US ? f->from_wall_us : EARLIEST_US;
-    int64_t to_us = (f->to_wall_us < now_us ? f->to_wall_us : now_us) + CLOCK_SECOND;
+    int64_t from_us = MAX_OF(f->from_wall_us, EARLIEST_US);
+    int64_t to_us = MIN_OF(f->to_wall_us, now_us) + CLOCK_SECOND;
     if (from_us >= to_us)
         return 0;
     strv_add_take(&options, text_fmt("--starttime=uts%" PRId64, from_us / CLOCK_SECOND));
@@ -175,7 +176,7 @@ int slurm_jobs_history(const struct history_filter *f, struct slurm_jobs *jobs, 
     int64_t span_us = f->newest_first ? CLOCK_DAY : INT64_MAX;
     int r;
     do {
-        int64_t to_us = part.to_wall_us < now_us ? part.to_wall_us : now_us;
+        int64_t to_us = MIN_OF(part.to_wall_us, now_us);
         bool last = to_us - f->from_wall_us <= span_us;
         part.from_wall_us = last ? f->from_wall_us : to_us - span_us;
         r = query_finished(&part, jobs, e);

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <sys/wait.h>
 
+#include "base/macros.h"
 #include "core/job/default_output.h"
 #include "core/job/filename_pattern.h"
 #include "core/job/job_array.h"
@@ -191,7 +192,7 @@ static void read_exit(char *value, struct job_view *v)
 
 static char *pending_reason(const char *reason)
 {
-    for (size_t i = 0; i < sizeof reasons / sizeof *reasons; i++)
+    for (size_t i = 0; i < ARRAY_LEN(reasons); i++)
         if (text_starts(reason, reasons[i].prefix))
             return i ? text_fmt("%s (%s)", reasons[i].text, reason) : text_dup(reasons[i].text);
     return text_fmt("Slurm's reason is: %s", reason);
@@ -200,7 +201,7 @@ static char *pending_reason(const char *reason)
 static void read_state(char **row, struct slurm_jobs *jobs, struct job_view *v)
 {
     row[STATE][strcspn(row[STATE], " ")] = '\0'; /* "CANCELLED by 1000" */
-    for (size_t i = 0; i < sizeof states / sizeof *states; i++) {
+    for (size_t i = 0; i < ARRAY_LEN(states); i++) {
         if (!text_same(states[i].name, row[STATE]))
             continue;
         v->state = states[i].state;
@@ -254,7 +255,7 @@ static struct request read_request(char **row)
     const char *lists[] = { row[GRES], option_value(row[SUBMIT_LINE], " --gres"), mig,
                             row[JOB_GRES], row[TRES] };
     struct request r = { .kind = REQUEST_NOTHING };
-    for (size_t i = 0; r.kind == REQUEST_NOTHING && i < sizeof lists / sizeof *lists; i++)
+    for (size_t i = 0; r.kind == REQUEST_NOTHING && i < ARRAY_LEN(lists); i++)
         r = slurm_gres_to_request(lists[i]);
     return r;
 }

@@ -8,6 +8,7 @@
 #include "base/cleanup.h"
 #include "base/environment.h"
 #include "base/file.h"
+#include "base/macros.h"
 #include "base/strv.h"
 #include "base/subprocess.h"
 #include "base/text.h"
@@ -61,7 +62,7 @@ static char **query_environment(void)
                                            "SCANCEL_",         "SCONTROL_", "SLURM_TIME_FORMAT=",
                                            "SLURM_BITSTR_LEN=" };
     char **env = strv_copy(environ);
-    for (size_t i = 0; i < sizeof removed / sizeof *removed; i++)
+    for (size_t i = 0; i < ARRAY_LEN(removed); i++)
         environment_remove_prefix(env, removed[i]);
     environment_add(&env, "SLURM_TIME_FORMAT", "%s");
     environment_add(&env, "SLURM_BITSTR_LEN", "0"); /* do not truncate lists of array tasks */
@@ -102,7 +103,7 @@ static int explain_failure(const char *name, const struct subprocess_result *end
           "Slurm refused the dependency; it forgets a job some minutes after its end" },
     };
     auto_free char *message = slurm_program_message(name, end->output);
-    for (size_t i = 0; i < sizeof failures / sizeof *failures; i++)
+    for (size_t i = 0; i < ARRAY_LEN(failures); i++)
         if (strstr(message, failures[i].text))
             return err_set(e, failures[i].code, "%s (%s: %s)", failures[i].meaning, name,
                            failures[i].text);

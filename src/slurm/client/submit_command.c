@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/environment.h"
+#include "base/macros.h"
 #include "base/parse/shell_quote.h"
 #include "base/parse/string_table.h"
 #include "base/strv.h"
@@ -96,7 +97,7 @@ static bool is_inherited(const char *variable, bool in_job)
         "XDG_RUNTIME_DIR=/run/user/", /* these two exist only on this node */
         "DBUS_SESSION_BUS_ADDRESS=",
     };
-    for (size_t i = 0; i < sizeof dropped / sizeof *dropped; i++)
+    for (size_t i = 0; i < ARRAY_LEN(dropped); i++)
         if (text_starts(variable, dropped[i]))
             return false;
     return !in_job || !(text_starts(variable, "SLURM") || text_starts(variable, "_SLURM") ||

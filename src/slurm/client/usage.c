@@ -2,13 +2,14 @@
 
 #include <stdlib.h>
 
+#include "base/macros.h"
 #include "base/cleanup.h"
 
 struct usage_totals slurm_usage_of(const struct slurm_job *job, int64_t from_us, int64_t to_us)
 {
     const struct job_view *v = &job->view;
     bool ends = v->end_wall_us && v->end_wall_us >= from_us && v->end_wall_us < to_us;
-    int64_t begin_us = v->start_wall_us > from_us ? v->start_wall_us : from_us;
+    int64_t begin_us = MAX_OF(v->start_wall_us, from_us);
     int64_t end_us = v->end_wall_us && v->end_wall_us < to_us ? v->end_wall_us : to_us;
     double held = end_us > begin_us ? job->gpus * (double)(end_us - begin_us) : 0;
     struct usage_totals h = { .held = held, .compute = held, .mem = held, .requested = held };
@@ -34,11 +35,10 @@ static void add_job(const struct slurm_job *job, int64_t now_us, struct ledger *
     const struct job_view *v = &job->view;
     int32_t first = day_of(v->start_wall_us);
     int32_t last = day_of(v->end_wall_us && v->end_wall_us < now_us ? v->end_wall_us : now_us);
-    for (int32_t day = first > l->from_day ? first : l->from_day; day <= last && day < l->to_day;
+    for (int32_t day = MAX_OF(first, l->from_day); day <= last && day < l->to_day;
          day = day_next(day)) {
         int64_t to_us = day_begin(day_next(day));
-        struct usage_totals h =
-            slurm_usage_of(job, day_begin(day), to_us < now_us ? to_us : now_us);
+        struct usage_totals h = slurm_usage_of(job, day_begin(day), MIN_OF(to_us, now_us));
         ledger_add_day_usage(l, key_of(v, l->by), day, &h);
     }
 }
