@@ -1,4 +1,7 @@
 """The reference server `cluster`."""
+import json
+import re
+
 import pytest
 
 from cluster import Cluster
@@ -103,3 +106,52 @@ def test_servers_become_a_cluster_by_the_page_and_go_back():
 
         cluster.follow_page("Go back")
         assert h200.divvy.wait(h200.divvy.submit("--gpus", "1", "--", "divvy-probe"))["state"] == "completed"
+
+
+def test_one_view_shows_all_nodes_and_only_what_slurm_shows(cluster):
+    login, (a100, h200, rtx), alice, bob = cluster.login, cluster.nodes, cluster.alice, cluster.bob
+    login.config.write_text("cluster: slurm\n")
+
+    def view(user):
+        return json.loads(user.run("divvy", "gpus", "--json").stdout)
+
+    def holders(user):
+        return [part["hold"] for part in view(user)[a100.name].get("cards", [{}])[0].get("slices", []) if "hold" in part]
+
+    def extra(node):
+        return login.run("sinfo", "-hn", node.name, "-OExtra:0").stdout.strip()
+
+    running, pending = (alice.submit("sleep 600", f"--slice={profile}", "-Jsecret") for profile in ("2g.20gb", "7g.80gb"))
+    until(lambda: [(one.get("job"), one.get("user")) for one in holders(bob)] == [(running, "alice")], "bob sees the job", every=0.5)
+    until(lambda: all("cards" in node for node in view(bob).values()), "all nodes have reported", every=0.5)
+    assert not re.search("alice|2001|secret", extra(a100))
+    assert re.search(rf"{a100.name}  mixed\n.*#{running} alice secret.*{h200.name}  idle\n.*H200.*{rtx.name}  idle\n.*4090",
+                     bob.run("divvy", "gpus").stdout, re.S)
+    frame = bob.run("divvy", "top", "--once").stdout
+    assert re.search(rf"^{a100.name} gpu0 .*alice.*\n{h200.name} gpu0 .*free 7g.141gb.*\n{rtx.name} gpu0 ", frame, re.M)
+    assert re.search(rf"^ {pending} +alice .* waiting .*\n {running} +alice .* running .* {a100.name}$", frame, re.M)
+
+    rtx.systemctl("disable", "--now", "divvy-slurm-sync")
+    login.run("scontrol", "update", f"nodename={rtx.name}", 'extra={"rack":7}')
+    rtx.systemctl("restart", "divvy-slurm-sync")
+    until(lambda: "the site uses" in (rtx.dir / "log/sync.log").read_text(), "sync has seen the site's value")
+    assert extra(rtx) == '{"rack":7}' and "the site uses the field Extra" in view(bob)[rtx.name]["error"]["message"]
+
+    h200.systemctl("disable", "--now", "divvy-slurm-sync")
+    old = json.loads(extra(h200))
+    old["divvy"]["taken_wall_us"] -= 100 * 10**6
+    login.run("scontrol", "update", f"nodename={h200.name}", f"extra={json.dumps(old)}")
+    assert f"{h200.name}  idle  stale since " in bob.run("divvy", "gpus").stdout
+    assert re.search(rf"^{h200.name} gpu0 .*stale since", bob.run("divvy", "top", "--once").stdout, re.M)
+
+    with open(cluster.etc / "slurm.conf", "a") as conf:
+        conf.write("PrivateData=jobs\n")
+    cluster.restart()
+    until(lambda: holders(bob) == [{"kind": "lease"}], "the summary has no job ID", every=0.5)
+    frame = bob.run("divvy", "top", "--once").stdout
+    assert "in use" in frame and "alice" not in frame
+    assert "secret" in alice.run("divvy", "top", "--once").stdout
+
+    login.systemctl("disable", "--now", "slurmctld")
+    done = bob.run("divvy", "top", "--once", check=False)
+    assert done.returncode == 3 and "slurmctld does not answer" in done.stderr

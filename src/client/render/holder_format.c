@@ -36,6 +36,10 @@ static void add_process(struct text *t, const struct gpu_process *p, pid_t pid,
 static void add_job(struct text *t, const struct inventory *inv, const struct holder *h, bool tty,
                     enum holder_detail detail)
 {
+    if (!h->job_id) { /* in a node's summary, which names only Slurm's jobs */
+        text_add(t, "in use");
+        return;
+    }
     text_addf(t, "%s%s", h->kind == HOLDER_JOB ? "#" : "lease ",
               job_label_of(h->job_id, tty ? h->array_id : 0, h->array_index).text);
     if (detail <= HOLDER_DETAIL_USER && h->user[0])

@@ -61,7 +61,7 @@ static void add_subcommands(struct text *t, bool all)
     text_add(t, "divvy shares the GPUs of this server among users and jobs.\n\n"
                 "  divvy [--root DIR] SUBCOMMAND [OPTIONS]\n");
     if (all)
-        text_add(t, "  divvy --host SERVER,... gpus|queue [OPTIONS]\n");
+        text_add(t, "  divvy --host SERVER,... gpus|queue|top [OPTIONS]\n");
     for (int group = 0; group < SUBCOMMAND_GROUPS; group++)
         add_group(t, (enum subcommand_group)group, all);
     text_add(t, "\nExamples:\n"
@@ -173,7 +173,8 @@ static int dispatch(struct session *s, int argc, char **argv)
         return subcommand_usage_error(
             s, "there is no option '%.32s' before the subcommand; see 'divvy help'", word);
     subcommand_fn run = subcommand_find(word);
-    if (s->hosts && run != subcommand_help && run != subcommand_version && run != subcommand_slurm)
+    if (s->hosts && run != subcommand_help && run != subcommand_version &&
+        run != subcommand_slurm && run != subcommand_top)
         return hosts_run(s, argc - at, argv + at);
     if (!run)
         return unknown_subcommand(s, argv + at, (size_t)(argc - at));

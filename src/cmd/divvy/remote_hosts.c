@@ -367,7 +367,7 @@ int hosts_run(const struct session *s, int argc, char **argv)
     AUTO(text) struct text command = TEXT_INIT;
     if (argc < 1 || !only_reads(argv[0]))
         return subcommand_usage_error(
-            s, "--host works with gpus and queue; for more, log in: ssh %.*s",
+            s, "--host works with gpus, queue and top; for more, log in: ssh %.*s",
             (int)strcspn(s->hosts, ","), s->hosts);
     if (read_names(&h, s->hosts, &e) < 0 || add_command(s, argc, argv, h.json, &command, &e) < 0 ||
         run_everywhere(&h, command.buf, &e) < 0)

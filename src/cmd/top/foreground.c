@@ -9,8 +9,7 @@
 
 #include "base/macros.h"
 
-/* In the build directory, `divvy` is beside this program. */
-static char *find_divvy(void)
+char *foreground_divvy_path(void)
 {
     char self[4096];
     ssize_t n = readlink("/proc/self/exe", self, sizeof self - 1);
@@ -85,7 +84,7 @@ static void wait_for_enter(int signals, struct outcome *o)
 int foreground_run(enum action a, const char *job, struct err *e)
 {
     static const int caught[] = { SIGINT, SIGQUIT, SIGTERM, SIGHUP, SIGCHLD };
-    auto_free char *divvy = find_divvy();
+    auto_free char *divvy = foreground_divvy_path();
     char *logs[] = { divvy, (char *)"logs", (char *)"-f", (char *)"-n200", (char *)job, NULL };
     char *shell[] = { divvy, (char *)"attach", (char *)job, NULL };
     struct outcome o = { .status = 0 };

@@ -10,12 +10,15 @@
 #include <sys/signalfd.h>
 
 #include "base/macros.h"
+#include "client/command/cluster_view.h"
 #include "client/command/top_options.h"
 #include "client/rpc/reason_format.h"
 #include "cmd/top/action_queue.h"
+#include "cmd/top/cluster_feed.h"
 #include "cmd/top/daemon_feed.h"
 #include "cmd/top/driver_feed.h"
 #include "cmd/top/foreground.h"
+#include "cmd/top/model/cluster_state.h"
 #include "cmd/top/model/keys.h"
 #include "cmd/top/terminal.h"
 #include "cmd/top/user_lookup.h"
@@ -33,6 +36,7 @@ struct top {
     enum charset charset;
     struct daemon_feed daemon;
     struct driver_feed driver;
+    struct cluster_feed cluster; /* replaces the two others */
     struct action_queue actions;
     struct user_lookup users;
     int signals;
@@ -44,6 +48,7 @@ static void top_done(struct top *t)
 {
     user_lookup_done(&t->users);
     action_queue_done(&t->actions);
+    cluster_feed_done(&t->cluster);
     driver_feed_done(&t->driver);
     daemon_feed_done(&t->daemon);
     model_done(&t->model);
@@ -82,6 +87,11 @@ static void update_data(struct top *t)
 {
     struct model *m = &t->model;
     enum state_source source = m->server.source;
+    if (m->server.cluster) {
+        if (!m->frozen && cluster_feed_step(&t->cluster, &m->server))
+            schedule_frame(t, URGENCY_NOW);
+        return;
+    }
     if (action_queue_step(&t->actions, t->daemon.socket_path, m)) {
         daemon_feed_refresh(&t->daemon);
         schedule_frame(t, URGENCY_NOW);
@@ -103,6 +113,8 @@ static void wait_for_events(const struct top *t, struct pollfd ret[POLL_FDS])
 {
     const struct model *m = &t->model;
     int64_t now_boot_us = clock_now().boot_us, until = daemon_feed_deadline(&t->daemon, m);
+    if (m->server.cluster)
+        until = m->frozen ? now_boot_us + TICK_US : cluster_feed_deadline(&t->cluster, now_boot_us);
     bool frame_due = !m->once && t->draw_at_boot_us <= now_boot_us;
     const struct pollfd fds[POLL_FDS] = {
         [POLL_INPUT] = { .fd = m->once ? -1 : STDIN_FILENO, .events = POLLIN },
@@ -130,6 +142,8 @@ static bool is_complete(const struct top *t)
 {
     const struct server_state *s = &t->model.server;
     bool fetched = server_state_is_live(s) && t->daemon.data.fd < 0;
+    if (s->cluster)
+        return fetched || s->down_since_wall_us;
     return (fetched || s->source == SOURCE_DRIVER) && t->users.fd < 0;
 }
 
@@ -140,6 +154,10 @@ static int print_frame(struct top *t)
     for (update_data(t); !is_complete(t); update_data(t)) {
         wait_for_events(t, fds);
         t->model.server.now = clock_now();
+    }
+    if (t->model.server.cluster && t->model.server.down_since_wall_us) {
+        subcommand_note("%s", t->model.server.daemon_error.text);
+        return STATUS_NO_DAEMON;
     }
     model_update(&t->model);
     AUTO(canvas) struct canvas canvas = frame_draw(&t->model, t->charset);
@@ -159,6 +177,8 @@ static void repaint(struct top *t)
 static void draw(struct top *t)
 {
     model_update(&t->model);
+    if (t->model.server.cluster)
+        cluster_state_select(&t->model);
     AUTO(canvas) struct canvas canvas = frame_draw(&t->model, t->charset);
     terminal_show(&canvas);
     t->drawn_boot_us = t->model.server.now.boot_us;
@@ -255,8 +275,12 @@ static void top_init(struct top *t, const struct session *s, const struct top_op
     t->charset = !s->screen.utf8 ? CHARSET_ASCII : o->ascii ? CHARSET_ASCII_LINES : CHARSET_UTF8;
     t->model.readonly = o->readonly;
     text_fit(t->model.filter.user, sizeof t->model.filter.user, o->user);
+    t->cluster.hosts = s->hosts;
+    server->cluster = s->hosts                  ? CLUSTER_SERVERS
+                      : cluster_view_applies(s) ? CLUSTER_SLURM
+                                                : CLUSTER_NONE;
     server->uid = getuid();
-    const struct passwd *me = o->mine ? getpwuid(server->uid) : NULL;
+    const struct passwd *me = o->mine || server->cluster ? getpwuid(server->uid) : NULL;
     if (me)
         server_state_add_user(server, server->uid, me->pw_name);
     if (o->mine)
@@ -297,6 +321,11 @@ int main(int argc, char **argv)
     AUTO(session) struct session s = { .subcommand = "top", .screen = screen_of_stdout() };
     struct top_options options;
     struct err e = ERR_INIT;
+    if (argc > 1 && text_starts(argv[1], "--host=")) {
+        s.hosts = text_dup(argv[1] + strlen("--host="));
+        argv[1] = argv[0];
+        argc--, argv++;
+    }
     top_options_parse(&s, argc, argv, &options);
     client_set_wording(WORDING_STANDARD);
     AUTO(top)

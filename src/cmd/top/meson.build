@@ -1,6 +1,7 @@
 # The model and the views need no terminal, so their tests are built without ncurses too.
 top_layout = static_library('top_layout',
   'model/actions.c',
+  'model/cluster_state.c',
   'model/keys.c',
   'model/model.c',
   'model/requests.c',
@@ -29,6 +30,7 @@ top_layout_dep = declare_dependency(link_with: top_layout,
 if curses_dep.found()
   top = static_library('top',
     'action_queue.c',
+    'cluster_feed.c',
     'daemon_feed.c',
     'driver_feed.c',
     'foreground.c',

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/macros.h"
 #include "slurm/conf/add_divvy_to_site.h"
 #include "slurm/conf/job_submit.h"
 
@@ -72,7 +73,7 @@ static int add_node(struct text *t, const char *hardware, char ***names, uint64_
             return err_set(e, -EINVAL, "two of the servers have the host name %s", name);
     strv_add(names, name);
     slurm_add_setting(t, "NodeName", name);
-    for (size_t i = 0; i < sizeof keys / sizeof *keys; i++)
+    for (size_t i = 0; i < ARRAY_LEN(keys); i++)
         if (slurm_value(line, keys[i]) && text_is_digits(slurm_value(line, keys[i])))
             slurm_add_setting(t, keys[i], slurm_value(line, keys[i]));
     mib -= mib > 2 * RESERVED_MIB ? RESERVED_MIB : 0;
@@ -119,6 +120,7 @@ static int adopt(const struct slurm_new_cluster *c, const struct inventory *inve
         *paths[i] = text_dup(files[i].name);
     }
     host.name = name;
+    host.conf = &site.conf;
     slurm_count_gres(inventory, &counts);
     int r = slurm_adopt(&site, &host, &counts, &a, e);
     site.inv = (struct inventory){ .gpu_count = 0 }; /* borrowed */

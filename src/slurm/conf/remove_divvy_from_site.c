@@ -5,6 +5,7 @@
 #include <strings.h>
 
 #include "base/cleanup.h"
+#include "base/macros.h"
 #include "slurm/conf/config_lookups.h"
 #include "slurm/conf/job_submit.h"
 
@@ -82,7 +83,7 @@ static char *value_without_divvy(const struct slurm_setting *setting, bool lua)
 {
     if (lua && strcasecmp(setting->key, "JobSubmitPlugins") == 0)
         return list_without(setting->value, "lua,job_submit/lua");
-    for (size_t i = 0; i < sizeof shared_lists / sizeof *shared_lists; i++)
+    for (size_t i = 0; i < ARRAY_LEN(shared_lists); i++)
         if (strcasecmp(setting->key, shared_lists[i].key) == 0)
             return list_without(setting->value, shared_lists[i].entries);
     return text_dup(setting->value);

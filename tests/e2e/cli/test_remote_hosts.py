@@ -1,6 +1,7 @@
 """divvy --host: several servers asked at once, by an ssh of the test's own."""
 import json
 import os
+import re
 
 import pytest
 
@@ -76,7 +77,7 @@ def test_no_word_means_anything_to_the_shell_there(divvy, servers):
 
 
 @pytest.mark.parametrize("words, told", [
-    (("--host", "gpu01", "cancel", "1"), "--host works with gpus and queue; for more, log in: ssh gpu01"),
+    (("--host", "gpu01", "cancel", "1"), "--host works with gpus, queue and top; for more, log in: ssh gpu01"),
     (("--host", "-oProxyCommand=x", "gpus"), "is not a server"),
     (("--host", "gpu01,,gpu02", "gpus"), "is not a server"),
     (("--host",), "--host needs a value"),
@@ -86,3 +87,18 @@ def test_what_cannot_be_asked(box, words, told):
     box.machine.env["PATH"] = os.environ["PATH"]
     done = box.divvy.run(*words, check=False)
     assert done.returncode == 2 and told in " ".join(done.stderr.split())
+
+
+def test_top_shows_the_servers_together_although_their_job_ids_are_the_same(box, divvy, servers):
+    other = (servers / "gpu02").read_text().split("DIVVY_ROOT=")[1].split()[0]
+    divvy.run("--root", other, "pool", "gpu0", "queue")
+    for root, name in ((divvy.root, "first"), (other, "second")):
+        assert divvy.submit("--root", root, "--gpus", "1", "--name", name, "--", "sleep", "600") == 1
+        harness.until(lambda: divvy.json("--root", root, "show", "1")["state"] == "running", "the job runs")
+    frame = ask(divvy, servers, "--host", "gpu01,elsewhere,gpu02", "top", "--once").stdout
+    assert re.search(r"free 1 × A100 +2 running +0 waiting +! elsewhere sends no data", frame), frame
+    assert re.search(r"^gpu01 gpu0 .*\ngpu01 gpu1 .*\ngpu02 gpu0 +H100 .*second", frame, re.M), frame
+    assert re.search(r"^ 1 .* first .* gpu01 gpu[01]\n 1 .* second .* gpu02 gpu0$", frame, re.M), frame
+    drawn = harness.on_terminal([divvy.client, "--host", "gpu01,gpu02", "top"],
+                                {**divvy.env, "PATH": f"{servers}:{divvy.env['PATH']}"}, 160, 50, lambda text: "Quit" in text and "second" in text)
+    assert "second" in drawn and "Cancel" not in drawn

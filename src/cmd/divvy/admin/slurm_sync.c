@@ -262,8 +262,10 @@ static int run_iteration(struct slurm_sync_state *s)
 {
     struct err e = ERR_INIT;
     int r = sync_once(s, &e);
-    if (r == 0)
+    if (r == 0) {
         record_success(s);
+        sync_summary(s);
+    }
     if (r == 0 && !s->call->once) {
         s->quiet = false;
         r = wait_for_change(s, &e);
@@ -328,5 +330,6 @@ int slurm_sync(const struct session *session, const struct slurm_args *c)
     free(s.sent);
     free(s.drain);
     free(s.script);
+    free(s.summary.state);
     return status;
 }

@@ -25,6 +25,11 @@ struct slurm_sync_state {
     int64_t extended_wall_us;   /* waiting time up to then has been added to time limits */
     uint64_t after;             /* the last event seen */
     bool quiet;                 /* the current outage has been reported */
+    struct {
+        char *state; /* as last sent, without measurements; NULL: none yet */
+        int64_t sent_boot_us;
+        bool failed;
+    } summary;
 };
 
 /* Runs a Slurm command. `ret_output` may be NULL; else the caller frees it. */
@@ -35,6 +40,9 @@ int sync_command(char *const *argv, char **ret_output, struct err *e);
  * left between jobs and leases (slurm/conf/job_reconcile.h).
  */
 int sync_jobs(struct slurm_sync_state *s, json_t *leases, struct err *e);
+
+/* Publishes the node's summary if that is due. Reports its failures itself, once. */
+void sync_summary(struct slurm_sync_state *s);
 
 /* The value after " Key=" in scontrol's output; "" if it is missing. Caller frees. */
 char *sync_value(const char *shown, const char *key);

@@ -1,7 +1,9 @@
 /* `divvy gpus`: shows the GPUs, their slices and their holders. */
 #include <pwd.h>
 
+#include "client/command/cluster_view.h"
 #include "client/command/option_rows.h"
+#include "cmd/divvy/gpus/cluster_gpus.h"
 #include "cmd/divvy/gpus/free_placements.h"
 #include "cmd/divvy/gpus/gpu_inventory.h"
 #include "client/render/gpus_view.h"
@@ -62,6 +64,8 @@ int subcommand_gpus(struct session *s, int argc, char **argv)
     if (only_free)
         return gpus_print_free(s);
     look.details = details;
+    if (cluster_view_applies(s))
+        return cluster_gpus_print(s, &look);
     int status = gpu_inventory_get(s, &inv);
     if (status != STATUS_OK)
         return status;

@@ -38,6 +38,8 @@ static int check_row(const struct model *m, enum action a, const struct row *row
 int action_check(const struct model *m, enum action a, struct err *e)
 {
     bool found = false;
+    if (m->server.cluster && (a != ACTION_LOGS || m->server.cluster != CLUSTER_SLURM))
+        return err_set(e, -EROFS, "The view of a cluster is read-only.");
     if (m->readonly && a != ACTION_LOGS)
         return err_set(e, -EROFS, "This key is disabled by --readonly.");
     if (!server_state_is_live(&m->server))

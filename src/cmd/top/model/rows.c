@@ -190,9 +190,10 @@ static void add_job_place(struct text *t, const struct job_view *v)
 {
     size_t i;
     json_t *address;
+    text_add(t, json_get_text_or_empty(v->json, "nodes"));
     json_array_foreach(json_object_get(v->json, "addresses"), i, address)
     {
-        short_separate(t, ", ");
+        short_separate(t, i ? ", " : " ");
         text_add(t, json_is_string(address) ? json_string_value(address) : "?");
     }
     if (v->reason && v->state != JOB_STARTING) {
@@ -209,6 +210,7 @@ static void add_job(const struct builder *b, const struct job_view *v)
 {
     struct draft d;
     draft_init(&d, ITEM_JOB, v->id);
+    d.row.item = item_of(ITEM_JOB, v->id, v->json);
     d.row.array_id = v->array_id;
     if (v->array_id)
         d.row.indices = v->indices ? text_dup(v->indices) : text_fmt("%u", v->array_index);
@@ -241,8 +243,8 @@ static void add_jobs(const struct builder *b, enum resource list)
     {
         struct job_view v;
         if (!rows_parse_job(job, &v))
-            continue;                                             /* it counts as not listed */
-        if (!rows_find(b->rows, (struct item){ ITEM_JOB, v.id })) /* the lists may overlap */
+            continue;                                          /* it counts as not listed */
+        if (!rows_find(b->rows, item_of(ITEM_JOB, v.id, job))) /* the lists may overlap */
             add_job(b, &v);
         job_view_done(&v);
     }

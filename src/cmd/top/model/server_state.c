@@ -60,6 +60,21 @@ const char *server_state_viewer(const struct server_state *s)
     return json_get_text_or_empty(s->json[RESOURCE_ME], "user");
 }
 
+const char *server_state_node(const struct server_state *s, size_t gpu)
+{
+    const json_t *gpus = server_state_member(s, RESOURCE_INVENTORY, "cards");
+    return json_get_text_or_empty(json_array_get(gpus, gpu), "node");
+}
+
+struct gpu_name server_state_gpu_name(const struct server_state *s, size_t gpu)
+{
+    struct gpu_name name;
+    const char *node = server_state_node(s, gpu);
+    (void)snprintf(name.text, sizeof name.text, "%.64s%sgpu%u", node, node[0] ? " " : "",
+                   s->inventory.gpus[gpu].gpu.ordinal); /* always fits */
+    return name;
+}
+
 void server_state_add_user(struct server_state *s, uid_t uid, const char *name)
 {
     ARRAY_ROOM(s->users, s->user_alloc, s->user_count + 1);

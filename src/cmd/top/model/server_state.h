@@ -41,6 +41,12 @@ enum state_source {
     SOURCE_DRIVER, /* GPUs and processes only */
 };
 
+enum cluster_kind { CLUSTER_NONE, CLUSTER_SLURM, CLUSTER_SERVERS }; /* see cluster_state.h */
+
+struct gpu_name {
+    char text[80];
+};
+
 struct user_name {
     uid_t uid;
     char name[USER_NAME_SIZE];
@@ -48,6 +54,7 @@ struct user_name {
 
 struct server_state {
     enum state_source source;
+    enum cluster_kind cluster;
     struct now now;
     uid_t uid; /* the viewer */
     char host[65];
@@ -76,6 +83,11 @@ bool server_state_is_live(const struct server_state *s);
 bool server_state_is_operator(const struct server_state *s);
 /* The viewer's user name, or "". */
 const char *server_state_viewer(const struct server_state *s);
+
+/* The node of the GPU with this index in the inventory; "" unless a cluster is shown. */
+const char *server_state_node(const struct server_state *s, size_t gpu);
+/* "gpu0", or in a cluster "node1 gpu0". */
+struct gpu_name server_state_gpu_name(const struct server_state *s, size_t gpu);
 
 void server_state_add_user(struct server_state *s, uid_t uid, const char *name);
 /* NULL if the name has not been looked up. */

@@ -129,14 +129,16 @@ static struct tile *add_held(const struct division *d, const struct holder *h, j
     tile->idle_end_wall_us = member_number(hold, "idle_end_wall_us", 0);
     tile->mine = h->user[0] && text_same(h->user, server_state_viewer(d->state));
     if (h->kind == HOLDER_JOB) {
-        tile->item = (struct item){ ITEM_JOB, h->job_id };
+        tile->item = item_of(ITEM_JOB, h->job_id, d->json);
         tile->array_id = h->array_id;
         tile->array_index = h->array_index;
         tile->tag = json_get_text_or_empty(hold, "service")[0] ? "service" : "";
         if (tile->tag[0])
-            tile->idle_since_wall_us = 0; /* waiting for requests is its job */
+            tile->idle_since_wall_us = 0;                 /* waiting for requests is its job */
+    } else if (h->kind == HOLDER_LEASE && !h->lease_id) { /* a node's summary withholds it */
+        text_fit(tile->who, sizeof tile->who, "in use");
     } else if (h->kind == HOLDER_LEASE) {
-        tile->item = (struct item){ ITEM_LEASE, h->lease_id };
+        tile->item = item_of(ITEM_LEASE, h->lease_id, d->json);
         tile->tag = lease_tag(json_get_text_or_empty(hold, "lease_kind"));
     } else {
         set_process(tile, d, h);
@@ -151,9 +153,13 @@ static struct tile *add_unavailable(const struct division *d)
     const char *failure = gpu_failure(g);
     AUTO(text) struct text why = TEXT_INIT;
     struct tile *tile = add_tile(d, failure ? TILE_FAILED : TILE_CLOSED, failure ? failure : "");
-    if (failure) {
+    if (json_get_text(d->json, "node_trouble")) {
+        text_add(&why, json_get_text(d->json, "node_trouble"));
+    } else if (failure) {
         auto_free char *reason = gpu_health_reason(g);
         text_add(&why, reason);
+    } else if (d->state->cluster == CLUSTER_SLURM && g->pool == POOL_SLURM && !g->reserved[0]) {
+        text_add(&why, "no process");
     } else if (!g->owners_known) {
         text_add(&why, g->gpu.known & KNOWN_PROCESSES || g->gpu.mig_now ? "no process"
                                                                         : "processes unknown");

@@ -15,12 +15,19 @@ enum item_kind { ITEM_NONE, ITEM_JOB, ITEM_LEASE, ITEM_PROCESS };
 /* Identifies what a tile or a row shows, so that a selection survives any change of order. */
 struct item {
     enum item_kind kind;
-    uint64_t id; /* job ID, lease ID or PID */
+    uint64_t id;    /* job ID, lease ID or PID */
+    int64_t server; /* tells apart the IDs of separate servers; otherwise 0 */
 };
+
+/* `json` is the job, or the GPU that the item holds. */
+static inline struct item item_of(enum item_kind kind, uint64_t id, const json_t *json)
+{
+    return (struct item){ kind, id, member_number(json, "server", 0) };
+}
 
 static inline bool item_same(struct item a, struct item b)
 {
-    return a.kind == b.kind && a.id == b.id;
+    return a.kind == b.kind && a.id == b.id && a.server == b.server;
 }
 
 enum tile_kind {

@@ -95,8 +95,9 @@ static void draw_body(struct model *m, struct canvas *c)
     const struct server_state *s = &m->server;
     if (s->source == SOURCE_NONE && m->page != PAGE_HELP)
         (void)canvas_put(c, 1, 2, CANVAS_REST, STYLE_DIM,
-                         s->down_since_wall_us ? "Waiting for the NVIDIA driver…"
-                                               : "Waiting for divvyd…");
+                         s->cluster ? s->down_since_wall_us ? s->daemon_error.text : "Loading…"
+                         : s->down_since_wall_us ? "Waiting for the NVIDIA driver…"
+                                                 : "Waiting for divvyd…");
     else if (m->page == PAGE_JOBS)
         draw_jobs(m, c);
     else

@@ -10,6 +10,7 @@
 #include "cmd/top/model/short_text.h"
 #include "cmd/top/view/sparkline.h"
 
+#define NODE_WIDTH_MAX 16
 #define UNITS 8          /* the map's width is a multiple of this, so slices have equal columns */
 #define SENSORS_WIDTH 24 /* " 54/79 GiB  61°  504 W " */
 #define SHARE_WIDTH_MIN 6
@@ -19,6 +20,7 @@
 struct geometry {
     int left, width; /* the columns of the first bar, and from there to the last */
     int sparkline;   /* its width; 0: a narrow terminal, without sensors */
+    int node;        /* the width of the node names before the labels; 0: a single server */
     bool two_lines;
 };
 
@@ -29,15 +31,20 @@ struct box {
     unsigned style;
 };
 
-static struct geometry geometry_for(int width)
+static struct geometry geometry_for(const struct server_state *s, int width)
 {
     struct geometry g = { .left = 3 };
     int right = 1;
+    for (size_t i = 0; s->cluster && i < s->inventory.gpu_count; i++) {
+        int needed = canvas_text_width(server_state_node(s, i)) + 1;
+        g.node = needed > NODE_WIDTH_MAX ? NODE_WIDTH_MAX : needed > g.node ? needed : g.node;
+    }
     if (width >= MODEL_WIDE_COLUMNS) {
         g.left = width >= 160 ? 23 : 12;
         g.sparkline = width >= 190 ? 30 : width >= 140 ? 15 : 10;
         right += SENSORS_WIDTH + g.sparkline;
     }
+    g.left += g.node;
     g.width = (width - g.left - right) / UNITS * UNITS;
     return g;
 }
@@ -262,12 +269,12 @@ static void draw_label(struct canvas *c, const struct geometry *g, const struct 
     AUTO(text) struct text model = TEXT_INIT;
     auto_free char *number = text_fmt(g->sparkline ? "gpu%u" : "%2u", gpu->gpu.ordinal);
     unsigned style = gpu_failure(gpu) ? STYLE_BAD : gpu_warning(gpu) ? STYLE_WARNING : STYLE_PLAIN;
-    int x = canvas_put(c, 0, y, g->left, style | STYLE_STRONG, number);
+    int x = canvas_put(c, g->node, y, g->left - g->node, style | STYLE_STRONG, number);
     if (style != STYLE_PLAIN)
         (void)canvas_put(c, x, y, 1, style | STYLE_STRONG, "!");
     const char *name = gpu_model_short_name(&gpu->gpu.gpu_model);
     short_add_model(&model, &gpu->gpu.gpu_model);
-    int from = g->sparkline ? 6 : g->left + g->width + 1;
+    int from = g->sparkline ? g->node + 6 : g->left + g->width + 1;
     int space = g->sparkline ? g->left - from - 1 : c->width - from;
     if (g->sparkline || (int)model.len <= space)
         (void)canvas_put(c, from, y, space, STYLE_DIM,
@@ -322,11 +329,13 @@ static void draw_gpu(const struct model *m, struct canvas *c, const struct geome
                      int y)
 {
     int x = g->left + g->width + 1;
+    if (g->node)
+        (void)canvas_put(c, 0, y, g->node - 1, STYLE_STRONG, server_state_node(&m->server, gpu));
     draw_label(c, g, &m->server.inventory.gpus[gpu], y);
     draw_tiles(m, c, g, gpu, y);
     if (g->sparkline)
         draw_sensors(c, &m->server.inventory.gpus[gpu].gpu, x, y);
-    if (g->sparkline && m->server.source == SOURCE_DAEMON)
+    if (g->sparkline && m->server.source == SOURCE_DAEMON && !g->node)
         sparkline_draw(c, x + SENSORS_WIDTH, y, g->sparkline, load_points(m, gpu), 100);
 }
 
@@ -380,12 +389,12 @@ static int draw_most_interesting(const struct model *m, struct canvas *c, const 
 
 int gpu_map_draw(const struct model *m, struct canvas *c, int y, int lines)
 {
-    struct geometry g = geometry_for(c->width);
+    struct geometry g = geometry_for(&m->server, c->width);
     int count = (int)m->server.inventory.gpu_count;
     if (count > lines)
         return draw_most_interesting(m, c, &g, y, lines);
     g.two_lines = !m->once && m->height >= TWO_LINES_FROM && 3 * count <= lines;
-    if (g.two_lines && g.sparkline && m->server.source == SOURCE_DAEMON)
+    if (g.two_lines && g.sparkline && m->server.source == SOURCE_DAEMON && !g.node)
         (void)canvas_put_right(c, g.left + g.width + 1 + SENSORS_WIDTH + g.sparkline, y, STYLE_DIM,
                                "load, last 10 minutes");
     for (int i = 0; i < count; i++) {

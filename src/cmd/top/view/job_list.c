@@ -177,7 +177,7 @@ static void draw_empty(const struct model *m, struct canvas *c, int y)
         text = "No process is listed on any GPU.";
     } else if (has_queue_gpu(inv)) {
         hint = text_dup("To submit one: divvy submit --gpus 1 -- python3 train.py");
-    } else if (inv->gpu_count) {
+    } else if (inv->gpu_count && !m->server.cluster) {
         hint = text_fmt("No GPU is in the queue. To add one: sudo divvy pool gpu%u queue",
                         inv->gpus[0].gpu.ordinal);
     }

@@ -30,7 +30,6 @@ static void add_gpu(struct table *t, const struct inventory_gpu *g, bool wide)
     AUTO(text) struct text memory = TEXT_INIT;
     if (gpu->known & KNOWN_MEMORY)
         short_add_memory(&memory, (int64_t)gpu->mem_used_bytes, (int64_t)gpu->mem_total_bytes);
-    table_cellf(t, "gpu%u", gpu->ordinal);
     table_cell(t, gpu_model_short_name(&gpu->gpu_model));
     table_cell(t, gpu_failure(g) ? gpu_failure(g) : health_state_name(g->health.state));
     table_set_colour(t, gpu_failure(g) ? COLOUR_BAD : gpu_warning(g) ? COLOUR_WAIT : COLOUR_GOOD);
@@ -91,7 +90,10 @@ static void add_gpus(const struct model *m, struct canvas *c)
         for (size_t i = 0; i < inv->gpu_count; i++)
             if ((gpu_failure(&inv->gpus[i]) ? 2 : gpu_warning(&inv->gpus[i]) != NULL) == severity) {
                 order[count++] = i;
-                add_gpu(&t, &inv->gpus[i], wide);
+                {
+                    table_cell(&t, server_state_gpu_name(&m->server, i).text);
+                    add_gpu(&t, &inv->gpus[i], wide);
+                }
             }
     int y = c->height;
     page_add_table(c, &t);

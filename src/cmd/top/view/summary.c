@@ -168,7 +168,7 @@ static void add_free(struct phrases *p, const struct model *m)
         listing_add(&l, text_take(&share));
     }
     add_listing(p, FREE, STYLE_GOOD | STYLE_STRONG, "free ", &l);
-    if (!l.count)
+    if (!l.count && m->server.cluster != CLUSTER_SLURM) /* whose whole GPUs may be free */
         add_nothing_free(p, m);
 }
 
@@ -210,13 +210,16 @@ static void add_trouble(struct phrases *p, const struct model *m)
         listing_add(&l, text_dup("driver error"));
     for (size_t i = 0; i < inv->gpu_count; i++)
         if (gpu_failure(&inv->gpus[i]))
-            listing_add(&l,
-                        text_fmt("gpu%u %s", inv->gpus[i].gpu.ordinal, gpu_failure(&inv->gpus[i])));
+            listing_add(&l, text_fmt("%s %s", server_state_gpu_name(&m->server, i).text,
+                                     gpu_failure(&inv->gpus[i])));
+    const json_t *nodes = server_state_member(&m->server, RESOURCE_INVENTORY, "node_troubles");
+    for (size_t i = 0; i < json_array_size(nodes); i++)
+        listing_add(&l, text_dup(json_string_value(json_array_get(nodes, i))));
     bool failure = l.count;
     for (size_t i = 0; i < inv->gpu_count; i++)
         if (gpu_warning(&inv->gpus[i]))
-            listing_add(&l,
-                        text_fmt("gpu%u %s", inv->gpus[i].gpu.ordinal, gpu_warning(&inv->gpus[i])));
+            listing_add(&l, text_fmt("%s %s", server_state_gpu_name(&m->server, i).text,
+                                     gpu_warning(&inv->gpus[i])));
     list_service_trouble(&l, m);
     add_listing(p, TROUBLE, (failure ? STYLE_BAD : STYLE_WARNING) | STYLE_STRONG, "! ", &l);
 }
@@ -245,7 +248,11 @@ void summary_draw_server(const struct model *m, struct canvas *c)
     add_time(&p, CLOCK, STYLE_DIM, m, "", s->now.wall_us, "");
     if (m->frozen)
         phrases_add(&p, STATE, STYLE_IDLE, " frozen; Z resumes ", " frozen ");
-    if (s->down_since_wall_us) {
+    if (s->down_since_wall_us && s->cluster) {
+        auto_free char *why = text_fmt(": %s", s->daemon_error.text);
+        add_time(&p, STATE, STYLE_WARNING | STYLE_STRONG, m, "stale since ", s->down_since_wall_us,
+                 why);
+    } else if (s->down_since_wall_us) {
         add_outage(&p, s);
     } else if (s->source == SOURCE_DAEMON) {
         add_free(&p, m);
@@ -298,8 +305,8 @@ static void add_idle(struct phrases *p, const struct model *m)
         if (!tile->idle_since_wall_us ||
             (last && last->gpu == tile->gpu && text_same(last->who, tile->who)))
             continue;
-        listing_add(&l, text_fmt("%s on gpu%u", tile->who,
-                                 m->server.inventory.gpus[tile->gpu].gpu.ordinal));
+        listing_add(
+            &l, text_fmt("%s on %s", tile->who, server_state_gpu_name(&m->server, tile->gpu).text));
         last = tile;
     }
     add_listing(p, CLOCK, STYLE_WARNING, "idle: ", &l);

@@ -1,0 +1,105 @@
+#include "cmd/top/cluster_feed.h"
+
+#include <signal.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/wait.h>
+
+#include "base/subprocess.h"
+#include "cmd/top/foreground.h"
+#include "cmd/top/model/cluster_state.h"
+
+#define EXIT_POLL_US (CLOCK_SECOND / 20)
+
+static void close_query(struct cluster_query *q)
+{
+    cleanup_close(&q->out);
+    cleanup_close(&q->errors);
+    q->pid = 0;
+}
+
+void cluster_feed_done(struct cluster_feed *f)
+{
+    if (f->query.pid) {
+        (void)kill(f->query.pid, SIGTERM); /* an unreaped child, so the PID is valid */
+        close_query(&f->query);
+    }
+    json_decref(f->nodes);
+}
+
+/* With --free, a server adds its free capacity and the load of its jobs. */
+static int start_query(struct cluster_feed *f, struct err *e)
+{
+    auto_free char *divvy = foreground_divvy_path();
+    char *subcommand = (char *)(f->nodes ? "queue" : "gpus"), *json = (char *)"--json";
+    char *slurm[] = { divvy, subcommand, json, NULL };
+    char *servers[] = { divvy,
+                        (char *)"--host",
+                        (char *)f->hosts,
+                        subcommand,
+                        json,
+                        f->nodes ? NULL : (char *)"--free",
+                        NULL };
+    auto_close int out = memfd_create("out", MFD_CLOEXEC);
+    auto_close int errors = memfd_create("errors", MFD_CLOEXEC);
+    if (out < 0 || errors < 0)
+        return err_sys(e, "cannot create a file in memory");
+    int r = subprocess_spawn(f->hosts ? servers : slurm, NULL, (int[]){ -1, out, errors }, 3,
+                             &f->query.pid, e);
+    if (r == 0)
+        f->query = (struct cluster_query){ f->query.pid, take_fd(out), take_fd(errors) };
+    return r;
+}
+
+/* With --host, a failure of some servers is part of the answer. */
+static int read_answer(const struct cluster_feed *f, int status, json_t **ret, struct err *e)
+{
+    char message[ERR_TEXT_MAX] = "";
+    (void)lseek(f->query.out, 0, SEEK_SET); /* a failure shows as no answer */
+    auto_json json_t *json = json_loadfd(f->query.out, 0, NULL);
+    if (json_is_object(json) && (status == 0 || f->hosts)) {
+        *ret = take_ptr(json);
+        return 0;
+    }
+    if (pread(f->query.errors, message, sizeof message - 1, 0) <= 0)
+        return err_set(e, -EIO, "the query returned nothing");
+    message[strcspn(message, "\n")] = '\0';
+    return err_set(e, -EIO, "%s",
+                   message + (text_starts(message, "divvy: ") ? strlen("divvy: ") : 0));
+}
+
+/* Returns 1 when both answers are stored. */
+static int advance(struct cluster_feed *f, struct server_state *s, struct err *e)
+{
+    auto_json json_t *answer = NULL;
+    int status = 0;
+    if (!f->query.pid)
+        return s->now.boot_us < f->start_at_boot_us ? 0 : start_query(f, e);
+    if (waitpid(f->query.pid, &status, WNOHANG) == 0)
+        return 0;
+    int r = read_answer(f, status, &answer, e);
+    close_query(&f->query);
+    if (r < 0)
+        return r;
+    if (f->nodes)
+        return cluster_state_store(s, f->nodes, answer, e) < 0 ? e->code : 1;
+    f->nodes = take_ptr(answer);
+    return start_query(f, e);
+}
+
+bool cluster_feed_step(struct cluster_feed *f, struct server_state *s)
+{
+    int r = advance(f, s, &s->daemon_error);
+    if (r == 0)
+        return false;
+    json_decref(take_ptr(f->nodes));
+    f->start_at_boot_us = s->now.boot_us + CLUSTER_FEED_EVERY_US;
+    if (r > 0 || !s->down_since_wall_us)
+        s->down_since_wall_us = r > 0 ? 0 : s->now.wall_us;
+    return true;
+}
+
+int64_t cluster_feed_deadline(const struct cluster_feed *f, int64_t now_boot_us)
+{
+    return f->query.pid ? now_boot_us + EXIT_POLL_US : f->start_at_boot_us;
+}
