@@ -1,12 +1,14 @@
 """The reference server `cluster`."""
 import json
 import re
+import subprocess
 
 import pytest
 
 from cluster import Cluster
 from harness import until
 from probe import PROBE, finished, hold, seen
+from web_process import WebProcess
 
 POLICY = """mode_hold: 0s
 default_time: 1h
@@ -108,6 +110,19 @@ def test_servers_become_a_cluster_by_the_page_and_go_back():
         assert h200.divvy.wait(h200.divvy.submit("--gpus", "1", "--", "divvy-probe"))["state"] == "completed"
 
 
+class WebPage(WebProcess):
+    """A user's `divvy web` on the login node. The process ends with the cluster."""
+
+    def __init__(self, user):
+        self.cookie, self.socket = None, user.home / "web.sock"
+        self.process = user.popen("divvy", "--json", "web", "--socket", self.socket, text=True,
+                                  stdin=subprocess.DEVNULL, stdout=subprocess.PIPE)
+        self.read_link()
+
+    def __exit__(self, *_):
+        self.process.stdout.close()
+
+
 def test_one_view_shows_all_nodes_and_only_what_slurm_shows(cluster):
     login, (a100, h200, rtx), alice, bob = cluster.login, cluster.nodes, cluster.alice, cluster.bob
     login.config.write_text("cluster: slurm\n")
@@ -143,6 +158,12 @@ def test_one_view_shows_all_nodes_and_only_what_slurm_shows(cluster):
     login.run("scontrol", "update", f"nodename={h200.name}", f"extra={json.dumps(old)}")
     assert f"{h200.name}  idle  stale since " in bob.run("divvy", "gpus").stdout
     assert re.search(rf"^{h200.name} gpu0 .*stale since", bob.run("divvy", "top", "--once").stdout, re.M)
+
+    with WebPage(bob) as page:
+        assert page.get("/cluster/gpus").status == 401
+        page.log_in()
+        assert b"cluster.js" in page.get("/").body and page.get("/cluster/gpus").json()[h200.name]["stale"]
+        assert {job["id"] for job in page.get("/cluster/queue").json()["jobs"]} == {running, pending}
 
     with open(cluster.etc / "slurm.conf", "a") as conf:
         conf.write("PrivateData=jobs\n")

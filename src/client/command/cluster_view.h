@@ -1,5 +1,5 @@
 /*
- * cluster_view.h - decides whether `divvy gpus` and `divvy top` show a whole Slurm cluster.
+ * cluster_view.h - decides whether `divvy gpus`, `top` and `web` show a whole Slurm cluster.
  */
 #ifndef DIVVY_CLIENT_COMMAND_CLUSTER_VIEW_H
 #define DIVVY_CLIENT_COMMAND_CLUSTER_VIEW_H

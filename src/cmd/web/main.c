@@ -10,6 +10,7 @@
 #include "base/macros.h"
 #include "base/paths.h"
 #include "host/tcp/tcp_listener.h"
+#include "client/command/cluster_view.h"
 #include "client/command/web_options.h"
 #include "cmd/web/board.h"
 #include "cmd/web/link.h"
@@ -83,16 +84,16 @@ static int wait_for_exit(const struct session *s, struct user_site *site, struct
 static int serve_user(const struct session *s, const struct web_options *o, const char *host,
                       int signals, struct err *e)
 {
-    struct user_site user = { .root = s->root, .host = host };
+    struct user_site user = { .root = s->root, .host = host, .cluster = cluster_view_applies(s) };
     struct http_site site = { .hosts = { .names = o->hosts, .count = o->host_count },
                               .files = o->files,
-                              .index = "index.html",
+                              .index = user.cluster ? "cluster.html" : "index.html",
                               .handle = user_site_handle,
                               .accepts = user_site_accepts,
                               .ctx = &user };
     struct MHD_Daemon *server = NULL;
     struct client *daemon = NULL;
-    if (client_open(s->root, &daemon, e) < 0 || login_init(&user.login, e) < 0)
+    if ((!user.cluster && client_open(s->root, &daemon, e) < 0) || login_init(&user.login, e) < 0)
         return e->code;
     client_close(daemon);
     int fd = o->socket ? local_listener_open_socket(o->socket, e)

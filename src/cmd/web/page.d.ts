@@ -82,6 +82,7 @@ interface Job {
   id: number;
   user?: string;
   uid: number;
+  nodes?: string;
   account?: Maybe<string>;
   qos?: Maybe<string>;
   name?: string;
@@ -240,6 +241,13 @@ interface Inventory {
   available?: { profile?: Maybe<string>; free: number; next_wall_us?: Maybe<number> }[];
   driver_version?: string;
   cuda_version?: Maybe<string>;
+}
+
+interface ClusterNode extends Inventory {
+  node_state?: string;
+  stale?: boolean;
+  taken_wall_us?: number;
+  error?: { message: string };
 }
 
 /** One box in a GPU's row of the map. */

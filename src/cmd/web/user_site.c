@@ -1,8 +1,12 @@
 #include "cmd/web/user_site.h"
 
 #include <errno.h>
+#include <string.h>
+#include <sys/mman.h>
 
+#include "base/subprocess.h"
 #include "client/command/job_output.h"
+#include "client/command/libexec.h"
 #include "client/command/subcommand.h"
 #include "client/rpc/single_request.h"
 #include "cmd/web/local_listener.h"
@@ -107,6 +111,28 @@ static int forward(const struct user_site *site, struct http_call *c, struct err
     return 0;
 }
 
+static int get_cluster(const struct user_site *site, const char *subcommand, struct http_call *c,
+                       struct err *e)
+{
+    AUTO(subprocess_result) struct subprocess_result end = SUBPROCESS_RESULT_INIT;
+    auto_free char *divvy = libexec_path("divvy-all"), *root = client_root(site->root);
+    char *argv[] = { divvy, (char *)"--root", root, (char *)subcommand, (char *)"--json", NULL };
+    auto_close int out = memfd_create("out", MFD_CLOEXEC);
+    const struct subprocess run = {
+        .argv = argv, .limit_us = CLOCK_MINUTE, .keep_bytes = 512, .stdout_fd = &out
+    };
+    if (out < 0)
+        return err_sys(e, "cannot create a file in memory");
+    if (subprocess_run(&run, &end, e) < 0)
+        return e->code;
+    json_t *json =
+        end.status == 0 && lseek(out, 0, SEEK_SET) == 0 ? json_loadfd(out, 0, NULL) : NULL;
+    if (!json)
+        return err_set(e, -EIO, "%.*s", (int)strcspn(end.output, "\n"), end.output);
+    http_reply_json(c, json);
+    return 0;
+}
+
 static int route(const struct user_site *site, struct http_call *c, struct err *e)
 {
     bool reads = text_same(c->method, "GET");
@@ -114,6 +140,9 @@ static int route(const struct user_site *site, struct http_call *c, struct err *
         return forward(site, c, e);
     if (reads && text_same(c->path, "/session"))
         return get_session(site, c);
+    if (reads && site->cluster &&
+        (text_same(c->path, "/cluster/gpus") || text_same(c->path, "/cluster/queue")))
+        return get_cluster(site, c->path + strlen("/cluster/"), c, e);
     if (reads && text_same(c->path, "/log"))
         return get_log(site, c, e);
     return err_set(e, -ENOENT, "there is no such page");

@@ -4,6 +4,7 @@
  *     POST /session    exchanges {"key": KEY} for the cookie, which all other routes require
  *     GET  /session    {host, version}
  *     GET  /log        job=ID [&stream=stderr] [&task=N] [&offset=N]: see log_chunk.h
+ *     GET  /cluster/gpus, /cluster/queue   with `cluster`: the JSON of those subcommands
  *     /v1/...          forwarded to divvyd, if access_allows_route
  *
  * The process runs as its user, so divvyd and the file system decide what the page may see and do.
@@ -18,6 +19,7 @@ struct user_site {
     const char *root; /* of the Divvy instance; may be NULL */
     const char *host; /* this machine's name */
     unsigned port;    /* on 127.0.0.1; 0: a Unix socket */
+    bool cluster;     /* on the login node of a Slurm cluster, which has no divvyd */
     struct login login;
 };
 

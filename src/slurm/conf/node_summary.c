@@ -17,7 +17,7 @@ static const char state_keys[] =
     "owners_known,board,name,units,mem_bytes,reserved_bytes,profiles,id,mig_capable,mig_now,"
     "mig_pending,slices,profile_id,gi,ci,start,full,shared,open,shares,memory_held,enforced_by,"
     "hold,"
-    "kind,job,free,profile";
+    "kind,job,free,profile,room_bytes";
 static const char measurement_keys[] = "taken_boot_us,taken_wall_us,since_boot_us,temperature_c,"
                                        "power_mw,load_percent,mem_total_bytes,mem_used_bytes,"
                                        "used_bytes";

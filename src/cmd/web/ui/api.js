@@ -29,6 +29,19 @@ export async function call(path, body) {
   throw new ApiError(response.status, failure?.error?.message ?? response.statusText);
 }
 
+let key = '';
+
+/** Exchanges the key in the address for a cookie. A used key is no error while the cookie is valid. */
+export async function logIn() {
+  if (location.hash.startsWith('#k=')) {
+    key = location.hash.slice(3);
+    history.replaceState(null, '', `${location.search}#/`);
+  }
+  if (!key) return;
+  await call('session', { key }).catch((error) => error.status === 401 || Promise.reject(error));
+  key = '';
+}
+
 /** @type {(path: string, query: Values) => string} */
 export function url(path, query) {
   const given = Object.entries(query).filter(([, value]) => value != null && value !== '');

@@ -1,5 +1,5 @@
 // The page of `divvy web`: the session, the navigation, and the refresh of the current view.
-import { ApiError, call, checkChanges, read, readJobs } from './api.js';
+import { ApiError, checkChanges, logIn, read, readJobs } from './api.js';
 import { byId, h, patch } from './dom.js';
 import { clock, jobLabel, now, setNow } from './format.js';
 import { announce } from './job_actions.js';
@@ -25,22 +25,10 @@ const VIEWS = new Map([
   ['job', jobView],
 ]);
 
-let key = '';
 /** @type {string | null} */
 let shownPath = null;
 /** @type {Set<number>} */
 let ownPending = new Set();
-
-/** Exchanges the key in the address for a cookie. A used key is no error while the cookie is valid. */
-async function logIn() {
-  if (location.hash.startsWith('#k=')) {
-    key = location.hash.slice(3);
-    history.replaceState(null, '', `${location.search}#/`);
-  }
-  if (!key) return;
-  await call('session', { key }).catch((error) => error.status === 401 || Promise.reject(error));
-  key = '';
-}
 
 /** @type {(path: string, host?: string) => Child} */
 function header(path, host) {

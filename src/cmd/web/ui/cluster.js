@@ -1,0 +1,51 @@
+// The page on the login node of a Slurm cluster: the GPUs of all nodes, and the queue. It is read-only.
+import { call, logIn } from './api.js';
+import { byId, h, patch } from './dom.js';
+import { jobLabel, request, time } from './format.js';
+import { gpuMap, legend } from './gpu_map.js';
+import { stateBadge } from './job_table.js';
+import { poll } from './poll.js';
+import { badge, table } from './widgets.js';
+import { t } from './words.js';
+
+/** Each refresh is a request to slurmctld. */
+const EVERY_MS = 10000;
+const JOBS_MAX = 200;
+let refreshed = -EVERY_MS;
+
+/** @type {(name: string, node: ClusterNode) => Child} */
+function nodeSection(name, node) {
+  const state = node.stale ? badge(t('node.stale', { time: time(node.taken_wall_us) }), 'fault') : node.node_state;
+  return [
+    h('h2', name, ' ', h('span.muted', state)),
+    node.error || node.stale ? h('p.empty', { lang: 'en' }, node.error?.message) : gpuMap(node),
+  ];
+}
+
+/** @param {Job} job */
+const jobRow = (job) => [
+  [h('span.muted', jobLabel(job)), ' ', job.name],
+  job.user,
+  stateBadge(job),
+  request(job),
+  h('span.muted', { lang: 'en' }, job.state === 'pending' ? job.reason : job.nodes),
+];
+
+async function refresh() {
+  await logIn();
+  if (performance.now() - refreshed < EVERY_MS) return;
+  /** @type {[Record<string, ClusterNode>, JobList]} */
+  const [nodes, { jobs }] = await Promise.all([call('cluster/gpus'), call('cluster/queue')]);
+  refreshed = performance.now();
+  const columns = ['job.title', 'user', 'state.tight', 'request.wide.tight', 'where.wide'];
+  patch(byId('view'), [
+    h('div.heading', h('h1', t('map.title'))),
+    Object.entries(nodes).map(([name, node]) => nodeSection(name, node)),
+    legend(),
+    h('h2', t('nav.queue')),
+    jobs.length ? table(t('nav.queue'), columns, jobs.slice(0, JOBS_MAX).map(jobRow)) : h('p.empty', t('jobs.empty')),
+    jobs.length > JOBS_MAX && h('p.empty', t('queue.more', { n: jobs.length - JOBS_MAX })),
+  ]);
+}
+
+poll(refresh);
