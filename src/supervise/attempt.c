@@ -38,7 +38,7 @@ static int64_t boot_us(void)
 static void set_failure(struct attempt *a, enum exit_kind kind, const char *text)
 {
     a->failure_kind = kind;
-    (void)snprintf(a->failure, sizeof a->failure, "%s", text); /* may be truncated */
+    text_fit(a->failure, sizeof a->failure, text);
 }
 
 /* ---- termination ------------------------------------------------------- */
@@ -517,7 +517,7 @@ static int run_prolog(struct attempt *a, struct err *e)
     if (r == -ECANCELED)
         a->stop = jobdir_read_stop(a->dir, NULL);
     else if (r < 0)
-        (void)snprintf(a->prolog, sizeof a->prolog, "%s", e->text); /* may be truncated */
+        text_fit(a->prolog, sizeof a->prolog, e->text);
     return r;
 }
 
@@ -529,7 +529,7 @@ static void run_epilog(const struct attempt *a, struct jobdir_exit *x)
     memcpy(x->prolog, a->prolog, sizeof x->prolog);
     if (!h.program || hook_run(&h, a->spec, &e) == 0)
         return;
-    (void)snprintf(x->epilog, sizeof x->epilog, "%s", e.text); /* may be truncated */
+    text_fit(x->epilog, sizeof x->epilog, e.text);
     log_line(LOG_ERROR, "%s", e.text);
 }
 
@@ -598,7 +598,7 @@ static void fill_exit(struct attempt *a, struct jobdir_exit *x)
     if (a->failure_kind != EXIT_NONE) {
         x->job.kind = a->failure_kind;
         x->job.value = 0;
-        (void)snprintf(x->job.text, sizeof x->job.text, "%s", a->failure); /* may be truncated */
+        text_fit(x->job.text, sizeof x->job.text, a->failure);
     }
     x->later = a->later;
     x->job.ended_boot_us = now.boot_us;

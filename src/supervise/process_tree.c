@@ -8,10 +8,9 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "base/text.h"
 #include "host/cgroup/device_filter.h"
 #include "supervise/descendants.h"
-
-#define FILL(field, ...) (void)snprintf(field, sizeof field, __VA_ARGS__) /* may be truncated */
 
 static void record_limits(const struct jobdir_limits *l, int enforced,
                           struct jobdir_started_task *ret)
@@ -24,7 +23,7 @@ static void record_limits(const struct jobdir_limits *l, int enforced,
     ret->cpu_milli = ret->cpu_enforced ? l->cpu_milli : 0;
     ret->pids = ret->pids_enforced ? l->pids : 0;
     if (ret->cpus_enforced && strlen(l->cpus) < sizeof ret->cpus)
-        FILL(ret->cpus, "%s", l->cpus);
+        text_fit(ret->cpus, sizeof ret->cpus, l->cpus);
 }
 
 static void set_weights(const struct jobdir_spec *s, const struct tree *t,
@@ -102,9 +101,9 @@ static int attach_device_filters(const struct jobdir_spec *s, struct tree *t,
     }
     for (size_t i = 0; s->device_filter && weakest == ISOLATION_NONE && i < s->task_count; i++)
         bind_by_uuid(&s->tasks[i]);
-    FILL(ret->isolation, "%s", isolation_name(weakest));
+    text_fit(ret->isolation, sizeof ret->isolation, isolation_name(weakest));
     if (weakest == ISOLATION_NONE)
-        FILL(ret->isolation_reason, "%s", why.text);
+        text_fit(ret->isolation_reason, sizeof ret->isolation_reason, why.text);
     return 0;
 }
 
@@ -127,10 +126,10 @@ int tree_open(const struct jobdir_spec *s, struct tree *t, struct jobdir_started
 {
     struct err why = ERR_INIT;
     if (open_cgroup(s, t, &why) < 0)
-        FILL(ret->tracking_reason, "%s", why.text);
+        text_fit(ret->tracking_reason, sizeof ret->tracking_reason, why.text);
     else
         ret->cgroup = cgroup_find_root(&t->cgroup, s->cgroup_root);
-    FILL(ret->tracking, "%s", cgroup_kind_name(t->cgroup.kind));
+    text_fit(ret->tracking, sizeof ret->tracking, cgroup_kind_name(t->cgroup.kind));
     int r = set_limits(s, t, ret, e);
     if (r == 0 && cgroup_oom_fd(&t->cgroup, &t->oom, NULL) < 0)
         t->oom = -1;

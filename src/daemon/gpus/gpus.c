@@ -79,7 +79,7 @@ static void lock_gpu(struct daemon *d, struct gpu_record *m)
     if (m->row.pool != POOL_QUEUE || m->lock.fd >= 0 || !d->paths.driver_root)
         return;
     if (gpu_lock_take(&m->lock, d->paths.driver_root, m->row.uuid, "divvyd", &e) < 0)
-        (void)snprintf(m->lock_error, sizeof m->lock_error, "%s", e.text); /* may truncate */
+        text_fit(m->lock_error, sizeof m->lock_error, e.text);
 }
 
 int gpus_lock(struct daemon *d, struct gpu_record *m, struct err *e)
@@ -501,7 +501,7 @@ void gpus_quarantine(struct daemon *d, const char *uuid, const char *why)
     struct err e = ERR_INIT;
     struct gpu_record *m = gpus_find(d, uuid);
     char cut[sizeof m->row.quarantine];
-    (void)snprintf(cut, sizeof cut, "%s", why); /* may truncate */
+    text_fit(cut, sizeof cut, why);
     if (!m || strcmp(m->row.quarantine, cut) == 0)
         return; /* already quarantined for this reason */
     memcpy(m->row.quarantine, cut, sizeof cut);
