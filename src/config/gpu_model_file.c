@@ -519,13 +519,23 @@ static int find_in(const char *dir, void *arg, struct err *e)
     return 1;
 }
 
+/* A model without its memory size ("h200") is nearer to "h200-141gb" than to "h20". */
+static const char *nearest_key(const char *key, const struct field_strings *keys)
+{
+    size_t len = strlen(key);
+    for (size_t i = 0; i < keys->count; i++)
+        if (strncasecmp(keys->words[i], key, len) == 0 && keys->words[i][len] == '-')
+            return keys->words[i];
+    return suggest_name(key, (const char *const *)keys->words, keys->count);
+}
+
 static int fail_unknown(const char *key, struct err *e)
 {
     struct field_strings keys;
     int r = gpu_model_keys(&keys, e);
     if (r < 0)
         return r;
-    const char *near = suggest_name(key, (const char *const *)keys.words, keys.count);
+    const char *near = nearest_key(key, &keys);
     AUTO(text) struct text all = TEXT_INIT;
     for (size_t i = 0; i < keys.count; i++)
         text_addf(&all, "%s%s", i ? ", " : "", keys.words[i]);

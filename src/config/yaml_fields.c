@@ -40,12 +40,20 @@ static bool shares_word(const char *key, const char *given)
     return false;
 }
 
+/* Lists the nested maps that have `key`: it may be indented wrongly. */
+static void add_parents(struct text *t, const struct field *fields, const char *key)
+{
+    for (; fields->key; fields++)
+        if (fields->sub && find(fields->sub, key))
+            text_addf(t, "%s'%s'", t->len ? " or " : "", fields->key);
+}
+
 static int fail_unknown(const struct yaml_node *n, const struct field *fields, struct err *e)
 {
     const char *names[2 * FIELDS_MAX] = { NULL };
     size_t count = 0;
     size_t key_count = 0, related_count = 0;
-    AUTO(text) struct text all = TEXT_INIT, related = TEXT_INIT;
+    AUTO(text) struct text all = TEXT_INIT, related = TEXT_INIT, parents = TEXT_INIT;
     for (const struct field *f = fields; f->key && f - fields < FIELDS_MAX; f++) {
         text_addf(&all, "%s%s", key_count++ ? ", " : "", f->key);
         if (related_count < RELATED_KEYS_MAX && shares_word(f->key, n->key))
@@ -55,6 +63,13 @@ static int fail_unknown(const struct yaml_node *n, const struct field *fields, s
             names[count++] = f->alias;
     }
     const char *near = suggest_name(n->key, names, count);
+    for (size_t i = 0; near && i < count && !suggest_is_typo(n->key, near); i++)
+        if (suggest_is_typo(n->key, names[i]))
+            near = names[i]; /* for "gpu", "gpus" instead of "gpu_mem" */
+    add_parents(&parents, fields, n->key);
+    if (parents.len)
+        return yaml_node_fail_key(n, e, "there is no key '%.64s' here; it belongs under %s", n->key,
+                                  parents.buf);
     if (near)
         return yaml_node_fail_key(n, e, "there is no key '%.64s' here; did you mean '%s'?", n->key,
                                   find(fields, near)->key);

@@ -216,6 +216,10 @@ static void an_unknown_key_is_refused_with_the_nearest(void **state)
     refused("accounts:\n  nlp: {zzz: 1}\n",
             "divvy.yaml:2:9: there is no key 'zzz' here; valid keys: users, groups, share, "
             "parent, user_shares, inside, limits, user_limits (see divvy.yaml(5))");
+    refused("task_limits:\ncpuset: near\n", "divvy.yaml:2:1: there is no key 'cpuset' here; it "
+                                            "belongs under 'task_limits' (see divvy.yaml(5))");
+    refused("gpu: {}\n",
+            "divvy.yaml:1:1: there is no key 'gpu' here; did you mean 'gpus'? (see divvy.yaml(5))");
     refused("zzz: 1\n", "divvy.yaml:1:1: there is no key 'zzz' here (see divvy.yaml(5))");
     refused("longest_job_time: 1d\n", "divvy.yaml:1:1: there is no key 'longest_job_time' here; "
                                       "the nearest keys: event_time, prolog_time, long_jobs, "

@@ -99,6 +99,8 @@ static void an_unknown_gpu_model_suggests_the_closest(void **state)
     assert_int_equal(gpu_model_find("a100-8ogb", b, &e), -ENOENT);
     assert_true(text_starts(e.text, "there is no GPU model 'a100-8ogb'; did you mean a100-80gb? "
                                     "Known models: a100-40gb, a100-80gb, a2, a30, "));
+    assert_int_equal(gpu_model_find("h200", b, &e), -ENOENT);
+    assert_non_null(strstr(e.text, "did you mean h200-141gb?"));
     assert_int_equal(gpu_model_find("../boards/a30", b, &e), -ENOENT);
     assert_int_equal(setenv("DIVVY_BOARDS", "/nonexistent", 1), 0);
     assert_int_equal(gpu_model_find("a30", b, &e), -ENOENT);
