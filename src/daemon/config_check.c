@@ -150,7 +150,7 @@ static void check_gpus(const char *state, struct divvyd_config *config)
 {
     AUTO_PTR(store_close) struct store *store = NULL;
     struct check_gpus c = { .config = config };
-    if (store_open_reader(state, &store, NULL) < 0)
+    if (store_open_briefly(state, &store, NULL) < 0)
         return; /* no database yet, or this user cannot read it */
     c.store = store;
     (void)store_each_gpu(store, check_gpu, &c, NULL); /* as above */

@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/text.h"
 #include "base/parse/json_fields.h"
@@ -21,14 +22,27 @@ static int check_version(struct store *s, struct err *e)
                    version, store_version);
 }
 
-int store_open_reader(const char *dir, struct store **ret, struct err *e)
+/* SQLite neither locks an immutable database nor creates files beside it. */
+static char *immutable_uri(const char *path)
+{
+    struct text t = TEXT_INIT;
+    text_add(&t, "file:");
+    for (; *path; path++)
+        text_addf(&t, "%%%02x", (unsigned char)*path);
+    text_add(&t, "?immutable=1");
+    return text_take(&t);
+}
+
+static int open_reader(const char *dir, bool immutable, struct store **ret, struct err *e)
 {
     AUTO_PTR(store_close) struct store *s = mem_new(sizeof *s);
     s->lock_fd = -1;
     s->dir = text_dup(dir);
     s->path = text_fmt("%s/divvy.db", dir);
-    int rc = sqlite3_open_v2(
-        s->path, &s->db, SQLITE_OPEN_READONLY | SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_NOFOLLOW, NULL);
+    auto_free char *uri = immutable ? immutable_uri(s->path) : NULL;
+    int flags = SQLITE_OPEN_READONLY | SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_NOFOLLOW;
+    int rc =
+        sqlite3_open_v2(uri ? uri : s->path, &s->db, uri ? flags | SQLITE_OPEN_URI : flags, NULL);
     if (rc != SQLITE_OK)
         return db_failed(s->db, s->path, rc, e);
     (void)sqlite3_extended_result_codes(s->db, 1);        /* cannot fail on an open handle */
@@ -39,6 +53,17 @@ int store_open_reader(const char *dir, struct store **ret, struct err *e)
     if (r == 0)
         *ret = take_ptr(s);
     return r;
+}
+
+int store_open_reader(const char *dir, struct store **ret, struct err *e)
+{
+    return open_reader(dir, false, ret, e);
+}
+
+int store_open_briefly(const char *dir, struct store **ret, struct err *e)
+{
+    auto_free char *log = text_fmt("%s/divvy.db-wal", dir);
+    return open_reader(dir, access(log, F_OK) < 0, ret, e);
 }
 
 /* Omits unused conditions so that SQLite can choose an index for the others. */

@@ -33,6 +33,11 @@ struct ended_jobs_query {
  * different schema version.
  */
 int store_open_reader(const char *dir, struct store **ret, struct err *e);
+/*
+ * The same, but it creates no files beside a closed database. That is then read without a lock, so
+ * a read can fail or be wrong if divvyd starts meanwhile.
+ */
+int store_open_briefly(const char *dir, struct store **ret, struct err *e);
 
 /* Returns the ID above which the newest `count` matching jobs lie; 0 if there are no older ones. */
 int store_ended_jobs_floor(struct store *s, const struct ended_jobs_query *q, uint32_t count,

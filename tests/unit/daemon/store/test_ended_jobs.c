@@ -114,6 +114,21 @@ static void a_reader_sees_what_is_committed_and_writes_nothing(void **state)
     ok(store_check(s, &err));
 }
 
+static void a_brief_reader_reads_an_open_or_a_closed_database(void **state)
+{
+    (void)state;
+    AUTO_PTR(store_close) struct store *writer = ten_jobs();
+    for (int round = 0; round < 2; round++) {
+        AUTO_PTR(store_close) struct store *s = NULL;
+        struct seen seen = { .count = 0 };
+        ok(store_open_briefly(directory, &s, &err));
+        ok(store_each_ended_job(s, &(struct ended_jobs_query){ .limit = 16 }, see, &seen, &err));
+        assert_int_equal(seen.count, 5);
+        store_close(take_ptr(s));
+        store_close(take_ptr(writer));
+    }
+}
+
 static void there_is_nothing_to_read_without_a_store(void **state)
 {
     (void)state;
@@ -180,6 +195,7 @@ int main(void)
         STORY(filters_apply_before_the_limit),
         STORY(the_spec_is_returned_without_its_script),
         STORY(a_reader_sees_what_is_committed_and_writes_nothing),
+        STORY(a_brief_reader_reads_an_open_or_a_closed_database),
         STORY(there_is_nothing_to_read_without_a_store),
         STORY(history_is_paged_from_the_first_match),
     };
