@@ -150,9 +150,7 @@ def test_a_healthy_server_of_each_board_has_nothing(box, board):
     machine = box.machine.up(f"{board}:2")
     slurm = machine.folder / "root/etc/slurm"
     slurm.mkdir(parents=True)
-    (slurm / "slurm.conf").write_text("GresTypes=gpu\nTaskPlugin=task/cgroup\n"
-                                      f"NodeName={socket.gethostname().split('.')[0]} Gres=gpu:2\n")
-    (slurm / "cgroup.conf").write_text("ConstrainDevices=yes\n")
+    (slurm / "slurm.conf").write_text(f"NodeName={socket.gethostname().split('.')[0]} Gres=gpu:2\n")
     (slurm / "gres.conf").write_text("AutoDetect=nvml\n")
     notes = ["gpu-memory-is-ram"] if board.startswith(("gh200", "gb200", "gb300")) else []
     with running(box, "Xorg", "dockerd", "dcgm-exporter", "slurmd"):

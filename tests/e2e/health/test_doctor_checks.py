@@ -3,6 +3,8 @@ import json
 import os
 import socket
 
+import pytest
+
 import harness
 
 
@@ -33,6 +35,29 @@ def test_a_warning_about_the_configuration_keeps_the_exit_status(box, machine):
     assert "/no/such/prolog" in box.divvy.run("doctor").stderr
 
 
+@pytest.mark.skipif(os.getuid() != 0, reason="needs root, to run as another user")
+def test_the_configuration_is_not_judged_with_the_rights_of_another_user(box, machine):
+    prolog = box.folder / "prolog"
+    prolog.write_text("#!/bin/sh\n")
+    prolog.chmod(0o700)
+    box.divvy.configure(f"prolog: {prolog}\npam: on\n")
+    report = doctor(box, user=65534)
+    assert report["findings"] == report["warnings"] == []
+    (finding,) = doctor(box)["findings"]
+    assert finding["why"].startswith(f"{box.divvy.root}/etc/divvy/divvy.yaml says pam: on")
+    box.divvy.configure("mode_hodl: 1m\n")
+    assert ids(doctor(box, user=65534)) == {"config-invalid"}
+
+
+def test_the_files_of_a_stopped_divvyd_stay_as_they_are(box, divvy):
+    def files():
+        return {path: path.lstat().st_mtime_ns for path in divvy.root.rglob("*")}
+    divvy.stop()
+    before = files()
+    doctor(box)
+    assert files() == before
+
+
 def test_an_unhealthy_slice_is_a_finding(box, divvy):
     job = divvy.submit("--slice", "1g.10gb", "--output", "/dev/null", "--", "sleep", "1000")
     divvy.wait_state(job, "running")
@@ -50,12 +75,24 @@ def test_slurm_is_checked_on_its_nodes(box, machine):
     (slurm / "slurm.conf").write_text("NodeName=another-node Gres=gpu:2\n")
     assert doctor(box)["findings"] == []
     (slurm / "slurm.conf").write_text(f"NodeName={socket.gethostname().split('.')[0]} Gres=gpu:2\n")
+    assert doctor(box)["findings"] == [], "this Slurm does not use Divvy"
+    (slurm / "plugstack.conf").write_text("required /usr/lib/divvy/slice.so\n")
     alone = json.loads(box.divvy.run("--json", "slurm", "check", "--dir", slurm, check=False).stdout)
     assert ids(doctor(box)) == ids(alone) != set()
     if os.getuid() == 0:
         assert ids(doctor(box, user=65534)) == ids(alone)
     (slurm / "slurm.conf").write_text(f"NodeName={socket.gethostname().split('.')[0]} Gres=gpu:3\n")
     assert len(ids(doctor(box)) & {"count", "slurm-too-many"}) == 1, "one problem is one finding"
+
+
+def test_a_slurm_without_divvy_is_reported_only_for_gpus_that_both_allocate(box, divvy):
+    slurm = box.machine.folder / "root/etc/slurm"
+    slurm.mkdir(parents=True)
+    (slurm / "gres.conf").write_text("AutoDetect=nvml\n")
+    (slurm / "slurm.conf").write_text(f"NodeName={socket.gethostname().split('.')[0]} Gres=gpu:2\n")
+    assert ids(doctor(box)) == {"two-schedulers"}
+    divvy.run("pool", "gpu0", "slurm")
+    assert ids(doctor(box)) & {"constrain_devices", "two_masters"} == {"constrain_devices"}
 
 
 def test_kubernetes_is_checked_if_it_has_a_gpu(box, divvy):

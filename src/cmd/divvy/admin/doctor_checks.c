@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/file.h"
@@ -9,6 +10,7 @@
 #include "base/strv.h"
 #include "base/subprocess.h"
 #include "client/command/libexec.h"
+#include "config/divvyd_config.h"
 #include "doctor/kubernetes/gather.h"
 #include "slurm/conf/site_read.h"
 
@@ -18,37 +20,59 @@ static void add_unseen(struct facts *f, const char *what, const char *why)
     strv_add(&f->unseen, text);
 }
 
-/* divvyd prints the error, or else a line for each warning and then its verdict. */
-static void check_config(const char *root, struct facts *f, struct findings *found,
-                         char ***warnings)
+static void add_invalid(struct findings *found, const char *why)
 {
-    struct err e = ERR_INIT;
-    auto_free char *file = file_under(root, PATH_CONFIG_FILE);
+    struct finding *x = finding_add(found, "divvyd cannot use divvy.yaml");
+    x->id = "config-invalid";
+    x->severity = SEVERITY_TROUBLE;
+    finding_why(x, "%s. Correct the file, then check it:", why);
+    finding_next(x, "sudo divvyd --check");
+}
+
+/* divvyd logs the error, or else prints a line for each warning and then its verdict. */
+static int run_check(const char *root, struct findings *found, char ***warnings, struct err *e)
+{
+    static const char log_prefix[] = "divvyd: ";
     auto_free char *divvyd = libexec_daemon_path();
     char *argv[] = { divvyd, (char *)"--check", (char *)"--root", (char *)root, NULL };
     struct subprocess run = { argv, .limit_us = CLOCK_MINUTE, .keep_bytes = SUBPROCESS_OUTPUT_MAX };
     AUTO(subprocess_result) struct subprocess_result end = SUBPROCESS_RESULT_INIT;
-    if (access(file, R_OK) < 0) {
-        if (errno != ENOENT)
-            add_unseen(f, file, strerror(errno));
-        return;
-    }
-    if (subprocess_run(&run, &end, &e) < 0 ||
-        (end.status != 1 && subprocess_check_result(&end, "divvyd --check", &e) < 0)) {
-        add_unseen(f, file, e.text);
-        return;
-    }
+    int r = subprocess_run(&run, &end, e);
+    if (r >= 0 && end.status != 1)
+        r = subprocess_check_result(&end, "divvyd --check", e);
+    if (r < 0)
+        return r;
     char *rest = end.output, *last = NULL;
     for (char *line; (line = strsep(&rest, "\n")) && line[0]; last = line)
         if (last)
             strv_add(warnings, last);
     if (end.status == 0 || !last)
-        return;
-    struct finding *x = finding_add(found, "divvyd cannot use divvy.yaml");
-    x->id = "config-invalid";
-    x->severity = SEVERITY_TROUBLE;
-    finding_why(x, "%s. Correct the file, then check it:", last);
-    finding_next(x, "sudo divvyd --check");
+        return 0;
+    const char *logged = strstr(last, log_prefix);
+    add_invalid(found, logged ? logged + strlen(log_prefix) : last);
+    return 0;
+}
+
+/* divvyd --check tests programs and PAM with the caller's rights, so others only parse the file. */
+static void check_config(const char *root, struct facts *f, struct findings *found,
+                         char ***warnings)
+{
+    struct err e = ERR_INIT;
+    struct divvyd_config config;
+    struct stat st;
+    auto_free char *file = file_under(root, PATH_CONFIG_FILE);
+    if (access(file, R_OK) < 0 || stat(file, &st) < 0) {
+        if (errno != ENOENT)
+            add_unseen(f, file, strerror(errno));
+    } else if (divvyd_config_read(file, &config, &e) < 0) {
+        add_invalid(found, e.text);
+    } else {
+        divvyd_config_done(&config);
+        if (geteuid() != 0 && geteuid() != st.st_uid)
+            add_unseen(f, "divvyd --check", "it needs root");
+        else if (run_check(root, found, warnings, &e) < 0)
+            add_unseen(f, file, e.text);
+    }
 }
 
 /* Pools are known only to divvyd. */
@@ -57,15 +81,37 @@ static const struct inventory *inventory_of(const struct facts *f)
     return f->daemon == FACT_YES ? &f->managed : &f->inv;
 }
 
-/* Drops the findings `id` if the doctor's own rule `own_id` has reported the same problem. */
-static void drop_repeats(struct findings *found, const char *id, const char *own_id)
+static bool has_pool(const struct facts *f, enum gpu_pool pool)
 {
-    bool reported = false;
+    for (size_t i = 0; i < f->managed.gpu_count; i++)
+        if (f->managed.gpus[i].pool == pool)
+            return true;
+    return false;
+}
+
+static bool has_finding(const struct findings *found, const char *id)
+{
     for (size_t i = 0; i < found->count; i++)
-        reported = reported || text_same(found->list[i].id, own_id);
-    for (size_t i = found->count; reported && i--;) {
+        if (text_same(found->list[i].id, id))
+            return true;
+    return false;
+}
+
+/* True if one of the doctor's own rules has reported the problem `id` of `divvy slurm check`. */
+static bool is_repeat(const struct findings *found, const char *id)
+{
+    if (text_same(id, "count"))
+        return has_finding(found, "slurm-too-many") || has_finding(found, "slurm-too-few");
+    if (text_same(id, "two_masters"))
+        return has_finding(found, "two-schedulers");
+    return text_same(id, "no_such_file") && has_finding(found, "slurm-device");
+}
+
+static void drop_repeats(struct findings *found)
+{
+    for (size_t i = found->count; i--;) {
         struct finding x = found->list[i];
-        if (!text_same(x.id, id))
+        if (!is_repeat(found, x.id))
             continue;
         memmove(&found->list[i], &found->list[i + 1], (found->count - i - 1) * sizeof x);
         found->list[found->count - 1] = x;
@@ -73,22 +119,21 @@ static void drop_repeats(struct findings *found, const char *id, const char *own
     }
 }
 
+/* A Slurm that does not use Divvy gets only the doctor's own rules. */
 static void check_slurm(const char *driver_root, struct facts *f, struct findings *found)
 {
     struct err e = ERR_INIT;
     AUTO(slurm_site) struct slurm_site site = SLURM_SITE_INIT;
     auto_free char *dir = driver_root ? file_under(driver_root, "/etc/slurm") : NULL;
     int r = slurm_site_read(dir, NULL, &site, &e);
-    if (r == 0) {
+    if (r == 0 && (has_pool(f, POOL_SLURM) || slurm_plugin_line(&site))) {
         /* on failure, slices are not checked */
         (void)device_numbers_read(driver_root ? driver_root : "/", &site.numbers, NULL);
         site.inv = *inventory_of(f); /* borrowed */
         slurm_site_check_files(&site, driver_root);
         r = slurm_check(&site, found, &e);
         site.inv = (struct inventory){ .gpus = NULL };
-        drop_repeats(found, "count", "slurm-too-many");
-        drop_repeats(found, "count", "slurm-too-few");
-        drop_repeats(found, "no_such_file", "slurm-device");
+        drop_repeats(found);
     }
     if (r < 0 && r != -ENOENT)
         add_unseen(f, "Slurm's configuration", e.text);
@@ -100,10 +145,7 @@ static void check_kubernetes(const char *root, const char *driver_root, struct f
     struct err e = ERR_INIT;
     AUTO(kubelet_node) struct kubelet_node node = KUBELET_NODE_INIT;
     auto_free char *dir = driver_root ? file_under(driver_root, "/var/lib/kubelet") : NULL;
-    bool applies = false;
-    for (size_t i = 0; i < f->managed.gpu_count; i++)
-        applies = applies || f->managed.gpus[i].pool == POOL_KUBERNETES;
-    if (!applies)
+    if (!has_pool(f, POOL_KUBERNETES))
         return;
     if (kubelet_node_gather(&(struct kubelet_options){ .dir = dir, .root = root }, &node, &e) < 0) {
         add_unseen(f, "divvy kubernetes check", e.text);

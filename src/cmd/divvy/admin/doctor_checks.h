@@ -2,7 +2,7 @@
  * doctor_checks.h - the read-only checks of other commands, as part of `divvy doctor`.
  *
  *     divvyd --check           if divvy.yaml exists
- *     divvy slurm check        if slurm.conf lists this node
+ *     divvy slurm check        if slurm.conf lists this node, and Slurm uses Divvy
  *     divvy kubernetes check   if a GPU is in pool kubernetes
  *
  * What `divvy health` shows is among the facts, and has rules in doctor/rules.
