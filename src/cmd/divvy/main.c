@@ -88,7 +88,9 @@ int subcommand_help(struct session *s, int argc, char **argv)
         s->subcommand = argv[1];
         return run(s, 2, help);
     }
-    add_subcommands(&t, argc > 1 && strcmp(argv[1], "--all") == 0);
+    const char *option = argv[argc > 1];
+    add_subcommands(&t, text_same(option, "--all") || text_same(option, "-a") ||
+                            text_same(option, "--help-all"));
     return subcommand_print(&t);
 }
 
@@ -161,7 +163,8 @@ static int dispatch(struct session *s, int argc, char **argv)
     }
     int at = session_parse_global_options(s, argc, argv);
     const char *word = at < argc ? argv[at] : "help";
-    if (strcmp(word, "--help") == 0 || strcmp(word, "-h") == 0 || strcmp(word, "-?") == 0)
+    if (strcmp(word, "--help") == 0 || strcmp(word, "-h") == 0 || strcmp(word, "-?") == 0 ||
+        strcmp(word, "--help-all") == 0)
         word = "help";
     if (strcmp(word, "--version") == 0 || strcmp(word, "-V") == 0)
         word = "version";

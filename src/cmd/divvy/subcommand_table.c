@@ -200,6 +200,8 @@ static const struct {
     { "seff", "report" },
     { "efficiency", "report" },
     { "diagnose", "doctor" },
+    { "diag", "doctor" },
+    { "check", "doctor" },
     { "troubleshoot", "doctor" },
     { "nvidia-bug-report", "doctor" },
     { "cost", "usage" },

@@ -17,6 +17,7 @@ def test_the_overview_is_short_and_names_the_full_list():
     listed = [set(re.findall(r"^  ([a-z-]+) ", text, re.M)) for text in (short, full)]
     assert {"submit", "doctor"} < listed[0] < listed[1]
     assert "maintenance" in listed[1] and "complete" not in listed[1]
+    assert said("--help-all") == said("help", "-a") == full
 
 
 @pytest.mark.parametrize("verb", ["submit", "run"])
