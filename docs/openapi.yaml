@@ -221,6 +221,7 @@ paths:
                   env: {type: array, items: {type: string}, description: Environment variables for the step's tasks}
                   isolation: {type: string, enum: [bpf, v1, none]}
                   isolation_why: {type: string, nullable: true, description: The reason why there is no isolation}
+                  library_path: {type: string, description: "Present for a share: the directory of the CUDA shim, which must come first in the tasks' LD_LIBRARY_PATH"}
                   other_gpus:
                     type: array
                     description: The GPUs that Divvy leaves to the scheduler
@@ -1674,6 +1675,7 @@ components:
       properties:
         kind: {type: string, example: slurm}
         id: {type: string, example: "4711"}
+        shared_gpus: {type: boolean, default: false, description: "Divvy also manages the GPUs of pool `slurm` that are in mode `shared`"}
         parts: {type: array, maxItems: 128, items: {type: integer, minimum: 0, maximum: 127}, description: Indexes into the lease's `parts` that this step receives. The default is all}
     Offer:
       type: object
@@ -1713,9 +1715,9 @@ components:
         request: {allOf: [{$ref: "#/components/schemas/Request"}], nullable: true}
         card: {type: string, nullable: true, maxLength: 63, description: Acceptable GPU types}
         also: {type: array, maxItems: 7, items: {$ref: "#/components/schemas/Request"}, description: "Slurm slices only. Additional profiles, allocated together with `request`. `parts` follows the order of the requests"}
-        wait: {type: boolean, default: false, description: "Slurm slices only. If the slices are not free, the lease is returned in state `waiting` and granted in order of arrival. It is dropped if no GPU has been able to serve it for a minute"}
+        wait: {type: boolean, default: false, description: "Slurm only. The request can also be for whole GPUs or, with a count of 1, for memory; it then gets a GPU that Divvy partitions, or one in mode `shared`. If the allocation is not free, the lease is returned in state `waiting` and granted in order of arrival. It is dropped if no GPU has been able to serve it for a minute"}
         mps_replicas: {type: integer, minimum: 2, maximum: 48, description: "A whole GPU for `kubernetes` only. divvyd keeps an MPS server for this many replicas running on it"}
-        expected_us: {type: integer, minimum: 0, description: "Slurm slices only. The job's time limit, used to choose the placement that a waiting lease reserves"}
+        expected_us: {type: integer, minimum: 0, description: "Slurm only. The job's time limit, used to choose the placement that a waiting lease reserves"}
         until_wall_us: {type: integer, nullable: true, minimum: 1, maximum: 31556952000000000}
         duration_us: {type: integer, nullable: true, minimum: 1, description: An alternative to `until_wall_us` that is not affected by changes to the system clock}
         end: {type: boolean, default: false, description: Terminate the holder's processes on the device when the lease expires. Only operators can set this for another user}

@@ -96,6 +96,7 @@ int lease_step_from_json(json_t *j, struct lease_step *ret, struct err *e)
     struct lease_step s = { .key.ref = "" };
     fields_open(&f, j, "the body", e);
     read_key(&f, &s.key);
+    s.shared_gpus = fields_bool(&f, "shared_gpus", false);
     json_t *parts = fields_array(&f, "parts", FIELD_OPTIONAL, REQUEST_TASKS_MAX);
     for (size_t i = 0; i < REQUEST_TASKS_MAX; i++)
         s.parts[i] = !parts;
@@ -209,15 +210,24 @@ static int check(const struct lease_request *o, struct err *e)
     return request_check(&o->request, e);
 }
 
+/* Whole GPUs, or one allocation that is chosen by its memory alone. */
+static bool is_plain_request(const struct request *r)
+{
+    return r->kind == REQUEST_GPUS ||
+           (r->kind == REQUEST_BY_SIZE && r->count == 1 && r->mem_bytes && !r->compute_ppm &&
+            !r->mem_max_bytes && !r->mps);
+}
+
 static int check_slurm_slices(const struct lease_request *o, struct err *e)
 {
     struct request all[LEASE_REQUESTS_MAX];
     size_t count = lease_gpu_requests(o, all), slices = 0;
     for (size_t i = 0; i < count; i++) {
-        if (strcmp(o->kind, "slurm") != 0 || !o->ref[0] || all[i].kind != REQUEST_SLICES)
+        bool known = all[i].kind == REQUEST_SLICES || (count == 1 && is_plain_request(&all[i]));
+        if (strcmp(o->kind, "slurm") != 0 || !o->ref[0] || !known)
             return err_set(e, -EINVAL,
                            "'wait', 'also' and 'expected_us' need a holder of kind slurm with an "
-                           "id, and requests of kind slices");
+                           "id, and requests of kind slices, or one for cards or for memory");
         for (size_t k = 0; k < i; k++)
             if (strcmp(all[k].profile, all[i].profile) == 0)
                 return err_set(e, -EINVAL, "%s is requested twice; use 'count'", all[i].profile);

@@ -60,7 +60,7 @@ struct lease_request {
     bool end;              /* on expiry, terminate the user's processes on the allocation */
     uint32_t mps_replicas; /* for a whole GPU of kind "kubernetes": its pods use MPS; 0: no */
 
-    /* For slices of kind "slurm" only: */
+    /* For holders of kind "slurm" only: */
     struct request also[LEASE_REQUESTS_MAX - 1]; /* further profiles, granted with `request` */
     size_t also_count;
     bool wait;           /* if the slices are not free, queue the lease instead of refusing it */
@@ -71,6 +71,7 @@ struct lease_request {
 struct lease_step {
     struct lease_key key;
     bool parts[REQUEST_TASKS_MAX]; /* which allocations of the lease it gets; by default all */
+    bool shared_gpus; /* Divvy also allocates the GPUs of pool slurm that are in mode shared */
 };
 
 enum lease_state {

@@ -29,7 +29,7 @@ struct lease_entry {
 struct leases {
     struct lease_entry **list; /* in ID order */
     size_t count, alloc;
-    char *fallback_minors; /* the GPUs that RUN/slurm-fallback names; NULL: not written yet */
+    char *fallback_minors; /* the GPUs that RUN/slurm-fallback* name; NULL: not written yet */
     struct pod_shims *pod_shims;
     bool seen; /* a snapshot has arrived */
 };
@@ -72,6 +72,12 @@ void lease_entry_cancel(struct daemon *d, struct lease_entry *l);
 
 /* ---- pod_shim.c, pod_mps.c ---- */
 
+/*
+ * Limits a Slurm job to its share. `ret_library_dir` must come first in the job's LD_LIBRARY_PATH;
+ * the caller frees it. -ENOTSUP: a library is missing.
+ */
+int pod_shims_set_up_slurm_job(struct daemon *d, const struct lease *lease, char **ret_library_dir,
+                               struct err *e);
 void pod_shims_load(struct daemon *d);
 /* Leaves the files in place. Accepts NULL. */
 void pod_shims_free(struct pod_shims *all);
@@ -96,6 +102,10 @@ void leases_write_fallback(struct daemon *d);
 
 /* ---- waiting_leases.c ---- */
 
+/* Does a Slurm job ask for whole GPUs or for memory? Only those can get a GPU in mode shared. */
+bool lease_is_slurm_gpu_request(const struct lease_request *o);
+/* Can that request get this GPU? Slurm itself allocates the others. */
+bool lease_slurm_gpu_is_offered(const struct inventory_gpu *gpu);
 /* -EINVAL if each requested profile could be served here, but never all of them together. */
 int leases_check_mix(struct daemon *d, const struct lease_request *o, struct err *e);
 /* Updates the reservation of a queued lease. After a minute without one, the lease is dropped. */

@@ -319,11 +319,15 @@ static int find_place(struct daemon *d, const struct lease_request *o, bool besi
     struct reopened shares = reopen(d, o);
     int r = o->part[0] ? address_request(inv, o, &a.request, kept, e) : 0;
     close_again(shares);
-    a.rules.no_shares = !o->part[0] || a.request.kind != REQUEST_BY_SIZE;
+    bool slurm_gpus = lease_is_slurm_gpu_request(o);
+    a.rules.no_shares = !(o->part[0] || slurm_gpus) || a.request.kind != REQUEST_BY_SIZE;
+    a.request.no_shim =
+        a.request.no_shim || slurm_gpus; /* pod_shim.c sets it up, not the arbiter */
     size_t open = 0;
     for (size_t i = 0; r == 0 && i < inv->gpu_count; i++) {
         bool may = may_use_pool(o, inv->gpus[i].pool) &&
-                   (!o->part[0] || inv->gpus[i].gpu.ordinal == named);
+                   (!o->part[0] || inv->gpus[i].gpu.ordinal == named) &&
+                   (!slurm_gpus || lease_slurm_gpu_is_offered(&inv->gpus[i]));
         bans[i] = may ? RESTRICT_NONE : RESTRICT_ALL;
         open += may;
     }

@@ -2,7 +2,8 @@
  * Limits the containers of pods to their leased shares with the CUDA shim.
  *
  * A container has one limit on each GPU: the sum of its leases there. The device plugin asks for it
- * before each start of the container, so a reboot needs no recovery.
+ * before each start of the container, so a reboot needs no recovery. A Slurm job with a share is
+ * kept like a container, and each of its steps asks.
  */
 #include <inttypes.h>
 #include <string.h>
@@ -92,28 +93,56 @@ static bool same_set(char *const *a, char *const *b)
 }
 
 /* A restarted container keeps its ledger. A new pod with the same devices gets a new one. */
-static int set_up(struct daemon *d, struct pod_shim *wanted, const struct shimdir_gpu *gpus,
-                  struct err *e)
+static bool keep_or_remove(struct daemon *d, const struct pod_shim *wanted)
 {
     struct pod_shims *all = d->leases->pod_shims;
     for (struct pod_shim *c = all->list; c < all->list + all->count; c++) {
         if (strcmp(c->id, wanted->id) != 0)
             continue;
         if (same_set(c->refs, wanted->refs) && same_set(c->uuids, wanted->uuids))
-            return pod_shim_files_write(d, c, gpus, e);
+            return true;
         remove_container(d, c);
         break;
     }
-    int r = pod_shim_files_write(d, wanted, gpus, e);
-    if (r < 0) {
+    return false;
+}
+
+/* Takes a new container, if `written`, the result of writing its files, is a success. */
+static int add_container(struct daemon *d, struct pod_shim *wanted, int written)
+{
+    struct pod_shims *all = d->leases->pod_shims;
+    if (written < 0) {
         pod_shim_files_remove(d, wanted);
-        return r;
+        return written;
     }
     ARRAY_ROOM(all->list, all->alloc, all->count + 1);
     all->list[all->count++] = *wanted;
     *wanted = (struct pod_shim){ .id = NULL };
     gpus_invalidate(d);
     return 0;
+}
+
+static int set_up(struct daemon *d, struct pod_shim *wanted, const struct shimdir_gpu *gpus,
+                  struct err *e)
+{
+    bool known = keep_or_remove(d, wanted);
+    int r = pod_shim_files_write(d, wanted, gpus, e);
+    return known ? r : add_container(d, wanted, r);
+}
+
+int pod_shims_set_up_slurm_job(struct daemon *d, const struct lease *lease, char **ret_library_dir,
+                               struct err *e)
+{
+    const struct placement_item *share = &lease->place.items[0];
+    AUTO(pod_shim)
+    struct pod_shim job = { .id = text_fmt(POD_SHIM_SLURM_PREFIX "%" PRIu64, lease->id) };
+    struct shimdir_gpu gpu = { share->gpu_uuid, { .mem_bytes = share->mem_bytes } };
+    gpu.limits.flags = d->config.sharing.strict ? SHIM_STRICT : 0;
+    strv_add(&job.uuids, share->gpu_uuid);
+    strv_add(&job.refs, lease->ref);
+    bool known = keep_or_remove(d, &job);
+    int r = pod_shim_files_write_for_host(d, &job, &gpu, lease->uid, ret_library_dir, e);
+    return known ? r : add_container(d, &job, r);
 }
 
 /*
@@ -142,6 +171,8 @@ static int set_up_container(struct daemon *d, struct route_call *c, struct err *
 static bool has_its_leases(const struct daemon *d, const struct pod_shim *c)
 {
     struct lease_key key = { .kind = "kubernetes" };
+    if (text_starts(c->id, POD_SHIM_SLURM_PREFIX))
+        key = (struct lease_key){ .kind = "slurm" };
     for (char **ref = c->refs; ref && *ref; ref++) {
         text_fit(key.ref, sizeof key.ref, *ref);
         if (!lease_entry_by_key(d, &key))

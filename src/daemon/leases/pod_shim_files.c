@@ -111,20 +111,17 @@ static int write_cdi_spec(const struct daemon *d, const struct pod_shim *c, char
 /* ---- the directory ---- */
 
 static int write_directory(const struct daemon *d, const struct pod_shim *c,
-                           const struct shimdir_gpu *gpus, struct err *e)
+                           struct shimdir_spec spec, struct err *e)
 {
     auto_free char *name = directory_name(c);
     auto_free char *path = text_fmt("%s/%s", shim_root(d), name);
     auto_json json_t *record =
         json_pack("{s:o,s:o}", "leases", json_strv(c->refs), "gpus", json_strv(c->uuids));
-    struct shimdir_spec spec = { .name = name,
-                                 .uid = SHIMDIR_ANY_USER,
-                                 .injection = SHIMDIR_MOUNT,
-                                 .gpus = gpus,
-                                 .gpu_count = strv_count(c->uuids) };
+    spec.name = name;
+    spec.gpu_count = strv_count(c->uuids);
     int r = shimdir_create(shim_root(d), &spec, e);
     for (size_t i = 0; r == 0 && i < spec.gpu_count; i++) /* it existed */
-        r = shimdir_set_limits(shim_root(d), name, gpus[i].uuid, &gpus[i].limits, e);
+        r = shimdir_set_limits(shim_root(d), name, spec.gpus[i].uuid, &spec.gpus[i].limits, e);
     return r < 0 ? r : write_json(path, RECORD, record, e);
 }
 
@@ -134,12 +131,36 @@ int pod_shim_files_write(struct daemon *d, const struct pod_shim *c, const struc
 {
     const struct shim_libraries *libraries = NULL;
     char *const *replaced = NULL;
+    struct shimdir_spec spec = { .uid = SHIMDIR_ANY_USER,
+                                 .injection = SHIMDIR_MOUNT,
+                                 .gpus = gpus };
     int r = shim_get_libraries(d, &libraries, &replaced, e);
     if (r == 0)
         r = link_libraries(d, libraries, e);
     if (r == 0)
-        r = write_directory(d, c, gpus, e);
+        r = write_directory(d, c, spec, e);
     return r < 0 ? r : write_cdi_spec(d, c, replaced, e);
+}
+
+int pod_shim_files_write_for_host(struct daemon *d, const struct pod_shim *c,
+                                  const struct shimdir_gpu *gpu, uid_t uid, char **ret_library_dir,
+                                  struct err *e)
+{
+    const struct shim_libraries *libraries = NULL;
+    char *const *unused = NULL;
+    int r = shim_get_libraries(d, &libraries, &unused, e);
+    if (r < 0)
+        return r;
+    struct shimdir_spec spec = { .uid = uid,
+                                 .injection = SHIMDIR_SEARCH_PATH,
+                                 .proxy_dir = libraries->proxies,
+                                 .driver_cuda = libraries->cuda,
+                                 .driver_nvml = libraries->nvml,
+                                 .gpus = gpu };
+    r = write_directory(d, c, spec, e);
+    if (r == 0)
+        *ret_library_dir = text_fmt("%s/" SHIM_POD_PREFIX "%s/" SHIMDIR_LIB, shim_root(d), c->id);
+    return r;
 }
 
 void pod_shim_files_remove(const struct daemon *d, const struct pod_shim *c)

@@ -11,6 +11,9 @@
 
 #include "host/shimdir/shimdir.h"
 
+#define POD_SHIM_SLURM_PREFIX                                                                      \
+    "slurm-" /* of the ID that a Slurm job has in place of a container's */
+
 struct daemon;
 
 struct pod_shim {
@@ -24,6 +27,10 @@ void pod_shim_done(struct pod_shim *c);
 /* Creates the files, or brings them up to date. `gpus` is parallel to `c->uuids`. */
 int pod_shim_files_write(struct daemon *d, const struct pod_shim *c, const struct shimdir_gpu *gpus,
                          struct err *e);
+/* For a job of `uid` on the host, which finds the shim in the directory `ret_library_dir`. */
+int pod_shim_files_write_for_host(struct daemon *d, const struct pod_shim *c,
+                                  const struct shimdir_gpu *gpu, uid_t uid, char **ret_library_dir,
+                                  struct err *e);
 /* Logs a failure; the next divvyd tries again. */
 void pod_shim_files_remove(const struct daemon *d, const struct pod_shim *c);
 /* Returns the containers that have a directory. The caller frees the array and its elements. */

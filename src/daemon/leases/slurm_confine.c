@@ -18,15 +18,18 @@
 
 #define STEP "step_" /* prefix of a step's cgroup in every Slurm release */
 #define FALLBACK "slurm-fallback"
-#define CAP_MIG_CONFIG 1 /* fixed minors in /proc/driver/nvidia-caps/mig-minors */
+#define FALLBACK_SHARED FALLBACK "-shared" /* for steps with `shared_gpus` */
+#define CAP_MIG_CONFIG 1                   /* fixed minors in /proc/driver/nvidia-caps/mig-minors */
 #define CAP_MIG_MONITOR 2
 
 /* Divvy allocates this GPU, so a Slurm job may use it only through a lease. */
-static bool is_allocated_by_divvy(const struct gpu_record *m)
+static bool is_allocated_by_divvy(const struct gpu_record *m, bool shared_gpus)
 {
     const struct gpu_row *row = &m->row;
-    return row->pool == POOL_SLURM ? gpu_mode_allows_slices(row->mode) && m->last.mig_capable
-                                   : row->pool != POOL_OFF;
+    if (row->pool != POOL_SLURM)
+        return row->pool != POOL_OFF;
+    return row->mode == MODE_SHARED ? shared_gpus
+                                    : gpu_mode_allows_slices(row->mode) && m->last.mig_capable;
 }
 
 static bool has_gpu(const struct placement *own, const char *uuid)
@@ -46,7 +49,7 @@ static int close_capabilities(struct daemon *d, const struct device_numbers *n,
         r = device_filter_deny_node(g, n->caps_major, CAP_MIG_MONITOR, e);
     for (size_t i = 0; i < gpus_count(d); i++) {
         AUTO(grant) struct grant all = GRANT_INIT;
-        if (is_allocated_by_divvy(gpus_at(d, i)))
+        if (is_allocated_by_divvy(gpus_at(d, i), false)) /* a shared GPU has no slices */
             grant_capabilities(n, &gpus_at(d, i)->last, NOT_AN_INSTANCE, &all);
         for (size_t k = 0; r == 0 && k < all.count; k++)
             r = device_filter_deny_node(g, all.nodes[k].major, all.nodes[k].minor, e);
@@ -69,14 +72,15 @@ static int grant_own(struct daemon *d, const struct device_numbers *n, const str
 }
 
 /* Closes every GPU that Divvy allocates, except for the step's own slices. */
-static int make_device_filter(struct daemon *d, const struct placement *own,
+static int make_device_filter(struct daemon *d, const struct placement *own, bool shared_gpus,
                               struct device_filter *ret, struct err *e)
 {
     AUTO(device_numbers) struct device_numbers n = DEVICE_NUMBERS_INIT;
     int r = device_numbers_read(d->paths.driver_root, &n, e);
     for (size_t i = 0; r == 0 && i < gpus_count(d); i++) {
         const struct gpu_record *m = gpus_at(d, i);
-        if (is_allocated_by_divvy(m) && m->last.minor != UINT32_MAX && !has_gpu(own, m->row.uuid))
+        if (is_allocated_by_divvy(m, shared_gpus) && m->last.minor != UINT32_MAX &&
+            !has_gpu(own, m->row.uuid))
             r = device_filter_deny_node(ret, n.nvidia_major, m->last.minor, e);
     }
     return r == 0 && own->count && n.caps_major ? grant_own(d, &n, own, ret, e) : r;
@@ -121,14 +125,14 @@ int leases_confine_child_main(const char *devices)
     return r < 0 ? EXIT_FAILURE : EXIT_SUCCESS;
 }
 
-static int write_fallback(struct daemon *d, bool needed, struct err *e)
+static int write_fallback(struct daemon *d, bool shared_gpus, bool needed, struct err *e)
 {
     AUTO(text) struct text t = TEXT_INIT;
     struct device_filter g = DEVICE_FILTER_INIT;
-    auto_free char *path = text_fmt("%s/" FALLBACK, d->paths.run);
+    auto_free char *path = file_under(d->paths.run, shared_gpus ? FALLBACK_SHARED : FALLBACK);
     if (!needed)
         return file_remove_tree(AT_FDCWD, path, e);
-    int r = make_device_filter(d, &(struct placement){ .items = NULL }, &g, e);
+    int r = make_device_filter(d, &(struct placement){ .items = NULL }, shared_gpus, &g, e);
     text_addf(&t, "%s\n" LEASES_CONFINE_CHILD, d->paths.self);
     for (size_t i = 0; i < g.node_count; i++)
         for (uint32_t minor = g.nodes[i].minor; minor <= g.nodes[i].last; minor++)
@@ -140,15 +144,20 @@ void leases_write_fallback(struct daemon *d)
 {
     AUTO(text) struct text minors = TEXT_INIT;
     struct err e = ERR_INIT;
-    bool slurm = false;
+    bool slurm = false, without_shared = false;
     for (size_t i = 0; i < gpus_count(d); i++)
         slurm |= gpus_at(d, i)->row.pool == POOL_SLURM;
-    for (size_t i = 0; slurm && isolates(d) && i < gpus_count(d); i++)
-        if (is_allocated_by_divvy(gpus_at(d, i)))
-            text_addf(&minors, "%u,", gpus_at(d, i)->last.minor);
+    for (size_t i = 0; slurm && isolates(d) && i < gpus_count(d); i++) {
+        const struct gpu_record *m = gpus_at(d, i);
+        bool always = is_allocated_by_divvy(m, false);
+        if (is_allocated_by_divvy(m, true))
+            text_addf(&minors, "%u%s,", m->last.minor, always ? "" : " if shared");
+        without_shared |= always;
+    }
     if (text_same(minors.buf, d->leases->fallback_minors))
         return;
-    if (write_fallback(d, minors.len > 0, &e) < 0)
+    if (write_fallback(d, false, without_shared, &e) < 0 ||
+        write_fallback(d, true, minors.len > 0, &e) < 0)
         log_line(LOG_WARN, "Slurm jobs will not be confined while divvyd is down: %s", e.text);
     free(d->leases->fallback_minors);
     d->leases->fallback_minors = text_dup(minors.buf);
@@ -157,12 +166,12 @@ void leases_write_fallback(struct daemon *d)
 /* ---- the request ---- */
 
 /* Slurm numbers these in CUDA_VISIBLE_DEVICES; beside a slice they must be named by UUID. */
-static json_t *other_gpus(struct daemon *d)
+static json_t *other_gpus(struct daemon *d, bool shared_gpus)
 {
     json_t *list = json_array();
     for (size_t i = 0; i < gpus_count(d); i++) {
         const struct gpu_record *m = gpus_at(d, i);
-        if (!m->present || is_allocated_by_divvy(m) || m->last.minor == UINT32_MAX)
+        if (!m->present || is_allocated_by_divvy(m, shared_gpus) || m->last.minor == UINT32_MAX)
             continue;
         json_t *j = json_object();
         json_put_u64(j, "minor", m->last.minor);
@@ -217,7 +226,10 @@ static int confine_step(struct daemon *d, struct route_call *c, struct err *e)
     for (size_t i = 0; lease && i < lease->place.count; i++)
         if (step.parts[i])
             *placement_add(&own) = lease->place.items[i];
-    r = make_device_filter(d, &own, &g, e);
+    auto_free char *shim = NULL;
+    r = make_device_filter(d, &own, step.shared_gpus, &g, e);
+    if (r == 0 && own.count && own.items[0].kind == ALLOCATION_SHARE && lease->wait)
+        r = pod_shims_set_up_slurm_job(d, lease, &shim, e);
     if (r < 0)
         return r;
     int got = isolates(d) ? attach(&d->cgroup_host, &g, c->who->pid, &why) : ISOLATION_NONE;
@@ -228,7 +240,9 @@ static int confine_step(struct daemon *d, struct route_call *c, struct err *e)
         (void)lease_entry_stored(l, store_set_lease(d->store, &l->lease, &why), &why);
     }
     json_t *j = confine_reply(lease, &own, got < 0 ? ISOLATION_NONE : (enum isolation)got, &why);
-    json_put(j, "other_gpus", other_gpus(d));
+    json_put(j, "other_gpus", other_gpus(d, step.shared_gpus));
+    if (shim)
+        json_put_text(j, "library_path", shim);
     return route_reply(c, j);
 }
 

@@ -12,14 +12,26 @@
 
 #define UNSERVABLE_US CLOCK_MINUTE /* outlasts a MIG mode change or a GPU reset */
 
+bool lease_is_slurm_gpu_request(const struct lease_request *o)
+{
+    return o->wait && o->request.kind != REQUEST_SLICES;
+}
+
+bool lease_slurm_gpu_is_offered(const struct inventory_gpu *gpu)
+{
+    return gpu->mode == MODE_SHARED || (gpu_mode_allows_slices(gpu->mode) && gpu->gpu.mig_capable);
+}
+
 static bool reserve(struct daemon *d, const struct request *requests, size_t count, uint64_t id,
                     struct placement *ret)
 {
     const struct inventory *inv = gpus_current_inventory(d);
     auto_free enum gpu_restriction *bans = mem_new((inv->gpu_count + 1) * sizeof *bans);
-    struct place_rules rules = { .bans = bans, .no_shares = true, .slices_of_all = true };
+    struct place_rules rules = { .bans = bans, .slices_of_all = true };
     for (size_t i = 0; i < inv->gpu_count; i++)
-        bans[i] = inv->gpus[i].pool == POOL_SLURM ? RESTRICT_NONE : RESTRICT_ALL;
+        bans[i] = inv->gpus[i].pool == POOL_SLURM && lease_slurm_gpu_is_offered(&inv->gpus[i])
+                      ? RESTRICT_NONE
+                      : RESTRICT_ALL;
     placement_done(ret);
     *ret = (struct placement){ .items = NULL };
     return multi_request_reserve(inv, &(struct multi_request){ requests, count, &rules }, id, ret);
@@ -66,8 +78,14 @@ void leases_add_reservations(const struct daemon *d, const struct lease_key *key
             const struct inventory_gpu *c = inventory_gpu_by_uuid(inv, p->gpu_uuid);
             if (!c)
                 continue;
-            kept[c - inv->gpus].whole = true;
-            occupancy_add_units(&kept[c - inv->gpus].more, p->start, p->units);
+            struct reserved_capacity *part = &kept[c - inv->gpus];
+            part->whole = true;
+            if (p->kind == ALLOCATION_SLICE)
+                occupancy_add_units(&part->more, p->start, p->units);
+            else
+                part->shared_bytes +=
+                    p->kind == ALLOCATION_SHARE ? p->mem_bytes : c->gpu.gpu_model.mem_bytes;
+            part->slices = part->slices || p->kind == ALLOCATION_GPU;
         }
     }
 }
