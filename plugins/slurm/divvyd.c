@@ -38,9 +38,15 @@ int divvyd_request_lease(struct job *j, char answer[ANSWER_SIZE])
                     j->minutes * 60000000ull);
     for (unsigned i = 0; i < j->request.profiles; i++) {
         const char *key = i == 0 ? "\"request\": " : i == 1 ? "\"also\": [" : "";
-        text_append(body, sizeof body,
-                    ", %s{\"kind\": \"slices\", \"profile\": \"%s\", \"count\": %u}", key,
-                    j->request.items[i].profile, j->request.items[i].count);
+        const char *profile = j->request.items[i].profile;
+        text_append(body, sizeof body, ", %s{\"count\": %u, ", key, j->request.items[i].count);
+        if (strcmp(profile, WHOLE_GPU) == 0)
+            text_append(body, sizeof body, "\"kind\": \"cards\"}");
+        else if (strcmp(profile, BY_MEMORY) == 0)
+            text_append(body, sizeof body, "\"kind\": \"need\", \"mem_bytes\": %llu}",
+                        (unsigned long long)j->request.mem_gib << 30);
+        else
+            text_append(body, sizeof body, "\"kind\": \"slices\", \"profile\": \"%s\"}", profile);
     }
     text_append(body, sizeof body, "%s}", j->request.profiles > 1 ? "]" : "");
     int r = divvyd_post("/v1/leases", body, waits ? CALL_MS : LEASE_MS, answer);
@@ -52,7 +58,8 @@ void confine_without_divvyd(void)
 {
     char path[4096], program[4096] = "";
     struct stat st;
-    snprintf(path, sizeof path, "%s/run/divvy/slurm-fallback", divvy_root);
+    snprintf(path, sizeof path, "%s/run/divvy/slurm-fallback%s", divvy_root,
+             all_requests ? "-shared" : "");
     int fd = open(path, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
     if (fd < 0)
         return; /* Divvy allocates no GPU on this node */

@@ -22,6 +22,7 @@
 
 #define JOB_FILES "/run/divvy-slurm"
 #define OPTION_ENV "_SLURM_SPANK_OPTION_slice_slice"
+#define MEMORY_ENV "_SLURM_SPANK_OPTION_slice_gpu_mem"
 #define COMPONENTS_ENV "SLURM_DIVVY_COMPONENTS" /* srun always exports names with this prefix */
 #define DEVICES_ENV "DIVVY_SLURM_DEVICES"
 #define POLL_US 250000
@@ -37,8 +38,13 @@
 _Static_assert(ANSWER_SIZE > 2 * SLICES_MAX * UUID_SIZE + 4096,
                "two variables name all slices of a step, and other GPUs are listed too");
 
+/* Two names stand for other allocations in place of a MIG profile. */
+#define WHOLE_GPU "whole"
+#define BY_MEMORY "vram"
+
 struct request {
     unsigned profiles, slices;
+    unsigned mem_gib; /* of BY_MEMORY */
     struct {
         char profile[40];
         unsigned count;
@@ -82,6 +88,7 @@ struct step {
 
 extern const char *divvy_root; /* root=DIR, or "" */
 extern bool fails, waits;      /* refuse=fail, busy=wait */
+extern bool all_requests;      /* requests=all, with busy=wait */
 extern bool in_prolog;
 extern int job_fd;        /* the job's record, after job_open; else -1 */
 extern struct step *step; /* only in slurmstepd and its tasks */
@@ -97,6 +104,7 @@ void plugin_read_settings(int argc, char **argv);
 /* ---- options.c ---- */
 
 extern struct request asked; /* from --slice */
+extern bool asked_memory;    /* there is a --gpu-mem */
 extern struct spank_option slice_option;
 
 /* In sbatch, salloc and srun, after the options of each component of a job. */
@@ -108,7 +116,7 @@ void options_end_component(spank_t sp);
 unsigned request_find_profile(const struct request *r, const char *profile);
 /* The value of --slice. False if it is invalid. */
 bool request_parse_option(const char *list, struct request *ret);
-/* The "gres:mig:2g.20gb:1" or "gres/mig:2g.20gb" entries of a TRES list. */
+/* The "gres:mig:2g.20gb:1" or "gres/mig:2g.20gb" entries of a TRES list, or else its vram. */
 void request_parse_tres(const char *p, struct request *ret);
 bool request_contains(const struct request *all, const struct request *part);
 

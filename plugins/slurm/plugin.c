@@ -9,7 +9,7 @@
 SPANK_PLUGIN(slice, 1)
 
 const char *divvy_root = "";
-bool in_prolog, fails, waits;
+bool in_prolog, fails, waits, all_requests;
 int job_fd = -1;
 struct step *step;
 
@@ -48,8 +48,11 @@ void plugin_read_settings(int argc, char **argv)
             fails = true;
         else if (strcmp(argv[i], "busy=wait") == 0)
             waits = true;
+        else if (strcmp(argv[i], "requests=all") == 0)
+            all_requests = true;
         else if (strcmp(argv[i], "refuse=requeue") != 0 && strcmp(argv[i], "busy=refuse") != 0)
             slurm_error("divvy: plugstack.conf: unknown setting '%s'; the settings are root=DIR, "
-                        "busy=wait|refuse and refuse=requeue|fail",
+                        "busy=wait|refuse, refuse=requeue|fail and requests=all",
                         argv[i]);
+    all_requests = all_requests && waits;
 }

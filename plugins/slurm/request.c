@@ -52,7 +52,11 @@ void request_parse_tres(const char *p, struct request *ret)
         p += strncmp(p, "gres:", 5) == 0 || strncmp(p, "gres/", 5) == 0 ? 5 : 0;
         if (strncmp(p, "mig:", 4) == 0 && strncmp(p + 4, "none", 4) != 0)
             add_item(p + 4, ret);
+        else if (all_requests && (strncmp(p, "vram:", 5) == 0 || strncmp(p, "vram=", 5) == 0))
+            ret->mem_gib = (unsigned)strtoul(p + 5, NULL, 10);
     }
+    if (ret->mem_gib && !ret->slices) /* for whole GPUs, Slurm has chosen a node that has enough */
+        add_item(BY_MEMORY, ret);
 }
 
 bool request_contains(const struct request *all, const struct request *part)

@@ -7,6 +7,8 @@
  *                  busy=wait|refuse        a job whose slices are not free yet waits on the node,
  *                                          or is refused (the default)
  *                  refuse=requeue|fail     what happens to a refused batch job
+ *                  requests=all            jobs can also ask for --gpu-mem 18G and --slice whole,
+ *                                          and get shares of GPUs in mode shared; needs busy=wait
  *                  root=DIR                of a private instance
  *
  * The prolog asks divvyd for a lease, and the epilog returns it. Each step is confined to its own

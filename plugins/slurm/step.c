@@ -67,6 +67,11 @@ static int choose_slices(void)
     const struct request *all = &step->job.request;
     struct request part = *all;
     bool is_srun = step->id <= SLURM_MAX_NORMAL_STEP_ID;
+    if (asked_memory && !all->slices)
+        return report(-EINVAL, "this step asks for GPU memory, but its job has none; "
+                               "add --gpu-mem to sbatch or salloc");
+    if (asked_memory && !asked.slices)
+        asked = *all;
     if (!request_contains(all, &asked) && (is_srun || !all->slices))
         return report(-EINVAL, "this step asks for slices that its job does not have; "
                                "add --slice to sbatch or salloc");
@@ -85,9 +90,9 @@ static int choose_slices(void)
 
 static int confine(void)
 {
-    char body[sizeof step->parts + 64];
-    snprintf(body, sizeof body, "{\"kind\": \"slurm\", \"id\": \"%u\"%s}", step->job.id,
-             step->parts);
+    char body[sizeof step->parts + 96];
+    snprintf(body, sizeof body, "{\"kind\": \"slurm\", \"id\": \"%u\"%s%s}", step->job.id,
+             step->parts, all_requests ? ", \"shared_gpus\": true" : "");
     int r = divvyd_post("/v1/leases/confine", body, CALL_MS, step->answer);
     if (r == 0 && step->job.request.slices && divvy_value(step->answer, "lease", NULL, 0) < 0)
         return report(-ENODEV, "no GPU of this node can provide its slices now; see divvy health");
@@ -154,8 +159,10 @@ int slurm_spank_init_post_opt(spank_t sp, int argc, char **argv)
         options_end_component(sp);
         return 0;
     }
-    if (spank_getenv(sp, COMPONENTS_ENV, value, sizeof value) == ESPANK_SUCCESS)
-        asked = (struct request){ .profiles = 0 }; /* it may be another component's */
+    if (spank_getenv(sp, COMPONENTS_ENV, value, sizeof value) == ESPANK_SUCCESS) {
+        asked = (struct request){ .profiles = 0 }; /* they may be another component's */
+        asked_memory = false;
+    }
     step = mmap(NULL, sizeof *step, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     if (step == MAP_FAILED)
         step = &unshared;

@@ -1,10 +1,12 @@
-/* Sets CUDA_VISIBLE_DEVICES in a task's environment. */
+/* Sets CUDA_VISIBLE_DEVICES, and the shim of a share, in a task's environment. */
 #include "internal.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
+
+#define SHIM_DIRECTORIES "/run/divvy/shim/pod.slurm-"
 
 static void read_slices(char visible[ANSWER_SIZE])
 {
@@ -51,19 +53,42 @@ static bool add_slurm_gpus(spank_t sp, char *list, char visible[ANSWER_SIZE])
     return true;
 }
 
+static unsigned count_devices(const char *visible)
+{
+    unsigned count = 1;
+    for (const char *p = visible; (p = strchr(p, ',')); p++)
+        count++;
+    return count;
+}
+
 /* Keeps one device, as --gpu-bind=single does with Slurm's own GPUs. */
 static void bind_task(spank_t sp, char visible[ANSWER_SIZE])
 {
     int task = 0;
-    unsigned devices = 1;
-    for (const char *p = visible; (p = strchr(p, ',')); p++)
-        devices++;
+    unsigned devices = count_devices(visible);
     spank_get_item(sp, S_TASK_ID, &task);
     char *own = visible;
     for (unsigned n = (unsigned)task / step->options.tasks_per_device % devices; n; n--)
         own += strcspn(own, ",") + 1;
     own[strcspn(own, ",")] = '\0';
     memmove(visible, own, strlen(own) + 1);
+}
+
+/* Puts the shim of this step's share first, and drops any that it has inherited. False: too long. */
+static bool set_library_path(spank_t sp)
+{
+    static char old[1 << 17], path[sizeof old + 4096]; /* the kernel's limit for a variable */
+    bool shared = divvy_value(step->answer, "library_path", path, 4096) > 0;
+    spank_err_t found = spank_getenv(sp, "LD_LIBRARY_PATH", old, sizeof old);
+    if (!shared && (found != ESPANK_SUCCESS || !strstr(old, SHIM_DIRECTORIES)))
+        return true;
+    if (!shared)
+        path[0] = '\0';
+    for (char *dir, *rest = old[0] ? old : NULL; (dir = strsep(&rest, ":"));)
+        if (!strstr(dir, SHIM_DIRECTORIES))
+            text_append(path, sizeof path, "%s%s", path[0] ? ":" : "", dir);
+    return found != ESPANK_NOSPACE &&
+           spank_setenv(sp, "LD_LIBRARY_PATH", path, 1) == ESPANK_SUCCESS;
 }
 
 /*
@@ -77,7 +102,10 @@ int slurm_spank_task_init(spank_t sp, int argc, char **argv)
     if (step->outcome != READY)
         _exit(1); /* Slurm ignores the error of an optional plugin */
     spank_unsetenv(sp, "SLURM_SPANK_" OPTION_ENV);
+    spank_unsetenv(sp, "SLURM_SPANK_" MEMORY_ENV);
     spank_unsetenv(sp, COMPONENTS_ENV);
+    if (all_requests && !set_library_path(sp))
+        _exit(1);
     spank_getenv(sp, "CUDA_VISIBLE_DEVICES", present, sizeof present);
     spank_getenv(sp, DEVICES_ENV, inherited, sizeof inherited);
     spank_unsetenv(sp, DEVICES_ENV);
@@ -88,7 +116,13 @@ int slurm_spank_task_init(spank_t sp, int argc, char **argv)
     read_slices(visible);
     if (!visible[0])
         return 0;
-    if (!add_slurm_gpus(sp, present, visible) && step->options.tasks_per_device)
+    bool only_divvys = !add_slurm_gpus(sp, present, visible);
+    if (strcmp(step->job.request.items[0].profile, WHOLE_GPU) == 0) {
+        char count[16];
+        snprintf(count, sizeof count, "%u", count_devices(visible));
+        spank_setenv(sp, "SLURM_GPUS_ON_NODE", count, 1); /* as Slurm does for its own */
+    }
+    if (only_divvys && step->options.tasks_per_device)
         bind_task(sp, visible);
     if (spank_setenv(sp, "CUDA_VISIBLE_DEVICES", visible, 1) != ESPANK_SUCCESS ||
         spank_setenv(sp, DEVICES_ENV, visible, 1) != ESPANK_SUCCESS)

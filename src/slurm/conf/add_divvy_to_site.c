@@ -57,25 +57,31 @@ static void add_gpus(struct text *t, const char *listed, const struct slurm_gres
                   g->no_consume ? ":no_consume" : "", count);
 }
 
-static char *new_gres(const char *old, const char *listed, const struct slurm_counts *counts)
+static char *new_gres(const char *old, const char *listed, const struct slurm_counts *counts,
+                      const char *kinds)
 {
     AUTO(text) struct text t = TEXT_INIT, slices = TEXT_INIT;
+    bool has_room = slurm_gres_sum(old, "room", "compute"); /* else these names are the site's */
     struct slurm_gres g;
     for (const char *entry = old; slurm_gres_next(&old, &g); entry = old)
         if (strcasecmp(g.name, "gpu") == 0)
             add_gpus(&t, listed, &g);
-        else
+        else if (!has_room || !slurm_list_has("vram,room", g.name))
             text_addf(&t, "%.*s,", (int)strcspn(entry, ","), entry);
     for (const char *at = listed; slurm_gres_next(&at, &g);)
         add_gpus(&t, listed, &g);
     if (counts->units_max)
         slurm_add_gres(&slices, counts);
-    return slurm_gres_merge(t.buf, slices.buf);
+    auto_free char *merged = slurm_gres_merge(t.buf, slices.buf);
+    struct text all = TEXT_INIT;
+    text_add(&all, merged);
+    slurm_add_room_gres(&all, counts, kinds);
+    return text_take(&all);
 }
 
-/* The line for the chosen nodes with a new `gres`; with NULL, the line for its other nodes. */
+/* The line for the chosen nodes, or for its other nodes, with a new `gres` unless that is NULL. */
 static void add_node_line(struct text *t, const struct slurm_line *line, const char *chosen,
-                          const char *gres)
+                          bool inside, const char *gres)
 {
     for (const struct slurm_setting *w = line->settings; w < line->settings + line->count; w++) {
         bool ports = strcasecmp(w->key, "Port") == 0 && w->value[0] != '[';
@@ -83,7 +89,7 @@ static void add_node_line(struct text *t, const struct slurm_line *line, const c
             text_fmt(ports && strpbrk(w->value, "-,") ? "[%s]" : "%s", w->value);
         auto_free char *own =
             slurm_list_has("NodeName,NodeHostname,NodeAddr,BcastAddr,Port", w->key)
-                ? slurm_hostlist_select(value, slurm_value(line, "NodeName"), chosen, gres != NULL)
+                ? slurm_hostlist_select(value, slurm_value(line, "NodeName"), chosen, inside)
                 : NULL;
         slurm_add_setting(t, w->key,
                           own                                   ? own
@@ -95,25 +101,42 @@ static void add_node_line(struct text *t, const struct slurm_line *line, const c
     text_add(t, "\n");
 }
 
+static void edit_node_line(const struct slurm_site *s, const struct slurm_line *line,
+                           const char *chosen, const struct slurm_counts *counts, const char *kinds,
+                           struct slurm_adoption *ret)
+{
+    AUTO(text) struct text t = TEXT_INIT;
+    const char *nodes = slurm_value(line, "NodeName"), *old = slurm_node_gres(s, line);
+    auto_free char *own = slurm_hostlist_select(nodes, nodes, chosen, true);
+    auto_free char *others = slurm_hostlist_select(nodes, nodes, chosen, false);
+    auto_free char *listed = listed_gpus(ret, s->node);
+    auto_free char *gres = own[0] ? new_gres(old, listed, counts, kinds) : NULL;
+    bool learns = others[0] && counts->kind[0] && slurm_gres_sum(old, "unit", NULL);
+    auto_free char *theirs = learns ? slurm_room_gres_extend(old, kinds) : NULL;
+    if (gres) {
+        add_node_line(&ret->node_lines, line, chosen, true, gres);
+        add_node_line(&t, line, chosen, true, gres);
+    }
+    if (others[0])
+        add_node_line(&t, line, chosen, false, theirs);
+    if ((gres && !text_same(gres, old)) || (theirs && !text_same(theirs, old)))
+        slurm_edit(&ret->edits, line->file, line->line, t.buf);
+    ret->plain_gpus |= (gres && slurm_gres_sum(gres, "gpu", NULL)) ||
+                       (others[0] && slurm_gres_sum(old, "gpu", NULL));
+}
+
 static void edit_nodes(const struct slurm_site *s, const char *chosen,
                        const struct slurm_counts *counts, struct slurm_adoption *ret)
 {
-    auto_free char *listed = listed_gpus(ret, s->node);
-    for (const struct slurm_line *line = s->conf.lines; line < s->conf.lines + s->conf.count;
-         line++) {
-        AUTO(text) struct text t = TEXT_INIT;
-        const char *nodes = slurm_value(line, "NodeName");
-        auto_free char *own = nodes ? slurm_hostlist_select(nodes, nodes, chosen, true) : NULL;
-        if (!own || !own[0])
-            continue;
-        auto_free char *others = slurm_hostlist_select(nodes, nodes, chosen, false);
-        auto_free char *gres = new_gres(slurm_node_gres(s, line), listed, counts);
-        add_node_line(&ret->node_lines, line, chosen, gres);
-        add_node_line(&t, line, chosen, gres);
-        if (others[0])
-            add_node_line(&t, line, chosen, NULL);
-        if (!text_same(gres, slurm_node_gres(s, line)))
-            slurm_edit(&ret->edits, line->file, line->line, t.buf);
+    AUTO(text) struct text kinds = TEXT_INIT;
+    text_add(&kinds, counts->kind);
+    for (size_t i = 0; i < s->conf.count; i++)
+        if (slurm_value(&s->conf.lines[i], "Gres"))
+            slurm_add_room_kinds(&kinds, slurm_value(&s->conf.lines[i], "Gres"));
+    for (size_t i = 0; i < s->conf.count; i++) {
+        const char *nodes = slurm_value(&s->conf.lines[i], "NodeName");
+        if (nodes && strcasecmp(nodes, "DEFAULT") != 0)
+            edit_node_line(s, &s->conf.lines[i], chosen, counts, kinds.buf, ret);
     }
 }
 
@@ -166,6 +189,19 @@ static void edit_confinement(const struct slurm_site *s, struct slurm_adoption *
                               "files: jobs can then open only the GPUs that they request.\n");
 }
 
+static void enable_all_requests(const struct slurm_line *line, struct slurm_adoption *ret)
+{
+    AUTO(text) struct text t = TEXT_INIT;
+    for (const struct slurm_setting *w = line->settings; w < line->settings + line->count; w++)
+        if (!slurm_list_has("busy,requests", w->key))
+            slurm_add_setting(&t, w->key, w->value);
+    text_add(&t, " busy=wait requests=all\n");
+    slurm_edit(&ret->edits, line->file, line->line, t.buf);
+    text_add(&ret->notes,
+             "requests=all applies to every node with the plugin: make the patch on each "
+             "of them, and restart their slurmd and divvy-slurm-sync.\n");
+}
+
 static void edit_plugin(const struct slurm_site *s, const struct slurm_host *host,
                         struct slurm_adoption *ret)
 {
@@ -173,6 +209,8 @@ static void edit_plugin(const struct slurm_site *s, const struct slurm_host *hos
     auto_free char *fresh = slurm_plugstack_line(host);
     if (!line)
         slurm_edit(&ret->edits, s->plugstack_name, 0, fresh);
+    else if (s->all_requests && !slurm_plugin_has_all_requests(s))
+        enable_all_requests(line, ret);
     else if (!slurm_value(line, "busy"))
         set(ret, s->plugstack_name, line, "busy", "wait");
 }
@@ -182,7 +220,8 @@ static void edit_accounting(const struct slurm_site *s, const struct slurm_count
 {
     if (!slurm_policy_has_database(&s->conf))
         return;
-    if (extend(s, "AccountingStorageTRES", "", "gres/unit", ret))
+    const char *tres = s->all_requests ? "gres/unit,gres/mig,gres/vram" : "gres/unit";
+    if (extend(s, "AccountingStorageTRES", "", tres, ret))
         text_addf(&ret->notes,
                   "Limits on gres/gpu do not cover slices. Add gres/unit to each of them with "
                   "sacctmgr, at %u per GPU.\n",
@@ -229,10 +268,24 @@ static int check_shared(const struct slurm_site *site, const struct slurm_adopti
     return 0;
 }
 
+static int check_names(const struct slurm_site *site, struct err *e)
+{
+    const struct slurm_line *line = slurm_find(&site->conf, "GresTypes");
+    const char *types = line ? slurm_value(line, "GresTypes") : "";
+    if (line && site->all_requests && !slurm_plugin_has_all_requests(site) &&
+        slurm_list_has(types, "vram") != slurm_list_has(types, "room"))
+        return err_set(e, -EINVAL,
+                       "%s:%u: Divvy needs the GRES names vram and room; rename the site's own",
+                       line->file, line->line);
+    return 0;
+}
+
 int slurm_adopt(const struct slurm_site *site, const struct slurm_host *host,
                 const struct slurm_counts *counts, struct slurm_adoption *ret, struct err *e)
 {
     int r = check_nodes(site, host->name, e);
+    if (r == 0)
+        r = check_names(site, e);
     if (r == 0)
         r = slurm_adopt_gres(site, host->name, ret, e);
     if (r == 0)
@@ -240,7 +293,7 @@ int slurm_adopt(const struct slurm_site *site, const struct slurm_host *host,
     if (r < 0)
         return r;
     edit_nodes(site, host->name, counts, ret);
-    (void)extend(site, "GresTypes", "", counts->units_max ? "gpu,mig,unit" : "gpu", ret);
+    (void)extend(site, "GresTypes", "", slurm_gres_types(counts), ret);
     edit_confinement(site, ret);
     if (counts->units_max) {
         (void)extend(site, "JobSubmitPlugins", "job_submit/", "lua", ret); /* needs no note */

@@ -2,7 +2,8 @@
  * add_divvy_to_site.h - the changes that add Divvy to a Slurm site that already works.
  *
  * The GPUs that Divvy allocates leave the nodes' gpu GRES, and mig and unit are added, also to
- * the accounting (site_policy.h). Other GRES and other nodes stay. Settings whose change would cost running jobs anywhere
+ * the accounting (site_policy.h). Other GRES stay, and so do other nodes, except
+ * that those with slices learn of a new kind of node (room_gres.h). Settings whose change would cost running jobs anywhere
  * (SelectType, ProctrackType) are left to `slurm check`. Applying the edits is idempotent: a site
  * that is set up needs none.
  *
@@ -23,6 +24,7 @@ struct slurm_adoption {
     struct text node_lines;   /* the nodes' new lines of slurm.conf */
     struct text gres_lines;   /* and of gres.conf */
     struct text notes;        /* consequences that the administrator should know, one per line */
+    bool plain_gpus;          /* afterwards, some node has the GRES gpu */
 };
 
 #define SLURM_ADOPTION_INIT                                                                        \

@@ -66,7 +66,7 @@ static char *remaining_files(struct rewrite *w, const struct slurm_line *line)
         const struct inventory_gpu *c = slurm_gpu_of(&w->look, *file);
         if (c && describes_gpus(w, line))
             w->listed[c - w->look.site->inv.gpus] = true;
-        if (c && slurm_is_divvy_managed(c))
+        if (c && slurm_is_divvy_managed(w->look.site, c))
             changed = true;
         else if (!slurm_value(line, "MultipleFiles")) /* those are one device */
             strv_add(&kept, *file);
@@ -218,7 +218,7 @@ int slurm_adopt_gres(const struct slurm_site *site, const char *nodes, struct sl
     w.detects = slurm_autodetect_line(site) != NULL;
     bool unlisted = w.detects || !slurm_listed_gpus(site);
     for (size_t i = 0; i < site->inv.gpu_count; i++)
-        w.detected |= w.detects && slurm_is_divvy_managed(&site->inv.gpus[i]);
+        w.detected |= w.detects && slurm_is_divvy_managed(site, &site->inv.gpus[i]);
     int r = 0;
     for (size_t i = 0; r == 0 && i < site->gres.count; i++)
         if (slurm_value(&site->gres.lines[i], "Name"))
@@ -230,7 +230,7 @@ int slurm_adopt_gres(const struct slurm_site *site, const char *nodes, struct sl
         const struct inventory_gpu *c = &site->inv.gpus[i];
         bool wanted =
             !listed[i] && (c->pool == POOL_SLURM || (unlisted && was_configured(&w.look, &c->gpu)));
-        if (wanted && !slurm_is_divvy_managed(c))
+        if (wanted && !slurm_is_divvy_managed(site, c))
             list_gpu(&w, c, &added);
     }
     text_add(&ret->gres_lines, added.buf + first);

@@ -10,6 +10,7 @@
 void slurm_counts_done(struct slurm_counts *c)
 {
     free(c->rows);
+    slurm_room_done(&c->room);
     *c = (struct slurm_counts)SLURM_COUNTS_INIT;
 }
 
@@ -25,10 +26,11 @@ static struct slurm_count_row *row_of(struct slurm_counts *c, const char *name)
     return row;
 }
 
-/* Does Slurm allocate this GPU itself, as a whole? */
-static bool is_whole(const struct inventory_gpu *c)
+bool slurm_allocates_gpu(const struct inventory_gpu *gpu, bool all_requests)
 {
-    return !gpu_mode_allows_slices(c->mode) || !c->gpu.mig_capable;
+    if (gpu->mode == MODE_SHARED)
+        return !all_requests;
+    return !gpu_mode_allows_slices(gpu->mode) || !gpu->gpu.mig_capable;
 }
 
 static bool is_healthy(const struct inventory_gpu *c)
@@ -41,13 +43,13 @@ static bool works(const struct inventory_gpu *c)
     return is_healthy(c) && !c->reserved[0];
 }
 
-static bool add_whole_gpus(struct text *t, const struct inventory *inv, const char *word,
-                           bool (*is_usable)(const struct inventory_gpu *))
+static bool add_whole_gpus(struct text *t, const struct inventory *inv, bool all_requests,
+                           const char *word, bool (*is_usable)(const struct inventory_gpu *))
 {
     bool found = false;
     for (size_t i = 0; i < inv->gpu_count; i++) {
         const struct inventory_gpu *c = &inv->gpus[i];
-        if (c->pool != POOL_SLURM || !is_whole(c) || is_usable(c))
+        if (c->pool != POOL_SLURM || !slurm_allocates_gpu(c, all_requests) || is_usable(c))
             continue;
         text_addf(t, "%sgpu%u", found ? "," : word, c->gpu.ordinal);
         found = true;
@@ -55,10 +57,10 @@ static bool add_whole_gpus(struct text *t, const struct inventory *inv, const ch
     return found;
 }
 
-void slurm_add_drain_reason(struct text *t, const struct inventory *inv)
+void slurm_add_drain_reason(struct text *t, const struct inventory *inv, bool all_requests)
 {
-    if (!add_whole_gpus(t, inv, "unhealthy ", is_healthy))
-        (void)add_whole_gpus(t, inv, "reserved ", works); /* nothing follows it */
+    if (!add_whole_gpus(t, inv, all_requests, "unhealthy ", is_healthy))
+        (void)add_whole_gpus(t, inv, all_requests, "reserved ", works); /* nothing follows it */
 }
 
 static bool counts_as_free(const struct holder *h, bool constant)
@@ -158,14 +160,44 @@ static void count_partitioned(const struct inventory_gpu *c, struct slurm_counts
     }
 }
 
+/* Only with constant counts. */
+static void count_leased_whole(const struct inventory_gpu *c, uint32_t units,
+                               struct slurm_counts *ret)
+{
+    struct slurm_count_row *row = row_of(ret, SLURM_WHOLE);
+    row->units = !row->units || units < row->units ? units : row->units;
+    row->total++;
+    row->max += c->pool == POOL_SLURM;
+    row->now += c->pool == POOL_SLURM && works(c);
+    ret->gpu_units = units > ret->gpu_units ? units : ret->gpu_units;
+}
+
+/* A share's units are rounded up, so there are enough for the smallest shares; `room` limits them. */
+static void count_shared(const struct inventory_gpu *c, struct slurm_counts *ret)
+{
+    uint32_t gib = slurm_room_of_gpu(c), units = gib * ((SLURM_GPU_UNITS + gib - 1) / gib);
+    ret->units_total += units;
+    ret->units_max += c->pool == POOL_SLURM ? units : 0;
+    ret->units += c->pool == POOL_SLURM && works(c) ? units : 0;
+    count_leased_whole(c, SLURM_GPU_UNITS, ret);
+}
+
 void slurm_count_gres(const struct inventory *inv, struct slurm_counts *ret)
 {
-    for (int partitioned = 0; partitioned < 2; partitioned++)
-        for (size_t i = 0; i < inv->gpu_count; i++) {
-            const struct inventory_gpu *c = &inv->gpus[i];
-            if (is_whole(c) == !partitioned && (partitioned || c->pool == POOL_SLURM))
-                (partitioned ? count_partitioned : count_whole)(c, ret);
-        }
+    for (size_t i = 0; i < inv->gpu_count; i++)
+        if (inv->gpus[i].pool == POOL_SLURM &&
+            slurm_allocates_gpu(&inv->gpus[i], ret->all_requests))
+            count_whole(&inv->gpus[i], ret);
+    for (size_t i = 0; i < inv->gpu_count; i++) {
+        const struct inventory_gpu *c = &inv->gpus[i];
+        if (slurm_allocates_gpu(c, ret->all_requests))
+            continue;
+        (c->mode == MODE_SHARED ? count_shared : count_partitioned)(c, ret);
+        if (ret->all_requests && c->mode == MODE_AUTO)
+            count_leased_whole(c, c->gpu.gpu_model.units, ret);
+        if (ret->all_requests && c->pool == POOL_SLURM)
+            slurm_room_add_gpu(&ret->room, c);
+    }
 }
 
 void slurm_add_gres(struct text *t, const struct slurm_counts *c)

@@ -25,8 +25,11 @@
 #define DIVVY_SLURM_CONF_ALLOCATABLE_GRES_COUNTS_H
 
 #include "core/gpu/inventory.h"
+#include "slurm/conf/room_gres.h"
 
 #define SLURM_COUNT_NAME 40u
+#define SLURM_WHOLE "whole" /* the type of `mig` for a whole GPU that Divvy allocates */
+#define SLURM_GPU_UNITS 8u  /* of a GPU without MIG */
 
 struct slurm_count_row {
     char name[SLURM_COUNT_NAME]; /* a MIG profile, or the type of a whole GPU */
@@ -40,10 +43,15 @@ struct slurm_count_row {
 
 struct slurm_counts {
     bool constant;                /* set by the caller, before slurm_count_gres */
+    bool all_requests;            /* likewise: the plugin has requests=all (room_gres.h) */
     struct slurm_count_row *rows; /* whole GPUs, then profiles in GPU model order */
     size_t count, alloc;
     uint32_t units, units_max, units_total; /* of partitionable GPUs: now, max and total */
     uint32_t gpu_units;                     /* of the one that has the most */
+    union {                                 /* empty without `all_requests` */
+        struct slurm_room;                  /* embeds its members */
+        struct slurm_room room;
+    };
 };
 
 #define SLURM_COUNTS_INIT                                                                          \
@@ -52,17 +60,17 @@ struct slurm_counts {
     }
 void slurm_counts_done(struct slurm_counts *c);
 
-/*
- * Counts the GPUs of pool slurm. Those in mode whole or without MIG are plain gpu GRES; the others
- * are counted as slices.
- */
+/* Would Slurm allocate this GPU itself, as a plain gpu GRES, if it is in pool slurm? */
+bool slurm_allocates_gpu(const struct inventory_gpu *gpu, bool all_requests);
+
+/* Counts the GPUs of pool slurm: as plain gpu GRES, or else as slices and units. */
 void slurm_count_gres(const struct inventory *inv, struct slurm_counts *ret);
 
 /*
  * Adds the whole GPUs of pool slurm that must get no job: "unhealthy gpu2,gpu5", or else those in
  * maintenance or waiting for a layout, "reserved gpu2". Adds nothing if there are none.
  */
-void slurm_add_drain_reason(struct text *t, const struct inventory *inv);
+void slurm_add_drain_reason(struct text *t, const struct inventory *inv, bool all_requests);
 
 /* Appends the node's current Gres= value; nothing if no GPU could be Slurm's. */
 void slurm_add_gres(struct text *t, const struct slurm_counts *c);

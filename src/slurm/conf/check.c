@@ -8,6 +8,7 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "base/strv.h"
+#include "slurm/conf/allocatable_gres_counts.h"
 #include "slurm/conf/config_lookups.h"
 
 void slurm_site_done(struct slurm_site *s)
@@ -32,8 +33,9 @@ void slurm_site_done(struct slurm_site *s)
 /* ---- helpers for the rules ---- */
 
 /* `slurm conf` needs a GPU in pool slurm, and sets up slices only if one is partitioned. */
-static bool diff_fixes(const struct inventory *inv, const char *id)
+static bool diff_fixes(const struct slurm_site *s, const char *id)
 {
+    const struct inventory *inv = &s->inv;
     bool always = slurm_list_has("two_masters,autodetect,partitioned,no_gpu_files,"
                                  "constrain_devices,task_plugin",
                                  id);
@@ -41,7 +43,7 @@ static bool diff_fixes(const struct inventory *inv, const char *id)
         slurm_list_has("no_could_be,no_units,late_prolog,not_accounted,not_billed", id);
     for (size_t i = 0; i < inv->gpu_count; i++)
         if (inv->gpus[i].pool == POOL_SLURM &&
-            (always || (with_slices && slurm_is_partitioned(&inv->gpus[i]))))
+            (always || (with_slices && slurm_is_divvy_managed(s, &inv->gpus[i]))))
             return true;
     return false;
 }
@@ -59,7 +61,7 @@ void slurm_add_finding(const struct slurm_rule_context *l, enum severity severit
     for (char *rest = write, *line; (line = strsep(&rest, "\n"));)
         if (line[0])
             finding_next(x, "%s", line);
-    if (diff_fixes(&l->site->inv, id))
+    if (diff_fixes(l->site, id))
         finding_next(x, "or apply the patch from: divvy slurm conf --diff");
 }
 
@@ -107,9 +109,9 @@ bool slurm_is_partitioned(const struct inventory_gpu *c)
            gpu_mode_allows_slices(c->mode);
 }
 
-bool slurm_is_divvy_managed(const struct inventory_gpu *c)
+bool slurm_is_divvy_managed(const struct slurm_site *s, const struct inventory_gpu *c)
 {
-    return c->pool == POOL_SLURM ? slurm_is_partitioned(c) : c->pool != POOL_OFF;
+    return c->pool == POOL_SLURM ? !slurm_allocates_gpu(c, s->all_requests) : c->pool != POOL_OFF;
 }
 
 const char *slurm_line_files(const struct slurm_line *line)
@@ -258,6 +260,12 @@ bool slurm_plugin_has_busy_wait(const struct slurm_site *s)
 {
     const struct slurm_line *line = slurm_plugin_line(s);
     return line && text_same(slurm_value(line, "busy"), "wait");
+}
+
+bool slurm_plugin_has_all_requests(const struct slurm_site *s)
+{
+    return slurm_plugin_has_busy_wait(s) &&
+           text_same(slurm_value(slurm_plugin_line(s), "requests"), "all");
 }
 
 bool slurm_is_cached_copy(const char *path)

@@ -30,6 +30,7 @@ struct slurm_site {
     struct device_numbers numbers;
     /* Paths in gres.conf and plugstack.conf that do not exist; only the first of each list. */
     char **missing;
+    bool all_requests; /* the plugin has requests=all, or is about to get it (room_gres.h) */
     bool no_nvml_link; /* libnvidia-ml.so.1 exists, but libnvidia-ml.so does not */
     bool hybrid;       /* both cgroup v1 and cgroup v2 are mounted */
 };
@@ -51,6 +52,9 @@ const struct slurm_line *slurm_plugin_line(const struct slurm_site *s);
 
 /* Does Divvy's plugin have busy=wait in plugstack.conf? */
 bool slurm_plugin_has_busy_wait(const struct slurm_site *s);
+
+/* Does it have requests=all, and busy=wait, which that needs? */
+bool slurm_plugin_has_all_requests(const struct slurm_site *s);
 
 /* Is there a placeholder node that is always down and lists the possible slices? */
 bool slurm_has_placeholder_node(const struct slurm_site *s);

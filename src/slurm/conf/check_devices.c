@@ -29,7 +29,7 @@ static char *gres_lines_for_slurm(const struct slurm_rule_context *l)
 {
     struct text t = TEXT_INIT;
     for (size_t i = 0; i < l->site->inv.gpu_count; i++)
-        if (!slurm_is_divvy_managed(&l->site->inv.gpus[i]))
+        if (!slurm_is_divvy_managed(l->site, &l->site->inv.gpus[i]))
             slurm_add_gres_lines(l, &l->site->inv.gpus[i], &t);
     return t.len ? text_take(&t)
                  : text_dup("list no gpu for this node, in gres.conf or in its Gres=");
@@ -121,7 +121,7 @@ static void slices_are_not_detected(const struct slurm_rule_context *l)
         return;
     for (size_t i = 0; i < l->site->inv.gpu_count; i++) {
         const struct inventory_gpu *c = &l->site->inv.gpus[i];
-        if (!c->gpu.mig_now || slurm_is_divvy_managed(c))
+        if (!c->gpu.mig_now || slurm_is_divvy_managed(l->site, c))
             continue;
         slurm_add_finding(
             l, SEVERITY_TROUBLE, "slices_undetected", GRES, l->autodetect,
@@ -200,6 +200,19 @@ static void units_exceed_total(const struct slurm_rule_context *l)
                       text_dup("drain the node and apply the patch from: divvy slurm conf --diff"));
 }
 
+static void room_differs(const struct slurm_rule_context *l)
+{
+    AUTO(slurm_counts) struct slurm_counts counts = { .all_requests = l->site->all_requests };
+    slurm_count_gres(&l->site->inv, &counts);
+    if (counts.kind[0] && slurm_gres_sum(l->has, "room", counts.kind) != counts.room_gib)
+        slurm_add_finding(
+            l, SEVERITY_TROUBLE, "room", l->site->conf_name, l->node,
+            text_fmt("the plugin has requests=all, but the line lacks room:%s:%u: "
+                     "Slurm misjudges which jobs fit on this node",
+                     counts.kind, counts.room_gib),
+            text_dup("drain the node and apply the patch from: divvy slurm conf --diff"));
+}
+
 /* ---- files ---- */
 
 struct file_check {
@@ -225,12 +238,12 @@ static bool check_file(const char *path, void *arg)
             text_fmt("gpu%u is in Divvy's pool %s: two jobs could get the same GPU", c->gpu.ordinal,
                      gpu_pool_name(c->pool)),
             text_fmt("leave %s out, or: divvy pool gpu%u slurm", path, c->gpu.ordinal));
-    else if (c && slurm_is_divvy_managed(c))
+    else if (c && slurm_is_divvy_managed(l->site, c))
         slurm_add_finding(
             l, SEVERITY_TROUBLE, "partitioned", GRES, f->line,
-            text_fmt("Divvy partitions gpu%u, and this line lets Slurm allocate it too: "
+            text_fmt("Divvy %s gpu%u, and this line lets Slurm allocate it too: "
                      "a job can get a GPU that it cannot use",
-                     c->gpu.ordinal),
+                     c->mode == MODE_SHARED ? "shares" : "partitions", c->gpu.ordinal),
             text_fmt("remove %s here, and lower the node's count in slurm.conf", path));
     return false;
 }
@@ -271,7 +284,7 @@ static void gpu_has_no_scheduler(const struct slurm_rule_context *l)
 {
     for (size_t i = 0; l->plugin && !l->autodetect && i < l->site->inv.gpu_count; i++) {
         const struct inventory_gpu *c = &l->site->inv.gpus[i];
-        if (slurm_is_divvy_managed(c) || c->gpu.minor == UINT32_MAX || is_listed(l, c))
+        if (slurm_is_divvy_managed(l->site, c) || c->gpu.minor == UINT32_MAX || is_listed(l, c))
             continue;
         slurm_add_finding(
             l, SEVERITY_TROUBLE, "no_scheduler", GRES, NULL,
@@ -333,7 +346,7 @@ static void slice_files_are_stale(const struct slurm_rule_context *l)
         const char *type = slurm_value(line, "Type"), *files = slurm_line_files(line);
         struct wanted w = { .look = l };
         if (slurm_is_sharing_gres(slurm_value(line, "Name")) ||
-            !slurm_hostlist_for_each(files, find_gpu, &w) || slurm_is_divvy_managed(w.gpu))
+            !slurm_hostlist_for_each(files, find_gpu, &w) || slurm_is_divvy_managed(l->site, w.gpu))
             continue;
         type = type ? type : "slice"; /* Type is optional, and may be any word */
         bool slice = slurm_type_is_slice(type) || strstr(files, "/nvidia-caps/");
@@ -370,15 +383,8 @@ static void library_has_no_link(const struct slurm_rule_context *l)
 }
 
 slurm_rule *const slurm_device_rules[] = {
-    detects_other_pools,
-    misses_reconfiguration,
-    type_matches_slice,
-    counts_differ,
-    units_exceed_total,
-    check_files,
-    gpu_has_no_scheduler,
-    slice_files_are_stale,
-    library_has_no_link,
-    slices_are_not_detected,
-    NULL,
+    detects_other_pools, misses_reconfiguration,  type_matches_slice,
+    counts_differ,       units_exceed_total,      room_differs,
+    check_files,         gpu_has_no_scheduler,    slice_files_are_stale,
+    library_has_no_link, slices_are_not_detected, NULL,
 };

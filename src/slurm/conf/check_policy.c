@@ -83,8 +83,8 @@ static void script_is_outdated(const struct slurm_rule_context *l)
     if (site->submit_script && !slurm_job_submit_is_current(site->submit_script, &site->conf))
         slurm_add_finding(l, SEVERITY_NOTE, "old_script", site->submit_name, NULL,
                           text_dup("the script is from another release of Divvy, or slurm.conf has "
-                                   "changed since: slices may not get their part of DefMemPerGPU "
-                                   "and DefCpuPerGPU"),
+                                   "changed since: requests for GPUs, or DefMemPerGPU "
+                                   "and DefCpuPerGPU, may not be translated correctly"),
                           text_dup("apply the patch from: divvy slurm conf --diff"));
 }
 

@@ -49,7 +49,7 @@ bool slurm_is_missing(const struct slurm_rule_context *l, const char *path);
 bool slurm_is_partitioned(const struct inventory_gpu *c);
 
 /* Does Divvy allocate this GPU, so that it must not be in gres.conf? */
-bool slurm_is_divvy_managed(const struct inventory_gpu *c);
+bool slurm_is_divvy_managed(const struct slurm_site *s, const struct inventory_gpu *c);
 
 /* A line other than slurm_node_line that defines this node; NULL: none. */
 const struct slurm_line *slurm_duplicate_line(const struct slurm_site *s);

@@ -29,7 +29,9 @@ static char *node_file(const struct slurm_host *n, const struct slurm_counts *c)
     struct text t = TEXT_INIT;
     AUTO(text) struct text now = TEXT_INIT, could = TEXT_INIT;
     slurm_add_gres(&now, c);
+    slurm_add_room_gres(&now, c, "");
     slurm_add_placeholder_gres(&could, c);
+    slurm_add_room_gres(&could, c, "");
     text_add(&t, GENERATED_MARK "# slurm.conf includes this file. `divvy slurm sync` keeps this "
                                 "node's counts up to date.\n");
     if (n->node_lines)
@@ -51,31 +53,40 @@ static char *node_file(const struct slurm_host *n, const struct slurm_counts *c)
 }
 
 /* Each line names its node, so that a file shared by the whole site does not affect others. */
-static char *gres_file(const struct slurm_host *n, const struct inventory *inv)
+static void add_gres_lines(struct text *t, const struct slurm_host *n, const struct inventory *inv,
+                           const struct slurm_counts *c)
+{
+    text_addf(t, "NodeName=%s AutoDetect=off\n%s", n->name, n->gres_lines ? n->gres_lines : "");
+    for (size_t i = 0; !n->gres_lines && i < inv->gpu_count; i++) {
+        const struct inventory_gpu *gpu = &inv->gpus[i];
+        if (gpu->pool != POOL_SLURM || !slurm_allocates_gpu(gpu, c->all_requests) ||
+            gpu->gpu.minor == UINT32_MAX)
+            continue;
+        text_addf(t, "NodeName=%s Name=gpu Type=", n->name);
+        slurm_add_type(t, &gpu->gpu.gpu_model);
+        text_addf(t, " File=/dev/nvidia%u\n", gpu->gpu.minor);
+    }
+}
+
+static char *gres_file(const struct slurm_host *n, const struct inventory *inv,
+                       const struct slurm_counts *c)
 {
     struct text t = TEXT_INIT;
-    text_addf(&t,
-              GENERATED_MARK
-              "# Slurm would detect slices only when slurmd starts.\nNodeName=%s AutoDetect=off\n",
-              n->name);
-    text_add(&t, n->gres_lines ? n->gres_lines : "");
-    for (size_t i = 0; !n->gres_lines && i < inv->gpu_count; i++) {
-        const struct inventory_gpu *c = &inv->gpus[i];
-        if (c->pool != POOL_SLURM || (gpu_mode_allows_slices(c->mode) && c->gpu.mig_capable) ||
-            c->gpu.minor == UINT32_MAX)
-            continue;
-        text_addf(&t, "NodeName=%s Name=gpu Type=", n->name);
-        slurm_add_type(&t, &c->gpu.gpu_model);
-        text_addf(&t, " File=/dev/nvidia%u\n", c->gpu.minor);
-    }
+    text_add(&t, GENERATED_MARK "# Slurm would detect slices only when slurmd starts.\n");
+    add_gres_lines(&t, n, inv, c);
     return text_take(&t);
+}
+
+const char *slurm_gres_types(const struct slurm_counts *c)
+{
+    return c->kind[0] ? "gpu,mig,unit,vram,room" : c->units_max ? "gpu,mig,unit" : "gpu";
 }
 
 char *slurm_plugstack_line(const struct slurm_host *n)
 {
     const char *root = n->root && strcmp(n->root, "/") != 0 ? n->root : NULL;
-    return text_fmt("optional %s refuse=requeue%s%s busy=wait\n", n->plugin, root ? " root=" : "",
-                    root ? root : "");
+    return text_fmt("optional %s refuse=requeue%s%s busy=wait%s\n", n->plugin, root ? " root=" : "",
+                    root ? root : "", n->all_requests ? " requests=all" : "");
 }
 
 void slurm_write_files(const struct slurm_host *n, const struct inventory *inv,
@@ -84,7 +95,7 @@ void slurm_write_files(const struct slurm_host *n, const struct inventory *inv,
     auto_free char *plugin = slurm_plugstack_line(n);
     size_t i = 0;
     ret[i++] = (struct slurm_file){ "divvy-node.conf", node_file(n, c) };
-    ret[i++] = (struct slurm_file){ "gres.conf", gres_file(n, inv) };
+    ret[i++] = (struct slurm_file){ "gres.conf", gres_file(n, inv, c) };
     ret[i++] = (struct slurm_file){
         "cgroup.conf",
         text_dup(GENERATED_MARK
@@ -107,11 +118,11 @@ void slurm_add_conf_lines(struct text *t, const struct slurm_host *n, const stru
 {
     bool partitioned = c->units_max; /* otherwise no Lua script or placeholder node */
     struct slurm_gres g;
-    text_add(t, partitioned ? "# GPUs, slices, and the memory units that prevent overlapping "
-                              "slices\nGresTypes=gpu,mig,unit"
-                            : "GresTypes=gpu");
+    if (partitioned)
+        text_add(t, "# GPUs, slices, and the memory units that prevent overlapping slices\n");
+    text_addf(t, "GresTypes=%s", slurm_gres_types(c));
     for (const char *at = n->gres_types; at && slurm_gres_next(&at, &g);)
-        if (!slurm_list_has(partitioned ? "gpu,mig,unit" : "gpu", g.name))
+        if (!slurm_list_has(slurm_gres_types(c), g.name))
             text_addf(t, ",%s", g.name);
     text_add(t, "\n# required by "
                 "ConstrainDevices\nTaskPlugin=task/cgroup\nProctrackType=proctrack/cgroup\n# "

@@ -18,6 +18,8 @@ struct slurm_host {
     const char *root;               /* DIVVY_ROOT of a private instance, or NULL */
     uint32_t release;               /* Slurm release: 2205, 2411; 0: unknown */
     bool fixed_slices;              /* some node of the site has a type such as gpu:2g.20gb */
+    bool plain_gpus;                /* some node of the site has the GRES gpu */
+    bool all_requests;              /* the plugin gets requests=all (room_gres.h) */
     const struct slurm_lines *conf; /* the site's slurm.conf; may be NULL */
     /* Set if the site already defines these nodes (add_divvy_to_site.h); otherwise NULL. */
     const char *node_lines, *gres_lines, *gres_types;
@@ -36,6 +38,9 @@ struct slurm_file {
 void slurm_write_files(const struct slurm_host *n, const struct inventory *inv,
                        const struct slurm_counts *c, struct slurm_file *ret);
 void slurm_files_done(struct slurm_file *files);
+
+/* The GresTypes that a node with these counts needs. */
+const char *slurm_gres_types(const struct slurm_counts *c);
 
 /* The plugin's line for plugstack.conf. Caller frees. */
 char *slurm_plugstack_line(const struct slurm_host *n);

@@ -9,6 +9,8 @@
 
 #define MARK "-- made by divvy slurm conf\n"
 #define GPU_UNITS "\nlocal gpu_units = "
+#define KIND_ROW "\n  ['"
+#define MEANS_WHOLE "\nlocal gpu_means_whole = "
 #define ROW "\n  [\""
 #define GRES_WITH_SLASH 2311u /* since this release, plugins write gres/mig, not gres:mig */
 
@@ -21,6 +23,11 @@ bool slurm_job_submit_is_current(const char *script, const struct slurm_lines *c
 {
     AUTO(text) struct text defaults = TEXT_INIT;
     slurm_policy_add_gpu_defaults(&defaults, conf);
+    for (size_t i = 0; strstr(script, MEANS_WHOLE "true") && i < conf->count; i++) {
+        const char *gres = slurm_value(&conf->lines[i], "Gres");
+        if (gres && slurm_gres_sum(gres, "gpu", NULL))
+            return false; /* no job would get these GPUs */
+    }
     return strstr(script, defaults.buf) && strstr(script, slurm_job_submit_functions);
 }
 
@@ -97,6 +104,29 @@ static void add_profile(struct text *t, struct text *names, const struct slurm_c
     text_addf(names, "%s%s", names->len ? ", " : "", name);
 }
 
+/* One line for each kind of node. This node's keeps its place. */
+static void add_kinds(struct text *t, const struct slurm_counts *c, const char *previous)
+{
+    auto_free char *key = text_fmt(KIND_ROW "%s']", c->kind);
+    auto_free char *own = c->offers ? text_fmt("%s = {%s },", key, c->offers) : text_dup("");
+    text_add(t, "-- By kind of node: { name, largest --gpu-mem, room, units, compute slices }.\n"
+                "local kinds = {");
+    for (const char *p = previous; (p = strstr(p, KIND_ROW)); p++)
+        if (text_starts(p, key))
+            text_add(t, own);
+        else
+            text_addn(t, p, 1 + strcspn(p + 1, "\n"));
+    text_addf(t, "%s\n}\n", strstr(previous, key) ? "" : own);
+}
+
+static bool gpu_means_whole(const struct slurm_host *n, const struct slurm_counts *c)
+{
+    for (size_t i = 0; i < c->count; i++)
+        if (!c->rows[i].units)
+            return false;
+    return n->all_requests && !n->plain_gpus;
+}
+
 char *slurm_job_submit_script(const struct slurm_host *n, const struct slurm_counts *c,
                               const char *previous)
 {
@@ -114,13 +144,17 @@ char *slurm_job_submit_script(const struct slurm_host *n, const struct slurm_cou
         add_profile(&t, &names, c, c->rows[i].name, c->rows[i].units);
     const char *before = strstr(previous, GPU_UNITS);
     unsigned long gpu_units = before ? strtoul(before + strlen(GPU_UNITS), NULL, 10) : 0;
-    text_addf(&t,
-              "}" GPU_UNITS "%lu\nlocal names = '%s'\nlocal gres = 'gres%c'\n"
-              "-- Must be false if other nodes have fixed slices, such as Gres=gpu:2g.20gb:3.\n"
-              "local gpu_means_slice = %s\n-- DefMemPerGPU and DefCpuPerGPU of slurm.conf.\n",
-              gpu_units > c->gpu_units ? gpu_units : c->gpu_units, names.buf,
-              n->release >= GRES_WITH_SLASH ? '/' : ':', n->fixed_slices ? "false" : "true");
+    text_addf(
+        &t,
+        "}" GPU_UNITS "%lu\nlocal names = '%s'\nlocal gres = 'gres%c'\n"
+        "-- Must be false if other nodes have fixed slices, such as Gres=gpu:2g.20gb:3.\n"
+        "local gpu_means_slice = %s\n-- Must be false if any node has the GRES gpu." MEANS_WHOLE
+        "%s\n-- DefMemPerGPU and DefCpuPerGPU of slurm.conf.\n",
+        gpu_units > c->gpu_units ? gpu_units : c->gpu_units, names.buf,
+        n->release >= GRES_WITH_SLASH ? '/' : ':', n->fixed_slices ? "false" : "true",
+        gpu_means_whole(n, c) ? "true" : "false");
     slurm_policy_add_gpu_defaults(&t, n->conf);
+    add_kinds(&t, c, previous);
     text_addf(&t, "\n%s", slurm_job_submit_functions);
     return text_take(&t);
 }

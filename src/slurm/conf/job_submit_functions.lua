@@ -1,3 +1,6 @@
+local all_requests = next(kinds) ~= nil
+local too_much = 10000 -- more room than any node has for its own kind
+
 local function refuse(message)
   slurm.log_user('%s', message)
   return slurm.ERROR
@@ -21,7 +24,10 @@ end
 
 -- The value of --slice that a request for the GRES gpu stands for; nil if Slurm serves it.
 local function alias(item)
-  return gpu_means_slice and units[item:match('^[^:=]*')] and item or nil
+  if gpu_means_slice and units[item:match('^[^:=]*')] then return item end
+  if gpu_means_whole and units.whole and item:match('^%d*$') then
+    return item == '' and 'whole' or 'whole:' .. item
+  end
 end
 
 -- Splits a TRES list into counts of slices and the other entries. The third result is the
@@ -35,7 +41,7 @@ local function split(list)
       add(counts, aliased)
     elseif name == 'mig' then
       add(counts, item)
-    elseif name ~= 'unit' then
+    elseif name ~= 'unit' and not (all_requests and (name == 'room' or name == 'vram')) then
       others[#others + 1] = entry
     end
   end
@@ -67,6 +73,55 @@ local function gather(job)
   end
   for profile, count in pairs(more) do counts[profile] = math.max(count, counts[profile] or 0) end
   return counts, others
+end
+
+-- The GiB of --gpu-mem or of the GRES vram; nil if the job has neither, and 0 if it is invalid.
+local function memory_of(job)
+  if not all_requests then return nil end
+  local number, unit = option(job, 'gpu_mem'):upper():match('^([%d.]+)([MGT])')
+  if number then return math.ceil((tonumber(number) or 0) * ({ M = 1 / 1024, G = 1, T = 1024 })[unit]) end
+  local count = (job.tres_per_node or ''):match('gres[:/]vram[:=]([^,;]*)')
+  return count and (tonumber(count:match('^%d+$') or 0))
+end
+
+-- The least that one slice or GPU takes on a kind of node, by its profile or else by its size.
+-- nil: the node cannot serve it. With both, the node must have no smaller GPU.
+local function cost(offers, profile, gib)
+  local best
+  for _, offer in ipairs(offers) do
+    local name, largest, room, offer_units, compute = offer[1], offer[2], offer[3], offer[4], offer[5]
+    if name == profile and gib and gib > largest then return nil end
+    if name == 'share' and gib then room, offer_units = gib, math.ceil(offer_units * gib / room) end
+    if (name == profile or not profile and gib <= largest) and
+       (not best or room < best.room or room == best.room and compute < best.compute) then
+      best = { room = room, units = offer_units, compute = compute }
+    end
+  end
+  return best
+end
+
+-- Adds the room that a job takes on each kind of node. Returns the fewest units that it takes
+-- anywhere; nil: no kind can serve it.
+local function add_room(entries, counts, gib)
+  local sorted, fewest, compute = {}, nil, nil
+  for kind in pairs(kinds) do sorted[#sorted + 1] = kind end
+  table.sort(sorted)
+  for _, kind in ipairs(sorted) do
+    local sum = not next(counts) and cost(kinds[kind], nil, gib) or nil
+    for profile, count in pairs(counts) do
+      local one = cost(kinds[kind], profile, gib)
+      sum = one and (sum or { room = 0, units = 0, compute = 0 })
+      if not sum then break end
+      for key, value in pairs(one) do sum[key] = sum[key] + count * value end
+    end
+    if sum or gib then -- else the node lacks the profile
+      entries[#entries + 1] = string.format('%sroom:%s:%d', gres, kind, sum and sum.room or too_much)
+    end
+    if sum then fewest = math.min(sum.units, fewest or sum.units) end
+    if sum and sum.compute > 0 then compute = math.min(sum.compute, compute or sum.compute) end
+  end
+  if compute then entries[#entries + 1] = string.format('%sroom:compute:%d', gres, compute) end
+  return fewest
 end
 
 local function default_per_gpu(job, partitions, key)
@@ -105,7 +160,7 @@ local function apply_per_gpu(job, partitions, slices, fraction)
   return slurm.SUCCESS
 end
 
--- Rewrites the slices of a request and adds their memory units. Other GRES stay as they are.
+-- Rewrites the slices of a request and adds their units and room. Other GRES stay as they are.
 -- `partitions` is nil for a change to a job that was submitted earlier.
 local function rewrite(job, partitions)
   local counts, entries = gather(job)
@@ -115,15 +170,27 @@ local function rewrite(job, partitions)
     if not units[profile] then
       return refuse('there is no slice ' .. profile .. ' here; there are ' .. names)
     end
-    if count > 0 then profiles[#profiles + 1] = profile end
+    if count > 0 then profiles[#profiles + 1] = profile else counts[profile] = nil end
   end
-  if #profiles == 0 then return slurm.SUCCESS end
+  local gib = memory_of(job)
+  if #profiles == 0 and not gib then return slurm.SUCCESS end
+  if gib == 0 then return refuse('vram takes a number of GiB, such as vram:18') end
+  if #profiles > (counts.whole and 1 or 0) and (gib or counts.whole) then
+    return refuse('a MIG profile cannot be combined with --gpu-mem or with whole GPUs')
+  end
   table.sort(profiles)
   for _, profile in ipairs(profiles) do
     entries[#entries + 1] = string.format('%smig:%s:%d', gres, profile, counts[profile])
     slices, total = slices + counts[profile], total + counts[profile] * units[profile]
   end
-  job.tres_per_node = string.format('%s,%sunit:mem:%d', table.concat(entries, ','), gres, total)
+  local room = {}
+  local fewest = add_room(room, counts, gib)
+  if gib and not fewest then return refuse(string.format('no GPU here has %.0f GiB', gib)) end
+  if gib then entries[#entries + 1] = string.format('%svram:%d', gres, gib) end
+  if slices == 0 then slices, total = 1, fewest end
+  entries[#entries + 1] = string.format('%sunit:mem:%d', gres, total)
+  for _, entry in ipairs(room) do entries[#entries + 1] = entry end
+  job.tres_per_node = table.concat(entries, ',')
   return partitions and apply_per_gpu(job, partitions, slices, total / gpu_units) or slurm.SUCCESS
 end
 

@@ -109,9 +109,13 @@ static void replace_text(struct slurm_file *file, char *take_text)
 static int adopt(const struct slurm_new_cluster *c, const struct inventory *inventory,
                  const char *name, struct slurm_file *files, struct err *e)
 {
-    AUTO(slurm_counts) struct slurm_counts counts = { .constant = true };
+    AUTO(slurm_counts)
+    struct slurm_counts counts = { .constant = true, .all_requests = c->host.all_requests };
     AUTO(slurm_adoption) struct slurm_adoption a = SLURM_ADOPTION_INIT;
-    AUTO(slurm_site) struct slurm_site site = { .node = text_dup(name), .inv = *inventory };
+    AUTO(slurm_site)
+    struct slurm_site site = { .node = text_dup(name),
+                               .inv = *inventory,
+                               .all_requests = c->host.all_requests };
     struct slurm_lines *lines[] = { &site.conf, &site.gres, &site.cgroup, &site.plugstack };
     char **paths[] = { &site.conf_name, &site.gres_name, &site.cgroup_name, &site.plugstack_name };
     struct slurm_host host = c->host;
@@ -123,6 +127,7 @@ static int adopt(const struct slurm_new_cluster *c, const struct inventory *inve
     host.conf = &site.conf;
     slurm_count_gres(inventory, &counts);
     int r = slurm_adopt(&site, &host, &counts, &a, e);
+    host.plain_gpus = a.plain_gpus;
     site.inv = (struct inventory){ .gpu_count = 0 }; /* borrowed */
     if (r == 0 && !counts.units_max && !a.gres_lines.len)
         r = err_set(e, -EINVAL,

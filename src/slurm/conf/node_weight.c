@@ -19,12 +19,34 @@ static uint32_t charged_units(const struct slurm_count_row *row, const char *scr
     return units ? units : row->units;
 }
 
+/* Slurm adds up the free memory of the shared GPUs, but a share must fit on one. */
+static uint32_t penalty_for_shares(const struct inventory *inv)
+{
+    uint64_t total = 0, largest = 0, capacity = 0; /* GiB */
+    for (const struct inventory_gpu *gpu = inv->gpus; gpu < inv->gpus + inv->gpu_count; gpu++) {
+        if (gpu->pool != POOL_SLURM || gpu->mode != MODE_SHARED ||
+            gpu->holder.kind != HOLDER_NOBODY)
+            continue;
+        uint64_t room = slurm_room_of_gpu(gpu),
+                 used = inventory_committed_bytes(gpu, INT64_MIN) >> 30;
+        uint64_t left = used < room ? room - used : 0;
+        total += left;
+        largest = left > largest ? left : largest;
+        capacity = room > capacity ? room : capacity;
+    }
+    return total > largest && capacity > largest ? penalty_for((largest + 1) << 30, 0) : 0;
+}
+
 uint32_t slurm_weight_penalty(const struct inventory *inv, const char *script)
 {
     AUTO(slurm_counts) struct slurm_counts live = SLURM_COUNTS_INIT;
     slurm_count_gres(inv, &live);
-    uint32_t charged = 0, penalty = 0;
+    uint32_t charged = 0, penalty = penalty_for_shares(inv);
     bool full = true;
+    for (const struct inventory_gpu *gpu = inv->gpus; gpu < inv->gpus + inv->gpu_count; gpu++)
+        if (gpu->pool == POOL_SLURM && gpu->holder.kind == HOLDER_LEASE &&
+            !slurm_allocates_gpu(gpu, false))
+            charged += gpu->gpu.gpu_model.units;
     for (size_t i = 0; i < live.count; i++)
         charged += live.rows[i].leased * charged_units(&live.rows[i], script);
     for (const struct slurm_count_row *row = live.rows; row < live.rows + live.count; row++) {

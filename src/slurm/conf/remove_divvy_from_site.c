@@ -32,7 +32,7 @@ static int return_gpus(struct slurm_site *site, struct text *notes, struct err *
     for (struct inventory_gpu *gpu = inv->gpus; gpu < inv->gpus + inv->gpu_count; gpu++) {
         if (gpu->pool != pool)
             continue;
-        if (gpu->gpu.mig_now && (pool == POOL_OFF || slurm_is_divvy_managed(gpu)))
+        if (gpu->gpu.mig_now && (pool == POOL_OFF || slurm_is_divvy_managed(site, gpu)))
             return err_set(e, -EBUSY,
                            "gpu%u is in MIG mode, so Slurm could not use it; first apply a layout "
                            "that gives it the mode whole",

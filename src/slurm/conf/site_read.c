@@ -208,6 +208,7 @@ int slurm_site_read(const char *dir, const char *node, struct slurm_site *ret, s
     if (r == 0)
         r = read_optional(where, plug ? slurm_value(plug, "PlugStackConfig") : "plugstack.conf",
                           (struct reader){ NULL, &ret->plugstack }, &ret->plugstack_name, e);
+    ret->all_requests = slurm_plugin_has_all_requests(ret);
     return r;
 }
 

@@ -30,6 +30,28 @@ def release(divvy, job):
     assert divvy.ask("POST", "/v1/leases/return", {"kind": "slurm", "id": job})[0] == 200
 
 
+def test_whole_gpus_and_shares_wait_in_order_and_leave_slurms_own_gpus_alone(box):
+    box.machine.up("rtx4090:2")
+    box.divvy.configure("cards: {default: {pool: slurm, mode: whole}}\n")
+    divvy = box.divvy.start()
+    divvy.run("mode", "gpu1", "shared")
+
+    def held(job, **request):
+        status, answer = order(divvy, job, "unused", request=request)
+        assert status == 200, answer
+        return [part["address"] for part in answer["parts"]] if answer["state"] == "held" else []
+
+    small = {"kind": "need", "mem_bytes": 6 << 30}
+    assert held("first", **small) == ["gpu1/shared.6gb"]
+    assert held("whole", kind="cards") == []
+    assert held("later", **small) == []
+    release(divvy, "first")
+    assert until(lambda: held("whole", kind="cards"), "it is granted") == ["gpu1"]
+    release(divvy, "whole")
+    until(lambda: held("later", **small), "the next one is granted")
+    assert order(divvy, "mps", "unused", request={**small, "mps": True})[0] == 400
+
+
 @pytest.mark.smoke
 def test_a_large_slice_reserves_the_gpu_that_is_free_first(box):
     divvy = start(box, 2)

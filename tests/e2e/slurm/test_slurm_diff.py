@@ -85,6 +85,28 @@ def test_slices_are_recorded_and_billed_like_gpus(box, etc):
             "PartitionName=b TRESBillingWeights=CPU=1"} <= set(after["slurm.conf"].splitlines())
 
 
+def test_all_requests_reach_the_other_nodes_and_can_be_removed(box, etc):
+    (etc / "slurm.conf").write_text(f"NodeName=n,m Gres={SLICES}\nNodeName=cpu\n")
+    (etc / "plugstack.conf").write_text("optional /opt/slice.so busy=refuse\n")
+
+    def patched(*options):
+        patch = box.folder / "patch"
+        patch.write_text(box.divvy.run("slurm", "conf", "--diff", "--dir", etc, "--node", "n", *options).stdout)
+        harness.run("patch", "-d", etc, "-p1", "-i", patch)
+        return contents(etc)
+
+    after = patched("--all-requests")
+    own, other, cpu = after["slurm.conf"].splitlines()[:3]
+    assert "mig:whole:1," in own and ",vram:84,room:a100_80:80,room:compute:7,room:none:" in own
+    assert other == f"NodeName=m Gres={SLICES},room:a100_80:10000000,room:compute:10000000,room:none:980000000"
+    assert (cpu, after["plugstack.conf"]) == ("NodeName=cpu", "optional /opt/slice.so busy=wait requests=all\n")
+    assert "gpu_means_whole = true" in after["job_submit.lua"]
+    assert patched() == after
+    after = patched("--remove")
+    assert after["slurm.conf"].splitlines()[:2] == ["NodeName=n Gres=gpu:a100:1", other]
+    assert "gpu_means_whole = false" in after["job_submit.lua"]
+
+
 def test_whole_files_start_from_the_site_and_conflicts_are_named(box, etc):
     (etc / "slurm.conf").write_text("GresTypes=gpu,shard\nNodeName=n Sockets=2 Gres=gpu:4,shard:12\n")
     (etc / "gres.conf").write_text("Name=gpu File=/dev/nvidia[0-3]\n")

@@ -68,6 +68,9 @@ int subcommand_slurm(struct session *s, int argc, char **argv)
         { "remove", 0, NULL, "conf --diff: the patch removes Divvy from the node",
           OPTION_FLAG(&c.remove) },
         { "r", 0, "DIR", NULL, OPTION_ROOT(s) },
+        { "all-requests", 0, NULL,
+          "conf: also let jobs request GPU memory, whole GPUs in mode auto, and shares",
+          OPTION_FLAG(&c.all_requests) },
         { 0 },
     };
     struct option_syntax syntax = { rows, .max_args = 1, .args = "check\nconf\nsync", .doc = doc };
@@ -79,6 +82,8 @@ int subcommand_slurm(struct session *s, int argc, char **argv)
                                c.subcommand);
     if (c.diff && !text_same(c.subcommand, "conf"))
         subcommand_reject_args("--diff is an option of divvy slurm conf");
+    if (c.all_requests && !text_same(c.subcommand, "conf"))
+        subcommand_reject_args("--all-requests is an option of divvy slurm conf");
     if (c.remove && !c.diff)
         subcommand_reject_args("--remove is an option of divvy slurm conf --diff");
     if (s->hosts && (!text_same(c.subcommand, "conf") || c.diff || c.node))

@@ -12,8 +12,9 @@ struct slurm_args {
     const char *dir;  /* Slurm's configuration directory; for conf, the output. NULL: not given */
     const char *node; /* NULL: this machine's short name */
     bool once;
-    bool diff;   /* conf: `dir` is read, and a patch is printed */
-    bool remove; /* with `diff`: the patch removes Divvy from the nodes */
+    bool diff;         /* conf: `dir` is read, and a patch is printed */
+    bool remove;       /* with `diff`: the patch removes Divvy from the nodes */
+    bool all_requests; /* conf: opt in to --gpu-mem, whole GPUs and shares */
 };
 
 /* `divvy slurm conf`: prints the files for this node, or writes them to an empty directory. */

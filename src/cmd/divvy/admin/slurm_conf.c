@@ -136,11 +136,14 @@ static int configure(const struct session *s, const struct slurm_args *c, struct
     int r = slurm_site_read(c->diff ? c->dir : NULL, c->node ? first : NULL, site, &e);
     n->name = c->node ? c->node : site->node;
     strv_free(names);
+    site->all_requests = site->all_requests || c->all_requests;
+    counts.all_requests = n->all_requests = site->all_requests;
     slurm_count_gres(&site->inv, &counts);
     n->fixed_slices = slurm_has_fixed_slices(site);
     n->conf = &site->conf;
     if (r == 0)
         r = c->remove ? slurm_diff_removal(site, n, &e) : slurm_adopt(site, n, &counts, &a, &e);
+    n->plain_gpus = a.plain_gpus;
     if (r == 0 && c->diff && !c->remove)
         r = slurm_diff(site, &a, n, &counts, &e);
     if (c->diff)

@@ -162,5 +162,9 @@ int slurm_diff_removal(struct slurm_site *site, const struct slurm_host *host, s
         slurm_remove_shared(site, slurm_job_submit_is_generated(script), &a);
     if (r == 0)
         r = slurm_diff(site, &a, host, &none, e);
+    struct slurm_host remaining = *host;
+    remaining.plain_gpus = a.plain_gpus;
+    if (r == 0 && !last && site->all_requests) /* requests for gpu must reach this node again */
+        r = diff_script(dir, "job_submit.lua", &remaining, &none, e);
     return r == 0 && last ? diff_script_removal(dir, path, script, e) : r;
 }

@@ -214,7 +214,8 @@ static uint32_t penalty_of(const struct slurm_sync_state *s, const struct invent
 
 static int sync_node(struct slurm_sync_state *s, json_t *leases, struct err *e)
 {
-    AUTO(slurm_counts) struct slurm_counts counts = { .constant = s->jobs_wait };
+    AUTO(slurm_counts)
+    struct slurm_counts counts = { .constant = s->jobs_wait, .all_requests = s->all_requests };
     AUTO(inventory) struct inventory inv = { .gpu_count = 0 };
     AUTO(text) struct text gres = TEXT_INIT, drain = TEXT_INIT;
     int r = client_inventory(s->client, &inv, e);
@@ -222,7 +223,7 @@ static int sync_node(struct slurm_sync_state *s, json_t *leases, struct err *e)
         return r;
     slurm_count_gres(&inv, &counts);
     slurm_add_gres(&gres, &counts);
-    slurm_add_drain_reason(&drain, &inv);
+    slurm_add_drain_reason(&drain, &inv, s->all_requests);
     return inv.gpu_count ? send_node(s, gres.buf, drain.buf, penalty_of(s, &inv, leases), e) : 0;
 }
 
@@ -302,6 +303,8 @@ static int find_file(struct slurm_sync_state *s, struct err *e)
     s->node = text_dup(site.node);
     const char *weight = slurm_node_value(&site, line, "Weight");
     s->weight = weight ? (uint32_t)strtoul(weight, NULL, 10) : 1;
+    s->all_requests =
+        site.all_requests && slurm_gres_sum(slurm_node_gres(&site, line), "vram", NULL);
     s->script = take_ptr(site.submit_script);
     s->has_placeholder_node = slurm_has_placeholder_node(&site);
     return 0;

@@ -13,6 +13,7 @@ struct slurm_sync_state {
     char *node;
     char *file;                /* holds a line for this node alone; "": there is none to write */
     bool jobs_wait;            /* the plugin has busy=wait, so the counts are constant */
+    bool all_requests;         /* it has requests=all, and this node is set up for that */
     bool has_placeholder_node; /* pending jobs are then never held for BadConstraints */
     bool recounted;            /* counts were sent since such jobs were last released */
     char *sent;                /* the counts that slurmctld last accepted; NULL: none yet */

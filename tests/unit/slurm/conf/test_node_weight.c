@@ -60,6 +60,21 @@ static void a_profile_that_is_charged_too_little_is_noticed(void **state)
     assert_int_equal(PENALTY(NULL, 1, { 0, "3g.40gb", 0 }, { 0, "3g.40gb", 4 }), SLURM_PENALTY_MAX);
 }
 
+static void a_share_must_fit_on_one_gpu(void **state)
+{
+    (void)state;
+    AUTO(inventory) struct inventory inv = { 0 };
+    for (int i = 0; i < 2; i++) {
+        struct inventory_gpu *gpu = inventory_add(&inv, gpu_model_rtx4090());
+        gpu->pool = POOL_SLURM;
+        gpu->mode = MODE_SHARED;
+    }
+    inventory_add_share(&inv.gpus[0], 15 * GIB, &(struct holder){ .kind = HOLDER_LEASE });
+    assert_int_equal(slurm_weight_penalty(&inv, SCRIPT), 0);
+    inventory_add_share(&inv.gpus[1], 15 * GIB, &(struct holder){ .kind = HOLDER_LEASE });
+    assert_int_not_equal(slurm_weight_penalty(&inv, SCRIPT), 0);
+}
+
 static void the_weight_of_the_site_is_kept(void **state)
 {
     (void)state;
@@ -75,6 +90,7 @@ int main(void)
         cmocka_unit_test(true_counts_have_no_penalty),
         cmocka_unit_test(the_smaller_the_slice_that_does_not_fit_the_higher_the_penalty),
         cmocka_unit_test(a_profile_that_is_charged_too_little_is_noticed),
+        cmocka_unit_test(a_share_must_fit_on_one_gpu),
         cmocka_unit_test(the_weight_of_the_site_is_kept),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

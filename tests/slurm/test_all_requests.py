@@ -1,0 +1,72 @@
+"""The plugin setting requests=all: GPU memory on any model, whole GPUs in mode auto, and shares."""
+import json
+
+import pytest
+
+from cluster import Cluster
+from harness import until
+from probe import PROBE, finished, gpus, seen
+
+GIB = 1 << 30
+
+
+@pytest.fixture
+def cluster():
+    with Cluster() as made:
+        yield made.up("--all-requests")
+
+
+def report(output):
+    return json.loads(next(line for line in output.splitlines() if line.startswith("{")))
+
+
+def start(cluster, *options):
+    """A job that has run, and stays."""
+    job = cluster.alice.submit("echo ready; sleep 600", "-t10", *options)
+    until(lambda: "ready" in cluster.login.said(job), f"a job with {options} runs")
+    return job
+
+
+def test_memory_is_a_slice_or_a_limited_share(cluster):
+    login, (a100, h200, rtx) = cluster.login, cluster.nodes
+    for node, kind, least, most in ((a100, "MIG", 17, 20), (h200, "MIG", 17, 36), (rtx, "GPU", 17, 18)):
+        job = cluster.alice.submit(f"srun {PROBE} && cat /proc/self/cgroup", "--gpu-mem=18G", "-w", node.name)
+        output = finished(login, job)
+        assert [uuid[:3] for uuid in seen(output)[0]] == [kind]
+        assert least * GIB <= report(output)["taken_bytes"] <= most * GIB, node.name
+        assert f"/job_{job}/" in output
+        assert node.run("divvy", "slurm", "check", check=False).stdout == "nothing found\n"
+        assert node.run("divvy", "slurm", "conf", "--diff").stdout == ""
+    until(lambda: login.run("sacct", "-aXnPo", "alloctres").stdout.count("gres/unit=2,gres/vram=18") == 3,
+          "all are charged alike", every=0.3)
+    for node in cluster.nodes:
+        until(lambda: not node.leases(), f"{node.name} is free")
+    assert not list((rtx.divvy.root / "run/divvy/shim").glob("pod.*"))
+    done = cluster.bob.run("srun", "-w", rtx.name, *PROBE.split(), check=False)
+    assert gpus(seen(done.stdout)[1]) == []
+    assert "H200" in cluster.bob.run("srun", "--gpu-mem=100G", "divvy-probe").stdout
+
+
+def test_a_job_is_pending_while_no_model_has_room(cluster):
+    login, (a100, h200, rtx) = cluster.login, cluster.nodes
+    shares = [start(cluster, "--gpu-mem=11G", "-w", rtx.name) for _ in range(2)]
+    start(cluster, "--gpu-mem=45G", "-w", a100.name)  # takes all of its 80
+    start(cluster, "--slice=whole", "-w", h200.name)
+    job = cluster.bob.submit(PROBE, "--gpu-mem=2G")
+    until(lambda: login.run("squeue", "-hj", job, "-o%r").stdout == "Resources\n", "it waits in Slurm's queue")
+    login.run("scancel", shares[0])
+    assert GIB <= report(finished(login, job))["taken_bytes"] <= 2 * GIB
+
+
+def test_a_gpu_is_whole_or_partitioned_as_needed(cluster):
+    login, (a100, h200, rtx) = cluster.login, cluster.nodes
+    for option, node, kind in (("--slice=1g.10gb", a100, "MIG"), ("--gpus=1", a100, "GPU"), ("--gpu-mem=5G", a100, "MIG"),
+                               ("--gres=gpu:1", h200, "GPU"), ("--gpus-per-node=1", rtx, "GPU")):
+        output = finished(login, cluster.alice.submit(f"srun {PROBE}", option, "-w", node.name))
+        assert [uuid[:3] for uuid in seen(output)[0]] == [kind], option
+    assert "H200" in cluster.bob.run("srun", "--slice=whole", "--gpu-mem=90G", "divvy-probe").stdout
+    for options, advice in ((["--gres=gpu:1"], "--slice whole:1"), (["--gpu-mem=1T"], "no GPU here has 1024 GiB"),
+                            (["--gpu-mem=18"], "a size with a unit"), (["--gres=vram:1G"], "number of GiB"),
+                            (["--gpu-mem=5G", "--slice=1g.10gb"], "cannot be combined")):
+        done = cluster.bob.run("srun", *options, "true", check=False)
+        assert done.returncode and advice in done.stderr, options
