@@ -350,10 +350,12 @@ class Cluster(contextlib.ExitStack):
             node.divvy.run("mode", "gpu0", mode)
         self.start_accounting("slurm")
         self.follow_page("Set up the cluster", slice(2))
-        with open(self.login.dir / "slurm/slurm.conf", "a") as conf:  # this host's paths, and a prompt scheduler
-            conf.writelines(re.findall(r"^(?:\w+File|SlurmdSpoolDir|MailProg|SchedulerParameters)=.*\n", BASICS, re.M))
-        with open(self.login.dir / "slurm/cgroup.conf", "a") as conf:
-            conf.write(CGROUP_CONF.partition("\n")[2])
+        # This host's paths, a prompt scheduler, and more CPUs than the host has.
+        conf = self.login.dir / "slurm/slurm.conf"
+        text = re.sub(r" CPUs=.* RealMemory=\d+", " CPUs=32 RealMemory=64000", conf.read_text())
+        added = re.findall(r"^(?:\w+File|SlurmdSpoolDir|MailProg|SchedulerParameters|SlurmdParameters)=.*\n", BASICS, re.M)
+        conf.write_text(re.sub(r"DefMemPerCPU=\d+", "DefMemPerCPU=500", text) + "".join(added))
+        (self.login.dir / "slurm/cgroup.conf").write_text(CGROUP_CONF + "ConstrainRAMSpace=yes\n")
         self.follow_page("Set up the cluster", slice(2, None))
         self.settled()
         return self

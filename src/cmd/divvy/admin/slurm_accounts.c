@@ -190,14 +190,14 @@ static void add_member(const struct script *s, const struct config_account *a, c
 {
     struct limits limits = s->config->user_limits;
     double share = 1;
+    for (size_t i = 0; i < a->user_share_count; i++)
+        if (text_same(a->user_shares[i].user, user))
+            share = a->user_shares[i].share;
     limits.time_us = shorter(limits.time_us, s->config->limits.time_us);
     for (const struct config_account *up = a; up; up = parent_of(s, up)) {
         tighten(&limits, &up->user_limits);
         limits.time_us = shorter(limits.time_us, up->limits.time_us);
     }
-    for (size_t i = 0; i < a->user_share_count; i++)
-        if (text_same(a->user_shares[i].user, user))
-            share = a->user_shares[i].share;
     text_addf(s->text, "sacctmgr -i add user Name=%s Account=%s Fairshare=%.0f", user, a->name,
               share * SHARE_SCALE);
     add_user_qos(s, a, user);
