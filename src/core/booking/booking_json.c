@@ -106,8 +106,9 @@ static void read_skip(struct fields *f, void *object)
         fields_fail(f, "it has either 'skip' or 'unskip'");
 }
 
-static void check_change(struct fields *f, const struct booking_change *c)
+static void check_change(struct fields *f, void *object)
 {
+    const struct booking_change *c = object;
     bool period = c->from_wall_us || c->length_us || c->add_us;
     bool rule = c->last_wall_us || c->release.set;
     if (c->length_us && c->add_us)
@@ -133,6 +134,7 @@ static const struct json_row change_rows[] = {
     { "", .write = write_skip, .read = read_skip },
     { "day_from_wall_us", CHANGE(day.from_wall_us), JSON_TIME },
     { "day_until_wall_us", CHANGE(day.until_wall_us), JSON_TIME },
+    { "", .read = check_change },
     { NULL },
 };
 
@@ -144,11 +146,7 @@ json_t *booking_change_to_json(const struct booking_change *c)
 int booking_change_from_json(json_t *j, struct booking_change *ret, struct err *e)
 {
     struct booking_change c = { .once = false };
-    struct fields f;
-    fields_open(&f, j, "the change", e);
-    json_table_get(&f, change_rows, FIELDS_STRICT, &c);
-    check_change(&f, &c); /* not as a row: `release.set` is known only after the last row */
-    int r = fields_close(&f, FIELDS_STRICT);
+    int r = json_table_read(change_rows, j, "the change", FIELDS_STRICT, &c, e);
     if (r == 0)
         *ret = c;
     return r;
