@@ -18,7 +18,7 @@ accounts:
   nlp: {parent: lab, users: [alice, "x; touch /run/injected", "a,root"],
         user_shares: {alice: 2.5}, user_limits: {slices: {1g.10gb: 1}}}
   lab: {share: 3, limits: {memory: 1.5, max_time: 2h}}
-  course: {groups: [students], share: 0.5, user_limits: {running: 2}}
+  course: {groups: [students], share: 0.5, user_limits: {running: 2, gpus: 1}}
 qos:
   urgent: {priority: 10, charge: 2, accounts: [lab], user_limits: {running: 1}}
 """
@@ -93,13 +93,16 @@ def test_servers_become_a_cluster_by_the_page_and_go_back():
         assert "# Not carried over: the percentage of compute" in script
         shown = login.run("sacctmgr", "-nP", "show", "assoc", "format=account,user,parentname,share,grpjobs,grptres,maxwall,qos")
         assert sorted(shown.stdout.splitlines()) == sorted([
-            "root|||1|50|||normal", "root|root||1||||normal", "course||root|50||||normal", "course|bob||100|2|||normal",
-            "course|carol||100|2|||normal", "lab||root|300||gres/gpu=1,gres/unit=12||normal", "nlp||lab|100||||normal",
+            "root|||1|50|||normal", "root|root||1||||normal", "course||root|50||||normal",
+            *(f"course|{user}||100|2|gres/gpu=1,gres/mig:whole=1||normal" for user in ("bob", "carol")),
+            "lab||root|300||gres/gpu=1,gres/unit=12||normal", "nlp||lab|100||||normal",
             "nlp|alice||250||gres/mig:1g.10gb=1|02:00:00|normal,urgent"])
 
         finished(login, alice.submit(PROBE, "--slice=1g.18gb", "--qos=urgent"))
         finished(login, cluster.bob.submit(PROBE, "--gres=gpu:1", "-w", rtx.name))
         assert "MIG 2g.20gb" in cluster.carol.run("divvy", "run", "--slice", "2g.20gb", "--", "divvy-probe").stdout
+        assert "4090" in cluster.bob.run("srun", "-w", rtx.name, "--gpu-mem=6G", "divvy-probe").stdout
+        assert "MIG" in cluster.bob.run("divvy", "run", "--gpu-mem", "30G", "--", "divvy-probe").stdout
         assert cluster.bob.run("srun", "--qos=urgent", "true", check=False).returncode
         first, second = (alice.submit("sleep 600", "--slice=1g.10gb") for _ in range(2))
         until(lambda: "AssocGrp" in login.run("squeue", "-hj", second, "-o%r").stdout, "the limit holds the second job", every=0.3)

@@ -134,7 +134,7 @@ static int adopt(const struct slurm_new_cluster *c, const struct inventory *inve
                     "no GPU of %s is in pool slurm; add one there: divvy pool gpu0 slurm", name);
     for (int i = CONF; r == 0 && i < SCRIPT; i++)
         replace_text(&files[i], slurm_edits_apply(&a.edits, files[i].name, files[i].text));
-    if (r == 0 && counts.units_max)
+    if (r == 0 && (counts.units_max || files[SCRIPT].text[0])) /* it also follows plain_gpus */
         replace_text(&files[SCRIPT], slurm_job_submit_script(&host, &counts, files[SCRIPT].text));
     return r;
 }

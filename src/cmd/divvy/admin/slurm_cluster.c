@@ -84,7 +84,7 @@ static char *list_profiles(const struct survey *v)
 {
     struct text t = TEXT_INIT;
     for (size_t i = 0; i < v->count; i++) {
-        AUTO(slurm_counts) struct slurm_counts counts = { .constant = true };
+        AUTO(slurm_counts) struct slurm_counts counts = { .constant = true, .all_requests = true };
         slurm_count_gres(&v->nodes[i].inventory, &counts);
         for (size_t k = 0; k < counts.count; k++)
             if (counts.rows[k].units && counts.rows[k].max)
@@ -93,8 +93,8 @@ static char *list_profiles(const struct survey *v)
     return text_take(&t);
 }
 
-static int generate(const struct session *s, const struct survey *v, bool all_requests,
-                    struct slurm_file *ret, struct err *e)
+static int generate(const struct session *s, const struct survey *v, struct slurm_file *ret,
+                    struct err *e)
 {
     AUTO(text) struct text script = TEXT_INIT, tres = TEXT_INIT;
     auto_free char *plugin = slurm_plugin_path(v->release), *profiles = list_profiles(v);
@@ -105,10 +105,7 @@ static int generate(const struct session *s, const struct survey *v, bool all_re
     int r = slurm_accounts_script(&v->config, profiles, &script, &tres, e);
     const struct slurm_new_cluster cluster = {
         .controller = controller,
-        .host = { .plugin = plugin,
-                  .root = s->root,
-                  .release = v->release,
-                  .all_requests = all_requests },
+        .host = { .plugin = plugin, .root = s->root, .release = v->release, .all_requests = true },
         .nodes = v->nodes,
         .count = v->count,
         .default_time_us = v->config.default_time_us,
@@ -137,7 +134,7 @@ int slurm_cluster_conf(const struct session *s, const struct slurm_args *c)
     if (r == 0)
         r = read_config(s, root, &v, &e);
     if (r == 0)
-        r = generate(s, &v, c->all_requests, files, &e);
+        r = generate(s, &v, files, &e);
     int status = r < 0 ? subcommand_fail(s, &e) : slurm_output_files(s, c->dir, files);
     slurm_files_done(files);
     return status;
