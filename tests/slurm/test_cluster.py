@@ -25,9 +25,9 @@ qos:
 
 
 @pytest.fixture
-def cluster():
+def cluster(request):
     with Cluster() as made:
-        yield made.up()
+        yield made.up(*getattr(request, "param", ()))
 
 
 def test_jobs_of_users_run_on_each_model_and_through_a_reboot(cluster):
@@ -48,6 +48,7 @@ def test_jobs_of_users_run_on_each_model_and_through_a_reboot(cluster):
     finished(login, cluster.bob.submit(PROBE, "--slice=7g.80gb"))
 
 
+@pytest.mark.parametrize("cluster", [(), ("--all-requests",)], indirect=True, ids=["slices", "all requests"])
 def test_nodes_leave_one_after_the_other(cluster):
     login, (a100, h200, rtx) = cluster.login, cluster.nodes
 
