@@ -51,10 +51,11 @@ int cluster_connect(const struct session *s, struct client **ret, struct err *e)
                            s->subcommand, refused[i].instead);
     int r = client_open(s->root, ret, e);
     if (r == -EHOSTDOWN)
-        return err_set(e, r,
-                       "divvy %s works on one node, and no divvyd answers here; run it on a node "
-                       "with GPUs (sinfo -N -o '%%N %%G' lists them)",
-                       s->subcommand);
+        return err_set(
+            e, r,
+            "divvy %s works on one node, and no divvyd answers here; run it on a node "
+            "with GPUs (sinfo -N -o '%%N %%G' lists them), or if this is one, start divvyd",
+            s->subcommand);
     return r;
 }
 

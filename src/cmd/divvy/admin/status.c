@@ -6,6 +6,7 @@
 #include "cmd/divvy/layout/layout.h"
 #include "cmd/divvy/admin/maintenance.h"
 #include "client/render/table.h"
+#include "client/command/cluster.h"
 #include "client/command/option_rows.h"
 #include "core/messages/phrase_substitution.h"
 
@@ -232,7 +233,9 @@ int subcommand_status(struct session *s, int argc, char **argv)
     option_rows_parse(s, &syntax, argc, argv);
     AUTO_PTR(client_close) struct client *c = NULL;
     int64_t until_boot_us = clock_now().boot_us + wait_us;
-    if (client_open_until(s->root, until_boot_us, &c, &e) < 0)
+    int r = s->cluster && !wait_us ? cluster_connect(s, &c, &e)
+                                   : client_open_until(s->root, until_boot_us, &c, &e);
+    if (r < 0)
         return subcommand_fail(s, &e);
     if (read_status(c, until_boot_us, &v, &e) < 0)
         return subcommand_fail(s, &e);
