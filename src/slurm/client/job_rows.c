@@ -402,12 +402,24 @@ static int by_position(const void *a, const void *b)
     return (of_x > of_y) - (of_x < of_y);
 }
 
+/* A job without an array sorts before the task 0 of an array with its ID. */
+static int by_position_and_kind(const void *a, const void *b)
+{
+    const struct slurm_job *x = a, *y = b;
+    int order = by_position(a, b);
+    return order ? order : (x->view.array_id != 0) - (y->view.array_id != 0);
+}
+
 void slurm_jobs_sort(struct slurm_jobs *jobs)
 {
     size_t kept = 0;
     if (jobs->count)
-        qsort(jobs->items, jobs->count, sizeof *jobs->items, by_position);
+        qsort(jobs->items, jobs->count, sizeof *jobs->items, by_position_and_kind);
     for (const struct slurm_job *j = jobs->items; j && j < jobs->items + jobs->count; j++) {
+        /* For a moment, slurmdbd may have the last task of an array as a plain job. */
+        if (!j->view.array_id && j + 1 < jobs->items + jobs->count &&
+            j[1].view.array_id == j->view.id)
+            continue;
         if (!kept || by_position(j, &jobs->items[kept - 1]) != 0)
             jobs->items[kept++] = *j;
         else if (j->source == SLURM_SQUEUE)

@@ -82,6 +82,7 @@ static void tasks_are_found_by_index_whatever_their_ids(void **state)
     add_row(SLURM_SQUEUE, "JobID=50;JobArrayID=41_2;State=COMPLETED", &jobs);
     add_row(SLURM_SACCT, "JobIDRaw=50;JobID=41_2;State=RUNNING", &jobs);
     add_row(SLURM_SACCT, "JobIDRaw=47;JobID=41_0;State=FAILED", &jobs);
+    add_row(SLURM_SACCT, "JobIDRaw=41;JobID=41;State=COMPLETED", &jobs);
     assert_int_equal(jobs.items[0].view.array_tasks, 3);
     assert_int_equal(jobs.items[0].view.array_max, 2);
     slurm_jobs_unfold(&jobs);
