@@ -1,0 +1,260 @@
+"""The job commands on a login node with `cluster: slurm`, as ordinary users."""
+import csv
+import json
+import re
+import shlex
+import shutil
+
+import pytest
+
+import harness
+from cluster import Cluster
+from harness import until
+
+TRAIN = """import os, subprocess, sys, time
+subprocess.run(["divvy-probe", "--mem", "1G"], check=True)
+print("training", *sys.argv[1:], os.environ.get("CONDA_DEFAULT_ENV", ""), flush=True)
+time.sleep(600 if "1000" in sys.argv else 0)
+"""
+CONDA = """#!/bin/sh
+echo 'conda() { export CONDA_DEFAULT_ENV=$2; }'
+"""
+# The examples of jobs.md that contain one of these strings are refused with it, as docs/admin/cluster.md says.
+REFUSED = ("divvy change", "--free", "--keep-on-hangup", "--container")
+EXAMPLES = [block for block in re.findall(r"```sh\n(.*?)```", (harness.SOURCE / "docs/user/jobs.md").read_text(), re.S)
+            if "debugpy" not in block]  # it waits for an editor
+
+
+@pytest.fixture(scope="module")
+def site():
+    with Cluster() as cluster:
+        cluster.up("--all-requests", settings="MessageTimeout=3\n")
+        cluster.login.config.write_text("cluster: slurm\n")
+        cluster.nodes[0].config.write_text("cluster: slurm\n")
+        (cluster.alice.home / "train.py").write_text(TRAIN)
+        (cluster.alice.home / "bin").mkdir()
+        (cluster.alice.home / "bin/conda").write_text(CONDA)
+        (cluster.alice.home / "bin/conda").chmod(0o755)
+        yield cluster
+
+
+@pytest.fixture
+def alice(site):
+    yield site.alice
+    site.login.run("scancel", "--partition=main")
+    until(lambda: not site.login.run("squeue", "-h").stdout, "the queue is empty", every=0.2)
+
+
+def divvy(user, *words, **more):
+    return user.run("divvy", *words, **more)
+
+
+def submit(user, *words):
+    return int(divvy(user, "submit", *words).stdout)
+
+
+def show(user, job):
+    return json.loads(divvy(user, "show", "--json", job).stdout)
+
+
+def output(user, job):
+    divvy(user, "wait", job)
+    return divvy(user, "logs", job).stdout
+
+
+def refusal(user, *words):
+    done = divvy(user, *words, check=False)
+    return done.returncode, " ".join(done.stderr.split())
+
+
+def in_history(user, job, *options):
+    def rows():
+        listed = csv.DictReader(divvy(user, "history", "--csv", *options).stdout.splitlines())
+        return [row for row in listed if row["id"] == str(job) and row["name"] != "allocation"]  # slurmdbd's name until it has the details
+    return until(rows, "slurmdbd has the job", every=0.3)[0]
+
+
+@pytest.mark.parametrize("example", EXAMPLES, ids=lambda block: re.sub(r"\W+", "-", block)[:60])
+def test_the_examples_of_the_manual_run_unchanged(alice, example):
+    before = set(alice.home.glob("divvy-*.out"))
+    done = alice.shell(f"PATH=~/bin:$PATH\n{example}", check=False)
+    refused = [word for word in REFUSED if word in example]
+    if refused:
+        assert done.returncode and re.search(f"{refused[0]} (has no equivalent|does not work) on a Slurm cluster", done.stderr)
+        return
+    assert done.returncode == 0, done.stderr
+    if "divvy cancel" in example:
+        until(lambda: json.loads(divvy(alice, "queue", "--json").stdout) == {"jobs": []}, "no job is left", every=0.2)
+        return
+    divvy(alice, "wait", "--mine")
+    text = done.stdout + "".join(file.read_text() for file in set(alice.home.glob("divvy-*.out")) - before)
+    expected = {"sweep.sh": ["--lr 0.1 ", "--lr 0.03 ", "--lr 0.01 ", "--lr 0.003 "], "jobs.txt": ["--lr 0.1 \n", "--wide"],
+                "env.sh": ["training training"], "job.sh": ["--epochs 3"], "divvy run": ["this is on a GPU"], "": ["training"]}
+    for part in next(parts for key, parts in expected.items() if key in example):
+        assert part in text
+
+
+def test_the_start_of_a_job_is_estimated_without_submitting_it(alice):
+    assert re.fullmatch(r"The job would start .* on gpu\d\d\.\n", divvy(alice, "submit", "--when", "--gpu-mem", "8G", "--time", "1h").stdout)
+    held, running = submit(alice, "--hold", "--", "true"), submit(alice, "--", "sleep", "600")
+    until(lambda: show(alice, running)["state"] == "running", "the job runs", every=0.2)
+    assert [job["id"] for job in json.loads(divvy(alice, "queue", "--json", "--sort", "start").stdout)["jobs"]] == [running, held]
+
+
+def test_commands_and_names_stay_text(alice):
+    words = ["$(touch x)", "a'b\"c\\", ":", "", "two\nlines", "*", "--wrap"]
+    command = ["python3", "-c", "import sys; print(sys.argv[1:])", *words]
+    name = "a|b; $(touch x) %j --output=y"
+    job = submit(alice, "--name", name, "--output", "my %x.log", "--", *command)
+    assert output(alice, job) == divvy(alice, "run", "--", *command).stdout == f"{words}\n"
+    assert show(alice, job)["name"] == in_history(alice, job)["name"] == name
+    assert (alice.home / f"my {name}.log").exists() and not (alice.home / "x").exists()
+
+
+def test_the_environment_is_that_of_a_divvy_job(alice):
+    (alice.home / "env.py").write_text("#!/usr/bin/env python3\n#DIVVY --array 3-7:2\nimport os, sys\n"
+                                       "print(*(os.environ[f'DIVVY_ARRAY_{n}'] for n in sys.argv[1:]), os.umask(0))\n")
+    job = int(alice.shell("umask 027; divvy submit env.py JOB_ID INDEX COUNT MIN MAX").stdout)
+    assert output(alice, f"{job}_5") == f"{job} 5 3 3 7 {0o27}\n"
+    job = int(alice.shell("f() { echo $DIVVY_JOB_ID $A; }; export -f f; A=1 divvy submit -- bash -c f").stdout)
+    assert output(alice, job) == f"{job} 1\n"
+    job = int(alice.shell("A=1 divvy submit --env none,B=2 -- /bin/sh -c 'echo $A$B $USER'").stdout)
+    assert output(alice, job) == "2 alice\n"
+
+
+def test_options_reach_slurm(alice):
+    job = submit(alice, *shlex.split("--hold --time 90s --cpus 1.5 --mem 200M --nice 7 --no-requeue --account lab --qos normal "
+                                     "--begin now+1h --deadline now+3h --mail-type END --mail-user a@example.org --chdir bin "
+                                     "--error e --signal USR1@1m --slice 1g.10gb:2 --tasks 1 -- true"))
+    shown = alice.run("scontrol", "show", "job", job).stdout.split()
+    assert {"Reason=JobHeldUser", "TimeLimit=00:02:00", "CPUs/Task=2", "MinMemoryNode=200M", "Nice=7", "Requeue=0", "MailType=END",
+            "MailUser=a@example.org", f"WorkDir={alice.home}/bin", f"StdErr={alice.home}/e"} <= set(shown)
+    assert "Deadline=N/A" not in shown and show(alice, job)["asks"] == "2 x 1g.10gb"
+
+
+def test_sbatch_reads_its_own_directives(site, alice):
+    (alice.home / "two.sh").write_text("#!/bin/bash\n#SBATCH --nodes 2 -J pair\n#SBATCH -o pair-%j.log\n#DIVVY --time 5m\nsrun hostname\n")
+    job = submit(alice, "two.sh")
+    assert len(set(output(alice, job).split()) & {node.name for node in site.nodes}) == 2
+    assert show(alice, job)["name"] == "pair" and (alice.home / f"pair-{job}.log").exists()
+
+
+@pytest.mark.parametrize("request_", ["--gpus 1", "--gpus 1 --gpu-mem 100G", "--slice 2g.20gb", "--gpu-mem 6G"])
+def test_each_kind_of_request_gets_a_gpu(alice, request_):
+    assert "training" in divvy(alice, "run", *request_.split(), "--", "python3", "train.py").stdout
+
+
+def test_run_passes_input_status_and_a_terminal(site, alice):
+    assert alice.shell("echo in | divvy run -- sh -c 'cat; exit 7' || echo $?").stdout == "in\n7\n"
+    before, env = site.login._within()
+    assert "/dev/pts/" in harness.on_terminal([shutil.which(before[0]), *before[1:], *alice.session(), "divvy", "run", "tty"], env)
+    outer, inner = alice.run("sbatch", "--parsable", "-w", site.nodes[0].name, "-o", "nested", "--wait", "--wrap",
+                             "divvy run -- printenv DIVVY_JOB_ID").stdout, (alice.home / "nested").read_text()
+    assert int(inner.split()[-1]) > int(outer)
+
+
+def test_holds_dependencies_and_statuses(site, alice):
+    first = submit(alice, "--hold", "--", "sh", "-c", "exit 3")
+    good, bad = (submit(alice, "-d", f"{kind}:{first}", "--", "true") for kind in ("afterok", "afternotok"))
+    assert "its owner has held it" in divvy(alice, "why", first).stdout
+    until(lambda: f"afterok:{first}" in divvy(alice, "why", good).stdout, "the dependency is shown", every=0.2)
+    assert refusal(alice, "release", good) == (1, f"divvy: job {good} is not held")
+    assert refusal(alice, "wait", "--timeout", "1s", first)[0] == 124
+    assert [refusal(site.bob, verb, first)[0] for verb in ("cancel", "release", "logs")] == [5, 5, 5]
+    divvy(alice, "release", first)
+    assert [refusal(alice, "wait", job)[0] for job in (first, good, bad)] == [3, 130, 0]
+    assert refusal(alice, "cancel", first) == (1, f"divvy: job {first} has already ended")
+    assert [refusal(alice, verb, 99999)[0] for verb in ("show", "cancel", "hold", "logs")] == [4, 4, 4, 4]
+
+
+def test_tasks_of_an_array(site, alice):
+    job = submit(alice, "--array", "0-5%1", "--name", "sweep", "--", "sh", "-c", "echo $DIVVY_ARRAY_INDEX; exec sleep 600")
+    until(lambda: divvy(alice, "logs", f"{job}_0", check=False).stdout == "0\n", "the first task runs", every=0.2)
+    assert re.search(rf"{job}_0 .* running .* gpu\d\d\n{job}_\[1-5%1\] .* waiting", divvy(alice, "queue").stdout)
+    assert refusal(alice, "hold", f"{job}_0")[0] == 1
+    divvy(alice, "hold", f"{job}_[2-3]")
+    assert [task["array"]["index"] for task in json.loads(divvy(alice, "queue", "--json").stdout)["jobs"] if task["hold"]] == [2, 3]
+    assert f"#{job}_3 is waiting: its owner has held it" in divvy(alice, "why", f"{job}_3").stdout
+    assert "1 running, 5 waiting" in divvy(alice, "show", job).stdout
+    divvy(alice, "release", job)
+    other = submit(site.bob, "--name", "sweep", "--hold", "--", "true")
+    assert json.loads(divvy(alice, "cancel", "--json", "--name", "sweep").stdout)["count"] == 6
+    assert refusal(alice, "wait", job)[0] == 130 and show(alice, other)["state"] == "pending"
+
+
+def test_waiting_notices_a_task_that_is_cancelled_before_its_start(alice):
+    job = submit(alice, "--array", "0-2", "--begin", "now+1h", "--", "true")
+    waiting = alice.popen("divvy", "logs", "-f", f"{job}_1", stderr=-1, text=True)
+    assert "is waiting" in waiting.stderr.readline()
+    divvy(alice, "cancel", f"{job}_1")
+    assert f"#{job}_1 was cancelled" in waiting.communicate(timeout=harness.PATIENCE)[1]
+
+
+def test_an_option_without_an_equivalent_is_refused_by_name(site, alice):
+    (alice.home / "mps.sh").write_text("#!/bin/sh\n#DIVVY --gpu-mem 8G --mps\n")
+    (alice.home / "list").write_text("true\n--on-end true -- true\n")
+    jobs = site.login.jobs()
+    for words, what in (("mps.sh", "mps.sh:2: --mps"), ("--batch list", "list:2: --on-end"), ("--again 1", "--again"),
+                        ("--slice 1g.10gb:2 -- true", "--tasks above 1")):
+        status, message = refusal(alice, "submit", *words.split())
+        assert status == 2 and message.startswith(f"divvy: {what} has no equivalent on a Slurm cluster")
+    assert site.login.jobs().keys() <= jobs.keys()
+
+
+def test_other_commands_and_variables_do_not_interfere(site, alice):
+    done = alice.shell(f"""export PATH={harness.PROGRAMS}/srun:$PATH SQUEUE_USERS=bob SQUEUE_FORMAT=%i SLURM_TIME_FORMAT=relative
+                           divvy submit --hold -- true; divvy run -- echo ran; divvy queue --json --state waiting""")
+    job, ran, listed = done.stdout.split("\n", 2)
+    assert ran == "ran" and [(one["id"], one["submit_wall_us"] > 0) for one in json.loads(listed)["jobs"]] == [(int(job), True)]
+    for words in ("book list", "service list", "status"):
+        status, message = refusal(alice, *words.split())
+        assert status == 3 and "run it on a node with GPUs" in message
+    divvy(alice, "book", "list", on=site.nodes[0])
+
+
+def test_without_the_key_the_advice_is_slurms(site, alice):
+    assert "sbatch" in divvy(alice, "submit", "--gpus", "1", "--", "true", on=site.nodes[1], check=False).stderr
+    status, message = refusal(alice, "--root", alice.home, "gpus")
+    assert status and "sinfo" in message and "modprobe" not in message
+
+
+def test_history_and_usage(site, alice):
+    job = submit(site.carol, "--slice", "3g.40gb", "--time", "2h", "--", "sleep", "2")
+    divvy(site.carol, "wait", job)
+    row = in_history(site.carol, job, "--mine", "--last", "1")
+    assert (row["slice"], row["state"], row["limit"], row["account"]) == ("3g.40gb:1", "completed", "7200", "lab")
+    [line] = json.loads(divvy(alice, "usage", "--json", "--user", "carol", "--by", "profile").stdout)["lines"]
+    assert (line["key"], line["parts"], line["asked_card_hours"], line["idle_card_hours"]) == ("3g.40gb", 1, 1, None)
+    assert line["held_card_hours"] > 0 and refusal(alice, "history", "--user", "nobody-here")[0] == 4
+
+
+def test_slurms_daemons_are_named_when_they_are_down(site, alice):
+    job = submit(alice, "--hold", "--", "echo", "survived")
+    waiting = alice.popen("divvy", "logs", "-f", job, stdout=-1, stderr=-1, text=True)
+    assert "is waiting" in waiting.stderr.readline()
+    site.login.systemctl("disable", "--now", "slurmdbd")
+    site.login.systemctl("disable", "--now", "slurmctld")
+    try:
+        for words, status, daemon in (("history", 3, "slurmdbd"), ("usage", 3, "slurmdbd"), ("queue", 3, "slurmctld"),
+                                      ("submit -- true", 3, "slurmctld"), (f"wait {job}", 125, "slurmctld")):
+            failed = refusal(alice, *words.split())
+            assert failed[0] == status and f"{daemon} does not answer" in failed[1]
+        status, message = refusal(alice, "run", "true")
+        assert status == 125 and "Unable to contact slurm controller" in message
+    finally:
+        site.start_accounting()
+        site.restart()
+    divvy(alice, "release", job)
+    assert waiting.communicate(timeout=harness.PATIENCE)[0] == "survived\n"
+
+
+def test_jobs_that_slurmctld_has_forgotten(site, alice):
+    job = submit(alice, "--array", "1-2", "--output", "old %a.log", "--", "sh", "-c", "echo old; exit $((DIVVY_ARRAY_INDEX * 2 - 2))")
+    assert refusal(alice, "wait", job)[0] == 2
+    in_history(alice, job)
+    conf = site.etc / "slurm.conf"
+    conf.write_text(conf.read_text().replace("MinJobAge=3000", "MinJobAge=2"))
+    site.restart()
+    until(lambda: job not in site.login.jobs(), "slurmctld has purged the array", patience=90 + harness.PATIENCE, every=0.5)
+    assert refusal(alice, "wait", job)[0] == 2 and divvy(alice, "logs", f"{job}_2").stdout == "old\n"
+    assert f"{job}_2" in divvy(alice, "queue", "--ended", "--mine").stdout
