@@ -44,4 +44,4 @@ driver = static_library('driver',
   dependencies: jansson_dep,
   kwargs: module)
 driver_dep = declare_dependency(link_with: driver,
-  dependencies: [grant_dep, proto_dep, nvml_dep, dl_dep, threads_dep])
+  dependencies: [grant_dep, messages_dep, proto_dep, nvml_dep, dl_dep, threads_dep])
