@@ -2333,7 +2333,8 @@ components:
                  beside, arrangement, no_profile, ci_size, ci_whole, ci_start, ci_crowded,
                  profile_start, slice_unknown, reset_first, card_ill, card_no_mig, slices_hidden,
                  kept_for_service, service_gpus, service_too_large, beside_replicas,
-                 booked, own_booking, other_booking, recurring]
+                 booked, own_booking, other_booking, recurring,
+                 no_mig, no_model, not_eligible, attained, close_gpu, share_warning, idle_warning, gpu_opened]
         gpu: {type: integer, description: "The GPU index, N in gpuN"}
         job: {type: integer, nullable: true, description: The job that the clause refers to. Null if it refers to other holders}
         array_id: {type: integer, description: Present if `job` or `holder` is an unfinished array task}
@@ -2404,7 +2405,7 @@ components:
           description: >-
             The structured form of `reason`. The cause comes first, followed by the holders of the
             missing resources and by suggestions. For a finished job with a null `reason`, it
-            describes `exit`
+            describes `exit`. For a running job it can be a warning
           items: {$ref: "#/components/schemas/Clause"}
         asks: {type: string, description: A human-readable form of `request`}
         request: {$ref: "#/components/schemas/Request"}

@@ -17,14 +17,19 @@ struct walk {
     unsigned links;
 };
 
+static const char *remedy(const struct walk *w)
+{
+    return w->rule->remedy ? w->rule->remedy : "to fix it";
+}
+
 static int check_owner(const struct walk *w, const char *part, const struct stat *st, struct err *e)
 {
     if (st->st_uid == 0 || st->st_uid == w->rule->owner)
         return 0;
     auto_free char *detail =
         strcmp(part, w->wanted) == 0 ? text_dup("") : text_fmt(", who could replace %s", w->wanted);
-    return err_set(e, -EPERM, "%s belongs to uid %u%s; this mends it: chown %u %s", part,
-                   (unsigned)st->st_uid, detail, (unsigned)w->rule->owner, part);
+    return err_set(e, -EPERM, "%s belongs to uid %u%s; %s: chown %u %s", part, (unsigned)st->st_uid,
+                   detail, remedy(w), (unsigned)w->rule->owner, part);
 }
 
 static int check_mode(const struct walk *w, const char *part, const struct stat *st, bool last,
@@ -36,8 +41,8 @@ static int check_mode(const struct walk *w, const char *part, const struct stat 
     const char *who = bad == 022 ? "its group and others" : bad == 020 ? "its group" : "others";
     const char *less = bad == 022 ? "go-w" : bad == 020 ? "g-w" : "o-w";
     auto_free char *detail = last ? text_dup("") : text_fmt(", and %s lies in it", w->wanted);
-    return err_set(e, -EPERM, "%s may be written by %s (mode %04o)%s; this mends it: chmod %s %s",
-                   part, who, (unsigned)(st->st_mode & 07777), detail, less, part);
+    return err_set(e, -EPERM, "%s may be written by %s (mode %04o)%s; %s: chmod %s %s", part, who,
+                   (unsigned)(st->st_mode & 07777), detail, remedy(w), less, part);
 }
 
 static int walk(struct walk *w, const char *path, struct err *e);

@@ -18,7 +18,6 @@
 #include "daemon/daemon.h"
 #include "core/metrics/dcgm.h"
 #include "core/gpu/gpu_model_match.h"
-#include "core/messages/phrase_substitution.h"
 #include "daemon/store/ended_jobs.h"
 
 static void report_missing(struct text *t, const char *where, const char *what, const char *word)
@@ -50,10 +49,8 @@ static void check_program(const char *where, const char *path, struct text *t)
     struct secure_path_rules secure = { .owner = geteuid(), .refused = 022 };
     if (path && access(path, X_OK) < 0)
         text_addf(t, "%s: %s cannot be run: %s\n", where, path, strerror(errno));
-    else if (path && secure_path_check(&secure, path, &e) < 0) {
-        auto_free char *why = reword(e.text);
-        text_addf(t, "%s: it will not be run: %s\n", where, why);
-    }
+    else if (path && secure_path_check(&secure, path, &e) < 0)
+        text_addf(t, "%s: it will not be run: %s\n", where, e.text);
 }
 
 /* A GPU without a model file reports its own profiles, so a miss is only a warning. */

@@ -13,7 +13,8 @@ SCRIPTS = "\n".join(path.read_text() for path in UI.rglob("*.js"))
 # Codes of rejected submissions, layout changes and the details of `divvy why`. No job has them as its reason.
 NOT_SHOWN = set("""over_limit memory_asked cpus_asked starts expected made_room ahead kept_for uses cut_busy mig_on_busy
     mig_off_busy part_used cut_never sum profile_max overlap beside arrangement no_profile ci_size ci_whole ci_start
-    ci_crowded profile_start slice_unknown reset_first card_ill card_no_mig slices_hidden""".split())
+    ci_crowded profile_start slice_unknown reset_first card_ill card_no_mig slices_hidden not_eligible attained close_gpu
+    gpu_opened""".split())
 
 
 def test_the_page_is_under_150_kb():

@@ -35,10 +35,16 @@ void session_select_wording(const struct session *s)
 {
     /* These subcommands print reasons as messages on standard error, never in a table. */
     static const char *const in_messages[] = { "run", "submit", "wait", "logs", "attach" };
-    bool standard = s->screen.tty && !text_same(s->subcommand, "verify"); /* its JSON quotes them */
+    bool standard = screen_wording(&s->screen) == WORDING_STANDARD &&
+                    !text_same(s->subcommand, "verify"); /* its JSON quotes them */
     for (size_t i = 0; i < ARRAY_LEN(in_messages); i++)
         standard = standard || text_same(s->subcommand, in_messages[i]);
     client_set_wording(standard ? WORDING_STANDARD : WORDING_RELEASED);
+}
+
+enum wording session_wording(const struct session *s)
+{
+    return s->json ? WORDING_RELEASED : screen_wording(&s->screen);
 }
 
 void session_done(struct session *s)

@@ -13,7 +13,6 @@
 #include "slurm/options/sbatch_translate.h"
 #include "client/render/table.h"
 #include "base/parse/suggest.h"
-#include "core/messages/phrase_substitution.h"
 
 const char *subcommand_message_prefix = "divvy";
 
@@ -52,8 +51,7 @@ static int failure_status(int code)
 
 int subcommand_fail(const struct session *s, const struct err *e)
 {
-    auto_free char *standard = isatty(STDERR_FILENO) == 1 ? reword(e->text) : NULL;
-    print_error(standard ? standard : e->text);
+    print_error(e->text);
     return s->own_failure ? s->own_failure : failure_status(e->code);
 }
 

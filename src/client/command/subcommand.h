@@ -62,6 +62,8 @@ void session_done(struct session *s);
  * Selects the wording of reasons for this process. Call it once `screen` and `subcommand` are set.
  */
 void session_select_wording(const struct session *s);
+/* The wording for a text that goes either to the screen or, with --json, into JSON. */
+enum wording session_wording(const struct session *s);
 /*
  * Returns true if invoked through a link named nvidia-mig-parted, which means `divvy mig-parted`.
  */

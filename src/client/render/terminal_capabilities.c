@@ -33,6 +33,16 @@ struct screen screen_of_stdout(void)
     return s;
 }
 
+enum wording screen_wording(const struct screen *s)
+{
+    return s->tty ? WORDING_STANDARD : WORDING_RELEASED;
+}
+
+const char *screen_phrase(const struct screen *s, enum phrase p)
+{
+    return phrase_text(p, screen_wording(s));
+}
+
 void screen_add(const struct screen *s, struct text *t, enum colour c, const char *words)
 {
     static const char *const codes[] = { "",         "\033[32m", "\033[33m",

@@ -10,6 +10,7 @@
 
 #include "base/clock.h"
 #include "base/text.h"
+#include "core/messages/phrase.h"
 
 struct screen {
     bool tty;
@@ -23,6 +24,11 @@ unsigned screen_width(int fd);
 
 /* Detects the capabilities of stdout. Needs setlocale(LC_CTYPE, ""). */
 struct screen screen_of_stdout(void);
+
+/* The standard wording for a terminal, and otherwise the released one. */
+enum wording screen_wording(const struct screen *s);
+/* Returns a phrase in that wording. */
+const char *screen_phrase(const struct screen *s, enum phrase p);
 
 enum colour { COLOUR_NONE = 0, COLOUR_GOOD, COLOUR_WAIT, COLOUR_BAD, COLOUR_DIM, COLOUR_BOLD };
 

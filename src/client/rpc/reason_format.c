@@ -1,12 +1,8 @@
 /* Formats reasons on the client from their structured form. */
 #include "client/rpc/reason_format.h"
 
-#include <string.h>
-
 #include "base/cleanup.h"
-#include "base/macros.h"
 #include "core/messages/reason.h"
-#include "core/messages/phrase_substitution.h"
 
 static enum wording wording = WORDING_RELEASED;
 
@@ -38,38 +34,12 @@ static char *format_facts(json_t *facts, uint64_t array_id, struct now now)
     return t.len ? text_take(&t) : NULL;
 }
 
-/* Some rows of `divvy why` have no facts, only released text. NULL if that should be kept. */
-static char *reword_term(const char *text)
-{
-    static const struct {
-        const char *released, *standard;
-    } phrases[] = {
-        { "not in line as long as that is so", "not eligible to start until that changes" },
-        { " of a card: queue ", " of a GPU: queue " },
-        { "end what has the card open; or, if it is a service, name it in divvy.yaml under "
-          "mode_services: it is stopped for the seconds of a change then",
-          "stop the process that has the GPU open; if it is a service, list it under "
-          "mode_services in divvy.yaml to have it stopped briefly for each change" },
-    };
-    if (wording != WORDING_STANDARD || !text)
-        return NULL;
-    for (size_t i = 0; i < ARRAY_LEN(phrases); i++) {
-        const char *at = strstr(text, phrases[i].released);
-        if (at)
-            return text_fmt("%.*s%s%s", (int)(at - text), text, phrases[i].standard,
-                            at + strlen(phrases[i].released));
-    }
-    return NULL;
-}
-
 void client_format_job_reason(struct job_view *v)
 {
     v->wording = wording;
     if (v->reason)
         v->local_text = format_facts(json_object_get(v->json, "reason_facts"),
                                      v->array_tasks > 1 ? v->array_id : 0, clock_now());
-    if (v->reason && !v->local_text && wording == WORDING_STANDARD)
-        v->local_text = reword(v->reason);
     if (v->local_text)
         v->reason = v->local_text;
 }
@@ -86,8 +56,6 @@ void client_format_why_reason(struct why_view *v)
     for (size_t i = 0; i < v->term_count; i++) {
         struct why_term *term = &v->terms[i];
         term->local_text = format_facts(term->facts, 0, now);
-        if (!term->local_text)
-            term->local_text = reword_term(term->text);
         if (term->local_text)
             term->text = term->local_text;
     }

@@ -66,12 +66,12 @@ const char *gpu_model_short_name(const struct gpu_model *b)
 char *gpu_model_profiles_text(const struct gpu_model *b)
 {
     struct text t = TEXT_INIT;
-    text_add(&t, b->name[0] ? gpu_model_short_name(b) : "A card that does not answer");
+    text_add(&t, b->name[0] ? gpu_model_short_name(b) : "An unresponsive GPU");
     if (!b->name[0])
         text_add(&t, " does not list its profiles");
     else if (!b->profile_count)
         text_add(&t, b->activation == MIG_NONE
-                         ? " cannot be cut (no MIG)"
+                         ? " does not support MIG"
                          : " does not list its profiles while MIG is off; an operator can enable "
                            "it with: divvy mode GPU slices");
     for (uint32_t i = 0; i < b->profile_count; i++)

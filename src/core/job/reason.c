@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/cleanup.h"
 #include "base/macros.h"
 #include "base/parse/string_table.h"
 #include "base/parse/json_table.h"
@@ -90,6 +91,8 @@ static const struct {
     [REASON_ONE_GPU_TYPE] = { "one_kind", 0 },
     [REASON_GPU_TYPE] = { "kind", TEXT | COUNT },
     [REASON_PROFILES] = { "profiles", TEXT },
+    [REASON_NO_MIG] = { "no_mig", TEXT },
+    [REASON_NO_MODEL] = { "no_model", 0 },
     [REASON_NEAREST] = { "nearest", PROFILE | COUNT },
     [REASON_GPU_FREE] = { "card_free", GPU },
     [REASON_GPU_RESERVED_FOR_IT] = { "card_kept", GPU },
@@ -139,6 +142,11 @@ static const struct {
     [REASON_AHEAD] = { "ahead", QUEUED_JOB_FACTS },
     [REASON_RESERVED_FOR] = { "kept_for", QUEUED_JOB_FACTS },
     [REASON_USES] = { "uses", HOLDER | FROM | UNTIL },
+    [REASON_NOT_ELIGIBLE] = { "not_eligible", 0 },
+    [REASON_ATTAINED] = { "attained", LENGTH | COUNT },
+    [REASON_CLOSE_GPU] = { "close_gpu", 0 },
+    [REASON_SHARE_WARNING] = { "share_warning", GPU | USED | MAX | UNTIL },
+    [REASON_IDLE_WARNING] = { "idle_warning", LENGTH | TEXT | UNTIL | NAME },
     [REASON_CANCELLED] = { "cancelled", USER },
     [REASON_REQUEUED] = { "requeued", USER },
     [REASON_PREEMPTED] = { "preempted", JOB | USER | TEXT },
@@ -173,6 +181,7 @@ static const struct {
     [REASON_RECONFIG_BUSY] = { "cut_busy", 0 },
     [REASON_MIG_ON_BUSY] = { "mig_on_busy", 0 },
     [REASON_MIG_OFF_BUSY] = { "mig_off_busy", 0 },
+    [REASON_GPU_OPENED] = { "gpu_opened", NAME },
     [REASON_ALLOCATION_USED] = { "part_used", TEXT | HOLDER },
     [REASON_LAYOUT_IMPOSSIBLE] = { "cut_never", TEXT },
     [REASON_SUM] = { "sum", ASKS | MAX | NAME },
@@ -268,6 +277,17 @@ void reason_add_exit(struct reason *r, const struct job_exit *x, int64_t limit_u
     reason_add(r, &c);
 }
 
+struct reason_clause reason_profiles_clause(const struct gpu_model *model)
+{
+    if (!model->name[0])
+        return (struct reason_clause){ .code = REASON_NO_MODEL };
+    bool no_mig = !model->profile_count && model->activation == MIG_NONE;
+    struct reason_clause c = { .code = no_mig ? REASON_NO_MIG : REASON_PROFILES };
+    auto_free char *profiles = gpu_model_profiles_text(model);
+    text_fit(c.text, sizeof c.text, no_mig ? gpu_model_short_name(model) : profiles);
+    return c;
+}
+
 /* The two clocks are not read atomically, which must not turn a window at 14:00 into 13:59. */
 int64_t reason_timestamp(int64_t boot_us, struct now now)
 {
@@ -285,7 +305,9 @@ const char *reason_code_name(enum reason_code code)
 
 const char *reason_first_code_name(const struct reason *r)
 {
-    return r->count ? reason_code_name(r->clauses[0].code) : NULL;
+    enum reason_code code = r->count ? r->clauses[0].code : REASON_NONE;
+    bool warning = code == REASON_SHARE_WARNING || code == REASON_IDLE_WARNING;
+    return r->count && !warning ? reason_code_name(code) : NULL;
 }
 
 /* ---- JSON ---- */

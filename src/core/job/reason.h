@@ -85,6 +85,8 @@ enum reason_code {
     REASON_ONE_GPU_TYPE, /* all tasks must run on one GPU type */
     REASON_GPU_TYPE,     /* text, count: the number of GPUs of a type */
     REASON_PROFILES,     /* text: the profiles of a GPU model */
+    REASON_NO_MIG,       /* text: a GPU model that has no profiles */
+    REASON_NO_MODEL,     /* the model of an unresponsive GPU is unknown */
     REASON_NEAREST,      /* profile, count: the closest profile, and the requested size in GB */
     /* The state of one GPU, and who holds a resource until when. */
     REASON_GPU_FREE,               /* gpu */
@@ -142,6 +144,12 @@ enum reason_code {
     REASON_AHEAD,
     REASON_RESERVED_FOR, /* the same, for a job whose reservation must not be delayed */
     REASON_USES,         /* holder, from, until: holds an allocation on the GPU */
+    REASON_NOT_ELIGIBLE, /* it has no place in the queue while its cause lasts */
+    REASON_ATTAINED, /* length, count: GPU time that it has had, and its queue under `inside: las` */
+    REASON_CLOSE_GPU, /* the remedy for a process that prevents a MIG mode change */
+    /* Warnings to a running job. until: when it is stopped; 0: it is not. */
+    REASON_SHARE_WARNING, /* gpu, used, max, until: as REASON_OVER_SHARE */
+    REASON_IDLE_WARNING,  /* length, text, until: as REASON_IDLE; name: "requeue", or "" */
     /* Why a job ended or was requeued: the action taken, if any, followed by its cause. */
     REASON_CANCELLED,     /* user: who cancelled it; "": Divvy */
     REASON_REQUEUED,      /* user: as above */
@@ -179,6 +187,7 @@ enum reason_code {
     REASON_RECONFIG_BUSY,     /* slices to be destroyed are in use; their holders follow */
     REASON_MIG_ON_BUSY,       /* holders prevent enabling MIG */
     REASON_MIG_OFF_BUSY,      /* holders prevent disabling MIG */
+    REASON_GPU_OPENED,        /* name: a program prevents turning MIG "on" or "off" */
     REASON_ALLOCATION_USED,   /* text: its address; holder */
     REASON_LAYOUT_IMPOSSIBLE, /* text: the slices requested for a GPU; the cause follows */
     REASON_SUM,               /* asks, max, name: too many of a resource, such as "memory units" */
@@ -253,12 +262,14 @@ struct reason {
 void reason_add(struct reason *r, const struct reason_clause *c);
 /* Appends the clause for an exit; nothing for a running or successful job. */
 void reason_add_exit(struct reason *r, const struct job_exit *x, int64_t limit_us);
+/* The clause that lists the profiles of a GPU model, or says why it has none. */
+struct reason_clause reason_profiles_clause(const struct gpu_model *model);
 /* Converts boot time to wall-clock time for a clause. 0 and INT64_MAX give 0 (unknown). */
 int64_t reason_timestamp(int64_t boot_us, struct now now);
 
 /* "no_room", "card_held". Never NULL. */
 const char *reason_code_name(enum reason_code code);
-/* The code name of the first clause, or NULL. */
+/* The `reason_code` of a job: the code name of the first clause. NULL if none, or a warning. */
 const char *reason_first_code_name(const struct reason *r);
 
 /* Returns an array of clauses, each with its code name and facts, or JSON null if empty. */

@@ -126,6 +126,8 @@ static const char *const reasons[REASON_CODES] = {
     [REASON_ONE_GPU_TYPE] = ". All tasks of a job run on one kind of card",
     [REASON_GPU_TYPE] = "{count} x {text}",
     [REASON_PROFILES] = "{text}",
+    [REASON_NO_MIG] = "{text} cannot be cut (no MIG)",
+    [REASON_NO_MODEL] = "A card that does not answer does not list its profiles",
     [REASON_NEAREST] =
         " Nearest: --slice {profile}{count? (or say what you need: --gpu-mem {count}G)}.",
 
@@ -202,6 +204,17 @@ static const char *const reasons[REASON_CODES] = {
         "({holder.name})|{holder.name? ({holder.name})}}|no Divvy job: "
         "{holder.name?{holder.name}|a process}{holder.user? of {holder.user}}}{from?{from>now?|, "
         "{from:ago}}}{holder.pid?, pid {holder.pid}}",
+    [REASON_NOT_ELIGIBLE] = "not in line as long as that is so",
+    [REASON_ATTAINED] = "has had {length:duration} of a card: queue {count}",
+    [REASON_CLOSE_GPU] =
+        "end what has the card open; or, if it is a service, name it in divvy.yaml under "
+        "mode_services: it is stopped for the seconds of a change then",
+
+    /* Warnings to a running job. */
+    [REASON_SHARE_WARNING] = "it has {used:size} of gpu{gpu}'s memory and was promised {max:size}; "
+                             "it is ended in {until:left} unless it frees some",
+    [REASON_IDLE_WARNING] = "idle for {length:duration}: {text}{until?; it {name=requeue?goes back "
+                            "to the queue|is ended} in {until:left} unless it begins to use it}",
 
     /* Why a job ended or was requeued. */
     [REASON_CANCELLED] = "cancelled{user? by {user}}",
@@ -247,6 +260,7 @@ static const char *const reasons[REASON_CODES] = {
     [REASON_RECONFIG_BUSY] = "in use: {items}; possible when that ends",
     [REASON_MIG_ON_BUSY] = "in use: {items}; MIG can be turned on when that ends",
     [REASON_MIG_OFF_BUSY] = "in use: {items}; MIG can be turned off when that ends",
+    [REASON_GPU_OPENED] = "MIG can be turned {name} when no program has the card open",
     [REASON_ALLOCATION_USED] = "{text} ({holder})",
     [REASON_LAYOUT_IMPOSSIBLE] = "{text}",
     [REASON_SUM] = ": needs {requested} of {max} {name}",
@@ -349,6 +363,27 @@ static const char *const phrases[PHRASES] = {
     [PHRASE_REQUESTS] = "asks ",
     [PHRASE_DEGRADED] = "a part of it is of no use before a reset: ",
     [PHRASE_SUSPECT] = "programs of {users} people failed on it within a day: ",
+    [PHRASE_NO_DRIVER] =
+        "no NVIDIA driver here: libnvidia-ml.so.1 was not found; install the driver, or try Divvy "
+        "with simulated cards (package divvy-sim): divvy-sim up a100-80gb",
+    [PHRASE_NO_GPU_COUNT] = "the NVIDIA driver does not count its cards: ",
+    [PHRASE_LOCKED_BY_DAEMON] =
+        "{uuid} belongs to another {owner}; stop that one, or put the card into pool off there",
+    [PHRASE_CANNOT_LOCK] = "cannot lock a card in {path}{denied?: only an administrator may change "
+                           "the cards of this machine; run this as root}",
+    [PHRASE_HIDDEN_OPENERS] = "{count} process{count=1?|es} may have the card open and cannot be "
+                              "checked; that needs the capability CAP_SYS_PTRACE",
+    [PHRASE_OPENERS_BLOCK] =
+        "MIG can be turned {mode} once nobody has the card open any more: {openers}",
+    [PHRASE_REMEDY] = "this mends it",
+    [PHRASE_UNMANAGED_WARNED] = "will be ended in {grace:duration}; its owner was told on "
+                                "{terminals} terminal{terminals:s}",
+    [PHRASE_NO_MODEL_FITS] = "no board that is known here has such slices",
+    [PHRASE_UNKNOWN_MODEL] = "no board of that name or id is known",
+    [PHRASE_ALL_GPUS_BUSY] = "all cards are in use",
+    [PHRASE_OTHERS_WAIT] = "others wait for a card",
+    [PHRASE_ITS_GPU_IS] = "its card is",
+    [PHRASE_NO_REASON] = "no reason was told",
 };
 
 const char *const *const released_texts[TEXT_TABLES] = { reasons, scopes,     limits,

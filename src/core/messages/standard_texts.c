@@ -103,6 +103,8 @@ static const char *const reasons[REASON_CODES] = {
     [REASON_BUSY] = "waiting for {request}{count? ({count} free now)}",
     [REASON_BUSY_ONE_TYPE] = "waiting for {request} of one type{count? ({count} free now)}",
     [REASON_ONE_GPU_TYPE] = ". All tasks of a job run on one GPU type",
+    [REASON_NO_MIG] = "{text} does not support MIG",
+    [REASON_NO_MODEL] = "An unresponsive GPU does not list its profiles",
     [REASON_NEAREST] =
         " Nearest: --slice {profile}{count? (or request memory: --gpu-mem {count}G)}.",
 
@@ -164,6 +166,18 @@ static const char *const reasons[REASON_CODES] = {
         "({holder.name})|{holder.name? ({holder.name})}}|unmanaged: {holder.name?{holder.name}|a "
         "process}{holder.user? of {holder.user}}}{from?{from>now?|, {from:ago}}}{holder.pid?, pid "
         "{holder.pid}}",
+    [REASON_NOT_ELIGIBLE] = "not eligible to start until that changes",
+    [REASON_ATTAINED] = "has had {length:duration} of a GPU: queue {count}",
+    [REASON_CLOSE_GPU] =
+        "stop the process that has the GPU open; if it is a service, list it under mode_services "
+        "in divvy.yaml to have it stopped briefly for each change",
+
+    /* Warnings to a running job. */
+    [REASON_SHARE_WARNING] = "it has {used:size} of gpu{gpu}'s memory with a limit of {max:size}; "
+                             "it will be killed in {until:left} unless it frees some",
+    [REASON_IDLE_WARNING] =
+        "idle for {length:duration}: {text}{until?; it {name=requeue?goes back to the queue|will "
+        "be killed} in {until:left} unless it begins to use it}",
 
     /* Why a job ended or was requeued. */
     [REASON_RETRIED] = "{max?retry {count} of {max}|retried}",
@@ -185,6 +199,7 @@ static const char *const reasons[REASON_CODES] = {
     [REASON_RECONFIG_BUSY] = "in use: {items}; the layout can be applied once the GPU is released",
     [REASON_MIG_ON_BUSY] = "in use: {items}; MIG can be enabled once the GPU is released",
     [REASON_MIG_OFF_BUSY] = "in use: {items}; MIG can be disabled once the GPU is released",
+    [REASON_GPU_OPENED] = "MIG can be turned {name} when no program has the GPU open",
     [REASON_PROFILE_MAX] = ": needs {requested} {profile}, but a GPU holds at most {max}",
     [REASON_OVERLAP] = ": {text} would overlap in memory",
     [REASON_BESIDE_UNKNOWN_SLICE] = ": it does not fit beside the slice at {requested}, whose "
@@ -265,6 +280,25 @@ static const char *const phrases[PHRASES] = {
     [PHRASE_REQUESTS] = "requests ",
     [PHRASE_DEGRADED] = "partly unusable until it is reset: ",
     [PHRASE_SUSPECT] = "programs of {users} users failed on it within a day: ",
+    [PHRASE_NO_DRIVER] =
+        "no NVIDIA driver here: libnvidia-ml.so.1 was not found; install the driver, or try Divvy "
+        "with simulated GPUs (package divvy-sim): divvy-sim up a100-80gb",
+    [PHRASE_NO_GPU_COUNT] = "the NVIDIA driver does not report the number of GPUs: ",
+    [PHRASE_LOCKED_BY_DAEMON] =
+        "{uuid} belongs to another {owner}; stop that one, or move the GPU to pool off there",
+    [PHRASE_CANNOT_LOCK] = "cannot lock a GPU in {path}{denied?: only an administrator may change "
+                           "the GPUs of this machine; run this as root}",
+    [PHRASE_HIDDEN_OPENERS] = "{count} process{count=1?|es} may have the GPU open and cannot be "
+                              "checked; that needs the capability CAP_SYS_PTRACE",
+    [PHRASE_REMEDY] = "to fix it",
+    [PHRASE_UNMANAGED_WARNED] = "will be killed in {grace:duration}; its owner was notified on "
+                                "{terminals} terminal{terminals:s}",
+    [PHRASE_NO_MODEL_FITS] = "no known GPU model has such slices",
+    [PHRASE_UNKNOWN_MODEL] = "no known GPU model has that name or ID",
+    [PHRASE_ALL_GPUS_BUSY] = "all GPUs are in use",
+    [PHRASE_OTHERS_WAIT] = "other jobs are waiting for a GPU",
+    [PHRASE_ITS_GPU_IS] = "its GPU is",
+    [PHRASE_NO_REASON] = "no reason was reported",
 };
 
 const char *const *const standard_texts[TEXT_TABLES] = { reasons, scopes,     limits,

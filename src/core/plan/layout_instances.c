@@ -118,12 +118,11 @@ static int refuse_profile(struct reason *why, enum reason_code code, const char 
 
 static int no_profile(const struct entry *r, struct reason *why)
 {
-    auto_free char *all = gpu_model_profiles_text(r->gpu_model);
     const struct profile *near = NULL;
     struct profile_name s, own;
-    struct reason_clause c = { .code = r->gpu_model->profile_count ? REASON_NO_PROFILE
-                                                                   : REASON_VERBATIM };
-    text_fit(c.text, sizeof c.text, all);
+    struct reason_clause c = reason_profiles_clause(r->gpu_model);
+    if (r->gpu_model->profile_count)
+        c.code = REASON_NO_PROFILE;
     text_fit(c.name, sizeof c.name, r->piece->profile);
     for (uint32_t i = 0;
          parse_profile_name(r->piece->profile, &s) && i < r->gpu_model->profile_count; i++) {

@@ -62,8 +62,8 @@ static void add_gpu_models(struct reason *r, const struct search_space *s)
     for (size_t i = 0; i < s->gpu_count && named < NAMED_MAX; i++) {
         if (is_excluded(&s->gpus[i]) || !first_of_gpu_model(s, i))
             continue;
-        auto_free char *profiles = gpu_model_profiles_text(s->gpus[i].gpu_model);
-        add_text(r, (struct reason_clause){ .code = REASON_PROFILES }, profiles);
+        struct reason_clause c = reason_profiles_clause(s->gpus[i].gpu_model);
+        reason_add(r, &c);
         named++;
     }
 }

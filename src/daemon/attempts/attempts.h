@@ -20,6 +20,7 @@
 #include "host/jobdir/jobdir.h"
 #include "core/job/job.h"
 #include "daemon/store/jobs.h"
+#include "core/job/reason.h"
 
 struct daemon;
 struct gpu_record;
@@ -188,8 +189,8 @@ void idle_accounting_update(struct daemon *d, struct now taken);
  * gap; the idle timer then restarts.
  */
 void idle_timeout_check(struct job *j, int64_t since_us, int64_t until_us, bool seen);
-/* The job's current idle warning, or NULL. The caller frees it. */
-char *idle_warning_text(const struct job *j, int64_t now_us);
+/* Returns true and the job's current idle warning, if it has one. */
+bool idle_warning(const struct job *j, struct now now, struct reason *ret);
 /* Boot time since which allocation `item` of the attempt is idle; 0: it is busy, or unknown. */
 int64_t idle_allocation_since_us(const struct job *j, size_t item);
 /* Boot time at which the job is stopped if it stays idle; 0: it is not. */

@@ -16,7 +16,6 @@
 #include "daemon/jobs/jobs.h"
 #include "core/sharing/usage_attribution.h"
 #include "core/messages/reason.h"
-#include "core/messages/phrase_substitution.h"
 
 /* A job that is idle in every attempt is not requeued forever. */
 #define REQUEUES_MAX 3
@@ -192,23 +191,20 @@ static bool may_requeue(const struct job *j)
            !spec.attached;
 }
 
-char *idle_warning_text(const struct job *j, int64_t now_us)
+bool idle_warning(const struct job *j, struct now now, struct reason *ret)
 {
-    const struct config_idle *c = &j->daemon->config.idle;
     if (j->state != JOB_RUNNING || !j->attempt->idle.warned_boot_us)
-        return NULL;
+        return false;
     const struct idle_timeout *h = &j->attempt->idle;
-    AUTO(text) struct text t = TEXT_INIT;
-    text_add(&t, "idle for ");
-    text_add_duration(&t, now_us > h->since_boot_us ? now_us - h->since_boot_us : 0);
-    text_addf(&t, ": %s", idle_cause_text(h));
-    if (only_warns(j))
-        return text_take(&t);
-    int64_t left = h->warned_boot_us + c->grace_us - now_us;
-    text_addf(&t, "; it %s in ", h->requeues ? "goes back to the queue" : "is ended");
-    text_add_duration(&t, left > 0 ? left : 0);
-    text_add(&t, " unless it begins to use it");
-    return text_take(&t);
+    int64_t left_us = h->warned_boot_us + j->daemon->config.idle.grace_us - now.boot_us;
+    struct reason_clause c = { .code = REASON_IDLE_WARNING };
+    c.length_us = now.boot_us > h->since_boot_us ? now.boot_us - h->since_boot_us : 0;
+    c.until_wall_us = only_warns(j) ? 0 : now.wall_us + left_us;
+    text_fit(c.name, sizeof c.name, h->requeues ? "requeue" : "");
+    text_fit(c.text, sizeof c.text, idle_cause_text(h));
+    ret->count = 0;
+    reason_add(ret, &c);
+    return true;
 }
 
 int64_t idle_stop_time_us(const struct job *j)
@@ -245,11 +241,15 @@ static void warn(struct job *j, int64_t now_us)
     struct idle_timeout *h = &j->attempt->idle;
     h->warned_boot_us = now_us;
     h->requeues = j->daemon->config.idle.then == IDLE_REQUEUE && may_requeue(j);
-    auto_free char *why = idle_warning_text(j, now_us);
+    AUTO(text) struct text logged = TEXT_INIT, released = TEXT_INIT;
+    struct now now = { .boot_us = now_us, .wall_us = clock_now().wall_us };
+    struct reason why = { .count = 0 };
+    (void)idle_warning(j, now, &why); /* it has just been warned */
+    format_reason(&released, &why, now);
+    format_reason_as(&logged, &why, WORDING_STANDARD, now);
     warn_in_output(j, now_us);
-    job_notify(j, NOTIFICATION_IDLE, why);
-    auto_free char *logged = reword(why ? why : "idle");
-    log_line(LOG_NOTE, "job %" PRIu64 " of %s is %s", j->id, j->user, logged);
+    job_notify(j, NOTIFICATION_IDLE, released.buf);
+    log_line(LOG_NOTE, "job %" PRIu64 " of %s is %s", j->id, j->user, logged.buf);
     if (only_warns(j) && j->daemon->config.idle.then != IDLE_WARN)
         log_line(LOG_WARN,
                  "job %" PRIu64 " will not be stopped: its slice reports no activity. To stop such "

@@ -11,6 +11,7 @@
 #include "core/gpu/gpu_address.h"
 #include "core/gpu/predict_step.h"
 #include "daemon/events/gpu_log.h"
+#include "core/messages/phrase.h"
 
 static void log_write_error(int r, const struct err *e)
 {
@@ -78,15 +79,17 @@ static void lock_gpu(struct daemon *d, struct gpu_record *m)
     m->lock_error[0] = '\0';
     if (m->row.pool != POOL_QUEUE || m->lock.fd >= 0 || !d->paths.driver_root)
         return;
-    if (gpu_lock_take(&m->lock, d->paths.driver_root, m->row.uuid, "divvyd", &e) < 0)
+    int r =
+        gpu_lock_take(&m->lock, d->paths.driver_root, m->row.uuid, "divvyd", WORDING_RELEASED, &e);
+    if (r < 0)
         text_fit(m->lock_error, sizeof m->lock_error, e.text);
 }
 
-int gpus_lock(struct daemon *d, struct gpu_record *m, struct err *e)
+int gpus_lock(struct daemon *d, struct gpu_record *m, enum wording w, struct err *e)
 {
     if (m->lock.fd >= 0)
         return 0;
-    int r = gpu_lock_take(&m->lock, d->paths.driver_root, m->row.uuid, "divvyd", e);
+    int r = gpu_lock_take(&m->lock, d->paths.driver_root, m->row.uuid, "divvyd", w, e);
     if (r == 0)
         m->lock_error[0] = '\0';
     return r;
@@ -416,8 +419,14 @@ static void log_health_change(struct gpu_record *m)
 
 int gpus_no_snapshot_error(const struct daemon *d, struct err *e)
 {
-    if (d->gpus->driver_error[0])
-        return err_set(e, -EAGAIN, "the GPUs are not known yet: %s", d->gpus->driver_error);
+    return gpus_no_snapshot_error_as(d, WORDING_STANDARD, e);
+}
+
+int gpus_no_snapshot_error_as(const struct daemon *d, enum wording w, struct err *e)
+{
+    auto_free char *cause = phrase_driver_error(d->gpus->driver_error, w);
+    if (cause[0])
+        return err_set(e, -EAGAIN, "the GPUs are not known yet: %s", cause);
     return err_set(e, -EAGAIN,
                    "the GPUs are not known yet; try again in a moment (the driver starts faster "
                    "with nvidia-persistenced)");
@@ -599,7 +608,8 @@ static int set_pool(struct daemon *d, struct gpu_record *m, enum gpu_pool pool, 
     struct err busy = ERR_INIT;
     int r = 0;
     if (pool == POOL_QUEUE && m->lock.fd < 0)
-        r = gpu_lock_take(&m->lock, d->paths.driver_root, m->row.uuid, "divvyd", &busy);
+        r = gpu_lock_take(&m->lock, d->paths.driver_root, m->row.uuid, "divvyd", WORDING_STANDARD,
+                          &busy);
     if (r < 0)
         return err_set(e, r, "gpu%u stays in pool %s: %s", m->row.ordinal,
                        gpu_pool_name(m->row.pool), busy.text);

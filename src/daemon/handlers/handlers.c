@@ -19,6 +19,7 @@
 #include "daemon/reconfig/blockers.h"
 #include "daemon/events/gpu_log.h"
 #include "daemon/api/route.h"
+#include "core/messages/phrase.h"
 
 void handlers_open(struct daemon *d)
 {
@@ -112,17 +113,19 @@ int handlers_view_job(struct daemon *d, uint64_t id, struct job_view *ret, struc
 
 void handlers_view_status(struct daemon *d, struct daemon_view *ret)
 {
-    *ret = (struct daemon_view){ .version = DIVVY_VERSION,
-                                 .pid = getpid(),
-                                 .root = d->paths.root,
-                                 .private_root = d->private_root,
-                                 .started_wall_us = d->started_wall_us,
-                                 .driver_version =
-                                     gpus_driver_version(d)[0] ? gpus_driver_version(d) : NULL,
-                                 .directory_problem = users_lookup_error(d),
-                                 .driver_problem = gpus_driver_error(d),
-                                 .isolation = isolation_name(d->isolation),
-                                 .isolation_why = d->isolation_why[0] ? d->isolation_why : NULL };
+    auto_free char *problem = phrase_driver_error(gpus_driver_error(d), WORDING_RELEASED);
+    *ret =
+        (struct daemon_view){ .version = DIVVY_VERSION,
+                              .pid = getpid(),
+                              .root = d->paths.root,
+                              .private_root = d->private_root,
+                              .started_wall_us = d->started_wall_us,
+                              .driver_version =
+                                  gpus_driver_version(d)[0] ? gpus_driver_version(d) : NULL,
+                              .directory_problem = users_lookup_error(d),
+                              .driver_problem = problem ? handlers_scratch_copy(d, problem) : NULL,
+                              .isolation = isolation_name(d->isolation),
+                              .isolation_why = d->isolation_why[0] ? d->isolation_why : NULL };
     for (const struct job_counts *t = job_counts_first(d); t; t = t->next)
         for (size_t s = 0; s < JOB_COMPLETED; s++)
             ret->jobs[s] += t->jobs[s];

@@ -58,7 +58,7 @@ static void explain_missing_driver(const struct daemon *d, struct reason *why)
     struct reason_clause *first = why->clauses;
     if (gpus_have_snapshot(d) || !why->count || first->code != REASON_NO_GPU)
         return;
-    (void)gpus_no_snapshot_error(d, &e); /* only its text is needed */
+    (void)gpus_no_snapshot_error_as(d, WORDING_RELEASED, &e); /* only its text is needed */
     text_fit(first->text, sizeof first->text, e.text);
 }
 
@@ -138,15 +138,18 @@ static void show_sharing(const struct daemon *d, const struct job *j, struct job
         }
 }
 
-/* For a job that must return borrowed memory, or waits for it. */
-static void show_recall(struct daemon *d, const struct job *j, struct job_view *v)
+/* For a job that exceeds its share, is idle, must return borrowed memory, or waits for it. */
+static void show_warning(struct daemon *d, const struct job *j, bool has_fault, struct job_view *v)
 {
     AUTO(text) struct text t = TEXT_INIT;
-    if (!recall_reason(j, &d->handlers->why))
+    struct reason *why = &d->handlers->why;
+    struct now now = clock_now();
+    bool over = !has_fault && sharing_warning(j, now, why);
+    if (!over && !recall_reason(j, why) && (has_fault || !idle_warning(j, now, why)))
         return;
-    v->why = &d->handlers->why;
-    v->expected_start_wall_us = v->why->clauses[0].from_wall_us;
-    format_reason(&t, v->why, clock_now());
+    v->why = why;
+    v->expected_start_wall_us = why->clauses[0].from_wall_us;
+    format_reason(&t, why, now);
     v->reason = handlers_scratch_copy(d, t.buf);
 }
 
@@ -184,16 +187,11 @@ void handlers_view_live(struct daemon *d, const struct job *j, bool explain, str
     auto_free char *mps = mps_job_status_text(j);
     if (mps)
         v->reason = handlers_scratch_copy(d, mps);
-    auto_free char *idle = idle_warning_text(j, clock_now().boot_us);
-    auto_free char *over = sharing_warning_text(j, clock_now().boot_us);
     auto_free char *bypass = shim_bypass_text(j);
     if (bypass)
         v->reason = handlers_scratch_copy(d, bypass);
-    if (idle || over)
-        v->reason = handlers_scratch_copy(d, over ? over : idle);
-    if (!over)
-        show_recall(d, j, v);
     auto_free char *fault = faults_warning(j);
+    show_warning(d, j, fault != NULL, v);
     if (fault)
         v->reason = handlers_scratch_copy(d, fault);
     if (j->state == JOB_PENDING && explain)

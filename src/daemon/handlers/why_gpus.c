@@ -191,7 +191,5 @@ void why_gpus(struct daemon *d, struct now now, struct why_view *v)
     if (drm)
         why_view_add(v, "way out", "%s", mig_obstacle_remedy(OBSTACLE_DRM));
     else if (stays && !d->config.mode_services.count)
-        why_view_add(v, "way out",
-                     "end what has the card open; or, if it is a service, name it in divvy.yaml "
-                     "under mode_services: it is stopped for the seconds of a change then");
+        why_add_clause(v, "way out", &(struct reason_clause){ .code = REASON_CLOSE_GPU }, now);
 }

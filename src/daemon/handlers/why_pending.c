@@ -66,16 +66,17 @@ static void why_points(const struct sched_explanation *x, struct why_view *v)
     why_view_add(v, "points", "%.4f%s%s", x->points, t.len ? " = " : "", t.len ? t.buf : "");
 }
 
-static void why_terms(const struct sched_explanation *x, struct why_view *v)
+static void why_terms(const struct sched_explanation *x, struct now now, struct why_view *v)
 {
     why_view_add(v, "class", "%s, tier %u", x->qos, x->tier);
     why_share(x, v);
     why_points(x, v);
     if (x->inside != ACCOUNT_POLICY_LAS)
         return;
-    AUTO(text) struct text had = TEXT_INIT;
-    text_add_duration(&had, (int64_t)x->attained_gpu_us);
-    why_view_add(v, "service", "has had %s of a card: queue %u", had.buf, x->level + 1);
+    struct reason_clause c = { .code = REASON_ATTAINED,
+                               .length_us = (int64_t)x->attained_gpu_us,
+                               .count = x->level + 1 };
+    why_add_clause(v, "service", &c, now);
 }
 
 static void why_sooner(const struct sched_explanation *x, struct why_view *v)
@@ -126,10 +127,10 @@ static void why_place(struct daemon *d, const struct job *j, const struct sched_
                       bool blocked, struct now now, struct why_view *v)
 {
     if (blocked)
-        why_view_add(v, "order", "not in line as long as that is so");
+        why_add_clause(v, "order", &(struct reason_clause){ .code = REASON_NOT_ELIGIBLE }, now);
     else
         why_queue(d, j, x, now, v);
-    why_terms(x, v);
+    why_terms(x, now, v);
 }
 
 /* Adds earlier preemptions and the result of the last attempt. */

@@ -11,6 +11,7 @@
 #include "daemon/offers/offers.h"
 #include "core/gpu/gpu_address.h"
 #include "core/messages/reason.h"
+#include "core/messages/phrase.h"
 
 /* Journal owners of changes that no user requested. They are stored, so they must not change. */
 #define WHO_RESTORE "divvyd: layouts that are kept"
@@ -75,7 +76,7 @@ static void check_holders(const struct daemon *d, const struct inventory_gpu *c,
                           struct layout_change *ch)
 {
     AUTO(openers) struct openers h = OPENERS_INIT;
-    AUTO(text) struct text who = TEXT_INIT;
+    AUTO(text) struct text who = TEXT_INIT, why = TEXT_INIT;
     if (ch->verdict != LAYOUT_TO_DO || ch->mig_switch < 0 ||
         c->gpu.gpu_model.activation == MIG_IMMEDIATE)
         return;
@@ -84,11 +85,11 @@ static void check_holders(const struct daemon *d, const struct inventory_gpu *c,
     openers_find(NULL, &c->gpu, NOT_AN_INSTANCE, &h);
     if (!openers_block(&h))
         return;
-    openers_format_summary(&who, &h, NULL, NULL);
-    auto_free char *why =
-        text_fmt("MIG can be turned %s once nobody has the card open any more: %s",
-                 ch->mig_switch ? "on" : "off", who.buf);
-    set_busy(ch, why);
+    openers_format_summary(&who, &h, WORDING_RELEASED, NULL, NULL);
+    phrase_add(&why, PHRASE_OPENERS_BLOCK, WORDING_RELEASED,
+               TEMPLATE_VALUES({ "mode", .text = ch->mig_switch ? "on" : "off" },
+                               { "openers", .text = who.buf }));
+    set_busy(ch, why.buf);
 }
 
 /* Another scheduler may be allocating a slice that must go. Wait until it withdraws its offer. */
@@ -132,7 +133,7 @@ void layouts_plan_change(struct daemon *d, struct inventory_gpu *c, const struct
         set_busy(ret, "it is in pool vgpu, where its GPU instances follow its vGPUs");
     else if (reconfig_for_job_on_gpu(d, c->gpu.uuid))
         set_busy(ret, "slices are being cut on it for a job; possible when that is over");
-    else if (ret->verdict == LAYOUT_TO_DO && (!m || gpus_lock(d, m, &e) < 0))
+    else if (ret->verdict == LAYOUT_TO_DO && (!m || gpus_lock(d, m, WORDING_RELEASED, &e) < 0))
         set_busy(ret, m ? e.text : "the card is not known yet");
     else
         check_holders(d, c, ret);

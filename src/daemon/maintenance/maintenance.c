@@ -207,7 +207,7 @@ static void add_openers(struct daemon *d, const struct gpu *c, const struct open
     }
     if (h->hidden && openers_block(h)) {
         AUTO(text) struct text notes = TEXT_INIT;
-        openers_format_notes(&notes, h);
+        openers_format_notes(&notes, h, WORDING_RELEASED);
         auto_free char *line = text_fmt("gpu%u: %s", c->ordinal, notes.buf);
         (void)json_array_append_new(list, json_string(line));
     }

@@ -11,7 +11,6 @@
 #include "base/macros.h"
 #include "base/secure_path.h"
 #include "base/parse/text_file.h"
-#include "core/messages/phrase_substitution.h"
 #include "daemon/attempts/attempts.h"
 #include "daemon/daemon.h"
 #include "daemon/sharing/timeslice_setting.h"
@@ -67,10 +66,8 @@ static int paths_secure(const struct paths *p, struct err *e)
     for (size_t i = 0; i < ARRAY_LEN(kept); i++) {
         struct err found = ERR_INIT;
         int r = secure_path_check(&s, kept[i], &found);
-        if (r < 0 && r != -ENOENT) {
-            auto_free char *why = reword(found.text);
-            return err_set(e, r, "%s", why);
-        }
+        if (r < 0 && r != -ENOENT)
+            return err_set(e, r, "%s", found.text);
     }
     return 0;
 }

@@ -15,7 +15,6 @@
 #include "daemon/sharing/shim_internal.h"
 #include "daemon/sharing/timeslice_setting.h"
 #include "core/messages/reason.h"
-#include "core/messages/phrase_substitution.h"
 
 #define CHECK_US CLOCK_SECOND
 /* Timer tolerance. Snapshots taken for other reasons between two checks are skipped. */
@@ -90,34 +89,27 @@ static void list_sharers(struct daemon *d, struct sharing_monitor *s)
 
 /* ---- enforcement ---- */
 
-static void add_amounts(struct text *t, const struct sharing_job *s)
+static void describe_overuse(const struct sharing_job *s, struct now now, struct reason *ret)
 {
-    text_add_size(t, s->seat.held_bytes);
-    text_addf(t, " of gpu%u's memory and was promised ", s->ordinal);
-    text_add_size(t, s->seat.share_limit_bytes);
+    int64_t left_us = enforce_deadline_us(&s->seat.record) - now.boot_us;
+    ret->count = 0;
+    reason_add(ret, &(struct reason_clause){ .code = REASON_SHARE_WARNING,
+                                             .gpu = s->ordinal,
+                                             .used = s->seat.held_bytes,
+                                             .max = s->seat.share_limit_bytes,
+                                             .until_wall_us = now.wall_us + left_us });
 }
 
-/* This text is `reason` in the API. */
-static char *overuse_text(const struct sharing_job *s, int64_t now_us)
-{
-    AUTO(text) struct text t = TEXT_INIT;
-    int64_t left_us = enforce_deadline_us(&s->seat.record) - now_us;
-    text_add(&t, "it has ");
-    add_amounts(&t, s);
-    text_add(&t, "; it is ended in ");
-    text_add_duration(&t, left_us > 0 ? left_us : 0);
-    text_add(&t, " unless it frees some");
-    return text_take(&t);
-}
-
-char *sharing_warning_text(const struct job *j, int64_t now_us)
+bool sharing_warning(const struct job *j, struct now now, struct reason *ret)
 {
     const struct sharing_monitor *s = j->daemon->sharing;
     for (size_t i = 0; s && i < s->count; i++)
         if (s->list[i].job_id == j->id && s->list[i].seat.record.warned_us &&
-            j->state == JOB_RUNNING)
-            return overuse_text(&s->list[i], now_us);
-    return NULL;
+            j->state == JOB_RUNNING) {
+            describe_overuse(&s->list[i], now, ret);
+            return true;
+        }
+    return false;
 }
 
 static void warn_in_output(const struct job *j, const struct sharing_job *s, int64_t now_us)
@@ -140,14 +132,18 @@ static void warn_in_output(const struct job *j, const struct sharing_job *s, int
 /* The owner is warned once per violation, even across a restart of divvyd. */
 static void warn_job(struct job *j, struct sharing_job *s, int64_t now_us)
 {
-    auto_free char *why = overuse_text(s, now_us);
-    auto_free char *logged = reword(why);
-    log_line(LOG_NOTE, "job %" PRIu64 " of %s: %s", j->id, j->user, logged);
+    AUTO(text) struct text logged = TEXT_INIT, released = TEXT_INIT;
+    struct now now = { .boot_us = now_us, .wall_us = clock_now().wall_us };
+    struct reason why;
+    describe_overuse(s, now, &why);
+    format_reason_as(&logged, &why, WORDING_STANDARD, now);
+    log_line(LOG_NOTE, "job %" PRIu64 " of %s: %s", j->id, j->user, logged.buf);
     api_job_changed(j->daemon->api, j->id);
     if (s->noted)
         return;
     warn_in_output(j, s, now_us);
-    job_notify(j, NOTIFICATION_MEMORY, why);
+    format_reason(&released, &why, now);
+    job_notify(j, NOTIFICATION_MEMORY, released.buf);
     s->noted = true;
 }
 

@@ -17,6 +17,7 @@
 #include <stdint.h>
 
 #include "base/err.h"
+#include "core/job/reason.h"
 
 struct daemon;
 struct job;
@@ -31,7 +32,7 @@ void sharing_prepare_launch(struct job *j);
 /* Marks in a new inventory which GPUs enforce limits, and each share's memory use. */
 void sharing_mark(struct daemon *d);
 
-/* The job's current memory warning, or NULL. The caller frees it. */
-char *sharing_warning_text(const struct job *j, int64_t now_us);
+/* Returns true and the job's current memory warning, if it has one. */
+bool sharing_warning(const struct job *j, struct now now, struct reason *ret);
 
 #endif

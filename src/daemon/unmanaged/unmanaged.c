@@ -23,7 +23,7 @@
 #include "daemon/unmanaged/internal.h"
 #include "host/driver/gpu_openers.h"
 #include "core/gpu/shared_gpu_capacity.h"
-#include "core/messages/phrase_substitution.h"
+#include "core/messages/phrase.h"
 #include "core/sharing/usage_attribution.h"
 
 #define SAVE_US CLOCK_MINUTE
@@ -325,15 +325,15 @@ void unmanaged_mark_allocations(struct daemon *d)
 
 /* ---- actions ---- */
 
+/* `why` is DIVVY_REASON of the hook. `logged` is the same for the log, or NULL. */
 static void report(struct daemon *d, const struct tracked_process *v, const char *state,
-                   const char *why)
+                   const char *why, const char *logged)
 {
     AUTO(text) struct text where = TEXT_INIT;
     const char *user = v->uid == (uid_t)-1 ? NULL : user_name(d, v->uid);
-    auto_free char *logged = reword(why);
     allocation_add_text(&where, &v->part);
     log_line(LOG_NOTE, "%s: pid %d %s%s%s%s %s", where.buf, (int)v->pid, v->name, user ? " (" : "",
-             user ? user : "", user ? ")" : "", logged);
+             user ? user : "", user ? ")" : "", logged ? logged : why);
     struct unmanaged_notification notification = { .state = state,
                                                    .address = where.buf,
                                                    .user = user,
@@ -351,7 +351,7 @@ static void report_first_seen(struct daemon *d, const struct tracked_process *v)
         v->job_id
             ? text_fmt("was started by job #%" PRIu64 ", which does not have this part", v->job_id)
             : text_dup("is not a Divvy job");
-    report(d, v, "seen", why);
+    report(d, v, "seen", why, NULL);
 }
 
 static bool may_end(struct daemon *d, const struct tracked_process *v)
@@ -384,12 +384,14 @@ static struct unmanaged_observation observe(struct daemon *d, const struct track
 
 static void warn(struct daemon *d, const struct tracked_process *v)
 {
-    AUTO(text) struct text why = TEXT_INIT;
-    unsigned terminals = unmanaged_warn(v, d->config.unmanaged.end_after_us);
-    text_add(&why, "will be ended in ");
-    text_add_duration(&why, d->config.unmanaged.end_after_us);
-    text_addf(&why, "; its owner was told on %u terminal%s", terminals, terminals == 1 ? "" : "s");
-    report(d, v, "warned", why.buf);
+    AUTO(text) struct text why = TEXT_INIT, logged = TEXT_INIT;
+    int64_t grace_us = d->config.unmanaged.end_after_us;
+    unsigned terminals = unmanaged_warn(v, grace_us);
+    const struct template_value *values =
+        TEMPLATE_VALUES({ "grace", .us = grace_us }, { "terminals", .number = terminals });
+    phrase_add(&why, PHRASE_UNMANAGED_WARNED, WORDING_RELEASED, values);
+    phrase_add(&logged, PHRASE_UNMANAGED_WARNED, WORDING_STANDARD, values);
+    report(d, v, "warned", why.buf, logged.buf);
 }
 
 /* Takes the action that is due for the process. Returns false if none is. */
@@ -412,7 +414,7 @@ static bool take_action(struct daemon *d, struct tracked_process *v, int64_t now
         if (!unmanaged_terminate(v, SIGTERM))
             break;
         unmanaged_report_termination(v);
-        report(d, v, "ended", "was sent SIGTERM: its time without a job is over");
+        report(d, v, "ended", "was sent SIGTERM: its time without a job is over", NULL);
         break;
     case UNMANAGED_KILL:
         v->killed_us = now_us;

@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "base/cleanup.h"
-#include "core/messages/phrase_substitution.h"
 #include "doctor/text_line_rules.h"
 
 static void metrics_label(const struct facts *f, const struct line *l, struct findings *ret)
@@ -55,10 +54,9 @@ static void other_profile(const struct facts *f, const struct line *l, struct fi
     if (!first || !facts_is_running(f, "kubelet"))
         return;
     auto_free char *profiles = gpu_model_profiles_text(&first->gpu_model);
-    auto_free char *there = reword(profiles);
     struct finding *x =
         finding_add(ret, "no GPU of this node has %s, so the pod stays pending", name);
-    finding_why(x, "%s.", there);
+    finding_why(x, "%s.", profiles);
     finding_next(x, "kubectl describe node $(hostname) | grep nvidia.com");
 }
 
@@ -102,10 +100,9 @@ static void config_label(const struct facts *f, const struct line *l, struct fin
     if (!first)
         return;
     auto_free char *profiles = gpu_model_profiles_text(&first->gpu_model);
-    auto_free char *there = reword(profiles);
     struct finding *x =
         finding_add(ret, "no GPU here has %s, so all-%s creates no slices", name, name);
-    finding_why(x, "It may still report 'success'. %s.", there);
+    finding_why(x, "It may still report 'success'. %s.", profiles);
     finding_next(x, "nvidia-smi mig -lgip");
 }
 

@@ -8,7 +8,6 @@
 #include "doctor/mig_fit.h"
 #include "doctor/smi_command_parse.h"
 #include "core/gpu/gpu_address.h"
-#include "core/messages/phrase_substitution.h"
 
 #define GPUS_MAX 64u
 
@@ -179,9 +178,8 @@ static void other_gpu_model(const struct facts *f, const struct command_context 
     while (c.wants[i].profile)
         i++;
     auto_free char *profiles = gpu_model_profiles_text(&c.gpu->gpu_model);
-    auto_free char *there = reword(profiles);
     struct finding *x = finding_add(ret, "there is no %s on this GPU", c.words[i]);
-    finding_why(x, "Profile names depend on the GPU's memory size. %s.", there);
+    finding_why(x, "Profile names depend on the GPU's memory size. %s.", profiles);
     add_intended(&c, &meant);
     if (meant.len)
         suggest_create(x, &c, meant.buf);

@@ -11,32 +11,33 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "base/text.h"
+#include "core/messages/phrase.h"
 
 #define LOCK_DIR "/run/divvy-cards"
 
-static int held_by_another(int fd, const char *gpu_uuid, struct err *e)
+static int held_by_another(int fd, const char *gpu_uuid, enum wording w, struct err *e)
 {
+    AUTO(text) struct text t = TEXT_INIT;
     char who[128] = "";
     ssize_t n = pread(fd, who, sizeof who - 1, 0);
     if (n > 0)
         who[strcspn(who, "\n")] = '\0';
-    if (text_starts(who, "divvyd") && text_is_printable(who)) /* a daemon holds it permanently */
-        return err_set(
-            e, -EBUSY,
-            "%s belongs to another %s; stop that one, or put the card into pool off there",
-            gpu_uuid, who);
-    return err_set(e, -EBUSY, "%s is being changed by %s; try again when that is done", gpu_uuid,
-                   n > 0 && text_is_printable(who) ? who : "another process");
+    if (!text_starts(who, "divvyd") || !text_is_printable(who)) /* a daemon holds it permanently */
+        return err_set(e, -EBUSY, "%s is being changed by %s; try again when that is done",
+                       gpu_uuid, n > 0 && text_is_printable(who) ? who : "another process");
+    phrase_add(&t, PHRASE_LOCKED_BY_DAEMON, w,
+               TEMPLATE_VALUES({ "uuid", .text = gpu_uuid }, { "owner", .text = who }));
+    return err_set(e, -EBUSY, "%s", t.buf);
 }
 
-static int lock_error(const char *path, struct err *e)
+static int lock_error(const char *path, int error, enum wording w, struct err *e)
 {
-    if (errno == EACCES || errno == EPERM || errno == EROFS)
-        return err_set(e, -EACCES,
-                       "cannot lock a card in %s: only an administrator may change the cards of "
-                       "this machine; run this as root",
-                       path);
-    return err_sys(e, "cannot lock a card in %s", path);
+    AUTO(text) struct text t = TEXT_INIT;
+    bool denied = error == EACCES || error == EPERM || error == EROFS;
+    phrase_add(&t, PHRASE_CANNOT_LOCK, w,
+               TEMPLATE_VALUES({ "path", .text = path }, { "denied", .number = denied }));
+    errno = error;
+    return denied ? err_set(e, -EACCES, "%s", t.buf) : err_sys(e, "%s", t.buf);
 }
 
 static int write_owner(int fd, const char *who, struct err *e)
@@ -48,23 +49,22 @@ static int write_owner(int fd, const char *who, struct err *e)
 }
 
 int gpu_lock_take(struct gpu_lock *l, const char *driver_root, const char *gpu_uuid,
-                  const char *who, struct err *e)
+                  const char *who, enum wording w, struct err *e)
 {
     const char *root = driver_root ? driver_root : getenv("DIVVY_DRIVER_ROOT");
     if (strchr(gpu_uuid, '/') || !gpu_uuid[0])
         return err_set(e, -EINVAL, "'%.64s' is not a UUID of a card", gpu_uuid);
     auto_free char *dir = file_under(root ? root : "/", LOCK_DIR);
     int code = file_mkdirs(dir, 0755, NULL);
-    if (code < 0) {
-        errno = -code;
-        return lock_error(dir, e);
-    }
+    if (code < 0)
+        return lock_error(dir, -code, w, e);
     auto_free char *path = text_fmt("%s/%s", dir, gpu_uuid);
     auto_close int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
     if (fd < 0)
-        return lock_error(dir, e);
+        return lock_error(dir, errno, w, e);
     if (flock(fd, LOCK_EX | LOCK_NB) < 0)
-        return errno == EWOULDBLOCK ? held_by_another(fd, gpu_uuid, e) : lock_error(dir, e);
+        return errno == EWOULDBLOCK ? held_by_another(fd, gpu_uuid, w, e)
+                                    : lock_error(dir, errno, w, e);
     code = write_owner(fd, who, e);
     if (code == 0)
         l->fd = take_fd(fd);

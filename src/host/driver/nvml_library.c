@@ -12,6 +12,7 @@
 #include "base/macros.h"
 #include "base/text.h"
 #include "host/driver/recording/record.h"
+#include "core/messages/phrase.h"
 
 #define LIBRARY_NAME "libnvidia-ml.so.1"
 #define STUB_BYTES_MAX (512u << 10) /* a real library is larger */
@@ -169,10 +170,7 @@ static int load(struct library *lib, const char *path, const char *driver_root, 
         return 0;
     bool missing = why && strstr(why, "No such file");
     if (missing && !path)
-        return err_set(e, -ENOENT,
-                       "no NVIDIA driver here: " LIBRARY_NAME " was not found; install the "
-                       "driver, or try Divvy with simulated cards (package divvy-sim): divvy-sim "
-                       "up a100-80gb");
+        return err_set(e, -ENOENT, "%s", phrase_text(PHRASE_NO_DRIVER, WORDING_STANDARD));
     if (missing)
         return err_set(e, -ENOENT, "no NVIDIA driver here: %s was not found", path);
     return err_set(e, -ELIBBAD, "%s cannot be loaded: %s", name, why ? why : "no reason given");

@@ -12,6 +12,7 @@
 #include "base/text.h"
 #include "host/driver/host_memory.h"
 #include "host/driver/internal.h"
+#include "core/messages/phrase.h"
 
 /* Updates the GPU's health from the result of any call. Returns true if the GPU is lost. */
 static bool update_health(struct gpu *c, nvmlReturn_t code)
@@ -371,7 +372,8 @@ static int take_snapshot(struct driver *d, const struct driver_skip *skip, size_
         return code;
     nvmlReturn_t r = driver_count_gpus(d, &count);
     if (r != NVML_SUCCESS)
-        return err_set(e, library_errno(r), "the NVIDIA driver does not count its cards: %s",
+        return err_set(e, library_errno(r), "%s%s",
+                       phrase_text(PHRASE_NO_GPU_COUNT, WORDING_STANDARD),
                        library_error_text(&d->lib, r));
     struct snapshot s = SNAPSHOT_INIT;
     int cuda = 0;

@@ -59,12 +59,12 @@ def test_headings_are_reworded_only_on_a_terminal(divvy):
         assert standard in screen and released not in screen, screen
 
 
-def test_a_gpu_without_mig_is_reworded_only_on_a_terminal(box):
+def test_standard_error_has_the_standard_wording_also_in_a_pipe(box):
     box.machine.up("rtx4090:1")
     box.divvy.start()
     box.divvy.run("pool", "gpu0", "queue")
     args = "submit", "--slice", "1g.10gb", "--", "true"
-    assert "cannot be cut (no MIG)" in box.divvy.run(*args, check=False).stderr
+    assert "GeForce RTX 4090 does not support MIG" in box.divvy.run(*args, check=False).stderr
     assert "GeForce RTX 4090 does not support MIG" in on_terminal(box.divvy, *args)
 
 

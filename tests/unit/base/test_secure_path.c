@@ -71,7 +71,7 @@ static void paths_writable_by_others_are_unsafe(void **state)
     dir("c", 0757);
     assert_int_equal(check("c", &e), -EPERM);
     assert_non_null(
-        strstr(e.text, "/c may be written by others (mode 0757); this mends it: chmod o-w "));
+        strstr(e.text, "/c may be written by others (mode 0757); to fix it: chmod o-w "));
 }
 
 static void a_sticky_dir_above_is_safe_but_not_at_the_end(void **state)

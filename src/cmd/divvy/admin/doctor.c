@@ -23,6 +23,7 @@
 #include "doctor/gather.h"
 #include "doctor/command_lint.h"
 #include "host/driver/ipc/child.h"
+#include "core/messages/phrase.h"
 
 #define TEXT_BYTES_MAX (64u << 20)
 
@@ -78,7 +79,7 @@ static void fetch_daemon_status(struct client *c, struct facts *f)
     if (client_daemon_status(c, &v, NULL) < 0)
         return;
     f->jobs_wait = v.jobs[JOB_PENDING] > 0;
-    f->daemon_error = text_dup(v.driver_problem);
+    f->daemon_error = phrase_driver_error(v.driver_problem, WORDING_STANDARD);
     f->config_warning = text_dup(reload_warning(&v));
     f->shim_warning = text_dup(daemon_warning(&v, CONFIG_WARNING_SHIM_UNAVAILABLE));
     f->departed = departed_owners(&v);

@@ -8,7 +8,6 @@
 #include "client/render/table.h"
 #include "client/command/cluster.h"
 #include "client/command/option_rows.h"
-#include "core/messages/phrase_substitution.h"
 
 #define POLL_NS 100000000
 
@@ -32,14 +31,13 @@ static void row_daemon(struct table *t, const struct daemon_view *v)
     row(t, "root", words.buf);
 }
 
-static void row_driver(struct table *t, const struct daemon_view *v, bool tty)
+static void row_driver(struct table *t, const struct daemon_view *v, enum wording w)
 {
     AUTO(text) struct text words = TEXT_INIT;
     text_add(&words, v->driver_version ? v->driver_version : "n/a");
-    if (v->driver_problem) {
-        text_add(&words, ": ");
-        reword_add(&words, v->driver_problem, tty ? WORDING_STANDARD : WORDING_RELEASED);
-    }
+    auto_free char *problem = phrase_driver_error(v->driver_problem, w);
+    if (problem)
+        text_addf(&words, ": %s", problem);
     row(t, "driver", words.buf);
     if (v->driver_problem)
         table_set_colour(t, COLOUR_BAD);
@@ -248,7 +246,7 @@ int subcommand_status(struct session *s, int argc, char **argv)
     table_column(&t, "", 0);
     table_column(&t, "", TABLE_WRAP);
     row_daemon(&t, &v);
-    row_driver(&t, &v, s->screen.tty);
+    row_driver(&t, &v, screen_wording(&s->screen));
     row_directory(&t, &v);
     row_isolation(&t, &v, s->screen.tty);
     row_filter(&t, &v);

@@ -5,7 +5,6 @@
 #include "client/command/interrupt.h"
 #include "client/render/table.h"
 #include "client/rpc/interactive_client.h"
-#include "core/messages/phrase_substitution.h"
 
 struct tenants {
     const struct bench_link *link;
@@ -178,7 +177,6 @@ void measure_mode(const struct bench_link *l, uint64_t id, enum bench_mode mode,
     } else if (r == -EREMOTEIO || r == -EHOSTDOWN) {
         result->outcome = BENCH_FAILED;
     }
-    auto_free char *reason = r < 0 ? reword(e.text) : text_dup("");
-    text_fit(result->reason, sizeof result->reason, reason);
+    text_fit(result->reason, sizeof result->reason, r < 0 ? e.text : "");
     end_tenants(&t, r < 0);
 }

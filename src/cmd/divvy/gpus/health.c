@@ -9,6 +9,7 @@
 #include "cmd/divvy/gpus/health.h"
 #include "client/render/table.h"
 #include "core/messages/health.h"
+#include "core/messages/phrase.h"
 
 static const char doc[] =
     "Show the health of GPUs and slices: the state, its cause, and what clears it.\vFor the GPUs "
@@ -247,9 +248,10 @@ static int show(const struct session *s, json_t *answer, const uint32_t *ordinal
     choose(v, answer, ordinals, count);
     if (count && !v->gpu_count && !brief)
         return subcommand_usage_error(s, "there is no such GPU here; divvy gpus lists the GPUs");
-    if (v->driver_problem && !s->json && !brief)
+    auto_free char *problem = phrase_driver_error(v->driver_problem, WORDING_STANDARD);
+    if (problem && !s->json && !brief)
         subcommand_note("these are the last known states, because the driver is unavailable: %s",
-                        v->driver_problem);
+                        problem);
     return s->json ? subcommand_print_json(answer) : draw(s, v, count && !brief);
 }
 

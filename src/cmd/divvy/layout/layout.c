@@ -14,7 +14,6 @@
 #include "config/gpu_model_file.h"
 #include "core/gpu/gpu_address.h"
 #include "core/messages/reason.h"
-#include "core/messages/phrase_substitution.h"
 
 static const char doc[] =
     "Partition GPUs as described in a layout file; see layout(5).\v  check FILE    check that the "
@@ -368,8 +367,8 @@ static bool has_profiles(const struct layout_rule *w, const struct gpu_model *b)
     return all;
 }
 
-static void try_gpu_model(const struct layout_rule *w, const struct inventory_gpu *c, bool tty,
-                          struct rule_result *ret)
+static void try_gpu_model(const struct layout_rule *w, const struct inventory_gpu *c,
+                          enum wording wording, struct rule_result *ret)
 {
     if (!may_apply_to(w, &c->gpu))
         return;
@@ -383,10 +382,7 @@ static void try_gpu_model(const struct layout_rule *w, const struct inventory_gp
     else if (ch.verdict < ret->best || !ret->miss.len) {
         text_clear(&ret->miss);
         text_addf(&ret->miss, "%s: ", c->gpu.gpu_model.key);
-        if (tty && ch.refusal.count)
-            format_reason_as(&ret->miss, &ch.refusal, WORDING_STANDARD, clock_now());
-        else
-            text_add(&ret->miss, ch.why);
+        layout_add_why(&ret->miss, &ch, wording);
     }
     if (ch.verdict < ret->best)
         ret->best = ch.verdict;
@@ -407,25 +403,26 @@ static int add_all_gpu_models(struct inventory *inv, struct err *e)
 }
 
 static enum layout_verdict check_rule(const struct layout *l, const struct layout_rule *w,
-                                      const struct inventory *known, bool tty, struct table *t,
-                                      json_t *list)
+                                      const struct inventory *known, enum wording wording,
+                                      struct table *t, json_t *list)
 {
     struct rule_result all = { TEXT_INIT, TEXT_INIT, LAYOUT_INVALID, 0 };
     for (size_t i = 0; i < known->gpu_count; i++)
-        try_gpu_model(w, &known->gpus[i], tty, &all);
+        try_gpu_model(w, &known->gpus[i], wording, &all);
     if (all.best == LAYOUT_INVALID && all.tried > 1) {
         text_clear(&all.miss);
-        text_add(&all.miss, "no board that is known here has such slices");
+        text_add(&all.miss, phrase_text(PHRASE_NO_MODEL_FITS, wording));
     }
     const char *words = all.fits.len   ? all.fits.buf
                         : all.miss.len ? all.miss.buf
-                                       : "no board of that name or id is known";
+                                       : phrase_text(PHRASE_UNKNOWN_MODEL, wording);
     table_cell(t, l->label ? l->label : l->file);
     table_cellf(t, "line %u", w->line);
-    table_cell(t, all.fits.len ? "fits" : tty ? "fits no GPU" : "fits no board");
+    table_cell(t, all.fits.len                  ? "fits"
+                  : wording == WORDING_STANDARD ? "fits no GPU"
+                                                : "fits no board");
     table_set_colour(t, all.fits.len ? COLOUR_GOOD : COLOUR_BAD);
-    auto_free char *standard = tty ? reword(words) : NULL;
-    table_cell(t, standard ? standard : words);
+    table_cell(t, words);
     json_t *j = json_object();
     json_put_text(j, "label", l->label);
     json_put_u64(j, "line", w->line);
@@ -447,7 +444,7 @@ static int check_all_gpu_models(const struct layout_work *w, const struct sessio
     auto_json json_t *j = json_object();
     json_t *list = json_array();
     enum layout_verdict worst = LAYOUT_AS_WANTED;
-    bool tty = s->screen.tty && !s->json;
+    enum wording wording = session_wording(s);
     json_put(j, "wishes", list);
     if (add_all_gpu_models(&known, &e) < 0)
         return subcommand_fail(s, &e);
@@ -460,7 +457,7 @@ static int check_all_gpu_models(const struct layout_work *w, const struct sessio
             const struct layout *l = &w->list.layouts[i];
             if (call->label && !text_same(l->label, call->label))
                 continue;
-            enum layout_verdict v = check_rule(l, &l->rules[k], &known, tty, &table, list);
+            enum layout_verdict v = check_rule(l, &l->rules[k], &known, wording, &table, list);
             worst = v > worst ? v : worst;
         }
     table_draw(&table, &s->screen, &t);

@@ -92,6 +92,8 @@ void layout_add_no_match(const struct layout_work *w, struct text *ret);
 /* Completes each GPU's model from its model file, whose key layouts and filters refer to. */
 void layout_resolve_gpu_models(struct inventory *inv);
 
+/* Appends why a change is refused or has to wait; nothing if it can be made. */
+void layout_add_why(struct text *t, const struct layout_change *ch, enum wording w);
 /* The output of `divvy layout plan`, as text and as JSON. */
 void layout_draw(const struct layout_work *w, const struct screen *s, struct text *ret);
 json_t *layout_json(const struct layout_work *w);

@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "cmd/divvy/layout/layout.h"
+#include "core/messages/reason.h"
 
 static void add_all(struct openers *to, const struct openers *from)
 {
@@ -38,10 +39,11 @@ static bool needs_exclusive_access(const struct inventory_gpu *c, const struct l
 
 static void mark_busy(struct layout_change *ch)
 {
+    struct reason_clause c = { .code = REASON_GPU_OPENED };
+    text_fit(c.name, sizeof c.name, ch->mig_switch ? "on" : "off");
     ch->verdict = LAYOUT_BUSY;
-    (void)snprintf(ch->why, sizeof ch->why,
-                   "MIG can be turned %s when no program has the card open",
-                   ch->mig_switch ? "on" : "off");
+    reason_add(&ch->refusal, &c);
+    format_reason_to_buffer(ch->why, sizeof ch->why, &ch->refusal, clock_now());
     plan_done(&ch->steps);
 }
 

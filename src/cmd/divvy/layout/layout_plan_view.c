@@ -7,7 +7,6 @@
 #include "cmd/divvy/layout/layout.h"
 #include "client/render/table.h"
 #include "core/messages/reason.h"
-#include "core/messages/phrase_substitution.h"
 #include "core/proto/gpu_json.h"
 
 const char *layout_user_name(uid_t uid, void *arg)
@@ -118,13 +117,18 @@ static void draw_unchanged_slices(struct drawing *d, size_t gpu)
     row(d, "set mode", COLOUR_WAIT, change);
 }
 
+void layout_add_why(struct text *t, const struct layout_change *ch, enum wording w)
+{
+    if (w == WORDING_STANDARD && ch->refusal.count && ch->verdict != LAYOUT_NEEDS_REBOOT)
+        format_reason_as(t, &ch->refusal, w, clock_now());
+    else
+        text_add(t, ch->why);
+}
+
 static void draw_refusal(struct drawing *d, const struct layout_change *ch)
 {
     AUTO(text) struct text t = TEXT_INIT;
-    if (d->screen->tty && ch->refusal.count && ch->verdict != LAYOUT_NEEDS_REBOOT)
-        format_reason_as(&t, &ch->refusal, WORDING_STANDARD, clock_now());
-    else
-        reword_add(&t, ch->why, d->screen->tty ? WORDING_STANDARD : WORDING_RELEASED);
+    layout_add_why(&t, ch, screen_wording(d->screen));
     if (ch->nearest[0])
         text_addf(&t, ". What fits: %s", ch->nearest);
     bool passes = ch->verdict == LAYOUT_BUSY || ch->verdict == LAYOUT_NEEDS_REBOOT;
@@ -141,7 +145,7 @@ static void draw_holders(struct drawing *d, const struct openers *h)
         opener_format(&t, &h->list[i], layout_user_name, NULL);
         row(d, "on it", COLOUR_WAIT, t.buf);
     }
-    openers_format_notes(&notes, h);
+    openers_format_notes(&notes, h, screen_wording(d->screen));
     if (notes.len)
         row(d, "note", COLOUR_DIM, notes.buf);
 }

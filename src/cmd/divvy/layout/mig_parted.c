@@ -233,11 +233,13 @@ static int not_applied(const struct layout_work *w)
     subcommand_note("assertion failure: selected configuration not currently applied");
     for (size_t i = 0; i < w->inv.gpu_count; i++) {
         const struct layout_change *ch = &w->changes[i];
+        AUTO(text) struct text why = TEXT_INIT;
+        layout_add_why(&why, ch, WORDING_STANDARD);
         if (w->rules[i] && ch->verdict != LAYOUT_AS_WANTED)
             subcommand_note("gpu%u: %s%s%s", w->inv.gpus[i].gpu.ordinal,
                             ch->verdict == LAYOUT_TO_DO ? "it differs"
                                                         : layout_verdict_name(ch->verdict),
-                            ch->why[0] ? ": " : "", ch->why);
+                            why.len ? ": " : "", why.buf);
     }
     return STATUS_REFUSED;
 }

@@ -454,5 +454,5 @@ void verify_check_exclusive(const struct verify_competing_job *n, struct verify_
         verify_finding_record(f, VERIFY_PROVED, n->held);
     else
         verify_finding_recordf(f, VERIFY_NOT_PROVED, "the next job waits for something else: %s",
-                               n->reason ? n->reason : "no reason was told");
+                               n->reason);
 }

@@ -129,10 +129,11 @@ void verify_check_pair(const struct verify_allocation *g, json_t *report, struct
  * `got`.
  */
 struct verify_competing_job {
-    const char *held;          /* address */
-    const char *code, *reason; /* NULL: the job is not pending */
-    const char *got;           /* address; NULL: none */
-    bool same;                 /* `got` overlaps `held` */
+    const char *held; /* address */
+    const char *code; /* NULL: the job is not pending */
+    const char *reason;
+    const char *got; /* address; NULL: none */
+    bool same;       /* `got` overlaps `held` */
 };
 void verify_check_exclusive(const struct verify_competing_job *n, struct verify_finding *f);
 

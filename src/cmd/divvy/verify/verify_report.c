@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "client/render/table.h"
-#include "core/messages/phrase_substitution.h"
 
 void verify_report_done(struct verify_report *r)
 {
@@ -64,14 +63,12 @@ static int print_json(const struct session *s, const struct verify_report *r)
     return subcommand_print_json(j);
 }
 
-static void add_row(struct table *t, const struct session *s, const struct verify_report *r,
-                    enum verify_check i)
+static void add_row(struct table *t, const struct verify_report *r, enum verify_check i)
 {
     const struct verify_check_info *w = verify_check_info(i);
     const struct verify_finding *f = &r->findings[i];
     AUTO(text) struct text seen = TEXT_INIT;
     verify_finding_add_text(&seen, f);
-    auto_free char *standard = s->screen.tty && seen.len ? reword(seen.buf) : NULL;
     auto_free char *sentence =
         text_fmt("%s%s", r->bundle && i < VERIFY_SESSION ? "a job " : "", w->guarantee);
     table_cell(t, w->id);
@@ -83,7 +80,7 @@ static void add_row(struct table *t, const struct session *s, const struct verif
         table_set_colour(t, f->result == VERIFY_PROVED   ? COLOUR_GOOD
                             : f->result == VERIFY_BROKEN ? COLOUR_BAD
                                                          : COLOUR_WAIT);
-    table_cell(t, standard ? standard : seen.buf);
+    table_cell(t, seen.buf);
 }
 
 static int print_table(const struct session *s, const struct verify_report *r)
@@ -98,7 +95,7 @@ static int print_table(const struct session *s, const struct verify_report *r)
     table_column(&t, "SEEN", TABLE_BELOW);
     for (enum verify_check i = 0; i < VERIFY_ROW_COUNT; i++)
         if (is_listed(s, r, i))
-            add_row(&t, s, r, i);
+            add_row(&t, r, i);
     table_draw(&t, &s->screen, &out);
     return subcommand_print(&out);
 }

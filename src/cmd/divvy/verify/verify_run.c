@@ -222,6 +222,8 @@ static void check_competing_job(struct round *r, const struct allocation *held)
                                       .reason = v->reason,
                                       .got = p ? got.buf : NULL,
                                       .same = p && allocation_conflicts(p, held) };
+    if (!n.reason)
+        n.reason = phrase_text(PHRASE_NO_REASON, session_wording(r->v->session));
     verify_check_exclusive(&n, &r->all[VERIFY_EXCLUSIVE]);
 }
 
@@ -300,15 +302,16 @@ static void check_released(struct round *r, const struct inventory *now, const s
     AUTO(text) struct text why = TEXT_INIT;
     const struct allocation *p = &j->view.place.items[0].part;
     const struct inventory_gpu *c = inventory_gpu_by_uuid(now, p->gpu_uuid);
+    const char *its_gpu_is = phrase_text(PHRASE_ITS_GPU_IS, session_wording(r->v->session));
     allocation_add_text(&address, p);
     if (!job_state_ended(j->view.state))
         text_addf(&why, "%s: its job does not end", address.buf);
     else if (!c)
-        text_addf(&why, "%s: its card is gone", address.buf);
+        text_addf(&why, "%s: %s gone", address.buf, its_gpu_is);
     else if (c->quarantined && !was_quarantined(r, c))
         text_addf(&why, "%s: %s", address.buf, c->quarantine);
     else if (c->gpu.health != GPU_OK)
-        text_addf(&why, "%s: its card is %s", address.buf, gpu_health_name(c->gpu.health));
+        text_addf(&why, "%s: %s %s", address.buf, its_gpu_is, gpu_health_name(c->gpu.health));
     verify_finding_record(&r->all[VERIFY_RELEASED], why.len ? VERIFY_BROKEN : VERIFY_PROVED,
                           why.len ? why.buf : address.buf);
 }
@@ -495,7 +498,7 @@ int verify_run(struct verify_client *v, uint32_t gpu, const volatile int *stop,
         return err_set(e, -ENODEV, "no GPU here accepts jobs; divvy gpus shows why");
     r.numbers_known = device_numbers_read(r.driver_root, &r.numbers, NULL) == 0;
     if (code == 0 && !n)
-        return postpone(&r, "all cards are in use");
+        return postpone(&r, phrase_text(PHRASE_ALL_GPUS_BUSY, session_wording(v->session)));
     if (code == 0)
         code = test_allocations(&r, requests, n, e);
     code = check_shares(&r, code, e);
@@ -503,7 +506,8 @@ int verify_run(struct verify_client *v, uint32_t gpu, const volatile int *stop,
         return code;
     if (*stop)
         return VERIFY_INTERRUPTED;
-    return r.others ? postpone(&r, "others wait for a card") : VERIFY_DONE;
+    return r.others ? postpone(&r, phrase_text(PHRASE_OTHERS_WAIT, session_wording(v->session)))
+                    : VERIFY_DONE;
 }
 
 int verify_other_jobs_pending(struct verify_client *v, struct err *e)

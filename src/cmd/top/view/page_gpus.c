@@ -12,7 +12,7 @@
 #include "cmd/top/view/gpu_map.h"
 #include "cmd/top/view/sparkline.h"
 #include "core/gpu/gpu_address.h"
-#include "core/messages/phrase_substitution.h"
+#include "core/messages/phrase.h"
 
 #define SPARKLINE_WIDTH 30
 
@@ -296,8 +296,9 @@ char *page_no_gpus_text(const struct model *m)
         return text_fmt("Only jobs can open %s, so nothing can be shown until divvyd is back.",
                         m->server.closed_gpus);
     if (m->server.driver_error.code)
-        return reword(m->server.driver_error.text);
-    return problem[0] ? reword(problem) : text_dup("No NVIDIA GPU was found.");
+        return text_dup(m->server.driver_error.text);
+    return problem[0] ? phrase_driver_error(problem, WORDING_STANDARD)
+                      : text_dup("No NVIDIA GPU was found.");
 }
 
 void page_draw_gpus(const struct model *m, struct canvas *c)

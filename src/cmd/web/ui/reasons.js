@@ -2,7 +2,7 @@
 import { duration, gpuName, number, percent, request, size, taskLabel, time } from './format.js';
 import { has, join, t } from './words.js';
 
-const BYTES = /^(memory|too_large|share_too|card_shared|card_overused|over_share|crowded|recall|awaits)/;
+const BYTES = /^(memory|too_large|share_too|share_warning|card_shared|card_overused|over_share|crowded|recall|awaits)/;
 
 /** @type {(clause: Clause, value: number | undefined) => string} */
 function amount({ code, limit }, value) {

@@ -76,12 +76,12 @@ static void the_profile_list_is_formatted(void **state)
     assert_profiles(b, "A100-SXM4-80GB does not list its profiles while MIG is off; an operator "
                        "can enable it with: divvy mode GPU slices");
     b->activation = MIG_NONE;
-    assert_profiles(b, "A100-SXM4-80GB cannot be cut (no MIG)");
+    assert_profiles(b, "A100-SXM4-80GB does not support MIG");
     memcpy(b->name, "Quadro", sizeof "Quadro");
     assert_string_equal(gpu_model_short_name(b), "Quadro");
     b->name[0] = '\0';
     b->profile_count = 0;
-    assert_profiles(b, "A card that does not answer does not list its profiles");
+    assert_profiles(b, "An unresponsive GPU does not list its profiles");
 }
 
 static void assert_parts(struct gpu_model *b, const char *name, uint32_t compute, uint32_t mem)

@@ -88,11 +88,11 @@ static void each_code_has_a_word_and_a_sentence_and_comes_back(void **state)
         for (unsigned int k = 0; k < i; k++)
             assert_string_not_equal(reason_code_name((enum reason_code)i),
                                     reason_code_name((enum reason_code)k));
-        assert_string_equal(reason_first_code_name(&r), reason_code_name((enum reason_code)i));
-        /* These are named by the clause before them. */
-        if (i != REASON_GPU_FITS && i != REASON_GPU_TYPE && i != REASON_PROFILES &&
-            i != REASON_ALLOCATION_USED)
-            assert_true(words[0]);
+        if (i == REASON_SHARE_WARNING || i == REASON_IDLE_WARNING) /* the job is running */
+            assert_null(reason_first_code_name(&r));
+        else
+            assert_string_equal(reason_first_code_name(&r), reason_code_name((enum reason_code)i));
+        assert_true(words[0]);
         assert_comes_back(&r);
     }
 }

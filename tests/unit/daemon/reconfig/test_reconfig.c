@@ -58,8 +58,9 @@ void gpus_quarantine(struct daemon *of, const char *uuid, const char *why)
     around.quarantined++;
 }
 
-int gpus_lock(struct daemon *of, struct gpu_record *m, struct err *e)
+int gpus_lock(struct daemon *of, struct gpu_record *m, enum wording w, struct err *e)
 {
+    (void)w;
     (void)of, (void)m, (void)e;
     return 0;
 }

@@ -140,8 +140,8 @@ static void see(int second, const uint64_t *held, size_t count)
 
 static bool is_told(const struct job *j, int second)
 {
-    auto_free char *words = sharing_warning_text(j, later(second * CLOCK_SECOND).boot_us);
-    return words != NULL;
+    struct reason why;
+    return sharing_warning(j, later(second * CLOCK_SECOND), &why);
 }
 
 /* ---- tests ---- */

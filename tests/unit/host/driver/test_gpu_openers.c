@@ -241,7 +241,7 @@ static void the_display_module_is_named(void **state)
     openers_done(&h);
     openers_find(root, &gpu, NOT_AN_INSTANCE, &h);
     assert_true(h.drm);
-    openers_format_notes(&t, &h);
+    openers_format_notes(&t, &h, WORDING_RELEASED);
     assert_non_null(strstr(t.buf, "rmmod nvidia_drm"));
     put("/sys/module/nvidia_drm/parameters/modeset", "N\n"); /* reset for later tests */
 }
@@ -254,10 +254,10 @@ static int look_as_nobody(void)
     if (chmod(root, 0755) < 0 || setuid(65534) < 0)
         return 1;
     openers_find(root, &gpu, NOT_AN_INSTANCE, &h);
-    openers_format_notes(&t, &h);
+    openers_format_notes(&t, &h, WORDING_RELEASED);
     if (!h.hidden || openers_block(&h) || t.len)
         return 2;
-    openers_format_summary(&t, &h, NULL, NULL);
+    openers_format_summary(&t, &h, WORDING_RELEASED, NULL, NULL);
     return t.len && strstr(t.buf, "cannot be looked into; root sees") ? 0 : 3;
 }
 
@@ -296,7 +296,7 @@ static int look_without_ptrace(void)
     if (drop_ptrace() < 0)
         return 1;
     openers_find(root, &gpu, NOT_AN_INSTANCE, &h);
-    openers_format_notes(&t, &h);
+    openers_format_notes(&t, &h, WORDING_RELEASED);
     bool told = t.len && strstr(t.buf, "may have the card open") && strstr(t.buf, "CAP_SYS_PTRACE");
     return h.hidden && openers_block(&h) && told ? 0 : 2;
 }
