@@ -41,7 +41,7 @@ static void draw_row(struct table *t, const struct fairshare_row *r)
 
 void fairshare_draw(const struct fairshare_report *v, const struct screen *s, struct text *ret)
 {
-    const char *const titles[] = { "WEIGHT",  "SHARE",  s->tty ? "GPU-H" : "CARD-H",
+    const char *const titles[] = { "WEIGHT",  "SHARE",  screen_phrase(s, PHRASE_GPU_H_COLUMN),
                                    "USED",    "LEVEL",  "RANK",
                                    "RUNNING", "WAITING" };
     AUTO(table) struct table t = TABLE_INIT;

@@ -8,6 +8,7 @@
 #include "base/file.h"
 #include "core/messages/reason.h"
 #include "core/messages/share_usage.h"
+#include "core/messages/phrase.h"
 
 /* "#41 ", "#41_7 " */
 static void add_id(struct text *t, const struct job_view *v)
@@ -40,8 +41,7 @@ bool job_format_slice_timeout(struct text *t, const struct job_view *v)
 
 static void add_time_limit(struct text *t, const struct job_view *v)
 {
-    text_add(t, v->wording == WORDING_STANDARD ? "reached its time limit"
-                                               : "was ended by its time limit");
+    text_add(t, phrase_text(PHRASE_TIMED_OUT, v->wording));
     if (v->limit_us) {
         text_add(t, " of ");
         text_add_limit(t, v->limit_us);

@@ -39,20 +39,16 @@ static int64_t state_since(const struct job_view *v)
     return v->submit_wall_us;
 }
 
-/* Piped output keeps the released wording. */
 static const char *memory_kill_text(const struct job_view *v)
 {
     /* Only a GPU memory kill has a reason, which gives the usage and the limit. */
     bool gpu = v->state == JOB_OOM && v->reason;
-    if (v->wording == WORDING_STANDARD)
-        return gpu ? "GPU memory limit exceeded" : "RAM limit exceeded";
-    return gpu ? "its share of a card" : "its memory limit";
+    return phrase_text(gpu ? PHRASE_OVER_GPU_MEMORY : PHRASE_OVER_RAM, v->wording);
 }
 
 /* Appends "exit 3", "killed by signal 9 (Killed)" and so on; nothing if the job has not ended. */
 static void job_add_end(struct text *t, const struct job_view *v)
 {
-    bool standard = v->wording == WORDING_STANDARD;
     const struct job_exit *x = &v->exit;
     switch (x->kind) {
     case EXIT_NONE:
@@ -67,7 +63,7 @@ static void job_add_end(struct text *t, const struct job_view *v)
         text_add(t, memory_kill_text(v));
         break;
     case EXIT_TIMEOUT:
-        text_add(t, standard ? "reached its time limit" : "its time limit");
+        text_add(t, phrase_text(PHRASE_TIME_LIMIT_END, v->wording));
         if (v->limit_us) {
             text_add(t, " of ");
             text_add_limit(t, v->limit_us);
@@ -80,8 +76,8 @@ static void job_add_end(struct text *t, const struct job_view *v)
         text_addf(t, "could not be started%s%s", x->text[0] ? ": " : "", x->text);
         break;
     case EXIT_LOST:
-        text_addf(t, "%s%s%s", standard ? "exit status unknown" : "nobody saw it end",
-                  x->text[0] ? ": " : "", x->text);
+        text_addf(t, "%s%s%s", phrase_text(PHRASE_EXIT_UNKNOWN, v->wording), x->text[0] ? ": " : "",
+                  x->text);
         break;
     case EXIT_INTERRUPTED:
         text_add(t, x->text[0] ? x->text : "interrupted");
@@ -102,7 +98,7 @@ static void add_end_and_reason(struct text *t, const struct job_view *v)
 const char *job_reason_without_request(const struct job_view *v)
 {
     AUTO(text) struct text begin = TEXT_INIT;
-    text_add(&begin, v->wording == WORDING_STANDARD ? "waiting for " : "waits for ");
+    text_add(&begin, phrase_text(PHRASE_WAITS_FOR, v->wording));
     format_request(&begin, &v->request, v->wording);
     text_add(&begin, ": ");
     return v->reason + (text_starts(v->reason, begin.buf) ? begin.len : 0);
@@ -182,13 +178,13 @@ void queue_table_add(struct queue_table *q, const struct job_view *v, int64_t no
     table_cell(t, where.buf);
 }
 
-static void add_columns(struct table *t, bool tty)
+static void add_columns(struct table *t, const struct screen *s)
 {
     table_column(t, "ID", 0);
     table_column(t, "USER", TABLE_TRUNCATE);
     table_column(t, "ACCOUNT", TABLE_TRUNCATE);
     table_column(t, "NAME", TABLE_TRUNCATE | TABLE_ELIDE_COMMON);
-    table_column(t, tty ? "REQUEST" : "ASKS", TABLE_TRUNCATE_LAST);
+    table_column(t, screen_phrase(s, PHRASE_REQUEST_COLUMN), TABLE_TRUNCATE_LAST);
     table_column(t, "STATE", 0);
     table_column(t, "SINCE", 0);
     table_column(t, "WHERE / WHY", TABLE_BELOW);
@@ -199,7 +195,7 @@ void queue_table_init(struct queue_table *q, const struct screen *s)
     for (size_t i = 0; i < SECTIONS; i++) {
         q->parts[i] = (struct table)TABLE_INIT;
         q->parts[i].untitled = i > 0;
-        add_columns(&q->parts[i], s->tty);
+        add_columns(&q->parts[i], s);
     }
 }
 
@@ -245,19 +241,18 @@ static void rows_request(struct table *t, const struct job_view *v)
     AUTO(text) struct text who = TEXT_INIT;
     AUTO(text) struct text asks = TEXT_INIT;
     AUTO(text) struct text limit = TEXT_INIT;
-    bool standard = v->wording == WORDING_STANDARD;
     text_addf(&who, "%s (%u)", v->user, (unsigned)v->uid);
     if (v->account)
         text_addf(&who, ", account %s", v->account);
     if (v->qos && v->qos[0])
-        text_addf(&who, ", %s %s", standard ? "QOS" : "class", v->qos);
+        text_addf(&who, ", %s %s", phrase_text(PHRASE_QOS, v->wording), v->qos);
     row(t, "user", who.buf);
     format_request(&asks, &v->request, v->wording);
     if (v->request.spread)
-        text_add(&asks, standard ? ", on different GPUs" : ", on different cards");
+        text_add(&asks, phrase_text(PHRASE_SPREAD, v->wording));
     text_add(&asks, v->request.exact ? ", exactly" : "");
     text_add(&asks, v->request.or_7g ? ", or full slices" : "");
-    row(t, standard ? "request" : "asks", asks.buf);
+    row(t, phrase_text(PHRASE_REQUEST_ROW, v->wording), asks.buf);
     if (v->limit_us)
         text_add_limit(&limit, v->limit_us);
     row(t, "limit", v->limit_us ? limit.buf : "none");
@@ -268,7 +263,7 @@ static void add_limit(struct text *t, const struct job_view *v, const char *word
 {
     text_addf(t, "%s%s", t->len ? ", " : "", words);
     if (v->enforced >= 0 && !(v->enforced & bit))
-        text_add(t, v->wording == WORDING_STANDARD ? " (not enforced)" : " (not held here)");
+        text_add(t, phrase_text(PHRASE_NOT_ENFORCED, v->wording));
 }
 
 static void rows_limits(struct table *t, const struct job_view *v)
@@ -353,7 +348,6 @@ static void row_granted(struct table *t, const struct job_view *v)
 
 static void rows_placement(struct table *t, const struct job_view *v)
 {
-    bool standard = v->wording == WORDING_STANDARD;
     for (size_t i = 0; i < v->place.count; i++) {
         const struct placement_item *p = &v->place.items[i];
         AUTO(text) struct text words = TEXT_INIT;
@@ -362,11 +356,11 @@ static void rows_placement(struct table *t, const struct job_view *v)
         if (v->tasks > 1)
             text_addf(&words, "  task %u", p->task);
         format_share_compute(&words, "  ", &p->terms);
-        row(t, i ? "" : standard ? "placement" : "place", words.buf);
+        row(t, i ? "" : phrase_text(PHRASE_PLACEMENT_ROW, v->wording), words.buf);
     }
     row(t, "nodes", v->nodes);
     row_granted(t, v);
-    row(t, standard ? "GPU type" : "card", v->gpu_model);
+    row(t, phrase_text(PHRASE_GPU_TYPE_ROW, v->wording), v->gpu_model);
     if (v->sharing) {
         row_sharing(t, v); /* jobs on a shared GPU are not isolated */
     } else if (v->isolation) {
@@ -427,8 +421,7 @@ static void row_gpu_use(struct table *t, const struct job_view *v)
         text_add(&used, "at most ");
         text_add_size(&used, x->gpu_mem_peak_bytes);
     } else {
-        text_addf(&used, "n/a (never seen on its %s)",
-                  v->wording == WORDING_STANDARD ? "GPU" : "card");
+        text_addf(&used, "n/a (never seen on its %s)", phrase_text(PHRASE_GPU, v->wording));
     }
     if (x->gpu_load_known)
         text_addf(&used, ", busy for %u%% of the time", (unsigned)x->gpu_load_percent);

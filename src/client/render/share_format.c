@@ -22,7 +22,7 @@ static void add_compute_totals(struct text *t, const struct inventory_gpu *c)
     text_add(t, " free");
 }
 
-void share_format_totals(struct text *t, const struct inventory_gpu *c, bool tty)
+void share_format_totals(struct text *t, const struct inventory_gpu *c, const struct screen *s)
 {
     uint64_t allocated = inventory_share_limits_bytes(c, INT64_MIN);
     text_addf(t, "%s: ", sharing_mode_text(sharing_enforcer(c)));
@@ -30,20 +30,18 @@ void share_format_totals(struct text *t, const struct inventory_gpu *c, bool tty
         add_size_of(t, allocated, sharing_capacity_bytes(&c->gpu));
     else
         text_add_size(t, sharing_capacity_bytes(&c->gpu));
-    text_add(t, !allocated ? " free" : tty ? " allocated" : " promised");
+    text_add(t, !allocated ? " free" : screen_phrase(s, PHRASE_ALLOCATED));
     if (inventory_borrowed_bytes(c)) {
         text_add(t, ", ");
         text_add_size(t, inventory_borrowed_bytes(c));
         text_add(t, " borrowed");
     }
     add_compute_totals(t, c);
-    if (tty && c->timeslice[0])
+    if (s->tty && c->timeslice[0])
         text_addf(t, "; %s time slice", c->timeslice);
     if (c->mode != MODE_SHARED)
-        text_addf(t,
-                  tty ? "; accepts no new jobs, and changes to mode %s when idle"
-                      : "; takes no new job, and is %s when the last has gone",
-                  gpu_mode_name(c->mode));
+        phrase_add(t, PHRASE_MODE_PENDING, screen_wording(s),
+                   TEMPLATE_VALUES({ "mode", .text = gpu_mode_name(c->mode) }));
 }
 
 void share_format_amounts(struct text *t, const struct inventory_share *s)

@@ -5,10 +5,11 @@
 #define DIVVY_CLIENT_RENDER_SHARE_FORMAT_H
 
 #include "base/text.h"
+#include "client/render/terminal_capabilities.h"
 #include "core/gpu/inventory.h"
 
-/* "shared, cooperative: 14.0 GiB of 23.2 GiB allocated". Pipes keep the released wording. */
-void share_format_totals(struct text *t, const struct inventory_gpu *c, bool tty);
+/* "shared, cooperative: 14.0 GiB of 23.2 GiB allocated". */
+void share_format_totals(struct text *t, const struct inventory_gpu *c, const struct screen *s);
 
 /* "3.1 GiB of 4.0 GiB", or the limit alone if the usage is unknown. */
 void share_format_amounts(struct text *t, const struct inventory_share *s);

@@ -29,12 +29,12 @@ static void draw_summary(const struct job_view *job, const struct why_view *v,
     draw_line(t.len ? t.buf : v->summary, s, ret);
 }
 
-/* JSON and pipes keep the released labels. */
+/* JSON has the released labels. */
 static const char *term_label(const char *what, const struct screen *s)
 {
-    if (s->tty && text_same(what, "asks"))
-        return "request";
-    return s->tty && text_same(what, "class") ? "QOS" : what;
+    if (text_same(what, "asks"))
+        return screen_phrase(s, PHRASE_REQUEST_ROW);
+    return text_same(what, "class") ? screen_phrase(s, PHRASE_QOS) : what;
 }
 
 void why_draw(const struct why_view *v, const struct job_view *job, const struct screen *s,

@@ -51,13 +51,13 @@ static void row_directory(struct table *t, const struct daemon_view *v)
     table_set_colour(t, COLOUR_BAD);
 }
 
-static void row_isolation(struct table *t, const struct daemon_view *v, bool tty)
+static void row_isolation(struct table *t, const struct daemon_view *v, enum wording w)
 {
     AUTO(text) struct text words = TEXT_INIT;
     text_add(&words, v->isolation ? v->isolation : "n/a");
     if (v->isolation_why && v->private_root) /* expected; --json has the cause */
         text_addf(&words, " (private %s: jobs can open every GPU that you can)",
-                  tty ? "instance" : "Divvy");
+                  phrase_text(PHRASE_INSTANCE, w));
     else if (v->isolation_why)
         text_addf(&words, ": %s", v->isolation_why);
     row(t, "isolation", words.buf);
@@ -93,7 +93,7 @@ static void add_pool_hint(struct text *t, struct client *c)
     inventory_done(&inv);
 }
 
-static void row_gpus(struct table *t, struct client *c, const struct daemon_view *v, bool tty)
+static void row_gpus(struct table *t, struct client *c, const struct daemon_view *v, enum wording w)
 {
     AUTO(text) struct text words = TEXT_INIT;
     text_addf(&words, "%u, %u of them in pool queue", v->gpus, v->gpus_queue);
@@ -103,7 +103,7 @@ static void row_gpus(struct table *t, struct client *c, const struct daemon_view
         text_addf(&words, ", %u with a problem (see divvy gpus)", v->gpus_unhealthy);
     if (v->gpus_ignored)
         text_addf(&words, "; divvy.yaml ignores %u", v->gpus_ignored);
-    row(t, tty ? "GPUs" : "cards", words.buf);
+    row(t, phrase_text(PHRASE_GPUS_ROW, w), words.buf);
     if (v->gpus_unhealthy)
         table_set_colour(t, COLOUR_BAD);
 }
@@ -248,9 +248,9 @@ int subcommand_status(struct session *s, int argc, char **argv)
     row_daemon(&t, &v);
     row_driver(&t, &v, screen_wording(&s->screen));
     row_directory(&t, &v);
-    row_isolation(&t, &v, s->screen.tty);
+    row_isolation(&t, &v, screen_wording(&s->screen));
     row_filter(&t, &v);
-    row_gpus(&t, c, &v, s->screen.tty);
+    row_gpus(&t, c, &v, screen_wording(&s->screen));
     row_jobs(&t, &v);
     row_machine(&t, &v);
     row_estimates(&t, &v);

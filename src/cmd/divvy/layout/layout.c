@@ -418,9 +418,7 @@ static enum layout_verdict check_rule(const struct layout *l, const struct layou
                                        : phrase_text(PHRASE_UNKNOWN_MODEL, wording);
     table_cell(t, l->label ? l->label : l->file);
     table_cellf(t, "line %u", w->line);
-    table_cell(t, all.fits.len                  ? "fits"
-                  : wording == WORDING_STANDARD ? "fits no GPU"
-                                                : "fits no board");
+    table_cell(t, all.fits.len ? "fits" : phrase_text(PHRASE_FITS_NO_MODEL, wording));
     table_set_colour(t, all.fits.len ? COLOUR_GOOD : COLOUR_BAD);
     table_cell(t, words);
     json_t *j = json_object();

@@ -85,8 +85,7 @@ static void draw_mode_change(struct drawing *d, const struct layout_change *ch)
     if (ch->mig_switch < 0)
         return;
     bool reset = d->gpu->gpu.gpu_model.activation == MIG_BY_RESET;
-    const char *note =
-        d->screen->tty ? "the driver will reset this GPU" : "the driver resets this card for it";
+    const char *note = screen_phrase(d->screen, PHRASE_WILL_RESET);
     row(d, ch->mig_switch ? "MIG on" : "MIG off", COLOUR_WAIT, reset ? note : "no reset needed");
 }
 

@@ -164,7 +164,7 @@ static void row_table(struct table *t, const struct job_view *v, json_t *j, int6
 
 /* ---- the list ---- */
 
-static void add_columns(struct table *t, bool tty)
+static void add_columns(struct table *t, const struct screen *s)
 {
     const struct {
         const char *title;
@@ -173,11 +173,11 @@ static void add_columns(struct table *t, bool tty)
                     { "USER", TABLE_TRUNCATE },
                     { "ACCOUNT", TABLE_TRUNCATE },
                     { "NAME", TABLE_TRUNCATE },
-                    { tty ? "REQUEST" : "ASKS", TABLE_TRUNCATE_LAST },
+                    { screen_phrase(s, PHRASE_REQUEST_COLUMN), TABLE_TRUNCATE_LAST },
                     { "STATE", 0 },
                     { "ENDED", 0 },
                     { "RAN", TABLE_RIGHT },
-                    { tty ? "GPU-H" : "CARD-H", TABLE_RIGHT },
+                    { screen_phrase(s, PHRASE_GPU_H_COLUMN), TABLE_RIGHT },
                     { "IDLE", TABLE_RIGHT } };
     for (size_t i = 0; i < ARRAY_LEN(columns); i++)
         table_column(t, columns[i].title, columns[i].flags);
@@ -262,7 +262,7 @@ static int print(struct session *s, struct client *c, struct history_filter *f, 
     AUTO(text) struct text t = TEXT_INIT;
     struct err e = ERR_INIT;
     int status = STATUS_OK;
-    add_columns(&o.table, s->screen.tty);
+    add_columns(&o.table, &s->screen);
     if (csv)
         text_add(&t, csv_head);
     for (int more = 1; more > 0 && status == STATUS_OK;) {

@@ -225,10 +225,11 @@ static int print(const struct session *s, const struct replay_call *c, const str
         replay_csv(t, c->variants, c->count, c->tells, &out);
         return subcommand_print(&out);
     }
-    text_addf(&out, "%zu job%s", t->count, t->count == 1 && s->screen.tty ? "" : "s");
+    phrase_add(&out, PHRASE_JOB_COUNT, screen_wording(&s->screen),
+               TEMPLATE_VALUES({ "count", .number = t->count }));
     if (t->left_out)
         text_addf(&out, " (%zu left out%s)", t->left_out,
-                  s->screen.tty ? "" : ": never ran, or used no GPU");
+                  screen_phrase(&s->screen, PHRASE_LEFT_OUT));
     const struct replay_stats *first = &c->variants[0].figures;
     if (first->never > first->over_limit)
         text_addf(&out, ", %zu of them need GPUs that this server lacks",

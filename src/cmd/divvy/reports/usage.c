@@ -51,9 +51,10 @@ static error_t parse_short_usage(int key, char *arg, struct argp_state *state)
     exit(STATUS_OK);
 }
 
-static const char *title(enum ledger_by by, bool tty)
+static const char *title(enum ledger_by by, const struct screen *s)
 {
-    const char *const titles[] = { "USER", "ACCOUNT", "PROFILE", tty ? "GPU" : "CARD" };
+    const char *const titles[] = { "USER", "ACCOUNT", "PROFILE",
+                                   screen_phrase(s, PHRASE_GPU_COLUMN) };
     return titles[by];
 }
 
@@ -87,7 +88,7 @@ static void draw(const struct ledger *l, const struct screen *s, struct text *re
 {
     AUTO(table) struct table t = TABLE_INIT;
     bool outside = has_outside(l);
-    table_column(&t, title(l->by, s->tty), TABLE_TRUNCATE);
+    table_column(&t, title(l->by, s), TABLE_TRUNCATE);
     table_column(&t, "GPUS", TABLE_RIGHT);
     table_column(&t, "ASKED-H", TABLE_RIGHT);
     table_column(&t, "HELD-H", TABLE_RIGHT);
