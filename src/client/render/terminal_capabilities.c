@@ -35,7 +35,8 @@ struct screen screen_of_stdout(void)
 
 enum wording screen_wording(const struct screen *s)
 {
-    return s->tty ? WORDING_STANDARD : WORDING_RELEASED;
+    bool standard = s->tty || text_same(getenv("DIVVY_WORDING"), "standard");
+    return standard ? WORDING_STANDARD : WORDING_RELEASED;
 }
 
 const char *screen_phrase(const struct screen *s, enum phrase p)

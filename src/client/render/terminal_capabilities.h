@@ -25,7 +25,7 @@ unsigned screen_width(int fd);
 /* Detects the capabilities of stdout. Needs setlocale(LC_CTYPE, ""). */
 struct screen screen_of_stdout(void);
 
-/* The standard wording for a terminal, and otherwise the released one. */
+/* The standard wording for a terminal or with DIVVY_WORDING=standard, otherwise the released one. */
 enum wording screen_wording(const struct screen *s);
 /* Returns a phrase in that wording. */
 const char *screen_phrase(const struct screen *s, enum phrase p);

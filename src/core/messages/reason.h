@@ -6,8 +6,8 @@
  *
  * Scripts match the released wording, so it never changes. It goes to JSON, the database, hook
  * variables, piped tables and the Slurm-compatible commands. The standard wording is for people:
- * terminals and error messages. Times are in the time zone of the calling process. A reason
- * without clauses produces no text.
+ * terminals and error messages. Newer codes have only that one (see texts.h). Times are in the time
+ * zone of the calling process. A reason without clauses produces no text.
  */
 #ifndef DIVVY_CORE_MESSAGES_REASON_H
 #define DIVVY_CORE_MESSAGES_REASON_H

@@ -1,5 +1,8 @@
 """People read reasons in the standard wording; scripts get the released text."""
+import ctypes.util
 import json
+
+import pytest
 
 import harness
 
@@ -57,6 +60,31 @@ def test_headings_are_reworded_only_on_a_terminal(divvy):
         assert released in divvy.run(command).stdout
         screen = on_terminal(divvy, command)
         assert standard in screen and released not in screen, screen
+
+
+def test_a_variable_selects_the_standard_wording_in_pipes_but_not_in_json(divvy):
+    job = divvy.submit("--hold", "--gpus", "2", "--", "true")
+    divvy.run("health", "out", "gpu0")
+
+    def piped(*args):
+        return harness.run("env", "DIVVY_WORDING=standard", divvy.client, *args, env=divvy.env).stdout
+
+    assert "REQUEST" in piped("queue") and "2 whole GPUs" in piped("queue")
+    assert "not eligible to start" in piped("why", job)
+    assert "quarantined by an operator" in piped("health")
+    assert "not in line as long as that is so" in piped("why", "--json", job)
+    assert json.loads(piped("show", "--json", job))["asks"] == "2 whole cards"
+
+
+def test_a_missing_driver_keeps_its_released_text_only_for_scripts(box):
+    if ctypes.util.find_library("nvidia-ml"):
+        pytest.skip("the host lacks: a system without the NVIDIA driver")
+    box.divvy.start(env={"DIVVY_NVML": "", "LD_LIBRARY_PATH": ""})
+    harness.until(lambda: box.divvy.json("status")["driver_trouble"], "the driver is missed")
+    assert "with simulated cards" in box.divvy.json("status")["driver_trouble"]
+    assert "with simulated cards" in box.divvy.run("status", check=False).stdout
+    assert "with simulated GPUs" in on_terminal(box.divvy, "status")
+    assert "with simulated GPUs" in box.divvy.run("gpus", check=False).stderr
 
 
 def test_standard_error_has_the_standard_wording_also_in_a_pipe(box):

@@ -87,11 +87,11 @@ struct health_view *health_view_new(json_t *json, struct err *e)
 
 /* ---- showing health ---- */
 
-/* A terminal gets the standard wording if divvyd sent the facts; a pipe gets divvyd's text. */
-static void add_cause(struct text *t, const struct health_view_part *part, bool tty)
+/* The standard wording needs the facts, which an older divvyd does not send. */
+static void add_cause(struct text *t, const struct health_view_part *part, bool standard)
 {
     struct health h = { .number = (uint64_t)part->number };
-    if (tty && part->number >= 0 && part->cause) {
+    if (standard && part->number >= 0 && part->cause) {
         h.state = health_state_from_name(part->state);
         h.cause = fault_kind_from_name(part->cause);
     }
@@ -99,7 +99,7 @@ static void add_cause(struct text *t, const struct health_view_part *part, bool 
         format_health_as(t, &h, WORDING_STANDARD);
     else
         text_add(t, part->reason);
-    if (tty && text_same(part->cleared_by, health_cleared_by_text(CLEARED_BY_ITSELF)))
+    if (standard && text_same(part->cleared_by, health_cleared_by_text(CLEARED_BY_ITSELF)))
         text_add(t, h.cause == FAULT_GONE ? "; clears when it responds again"
                                           : "; clears automatically");
     else
@@ -107,13 +107,13 @@ static void add_cause(struct text *t, const struct health_view_part *part, bool 
 }
 
 static void add_row(struct table *t, const char *name, const struct health_view_part *part,
-                    bool tty, int64_t now_us)
+                    bool standard, int64_t now_us)
 {
     AUTO(text) struct text since = TEXT_INIT, why = TEXT_INIT;
     if (part->since_wall_us >= 0)
         screen_add_elapsed(&since, part->since_wall_us, now_us);
     if (part->reason)
-        add_cause(&why, part, tty);
+        add_cause(&why, part, standard);
     table_cell(t, name);
     table_cell(t, part->state);
     if (!text_same(part->state, "ok"))
@@ -123,14 +123,15 @@ static void add_row(struct table *t, const char *name, const struct health_view_
 }
 
 /* A slice gets a row only if it is unhealthy and its state differs from its GPU's. */
-static void add_gpu(struct table *t, const struct health_view_gpu *gpu, bool tty, int64_t now_us)
+static void add_gpu(struct table *t, const struct health_view_gpu *gpu, bool standard,
+                    int64_t now_us)
 {
     auto_free char *name = text_fmt("gpu%u", gpu->ordinal);
-    add_row(t, name, &gpu->health, tty, now_us);
+    add_row(t, name, &gpu->health, standard, now_us);
     for (size_t i = 0; i < gpu->slice_count; i++) {
         const struct health_view_part *slice = &gpu->slices[i];
         if (!text_same(slice->state, "ok") && !text_same(slice->state, gpu->health.state))
-            add_row(t, slice->where, slice, tty, now_us);
+            add_row(t, slice->where, slice, standard, now_us);
     }
 }
 
@@ -164,16 +165,18 @@ static void add_notes(struct text *t, const struct health_view_gpu *gpu)
     add_cuda_note(t, gpu);
 }
 
-static void add_event(struct table *t, const struct health_view_event *event, bool tty,
-                      int64_t now_us)
+static void add_event(struct table *t, const struct health_view_event *event,
+                      const struct screen *s, int64_t now_us)
 {
     AUTO(text) struct text when = TEXT_INIT, whose = TEXT_INIT, over = TEXT_INIT;
     screen_add_timestamp(&when, event->wall_us, now_us);
     if (event->job)
         text_addf(&whose, "#%s %s",
-                  tty && event->job_label ? event->job_label : job_label_of(event->job, 0, 0).text,
+                  s->tty && event->job_label ? event->job_label
+                                             : job_label_of(event->job, 0, 0).text,
                   event->user ? event->user : "");
-    enum fault_kind kind = tty ? fault_kind_from_name(event->kind) : FAULT_NONE;
+    enum fault_kind kind =
+        screen_wording(s) == WORDING_STANDARD ? fault_kind_from_name(event->kind) : FAULT_NONE;
     if (kind != FAULT_NONE)
         format_fault_as(&over, kind, event->number, WORDING_STANDARD);
     else
@@ -197,7 +200,7 @@ static void draw_events(const struct session *s, const struct health_view_gpu *g
     table_column(&t, "JOB", 0);
     table_column(&t, "WHAT", TABLE_WRAP);
     for (size_t i = 0; i < gpu->event_count; i++)
-        add_event(&t, &gpu->events[i], s->screen.tty, now_us);
+        add_event(&t, &gpu->events[i], &s->screen, now_us);
     text_add(ret, "\n");
     table_draw(&t, &s->screen, ret);
 }
@@ -228,7 +231,7 @@ static int draw(const struct session *s, const struct health_view *v, bool event
     table_column(&t, "SINCE", 0);
     table_column(&t, "WHY", TABLE_WRAP);
     for (size_t i = 0; i < v->gpu_count; i++)
-        add_gpu(&t, &v->gpus[i], s->screen.tty, now_us);
+        add_gpu(&t, &v->gpus[i], screen_wording(&s->screen) == WORDING_STANDARD, now_us);
     table_draw(&t, &s->screen, &out);
     for (size_t i = 0; i < v->gpu_count; i++)
         add_notes(&out, &v->gpus[i]);
