@@ -17,7 +17,7 @@ static void add(struct phrases *p, int importance, unsigned style, const char *k
                 const char *full, const char *brief)
 {
     if (full[0] && p->count < PHRASES_MAX)
-        p->items[p->count++] = (struct phrase){
+        p->items[p->count++] = (struct phrases_item){
             importance, style, text_dup(key), { text_dup(full), text_dup(brief) }, OMITTED
         };
 }
@@ -34,7 +34,7 @@ void phrases_add_key(struct phrases *p, int importance, bool enabled, const char
     add(p, importance, enabled ? STYLE_PLAIN : STYLE_DIM, key, label, label);
 }
 
-static int width_of(const struct phrase *phrase, int form)
+static int width_of(const struct phrases_item *phrase, int form)
 {
     int key = phrase->key ? canvas_text_width(phrase->key) + 1 : 0;
     return form == OMITTED ? 0 : key + canvas_text_width(phrase->forms[form]) + GAP;
@@ -50,7 +50,7 @@ static int promote(struct phrases *p, int from, int to, int space)
             if (!tried[i] &&
                 (best == p->count || p->items[i].importance > p->items[best].importance))
                 best = i;
-        struct phrase *phrase = &p->items[best];
+        struct phrases_item *phrase = &p->items[best];
         int more = width_of(phrase, to) - width_of(phrase, from);
         tried[best] = true;
         /* The most important one appears in any case, truncated if necessary. */
@@ -66,7 +66,7 @@ int phrases_draw(struct phrases *p, struct canvas *c, int x, int y, int width)
 {
     int end = x + width;
     (void)promote(p, BRIEF, FULL, promote(p, OMITTED, BRIEF, width + GAP));
-    for (const struct phrase *phrase = p->items; phrase < p->items + p->count; phrase++) {
+    for (const struct phrases_item *phrase = p->items; phrase < p->items + p->count; phrase++) {
         unsigned key_style = phrase->style == STYLE_DIM ? STYLE_DIM : STYLE_ACCENT | STYLE_STRONG;
         if (phrase->form == OMITTED)
             continue;

@@ -12,7 +12,7 @@
 
 #define PHRASES_MAX 24
 
-struct phrase {
+struct phrases_item {
     int importance;
     unsigned style;
     char *key;      /* drawn before the text in its own style; may be NULL */
@@ -21,7 +21,7 @@ struct phrase {
 };
 
 struct phrases {
-    struct phrase items[PHRASES_MAX];
+    struct phrases_item items[PHRASES_MAX];
     size_t count;
 };
 
