@@ -201,6 +201,23 @@ def test_an_option_without_an_equivalent_is_refused_by_name(site, alice):
     assert site.login.jobs().keys() <= jobs.keys()
 
 
+def test_refused_subcommands_suggest_a_command_that_works(alice):
+    job = submit(alice, "--", "bash", "-c", "trap 'touch signalled' USR1; touch started; while :; do sleep 0.1; done")
+    until((alice.home / "started").exists, "the job runs", every=0.2)
+
+    def follow(expected, *words, typed=""):
+        status, message = refusal(alice, *words)
+        assert status != 0 and message.endswith(f"use: {expected}")
+        command = expected.replace("ID", str(job)).replace("SIGNAL", "USR1")
+        return alice.shell(f"{command} <<<{shlex.quote(typed)}").stdout
+
+    assert f"in {job}" in follow("srun --jobid=ID --overlap --pty bash", "attach", job, typed="echo in $SLURM_JOB_ID; exit")
+    follow("scancel --full --signal=SIGNAL ID", "signal", "USR1", job)
+    until((alice.home / "signalled").exists, "the job gets the signal", every=0.2)
+    follow("scontrol requeue ID", "requeue", job)
+    assert "Restarts=1" in alice.run("scontrol", "show", "job", job).stdout.split()
+
+
 def test_other_commands_and_variables_do_not_interfere(site, alice):
     done = alice.shell(f"""export PATH={harness.PROGRAMS}/srun:$PATH SQUEUE_USERS=bob SQUEUE_FORMAT=%i SLURM_TIME_FORMAT=relative
                            divvy submit --hold -- true; divvy run -- echo ran; divvy queue --json --state waiting""")

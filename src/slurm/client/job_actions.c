@@ -63,7 +63,7 @@ static int submit(json_t *job, struct slurm_output *site, json_t **ret, struct e
         return r;
     uint64_t id = strtoull(output.out, NULL, 10);
     if (!id)
-        return err_set(e, -EPROTO, "sbatch accepted the job but printed no job ID");
+        return err_set(e, -EPROTO, "the job was accepted, but no job ID came from sbatch");
     auto_free char *note = slurm_program_message("sbatch", output.errors);
     *ret = json_object();
     json_put_u64(*ret, "id", id);
@@ -119,7 +119,7 @@ int slurm_estimate_start(json_t *body, json_t **ret, struct err *e)
     const char *time = strstr(output.errors, " to start at ");
     char *nodes = strstr(output.errors, " on nodes ");
     if (!time || !nodes)
-        return err_set(e, -EPROTO, "sbatch --test-only printed no start time");
+        return err_set(e, -EPROTO, "Slurm gave no start time for the job");
     int64_t start_us = (uint32_t)strtoul(time + strlen(" to start at "), NULL, 10) * CLOCK_SECOND;
     nodes += strlen(" on nodes ");
     *ret = json_object();

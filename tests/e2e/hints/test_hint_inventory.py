@@ -7,7 +7,7 @@ import harness
 import shell_sessions
 from suggested_commands import commands_in, pattern, suggested
 
-# Commands of Divvy that need more than a session has, by their beginning, and the test that runs them.
+# Commands that need more than a session has, by their beginning, and the test that runs them.
 ELSEWHERE = {
     "divvy --host": "cli/test_remote_hosts.py",
     "divvy attach --resume": "jobs/test_resume.py",
@@ -20,8 +20,12 @@ ELSEWHERE = {
     "divvy run --keep-on-hangup": "jobs/test_resume.py",
     "divvy slurm conf": "slurm/test_slurm_diff.py",
     "divvy slurm": "slurm/test_slurm.py",
+    "divvy submit --when": "../slurm/test_login.py",
     "divvy verify": "health/test_verify.py",
     "divvy web": "web/test_web_server.py",
+    "scancel --full": "../slurm/test_login.py",
+    "scontrol requeue ID": "../slurm/test_login.py",
+    "srun --jobid": "../slurm/test_login.py",
 }
 # Text that is not meant to be typed as it stands, and the files that have it.
 NOT_SUGGESTED = {
