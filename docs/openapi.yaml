@@ -2334,7 +2334,7 @@ components:
                  profile_start, slice_unknown, reset_first, card_ill, card_no_mig, slices_hidden,
                  kept_for_service, service_gpus, service_too_large, beside_replicas,
                  booked, own_booking, other_booking, recurring,
-                 no_mig, no_model, not_eligible, attained, close_gpu, share_warning, idle_warning, gpu_opened]
+                 not_eligible, attained, close_gpu, share_warning, idle_warning, gpu_opened]
         gpu: {type: integer, description: "The GPU index, N in gpuN"}
         job: {type: integer, nullable: true, description: The job that the clause refers to. Null if it refers to other holders}
         array_id: {type: integer, description: Present if `job` or `holder` is an unfinished array task}
@@ -2354,7 +2354,7 @@ components:
             The limited resource. Compute and memory are in millionths of a GPU, and time is in
             microseconds
         scope: {type: string, enum: [account, class, server, long], description: "The scope of the limit. `class` is a QOS, and `long` covers jobs that are neither short nor interactive"}
-        name: {type: string, nullable: true, description: The name of the account or QOS}
+        name: {type: string, nullable: true, description: "The name of the account or QOS. In `profiles`, a GPU model that lacks MIG"}
         user: {type: string, nullable: true}
         rival: {type: string, nullable: true, description: The limit applies while this user is waiting}
         profile: {type: string, nullable: true}

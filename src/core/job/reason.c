@@ -90,9 +90,7 @@ static const struct {
     [REASON_BUSY_ONE_TYPE] = { "busy_alike", REQUEST | COUNT },
     [REASON_ONE_GPU_TYPE] = { "one_kind", 0 },
     [REASON_GPU_TYPE] = { "kind", TEXT | COUNT },
-    [REASON_PROFILES] = { "profiles", TEXT },
-    [REASON_NO_MIG] = { "no_mig", TEXT },
-    [REASON_NO_MODEL] = { "no_model", 0 },
+    [REASON_PROFILES] = { "profiles", TEXT | NAME },
     [REASON_NEAREST] = { "nearest", PROFILE | COUNT },
     [REASON_GPU_FREE] = { "card_free", GPU },
     [REASON_GPU_RESERVED_FOR_IT] = { "card_kept", GPU },
@@ -279,12 +277,14 @@ void reason_add_exit(struct reason *r, const struct job_exit *x, int64_t limit_u
 
 struct reason_clause reason_profiles_clause(const struct gpu_model *model)
 {
-    if (!model->name[0])
-        return (struct reason_clause){ .code = REASON_NO_MODEL };
-    bool no_mig = !model->profile_count && model->activation == MIG_NONE;
-    struct reason_clause c = { .code = no_mig ? REASON_NO_MIG : REASON_PROFILES };
-    auto_free char *profiles = gpu_model_profiles_text(model);
-    text_fit(c.text, sizeof c.text, no_mig ? gpu_model_short_name(model) : profiles);
+    struct reason_clause c = { .code = REASON_PROFILES };
+    if (model->name[0] && !model->profile_count && model->activation == MIG_NONE)
+        text_fit(c.name, sizeof c.name, gpu_model_short_name(model));
+    /* `text` is a released fact, so it keeps the released wording. */
+    auto_free char *text = c.name[0]        ? text_fmt("%s cannot be cut (no MIG)", c.name)
+                           : model->name[0] ? gpu_model_profiles_text(model)
+                                            : text_dup(REASON_TEXT_NO_MODEL);
+    text_fit(c.text, sizeof c.text, text);
     return c;
 }
 

@@ -84,9 +84,7 @@ enum reason_code {
     /* What the server has. */
     REASON_ONE_GPU_TYPE, /* all tasks must run on one GPU type */
     REASON_GPU_TYPE,     /* text, count: the number of GPUs of a type */
-    REASON_PROFILES,     /* text: the profiles of a GPU model */
-    REASON_NO_MIG,       /* text: a GPU model that has no profiles */
-    REASON_NO_MODEL,     /* the model of an unresponsive GPU is unknown */
+    REASON_PROFILES,     /* text: the profiles of a GPU model; name: the model, if it lacks MIG */
     REASON_NEAREST,      /* profile, count: the closest profile, and the requested size in GB */
     /* The state of one GPU, and who holds a resource until when. */
     REASON_GPU_FREE,               /* gpu */
@@ -264,6 +262,7 @@ void reason_add(struct reason *r, const struct reason_clause *c);
 void reason_add_exit(struct reason *r, const struct job_exit *x, int64_t limit_us);
 /* The clause that lists the profiles of a GPU model, or says why it has none. */
 struct reason_clause reason_profiles_clause(const struct gpu_model *model);
+#define REASON_TEXT_NO_MODEL "A card that does not answer does not list its profiles"
 /* Converts boot time to wall-clock time for a clause. 0 and INT64_MAX give 0 (unknown). */
 int64_t reason_timestamp(int64_t boot_us, struct now now);
 

@@ -36,7 +36,7 @@ static const struct reason_clause *neighbour(const struct formatter *f, ptrdiff_
 static bool is_item(enum reason_code code)
 {
     return code == REASON_GPU_FITS || code == REASON_GPU_TYPE || code == REASON_PROFILES ||
-           code == REASON_NO_MIG || code == REASON_NO_MODEL || code == REASON_ALLOCATION_USED;
+           code == REASON_ALLOCATION_USED;
 }
 
 static uint32_t count_items(const struct formatter *f)

@@ -126,8 +126,6 @@ static const char *const reasons[REASON_CODES] = {
     [REASON_ONE_GPU_TYPE] = ". All tasks of a job run on one kind of card",
     [REASON_GPU_TYPE] = "{count} x {text}",
     [REASON_PROFILES] = "{text}",
-    [REASON_NO_MIG] = "{text} cannot be cut (no MIG)",
-    [REASON_NO_MODEL] = "A card that does not answer does not list its profiles",
     [REASON_NEAREST] =
         " Nearest: --slice {profile}{count? (or say what you need: --gpu-mem {count}G)}.",
 

@@ -103,8 +103,8 @@ static const char *const reasons[REASON_CODES] = {
     [REASON_BUSY] = "waiting for {request}{count? ({count} free now)}",
     [REASON_BUSY_ONE_TYPE] = "waiting for {request} of one type{count? ({count} free now)}",
     [REASON_ONE_GPU_TYPE] = ". All tasks of a job run on one GPU type",
-    [REASON_NO_MIG] = "{text} does not support MIG",
-    [REASON_NO_MODEL] = "An unresponsive GPU does not list its profiles",
+    [REASON_PROFILES] = "{name?{name} does not support MIG|{text=" REASON_TEXT_NO_MODEL
+                        "?An unresponsive GPU does not list its profiles|{text}}}",
     [REASON_NEAREST] =
         " Nearest: --slice {profile}{count? (or request memory: --gpu-mem {count}G)}.",
 

@@ -121,9 +121,10 @@ static int no_profile(const struct entry *r, struct reason *why)
     const struct profile *near = NULL;
     struct profile_name s, own;
     struct reason_clause c = reason_profiles_clause(r->gpu_model);
-    if (r->gpu_model->profile_count)
+    if (r->gpu_model->profile_count) {
         c.code = REASON_NO_PROFILE;
-    text_fit(c.name, sizeof c.name, r->piece->profile);
+        text_fit(c.name, sizeof c.name, r->piece->profile);
+    }
     for (uint32_t i = 0;
          parse_profile_name(r->piece->profile, &s) && i < r->gpu_model->profile_count; i++) {
         const struct profile *p = &r->gpu_model->profiles[i];

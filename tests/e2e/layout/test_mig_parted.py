@@ -131,7 +131,7 @@ def test_an_unknown_profile_is_refused_before_anything(parted, box, machine):
     parted.apply("sevenths")
     before = slices(box)
     done = parted.apply("foreign", *hooks, status=1)
-    assert "this card has no 1g.5gb" in done.stderr and "Nearest: 1g.10gb" in done.stderr
+    assert "this GPU has no profile 1g.5gb" in done.stderr and "Nearest: 1g.10gb" in done.stderr
     assert "nothing was changed" in done.stderr and not done.stdout
     assert slices(box) == before and parted.took() == []
     done = parted.asserts("foreign", status=1)
@@ -332,7 +332,7 @@ def test_through_a_daemon_it_is_the_same(parted, box, divvy):
     assert len(before) == 8 and parted.asserts("balanced").stdout == ASSERTED
     assert parted.apply("balanced", *hooks).stdout == APPLIED and parted.took() == []
     done = parted.apply("foreign", *hooks, status=1)
-    assert "this card has no 1g.5gb" in done.stderr and parted.took() == []
+    assert "this GPU has no profile 1g.5gb" in done.stderr and parted.took() == []
 
     job = divvy.submit("--slice", "3g.40gb", "-o", box.folder / "out", "--", "sleep", "120")
     divvy.wait_state(job, "running")
