@@ -27,7 +27,7 @@ int cluster_key_read(const char *root, struct err *e)
     auto_free char *path = file_under(root, PATH_CONFIG_FILE);
     int r = yaml_tree_read(path, &tree, e);
     if (r < 0)
-        return r;
+        return cluster_key_begins_line(root) ? r : 0;
     const struct yaml_node *n = yaml_node_get(tree->root, "cluster");
     return n && !yaml_node_is_null(n) ? read_value(n, e) : 0;
 }

@@ -13,12 +13,15 @@
 
 /*
  * Returns 1 for `slurm`, and 0 for `none` or if the divvy.yaml below `root` cannot be opened.
- * -EINVAL: the file seems to have the key, but its syntax or the value is wrong.
+ * -EINVAL: the value is wrong, or a line begins with the key and the file has a syntax error.
  */
 int cluster_key_read(const char *root, struct err *e);
 
 /* Validates the value for divvyd's table of keys, and stores nothing. */
 field_read_fn cluster_key_check;
+
+/* Does a line of the file begin with the key? It works on a file with a syntax error. */
+bool cluster_key_begins_line(const char *root);
 
 /*
  * False if the file certainly lacks the key. It needs no libyaml, so the static `divvy` can use it

@@ -187,3 +187,13 @@ def test_check_follows_a_gpu_through_the_pools(box, site):
         assert found() == expected
     (site / "gres.conf").write_text("Name=gpu File=/dev/nvidia1\n")
     assert found() == set()
+
+
+@pytest.mark.parametrize("text, status", [
+    ("accounts:\n  gpu-cluster: [\n", 0), ("accounts:\n  cluster: [\n", 0), ("x: [  # cluster: later\n", 0),
+    ("cluster: slurm\nx: [\n", 2), ('\ufeff"cluster": slurm\nx: [\n', 2)])
+def test_a_syntax_error_stops_the_job_commands_only_with_the_key_cluster(box, machine, text, status):
+    box.divvy.start()
+    box.divvy.configure(text)
+    done = box.divvy.run("queue", check=False)
+    assert (done.returncode, "divvy.yaml" in done.stderr) == (status, status != 0)
