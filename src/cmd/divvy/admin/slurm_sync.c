@@ -152,12 +152,30 @@ static bool is_current(const struct slurm_sync_state *s, const char *shown)
     return slurm_gres_matches(present, own) && text_same(named, s->drain);
 }
 
+static uint32_t configured_weight(const struct slurm_site *site, const struct slurm_line *line)
+{
+    const char *weight = slurm_node_value(site, line, "Weight");
+    return weight ? (uint32_t)strtoul(weight, NULL, 10) : 1;
+}
+
+/* The site may have changed the weight since the start. If the files are unreadable, it stays. */
+static void reread_weight(struct slurm_sync_state *s)
+{
+    AUTO(slurm_site) struct slurm_site site = SLURM_SITE_INIT;
+    struct err e = ERR_INIT;
+    if (slurm_site_read(s->call->dir, s->node, &site, &e) == 0 && slurm_node_line(&site))
+        s->weight = configured_weight(&site, slurm_node_line(&site));
+}
+
 static int send_weight(struct slurm_sync_state *s, const char *shown, uint32_t penalty,
                        struct err *e)
 {
     auto_free char *value = sync_value(shown, " Weight=");
     uint32_t present = (uint32_t)strtoul(value, NULL, 10);
-    uint32_t weight = slurm_weight_with_penalty(s->weight, present, penalty);
+    if (penalty || present != s->weight)
+        reread_weight(s);
+    uint32_t weight =
+        s->jobs_wait ? slurm_weight_with_penalty(s->weight, present, penalty) : present;
     auto_free char *setting = text_fmt("weight=%" PRIu32, weight);
     int r = value[0] && weight != present ? update_node(s, setting, NULL, e) : 0;
     if (r == 0)
@@ -301,8 +319,7 @@ static int find_file(struct slurm_sync_state *s, struct err *e)
     bool sites = s->jobs_wait && !strstr(line->file, "divvy-node.conf");
     s->file = text_dup(copy || sites || !alone || access(line->file, W_OK) < 0 ? "" : line->file);
     s->node = text_dup(site.node);
-    const char *weight = slurm_node_value(&site, line, "Weight");
-    s->weight = weight ? (uint32_t)strtoul(weight, NULL, 10) : 1;
+    s->weight = configured_weight(&site, line);
     s->all_requests =
         site.all_requests && slurm_gres_sum(slurm_node_gres(&site, line), "vram", NULL);
     s->script = take_ptr(site.submit_script);
