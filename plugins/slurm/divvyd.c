@@ -40,9 +40,9 @@ int divvyd_request_lease(struct job *j, char answer[ANSWER_SIZE])
         const char *key = i == 0 ? "\"request\": " : i == 1 ? "\"also\": [" : "";
         const char *profile = j->request.items[i].profile;
         text_append(body, sizeof body, ", %s{\"count\": %u, ", key, j->request.items[i].count);
-        if (strcmp(profile, WHOLE_GPU) == 0)
+        if (all_requests && strcmp(profile, WHOLE_GPU) == 0)
             text_append(body, sizeof body, "\"kind\": \"cards\"}");
-        else if (strcmp(profile, BY_MEMORY) == 0)
+        else if (all_requests && strcmp(profile, BY_MEMORY) == 0)
             text_append(body, sizeof body, "\"kind\": \"need\", \"mem_bytes\": %llu}",
                         (unsigned long long)j->request.mem_gib << 30);
         else
