@@ -92,7 +92,7 @@ static void preemption_can_be_in_vain(const struct slurm_rule_context *l)
 {
     const struct slurm_line *at = slurm_find(&l->site->conf, "PreemptType");
     if (at && !slurm_list_has("none,preempt/none", slurm_value(at, "PreemptType")))
-        slurm_add_finding(l, SEVERITY_NOTE, "preemption", CONF, at,
+        slurm_add_finding(l, SEVERITY_NOTE, SLURM_FINDING_PREEMPTION, CONF, at,
                           text_dup("Slurm preempts jobs to free memory units, not placements: they "
                                    "can lose their work while the preempting job still waits"),
                           text_dup("let preempting and preemptible jobs use the same profile, or "

@@ -173,6 +173,23 @@ def test_maintenance_of_a_whole_gpu_drains_the_node(box, site):
     assert sync(box, site, "Gres=gpu:2 State=IDLE") == ["state=drain reason=divvy: unhealthy gpu1"]
 
 
+def test_the_warning_about_preemption_is_no_failure(box, site):
+    (site / "slurm.conf").write_text("GresTypes=gpu,mig,unit\nTaskPlugin=task/cgroup\nPrologFlags=Alloc\ninclude nodes.conf\n")
+    box.divvy.configure("gpus: {default: {pool: slurm, mode: slices}}\n")
+    box.divvy.start()
+    patch = box.divvy.run("slurm", "conf", "--diff", "--dir", site).stdout
+    (site / "patch").write_text(patch)
+    harness.run("patch", "-d", site, "-p1", "-i", "patch")
+    stack = site / "plugstack.conf"
+    (site / "slice.so").touch()
+    stack.write_text(f"optional {site}/slice.so busy=wait\n")
+    assert check(box, site) == (0, [])
+    with open(site / "slurm.conf", "a") as conf:
+        conf.write("PreemptType=preempt/qos\n")
+    status, findings = check(box, site)
+    assert (status, [one["id"] for one in findings]) == (0, ["preemption"])
+
+
 def test_check_follows_a_gpu_through_the_pools(box, site):
     def found():
         return {x["id"] for x in check(box, site)[1]} & {"no_scheduler", "too_few_units"}
@@ -191,7 +208,7 @@ def test_check_follows_a_gpu_through_the_pools(box, site):
 
 @pytest.mark.parametrize("text, status", [
     ("accounts:\n  gpu-cluster: [\n", 0), ("accounts:\n  cluster: [\n", 0), ("x: [  # cluster: later\n", 0),
-    ("cluster: slurm\nx: [\n", 2), ('\ufeff"cluster": slurm\nx: [\n', 2)])
+    ("cluster: slurm\nx: [\n", 1), ('\ufeff"cluster": slurm\nx: [\n', 1)])
 def test_a_syntax_error_stops_the_job_commands_only_with_the_key_cluster(box, machine, text, status):
     box.divvy.start()
     box.divvy.configure(text)

@@ -48,7 +48,10 @@ static int check(const struct session *s, const struct slurm_args *c)
         doctor_draw(&found, NULL, &s->screen, &t);
         status = subcommand_print(&t);
     }
-    return status == STATUS_OK && found.count ? STATUS_ACTION_NEEDED : status;
+    for (size_t i = 0; status == STATUS_OK && i < found.count; i++)
+        if (!text_same(found.list[i].id, SLURM_FINDING_PREEMPTION))
+            status = STATUS_ACTION_NEEDED;
+    return status;
 }
 
 int subcommand_slurm(struct session *s, int argc, char **argv)
