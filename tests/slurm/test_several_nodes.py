@@ -32,6 +32,19 @@ def test_a_job_goes_where_its_slice_fits(site):  # noqa: F811
     until(lambda: field(control, "node", "node1", "Weight") == "1", "node1 has its own weight again")
 
 
+def test_a_weight_that_the_site_changes_is_kept(node):
+    node.follow()
+    until(lambda: "Extra=" in node.run("scontrol", "show", "node", "node1").stdout, "sync has read slurm.conf")
+    conf = node.dir / "etc/slurm.conf"
+    conf.write_text("NodeName=DEFAULT Weight=50001\n" + conf.read_text())  # looks like 1 with a penalty
+    node.run("scontrol", "reconfigure")
+    until(lambda: field(node, "node", "node1", "Weight") == "50001", "slurmctld has the new weight")
+    held = [node.submit("sleep 900", "-t600", f"--slice={one}") for one in ("4g.40gb", "2g.20gb", "1g.10gb")]
+    until(lambda: field(node, "node", "node1", "Weight") != "50001", "the node is tried last")
+    node.run("scancel", *held)
+    until(lambda: field(node, "node", "node1", "Weight") == "50001", "the node has the site's weight again")
+
+
 def test_a_job_waits_on_all_its_nodes_at_once(site):  # noqa: F811
     control = site.control
     held = [job for node in site.nodes[:2] for job in fill(site, node.name, "4g.40gb", "2g.20gb", "1g.10gb")]
