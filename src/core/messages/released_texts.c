@@ -4,6 +4,8 @@
  */
 #include "core/messages/texts.h"
 
+/* NOLINTBEGIN(bugprone-suspicious-missing-comma): every row has a designator */
+
 #define AND_MORE "{count? and {count} more}"
 #define CAUSE "{previous?: }"
 #define CLAIMANT "{job?#{job}|another job}"
@@ -330,8 +332,8 @@ static const char *const faults[FAULT_KINDS] = {
     [FAULT_ECC] = "{number} memory error{number:s} that could not be corrected",
     [FAULT_RECOVERY] =
         "the driver asks for {action?{action}|something that this Divvy does not know ({number})}",
-    [FAULT_FABRIC] = "its NVLink fabric registration {fabric_failed?failed|is in progress} (check "
-                     "nvidia-fabricmanager)",
+    [FAULT_FABRIC] = ("its NVLink fabric registration {fabric_failed?failed|is in progress} "
+                      "(check nvidia-fabricmanager)"),
     [FAULT_REMAP_PENDING] = "broken rows of its memory are replaced with the next reset",
     [FAULT_REMAP_FAILED] = "its memory is broken, and no rows are left to replace it",
     [FAULT_HOT] = "it is slowed down because it is too hot",
@@ -413,3 +415,4 @@ static const char *const phrases[PHRASES] = {
 
 const char *const *const released_texts[TEXT_TABLES] = { reasons, scopes,     limits,
                                                          faults,  recoveries, phrases };
+/* NOLINTEND(bugprone-suspicious-missing-comma) */

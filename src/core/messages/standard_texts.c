@@ -4,6 +4,8 @@
  */
 #include "core/messages/texts.h"
 
+/* NOLINTBEGIN(bugprone-suspicious-missing-comma): every row has a designator */
+
 #define AND_MORE "{count? and {count} more}"
 #define CAUSE "{previous?: }"
 #define TERM(past, awaited)                                                                        \
@@ -330,3 +332,4 @@ static const char *const phrases[PHRASES] = {
 
 const char *const *const standard_texts[TEXT_TABLES] = { reasons, scopes,     limits,
                                                          faults,  recoveries, phrases };
+/* NOLINTEND(bugprone-suspicious-missing-comma) */

@@ -74,7 +74,7 @@ static void add_time(const struct expansion *x, struct token format, int64_t us)
     else if (token_is(format, "ago"))
         text_add_duration(x->t, left_us < 0 ? -left_us : 0);
     else
-        assert(!"unknown format");
+        assert(false && "unknown format");
 }
 
 static void add_number(const struct expansion *x, struct token format, uint64_t n)
