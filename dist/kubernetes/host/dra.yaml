@@ -19,7 +19,7 @@ spec:
         nvidia.com/gpu.deploy.device-plugin: divvy-dra
       containers:
       - name: driver
-        image: localhost/divvy:0.2.0
+        image: localhost/divvy:0.3.0
         command: [divvy-dra-driver]
         env:
         - name: NODE_NAME

@@ -29,7 +29,7 @@ spec:
                 values: [divvy, divvy-dra]
       containers:
       - name: divvyd
-        image: localhost/divvy:0.2.0
+        image: localhost/divvy:0.3.0
         command:
         - sh
         - -c

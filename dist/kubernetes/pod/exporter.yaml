@@ -40,7 +40,7 @@ spec:
                 values: [divvy, divvy-dra]
       containers:
       - name: exporter
-        image: localhost/divvy:0.2.0
+        image: localhost/divvy:0.3.0
         command: [divvy-exporter]
         args:
         - --web.listen-address=:9838
