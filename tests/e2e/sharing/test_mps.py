@@ -333,11 +333,17 @@ def test_tasks_with_several_clients_are_requeued_and_then_wait_for_room(box):
 
     site = Site(box)
     client = f"{harness.PROGRAMS}/divvy-probe --quiet --load 0 --seconds 600"
-    script = f"for i in $(seq 17); do ({client}; kill $$) & done; wait"  # fails when one is refused
+    script = ("until [ -e go-$DIVVY_ARRAY_INDEX ]; do sleep 0.1; done; "
+              f"for i in $(seq 17); do ({client}; kill $$) & done; wait")  # fails when one is refused
     first = site.submit("--gpu-mem", "3G", "--array", "1-3", script=script)
-    until(lambda: states() == ["pending", "running", "running"] and len(site.clients()) == 34, "two tasks have all their clients")
-    waiting = next(first + i for i in range(3) if site.divvy.show(first + i)["state"] == "pending")
-    why = " ".join(site.divvy.run("why", waiting).stdout.split())
+    until(lambda: states() == ["running"] * 3, "each task counts as one client at first")
+    # If all three were refused at once, they could be gone before divvyd has seen any client.
+    for index in 1, 2:
+        (box.folder / f"go-{index}").touch()
+    until(lambda: len(site.pids()) > 34, "two tasks have started their clients")
+    (box.folder / "go-3").touch()
+    until(lambda: states() == ["pending", "running", "running"] and len(site.clients()) == 34, "the third task is requeued")
+    why = " ".join(site.divvy.run("why", first + 2).stdout.split())
     assert "MPS clients, and the limit is 48 (a new job counts as " in why
     assert "it failed while gpu0 was at or near its limit of 48 MPS clients" in why
 
