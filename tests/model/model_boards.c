@@ -22,11 +22,8 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 
-#ifdef __SANITIZE_ADDRESS__
-#define TAKE_NTH 9u /* test every Nth layout of a large model; all would take minutes */
-#else
+/* A sample has every Nth layout of a large model; all of them take minutes. */
 #define TAKE_NTH (getenv("DIVVY_MODEL_SAMPLE") ? 9u : 1u)
-#endif
 #define FAIL_NTH 4u /* inject failures into every Nth tested layout */
 
 static char *bin; /* directory of divvy-sim */
