@@ -19,6 +19,7 @@
 #include "sim/memory_fit_cache.h"
 #include "sim/numa_page_cache.h"
 
+#define REMEMBERED_PIDS 1024
 #define RECORD_MAGIC 0x31434f5250565644ULL /* "DVVPROC1" */
 
 struct record {
@@ -112,11 +113,19 @@ static bool has_inner_pid(const char *pid, pid_t inner)
 /* Our PID for a process of another namespace, such as a container's; 0 if we cannot see it. */
 static pid_t translate_pid(pid_t inner, unsigned long namespace)
 {
+    /* Most driver calls get here, so the last answer is tried before all of /proc. */
+    static _Atomic pid_t answers[REMEMBERED_PIDS];
+    _Atomic pid_t *last = &answers[((unsigned long)inner + namespace) % REMEMBERED_PIDS];
+    pid_t pid = *last;
+    auto_free char *guess = text_fmt("%d", (int)pid);
+    if (pid_namespace(guess) == namespace && has_inner_pid(guess, inner))
+        return pid;
     auto_dir DIR *dir = opendir("/proc");
-    pid_t pid;
     for (const char *name; (name = proc_next(dir, &pid));)
-        if (pid_namespace(name) == namespace && has_inner_pid(name, inner))
+        if (pid_namespace(name) == namespace && has_inner_pid(name, inner)) {
+            *last = pid;
             return pid;
+        }
     return 0;
 }
 
