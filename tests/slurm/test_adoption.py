@@ -131,6 +131,7 @@ def test_adoption_work_and_removal(site):
     assert_exclusive(site, requests)
 
     follow_guide(site, "Remove Divvy")
+    assert "Extra=" not in site.run("scontrol", "show", "node", "node1").stdout
     files = {file.name: file.read_text() for file in (site.dir / "etc").iterdir()}
     assert set(files) == set(FILES) and files["job_submit.lua"] == FILES["job_submit.lua"]
     assert not re.search("mig|unit", files["slurm.conf"]) and site.gres() == site.gres("node2")

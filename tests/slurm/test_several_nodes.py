@@ -45,6 +45,14 @@ def test_a_weight_that_the_site_changes_is_kept(node):
     until(lambda: field(node, "node", "node1", "Weight") == "50001", "the node has the site's weight again")
 
 
+def test_the_summary_is_withdrawn_when_the_site_outgrows_it(node):
+    node.follow()
+    until(lambda: '{"divvy"' in node.run("scontrol", "show", "node", "node1").stdout, "it is published", every=0.3)
+    with open(node.dir / "etc/slurm.conf", "a") as conf:
+        conf.write("NodeName=more[1-64] State=FUTURE\n")
+    until(lambda: "Extra=" not in node.run("scontrol", "show", "node", "node1").stdout, "it is withdrawn", every=0.3)
+
+
 def test_a_job_waits_on_all_its_nodes_at_once(site):  # noqa: F811
     control = site.control
     held = [job for node in site.nodes[:2] for job in fill(site, node.name, "4g.40gb", "2g.20gb", "1g.10gb")]

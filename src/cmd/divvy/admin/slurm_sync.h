@@ -30,6 +30,7 @@ struct slurm_sync_state {
         char *state; /* as last sent, without measurements; NULL: none yet */
         int64_t sent_boot_us;
         bool failed;
+        bool withdrawn; /* none can be sent, and slurmctld has no earlier one */
     } summary;
 };
 

@@ -44,9 +44,17 @@ static int replace_summary(const struct slurm_sync_state *s, const char *summary
     if (r < 0)
         return r;
     auto_free char *extra = text_fmt("%.*s", (int)strcspn(shown, "\n"), shown);
-    if (text_same(extra, "(null)") || slurm_summary_is_ours(extra))
-        return sync_command(update, NULL, e);
-    return err_set(e, -EEXIST, "the site uses this node's field Extra");
+    bool empty = !extra[0] || text_same(extra, "(null)");
+    if (!empty && !slurm_summary_is_ours(extra))
+        return err_set(e, -EEXIST, "the site uses this node's field Extra");
+    return empty && !summary[0] ? 0 : sync_command(update, NULL, e);
+}
+
+/* slurmctld would keep the last summary forever. */
+static bool withdraw_summary(const struct slurm_sync_state *s)
+{
+    int r = replace_summary(s, "", NULL);
+    return r == 0 || r == -EEXIST;
 }
 
 /* slurm.conf is read each time, so that a new PrivateData needs no restart. */
@@ -80,6 +88,8 @@ void sync_summary(struct slurm_sync_state *s)
     if (s->call->once || age_us < (s->summary.failed ? SLURM_SUMMARY_REFRESH_US : CHANGE_EVERY_US))
         return;
     bool failed = publish(s, age_us >= SLURM_SUMMARY_REFRESH_US, &e) < 0;
+    s->summary.withdrawn =
+        failed && e.code == -E2BIG && (s->summary.withdrawn || withdraw_summary(s));
     if (failed && !s->summary.failed)
         subcommand_note("this node is missing from the cluster view: %s", e.text);
     if (failed)
