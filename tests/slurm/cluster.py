@@ -10,6 +10,7 @@ slurmdbd, and has neither a GPU nor divvyd. All machines share /etc/slurm, the u
 machine's simulator is at the same path, so a job finds its node's GPUs with the environment of the login node.
 """
 import contextlib
+import itertools
 import json
 import os
 import pathlib
@@ -55,7 +56,9 @@ StoragePass=slurm
 DATABASE = """
 mkdir -p /run/db && chown mysql: /run/db
 mariadb-install-db --no-defaults --user=mysql --datadir=/run/db/data --innodb-log-file-size=8M --skip-test-db >/run/db/made
-echo "grant all on slurm_acct_db.* to slurm@'127.0.0.1' identified by 'slurm';" >/run/db/init
+# With libmariadb 11.8, slurmdbd dies of error 5027 if it has to create the database itself.
+echo "create database slurm_acct_db;" >/run/db/init
+echo "grant all on slurm_acct_db.* to slurm@'127.0.0.1' identified by 'slurm';" >>/run/db/init
 setsid mariadbd --no-defaults --user=mysql --datadir=/run/db/data --innodb-log-file-size=8M --socket=/run/db/socket \
     --bind-address=127.0.0.1 --skip-name-resolve --init-file=/run/db/init >/run/slurm/mariadb.log 2>&1 </dev/null &
 """
@@ -238,7 +241,7 @@ class RemoteShell:
 
 
 class Cluster(contextlib.ExitStack):
-    """`models` maps the GPUs of each node, such as "a100-80gb:2", to their mode. Nothing runs before `boot` or `up`."""
+    """`models` maps the GPUs of each node, such as "a30:2" or "a30 t4", to their modes. Nothing runs before `boot` or `up`."""
 
     def __init__(self, models: "dict[str, str] | list[tuple[str, str]] | None" = None) -> None:
         super().__init__()
@@ -277,7 +280,7 @@ class Cluster(contextlib.ExitStack):
         """Separate servers, each with Divvy, and a database on the login node. /etc/slurm is empty."""
         self.write_shared_files()
         for node, (model, _) in zip(self.nodes, self.models):
-            node.machine.up(model)
+            node.machine.up(*model.split())
         first = self.nodes[0].machine
         self.env = {"PATH": f"{harness.PROGRAMS}:{PREFIX}/bin:/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL": "C.UTF-8",
                     "SSH_SERVER": str(self.folder / "ssh.sock"), "DIVVY_SIM": SIM, "DIVVY_DRIVER_ROOT": f"{SIM}/root",
@@ -304,7 +307,8 @@ class Cluster(contextlib.ExitStack):
         for node, (_, mode) in zip(self.nodes, self.models):
             gpus = [f"gpu{i}" for i in range(len(node.machine.status()["cards"]))]
             node.divvy.run("pool", *gpus, "slurm")
-            node.divvy.run("mode", *gpus, mode)
+            for gpu, own in zip(gpus, itertools.cycle(mode.split())):
+                node.divvy.run("mode", gpu, own)
             node.run("bash", "-eo", "pipefail", "-c", f"divvy slurm conf --diff {shlex.join(options)} | patch -d /etc/slurm -p1")
         return self
 

@@ -70,3 +70,25 @@ def test_a_gpu_is_whole_or_partitioned_as_needed(cluster):
                             (["--gpu-mem=5G", "--slice=1g.10gb"], "cannot be combined")):
         done = cluster.bob.run("srun", *options, "true", check=False)
         assert done.returncode and advice in done.stderr, options
+
+
+def test_memory_is_charged_however_it_is_spelled(cluster):
+    job = cluster.alice.submit(PROBE, "--hold")
+    cluster.alice.run("scontrol", "update", f"jobid={job}", "TresPerNode=vram:80")  # sbatch would add the prefix gres
+    cluster.alice.run("scontrol", "release", job)
+    assert report(finished(cluster.login, job))["taken_bytes"] > 75 * GIB
+    until(lambda: "gres/unit=8,gres/vram=80" in cluster.login.run("sacct", "-aXnPo", "alloctres").stdout, "it is charged", every=0.3)
+
+
+def test_a_shared_gpu_adds_no_room_for_slices():
+    with Cluster({"a100-80gb": "auto", "a100-80gb rtx4090": "auto shared"}) as cluster:
+        login, (plain, mixed) = cluster.up("--all-requests").login, cluster.nodes
+        assert [node.run("divvy", "slurm", "conf", "--diff").stdout for node in cluster.nodes] == ["", ""]
+        assert mixed.run("divvy", "slurm", "check").stdout == "nothing found\n"
+        large = start(cluster, "--gpu-mem=60G", "-w", mixed.name)
+        assert "4090" in finished(login, cluster.bob.submit(PROBE, "--gpu-mem=20G", "-w", mixed.name))
+        finished(login, cluster.bob.submit(PROBE, "--slice=2g.20gb", "-w", plain.name))
+        job = cluster.bob.submit(PROBE, "--slice=2g.20gb", "-w", mixed.name)
+        until(lambda: login.run("squeue", "-hj", job, "-o%r").stdout == "Resources\n", "it waits in Slurm's queue")
+        login.run("scancel", large)
+        finished(login, job)

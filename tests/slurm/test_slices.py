@@ -1,4 +1,6 @@
 """Slurm's jobs on slices that Divvy cuts for them."""
+import pytest
+
 from harness import until
 from node import Node
 from probe import PROBE, seen
@@ -115,3 +117,15 @@ def test_who_is_killed_in_the_middle_costs_nobody_his_slice(node: Node) -> None:
 def test_check_finds_nothing_on_it(node: Node) -> None:
     done = node.run("divvy", "slurm", "check", "--node", "node1", check=False)
     assert done.stdout == "nothing found\n", done.stdout + done.stderr
+
+
+@pytest.mark.parametrize("node", [("auto",)], indirect=True)
+def test_whole_gpus_need_the_opt_in_even_without_the_submit_script(node: Node) -> None:
+    conf = node.dir / "etc/slurm.conf"
+    conf.write_text(conf.read_text().replace("JobSubmitPlugins=lua", ""))
+    node.restart("slurmctld")
+    node.restart("slurmd")
+    assert seen(node.run("srun", "--slice=1g.10gb", *PROBE.split()).stdout)[0][0].startswith("MIG-")
+    for option, reason in (("--slice=whole", "this job has no slice"), ("--gpu-mem=5G", "unrecognized option")):
+        done = node.run("srun", option, "echo", "ran", check=False)
+        assert done.returncode and not done.stdout and reason in done.stderr, option

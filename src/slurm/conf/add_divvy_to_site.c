@@ -128,8 +128,9 @@ static void edit_node_line(const struct slurm_site *s, const struct slurm_line *
 static void edit_nodes(const struct slurm_site *s, const char *chosen,
                        const struct slurm_counts *counts, struct slurm_adoption *ret)
 {
-    AUTO(text) struct text kinds = TEXT_INIT;
-    text_add(&kinds, counts->kind);
+    AUTO(text) struct text kinds = TEXT_INIT, own = TEXT_INIT;
+    slurm_add_room_gres(&own, counts, "");
+    slurm_add_room_kinds(&kinds, own.buf);
     for (size_t i = 0; i < s->conf.count; i++)
         if (slurm_value(&s->conf.lines[i], "Gres"))
             slurm_add_room_kinds(&kinds, slurm_value(&s->conf.lines[i], "Gres"));

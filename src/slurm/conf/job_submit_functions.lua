@@ -30,12 +30,17 @@ local function alias(item)
   end
 end
 
+-- The name of a TRES entry, and the rest. As in the plugin, the prefix is optional.
+local function parse(entry)
+  return entry:gsub('^gres[:/]', ''):match('^([^:=]*)[:=]?(.*)$')
+end
+
 -- Splits a TRES list into counts of slices and the other entries. The third result is the
 -- last of those slices that was written as gpu.
 local function split(list)
   local counts, others, aliased = {}, {}, nil
   for entry in (list or ''):gmatch('[^,;]+') do
-    local name, item = entry:gsub('^gres[:/]', ''):match('^([^:=]*)[:=]?(.*)$')
+    local name, item = parse(entry)
     if name == 'gpu' and alias(item) then
       aliased = alias(item)
       add(counts, aliased)
@@ -80,8 +85,10 @@ local function memory_of(job)
   if not all_requests then return nil end
   local number, unit = option(job, 'gpu_mem'):upper():match('^([%d.]+)([MGT])')
   if number then return math.ceil((tonumber(number) or 0) * ({ M = 1 / 1024, G = 1, T = 1024 })[unit]) end
-  local count = (job.tres_per_node or ''):match('gres[:/]vram[:=]([^,;]*)')
-  return count and (tonumber(count:match('^%d+$') or 0))
+  for entry in (job.tres_per_node or ''):gmatch('[^,;]+') do
+    local name, count = parse(entry)
+    if name == 'vram' then return tonumber(count:match('^%d+$') or 0) end
+  end
 end
 
 -- The least that one slice or GPU takes on a kind of node, by its profile or else by its size.
@@ -100,6 +107,15 @@ local function cost(offers, profile, gib)
   return best
 end
 
+-- Does this kind of node have shared GPUs, none of which can serve the job?
+local function bypasses_shared(offers, counts, gib)
+  local shared = {}
+  for _, offer in ipairs(offers) do
+    if offer[5] == 0 then shared[#shared + 1] = offer end
+  end
+  return #shared > 0 and not cost(shared, (next(counts)), gib)
+end
+
 -- Adds the room that a job takes on each kind of node. Returns the fewest units that it takes
 -- anywhere; nil: no kind can serve it.
 local function add_room(entries, counts, gib)
@@ -116,6 +132,9 @@ local function add_room(entries, counts, gib)
     end
     if sum or gib then -- else the node lacks the profile
       entries[#entries + 1] = string.format('%sroom:%s:%d', gres, kind, sum and sum.room or too_much)
+    end
+    if sum and bypasses_shared(kinds[kind], counts, gib) then
+      entries[#entries + 1] = string.format('%sroom:%s_mig:%d', gres, kind, sum.room)
     end
     if sum then fewest = math.min(sum.units, fewest or sum.units) end
     if sum and sum.compute > 0 then compute = math.min(sum.compute, compute or sum.compute) end

@@ -37,12 +37,21 @@ static uint32_t penalty_for_shares(const struct inventory *inv)
     return total > largest && capacity > largest ? penalty_for((largest + 1) << 30, 0) : 0;
 }
 
+/* A job that is charged for a share may get a larger slice, so Slurm may then admit any slice. */
+static bool counts_shared_gpus(const struct inventory *inv, const char *script)
+{
+    for (const struct inventory_gpu *gpu = inv->gpus; gpu < inv->gpus + inv->gpu_count; gpu++)
+        if (gpu->pool == POOL_SLURM && gpu->mode == MODE_SHARED)
+            return !script || slurm_job_submit_units(script, SLURM_WHOLE);
+    return false;
+}
+
 uint32_t slurm_weight_penalty(const struct inventory *inv, const char *script)
 {
     AUTO(slurm_counts) struct slurm_counts live = SLURM_COUNTS_INIT;
     slurm_count_gres(inv, &live);
     uint32_t charged = 0, penalty = penalty_for_shares(inv);
-    bool full = true;
+    bool full = true, mixed = counts_shared_gpus(inv, script);
     for (const struct inventory_gpu *gpu = inv->gpus; gpu < inv->gpus + inv->gpu_count; gpu++)
         if (gpu->pool == POOL_SLURM && gpu->holder.kind == HOLDER_LEASE &&
             !slurm_allocates_gpu(gpu, false))
@@ -51,8 +60,9 @@ uint32_t slurm_weight_penalty(const struct inventory *inv, const char *script)
         charged += live.rows[i].leased * charged_units(&live.rows[i], script);
     for (const struct slurm_count_row *row = live.rows; row < live.rows + live.count; row++) {
         bool fits = row->units && row->now > row->leased;
-        bool admitted = row->units && row->leased < row->max &&
-                        charged + charged_units(row, script) <= live.units;
+        bool admitted = row->units && row->max &&
+                        (mixed || (row->leased < row->max &&
+                                   charged + charged_units(row, script) <= live.units));
         uint32_t own = admitted && !fits ? penalty_for(row->mem_bytes, row->compute_slices) : 0;
         penalty = own > penalty ? own : penalty;
         full = full && !fits;

@@ -100,7 +100,7 @@ void slurm_room_add_gpu(struct slurm_room *room, const struct inventory_gpu *gpu
     room->room_gib += slurm_room_of_gpu(gpu);
     room->vram_gib += largest_gib(&gpu->gpu.gpu_model, NULL);
     room->compute_slices += gpu->gpu.gpu_model.slices;
-    room->has_shared = room->has_shared || gpu->mode == MODE_SHARED;
+    room->shared_gib += gpu->mode == MODE_SHARED ? slurm_room_of_gpu(gpu) : 0;
     add_name(&name, gpu);
     add_offers(&offers, gpu);
     if (room->offers && strstr(room->offers, offers.buf))
@@ -159,8 +159,10 @@ void slurm_add_room_gres(struct text *t, const struct slurm_counts *c, const cha
     if (!c->kind[0])
         return;
     text_addf(&own, "vram:%u,room:%s:%u", c->vram_gib, c->kind, c->room_gib);
-    if (!c->has_shared) /* a share takes no compute slice */
+    if (!c->shared_gib) /* a share takes no compute slice */
         text_addf(&own, ",room:compute:%u", c->compute_slices);
+    else if (c->room_gib > c->shared_gib)
+        text_addf(&own, ",room:%s_mig:%u", c->kind, c->room_gib - c->shared_gib);
     auto_free char *all = slurm_room_gres_extend(own.buf, kinds);
     text_addf(t, "%s%s", t->len ? "," : "", all);
 }

@@ -11,6 +11,8 @@
  *
  * The type `compute` counts compute slices. The type `none` keeps the total constant, so that a new
  * kind drains no node. On a node with several models, a job is charged the least that it can take.
+ * If it has both shared and partitioned GPUs, the type KIND_mig is the room of the latter, and
+ * counts the jobs that no shared GPU can serve.
  * These counts change only with the configuration; `unit` follows the GPUs' health. Pure.
  */
 #ifndef DIVVY_SLURM_CONF_ROOM_GRES_H
@@ -23,9 +25,9 @@ struct slurm_counts;
 
 /* The GPUs that Divvy allocates on a node. All zero: there are none. */
 struct slurm_room {
-    char kind[SLURM_GRES_TYPE]; /* "a100_80"; the names of several models are joined */
+    char kind[SLURM_GRES_TYPE - sizeof "_mig"]; /* "a100_80"; several models are joined */
     uint32_t room_gib, vram_gib, compute_slices;
-    bool has_shared;
+    uint32_t shared_gib; /* the part of room_gib that is on shared GPUs */
     char *offers; /* Lua tables: what each request takes here (job_submit_functions.lua); owned */
 };
 

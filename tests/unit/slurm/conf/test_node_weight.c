@@ -75,6 +75,22 @@ static void a_share_must_fit_on_one_gpu(void **state)
     assert_int_not_equal(slurm_weight_penalty(&inv, SCRIPT), 0);
 }
 
+static void the_room_of_a_shared_gpu_holds_no_slice(void **state)
+{
+    (void)state;
+    const char *all_requests = "local units = {\n  [\"whole\"] = 8,\n}\n";
+    AUTO(inventory) struct inventory inv = { 0 };
+    inventory_add(&inv, gpu_model_a100_80())->pool = POOL_SLURM;
+    inventory_add(&inv, gpu_model_rtx4090())->pool = POOL_SLURM;
+    inv.gpus[1].mode = MODE_SHARED;
+    assert_int_equal(slurm_weight_penalty(&inv, all_requests), 0);
+    gpu_cut(&inv.gpus[0], "7g.80gb", 0, 0)->holder.kind = HOLDER_LEASE;
+    assert_int_equal(
+        slurm_weight_penalty(&inv, all_requests),
+        PENALTY(SCRIPT, 1, { 0, "4g.40gb", 0 }, { 0, "2g.20gb", 4 }, { 0, "1g.10gb", 6 }));
+    assert_int_equal(slurm_weight_penalty(&inv, SCRIPT), 0);
+}
+
 static void the_weight_of_the_site_is_kept(void **state)
 {
     (void)state;
@@ -91,6 +107,7 @@ int main(void)
         cmocka_unit_test(the_smaller_the_slice_that_does_not_fit_the_higher_the_penalty),
         cmocka_unit_test(a_profile_that_is_charged_too_little_is_noticed),
         cmocka_unit_test(a_share_must_fit_on_one_gpu),
+        cmocka_unit_test(the_room_of_a_shared_gpu_holds_no_slice),
         cmocka_unit_test(the_weight_of_the_site_is_kept),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
