@@ -51,6 +51,10 @@ uint32_t slurm_weight_penalty(const struct inventory *inv, const char *script)
     AUTO(slurm_counts) struct slurm_counts live = SLURM_COUNTS_INIT;
     slurm_count_gres(inv, &live);
     uint32_t charged = 0, penalty = penalty_for_shares(inv);
+    for (const struct inventory_gpu *gpu = inv->gpus; gpu < inv->gpus + inv->gpu_count; gpu++)
+        if (gpu->pool == POOL_SLURM && !slurm_allocates_gpu(gpu, false) &&
+            (gpu->mig_refused || gpu->mig_stuck))
+            return SLURM_PENALTY_MAX; /* or a job that is requeued for this would come back */
     bool full = true, mixed = counts_shared_gpus(inv, script);
     for (const struct inventory_gpu *gpu = inv->gpus; gpu < inv->gpus + inv->gpu_count; gpu++)
         if (gpu->pool == POOL_SLURM && gpu->holder.kind == HOLDER_LEASE &&

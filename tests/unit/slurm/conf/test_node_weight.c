@@ -91,6 +91,16 @@ static void the_room_of_a_shared_gpu_holds_no_slice(void **state)
     assert_int_equal(slurm_weight_penalty(&inv, SCRIPT), 0);
 }
 
+static void a_node_whose_driver_refuses_slices_is_tried_last(void **state)
+{
+    (void)state;
+    AUTO(inventory) struct inventory inv = { 0 };
+    inventory_add(&inv, gpu_model_a100_80())->mig_refused = true;
+    assert_int_equal(slurm_weight_penalty(&inv, SCRIPT), 0);
+    inv.gpus[0].pool = POOL_SLURM;
+    assert_int_equal(slurm_weight_penalty(&inv, SCRIPT), SLURM_PENALTY_MAX);
+}
+
 static void the_weight_of_the_site_is_kept(void **state)
 {
     (void)state;
@@ -108,6 +118,7 @@ int main(void)
         cmocka_unit_test(a_profile_that_is_charged_too_little_is_noticed),
         cmocka_unit_test(a_share_must_fit_on_one_gpu),
         cmocka_unit_test(the_room_of_a_shared_gpu_holds_no_slice),
+        cmocka_unit_test(a_node_whose_driver_refuses_slices_is_tried_last),
         cmocka_unit_test(the_weight_of_the_site_is_kept),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
