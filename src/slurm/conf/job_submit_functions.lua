@@ -53,16 +53,30 @@ local function split(list)
   return counts, others, aliased
 end
 
+-- What follows the name of a GRES in a TRES list; nil if it is not there.
+local function find(list, wanted)
+  for entry in (list or ''):gmatch('[^,;]+') do
+    local name, item = parse(entry)
+    if name == wanted then return item end
+  end
+end
+
 -- Gathers the slices of each node from all the fields that can name them. Returns their counts
 -- and the other GRES of a node, or nil and the reason for a refusal.
 local function gather(job)
   local counts, others, aliased = split(job.tres_per_node)
   local of_job, job_others, job_aliased = split(job.tres_per_job)
   aliased = aliased or job_aliased
-  if next((split(job.tres_per_task))) or next((split(job.tres_per_socket))) or
-     aliased and (job.ntasks_per_tres or slurm.NO_VAL16) ~= slurm.NO_VAL16 then
-    return nil, 'slices are requested per node: use --slice PROFILE:COUNT, and ' ..
-                '--gpu-bind=single:1 to give each task its own'
+  local of_part = split((job.tres_per_task or '') .. ',' .. (job.tres_per_socket or ''))
+  if next(of_part) or aliased and (job.ntasks_per_tres or slurm.NO_VAL16) ~= slurm.NO_VAL16 then
+    return nil, (of_part.whole and 'GPUs are requested per node: use --slice whole' or
+                 'slices are requested per node: use --slice PROFILE') ..
+                ':COUNT, and --gpu-bind=single:1 to give each task its own'
+  elseif all_requests and (find(job.tres_per_job, 'vram') or find(job.tres_per_task, 'vram') or
+                           find(job.tres_per_socket, 'vram')) then
+    return nil, 'GPU memory is requested per node: use --gpu-mem'
+  elseif gpu_means_whole and find(table.concat(others, ',') .. ',' .. table.concat(job_others, ','), 'gpu') then
+    return nil, 'GPUs have no types here: choose a model with --gpu-mem or --nodelist'
   elseif aliased and not job.script then -- srun would still ask for gpu in its step
     return nil, 'write --slice ' .. aliased .. ' instead of requesting it as gpu'
   end
@@ -85,10 +99,8 @@ local function memory_of(job)
   if not all_requests then return nil end
   local number, unit = option(job, 'gpu_mem'):upper():match('^([%d.]+)([MGT])')
   if number then return math.ceil((tonumber(number) or 0) * ({ M = 1 / 1024, G = 1, T = 1024 })[unit]) end
-  for entry in (job.tres_per_node or ''):gmatch('[^,;]+') do
-    local name, count = parse(entry)
-    if name == 'vram' then return tonumber(count:match('^%d+$') or 0) end
-  end
+  local count = find(job.tres_per_node, 'vram')
+  return count and (tonumber(count:match('^%d+$') or 0))
 end
 
 -- The least that one slice or GPU takes on a kind of node, by its profile or else by its size.
@@ -192,7 +204,10 @@ local function rewrite(job, partitions)
     if count > 0 then profiles[#profiles + 1] = profile else counts[profile] = nil end
   end
   local gib = memory_of(job)
-  if #profiles == 0 and not gib then return slurm.SUCCESS end
+  if #profiles == 0 and not gib then
+    local room_only = all_requests and find(job.tres_per_node, 'room')
+    return room_only and refuse('room gives a job no GPU: use --gpu-mem') or slurm.SUCCESS
+  end
   if gib == 0 then return refuse('vram takes a number of GiB, such as vram:18') end
   if #profiles > (counts.whole and 1 or 0) and (gib or counts.whole) then
     return refuse('a MIG profile cannot be combined with --gpu-mem or with whole GPUs')
