@@ -4,7 +4,7 @@ import json
 import pytest
 
 from cluster import Cluster
-from harness import until
+from harness import PATIENCE, until
 from probe import PROBE, finished, gpus, seen
 
 GIB = 1 << 30
@@ -67,6 +67,8 @@ def test_a_gpu_is_whole_or_partitioned_as_needed(cluster):
     assert "H200" in cluster.bob.run("srun", "--slice=whole", "--gpu-mem=90G", "divvy-probe").stdout
     for options, advice in ((["--gres=gpu:1"], "--slice whole:1"), (["--gpu-mem=1T"], "no GPU here has 1024 GiB"),
                             (["--gpu-mem=18"], "a size with a unit"), (["--gres=vram:1G"], "number of GiB"),
+                            (["--gres=vram"], "number of GiB"), (["--gres=room:a100_80:80"], "use --gpu-mem"),
+                            (["--gres=gpu:a100:1"], "no types"), (["-n1", "--gpus-per-task=1"], "--slice whole:COUNT"),
                             (["--gpu-mem=5G", "--slice=1g.10gb"], "cannot be combined")):
         done = cluster.bob.run("srun", *options, "true", check=False)
         assert done.returncode and advice in done.stderr, options
@@ -92,3 +94,20 @@ def test_a_shared_gpu_adds_no_room_for_slices():
         until(lambda: login.run("squeue", "-hj", job, "-o%r").stdout == "Resources\n", "it waits in Slurm's queue")
         login.run("scancel", large)
         finished(login, job)
+
+
+def test_counts_follow_a_lasting_process_and_keep_their_totals():
+    with Cluster({"a100-80gb": "auto"}) as cluster:
+        login, (node,) = cluster.up("--all-requests").login, cluster.nodes
+        configured = +login.gres(node.name)
+        process = node.machine.program("stray")
+        until(lambda: not login.gres(node.name)["unit:mem"], "the GPU leaves the counts", patience=70 + PATIENCE, every=0.5)
+        node.systemctl("disable", "--now", "divvy-slurm-sync")
+        process.kill()
+        process.wait()
+        node.systemctl("restart", "slurmd")
+        until(lambda: login.gres(node.name)["unit:mem"], "slurmd has registered", every=0.3)
+        node.systemctl("restart", "divvy-slurm-sync")
+        until(lambda: +login.gres(node.name) == configured, "the padding is gone", every=0.3)
+        node.systemctl("restart", "slurmd")  # larger totals would now drain the node
+        finished(login, cluster.alice.submit(PROBE, "--slice=7g.80gb"))

@@ -127,6 +127,8 @@ void lease_entry_release(struct daemon *d, struct lease_entry *l, const char *wh
     err_set(&e, -ECANCELED, "the lease was released while its slice was being created");
     lease_entry_reply(d, l, &e); /* fail any clients that still wait */
     emit_event(d, l, "ended");
+    if (l->lease.used) /* the processes in the last snapshot would block the next holder */
+        driver_workers_refresh(gpus_driver_workers(d));
     remove_entry(d, l);
     pod_shims_sweep(d);
 }

@@ -25,6 +25,7 @@
  */
 #define VERIFY_LIVE_US (10 * CLOCK_SECOND)
 #define VERIFY_CONSTANT_US (30 * CLOCK_SECOND)
+#define LINGER_US CLOCK_MINUTE /* how long a process may outlast its lease */
 #define DRAIN_REASON "divvy: "
 
 int sync_command(char *const *argv, char **ret_output, struct err *e)
@@ -47,6 +48,26 @@ static void report_once(struct slurm_sync_state *s, const struct err *e)
     if (!s->quiet)
         subcommand_note("%s", e->text);
     s->quiet = true;
+}
+
+static void take_node_settings(struct slurm_sync_state *s, struct slurm_site *site)
+{
+    const struct slurm_line *line = slurm_node_line(site);
+    const char *weight = slurm_node_value(site, line, "Weight");
+    s->weight = weight ? (uint32_t)strtoul(weight, NULL, 10) : 1;
+    free(s->gres);
+    free(s->script);
+    s->gres = text_dup(slurm_node_gres(site, line));
+    s->script = take_ptr(site->submit_script);
+}
+
+/* The site may have changed them since the start. If the files are unreadable, they stay. */
+static void reread_node_settings(struct slurm_sync_state *s)
+{
+    AUTO(slurm_site) struct slurm_site site = SLURM_SITE_INIT;
+    struct err e = ERR_INIT;
+    if (slurm_site_read(s->call->dir, s->node, &site, &e) == 0 && slurm_node_line(&site))
+        take_node_settings(s, &site);
 }
 
 /* ---- counts ---- */
@@ -86,7 +107,10 @@ static int send_counts(struct slurm_sync_state *s, const char *shown, const char
                        struct err *e)
 {
     auto_free char *present = sync_value(shown, " Gres=");
-    auto_free char *padded = slurm_gres_keep_totals(counts, present);
+    reread_node_settings(s);
+    /* When slurmd registers, slurmctld resets the counts but not the padding, and shows too many. */
+    const char *totals = slurm_gres_sum(s->gres, "unit", NULL) ? s->gres : present;
+    auto_free char *padded = slurm_gres_keep_totals(counts, totals);
     auto_free char *merged = slurm_gres_merge(present, padded);
     auto_free char *own = slurm_gres_merge("", counts), *setting = text_fmt("gres=%s", merged);
     bool offered = slurm_gres_sum(own, "unit", "mem") || slurm_gres_sum(present, "unit", NULL);
@@ -152,28 +176,13 @@ static bool is_current(const struct slurm_sync_state *s, const char *shown)
     return slurm_gres_matches(present, own) && text_same(named, s->drain);
 }
 
-static uint32_t configured_weight(const struct slurm_site *site, const struct slurm_line *line)
-{
-    const char *weight = slurm_node_value(site, line, "Weight");
-    return weight ? (uint32_t)strtoul(weight, NULL, 10) : 1;
-}
-
-/* The site may have changed the weight since the start. If the files are unreadable, it stays. */
-static void reread_weight(struct slurm_sync_state *s)
-{
-    AUTO(slurm_site) struct slurm_site site = SLURM_SITE_INIT;
-    struct err e = ERR_INIT;
-    if (slurm_site_read(s->call->dir, s->node, &site, &e) == 0 && slurm_node_line(&site))
-        s->weight = configured_weight(&site, slurm_node_line(&site));
-}
-
 static int send_weight(struct slurm_sync_state *s, const char *shown, uint32_t penalty,
                        struct err *e)
 {
     auto_free char *value = sync_value(shown, " Weight=");
     uint32_t present = (uint32_t)strtoul(value, NULL, 10);
     if (penalty || present != s->weight)
-        reread_weight(s);
+        reread_node_settings(s);
     uint32_t weight =
         s->jobs_wait ? slurm_weight_with_penalty(s->weight, present, penalty) : present;
     auto_free char *setting = text_fmt("weight=%" PRIu32, weight);
@@ -230,6 +239,34 @@ static uint32_t penalty_of(const struct slurm_sync_state *s, const struct invent
     return slurm_job_waits(leases) ? SLURM_PENALTY_MAX : slurm_weight_penalty(inv, s->script);
 }
 
+static void ignore_if_new(struct holder *h, json_t *before, json_t *seen, int64_t now_us)
+{
+    if (h->kind != HOLDER_UNMANAGED)
+        return;
+    auto_free char *pid = text_fmt("%d", (int)h->pid);
+    json_t *first = json_object_get(before, pid);
+    int64_t since_us = first ? json_integer_value(first) : now_us;
+    json_put_i64(seen, pid, since_us);
+    if (now_us - since_us < LINGER_US)
+        h->kind = HOLDER_NOBODY;
+}
+
+/*
+ * After its epilog, a job's process is unmanaged until a snapshot shows that it is gone. If that
+ * lowered the counts, Slurm would meanwhile reject the large slices that only this node has.
+ */
+static void ignore_lingering_processes(struct slurm_sync_state *s, struct inventory *inv)
+{
+    auto_json json_t *before = s->unmanaged;
+    int64_t now_us = clock_now().boot_us;
+    s->unmanaged = json_object();
+    for (struct inventory_gpu *gpu = inv->gpus; gpu < inv->gpus + inv->gpu_count; gpu++) {
+        ignore_if_new(&gpu->holder, before, s->unmanaged, now_us);
+        for (size_t i = 0; i < gpu->gpu.slice_count; i++)
+            ignore_if_new(&gpu->slices[i].holder, before, s->unmanaged, now_us);
+    }
+}
+
 static int sync_node(struct slurm_sync_state *s, json_t *leases, struct err *e)
 {
     AUTO(slurm_counts)
@@ -239,6 +276,8 @@ static int sync_node(struct slurm_sync_state *s, json_t *leases, struct err *e)
     int r = client_inventory(s->client, &inv, e);
     if (r < 0)
         return r;
+    if (s->jobs_wait && !s->call->once)
+        ignore_lingering_processes(s, &inv);
     slurm_count_gres(&inv, &counts);
     slurm_add_gres(&gres, &counts);
     slurm_add_drain_reason(&drain, &inv, s->all_requests);
@@ -319,10 +358,8 @@ static int find_file(struct slurm_sync_state *s, struct err *e)
     bool sites = s->jobs_wait && !strstr(line->file, "divvy-node.conf");
     s->file = text_dup(copy || sites || !alone || access(line->file, W_OK) < 0 ? "" : line->file);
     s->node = text_dup(site.node);
-    s->weight = configured_weight(&site, line);
-    s->all_requests =
-        site.all_requests && slurm_gres_sum(slurm_node_gres(&site, line), "vram", NULL);
-    s->script = take_ptr(site.submit_script);
+    take_node_settings(s, &site);
+    s->all_requests = site.all_requests && slurm_gres_sum(s->gres, "vram", NULL);
     s->has_placeholder_node = slurm_has_placeholder_node(&site);
     return 0;
 }
@@ -350,6 +387,8 @@ int slurm_sync(const struct session *session, const struct slurm_args *c)
     free(s.sent);
     free(s.drain);
     free(s.script);
+    free(s.gres);
+    json_decref(s.unmanaged);
     free(s.summary.state);
     return status;
 }

@@ -20,6 +20,8 @@ struct slurm_sync_state {
     char *drain;               /* why the node had to be drained at that time, or "" */
     char *script;              /* the site's job_submit.lua; NULL: this node has no copy */
     uint32_t weight;           /* the node's Weight in slurm.conf */
+    char *gres;                /* and its Gres, which slurmd registers */
+    json_t *unmanaged;         /* by PID: since when such a process holds a GPU or slice */
     uint32_t penalty;          /* that slurmctld last accepted (slurm/conf/node_weight.h) */
     int64_t sent_boot_us;
     int64_t reconciled_boot_us; /* 0: never */
