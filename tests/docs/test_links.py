@@ -1,4 +1,4 @@
-"""Links between pages resolve, and both READMEs list every page and show the same commands and figures."""
+"""Links between pages resolve, the index lists every page, and both READMEs show the same commands and figures."""
 import pathlib
 import re
 
@@ -7,6 +7,7 @@ import pytest
 from harness import SOURCE
 
 DOCS = sorted((SOURCE / "docs").rglob("*.md"))
+INDEX = SOURCE / "docs/README.md"
 READMES = [SOURCE / "README.md", SOURCE / "README.zh-CN.md"]
 FENCED = re.compile(r"^ *```.*?^ *```$", re.MULTILINE | re.DOTALL)
 NUMBER = r"\d+(?:[.,]\d+)*"
@@ -49,9 +50,13 @@ def test_links_resolve(page: pathlib.Path) -> None:
 
 
 @pytest.mark.parametrize("readme", READMES, ids=page_name)
-def test_the_readme_lists_every_page(readme: pathlib.Path) -> None:
-    linked = {file for file, _ in links(readme)}
-    assert [page_name(page) for page in DOCS if page.resolve() not in linked] == []
+def test_the_readme_links_to_the_index(readme: pathlib.Path) -> None:
+    assert (INDEX.resolve(), "") in links(readme)
+
+
+def test_the_index_lists_every_page() -> None:
+    linked = {file for file, _ in links(INDEX)}
+    assert [page_name(page) for page in DOCS if page != INDEX and page.resolve() not in linked] == []
 
 
 def test_the_translation_has_the_same_commands() -> None:
