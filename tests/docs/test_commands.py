@@ -29,6 +29,7 @@ time.sleep(600 if "1000" in sys.argv else 1)
 # divvy.yaml for the pages that assume more than the defaults.
 SETTINGS = {"docs/user/shared-gpus.md": "gpus: {default: {pool: queue, mode: shared}}\nsharing: {shim: on}\n",
             "docs/user/bookings.md": "gpus: {default: {pool: queue, mode: auto}}\naccounts: {course: {users: ['*']}}\n"}
+SETTINGS["docs/zh-CN/user-guide.md"] = SETTINGS["docs/user/bookings.md"]
 # Arguments of `divvy-sim up` for the pages about other hardware.
 MACHINES = {"docs/admin/vgpu.md": ("l40s", "--vgpu", "mdev")}
 # Blocks that contain one of these strings are not run.
@@ -40,7 +41,6 @@ BLOCKS = {
     "--only-upgrade": "changes the machine; tests/long/upgrade runs these blocks",
     "build-runtime": "downloads PyTorch; tests/frameworks/test_trial_page.py runs this block",
     "divvy ide ssh": "needs sshd, whose package starts a service; tests/peers/test_ide_ssh.py has one of its own",
-    "编号见 divvy book list": "needs an account and idle GPUs; docs/user/bookings.md has the same commands",
     "debugpy": "waits for an editor",
     "conda activate": "needs conda, which no package of Debian has",
     "--container": "needs an image from the internet; tests/e2e/containers/test_container.py has one of its own",
@@ -178,7 +178,7 @@ def test_the_commands_of(page: str, box: harness.Box) -> None:
     for block in filter(None, map(runnable, blocks(page))):
         if not divvy.daemon and "divvyd &" not in block:  # else it brings its own
             serve(box, page)
-        if "verify --all" in block:
+        if "verify --all" in block or "divvy book --" in block:
             harness.until(lambda: not divvy.json("queue")["jobs"], "an idle GPU, as the page requires")
         block = block.replace("--seconds 10 --svg", "--seconds 0.01 --yes --svg")  # divvy bench takes minutes
         bash(box, home, re.sub(r"(?<=[ :])8000\b", str(port), block))  # the host may use that port
