@@ -22,4 +22,11 @@ static inline uint64_t hash_add(uint64_t hash, const void *data, size_t len)
     return hash;
 }
 
+/* Adds a whole number in one step. This is not FNV-1a: use it only for keys that stay in memory. */
+static inline uint64_t hash_mix(uint64_t hash, uint64_t value)
+{
+    hash = (hash ^ value) * UINT64_C(0x9e3779b97f4a7c15);
+    return hash ^ (hash >> 29);
+}
+
 #endif

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "base/hash.h"
 #include "core/gpu/compute_instance.h"
 #include "core/gpu/gpu_model_match.h"
 #include "core/gpu/shared_gpu_capacity.h"
@@ -10,12 +11,6 @@
 #include "core/job/charge.h"
 #include "core/plan/fit_test.h"
 #include "core/sched/load_balance.h"
-
-static uint64_t mix(uint64_t h, uint64_t v)
-{
-    h = (h ^ v) * UINT64_C(0x9e3779b97f4a7c15);
-    return h ^ (h >> 29);
-}
 
 /* True if an earlier GPU is the same to the request: it has the same model, and neither is named. */
 static bool model_seen(const struct inventory *inv, size_t gpu, const struct request *r)
@@ -37,11 +32,11 @@ static uint64_t gpu_models_key(const struct inventory *inv)
     for (size_t i = 0; i < inv->gpu_count; i++) {
         const struct gpu_model *b = &inv->gpus[i].gpu.gpu_model;
         bool repeats = i > 0 && strcmp(b->name, inv->gpus[i - 1].gpu.gpu_model.name) == 0;
-        h = mix(h, repeats);
+        h = hash_mix(h, repeats);
         for (const char *p = b->name; !repeats && *p; p++)
-            h = mix(h, (unsigned char)*p);
-        h = mix(h, b->profile_count << 2 | (uint32_t)inv->gpus[i].shim_available << 1 |
-                       (inv->gpus[i].mode == MODE_SHARED));
+            h = hash_mix(h, (unsigned char)*p);
+        h = hash_mix(h, b->profile_count << 2 | (uint32_t)inv->gpus[i].shim_available << 1 |
+                            (inv->gpus[i].mode == MODE_SHARED));
     }
     return h ? h : 1;
 }
@@ -56,24 +51,24 @@ static uint64_t terms_key(struct share_terms t)
 static uint64_t compute_signature(const struct inventory *inv, const struct request *r)
 {
     struct request_fit fits[GPU_MODEL_PROFILES_MAX + 1];
-    uint64_t h =
-        mix(mix(r->kind, r->count), (uint64_t)(r->spread | r->or_7g << 1 | r->together << 2));
+    uint64_t h = hash_mix(hash_mix(r->kind, r->count),
+                          (uint64_t)(r->spread | r->or_7g << 1 | r->together << 2));
     for (size_t i = 0; i < inv->gpu_count; i++) {
         bool share = sharing_can_serve(&inv->gpus[i], r);
         if (share)
-            h = mix(mix(h, (uint64_t)r->mps_uid << 32 | i),
-                    terms_key(sharing_terms(&inv->gpus[i], r)));
+            h = hash_mix(hash_mix(h, (uint64_t)r->mps_uid << 32 | i),
+                         terms_key(sharing_terms(&inv->gpus[i], r)));
         if (share || gpu_model_is_unified(&inv->gpus[i].gpu.gpu_model))
-            h = mix(h, r->mem_bytes); /* the size matters, not only the profiles */
+            h = hash_mix(h, r->mem_bytes); /* the size matters, not only the profiles */
         if (model_seen(inv, i, r))
             continue;
         size_t n = request_fits_gpu(r, &inv->gpus[i].gpu, fits);
-        h = mix(h, n);
+        h = hash_mix(h, n);
         for (size_t k = 0; k < n; k++)
-            h = mix(h, fits[k].profile
-                           ? fits[k].profile->id |
-                                 compute_instance_slices(r->profile, fits[k].profile) << 16
-                           : UINT32_MAX);
+            h = hash_mix(h, fits[k].profile
+                                ? fits[k].profile->id |
+                                      compute_instance_slices(r->profile, fits[k].profile) << 16
+                                : UINT32_MAX);
     }
     return h;
 }
@@ -132,9 +127,9 @@ void fit_query_refresh(struct sched *s, const struct inventory *inv, struct fit_
         s->gpu_models = gpu_models_key(inv);
     if (q->gpu_models == s->gpu_models)
         return;
-    q->signature = mix(compute_signature(inv, &q->request), q->long_job);
+    q->signature = hash_mix(compute_signature(inv, &q->request), q->long_job);
     if (q->replica) /* its service decides where it fits, so it is equivalent to no other query */
-        q->signature = mix(mix(q->signature, UINT64_MAX), q->replica->job_id);
+        q->signature = hash_mix(hash_mix(q->signature, UINT64_MAX), q->replica->job_id);
     q->need = find_need(inv, &q->request);
     q->gpu_models = s->gpu_models;
 }
@@ -165,8 +160,9 @@ void query_cache_clear(struct sched *s)
 /* The key of queries with the same signature and the same node request. */
 static uint64_t equivalence_key(const struct fit_query *q)
 {
-    return mix(mix(mix(q->signature, q->requested.cpu_milli), q->requested.mem_bytes),
-               q->requested.jobs);
+    return hash_mix(
+        hash_mix(hash_mix(q->signature, q->requested.cpu_milli), q->requested.mem_bytes),
+        q->requested.jobs);
 }
 
 const struct fit_query *query_cache_representative(const struct sched *s, const struct fit_query *q)
@@ -228,16 +224,16 @@ enum place_verdict fit_query_place(struct sched *s, const struct inventory *inv,
     struct place_rules rules = replica_rules(s, inv, q, with_bans, now);
     rules.reserved = reserved_capacity_for_query(s, inv, q, level, now);
     bool banned = with_bans && s->reservation.entry;
-    uint64_t key = mix(signature_of(s, inv, q), banned ? ASKED_UNRESERVED : ASKED_ALL);
-    return place_cached(s, inv, q, starting, &rules, mix(key, level), &ret->place, &ret->plan);
+    uint64_t key = hash_mix(signature_of(s, inv, q), banned ? ASKED_UNRESERVED : ASKED_ALL);
+    return place_cached(s, inv, q, starting, &rules, hash_mix(key, level), &ret->place, &ret->plan);
 }
 
 enum place_verdict fit_query_place_unreserved(struct sched *s, const struct inventory *inv,
                                               struct fit_query *q)
 {
     struct place_rules rules = replica_rules(s, inv, q, false, inv->now);
-    return place_cached(s, inv, q, NULL, &rules, mix(signature_of(s, inv, q), ASKED_ALONE), NULL,
-                        NULL);
+    return place_cached(s, inv, q, NULL, &rules, hash_mix(signature_of(s, inv, q), ASKED_ALONE),
+                        NULL, NULL);
 }
 
 /* `remember`: a failure also applies to the other jobs of equivalent queries. */
@@ -246,7 +242,7 @@ static bool reserve(struct sched *s, const struct inventory *inv, struct entry *
 {
     static const bool no = false;
     fit_query_refresh(s, inv, e->group->query);
-    uint64_t key = mix(equivalence_key(e->group->query), ASKED_SOONEST);
+    uint64_t key = hash_mix(equivalence_key(e->group->query), ASKED_SOONEST);
     if (!reservation_slot_available(s, e) ||
         (s->reservation.entry != e && map_get(&s->refused, key)))
         return false; /* a cached failure does not apply to the untimed reservation's own job */

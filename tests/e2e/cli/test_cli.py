@@ -14,7 +14,6 @@ import harness
 from terminal import Terminal
 
 DIVVY = harness.PROGRAMS / "divvy"
-PROBE = harness.PROGRAMS / "divvy-probe"
 
 
 @pytest.fixture

@@ -20,10 +20,6 @@ def start_divvy(box, gpus="a100-80gb:1", mode="auto", site=""):
     return Services(box.divvy.start())
 
 
-def gpu_of(replica):
-    return replica["placement"][0]["gpu"]
-
-
 def kill_server(chat, replica):
     os.kill(request(chat.directory / replica["socket"]).json()["pid"], signal.SIGKILL)
 

@@ -10,6 +10,7 @@
 #include "client/command/verb_table.h"
 #include "cmd/divvy/backup/view.h"
 #include "cmd/divvy/backup/worker.h"
+#include "host/filter/discover.h"
 
 /* Returns the FILE argument, or NULL. */
 static const char *parse_file(struct session *s, struct option_syntax syntax, int argc, char **argv)
@@ -70,11 +71,6 @@ static int verb_create(struct session *s, int argc, char **argv)
 
 /* ---- divvyd after a restore ---- */
 
-static bool has_unit(const char *root)
-{
-    return text_same(root, "/") && access("/run/systemd/system", F_OK) == 0;
-}
-
 static bool systemctl(const char *verb)
 {
     char *const argv[] = { (char *)"systemctl", (char *)verb, (char *)"divvyd", NULL };
@@ -97,7 +93,7 @@ static bool resume_daemon(const char *root)
 {
     if (daemon_responds(root))
         return true;
-    if (!has_unit(root))
+    if (!filter_uses_systemd(root))
         return false;
     char *const argv[] = { (char *)"systemctl", (char *)"is-active", (char *)"divvyd", NULL };
     struct subprocess program = { .argv = argv, .limit_us = CLOCK_MINUTE, .keep_bytes = 256 };
@@ -111,7 +107,7 @@ static bool resume_daemon(const char *root)
 static char *start_command(const char *root)
 {
     struct text t = TEXT_INIT;
-    if (has_unit(root))
+    if (filter_uses_systemd(root))
         return text_dup("sudo systemctl start divvyd");
     if (text_same(root, "/"))
         return text_dup("sudo sh -c 'setsid divvyd >>/var/log/divvyd.log 2>&1 &'");

@@ -128,16 +128,16 @@ void live_add_jobs(const struct session *s, struct candidates *c)
         add_fetched(s, c, history, "jobs", add_job);
 }
 
-static void add_job_name(struct candidates *c, const json_t *job)
+static void add_name(struct candidates *c, const json_t *item)
 {
-    candidates_add(c, json_get_text_or_empty(job, "name"), NULL);
+    candidates_add(c, json_get_text_or_empty(item, "name"), NULL);
 }
 
 void live_add_job_names(const struct session *s, struct candidates *c)
 {
     auto_free char *path =
         text_fmt("/v1/jobs?brief=true&fold=true&limit=%d&uid=%u", JOBS_MAX, (unsigned)getuid());
-    add_fetched(s, c, path, "jobs", add_job_name);
+    add_fetched(s, c, path, "jobs", add_name);
 }
 
 /* ---- other items ---- */
@@ -170,11 +170,6 @@ static void add_slice(struct candidates *c, const json_t *slice)
 static void add_slices(struct candidates *c, const json_t *gpu)
 {
     add_each(c, gpu, "slices", add_slice);
-}
-
-static void add_name(struct candidates *c, const json_t *item)
-{
-    candidates_add(c, json_get_text_or_empty(item, "name"), NULL);
 }
 
 static void add_profiles(struct candidates *c, const json_t *gpu)

@@ -44,8 +44,6 @@ void replay_parse_node(struct inventory *inv, const char *arg, const char *hint)
 /* Applies a layout file to such GPUs. Fails like layout_read, or with -EINVAL. */
 int replay_apply_layout(const char *file, struct inventory *inv, struct err *e);
 
-enum replay_output_format { REPLAY_TABLE = 0, REPLAY_CSV, REPLAY_JSON };
-
 struct replay_view_options {
     bool accounts; /* also show the results for each account */
     bool sizes;    /* by job size and length */

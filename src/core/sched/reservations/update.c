@@ -1,6 +1,7 @@
 /* Checks that each reservation still holds, and moves it to the earliest start that is possible. */
 #include <assert.h>
 
+#include "base/hash.h"
 #include "base/macros.h"
 #include "core/gpu/shared_gpu_capacity.h"
 #include "core/sched/blocked_capacity.h"
@@ -138,17 +139,11 @@ static void slide(struct reservation *b, struct now now)
     b->until_us = later(now.boot_us, b->entry->limit_us);
 }
 
-static uint64_t mix(uint64_t h, uint64_t v)
-{
-    h = (h ^ v) * UINT64_C(0x9e3779b97f4a7c15);
-    return h ^ (h >> 29);
-}
-
 /* Hashes only holders other than jobs, whose ends the scheduler sees directly. */
 static uint64_t hold_key(uint64_t h, const struct holder *hold)
 {
     bool elsewhere = hold->kind != HOLDER_NOBODY && hold->kind != HOLDER_JOB;
-    return mix(mix(h, elsewhere), elsewhere ? (uint64_t)hold->until_boot_us : 0);
+    return hash_mix(hash_mix(h, elsewhere), elsewhere ? (uint64_t)hold->until_boot_us : 0);
 }
 
 /* A digest of the GPU state. If it changes, new capacity may be available. */
@@ -173,16 +168,17 @@ static uint64_t capacity_digest(const struct inventory *inv)
                                inventory_mig_mode_is_fixed(c) };
         for (size_t k = 0; k < ARRAY_LEN(facts); k++)
             h = h << 1 | (h >> 63 ^ facts[k]);
-        h = hold_key(mix(mix(h, (uint64_t)c->pool), (uint64_t)c->mode), &c->holder);
+        h = hold_key(hash_mix(hash_mix(h, (uint64_t)c->pool), (uint64_t)c->mode), &c->holder);
         for (size_t k = 0; k < c->gpu.slice_count; k++)
-            h = hold_key(mix(h, c->gpu.slices[k].start << 3 |
-                                    (uint32_t)health_accepts_jobs(c->slices[k].health.state) << 2 |
-                                    (uint32_t)c->slices[k].in_use << 1 | c->slices[k].leaving),
-                         &c->slices[k].holder);
+            h = hold_key(
+                hash_mix(h, c->gpu.slices[k].start << 3 |
+                                (uint32_t)health_accepts_jobs(c->slices[k].health.state) << 2 |
+                                (uint32_t)c->slices[k].in_use << 1 | c->slices[k].leaving),
+                &c->slices[k].holder);
         for (size_t k = 0; k < c->mps_block_count; k++)
-            h = mix(h, c->mps_blocks[k].uid);
+            h = hash_mix(h, c->mps_blocks[k].uid);
         for (size_t k = 0; k < c->share_count; k++)
-            h = hold_key(mix(mix(h, c->shares[k].excess_bytes), c->shares[k].mps_clients),
+            h = hold_key(hash_mix(hash_mix(h, c->shares[k].excess_bytes), c->shares[k].mps_clients),
                          &c->shares[k].holder);
     }
     return h;
