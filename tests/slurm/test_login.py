@@ -243,6 +243,11 @@ def test_history_and_usage(site, alice):
     [line] = json.loads(divvy(alice, "usage", "--json", "--user", "carol", "--by", "profile").stdout)["lines"]
     assert (line["key"], line["parts"], line["asked_card_hours"], line["idle_card_hours"]) == ("3g.40gb", 1, 1, None)
     assert line["held_card_hours"] > 0 and refusal(alice, "history", "--user", "nobody-here")[0] == 4
+    assert line["compute_card_hours"] is line["memory_card_hours"] is None
+    assert divvy(alice, "usage", "--user", "carol").stdout.split()[-4:] == ["n/a"] * 4
+    in_history(site.carol, submit(site.carol, "--wait", "--gpus", "1", "--", "sleep", "2"))
+    rows = {row["profile"]: row for row in csv.DictReader(divvy(alice, "usage", "--csv", "-u", "carol", "-b", "profile").stdout.splitlines())}
+    assert rows["3g.40gb"]["compute_card_hours"] == "" and rows["whole"]["compute_card_hours"] == rows["whole"]["held_card_hours"]
 
 
 def test_slurms_daemons_are_named_when_they_are_down(site, alice):

@@ -125,9 +125,10 @@ void ledger_sort(struct ledger *l)
 
 /* ---- JSON ---- */
 
+/* NaN stands for an unknown value, which is null in JSON. */
 static void put_hours(json_t *j, const char *key, double gpu_us)
 {
-    json_put(j, key, json_real(round(gpu_us / HOUR_US * 1e6) / 1e6));
+    json_put(j, key, isnan(gpu_us) ? json_null() : json_real(round(gpu_us / HOUR_US * 1e6) / 1e6));
 }
 
 /* Writes null if nothing was observed (`of` is 0). */
@@ -253,6 +254,11 @@ static double hours(json_t *line, const char *key)
     return isfinite(h) && h > 0 ? h * HOUR_US : 0;
 }
 
+static double hours_or_nan(json_t *line, const char *key)
+{
+    return json_is_null(json_object_get(line, key)) ? (double)NAN : hours(line, key);
+}
+
 static int line_from_json(struct ledger *l, json_t *line, struct err *e)
 {
     struct fields f;
@@ -261,8 +267,8 @@ static int line_from_json(struct ledger *l, json_t *line, struct err *e)
     struct usage_totals h = { .parts = fields_u64(&f, "parts", FIELD_REQUIRED, 0, INT64_MAX, 0),
                               .requested = hours(line, "asked_card_hours"),
                               .held = hours(line, "held_card_hours"),
-                              .compute = hours(line, "compute_card_hours"),
-                              .mem = hours(line, "memory_card_hours"),
+                              .compute = hours_or_nan(line, "compute_card_hours"),
+                              .mem = hours_or_nan(line, "memory_card_hours"),
                               .seen = hours(line, "seen_card_hours"),
                               .idle = hours(line, "idle_card_hours"),
                               .measured = hours(line, "measured_card_hours"),

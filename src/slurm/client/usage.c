@@ -1,5 +1,6 @@
 #include "slurm/client/usage.h"
 
+#include <math.h>
 #include <stdlib.h>
 
 #include "base/macros.h"
@@ -12,7 +13,8 @@ struct usage_totals slurm_usage_of(const struct slurm_job *job, int64_t from_us,
     int64_t begin_us = MAX_OF(v->start_wall_us, from_us);
     int64_t end_us = v->end_wall_us && v->end_wall_us < to_us ? v->end_wall_us : to_us;
     double held = end_us > begin_us ? job->gpus * (double)(end_us - begin_us) : 0;
-    struct usage_totals h = { .held = held, .compute = held, .mem = held, .requested = held };
+    double each = held > 0 && v->request.kind != REQUEST_GPUS ? (double)NAN : held;
+    struct usage_totals h = { .held = held, .compute = each, .mem = each, .requested = held };
     if (!ends || job->gpus <= 0)
         return h;
     int64_t unused_us = v->limit_us - (v->end_wall_us - v->start_wall_us);

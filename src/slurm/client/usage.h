@@ -1,8 +1,8 @@
 /*
  * usage.h - the GPU time of Slurm's jobs, as `divvy usage` and `divvy history` report it.
  *
- * Slurm records a slice or a share in eighths of a GPU, which stand for both its compute and its
- * memory. It does not record whether a GPU was idle. No I/O.
+ * Slurm records a slice or a share in eighths of a GPU. It does not record its compute and memory
+ * fractions, whose totals are therefore NaN, or whether a GPU was idle. No I/O.
  */
 #ifndef DIVVY_SLURM_CLIENT_USAGE_H
 #define DIVVY_SLURM_CLIENT_USAGE_H

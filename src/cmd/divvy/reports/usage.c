@@ -1,5 +1,6 @@
 /* `divvy usage`: reports GPU time by user, account, profile or GPU. */
 #include <inttypes.h>
+#include <math.h>
 
 #include "base/clock.h"
 #include "client/command/date_range.h"
@@ -66,6 +67,14 @@ static void add_percent(struct table *t, double part, double whole)
         table_cell(t, "n/a");
 }
 
+static void add_hours(struct table *t, double gpu_us)
+{
+    if (isnan(gpu_us))
+        table_cell(t, "n/a");
+    else
+        table_cellf(t, "%.2f", gpu_us / HOUR_US);
+}
+
 static bool has_outside(const struct ledger *l)
 {
     for (size_t i = 0; i < l->count; i++)
@@ -107,25 +116,25 @@ static void draw(const struct ledger *l, const struct screen *s, struct text *re
         const struct usage_totals *h = &l->lines[i]->sum;
         table_cell(&t, l->lines[i]->key);
         table_cellf(&t, "%" PRIu64, h->parts);
-        table_cellf(&t, "%.2f", h->requested / HOUR_US);
-        table_cellf(&t, "%.2f", h->held / HOUR_US);
-        table_cellf(&t, "%.2f", h->compute / HOUR_US);
-        table_cellf(&t, "%.2f", h->mem / HOUR_US);
+        add_hours(&t, h->requested);
+        add_hours(&t, h->held);
+        add_hours(&t, h->compute);
+        add_hours(&t, h->mem);
         add_percent(&t, h->idle, h->seen);
         add_percent(&t, h->busy, h->measured);
         if (outside)
-            table_cellf(&t, "%.2f", h->outside / HOUR_US);
+            add_hours(&t, h->outside);
         if (l->waits)
             add_waits(&t, &l->lines[i]->waits);
     }
     table_draw(&t, s, ret);
 }
 
-/* Leaves the cell empty if nothing was measured. */
-static void add_known(struct text *t, double part, double of)
+static void add_csv_hours(struct text *t, double gpu_us, bool known)
 {
-    if (of > 0)
-        text_addf(t, "%.6f", part / HOUR_US);
+    text_add(t, ",");
+    if (known)
+        text_addf(t, "%.6f", gpu_us / HOUR_US);
 }
 
 static void write_csv(const struct ledger *l, struct text *ret)
@@ -138,11 +147,14 @@ static void write_csv(const struct ledger *l, struct text *ret)
     for (size_t i = 0; i < l->count; i++) {
         const struct usage_totals *h = &l->lines[i]->sum;
         csv_add(ret, l->lines[i]->key);
-        text_addf(ret, ",%" PRIu64 ",%.6f,%.6f,%.6f,%.6f,%.6f,", h->parts, h->requested / HOUR_US,
-                  h->held / HOUR_US, h->compute / HOUR_US, h->mem / HOUR_US, h->seen / HOUR_US);
-        add_known(ret, h->idle, h->seen);
-        text_addf(ret, ",%.6f,", h->measured / HOUR_US);
-        add_known(ret, h->busy, h->measured);
+        text_addf(ret, ",%" PRIu64 ",%.6f,%.6f", h->parts, h->requested / HOUR_US,
+                  h->held / HOUR_US);
+        add_csv_hours(ret, h->compute, !isnan(h->compute));
+        add_csv_hours(ret, h->mem, !isnan(h->mem));
+        text_addf(ret, ",%.6f", h->seen / HOUR_US);
+        add_csv_hours(ret, h->idle, h->seen > 0);
+        text_addf(ret, ",%.6f", h->measured / HOUR_US);
+        add_csv_hours(ret, h->busy, h->measured > 0);
         text_addf(ret, ",%.6f", h->outside / HOUR_US);
         const struct wait_times *w = &l->lines[i]->waits;
         if (l->waits && w->jobs)
