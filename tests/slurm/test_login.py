@@ -280,3 +280,12 @@ def test_jobs_that_slurmctld_has_forgotten(site, alice):
     until(lambda: job not in site.login.jobs(), "slurmctld has purged the array", patience=90 + harness.PATIENCE, every=0.5)
     assert refusal(alice, "wait", job)[0] == 2 and divvy(alice, "logs", f"{job}_2").stdout == "old\n"
     assert f"{job}_2" in divvy(alice, "queue", "--ended", "--mine").stdout
+    held = submit(alice, "--hold", "--", "true")
+    for met in (f"afterok:{job}_1", f"afternotok:{job}", f"afterany:{job}", f"afterok:{held}?afterok:{job}?afterok:{job}_1"):
+        assert output(alice, submit(alice, "-d", met, "--", "echo", "next")) == "next\n"
+    assert divvy(alice, "run", "-d", f"afterok:{job}_1", "--", "echo", "next").stdout == "next\n"
+    for waits in (f"afterok:{job}_1:{held}", f"afterok:{job}?afterok:{held}"):
+        assert show(alice, submit(alice, "-d", waits, "--", "true"))["dependency"] == f"afterok:{held}(unfulfilled)"
+    for never in (f"afterok:{job}", f"afternotok:{job}_1"):
+        assert f"{never} can never be met" in refusal(alice, "submit", "-d", f"afterok:{held},{never}", "--", "true")[1]
+    assert "does not know" in refusal(alice, "submit", "-d", "afterok:99999", "--", "true")[1]

@@ -12,24 +12,34 @@
 #include "slurm/client/gpu_gres.h"
 #include "slurm/client/job_query.h"
 #include "slurm/client/program.h"
+#include "slurm/client/purged_dependency.h"
 #include "slurm/client/submit_command.h"
 
 /* ---- submission ---- */
 
 /* `site` caches the GRES of all nodes, which only some requests need. */
-static int translate(const struct job_spec *spec, struct slurm_output *site,
-                     struct slurm_command *ret, struct err *e)
+static int add_gres(struct text *gres, const struct request *request, struct slurm_output *site,
+                    struct err *e)
 {
     char *sinfo[] = { (char *)"sinfo", (char *)"--noheader", (char *)"--all", (char *)"--format=%G",
                       NULL };
-    AUTO(text) struct text gres = TEXT_INIT;
-    enum request_kind kind = spec->request.kind;
     int r = 0;
-    if (!site->out && (kind == REQUEST_GPUS || kind == REQUEST_BY_SIZE))
+    if (!site->out && (request->kind == REQUEST_GPUS || request->kind == REQUEST_BY_SIZE))
         r = slurm_program_run(sinfo, NULL, NULL, site, e);
+    return r < 0 ? r : slurm_gres_add_request(gres, request, site->out ? site->out : "", e);
+}
+
+static int translate(const struct job_spec *spec, struct slurm_output *site,
+                     struct slurm_command *ret, struct err *e)
+{
+    AUTO(text) struct text gres = TEXT_INIT;
+    auto_free char *dependency = NULL;
+    struct job_spec resolved = *spec; /* a shallow copy */
+    int r = add_gres(&gres, &spec->request, site, e);
     if (r == 0)
-        r = slurm_gres_add_request(&gres, &spec->request, site->out ? site->out : "", e);
-    return r < 0 ? r : slurm_command_make(spec, gres.buf, environ, ret, e);
+        r = slurm_dependency_resolve(spec->dependency, &dependency, e);
+    resolved.dependency = dependency;
+    return r < 0 ? r : slurm_command_make(&resolved, gres.buf, environ, ret, e);
 }
 
 static int run_sbatch(json_t *job, bool test_only, struct slurm_output *site,

@@ -99,8 +99,7 @@ static int explain_failure(const char *name, const struct subprocess_result *end
         { "Access/permission denied", -EACCES, "permission denied" },
         { "Invalid user id:", -ENOENT, "there is no such user" },
         { "Invalid user id", -EACCES, "permission denied" },
-        { "Job dependency problem", -EIO,
-          "Slurm refused the dependency; it forgets a job some minutes after its end" },
+        { "Job dependency problem", -EIO, "Slurm refused the dependency" },
     };
     auto_free char *message = slurm_program_message(name, end->output);
     for (size_t i = 0; i < ARRAY_LEN(failures); i++)
