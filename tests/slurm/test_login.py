@@ -250,6 +250,32 @@ def test_history_and_usage(site, alice):
     assert rows["3g.40gb"]["compute_card_hours"] == "" and rows["whole"]["compute_card_hours"] == rows["whole"]["held_card_hours"]
 
 
+def write_script(user, *lines):
+    (user.home / "script.sh").write_text("\n".join(["#!/bin/bash", *lines, ""]))
+    return "script.sh"
+
+
+def test_directives_mean_what_they_mean_to_sbatch(alice):
+    alice.run("mkdir", "-p", "5%j/logs")
+    script = write_script(alice, "#SBATCH -D 5%j -o logs/out -e logs/err --export=ALL,A=1 --gres=gpu:1", "echo $A$B # python3 train.py, torch")
+    done = alice.shell(f"B=2 SBATCH_EXPORT=NONE SBATCH_ARRAY_INX=1-2 divvy submit --wait {script}")
+    assert done.stderr == "" and not show(alice, int(done.stdout)).get("array")
+    assert {file.name: file.read_text() for file in (alice.home / "5%j/logs").iterdir()} == {"out": "12\n", "err": ""}
+    script = write_script(alice, "#SBATCH --export=NONE", "echo $A")
+    assert output(alice, submit(alice, "--env", "A=3", script)) == "3\n"
+    for directive, advice in (("--wait", "put --wait on"), ("--test-only", "put --when on"), ("-e absent/err", "mkdir -p")):
+        status, message = refusal(alice, "submit", write_script(alice, f"#SBATCH {directive}"))
+        assert status == 2 and advice in message
+    assert "MaxArraySize" in refusal(alice, "submit", "--array", "5000", "--", "true")[1]
+    assert "no node has the GPUs" in refusal(alice, "submit", "--gpus", "3", "--", "true")[1]
+
+
+def test_a_sites_banner_is_not_taken_for_the_job_id(alice):
+    job = alice.shell("""mkdir -p site; printf '#!/bin/sh\\necho 99999 hours left; /usr/bin/sbatch "$@"; echo 3 jobs\\n' >site/sbatch
+                         chmod +x site/sbatch; PATH=~/site:$PATH divvy submit --hold --name banner -- true""").stdout
+    assert job == alice.run("squeue", "-h", "-n", "banner", "-o", "%i").stdout
+
+
 def test_slurms_daemons_are_named_when_they_are_down(site, alice):
     job = submit(alice, "--hold", "--", "echo", "survived")
     waiting = alice.popen("divvy", "logs", "-f", job, stdout=-1, stderr=-1, text=True)

@@ -201,14 +201,39 @@ static int read_sbatch_options(const char *path, const char *text, size_t len, b
                  : job_options_parse_directives(path, ours->argv, ours->lines, ours->count, ret, e);
 }
 
+/* Slurm's output files are relative to the job's directory. `strings` owns the new value. */
+static void move_into_directory(struct job_option_value *file, const char *directory,
+                                struct script_options *strings)
+{
+    struct text t = TEXT_INIT;
+    if (!directory || !file->value || file->value[0] == '/')
+        return;
+    for (const char *p = directory; *p; p++)
+        text_addn(&t, *p == '%' ? "%%" : p, *p == '%' ? 2 : 1);
+    text_addf(&t, "/%s", file->value);
+    script_options_add(strings, file->line, text_take(&t));
+    file->value = strings->argv[strings->count - 1];
+}
+
+/* With these directives, sbatch would not return at once with a job ID. */
+static int check_sbatch_mode(const char *path, unsigned line, const char *option, struct err *e)
+{
+    bool waits = text_same(option, "--wait") || text_same(option, "-W");
+    if (!waits && !text_same(option, "--test-only"))
+        return 0;
+    return err_set(e, -EINVAL, "%s:%u: remove %s from the script, and put %s on the command line",
+                   path, line, option, waits ? "--wait" : "--when");
+}
+
 /*
  * On a cluster, sbatch reads the #SBATCH directives. Only those are read here that a default on its
- * command line would override, or that the job's variables depend on.
+ * command line would override, or that the job's variables and the checks of paths depend on.
  */
 static int read_sbatch_defaults(const char *path, const char *text, size_t len,
                                 struct script_options *ours, struct job_options *ret, struct err *e)
 {
-    static const enum job_option needed[] = { OPT_NAME, OPT_OUTPUT, OPT_CHDIR, OPT_ARRAY };
+    static const enum job_option needed[] = { OPT_NAME, OPT_OUTPUT, OPT_ERROR, OPT_CHDIR,
+                                              OPT_ARRAY };
     AUTO(script_options) struct script_options found = SCRIPT_OPTIONS_INIT;
     AUTO(job_options) struct job_options all = JOB_OPTIONS_INIT;
     int r = script_parse_sbatch(path, text, len, &found, e);
@@ -220,6 +245,7 @@ static int read_sbatch_defaults(const char *path, const char *text, size_t len,
         struct script_options one = { .argv = found.argv + i,
                                       .count = n,
                                       .lines = found.lines + i };
+        r = check_sbatch_mode(path, found.lines[i], found.argv[i], e);
         if (sbatch_translate(path, &one, true, &translated, &note, NULL) < 0)
             continue; /* such as --nodes=2 */
         for (size_t k = 0; k < translated.count; k++)
@@ -229,6 +255,8 @@ static int read_sbatch_defaults(const char *path, const char *text, size_t len,
         r = job_options_parse_directives(path, ours->argv, ours->lines, ours->count, &all, e);
     for (size_t i = 0; i < ARRAY_LEN(needed); i++)
         ret->values[needed[i]] = all.values[needed[i]];
+    move_into_directory(&ret->values[OPT_OUTPUT], all.values[OPT_CHDIR].value, ours);
+    move_into_directory(&ret->values[OPT_ERROR], all.values[OPT_CHDIR].value, ours);
     return r;
 }
 
@@ -244,6 +272,10 @@ static int adapt_to_slurm(const struct job_options *o, struct job_spec *spec, st
     environment_remove_prefix(spec->env, SLURM_MAIL_PREFIX);
     environment_add(&spec->env, SLURM_MAIL_PREFIX "TYPE", o->values[OPT_MAIL_TYPE].value);
     environment_add(&spec->env, SLURM_MAIL_PREFIX "USER", o->values[OPT_MAIL_USER].value);
+    /* Only --env overrides a script's --export; a default in the user's profile does not. */
+    environment_remove_prefix(spec->env, "SBATCH_EXPORT=");
+    if (spec->script && o->values[OPT_ENV].value)
+        environment_add(&spec->env, "SBATCH_EXPORT", "ALL");
     return slurm_command_check(spec, e);
 }
 

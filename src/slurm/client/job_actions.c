@@ -64,6 +64,18 @@ static int run_sbatch(json_t *job, bool test_only, struct slurm_output *site,
     return slurm_program_run(c.argv, c.env, c.script, ret, e);
 }
 
+/* The last line that is "ID" or "ID;CLUSTER", or 0. A site's plugin or wrapper may print others. */
+static uint64_t read_job_id(char *output)
+{
+    uint64_t id = 0;
+    for (char *line; (line = strsep(&output, "\n"));) {
+        const char *field = strsep(&line, ";");
+        if (field[0] && text_is_digits(field))
+            id = strtoull(field, NULL, 10);
+    }
+    return id;
+}
+
 /* Returns {"id", "note"}. A site's job_submit plugin may have a notice for the user. */
 static int submit(json_t *job, struct slurm_output *site, json_t **ret, struct err *e)
 {
@@ -71,9 +83,9 @@ static int submit(json_t *job, struct slurm_output *site, json_t **ret, struct e
     int r = run_sbatch(job, false, site, &output, e);
     if (r < 0)
         return r;
-    uint64_t id = strtoull(output.out, NULL, 10);
+    uint64_t id = read_job_id(output.out);
     if (!id)
-        return err_set(e, -EPROTO, "the job was accepted, but no job ID came from sbatch");
+        return err_set(e, -EPROTO, "no job ID came from sbatch; the job may be in the queue");
     auto_free char *note = slurm_program_message("sbatch", output.errors);
     *ret = json_object();
     json_put_u64(*ret, "id", id);

@@ -99,6 +99,9 @@ static int explain_failure(const char *name, const struct subprocess_result *end
         { "Access/permission denied", -EACCES, "permission denied" },
         { "Invalid user id:", -ENOENT, "there is no such user" },
         { "Invalid user id", -EACCES, "permission denied" },
+        { "Invalid job array specification", -EIO, "the array exceeds Slurm's MaxArraySize" },
+        { "Requested node configuration is not available", -EIO,
+          "no node has the GPUs, CPUs and RAM that the job requests" },
         { "Job dependency problem", -EIO, "Slurm refused the dependency" },
     };
     auto_free char *message = slurm_program_message(name, end->output);

@@ -94,6 +94,7 @@ static bool is_inherited(const char *variable, bool in_job)
         JOB_UMASK_PREFIX,
         "CUDA_VISIBLE_DEVICES=",
         "SBATCH_WAIT=",
+        "SBATCH_ARRAY_INX=",
         "XDG_RUNTIME_DIR=/run/user/", /* these two exist only on this node */
         "DBUS_SESSION_BUS_ADDRESS=",
     };
@@ -195,7 +196,6 @@ static void add_amount(char ***argv, const char *option, uint64_t amount, uint64
 static void add_common_options(char ***argv, const struct job_spec *s, const char *gres)
 {
     add_text(argv, "gres", gres);
-    strv_add(argv, "--export=ALL");
     add_text(argv, "account", s->account);
     add_text(argv, "qos", s->qos);
     add_text(argv, "dependency", s->dependency);
@@ -249,6 +249,7 @@ int slurm_command_make(const struct job_spec *s, const char *gres, char *const *
     add_text(&c.argv, "job-name", s->name);
     add_text(&c.argv, "chdir", s->cwd);
     if (s->attached) {
+        strv_add(&c.argv, "--export=ALL");
         strv_add(&c.argv, "--ntasks=1");
         strv_add(&c.argv, s->pty ? "--pty" : "--disable-status"); /* Ctrl-C goes to the command */
         strv_add(&c.argv, "/bin/bash");

@@ -330,7 +330,8 @@ int subcommand_submit(struct session *s, int argc, char **argv)
         status = submission_send(s, c, &spec, &job);
     if (status == STATUS_OK)
         status = print_submitted(s, c, &call, &spec, &job);
-    if (status == STATUS_OK && !call.quiet)
+    bool slurm_reads_request = s->cluster && spec.script && strstr(spec.script, "\n#SBATCH");
+    if (status == STATUS_OK && !call.quiet && !slurm_reads_request)
         submission_warn_no_gpu(&spec, job.id);
     return status == STATUS_OK && call.wait ? wait_for_end(s, c, job.id) : status;
 }

@@ -36,7 +36,7 @@ static void amounts_are_rounded_up_and_the_command_is_quoted(void **state)
     (void)state;
     assert_int_equal(slurm_command_make(&s, "vram:8", WORDS("A=1"), &c, NULL), 0);
     auto_free char *argv = joined(c.argv);
-    assert_string_equal(argv, "sbatch|--gres=vram:8|--export=ALL|--dependency=afterok:4|--time=2|"
+    assert_string_equal(argv, "sbatch|--gres=vram:8|--dependency=afterok:4|--time=2|"
                               "--begin=uts2000000|--cpus-per-task=2|--mem=2M|--hold|--parsable|"
                               "--kill-on-invalid-dep=yes|--open-mode=append|"
                               "--output=/h/divvy-%j.out|--job-name=a $(b)|--chdir=/h|/dev/fd/0");
@@ -60,7 +60,7 @@ static void a_script_changes_only_in_its_first_line(void **state)
         auto_free char *script =
             text_fmt("#!/usr/bin/env -S DIVVY_JOB_ID=${SLURM_JOB_ID}%s", cases[i][1]);
         assert_string_equal(c.script, script);
-        assert_string_equal(argv, "sbatch|--export=ALL|--parsable|/dev/fd/0|--x");
+        assert_string_equal(argv, "sbatch|--parsable|/dev/fd/0|--x");
     }
 }
 
