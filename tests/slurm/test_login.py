@@ -276,6 +276,15 @@ def test_a_sites_banner_is_not_taken_for_the_job_id(alice):
     assert job == alice.run("squeue", "-h", "-n", "banner", "-o", "%i").stdout
 
 
+def test_logs_finds_the_output_or_says_why_there_is_none(alice):
+    assert output(alice, submit(alice, write_script(alice, "#SBATCH -N 2 -o %N.log", "echo first"))) == "first\n"
+    for options in ([], ["-o", "slurm-%j.out"]):
+        job = int(alice.run("sbatch", "--parsable", "--array=1-2", *options, "--wrap", "echo $SLURM_ARRAY_TASK_ID").stdout)
+        assert [output(alice, f"{job}_{index}") for index in (1, 2)] == ["1\n", "2\n"]
+    status, message = refusal(alice, "wait", submit(alice, "--output", "/proc/out", "--", "true"))
+    assert status and "could not open its output" in message
+
+
 def test_slurms_daemons_are_named_when_they_are_down(site, alice):
     job = submit(alice, "--hold", "--", "echo", "survived")
     waiting = alice.popen("divvy", "logs", "-f", job, stdout=-1, stderr=-1, text=True)

@@ -12,6 +12,9 @@
 #include "core/job/job_array.h"
 #include "slurm/client/gpu_gres.h"
 
+/* Slurm reports its error 4021, a failure to open the job's files, as if it were this signal. */
+#define IO_ERROR_SIGNAL 53
+
 /* clang-format off */
 enum column {
     ID, LABEL, UID, GID, USER, ACCOUNT, QOS, NAME, STATE, REASON, SUBMIT, ELIGIBLE, START, END,
@@ -184,7 +187,10 @@ static void read_exit(char *value, struct job_view *v)
     code = signal ? code : WEXITSTATUS(code);
     if (v->state != JOB_FAILED)
         return;
-    if (killed_by && killed_by <= (uint32_t)SIGRTMAX)
+    if (killed_by == IO_ERROR_SIGNAL)
+        v->exit = (struct job_exit){ .kind = EXIT_NOT_STARTED,
+                                     .text = "its node could not open its output or input file" };
+    else if (killed_by && killed_by <= (uint32_t)SIGRTMAX)
         v->exit = (struct job_exit){ .kind = EXIT_SIGNAL, .value = (int)killed_by };
     else /* a job also fails, without a code, if it cannot be launched */
         v->exit.value = code && code <= UINT8_MAX ? (int)code : 1;
@@ -268,6 +274,15 @@ static void add_literal(struct text *t, const char *text)
         text_addn(t, *p == '%' ? "%%" : p, *p == '%' ? 2 : 1);
 }
 
+/* A script runs on the first node of a list such as "gpu[01-03],big". */
+static void add_first_node(struct text *t, const char *nodes)
+{
+    size_t len = strcspn(nodes, "[,");
+    text_addn(t, nodes, len);
+    if (nodes[len] == '[')
+        text_addn(t, nodes + len + 1, strcspn(nodes + len + 1, "-,]"));
+}
+
 /* Converts Slurm's file name pattern to Divvy's, in which only %A, %a and %t remain. */
 static char *file_pattern(const char *pattern, const struct job_view *v)
 {
@@ -283,8 +298,8 @@ static char *file_pattern(const char *pattern, const struct job_view *v)
             text_addf(&t, "%0*" PRIu64, s.width, v->id);
         else if (s.letter == 'a' && !v->array_id)
             text_add(&t, "4294967294"); /* Slurm's NO_VAL */
-        else if (s.letter == 'N' && v->nodes && !strpbrk(v->nodes, "[,"))
-            add_literal(&t, v->nodes);
+        else if (s.letter == 'N' && v->nodes)
+            add_first_node(&t, v->nodes);
         else if (s.letter == 'x' || s.letter == 'u')
             add_literal(&t, s.letter == 'x' ? v->name : v->user);
         else
@@ -314,7 +329,12 @@ static void read_files(char **row, enum slurm_source source, struct slurm_jobs *
     const char *output = source == SLURM_SQUEUE ? known(row[OUTPUT]) : output_in_line(line, v);
     if (v->attached || !output)
         return;
-    v->output = keep(jobs, file_pattern(output, v));
+    /* For an array task with the default name, squeue 22.05 prints that of a plain job. */
+    auto_free char *plain = text_fmt("%s/slurm-%" PRIu64 ".out", row[DIRECTORY], v->id);
+    v->output =
+        keep(jobs,
+             file_pattern(
+                 text_same(output, plain) ? default_output_pattern(true, v->array_id) : output, v));
     if (known(row[ERROR]) && !text_same(row[ERROR], output))
         v->error = keep(jobs, file_pattern(row[ERROR], v));
 }

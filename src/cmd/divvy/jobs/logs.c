@@ -60,6 +60,10 @@ static int copy_new(int fd, struct err *e)
 {
     char buf[BUFFER_BYTES];
     int any = 0;
+    struct stat st;
+    /* Slurm truncates the file when a requeued job starts again. */
+    if (fstat(fd, &st) == 0 && S_ISREG(st.st_mode) && st.st_size < lseek(fd, 0, SEEK_CUR))
+        (void)lseek(fd, 0, SEEK_SET); /* cannot fail on a regular file */
     for (;;) {
         ssize_t n = read(fd, buf, sizeof buf);
         if (n == 0)
