@@ -20,7 +20,7 @@ CONDA = """#!/bin/sh
 echo 'conda() { export CONDA_DEFAULT_ENV=$2; }'
 """
 # The examples of jobs.md that contain one of these strings are refused with it, as docs/admin/cluster.md says.
-REFUSED = ("divvy change", "--free", "--keep-on-hangup", "--container")
+REFUSED = ("--next", "--free", "--keep-on-hangup", "--container")
 EXAMPLES = [block for block in re.findall(r"```sh\n(.*?)```", (harness.SOURCE / "docs/user/jobs.md").read_text(), re.S)
             if "debugpy" not in block]  # it waits for an editor
 
@@ -80,7 +80,10 @@ def test_the_examples_of_the_manual_run_unchanged(alice, example):
     done = alice.shell(f"PATH=~/bin:$PATH\n{example}", check=False)
     refused = [word for word in REFUSED if word in example]
     if refused:
-        assert done.returncode and re.search(f"{refused[0]} (has no equivalent|does not work) on a Slurm cluster", done.stderr)
+        assert done.returncode and re.search(f"{refused[0]} (has no equivalent|does not work)", done.stderr)
+        return
+    if "--time +2h" in example and done.returncode:  # it works only until the job starts
+        assert "only an operator can extend a running job" in done.stderr
         return
     assert done.returncode == 0, done.stderr
     if "divvy cancel" in example:
@@ -214,8 +217,6 @@ def test_refused_subcommands_suggest_a_command_that_works(alice):
     assert f"in {job}" in follow("srun --jobid=ID --overlap --pty bash", "attach", job, typed="echo in $SLURM_JOB_ID; exit")
     follow("scancel --full --signal=SIGNAL ID", "signal", "USR1", job)
     until((alice.home / "signalled").exists, "the job gets the signal", every=0.2)
-    follow("scontrol requeue ID", "requeue", job)
-    assert "Restarts=1" in alice.run("scontrol", "show", "job", job).stdout.split()
 
 
 def test_other_commands_and_variables_do_not_interfere(site, alice):
@@ -283,6 +284,60 @@ def test_logs_finds_the_output_or_says_why_there_is_none(alice):
         assert [output(alice, f"{job}_{index}") for index in (1, 2)] == ["1\n", "2\n"]
     status, message = refusal(alice, "wait", submit(alice, "--output", "/proc/out", "--", "true"))
     assert status and "could not open its output" in message
+
+
+def settings(user, job):
+    return set(user.run("scontrol", "show", "job", job).stdout.split())
+
+
+def test_a_pending_job_is_changed(site, alice):
+    other = submit(alice, "--hold", "--", "true")
+    job = submit(alice, "--hold", "--gpu-mem", "8G", "--time", "1h", "--", "divvy-probe", "--mem", "15G")
+    divvy(alice, "change", job, "--time", "4h", "--gpu-mem", "20G")
+    divvy(alice, "change", job, *f"--time +90s --mem 200M --name a=b --no-requeue -A lab --qos normal -d afterok:{other}".split())
+    assert {"TimeLimit=04:02:00", "MinMemoryNode=200M", "JobName=a=b", "Requeue=0", "Priority=0",
+            f"Dependency=afterok:{other}(unfulfilled)"} <= settings(alice, job)
+    for words, why in (("--nice 5", "release it first"), ("--retries 1", "--retries cannot be changed"), ("--array %2", "not an array"),
+                       ("--mem none", "--mem cannot be removed"), ("--slice 1g.10gb:2", "--tasks above 1")):
+        assert why in refusal(alice, "change", job, *words.split())[1]
+    assert [refusal(site.bob, "change", one, "--time", "1h")[0] for one in (job, 99999)] == [5, 4]
+    divvy(alice, "release", job)
+    divvy(alice, "change", job, "--begin", "now+1h", "--dependency", "none", "--nice", "5")
+    assert {"JobState=PENDING", "Dependency=(null)", "Nice=5"} <= settings(alice, job)
+    divvy(alice, "change", job, "--begin", "none")
+    divvy(alice, "wait", job)
+    assert "has already ended" in refusal(alice, "change", job, "--time", "1h")[1]
+
+
+def test_a_job_is_put_first(site, alice):
+    first, second = (submit(alice, "--begin", "now+1h", "--", "true") for _ in range(2))
+    assert "enable_user_top" in refusal(alice, "change", second, "--next")[1]
+    divvy(site.login, "change", second, "--next")
+    assert alice.run("squeue", "-h", "--sort=-p", "-o", "%i").stdout == f"{second}\n{first}\n"
+
+
+def test_running_and_pending_tasks_are_changed_separately(site, alice):
+    job = submit(alice, "--array", "0-2,5%1", "--time", "1h", "--", "sleep", "600")
+    until(lambda: show(alice, f"{job}_0")["state"] == "running", "the first task runs", every=0.2)
+    divvy(alice, "change", job, "--time", "2h")
+    divvy(alice, "change", f"{job}_0", "--time", "-30m")
+    assert "only an operator" in refusal(alice, "change", f"{job}_0", "--time", "+2h")[1]
+    assert "only its --time" in refusal(alice, "change", f"{job}_0", "--gpus", "1")[1]
+    divvy(site.login, "change", f"{job}_0", "--time", "+2h")
+    assert [show(alice, f"{job}_{index}")["limit_us"] / 3.6e9 for index in (0, 1, 5)] == [2.5, 2, 2]
+    divvy(alice, "change", job, "--array", "%2")
+    until(lambda: "2 running, 2 waiting" in divvy(alice, "show", job).stdout, "a second task runs", every=0.2)
+
+
+def test_a_requeued_job_is_followed_to_its_end(alice):
+    job = submit(alice, "--output", "again.log", "--", "sh", "-c", '[ $SLURM_RESTART_COUNT ] && echo again || { echo first attempt; sleep 600; }')
+    following = alice.popen("divvy", "logs", "-f", job, stdout=-1, text=True)
+    assert following.stdout.readline() == "first attempt\n"
+    divvy(alice, "requeue", job)
+    until(lambda: show(alice, job)["state"] == "pending", "the job waits again", every=0.2)
+    assert "is not running" in refusal(alice, "requeue", job)[1]
+    divvy(alice, "change", job, "--begin", "none")
+    assert following.communicate(timeout=harness.PATIENCE)[0].endswith("again\n")
 
 
 def test_slurms_daemons_are_named_when_they_are_down(site, alice):

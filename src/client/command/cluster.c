@@ -8,18 +8,15 @@
 #include "slurm/client/api.h"
 #include "slurm/client/job_rows.h"
 
-static const char *const translated[] = {
-    "submit", "run",    "queue", "show",    "why",     "logs",
-    "wait",   "cancel", "hold",  "release", "history", "usage"
-};
+static const char *const translated[] = { "submit", "run",     "queue",   "show", "why",
+                                          "logs",   "wait",    "cancel",  "hold", "release",
+                                          "change", "requeue", "history", "usage" };
 
 /* divvyd would take a job ID of Slurm for one of its own jobs. */
 static const struct {
     const char *subcommand, *instead;
 } refused[] = {
     { "attach", "srun --jobid=ID --overlap --pty bash" },
-    { "change", "scontrol update JobId=ID" },
-    { "requeue", "scontrol requeue ID" },
     { "signal", "scancel --full --signal=SIGNAL ID" },
 };
 

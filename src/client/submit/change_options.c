@@ -13,6 +13,7 @@
 #include "core/job/job_array.h"
 #include "core/job/job_json.h"
 #include "core/proto/job_change.h"
+#include "slurm/client/update_command.h"
 
 static bool is_relative(const char *words)
 {
@@ -206,6 +207,15 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     return key == ARGP_KEY_ARG || key == ARGP_KEY_END ? 0 : ARGP_ERR_UNKNOWN;
 }
 
+static int check_for_slurm(const struct job_options *o, struct err *e)
+{
+    struct job_option_given given;
+    int r = 0;
+    for (size_t i = 0; r == 0 && job_options_next(o, &i, &given);)
+        r = slurm_update_check_option(given.name, is_cleared(&given), e);
+    return r;
+}
+
 static int change_one(const struct session *s, struct client *c, const struct change_call *call,
                       const struct job_id_arg *id)
 {
@@ -227,7 +237,8 @@ static int change_one(const struct session *s, struct client *c, const struct ch
             "the tasks of an array are changed together: divvy change %" PRIu64
             " changes all that wait",
             pending_array);
-    if (change_from_options(&call->options, limit_us, &change, &e) < 0)
+    if (change_from_options(&call->options, limit_us, &change, &e) < 0 ||
+        (s->cluster && check_for_slurm(&call->options, &e) < 0))
         return subcommand_usage_error(s, "%s", e.text);
     if (id->by_index) /* the ID of the first task is also that of the array */
         json_put_bool(change, "task_only", true);
@@ -287,8 +298,9 @@ int subcommand_change(struct session *s, int argc, char **argv)
         put_first(s, c, &call.jobs, statuses);
     for (size_t i = 0; c && i < call.jobs.count; i++) {
         int one = statuses[i];
-        if (one == STATUS_OK)
-            json_add(jobs, json_integer((json_int_t)call.jobs.items[i].id));
+        uint64_t id = call.jobs.items[i].id;
+        if (one == STATUS_OK) /* the low half of a Slurm task's key is its array's ID */
+            json_add(jobs, json_integer((json_int_t)(s->cluster ? (uint32_t)id : id)));
         status = status == STATUS_OK ? one : status;
     }
     if (c && s->json)

@@ -227,9 +227,9 @@ static int explain_job(const struct request_in *in, json_t **ret, struct err *e)
     return 0;
 }
 
-static int set_hold(const struct request_in *in, bool hold, json_t **ret, struct err *e)
+static int control(const struct request_in *in, enum job_action action, json_t **ret, struct err *e)
 {
-    int r = slurm_hold(in->key, json_get_text(in->body, "indices"), hold, e);
+    int r = slurm_control(in->key, json_get_text(in->body, "indices"), action, e);
     if (r == 0)
         *ret = json_object();
     return r;
@@ -237,12 +237,26 @@ static int set_hold(const struct request_in *in, bool hold, json_t **ret, struct
 
 static int hold_job(const struct request_in *in, json_t **ret, struct err *e)
 {
-    return set_hold(in, true, ret, e);
+    return control(in, JOB_ACTION_HOLD, ret, e);
 }
 
 static int release_job(const struct request_in *in, json_t **ret, struct err *e)
 {
-    return set_hold(in, false, ret, e);
+    return control(in, JOB_ACTION_RELEASE, ret, e);
+}
+
+static int requeue_job(const struct request_in *in, json_t **ret, struct err *e)
+{
+    return control(in, JOB_ACTION_REQUEUE, ret, e);
+}
+
+static int change_job(const struct request_in *in, json_t **ret, struct err *e)
+{
+    int r = slurm_change(in->key, in->body, e);
+    in->api->id = 0; /* the last answer is out of date */
+    if (r == 0)
+        *ret = json_object();
+    return r;
 }
 
 /* ---- lists ---- */
@@ -333,6 +347,8 @@ static const struct {
     { "GET /v1/usage", report_usage },
     { "POST /v1/jobs/#/hold", hold_job },
     { "POST /v1/jobs/#/release", release_job },
+    { "POST /v1/jobs/#/requeue", requeue_job },
+    { "PATCH /v1/jobs/#", change_job },
     { "POST /v1/jobs", .handle_body = slurm_submit },
     { "POST /v1/batch", .handle_body = slurm_submit_batch },
     { "POST /v1/when", .handle_body = slurm_estimate_start },

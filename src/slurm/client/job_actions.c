@@ -14,6 +14,7 @@
 #include "slurm/client/program.h"
 #include "slurm/client/purged_dependency.h"
 #include "slurm/client/submit_command.h"
+#include "slurm/client/update_command.h"
 
 /* ---- submission ---- */
 
@@ -169,13 +170,13 @@ int slurm_exec_attached(const struct job_spec *spec, int failure_status, struct 
     return err_sys(e, "cannot execute %s", path);
 }
 
-/* ---- cancel, hold and release ---- */
+/* ---- cancel, hold, release and requeue ---- */
 
 /* The jobs to which an action applies, as arguments of scancel or scontrol. */
 struct selection {
     char **labels; /* "41", "41_[3-9]" */
     size_t count;  /* with each task of an array */
-    bool own;
+    bool own, has_held;
 };
 
 static void selection_done(struct selection *s)
@@ -187,6 +188,8 @@ static bool applies(enum job_action action, const struct job_view *v)
 {
     if (action == JOB_ACTION_CANCEL)
         return !job_state_ended(v->state);
+    if (action == JOB_ACTION_REQUEUE)
+        return v->state == JOB_RUNNING;
     return v->state == JOB_PENDING && (action == JOB_ACTION_HOLD || v->hold);
 }
 
@@ -205,6 +208,8 @@ static int refuse_action(enum job_action action, const char *label, bool found, 
 {
     if (!found)
         return err_set(e, -ENOENT, "job %s is not in Slurm's queue", label);
+    if (action == JOB_ACTION_REQUEUE)
+        return err_set(e, -EBUSY, "job %s is not running, so it cannot be requeued", label);
     if (action == JOB_ACTION_HOLD)
         return err_set(e, -EBUSY, "job %s is not waiting, so it cannot be held", label);
     return err_set(e, -EALREADY, "job %s %s", label,
@@ -228,6 +233,7 @@ static int select_jobs(const struct slurm_jobs *queue, uint64_t id, const char *
             continue;
         found = true;
         ret->own = v->uid == getuid();
+        ret->has_held |= v->hold != JOB_HOLD_NONE;
         ARRAY_ROOM(tasks.indices, tasks.alloc, tasks.count + 1);
         if (applies(action, v) && v->array_id == id)
             tasks.indices[tasks.count++] = v->array_index;
@@ -256,14 +262,17 @@ static int run_on_jobs(const char *program, const char *verb, char *const *label
     return count ? slurm_program_run((char *const *)argv, NULL, NULL, &output, e) : 0;
 }
 
-int slurm_hold(uint64_t id, const char *indices, bool hold, struct err *e)
+int slurm_control(uint64_t id, const char *indices, enum job_action action, struct err *e)
 {
+    static const char *const verbs[] = { [JOB_ACTION_HOLD] = "hold",
+                                         [JOB_ACTION_RELEASE] = "release",
+                                         [JOB_ACTION_REQUEUE] = "requeue" };
     AUTO(slurm_jobs) struct slurm_jobs queue = { .items = NULL };
     AUTO(selection) struct selection jobs = { NULL };
     int r = slurm_jobs_get(SLURM_SQUEUE, (uint32_t)id, &queue, e);
     if (r == 0)
-        r = select_jobs(&queue, id, indices, hold ? JOB_ACTION_HOLD : JOB_ACTION_RELEASE, &jobs, e);
-    return r < 0 ? r : run_on_jobs("scontrol", hold ? "hold" : "release", jobs.labels, e);
+        r = select_jobs(&queue, id, indices, action, &jobs, e);
+    return r < 0 ? r : run_on_jobs("scontrol", verbs[action], jobs.labels, e);
 }
 
 /*
@@ -301,4 +310,101 @@ int slurm_cancel(json_t *body, json_t **ret, struct err *e)
         *ret =
             json_pack("{sO sO sI}", "done", done, "failed", failed, "count", (json_int_t)all.count);
     return r;
+}
+
+/* ---- change ---- */
+
+static int add_settings(char ***argv, json_t *change, struct err *e)
+{
+    AUTO(job_spec) struct job_spec values = { .name = NULL };
+    AUTO(slurm_output) struct slurm_output site = { NULL };
+    AUTO(text) struct text gres = TEXT_INIT;
+    auto_free char *dependency = NULL;
+    int r = slurm_update_read(change, &values, e);
+    if (r == 0)
+        r = add_gres(&gres, &values.request, &site, e);
+    if (r == 0)
+        r = slurm_dependency_resolve(values.dependency, &dependency, e);
+    if (r < 0)
+        return r;
+    slurm_update_add_settings(argv, change, &values);
+    if (job_change_has(change, "request"))
+        strv_add_take(argv, text_fmt("Gres=%s", gres.buf));
+    if (job_change_has(change, "dependency"))
+        strv_add_take(argv, text_fmt("Dependency=%s", dependency ? dependency : ""));
+    return 0;
+}
+
+static int update(const struct selection *jobs, json_t *change, struct err *e)
+{
+    AUTO(text) struct text ids = TEXT_INIT;
+    char **argv = NULL;
+    for (char **label = jobs->labels; label && *label; label++)
+        text_addf(&ids, "%s%s", ids.len ? "," : "JobId=", *label);
+    strv_add(&argv, ids.buf);
+    int r = add_settings(&argv, change, e);
+    if (r == 0)
+        r = run_on_jobs("scontrol", "update", argv, e);
+    strv_free(argv);
+    if (r == -EACCES && jobs->own && job_change_has_only(change, "limit_us"))
+        return err_set(e, r,
+                       "on a Slurm cluster, only an operator can extend a running job, or exceed "
+                       "the partition's time limit");
+    return r;
+}
+
+static int update_running(const struct job_view *v, json_t *change, struct err *e)
+{
+    AUTO(selection) struct selection job = { .own = v->uid == getuid() };
+    if (job_state_ended(v->state))
+        return err_set(e, -EALREADY, "job %s has already ended", job_label(&v->facts).text);
+    if (!job_change_has_only(change, "limit_us"))
+        return err_set(e, -EBUSY, "job %s has started, so only its --time can be changed",
+                       job_label(&v->facts).text);
+    strv_add(&job.labels, job_label(&v->facts).text);
+    return update(&job, change, e);
+}
+
+/* `scontrol top` takes plain job IDs only, and the pending tasks of an array share one. */
+static int put_first(uint64_t key, bool own, struct err *e)
+{
+    auto_free char *id = text_fmt("%" PRIu64, key);
+    if (key >> SLURM_ID_BITS)
+        return err_set(e, -EINVAL, "on a Slurm cluster, --next takes a whole array, not a task");
+    int r = run_on_jobs("scontrol", "top", (char *[]){ id, NULL }, e);
+    if (r == -EACCES && own)
+        return err_set(
+            e, r, "--next needs an operator, or enable_user_top in Slurm's SchedulerParameters");
+    return r;
+}
+
+int slurm_change(uint64_t key, json_t *change, struct err *e)
+{
+    AUTO(slurm_jobs) struct slurm_jobs queue = { .items = NULL };
+    AUTO(selection) struct selection pending = { NULL };
+    auto_json json_t *values = json_copy(change);
+    uint32_t id = (uint32_t)key;
+    auto_free char *index = key == id ? NULL : text_fmt("%" PRIu64, (key >> SLURM_ID_BITS) - 1);
+    bool next = job_change_has(change, "next");
+    (void)json_object_del(values, "task_only"); /* if present, it only repeats what the key says */
+    int r = slurm_jobs_get(SLURM_SQUEUE, id, &queue, e);
+    if (r == 0)
+        r = select_jobs(&queue, id, index, JOB_ACTION_HOLD, &pending, e);
+    const struct slurm_job *job = slurm_jobs_find(&queue, key);
+    if (!job || (r < 0 && r != -EBUSY))
+        return r;
+    if (r == -EBUSY && job->view.array_id == key)
+        return err_set(
+            e, r, "array %" PRIu32 " has no waiting task; name a running one as %" PRIu32 "_INDEX",
+            id, id);
+    if (r == -EBUSY)
+        return update_running(&job->view, values, e);
+    if (job_change_has(change, "array") && !job->view.array_id)
+        return err_set(e, -EINVAL, "--array: job %" PRIu32 " is not an array", id);
+    /* A hold is priority 0. Slurm refuses `top` for it, and with priority/basic, Nice= ends it. */
+    if (pending.has_held && (next || job_change_has(change, "nice")))
+        return err_set(e, -EBUSY,
+                       "on a Slurm cluster, --%s does not work for a held job; release it first",
+                       next ? "next" : "nice");
+    return next ? put_first(key, pending.own, e) : update(&pending, values, e);
 }

@@ -1,5 +1,5 @@
 /*
- * job_actions.h - submits, cancels, holds and releases Slurm's jobs.
+ * job_actions.h - submits, changes, cancels, holds, releases and requeues Slurm's jobs.
  *
  * The bodies and responses are those of divvyd's routes in docs/openapi.yaml, and the errors those
  * of client/rpc/client.h. All calls block. The caller decrefs *ret.
@@ -8,7 +8,7 @@
 #define DIVVY_SLURM_CLIENT_JOB_ACTIONS_H
 
 #include "base/parse/json_fields.h"
-#include "core/job/job.h"
+#include "core/job/api_views.h"
 
 /* POST /v1/jobs, /v1/batch, /v1/when and /v1/cancel. */
 int slurm_submit(json_t *body, json_t **ret, struct err *e);
@@ -16,8 +16,11 @@ int slurm_submit_batch(json_t *body, json_t **ret, struct err *e);
 int slurm_estimate_start(json_t *body, json_t **ret, struct err *e);
 int slurm_cancel(json_t *body, json_t **ret, struct err *e);
 
-/* Holds or releases a job, an array or, unless `indices` is NULL, some of its tasks. */
-int slurm_hold(uint64_t id, const char *indices, bool hold, struct err *e);
+/* Holds, releases or requeues a job, an array or, unless `indices` is NULL, some of its tasks. */
+int slurm_control(uint64_t id, const char *indices, enum job_action action, struct err *e);
+
+/* PATCH /v1/jobs/KEY, for a job, the pending tasks of an array, or a task's key (job_rows.h). */
+int slurm_change(uint64_t key, json_t *change, struct err *e);
 
 /*
  * Replaces this process by srun, which runs the attached job, and exits with `failure_status` if

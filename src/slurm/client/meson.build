@@ -7,6 +7,7 @@ slurm_client = static_library('slurm_client',
   'program.c',
   'purged_dependency.c',
   'submit_command.c',
+  'update_command.c',
   'usage.c',
   dependencies: jansson_dep,
   kwargs: module)

@@ -24,7 +24,6 @@ ELSEWHERE = {
     "divvy verify": "health/test_verify.py",
     "divvy web": "web/test_web_server.py",
     "scancel --full": "../slurm/test_login.py",
-    "scontrol requeue ID": "../slurm/test_login.py",
     "srun --jobid": "../slurm/test_login.py",
 }
 # Text that is not meant to be typed as it stands, and the files that have it.
