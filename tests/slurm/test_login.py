@@ -340,6 +340,20 @@ def test_a_requeued_job_is_followed_to_its_end(alice):
     assert following.communicate(timeout=harness.PATIENCE)[0].endswith("again\n")
 
 
+def test_gpus_are_requested_where_users_may_not_see_the_nodes(site, alice):
+    conf = site.etc / "slurm.conf"
+    before = conf.read_text()
+    conf.write_text(f"PrivateData=nodes\n{before}")
+    try:
+        site.restart()
+        assert alice.run("sinfo", check=False).returncode
+        for request in ("--gpus=1", "--gpu-mem=8G"):
+            assert "training" in divvy(alice, "run", request, "--", "python3", "train.py").stdout
+    finally:
+        conf.write_text(before)
+        site.restart()
+
+
 def test_slurms_daemons_are_named_when_they_are_down(site, alice):
     job = submit(alice, "--hold", "--", "echo", "survived")
     waiting = alice.popen("divvy", "logs", "-f", job, stdout=-1, stderr=-1, text=True)

@@ -10,6 +10,17 @@
 #define GIB_SHIFT 30
 #define UNITS_PER_GPU 8.0
 
+/* A cluster may have whole GPUs of both kinds. Only Divvy's can be chosen by their memory. */
+static const char *whole_gpu_gres(const struct request *r, const char *site)
+{
+    static const char whole[] = "mig:whole:";
+    bool only_choice = request_memory_bytes(r) || !strstr(site, "gpu:");
+    for (const char *at = site; (at = strstr(at, whole)); at++)
+        if (only_choice || strtoul(at + strlen(whole), NULL, 10) >= r->count)
+            return "mig:whole";
+    return "gpu";
+}
+
 int slurm_gres_add_request(struct text *t, const struct request *r, const char *site, struct err *e)
 {
     uint64_t mem_bytes = request_memory_bytes(r);
@@ -21,8 +32,7 @@ int slurm_gres_add_request(struct text *t, const struct request *r, const char *
     if (r->kind == REQUEST_SLICES)
         text_addf(t, "mig:%s:%u", r->profile, r->count);
     if (r->kind == REQUEST_GPUS)
-        text_addf(t, "%s:%u%s", strstr(site, "mig:whole:") ? "mig:whole" : "gpu", r->count,
-                  mem_bytes ? "," : "");
+        text_addf(t, "%s:%u%s", whole_gpu_gres(r, site), r->count, mem_bytes ? "," : "");
     if (mem_bytes)
         text_addf(t, "vram:%" PRIu64, ((mem_bytes - 1) >> GIB_SHIFT) + 1);
     return 0;

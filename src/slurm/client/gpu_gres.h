@@ -3,7 +3,7 @@
  *
  *     --slice 2g.20gb          mig:2g.20gb:1
  *     --gpu-mem 18G            vram:18
- *     --gpus 2                 mig:whole:2 where Divvy allocates whole GPUs, else gpu:2
+ *     --gpus 2                 mig:whole:2 if Divvy allocates two whole GPUs on a node, else gpu:2
  *     --gpus 2 --gpu-mem 40G   mig:whole:2,vram:40
  *
  * Unlike the plugin's options, these need no plugin on the login node. No I/O.

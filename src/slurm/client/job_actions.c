@@ -18,15 +18,31 @@
 
 /* ---- submission ---- */
 
+/* With PrivateData=nodes, users see only GresTypes, which has vram if Divvy serves all requests. */
+static int read_site(struct slurm_output *ret, struct err *e)
+{
+    char *sinfo[] = { (char *)"sinfo", (char *)"--noheader", (char *)"--all", (char *)"--format=%G",
+                      NULL };
+    char *scontrol[] = { (char *)"scontrol", (char *)"show", (char *)"config", NULL };
+    AUTO(slurm_output) struct slurm_output config = { NULL };
+    int r = slurm_program_run(sinfo, NULL, NULL, ret, e);
+    if (r != -EACCES)
+        return r;
+    r = slurm_program_run(scontrol, NULL, NULL, &config, e);
+    if (r < 0)
+        return r;
+    char *types = strstr(config.out, "GresTypes");
+    ret->out = text_dup(types && strstr(strsep(&types, "\n"), "vram") ? "mig:whole:,vram:" : "");
+    return 0;
+}
+
 /* `site` caches the GRES of all nodes, which only some requests need. */
 static int add_gres(struct text *gres, const struct request *request, struct slurm_output *site,
                     struct err *e)
 {
-    char *sinfo[] = { (char *)"sinfo", (char *)"--noheader", (char *)"--all", (char *)"--format=%G",
-                      NULL };
     int r = 0;
     if (!site->out && (request->kind == REQUEST_GPUS || request->kind == REQUEST_BY_SIZE))
-        r = slurm_program_run(sinfo, NULL, NULL, site, e);
+        r = read_site(site, e);
     return r < 0 ? r : slurm_gres_add_request(gres, request, site->out ? site->out : "", e);
 }
 

@@ -23,6 +23,8 @@ static void requests_become_gres_and_back(void **state)
         { { REQUEST_GPUS, 2 }, "gpu:a100:4\n", "gpu:2" },
         { { REQUEST_GPUS, 2 }, OPTED_IN, "mig:whole:2" },
         { { REQUEST_GPUS, 2, .mem_min_bytes = 40 * GIB }, OPTED_IN, "mig:whole:2,vram:40" },
+        { { REQUEST_GPUS, 2 }, OPTED_IN "gpu:l40s:8(S:0-1)\n", "gpu:2" },
+        { { REQUEST_GPUS, 2 }, OPTED_IN "gpu:l4:1,mig:whole:2\n", "mig:whole:2" },
         { { REQUEST_SLICES, 3, "2g.20gb" }, "", "mig:2g.20gb:3" },
         { { REQUEST_BY_SIZE, 1, .mem_bytes = 18 * GIB }, OPTED_IN, "vram:18" },
     };
