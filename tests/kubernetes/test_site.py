@@ -7,10 +7,11 @@ import re
 import tempfile
 
 import pytest
+import yaml
 
 import harness
-from cluster import GATES, Cluster, has_claims, hierarchies
-from k8s_site import GPU, KUBELET_ROOT, MEDIUM, SMALL, Site
+from cluster import GATES, NODE, Cluster, has_claims, hierarchies
+from k8s_site import GPU, KUBELET_ROOT, MEDIUM, SMALL, Site, guide_block
 
 pytestmark = pytest.mark.skipif("DIVVY_IMAGE" not in os.environ, reason="tests/long/kubernetes starts this")
 
@@ -100,9 +101,10 @@ def assert_within_memory_limit(site, capsys):
 
 
 def test_ten_repartitions_under_load_lose_no_pod(site, capsys):
+    # The guide's own layout would wait for the long pod on a 2g.20gb.
+    before, after = guide_block("--wait --yes /dev/stdin").split("{1g.10gb: 7}")
     for small, medium in [(5, 1), (3, 2)] * 5:
-        (site.home / "node.yaml").write_text(f"cards: [{{card: gpu0, mode: slices, slices: {{1g.10gb: {small}, 2g.20gb: {medium}}}}}]\n")
-        site.follow("--wait --yes /dev/stdin", meanwhile=site.keep_busy)
+        site.shell(f"{before}{{1g.10gb: {small}, 2g.20gb: {medium}}}{after}", meanwhile=site.keep_busy)
         site.cluster.wait(lambda: site.keep_busy() or site.node()["status"]["allocatable"][SMALL] == str(small),
                           f"the node offers {small} small slices", every=0.5)
         site.run_load(2)
@@ -125,6 +127,31 @@ def test_uninstall_under_load_loses_no_pod_and_leaves_no_label(site):
     for name in site.active:
         assert site.phase(name) == "Running"
         site.verify(site.get(f"/api/v1/namespaces/default/pods/{name}"))
+
+
+def test_a_label_selects_a_key_of_an_existing_config_map(site):
+    cluster = site.cluster
+    shared = {"version": "v1", "sharing": {"timeSlicing": {"resources": [{"name": SMALL, "replicas": 4}]}}}
+    cluster.kubectl("-n", "divvy", "create", "configmap", "time-slicing-config", f"--from-literal=any={json.dumps(shared)}",
+                    "--from-literal=training=version: v1")
+    values, plugin = yaml.safe_load((site.home / "values.yaml").read_text()), yaml.safe_load(guide_block("existingConfig"))["plugin"]
+    plugin["env"].update(values["plugin"]["env"])
+    cluster.write("home/values.yaml", yaml.safe_dump({**values, "plugin": plugin}))
+    site.follow("helm upgrade")
+    cluster.wait(lambda: cluster.offers(SMALL) == 12, "the default has replicas")
+    cluster.kubectl("label", "node", NODE, "nvidia.com/device-plugin.config=training")
+    cluster.wait(lambda: cluster.offers(SMALL) == 3, "the label turns them off")
+
+
+def test_the_plugin_warns_of_cut_after_on_a_second_node(site):
+    """That node has no kubelet."""
+    kubectl, plugin = site.cluster.kubectl, ("-n", "divvy", "-l", "app=divvy-device-plugin", f"--field-selector=spec.nodeName={NODE}")
+    site.request("POST", "/api/v1/nodes", {"metadata": {"name": "gpu02", "labels": {"nvidia.com/gpu.deploy.device-plugin": "divvy"}}})
+    kubectl("delete", "pod", *plugin)
+    site.cluster.wait(lambda: "but node gpu02" in kubectl("-n", "divvy", "logs", *kubectl("get", "pod", *plugin, "-o", "name").split()),
+                      "the warning is logged")
+    kubectl("delete", "node", "gpu02")
+    kubectl("-n", "divvy", "delete", "pod", "--force", "--field-selector=spec.nodeName!=" + NODE)
 
 
 @pytest.mark.skipif(not has_claims(), reason="DRA needs Kubernetes 1.34")
