@@ -23,7 +23,7 @@ import types
 import typing
 
 import images
-from harness import Failed, run, until
+from harness import Failed, run
 
 NODE, IMAGE, TOKEN = "127.0.0.1", images.BUSYBOX, "let-me-in"
 # What Divvy's DRA driver uses, and what is off before Kubernetes 1.36
@@ -64,6 +64,19 @@ def spare_time() -> float:
     """A clock that runs while the machine has nothing to do, and else at a tenth of the speed."""
     up, idle = map(float, pathlib.Path("/proc/uptime").read_text().split())
     return idle / (os.cpu_count() or 1) + up / 10
+
+
+def until(true: "typing.Callable[[], typing.Any]", what: str, patience: float = 30, every: float = 0.1) -> typing.Any:
+    """Like harness.until(), but `patience` is in seconds of spare_time()."""
+    end = spare_time() + patience
+    while True:
+        asked = time.monotonic()
+        value = true()
+        if value:
+            return value
+        if spare_time() > end:
+            raise Failed(f"not within {patience:g} s: {what}")
+        time.sleep(max(every, time.monotonic() - asked))
 
 
 class Cluster:

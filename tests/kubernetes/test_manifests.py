@@ -9,8 +9,7 @@ import tempfile
 import pytest
 
 import harness
-from cluster import GATES, IMAGE, NODE, Cluster, has_claims
-from harness import until
+from cluster import GATES, IMAGE, NODE, Cluster, has_claims, until
 
 MANIFESTS = harness.SOURCE / "dist/kubernetes"
 EXAMPLES = sorted((MANIFESTS / "examples").iterdir())

@@ -11,8 +11,7 @@ import pytest
 import yaml
 
 import harness
-from cluster import GATES, IMAGE, NODE, Cluster, has_claims
-from harness import until
+from cluster import GATES, IMAGE, NODE, Cluster, has_claims, until
 from k8s_site import guide_block
 
 DRIVER = harness.BUILD / "plugins/kubernetes/dra/divvy-dra-driver"

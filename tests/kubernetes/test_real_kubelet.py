@@ -9,8 +9,7 @@ import tempfile
 import pytest
 
 import harness
-from cluster import Cluster
-from harness import until
+from cluster import Cluster, until
 from plugin_node import CARD, PLUGIN, SMALL, Node
 
 

@@ -12,8 +12,7 @@ import time
 import pytest
 
 import harness
-from cluster import IMAGE, NODE, TOKEN, Cluster
-from harness import until
+from cluster import IMAGE, NODE, TOKEN, Cluster, until
 from plugin_node import CARD, PLUGIN, SMALL, Node
 
 HALF = "nvidia.com/mig-3g.40gb"
