@@ -119,7 +119,7 @@ static void try_lease_container(json_t *json)
 }
 
 /* The object is just large enough, so that a sanitizer sees any write beyond its members. */
-static void try_route(const struct route *route, const struct query *query)
+static void try_route(const struct route *route, const struct api_query *query)
 {
     struct err e = ERR_INIT;
     size_t size = 1;
@@ -141,7 +141,7 @@ static void try_parameters(const char *data, size_t size)
 {
     auto_free char *copy = mem_new(size + 1);
     memcpy(copy, data, size);
-    struct query query = { .count = 0 };
+    struct api_query query = { .count = 0 };
     char *save = NULL;
     for (char *w = strtok_r(copy, "&", &save); w && query.count < QUERY_PARAMETERS_MAX;
          w = strtok_r(NULL, "&", &save)) {

@@ -15,9 +15,9 @@
 #include "core/proto/job_change.h"
 #include "slurm/client/update_command.h"
 
-static bool is_relative(const char *words)
+static bool is_relative(const char *value)
 {
-    return words && (words[0] == '+' || words[0] == '-');
+    return value && (value[0] == '+' || value[0] == '-');
 }
 
 bool change_is_relative(const struct job_options *o)
@@ -26,30 +26,30 @@ bool change_is_relative(const struct job_options *o)
 }
 
 /* "+1h", "-30m" */
-static int change_limit(const char *words, int64_t limit_us, int64_t *ret_us, struct err *e)
+static int change_limit(const char *value, int64_t limit_us, int64_t *ret_us, struct err *e)
 {
     int64_t by_us = 0;
-    int r = text_parse_duration(words + 1, "--time", &by_us, e);
+    int r = text_parse_duration(value + 1, "--time", &by_us, e);
     if (r < 0)
         return r;
     if (!limit_us)
-        return err_set(e, -EINVAL, "the job has no time limit to adjust by %.32s", words);
-    if (words[0] == '-' && by_us >= limit_us)
-        return err_set(e, -EINVAL, "--time %.32s would leave no time", words);
-    *ret_us = limit_us + (words[0] == '-' ? -by_us : by_us);
+        return err_set(e, -EINVAL, "the job has no time limit to adjust by %.32s", value);
+    if (value[0] == '-' && by_us >= limit_us)
+        return err_set(e, -EINVAL, "--time %.32s would leave no time", value);
+    *ret_us = limit_us + (value[0] == '-' ? -by_us : by_us);
     return 0;
 }
 
 /* "%4" */
-static int change_array(const char *words, json_t *change, struct err *e)
+static int change_array(const char *value, json_t *change, struct err *e)
 {
     uint64_t most = 0;
-    if (words[0] != '%')
+    if (value[0] != '%')
         return err_set(e, -EINVAL,
                        "--array: the tasks cannot be changed, only how many run at a time: --array "
                        "%%4, or %%0 for all");
-    json_put_text(change, "array", words);
-    return text_parse_u64(words + 1, 0, JOB_ARRAY_TASKS_MAX, "--array", &most, e);
+    json_put_text(change, "array", value);
+    return text_parse_u64(value + 1, 0, JOB_ARRAY_TASKS_MAX, "--array", &most, e);
 }
 
 /* Parses the options by building a job with a dummy command. */

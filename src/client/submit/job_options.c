@@ -345,11 +345,11 @@ static const struct row *find_letter(char letter)
     return NULL;
 }
 
-static int unknown_option(const char *file, unsigned line, const char *word, struct err *e)
+static int unknown_option(const char *file, unsigned line, const char *arg, struct err *e)
 {
     const char *names[ROWS];
     size_t n = 0;
-    auto_free char *given = text_dup(word + strspn(word, "-"));
+    auto_free char *given = text_dup(arg + strspn(arg, "-"));
     given[strcspn(given, "=")] = '\0';
     for (const struct row *t = table; t < table + ROWS; t++)
         if (t->name)
@@ -357,39 +357,39 @@ static int unknown_option(const char *file, unsigned line, const char *word, str
     const char *near = suggest_name(given, names, n);
     if (near)
         return err_set(e, -EINVAL, "%s:%u: there is no option '%.64s'; did you mean --%s?", file,
-                       line, word, near);
+                       line, arg, near);
     return err_set(e, -EINVAL,
                    "%s:%u: there is no option '%.64s'; 'divvy submit --help-all' lists them", file,
-                   line, word);
+                   line, arg);
 }
 
 /*
- * Parses the option at words[i] and its value. Returns the number of words consumed, or an error.
+ * Parses the option at argv[i] and its value. Returns the number of arguments consumed, or an error.
  */
-static int parse_directive(const char *file, char *const *words, const unsigned *lines, size_t i,
+static int parse_directive(const char *file, char *const *argv, const unsigned *lines, size_t i,
                            size_t n, struct job_options *ret, struct err *e)
 {
-    const char *word = words[i];
+    const char *arg = argv[i];
     const char *value = NULL;
     const struct row *option = NULL;
-    bool is_card = text_same(word, "--card") || text_starts(word, "--card=");
-    if (word[0] != '-' || !word[1])
+    bool is_card = text_same(arg, "--card") || text_starts(arg, "--card=");
+    if (arg[0] != '-' || !arg[1])
         return err_set(e, -EINVAL,
                        "%s:%u: '%.64s' is not an option; write the command in the script itself",
-                       file, lines[i], word);
-    if (word[1] == '-') {
-        size_t len = strcspn(word + 2, "=");
-        option = is_card ? find_long("gpu-type", strlen("gpu-type")) : find_long(word + 2, len);
-        value = word[2 + len] ? word + 3 + len : NULL;
+                       file, lines[i], arg);
+    if (arg[1] == '-') {
+        size_t len = strcspn(arg + 2, "=");
+        option = is_card ? find_long("gpu-type", strlen("gpu-type")) : find_long(arg + 2, len);
+        value = arg[2 + len] ? arg + 3 + len : NULL;
     } else {
-        option = find_letter(word[1]);
-        value = word[2] ? word + 2 : NULL;
+        option = find_letter(arg[1]);
+        value = arg[2] ? arg + 2 : NULL;
     }
     if (!option)
-        return unknown_option(file, lines[i], word, e);
+        return unknown_option(file, lines[i], arg, e);
     int used = 1;
     if (option->arg && !value && i + 1 < n) {
-        value = words[i + 1];
+        value = argv[i + 1];
         used = 2;
     }
     if (!option->arg != !value)
@@ -406,11 +406,11 @@ static int parse_directive(const char *file, char *const *words, const unsigned 
     return used;
 }
 
-int job_options_parse_directives(const char *file, char *const *words, const unsigned *lines,
+int job_options_parse_directives(const char *file, char *const *argv, const unsigned *lines,
                                  size_t n, struct job_options *ret, struct err *e)
 {
     for (size_t i = 0; i < n;) {
-        int used = parse_directive(file, words, lines, i, n, ret, e);
+        int used = parse_directive(file, argv, lines, i, n, ret, e);
         if (used < 0)
             return used;
         i += (size_t)used;

@@ -10,7 +10,7 @@
  * client/submit/job_spec.h interprets the values.
  *
  *   AUTO(job_options) struct job_options cmd = JOB_OPTIONS_INIT, script = …;
- *   job_options_parse_directives("train.sh", words, lines, n, &script, e);   // #DIVVY lines
+ *   job_options_parse_directives("train.sh", argv, lines, n, &script, e);   // #DIVVY lines
  *   job_options_merge(&cmd, &script);
  *
  * Pure: reads no clock, file or environment.
@@ -110,10 +110,10 @@ bool job_option_suits_ide(int key);
 bool job_option_set(struct job_options *o, int key, const char *arg);
 
 /*
- * Parses the words of a script's directives; lines[i] is the line of word i. -EINVAL, with file and
- * line, for an unknown option (with a suggestion), a missing value or a word that is not an option.
+ * Parses a script's directives; lines[i] is the line of argv[i]. -EINVAL, with file and line, for
+ * an unknown option (with a suggestion), a missing value or a word that is not an option.
  */
-int job_options_parse_directives(const char *file, char *const *words, const unsigned *lines,
+int job_options_parse_directives(const char *file, char *const *argv, const unsigned *lines,
                                  size_t n, struct job_options *ret, struct err *e);
 
 struct job_option_given {

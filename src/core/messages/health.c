@@ -39,11 +39,11 @@ void format_health(struct text *t, const struct health *h)
 
 const char *health_cleared_by_text(enum health_cleared by)
 {
-    static const char *const words[] = {
+    static const char *const texts[] = {
         [CLEARED_BY_ITSELF] = "itself",
         [CLEARED_BY_RESET] = "a reset",
         [CLEARED_BY_REBOOT] = "a reboot",
         [CLEARED_BY_OPERATOR] = "divvy health clear",
     };
-    return words[by];
+    return texts[by];
 }

@@ -324,60 +324,60 @@ static const struct json_row slice_state_rows[] = {
     { NULL },
 };
 
-static void put_compute(json_t *j, const struct inventory_gpu *c)
+static void put_compute(json_t *j, const struct inventory_gpu *gpu)
 {
-    json_put_bool(j, "shim", c->shim_available);
-    json_put_bool(j, "hard", c->hard);
-    json_put_text(j, "timeslice", c->timeslice[0] ? c->timeslice : NULL);
-    json_put_u64(j, "guaranteed_ppm", inventory_compute_load(c, INT64_MIN).guaranteed_ppm);
-    json_put_text(j, "mps_blocked", c->mps_blocked[0] ? c->mps_blocked : NULL);
+    json_put_bool(j, "shim", gpu->shim_available);
+    json_put_bool(j, "hard", gpu->hard);
+    json_put_text(j, "timeslice", gpu->timeslice[0] ? gpu->timeslice : NULL);
+    json_put_u64(j, "guaranteed_ppm", inventory_compute_load(gpu, INT64_MIN).guaranteed_ppm);
+    json_put_text(j, "mps_blocked", gpu->mps_blocked[0] ? gpu->mps_blocked : NULL);
 }
 
 /* Null unless the GPU is in mode `shared` or still has shares. */
-static json_t *shared_to_json(const struct inventory_gpu *c)
+static json_t *shared_to_json(const struct inventory_gpu *gpu)
 {
-    if (c->mode != MODE_SHARED && !c->share_count)
+    if (gpu->mode != MODE_SHARED && !gpu->share_count)
         return json_null();
     json_t *j = json_object();
     json_t *shares = json_array();
-    json_put_bool(j, "open", c->mode == MODE_SHARED);
-    json_put_text(j, "words", sharing_mode_text(sharing_enforcer(c)));
-    json_put_bool(j, "memory_held", c->share_limits_enforced);
-    json_put_u64(j, "room_bytes", sharing_capacity_bytes(&c->gpu));
-    json_put_u64(j, "promised_bytes", inventory_share_limits_bytes(c, INT64_MIN));
-    put_compute(j, c);
-    for (size_t i = 0; i < c->share_count; i++) {
+    json_put_bool(j, "open", gpu->mode == MODE_SHARED);
+    json_put_text(j, "words", sharing_mode_text(sharing_enforcer(gpu)));
+    json_put_bool(j, "memory_held", gpu->share_limits_enforced);
+    json_put_u64(j, "room_bytes", sharing_capacity_bytes(&gpu->gpu));
+    json_put_u64(j, "promised_bytes", inventory_share_limits_bytes(gpu, INT64_MIN));
+    put_compute(j, gpu);
+    for (size_t i = 0; i < gpu->share_count; i++) {
         json_t *share = json_object();
-        json_put_u64(share, "mem_bytes", c->shares[i].mem_bytes);
+        json_put_u64(share, "mem_bytes", gpu->shares[i].mem_bytes);
         json_put(share, "used_bytes", json_null());
-        if (c->shares[i].used_bytes != SHARE_USED_UNKNOWN)
-            json_put_u64(share, "used_bytes", c->shares[i].used_bytes);
-        json_put_text(share, "enforced_by", share_enforcer_name(c->shares[i].enforced_by));
-        if (c->shares[i].ceiling_bytes) {
-            json_put_u64(share, "borrowed_bytes", c->shares[i].borrowed_bytes);
-            json_put_u64(share, "ceiling_bytes", c->shares[i].ceiling_bytes);
+        if (gpu->shares[i].used_bytes != SHARE_USED_UNKNOWN)
+            json_put_u64(share, "used_bytes", gpu->shares[i].used_bytes);
+        json_put_text(share, "enforced_by", share_enforcer_name(gpu->shares[i].enforced_by));
+        if (gpu->shares[i].ceiling_bytes) {
+            json_put_u64(share, "borrowed_bytes", gpu->shares[i].borrowed_bytes);
+            json_put_u64(share, "ceiling_bytes", gpu->shares[i].ceiling_bytes);
         }
-        share_terms_put_json(share, &c->shares[i].terms);
-        json_put(share, "hold", holder_to_json(&c->shares[i].holder));
+        share_terms_put_json(share, &gpu->shares[i].terms);
+        json_put(share, "hold", holder_to_json(&gpu->shares[i].holder));
         json_add(shares, share);
     }
     json_put(j, "shares", shares);
     return j;
 }
 
-static int read_shared(json_t *j, struct inventory_gpu *c, struct err *e)
+static int read_shared(json_t *j, struct inventory_gpu *gpu, struct err *e)
 {
     struct fields f;
     if (!j)
         return 0;
     fields_open(&f, j, "shared", e);
     if (fields_bool(&f, "open", false))
-        c->mode = MODE_SHARED;
-    c->share_limits_enforced = fields_bool(&f, "memory_held", false);
-    c->shim_available = fields_bool(&f, "shim", false);
-    c->hard = fields_bool(&f, "hard", false);
-    fields_copy(&f, "timeslice", FIELD_OPTIONAL, c->timeslice, sizeof c->timeslice);
-    fields_copy(&f, "mps_blocked", FIELD_OPTIONAL, c->mps_blocked, sizeof c->mps_blocked);
+        gpu->mode = MODE_SHARED;
+    gpu->share_limits_enforced = fields_bool(&f, "memory_held", false);
+    gpu->shim_available = fields_bool(&f, "shim", false);
+    gpu->hard = fields_bool(&f, "hard", false);
+    fields_copy(&f, "timeslice", FIELD_OPTIONAL, gpu->timeslice, sizeof gpu->timeslice);
+    fields_copy(&f, "mps_blocked", FIELD_OPTIONAL, gpu->mps_blocked, sizeof gpu->mps_blocked);
     json_t *shares = fields_array(&f, "shares", FIELD_OPTIONAL, 4096);
     int code = fields_close(&f, FIELDS_LENIENT);
     for (size_t i = 0; code == 0 && i < json_array_size(shares); i++) {
@@ -396,36 +396,36 @@ static int read_shared(json_t *j, struct inventory_gpu *c, struct err *e)
         if (code == 0)
             code = holder_from_json(hold, &h, e);
         if (code == 0) {
-            inventory_add_placed_share(c, &share, &h);
-            c->shares[c->share_count - 1].used_bytes = used_bytes;
-            c->shares[c->share_count - 1].borrowed_bytes = borrowed;
-            c->shares[c->share_count - 1].ceiling_bytes = ceiling;
-            c->shares[c->share_count - 1].enforced_by = share_enforcer_parse(enforcer);
+            inventory_add_placed_share(gpu, &share, &h);
+            gpu->shares[gpu->share_count - 1].used_bytes = used_bytes;
+            gpu->shares[gpu->share_count - 1].borrowed_bytes = borrowed;
+            gpu->shares[gpu->share_count - 1].ceiling_bytes = ceiling;
+            gpu->shares[gpu->share_count - 1].enforced_by = share_enforcer_parse(enforcer);
         }
     }
     return code;
 }
 
-static void put_pod_mps(json_t *j, const struct inventory_gpu *c)
+static void put_pod_mps(json_t *j, const struct inventory_gpu *gpu)
 {
-    if (!c->pod_mps.replicas)
+    if (!gpu->pod_mps.replicas)
         return;
     json_t *mps = json_object();
-    json_put_u64(mps, "replicas", c->pod_mps.replicas);
-    json_put_bool(mps, "ready", c->pod_mps.ready);
-    json_put_text(mps, "blocked", c->mps_blocked[0] ? c->mps_blocked : NULL);
+    json_put_u64(mps, "replicas", gpu->pod_mps.replicas);
+    json_put_bool(mps, "ready", gpu->pod_mps.ready);
+    json_put_text(mps, "blocked", gpu->mps_blocked[0] ? gpu->mps_blocked : NULL);
     json_put(j, "pod_mps", mps);
 }
 
-static void read_pod_mps(json_t *j, struct inventory_gpu *c)
+static void read_pod_mps(json_t *j, struct inventory_gpu *gpu)
 {
     struct fields f;
     if (!j)
         return;
     fields_open(&f, j, "pod_mps", NULL); /* a server with an invalid report is not ready */
-    c->pod_mps.replicas = fields_u32(&f, "replicas");
-    c->pod_mps.ready = fields_bool(&f, "ready", false);
-    fields_copy(&f, "blocked", FIELD_OPTIONAL, c->mps_blocked, sizeof c->mps_blocked);
+    gpu->pod_mps.replicas = fields_u32(&f, "replicas");
+    gpu->pod_mps.ready = fields_bool(&f, "ready", false);
+    fields_copy(&f, "blocked", FIELD_OPTIONAL, gpu->mps_blocked, sizeof gpu->mps_blocked);
 }
 
 static const struct json_row window_rows[] = {
@@ -453,20 +453,20 @@ static const struct json_row state_rows[] = {
     { NULL },
 };
 
-static json_t *inventory_gpu_to_json(const struct inventory_gpu *c)
+static json_t *inventory_gpu_to_json(const struct inventory_gpu *gpu)
 {
-    json_t *j = gpu_to_json(&c->gpu);
+    json_t *j = gpu_to_json(&gpu->gpu);
     json_t *slices = json_object_get(j, "slices");
-    json_put_text(j, "pool", gpu_pool_api_name(c->pool));
-    if (c->pool == POOL_VGPU)
+    json_put_text(j, "pool", gpu_pool_api_name(gpu->pool));
+    if (gpu->pool == POOL_VGPU)
         json_put_bool(j, "vgpu_pool", true);
     /* Older clients do not know the mode `shared`, so it is reported as `whole`. */
-    json_put_text(j, "mode", gpu_mode_name(c->mode == MODE_SHARED ? MODE_WHOLE : c->mode));
-    json_put(j, "shared", shared_to_json(c));
-    put_pod_mps(j, c);
-    json_table_put(j, state_rows, c);
-    for (size_t i = 0; i < c->gpu.slice_count; i++)
-        json_table_put(json_array_get(slices, i), slice_state_rows, &c->slices[i]);
+    json_put_text(j, "mode", gpu_mode_name(gpu->mode == MODE_SHARED ? MODE_WHOLE : gpu->mode));
+    json_put(j, "shared", shared_to_json(gpu));
+    put_pod_mps(j, gpu);
+    json_table_put(j, state_rows, gpu);
+    for (size_t i = 0; i < gpu->gpu.slice_count; i++)
+        json_table_put(json_array_get(slices, i), slice_state_rows, &gpu->slices[i]);
     return j;
 }
 
@@ -482,31 +482,31 @@ json_t *inventory_to_json(const struct inventory *inv)
     return j;
 }
 
-static int inventory_gpu_from_json(json_t *j, struct inventory_gpu *c, struct err *e)
+static int inventory_gpu_from_json(json_t *j, struct inventory_gpu *gpu, struct err *e)
 {
     struct fields f;
-    int code = read_gpu(j, &c->gpu, e);
+    int code = read_gpu(j, &gpu->gpu, e);
     if (code < 0)
         return code;
     fields_open(&f, j, "card", e);
     const char *pool = fields_text(&f, "pool", FIELD_REQUIRED, 16);
     const char *mode = fields_text(&f, "mode", FIELD_REQUIRED, 16);
-    if (pool && gpu_pool_parse(pool, &c->pool, NULL) < 0)
+    if (pool && gpu_pool_parse(pool, &gpu->pool, NULL) < 0)
         fields_fail(&f, "'%s' is not a pool", pool);
-    if (mode && gpu_mode_parse(mode, &c->mode, NULL) < 0)
+    if (mode && gpu_mode_parse(mode, &gpu->mode, NULL) < 0)
         fields_fail(&f, "'%s' is not a mode", mode);
     if (fields_bool(&f, "vgpu_pool", false))
-        c->pool = POOL_VGPU;
-    read_pod_mps(fields_object(&f, "pod_mps", FIELD_OPTIONAL), c);
-    json_table_get(&f, state_rows, FIELDS_LENIENT, c);
+        gpu->pool = POOL_VGPU;
+    read_pod_mps(fields_object(&f, "pod_mps", FIELD_OPTIONAL), gpu);
+    json_table_get(&f, state_rows, FIELDS_LENIENT, gpu);
     json_t *shared = fields_object(&f, "shared", FIELD_OPTIONAL);
     code = fields_close(&f, FIELDS_LENIENT);
     if (code == 0)
-        code = read_shared(shared, c, e);
-    c->slices = mem_new(c->gpu.slice_count * sizeof *c->slices);
-    for (size_t i = 0; code == 0 && i < c->gpu.slice_count; i++)
+        code = read_shared(shared, gpu, e);
+    gpu->slices = mem_new(gpu->gpu.slice_count * sizeof *gpu->slices);
+    for (size_t i = 0; code == 0 && i < gpu->gpu.slice_count; i++)
         code = json_table_read(slice_state_rows, json_array_get(json_object_get(j, "slices"), i),
-                               "slice", FIELDS_LENIENT, &c->slices[i], e);
+                               "slice", FIELDS_LENIENT, &gpu->slices[i], e);
     return code;
 }
 

@@ -78,17 +78,17 @@ static const struct json_row model_rows[] = {
     { NULL },
 };
 
-json_t *gpu_model_to_json(const struct gpu_model *b)
+json_t *gpu_model_to_json(const struct gpu_model *model)
 {
-    json_t *j = json_table_write(model_rows, b);
-    if (b->key[0])
+    json_t *j = json_table_write(model_rows, model);
+    if (model->key[0])
         return j;
     /* In a GPU model file 0 is a real value; from the driver it means unknown. */
     for (const struct json_row *r = figure_rows; r->key; r++)
         if (!json_get_integer(j, r->key) && !json_is_true(json_object_get(j, r->key)))
             json_put(j, r->key, json_null());
-    if (b->cc_major)
-        json_put_u64(j, "cc_minor", b->cc_minor); /* 8.0 */
+    if (model->cc_major)
+        json_put_u64(j, "cc_minor", model->cc_minor); /* 8.0 */
     return j;
 }
 

@@ -11,7 +11,7 @@
 #include "base/parse/json_fields.h"
 
 /* New reference; never NULL. */
-json_t *gpu_model_to_json(const struct gpu_model *b);
+json_t *gpu_model_to_json(const struct gpu_model *model);
 
 /* `ret` is filled only on success. -EINVAL. */
 int gpu_model_from_json(json_t *j, struct gpu_model *ret, struct err *e);

@@ -40,17 +40,17 @@ const struct vgpu_gpu *vgpu_list_find(const struct vgpu_list *l, uint32_t ordina
     return NULL;
 }
 
-struct vgpu_gpu *vgpu_list_add(struct vgpu_list *l, const struct gpu *c)
+struct vgpu_gpu *vgpu_list_add(struct vgpu_list *l, const struct gpu *gpu)
 {
     ARRAY_ROOM(l->gpus, l->alloc, l->count + 1);
     struct vgpu_gpu *g = &l->gpus[l->count++];
-    g->ordinal = c->ordinal;
-    memcpy(g->uuid, c->uuid, sizeof g->uuid);
-    memcpy(g->bus_id, c->bus_id, sizeof g->bus_id);
-    memcpy(g->model, c->gpu_model.name, sizeof g->model);
-    g->pci_device_id = c->gpu_model.pci_device_id;
-    g->mig = c->mig_now;
-    g->host = vgpu_host_copy(c->vgpu);
+    g->ordinal = gpu->ordinal;
+    memcpy(g->uuid, gpu->uuid, sizeof g->uuid);
+    memcpy(g->bus_id, gpu->bus_id, sizeof g->bus_id);
+    memcpy(g->model, gpu->gpu_model.name, sizeof g->model);
+    g->pci_device_id = gpu->gpu_model.pci_device_id;
+    g->mig = gpu->mig_now;
+    g->host = vgpu_host_copy(gpu->vgpu);
     g->available = mem_new(g->host->type_count * sizeof *g->available);
     return g;
 }

@@ -55,7 +55,7 @@ struct vgpu_list {
 
 void vgpu_list_done(struct vgpu_list *l);
 /* Appends a copy of a GPU whose `vgpu` is set, with `available` zeroed. */
-struct vgpu_gpu *vgpu_list_add(struct vgpu_list *l, const struct gpu *c);
+struct vgpu_gpu *vgpu_list_add(struct vgpu_list *l, const struct gpu *gpu);
 /* NULL if gpuN is not in the list. */
 const struct vgpu_gpu *vgpu_list_find(const struct vgpu_list *l, uint32_t ordinal);
 json_t *vgpu_list_to_json(const struct vgpu_list *l);

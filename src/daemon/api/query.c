@@ -69,7 +69,8 @@ static int read_parameter(const struct query_row *row, const struct query_parame
     return read_number(row, p->value, member, e);
 }
 
-int query_read(const struct query_row *rows, const struct query *query, void *object, struct err *e)
+int query_read(const struct query_row *rows, const struct api_query *query, void *object,
+               struct err *e)
 {
     const struct query_parameter *p = query->parameters;
     for (size_t i = 0; i < query->count; i++) {

@@ -22,7 +22,7 @@
 #define QUERY_NAMES_MAX 3
 
 /* Decoded parameters. The strings are borrowed. */
-struct query {
+struct api_query {
     struct query_parameter {
         const char *key;
         const char *value; /* NULL: no "=" */
@@ -43,7 +43,7 @@ struct query_row {
  * Members whose parameter is absent keep their value. NULL `rows` accepts no parameter. After a
  * failure the object is partly read. -EINVAL, -ERANGE.
  */
-int query_read(const struct query_row *rows, const struct query *query, void *object,
+int query_read(const struct query_row *rows, const struct api_query *query, void *object,
                struct err *e);
 
 #endif

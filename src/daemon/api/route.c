@@ -50,7 +50,7 @@ static enum MHD_Result collect_parameter(void *ctx, enum MHD_ValueKind kind, con
                                          const char *value)
 {
     (void)kind; /* always a query parameter */
-    struct query *query = ctx;
+    struct api_query *query = ctx;
     if (query->count == QUERY_PARAMETERS_MAX)
         return MHD_NO;
     query->parameters[query->count++] = (struct query_parameter){ key, value };

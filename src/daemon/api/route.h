@@ -31,7 +31,7 @@ struct route_call {
     uint64_t id;      /* {} in the path */
     const char *name; /* {name} in the path, or NULL */
     json_t *body;     /* as the route's `body` demands; borrowed */
-    struct query query;
+    struct api_query query;
     json_t *reply; /* see route_reply */
 };
 

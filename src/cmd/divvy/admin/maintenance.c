@@ -10,6 +10,7 @@
 #include "cmd/divvy/admin/maintenance.h"
 #include "cmd/divvy/verify/verify_return_to_service.h"
 #include "cmd/divvy/gpus/health.h"
+#include "base/macros.h"
 #include "base/parse/json_table.h"
 #include "base/parse/time_parse.h"
 
@@ -30,7 +31,7 @@ static const char doc[] =
     "maintenance end";
 
 struct maintenance_call {
-    char **words;
+    char **argv;
     size_t count;
     bool no_wait, verify;
     int64_t limit_us; /* 0: no limit */
@@ -147,7 +148,7 @@ static bool is_released(const struct maintenance_view *v)
 /* Describes a phase. An unknown phase is returned unchanged. */
 static const char *phase_text(const char *phase)
 {
-    static const char *const words[][2] = {
+    static const char *const texts[][2] = {
         { "draining", "waiting for running jobs" },
         { "stopping", "stopping the services that use the driver" },
         { "waiting", "waiting until no program has the GPUs open" },
@@ -155,9 +156,9 @@ static const char *phase_text(const char *phase)
         { "returning", "checking the GPUs" },
         { "starting", "restarting the services" },
     };
-    for (size_t i = 0; i < sizeof words / sizeof *words; i++)
-        if (strcmp(words[i][0], phase) == 0)
-            return words[i][1];
+    for (size_t i = 0; i < ARRAY_LEN(texts); i++)
+        if (strcmp(texts[i][0], phase) == 0)
+            return texts[i][1];
     return phase;
 }
 
@@ -304,7 +305,7 @@ static bool put_gpus(struct session *s, const struct maintenance_call *m, size_t
     json_put(body, "gpus", gpus);
     for (size_t i = first; i < m->count; i++) {
         uint32_t ordinal = 0;
-        if (!gpu_index_parse(s, m->words[i], &ordinal))
+        if (!gpu_index_parse(s, m->argv[i], &ordinal))
             return false;
         (void)json_array_append_new(gpus, json_integer(ordinal)); /* divvyd checks the count */
     }
@@ -316,7 +317,7 @@ static int send(struct session *s, const struct maintenance_call *m, json_t *bod
 {
     int status = STATUS_OK;
     struct err e = ERR_INIT;
-    const char *verb = body ? m->words[0] : "status";
+    const char *verb = body ? m->argv[0] : "status";
     bool begin = strcmp(verb, "begin") == 0, end = strcmp(verb, "end") == 0;
     AUTO(maintenance_view) struct maintenance_view v = { .json = NULL };
     AUTO_PTR(client_close) struct client *c = subcommand_connect(s, &status);
@@ -332,7 +333,7 @@ static int send(struct session *s, const struct maintenance_call *m, json_t *bod
 static int change(struct session *s, const struct maintenance_call *m)
 {
     auto_json json_t *body = json_object();
-    json_put_text(body, "action", m->words[0]);
+    json_put_text(body, "action", m->argv[0]);
     if (m->verify)
         json_put_bool(body, "verify", true);
     return put_gpus(s, m, 1, body) ? send(s, m, body) : STATUS_USAGE;
@@ -346,8 +347,8 @@ static int plan(struct session *s, const struct maintenance_call *m)
     if (m->count < 3)
         return subcommand_usage_error(
             s, "specify a start and an end: divvy maintenance plan 22:00 now+12h gpu0");
-    if (timestamp_parse(m->words[1], now_us, "FROM", &from_us, &e) < 0 ||
-        timestamp_parse_end(m->words[2], now_us, from_us, "UNTIL", &until_us, &e) < 0)
+    if (timestamp_parse(m->argv[1], now_us, "FROM", &from_us, &e) < 0 ||
+        timestamp_parse_end(m->argv[2], now_us, from_us, "UNTIL", &until_us, &e) < 0)
         return subcommand_usage_error(s, "%s", e.text);
     json_put_text(body, "action", "plan");
     json_put(body, "from_wall_us", json_integer(from_us));
@@ -360,7 +361,7 @@ static int plan(struct session *s, const struct maintenance_call *m)
 static int cancel(struct session *s, const struct maintenance_call *m)
 {
     char *end = NULL;
-    uint64_t id = m->count == 2 ? strtoull(m->words[1], &end, 10) : 0;
+    uint64_t id = m->count == 2 ? strtoull(m->argv[1], &end, 10) : 0;
     auto_json json_t *body = json_object();
     if (!id || *end || id > INT64_MAX)
         return subcommand_usage_error(
@@ -389,17 +390,17 @@ int subcommand_maintenance(struct session *s, int argc, char **argv)
         .doc = doc
     };
     struct option_args args = option_rows_parse(s, &syntax, argc, argv);
-    m.words = args.values;
+    m.argv = args.values;
     m.count = args.count;
-    if (m.count && strcmp(m.words[0], "begin") == 0)
+    if (m.count && strcmp(m.argv[0], "begin") == 0)
         return change(s, &m);
-    if (m.count && strcmp(m.words[0], "plan") == 0)
+    if (m.count && strcmp(m.argv[0], "plan") == 0)
         return plan(s, &m);
-    if (m.count && strcmp(m.words[0], "cancel") == 0)
+    if (m.count && strcmp(m.argv[0], "cancel") == 0)
         return cancel(s, &m);
-    if (m.count == 1 && strcmp(m.words[0], "end") == 0)
+    if (m.count == 1 && strcmp(m.argv[0], "end") == 0)
         return change(s, &m);
-    if (m.count != 0 && (m.count > 1 || strcmp(m.words[0], "status") != 0))
+    if (m.count != 0 && (m.count > 1 || strcmp(m.argv[0], "status") != 0))
         return subcommand_usage_error(
             s,
             "specify a subcommand: divvy maintenance begin [GPU...], end, plan, cancel or status");

@@ -46,8 +46,8 @@ static int print_spec(const struct session *s, const struct cdi_call *call, json
 {
     AUTO(text) struct text t = TEXT_INIT;
     struct err e = ERR_INIT;
-    auto_free char *words = json_dumps(j, JSON_INDENT(2));
-    text_addf(&t, "%s\n", words ? words : "null");
+    auto_free char *json = json_dumps(j, JSON_INDENT(2));
+    text_addf(&t, "%s\n", json ? json : "null");
     if (!call->output)
         return subcommand_print(&t);
     return write_file(call->output, &t, &e) < 0 ? subcommand_fail(s, &e) : STATUS_OK;

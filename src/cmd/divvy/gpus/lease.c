@@ -8,6 +8,7 @@
 #include <strings.h>
 #include <unistd.h>
 
+#include "base/macros.h"
 #include "base/parse/json_fields.h"
 #include "base/strv.h"
 #include "client/submit/job_spec.h"
@@ -31,7 +32,7 @@ static const char doc[] =
     "lease_users: in divvy.yaml.";
 
 struct lease_call {
-    char **words;
+    char **argv;
     size_t count;
     struct text reason;
     const char *user, *account;
@@ -56,7 +57,7 @@ static error_t parse_argument(int key, char *arg, struct argp_state *state)
         text_addf(&c->reason, "%s%s", c->reason.len ? " " : "", arg);
         return 0;
     }
-    strv_add(&c->words, arg);
+    strv_add(&c->argv, arg);
     c->count++;
     return 0;
 }
@@ -140,7 +141,7 @@ static int create(const struct session *s, struct client *c, const struct lease_
 {
     struct err e = ERR_INIT;
     auto_json json_t *body = json_object(), *answer = NULL;
-    int status = put_request(s, call->words[0], body);
+    int status = put_request(s, call->argv[0], body);
     if (status == STATUS_OK)
         status = put_holder(s, call, body);
     if (status != STATUS_OK)
@@ -184,7 +185,7 @@ static int add_row(struct table *t, json_t *json, struct now now, struct err *e)
         screen_add_timestamp(&until, lease.until_wall_us, now.wall_us);
     if (!text_same(lease.kind, LEASE_KIND_MANUAL))
         text_addf(&what, "%s %s", lease.kind, lease.ref);
-    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
+    for (size_t i = 0; i < ARRAY_LEN(texts); i++)
         if (texts[i][0])
             text_addf(&what, "%s%s", what.len ? ": " : "", texts[i]);
     table_cellf(t, "%" PRIu64, lease.id);
@@ -208,7 +209,7 @@ static int list(const struct session *s, struct client *c)
     json_t *all = json_object_get(answer, "leases");
     if (s->json)
         return subcommand_print_json(answer);
-    for (size_t i = 0; i < sizeof titles / sizeof *titles; i++)
+    for (size_t i = 0; i < ARRAY_LEN(titles); i++)
         table_column(&t, titles[i], 0);
     table_column(&t, "REASON", TABLE_WRAP);
     for (size_t i = 0; i < json_array_size(all); i++)
@@ -281,14 +282,14 @@ static int end_or_env(const struct session *s, struct client *c, const struct le
 {
     int status = STATUS_OK;
     auto_json json_t *env = json_object();
-    bool ends = strcmp(call->words[0], "end") == 0;
+    bool ends = strcmp(call->argv[0], "end") == 0;
     if (call->count < 2)
         return subcommand_usage_error(
-            s, "specify a lease: divvy lease %s ID; divvy lease lists the IDs", call->words[0]);
+            s, "specify a lease: divvy lease %s ID; divvy lease lists the IDs", call->argv[0]);
     for (size_t i = 1; i < call->count; i++) {
         struct err e = ERR_INIT;
         uint64_t id = 0;
-        int one = text_parse_u64(call->words[i], 1, INT64_MAX, "lease", &id, &e) < 0
+        int one = text_parse_u64(call->argv[i], 1, INT64_MAX, "lease", &id, &e) < 0
                       ? subcommand_usage_error(s, "%s", e.text)
                   : ends ? end_one(s, c, id)
                          : env_of(s, c, id, env);
@@ -301,13 +302,13 @@ static int end_or_env(const struct session *s, struct client *c, const struct le
 static int dispatch(const struct session *s, const struct lease_call *call)
 {
     int status = STATUS_OK;
-    const char *word = call->count ? call->words[0] : "list";
-    bool is_each = strcmp(word, "end") == 0 || strcmp(word, "env") == 0;
-    bool is_list = strcmp(word, "list") == 0 || strcmp(word, "status") == 0;
+    const char *verb = call->count ? call->argv[0] : "list";
+    bool is_each = strcmp(verb, "end") == 0 || strcmp(verb, "env") == 0;
+    bool is_list = strcmp(verb, "list") == 0 || strcmp(verb, "status") == 0;
     if (call->count > 1 && !is_each)
         return subcommand_usage_error(
             s, "unexpected '%s': lease one GPU or slice at a time, and put a reason after --",
-            call->words[1]);
+            call->argv[1]);
     AUTO_PTR(client_close) struct client *c = subcommand_connect(s, &status);
     if (!c)
         return status;
@@ -338,7 +339,7 @@ int subcommand_lease(struct session *s, int argc, char **argv)
     };
     option_rows_parse(s, &syntax, argc, argv);
     int status = dispatch(s, &call);
-    strv_free(call.words);
+    strv_free(call.argv);
     text_done(&call.reason);
     return status;
 }
