@@ -51,6 +51,21 @@ static int start_query(struct cluster_feed *f, struct err *e)
     return r;
 }
 
+/* Fails with the error of the last server, unless one has answered. */
+static int require_one_server(json_t *servers, struct err *e)
+{
+    const char *name, *failed = "", *why = "";
+    json_t *server;
+    json_object_foreach(servers, name, server)
+    {
+        failed = name;
+        why = json_get_text(json_object_get(server, "error"), "message");
+        if (!why)
+            return 0;
+    }
+    return err_set(e, -EHOSTDOWN, "%s: %s", failed, why);
+}
+
 /* With --host, a failure of some servers is part of the answer. */
 static int read_answer(const struct cluster_feed *f, int status, json_t **ret, struct err *e)
 {
@@ -58,6 +73,8 @@ static int read_answer(const struct cluster_feed *f, int status, json_t **ret, s
     (void)lseek(f->query.out, 0, SEEK_SET); /* a failure shows as no answer */
     auto_json json_t *json = json_loadfd(f->query.out, 0, NULL);
     if (json_is_object(json) && (status == 0 || f->hosts)) {
+        if (f->hosts && require_one_server(json, e) < 0)
+            return e->code;
         *ret = take_ptr(json);
         return 0;
     }
