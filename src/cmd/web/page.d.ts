@@ -245,6 +245,7 @@ interface Inventory {
 
 interface ClusterNode extends Inventory {
   node_state?: string;
+  out_of_service?: boolean;
   stale?: boolean;
   taken_wall_us?: number;
   error?: { message: string };

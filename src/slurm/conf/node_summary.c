@@ -1,11 +1,10 @@
 #include "slurm/conf/node_summary.h"
 
-#include <string.h>
-
 #include "base/cleanup.h"
 #include "base/parse/json_writer.h"
-#include "core/plan/mig_occupancy.h"
+#include "core/plan/free_placements.h"
 #include "core/proto/gpu_json.h"
+#include "slurm/conf/allocatable_gres_counts.h"
 #include "slurm/conf/job_reconcile.h"
 #include "slurm/conf/parser.h"
 
@@ -13,11 +12,12 @@
 
 /* The members that are kept, at any depth. */
 static const char state_keys[] =
-    "driver_version,from_daemon,cards,gpu,uuid,health,health_state,quarantine,reserved,pool,mode,"
+    "driver_version,from_daemon,cards,gpu,uuid,health,health_state,pool,mode,"
     "owners_known,board,name,units,mem_bytes,reserved_bytes,profiles,id,mig_capable,mig_now,"
     "mig_pending,slices,profile_id,gi,ci,start,full,shared,open,shares,memory_held,enforced_by,"
-    "hold,"
-    "kind,job,free,profile,room_bytes";
+    "hold,kind,job,free,profile,room_bytes,mode_stays,processes";
+/* Free text, which can name users. */
+static const char reason_keys[] = "quarantine,reserved,trouble,health_reason,in_the_way";
 static const char measurement_keys[] = "taken_boot_us,taken_wall_us,since_boot_us,temperature_c,"
                                        "power_mw,load_percent,mem_total_bytes,mem_used_bytes,"
                                        "used_bytes";
@@ -55,44 +55,35 @@ static void anonymize(json_t *holder, void *leases)
     json_put_nonzero(holder, "since_boot_us", job ? since_boot_us : 0);
 }
 
-static void add_free_slices(json_t *list, const struct gpu_model *model, struct occupancy taken)
+static json_t *placement_to_json(const struct free_placement *p, uint64_t mem_bytes)
 {
-    for (uint32_t units = model->units; units; units--)
-        for (const struct profile *p = model->profiles; p < model->profiles + model->profile_count;
-             p++)
-            for (uint32_t i = 0; i < p->start_count; i++) {
-                if (p->units != units || strchr(p->name, '+') ||
-                    !occupancy_fits(&taken, model, p, p->starts[i]))
-                    continue;
-                occupancy_add(&taken, model, p, p->starts[i]);
-                json_add(list, json_pack("{ss ss si si sI}", "kind", "slice", "profile", p->name,
-                                         "start", (int)p->starts[i], "units", (int)units,
-                                         "mem_bytes", (json_int_t)p->mem_bytes));
-            }
+    if (!p->profile)
+        return json_pack("{ss sI}", "kind", p->kind == ALLOCATION_GPU ? "gpu" : "share",
+                         "mem_bytes", (json_int_t)mem_bytes);
+    return json_pack("{ss ss si si sI}", "kind", "slice", "profile", p->profile->name, "start",
+                     (int)p->start, "units", (int)p->profile->units, "mem_bytes",
+                     (json_int_t)mem_bytes);
 }
 
-/* The largest slices that fit. Only Slurm knows whether one of its whole GPUs is allocated. */
-static json_t *free_slices(const struct inventory_gpu *gpu)
+/* What a Slurm job could get. Only Slurm knows whether one of its own GPUs is allocated. */
+static json_t *list_free(const struct inventory_gpu *gpu, struct now now, bool all_requests)
 {
-    const struct gpu_model *model = &gpu->gpu.gpu_model;
-    struct occupancy taken = { .units = 0 };
     json_t *list = json_array();
-    if (gpu->pool != POOL_SLURM || !gpu_mode_allows_slices(gpu->mode) || gpu->reserved[0] ||
-        gpu->holder.kind != HOLDER_NOBODY || gpu->gpu.health != GPU_OK || gpu->quarantined ||
-        !health_accepts_jobs(gpu->health.state))
+    if (gpu->pool != POOL_SLURM || slurm_allocates_gpu(gpu, all_requests))
         return list;
-    for (size_t i = 0; i < gpu->gpu.slice_count; i++) {
-        const struct slice *slice = &gpu->gpu.slices[i];
-        const struct profile *p = gpu_model_profile_by_id(model, slice->profile_id);
-        if (gpu->slices[i].holder.kind == HOLDER_NOBODY &&
-            health_accepts_jobs(gpu->slices[i].health.state))
-            continue;
-        if (p)
-            occupancy_add(&taken, model, p, slice->start);
-        else
-            occupancy_add_units(&taken, slice->start, slice->units);
+    struct inventory_gpu offered = *gpu; /* borrows its arrays */
+    const struct inventory one = { .gpus = &offered, .gpu_count = 1, .now = now };
+    offered.mode = all_requests ? gpu->mode : MODE_SLICES;
+    AUTO(free_placements)
+    struct free_placements all =
+        free_placements_list(&one, &(struct place_rules){ .slices_of_all = true });
+    for (size_t i = 0; i < all.count; i++) {
+        const struct free_placement *p = &all.items[i];
+        /* Slurm's shares are whole GiB. */
+        uint64_t bytes = p->kind == ALLOCATION_SHARE ? p->mem_bytes >> 30 << 30 : p->mem_bytes;
+        if (bytes)
+            json_add(list, placement_to_json(p, bytes));
     }
-    add_free_slices(list, model, taken);
     return list;
 }
 
@@ -104,16 +95,13 @@ static bool has_profile(const struct gpu *gpu, json_int_t id)
     return false;
 }
 
-/* Reasons are free text, which can name users. */
 static void shorten_gpu(json_t *json, const struct inventory_gpu *gpu)
 {
     json_t *profiles = json_object_get(json_object_get(json, "board"), "profiles");
     for (size_t i = json_array_size(profiles); i--;)
         if (!has_profile(&gpu->gpu, json_get_integer(json_array_get(profiles, i), "id")))
-            (void)json_array_remove(profiles, i); /* it exists */
-    json_put_text(json, "quarantine", gpu->quarantined ? "see the node" : NULL);
-    json_put_text(json, "reserved", gpu->reserved[0] ? "see the node" : NULL);
-    json_put(json, "free", free_slices(gpu));
+            (void)json_array_remove(profiles, i);               /* it exists */
+    (void)json_array_clear(json_object_get(json, "processes")); /* null if they are unknown */
 }
 
 static void prune(json_t *json, bool measurements)
@@ -127,18 +115,24 @@ static void prune(json_t *json, bool measurements)
     {
         bool kept = slurm_list_has(state_keys, key) ||
                     (measurements && slurm_list_has(measurement_keys, key));
-        if (kept && !json_is_null(value) && !json_is_false(value))
+        if (json_is_string(value) && slurm_list_has(reason_keys, key))
+            json_put_text(json, key, "see the node");
+        else if (kept && !json_is_null(value) && !json_is_false(value))
             prune(value, measurements);
         else
             (void)json_object_del(json, key); /* it exists */
     }
 }
 
-char *slurm_summary_write(const struct inventory *inv, json_t *leases, bool measurements)
+char *slurm_summary_write(const struct inventory *inv, json_t *leases, bool all_requests,
+                          bool measurements)
 {
     auto_json json_t *json = inventory_to_json(inv);
-    for (size_t i = 0; i < inv->gpu_count; i++)
-        shorten_gpu(json_array_get(json_object_get(json, "cards"), i), &inv->gpus[i]);
+    for (size_t i = 0; i < inv->gpu_count; i++) {
+        json_t *gpu = json_array_get(json_object_get(json, "cards"), i);
+        shorten_gpu(gpu, &inv->gpus[i]);
+        json_put(gpu, "free", list_free(&inv->gpus[i], inv->now, all_requests));
+    }
     slurm_summary_for_each_holder(json, anonymize, leases);
     prune(json, measurements);
     auto_free char *text = json_write_compact(json);

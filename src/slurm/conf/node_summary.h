@@ -20,9 +20,11 @@
 
 /*
  * `leases` is the response of GET /v1/leases, or NULL to omit the job IDs. Without `measurements`,
- * the text changes only when an allocation or a state does. Caller frees.
+ * the text changes only when an allocation or a state does. Whole GPUs and shares can be free only
+ * with `all_requests`. Caller frees.
  */
-char *slurm_summary_write(const struct inventory *inv, json_t *leases, bool measurements);
+char *slurm_summary_write(const struct inventory *inv, json_t *leases, bool all_requests,
+                          bool measurements);
 
 /* Is this value of Extra a summary? Otherwise it is the site's own, unless it is empty. */
 bool slurm_summary_is_ours(const char *extra);

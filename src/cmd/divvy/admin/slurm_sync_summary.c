@@ -70,13 +70,13 @@ static int publish(struct slurm_sync_state *s, bool due, struct err *e)
     if (client_inventory(s->client, &inv, e) < 0 ||
         (!has_private_jobs(&site.conf) && client_get(s->client, "/v1/leases", &leases, e) < 0))
         return e->code;
-    auto_free char *state = slurm_summary_write(&inv, leases, false);
+    auto_free char *state = slurm_summary_write(&inv, leases, s->all_requests, false);
     if (!due && text_same(state, s->summary.state))
         return 0;
     free(s->summary.state);
     s->summary.state = take_ptr(state);
     s->summary.sent_boot_us = clock_now().boot_us;
-    auto_free char *summary = slurm_summary_write(&inv, leases, true);
+    auto_free char *summary = slurm_summary_write(&inv, leases, s->all_requests, true);
     return strlen(summary) > SUMMARY_MAX ? err_set(e, -E2BIG, "its summary is too long")
                                          : replace_summary(s, summary, e);
 }

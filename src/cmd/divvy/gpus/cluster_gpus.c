@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "cmd/divvy/gpus/free_placements.h"
 #include "core/proto/gpu_json.h"
 #include "slurm/client/job_query.h"
 #include "slurm/client/program.h"
@@ -22,19 +23,31 @@ static void name_holder(json_t *holder, void *arg)
     }
 }
 
+/* Slurm's states in which a node starts jobs, or would if it had room. */
+static bool is_in_service(const char *state)
+{
+    return text_starts(state, "idle") || text_starts(state, "mix") || text_starts(state, "alloc") ||
+           text_starts(state, "comp") || text_starts(state, "plan");
+}
+
 /* `state` is sinfo's, such as "mixed", "drained" or "idle*". The star means: not responding. */
 static json_t *describe_node(const char *state, const char *extra)
 {
     json_t *node = slurm_summary_read(extra);
     if (!node)
-        return json_pack("{s{ss}}", "error", "message",
+        return json_pack("{ss s{ss}}", "node_state", state, "error", "message",
                          text_same(extra, "(null)") ? "no data: divvy-slurm-sync has sent none"
                                                     : "no data: the site uses the field Extra");
     int64_t age_us = clock_now().wall_us - json_get_integer(node, "taken_wall_us");
     json_put_text(node, "node_state", state);
-    json_put_bool(node, "stale",
-                  age_us > SLURM_SUMMARY_STALE_US || strchr(state, '*') ||
-                      text_starts(state, "down"));
+    bool stale =
+        age_us > SLURM_SUMMARY_STALE_US || strchr(state, '*') || text_starts(state, "down");
+    bool closed = stale || !is_in_service(state);
+    json_put_bool(node, "stale", stale);
+    json_put_bool(node, "out_of_service", !is_in_service(state));
+    json_t *gpus = json_object_get(node, "cards");
+    for (size_t i = 0; closed && i < json_array_size(gpus); i++)
+        (void)json_array_clear(json_object_get(json_array_get(gpus, i), "free")); /* or absent */
     return node;
 }
 
@@ -75,11 +88,11 @@ static void draw_node(struct text *t, json_t *node, const struct gpus_view_optio
     AUTO(inventory) struct inventory inv = { .gpus = NULL };
     struct err e = ERR_INIT;
     const char *missing = json_get_text(json_object_get(node, "error"), "message");
+    text_addf(t, "  %s", json_get_text_or_empty(node, "node_state"));
     if (missing || inventory_from_json(node, &inv, &e) < 0) {
         text_addf(t, "  %s\n", missing ? missing : e.text);
         return;
     }
-    text_addf(t, "  %s", json_get_text_or_empty(node, "node_state"));
     if (json_is_true(json_object_get(node, "stale"))) {
         screen_add(look->screen, t, COLOUR_BAD, "  stale since ");
         screen_add_timestamp(t, inv.now.wall_us, clock_now().wall_us);
@@ -88,7 +101,8 @@ static void draw_node(struct text *t, json_t *node, const struct gpus_view_optio
     gpus_draw(&inv, look, t);
 }
 
-int cluster_gpus_print(const struct session *s, const struct gpus_view_options *look)
+int cluster_gpus_print(const struct session *s, const struct gpus_view_options *look,
+                       bool only_free)
 {
     AUTO(text) struct text t = TEXT_INIT;
     auto_json json_t *nodes = json_object();
@@ -99,6 +113,8 @@ int cluster_gpus_print(const struct session *s, const struct gpus_view_options *
         return subcommand_fail(s, &e);
     if (s->json)
         return subcommand_print_json(nodes);
+    if (only_free)
+        return gpus_print_free_on_nodes(s, nodes);
     json_object_foreach(nodes, name, node)
     {
         text_add(&t, t.len ? "\n" : "");

@@ -6,5 +6,7 @@
 
 /* Returns an exit status. */
 int gpus_print_free(const struct session *s);
+/* Likewise for the JSON of cluster_gpus.h. */
+int gpus_print_free_on_nodes(const struct session *s, json_t *nodes);
 
 #endif

@@ -61,15 +61,11 @@ int subcommand_gpus(struct session *s, int argc, char **argv)
     };
     struct option_syntax syntax = { rows, .doc = doc };
     option_rows_parse(s, &syntax, argc, argv);
-    if (only_free && s->cluster)
-        return subcommand_usage_error(
-            s,
-            "--free has no equivalent on a Slurm cluster; use divvy gpus, or divvy submit --when");
-    if (only_free)
-        return gpus_print_free(s);
     look.details = details;
     if (cluster_view_applies(s))
-        return cluster_gpus_print(s, &look);
+        return cluster_gpus_print(s, &look, only_free);
+    if (only_free)
+        return gpus_print_free(s);
     int status = gpu_inventory_get(s, &inv);
     if (status != STATUS_OK)
         return status;

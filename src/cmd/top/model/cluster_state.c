@@ -6,13 +6,6 @@
 #include "base/macros.h"
 #include "client/render/terminal_capabilities.h"
 
-/* Slurm's states in which a node starts jobs, or would if it had room. */
-static bool is_in_service(const char *state)
-{
-    return !state || text_starts(state, "idle") || text_starts(state, "mix") ||
-           text_starts(state, "alloc") || text_starts(state, "comp") || text_starts(state, "plan");
-}
-
 /* An outdated picture must not look like a current one. */
 static void blank_out(json_t *gpu, int64_t taken_wall_us, int64_t now_wall_us)
 {
@@ -43,9 +36,8 @@ static void add_node(json_t *merged, const char *name, json_t *node, uint64_t se
         json_put_u64(gpu, "server", server);
         if (stale) {
             blank_out(gpu, json_get_integer(node, "taken_wall_us"), now_wall_us);
-        } else if (!is_in_service(state)) {
+        } else if (json_is_true(json_object_get(node, "out_of_service"))) {
             json_put_text(gpu, "node_trouble", state);
-            json_put(gpu, "free", json_array());
         }
         json_add(json_object_get(merged, "cards"), json_incref(gpu));
     }

@@ -167,7 +167,7 @@ static struct tile *add_unavailable(const struct division *d)
         text_addf(&why, "reserved: %s", g->reserved);
     } else if (g->pool == POOL_OFF) {
         text_add(&why, "not in a pool");
-    } else if (g->pool != POOL_QUEUE) {
+    } else if (g->pool != POOL_QUEUE || d->state->cluster == CLUSTER_SLURM) {
         text_addf(&why, "unused, in pool %s", gpu_pool_name(g->pool));
     } else if (g->planned_count && g->planned[0].from_wall_us <= d->state->now.wall_us) {
         text_add(&why, "maintenance");

@@ -13,9 +13,9 @@ export class ApiError extends Error {
 
 /**
  * A GET, or a POST if there is a body.
- * @type {(path: string, body?: object) => Promise<any>}
+ * @type {(path: string, body?: object, timeoutMs?: number) => Promise<any>}
  */
-export async function call(path, body) {
+export async function call(path, body, timeoutMs = 10000) {
   const post = body && {
     method: 'POST',
     headers: { 'Divvy-Page': '1', 'Content-Type': 'application/json' },
@@ -23,7 +23,7 @@ export async function call(path, body) {
   };
   /** @param {Error} error */
   const unreachable = (error) => Promise.reject(new ApiError(0, error.message));
-  const response = await fetch(path, { ...post, signal: AbortSignal.timeout(10000) }).catch(unreachable);
+  const response = await fetch(path, { ...post, signal: AbortSignal.timeout(timeoutMs) }).catch(unreachable);
   if (response.ok) return response.status === 204 ? null : response.json().catch(unreachable);
   const failure = await response.json().catch(() => null);
   throw new ApiError(response.status, failure?.error?.message ?? response.statusText);

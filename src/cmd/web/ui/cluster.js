@@ -10,14 +10,16 @@ import { t } from './words.js';
 
 /** Each refresh is a request to slurmctld. */
 const EVERY_MS = 10000;
+/** Slurm's programs keep trying before they report that slurmctld is down. */
+const TIMEOUT_MS = 65000;
 const JOBS_MAX = 200;
 let refreshed = -EVERY_MS;
 
 /** @type {(name: string, node: ClusterNode) => Child} */
 function nodeSection(name, node) {
-  const state = node.stale ? badge(t('node.stale', { time: time(node.taken_wall_us) }), 'fault') : node.node_state;
+  const state = (node.stale ? t('node.stale', { time: time(node.taken_wall_us) }) : node.node_state) ?? '';
   return [
-    h('h2', name, ' ', h('span.muted', state)),
+    h('h2', h('span.host', name), ' ', node.stale || node.out_of_service ? badge(state, 'fault') : state),
     node.error || node.stale ? h('p.empty', { lang: 'en' }, node.error?.message) : gpuMap(node),
   ];
 }
@@ -31,15 +33,18 @@ const jobRow = (job) => [
   h('span.muted', { lang: 'en' }, job.state === 'pending' ? job.reason : job.nodes),
 ];
 
+/** @param {string} name */
+const read = (name) => call(`cluster/${name}`, undefined, TIMEOUT_MS);
+
 async function refresh() {
   await logIn();
   if (performance.now() - refreshed < EVERY_MS) return;
   /** @type {[Record<string, ClusterNode>, JobList]} */
-  const [nodes, { jobs }] = await Promise.all([call('cluster/gpus'), call('cluster/queue')]);
+  const [nodes, { jobs }] = await Promise.all([read('gpus'), read('queue')]);
   refreshed = performance.now();
   const columns = ['job.title', 'user', 'state.tight', 'request.wide.tight', 'where.wide'];
   patch(byId('view'), [
-    h('div.heading', h('h1', t('map.title'))),
+    h('header', h('h1', t('map.title'))),
     Object.entries(nodes).map(([name, node]) => nodeSection(name, node)),
     legend(),
     h('h2', t('nav.queue')),

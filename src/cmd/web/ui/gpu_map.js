@@ -11,6 +11,7 @@ const POOLS = { slurm: 'Slurm', kubernetes: 'Kubernetes', vgpu: 'vGPU' };
 /** @param {Hold} hold */
 function holderKind({ kind, lease_kind: lease, service }) {
   if (kind === 'job') return service ? t('kind.service') : '';
+  if (kind === 'lease' && !lease) return ''; // a Slurm node withholds the holder
   return t(kind !== 'lease' ? 'kind.unmanaged' : has(`kind.${lease}`) ? `kind.${lease}` : 'kind.hand');
 }
 
