@@ -345,6 +345,7 @@ class Cluster(contextlib.ExitStack):
         section = (harness.SOURCE / "docs/admin/cluster.md").read_text().split(f"## {heading}\n")[1].split("\n## ")[0]
         commands = re.sub(r"gpu01([ ,])gpu02.gpu03", lambda found: found[1].join(node.name for node in self.nodes),
                           "".join(re.findall(r"```\n(.*?)```", section, re.S)[steps]))
+        commands = commands.replace("server=gpu04", f"server={self.nodes[-1].name}")
         return str(self.login.run("bash", "-ec", f"HOME={self.login.dir}\n{commands}").stdout)
 
     def grow(self) -> "Cluster":
@@ -357,6 +358,10 @@ class Cluster(contextlib.ExitStack):
         # This host's paths, a prompt scheduler, and more CPUs than the host has.
         conf = self.login.dir / "slurm/slurm.conf"
         text = re.sub(r" CPUs=.* RealMemory=\d+", " CPUs=32 RealMemory=64000", conf.read_text())
+        text = re.sub(r"DefCpuPerGPU=\d+", "DefCpuPerGPU=8", text)
+        text = re.sub(r"SchedulerParameters=.*\n", "", text)
+        script = conf.with_name("job_submit.lua")
+        script.write_text(re.sub(r"cpus = \d+", "cpus = 8", script.read_text()))
         added = re.findall(r"^(?:\w+File|SlurmdSpoolDir|MailProg|SchedulerParameters|SlurmdParameters)=.*\n", BASICS, re.M)
         conf.write_text(re.sub(r"DefMemPerCPU=\d+", "DefMemPerCPU=500", text) + "".join(added))
         (self.login.dir / "slurm/cgroup.conf").write_text(CGROUP_CONF + "ConstrainRAMSpace=yes\n")

@@ -13,6 +13,11 @@
 
 enum { CONF, GRES, CGROUP, PLUGSTACK, SCRIPT, FILES };
 
+/* What every node can give to a job that names no CPUs or memory. */
+struct job_defaults {
+    uint64_t mib_per_cpu, cpus_per_gpu;
+};
+
 static const char *const file_names[FILES] = { "slurm.conf", "gres.conf", "cgroup.conf",
                                                "plugstack.conf", "job_submit.lua" };
 
@@ -21,6 +26,11 @@ bool slurm_new_cluster_is_name(const char *name)
     static const char plain[] =
         "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._@-";
     return name && name[0] && name[0] != '-' && !name[strspn(name, plain)];
+}
+
+static int64_t minutes(int64_t us)
+{
+    return (us + CLOCK_MINUTE - 1) / CLOCK_MINUTE;
 }
 
 static void add_settings(struct text *t, const struct slurm_new_cluster *c)
@@ -34,6 +44,9 @@ static void add_settings(struct text *t, const struct slurm_new_cluster *c)
               "ReturnToService=2\n"
               "# above the IDs of Divvy's own queue, which name the users' output files\n"
               "FirstJobId=1000000\n"
+              "MaxArraySize=100000\n"
+              "MaxJobCount=100000\n"
+              "SchedulerParameters=enable_user_top\n"
               "\n# Jobs are confined to their CPUs, memory and GPUs.\n"
               "SelectType=select/cons_tres\n"
               "SelectTypeParameters=CR_Core_Memory\n"
@@ -45,21 +58,22 @@ static void add_settings(struct text *t, const struct slurm_new_cluster *c)
               "AccountingStorageEnforce=associations,limits,qos\n"
               "AccountingStorageTRES=gres/gpu%s\n"
               "PriorityType=priority/multifactor\n"
+              "PriorityDecayHalfLife=%" PRId64 "\n"
               "PriorityWeightQOS=100000000\n"
               "PriorityWeightFairshare=10000\n"
               "PriorityWeightAge=2000\n\n",
-              c->controller, c->controller, c->tres);
+              c->controller, c->controller, c->tres, minutes(c->half_life_us));
 }
 
-/* Appends the node's line without GRES. `mib_per_cpu` is lowered to what this node has. */
-static int add_node(struct text *t, const char *hardware, char ***names, uint64_t *mib_per_cpu,
-                    struct err *e)
+/* Appends the node's line without GRES. `defaults` are lowered to what this node has. */
+static int add_node(struct text *t, const struct slurm_new_node *node, char ***names,
+                    struct job_defaults *defaults, struct err *e)
 {
     static const char *const keys[] = { "CPUs", "Boards", "SocketsPerBoard", "CoresPerSocket",
                                         "ThreadsPerCore" };
     AUTO(slurm_lines) struct slurm_lines lines = SLURM_LINES_INIT;
     uint64_t cpus, mib;
-    slurm_lines_parse("", hardware, &lines);
+    slurm_lines_parse("", node->hardware, &lines);
     const struct slurm_line *line = slurm_find(&lines, "NodeName");
     const char *name = line ? slurm_value(line, "NodeName") : NULL;
     if (!slurm_new_cluster_is_name(name) || !slurm_value(line, "CPUs") ||
@@ -78,23 +92,32 @@ static int add_node(struct text *t, const char *hardware, char ***names, uint64_
             slurm_add_setting(t, keys[i], slurm_value(line, keys[i]));
     mib -= mib > 2 * RESERVED_MIB ? RESERVED_MIB : 0;
     text_addf(t, " RealMemory=%" PRIu64 "\n", mib);
-    *mib_per_cpu = mib / cpus < *mib_per_cpu ? mib / cpus : *mib_per_cpu;
+    size_t gpus = node->inventory.gpu_count;
+    if (mib / cpus < defaults->mib_per_cpu)
+        defaults->mib_per_cpu = mib / cpus;
+    if (gpus && cpus / gpus < defaults->cpus_per_gpu)
+        defaults->cpus_per_gpu = cpus / gpus;
     return 0;
 }
 
 static void add_minutes(struct text *t, const char *key, int64_t us)
 {
     if (us)
-        text_addf(t, " %s=%" PRId64, key, (us + CLOCK_MINUTE - 1) / CLOCK_MINUTE);
+        text_addf(t, " %s=%" PRId64, key, minutes(us));
 }
 
 /* As in Divvy's queue, only GPUs are charged. */
-static void add_partition(struct text *t, const struct slurm_new_cluster *c, uint64_t mib_per_cpu)
+static void add_partition(struct text *t, const struct slurm_new_cluster *c,
+                          struct job_defaults defaults)
 {
+    uint64_t cpus = defaults.cpus_per_gpu;
     text_addf(t,
               "PartitionName=main Default=YES Nodes=ALL DefMemPerCPU=%" PRIu64
               " TRESBillingWeights=GRES/gpu=8",
-              mib_per_cpu);
+              defaults.mib_per_cpu);
+    if (cpus > SLURM_GPU_UNITS) /* a slice's part is rounded up, and all slices must fit */
+        cpus -= cpus % SLURM_GPU_UNITS;
+    text_addf(t, " DefCpuPerGPU=%" PRIu64, cpus ? cpus : 1);
     add_minutes(t, "DefaultTime", c->default_time_us);
     add_minutes(t, "MaxTime", c->max_time_us);
     text_add(t, "\n\n");
@@ -144,12 +167,12 @@ int slurm_new_cluster_files(const struct slurm_new_cluster *c, struct slurm_file
 {
     struct text conf = TEXT_INIT;
     char **names = NULL;
-    uint64_t mib_per_cpu = UINT64_MAX;
+    struct job_defaults defaults = { UINT64_MAX, UINT64_MAX };
     int r = 0;
     add_settings(&conf, c);
     for (size_t i = 0; r == 0 && i < c->count; i++)
-        r = add_node(&conf, c->nodes[i].hardware, &names, &mib_per_cpu, e);
-    add_partition(&conf, c, mib_per_cpu);
+        r = add_node(&conf, &c->nodes[i], &names, &defaults, e);
+    add_partition(&conf, c, defaults);
     for (int i = CONF; i < FILES; i++)
         ret[i] = (struct slurm_file){ file_names[i], text_dup("") };
     ret[FILES] = (struct slurm_file){ .name = NULL };

@@ -25,6 +25,7 @@ struct slurm_new_cluster {
     const struct slurm_new_node *nodes;
     size_t count;
     int64_t default_time_us, max_time_us; /* 0: none */
+    int64_t half_life_us;                 /* of fair-share usage */
     const char *tres;                     /* more for AccountingStorageTRES, each after a comma */
 };
 

@@ -102,3 +102,22 @@ def test_top_shows_the_servers_together_although_their_job_ids_are_the_same(box,
     drawn = harness.on_terminal([divvy.client, "--host", "gpu01,gpu02", "top"],
                                 {**divvy.env, "PATH": f"{servers}:{divvy.env['PATH']}"}, 160, 50, lambda text: "Quit" in text and "second" in text)
     assert "second" in drawn and "Cancel" not in drawn
+
+
+def test_top_gives_the_reason_if_no_server_answers(divvy, servers):
+    done = ask(divvy, servers, "--host", "elsewhere", "top", "--once", check=False)
+    assert (done.returncode, done.stdout) == (3, "")
+    assert "elsewhere: ssh: Could not resolve hostname" in done.stderr
+
+
+def test_a_new_cluster_keeps_the_defaults_and_limits_of_the_queue(divvy, servers):
+    (servers / "slurmd").write_text(
+        '#!/bin/sh\n[ "$1" = -V ] && echo slurm 24.11.5 || echo NodeName=ada CPUs=40 RealMemory=81024\n')
+    (servers / "slurmd").chmod(0o755)
+    divvy.run("mode", "gpu1", "whole")
+    divvy.run("pool", "gpu0", "gpu1", "slurm")
+    divvy.configure("half_life: 2d\naccounts: {lab: {share: 0.001, limits: {running: 4, pending: 2}}}\n")
+    done = ask(divvy, servers, "--root", divvy.root, "--host", "gpu01", "slurm", "conf")
+    assert {"DefMemPerCPU=2000", "DefCpuPerGPU=16", "PriorityDecayHalfLife=2880"} <= set(done.stdout.split())
+    assert "Name=lab Parent=root Fairshare=1 GrpJobs=4 GrpSubmitJobs=6\n" in done.stdout
+    assert re.findall(r"only sbatch and srun can request (.*);.* mode (\w+)", done.stderr) == [("gpu1 of ada", "auto")]

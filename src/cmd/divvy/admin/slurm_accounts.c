@@ -107,7 +107,14 @@ static void add_limits(const struct script *s, struct text *t, const struct limi
     if (l->running != LIMIT_NONE)
         text_addf(t, " %sJobs%s=%" PRIu64, before, after, l->running);
     if (l->pending != LIMIT_NONE)
-        text_addf(t, " %sSubmitJobs%s=%" PRIu64, before, after, l->pending);
+        text_addf(t, " %sSubmitJobs%s=%" PRIu64, before, after,
+                  l->pending + (l->running == LIMIT_NONE ? 0 : l->running));
+}
+
+/* With 0, Slurm would give no share at all. */
+static double scale_share(double share)
+{
+    return share > 0 && share * SHARE_SCALE < 1 ? 1 : share * SHARE_SCALE;
 }
 
 static void add_max_wall(struct text *t, int64_t us)
@@ -199,7 +206,7 @@ static void add_member(const struct script *s, const struct config_account *a, c
         limits.time_us = shorter(limits.time_us, up->limits.time_us);
     }
     text_addf(s->text, "sacctmgr -i add user Name=%s Account=%s Fairshare=%.0f", user, a->name,
-              share * SHARE_SCALE);
+              scale_share(share));
     add_user_qos(s, a, user);
     add_limits(s, s->text, &limits, false);
     add_max_wall(s->text, limits.time_us);
@@ -283,7 +290,7 @@ static void add_accounts(const struct script *s, const struct config_account *ac
         if (!text_same(a->parent, parent))
             continue;
         text_addf(s->text, "sacctmgr -i add account Name=%s Parent=%s Fairshare=%.0f", a->name,
-                  parent ? parent : "root", a->share * SHARE_SCALE);
+                  parent ? parent : "root", scale_share(a->share));
         add_limits(s, s->text, &a->limits, false);
         text_add(s->text, "\n");
         note_limits(s, &a->limits, &a->user_limits, a->name);
