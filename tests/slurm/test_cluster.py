@@ -86,7 +86,18 @@ def test_servers_become_a_cluster_by_the_page_and_go_back():
                                       (f"{a100.name},absent", 3, "absent: ssh: connect to host absent")):
             done = login.run("divvy", "--host", hosts, "slurm", "conf", check=False)
             assert (done.returncode, done.stdout) == (status, "") and reason in done.stderr
+        cluster.nodes.remove(rtx)
         cluster.grow()
+        running = alice.submit("sleep 600", "--slice=3g.40gb")
+        until(a100.leases, "the job has its slice", every=0.3)
+        cluster.nodes.append(rtx)
+        rtx.divvy.run("mode", "gpu0", "shared")
+        rtx.divvy.run("pool", "gpu0", "slurm")
+        cluster.follow_page("Add another server")
+        cluster.follow_page("Set up the cluster", slice(2, 3))
+        cluster.settled()
+        assert login.run("squeue", "-hj", running, "-o%T %C").stdout == "RUNNING 4\n"
+        login.run("scancel", running)
         assert [node.run("divvy", "slurm", "conf", "--diff").stdout for node in cluster.nodes] == [""] * 3
 
         script = (login.dir / "slurm/accounts.sh").read_text()
@@ -110,6 +121,7 @@ def test_servers_become_a_cluster_by_the_page_and_go_back():
         login.run("scancel", second, first)
         until(lambda: not login.run("squeue", "-h").stdout, "all have ended", every=0.3)
 
+        h200.config.write_text("mode_hold: 0s\ncluster: slurm\n")
         cluster.follow_page("Go back")
         assert h200.divvy.wait(h200.divvy.submit("--gpus", "1", "--", "divvy-probe"))["state"] == "completed"
 
@@ -130,12 +142,16 @@ class WebPage(WebProcess):
 def test_one_view_shows_all_nodes_and_only_what_slurm_shows(cluster):
     login, (a100, h200, rtx), alice, bob = cluster.login, cluster.nodes, cluster.alice, cluster.bob
     login.config.write_text("cluster: slurm\n")
+    login.run("touch", "/run/divvy/divvyd.sock")  # a stopped divvyd leaves it
 
     def view(user):
         return json.loads(user.run("divvy", "gpus", "--json").stdout)
 
     def holders(user):
         return [part["hold"] for part in view(user)[a100.name].get("cards", [{}])[0].get("slices", []) if "hold" in part]
+
+    def free():
+        return [row.split()[:3] for row in bob.run("divvy", "gpus", "--free").stdout.splitlines()[1:]]
 
     def extra(node):
         return login.run("sinfo", "-hn", node.name, "-OExtra:0").stdout.strip()
@@ -150,6 +166,11 @@ def test_one_view_shows_all_nodes_and_only_what_slurm_shows(cluster):
     assert re.search(rf"^{a100.name} gpu0 .*alice.*\n{h200.name} gpu0 .*free 7g.141gb.*\n{rtx.name} gpu0 ", frame, re.M)
     assert re.search(rf"^ {pending} +alice .* waiting .*\n {running} +alice .* running .* {a100.name}$", frame, re.M)
 
+    assert free() == [[a100.name, "gpu0", "4g.40gb"], [a100.name, "gpu0", "1g.20gb"], [h200.name, "gpu0", "7g.141gb"]]
+    login.run("scontrol", "update", f"nodename={a100.name}", "state=drain", "reason=test")
+    assert free() == [[h200.name, "gpu0", "7g.141gb"]]
+    login.run("scontrol", "update", f"nodename={a100.name}", "state=resume")
+
     rtx.systemctl("disable", "--now", "divvy-slurm-sync")
     login.run("scontrol", "update", f"nodename={rtx.name}", 'extra={"rack":7}')
     rtx.systemctl("restart", "divvy-slurm-sync")
@@ -162,6 +183,7 @@ def test_one_view_shows_all_nodes_and_only_what_slurm_shows(cluster):
     login.run("scontrol", "update", f"nodename={h200.name}", f"extra={json.dumps(old)}")
     assert f"{h200.name}  idle  stale since " in bob.run("divvy", "gpus").stdout
     assert re.search(rf"^{h200.name} gpu0 .*stale since", bob.run("divvy", "top", "--once").stdout, re.M)
+    assert h200.name not in [row[0] for row in free()]
 
     with WebPage(bob) as page:
         assert page.get("/cluster/gpus").status == 401
