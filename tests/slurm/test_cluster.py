@@ -94,6 +94,8 @@ def test_servers_become_a_cluster_by_the_page_and_go_back():
         rtx.divvy.run("mode", "gpu0", "shared")
         rtx.divvy.run("pool", "gpu0", "slurm")
         cluster.follow_page("Add another server")
+        conf = login.dir / "slurm/slurm.conf"
+        conf.write_text(re.sub(r" CPUs=.* RealMemory=\d+", " CPUs=32 RealMemory=64000", conf.read_text()))
         cluster.follow_page("Set up the cluster", slice(2, 3))
         cluster.settled()
         assert login.run("squeue", "-hj", running, "-o%T %C").stdout == "RUNNING 4\n"
@@ -142,7 +144,7 @@ class WebPage(WebProcess):
 def test_one_view_shows_all_nodes_and_only_what_slurm_shows(cluster):
     login, (a100, h200, rtx), alice, bob = cluster.login, cluster.nodes, cluster.alice, cluster.bob
     login.config.write_text("cluster: slurm\n")
-    login.run("touch", "/run/divvy/divvyd.sock")  # a stopped divvyd leaves it
+    login.run("install", "-m666", "/dev/null", "/run/divvy/divvyd.sock")  # a stopped divvyd leaves it
 
     def view(user):
         return json.loads(user.run("divvy", "gpus", "--json").stdout)

@@ -20,7 +20,7 @@ CONDA = """#!/bin/sh
 echo 'conda() { export CONDA_DEFAULT_ENV=$2; }'
 """
 # The examples of jobs.md that contain one of these strings are refused with it, as docs/admin/cluster.md says.
-REFUSED = ("--next", "--free", "--keep-on-hangup", "--container")
+REFUSED = ("--next", "--keep-on-hangup", "--container")
 EXAMPLES = [block for block in re.findall(r"```sh\n(.*?)```", (harness.SOURCE / "docs/user/jobs.md").read_text(), re.S)
             if "debugpy" not in block]  # it waits for an editor
 

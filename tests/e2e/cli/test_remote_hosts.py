@@ -120,4 +120,4 @@ def test_a_new_cluster_keeps_the_defaults_and_limits_of_the_queue(divvy, servers
     done = ask(divvy, servers, "--root", divvy.root, "--host", "gpu01", "slurm", "conf")
     assert {"DefMemPerCPU=2000", "DefCpuPerGPU=16", "PriorityDecayHalfLife=2880"} <= set(done.stdout.split())
     assert "Name=lab Parent=root Fairshare=1 GrpJobs=4 GrpSubmitJobs=6\n" in done.stdout
-    assert re.findall(r"only sbatch and srun can request (.*);.* mode (\w+)", done.stderr) == [("gpu1 of ada", "auto")]
+    assert re.findall(r"jobs pass over (.*);.* mode (\w+)", done.stderr) == [("gpu1 of ada", "auto")]

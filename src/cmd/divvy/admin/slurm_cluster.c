@@ -102,7 +102,7 @@ static void warn_of_plain_gpus(const struct slurm_new_node *node)
     for (size_t i = 0; i < node->inventory.gpu_count; i++) {
         const struct inventory_gpu *gpu = &node->inventory.gpus[i];
         if (gpu->pool == POOL_SLURM && slurm_allocates_gpu(gpu, true))
-            subcommand_note("warning: only sbatch and srun can request gpu%u of %.*s; to change "
+            subcommand_note("warning: most jobs pass over gpu%u of %.*s; to change "
                             "that, put it in mode %s and generate the files again",
                             gpu->gpu.ordinal, (int)strcspn(name, " \n"), name,
                             gpu->gpu.mig_capable ? "auto" : "shared");
