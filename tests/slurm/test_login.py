@@ -92,7 +92,8 @@ def test_the_examples_of_the_manual_run_unchanged(alice, example):
     divvy(alice, "wait", "--mine")
     text = done.stdout + "".join(file.read_text() for file in set(alice.home.glob("divvy-*.out")) - before)
     expected = {"sweep.sh": ["--lr 0.1 ", "--lr 0.03 ", "--lr 0.01 ", "--lr 0.003 "], "jobs.txt": ["--lr 0.1 \n", "--wide"],
-                "env.sh": ["training training"], "job.sh": ["--epochs 3"], "divvy run": ["this is on a GPU"], "": ["training"]}
+                "env.sh": ["training training"], "job.sh": ["--epochs 3"], "divvy run": ["this is on a GPU"],
+                "--free": ["The job would start"], "": ["training"]}
     for part in next(parts for key, parts in expected.items() if key in example):
         assert part in text
 
