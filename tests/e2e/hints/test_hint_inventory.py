@@ -20,7 +20,6 @@ ELSEWHERE = {
     "divvy run --keep-on-hangup": "jobs/test_resume.py",
     "divvy slurm conf": "slurm/test_slurm_diff.py",
     "divvy slurm": "slurm/test_slurm.py",
-    "divvy submit --when": "../slurm/test_login.py",
     "divvy verify": "health/test_verify.py",
     "divvy web": "web/test_web_server.py",
     "scancel --full": "../slurm/test_login.py",
