@@ -26,7 +26,7 @@
     test_libdivvy: "49"
     test_maintenance: "56.1 276"
     test_metrics: "109.1"
-    test_mig_parted: "222 387.1"
+    test_mig_parted: "133.1 222 332.1 387.1"
     test_mode_services: "97"
     test_node: "71.2 92.2"
     test_order: "124 282"
@@ -67,6 +67,18 @@
        'said[said.index("iconv "):].replace("ENCODING", "latin1")']
     - [test_units, '"tried again"', '"will retry"']
     - [test_units, 'the system bus went away', 'lost the connection to the system bus']
+
+- class: wording
+  cause: >-
+    The release's completion script takes its words from --help, which is shorter now. The package replaces that script.
+  sites:
+    test_completion: "19.2 20 21"
+
+- class: added
+  cause: >-
+    scontrol top is supported now.
+  sites:
+    test_slurm_commands: "293 293/24"
 
 - class: added
   cause: >-
@@ -154,6 +166,33 @@
     25951cfe rejected a job that needs a mix of GPU models; 64b4e49 ran it.
   sites:
     test_kinds: "56 57"
+
+- class: corrected
+  cause: >-
+    doctor found nothing where Linux uses GPU memory as RAM, so that the page cache can fill a job's GPU.
+  sites:
+    test_doctor: "155 157"
+
+- class: corrected
+  cause: >-
+    slurm check found nothing on a node without CPUs=, which runs one job at a time.
+  replace:
+    - [test_slurm, ' Gres=gpu:', ' CPUs=8 Gres=gpu:']
+
+- class: corrected
+  cause: >-
+    replay counted a job twice if overlapping exports repeated it. The tests' copies get IDs of their own.
+  replace:
+    - [test_replay, '"".join(line + "\n" for line in table', '"".join("9" + line + "\n" for line in table']
+    - [test_replay, 'table + table.splitlines()[1]', 'table + "9" + table.splitlines()[1]']
+    - [test_replay, 'told["jobs"] * 2', '[{**told["jobs"][0], "id": n} for n in (1, 2)]']
+
+- class: internals
+  cause: >-
+    The test removes a directory once, while the plugin creates its sockets there again.
+  replace:
+    - [test_kubernetes, 'shutil.rmtree(kubelet.folder / "device-plugins")',
+       'while (gone := kubelet.folder / "device-plugins").exists(): shutil.rmtree(gone, ignore_errors=True)']
 
 - class: internals
   cause: >-
