@@ -107,3 +107,4 @@ def test_a_slice_gets_its_part_of_the_defaults_per_gpu(node):
         job = node.submit("true", "-pgpus", *options)
         finished(node, job)
         assert [field(node, "job", job, key) for key in ("NumCPUs", "MinMemoryNode")] == expected
+    assert node.run("srun", "-n1", "-pgpus", "--slice=3g.40gb", "printenv", "SLURM_CPUS_ON_NODE").stdout == "4\n"

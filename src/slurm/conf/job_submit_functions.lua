@@ -187,6 +187,7 @@ local function apply_per_gpu(job, partitions, slices, fraction)
   end
   if (cpus or 0) > (job.pn_min_cpus ~= slurm.NO_VAL16 and job.pn_min_cpus or 1) then
     job.pn_min_cpus = cpus
+    if job.num_tasks == 1 then job.cpus_per_task, job.min_cpus = cpus, cpus end -- or srun -n1 gets one
   end
   return slurm.SUCCESS
 end
