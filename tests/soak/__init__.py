@@ -8,6 +8,7 @@
     monitors.py     the exporter and the web page
     workload.py     the actions of users and an operator
     faults.py       the faults
+    backups.py      a backup under load, and a restore under running work
     processes.py    Divvy's processes, from /proc
     reasons.py      whether the reason of a pending job is true
     invariants.py   one function for each invariant

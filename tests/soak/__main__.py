@@ -18,7 +18,7 @@ def main(server: str, seconds: str, seed: str, log_directory: str) -> None:
     logs.mkdir(parents=True, exist_ok=True)
     with harness.Box() as box, Deployment(box, server) as site:
         try:
-            Soak(site, int(seed)).run(float(seconds))
+            Soak(site, int(seed), float(seconds)).run()
         finally:
             for file in (box.divvy.log, box.folder / "soak.log", site.ledger.path):
                 shutil.copy(file, logs)

@@ -29,14 +29,15 @@ class Profile(NamedTuple):
     users: dict[str, str]  # and their groups
     shared: tuple[int, ...]
     partitioned: tuple[int, ...]  # GPUs with 80 GB and MIG
+    spare: int  # a GPU that is neither of these
     most_gpus: int  # of one model
     constant_faults: str  # in the simulator's words
 
 
 PROFILES = {
-    "hgx": Profile({"user1": "nlp-lab", "user2": "vision-lab", "user3": "speech-lab"}, (0, 1), (4, 5, 6, 7), 8,
+    "hgx": Profile({"user1": "nlp-lab", "user2": "vision-lab", "user3": "speech-lab"}, (0, 1), (4, 5, 6, 7), 2, 8,
                    "nvswitch"),
-    "lab": Profile(dict.fromkeys(("user1", "user2", "user3"), "nlp-lab"), (2, 3), (0,), 2, "slow-start:50"),
+    "lab": Profile(dict.fromkeys(("user1", "user2", "user3"), "nlp-lab"), (2, 3), (0,), 1, 2, "slow-start:50"),
 }
 USAGE_ERROR = 2
 OPERATOR = "operator1"
@@ -60,6 +61,9 @@ stop) rm -f /run/dcgm-exporter ;;
 *) test -e /run/dcgm-exporter && exit || exit 3 ;;
 esac
 exec flock /run/faults.lock apply-faults >/dev/null"""
+# A mock that serves a shell without the SSH protocol, in the environment of its caller.
+SSHD = """[ "$1" = -V ] && exec echo OpenSSH_9.2
+exec xargs -0a /proc/$PPID/environ sh -c 'exec env "$@" sh' sh"""
 
 
 class Date(str):
@@ -96,7 +100,7 @@ class Deployment:
         self.newest_job = 0
         self.maintenances = 0  # that have ended
         self.killed_supervisors: collections.Counter[int] = collections.Counter()  # by job ID
-        self.ports = [services.free_port() for _ in range(4)]  # for endpoints
+        self.ports = [services.free_port() for _ in range(6)]  # for endpoints
         self.monitors: "list[Exporter | Page]" = []
         self.desktop: set[int] = set()
         self.daemon: "subprocess.Popen | None" = None
@@ -136,6 +140,8 @@ class Deployment:
                                LD_PRELOAD=str(programs / "libwall_clock.so"))
         self.server.install("apply-faults", APPLY_FAULTS.format(
             gpus=" ".join(f"gpu{gpu}" for gpu in range(len(self.gpus))), constant=self.profile.constant_faults))
+        self.server.install("sshd", SSHD)
+        self.server.shell(f"test ! -e /usr/sbin/sshd || mount --bind {programs}/sshd /usr/sbin/sshd")
         self.server.shell("mount -t tmpfs -o size=96M,mode=755 none $DIVVY_ROOT/var/lib/divvy && "
                           "mount --bind $DIVVY_ROOT/var/lib/divvy /var/lib/divvy")
 
@@ -244,6 +250,11 @@ class Deployment:
                 left -= last - began
         return value
 
+    def hope(self, true: Callable[[], Any], seconds: float = 15) -> Any:
+        """Like `wait`, but gives up without failing: for a caller whose own allocation may be the obstacle."""
+        give_up = time.monotonic() + seconds
+        return self.wait(lambda: ((value := true()) or time.monotonic() > give_up) and [value], "it gives up", every=0.2)[0]
+
     def linger(self, seconds: float) -> None:
         """Keeps what the caller holds for this long, and throughout a settle point."""
         time.sleep(seconds)
@@ -259,12 +270,12 @@ class Deployment:
             return None
         return self.wait(ask, f"divvyd answers GET {path}")[0]
 
-    def spawn(self, user: str, *words: object, **env: str) -> subprocess.Popen:
+    def spawn(self, user: str, *words: object, stdin: int = subprocess.DEVNULL, **env: str) -> subprocess.Popen:
         """Starts a program as a user who has just logged in."""
         login = ["setpriv", f"--reuid={user}", "--regid=users", "--init-groups"] if user else []
         home = self.box.folder / "home" / user
         return subprocess.Popen([*self.server.enter, *login, "env", "-C", home, *map(str, words)], text=True,
-                                env={**self.server.env, "HOME": str(home), **env}, stdin=subprocess.DEVNULL,
+                                env={**self.server.env, "HOME": str(home), **env}, stdin=stdin,
                                 stdout=subprocess.PIPE, stderr=subprocess.PIPE)
 
     def run(self, user: str, *words: object) -> "subprocess.CompletedProcess[str]":

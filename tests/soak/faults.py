@@ -22,7 +22,7 @@ from .deployment import OPERATOR, Deployment
 from .jobs import Job
 from .processes import Process
 from .service import running_service
-from .workload import Step, any_user, share
+from .workload import Step, any_user, long_only, share
 
 FAULTS: list[Step] = []
 RESTARTS: list[Step] = []  # the faults that replace a permanent process, and so hide its leaks
@@ -379,6 +379,33 @@ def driver_hang(site: Deployment, dice: Random) -> bool:
         assert simulate(site, f"rm /run/fault.gpu{gpu}; apply-faults")
         recovers(site, gpu)
     return noticed is True
+
+
+@fault
+@long_only
+def cuda_does_not_start(site: Deployment, dice: Random) -> bool:
+    """A failing job reveals it. One that is submitted after that is not exposed: it must wait, and then complete."""
+    gpu = dice.choice((*site.profile.partitioned, *site.profile.shared))
+    jobs: list[Job] = []
+
+    def submit() -> None:
+        jobs.append(Job(site, any_user(site, dice), "--gpu-mem", "2G", "--card", f"gpu{gpu}"))
+        site.ledger.finish(jobs[-1].name)
+
+    def closed() -> bool:
+        if not jobs or jobs[-1].ended():  # not every failure causes a check
+            submit()
+        now = health(site, gpu)
+        return (now.get("cuda") or {}).get("error") == 999 and not now["takes_jobs"]
+    with gpu_fault(site, "cuInit", gpu):
+        assert simulate(site, f"divvy-sim answer gpu{gpu} cuInit=999")
+        site.wait(closed, lambda: f"the CUDA check closes gpu{gpu}: {health(site, gpu)}", every=0.2)
+        submit()
+        time.sleep(dice.uniform(0.5, 2))
+        assert simulate(site, f"divvy-sim answer gpu{gpu} none")
+        recovers(site, gpu)
+    jobs[-1].faults.remove(("cuInit", gpu))
+    return [job.wait() for job in jobs][-1]
 
 
 # ---- the host ----

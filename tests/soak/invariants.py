@@ -6,6 +6,7 @@ waiting for it as long as any other test would.
 import collections
 import contextlib
 import json
+import re
 from collections.abc import Callable, Iterator
 
 import harness
@@ -49,7 +50,33 @@ def no_allocation_twice(site: Deployment) -> Iterator[str]:
             yield f"the shares of gpu{gpu} exceed its memory: {shares}"
 
 
+def guarantees_can_be_kept(site: Deployment) -> Iterator[str]:
+    """Those on one GPU total at most its time, and have no neighbor whose launches cannot be delayed."""
+    shares = [run for run in site.ledger.holders() if run.share_bytes and run.name in site.jobs]
+    for gpu, uuid in enumerate(site.gpus):
+        jobs = [site.jobs[run.name] for run in shares if uuid in run.devices]
+        ungated = [job for job in jobs if {"--mps", "--no-shim"} & set(job.options)]
+        percent = sum(round(100 * float(job.option("--gpu-compute") or 0)) for job in jobs if job not in ungated)
+        if percent > 100:
+            yield f"the guarantees of gpu{gpu} total {percent}%: {', '.join(map(str, jobs))}"
+        if percent and ungated:
+            yield f"gpu{gpu} has a guarantee beside {ungated[0]}"
+
+
 # ---- when all jobs have ended ----
+
+def allocations_fit_requests(site: Deployment) -> Iterator[str]:
+    """None is too small, and only a request by size gets a larger one. A slice has a little less than its name says."""
+    for job in site.jobs.values():
+        size = re.search(r"(\d+)(G|gb)", job.option("--gpu-mem") or job.option("--slice"))
+        for run in site.ledger.runs(job.name):
+            if not size or not run.devices:
+                continue
+            ratio = run.memory_bytes / (int(size[1]) << 30)
+            may_grow = "--gpu-mem" in job.options and ("--gpu-mem-max" in job.options or not run.share_bytes)
+            if ratio < 0.94 or (ratio > 1 and not may_grow):
+                yield f"{job} got {run.memory_bytes >> 20} MiB: {run}"
+
 
 def attempts_by_name(site: Deployment) -> dict[str, list[dict]]:
     attempts, after = collections.defaultdict(list), 0
@@ -82,7 +109,7 @@ def no_job_lost_or_run_twice(site: Deployment) -> Iterator[str]:
         if job.id not in [attempt["id"] for attempt in attempts] and not site.get(f"/v1/jobs/{job.id}"):
             yield f"{job} was acknowledged, and divvyd does not know it"
             continue
-        if len({attempt["id"] for attempt in attempts}) > job.runs:
+        if len({attempt["id"] for attempt in attempts}) > max(job.runs, 1):
             yield f"{job} was submitted once, and exists {len(attempts)} times"
         for key, count in collections.Counter((run.job, run.attempt, run.task) for run in runs).items():
             if count > 1:
@@ -97,7 +124,7 @@ def _attempt_is_accounted_for(site: Deployment, job: Job, attempt: dict, attempt
     runs = [run for run in site.ledger.runs(job.name) if (run.job, run.attempt) == (attempt["id"], attempt["attempt"])]
     last = all(other["attempt"] <= attempt["attempt"] for other in attempts if other["id"] == attempt["id"])
     faults = injected_faults(site, job, attempt)
-    if attempt["state"] == "completed" and sum("finished" in run.events for run in runs) != attempt["tasks"]:
+    if attempt["state"] == "completed" and job.runs and sum("finished" in run.events for run in runs) != attempt["tasks"]:
         yield f"{describe(job, attempt)}, but its own record is {runs}"
     elif not last and runs and not faults and not job.requeues:
         yield f"{describe(job, attempt)}, and the job ran again without a fault"

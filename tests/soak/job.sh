@@ -24,6 +24,7 @@ lock_devices()
         flock --nonblock --conflict-exit-code 99 "$mode" "$lock"
         [ $? != 99 ] || record collision "${devices[-1]}"
     done
+    [[ $1 =~ \"total_bytes\":\ ([0-9]+) ]] && record sees "${BASH_REMATCH[1]}"
     record holds "${DIVVY_GPU_MEM_BYTES:-0}" "${devices[@]}"
 }
 

@@ -10,7 +10,7 @@ LIMIT = "30m"  # never reached
 
 
 class Job:
-    """Submits job.sh. An array or a job with several tasks has `runs` executions for each attempt."""
+    """Submits job.sh. An array or a job with several tasks has `runs` executions for each attempt; an editor's has none."""
 
     def __init__(self, site: Deployment, user: str, *options: object, memory: str = "1G", load: int = 0,
                  runs: int = 1, ends: tuple[str, ...] = ("completed",), submit: bool = True) -> None:
@@ -30,6 +30,10 @@ class Job:
 
     def __str__(self) -> str:
         return f"job {self.id} ({self.name}: {' '.join(self.options)})"
+
+    def option(self, name: str) -> str:
+        """Its value, or "" without it."""
+        return self.options[self.options.index(name) + 1] if name in self.options else ""
 
     def words(self) -> list[str]:
         return ["--name", self.name, *self.options, "--", "job.sh", self.name, *self.arguments]

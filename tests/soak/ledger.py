@@ -29,6 +29,11 @@ class Run:
     def share_bytes(self) -> int:
         return int(self.events.get("holds", ["0"])[0])
 
+    @property
+    def memory_bytes(self) -> int:
+        """The size of its share, or of its first device as CUDA reports it."""
+        return self.share_bytes or int(self.events.get("sees", ["0"])[0])
+
     def alive(self) -> bool:
         """A reused PID has another command line."""
         try:

@@ -41,7 +41,7 @@ def verdict(site: Deployment, job_id: int, clause: dict) -> "bool | None":
         return _declared(site, DECLARED[code], gpu)
     if code in RESERVED_FOR_ANOTHER:
         waiting = [job for job in list(site.jobs.values())
-                   if job.id not in (0, job_id) and not job.over and len(site.ledger.runs(job.name)) < job.runs]
+                   if job.id not in (0, job_id) and not job.over and len(site.ledger.runs(job.name)) < max(job.runs, 1)]
         return bool(waiting) or None
     return None
 

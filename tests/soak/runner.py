@@ -11,17 +11,21 @@ from random import Random
 
 import harness
 
-from . import faults, invariants, workload
+from . import backups, faults, invariants, workload
 from .deployment import Aborted, Deployment
 from .workload import Step
 
 # An operator who did these without a break would leave no GPU to the others.
-SECONDS_BETWEEN = {"maintenance": 12, "layout_change": 5, "whole_gpu_job": 3}
+SECONDS_BETWEEN = {"maintenance": 12, "layout_change": 5, "whole_gpu_job": 3, "whole_gpu_instead_of_share": 20,
+                   "yielding_services": 15, "routed_services": 10, "competing_guarantees": 10, "backup": 10}
 
 
 class Soak:
-    def __init__(self, site: Deployment, seed: int) -> None:
-        self.site, self.seed = site, seed
+    def __init__(self, site: Deployment, seed: int, seconds: float = 0) -> None:
+        """Without `seconds`, it is the short soak."""
+        self.site, self.seed, self.seconds = site, seed, seconds
+        self.actions, self.faults = ([step for step in steps if seconds or step not in workload.LONG_ONLY]
+                                     for steps in (workload.ACTIONS, faults.FAULTS))
         self.rounds = 0
         self.baselines: dict = {}
         self.threads: list[threading.Thread] = []
@@ -69,6 +73,7 @@ class Soak:
                 raise Aborted
             self.site.check_daemon()
             self.check(invariants.no_allocation_twice)
+            self.check(invariants.guarantees_can_be_kept)
             time.sleep(0.3)
 
     def round(self, chosen: list[Step]) -> None:
@@ -76,7 +81,7 @@ class Soak:
         self.rounds += 1
         site, dice, calm = self.site, Random(f"{self.seed} {self.rounds}"), threading.Event()
         site.log(f"round {self.rounds}")
-        actions = [self._start(step, dice.uniform(0, 2), lambda: not calm.is_set()) for step in workload.ACTIONS]
+        actions = [self._start(step, dice.uniform(0, 2), lambda: not calm.is_set()) for step in self.actions]
         self._join([self._start(step, dice.uniform(1, 6), lambda: False) for step in chosen])
         calm.set()
         site.moving.clear()
@@ -90,15 +95,23 @@ class Soak:
         self.check(invariants.resources_stay_flat, self.baselines)  # before the history is read, which takes memory
         self.check(invariants.no_job_lost_or_run_twice)
         self.check(invariants.no_job_killed_within_its_limits)
+        self.check(invariants.allocations_fit_requests)
 
-    def run(self, seconds: float = 0) -> None:
+    def restore(self) -> None:
+        """Between rounds, because it would undo what the actions have been promised. The next round checks its jobs."""
+        self._join([self._start(backups.restore, 0, lambda: False)])
+
+    def run(self) -> None:
         """At least two rounds. divvyd is killed only in the first half, so that a leak can add up in the second."""
-        began = time.monotonic()
-        deck = Random(self.seed).sample(faults.FAULTS, len(faults.FAULTS))
+        began, seconds = time.monotonic(), self.seconds
+        deck = Random(self.seed).sample(self.faults, len(self.faults))
         try:
             self.round(faults.RESTARTS + (deck if seconds else deck[::2]))
             while time.monotonic() < began + seconds / 2:
+                self.restore()
                 self.round(faults.RESTARTS + deck)
+            if seconds:
+                self.restore()
             self.round(deck if seconds else deck[1::2])
             while time.monotonic() < began + seconds:
                 self.round(deck)
@@ -113,7 +126,7 @@ class Soak:
             for thread in self.threads:
                 thread.join(max(0, deadline - time.monotonic()))
             raise self.site.failures[0]
-        missing = [step.__name__ for step in workload.ACTIONS + faults.RESTARTS + faults.FAULTS
+        missing = [step.__name__ for step in self.actions + faults.RESTARTS + self.faults
                    if not self.site.effects[step.__name__]]
         assert not missing, f"never took effect: {missing}"
 

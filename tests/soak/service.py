@@ -1,6 +1,7 @@
 """A service of mock inference servers behind the built-in endpoint."""
 import contextlib
 import http.client
+import json
 from collections.abc import Iterator
 
 import harness
@@ -9,12 +10,20 @@ import services
 from .deployment import Deployment
 
 SERVING = ("ready", "degraded", "sleeping")
+CLIENT_PATIENCE = 10  # seconds; the endpoint would hold a request for minutes
 
 
 class Service:
     def __init__(self, site: Deployment, user: str, port: int) -> None:
         self.site, self.user, self.port = site, user, port
         self.name = site.unique("service")
+
+    def start(self, *options: object, memory: str = "4G") -> None:
+        env = [f"--env={name}" for name in ("SOAK", "DIVVY_SIM", "DIVVY_DRIVER_ROOT", "LD_LIBRARY_PATH")]
+        self.site.insist(self.user, "service", "start", self.name, "--gpu-mem", memory, "--listen", self.port, *env,
+                         "--ready", "/health", "--ready-every", "0.2s", "--ready-timeout", "1m", *options, "--",
+                         "job.sh", self.name, "none", 0, "service_server", "--socket", "{socket}", "--mem-mib", 3000,
+                         "--version", self.name, unless=self.view)
 
     def view(self) -> dict:
         return self.site.get(f"/v1/services/{self.name}")
@@ -54,7 +63,6 @@ class Service:
     def remove(self) -> None:
         self.site.insist(self.user, "service", "remove", self.name, unless=lambda: not self.view())
         self.site.wait(lambda: not self.view(), lambda: self._describe("is removed"), every=0.2)
-        self.site.ports.append(self.port)
 
     def serves(self, after_job: int = 0) -> int:
         """Waits for an answer from a later job than `after_job`, and returns that job."""
@@ -62,16 +70,42 @@ class Service:
                               lambda: self._describe(f"answers from a job after {after_job}"), every=0.2)
 
 
+class Model(Service):
+    """Shares its port with others, and has a key of its own."""
+
+    def __init__(self, site: Deployment, user: str, port: int, *options: object, memory: str = "4G") -> None:
+        super().__init__(site, user, port)
+        self.key = f"sk-{self.name}-0123456789"
+        site.server.shell(f"umask 077; echo {user} {self.key} >{self.name}.keys", user)
+        self.start("--model", self.name, "--keys", f"{self.name}.keys", *options, memory=memory)
+
+    def answering_job(self, key: str = "") -> int:
+        connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=CLIENT_PATIENCE)
+        with contextlib.suppress(OSError, http.client.HTTPException), contextlib.closing(connection):
+            connection.request("POST", "/v1/completions", json.dumps({"model": self.name}), {"x-api-key": key or self.key})
+            response = connection.getresponse()
+            if response.status == 200:
+                answer = json.load(response)
+                if answer["version"] != self.name:
+                    raise harness.Failed(f"a request for {self.name} was answered by {answer}")
+                return answer["job"]
+        return 0
+
+
+@contextlib.contextmanager
+def unused_port(site: Deployment) -> Iterator[int]:
+    port = site.ports.pop()
+    yield port
+    site.ports.append(port)
+
+
 @contextlib.contextmanager
 def running_service(site: Deployment, user: str, *options: object) -> Iterator[Service]:
     """Starts a service, waits until it answers, and removes it afterwards."""
-    service = Service(site, user, site.ports.pop())
-    env = [f"--env={name}" for name in ("SOAK", "DIVVY_SIM", "DIVVY_DRIVER_ROOT", "LD_LIBRARY_PATH")]
-    site.insist(user, "service", "start", service.name, "--gpu-mem", "4G", "--listen", service.port, *env,
-                "--ready", "/health", "--ready-every", "0.2s", "--ready-timeout", "1m", *options, "--",
-                "job.sh", service.name, "none", 0, "service_server", "--socket", "{socket}", "--mem-mib", 3000,
-                "--version", service.name, unless=service.view)
-    service.serves()
-    yield service
-    service.reports_truthfully()
-    service.remove()
+    with unused_port(site) as port:
+        service = Service(site, user, port)
+        service.start(*options)
+        service.serves()
+        yield service
+        service.reports_truthfully()
+        service.remove()

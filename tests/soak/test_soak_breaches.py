@@ -2,6 +2,8 @@
 
 Each test first shows that the check accepts the server as it was before the breach.
 """
+import contextlib
+
 import pytest
 
 import harness
@@ -56,6 +58,33 @@ def test_shares_that_exceed_their_gpu(site):
     site.ledger.finish("extra")
     extra.communicate()
     assert job.finish()
+
+
+@contextlib.contextmanager
+def outside_the_queue(site, *request: object):
+    """A job that runs on a share of 2 GiB, which divvyd has not given it."""
+    job = Job(site, "user2", *request, submit=False)
+    program = site.spawn(job.user, "job.sh", job.name, *job.arguments, CUDA_VISIBLE_DEVICES=site.gpus[2],
+                         DIVVY_GPU_MEM_BYTES=str(2 << 30))
+    site.wait(lambda: site.ledger.holders(job.name), f"{job} starts")
+    yield job
+    site.ledger.finish(job.name)
+    program.communicate()
+
+
+def test_neighbors_that_break_a_guarantee(site):
+    with outside_the_queue(site, "--gpu-compute", 0.6):
+        assert findings(invariants.guarantees_can_be_kept, site) == ""
+        with outside_the_queue(site, "--gpu-compute", 0.5):
+            assert "the guarantees of gpu2 total 110%" in findings(invariants.guarantees_can_be_kept, site)
+        with outside_the_queue(site, "--no-shim") as job:
+            assert findings(invariants.guarantees_can_be_kept, site) == f"gpu2 has a guarantee beside {job}"
+
+
+def test_shares_of_another_size_than_requested(site):
+    for size, wrong in ("2G", False), ("3G", True), ("1G", True):
+        with outside_the_queue(site, "--gpu-mem", size) as job:
+            assert (f"{job} got 2048 MiB" in findings(invariants.allocations_fit_requests, site)) == wrong
 
 
 def test_a_job_whose_row_is_deleted(site):

@@ -1,25 +1,36 @@
 """The actions of ordinary users and an operator.
 
 Each runs in a thread of its own, beside the others and the faults, and returns whether it took
-effect. It gives back whatever it took, and waits for nothing else while it holds a GPU, so all
-actions together cannot deadlock.
+effect. It gives back whatever it took, and while it holds a GPU it waits for another only with
+Deployment.hope, so all actions together cannot deadlock.
 """
 import contextlib
+import struct
 import subprocess
 from collections.abc import Callable, Iterator
 from random import Random
 
+import harness
+
 from .deployment import OPERATOR, PATIENCE, Deployment
 from .jobs import Job
-from .service import Service, running_service
+from .ledger import Run
+from .service import Model, Service, running_service, unused_port
 
 Step = Callable[[Deployment, Random], bool]
 ACTIONS: list[Step] = []
+LONG_ONLY: set[Step] = set()
 LAYOUTS = ({"1g.10gb": 2, "2g.20gb": 1, "3g.40gb": 1}, {"3g.40gb": 2}, {"1g.10gb": 7}, {"1g.10gb": 1, "2g.20gb": 3})
 
 
 def action(function: Step) -> Step:
     ACTIONS.append(function)
+    return function
+
+
+def long_only(function: Step) -> Step:
+    """For an action or a fault that the short soak has no time for."""
+    LONG_ONLY.add(function)
     return function
 
 
@@ -55,6 +66,29 @@ def slice_job(site: Deployment, dice: Random) -> bool:
 def whole_gpu_job(site: Deployment, dice: Random) -> bool:
     count = dice.choice((1, 1, 2, site.profile.most_gpus))
     return work(Job(site, any_user(site, dice), "--gpus", count, "--requeue-on-fault", memory="20G"), dice)
+
+
+@action
+@long_only
+def grown_job(site: Deployment, dice: Random) -> bool:
+    """It uses most of what it gets, which must not count as exceeding its request."""
+    job = Job(site, any_user(site, dice), "--gpu-mem", "8G", "--card",
+              ",".join(f"gpu{gpu}" for gpu in site.profile.partitioned), memory="90%")
+    return work(job, dice) and site.ledger.runs(job.name)[-1].memory_bytes > 10 << 30
+
+
+@action
+@long_only
+def whole_gpu_instead_of_share(site: Deployment, dice: Random) -> bool:
+    """Of its two GPUs, the shared one is due for maintenance before the job's time limit."""
+    shared, spare = dice.choice(site.profile.shared), site.profile.spare
+    with site.fact("layout", spare):
+        site.insist(OPERATOR, "mode", f"gpu{spare}", "whole")
+        with maintenance_window(site, shared, 900):
+            job = Job(site, any_user(site, dice), "--gpu-mem", "4G", "--card", f"gpu{shared},gpu{spare}", memory="80%")
+            runs = site.hope(lambda: site.ledger.runs(job.name))
+        site.insist(OPERATOR, "mode", f"gpu{spare}", "auto")
+    return work(job, dice) and any(run.devices == [site.gpus[spare]] for run in runs)
 
 
 @action
@@ -104,6 +138,40 @@ def interactive_job(site: Deployment, dice: Random) -> bool:
     return interactive(site, dice, lambda job, _: work(job, dice))
 
 
+def editor_connection(job: Job, command: str) -> subprocess.Popen:
+    """Runs a command through what the ProxyCommand of `divvy ide ssh` starts on the server."""
+    client = job.site.spawn(job.user, "divvy", "ide", "ssh", "--connect", "--linger", "1s", "--name", job.name,
+                            *job.options, stdin=subprocess.PIPE)
+    with contextlib.suppress(BrokenPipeError):
+        print("exec", command, file=client.stdin, flush=True)
+    return client
+
+
+@action
+@long_only
+def editor_job(site: Deployment, dice: Random) -> bool:
+    """A terminal has the job's GPU, and the job ends after its connection."""
+    job, terminal = Job(site, any_user(site, dice), *any_request(dice), runs=0, submit=False), site.unique("terminal")
+    client = editor_connection(job, f"job.sh {terminal} 1G 0")
+    site.wait(lambda: job.look_up() or client.poll() is not None, f"{job} is submitted", every=0.3)
+    site.wait(lambda: site.ledger.holders(terminal) or client.poll() is not None, f"{job} starts")
+    site.linger(dice.uniform(0, 3))
+    site.ledger.finish(terminal)
+    errors = client.communicate(timeout=PATIENCE)[1]
+    site.log(f"the connection to {job}: {client.returncode} {errors.strip()[-400:]}")
+    runs = site.ledger.runs(terminal)
+    if not job.look_up():
+        return False
+    if not runs:  # its client gave up without an answer
+        job.ends |= {"cancelled", "failed"}
+    if not job.wait() or not runs or "error" in runs[0].events:
+        return False
+    devices = [item.get("uuid") or item["card_uuid"] for item in job.show()["place"]]
+    if (runs[0].job, runs[0].devices) != (job.id, devices) or "finished" not in runs[0].events:
+        raise harness.Failed(f"{job} completed on {devices}, but its terminal recorded {runs[0]}")
+    return True
+
+
 # ---- shared GPUs ----
 
 @action
@@ -111,6 +179,35 @@ def share_with_guarantee(site: Deployment, dice: Random) -> bool:
     job = Job(site, any_user(site, dice), *share(site, dice), "--gpu-compute", dice.choice((0.2, 0.4)),
               memory="5500M", load=30)
     return work(job, dice) and job.show()["place"][0]["guarantee_ppm"] > 0
+
+
+def is_arbitrated(site: Deployment, run: Run, guarantee_ppm: int) -> bool:
+    """Its shim has this guarantee, and an arbiter has counted its GPU time (core/sharing/shim_abi.h, grant_abi.h)."""
+    files = site.root / f"run/divvy/shim/job.{run.job}.{run.attempt}" / run.devices[0]
+    with contextlib.suppress(FileNotFoundError):
+        [compute_ppm] = struct.unpack_from("24xI", (files / "limits").read_bytes())
+        [charged_us] = struct.unpack_from("8xQ", (files / "grant").read_bytes())
+        return compute_ppm == guarantee_ppm and charged_us > 0
+    return False
+
+
+@action
+@long_only
+def competing_guarantees(site: Deployment, dice: Random) -> bool:
+    """Two busy jobs whose memory fits on their GPU together, and whose guarantees do not."""
+    request = ("--gpu-mem", "2G", "--gpu-compute", 0.6, "--card", f"gpu{dice.choice(site.profile.shared)}")
+    jobs = [Job(site, any_user(site, dice), *request, load=100) for _ in range(2)]
+    waiting, enforced = list(jobs), 0
+    while waiting:
+        job = site.wait(lambda: next((job for job in waiting if site.ledger.holders(job.name) or job.ended()), None),
+                        f"{waiting[0]} or its rival starts", every=0.2)
+        waiting.remove(job)
+        for run in site.ledger.holders(job.name):
+            site.wait(lambda: is_arbitrated(site, run, 600_000) or not run.alive(), f"an arbiter schedules {job}")
+            enforced += run.alive()
+        site.linger(dice.uniform(0.5, 1.5))
+        site.ledger.finish(job.name)
+    return all([job.wait() for job in jobs]) and enforced == 2
 
 
 @action
@@ -153,15 +250,54 @@ def service_sleep(site: Deployment, dice: Random) -> bool:
     user = any_user(site, dice)
     with running_service(site, user, "--sleep-after", "0.5s"):
         site.linger(dice.uniform(1, 2))  # a fault may keep it awake
-    broken = Service(site, user, site.ports.pop())
-    site.insist(user, "service", "start", broken.name, "--listen", broken.port, "--sleep-after", "0.1s",
-                "--", "false", "{socket}", unless=broken.view)
-    site.wait(lambda: any(replica["failures"] for replica in broken.is_reported_down().get("replicas", ())),
-              f"{broken.name} fails", every=0.3)
-    site.linger(1)
-    broken.is_reported_down()
-    broken.remove()
+    with unused_port(site) as port:
+        broken = Service(site, user, port)
+        site.insist(user, "service", "start", broken.name, "--listen", broken.port, "--sleep-after", "0.1s",
+                    "--", "false", "{socket}", unless=broken.view)
+        site.wait(lambda: any(replica["failures"] for replica in broken.is_reported_down().get("replicas", ())),
+                  f"{broken.name} fails", every=0.3)
+        site.linger(1)
+        broken.is_reported_down()
+        broken.remove()
     return True
+
+
+@action
+@long_only
+def routed_services(site: Deployment, dice: Random) -> bool:
+    """Two models on one port. Each answers its own requests, and one stays when the other is removed."""
+    user = any_user(site, dice)
+    with unused_port(site) as port:
+        leaving, staying = dice.sample([Model(site, user, port) for _ in range(2)], 2)
+        routed = site.hope(lambda: leaving.answering_job() and staying.answering_job(), 30)
+        if staying.answering_job(key=leaving.key):
+            raise harness.Failed(f"{staying.name} accepts the key of {leaving.name}")
+        site.linger(dice.uniform(0, 1))
+        leaving.remove()
+        staying.serves()
+        if leaving.answering_job():
+            raise harness.Failed(f"{leaving.name} answers after its removal")
+        staying.remove()
+    return bool(routed)
+
+
+@action
+@long_only
+def yielding_services(site: Deployment, dice: Random) -> bool:
+    """Two models that each need over half of one GPU take turns, long before either would sleep by itself."""
+    user, gpu = any_user(site, dice), dice.choice(site.profile.shared)
+    memory = f"{(site.memory_bytes[gpu] >> 31) + 1}G"
+    with unused_port(site) as port:
+        first, second = (Model(site, user, port, "--card", f"gpu{gpu}", "--sleep-after", "1h", memory=memory)
+                         for _ in range(2))
+        yielded = site.hope(first.answering_job, 30) and all(
+            site.hope(wanted.answering_job) and other.view()["state"] == "sleeping"
+            for wanted, other in ((second, first), (first, second)))
+        site.linger(0)
+        first.remove()
+        second.serves()
+        second.remove()
+    return bool(yielded)
 
 
 # ---- bookings, leases and maintenance windows ----
