@@ -158,11 +158,13 @@ def kill_backup_child(site: Deployment, dice: Random) -> bool:
     return True
 
 
-def killing_limit_helper(name: str, victim_of: Callable[[Process], "Process | None"]) -> None:
+def killing_limit_helper(name: str, victim_of: Callable[[Process, Process], Process]) -> None:
     """After a start, the helper tries a GPU memory limit on the cgroup `held`. It waits ten seconds for its lock."""
     def kill_limit_helper(site: Deployment, dice: Random) -> bool:
         def killed() -> bool:
-            return any(kill(site, victim) for victim in map(victim_of, site.processes("divvyd-memory")) if victim)
+            return any(kill(site, victim_of(watcher, helper))
+                       for watcher in processes.children(site.daemon.pid, "divvy-watcher")
+                       for helper in processes.children(watcher.pid, "divvyd-memory"))
         with locked(site.cgroup / "held"):
             site.kill_daemon()
             give_up = time.monotonic() + 10  # none starts during a maintenance; the fault is then repeated
@@ -171,13 +173,8 @@ def killing_limit_helper(name: str, victim_of: Callable[[Process], "Process | No
     restart(kill_limit_helper)
 
 
-def watcher_of(helper: Process) -> "Process | None":
-    parent = processes.read(helper.parent)
-    return parent if parent and parent.kind == "divvy-watcher" else None
-
-
-killing_limit_helper("kill_limit_helper", lambda helper: helper)
-killing_limit_helper("kill_helper_watcher", watcher_of)
+killing_limit_helper("kill_limit_helper", lambda watcher, helper: helper)
+killing_limit_helper("kill_helper_watcher", lambda watcher, helper: watcher)
 
 
 # ---- the processes of jobs ----
@@ -212,7 +209,7 @@ def kill_pam_session(site: Deployment, dice: Random) -> bool:
     job = Job(site, any_user(site, dice), memory="none")
     killed = job.holding() and any(kill(site, session) for supervisor in site.processes("divvy-supervise")
                                    if supervisor.attempt() == job.id
-                                   for session in processes.children(supervisor, "divvy-session"))
+                                   for session in processes.children(supervisor.pid, "divvy-session"))
     return job.finish() and bool(killed)
 
 

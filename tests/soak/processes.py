@@ -69,10 +69,13 @@ def read(pid: int) -> "Process | None":
     return None if state in "ZX" else Process(pid, int(rest[17]), int(parent), uid, " ".join(words), name)
 
 
-def children(parent: Process, kind: str) -> list[Process]:
-    """For programs that start with an empty environment, which of_instance() cannot find."""
-    found = filter(None, (read(int(pid)) for pid in os.listdir("/proc") if pid.isdigit()))
-    return [process for process in found if (process.parent, process.kind) == (parent.pid, kind)]
+def children(parent: int, kind: str) -> list[Process]:
+    """Much faster than of_instance(), and also finds programs that start with an empty environment."""
+    try:
+        pids = pathlib.Path(f"/proc/{parent}/task/{parent}/children").read_text().split()
+    except (FileNotFoundError, ProcessLookupError):
+        return []
+    return [process for process in map(read, map(int, pids)) if process and process.kind == kind]
 
 
 def of_instance(root: pathlib.Path, *kinds: str) -> list[Process]:
