@@ -118,7 +118,7 @@ def test_a_time_limit_that_its_owner_did_not_ask_for(site):
     job = Job(site, "user1", "--slice", "1g.10gb")
     job.holding()
     assert findings(invariants.no_job_killed_within_its_limits, site) == ""
-    seconds = iter(range(1, 1000))
+    seconds = (2 ** power for power in range(20))  # it must exceed the time that the job has run
     site.wait(lambda: site.run(OPERATOR, "change", job.id, "--time", f"{next(seconds)}s").returncode == 0, "a new limit")
     job.wait()
     assert f"of {job} ended as timeout" in findings(invariants.no_job_killed_within_its_limits, site)
