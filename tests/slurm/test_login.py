@@ -28,7 +28,7 @@ EXAMPLES = [block for block in re.findall(r"```sh\n(.*?)```", (harness.SOURCE / 
 @pytest.fixture(scope="module")
 def site():
     with Cluster() as cluster:
-        cluster.up("--all-requests", settings="MessageTimeout=3\n")
+        cluster.up("--all-requests", settings="MessageTimeout=3\nPriorityType=priority/multifactor\nPriorityWeightFairshare=10000\n")
         cluster.login.config.write_text("cluster: slurm\n")
         cluster.nodes[0].config.write_text("cluster: slurm\n")
         (cluster.alice.home / "train.py").write_text(TRAIN)
@@ -328,6 +328,11 @@ def test_running_and_pending_tasks_are_changed_separately(site, alice):
     assert [show(alice, f"{job}_{index}")["limit_us"] / 3.6e9 for index in (0, 1, 5)] == [2.5, 2, 2]
     divvy(alice, "change", job, "--array", "%2")
     until(lambda: "2 running, 2 waiting" in divvy(alice, "show", job).stdout, "a second task runs", every=0.2)
+    divvy(alice, "cancel", f"{job}_0")
+    until(lambda: show(alice, f"{job}_2")["state"] == "running", "the next task takes its place", every=0.2)
+    divvy(alice, "change", job, "--array", "%3", "--time", "3h")
+    until(lambda: show(alice, f"{job}_5")["state"] == "running", "a third task runs", every=0.2)
+    assert [show(alice, f"{job}_{index}")["limit_us"] / 3.6e9 for index in (1, 5)] == [2, 3]
 
 
 def test_a_requeued_job_is_followed_to_its_end(alice):

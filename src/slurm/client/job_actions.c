@@ -381,6 +381,25 @@ static int update_running(const struct job_view *v, json_t *change, struct err *
     return update(&job, change, e);
 }
 
+/* Slurm 24.11 takes a throttle only for a whole array, and then also reports its ended tasks. */
+static int update_pending(uint32_t id, const struct selection *jobs, json_t *change, struct err *e)
+{
+    AUTO(selection) struct selection array = { .own = jobs->own };
+    struct err why = ERR_INIT;
+    if (!job_change_has(change, "array"))
+        return update(jobs, change, e);
+    auto_json json_t *throttle = json_pack("{sO}", "array", json_object_get(change, "array"));
+    (void)json_object_del(change, "array"); /* it is there */
+    int r = json_object_size(change) ? update(jobs, change, e) : 0;
+    if (r < 0)
+        return r;
+    strv_add_take(&array.labels, text_fmt("%" PRIu32, id));
+    r = update(&array, throttle, &why);
+    if (r == -EACCES || (r < 0 && !strstr(why.text, "already finished")))
+        return err_set(e, r, "%s", why.text);
+    return 0;
+}
+
 /* `scontrol top` takes plain job IDs only, and the pending tasks of an array share one. */
 static int put_first(uint64_t key, bool own, struct err *e)
 {
@@ -422,5 +441,5 @@ int slurm_change(uint64_t key, json_t *change, struct err *e)
         return err_set(e, -EBUSY,
                        "on a Slurm cluster, --%s does not work for a held job; release it first",
                        next ? "next" : "nice");
-    return next ? put_first(key, pending.own, e) : update(&pending, values, e);
+    return next ? put_first(key, pending.own, e) : update_pending(id, &pending, values, e);
 }
