@@ -26,7 +26,7 @@
 #include "core/metrics/duration_histogram.h"
 #include "daemon/store/store.h"
 
-struct route;
+struct api_route;
 
 /* Paths of this instance. All strings are owned. */
 struct paths {
@@ -113,7 +113,7 @@ struct daemon {
 
 /* ---- route_tables.c ---- */
 /* The `routes` of struct api_config. */
-extern const struct route *const daemon_routes[];
+extern const struct api_route *const daemon_routes[];
 
 /* ---- loop.c ---- */
 /* The modules' contributions to a rebuilt inventory. */

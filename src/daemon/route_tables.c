@@ -37,8 +37,8 @@
     X(usage_routes)
 /* clang-format on */
 
-#define DECLARE(table) extern const struct route table[];
+#define DECLARE(table) extern const struct api_route table[];
 ROUTE_TABLES(DECLARE)
 
 #define ENTRY(table) table,
-const struct route *const daemon_routes[] = { ROUTE_TABLES(ENTRY) NULL };
+const struct api_route *const daemon_routes[] = { ROUTE_TABLES(ENTRY) NULL };

@@ -119,7 +119,7 @@ static void try_lease_container(json_t *json)
 }
 
 /* The object is just large enough, so that a sanitizer sees any write beyond its members. */
-static void try_route(const struct route *route, const struct api_query *query)
+static void try_route(const struct api_route *route, const struct api_query *query)
 {
     struct err e = ERR_INIT;
     size_t size = 1;
@@ -150,8 +150,8 @@ static void try_parameters(const char *data, size_t size)
             *eq = '\0';
         query.parameters[query.count++] = (struct query_parameter){ w, eq ? eq + 1 : NULL };
     }
-    for (const struct route *const *table = daemon_routes; *table; table++)
-        for (const struct route *route = *table; route->path; route++)
+    for (const struct api_route *const *table = daemon_routes; *table; table++)
+        for (const struct api_route *route = *table; route->path; route++)
             try_route(route, &query);
 }
 

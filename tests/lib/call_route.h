@@ -7,7 +7,7 @@
 #include "daemon/api/route.h"
 
 /* `path` is spelled as in the table, and its {} is 1. The handler must accept the body. */
-static inline void call_route(struct daemon *d, const struct route *table, const char *path,
+static inline void call_route(struct daemon *d, const struct api_route *table, const char *path,
                               const struct api_caller *who, json_t *take_body)
 {
     while (strcmp(table->path, path) != 0)

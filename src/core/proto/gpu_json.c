@@ -187,9 +187,9 @@ static const struct json_row gpu_rows[] = {
     { NULL },
 };
 
-json_t *gpu_to_json(const struct gpu *c)
+json_t *gpu_to_json(const struct gpu *gpu)
 {
-    return json_table_write(gpu_rows, c);
+    return json_table_write(gpu_rows, gpu);
 }
 
 static int read_gpu(json_t *j, struct gpu *gpu, struct err *e)

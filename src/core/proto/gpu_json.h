@@ -12,7 +12,7 @@
 #include "core/gpu/inventory.h"
 
 /* New references; never NULL. */
-json_t *gpu_to_json(const struct gpu *c);
+json_t *gpu_to_json(const struct gpu *gpu);
 json_t *inventory_to_json(const struct inventory *inv);
 
 /* On success, fill `ret`, which the caller releases with the matching _done. -EINVAL. */

@@ -8,7 +8,7 @@
 #include "base/parse/json_table.h"
 #include "base/parse/string_table.h"
 
-static const char *const outcome_words[] = { "open",   "done",     "partly",
+static const char *const outcome_names[] = { "open",   "done",     "partly",
                                              "in use", "no reset", "refused",
                                              "failed", "stopped",  "needs reboot" };
 
@@ -60,14 +60,14 @@ int layout_request_from_json(json_t *j, struct layout_request *ret, struct err *
 
 const char *layout_outcome_name(enum layout_outcome o)
 {
-    return outcome_words[o];
+    return outcome_names[o];
 }
 
-int layout_outcome_parse(const char *word, enum layout_outcome *ret, struct err *e)
+int layout_outcome_parse(const char *text, enum layout_outcome *ret, struct err *e)
 {
-    int i = STRING_TABLE_FIND(word, outcome_words);
+    int i = STRING_TABLE_FIND(text, outcome_names);
     if (i < 0)
-        return err_set(e, -EINVAL, "'%.32s' is not the result of a layout change", word);
+        return err_set(e, -EINVAL, "'%.32s' is not the result of a layout change", text);
     *ret = (enum layout_outcome)i;
     return 0;
 }

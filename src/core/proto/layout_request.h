@@ -59,6 +59,6 @@ enum layout_outcome {
  */
 const char *layout_outcome_name(enum layout_outcome o);
 /* Returns -EINVAL for any other name. */
-int layout_outcome_parse(const char *word, enum layout_outcome *ret, struct err *e);
+int layout_outcome_parse(const char *text, enum layout_outcome *ret, struct err *e);
 
 #endif

@@ -67,15 +67,15 @@ struct api;
 struct api_request; /* a request that awaits its response */
 struct api_jobs;    /* a job list under construction */
 struct daemon;
-struct route;
+struct api_route;
 
 /* The job with its private fields if `who` is its owner or an operator. New reference. */
 json_t *api_job_to_json(const struct job_view *v, const struct api_caller *who);
 
 struct api_config {
-    int listen_fd;                     /* a listening unix stream socket; the api closes it */
-    const struct route *const *routes; /* the tables, ended by NULL */
-    struct daemon *daemon;             /* only passed on */
+    int listen_fd;                         /* a listening unix stream socket; the api closes it */
+    const struct api_route *const *routes; /* the tables, ended by NULL */
+    struct daemon *daemon;                 /* only passed on */
     /*
      * Returns true once the daemon has looked up this caller. Called before each request other than
      * GET, before GET /v1/me, and again from api_recheck_callers. Only that request waits meanwhile.

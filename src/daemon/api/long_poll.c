@@ -100,7 +100,7 @@ static int wait_for_job(struct daemon *d, struct route_call *c, struct err *e)
     return 0;
 }
 
-const struct route long_poll_routes[] = {
+const struct api_route long_poll_routes[] = {
     { "GET", "/v1/jobs/{}/wait", ROUTE_ANYBODY, wait_for_job, .query = wait_rows },
     { NULL },
 };

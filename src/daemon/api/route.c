@@ -107,7 +107,7 @@ static int check_permission(const struct route_call *c, struct err *e)
     return c->route->permission == ROUTE_OWNER ? route_check_owner(c, c->id, e) : 0;
 }
 
-static void call_route(const struct route *route, struct api_request *req, const char *url,
+static void call_route(const struct api_route *route, struct api_request *req, const char *url,
                        uint64_t id)
 {
     struct daemon *d = req->api->cfg.daemon;
@@ -144,8 +144,8 @@ static void refuse_method(struct api_request *req, const char *method, const cha
 void request_route(struct api_request *req, const char *method, const char *url)
 {
     const char *allow = NULL;
-    for (const struct route *const *table = req->api->cfg.routes; *table; table++)
-        for (const struct route *route = *table; route->path; route++) {
+    for (const struct api_route *const *table = req->api->cfg.routes; *table; table++)
+        for (const struct api_route *route = *table; route->path; route++) {
             uint64_t id = 0;
             if (!path_matches(route->path, url, &id))
                 continue;

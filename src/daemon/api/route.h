@@ -9,7 +9,7 @@
  *         return l ? route_reply(c, entry_json(l)) : err_set(e, -ENOENT, "there is no such lease");
  *     }
  *
- *     const struct route lease_routes[] = {
+ *     const struct api_route lease_routes[] = {
  *         { "GET", "/v1/leases/{}", ROUTE_ANYBODY, show_lease },
  *         { NULL },
  *     };
@@ -25,7 +25,7 @@
 
 /* Valid only during the handler, except for `req`. */
 struct route_call {
-    const struct route *route;
+    const struct api_route *route;
     struct api_request *req;
     const struct api_caller *who;
     uint64_t id;      /* {} in the path */
@@ -41,7 +41,7 @@ enum route_permission {
     ROUTE_OPERATOR, /* root, the daemon's own user, the operators' group */
 };
 
-struct route {
+struct api_route {
     const char *method;
     const char *path; /* "{}" stands for a number, and "{name}" for any one segment */
     enum route_permission permission;

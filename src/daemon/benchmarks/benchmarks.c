@@ -218,7 +218,7 @@ static json_t *list_benchmarks(struct daemon *d)
     return all;
 }
 
-const struct route benchmark_routes[] = {
+const struct api_route benchmark_routes[] = {
     { "GET", "/v1/benchmarks", ROUTE_ANYBODY, .view = list_benchmarks },
     { "POST", "/v1/benchmarks", ROUTE_OPERATOR, begin_benchmark, API_BODY_JSON },
     { NULL },

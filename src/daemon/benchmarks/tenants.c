@@ -201,7 +201,7 @@ static int add_tenant(struct daemon *d, struct route_call *c, struct err *e)
     return r;
 }
 
-const struct route benchmark_tenant_routes[] = {
+const struct api_route benchmark_tenant_routes[] = {
     { "POST", "/v1/benchmarks/{}/tenants", ROUTE_OPERATOR, add_tenant, API_BODY_JSON },
     { NULL },
 };

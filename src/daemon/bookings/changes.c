@@ -298,7 +298,7 @@ static int change_booking(struct daemon *d, struct route_call *c, struct err *e)
     return commit_defer_json(d, c->req, j);
 }
 
-const struct route booking_change_routes[] = {
+const struct api_route booking_change_routes[] = {
     { "PATCH", "/v1/bookings/{}", ROUTE_ANYBODY, change_booking, API_BODY_OBJECT },
     { NULL },
 };

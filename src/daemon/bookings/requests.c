@@ -261,7 +261,7 @@ static json_t *list_bookings(struct daemon *d)
     return json_pack("{so}", "bookings", bookings_to_json(d));
 }
 
-const struct route booking_routes[] = {
+const struct api_route booking_routes[] = {
     { "GET", "/v1/bookings", ROUTE_ANYBODY, .view = list_bookings },
     { "POST", "/v1/bookings", ROUTE_ANYBODY, make_booking, API_BODY_OBJECT },
     { "DELETE", "/v1/bookings/{}", ROUTE_ANYBODY, cancel_booking, API_BODY_EMPTY },

@@ -137,7 +137,7 @@ static int poll_events(struct daemon *d, struct route_call *c, struct err *e)
     return r;
 }
 
-const struct route event_routes[] = {
+const struct api_route event_routes[] = {
     { "GET", "/v1/events", ROUTE_ANYBODY, poll_events, .query = poll_rows },
     { NULL },
 };

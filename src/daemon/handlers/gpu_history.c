@@ -195,7 +195,7 @@ static int list_events(struct daemon *d, struct route_call *c, struct err *e)
     return r < 0 ? r : route_reply(c, json_pack("{sO}", "events", events));
 }
 
-const struct route gpu_history_routes[] = {
+const struct api_route gpu_history_routes[] = {
     { "GET", "/v1/load", ROUTE_ANYBODY, show_load, .query = load_rows },
     { "GET", "/v1/gpu-events", ROUTE_ANYBODY, list_events, .query = events_rows },
     { NULL },

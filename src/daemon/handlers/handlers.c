@@ -142,9 +142,9 @@ void handlers_view_status(struct daemon *d, struct daemon_view *ret)
     ret->gpus_ignored = (uint32_t)strv_count(d->config.ignored_gpus);
     ret->gpus = (uint32_t)gpus_cached_inventory(d)->gpu_count;
     for (size_t i = 0; i < gpus_cached_inventory(d)->gpu_count; i++) {
-        const struct inventory_gpu *c = &gpus_cached_inventory(d)->gpus[i];
-        ret->gpus_queue += c->pool == POOL_QUEUE;
-        enum gpu_closed_reason why = inventory_gpu_closed_next(c, CLOSED_POOL);
+        const struct inventory_gpu *gpu = &gpus_cached_inventory(d)->gpus[i];
+        ret->gpus_queue += gpu->pool == POOL_QUEUE;
+        enum gpu_closed_reason why = inventory_gpu_closed_next(gpu, CLOSED_POOL);
         ret->gpus_unhealthy += why == CLOSED_HEALTH || why == CLOSED_QUARANTINE;
     }
 }
@@ -199,7 +199,7 @@ static int explain_job(struct daemon *d, struct route_call *c, struct err *e)
     return r < 0 ? r : route_reply(c, why_view_to_json(&v));
 }
 
-const struct route handler_routes[] = {
+const struct api_route handler_routes[] = {
     { "GET", "/v1/status", ROUTE_ANYBODY, .view = show_status },
     { "GET", "/v1/shares", ROUTE_ANYBODY, .view = show_shares },
     { "PATCH", "/v1/cards/{}", ROUTE_OPERATOR, change_gpu },

@@ -513,7 +513,7 @@ static int list_unmanaged(struct daemon *d, struct route_call *c, struct err *e)
     return 0;
 }
 
-const struct route job_list_routes[] = {
+const struct api_route job_list_routes[] = {
     { "GET", "/v1/jobs", ROUTE_ANYBODY, list_jobs, .query = filter_rows },
     { "GET", "/v1/history", ROUTE_ANYBODY, list_history, .query = history_rows },
     { "GET", "/v1/history/unmanaged", ROUTE_ANYBODY, list_unmanaged, .query = UNMANAGED_ROWS },

@@ -264,7 +264,7 @@ static int show_metrics(struct daemon *d, struct route_call *c, struct err *e)
     return 0;
 }
 
-const struct route metrics_routes[] = {
+const struct api_route metrics_routes[] = {
     { "GET", "/metrics", ROUTE_ANYBODY, show_metrics, .query = metrics_rows },
     { NULL },
 };

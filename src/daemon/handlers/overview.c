@@ -266,7 +266,7 @@ static int show_inventory(struct daemon *d, struct route_call *c, struct err *e)
     return r < 0 ? r : route_reply(c, inventory_to_json(inv));
 }
 
-const struct route overview_routes[] = {
+const struct api_route overview_routes[] = {
     { "GET", "/v1/inventory", ROUTE_ANYBODY, show_inventory, .query = inventory_rows },
     { "GET", "/v1/me", ROUTE_ANYBODY, show_caller },
     { NULL },

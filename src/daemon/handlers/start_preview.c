@@ -264,7 +264,7 @@ void start_previews_cancel(struct daemon *d, const struct err *why)
     }
 }
 
-const struct route start_preview_routes[] = {
+const struct api_route start_preview_routes[] = {
     { "POST", "/v1/when", ROUTE_ANYBODY, preview_start, API_BODY_JSON },
     { NULL },
 };

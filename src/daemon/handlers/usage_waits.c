@@ -135,7 +135,7 @@ static int show_summary(struct daemon *d, struct route_call *c, struct err *e)
     return 0;
 }
 
-const struct route usage_routes[] = {
+const struct api_route usage_routes[] = {
     { "GET", "/v1/usage", ROUTE_ANYBODY, show_usage, .query = usage_rows },
     { "GET", "/v1/usage/summary", ROUTE_ANYBODY, show_summary, .query = summary_rows },
     { NULL },

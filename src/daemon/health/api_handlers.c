@@ -205,7 +205,7 @@ static int change_health(struct daemon *d, struct route_call *c, struct err *e)
     return commit_defer_json(d, c->req, show_health(d));
 }
 
-const struct route health_routes[] = {
+const struct api_route health_routes[] = {
     { "GET", "/v1/health", ROUTE_ANYBODY, .view = show_health },
     { "POST", "/v1/health", ROUTE_OPERATOR, change_health, API_BODY_JSON },
     { NULL },

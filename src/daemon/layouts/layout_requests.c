@@ -613,7 +613,7 @@ json_t *layouts_to_json(struct daemon *d)
     return j;
 }
 
-const struct route layout_routes[] = {
+const struct api_route layout_routes[] = {
     { "GET", "/v1/layout", ROUTE_ANYBODY, .view = layouts_to_json },
     { "POST", "/v1/layout/stop", ROUTE_OPERATOR, stop_layout, API_BODY_EMPTY },
     { NULL },

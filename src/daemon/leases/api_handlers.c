@@ -291,7 +291,7 @@ static int show_grant(struct daemon *d, struct route_call *c, struct err *e)
     return route_reply(c, j);
 }
 
-const struct route lease_routes[] = {
+const struct api_route lease_routes[] = {
     { "GET", "/v1/leases", ROUTE_ANYBODY, .view = list_leases },
     { "POST", "/v1/leases", ROUTE_ANYBODY, make_lease, API_BODY_JSON },
     { "POST", "/v1/leases/return", ROUTE_ANYBODY, return_lease, API_BODY_JSON },

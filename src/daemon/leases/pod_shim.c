@@ -272,7 +272,7 @@ void pod_shims_mark(const struct daemon *d, struct inventory_gpu *c)
     }
 }
 
-const struct route pod_shim_routes[] = {
+const struct api_route pod_shim_routes[] = {
     { "POST", "/v1/leases/shim", ROUTE_ANYBODY, set_up_container, API_BODY_JSON },
     { NULL },
 };

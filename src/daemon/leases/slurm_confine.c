@@ -246,7 +246,7 @@ static int confine_step(struct daemon *d, struct route_call *c, struct err *e)
     return route_reply(c, j);
 }
 
-const struct route slurm_confine_routes[] = {
+const struct api_route slurm_confine_routes[] = {
     { "POST", "/v1/leases/confine", ROUTE_ANYBODY, confine_step, API_BODY_JSON },
     { NULL },
 };

@@ -76,7 +76,7 @@ json_t *maintenance_to_json(struct daemon *d)
     return j;
 }
 
-const struct route maintenance_routes[] = {
+const struct api_route maintenance_routes[] = {
     { "GET", "/v1/maintenance", ROUTE_ANYBODY, .view = maintenance_to_json },
     { NULL },
 };

@@ -231,7 +231,7 @@ static int change_offer(struct daemon *d, struct route_call *c, struct err *e)
     return r < 0 ? commit_defer_error(d, c->req, e) : commit_defer_ok(d, c->req, NULL);
 }
 
-const struct route offer_routes[] = {
+const struct api_route offer_routes[] = {
     { "POST", "/v1/offers", ROUTE_ANYBODY, change_offer, API_BODY_JSON },
     { NULL },
 };

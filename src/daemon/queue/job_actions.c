@@ -324,7 +324,7 @@ static int cancel_jobs(struct daemon *d, struct route_call *c, struct err *e)
     return commit_defer_json(d, c->req, j);
 }
 
-const struct route job_action_routes[] = {
+const struct api_route job_action_routes[] = {
     { "POST", "/v1/cancel", ROUTE_ANYBODY, cancel_jobs, API_BODY_JSON },
     { "POST", "/v1/jobs/{}/cancel", ROUTE_OWNER, cancel_job, API_BODY_OPTIONAL },
     { "POST", "/v1/jobs/{}/hold", ROUTE_OWNER, hold_job, API_BODY_OPTIONAL },

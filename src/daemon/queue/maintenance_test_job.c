@@ -103,7 +103,7 @@ static int change_maintenance(struct daemon *d, struct route_call *c, struct err
     return commit_defer_json(d, c->req, maintenance_to_json(d));
 }
 
-const struct route maintenance_change_routes[] = {
+const struct api_route maintenance_change_routes[] = {
     { "POST", "/v1/maintenance", ROUTE_OPERATOR, change_maintenance, API_BODY_JSON },
     { NULL },
 };

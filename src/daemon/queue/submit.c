@@ -518,7 +518,7 @@ static int submit_batch(struct daemon *d, struct route_call *c, struct err *e)
     return 0;
 }
 
-const struct route submit_routes[] = {
+const struct api_route submit_routes[] = {
     { "POST", "/v1/jobs", ROUTE_ANYBODY, submit_job, API_BODY_JSON },
     { "POST", "/v1/batch", ROUTE_ANYBODY, submit_batch, API_BODY_JSON },
     { NULL },

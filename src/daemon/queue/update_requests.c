@@ -317,7 +317,7 @@ static int resubmit_job(struct daemon *d, struct route_call *c, struct err *e)
     return r;
 }
 
-const struct route job_update_routes[] = {
+const struct api_route job_update_routes[] = {
     { "PATCH", "/v1/jobs/{}", ROUTE_OWNER, change_job, API_BODY_OBJECT },
     { "POST", "/v1/jobs/{}/again", ROUTE_ANYBODY, resubmit_job },
     { NULL },

@@ -278,7 +278,7 @@ static int post_reload(struct daemon *d, struct route_call *c, struct err *e)
     return r < 0 ? r : route_reply(c, json_pack("{sb}", "changed", r));
 }
 
-const struct route reload_routes[] = {
+const struct api_route reload_routes[] = {
     { "POST", "/v1/reload", ROUTE_ANYBODY, post_reload },
     { NULL },
 };

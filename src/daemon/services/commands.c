@@ -438,7 +438,7 @@ static int remove_service(struct daemon *d, struct route_call *c, struct err *e)
     return stop(d, c, SERVICE_ACTION_REMOVE, e);
 }
 
-const struct route service_command_routes[] = {
+const struct api_route service_command_routes[] = {
     { "POST", "/v1/services", ROUTE_ANYBODY, apply_service, .query = apply_rows },
     { "DELETE", "/v1/services/{name}", ROUTE_ANYBODY, remove_service, API_BODY_OBJECT },
     { "POST", "/v1/services/{name}/scale", ROUTE_ANYBODY, scale_service, API_BODY_OBJECT },

@@ -393,7 +393,7 @@ static int show_addresses(struct daemon *d, struct route_call *c, struct err *e)
     return route_reply(c, service_addresses_to_json(&v));
 }
 
-const struct route service_view_routes[] = {
+const struct api_route service_view_routes[] = {
     { "GET", "/v1/services", ROUTE_ANYBODY, list_services },
     { "GET", "/v1/services/{name}", ROUTE_ANYBODY, show_service },
     { "GET", "/v1/services/{name}/addresses", ROUTE_ANYBODY, show_addresses },

@@ -425,7 +425,7 @@ void vgpus_done(struct daemon *d)
     d->vgpus = NULL;
 }
 
-const struct route vgpu_routes[] = {
+const struct api_route vgpu_routes[] = {
     { "GET", "/v1/vgpus", ROUTE_ANYBODY, list_vgpus },
     { "POST", "/v1/vgpus", ROUTE_OPERATOR, change_vgpus, API_BODY_OBJECT },
     { "POST", "/v1/vgpus/plan", ROUTE_ANYBODY, plan_vgpus, API_BODY_OBJECT },

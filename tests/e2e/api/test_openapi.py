@@ -119,7 +119,7 @@ def test_every_code_of_a_reason_is_in_the_document():
 def test_every_route_of_the_source_is_in_the_document():
     daemon = harness.SOURCE / "src/daemon"
     source = "".join(path.read_text() for path in daemon.glob("*/*.c"))
-    tables = dict(re.findall(r"^const struct route (\w+)\[\] = \{(.*?)\n\};", source, re.S | re.M))
+    tables = dict(re.findall(r"^const struct api_route (\w+)\[\] = \{(.*?)\n\};", source, re.S | re.M))
     assert set(tables) == set(re.findall(r"^ +X\((\w+)\)", (daemon / "route_tables.c").read_text(), re.M))
     table = "".join(tables.values())
     in_source = set(re.findall(r'\{ "([A-Z]+)", "([^"]+)"', table.replace("{name}", "{}")))

@@ -122,7 +122,7 @@ static int list_jobs(struct daemon *d, struct route_call *c, struct err *e)
     return 0;
 }
 
-static const struct route routes[] = {
+static const struct api_route routes[] = {
     { "GET", "/v1/status", ROUTE_ANYBODY, .view = show_status },
     { "GET", "/v1/jobs", ROUTE_ANYBODY, list_jobs, .query = filter_rows },
     { "POST", "/v1/jobs", ROUTE_ANYBODY, submit, API_BODY_JSON },
@@ -132,8 +132,8 @@ static const struct route routes[] = {
     { "POST", "/v1/services/{name}/stop", ROUTE_OPERATOR, act },
     { NULL },
 };
-extern const struct route long_poll_routes[];
-static const struct route *const tables[] = { routes, long_poll_routes, NULL };
+extern const struct api_route long_poll_routes[];
+static const struct api_route *const tables[] = { routes, long_poll_routes, NULL };
 
 static char *job_words[] = { (char *)"true", NULL };
 

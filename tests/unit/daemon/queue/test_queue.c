@@ -25,7 +25,7 @@
 #include "daemon/sharing/mps_servers.h"
 #include "lib/store_dir.h"
 
-extern const struct route submit_routes[], job_action_routes[];
+extern const struct api_route submit_routes[], job_action_routes[];
 
 static struct daemon d;
 static struct reconfig *cut; /* the job's reconfiguration */
