@@ -1,11 +1,15 @@
 """Compares the tests in two versions of a test module."""
 import ast
 
+STAGE_MARKS = ("pytest.mark.slow", "pytest.mark.smoke", "pytest.mark.unsanitized")
+
 
 def definitions(source):
     """Maps each top-level name to the statements that define it."""
     found = {}
     for node in ast.parse(source).body:
+        if isinstance(node, ast.FunctionDef):
+            node.decorator_list = [item for item in node.decorator_list if ast.unparse(item) not in STAGE_MARKS]
         names = [node.name] if hasattr(node, "name") else [
             name.id for name in ast.walk(node) if isinstance(name, ast.Name) and isinstance(name.ctx, ast.Store)]
         for name in names:

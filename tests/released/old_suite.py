@@ -3,7 +3,7 @@
 FILE is a name such as test_api. The release's tree, the logs and the results are kept in
 build/long/released-e2e-COMMIT. Tests with an unexplained failure are repeated once, alone,
 because the releases' tests have timeouts that a busy machine exceeds. A test that is unchanged in
-the next release runs only with that release.
+the next release runs only with that release, and one that is unchanged in HEAD only with scripts/check.
 
   --failed   only repeat those tests
   --report   run nothing, and evaluate the results of the last run
@@ -34,7 +34,7 @@ HERE = pathlib.Path(__file__).resolve().parent
 SOURCE = HERE.parents[1]
 BUILD = pathlib.Path(os.environ.get("DIVVY_BUILD") or SOURCE / "build/check-gcc").resolve()
 CLASSES = ("wording", "added", "corrected", "internals")
-NEXT_RELEASE = {"64b4e49": "25951cfe"}
+NEXT_RELEASE = {"64b4e49": "25951cfe", "5fc1ebdd": "HEAD"}
 WORKERS = 4 * len(os.sched_getaffinity(0))  # the tests mostly wait
 
 
@@ -59,31 +59,36 @@ class Suite:
         archive = subprocess.run(["git", "-C", SOURCE, "archive", self.commit], check=True, stdout=subprocess.PIPE)
         subprocess.run(["tar", "-x", "-C", self.tree], input=archive.stdout, check=True)
         for name, old, new in self.replacements:
-            paths = (self.tree / part / f"{name}.py" for part in ("tests/e2e", "tests"))
-            path = next(path for path in paths if path.exists())
+            path = self.tree / "tests" / self.file(name)
             assert old in path.read_text() and "\n" not in old + new, (name, old)
             path.write_text(path.read_text().replace(old, new))
         for entry in BUILD.iterdir():
             if entry.name != "tests":
                 (self.tree / "build" / entry.name).symlink_to(entry)
         for source in (self.tree / "tests/e2e").glob("*.c"):
-            if source.stem == "asks_apiserver":  # a front end for product code, so the current one is tested
-                (helpers / source.stem).symlink_to(BUILD / "tests/e2e" / source.stem)
-            else:
+            if '#include "' not in source.read_text():
                 subprocess.run(["cc", "-shared", "-fPIC", "-D_GNU_SOURCE", "-o", helpers / f"lib{source.stem}.so",
                                 source, "-ldl"], check=True)
+        for entry in (BUILD / "tests/e2e").iterdir():  # the rest contain product code, so the current ones are tested
+            if not (helpers / entry.name).exists():
+                (helpers / entry.name).symlink_to(entry)
         shutil.copy(HERE / "keep_going.py", self.tree / "tests")
 
+    def file(self, name):
+        """Returns the path of a module, relative to tests/."""
+        tests = self.tree / "tests"
+        return next(path for part in ("e2e/**", "lib", ".") for path in tests.glob(f"{part}/{name}.py")).relative_to(tests)
+
     def names(self):
-        files = sorted((self.tree / "tests/e2e").glob("test_*.py"), key=lambda path: -path.stat().st_size)
+        files = sorted((self.tree / "tests/e2e").rglob("test_*.py"), key=lambda path: -path.stat().st_size)
         return [path.stem for path in files]
 
     def own_tests(self, name):
         """Returns the tests of a file that the next release has changed or removed."""
         ours, theirs = (
-            subprocess.run(["git", "-C", SOURCE, "show", f"{commit}:tests/e2e/{name}.py"], capture_output=True).stdout
+            subprocess.run(["git", "-C", SOURCE, "show", f"{commit}:tests/{self.file(name)}"], capture_output=True).stdout
             if commit else "" for commit in (self.commit, NEXT_RELEASE.get(self.commit)))
-        return [f"e2e/{name}.py::{test}" for test in changed_tests.changed(ours, theirs)]
+        return [f"{self.file(name)}::{test}" for test in changed_tests.changed(ours, theirs)]
 
     def records(self, name):
         path = self.results / f"{name}.json"

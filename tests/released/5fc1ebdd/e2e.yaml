@@ -1,0 +1,140 @@
+# Why the end-to-end tests of 5fc1ebdd fail on the current build. ../old_suite.py describes the format.
+
+- class: wording
+  cause: A message, a warning or a generated layout says the same in the manual's terms.
+  sites:
+    test_advise: "99"
+    test_bench: "64.3"
+    test_config: "117 119 120 145"
+    test_first_guesses: "113.2"
+    test_kinds: "59"
+    test_mig_parted: "133.1 332.1"
+    test_reason_wording: "67"
+    test_refusals: "109"
+    test_remote_hosts: "87.2"
+    test_sim_hosts: "97.2"
+    test_usage: "153.2"
+
+- class: wording
+  cause: --help lists only the everyday subcommands and options.
+  sites:
+    test_cli: "85 90"
+    test_completion: "28"
+
+- class: added
+  cause: >-
+    JSON objects have new keys. The answers must still match the OpenAPI document of the release in every other respect.
+  replace:
+    - [test_openapi, 'wrong = list(faults(answer, schema, f"{method} {template}"))',
+       'wrong = [w for w in faults(answer, schema, f"{method} {template}") if "not in the document" not in w]']
+
+- class: added
+  cause: history --csv has new columns at the end.
+  sites:
+    test_recorded_use: "55"
+
+- class: added
+  cause: scontrol top is supported now.
+  sites:
+    test_slurm_commands: "305 305/25"
+
+- class: added
+  cause: Services have options and keys that the release's manual pages lack.
+  sites:
+    test_service_definitions: "264 268.2"
+
+- class: added
+  cause: The endpoint sends X-Forwarded-For and X-Forwarded-Proto.
+  sites:
+    test_endpoint_program: "210 225 264 303 328 385"
+
+- class: added
+  cause: A job that waits for a booking has an expected start, which was unknown.
+  sites:
+    test_bookings: "246 249"
+
+- class: added
+  cause: An older backup is kept under a second name.
+  sites:
+    test_full_disk: "133"
+
+- class: corrected
+  cause: >-
+    A --gpu-mem job waited for a share beside a free GPU. It takes that GPU now, unless gpu_mem is smallest.
+  sites:
+    test_shared_gpus: "69 71 72"
+    test_compute_admission: "167"
+
+- class: corrected
+  cause: SGLang's preset passed one --nccl-port, which fails with --dp-size.
+  sites:
+    test_service_definitions: "177 181"
+
+- class: corrected
+  cause: >-
+    The shim charged a CUDA graph at instantiation and update, but the driver allocates its memory at upload or launch.
+  sites:
+    test_shim_memory_kinds: "68 257 258 259"
+
+- class: corrected
+  cause: A borrower saw a total that was smaller than the memory that it used.
+  sites:
+    test_borrowing: "142"
+    test_shim_limits: "51.1 56.2"
+    test_shim_nvml: "44"
+
+- class: corrected
+  cause: The shim exported functions that the driver lacks. A constructor hides them now.
+  sites:
+    test_shim_loading: "71.1 158"
+
+- class: corrected
+  cause: doctor found nothing where Linux uses GPU memory as RAM, so that the page cache can fill a job's GPU.
+  sites:
+    test_doctor: "155 157"
+
+- class: corrected
+  cause: slurm check found nothing on a node without CPUs=, which runs one job at a time.
+  replace:
+    - [test_slurm, ' Gres=gpu:', ' CPUs=8 Gres=gpu:']
+
+- class: corrected
+  cause: Without PrologFlags=Alloc, a job on several nodes could lose its slices to later jobs.
+  sites:
+    test_slurm_diff: "49"
+
+- class: corrected
+  cause: >-
+    replay counted a job twice if overlapping exports repeated it. The tests' copies get IDs of their own, and an edited
+    row also a matching value in the new column "eligible".
+  replace:
+    - [test_replay, '"".join(line + "\n" for line in table', '"".join("9" + line + "\n" for line in table']
+    - [test_replay, 'table + table.splitlines()[1]', 'table + "9" + table.splitlines()[1]']
+    - [test_replay, 'told["jobs"] * 2', '[{**told["jobs"][0], "id": n} for n in (1, 2)]']
+    - [test_compute_admission, '"ended": 3600} for job in jobs', '"ended": 3600, "eligible": 0, "id": n} for n, job in enumerate(jobs, 1)']
+
+- class: corrected
+  cause: >-
+    advise replays more of the policy, so the test's load gets another verdict. report advised another request than advise.
+  sites:
+    test_report: "45 48"
+  replace:
+    - [test_advise, '3/day 60h 15G 25%', '3/day 60h 15G 45%']
+
+- class: corrected
+  cause: A restore dropped the leases of running work.
+  sites:
+    test_backup: "132 136 137"
+
+- class: internals
+  cause: >-
+    The tests depend on the policy that setup writes into a new file, which lets --gpu-mem jobs grow.
+  sites:
+    test_reference_servers: "38 64"
+  replace:
+    - [test_setup, '^user_limits: {compute: 50%}$', '^gpu_mem: grow$']
+
+- class: internals
+  cause: The test counts the arbiter's grants, and jobs no longer take exclusive turns. Their time is still charged.
+  replace:
+    - [test_arbiters, 'grants.read()[0] > sequence + 4 and ', '']
