@@ -46,7 +46,8 @@ def test_each_package_stops_the_services_that_debhelper_leaves_running():
     rules = (SCRIPTS / "rules").read_text().replace("\\\n", "")
     calls = re.findall(r"dh_installsystemd -p(\S+) (.*--no-start.*)", rules)
     assert calls
-    for package, arguments in calls:
+    for package in dict(calls):
+        arguments = " ".join(text for name, text in calls if name == package)
         prerm = (SCRIPTS / f"{package}.prerm").read_text()
         stop = re.search(r"deb-systemd-invoke stop (.*) >", prerm)
         assert stop and stop[1].split() == re.findall(r"\S+\.service", arguments), package
