@@ -8,6 +8,7 @@
 #include <poll.h>
 #include <signal.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include "base/file.h"
@@ -21,9 +22,11 @@
 #include "client/rpc/outage.h"
 #include "client/rpc/reason_format.h"
 #include "cmd/divvy/ide/ssh_session.h"
+#include "core/proto/attach_protocol.h"
 
 #define QUIET_US CLOCK_SECOND /* shorter waits are not reported */
 #define POLL_US (5 * CLOCK_SECOND)
+#define BUSY_US 20000 /* the supervisor admits one client at a time */
 #define NOTES_MS 2000
 
 struct connection {
@@ -201,12 +204,15 @@ static int attach_as_client(struct connection *c, int64_t wait_us, struct err *e
     if (r < 0)
         return r;
     struct pollfd answer = { .fd = sock, .events = POLLIN };
+    struct attach_header head = { .type = ATTACH_WELCOME };
     (void)poll(&answer, 1, -1); /* no signal is handled */
+    if (recv(sock, &head, sizeof head, MSG_PEEK) <= 0 || head.type == ATTACH_BUSY)
+        return err_set(e, -EPIPE, "the job's supervisor did not accept the connection");
     c->notes = take_fd(sock);
     return 0;
 }
 
-/* Returns 1 if the job runs, or 0 if its supervisor is not listening at present. */
+/* Returns 1 if the job runs, or 0 if its supervisor is not listening or is busy at present. */
 static int release_job(struct connection *c, const struct job_view *v, struct err *e)
 {
     auto_free char *root = client_root(c->session->root);
@@ -215,6 +221,8 @@ static int release_job(struct connection *c, const struct job_view *v, struct er
     free(c->socket_path);
     c->socket_path = file_under(root, below);
     int r = attach_as_client(c, QUIET_US, e);
+    if (r == -EPIPE)
+        (void)usleep(BUSY_US); /* an early wakeup is harmless */
     return r == 0 ? 1 : r == -ENOENT || r == -EPIPE ? 0 : r;
 }
 
