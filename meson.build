@@ -93,6 +93,8 @@ install_data('dist/completion/_divvy',
   install_dir: get_option('datadir') / 'zsh' / 'site-functions')
 install_data('dist/completion/divvy.fish',
   install_dir: get_option('datadir') / 'fish' / 'vendor_completions.d')
+install_data('dist/needrestart/divvy.conf',
+  install_dir: get_option('sysconfdir') / 'needrestart' / 'conf.d')
 install_data('dist/prometheus/divvy.rules.yml',
   install_dir: get_option('datadir') / 'divvy' / 'prometheus')
 install_data('dist/grafana/divvy-servers.json', 'dist/grafana/divvy-server.json',

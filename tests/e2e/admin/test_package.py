@@ -1,10 +1,11 @@
-"""The packages' removal scripts, as far as they can be tested without systemd."""
+"""The packages' removal scripts and settings, as far as they can be tested without systemd."""
 import os
 import re
 
 import pytest
 
 import harness
+from host import require
 
 SCRIPTS = harness.SOURCE / "dist/debian"
 
@@ -39,6 +40,31 @@ def test_a_removal_waits_for_jobs_and_a_purge_leaves_them_their_folder(box):
     assert divvy.daemon.wait(harness.PATIENCE) == 0, "a divvyd that was started by hand is stopped"
     assert script(box, "postrm", "purge").returncode == 0
     assert not (divvy.root / "var/lib/divvy").exists() and not (divvy.root / "etc/divvy").exists()
+
+
+def test_a_purge_empties_a_state_directory_that_has_its_own_volume(tmp_path):
+    require("mounts")
+    for directory in ("volume/lost+found", "volume/backup/old", "var/lib/divvy", "etc/divvy"):
+        (tmp_path / directory).mkdir(parents=True)
+    harness.run("unshare", "--mount", "sh", "-ec",
+                'mount --bind "$0/volume" "$0/var/lib/divvy"; DPKG_ROOT=$0 sh "$1" purge',
+                tmp_path, SCRIPTS / "divvy.postrm")
+    assert os.listdir(tmp_path / "volume") == ["lost+found"]
+    assert not (tmp_path / "etc/divvy").exists()
+
+
+def test_needrestart_skips_exactly_the_units_that_run_jobs():
+    """needrestart evaluates the file as Perl, and skips a unit whose pattern has the value 0."""
+    units = {path.stem.replace("@", "@7.1"): path.read_text()
+             for path in (harness.SOURCE / "dist/systemd").glob("*.service.in")}
+    skipped = harness.run("perl", "-le", """
+        %nrconf = (override_rc => {qr(^dbus) => 0});
+        defined do shift or die $@;
+        $rules = $nrconf{override_rc};
+        for $unit (@ARGV) { print $unit if grep { $unit =~ $_ && !$rules->{$_} } keys %$rules }
+        """, harness.SOURCE / "dist/needrestart/divvy.conf", "dbus.service", *units).stdout.split()
+    assert skipped == ["dbus.service", *(name for name, text in units.items() if "/divvy-supervise " in text)]
+    assert "divvy-job@7.1.service" in skipped
 
 
 def test_each_package_stops_the_services_that_debhelper_leaves_running():
