@@ -576,6 +576,8 @@ static int daemon_open(struct daemon *d, const struct arguments *a, struct err *
         r = recovery_adopt(d, e);
     }
     KILLPOINT(SWEPT);
+    if (r == 0)
+        store_release_memory(d->store); /* most of what loading used is never used again */
     return r;
 }
 

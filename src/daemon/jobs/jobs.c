@@ -338,7 +338,7 @@ static void use_up_operators_choice(struct job *j)
 
 bool job_transition(struct job *j, enum job_event ev, const struct reason *why)
 {
-    const struct reason nothing = { .count = 0 };
+    static const struct reason nothing; /* too large to clear on every call */
     struct daemon *d = j->daemon;
     struct err e = ERR_INIT;
     struct now now = clock_now();

@@ -260,16 +260,21 @@ int store_open(const char *dir, const char *boot_id, struct store **ret, struct 
     return 0;
 }
 
+static void free_statements(struct store *s)
+{
+    void *statement;
+    for (size_t i = 0; (statement = map_next(&s->statements, &i));)
+        (void)sqlite3_finalize(statement); /* its errors were already reported */
+    map_done(&s->statements);
+}
+
 void store_close(struct store *s)
 {
     if (!s)
         return;
     store_rollback(s);
     reserve_before_close(s);
-    void *statement;
-    for (size_t i = 0; (statement = map_next(&s->statements, &i));)
-        (void)sqlite3_finalize(statement); /* its errors were already reported */
-    map_done(&s->statements);
+    free_statements(s);
     (void)sqlite3_close(s->db); /* committed data is already on disk */
     cleanup_close(&s->lock_fd);
     strv_free(s->live_changed);
@@ -330,6 +335,7 @@ bool store_in_transaction(const struct store *s)
 
 void store_release_memory(struct store *s)
 {
+    free_statements(s);
     (void)sqlite3_db_release_memory(s->db); /* cannot fail on an open handle */
 }
 

@@ -83,7 +83,10 @@ int store_commit(struct store *s, struct err *e);
 void store_rollback(struct store *s);             /* does nothing without a transaction */
 bool store_in_transaction(const struct store *s); /* also true if aborted and not yet ended */
 
-/* Frees the cached pages that are not in use. An open transaction is not affected. */
+/*
+ * Frees the prepared statements and the cached pages that are not in use. An open transaction is not
+ * affected. Must not be called from the callback of a query.
+ */
 void store_release_memory(struct store *s);
 
 /* A key-value table for small items. store_meta yields NULL for a missing key; the caller frees. */

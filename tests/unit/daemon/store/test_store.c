@@ -88,6 +88,7 @@ static void releasing_memory_frees_the_cache_and_keeps_uncommitted_data(void **s
     assert_true(cache_bytes(s) > 300000);
     store_release_memory(s);
     assert_true(cache_bytes(s) < 50000);
+    assert_null(sqlite3_next_stmt(s->db, NULL));
     ok(store_commit(s, &err));
     store_close(s);
     s = open_store();
