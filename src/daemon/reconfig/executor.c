@@ -12,6 +12,7 @@
 #include "daemon/gpus/gpus.h"
 #include "daemon/reconfig/mode_services.h"
 #include "daemon/reconfig/blockers.h"
+#include "daemon/reconfig/dependent_plans.h"
 #include "daemon/daemon.h"
 #include "core/metrics/daemon_metrics.h"
 #include "core/gpu/predict_step.h"
@@ -451,13 +452,34 @@ static bool fail_if_unresponsive(struct daemon *d, struct reconfig *c)
     return true;
 }
 
+/* Rolls back a cancelled plan. That of a job completes if later plans may need it. */
+static void undo_cancelled(const struct daemon *d, struct reconfig *c)
+{
+    if (c->cancelled && !(c->job_id && reconfig_has_dependents(d, c)))
+        apply_cancel(&c->apply, c->job_id ? "the job was cancelled" : "it was called off");
+}
+
+/* Ends a plan before its first step if it is no longer needed or possible. No GPU is blocked. */
+static bool drop_if_obsolete(struct daemon *d, struct reconfig *c)
+{
+    undo_cancelled(d, c);
+    if (reconfig_is_outdated(d, c))
+        apply_cancel(&c->apply, "the GPU's layout is not as planned, so nothing was changed");
+    if (apply_next(&c->apply))
+        return false;
+    write_journal(d, c, JOURNAL_PLANNED);
+    finish_if_done(d, c);
+    return true;
+}
+
 void reconfig_prepare(struct daemon *d)
 {
     struct reconfig_state *all = d->reconfig;
     if (all->current || all->unsure || all->paused)
         return;
     struct reconfig *c = oldest_runnable(d);
-    if (!c || (apply_needs_release(apply_next(&c->apply)) && !mode_services_all_stopped(d)))
+    if (!c || drop_if_obsolete(d, c) ||
+        (apply_needs_release(apply_next(&c->apply)) && !mode_services_all_stopped(d)))
         return;
     if (!commit_begin_write(d) || fail_if_unresponsive(d, c))
         return;
@@ -525,13 +547,6 @@ static void take_back_release(struct daemon *d)
     all->release_asked = all->released = false;
 }
 
-/* Rolls back a plan that its owner has cancelled. */
-static void undo_cancelled(struct reconfig *c)
-{
-    if (c->cancelled && apply_next(&c->apply))
-        apply_cancel(&c->apply, c->job_id ? "the job was cancelled" : "it was called off");
-}
-
 void reconfig_on_step_result(struct daemon *d, int code, const struct mig_step *done,
                              const struct err *why)
 {
@@ -553,7 +568,7 @@ void reconfig_on_step_result(struct daemon *d, int code, const struct mig_step *
     apply_result(&c->apply, code, done, why->text);
     if (code == 0)
         gpus_step_done(d, done, c->job_id);
-    undo_cancelled(c);
+    undo_cancelled(d, c);
     write_journal(d, c, code == 0 ? JOURNAL_DONE : JOURNAL_FAILED);
     finish_if_done(d, c);
 }
@@ -588,7 +603,7 @@ static void recover_one(struct daemon *d, struct reconfig *c, const struct snaps
         d->reconfig->counted.done[done.kind]++;
         gpus_step_done(d, &done, c->job_id);
     }
-    undo_cancelled(c);
+    undo_cancelled(d, c);
     write_journal(d, c, happened ? JOURNAL_DONE : JOURNAL_PLANNED);
     finish_if_done(d, c);
     KILLPOINT(CUT_RECOVERED);
@@ -667,7 +682,7 @@ void reconfig_cancel(struct daemon *d, struct reconfig *c)
     c->cancelled = true;
     if (c->apply.in_progress)
         return; /* wait for the step's result first */
-    undo_cancelled(c);
+    undo_cancelled(d, c);
     write_journal(d, c, JOURNAL_PLANNED);
     finish_if_done(d, c);
 }

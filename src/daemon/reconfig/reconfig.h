@@ -52,7 +52,7 @@ struct reconfig {
     struct apply apply;
     bool open;        /* in progress; `apply` is valid */
     uint64_t plan_id; /* its journal entry; 0: never journaled */
-    bool cancelled;   /* roll back as soon as the current step completes */
+    bool cancelled;   /* roll back after the current step, but see dependent_plans.h */
     bool guessed;     /* a reset's result was lost, and its success inferred from the MIG mode */
     uint64_t job_id;  /* the job that needs the slices; 0: not for a job */
     reconfig_finished_fn *over; /* called on success and on failure */
