@@ -112,11 +112,18 @@ static bool wants_output(const struct attach *a)
     return a->to_client_len == 0 || a->stalled;
 }
 
+/* Clients that connect together wait in the listen queue, unless the first one stays silent. */
+static bool queues_clients(const struct attach *a)
+{
+    return a->pending_fd >= 0 && a->queue_until_us;
+}
+
 void attach_fds(const struct attach *a, struct pollfd ret[ATTACH_FDS])
 {
     struct pollfd *client = &ret[FD_CLIENT];
     struct pollfd *master = &ret[FD_MASTER];
-    ret[FD_LISTENER] = (struct pollfd){ .fd = a->listener, .events = POLLIN };
+    ret[FD_LISTENER] =
+        (struct pollfd){ .fd = queues_clients(a) ? -1 : a->listener, .events = POLLIN };
     ret[FD_PENDING] = (struct pollfd){ .fd = a->pending_fd, .events = POLLIN };
     *client = (struct pollfd){ .fd = a->client };
     *master = (struct pollfd){ .fd = a->master };
@@ -172,6 +179,7 @@ static void accept_client(struct attach *a)
     }
     a->pending_fd = sock;
     a->pending_pid = peer.pid;
+    a->queue_until_us = clock_now().boot_us + STALL_US;
     a->exec_strings_len = 0;
 }
 
@@ -205,8 +213,18 @@ static void forget_packet(struct attach *a)
     a->stalled = false;
 }
 
-void attach_stall(struct attach *a)
+int64_t attach_deadline(const struct attach *a)
 {
+    bool first = queues_clients(a) && (!a->stalls_us || a->queue_until_us < a->stalls_us);
+    return first ? a->queue_until_us : a->stalls_us;
+}
+
+void attach_tick(struct attach *a, int64_t now_us)
+{
+    if (now_us >= a->queue_until_us)
+        a->queue_until_us = 0;
+    if (!a->stalls_us || now_us < a->stalls_us)
+        return;
     a->stalls_us = 0;
     a->stalled = true;
 }

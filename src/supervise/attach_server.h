@@ -50,6 +50,7 @@ struct attach {
     int listener, client, master; /* -1: none */
     int pending_fd;               /* pending connection, not yet accepted as a client; -1: none */
     pid_t pending_pid;
+    int64_t queue_until_us; /* boot time until which others wait behind it; 0: they get BUSY */
     int pending_streams[3];
     int slave;                /* of the pty, for the tasks; -1 after attach_close_task_streams */
     int streams[3];           /* passed by the client; -1 after attach_close_task_streams */
@@ -115,8 +116,9 @@ void attach_fds(const struct attach *a, struct pollfd ret[ATTACH_FDS]);
 /* Handles poll results. Returns one event at a time; ATTACH_NOTHING if there is none. */
 enum attach_event attach_ready(struct attach *a, const struct pollfd fds[ATTACH_FDS]);
 
-/* Call at or after stalls_us, unless that is 0. */
-void attach_stall(struct attach *a);
+/* Returns the boot time at which attach_tick is due, or 0. */
+int64_t attach_deadline(const struct attach *a);
+void attach_tick(struct attach *a, int64_t now_us);
 
 /* Sends a line for the client's stderr. Waits at most 1 s if the client is not reading. */
 void attach_note(struct attach *a, const char *text);

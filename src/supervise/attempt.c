@@ -225,9 +225,9 @@ static int64_t sooner(int64_t a_us, int64_t b_us)
 
 int64_t attempt_deadline(const struct attempt *a)
 {
-    return sooner(
-        sooner(sooner(stage_deadline(a), warning_at(a)), a->shell_guard.poll_us),
-        sooner(sooner(a->oom_us, a->listen_at_us), sooner(reminder_at(a), a->attach.stalls_us)));
+    return sooner(sooner(sooner(stage_deadline(a), warning_at(a)), a->shell_guard.poll_us),
+                  sooner(sooner(a->oom_us, a->listen_at_us),
+                         sooner(reminder_at(a), attach_deadline(&a->attach))));
 }
 
 void attempt_oom(struct attempt *a)
@@ -310,8 +310,7 @@ void attempt_tick(struct attempt *a, int64_t now_us)
 {
     if (a->listen_at_us && now_us >= a->listen_at_us)
         open_attach_socket(a);
-    if (a->attach.stalls_us && now_us >= a->attach.stalls_us)
-        attach_stall(&a->attach);
+    attach_tick(&a->attach, now_us);
     if (a->oom_us && now_us >= a->oom_us)
         check_oom(a);
     if (a->shell_guard.poll_us && now_us >= a->shell_guard.poll_us)

@@ -192,6 +192,58 @@ static void connecting_without_waiting_fails_immediately(void **state)
     assert_non_null(strstr(e.text, path));
 }
 
+/* Returns a connection that has sent HELLO, behind one that has sent nothing. */
+static int connect_second(struct attach *a, int *ret_first)
+{
+    int sock = -1;
+    struct pollfd fds[ATTACH_FDS];
+    auto_close int null = open("/dev/null", O_RDWR | O_CLOEXEC);
+    listen_here(a, false);
+    assert_int_equal(attach_open(path, 0, ret_first, NULL), 0);
+    assert_int_equal(attach_open(path, 0, &sock, NULL), 0);
+    assert_int_equal(attach_pass_streams(sock, (int[]){ null, null, null }, NULL), 0);
+    for (attach_fds(a, fds); poll(fds, ATTACH_FDS, 0) > 0; attach_fds(a, fds))
+        assert_int_equal(attach_ready(a, fds), ATTACH_NOTHING);
+    return sock;
+}
+
+/* The type of the next packet, or 0 if none has arrived. */
+static uint32_t answer_on(int sock)
+{
+    struct attach_header head = { .type = 0 };
+    return read(sock, &head, sizeof head) > 0 ? head.type : 0;
+}
+
+static void a_simultaneous_client_waits_for_its_turn(void **state)
+{
+    (void)state;
+    struct attach a;
+    int first = -1;
+    auto_close int second = connect_second(&a, &first);
+    assert_int_equal(answer_on(second), 0);
+    assert_int_equal(close(first), 0);
+    assert_int_equal(next_event(&a), ATTACH_CONNECTED);
+    assert_int_equal(answer_on(second), ATTACH_WELCOME);
+    assert_int_equal(attach_deadline(&a), 0);
+    attach_done(&a);
+}
+
+static void the_wait_behind_a_silent_client_ends(void **state)
+{
+    (void)state;
+    struct attach a;
+    struct pollfd fds[ATTACH_FDS];
+    auto_close int first = -1;
+    auto_close int second = connect_second(&a, &first);
+    attach_tick(&a, attach_deadline(&a));
+    assert_int_equal(attach_deadline(&a), 0);
+    attach_fds(&a, fds);
+    assert_int_equal(poll(fds, ATTACH_FDS, 0), 1);
+    assert_int_equal(attach_ready(&a, fds), ATTACH_NOTHING);
+    assert_int_equal(answer_on(second), ATTACH_BUSY);
+    attach_done(&a);
+}
+
 #define WITH_DIR(f) cmocka_unit_test_setup_teardown(f, make_dir, remove_dir)
 
 int main(void)
@@ -200,6 +252,8 @@ int main(void)
         WITH_DIR(streams_and_exit_status_are_passed),
         WITH_DIR(signals_of_the_client_are_passed_on),
         WITH_DIR(client_that_dies_is_lost),
+        WITH_DIR(a_simultaneous_client_waits_for_its_turn),
+        WITH_DIR(the_wait_behind_a_silent_client_ends),
         WITH_DIR(a_dead_supervisor_differs_from_a_job_exit),
         WITH_DIR(job_with_a_terminal_refuses_a_client_without),
         WITH_DIR(connecting_without_waiting_fails_immediately),
