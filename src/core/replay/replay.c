@@ -149,11 +149,20 @@ static int64_t scaled_us(int64_t us, double factor)
     return factor == 1 ? us : llrint((double)us * factor);
 }
 
+static bool offers_slices(const struct inventory *inv)
+{
+    for (const struct inventory_gpu *c = inv->gpus; c < inv->gpus + inv->gpu_count; c++)
+        if (c->pool == POOL_QUEUE && gpu_mode_allows_slices(c->mode) &&
+            c->gpu.gpu_model.profile_count)
+            return true;
+    return false;
+}
+
 static bool exceeds_smallest_fit(const struct world *w, size_t job, const struct placement *place)
 {
     struct request_fit fits[GPU_MODEL_PROFILES_MAX + 1];
     struct request r = w->trace->jobs[job].request;
-    if (r.kind != REQUEST_BY_SIZE || !place->count)
+    if (r.kind != REQUEST_BY_SIZE || !place->count || !offers_slices(&w->inv))
         return false;
     const struct inventory_gpu *gpu = inventory_gpu(&w->inv, place->items[0].ordinal);
     r.gpu[0] = '\0';

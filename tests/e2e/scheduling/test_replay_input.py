@@ -87,6 +87,17 @@ def test_growth_without_a_gain_is_reported(policy):
         assert ("1 job got more than the smallest slice" in notes) == noted
 
 
+@pytest.mark.parametrize("node, gpus, noted", [
+    ("a100-80gb:4", "{gpu: all, mode: whole}", False),
+    ("a100-80gb:2", "{gpu: gpu0, mode: whole}, {gpu: gpu1, mode: shared}", False),
+    ("a100-80gb:2", "{gpu: gpu0, mode: whole}, {gpu: gpu1, mode: auto}", True)])
+def test_growth_is_not_reported_for_a_layout_without_slices(tmp_path, node, gpus, noted):
+    (tmp_path / "layout.yaml").write_text(f"gpus: [{gpus}]")
+    rows, notes = jobs("submitted,run,gpu_mem\n" + "0,6000,30G\n" * 3, "--layout", tmp_path / "layout.yaml", node=node)
+    assert "whole" in column(rows, "granted")
+    assert ("more than the smallest slice" in notes) == noted
+
+
 def test_ids_stay_as_written_and_nice_jobs_go_last():
     rows, _ = jobs("id,submitted,run,nice\n0,0,60,0\n3f9a,1,60,5\n100_1,2,60,\n100_2,2,60,\n", node="a100-80gb:1")
     assert [(row["id"], row["wait_s"]) for row in rows] == [("0", 0), ("3f9a", 179), ("100_1", 58), ("100_2", 118)]
