@@ -381,6 +381,16 @@ static int update_running(const struct job_view *v, json_t *change, struct err *
     return update(&job, change, e);
 }
 
+/* scontrol prints a line for each group of tasks with the same result, even for a success. */
+static bool only_ended_tasks_failed(const char *message)
+{
+    auto_free char *results = text_dup(message);
+    for (char *rest = results, *result; (result = strsep(&rest, ";"));)
+        if (!strstr(result, "already finished") && !strstr(result, ": No error"))
+            return false;
+    return true;
+}
+
 /* Slurm 24.11 takes a throttle only for a whole array, and then also reports its ended tasks. */
 static int update_pending(uint32_t id, const struct selection *jobs, json_t *change, struct err *e)
 {
@@ -395,7 +405,7 @@ static int update_pending(uint32_t id, const struct selection *jobs, json_t *cha
         return r;
     strv_add_take(&array.labels, text_fmt("%" PRIu32, id));
     r = update(&array, throttle, &why);
-    if (r == -EACCES || (r < 0 && !strstr(why.text, "already finished")))
+    if (r < 0 && !only_ended_tasks_failed(why.text))
         return err_set(e, r, "%s", why.text);
     return 0;
 }
