@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/macros.h"
+#include "core/messages/reason.h"
 
 static const char *plural(uint32_t n)
 {
@@ -100,7 +101,7 @@ void service_table_row(struct table *t, const struct screen *s, const struct ser
                        int64_t now_wall_us)
 {
     AUTO(text) struct text request = TEXT_INIT, since = TEXT_INIT, next = TEXT_INIT;
-    request_add_text(&request, &v->request);
+    format_request(&request, &v->request, screen_wording(s));
     screen_add_elapsed(&since, v->since_wall_us, now_wall_us);
     service_add_obstacle(&next, v);
     if (!next.len && service_view_count_failing(v))
@@ -209,7 +210,7 @@ void service_add_details(struct text *t, const struct screen *s, const struct se
     add_untrusted(t, "\nuser      ", v->user);
     add_untrusted(t, ", account ", v->account);
     text_add(t, "\nrequest   ");
-    request_add_text(t, &v->request);
+    format_request(t, &v->request, screen_wording(s));
     text_addf(t, "\nversion   %u, applied ", v->version);
     screen_add_timestamp(t, v->applied_wall_us, now_wall_us);
     add_untrusted(t, " by ", v->applied_by);

@@ -20,6 +20,7 @@
 #include "client/service/service_file.h"
 #include "client/service/status_text.h"
 #include "client/submit/command_check.h"
+#include "core/messages/reason.h"
 
 #define DRY_RUN_OPTION(c)                                                                          \
     "dry-run", 0, NULL, "only check it, and print it as a complete file", OPTION_FLAG(&(c).dry_run)
@@ -190,14 +191,14 @@ static void add_how_to_connect(struct text *t, const struct service_spec *spec,
               v->name);
 }
 
-static int print_accepted(const struct creation *c, const struct service_view *v)
+static int print_accepted(const struct creation *c, const struct service_view *v, enum wording w)
 {
     AUTO(text) struct text t = TEXT_INIT;
     bool asleep = v->state == SERVICE_SLEEPING && !v->wanted;
     uint32_t replicas = asleep ? c->spec.replicas : v->wanted;
     text_addf(&t, "%s: version %u, %u replica%s with ", v->name, v->version, replicas,
               replicas == 1 ? "" : "s");
-    request_add_text(&t, &v->request);
+    format_request(&t, &v->request, w);
     text_add(&t, asleep ? "; it stays asleep\n" : "\n");
     add_indented(&t, "  ", c->added.buf);
     add_how_to_connect(&t, &c->spec, v);
@@ -219,7 +220,7 @@ static int send_spec(const struct session *s, const struct creation *c)
     if (warning)
         subcommand_note("%s", warning);
     if (status == STATUS_OK && !s->json)
-        status = print_accepted(c, &call.view);
+        status = print_accepted(c, &call.view, session_wording(s));
     if (status != STATUS_OK || (!s->json && !c->args.wait_us))
         return status;
     return service_call_finish(&call, c->args.wait_us);
