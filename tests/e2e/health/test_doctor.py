@@ -243,5 +243,12 @@ def test_a_bundle_has_what_helps_and_nobodys_name(box):
 
 
 @pytest.mark.root
+def test_a_bundle_written_with_sudo_is_unpacked_with_sudo(box, machine):
+    file = box.folder / "bundle.tar"
+    done = box.divvy.run("doctor", "--bundle", file, env={"SUDO_USER": "nobody"}, check=False)
+    assert f"before you send it: sudo tar -xf {file}\n" in done.stderr
+
+
+@pytest.mark.root
 def test_users_are_told_the_same(box, machine):
     assert doctor(box, user=65534) == {}

@@ -310,10 +310,11 @@ static int write_out(const struct session *s, const char *path, const struct tex
             (void)unlink(path); /* a partial archive is useless */
         return subcommand_fail(s, &e);
     }
+    const char *sudo = getuid() == 0 && getenv("SUDO_USER") ? "sudo " : ""; /* root owns the file */
     if (!output)
         subcommand_note(
-            "%s has no names of people or machines; review it before you send it: tar -xf %s", path,
-            path);
+            "%s has no names of people or machines; review it before you send it: %star -xf %s",
+            path, sudo, path);
     return STATUS_OK;
 }
 
