@@ -169,13 +169,12 @@ static void on_reconfig_failed(struct daemon *d, struct lease_entry *l, const st
                                                 : a->failure;
     if (a->deferred.count)
         layouts_wait_for_reboot(d, &a->deferred);
+    err_set(&e, -EBUSY, "its slice could not be cut: %s", why);
     if (l->lease.state == LEASE_WAITING) { /* queued, or its slice was lost: retry */
-        err_set(&e, -EBUSY, "its slice could not be cut: %s", why); /* released, as `trouble` */
         memcpy(l->error, e.text, sizeof l->error);
         l->again_boot_us = clock_now().boot_us + RETRY_US;
         return;
     }
-    err_set(&e, -EBUSY, "cannot partition a GPU for the lease: %s", why);
     lease_entry_reply(d, l, &e);
     if (commit_begin_write(d) &&
         lease_entry_stored(l, store_drop_lease(d->store, l->lease.id, &e), &e))

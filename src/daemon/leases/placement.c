@@ -118,8 +118,7 @@ struct placement_query {
     struct request request;
     struct place_rules rules;
     int64_t limit_us;
-    enum wording wording; /* released if a refusal becomes the `trouble` of a waiting lease */
-    bool queue;           /* on GPUs in pool queue, where job reservations apply */
+    bool queue; /* on GPUs in pool queue, where job reservations apply */
 };
 
 /*
@@ -242,7 +241,7 @@ static int refuse(const struct inventory *inv, struct placement_query *a, struct
         return r;
     if (is_reserved(inv, a)) {
         if (!what[0])
-            format_request(&t, &a->request, a->wording);
+            request_add_text(&t, &a->request);
         return err_set(e, -EBUSY,
                        "%s is kept for a job that has a reservation, or for planned maintenance "
                        "or a booking; with a shorter time it may do",
@@ -251,7 +250,7 @@ static int refuse(const struct inventory *inv, struct placement_query *a, struct
     if (what[0])
         find_reason(inv, a, &why);
     else
-        format_request(&t, &a->request, a->wording);
+        request_add_text(&t, &a->request);
     return err_set(e, -EBUSY, "%s cannot be had now: %s", what[0] ? what : t.buf, why.text);
 }
 
@@ -276,8 +275,7 @@ static bool pool_has_gpu(const struct inventory *inv, const struct lease_request
     return false;
 }
 
-static int refuse_pool(const struct inventory *inv, const struct lease_request *o, enum wording w,
-                       struct err *e)
+static int refuse_pool(const struct inventory *inv, const struct lease_request *o, struct err *e)
 {
     const struct inventory_gpu *c = o->part[0] ? inventory_gpu(inv, ordinal_of(o->part)) : NULL;
     const char *pool = may_use_pool(o, POOL_QUEUE) ? gpu_pool_name(POOL_QUEUE) : o->kind;
@@ -285,8 +283,9 @@ static int refuse_pool(const struct inventory *inv, const struct lease_request *
         return err_set(e, -EBUSY,
                        "gpu%u is in pool %s; an operator can change that: divvy pool gpu%u %s",
                        c->gpu.ordinal, gpu_pool_name(c->pool), c->gpu.ordinal, pool);
-    return err_set(e, -EBUSY, "no %s is in pool %s; an operator puts one there: divvy pool gpu0 %s",
-                   w == WORDING_RELEASED ? "card" : "GPU", pool, pool);
+    return err_set(e, -EBUSY,
+                   "no card is in pool %s; an operator puts one there: divvy pool gpu0 %s", pool,
+                   pool);
 }
 
 /* -EBUSY with the reason. */
@@ -303,7 +302,7 @@ static int place_once(struct daemon *d, const struct inventory *inv, struct plac
     return 0;
 }
 
-static int find_place(struct daemon *d, const struct lease_request *o, bool beside, enum wording w,
+static int find_place(struct daemon *d, const struct lease_request *o, bool beside,
                       struct placement *ret_place, struct plan *ret_plan, struct err *e)
 {
     const struct inventory *inv = gpus_current_inventory(d);
@@ -314,7 +313,6 @@ static int find_place(struct daemon *d, const struct lease_request *o, bool besi
         .request = o->request,
         .rules = { .bans = bans, .reserved = kept },
         .limit_us = o->until_wall_us ? o->until_wall_us - inv->now.wall_us : 0,
-        .wording = w,
         .queue = beside && may_use_pool(o, POOL_QUEUE) && pool_has_gpu(inv, o, POOL_QUEUE)
     };
     uint32_t named = o->part[0] ? ordinal_of(o->part) : UINT32_MAX;
@@ -334,7 +332,7 @@ static int find_place(struct daemon *d, const struct lease_request *o, bool besi
         open += may;
     }
     if (r == 0 && !open)
-        r = refuse_pool(inv, o, w, e);
+        r = refuse_pool(inv, o, e);
     if (r < 0)
         return r;
     leases_add_reservations(d, &o->key, inv, kept);
@@ -359,8 +357,7 @@ static int find_place(struct daemon *d, const struct lease_request *o, bool besi
 int leases_place(struct daemon *d, const struct lease_request *o, struct placement *ret_place,
                  struct plan *ret_plan, struct err *e)
 {
-    return find_place(d, o, true, o->wait ? WORDING_RELEASED : WORDING_STANDARD, ret_place,
-                      ret_plan, e);
+    return find_place(d, o, true, ret_place, ret_plan, e);
 }
 
 /* The old placement ignores reservations, which exist only because the slice was briefly gone. */
@@ -372,8 +369,8 @@ int leases_place_again(struct daemon *d, const struct lease *l, struct placement
     if (l->place.count == 1) {
         allocation_add_text(&part, &l->place.items[0].part);
         text_fit(same.part, sizeof same.part, part.buf);
-        if (find_place(d, &same, false, WORDING_RELEASED, ret_place, ret_plan, e) == 0)
+        if (find_place(d, &same, false, ret_place, ret_plan, e) == 0)
             return 0;
     }
-    return find_place(d, &l->order, true, WORDING_RELEASED, ret_place, ret_plan, e);
+    return leases_place(d, &l->order, ret_place, ret_plan, e);
 }

@@ -71,19 +71,6 @@ def test_the_request_of_a_service_is_reworded_only_on_a_terminal(divvy):
         assert "1 whole GPU" in on_terminal(divvy, *args)
 
 
-def test_a_lease_is_refused_in_the_standard_wording(divvy):
-    def refusal(*args):
-        return divvy.run("lease", *args, check=False).stderr
-
-    divvy.run("pool", "all", "off")
-    assert "no GPU is in pool queue" in refusal("1g.10gb")
-    divvy.run("pool", "gpu0", "queue")
-    _, answer = divvy.ask("POST", "/v1/leases", {"request": {"kind": "cards", "count": 2}})
-    assert "2 whole GPUs cannot be had" in json.dumps(answer)
-    divvy.machine.sim("answer", "gpu0", "nvmlDeviceSetMigMode=IN_USE")
-    assert "cannot partition a GPU for the lease" in refusal("1g.10gb")
-
-
 def test_a_variable_selects_the_standard_wording_in_pipes_but_not_in_json(divvy):
     job = divvy.submit("--hold", "--gpus", "2", "--", "true")
     divvy.run("health", "out", "gpu0")
