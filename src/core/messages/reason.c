@@ -202,7 +202,7 @@ static void add_clause(struct text *t, struct formatter *f, const char *template
         { "holder.who",
           .text = h->user[0] || h->kind == HOLDER_JOB ? h->user : h->name }, /* a pod */
         { "holder.pid", .number = (uint64_t)h->pid },
-        { "request", .add = add_request },
+        { "request", .number = r->kind != REQUEST_NOTHING, .add = add_request },
         { "request.count", .number = r->count },
         { "request.whole", .number = r->kind == REQUEST_GPUS },
         { "request.spread", .number = r->spread },

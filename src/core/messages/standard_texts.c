@@ -22,8 +22,8 @@ static const char *const reasons[REASON_CODES] = {
     /* Causes. */
     [REASON_NO_ROOM] = "waiting for {request}",
     [REASON_RESERVED] = "waiting for {request}",
-    [REASON_NEXT] = "{request} available: the job starts next{count?, unless the {count} ahead of "
-                    "it in {name} get{count=1?s} the GPUs first}",
+    [REASON_NEXT] = "{request?{request} available: }the job starts next{count?, unless the {count} "
+                    "ahead of it in {name} get{count=1?s} the {request?GPUs|CPUs or RAM} first}",
     [REASON_GPUS_RESERVED] = "{job?{items} could run it, but {items=1?is|are} reserved for "
                              "#{job}|the suitable GPUs are reserved for other jobs}",
     [REASON_NODE_RESERVED] =
