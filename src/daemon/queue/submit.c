@@ -405,7 +405,7 @@ static void ignore_unconfigured(struct daemon *d, const struct api_caller *who, 
         !text_same(s->account, user_name(d, who->uid)))
         ignore_option(&s->account, "--account", "accounts", notes);
     if (!d->config.qos_count && s->qos && s->qos[0] && !text_same(s->qos, QOS_DEFAULT))
-        ignore_option(&s->qos, "--qos", "classes", notes);
+        ignore_option(&s->qos, "--qos", "QOS", notes);
 }
 
 int submit_respond(struct daemon *d, struct api_request *req, const struct api_caller *who,

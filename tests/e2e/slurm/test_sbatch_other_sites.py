@@ -15,7 +15,8 @@ def sbatch(box, header, *words):
 
 def test_names_of_another_site_are_noted_and_ignored(box, divvy):
     done = sbatch(box, "-A abc@v100 --qos=gpu_long --hwctrs likwid --gpu_cmode=shared --gres=gpu:1")
-    for note in ("--account=abc@v100 is ignored", "--qos=gpu_long is ignored", "--hwctrs", "--gpu_cmode"):
+    for note in ("--account=abc@v100 is ignored", "--qos=gpu_long is ignored: this server has no QOS", "--hwctrs",
+                 "--gpu_cmode"):
         assert note in " ".join(done.stderr.split())
     job = divvy.wait(int(done.stdout))
     assert (job["state"], job["account"], job["qos"]) == ("completed", job["user"], "normal")
