@@ -77,11 +77,11 @@ void handlers_explain(struct daemon *d, const struct job *j, struct now now,
 static bool find_why(struct daemon *d, const struct job *j, struct now now, struct job_view *v)
 {
     struct reason *why = &d->handlers->why;
-    struct sched_explanation x;
     if (eligibility_reason(j, why))
         return true;
     if (j->reason && j->reason[0] && !gpus_have_snapshot(d))
         return false;
+    struct sched_explanation x; /* large, and the build clears it here */
     handlers_explain(d, j, now, &x);
     if (eligibility_misses_deadline(j, &x, now, why))
         return true;

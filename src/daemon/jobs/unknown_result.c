@@ -64,9 +64,10 @@ void unknown_result_hold_dependents(const struct job *lost)
 
 bool unknown_result_reason(const struct job *j, struct reason *ret)
 {
+    if (!j->why)
+        return false;
     struct reason stored = { .count = 0 };
-    if (j->why)
-        job_why(j, &stored);
+    job_why(j, &stored);
     if (!stored.count || stored.clauses[0].code != REASON_HELD_OWNER)
         return false;
     *ret = stored;
