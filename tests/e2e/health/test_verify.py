@@ -263,6 +263,15 @@ def test_nothing_of_it_stays_when_it_is_stopped(gated, box, how):
 # ---- cards that come back from maintenance ----
 
 
+def test_ending_maintenance_while_it_drains_says_that_nothing_was_tested(divvy):
+    divvy.run("pool", "all", "queue")
+    job = divvy.submit("--gpus", "1", "--", "sleep", "600")
+    harness.until(lambda: divvy.show(job)["state"] == "running", "the job runs")
+    divvy.run("maintenance", "begin", "--no-wait")
+    assert "no GPU was tested" in divvy.run("maintenance", "end", "--verify").stderr
+    assert [one["id"] for one in divvy.json("queue", "--all")["jobs"]] == [job]
+
+
 @pytest.mark.slow
 def test_cards_come_back_from_maintenance_when_they_were_tried(gated, box):
     cut = gated.submit("--slice", "3g.40gb", "--", "true")

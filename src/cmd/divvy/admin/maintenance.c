@@ -294,6 +294,9 @@ static int wait_for(const struct session *s, struct client *c, const char *phase
     }
     while (ends && !note_cuda_failures(c))
         (void)nanosleep(&(struct timespec){ .tv_nsec = 20L * 1000 * 1000 }, NULL); /* or less */
+    if (ends && m->verify && !v->out_count)
+        subcommand_note("no GPU was tested: none is in pool queue, or maintenance ended before the "
+                        "driver was released");
     return m->verify && v->out_count ? end_with_verification(s, c, v) : show_end(s, v, &gpus);
 }
 
