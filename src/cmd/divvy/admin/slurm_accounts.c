@@ -12,7 +12,6 @@
 #include "slurm/conf/new_cluster.h"
 #include "slurm/conf/parser.h"
 
-#define GPU_UNITS 8u    /* of the GRES unit */
 #define SHARE_SCALE 100 /* Slurm's shares are integers */
 #define UID_MIN 1000u   /* of ordinary users, as in login.defs(5) */
 #define UID_NOBODY 65534u
@@ -20,6 +19,7 @@
 struct script {
     const struct divvyd_config *config;
     const char *profiles;
+    uint32_t gpu_units;
     struct text *text, *tres;
     char **users; /* the ordinary ones of the user directory, and all that an account names */
 };
@@ -98,7 +98,7 @@ static void add_limits(const struct script *s, struct text *t, const struct limi
     if (gpus != LIMIT_NONE)
         text_addf(&tres, ",gres/gpu=%" PRIu64, gpus);
     if (ppm != LIMIT_NONE && s->profiles[0])
-        add_tres(s, &tres, "gres/unit", ppm * GPU_UNITS / PPM);
+        add_tres(s, &tres, "gres/unit", ppm * s->gpu_units / PPM);
     add_profile_limit(s, &tres, "whole", l->gpus);
     for (uint32_t i = 0; i < l->slice_count; i++)
         add_profile_limit(s, &tres, l->slices[i].profile, l->slices[i].max);
@@ -320,9 +320,10 @@ static int check_names(const struct divvyd_config *c, struct err *e)
 }
 
 int slurm_accounts_script(const struct divvyd_config *config, const char *profiles,
-                          struct text *ret_script, struct text *ret_tres, struct err *e)
+                          uint32_t gpu_units, struct text *ret_script, struct text *ret_tres,
+                          struct err *e)
 {
-    struct script s = { config, profiles, ret_script, ret_tres, NULL };
+    struct script s = { config, profiles, gpu_units, ret_script, ret_tres, NULL };
     AUTO(text) struct text total = TEXT_INIT;
     const struct config_account everyone = { .name = (char *)"users",
                                              .users = { .words = (char *[]){ (char *)"*" },
@@ -339,7 +340,7 @@ int slurm_accounts_script(const struct divvyd_config *config, const char *profil
         "# made by divvy slurm conf. Run it once, when slurmctld and slurmdbd are up.\n"
         "# A GPU is %u of gres/unit. Slurm's SubmitJobs also counts running jobs, and a limit\n"
         "# of a QOS replaces the same limit of a user or account.\nset -e\n",
-        GPU_UNITS);
+        gpu_units);
     add_limits(&s, &total, &config->limits, false);
     if (total.len)
         text_addf(s.text, "sacctmgr -i modify account where Name=root set%s\n", total.buf);

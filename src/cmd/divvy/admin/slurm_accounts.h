@@ -12,10 +12,12 @@
 
 /*
  * Appends the script to `ret_script`. `profiles` lists the cluster's types of the GRES mig, separated
- * by commas. The TRES that limits name are appended to `ret_tres`, as ",gres/mig:1g.10gb": Slurm must
- * record them. -EINVAL: Slurm cannot tell two of the names apart.
+ * by commas. In limits, a GPU is `gpu_units` of the GRES unit. The TRES that limits name are appended
+ * to `ret_tres`, as ",gres/mig:1g.10gb": Slurm must record them.
+ * -EINVAL: Slurm cannot tell two of the names apart.
  */
 int slurm_accounts_script(const struct divvyd_config *config, const char *profiles,
-                          struct text *ret_script, struct text *ret_tres, struct err *e);
+                          uint32_t gpu_units, struct text *ret_script, struct text *ret_tres,
+                          struct err *e);
 
 #endif

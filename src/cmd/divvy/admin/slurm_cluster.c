@@ -94,6 +94,19 @@ static char *list_profiles(const struct survey *v)
     return text_take(&t);
 }
 
+/* Those of the model that has the most, so that a limit of one GPU admits any GPU. */
+static uint32_t units_per_gpu(const struct survey *v)
+{
+    uint32_t units = 0;
+    for (size_t i = 0; i < v->count; i++) {
+        AUTO(slurm_counts) struct slurm_counts counts = { .constant = true, .all_requests = true };
+        slurm_count_gres(&v->nodes[i].inventory, &counts);
+        if (counts.units_max && counts.gpu_units > units)
+            units = counts.gpu_units;
+    }
+    return units ? units : SLURM_GPU_UNITS;
+}
+
 /* Slurm cannot serve one request from either of two GRES. */
 static void warn_of_plain_gpus(const struct slurm_new_node *node)
 {
@@ -118,7 +131,7 @@ static int generate(const struct session *s, const struct survey *v, struct slur
     if (gethostname(controller, sizeof controller - 1) < 0)
         return err_sys(e, "cannot read the host name");
     controller[strcspn(controller, ".")] = '\0';
-    int r = slurm_accounts_script(&v->config, profiles, &script, &tres, e);
+    int r = slurm_accounts_script(&v->config, profiles, units_per_gpu(v), &script, &tres, e);
     const struct slurm_new_cluster cluster = {
         .controller = controller,
         .host = { .plugin = plugin, .root = s->root, .release = v->release, .all_requests = true },
