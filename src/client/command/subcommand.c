@@ -331,12 +331,12 @@ static error_t parse_subcommand(int key, char *arg, struct argp_state *state)
 void subcommand_parse(struct session *s, const struct subcommand_syntax *words, int argc,
                       char **argv, void *arg)
 {
+    /* glibc's argp_help leaks memory for an empty table */
+    const struct argp_option *own = is_row(words->options) ? words->options : NULL;
     const struct argp common = { has_short_help(words->options) ? shared_options : common_options,
                                  parse_common };
     const struct argp_child children[] = { { &common, 0, NULL, 0 }, { 0 } };
-    struct argp argp = {
-        words->options, parse_subcommand, words->args, words->doc, children, NULL, NULL
-    };
+    struct argp argp = { own, parse_subcommand, words->args, words->doc, children, NULL, NULL };
     auto_free char *name = text_fmt("divvy %s", s->subcommand);
     struct parse p = { s, &argp, name, arg, words->parser };
     unsigned flags = words->flags | ARGP_NO_ERRS | ARGP_NO_HELP;
