@@ -36,7 +36,7 @@ REQUESTS = {"slice": ("--slice", "1g.10gb", "--card", "h100"), "whole": ("--gpus
 # In this order, each job on the free A100 needs it back from the one before.
 NEW_JOBS = {**REQUESTS, "MIG on": ("--slice", "1g.5gb"), "MIG off": REQUESTS["whole"]}
 NAMES_THE_CAUSE = re.compile("driver|NVIDIA|not supported|permission|CAP_SYS_ADMIN|needs root|not found|no MIG|"
-                             "is hidden|is unresponsive", re.IGNORECASE)
+                             "does not support MIG|is hidden|is unresponsive", re.IGNORECASE)
 
 
 class Site:

@@ -61,6 +61,7 @@ def test_a_warning_comes_once_and_again_after_the_extension_that_it_names(box):
 
 
 @pytest.mark.slow
+@pytest.mark.unsanitized  # there the supervisor is not static, so its clock would move too
 def test_a_warning_offers_only_what_is_possible_and_each_attempt_gets_one(box):
     warnings = Warnings(box, "max_time: 2h\n")
     divvy, job = warnings.divvy, warnings.start()
