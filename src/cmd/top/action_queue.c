@@ -60,10 +60,10 @@ static int send_next(struct action_queue *q, const char *socket_path, int64_t no
                      json_t **ret, struct err *e)
 {
     const struct queued_action *item = &q->items[q->next];
-    /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): a freed queue has a count of 0 */
-    int r = q->call.fd < 0
-                ? api_call_start(&q->call, socket_path, "POST", item->path, item->body, e)
-                : 0;
+    int r = 0;
+    if (q->call.fd < 0)
+        /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): a freed queue has a count of 0 */
+        r = api_call_start(&q->call, socket_path, "POST", item->path, item->body, e);
     if (r < 0)
         return r;
     r = api_call_continue(&q->call, ret, e);

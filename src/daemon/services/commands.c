@@ -54,6 +54,7 @@ static int respond(struct daemon *d, const struct route_call *c, struct service 
 {
     if (failed)
         return commit_defer_error(d, c->req, failed);
+    /* NOLINTNEXTLINE(clang-analyzer-core.NullDereference): success sets the service */
     auto_free char *warning = s->stopped ? NULL : replica_warn_whole_gpu(s);
     json_t *j = service_to_json(s, c->who);
     if (warning)

@@ -26,7 +26,7 @@ struct script {
 
 static bool has_word(char *const *words, size_t count, const char *word)
 {
-    for (size_t i = 0; i < count; i++)
+    for (size_t i = 0; words && i < count; i++)
         if (text_same(words[i], word))
             return true;
     return false;

@@ -247,6 +247,7 @@ static void record_leads(struct run *r)
         if (code == -ENOTRECOVERABLE)
             verify_finding_record(&all[VERIFY_RESTORED], VERIFY_BROKEN, e.text);
         else if (why || code < 0)
+            /* NOLINTNEXTLINE(clang-analyzer-core.NullDereference): c is an array element */
             subcommand_note("the bundle has only a snapshot of gpu%u: %s", c->gpu.ordinal,
                             why ? why : e.text);
     }

@@ -155,6 +155,7 @@ static int add_vgpu(struct vgpu_host *goal, const struct gpu *c, const struct vg
         return err_set(e, -EINVAL, "gpu%u already has a vGPU with the UUID %s", c->ordinal,
                        entry->uuid);
     struct vgpu *v = vgpu_host_add(goal);
+    /* NOLINTNEXTLINE(clang-analyzer-core.NonNullParamChecker): check_target has found the type */
     memcpy(v->type, type->name, sizeof v->type);
     memcpy(v->uuid, entry->uuid, sizeof v->uuid);
     v->mem_bytes = type->mem_bytes;

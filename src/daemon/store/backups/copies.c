@@ -152,6 +152,7 @@ static bool is_private(const char *dir)
 {
     struct stat st;
     struct secure_path_rules rules = { .owner = geteuid(), .refused = 022 };
+    /* NOLINTNEXTLINE(clang-analyzer-core.NonNullParamChecker): find_destination has set it */
     return stat(dir, &st) == 0 && !(st.st_mode & 022) && secure_path_check(&rules, dir, NULL) == 0;
 }
 

@@ -25,9 +25,10 @@ static const char *const suffixes[] = { "-shm", "-journal", "-wal", "" };
 
 /* ---- opening ---- */
 
+/* The caller closes *ret, also after a failure. */
 static int open_as(const char *path, const char *name, int flags, struct store **ret, struct err *e)
 {
-    AUTO_PTR(store_close) struct store *s = mem_new(sizeof *s);
+    struct store *s = *ret = mem_new(sizeof *s);
     s->lock_fd = -1;
     s->path = text_dup(name);
     text_fit(s->boot_id, sizeof s->boot_id, clock_boot_id());
@@ -36,10 +37,7 @@ static int open_as(const char *path, const char *name, int flags, struct store *
         return db_failed(s->db, name, rc, e);
     (void)sqlite3_extended_result_codes(s->db, 1);      /* cannot fail on an open handle */
     (void)sqlite3_busy_timeout(s->db, BUSY_TIMEOUT_MS); /* likewise */
-    int r = db_run(s->db, name, "PRAGMA trusted_schema = OFF", e);
-    if (r == 0)
-        *ret = take_ptr(s);
-    return r;
+    return db_run(s->db, name, "PRAGMA trusted_schema = OFF", e);
 }
 
 int database_file_open_current(const char *dir, struct store **ret, struct err *e)
