@@ -70,8 +70,8 @@ static uint32_t query_path(struct driver *d, const struct gpu *a, const struct g
     const struct library *lib = &d->lib;
     driver_report_progress(d, a->bus_id);
     if (!lib->nvmlDeviceGetTopologyCommonAncestor ||
-        driver_find_gpu(d, a->uuid, &one) != NVML_SUCCESS ||
-        driver_find_gpu(d, b->uuid, &two) != NVML_SUCCESS ||
+        driver_gpu_at(d, a->index, &one) != NVML_SUCCESS ||
+        driver_gpu_at(d, b->index, &two) != NVML_SUCCESS ||
         lib->nvmlDeviceGetTopologyCommonAncestor(one, two, &level) != NVML_SUCCESS)
         return GPU_PATH_FARTHEST;
     return level < GPU_PATH_FARTHEST ? level : GPU_PATH_FARTHEST;
