@@ -173,6 +173,13 @@ int file_read(int dirfd, const char *path, size_t max, char **ret_data, size_t *
     return r; /* NOLINT(clang-analyzer-unix.Malloc): auto_free frees it */
 }
 
+bool file_is_elf(const char *path)
+{
+    char mark[4] = "";
+    auto_close int fd = open(path, O_RDONLY | O_CLOEXEC);
+    return fd >= 0 && read(fd, mark, sizeof mark) == sizeof mark && memcmp(mark, "\177ELF", 4) == 0;
+}
+
 int file_mkdirs(const char *path, mode_t mode, struct err *e)
 {
     auto_free char *p = text_dup(path);

@@ -32,6 +32,9 @@ int file_rewrite(const char *path, const void *data, size_t len, mode_t mode, st
 int file_read(int dirfd, const char *path, size_t max, char **ret_data, size_t *ret_len,
               struct err *e);
 
+/* Returns true if a regular file is a compiled program. Reads only its first bytes. */
+bool file_is_elf(const char *path);
+
 /* mkdir -p; parents 0755, the last one `mode`. Directories that exist are left as they are. */
 int file_mkdirs(const char *path, mode_t mode, struct err *e);
 

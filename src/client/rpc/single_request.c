@@ -171,7 +171,7 @@ static int wait_readable(const struct client *c, int64_t until_us, struct err *e
 /* -EPIPE: the connection was closed before the first byte of the response. */
 static int read_response(struct client *c, int64_t until_us, struct http_response *a, struct err *e)
 {
-    char buf[65536];
+    char buf[8192]; /* small: the build zeroes it, which costs a page fault per page */
     bool began = false;
     int r = HTTP_MORE;
     while (r == HTTP_MORE) {

@@ -65,14 +65,10 @@ static char *typed_before(const struct session *session, const struct submission
 /* A missing file, a directory or the path of an ELF program is a command, not a script. */
 static bool is_script(const char *path)
 {
-    char mark[4] = "";
     struct stat st;
     if (stat(path, &st) < 0 ? errno == ENOENT || errno == ENOTDIR : S_ISDIR(st.st_mode))
         return false;
-    if (!strchr(path, '/') || !S_ISREG(st.st_mode))
-        return true;
-    auto_close int fd = open(path, O_RDONLY | O_CLOEXEC);
-    return fd < 0 || read(fd, mark, sizeof mark) != sizeof mark || memcmp(mark, "\177ELF", 4) != 0;
+    return !strchr(path, '/') || !S_ISREG(st.st_mode) || !file_is_elf(path);
 }
 
 /* Returns the command line that runs the file in command[0] as a program. */

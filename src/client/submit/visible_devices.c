@@ -170,7 +170,7 @@ static void search_file(struct search *s, const char *name, bool by_shell)
     auto_free char *text = NULL;
     struct stat st;
     if (s->files++ < FILES_MAX && stat(path, &st) == 0 && S_ISREG(st.st_mode) &&
-        st.st_size <= FILE_BYTES_MAX &&
+        st.st_size <= FILE_BYTES_MAX && !file_is_elf(path) &&
         file_read(AT_FDCWD, path, FILE_BYTES_MAX, &text, NULL, NULL) == 0)
         search_script(s, name, text, by_shell);
 }
