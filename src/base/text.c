@@ -485,8 +485,11 @@ void text_make_printable(char *s)
 
 bool text_is_utf8(const char *s)
 {
-    for (; *s; s += utf8_len((const unsigned char *)s))
-        if (utf8_len((const unsigned char *)s) == 0)
+    for (const unsigned char *p = (const unsigned char *)s; *p;) {
+        size_t len = *p < 0x80 ? 1 : utf8_len(p);
+        if (!len)
             return false;
+        p += len;
+    }
     return true;
 }

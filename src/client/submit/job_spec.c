@@ -188,7 +188,7 @@ static int read_request(const struct job_options *o, struct request *ret, struct
 static const char *find_variable(char *const *env, const char *name, size_t len)
 {
     for (size_t i = 0; env && env[i]; i++)
-        if (strncmp(env[i], name, len) == 0 && env[i][len] == '=')
+        if (env[i][0] == name[0] && strncmp(env[i], name, len) == 0 && env[i][len] == '=')
             return env[i];
     return NULL;
 }

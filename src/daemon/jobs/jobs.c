@@ -305,9 +305,9 @@ static void leave_attempt(struct job *j, struct now now)
 
 static void notify_transition(struct job *j, enum job_event ev)
 {
-    struct reason why;
     if (j->state != JOB_RUNNING && ev != JOB_EV_REQUEUE && !job_state_ended(j->state))
         return;
+    struct reason why;
     job_why(j, &why);
     job_notify_reason(j,
                       j->state == JOB_RUNNING ? NOTIFICATION_START

@@ -66,12 +66,23 @@ static struct inventory_gpu *gpus_in_observed_mode(const struct daemon *d)
     return gpus;
 }
 
+static bool has_fixed_mode(const struct inventory *inv)
+{
+    for (size_t i = 0; i < inv->gpu_count; i++)
+        if (inventory_mig_mode_is_fixed(&inv->gpus[i]))
+            return true;
+    return false;
+}
+
 char *submit_warn_request(const struct daemon *d, const struct request *r)
 {
     struct inventory observed = *gpus_cached_inventory(d);
-    auto_free struct inventory_gpu *gpus = gpus_in_observed_mode(d);
-    observed.gpus = gpus;
-    char *fixed = warn_fixed_mode(&observed, r);
+    char *fixed = NULL;
+    if (has_fixed_mode(&observed)) { /* the copy is too costly for every submission */
+        auto_free struct inventory_gpu *gpus = gpus_in_observed_mode(d);
+        observed.gpus = gpus;
+        fixed = warn_fixed_mode(&observed, r);
+    }
     if (fixed || !place_mixes_models(gpus_cached_inventory(d), r))
         return fixed;
     return text_dup("warning: this job gets a mix of GPU models, because no single model here has "
