@@ -81,10 +81,10 @@ def test_a_session_is_open_as_long_as_the_job(pam, box):
     hook = box.folder / "hook"
     hook.write_text(f"#!/bin/sh\necho $PAM_TYPE $PAM_USER >>{said}\n")
     hook.chmod(0o755)
-    job = int(divvy.run("submit", "--output", box.folder / "log", "--", "sh", "-c",
-                        f"cat {said}; echo ran >>{said}", user=65534).stdout)
     said.touch()
     said.chmod(0o666)
+    job = int(divvy.run("submit", "--output", box.folder / "log", "--", "sh", "-c",
+                        f"cat {said}; echo ran >>{said}", user=65534).stdout)
     assert divvy.wait(job)["state"] == "completed"
     assert output(box) == ["open_session", "nobody"]
     assert said.read_text().splitlines() == ["open_session nobody", "ran", "close_session nobody"]
