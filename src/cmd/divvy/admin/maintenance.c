@@ -349,7 +349,7 @@ static int plan(struct session *s, const struct maintenance_call *m)
     auto_json json_t *body = json_object();
     if (m->count < 3)
         return subcommand_usage_error(
-            s, "specify a start and an end: divvy maintenance plan 22:00 now+12h gpu0");
+            s, "specify a start and an end: divvy maintenance plan 22:00 06:00 gpu0");
     if (timestamp_parse(m->argv[1], now_us, "FROM", &from_us, &e) < 0 ||
         timestamp_parse_end(m->argv[2], now_us, from_us, "UNTIL", &until_us, &e) < 0)
         return subcommand_usage_error(s, "%s", e.text);
