@@ -89,6 +89,7 @@ def opens_device_nodes() -> bool:
 
 
 FEATURES: dict[str, Callable[[], object]] = {
+    "other users": lambda: os.getuid() == 0 and succeeds("setpriv", "--reuid=65534", "--regid=65534", "--clear-groups", "true"),
     "Landlock": lambda: ctypes.CDLL(None).syscall(SYS_LANDLOCK_CREATE_RULESET, None, 0, 1) > 0,
     "cgroups": lambda: has("cgroup v2") or any(map(controller, ("devices", "memory", "pids"))),
     "cgroup v2": lambda: writable_mount("cgroup2"),
