@@ -1,5 +1,6 @@
 """scripts/prepare on each distribution, with a substituted os-release and mock package tools."""
 import pathlib
+import re
 import shutil
 import subprocess
 
@@ -13,18 +14,20 @@ MINT = 'ID=linuxmint\nID_LIKE="ubuntu debian"\nVERSION_CODENAME=vera\nUBUNTU_COD
 @pytest.fixture
 def prepare(tmp_path):
     """Returns the finished process and the words of the privileged commands that it ran."""
-    for name in ("env", "fmt", "grep", "sed", "sort", "tr"):
+    for name in ("dirname", "env", "fmt", "grep", "sed", "sort", "tail", "tr", "true"):
         (tmp_path / name).symlink_to(shutil.which(name))
 
-    def run(release, task="check", installed=(), uid=0, apt_status=0):
+    def run(release, task="check", installed=(), uid=0, apt_status=0, sudo='exec "$@"', tools=()):
         calls = tmp_path / "calls"
         calls.write_text("")
         (tmp_path / "os-release").write_text(release)
-        for name, body in {"id": f"echo {uid}", "sudo": f'echo sudo >>{calls}; exec "$@"',
-                           "apt-get": f'echo "$@" >>{calls}; exit {apt_status}',
+        for name, body in {"id": f"echo {uid}", "sudo": f"echo sudo >>{calls}; {sudo}", **dict.fromkeys(tools, ""),
+                           "apt-get": f'echo "$@" >>{calls}; echo "output of $1"; exit {apt_status}',
                            "dpkg-query": "\n".join(f"echo '{line}'" for line in installed)}.items():
             (tmp_path / name).write_text(f"#!/bin/sh\n{body}\n")
             (tmp_path / name).chmod(0o755)
+        if not sudo:
+            (tmp_path / "sudo").unlink()
         done = subprocess.run([ROOT / "scripts/prepare", task], text=True, capture_output=True, check=False,
                               env={"PATH": tmp_path, "OS_RELEASE": tmp_path / "os-release"})
         return done, calls.read_text().split()
@@ -49,7 +52,7 @@ def test_packages_are_installed_under_the_names_of_the_release(prepare, release,
 def test_the_demo_installs_no_test_tools_and_uses_sudo(prepare):
     done, words = prepare(JAMMY, "demo", uid=1000)
     assert done.returncode == 0 and "meson" in done.stdout
-    assert words.count("sudo") == 2 and "meson" in words and "podman" not in words
+    assert words.count("sudo") == 3 and "meson" in words and "podman" not in words
 
 
 def test_plain_check_installs_no_linters_or_packaging_tools(prepare):
@@ -72,6 +75,28 @@ def test_apt_is_not_run_when_nothing_is_missing(prepare):
 def test_a_failed_installation_fails_with_advice(prepare):
     done, _ = prepare(JAMMY, apt_status=100)
     assert done.returncode == 1 and "add-apt-repository universe" in done.stdout
+    assert "output of install" in done.stdout
+
+
+@pytest.mark.parametrize("sudo, reason", [(None, "there is no sudo"), ("exit 1", "sudo did not let you")])
+def test_a_user_who_cannot_install_gets_the_command_for_an_administrator(prepare, sudo, reason):
+    done, words = prepare(JAMMY, "demo", uid=1000, sudo=sudo)
+    assert done.returncode == 1 and words == (["sudo"] if sudo else [])
+    assert reason in done.stdout and "universe" not in done.stdout
+    assert {"apt-get", "install", "meson"} <= set(done.stdout.splitlines()[-1].split())
+
+
+@pytest.mark.parametrize("task, status", [("demo", 0), ("check", 1)])
+def test_only_the_demo_can_do_with_tools_from_elsewhere(prepare, task, status):
+    done, _ = prepare(JAMMY, task, uid=1000, sudo=None, tools=("gcc", "meson", "ninja", "pkg-config", "python3"))
+    assert done.returncode == status
+
+
+def test_the_build_dependencies_are_those_of_the_control_file(prepare):
+    control = re.sub(r"^#.*\n| \(.*?\)", "", (ROOT / "dist/debian/control").read_text(), flags=re.M)
+    listed = {name.strip() for name in re.search(r"Build-Depends:(.*?)\n\S", control, re.S)[1].split(",")}
+    assert listed - set(prepare(JAMMY, "package")[1]) == {"debhelper-compat"}
+    assert {"libyaml-dev", "libslurm-dev", "debhelper"} & set(prepare(JAMMY, "demo")[1]) == {"libyaml-dev"}
 
 
 @pytest.mark.parametrize("release, reason", [
