@@ -1381,7 +1381,7 @@ components:
         services_stopped: {type: integer, description: The number of configured services that are stopped}
         ending: {type: boolean, description: The end of maintenance was requested}
         trouble: {type: string, nullable: true, description: The reason why maintenance is blocked}
-        holders: {type: array, items: {type: string}, description: "In phase `draining`, the holders of the GPUs. In phase `waiting`, the processes that have them open"}
+        holders: {type: array, items: {type: string}, description: "In phase `draining`, the holders of the GPUs. In phase `waiting`, the processes that have them open. In phase `away`, a note on processes that could not be checked"}
         out:
           type: array
           description: GPUs that did not return to service. Repeating `end` retries them

@@ -119,3 +119,8 @@ def require(*features: str) -> None:
     missing = [feature for feature in features if not has(feature)]
     if missing:
         pytest.skip(f"the host lacks: {', '.join(missing)}")
+
+
+def without(capability: str) -> list[str]:
+    """The words before a command that make it lack the capability, as it does in a container."""
+    return ["setpriv", f"--bounding-set=-{capability}"] if os.getuid() == 0 else []

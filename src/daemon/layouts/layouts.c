@@ -83,7 +83,7 @@ static void check_holders(const struct daemon *d, const struct inventory_gpu *c,
     if (d->config.mode_services.count)
         return; /* only the change shows which processes remain after they stop */
     openers_find(NULL, &c->gpu, NOT_AN_INSTANCE, &h);
-    if (!openers_block(&h))
+    if (!openers_first_blocking(&h))
         return;
     openers_format_summary(&who, &h, WORDING_RELEASED, NULL, NULL);
     phrase_add(&why, PHRASE_OPENERS_BLOCK, WORDING_RELEASED,

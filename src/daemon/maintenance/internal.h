@@ -30,6 +30,7 @@ struct maintenance {
     /* WAITING */
     json_t *there; /* descriptions of the processes at the last check; NULL: not checked yet */
     bool closing;  /* there were none: running plans finish, and no new ones start */
+    size_t hidden; /* processes that the last check could not inspect */
     /* RETURNING */
     bool checked; /* the versions match */
     bool fabric;  /* there is a fabric manager */

@@ -205,12 +205,18 @@ static void add_openers(struct daemon *d, const struct gpu *c, const struct open
         /* on failure the list is only shorter */
         (void)json_array_append_new(list, json_string(t.buf));
     }
-    if (h->hidden && openers_block(h)) {
-        AUTO(text) struct text notes = TEXT_INIT;
-        openers_format_notes(&notes, h, WORDING_RELEASED);
-        auto_free char *line = text_fmt("gpu%u: %s", c->ordinal, notes.buf);
-        (void)json_array_append_new(list, json_string(line));
-    }
+}
+
+/* Processes that cannot be inspected are not waited for, so the administrator must know of them. */
+static void report_hidden(struct maintenance *m)
+{
+    AUTO(text) struct text t = TEXT_INIT;
+    openers_format_summary(&t, &(struct openers){ .hidden = m->hidden }, WORDING_RELEASED, NULL,
+                           NULL);
+    if (!t.len)
+        return;
+    log_line(LOG_WARN, "maintenance: %s", t.buf);
+    m->there = json_pack("[s]", t.buf);
 }
 
 /* Checks the driver's process list and open device nodes, including those of jobs. */
@@ -219,6 +225,7 @@ static bool any_openers(struct daemon *d)
     struct maintenance *m = d->maintenance;
     json_t *list = json_array();
     bool block = false;
+    m->hidden = 0;
     for (size_t i = 0; i < gpus_count(d); i++) {
         AUTO(openers) struct openers h = OPENERS_INIT;
         const struct gpu_record *c = gpus_at(d, i);
@@ -228,7 +235,8 @@ static bool any_openers(struct daemon *d)
         if (gpus_driver_error(d))
             seen.process_count = 0; /* the list is stale; open device nodes are still found */
         openers_find(d->paths.driver_root, &seen, NOT_AN_INSTANCE, &h);
-        block = block || openers_block(&h);
+        block = block || openers_first_blocking(&h);
+        m->hidden = h.hidden > m->hidden ? h.hidden : m->hidden;
         add_openers(d, &c->last, &h, list);
     }
     json_decref(m->there);
@@ -250,6 +258,7 @@ static void release_when_unused(struct daemon *d)
     if (reconfig_affects_gpu(d, NULL))
         return;
     maintenance_enter(d, MAINTENANCE_AWAY);
+    report_hidden(m);
     maintenance_release_driver(d);
 }
 

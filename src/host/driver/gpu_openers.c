@@ -206,12 +206,21 @@ static bool is_divvy_process(int proc, pid_t pid)
     return named && fstatat(proc, path, &st, 0) == 0 && (st.st_uid == 0 || st.st_uid == geteuid());
 }
 
-static void add_openers(struct openers *h, const struct nodes *n, DIR *proc)
+/* Only a process of the driver's system can have its GPUs open, and init does not. */
+static bool may_use_driver(const char *driver_root, pid_t pid)
+{
+    auto_free char *name = text_fmt("/proc/%d", (int)pid);
+    auto_free char *path = file_under(driver_root, name);
+    return pid != 1 && access(path, F_OK) == 0;
+}
+
+static void add_openers(struct openers *h, const char *driver_root, const struct nodes *n,
+                        DIR *proc)
 {
     for (pid_t pid; proc_next(proc, &pid);) {
         bool hidden = false;
         const struct node *node = open_node(n, dirfd(proc), pid, &hidden);
-        h->hidden += hidden && pid != 1; /* init does not use GPUs */
+        h->hidden += hidden && may_use_driver(driver_root, pid);
         if (!node || is_divvy_process(dirfd(proc), pid))
             continue;
         struct opener *holder = add_opener(h, dirfd(proc), pid);
@@ -261,7 +270,7 @@ void openers_find(const char *driver_root, const struct gpu *c, uint32_t gi, str
     add_listed(ret, c, gi, proc ? dirfd(proc) : -1);
     find_nodes(&n, root, c, gi);
     if (proc && n.count)
-        add_openers(ret, &n, proc);
+        add_openers(ret, root, &n, proc);
     free(n.list);
     ret->drm = gi == NOT_AN_INSTANCE && openers_drm_holds_gpus(root);
     if (ret->count)
@@ -291,11 +300,6 @@ const struct opener *openers_first_blocking(const struct openers *h)
         if (h->list[i].listed || strcmp(h->list[i].name, "nvidia-persiste") != 0)
             return &h->list[i];
     return NULL;
-}
-
-bool openers_block(const struct openers *h)
-{
-    return lacks_ptrace(h) || openers_first_blocking(h);
 }
 
 /* ---- formatting ---- */

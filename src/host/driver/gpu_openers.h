@@ -13,7 +13,10 @@
  *         opener_format(&t, &h.list[i], user_name, NULL);
  *
  * The caller, divvyd and its children are omitted, because Divvy releases a GPU before changing it.
- * Processes that the caller may not inspect are counted in `hidden`.
+ *
+ * Processes that the caller may not inspect are counted in `hidden`, if the driver root's /proc has
+ * them. They are reported but block nothing: a container always has some, the driver lists those
+ * that compute, and it refuses a change itself while the GPU is open.
  */
 #ifndef DIVVY_HOST_DRIVER_GPU_OPENERS_H
 #define DIVVY_HOST_DRIVER_GPU_OPENERS_H
@@ -80,13 +83,6 @@ bool openers_pid_has_open(const char *driver_root, const struct gpu *c, uint32_t
  * because it may release the GPU when the driver asks; it matters only after the driver has refused.
  */
 const struct opener *openers_first_blocking(const struct openers *h);
-
-/*
- * Returns true if a process blocks a mode change, or might. For root, hidden processes count,
- * because without CAP_SYS_PTRACE they could be anything. For other users they are normal, and do
- * not count.
- */
-bool openers_block(const struct openers *h);
 
 /* Returns a user's name, or NULL if unknown. */
 typedef const char *(*opener_user_fn)(uid_t uid, void *arg);

@@ -1,10 +1,12 @@
 """Maintenance: cards are given to the administrator, and come back as they were."""
 import re
 import subprocess
+import sys
 
 import pytest
 
 import harness
+import host
 from layouts import BUSY, PARTIAL, apply, end, opener, places, slices
 from short_jobs import blocker, let_go
 
@@ -65,6 +67,22 @@ def test_a_job_is_waited_for_and_named(box, told):
         waiting.stdout.close()
     assert phase(box) == "away"
     box.divvy.run("maintenance", "end")
+
+
+def test_a_process_that_cannot_be_inspected_is_reported_and_blocks_nothing(box, machine):
+    box.divvy.under = host.without("sys_ptrace")
+    box.divvy.configure("mode_hold: 0s\ncards:\n  default: {pool: queue, mode: auto}\n")
+    box.divvy.start()
+    undumpable = "import ctypes, sys; print(ctypes.CDLL(None).prctl(4, 0), flush=True); sys.stdin.read()"
+    with subprocess.Popen([sys.executable, "-c", undumpable], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as hidden:
+        assert hidden.stdout.readline() == b"0\n"
+        (machine.folder / f"root/proc/{hidden.pid}").mkdir()
+        apply(box, KEPT)
+        begun = box.divvy.run("maintenance", "begin").stdout
+    assert "Divvy has released gpu0" in begun and "not waited for: 1 process " in begun
+    assert "as root on the host" in begun and "maintenance: 1 process " in box.divvy.said()
+    box.divvy.run("maintenance", "end")
+    assert "not waited for" not in box.divvy.run("maintenance", "begin").stdout
 
 
 def test_one_card_drains_and_the_other_works(box, told):

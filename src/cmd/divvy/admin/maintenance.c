@@ -175,7 +175,11 @@ static void add_state(struct text *t, const struct maintenance_view *v)
             text_addf(t, ": %s\n", phase_text(v->phase));
         }
         for (size_t i = 0; i < json_array_size(v->holders); i++)
-            text_addf(t, "  blocked by: %s\n", json_string_value(json_array_get(v->holders, i)));
+            text_addf(t, "  %s: %s\n",
+                      text_same(v->phase, "away") ? "not waited for" : "blocked by",
+                      json_string_value(json_array_get(v->holders, i)));
+        if (is_released(v) && json_array_size(v->holders))
+            text_add(t, "  If a GPU is still in use, look for the process as root on the host.\n");
         if (v->error)
             text_addf(t, "  %s\n", v->error);
     } else if (v->out_count) {

@@ -60,7 +60,7 @@ void layout_work_find_holders(struct layout_work *w)
         else if (w->rules[i] && ch->verdict == LAYOUT_BUSY)
             find_on_slices(c, &w->holders[i]);
         if (changes_mode && needs_exclusive_access(c, ch) && !w->inv.stops_services &&
-            openers_block(&w->holders[i]))
+            openers_first_blocking(&w->holders[i]))
             mark_busy(ch);
     }
 }

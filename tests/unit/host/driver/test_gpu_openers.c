@@ -20,7 +20,6 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "host/driver/gpu_openers.h"
-#include "lib/host.h"
 
 static char root[] = "/tmp/divvy-holders-XXXXXX";
 
@@ -112,7 +111,6 @@ static void openers_are_found_and_known_services_named(void **state)
     assert_false(found->listed);
     assert_null(holder_of(&h, other));
     assert_ptr_equal(openers_first_blocking(&h), found);
-    assert_true(openers_block(&h));
     assert_true(openers_pid_has_open(root, &gpu, NOT_AN_INSTANCE, dcgm));
     assert_false(openers_pid_has_open(root, &gpu, NOT_AN_INSTANCE, other));
     opener_format(&t, found, NULL, NULL);
@@ -209,7 +207,7 @@ static void persistenced_alone_does_not_block(void **state)
     openers_find(root, &gpu, NOT_AN_INSTANCE, &h);
     assert_int_equal(h.count, 1);
     assert_string_equal(h.list[0].service->stop, "systemctl stop nvidia-persistenced");
-    assert_false(openers_block(&h));
+    assert_null(openers_first_blocking(&h));
     end(pid);
 }
 
@@ -246,72 +244,48 @@ static void the_display_module_is_named(void **state)
     put("/sys/module/nvidia_drm/parameters/modeset", "N\n"); /* reset for later tests */
 }
 
-/* Runs in a child as nobody. Returns 0 if hidden processes are reported but do not block. */
-static int look_as_nobody(void)
-{
-    AUTO(openers) struct openers h = OPENERS_INIT;
-    AUTO(text) struct text t = TEXT_INIT;
-    if (chmod(root, 0755) < 0 || setuid(65534) < 0)
-        return 1;
-    openers_find(root, &gpu, NOT_AN_INSTANCE, &h);
-    openers_format_notes(&t, &h, WORDING_RELEASED);
-    if (!h.hidden || openers_block(&h) || t.len)
-        return 2;
-    openers_format_summary(&t, &h, WORDING_RELEASED, NULL, NULL);
-    return t.len && strstr(t.buf, "cannot be looked into; root sees") ? 0 : 3;
-}
-
-static int status_of(int look(void))
-{
-    int status = -1;
-    pid_t pid = fork();
-    if (pid == 0)
-        _exit(look());
-    return waitpid(pid, &status, 0) == pid ? status : -1;
-}
-
-static void hidden_processes_are_counted(void **state)
-{
-    (void)state;
-    host_require_root(); /* needs another user's process to be sure of one */
-    assert_int_equal(status_of(look_as_nobody), 0);
-}
-
-/* Drops root's ability to inspect other users' processes. */
-static int drop_ptrace(void)
+static void set_ptrace(bool allowed)
 {
     struct __user_cap_header_struct head = { .version = _LINUX_CAPABILITY_VERSION_3 };
     struct __user_cap_data_struct caps[2];
-    if (syscall(SYS_capget, &head, caps) < 0)
-        return -1;
-    caps[0].effective &= ~(1u << CAP_SYS_PTRACE);
-    return (int)syscall(SYS_capset, &head, caps);
+    assert_int_equal(syscall(SYS_capget, &head, caps), 0);
+    caps[0].effective = caps[0].permitted & ~(allowed ? 0 : 1u << CAP_SYS_PTRACE);
+    assert_int_equal(syscall(SYS_capset, &head, caps), 0);
 }
 
-/* Runs in a child. Returns 0 if processes hidden from root block and are reported. */
-static int look_without_ptrace(void)
+/* Searches while a process runs that nobody may inspect without CAP_SYS_PTRACE. */
+static void find_beside_hidden(bool in_driver_root, struct openers *ret)
 {
-    AUTO(openers) struct openers h = OPENERS_INIT;
-    AUTO(text) struct text t = TEXT_INIT;
-    if (drop_ptrace() < 0)
-        return 1;
-    openers_find(root, &gpu, NOT_AN_INSTANCE, &h);
-    openers_format_notes(&t, &h, WORDING_RELEASED);
-    bool told = t.len && strstr(t.buf, "may have the card open") && strstr(t.buf, "CAP_SYS_PTRACE");
-    return h.hidden && openers_block(&h) && told ? 0 : 2;
+    assert_int_equal(prctl(PR_SET_DUMPABLE, 0), 0);
+    pid_t pid = start("ssh-agent", "/dev/nvidia4");
+    assert_int_equal(prctl(PR_SET_DUMPABLE, 1), 0);
+    auto_free char *entry = text_fmt("/proc/%d/comm", (int)pid);
+    if (in_driver_root)
+        put(entry, "ssh-agent\n");
+    set_ptrace(false);
+    openers_find(root, &gpu, NOT_AN_INSTANCE, ret);
+    set_ptrace(true);
+    end(pid);
 }
 
-static void processes_hidden_from_root_block(void **state)
+static void hidden_processes_of_another_system_do_not_count(void **state)
 {
     (void)state;
-    host_require_root(); /* hidden processes are normal for other users */
-    pid_t other = start("python3", "/dev/nvidia4");
-    int status = status_of(look_without_ptrace);
     AUTO(openers) struct openers h = OPENERS_INIT;
-    openers_find(root, &gpu, NOT_AN_INSTANCE, &h);
-    end(other);
-    assert_int_equal(status, 0);
-    assert_false(openers_block(&h));
+    find_beside_hidden(false, &h);
+    assert_int_equal(h.hidden, 0);
+}
+
+static void hidden_processes_are_reported_and_do_not_block(void **state)
+{
+    (void)state;
+    AUTO(openers) struct openers h = OPENERS_INIT;
+    AUTO(text) struct text t = TEXT_INIT;
+    find_beside_hidden(true, &h);
+    assert_int_equal(h.hidden, 1);
+    assert_null(openers_first_blocking(&h));
+    openers_format_summary(&t, &h, WORDING_RELEASED, NULL, NULL);
+    assert_non_null(strstr(t.buf, geteuid() == 0 ? "CAP_SYS_PTRACE" : "root sees it"));
 }
 
 int main(void)
@@ -324,8 +298,8 @@ int main(void)
         cmocka_unit_test(persistenced_alone_does_not_block),
         cmocka_unit_test(divvyd_and_the_caller_are_omitted),
         cmocka_unit_test(the_display_module_is_named),
-        cmocka_unit_test(hidden_processes_are_counted),
-        cmocka_unit_test(processes_hidden_from_root_block),
+        cmocka_unit_test(hidden_processes_of_another_system_do_not_count),
+        cmocka_unit_test(hidden_processes_are_reported_and_do_not_block),
     };
     return cmocka_run_group_tests(tests, make_root, remove_root);
 }
