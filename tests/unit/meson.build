@@ -121,6 +121,7 @@ endif
 wrapped = {
   'core/sched/sched_cost': ['place_request', 'priority_next', 'reserved_capacity_compute', 'allocation_conflicts'],
   'daemon/handlers/handlers': ['map_next'],
+  'host/jobdir/jobdir': ['faccessat'],
   'libdivvy/divvy': ['malloc', 'calloc', 'asprintf', '__asprintf_chk'],
 }
 

@@ -208,7 +208,10 @@ int jobdir_state(int dir, struct err *e)
         return started ? JOBDIR_STARTED_ALIVE : JOBDIR_STARTING;
     if (file_exists_at(dir, "exit"))
         return JOBDIR_ENDED;
-    return file_exists_at(dir, "started") ? JOBDIR_STARTED_DEAD : JOBDIR_NEW;
+    if (started)
+        return JOBDIR_STARTED_DEAD;
+    /* A supervisor may have taken the lock since it was tested. */
+    return file_exists_at(dir, "started") ? jobdir_state(dir, e) : JOBDIR_NEW;
 }
 
 int jobdir_claim(int dir, int *ret_lock, struct err *e)

@@ -177,6 +177,36 @@ static void state_follows_the_files_and_the_lock(void **state)
     assert_int_equal(jobdir_state(dir, &e), JOBDIR_ENDED);
 }
 
+/* A supervisor that starts just before the given check for a file, counted from 1. */
+static struct {
+    int check, lock;
+} racer;
+
+/* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the linker's names */
+int __real_faccessat(int dir, const char *name, int mode, int flags);
+int __wrap_faccessat(int dir, const char *name, int mode, int flags);
+int __wrap_faccessat(int dir, const char *name, int mode, int flags)
+{
+    if (racer.check && --racer.check == 0) {
+        assert_int_equal(jobdir_claim(dir, &racer.lock, NULL), 0);
+        write_raw(dir, "started", "");
+    }
+    return __real_faccessat(dir, name, mode, flags);
+}
+/* NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */
+
+static void a_supervisor_that_starts_during_the_check_is_alive(void **state)
+{
+    (void)state;
+    auto_close int dir = make_dir();
+    for (int check = 1; check <= 4; check++) {
+        racer.check = check;
+        assert_int_equal(jobdir_state(dir, NULL), JOBDIR_STARTED_ALIVE);
+        assert_int_equal(close(racer.lock), 0);
+        assert_int_equal(unlinkat(dir, "started", 0), 0);
+    }
+}
+
 static void lock_is_exclusive_and_testing_does_not_take_it(void **state)
 {
     (void)state;
@@ -440,6 +470,7 @@ int main(void)
         WITH_JOBS(dir_is_made_once_and_only_for_its_owner),
         WITH_JOBS(spec_of_a_later_release_is_read_or_refused_by_its_v),
         WITH_JOBS(state_follows_the_files_and_the_lock),
+        WITH_JOBS(a_supervisor_that_starts_during_the_check_is_alive),
         WITH_JOBS(lock_is_exclusive_and_testing_does_not_take_it),
         WITH_JOBS(a_started_attempt_cannot_be_claimed),
         WITH_JOBS(started_and_exit_round_trip),
