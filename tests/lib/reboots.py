@@ -1,5 +1,4 @@
 """reboots.py - reboots a kill_world.World: its processes die, /run is emptied and the boot ID changes."""
-import errno
 import os
 import pathlib
 import shutil
@@ -8,6 +7,7 @@ import uuid
 
 import pytest
 
+import cgroups
 import harness
 import invariants
 
@@ -27,17 +27,6 @@ def halted(pid):
         return pathlib.Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] != "R"
     except (ProcessLookupError, FileNotFoundError):
         return True
-
-
-def removed(cgroup):
-    """A dying process leaves its cgroup only after it has released its memory, and with it its environment."""
-    try:
-        cgroup.rmdir()
-    except OSError as error:
-        if error.errno != errno.EBUSY:
-            raise
-        return False
-    return True
 
 
 class Boots:
@@ -63,7 +52,7 @@ class Boots:
         harness.until(lambda: not [kill(pid) for pid in w.divvy.processes()], "everything is dead")
         w.divvy.daemon.wait()
         for folder in invariants.cgroups(w):
-            harness.until(lambda: removed(folder), "its processes have left the cgroup")
+            cgroups.remove(folder)
         w.box.machine.sim("reboot", "--kill")
         shutil.rmtree(w.divvy.root / "run")
         self.new_id()

@@ -10,6 +10,7 @@ import tempfile
 
 import pytest
 
+import cgroups
 import harness
 from harness import until
 
@@ -30,6 +31,7 @@ class Attempt:
         self.dir = self.jobs / "7.1"
         self.tree = f"/divvy-test-{folder.name}"
         self.process = None
+        self.under = []  # a program that execs the supervisor
         self.jobs.mkdir(mode=0o700)
         self.work.mkdir(mode=0o755)
         if os.getuid() == 0:
@@ -57,7 +59,7 @@ class Attempt:
         return self
 
     def start(self):
-        self.process = subprocess.Popen([SUPERVISE, self.dir], stdin=subprocess.DEVNULL,
+        self.process = subprocess.Popen([*self.under, SUPERVISE, self.dir], stdin=subprocess.DEVNULL,
                                         stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
         return self
 
@@ -107,12 +109,9 @@ class Attempt:
             self.process.kill()
             self.process.wait()
         harness.kill_all(self.alive)
-        for mount in [UNIFIED, *pathlib.Path("/sys/fs/cgroup").glob("*")]:
-            top = mount / self.tree[1:] if mount else None
-            if top and top.is_dir():
-                for path in sorted((p for p in top.rglob("*") if p.is_dir()), reverse=True):
-                    path.rmdir()
-                top.rmdir()
+        for top in [harness.CGROUPS / self.tree[1:], *harness.CGROUPS.glob(f"*{self.tree}")]:
+            for path, _, _ in os.walk(top, topdown=False):
+                cgroups.remove(pathlib.Path(path))
 
 
 @pytest.fixture
