@@ -28,8 +28,8 @@ bool signal_skips_shell(const char *program, const char *cmdline, const char *st
     const char *line = strstr(status, "\nSigCgt:");
     if (!line || sscanf(line, "\nSigCgt: %" SCNx64, &caught) != 1 || caught >> (sig - 1) & 1)
         return false;
-    if (strcmp(name, "busybox") == 0) /* a multi-call binary: use argv[0] */
-        name = file_base_name(cmdline);
+    if (!name[0] || strcmp(name, "busybox") == 0)
+        name = file_base_name(cmdline + (cmdline[0] == '-')); /* a login shell has a dash */
     return STRING_TABLE_HAS(name, shells);
 }
 

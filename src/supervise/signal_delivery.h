@@ -35,7 +35,8 @@ bool signal_target_has_exited(pid_t pid);
 /*
  * Returns true if the process is a shell with no handler for `sig`. `program` is its executable
  * ("/usr/bin/bash"; the process name would be the script's), `cmdline` its command line, and
- * `status` the text of /proc/PID/status. Pure.
+ * `status` the text of /proc/PID/status. argv[0] decides for a multi-call binary, and if `program`
+ * is "": without CAP_SYS_PTRACE, not even root can read that of another user's process. Pure.
  */
 bool signal_skips_shell(const char *program, const char *cmdline, const char *status, int sig);
 

@@ -4,15 +4,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "base/cleanup.h"
 #include "base/parse/string_table.h"
 #include "supervise/signal_delivery.h"
 
 #define POLL_US (CLOCK_SECOND / 10) /* there is no event for the other processes exiting */
-#define STOP_TRIES 50
-#define STOP_WAIT_NS 1000000
 
 void shell_guard_done(struct shell_guard *k)
 {
@@ -58,22 +55,12 @@ static bool is_held(const struct shell_guard *k, pid_t pid)
     return false;
 }
 
-/* Stops a shell and waits until it has stopped; an earlier signal would still kill it. */
 static void hold(struct shell_guard *k, pid_t pid, int sig)
 {
     if (is_held(k, pid) || !signal_skips_process(pid, sig) || kill(pid, SIGSTOP) < 0)
         return;
-    for (int tries = 0; tries < STOP_TRIES; tries++) {
-        auto_free char *status = signal_target_read_status(pid);
-        if (status && strstr(status, "\nState:\tT")) {
-            ARRAY_ROOM(k->held, k->alloc, k->count + 1);
-            k->held[k->count++] = pid;
-            return;
-        }
-        /* may be interrupted */
-        (void)nanosleep(&(struct timespec){ .tv_nsec = STOP_WAIT_NS }, NULL);
-    }
-    (void)kill(pid, SIGCONT); /* it exited, or is blocked in the kernel */
+    ARRAY_ROOM(k->held, k->alloc, k->count + 1);
+    k->held[k->count++] = pid;
 }
 
 struct walk {
@@ -129,7 +116,9 @@ void shell_guard_signal(struct shell_guard *k, const struct tree *t, int sig, in
         hold(k, k->terminal, sig);
     k->poll_us = k->count ? now_us + POLL_US : 0;
     k->runtime_skipped = w.inside;
-    tree_signal_some(t, sig, receives_signal, &w);
+    if (k->count) /* a shell that has not stopped yet would still die of it */
+        k->deferred |= UINT64_C(1) << (sig - 1);
+    tree_signal_some(t, sig, is_free, &w);
     tree_signal_some(t, SIGCONT, is_free, &w); /* stopped processes cannot handle the signal */
 }
 
@@ -142,11 +131,26 @@ void shell_guard_tasks_ended(const struct shell_guard *k, const struct tree *t)
         tree_signal(t, SIGTERM);
 }
 
+static bool choose_held(void *user, pid_t pid)
+{
+    return is_held(user, pid);
+}
+
+/* Signals through the tree, because a shell may have been killed and its PID reused. */
+static void release(struct shell_guard *k, const struct tree *t)
+{
+    for (int sig = 1; k->deferred; sig++, k->deferred >>= 1)
+        if (k->deferred & 1)
+            tree_signal_some(t, sig, choose_held, k);
+    tree_signal_some(t, SIGCONT, choose_held, k);
+    k->count = 0;
+}
+
 void shell_guard_poll(struct shell_guard *k, const struct tree *t, int64_t now_us)
 {
     struct walk w = { .k = k, .inside = k->contained };
     tree_signal_some(t, 0, note_others, &w);
     k->poll_us = w.others ? now_us + POLL_US : 0;
-    for (size_t i = 0; i < k->count && !w.others; i++)
-        (void)kill(k->held[i], SIGCONT); /* it may have exited */
+    if (!w.others)
+        release(k, t);
 }

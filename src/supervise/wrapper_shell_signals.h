@@ -3,8 +3,8 @@
  *
  * A shell without a trap dies of SIGTERM immediately. If it leads a terminal's session, the kernel
  * then sends SIGHUP to its children; if it is a container's main process, the container ends.
- * Either would kill a program in the middle of its checkpoint. Such a shell is therefore stopped
- * before the signal is sent, and resumed, to die of it, once no other process is left.
+ * Either would kill a program in the middle of its checkpoint. Such a shell is therefore stopped.
+ * It gets the signal and is resumed once no other process is left.
  *
  * In a container job, only the processes inside the container are signalled. The runtime and its
  * init forward signals, which would deliver them more than once.
@@ -23,6 +23,7 @@ struct shell_guard {
     bool contained; /* the job runs in containers */
     pid_t *held;    /* the stopped shells */
     size_t count, alloc;
+    uint64_t deferred;    /* their signals; bit 0 is signal 1 */
     bool runtime_skipped; /* the container runtime was not signalled */
     int64_t poll_us;      /* time of the next shell_guard_poll; 0: none */
 };
@@ -33,7 +34,7 @@ void shell_guard_done(struct shell_guard *k);
 void shell_guard_signal(struct shell_guard *k, const struct tree *t, int sig, int64_t now_us);
 /* Once the tasks have exited and no container runs, terminates what their runtimes left. */
 void shell_guard_tasks_ended(const struct shell_guard *k, const struct tree *t);
-/* Resumes the stopped shells if no other process is left. */
+/* Signals and resumes the stopped shells if no other process is left. */
 void shell_guard_poll(struct shell_guard *k, const struct tree *t, int64_t now_us);
 
 enum container_role {

@@ -1,6 +1,8 @@
 """How a job ends: who is told, who has time to save, and what is said of it."""
 import json
 import os
+import pathlib
+import shutil
 import signal
 import struct
 import sys
@@ -8,6 +10,7 @@ import sys
 import pytest
 
 import harness
+import host
 from harness import until
 from supervisor import SECOND, SIGNAL, Client, attached, attempt  # noqa: F401
 
@@ -228,6 +231,7 @@ def test_a_client_that_is_told_to_end_passes_it_on(job, pty):
 
 @pytest.mark.parametrize("pty", [False, True])
 def test_cancel_of_an_attached_job_leaves_time(job, pty):
+    job.under = host.without("sys_ptrace")
     path = job.begin(lambda *argv, **more: attached(job, *argv, pty=pty, **more))
     null = os.open(os.devnull, os.O_RDWR)
     client = Client(path, pty=pty, fds=() if pty else (null, null, null))
@@ -236,6 +240,32 @@ def test_cancel_of_an_attached_job_leaves_time(job, pty):
     assert saves(job, "SIGTERM") == ("cancelled", 0)
     assert client.until_exit()[1]["kind"] == "cancelled"
     os.close(null)
+
+
+# Cannot stop until the FIFO is opened, like a shell that gets no CPU time on a busy machine.
+SLOW_SHELL = """
+import os, subprocess, sys
+worker = subprocess.Popen([sys.argv[1], "worker.py", "one"])
+os.mkfifo("fifo")
+os.posix_spawn("/bin/true", ["true"], {}, file_actions=[
+    (os.POSIX_SPAWN_OPEN, 8, "blocked", os.O_CREAT, 0o644), (os.POSIX_SPAWN_OPEN, 9, "fifo", os.O_RDONLY, 0)])
+worker.wait()
+"""
+
+
+def test_a_shell_that_is_slow_to_stop_does_not_hang_up_its_program(job):
+    (job.work / "worker.py").write_text(WORKER)
+    shell = shutil.copy(sys.executable, job.work / "sh")
+    path = attached(job, str(shell), "-c", SLOW_SHELL, sys.executable, pty=True, kill_grace_us=3600 * SECOND)
+    client = Client(path, pty=True)
+    pid = str(job.started()["tasks"][0]["process"]["pid"])
+    until(lambda: "up" in job.output("log") and (job.work / "blocked").exists(), "the shell is blocked")
+    job.stop()
+    until(lambda: "SIGTERM" in job.output("log"), "the worker is told")
+    with open(job.work / "fifo", "r+b", buffering=0):
+        until(lambda: not harness.lives(pid) or ") T " in pathlib.Path("/proc", pid, "stat").read_text(), "the shell stops")
+    assert saves(job, "SIGTERM", ["one"]) == ("cancelled", 0)
+    assert client.until_exit()[1]["kind"] == "cancelled"
 
 
 # ---- #SBATCH --signal: who gets it before the limit ---------------------------------

@@ -27,6 +27,8 @@ static void a_shell_without_a_trap_is_skipped(void **state)
     assert_true(
         is_skipped("/usr/bin/bash", "/bin/sh", "0000000000010002", SIGUSR1)); /* INT, CHLD */
     assert_true(is_skipped("/usr/bin/dash", "./run.sh", NONE, SIGTERM));
+    assert_true(is_skipped("", "/bin/bash", NONE, SIGTERM));
+    assert_true(is_skipped("", "-zsh", NONE, SIGTERM));
     assert_true(is_skipped("/bin/busybox", "/bin/sh", NONE, SIGUSR1));
     assert_false(
         is_skipped("/usr/bin/bash", "bash", "0000000000000200", SIGUSR1)); /* trap … USR1 */
@@ -37,6 +39,7 @@ static void other_programs_are_not_skipped(void **state)
     (void)state;
     assert_false(is_skipped("/usr/bin/python3.11", "python3", NONE, SIGUSR1)); /* it dies of it */
     assert_false(is_skipped("/bin/busybox", "sleep", NONE, SIGUSR1));
+    assert_false(is_skipped("", "python3", NONE, SIGUSR1));
     assert_false(is_skipped("", "", NONE, SIGUSR1));
     assert_false(signal_skips_shell("/usr/bin/bash", "bash", "", SIGUSR1));
 }
