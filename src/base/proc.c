@@ -2,9 +2,14 @@
 
 #include <fcntl.h>
 #include <inttypes.h>
+#include <linux/capability.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/fsuid.h>
+#include <sys/prctl.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "base/cleanup.h"
@@ -98,4 +103,39 @@ char *proc_cgroup_v2_path(const char *cgroups)
 {
     const char *rest = proc_status_value(cgroups, "0:"); /* the line is "0::PATH" */
     return rest ? text_fmt("%.*s", (int)strcspn(rest, "\n"), rest) : NULL;
+}
+
+static bool is_root_without_ptrace(void)
+{
+    struct __user_cap_header_struct head = { .version = _LINUX_CAPABILITY_VERSION_3 };
+    struct __user_cap_data_struct caps[2] = { { 0 } };
+    return geteuid() == 0 && syscall(SYS_capget, &head, caps) == 0 &&
+           !(caps[0].effective & 1u << CAP_SYS_PTRACE);
+}
+
+struct proc_access proc_access_begin(pid_t pid)
+{
+    struct proc_access a = { .switched = false };
+    struct stat st;
+    if (!is_root_without_ptrace())
+        return a;
+    auto_free char *path = text_fmt("/proc/%d", (int)pid);
+    if (stat(path, &st) < 0 || (st.st_uid == 0 && st.st_gid == getegid()))
+        return a;
+    a.switched = true;
+    a.dumpable = prctl(PR_GET_DUMPABLE);
+    (void)prctl(PR_GET_PDEATHSIG, &a.death_signal);
+    (void)setfsgid(st.st_gid); /* if either is refused, the process stays hidden */
+    (void)setfsuid(st.st_uid);
+    return a;
+}
+
+void proc_access_done(const struct proc_access *a)
+{
+    if (!a->switched)
+        return;
+    (void)setfsuid(geteuid()); /* the effective IDs are always allowed */
+    (void)setfsgid(getegid());
+    (void)prctl(PR_SET_DUMPABLE, (unsigned long)a->dumpable);
+    (void)prctl(PR_SET_PDEATHSIG, (unsigned long)a->death_signal);
 }

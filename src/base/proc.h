@@ -46,4 +46,19 @@ const char *proc_status_value(const char *status, const char *key);
 /* The cgroup v2 path in the text of a `cgroup` file, which the caller frees; NULL if it has none. */
 char *proc_cgroup_v2_path(const char *cgroups);
 
+/*
+ * Without CAP_SYS_PTRACE, as in a container, root may read a process's `environ`, `fd` and `maps`
+ * only with the file system IDs of its owner (ptrace(2)). This gives them to the calling thread
+ * until proc_access_done; open no other file meanwhile. For any other caller it does nothing. A
+ * process that is not dumpable stays hidden.
+ *
+ *     AUTO(proc_access) struct proc_access as_owner = proc_access_begin(pid);
+ */
+struct proc_access {
+    bool switched;
+    int dumpable, death_signal; /* the kernel resets both when an ID changes */
+};
+struct proc_access proc_access_begin(pid_t pid);
+void proc_access_done(const struct proc_access *a);
+
 #endif

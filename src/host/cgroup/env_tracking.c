@@ -21,9 +21,10 @@ static bool has_entry(const char *environ_bytes, size_t len, const char *entry)
     return false;
 }
 
-static bool is_marked(int proc, const char *pid, const char *attempt, const char *root)
+static bool is_marked(int proc, pid_t pid, const char *attempt, const char *root)
 {
-    auto_free char *path = text_fmt("%s/environ", pid);
+    AUTO(proc_access) struct proc_access as_owner = proc_access_begin(pid);
+    auto_free char *path = text_fmt("%d/environ", (int)pid);
     auto_free char *bytes = NULL;
     size_t len = 0;
     if (file_read(proc, path, ENVIRON_BYTES_MAX, &bytes, &len, NULL) < 0)
@@ -39,9 +40,8 @@ int env_tracking_signal(const char *root, const char *attempt, int sig, struct e
     auto_free char *attempt_entry = text_fmt("DIVVY_ATTEMPT=%s", attempt);
     auto_free char *root_entry = text_fmt("DIVVY_ROOT=%s", root);
     int count = 0;
-    pid_t pid;
-    for (const char *name; (name = proc_next(proc, &pid));) {
-        if (pid == getpid() || !is_marked(dirfd(proc), name, attempt_entry, root_entry))
+    for (pid_t pid; proc_next(proc, &pid);) {
+        if (pid == getpid() || !is_marked(dirfd(proc), pid, attempt_entry, root_entry))
             continue;
         if (sig)
             (void)kill(pid, sig); /* it may have exited already */

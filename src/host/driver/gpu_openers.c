@@ -112,6 +112,7 @@ static void read_comm(int proc, pid_t pid, char *name, size_t size)
 
 static void read_attempt_id(int proc, pid_t pid, char *job, size_t size)
 {
+    AUTO(proc_access) struct proc_access as_owner = proc_access_begin(pid);
     auto_free char *path = text_fmt("%d/environ", (int)pid);
     auto_free char *bytes = NULL;
     size_t len = 0;
@@ -164,6 +165,7 @@ static struct opener *add_opener(struct openers *h, int proc, pid_t pid)
  */
 static const struct node *open_node(const struct nodes *n, int proc, pid_t pid, bool *ret_hidden)
 {
+    AUTO(proc_access) struct proc_access as_owner = proc_access_begin(pid);
     auto_free char *path = text_fmt("%d/fd", (int)pid);
     int dirfd = openat(proc, path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     *ret_hidden = dirfd < 0 && (errno == EACCES || errno == EPERM);

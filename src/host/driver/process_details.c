@@ -65,6 +65,7 @@ static enum client check_client(const struct gpu_process *p)
 {
     if (!p->start_ticks || is_thread(p->pid))
         return CLIENT_NO;
+    AUTO(proc_access) struct proc_access as_owner = proc_access_begin(p->pid);
     /* Mappings come last: they are long, and reading them waits for the process's memory lock. */
     if (opener_service_of(p->name) || text_starts(p->name, "nvidia-") || has_device_open(p->pid))
         return CLIENT_YES;

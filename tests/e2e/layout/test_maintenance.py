@@ -1,4 +1,5 @@
 """Maintenance: cards are given to the administrator, and come back as they were."""
+import os
 import re
 import subprocess
 import sys
@@ -83,6 +84,18 @@ def test_a_process_that_cannot_be_inspected_is_reported_and_blocks_nothing(box, 
     assert "as root on the host" in begun and "maintenance: 1 process " in box.divvy.said()
     box.divvy.run("maintenance", "end")
     assert "not waited for" not in box.divvy.run("maintenance", "begin").stdout
+
+
+@pytest.mark.root
+def test_another_users_monitor_is_waited_for_in_a_container(box, machine):
+    box.divvy.under = host.without("sys_ptrace")
+    divvy = box.divvy.start()
+    node = os.open(machine.folder / "root/dev/nvidia0", os.O_PATH)
+    with subprocess.Popen(["cat"], stdin=subprocess.PIPE, pass_fds=[node], user=65534, group=65534) as monitor:
+        os.close(node)
+        divvy.run("maintenance", "begin", "--no-wait")
+        harness.until(lambda: f"blocked by: gpu0: pid {monitor.pid} cat" in divvy.run("maintenance").stdout, "it is named")
+    harness.until(lambda: phase(box) == "away", "the GPUs are released")
 
 
 def test_one_card_drains_and_the_other_works(box, told):
