@@ -85,10 +85,11 @@ static void job_add_end(struct text *t, const struct job_view *v)
     }
 }
 
-/* Avoids "cancelled: cancelled by bob". */
+/* Avoids "cancelled: cancelled by bob", and giving the cause of a loss twice. */
 static void add_end_and_reason(struct text *t, const struct job_view *v)
 {
-    bool reason = v->reason && v->state != JOB_COMPLETED;
+    bool reason = v->reason && v->state != JOB_COMPLETED &&
+                  !(v->state == JOB_LOST && v->exit.text[0] && strstr(v->reason, v->exit.text));
     if (!reason || v->exit.kind != EXIT_CANCELLED || !text_starts(v->reason, "cancelled"))
         job_add_end(t, v);
     if (reason)

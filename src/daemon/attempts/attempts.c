@@ -251,9 +251,11 @@ static void take_exit(struct job *j, const struct job_exit *x, enum job_event ev
 {
     struct err e = ERR_INIT;
     struct daemon *d = j->daemon;
-    /* The exit needs no reason, but a cancellation keeps the one that names who requested it. */
-    const struct reason nothing = { .count = 0 };
-    const struct reason *why = x->kind == EXIT_CANCELLED ? NULL : &nothing;
+    /* Only a loss needs a reason. A cancellation keeps the one that names who requested it. */
+    struct reason loss = { .count = 0 };
+    if (job_exit_final_state(x) == JOB_LOST)
+        reason_add_exit(&loss, x, 0);
+    const struct reason *why = x->kind == EXIT_CANCELLED ? NULL : &loss;
     struct now now = clock_now();
     j->attempt->exit = *x;
     samples_fill_exit(j->attempt);

@@ -358,6 +358,10 @@ bool job_transition(struct job *j, enum job_event ev, const struct reason *why)
         log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
         return false;
     }
+    if (j->state == JOB_ENDING && j->verdict == JOB_LOST)
+        log_line(LOG_WARN, "job %" PRIu64 " was lost: %s", j->id,
+                 j->attempt && j->attempt->exit.text[0] ? j->attempt->exit.text
+                                                        : "its end was not recorded");
     job_counts_remove(j);
     j->state = to;
     job_counts_add(j);
