@@ -12,9 +12,12 @@ the test ends: not a process, not a file, not a cgroup.
 
 Programs come from the build folder that DIVVY_BUILD names.
 """
+import contextlib
+import ctypes
 import errno
 import fcntl
 import functools
+import glob
 import http.client
 import json
 import os
@@ -38,6 +41,7 @@ ENDED = ("completed", "failed", "cancelled", "timeout", "oom", "preempted", "los
 CRASHES = [-getattr(signal, f"SIG{name}") for name in ("ILL", "TRAP", "ABRT", "BUS", "FPE", "SEGV")]
 BOX_NAMES = set()  # of this process
 CGROUPS = pathlib.Path("/sys/fs/cgroup")
+LIBC, PR_SET_DUMPABLE = ctypes.CDLL(None), 4
 SIM_SLOTS = 41  # as in src/sim/driver_root.c
 PATIENCE = float(os.environ.get("DIVVY_TEST_PATIENCE", 30))  # seconds until a condition that never comes true fails a test
 
@@ -113,13 +117,48 @@ def on_terminal(command, env, columns=80, lines=50, enough=None, patience=PATIEN
     return drawn.replace("\r\n", "\n")
 
 
+def environment_of(pid) -> bytes:
+    """In a container, root can read it only with the file system IDs of the process's owner."""
+    def read() -> bytes:
+        with open(f"/proc/{pid}/environ", "rb", buffering=0) as file:
+            return file.read()
+    try:
+        return read()
+    except PermissionError:
+        owner = os.stat(f"/proc/{pid}")
+        if os.getuid() != 0 or owner.st_uid == 0:
+            raise
+    LIBC.setfsgid(owner.st_gid)
+    LIBC.setfsuid(owner.st_uid)
+    try:
+        return read()
+    finally:
+        LIBC.setfsuid(0)
+        LIBC.setfsgid(os.getgid())
+        LIBC.prctl(PR_SET_DUMPABLE, ctypes.c_ulong(1))
+
+
+def supervised(root):
+    """Pids of a root's supervisors and first tasks. Not all are dumpable, so processes_with() may miss them."""
+    for path in [*glob.glob(f"{root}/var/lib/divvy/jobs/*/started"), *glob.glob(f"{root}/run/divvy/mps/attempts/*/started")]:
+        try:
+            started = json.loads(pathlib.Path(path).read_text())
+            recorded = [started["supervisor"], *(task["process"] for task in started["tasks"])]
+        except (OSError, ValueError, KeyError):
+            continue  # removed meanwhile, or damaged by the test
+        for process in recorded:
+            with contextlib.suppress(OSError):
+                stat = pathlib.Path(f"/proc/{process['pid']}/stat").read_text().rpartition(")")[2].split()
+                if stat[0] not in "ZX" and int(stat[19]) == process["start_ticks"]:
+                    yield process["pid"]
+
+
 def processes_with(name, value):
     """Pids whose environment holds NAME=VALUE."""
     entry = f"\0{name}={value}\0".encode()
     for pid in filter(str.isdigit, os.listdir("/proc")):  # without pathlib, which triples the cost
         try:
-            with open(f"/proc/{pid}/environ", "rb", buffering=0) as file:
-                environment = file.read()
+            environment = environment_of(pid)
         except OSError:
             continue  # ended meanwhile, or not ours to look at
         if entry in b"\0" + environment + b"\0":
@@ -361,7 +400,7 @@ class Divvy:
 
     def processes(self):
         """Pids of everything that belongs to this root: daemon, children, supervisors, tasks."""
-        return list(processes_with("DIVVY_ROOT", self.root))
+        return sorted({*processes_with("DIVVY_ROOT", self.root), *supervised(self.root)})
 
     @property
     def cgroup_name(self):
