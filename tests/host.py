@@ -121,6 +121,11 @@ def require(*features: str) -> None:
         pytest.skip(f"the host lacks: {', '.join(missing)}")
 
 
-def without(capability: str) -> list[str]:
-    """The words before a command that make it lack the capability, as it does in a container."""
-    return ["setpriv", f"--bounding-set=-{capability}"] if os.getuid() == 0 else []
+def needs(feature: str) -> pytest.MarkDecorator:
+    """require() as a mark, for a module or a parameter."""
+    return pytest.mark.skipif(not has(feature), reason=f"the host lacks: {feature}")
+
+
+def without(*capabilities: str) -> list[str]:
+    """The words before a command that make it lack these capabilities, as it does in a container."""
+    return ["setpriv", "--bounding-set=-" + ",-".join(capabilities)] if os.getuid() == 0 else []

@@ -5,7 +5,6 @@ on a simulated server with two A100 GPUs. Commands in sentences and tables run s
 ```yaml block is merged into the divvy.yaml that `divvy setup` writes, and validated.
 BLOCKS, LINES and INLINE list the commands that cannot run here, with the reason.
 """
-import os
 import pathlib
 import re
 import shutil
@@ -89,7 +88,7 @@ INLINE = {
     "nvidia-ctk": "another program, named for comparison",
     "nvidia-smi": "the real one is in tests/peers",
     "podman rm": "what divvy-supervise runs",
-    **({"sudo divvy filter": "needs root"} if os.getuid() else {}),
+    **({} if host.has("host-wide device filter") else {"sudo divvy filter": "needs BPF and cgroup v2"}),
 }
 # Commands that need a running or a pending job.
 RUNNING = ("divvy signal ", "divvy logs ", "divvy attach ")

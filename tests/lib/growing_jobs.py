@@ -11,10 +11,9 @@ import json
 import os
 import signal
 
-import pytest
-
 from clocks import Clock
 from harness import PROGRAMS, Box, until
+from host import require
 from queries import look
 
 GIB = 1 << 30
@@ -101,8 +100,8 @@ class SharedGpu:
     """RTX 4090s with 23.2 GiB for shares, and a grace period that passes only if the test moves the clock."""
 
     def __init__(self, box: Box, mechanism: str, count: int = 1) -> None:
-        if mechanism == "driver" and (not os.access("/sys/fs/cgroup", os.W_OK) or os.geteuid() != 0):
-            pytest.skip("needs root and cgroups")
+        if mechanism == "driver":
+            require("cgroup v2")
         self.box, self.divvy, self.mechanism = box, box.divvy, mechanism
         self.jobs: list[GrowingJob] = []
         box.machine.up(f"rtx4090:{count}", *(["--driver", "615.71.09"] if mechanism == "driver" else []))

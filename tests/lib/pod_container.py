@@ -12,6 +12,7 @@ import shutil
 import subprocess
 
 import harness
+from host import require
 import kubelet as stand_in
 from shim_jobs import SIMULATED
 
@@ -61,6 +62,7 @@ class Runtime:
 
     def start(self, pod, script, hook="", user=0, **variables):
         """Calls PreStartContainer, then runs `script`. `hook` runs in the root directory once it has its mounts."""
+        require("mounts")
         self.kubelet.start(pod)
         env, mounts = self.edits(stand_in.unpack(self.kubelet.responses[pod]))
         machine, self.count = self.box.machine, self.count + 1

@@ -9,6 +9,7 @@ import pytest
 
 from container_image import make_image
 from harness import run
+from host import require
 
 USER = "games"  # a user that every Debian has, without subordinate ids and without a home
 IMAGE = "localhost/divvy-test"
@@ -41,8 +42,7 @@ class Podman:
 @pytest.fixture(scope="module")
 def podman():
     """An ordinary user with a podman that works, and the image in its storage."""
-    if os.getuid() != 0:
-        pytest.skip("needs root")
+    require("other users")
     if not shutil.which("podman"):
         pytest.skip("needs podman (apt-get install podman)")
     home = pathlib.Path(tempfile.mkdtemp(prefix="dvc-", dir="/tmp"))

@@ -5,11 +5,10 @@ import shutil
 import signal
 import uuid
 
-import pytest
-
 import cgroups
 import harness
 import invariants
+from host import require
 
 
 def kill(pid):
@@ -33,14 +32,12 @@ class Boots:
     """A kernel that says another boot id at each boot(): the processes die, the disk stays."""
 
     def __init__(self, w):
+        require("mounts")
         self.w = w
         self.file = w.box.folder / "boot_id"
         self.new_id()
         w.divvy.under = ["unshare", "--mount", "sh", "-c",
                          'mount --bind "$0" /proc/sys/kernel/random/boot_id && exec "$@"', self.file]
-        tried = harness.run(*w.divvy.under, "true", check=False)
-        if tried.returncode != 0:
-            pytest.skip(f"cannot give a process a boot id of its own: {tried.stderr.strip()}")
 
     def new_id(self):
         self.file.write_text(f"{uuid.uuid4()}\n")

@@ -52,7 +52,7 @@ def test_every_skip_has_a_listed_reason():
     ("needs dockerd (apt-get install docker.io)", True, True),
     ("needs root", False, True),
     ("needs podman (apt-get install podman)", False, False),
-    ("needs root, python3-dbus and a machine without systemd: No module named 'dbus'", False, False),
+    ("needs python3-dbus and a machine without systemd: No module named 'dbus'", False, False),
     ("groff is not here", False, False),
     ("jobs cannot be kept from other GPUs", False, False),
     ("", False, False),

@@ -8,6 +8,7 @@ import shutil
 import pytest
 
 import harness
+from host import require
 
 DIVVY = harness.PROGRAMS / "divvy"
 UNITS = harness.BUILD / "dist/systemd"
@@ -263,6 +264,7 @@ def test_a_configuration_named_from_here_is_read(box, machine, tmp_path):
 @pytest.mark.slow
 def test_the_first_file_of_a_server_leaves_nothing_to_ask(tmp_path):
     """Setup of the whole machine, on copies of what it changes."""
+    require("mounts")
     room = ('cp -a /etc "$0"/etc && rm -rf "$0"/etc/divvy && mount --bind "$0"/etc /etc && '
             'mount -t tmpfs none /run && '  # setup must not reload the host's own divvyd
             'mount -t tmpfs none /var/lib && unset DIVVY_ROOT && "$1"/divvy setup >&2 && '

@@ -4,6 +4,7 @@ import subprocess
 import pytest
 
 import harness
+from host import require
 from user_directory import Directory
 
 pytestmark = pytest.mark.root
@@ -122,6 +123,7 @@ def test_operators_are_found_in_the_directory(box, directory):
 
 def own_files(box, **files):
     """divvyd runs in a mount namespace of its own, where these files of /etc are others."""
+    require("mounts")
     mounts = ""
     for name, text in files.items():
         (box.folder / name).write_text(text)

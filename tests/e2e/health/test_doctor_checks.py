@@ -35,7 +35,7 @@ def test_a_warning_about_the_configuration_keeps_the_exit_status(box, machine):
     assert "/no/such/prolog" in box.divvy.run("doctor").stderr
 
 
-@pytest.mark.skipif(os.getuid() != 0, reason="needs root, to run as another user")
+@pytest.mark.root
 def test_the_configuration_is_not_judged_with_the_rights_of_another_user(box, machine):
     prolog = box.folder / "prolog"
     prolog.write_text("#!/bin/sh\n")

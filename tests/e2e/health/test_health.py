@@ -7,6 +7,7 @@ import pytest
 
 import harness
 from harness import until
+from host import require
 
 CONFIG = "mode_hold: 0s\ncards: {default: {pool: queue, mode: auto}}\ndriver_timeout: 2s\n"
 
@@ -209,8 +210,8 @@ def test_what_is_held_against_a_card_outlives_divvyd(server: Neighbours) -> None
 def test_what_happens_while_the_disk_is_full_is_not_forgotten(box: harness.Box, machine: harness.Machine) -> None:
     state, divvy = box.divvy.root / "var/lib/divvy", box.divvy
     state.mkdir(parents=True)
-    if harness.run("mount", "-t", "tmpfs", "-o", "size=2M,mode=755", "none", state, check=False).returncode:
-        pytest.skip("cannot mount a small tmpfs")
+    require("mounts")
+    harness.run("mount", "-t", "tmpfs", "-o", "size=2M,mode=755", "none", state)
     try:
         divvy.configure(CONFIG)
         divvy.start()

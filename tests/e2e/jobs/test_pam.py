@@ -8,11 +8,12 @@ import subprocess
 import pytest
 
 import harness
+import host
 
 pytestmark = [
     pytest.mark.root,
     pytest.mark.skipif(not (harness.PROGRAMS / "divvy-session").exists(), reason="built without libpam"),
-    pytest.mark.skipif(not pathlib.Path("/sys/fs/cgroup").exists(), reason="no cgroups"),
+    host.needs("cgroups"),
 ]
 
 

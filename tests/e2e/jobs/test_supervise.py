@@ -14,14 +14,10 @@ import pytest
 
 import harness
 from harness import until
-from host import require
+from host import needs, require
 from supervisor import DATA, ERROR, SECOND, SIGNAL, SUPERVISE, UNIFIED, USER, WINDOW, Client, attached, attempt  # noqa: F401
 
-V1_MEMORY = pathlib.Path("/sys/fs/cgroup/memory")
-
-needs_tree = pytest.mark.skipif(
-    os.getuid() != 0 or UNIFIED is None or not os.access(UNIFIED, os.W_OK),
-    reason="needs root and a writable unified cgroup mount")
+needs_tree = needs("cgroup v2")
 
 
 # ---- how it ends ------------------------------------------------------------
@@ -354,9 +350,7 @@ EAT = "import sys\nx = []\nwhile True: x.append(bytearray(1 << 20))"
 
 
 @needs_tree
-@pytest.mark.skipif(not V1_MEMORY.is_dir() and
-                    "memory" not in (UNIFIED / "cgroup.controllers").read_text() if UNIFIED else True,
-                    reason="no memory controller here")
+@needs("memory controller")
 def test_memory_limit_is_an_oom(attempt):
     end = attempt.run("/usr/bin/python3", "-c", EAT, cgroup=True,
                       task={"limits": {"mem_bytes": 64 << 20}})
@@ -367,9 +361,7 @@ def test_memory_limit_is_an_oom(attempt):
 
 
 @needs_tree
-@pytest.mark.skipif(not V1_MEMORY.is_dir() and
-                    "memory" not in (UNIFIED / "cgroup.controllers").read_text() if UNIFIED else True,
-                    reason="no memory controller here")
+@needs("memory controller")
 def test_memory_limit_ends_the_task_as_one(attempt):
     """The process that eats is not the task's first; the first would wait for ever."""
     end = attempt.run("sh", "-c", f"/usr/bin/python3 -c '{EAT}' & sleep 1000", cgroup=True, tasks=2,
@@ -386,9 +378,7 @@ def test_a_limit_without_its_controller_is_not_claimed(attempt):
 
 @needs_tree
 def test_a_limit_that_cannot_be_is_refused_before_anything_runs(attempt):
-    if not pathlib.Path("/sys/fs/cgroup/cpuset").is_dir() and \
-            "cpuset" not in (UNIFIED / "cgroup.controllers").read_text():
-        pytest.skip("no cpuset controller here")
+    require("cpuset controller")
     end = attempt.run("echo", "ran", cgroup=True, task={"limits": {"cpus": "9999"}})
     assert end["kind"] == "not started" and "cpuset.cpus=9999" in end["text"]
     assert attempt.output() == ""
@@ -415,6 +405,7 @@ def must_be_bpf(started):
 @pytest.mark.parametrize("granted", [("ctl", "card0", "cap1"), ()])
 def test_gate_opens_what_was_granted_and_nothing_else(attempt, granted):
     """Stand-in nodes: no driver answers on them, so what may be opened says ENXIO or ENODEV."""
+    require("device filter", "device nodes")
     nodes = attempt.folder / "dev"
     nodes.mkdir()
     numbers = {"ctl": (195, 255), "card0": (195, 0), "card1": (195, 1), "cap1": (400, 1),

@@ -10,6 +10,7 @@ import pytest
 
 import harness
 from harness import until
+from host import require
 
 BUS = """<!DOCTYPE busconfig PUBLIC "-//freedesktop//DTD D-Bus Bus Configuration 1.0//EN"
  "http://www.freedesktop.org/standards/dbus/1.0/busconfig.dtd">
@@ -48,8 +49,7 @@ class Room:
         made = self.folder / "made"
         self.holder = self.start(["unshare", "--mount", "sh", "-c", ROOM, "sh", config, made])
         until(lambda: made.exists() or self.holder.poll() is not None, "the mounts are there")
-        if not made.exists():
-            pytest.skip("cannot make mounts of its own")
+        assert made.exists()
         self.within = ["nsenter", f"--mount=/proc/{self.holder.pid}/ns/mnt"]
         self.bus = self.manager = None
 
@@ -100,24 +100,23 @@ class Room:
 
     def end(self):
         for child in reversed(self.kept):
-            try:
+            if child.returncode is None:  # once it is reaped, another process can have its PID
                 os.killpg(child.pid, signal.SIGKILL)
-            except ProcessLookupError:
-                pass
             child.wait()
         harness.kill_all(lambda: harness.processes_with("DBUS_SYSTEM_BUS_ADDRESS", self.env["DBUS_SYSTEM_BUS_ADDRESS"]))
 
 
 @pytest.fixture
 def room(box):
+    require("mounts")
     missing = shutil.which("dbus-daemon") is None and "dbus-daemon"
     try:
         import dbus  # noqa: F401
         import gi  # noqa: F401
     except ImportError as error:
         missing = str(error)
-    if missing or os.getuid() != 0 or os.path.exists("/run/systemd/system"):
-        pytest.skip(f"needs root, python3-dbus and a machine without systemd: {missing or 'not so'}")
+    if missing or os.path.exists("/run/systemd/system"):
+        pytest.skip(f"needs python3-dbus and a machine without systemd: {missing or 'not so'}")
     room = Room(box)
     try:
         room.bus_up()

@@ -20,7 +20,7 @@ from pod_container import Runtime  # noqa: E402
 HOLD = "exec divvy-probe --json --mem 1G --seconds 600"
 
 pytestmark = [pytest.mark.skipif(not PLUGIN.exists(), reason="divvy-device-plugin was not built: nghttp2 or protobuf-c is missing"),
-              pytest.mark.skipif(os.geteuid() != 0, reason="needs root, to run an MPS server for all users")]
+              pytest.mark.root]
 
 
 class Node:

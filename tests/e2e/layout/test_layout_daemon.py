@@ -6,6 +6,7 @@ import subprocess
 import pytest
 
 import harness
+from host import require
 from layouts import (BUSY, IMPOSSIBLE, INVALID, LAB, PARTIAL, RESET, apply, end, faults, journal, layout,
                      modes, opener, places, slices)
 from short_jobs import blocker, let_go
@@ -131,8 +132,7 @@ def test_a_hang_in_a_change_is_waited_for_once(box, machine):
 
 
 def test_users_do_not_change_layouts(box, divvy):
-    if os.getuid() != 0:
-        pytest.skip("needs root, to become somebody else")
+    require("other users")
     path = box.folder / "theirs.yaml"
     path.write_text(SEVENTHS)
     path.chmod(0o644)

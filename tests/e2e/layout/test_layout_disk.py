@@ -4,6 +4,7 @@ import json
 import pytest
 
 import harness
+from host import require
 
 FIRST = "cards:\n- {card: all, slices: {1g.10gb: 3, 3g.40gb: 1}}\n"
 SECOND = "cards:\n- {card: all, slices: {2g.20gb: 3}}\n"
@@ -21,6 +22,7 @@ def write(box, text):
 
 def apply_on(box, mount, text):
     """divvy layout apply where /var/lib/divvy is what that mount(8) mounts, for it alone."""
+    require("mounts")
     state = box.divvy.root / "var/lib/divvy"
     state.mkdir(parents=True, exist_ok=True)
     return harness.run("unshare", "--mount", "sh", "-c",

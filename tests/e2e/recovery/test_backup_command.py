@@ -210,7 +210,7 @@ def test_a_bad_file_changes_nothing(box, divvy):
     assert pathlib.Path(plan["replaced"]).read_bytes() == b"x" * 4096
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
+@pytest.mark.root
 def test_another_user_is_refused(divvy):
     assert "repeat this with sudo" in refusal(divvy, "create", status=5, user=60001)
 

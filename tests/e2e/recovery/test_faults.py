@@ -7,6 +7,7 @@ import sqlite3
 import pytest
 
 import harness
+from host import require
 from kill_world import CONFIG, World
 
 PROBE = harness.PROGRAMS / "divvy-probe"
@@ -30,12 +31,11 @@ def place_of(w, job):
 @pytest.fixture
 def small_disk():
     """A World whose store lies on a file system of 2 MiB."""
+    require("mounts")
     with World() as w:
         state = w.divvy.root / "var/lib/divvy"
         state.mkdir(parents=True)
-        mounted = harness.run("mount", "-t", "tmpfs", "-o", "size=2M,mode=755", "tmpfs", state, check=False)
-        if mounted.returncode != 0:
-            pytest.skip(f"cannot mount a small tmpfs: {mounted.stderr.strip()}")
+        harness.run("mount", "-t", "tmpfs", "-o", "size=2M,mode=755", "tmpfs", state)
         w.disk = state
         try:
             yield w

@@ -35,10 +35,10 @@ def test_the_cause_is_in_the_reason_and_the_log(divvy, how, kind):
 
 @pytest.mark.root
 def test_another_users_processes_are_killed_in_a_container(box, machine):
-    box.divvy.under = host.without("sys_ptrace")
     if host.has("cgroups"):
         host.require("mounts")
         box.divvy.under += ["unshare", "--mount", "sh", "-c", 'umount -l /sys/fs/cgroup && exec "$@"', "sh"]
+    box.divvy.under += host.without("sys_ptrace", "sys_admin", "cap_38")  # CAP_PERFMON; each lets root read `environ`
     job, supervisor, child = start(box.divvy.start(), user=65534)
     os.kill(supervisor, signal.SIGKILL)
     assert box.divvy.wait(job)["state"] == "lost"

@@ -9,6 +9,7 @@ import tempfile
 
 import pytest
 
+import host
 from supervisor import Attempt
 
 # How it is made, and how a copy of it is mounted beside it.
@@ -17,7 +18,7 @@ KINDS = {"ext4": ("loop", "mkfs.ext4", "-q", "-F"),
          "xfs": ("loop,nouuid", "mkfs.xfs", "-q", "-f")}
 SBIN = f"{os.environ['PATH']}:/usr/sbin:/sbin"
 
-pytestmark = pytest.mark.skipif(os.getuid() != 0, reason="needs root, to mount a file")
+pytestmark = host.needs("mounts")
 
 
 class Disk:

@@ -9,6 +9,7 @@ import pytest
 
 import harness
 from harness import until
+from host import require
 from clocks import WallClock
 from queries import leases
 from sim_client import nvml
@@ -234,8 +235,8 @@ def test_a_full_disk_refuses_a_lease_and_loses_none(box: harness.Box,
                                                     machine: harness.Machine) -> None:
     state = box.divvy.root / "var/lib/divvy"
     state.mkdir(parents=True)
-    if harness.run("mount", "-t", "tmpfs", "-o", "size=2M,mode=755", "none", state, check=False).returncode:
-        pytest.skip("cannot mount a small tmpfs")
+    require("mounts")
+    harness.run("mount", "-t", "tmpfs", "-o", "size=2M,mode=755", "none", state)
     divvy = box.divvy
     try:
         divvy.configure("mode_hold: 0s\ncards:\n  default: {pool: queue}\n")

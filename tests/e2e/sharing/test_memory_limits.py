@@ -160,8 +160,7 @@ def test_memory_that_is_not_known_is_held_against_nobody(box: harness.Box) -> No
 @pytest.fixture
 def holding(box: harness.Box) -> harness.Box:
     """A card whose driver holds each job to its memory."""
-    if not os.access("/sys/fs/cgroup", os.W_OK) or os.geteuid() != 0:
-        pytest.skip("needs root and cgroups")
+    require("cgroup v2")
     box.machine.up("rtx4090:1", "--driver", DRIVER)
     box.divvy.configure(CONFIG)
     box.divvy.start()

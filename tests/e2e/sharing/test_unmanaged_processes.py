@@ -13,6 +13,7 @@ import pytest
 
 import harness
 from harness import until
+from host import require
 
 SOMEBODY = 23456  # a user of whom this machine knows nothing
 AWAY = 3  # seconds: longer than between two looks
@@ -230,6 +231,7 @@ def test_a_job_on_the_card_of_others_is_a_stranger_there(divvy: harness.Divvy) -
 @pytest.mark.slow
 def test_whoever_made_a_user_namespace_is_who_is_in_it(divvy: harness.Divvy, strangers: Strangers) -> None:
     """As in a container of podman: outside, its users have numbers that nobody has."""
+    require("user namespaces")
     shell = ["unshare", "--user", "sh", "-c", 'echo; read go; exec setpriv --reuid=7 "$@"', "sh"]
     inside = subprocess.Popen([*shell, harness.PROGRAMS / "divvy-probe", "--mem", "1G", "--seconds", "600"],
                               env={**divvy.env, "CUDA_VISIBLE_DEVICES": card(divvy, 1)["uuid"]}, user=SOMEBODY,

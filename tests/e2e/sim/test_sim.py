@@ -294,8 +294,7 @@ def test_a_card_in_mig_mode_without_slices_is_no_device(machine):
 
 
 def test_a_closed_node_hides_what_is_behind_it(cut):
-    if os.getuid() != 0:
-        pytest.skip("needs root, to look as somebody who is not")
+    require("other users")
     gi = cards(cut)[0]["gpu_instances"][0]
     node = cut.folder / f"root/dev/nvidia-caps/nvidia-cap{3 + 9 * gi['id']}"
     node.chmod(0o400)
