@@ -1,5 +1,6 @@
 # Needs libc only: the simulated driver's libraries link it.
 base = static_library('base',
+  'build_tree.c',
   'clock.c',
   'crashes/crash_log.c',
   'disk_space.c',

@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <string.h>
 
+#include "base/build_tree.h"
 #include "base/file.h"
 #include "base/parse/text_file.h"
 #include "base/strv.h"
@@ -417,27 +418,19 @@ static int gpu_model_read(const char *path, struct gpu_model *ret, struct err *e
     return r < 0 ? r : gpu_model_parse(path, text, len, ret, e);
 }
 
-/* Cached, because it cannot change and is needed for every model file. */
-static bool in_build_tree(void)
-{
-    static enum { NOT_ASKED = 0, INSIDE, OUTSIDE } where;
-    char self[4096];
-    if (where == NOT_ASKED) {
-        ssize_t n = readlink("/proc/self/exe", self, sizeof self - 1);
-        bool inside = n > 0 && text_starts((self[n] = '\0', self), DIVVY_BUILD_DIR "/");
-        where = inside ? INSIDE : OUTSIDE;
-    }
-    return where == INSIDE;
-}
-
 /* The source tree is searched only if the program runs from its build tree. */
 static char *search_path(void)
 {
     const char *env = getenv("DIVVY_BOARDS");
     if (env && *env)
         return text_dup(env);
-    return text_dup(in_build_tree() ? DIVVY_SOURCE_BOARDS ":" DIVVY_INSTALLED_BOARDS
-                                    : DIVVY_INSTALLED_BOARDS);
+    static char *source; /* cached, because it is needed for every model file */
+    static bool searched;
+    if (!searched)
+        source = build_tree_data("boards");
+    searched = true;
+    return source ? text_fmt("%s:%s", source, DIVVY_INSTALLED_BOARDS)
+                  : text_dup(DIVVY_INSTALLED_BOARDS);
 }
 
 typedef int dir_fn(const char *dir, void *arg, struct err *e);

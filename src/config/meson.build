@@ -1,6 +1,4 @@
 config_args = [
-  '-DDIVVY_BUILD_DIR="@0@"'.format(meson.project_build_root()),
-  '-DDIVVY_SOURCE_BOARDS="@0@"'.format(meson.project_source_root() / 'boards'),
   '-DDIVVY_INSTALLED_BOARDS="@0@"'.format(get_option('prefix') / get_option('datadir') / 'divvy' / 'boards'),
 ]
 

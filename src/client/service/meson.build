@@ -12,8 +12,6 @@ client_service = static_library('client_service',
   'variables.c',
   dependencies: jansson_dep,
   c_args: [
-    '-DDIVVY_BUILD_DIR="@0@"'.format(meson.project_build_root()),
-    '-DDIVVY_SOURCE_PRESETS="@0@"'.format(meson.project_source_root() / 'presets'),
     '-DDIVVY_INSTALLED_PRESETS="@0@"'.format(get_option('prefix') / get_option('datadir') / 'divvy' / 'presets'),
   ],
   kwargs: module)

@@ -5,6 +5,7 @@
 #include <stddef.h>
 #include <string.h>
 
+#include "base/build_tree.h"
 #include "base/file.h"
 #include "base/paths.h"
 #include "base/strv.h"
@@ -128,19 +129,17 @@ static int load_directory(const char *dir, struct presets *all, struct err *e)
 }
 
 /* The source tree is used only if the program runs from its build tree. */
-static const char *shipped_directory(void)
+static char *shipped_directory(void)
 {
     const char *chosen = getenv("DIVVY_PRESETS");
-    auto_free char *self = realpath("/proc/self/exe", NULL);
-    if (chosen && chosen[0])
-        return chosen;
-    return self && text_starts(self, DIVVY_BUILD_DIR "/") ? DIVVY_SOURCE_PRESETS
-                                                          : DIVVY_INSTALLED_PRESETS;
+    char *dir = chosen && chosen[0] ? text_dup(chosen) : build_tree_data("presets");
+    return dir ? dir : text_dup(DIVVY_INSTALLED_PRESETS);
 }
 
 int presets_load(const char *root, struct presets *all, struct err *e)
 {
     auto_free char *site = file_under(root, PATH_ETC_DIR "/presets");
+    auto_free char *shipped = shipped_directory();
     int r = load_directory(site, all, e);
-    return r < 0 ? r : load_directory(shipped_directory(), all, e);
+    return r < 0 ? r : load_directory(shipped, all, e);
 }

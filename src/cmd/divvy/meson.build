@@ -141,7 +141,6 @@ subcommands = static_library('subcommands',
   dependencies: jansson_dep,
   c_args: [
     '-DDIVVY_BINDIR="@0@"'.format(get_option('prefix') / get_option('bindir')),
-    '-DDIVVY_BUILD_DIR="@0@"'.format(meson.project_build_root()),
     '-DDIVVY_SLURM_PLUGINS="@0@"'.format(get_option('prefix') / get_option('libexecdir') / 'divvy' / 'slurm'),
     '-DDIVVY_SLURM_SOURCE="@0@"'.format(get_option('prefix') / get_option('datadir') / 'divvy' / 'slurm'),
     '-DDIVVY_UNITS="@0@"'.format(get_option('prefix') / unit_home),

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "base/build_tree.h"
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "base/macros.h"
@@ -46,11 +47,8 @@ static char *find_unit(const struct setup *s, const char *name)
 /* A program run from its build directory installs the units of that build. */
 static char *unit_source(const char *name)
 {
-    char self[4096];
-    ssize_t n = readlink("/proc/self/exe", self, sizeof self - 1);
-    if (n > 0 && text_starts((self[n] = '\0', self), DIVVY_BUILD_DIR "/"))
-        return text_fmt(DIVVY_BUILD_DIR "/dist/systemd/%s", name);
-    return text_fmt(DIVVY_UNITS "/%s", name);
+    auto_free char *built = build_tree_data("systemd");
+    return text_fmt("%s/%s", built ? built : DIVVY_UNITS, name);
 }
 
 static int install_unit(struct setup *s, const char *name, struct err *e)
