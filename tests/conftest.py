@@ -1,27 +1,26 @@
 """Fixtures for end-to-end and peer tests; what they are made of is harness.py."""
-import os
-import signal
 import sys
 import time
 
 import pytest
 
-import crashes
-import harness
-import host
+import hermetic
+import public_copy
+
+hermetic.enter(hermetic.morning_zone())
+public_copy.enter()
+
+import crashes  # noqa: E402
+import harness  # noqa: E402
+import host  # noqa: E402
 
 # Fixtures and mocks that several test modules share. A test module never imports another.
-LIB = harness.SOURCE / "tests/lib"
+LIB = public_copy.CLONE / "tests/lib"
 sys.path.insert(0, str(LIB))
 pytest.register_assert_rewrite(*(module.stem for module in LIB.glob("*.py")))
 
 
 def pytest_sessionstart():
-    """Under nohup or &, programs would inherit ignored signals. A handler is not inherited."""
-    os.umask(0o022)  # jobs and services inherit it
-    for number in signal.SIGHUP, signal.SIGINT, signal.SIGQUIT:
-        if signal.getsignal(number) == signal.SIG_IGN:
-            signal.signal(number, lambda *_: None)
     crashes.prepare()
 
 
@@ -31,7 +30,7 @@ RELEASED_ROOT_TEST = "test_divvy_yaml_and_layout_files_are_taken_with_each_key"
 
 def pytest_collection_modifyitems(items):
     for item in items:
-        if (item.get_closest_marker("root") or item.originalname == RELEASED_ROOT_TEST) and os.getuid() != 0:
+        if (item.get_closest_marker("root") or item.originalname == RELEASED_ROOT_TEST) and not host.has("other users"):
             item.add_marker(pytest.mark.skip(reason="needs root"))
 
 
@@ -51,6 +50,8 @@ def pytest_runtest_makereport(item, call):
         report.outcome = "failed"
     if report.failed:
         logs = item.box.said() if hasattr(item, "box") else []
+        if harness.KEEP:
+            report.sections += [("kept", box.keep()) for box in harness.OPEN_BOXES]
         report.sections += logs
         item.user_properties += [*logs, ("slowdown", f"{host.slowdown():.1f}")]
         report.user_properties = list(item.user_properties)
@@ -68,16 +69,6 @@ def box(request):
     with harness.Box() as box:
         request.node.box = box
         yield box
-
-
-@pytest.fixture
-def morning():
-    """A time zone in which it is 08:00, so that times a few hours away are printed without a date."""
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setenv("TZ", f"LOCAL{time.gmtime().tm_hour - 8:+d}")
-        time.tzset()
-        yield
-    time.tzset()
 
 
 @pytest.fixture

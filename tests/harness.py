@@ -10,7 +10,7 @@ the test ends: not a process, not a file, not a cgroup.
         job = box.divvy.submit("--slice", "2g.20gb", "--", "divvy-probe")
         assert box.divvy.wait(job)["state"] == "completed"
 
-Programs come from the build folder that DIVVY_BUILD names.
+Programs come from the build folder that DIVVY_BUILD names, or its copy (public_copy.py).
 """
 import contextlib
 import ctypes
@@ -34,15 +34,19 @@ import tempfile
 import termios
 import time
 
-SOURCE = pathlib.Path(__file__).resolve().parents[1]
-BUILD = pathlib.Path(os.environ.get("DIVVY_BUILD") or SOURCE / "build/check-gcc").resolve()
+import hermetic
+import public_copy
+
+SOURCE, BUILD = public_copy.locations()
 PROGRAMS = BUILD / "src"
 ENDED = ("completed", "failed", "cancelled", "timeout", "oom", "preempted", "lost")
 CRASHES = [-getattr(signal, f"SIG{name}") for name in ("ILL", "TRAP", "ABRT", "BUS", "FPE", "SEGV")]
 BOX_NAMES = set()  # of this process
+OPEN_BOXES = []
 CGROUPS = pathlib.Path("/sys/fs/cgroup")
 LIBC, PR_SET_DUMPABLE = ctypes.CDLL(None), 4
 SIM_SLOTS = 41  # as in src/sim/driver_root.c
+KEEP = os.environ.get("DIVVY_TEST_KEEP") == "1"
 PATIENCE = float(os.environ.get("DIVVY_TEST_PATIENCE", 30))  # seconds until a condition that never comes true fails a test
 
 
@@ -234,10 +238,10 @@ class Machine:
     def __init__(self, folder):
         self.folder = folder
         self.programs = []
-        self.env = {**os.environ, "DIVVY_SIM": str(folder),
+        self.env = {**os.environ, **hermetic.without_driver(folder.parent), "DIVVY_SIM": str(folder),
+                    "DIVVY_DRIVER_ROOT": f"{folder}/root",
                     "PATH": f"{PROGRAMS}:{os.environ['PATH']}", "LC_ALL": "C.UTF-8"}
-        for name in ("DIVVY_ROOT", "DIVVY_NVML", "DIVVY_DRIVER_ROOT", "LD_LIBRARY_PATH"):
-            self.env.pop(name, None)
+        self.env.pop("LD_LIBRARY_PATH", None)
 
     def sim(self, *words, check=True):
         return run(PROGRAMS / "divvy-sim", *words, env=self.env, check=check)
@@ -438,7 +442,7 @@ class Box:
     """One folder with a machine and a Divvy in it."""
 
     def __init__(self):
-        self.folder = pathlib.Path(tempfile.mkdtemp(prefix="dv-", dir=os.environ.get("DIVVY_TEST_DIR", "/tmp")))
+        self.folder = pathlib.Path(tempfile.mkdtemp(prefix="dv-", dir=hermetic.TEST_DIR))
         BOX_NAMES.add(self.folder.name)
         self.folder.chmod(0o755)
         (self.folder / "root").mkdir(mode=0o755)
@@ -461,10 +465,20 @@ class Box:
         logs = [self.divvy.log, *sorted(self.folder.glob("*.log"))]
         return [(f"{log.name} said", log.read_text(errors="replace")[-20000:]) for log in logs if log.exists()]
 
+    def keep(self) -> str:
+        """With DIVVY_TEST_KEEP: saves the files as they are now, before the cleanup changes them."""
+        kept = f"{self.folder}.kept"
+        run("cp", "-a", "--one-file-system", "-T", self.folder, kept, check=False)
+        return f"the test's files are in {kept}"
+
     def __enter__(self):
+        OPEN_BOXES.append(self)
         return self
 
-    def __exit__(self, *_):
+    def __exit__(self, failure=None, *_):
+        OPEN_BOXES[:] = [box for box in OPEN_BOXES if box is not self]
+        if KEEP and failure and issubclass(failure, Exception):
+            print(self.keep())
         try:
             self.divvy.end()
         finally:

@@ -49,7 +49,7 @@ def repeat_session(divvy: harness.Divvy, last_day_ago: int) -> None:
             add_hours(db, start, user, gpu, outside=1, measured=1, busy=0.12)
 
 
-def test_from_watching_to_the_comparison(morning, box, machine):
+def test_from_watching_to_the_comparison(box, machine):
     divvy = box.divvy
     divvy.configure("cards: {default: {pool: off, mode: whole}}\n")
     divvy.start()

@@ -48,8 +48,8 @@ foreach name, modules : fuzz_targets
     include_directories: tests_inc, dependencies: modules, link_args: fuzz_args)
   fuzzers += fuzzer
   if not get_option('fuzz')
-    test('seeds of ' + name, fuzzer, suite: 'fuzz', protocol: 'tap',
-      args: [meson.current_source_dir() / 'corpus' / name])
+    test('seeds of ' + name, hermetic, suite: 'fuzz', protocol: 'tap',
+      args: [fuzzer, meson.current_source_dir() / 'corpus' / name])
   endif
 endforeach
 alias_target('fuzzers', fuzzers)

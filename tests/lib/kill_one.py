@@ -5,6 +5,12 @@ import sys
 
 sys.path[:0] = [str(pathlib.Path(__file__).resolve().parent),
                 str(pathlib.Path(__file__).resolve().parents[1])]
+import hermetic
+import public_copy
+
+hermetic.enter(hermetic.morning_zone())
+public_copy.enter()
+
 from kill_runner import tell
 
 story, *arms = sys.argv[1:]

@@ -66,6 +66,6 @@ def symbols(paths, *options):
                           check=True, capture_output=True, text=True).stdout
     names = {path: set() for path in paths}
     for line in output.splitlines():
-        path, name = line.split()[:2]
-        names[pathlib.Path(path.rstrip(":"))].add(name)
+        path, _, symbol = line.rpartition(": ")
+        names[pathlib.Path(path)].add(symbol.split()[0])
     return names

@@ -10,6 +10,7 @@ What it is asked with is-active is not in told().
 """
 import os
 import pathlib
+import shlex
 import shutil
 import signal
 import subprocess
@@ -21,7 +22,7 @@ class Services:
         self.folder = box.folder / "services"
         self.folder.mkdir()
         self.command = self.folder / "command"
-        self.command.write_text(f"#!/bin/sh\nexec {sys.executable} {__file__} {self.folder} "
+        self.command.write_text(f"#!/bin/sh\nexec {shlex.join([sys.executable, __file__])} {self.folder} "
                                 f"{box.machine.folder} \"$@\"\n")
         self.command.chmod(0o755)
         self.env = box.machine.env

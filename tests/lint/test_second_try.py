@@ -44,7 +44,7 @@ def check(tmp_path):
         (tmp_path / folder).mkdir(parents=True)
     for path in filter(pathlib.Path.is_file, (ROOT / "tests").iterdir()):
         shutil.copy(path, tmp_path / "tests")
-    for name in ("again", "count", "pytest-parallel"):
+    for name in ("again", "count", "pytest-parallel", "system-tools.sh"):
         shutil.copy(ROOT / "scripts" / name, tmp_path / "scripts")
 
     def run(stages, **files):

@@ -13,37 +13,37 @@ model_tests = {
 }
 
 # Uses the simulated driver.
-test('model boards',
-  executable('model_boards', 'model_boards.c', dependencies: [apply_dep, config_dep, test_dep]),
+test('model boards', hermetic,
+  args: executable('model_boards', 'model_boards.c', dependencies: [apply_dep, config_dep, test_dep]),
   suite: 'model', protocol: 'tap', timeout: 300, depends: [nvidia_ml, divvy_sim],
   env: ['CMOCKA_MESSAGE_OUTPUT=TAP', 'DIVVY_TEST_BIN=' + meson.project_build_root() / 'src'])
 
 # Runs on the simulated driver's time slices.
-test('model gpu_time',
-  executable('model_gpu_time', 'model_gpu_time.c', 'gpu_time_world.c',
+test('model gpu_time', hermetic,
+  args: executable('model_gpu_time', 'model_gpu_time.c', 'gpu_time_world.c',
     dependencies: [sharing_dep, sim_machine_dep, test_dep]),
   suite: 'model', protocol: 'tap', env: ['CMOCKA_MESSAGE_OUTPUT=TAP'], timeout: 300)
 
 foreach name, rooms : model_tests
-  test('model ' + name,
-    executable('model_' + name, 'model_' + name + '.c', dependencies: [rooms, test_dep]),
+  test('model ' + name, hermetic,
+    args: executable('model_' + name, 'model_' + name + '.c', dependencies: [rooms, test_dep]),
     suite: 'model', protocol: 'tap', env: ['CMOCKA_MESSAGE_OUTPUT=TAP'], timeout: 300)
 endforeach
 
 # Intercepts the scheduler's calls to the priority queue.
-test('model line',
-  executable('model_line', 'model_line.c', dependencies: [sched_dep, test_dep],
+test('model line', hermetic,
+  args: executable('model_line', 'model_line.c', dependencies: [sched_dep, test_dep],
     link_args: ['-Wl,--wrap=priority_next', '-Wl,--wrap=priority_first_of_query']),
   suite: 'model', protocol: 'tap', env: ['CMOCKA_MESSAGE_OUTPUT=TAP'], timeout: 300)
 
 # Counts the calls to place_count_tasks() during victim selection.
-test('model victims',
-  executable('model_victims', 'model_victims.c', dependencies: [sched_dep, test_dep],
+test('model victims', hermetic,
+  args: executable('model_victims', 'model_victims.c', dependencies: [sched_dep, test_dep],
     link_args: ['-Wl,--wrap=place_count_tasks']),
   suite: 'model', protocol: 'tap', env: ['CMOCKA_MESSAGE_OUTPUT=TAP'], timeout: 300)
 
 # Counts the passes of a scheduling cycle.
-test('model ends',
-  executable('model_ends', 'model_ends.c', dependencies: [sched_dep, messages_dep, test_dep],
+test('model ends', hermetic,
+  args: executable('model_ends', 'model_ends.c', dependencies: [sched_dep, messages_dep, test_dep],
     link_args: '-Wl,--wrap=node_refresh'),
   suite: 'model', protocol: 'tap', env: ['CMOCKA_MESSAGE_OUTPUT=TAP'], timeout: 300)

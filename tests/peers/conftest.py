@@ -6,8 +6,14 @@ import shutil
 import pytest
 
 import harness
+import hermetic
+import public_copy
 
-PEERS = pathlib.Path(os.environ.get("DIVVY_PEERS") or harness.SOURCE / "build/peers").resolve()
+FETCHED = pathlib.Path(os.environ.get("DIVVY_PEERS") or harness.SOURCE / "build/peers").resolve()
+PEERS = pathlib.Path(hermetic.temporary_directory("dv-peers-"))
+if FETCHED.exists():  # llama.cpp is large, and no other user runs it
+    public_copy.copy(FETCHED, PEERS, "--exclude=./llama.cpp", ".")
+    (PEERS / "llama.cpp").symlink_to(FETCHED / "llama.cpp")
 
 
 def why_missing(name):
@@ -17,7 +23,7 @@ def why_missing(name):
     for line in (PEERS / "missing").read_text().splitlines():
         if line.startswith(f"{name}: "):
             return line[len(name) + 2:]
-    return f"scripts/fetch-peers left none in {PEERS}"
+    return f"scripts/fetch-peers left none in {FETCHED}"
 
 
 def program(name):

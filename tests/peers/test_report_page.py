@@ -9,7 +9,7 @@ from reference_server import Server
 MARKUP = "<img src=x onerror=window.run=1>"
 
 
-def test_the_html_draws_its_charts_and_loads_nothing(morning, divvy, page, tmp_path):
+def test_the_html_draws_its_charts_and_loads_nothing(divvy, page, tmp_path):
     run_job(divvy, "--gpus", "1")
     with database(divvy) as db:
         for day in range(14, 28):
@@ -31,7 +31,7 @@ def test_the_html_draws_its_charts_and_loads_nothing(morning, divvy, page, tmp_p
 
 @pytest.mark.root
 @pytest.mark.parametrize("name", ["lab", "hgx"])
-def test_any_user_sees_jobs_and_unmanaged_work(morning, box, name):
+def test_any_user_sees_jobs_and_unmanaged_work(box, name):
     with Server(box, name) as server:
         server.first_day({"anna": "nlp-lab", "ben": "nlp-lab"}, modes={}, unproved=("memory",))
         server.shell("divvy pool gpu1 off")

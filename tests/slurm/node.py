@@ -21,7 +21,7 @@ import host
 
 ROOT = os.environ.get("DIVVY_SLURM_ROOT", "").rstrip("/")
 NEEDED = ("slurmctld", "slurmd", "munged", "srun")
-HERE = pathlib.Path(__file__).parent
+HERE = harness.SOURCE / "tests/slurm"
 HOSTS = "127.0.0.1 localhost\n127.0.0.2 control\n" + "".join(f"127.0.0.1{i} node{i}\n" for i in (1, 2, 3))
 BASICS = """ClusterName=test
 SlurmUser=root

@@ -6,6 +6,12 @@ import sys
 
 import pytest
 
+import hermetic
+import public_copy
+
+hermetic.enter("UTC0")
+public_copy.enter()
+
 import harness
 
 from .deployment import Deployment

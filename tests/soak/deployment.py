@@ -134,7 +134,7 @@ class Deployment:
 
     def _install(self) -> None:
         programs = self.box.folder / "bin"  # users may be unable to enter the source and the build
-        for file in (pathlib.Path(__file__).with_name("job.sh"), services.SERVER, self.box.divvy.daemon_env["LD_PRELOAD"]):
+        for file in (harness.SOURCE / "tests/soak/job.sh", services.SERVER, self.box.divvy.daemon_env["LD_PRELOAD"]):
             shutil.copy(file, programs)
         self.server.env.update(SOAK=str(self.ledger.folder), TZ="UTC", WALL_CLOCK=str(self.clock.file),
                                LD_PRELOAD=str(programs / "libwall_clock.so"))

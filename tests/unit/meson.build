@@ -125,7 +125,7 @@ wrapped = {
   'libdivvy/divvy': ['malloc', 'calloc', 'asprintf', '__asprintf_chk'],
 }
 
-skips = find_program('skips')
+skips = files('skips')
 foreach row : unit_tests
   foreach name : row[2]
     path = row[0] / name
@@ -133,14 +133,14 @@ foreach row : unit_tests
     foreach function : wrapped.get(path, [])
       link_args += '-Wl,--wrap=' + function
     endforeach
-    test(path, skips,
-      args: executable('test_' + path.underscorify(), row[0] / 'test_' + name + '.c',
+    test(path, hermetic,
+      args: [skips, executable('test_' + path.underscorify(), row[0] / 'test_' + name + '.c',
         dependencies: [row[1], test_dep], link_args: link_args,
         c_args: '-U_FORTIFY_SOURCE', # glibc warns of it without optimization
-        override_options: 'optimization=0'), # halves their build time
+        override_options: 'optimization=0')], # halves their build time
       suite: 'unit', protocol: 'tap', timeout: 120, depends: [nvidia_ml, libcuda, divvy_sim],
       env: ['CMOCKA_MESSAGE_OUTPUT=TAP', 'DIVVY_SOURCE=' + meson.project_source_root(),
         'DIVVY_TEST_BIN=' + meson.project_build_root() / 'src']
-        + (path == 'sim/lib/nvml/library' ? ['DIVVY_NVML=' + nvidia_ml.full_path()] : []))
+        + (path == 'sim/lib/nvml/library' ? ['DIVVY_TEST_NVML=' + nvidia_ml.full_path()] : []))
   endforeach
 endforeach

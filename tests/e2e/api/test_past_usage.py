@@ -117,7 +117,7 @@ def test_gpu_events_name_the_operator_and_are_not_repeated_by_a_restart(box):
     assert divvy.run("health", "--events", "gpu7", check=False).returncode == 4
 
 
-def test_usage_by_day_and_waiting_times(morning, box):
+def test_usage_by_day_and_waiting_times(box):
     divvy = start(box, "a100-80gb:1")
     for _ in range(3):
         divvy.wait(submit(divvy, WHOLE, argv=["true"]))

@@ -10,7 +10,6 @@ import pytest
 
 import harness
 
-pytestmark = pytest.mark.usefixtures("morning")
 PROBE = harness.PROGRAMS / "divvy-probe"
 ME = pwd.getpwuid(os.getuid()).pw_name
 

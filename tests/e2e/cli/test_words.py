@@ -8,7 +8,7 @@ import pytest
 
 ALICE, BOB, CAROL = 41001, 41002, 41003
 
-pytestmark = [pytest.mark.root, pytest.mark.usefixtures("morning")]
+pytestmark = pytest.mark.root
 
 CONFIG = f"""
 mode_hold: 0s

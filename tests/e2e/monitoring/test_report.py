@@ -8,7 +8,6 @@ import harness
 from clocks import Clock
 from recorded_use import GIB, HOUR_US, add_past_jobs, database, end_program, run_job, sample, snapshot
 
-pytestmark = pytest.mark.usefixtures("morning")  # no test crosses midnight
 MARKUP = "=<b>&"
 SAME = {"requested_gpu_hours": "asked_card_hours", "held_gpu_hours": "held_card_hours", "jobs": "jobs",
         "unmanaged_gpu_hours": "outside_card_hours", "used_gpu_hours": "busy_card_hours",

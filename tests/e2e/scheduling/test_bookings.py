@@ -69,7 +69,7 @@ def in_hours(hours):
 
 
 @pytest.mark.smoke
-def test_a_class_gets_its_slices_on_time_and_loses_those_that_it_does_not_use(morning, box):
+def test_a_class_gets_its_slices_on_time_and_loses_those_that_it_does_not_use(box):
     site, start = Site(box), in_hours(2)
     divvy = site.divvy
     said = divvy.run("book", "--slice", "1g.10gb:14", "--from", local(start), "--time", "2h", "--account", "course",
@@ -109,7 +109,7 @@ def test_a_class_gets_its_slices_on_time_and_loses_those_that_it_does_not_use(mo
     assert abs(site.bookings()[0]["from_wall_us"] / 1e6 - start - 7 * DAY) < 1
 
 
-def test_a_conflict_names_the_next_free_time(morning, box):
+def test_a_conflict_names_the_next_free_time(box):
     site, start = Site(box, gpus="a100-80gb:1"), in_hours(2)
     site.book(start, "--gpus", "1", "--time", "90m", "--weekly")
     refusal = site.refusal("--slice", "3g.40gb", "--from", local(start + HOUR), "--time", "1h")
@@ -184,7 +184,7 @@ def test_an_idle_booking_is_charged_and_its_holders_job_passes_the_queue(box):
 
 
 @pytest.mark.slow
-def test_a_booking_moves_away_from_maintenance_or_is_at_risk(morning, box):
+def test_a_booking_moves_away_from_maintenance_or_is_at_risk(box):
     site, start = Site(box), in_hours(3)
     assert site.book(start, "--gpus", "1", "--time", "1h")["allocations"][0]["gpu"] == 0
     site.divvy.run("maintenance", "plan", local(start), local(start + HOUR), "gpu0")
@@ -262,7 +262,7 @@ def test_users_book_only_within_their_limits(box):
     assert site.bookings() == []
 
 
-def test_a_job_for_a_booking_is_expected_to_start_in_it(morning, box):
+def test_a_job_for_a_booking_is_expected_to_start_in_it(box):
     site, start = Site(box, gpus="a100-80gb:1"), in_hours(1)
     site.book(start, "--gpus", "1", "--time", "3h", "--account", "course")
     request = ("--gpus", "1", "--time", "2h", "--account")
@@ -337,7 +337,7 @@ def test_a_member_of_two_accounts_is_told_about_the_idle_booking(box):
     assert site.divvy.wait_state(job, "running")["booking"] == 1
 
 
-def test_a_class_is_extended_moved_and_skipped_unless_that_conflicts(morning, box):
+def test_a_class_is_extended_moved_and_skipped_unless_that_conflicts(box):
     site, start = Site(box, gpus="a100-80gb:1"), in_hours(26)
     divvy = site.divvy
 
@@ -368,7 +368,7 @@ def test_a_class_is_extended_moved_and_skipped_unless_that_conflicts(morning, bo
     until(lambda: times()[0] > 13 * DAY, "the holiday is left out")
 
 
-def test_a_new_time_of_day_keeps_the_weekday_and_adds_no_class(morning, box):
+def test_a_new_time_of_day_keeps_the_weekday_and_adds_no_class(box):
     site, start = Site(box, gpus="a100-80gb:1"), in_hours(26)
     divvy = site.divvy
 

@@ -7,7 +7,6 @@ import pytest
 import harness
 from harness import until
 
-pytestmark = pytest.mark.usefixtures("morning")
 OTHER = 65534
 
 
@@ -102,7 +101,6 @@ def test_a_nice_job_starts_after_its_owners_others(divvy, out, box):
 def test_how_nice_a_job_can_be(divvy, value):
     said = refused(divvy, "submit", "--nice", value, "--", "true")
     assert "--nice: " in said and "2147483645" in said
-
 
 
 # ---- begin and deadline ----

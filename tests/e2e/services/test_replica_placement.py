@@ -152,7 +152,7 @@ def test_a_layout_waits_for_a_replica_until_it_can_move(box):
 
 
 @pytest.mark.slow
-def test_a_schedule_keeps_room_for_the_day_and_gives_it_back_at_night(morning, box):
+def test_a_schedule_keeps_room_for_the_day_and_gives_it_back_at_night(box):
     clock = WallClock(box)
     services, divvy = start(box, 2, "services: {gpus: 2}\n"), box.divvy
     chat = services.apply(slice="3g.40gb", replicas=2, drain="1h",

@@ -432,10 +432,9 @@ def test_a_cut_again_slice_has_its_old_uuid(cut):
 # ---- divvy-probe ----
 
 def test_the_probe_says_what_is_missing(machine):
-    env = {name: value for name, value in machine.env.items() if name != "LD_LIBRARY_PATH"}
+    (machine.folder.parent / "libcuda.so.1").touch()  # the search ends here, before the host's library
+    env = {**machine.env, "LD_LIBRARY_PATH": str(machine.folder.parent)}
     done = harness.run(harness.PROGRAMS / "divvy-probe", env=env, check=False)
-    if "libcuda.so.1 " in harness.run("/sbin/ldconfig", "-p").stdout:
-        pytest.skip("a real libcuda.so.1 is installed here")
     assert done.returncode == 4 and "libcuda.so.1" in done.stderr
     assert "Exit status: 0 success" in harness.run(harness.PROGRAMS / "divvy-probe", "--help").stdout
     assert probe(machine, "--load", "101", check=False).returncode == 64

@@ -53,7 +53,7 @@ static int put_up(void **state)
     assert_int_equal(unsetenv("DIVVY_DRIVER_ROOT"), 0);
     assert_int_equal(machine_create(dir, &plan, NULL), 0);
     assert_int_equal(machine_open(dir, &machine, NULL), 0);
-    library = dlopen(getenv("DIVVY_NVML"), RTLD_NOW | RTLD_LOCAL);
+    library = dlopen(getenv("DIVVY_TEST_NVML"), RTLD_NOW | RTLD_LOCAL);
     assert_non_null(library);
     assert_int_equal(CALL(nvmlInit_v2, (void)), NVML_SUCCESS);
     return 0;

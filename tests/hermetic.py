@@ -1,0 +1,91 @@
+#!/usr/bin/python3 -IS
+"""hermetic.py - gives a test the same process state on every host.
+
+    hermetic.enter(hermetic.morning_zone())   # conftest.py, before anything reads the environment
+    tests/hermetic.py COMMAND...              # meson's tests, which pass in the time and get UTC
+
+Only the variables that match ALLOWED are inherited. The time zone, locale, PATH, umask, signal
+dispositions and limit on open files are fixed, and the home directory is new. Divvy's variables
+point into that directory, so a program without a simulated machine or a private instance finds
+neither the host's driver nor its divvyd.
+"""
+import atexit
+import contextlib
+import os
+import pwd
+import re
+import resource
+import shutil
+import signal
+import sys
+import tempfile
+import time
+
+ALLOWED = re.compile(r"""
+    DIVVY_(TEST_\w+|BUILD|SOURCE|SEED)
+    # how much to run
+  | DIVVY_(ALL_REFUSALS|CLUSTER_JOBS|KILL_PASSES|KILL_SAMPLE|MODEL_SAMPLE|SHIM_LONG|SLURM_JOBS)
+    # the inputs, programs and outputs of --peers and --long
+  | DIVVY_(CUDA|FAILURES|IMAGE|MIG_PARTED_FILES|PEERS|PHILLY|RELEASE\w*|SCREENSHOTS|SLURM_CGROUP_V2|SLURM_ROOT)
+  | JUPYTER_PROGRAMS | KUBERNETES_(PROGRAMS|VALIDATE) | LLAMA_(PYTHON|SERVER) | SLURM_CLIENTS
+    # the test runners and sanitizers
+  | PYTEST_(DISABLE_PLUGIN_AUTOLOAD|VERSION) | CMOCKA_\w+ | MALLOC_PERTURB_ | (A|L|UB)SAN_OPTIONS
+""", re.VERBOSE)
+PATH = "/usr/sbin:/usr/bin:/sbin:/bin:/usr/local/sbin:/usr/local/bin"
+OPEN_FILES = 16384
+TEST_DIR = os.environ.get("DIVVY_TEST_DIR", "/tmp")
+
+
+def temporary_directory(prefix: str) -> str:
+    """Every user can read it. It is removed when this process exits, but not when a fork does."""
+    path, owner = tempfile.mkdtemp(prefix=prefix, dir=TEST_DIR), os.getpid()
+    os.chmod(path, 0o755)
+    atexit.register(lambda: os.getpid() == owner and shutil.rmtree(path, ignore_errors=True))
+    return path
+
+
+def morning_zone() -> str:
+    """A time zone in which it is between 08:00 and 09:00, so that no test crosses midnight."""
+    return f"LOCAL{time.gmtime().tm_hour - 8:+d}"
+
+
+def without_driver(directory: str) -> dict[str, str]:
+    """Variables that replace the host's driver and Divvy with paths in that directory that do not exist."""
+    return {"DIVVY_ROOT": f"{directory}/no-divvy", "DIVVY_SIM": f"{directory}/no-simulator",
+            "DIVVY_DRIVER_ROOT": f"{directory}/no-driver", "DIVVY_NVML": f"{directory}/no-driver/libnvidia-ml.so.1"}
+
+
+def reset_variables(zone: str) -> None:
+    for name in [name for name in os.environ if not ALLOWED.fullmatch(name)]:
+        del os.environ[name]
+    home = temporary_directory("dv-home-")
+    os.environ.update(without_driver(home), HOME=home, PATH=PATH, TZ=zone, LANG="C.UTF-8", PYTHONDONTWRITEBYTECODE="1")
+    with contextlib.suppress(KeyError):  # in a container, a UID may have no name
+        os.environ["USER"] = os.environ["LOGNAME"] = pwd.getpwuid(os.getuid()).pw_name
+    if TEST_DIR != "/tmp":
+        os.environ["TMPDIR"] = TEST_DIR
+    tempfile.tempdir = TEST_DIR
+    time.tzset()
+
+
+def reset_signals() -> None:
+    """Under nohup or &, programs would inherit ignored signals. A handler is not inherited."""
+    signal.pthread_sigmask(signal.SIG_SETMASK, [])
+    for number in signal.valid_signals():
+        if signal.getsignal(number) == signal.SIG_IGN:
+            restarts = number in (signal.SIGCHLD, signal.SIGTTIN, signal.SIGTTOU)  # a handler would interrupt or loop
+            signal.signal(number, signal.SIG_DFL if restarts else lambda *_: None)
+
+
+def enter(zone: str) -> None:
+    os.umask(0o022)
+    _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (min(OPEN_FILES, most), most))
+    reset_variables(zone)
+    reset_signals()
+
+
+if __name__ == "__main__":
+    enter("UTC0")
+    status = os.spawnvp(os.P_WAIT, sys.argv[1], sys.argv[1:])
+    sys.exit(status if status >= 0 else 128 - status)
