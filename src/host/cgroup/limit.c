@@ -87,10 +87,10 @@ static int pids_any(const char *dir, const struct cgroup_limits *l, struct err *
 }
 
 /* A new v1 cpuset is empty and cannot be joined, so copy each level's values from its parent. */
-static void inherit_cpuset(const char *mount_end, char *path)
+static void inherit_cpuset(char *mount_end, char *path)
 {
     static const char *const names[] = { "cpuset.cpus", "cpuset.mems" };
-    for (const char *p = mount_end; p;) {
+    for (char *p = mount_end; p;) {
         char *slash = strchr(p + 1, '/');
         if (slash)
             *slash = '\0';
