@@ -8,6 +8,7 @@
 
 #include "base/clock.h"
 #include "gpu_time_world.h"
+#include "lib/assert_range.h"
 
 #define COUNT(array) (sizeof(array) / sizeof *(array))
 #define MS ((int64_t)1000)
@@ -113,8 +114,8 @@ static void a_job_beside_idle_ones_runs_at_full_speed(void **state)
         const struct world *w = &worlds[1];
         assert_ratio(w, "the speed", w->jobs[0].gpu_us, worlds[0].jobs[0].gpu_us, 0.99);
         assert_true(w->idle_arbiter);
-        assert_in_range(w->holders[0].charged_us, w->jobs[0].gpu_us * 88 / 100,
-                        w->jobs[0].gpu_us * 101 / 100); /* less what is still in flight */
+        assert_int_in_range(w->holders[0].charged_us, w->jobs[0].gpu_us * 88 / 100,
+                            w->jobs[0].gpu_us * 101 / 100); /* less what is still in flight */
     }
 }
 
@@ -160,8 +161,8 @@ static void the_split_holds_however_busy_jobs_launch(void **state)
         world_add(&w, 25, false, i % 2 ? patterns[i / 2] : BUSY);
         assert_shares(&w, 10, (double[]){ 75, 25 }, 3);
         for (size_t k = 0; k < 2; k++)
-            assert_in_range(w.holders[k].charged_us, w.jobs[k].gpu_us - 300 * MS,
-                            w.jobs[k].gpu_us + 300 * MS);
+            assert_int_in_range(w.holders[k].charged_us, w.jobs[k].gpu_us - 300 * MS,
+                                w.jobs[k].gpu_us + 300 * MS);
     }
 }
 
@@ -270,7 +271,7 @@ static void a_cap_does_not_count_the_pauses_between_kernels(void **state)
     (void)state;
     world_add(&w, 30, true, (struct pattern){ "pauses", 1, MS, .pause_us = 300 });
     assert_shares(&w, 5, (double[]){ 30 }, 0.6);
-    assert_in_range(w.holders[0].charged_us, w.jobs[0].gpu_us - 2 * MS, w.jobs[0].gpu_us);
+    assert_int_in_range(w.holders[0].charged_us, w.jobs[0].gpu_us - 2 * MS, w.jobs[0].gpu_us);
 }
 
 static void a_cap_holds_beside_any_neighbor(void **state)
@@ -353,8 +354,8 @@ static void a_capped_job_does_not_wait_for_the_end_of_a_very_long_kernel(void **
     (void)state;
     world_add(&w, 0, true, kernels_of(10 * CLOCK_SECOND));
     world_run(&w, MS);
-    assert_in_range(time_until_running(&w, world_add(&w, 30, true, BUSY)), GRANT_DRAIN_US,
-                    GRANT_DRAIN_US + 2 * GRANT_QUANTUM_US);
+    assert_int_in_range(time_until_running(&w, world_add(&w, 30, true, BUSY)), GRANT_DRAIN_US,
+                        GRANT_DRAIN_US + 2 * GRANT_QUANTUM_US);
 }
 
 static void work_that_waits_for_a_later_launch_is_not_deadlocked(void **state)
@@ -368,7 +369,7 @@ static void work_that_waits_for_a_later_launch_is_not_deadlocked(void **state)
         world_run(&w, CLOCK_SECOND);
         for (; w.now_us < 5 * CLOCK_SECOND; world_run(&w, MS))
             open_ms += w.holders[0].open;
-        assert_in_range(open_ms, 30, 50); /* twice */
+        assert_int_in_range(open_ms, 30, 50); /* twice */
     }
 }
 

@@ -3,6 +3,7 @@
  * GPUs, a job that needs one whole GPU always gets a start time, the first in line keeps it, and scheduled
  * replicas start on time.
  */
+#include "lib/assert_range.h"
 #include "lib/queued_server.h"
 
 #include <string.h>
@@ -56,7 +57,7 @@ static void submit_job(struct dice *d)
     submit(-1, r, (int64_t)(1 + dice_below(d, 12)) * STEP_US);
 }
 
-static void stop(uint64_t id)
+static void stop_job(uint64_t id)
 {
     if (jobs[id].state == RUNS_NOW)
         end(id);
@@ -70,7 +71,7 @@ static void advance(void)
     pass(STEP_US);
     for (uint64_t id = 1; id <= last_id; id++)
         if (jobs[id].state == RUNS_NOW && jobs[id].ends_us && jobs[id].ends_us <= now.boot_us)
-            stop(id);
+            stop_job(id);
 }
 
 static void schedule(void)
@@ -142,7 +143,7 @@ static void change_services(struct dice *d)
         (void)sched_reserve_replicas(queue, &scheduled, &no_hints, (uint32_t)dice_below(d, 5),
                                      now.boot_us + 9 * STEP_US);
     else if (id <= last_id && jobs[id].service >= 0 && jobs[id].state != GONE)
-        stop(id);
+        stop_job(id);
 }
 
 static void replicas_leave_a_gpu_that_can_be_promised(void **state)
@@ -158,7 +159,7 @@ static void replicas_leave_a_gpu_that_can_be_promised(void **state)
             if (sched_pending(queue) < 40 && dice_below(&d, 2))
                 submit_job(&d);
             schedule();
-            assert_in_range(gpus_with_replicas(), 0, limit ? limit : gpus - 1);
+            assert_int_in_range(gpus_with_replicas(), 0, limit ? limit : gpus - 1);
             at_limit += gpus_with_replicas() == limit;
             waits += check_promises();
         }

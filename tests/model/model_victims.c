@@ -233,7 +233,7 @@ static void pass(struct world *w, int64_t us)
 }
 
 /* Preempts the job, which is requeued. */
-static void stop(struct world *w, uint64_t id)
+static void stop_job(struct world *w, uint64_t id)
 {
     server_end(&w->inv, id, w->now);
     sched_requeue(w->queue, id, w->now.boot_us);
@@ -526,7 +526,7 @@ static void carry_out(struct world *w, struct dice *d, const struct sched_preemp
         cycle(w);
         for (uint64_t id = before + 1; id <= w->last; id++)
             seen.second_starts += w->jobs[id].phase == RUNS;
-        stop(w, p->victims[i]);
+        stop_job(w, p->victims[i]);
         if (w->jobs[p->job_id].phase == RUNS)
             return;
     }

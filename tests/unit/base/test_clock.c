@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 #include "base/clock.h"
+#include "lib/assert_range.h"
 
 static void boot_time_does_not_run_backwards(void **state)
 {
@@ -26,7 +27,7 @@ static void wall_time_is_microseconds_since_1970(void **state)
     (void)state;
     int64_t year_2020_us = INT64_C(1577836800) * CLOCK_SECOND;
     int64_t year_2200_us = INT64_C(7258118400) * CLOCK_SECOND;
-    assert_in_range(clock_now().wall_us, year_2020_us, year_2200_us);
+    assert_int_in_range(clock_now().wall_us, year_2020_us, year_2200_us);
 }
 
 static void a_boot_has_one_id(void **state)

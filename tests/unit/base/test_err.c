@@ -11,6 +11,7 @@
 #include "base/cleanup.h"
 #include "base/err.h"
 #include "base/text.h"
+#include "lib/assert_range.h"
 
 /* Caller frees: `n` times `piece`. */
 static char *repeat(const char *piece, size_t n)
@@ -107,7 +108,7 @@ static void a_long_text_is_cut_between_characters(void **state)
             assert_int_equal(err_set(&e, -EINVAL, "%s%s", before, s), -EINVAL);
             assert_true(text_is_printable(e.text));
             assert_ends(e.text, "…");
-            assert_in_range(strlen(e.text), ERR_TEXT_MAX - 4, ERR_TEXT_MAX - 1);
+            assert_int_in_range(strlen(e.text), ERR_TEXT_MAX - 4, ERR_TEXT_MAX - 1);
         }
     }
 }

@@ -22,6 +22,7 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "base/text.h"
+#include "lib/assert_range.h"
 #include "lib/random.h"
 
 #define CONTENT_SIZE 65536
@@ -232,7 +233,7 @@ static void assert_whole(void)
     if (file_read(dir, "state", 1 << 20, &data, &len, &e) < 0)
         fail_msg("%s", e.text);
     assert_int_equal(len, CONTENT_SIZE);
-    assert_in_range(data[0], 'a', 'z');
+    assert_int_in_range(data[0], 'a', 'z');
     assert_memory_equal(data, data + 1, CONTENT_SIZE - 1); /* all the same letter */
 }
 

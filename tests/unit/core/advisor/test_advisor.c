@@ -12,6 +12,7 @@
 #include "core/advisor/choice.h"
 #include "core/advisor/workload.h"
 #include "core/replay/virtual_gpu.h"
+#include "lib/assert_range.h"
 #include "lib/random.h"
 
 #define GIB (UINT64_C(1) << 30)
@@ -43,7 +44,7 @@ static void generated_jobs_keep_to_their_hours_and_mean(void **state)
         assert_true(hour >= 22 || hour < 6);
         hours += (double)t.jobs[i].run_us / CLOCK_HOUR;
     }
-    assert_in_range(t.count, 1900, 2100);
+    assert_int_in_range(t.count, 1900, 2100);
     assert_true(fabs(hours / (double)t.count - 1) < 0.05);
 }
 

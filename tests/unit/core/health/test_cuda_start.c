@@ -8,6 +8,7 @@
 
 #include "base/clock.h"
 #include "core/health/cuda_start.h"
+#include "lib/assert_range.h"
 
 static struct cuda_diagnosis diagnose(int code, bool passed_before)
 {
@@ -24,9 +25,9 @@ static void any_error_without_another_explanation_is_a_failure(void **state)
         struct cuda_diagnosis found = diagnose(codes[i], false);
         assert_int_equal(found.result, CUDA_START_FAILED);
         /* The whole message is a GPU's quarantine reason, which has 159 bytes. */
-        assert_in_range(strlen(CUDA_START_FAILURE " (error 12345): ; ") + strlen(found.cause) +
-                            strlen(found.remedy),
-                        60, 159);
+        assert_int_in_range(strlen(CUDA_START_FAILURE " (error 12345): ; ") + strlen(found.cause) +
+                                strlen(found.remedy),
+                            60, 159);
     }
 }
 

@@ -7,6 +7,7 @@
 
 #include "base/parse/json_fields.h"
 #include "core/history/load_report.h"
+#include "lib/assert_range.h"
 
 #define T0 INT64_C(1798200000) /* the start of a chunk at every resolution */
 
@@ -87,7 +88,7 @@ static void many_series_stay_below_300_kb(void **state)
             load_report_add(&r, &c);
         }
         auto_json json_t *j = load_report_to_json(&r);
-        assert_in_range(json_dumpb(j, NULL, 0, JSON_COMPACT), 100000, 300000);
+        assert_int_in_range(json_dumpb(j, NULL, 0, JSON_COMPACT), 100000, 300000);
         assert_int_equal(json_array_size(json_object_get(j, "series")),
                          count < LOAD_SERIES_MAX ? count : LOAD_SERIES_MAX);
     }

@@ -1,3 +1,4 @@
+#include "lib/assert_range.h"
 #include "lib/queued_server.h"
 
 /* Two A100s, 100 GiB of memory and 16 CPUs. */
@@ -470,7 +471,7 @@ static void assert_gets(uint64_t id, uint64_t gib, uint64_t cpus)
 {
     struct sched_amount got;
     assert_true(sched_node_needs(queue, &inv, id, &got));
-    assert_in_range(got.mem_bytes, gib * GIB - GIB / 1024, gib * GIB);
+    assert_int_in_range(got.mem_bytes, gib * GIB - GIB / 1024, gib * GIB);
     assert_int_equal(got.cpu_milli, cpus * 1000);
 }
 

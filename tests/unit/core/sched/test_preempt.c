@@ -76,7 +76,7 @@ static size_t cycle(struct world *w)
     return n;
 }
 
-static void stop(struct world *w, uint64_t id)
+static void stop_job(struct world *w, uint64_t id)
 {
     simulate_job_end(&w->inv, id, w->now.boot_us);
     sched_requeue(w->queue, id, w->now.boot_us);
@@ -128,7 +128,7 @@ static void a_class_pushes_out_the_youngest_of_those_it_may(void **state)
     assert_int_equal(pre.victims[0], 2);
     sched_preemption_done(&pre);
     assert_int_equal(sched_preempt(w.queue, &w.inv, w.now, &pre), 0); /* room is being made */
-    stop(&w, 2);
+    stop_job(&w, 2);
     assert_int_equal(cycle(&w), 1);
     assert_int_equal(sched_pending(w.queue), 2);
     submit(&w, 6, "b", "urgent", ask_gpus(2));
@@ -159,8 +159,8 @@ static void those_go_whose_gpus_are_of_one_kind(void **state)
     assert_int_equal(pre.count, 2);
     bool old = pre.victims[0] == on[1] || pre.victims[0] == on[2];
     assert_true(old == (pre.victims[1] == on[1] || pre.victims[1] == on[2]));
-    stop(&w, pre.victims[0]);
-    stop(&w, pre.victims[1]);
+    stop_job(&w, pre.victims[0]);
+    stop_job(&w, pre.victims[1]);
     sched_preemption_done(&pre);
     assert_int_equal(cycle(&w), 1);
     world_done(&w);
@@ -181,8 +181,8 @@ static void a_job_that_needs_two_models_preempts_on_both(void **state)
     submit(&w, 3, "b", "urgent", ask_gpus(2));
     assert_true(preempt(&w, &pre));
     assert_int_equal(pre.count, 2);
-    stop(&w, 1);
-    stop(&w, 2);
+    stop_job(&w, 1);
+    stop_job(&w, 2);
     sched_preemption_done(&pre);
     assert_int_equal(cycle(&w), 1);
     world_done(&w);
@@ -202,7 +202,7 @@ static void nobody_goes_for_what_is_freed_anyway(void **state)
     submit(&w, 3, "b", "urgent", ask_gpus(1));
     sched_mark_leaving(w.queue, 1); /* cancelled by its owner */
     assert_false(preempt(&w, &pre));
-    stop(&w, 1);
+    stop_job(&w, 1);
     sched_remove(w.queue, 1);
     assert_int_equal(cycle(&w), 1);
     world_done(&w);
@@ -246,8 +246,8 @@ static void on_a_real_gpu_model_the_slice_in_the_way_goes(void **state)
     submit(&w, 4, "b", "urgent", ask_slices("3g.40gb", 1));
     assert_true(preempt(&w, &pre));
     assert_int_equal(pre.count, 2);
-    stop(&w, 2);
-    stop(&w, 3);
+    stop_job(&w, 2);
+    stop_job(&w, 3);
     sched_preemption_done(&pre);
     assert_int_equal(cycle(&w), 1);
     submit(&w, 5, "b", "urgent", ask_slices("7g.80gb", 1));
@@ -268,7 +268,7 @@ static void expect_one_goes(struct world *w, uint64_t by, uint64_t victim)
     assert_int_equal(pre.count, 1);
     assert_int_equal(pre.victims[0], victim);
     sched_preemption_done(&pre);
-    stop(w, victim);
+    stop_job(w, victim);
     assert_int_equal(cycle(w), 1);
 }
 
@@ -398,7 +398,7 @@ static void who_had_more_service_goes_for_who_had_less(void **state)
     assert_int_equal(pre.job_id, 2); /* of its own account */
     assert_int_equal(pre.victims[0], 1);
     sched_preemption_done(&pre);
-    stop(&w, 1);
+    stop_job(&w, 1);
     assert_int_equal(cycle(&w), 1); /* the claim goes before b, who had nothing */
     assert_int_equal(sched_pending(w.queue), 2);
     world_done(&w);
@@ -422,7 +422,7 @@ static void a_larger_share_goes_for_a_smaller_and_never_back(void **state)
         assert_int_equal(pre.job_id, 5 + i);
         assert_int_equal(pre.count, 1);
         assert_int_equal(pre.victims[0], 4 - i); /* equal starts: the last in line goes */
-        stop(&w, pre.victims[0]);
+        stop_job(&w, pre.victims[0]);
         sched_preemption_done(&pre);
         assert_int_equal(cycle(&w), 1);
     }
@@ -466,7 +466,7 @@ static void shares_take_back_nothing_that_a_class_took(void **state)
     assert_int_equal(pre.job_id, 3);
     assert_int_equal(pre.victims[0], 2);
     sched_preemption_done(&pre);
-    stop(&w, 2);
+    stop_job(&w, 2);
     assert_int_equal(cycle(&w), 1);
     assert_false(preempt(&w, &pre)); /* 2 would go for 3 by the shares, and 3 for 2 by its class */
     submit(&w, 4, "b", NULL, ask_gpus(1));
@@ -504,7 +504,7 @@ static void a_limit_that_nobody_frees_lets_nobody_be_stopped(void **state)
     assert_int_equal(pre.count, 1);
     assert_int_equal(pre.victims[0], 2);
     sched_preemption_done(&pre);
-    stop(&w, 2);
+    stop_job(&w, 2);
     assert_int_equal(cycle(&w), 1);
     submit(&w, 5, "b", "urgent", ask_gpus(1));
     assert_false(preempt(&w, &pre)); /* both of b's are of classes that stay */

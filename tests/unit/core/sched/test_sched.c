@@ -1,3 +1,4 @@
+#include "lib/assert_range.h"
 #include "lib/queued_server.h"
 
 #include <math.h>
@@ -103,7 +104,29 @@ static void equal_accounts_take_turns_job_by_job(void **state)
     size_t of_alice = 0;
     for (size_t i = 0; i < start_count; i++)
         of_alice += started[i] <= 10;
-    assert_in_range(of_alice, 1, 2);
+    assert_int_in_range(of_alice, 1, 2);
+}
+
+static void a_reserved_job_backfills_an_untimed_reservation_only_if_short(void **state)
+{
+    (void)state;
+    a100s(2);
+    submit(1, "nlp", ask_slices("4g.40gb", 1), 0);
+    submit(2, "nlp", ask_slices("3g.40gb", 1), 5 * CLOCK_HOUR);
+    cycle();
+    pass(CLOCK_MINUTE);
+    submit(3, "nlp", ask_slices("4g.40gb", 1), 0);
+    cycle();
+    assert_starts(1, 2, 3);
+    submit(4, "nlp", ask_slices("7g.80gb", 1), 0);                 /* reserves the GPU of job 3 */
+    submit(5, "nlp", ask_slices("3g.40gb", 1), 30 * CLOCK_MINUTE); /* reserves the slice of job 2 */
+    cycle();
+    pass(29 * CLOCK_MINUTE);
+    cycle();
+    assert_int_equal(start_count, 0);
+    pass(CLOCK_MINUTE); /* job 3 has now run for the time limit of job 5 */
+    cycle();
+    assert_starts(5);
 }
 
 static double used(const char *account)
@@ -836,6 +859,7 @@ int main(void)
         STORY(who_used_less_goes_first),
         STORY(weights_divide_usage),
         STORY(equal_accounts_take_turns_job_by_job),
+        STORY(a_reserved_job_backfills_an_untimed_reservation_only_if_short),
         STORY(a_running_job_is_charged_by_its_share_and_time),
         STORY(usage_halves_with_the_half_life),
         STORY(charging_does_not_depend_on_how_often_it_is_settled),

@@ -11,6 +11,7 @@
 #include "core/sched/blocked_capacity.h"
 #include "core/sched/bookings/sched_bookings.h"
 #include "core/sched/services/sched_services.h"
+#include "lib/assert_range.h"
 #include "lib/server.h"
 
 static size_t asked, tried;
@@ -125,7 +126,7 @@ static void what_does_not_fit_is_asked_at_most_twice_however_many_wait(void **st
 {
     (void)state;
     size_t few = questions_of_a_cycle(30);
-    assert_in_range(few, 3, 6);
+    assert_int_in_range(few, 3, 6);
     assert_int_equal(questions_of_a_cycle(30000), few);
 }
 
@@ -161,14 +162,14 @@ static void sizes_that_come_to_the_same_are_asked_as_one(void **state)
 {
     (void)state;
     (void)cost_of_sizes(3000);
-    assert_in_range(asked, 6, 16);
+    assert_int_in_range(asked, 6, 16);
 }
 
 static void sizes_that_come_to_the_same_are_tried_as_one(void **state)
 {
     (void)state;
     size_t few = cost_of_sizes(100);
-    assert_in_range(few, 1, 8);
+    assert_int_in_range(few, 1, 8);
     assert_int_equal(cost_of_sizes(3000), few);
 }
 
@@ -176,7 +177,7 @@ static void a_job_in_memory_takes_less_than_a_hundred_bytes(void **state)
 {
     (void)state;
     (void)make_queue(100000);
-    assert_in_range(sched_bytes(queue) / 100000, sizeof(uint64_t) * 8, 100);
+    assert_int_in_range(sched_bytes(queue) / 100000, sizeof(uint64_t) * 8, 100);
     end_queue();
 }
 
@@ -226,7 +227,7 @@ static void a_service_without_room_costs_one_try_however_many_bookings_there_are
         size_t few_periods = periods, few_comparisons = comparisons;
         cycle_with_schedules(130, bookings);
         assert_int_equal(periods - few_periods, 100);
-        assert_in_range(comparisons - few_comparisons, 0, 100 * bookings * 7 * 7);
+        assert_int_in_range(comparisons - few_comparisons, 0, 100 * bookings * 7 * 7);
     }
 }
 

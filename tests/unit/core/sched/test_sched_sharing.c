@@ -1,4 +1,5 @@
 /* Who goes first by shares, classes and limits. What fits where is test_sched.c's. */
+#include "lib/assert_range.h"
 #include "lib/queued_server.h"
 
 #include <errno.h>
@@ -115,9 +116,9 @@ static void a_tree_shares_at_every_level(void **state)
         submit(300 + i, "guests", CAROL, ask_gpus(1));
     }
     work(120);
-    assert_in_range(starts_of(100, 199), 28, 32);
-    assert_in_range(starts_of(200, 299), 57, 63);
-    assert_in_range(starts_of(300, 399), 28, 32);
+    assert_int_in_range(starts_of(100, 199), 28, 32);
+    assert_int_in_range(starts_of(200, 299), 57, 63);
+    assert_int_in_range(starts_of(300, 399), 28, 32);
     struct sched_account lab, nlp;
     assert_true(sched_account(queue, "lab", now, &lab) && sched_account(queue, "nlp", now, &nlp));
     assert_string_equal(nlp.parent, "lab");
@@ -138,7 +139,7 @@ static void users_may_have_weights_of_their_own(void **state)
         submit(200 + i, "lab", BOB, ask_gpus(1));
     }
     work(80);
-    assert_in_range(starts_of(100, 199), 57, 63);
+    assert_int_in_range(starts_of(100, 199), 57, 63);
 }
 
 /* As after a start while nobody could say who user 1001 is. */
@@ -158,7 +159,7 @@ static void a_user_whose_name_comes_later_has_his_weight_then(void **state)
         submit(200 + i, "lab", BOB, ask_gpus(1));
     }
     work(80);
-    assert_in_range(starts_of(100, 199), 57, 63);
+    assert_int_in_range(starts_of(100, 199), 57, 63);
     assert_string_equal(why(199).user, "alice");
 }
 

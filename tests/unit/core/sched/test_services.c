@@ -1,4 +1,5 @@
 /* The placement of replicas, their exemptions, and the time windows of scheduled ones. */
+#include "lib/assert_range.h"
 #include "lib/queued_server.h"
 
 #include <errno.h>
@@ -528,7 +529,7 @@ static void a_replica_gets_the_first_start_also_if_later_ones_meet_maintenance(v
     for (uint64_t id = 1; id <= 7; id++)
         submit(id, slice("1g.10gb"), (int64_t)id * CLOCK_HOUR);
     int64_t first_us = probe(1, slice("3g.40gb")).expected_boot_us;
-    assert_in_range(first_us, now.boot_us + 3 * CLOCK_HOUR, now.boot_us + 4 * CLOCK_HOUR);
+    assert_int_in_range(first_us, now.boot_us + 3 * CLOCK_HOUR, now.boot_us + 4 * CLOCK_HOUR);
     struct sched_maintenance m = { 0, now.boot_us + 6 * CLOCK_HOUR + CLOCK_MINUTE, INT64_MAX };
     sched_set_maintenance(queue, &m, 1);
     assert_int_equal(probe(1, slice("3g.40gb")).expected_boot_us, first_us);

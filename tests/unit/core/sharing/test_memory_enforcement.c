@@ -7,6 +7,7 @@
 #include <cmocka.h>
 
 #include "base/clock.h"
+#include "lib/assert_range.h"
 #include "lib/random.h"
 #include "core/sharing/memory_enforcement.h"
 
@@ -35,8 +36,8 @@ static void a_job_over_its_limit_is_warned_then_terminated(void **state)
             ended_us = jobs[0].action == ENFORCE_TERMINATE ? now_us : 0;
             assert_int_equal(jobs[1].action, ENFORCE_WITHIN_LIMIT);
         }
-        assert_in_range(told_us, 2 * CLOCK_SECOND, 3 * CLOCK_SECOND);
-        assert_in_range(ended_us, 12 * CLOCK_SECOND, 14 * CLOCK_SECOND);
+        assert_int_in_range(told_us, 2 * CLOCK_SECOND, 3 * CLOCK_SECOND);
+        assert_int_in_range(ended_us, 12 * CLOCK_SECOND, 14 * CLOCK_SECOND);
     }
 }
 

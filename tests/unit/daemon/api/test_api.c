@@ -13,6 +13,7 @@
 
 #include "daemon/api/route.h"
 #include "base/file.h"
+#include "lib/assert_range.h"
 
 struct daemon {
     struct api *api;
@@ -308,7 +309,7 @@ static void test_another_response_invalidates_the_cached_list(void **state)
 
 static void pass_pause(struct daemon *d)
 {
-    assert_in_range(api_timeout_us(d->api, d->now), 1, 2 * d->list_us);
+    assert_int_in_range(api_timeout_us(d->api, d->now), 1, 2 * d->list_us);
     d->now.boot_us += api_timeout_us(d->api, d->now);
     turn(d);
 }

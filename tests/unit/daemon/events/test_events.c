@@ -90,14 +90,14 @@ static void only_the_newest_are_kept(void **state)
 
 static struct daemon d;
 
-static void start(void)
+static void start_daemon(void)
 {
     d = (struct daemon){ .store = open_store() };
     commit_open(&d);
     events_open(&d);
 }
 
-static void stop(void)
+static void stop_daemon(void)
 {
     events_close(&d);
     commit_close(&d);
@@ -108,13 +108,13 @@ static int set_up(void **state)
 {
     int r = make_dir(state);
     if (r == 0)
-        start();
+        start_daemon();
     return r;
 }
 
 static int tear_down(void **state)
 {
-    stop();
+    stop_daemon();
     return remove_dir(state);
 }
 
@@ -176,8 +176,8 @@ static void numbers_go_up_over_restarts(void **state)
     (void)state;
     uint64_t last = begin();
     for (int i = 0; i < 3; i++) {
-        stop();
-        start();
+        stop_daemon();
+        start_daemon();
         uint64_t next = begin();
         assert_true(next > last);
         last = next;
@@ -188,8 +188,8 @@ static void numbers_go_up_even_if_the_saved_one_is_lost(void **state)
 {
     (void)state;
     uint64_t last = begin();
-    stop();
-    start();
+    stop_daemon();
+    start_daemon();
     assert_int_equal(store_begin(d.store, &err), 0);
     assert_int_equal(store_set_meta(d.store, "events", "nonsense", &err), 0);
     assert_int_equal(store_commit(d.store, &err), 0);

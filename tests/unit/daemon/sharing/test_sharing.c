@@ -7,6 +7,7 @@
 #include <string.h>
 #include <systemd/sd-event.h>
 
+#include "lib/assert_range.h"
 #include "lib/gpu_models.h"
 #include "daemon/gpus/gpus.h"
 #include "daemon/daemon.h"
@@ -161,8 +162,8 @@ static void only_the_job_over_its_share_is_warned_and_killed(void **state)
             told = second;
         assert_false(is_told(kept, second));
     }
-    assert_in_range(told, 2, 3);
-    assert_in_range(second - 1, 12, 14);
+    assert_int_in_range(told, 2, 3);
+    assert_int_in_range(second - 1, 12, 14);
     assert_int_equal(changes, 2);
     assert_int_equal(over->state, JOB_ENDING);
     assert_int_equal(over->verdict, JOB_OOM);

@@ -13,6 +13,7 @@
 #include <signal.h>
 #include <sys/wait.h>
 
+#include "lib/assert_range.h"
 #include "lib/random.h"
 #include "lib/store_dir.h"
 
@@ -113,7 +114,8 @@ static void acknowledged_commits_survive_a_kill(void **state)
             acknowledged = said;
         struct store *s = open_store();
         uint64_t last = last_turn(s);
-        assert_in_range(last, acknowledged, acknowledged + 1); /* committed but not yet reported */
+        assert_int_in_range(last, acknowledged,
+                            acknowledged + 1); /* committed but not yet reported */
         every_turn_is_there_whole_or_not_at_all(s, last);
         store_close(s);
         acknowledged = last;

@@ -12,6 +12,7 @@
 #include <cmocka.h>
 
 #include "base/cleanup.h"
+#include "lib/assert_range.h"
 #include "lib/gpu_models.h"
 #include "config/gpu_model_file.h"
 #include "kubernetes/dra/resource_slices.h"
@@ -392,7 +393,7 @@ static size_t assert_memory_is_charged(const struct inventory_gpu *c)
                                  "counters", &shared, "spec", "devices", &devices),
                      0);
     assert_non_null(json_object_get(shared, "memory"));
-    assert_in_range(json_object_size(shared), 1, 32);
+    assert_int_in_range(json_object_size(shared), 1, 32);
     json_array_foreach(devices, i, device)
     {
         assert_int_equal(json_unpack(device, "{s:[{s:o}],s:{s:o}}", "consumesCounters", "counters",
@@ -415,7 +416,7 @@ static void test_every_device_consumes_its_size_of_the_memory_counter(void **sta
         auto_free struct gpu_model *b = mem_new(sizeof *b);
         assert_int_equal(gpu_model_find(keys.words[i], b, NULL), 0);
         /* the limit of Kubernetes 1.34 */
-        assert_in_range(assert_memory_is_charged(gpu_in(&inv, *b)), 1, 1024);
+        assert_int_in_range(assert_memory_is_charged(gpu_in(&inv, *b)), 1, 1024);
     }
     struct inventory_gpu *c = gpu_in(&fixed, gpu_model_a100_80());
     c->has_layout = true;

@@ -7,6 +7,7 @@
 #include <cmocka.h>
 
 #include "base/cleanup.h"
+#include "lib/assert_range.h"
 #include "lib/gpu_models.h"
 #include "slurm/conf/node_weight.h"
 
@@ -47,9 +48,9 @@ static void the_smaller_the_slice_that_does_not_fit_the_higher_the_penalty(void 
     uint32_t no_3g = PENALTY(SCRIPT, 1, { 0, "1g.10gb", 0 }, { 0, "1g.10gb", 6 });
     uint32_t no_1g = PENALTY(SCRIPT, 1, { 0, "4g.40gb", 0 }, { 0, "2g.20gb", 4 },
                              { 0, "1g.10gb", 6 }); /* a memory unit is left, but no compute slice */
-    assert_in_range(no_7g, 1, no_4g - 1);
-    assert_in_range(no_3g, no_4g + 1, no_1g - 1);
-    assert_in_range(no_1g, 1, SLURM_PENALTY_MAX);
+    assert_int_in_range(no_7g, 1, no_4g - 1);
+    assert_int_in_range(no_3g, no_4g + 1, no_1g - 1);
+    assert_int_in_range(no_1g, 1, SLURM_PENALTY_MAX);
 }
 
 static void a_profile_that_is_charged_too_little_is_noticed(void **state)
