@@ -1,33 +1,32 @@
 """Whatever `meson install` installs is in a package, for Debian and for RHEL."""
 import fnmatch
 import json
+import re
 
 import pytest
 
 from source_tree import BUILD, ROOT
 
-# meson's names of folders, and how Debian's lists and the spec file write them
+# Folders below the prefix, and how Debian's lists and the spec file write them. The first match counts.
 FOLDERS = {
-    "{bindir}": ("usr/bin", "%{_bindir}"),
-    "{sbindir}": ("usr/sbin", "%{_sbindir}"),
-    "{libexecdir}": ("usr/libexec", "%{_libexecdir}"),
-    "{libdir}": ("usr/lib/*", "%{_libdir}"),
-    "{libdir_shared}": ("usr/lib/*", "%{_libdir}"),
-    "{includedir}": ("usr/include", "%{_includedir}"),
-    "{datadir}": ("usr/share", "%{_datadir}"),
-    "{mandir}": ("usr/share/man", "%{_mandir}"),
-    "{sysconfdir}": ("etc", "%{_sysconfdir}"),
-    "sysusers.d": ("usr/lib/sysusers.d", "%{_sysusersdir}"),
-    "system": ("lib/systemd/system", "%{_unitdir}"),
+    r".*/sysusers\.d": ("usr/lib/sysusers.d", "%{_sysusersdir}"),
+    ".*/systemd(/system)?": ("lib/systemd/system", "%{_unitdir}"),
+    "bin": ("usr/bin", "%{_bindir}"),
+    "sbin": ("usr/sbin", "%{_sbindir}"),
+    "libexec": ("usr/libexec", "%{_libexecdir}"),
+    r"lib(64|/\w+-linux-\w+)?": ("usr/lib/*", "%{_libdir}"),
+    "include": ("usr/include", "%{_includedir}"),
+    "share/man": ("usr/share/man", "%{_mandir}"),
+    "share": ("usr/share", "%{_datadir}"),
+    "etc": ("etc", "%{_sysconfdir}"),
 }
 
 
 def installed():
-    """(folder, the rest of the path) of each file. systemd's folders are known by their last name."""
-    plan = json.loads((BUILD / "meson-info/intro-install_plan.json").read_text())
-    for entry in (entry for entries in plan.values() for entry in entries.values()):
-        path = entry["destination"]
-        yield (path if path[0] == "{" else "/".join(path.split("/")[-2:])).split("/", 1)
+    """(folder, the rest of the path) of each file, in a build with the default prefix."""
+    for path in json.loads((BUILD / "meson-info/intro-installed.json").read_text()).values():
+        yield next((folder, match["rest"]) for folder in FOLDERS
+                   if (match := re.fullmatch(f"(/usr/local)?/{folder}/(?P<rest>.*)", path)))
 
 
 def debian():

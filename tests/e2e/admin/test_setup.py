@@ -168,7 +168,8 @@ def units(tmp_path):
 def test_units_are_right(units):
     said = harness.run("systemd-analyze", "verify", "--man=no", *units.iterdir(), check=False)
     assert said.returncode == 0, said.stderr
-    assert said.stderr == ""
+    # It also loads the host's own units, and reports their faults.
+    assert [line for line in said.stderr.splitlines() if "divvy" in line] == []
 
 
 def test_slurmd_waits_for_divvyd_at_boot():
@@ -193,6 +194,8 @@ def test_sriov_manage_finds_its_kernel_module():
 
 
 def test_divvyd_is_hardened(units):
+    if int(harness.run("systemd-analyze", "--version").stdout.split()[1]) < 250:
+        pytest.skip("the host lacks: systemd 250, for systemd-analyze --offline")
     said = harness.run("systemd-analyze", "security", "--offline=true", "--no-pager",
                        units / "divvyd.service", check=False)
     exposure = re.search(r"exposure level for \S+: ([0-9.]+)", said.stdout)
