@@ -1,0 +1,62 @@
+# The README's two commands and the package of the installation guide, as a user with sudo.
+name: check
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ${{ github.workflow }}-${{ github.ref }}
+  cancel-in-progress: true
+
+jobs:
+  readme:
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [ubuntu-22.04, ubuntu-24.04]
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - run: scripts/demo
+      # Tests that need root are skipped. On 24.04, AppArmor also denies user namespaces.
+      - run: scripts/check
+        if: ${{ !cancelled() }}
+      # In one archive, because an artifact's file names may not contain characters such as a colon.
+      - name: Pack the reports
+        if: failure()
+        run: tar -cz --ignore-failed-read -f reports.tar.gz build/check build/check-gcc/meson-logs build/demo/build.log
+      - uses: actions/upload-artifact@v6
+        if: failure()
+        with:
+          name: reports-${{ matrix.os }}
+          path: reports.tar.gz
+
+  # On a machine of its own, so that the tests' packages cannot hide a missing build dependency.
+  package:
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [ubuntu-22.04, ubuntu-24.04]
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - run: scripts/prepare package && scripts/package
+      - run: sudo apt-get install -y ./build/package/divvy_*.deb
+      - run: divvy version && systemctl cat divvyd
+      - uses: actions/upload-artifact@v6
+        if: ${{ !cancelled() }}
+        with:
+          name: packages-${{ matrix.os }}
+          path: build/package
