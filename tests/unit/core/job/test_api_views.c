@@ -172,6 +172,19 @@ static void test_why_round_trips(void **state)
     why_view_done(&back);
 }
 
+static void test_only_owners_and_operators_get_details(void **state)
+{
+    (void)state;
+    struct job_filter user = { .details = true, .viewer = 1000 };
+    struct job_filter admin = { .details = true, .sees_all = true };
+    assert_int_equal(job_filter_visibility(&user, 1000), JOB_VIEW_PRIVATE);
+    assert_int_equal(job_filter_visibility(&user, 1001), JOB_VIEW_PUBLIC);
+    assert_int_equal(job_filter_visibility(&admin, 1001), JOB_VIEW_PRIVATE);
+    user.details = admin.details = false;
+    assert_int_equal(job_filter_visibility(&user, 1000), JOB_VIEW_PUBLIC);
+    assert_int_equal(job_filter_visibility(&admin, 1001), JOB_VIEW_PUBLIC);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -181,6 +194,7 @@ int main(void)
         cmocka_unit_test(test_other_users_see_no_command),
         cmocka_unit_test(test_an_unknown_state_is_an_error),
         cmocka_unit_test(test_filter),
+        cmocka_unit_test(test_only_owners_and_operators_get_details),
         cmocka_unit_test(test_status_round_trips),
         cmocka_unit_test(test_why_round_trips),
     };

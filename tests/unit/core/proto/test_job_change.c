@@ -58,11 +58,34 @@ static void explicit_share_options_are_validated(void **state)
     assert_int_equal(change("{\"gpu_mem_max_bytes\": 1073741824}", &r), -ERANGE);
 }
 
+static uint32_t srun_tasks_with_a_third_slice(uint32_t srun_tasks)
+{
+    auto_json json_t *before = json_loads(job, 0, NULL);
+    auto_json json_t *j =
+        json_pack("{s{ss ss si}}", "request", "kind", "slices", "profile", "1g.10gb", "count", 3);
+    AUTO(job_spec) struct job_spec spec = { .name = NULL };
+    AUTO(job_spec) struct job_spec after = { .name = NULL };
+    assert_int_equal(job_spec_from_json(before, &spec, NULL), 0);
+    spec.request = (struct request){ .kind = REQUEST_SLICES, .count = 2, .profile = "1g.10gb" };
+    spec.srun_tasks = srun_tasks;
+    assert_int_equal(job_change_apply(&spec, j, &after, NULL), 0);
+    return after.srun_tasks;
+}
+
+static void one_srun_task_per_slice_follows_the_request(void **state)
+{
+    (void)state;
+    assert_int_equal(srun_tasks_with_a_third_slice(2), 3);
+    assert_int_equal(srun_tasks_with_a_third_slice(4), 4);
+    assert_int_equal(srun_tasks_with_a_third_slice(0), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(share_options_stay_while_they_apply),
         cmocka_unit_test(explicit_share_options_are_validated),
+        cmocka_unit_test(one_srun_task_per_slice_follows_the_request),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

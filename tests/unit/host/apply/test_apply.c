@@ -741,6 +741,24 @@ static void test_a_journal_that_cannot_be_read_is_left_alone(void **state)
     assert_int_equal(rmdir(dir), 0);
 }
 
+static void test_a_recreated_instance_is_not_the_destroyed_one(void **state)
+{
+    (void)state;
+    AUTO_PTR(world_free) struct world *w = world_new();
+    struct gpu *gpu = &w->inv.gpus[0].gpu;
+    struct slice *slice = &gpu->slices[0];
+    struct mig_step destroy, done;
+    mig_step_init(&destroy, STEP_GI_DESTROY, gpu);
+    destroy.start = slice->start;
+    destroy.profile_id = slice->profile_id;
+    destroy.gi = slice->gi = 5;
+    assert_int_equal(apply_step_happened(&destroy, gpu, &done), 0);
+    slice->gi = 6; /* the same profile at the same placement */
+    assert_int_equal(apply_step_happened(&destroy, gpu, &done), 1);
+    destroy.gi = NOT_AN_INSTANCE; /* a step without an ID means any instance there */
+    assert_int_equal(apply_step_happened(&destroy, gpu, &done), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -760,6 +778,7 @@ int main(void)
         cmocka_unit_test(test_a_reset_that_fails_takes_the_pending_mode_back),
         cmocka_unit_test(test_a_crash_at_any_step_is_recovered),
         cmocka_unit_test(test_an_external_change_is_detected),
+        cmocka_unit_test(test_a_recreated_instance_is_not_the_destroyed_one),
         cmocka_unit_test(test_a_cancelled_change_is_rolled_back),
         cmocka_unit_test(test_a_position_past_either_list_is_refused),
         cmocka_unit_test(test_a_journal_resumes_where_it_stopped),
