@@ -33,7 +33,7 @@ static void add_wrapped(struct text *t, const char *words, size_t width, size_t 
 static void add_finding(const struct finding *x, const struct screen *s, size_t width,
                         struct text *t)
 {
-    static const enum colour colours[] = { COLOUR_DIM, COLOUR_WAIT, COLOUR_BAD };
+    static const enum colour colours[] = { COLOUR_DIM, COLOUR_DIM, COLOUR_WAIT, COLOUR_BAD };
     AUTO(text) struct text what = TEXT_INIT;
     const char *word = severity_name(x->severity);
     screen_add(s, t, colours[x->severity], word);

@@ -88,9 +88,17 @@ void findings_finalize(struct findings *f, bool root)
     }
 }
 
+bool findings_need_action(const struct findings *f)
+{
+    for (size_t i = 0; i < f->count; i++)
+        if (f->list[i].severity != SEVERITY_ADVICE)
+            return true;
+    return false;
+}
+
 const char *severity_name(enum severity s)
 {
-    static const char *const words[] = { "note", "trouble", "broken" };
+    static const char *const words[] = { "advice", "note", "trouble", "broken" };
     return words[s];
 }
 
@@ -99,9 +107,11 @@ json_t *findings_json(const struct findings *f)
     json_t *list = json_array();
     for (size_t i = 0; i < f->count; i++) {
         const struct finding *x = &f->list[i];
+        bool advice = x->severity == SEVERITY_ADVICE;
         json_t *j = json_object();
         json_put_text(j, "id", x->id);
-        json_put_text(j, "severity", severity_name(x->severity));
+        json_put_text(j, "severity", severity_name(advice ? SEVERITY_NOTE : x->severity));
+        json_put_bool(j, "advice", advice);
         json_put_text(j, "what", x->what);
         json_put_text(j, "why", x->why);
         json_put(j, "next", x->next ? json_strv(x->next) : json_array());

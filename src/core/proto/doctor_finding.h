@@ -4,6 +4,10 @@
  *     struct finding *x = finding_add(ret, "gpu0 needs a reset");
  *     finding_why(x, "its MIG mode was changed, …");
  *     finding_next(x, "sudo nvidia-smi --gpu-reset -i 0");
+ *
+ * Monitoring relies on the exit status of a check, so an upgrade must not fail a server that works.
+ * A finding that only recommends something, such as a newer default or a precaution, therefore has
+ * SEVERITY_ADVICE. Commands take their status from findings_need_action, never from the count.
  */
 #ifndef DIVVY_CORE_PROTO_DOCTOR_FINDING_H
 #define DIVVY_CORE_PROTO_DOCTOR_FINDING_H
@@ -13,9 +17,10 @@
 #include "base/text.h"
 
 enum severity {
-    SEVERITY_NOTE = 0, /* works, but may be unexpected */
-    SEVERITY_TROUBLE,  /* something does not work */
-    SEVERITY_BROKEN,   /* no GPU program works */
+    SEVERITY_ADVICE = 0, /* a recommendation; never changes an exit status */
+    SEVERITY_NOTE,       /* works, but may be unexpected */
+    SEVERITY_TROUBLE,    /* something does not work */
+    SEVERITY_BROKEN,     /* no GPU program works */
 };
 
 struct finding {
@@ -52,10 +57,16 @@ void finding_next(struct finding *x, const char *fmt, ...) __attribute__((format
 /* Sorts by descending severity, or by line within a file. If `root`, strips "sudo ". */
 void findings_finalize(struct findings *f, bool root);
 
-/* "note", "trouble", "broken". */
+/* True if any finding is more than advice. */
+bool findings_need_action(const struct findings *f);
+
+/* "advice", "note", "trouble", "broken". */
 const char *severity_name(enum severity s);
 
-/* New reference: a list of {"id", "severity", "what", "why", "next", "file", "line"}. */
+/*
+ * New reference: a list of {"id", "severity", "advice", "what", "why", "next", "file", "line"}.
+ * Scripts know three severities, so advice is a "note" whose "advice" is true.
+ */
 json_t *findings_json(const struct findings *f);
 
 #endif

@@ -86,7 +86,7 @@ static void cut_after_on_several_nodes(const struct kubelet_node *s, struct find
     if (!s->cut_after || s->plugin_nodes < 2)
         return;
     struct finding *x = kubelet_add_finding(
-        ret, SEVERITY_NOTE, "cut-after",
+        ret, SEVERITY_ADVICE, "cut-after",
         "CUT_AFTER is meant for a single node, but %zu nodes run the device plugin",
         s->plugin_nodes);
     finding_why(x, "Nodes that use it race for each pod, and can partition GPUs needlessly or "

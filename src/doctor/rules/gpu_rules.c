@@ -367,7 +367,7 @@ const struct rule gpu_rules[] = {
     { "power-brake", SEVERITY_TROUBLE, power_brake },
     { "gpus-for-jobs", SEVERITY_NOTE, gpus_filtered },
     { "memory-errors", SEVERITY_NOTE, memory_errors },
-    { "gpu-memory-is-ram", SEVERITY_NOTE, memory_is_ram },
+    { "gpu-memory-is-ram", SEVERITY_ADVICE, memory_is_ram },
     { "too-hot", SEVERITY_NOTE, too_hot },
     { "compute-exclusive", SEVERITY_NOTE, compute_exclusive },
     { NULL },

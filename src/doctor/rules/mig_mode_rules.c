@@ -283,9 +283,9 @@ const struct rule mig_mode_rules[] = {
     { "mode-held-by-container", SEVERITY_TROUBLE, mode_container },
     { "mode-held-by-service", SEVERITY_TROUBLE, mode_service },
     { "mode-held-by-display", SEVERITY_TROUBLE, mode_display },
-    { "mig-needs-privileges", SEVERITY_NOTE, mode_denied },
-    { "mig-blocked-by-drm", SEVERITY_NOTE, mode_drm },
-    { "mig-blocked-by-service", SEVERITY_NOTE, mode_resident },
-    { "mig-in-virtual-machine", SEVERITY_NOTE, mode_vm },
+    { "mig-needs-privileges", SEVERITY_ADVICE, mode_denied },
+    { "mig-blocked-by-drm", SEVERITY_ADVICE, mode_drm },
+    { "mig-blocked-by-service", SEVERITY_ADVICE, mode_resident },
+    { "mig-in-virtual-machine", SEVERITY_ADVICE, mode_vm },
     { NULL },
 };

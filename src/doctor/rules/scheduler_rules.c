@@ -396,7 +396,7 @@ const struct rule scheduler_rules[] = {
     { "divvyd-without-driver", SEVERITY_TROUBLE, daemon_without_driver },
     { "crashed", SEVERITY_TROUBLE, crashed },
     { "config-changed", SEVERITY_TROUBLE, config_changed },
-    { "earlier-policy", SEVERITY_NOTE, earlier_policy },
+    { "earlier-policy", SEVERITY_ADVICE, earlier_policy },
     { "shim-unavailable", SEVERITY_TROUBLE, shim_unavailable },
     { "departed-owner", SEVERITY_TROUBLE, departed_owner },
     { "cuda-does-not-start", SEVERITY_TROUBLE, cuda_does_not_start },

@@ -59,9 +59,6 @@ bool slurm_plugin_has_all_requests(const struct slurm_site *s);
 /* Is there a placeholder node that is always down and lists the possible slices? */
 bool slurm_has_placeholder_node(const struct slurm_site *s);
 
-/* The ID of a warning that no correction removes. It does not affect an exit status. */
-#define SLURM_FINDING_PREEMPTION "preemption"
-
 /* Appends the findings to `ret`. -ENOENT: slurm.conf does not define this node. */
 int slurm_check(const struct slurm_site *s, struct findings *ret, struct err *e);
 

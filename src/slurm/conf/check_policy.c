@@ -80,19 +80,26 @@ static void slices_are_not_billed(const struct slurm_rule_context *l)
 static void script_is_outdated(const struct slurm_rule_context *l)
 {
     const struct slurm_site *site = l->site;
-    if (site->submit_script && !slurm_job_submit_is_current(site->submit_script, &site->conf))
-        slurm_add_finding(l, SEVERITY_NOTE, "old_script", site->submit_name, NULL,
-                          text_dup("the script is from another release of Divvy, or slurm.conf has "
-                                   "changed since: requests for GPUs, or DefMemPerGPU "
-                                   "and DefCpuPerGPU, may not be translated correctly"),
-                          text_dup("apply the patch from: divvy slurm conf --diff"));
+    if (!site->submit_script)
+        return;
+    bool agrees = slurm_job_submit_agrees(site->submit_script, &site->conf, site->all_requests);
+    if (agrees && strstr(site->submit_script, slurm_job_submit_functions))
+        return;
+    const char *what =
+        agrees ? "the script is from another release of Divvy, and translates requests as that "
+                 "release did"
+               : "Slurm's configuration has changed since the script was generated: requests for "
+                 "GPUs, or DefMemPerGPU and DefCpuPerGPU, may not be translated correctly";
+    slurm_add_finding(l, agrees ? SEVERITY_ADVICE : SEVERITY_NOTE, "old_script", site->submit_name,
+                      NULL, text_dup(what),
+                      text_dup("apply the patch from: divvy slurm conf --diff"));
 }
 
 static void preemption_can_be_in_vain(const struct slurm_rule_context *l)
 {
     const struct slurm_line *at = slurm_find(&l->site->conf, "PreemptType");
     if (at && !slurm_list_has("none,preempt/none", slurm_value(at, "PreemptType")))
-        slurm_add_finding(l, SEVERITY_NOTE, SLURM_FINDING_PREEMPTION, CONF, at,
+        slurm_add_finding(l, SEVERITY_ADVICE, "preemption", CONF, at,
                           text_dup("Slurm preempts jobs to free memory units, not placements: they "
                                    "can lose their work while the preempting job still waits"),
                           text_dup("let preempting and preemptible jobs use the same profile, or "

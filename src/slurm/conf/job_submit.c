@@ -19,16 +19,18 @@ bool slurm_job_submit_is_generated(const char *script)
     return !script[0] || text_starts(script, MARK);
 }
 
-bool slurm_job_submit_is_current(const char *script, const struct slurm_lines *conf)
+bool slurm_job_submit_agrees(const char *script, const struct slurm_lines *conf, bool all_requests)
 {
     AUTO(text) struct text defaults = TEXT_INIT;
+    if (!strstr(script, GPU_UNITS))
+        return !all_requests; /* that of 0.2.0 handles only slices, and has no defaults per GPU */
     slurm_policy_add_gpu_defaults(&defaults, conf);
     for (size_t i = 0; strstr(script, MEANS_WHOLE "true") && i < conf->count; i++) {
         const char *gres = slurm_value(&conf->lines[i], "Gres");
         if (gres && slurm_gres_sum(gres, "gpu", NULL))
             return false; /* no job would get these GPUs */
     }
-    return strstr(script, defaults.buf) && strstr(script, slurm_job_submit_functions);
+    return strstr(script, defaults.buf);
 }
 
 uint32_t slurm_job_submit_units(const char *script, const char *profile)

@@ -19,7 +19,7 @@ def doctor(box, *words, **more):
     """Exit status and findings by id."""
     done = box.divvy.run("doctor", "--json", *words, check=False, **more)
     found = {one["id"]: one for one in json.loads(done.stdout)["findings"]}
-    assert done.returncode == (10 if found else 0), done.stderr
+    assert done.returncode == (0 if all(one["advice"] for one in found.values()) else 10), done.stderr
     return found
 
 
@@ -155,6 +155,7 @@ def test_a_healthy_server_of_each_board_has_nothing(box, board):
     notes = ["gpu-memory-is-ram"] if board.startswith(("gh200", "gb200", "gb300")) else []
     with running(box, "Xorg", "dockerd", "dcgm-exporter", "slurmd"):
         assert list(doctor(box)) == notes
+        assert box.divvy.run("doctor", check=False).returncode == 0
         if os.getuid() == 0:
             assert list(doctor(box, user=65534)) == notes
 

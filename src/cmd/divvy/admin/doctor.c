@@ -34,8 +34,8 @@ static const char doc[] =
     "can also check a command, an "
     "error message, scripts or logs against the GPUs of this machine, without running anything:\n  "
     "divvy doctor -- nvidia-smi mig -cgi 3,2,2\n  divvy doctor -- 'CUDA error: invalid device "
-    "ordinal'\n  divvy doctor setup.sh; dmesg | divvy doctor -\nExit status: 0 nothing found, 10 "
-    "findings.";
+    "ordinal'\n  divvy doctor setup.sh; dmesg | divvy doctor -\nExit status: 0 nothing found or "
+    "only advice, 10 other findings.";
 
 struct doctor_call {
     bool verbose, vgpu;
@@ -285,5 +285,5 @@ int subcommand_doctor(struct session *s, int argc, char **argv)
     if (status == STATUS_OK && !text_same(c.bundle, "-"))
         status = print(s, &c, &f, &found, warnings);
     strv_free(warnings);
-    return status == STATUS_OK && found.count ? STATUS_ACTION_NEEDED : status;
+    return status == STATUS_OK && findings_need_action(&found) ? STATUS_ACTION_NEEDED : status;
 }

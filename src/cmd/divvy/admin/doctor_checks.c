@@ -111,7 +111,7 @@ static void drop_repeats(struct findings *found)
 {
     for (size_t i = found->count; i--;) {
         struct finding x = found->list[i];
-        if (!is_repeat(found, x.id) && !text_same(x.id, SLURM_FINDING_PREEMPTION))
+        if (!is_repeat(found, x.id))
             continue;
         memmove(&found->list[i], &found->list[i + 1], (found->count - i - 1) * sizeof x);
         found->list[found->count - 1] = x;

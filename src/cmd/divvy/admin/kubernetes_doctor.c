@@ -12,7 +12,7 @@ static const char doc[] =
     "GPUs\n\ncheck examines the GPUs, the container runtime and its CDI settings, the device "
     "plugins on this node and, with kubectl, the node's labels and the cluster's feature gates. "
     "Each finding includes the lines or commands that fix it.\n\nExit status of check: 0 nothing "
-    "found, 10 findings.";
+    "found or only advice, 10 other findings.";
 
 int subcommand_kubernetes(struct session *s, int argc, char **argv)
 {
@@ -57,5 +57,5 @@ int subcommand_kubernetes(struct session *s, int argc, char **argv)
         doctor_draw(&found, site.unseen, &s->screen, &t);
         status = subcommand_print(&t);
     }
-    return status == STATUS_OK && found.count ? STATUS_ACTION_NEEDED : status;
+    return status == STATUS_OK && findings_need_action(&found) ? STATUS_ACTION_NEEDED : status;
 }

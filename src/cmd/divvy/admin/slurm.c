@@ -15,7 +15,7 @@ static const char doc[] =
     "with the driver's GPUs. Each finding gives the file and line, the effect, and the "
     "fix.\n\nconf prints the files for the GPUs in pool slurm (divvy pool gpu0 slurm), or writes "
     "them to an empty directory with --dir. At a site that already runs Slurm, use --diff.\n\nExit "
-    "status of check: 0 nothing found, 10 findings.";
+    "status of check: 0 nothing found or only advice, 10 other findings.";
 
 static bool is_known(const char *word)
 {
@@ -48,10 +48,7 @@ static int check(const struct session *s, const struct slurm_args *c)
         doctor_draw(&found, NULL, &s->screen, &t);
         status = subcommand_print(&t);
     }
-    for (size_t i = 0; status == STATUS_OK && i < found.count; i++)
-        if (!text_same(found.list[i].id, SLURM_FINDING_PREEMPTION))
-            status = STATUS_ACTION_NEEDED;
-    return status;
+    return status == STATUS_OK && findings_need_action(&found) ? STATUS_ACTION_NEEDED : status;
 }
 
 int subcommand_slurm(struct session *s, int argc, char **argv)
