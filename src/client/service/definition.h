@@ -50,8 +50,7 @@ int definition_set(struct definition *d, const struct argp_option *o, const char
 struct definition_context {
     char *const *environ_;
     const struct presets *presets;
-    bool isolated;       /* jobs can open only their own GPUs, so every --bind works */
-    const mode_t *umask; /* the caller's; NULL: the default */
+    bool isolated; /* jobs can open only their own GPUs, so every --bind works */
 };
 
 /*

@@ -9,7 +9,6 @@
 #include "client/service/command_mistakes.h"
 #include "client/service/variables.h"
 #include "client/submit/job_spec.h"
-#include "core/job/job_umask.h"
 
 /* What a program needs to be found and loaded as in the caller's shell. None holds a secret. */
 static const char *const basic_variables[] = {
@@ -88,8 +87,6 @@ static void finish_environment(const struct definition_context *c, struct job_sp
         if (assignment && text_is_utf8(assignment) && !variables_find(job->env, assignment))
             strv_add(&job->env, assignment);
     }
-    if (c->umask && !variables_find(job->env, JOB_UMASK_PREFIX))
-        job_umask_set(&job->env, *c->umask);
     variables_sort(job->env); /* so that equal definitions give equal specs */
 }
 

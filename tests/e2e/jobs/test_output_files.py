@@ -57,6 +57,18 @@ def test_a_private_service_has_private_logs_and_still_serves(divvy, box, umask):
     assert mode(box.folder / "chat.1.log") == mode(box.folder / "chat.endpoint.log") == 0o600
 
 
+def test_a_service_keeps_its_umask_unless_its_file_sets_one(divvy, umask):
+    def applied(**keys):
+        view = Service(divvy, "chat").apply(slice="1g.10gb", **keys).view()
+        return view["version"], [entry for entry in view["spec"]["job"]["env"] if entry.startswith("DIVVY_UMASK=")]
+    umask(0o077)
+    assert applied() == (1, ["DIVVY_UMASK=0077"])
+    umask(0o022)
+    assert applied() == (1, ["DIVVY_UMASK=0077"])
+    assert applied(env={"MODEL": "new"}) == (2, ["DIVVY_UMASK=0077"])
+    assert applied(env={"DIVVY_UMASK": "0027"}) == (3, ["DIVVY_UMASK=0027"])
+
+
 def test_a_default_name_never_erases_a_file(divvy, box):
     """The files are those of jobs on other servers. One has not written yet."""
     theirs = {"divvy-1.out": "theirs\n", "divvy-1.2.out": "", "slurm-3_1.out": "theirs\n"}

@@ -19,7 +19,9 @@
 #include "client/service/exposed_keys.h"
 #include "client/service/service_file.h"
 #include "client/service/status_text.h"
+#include "client/service/variables.h"
 #include "client/submit/command_check.h"
+#include "core/job/job_umask.h"
 #include "core/messages/reason.h"
 
 #define DRY_RUN_OPTION(c)                                                                          \
@@ -129,12 +131,36 @@ static bool jobs_are_isolated(const struct session *s)
     return !text_same(status.isolation, "none");
 }
 
+/* The caller's, if the service cannot be read. Sending the spec reports any error that matters. */
+static mode_t umask_of_service(const struct session *s, const char *name)
+{
+    AUTO_PTR(client_close) struct client *c = NULL;
+    AUTO(service_spec) struct service_spec spec = { .replicas = 0 };
+    auto_json json_t *service = NULL;
+    auto_free char *path = text_fmt("/v1/services/%s", name);
+    if (client_open(s->root, &c, NULL) < 0 || client_get(c, path, &service, NULL) < 0)
+        return fds_umask();
+    json_t *j = json_object_get(service, "spec");
+    if (!json_is_object(j) || service_spec_from_json(j, FIELDS_LENIENT, &spec, NULL) < 0)
+        return fds_umask();
+    return job_umask(spec.job.env);
+}
+
+/* An existing service keeps its umask, so that an unchanged definition is not an update. */
+static void add_umask(const struct session *s, struct creation *c)
+{
+    char ***env = &c->spec.job.env;
+    if (variables_find(*env, JOB_UMASK_PREFIX))
+        return;
+    job_umask_set(env, c->replace ? umask_of_service(s, c->spec.name) : fds_umask());
+    variables_sort(*env);
+}
+
 static int build_spec(const struct session *s, struct creation *c, struct err *e)
 {
     AUTO(presets) struct presets presets = { .items = NULL };
     auto_free char *root = client_root(s->root);
-    mode_t mask = fds_umask();
-    struct definition_context context = { environ, &presets, jobs_are_isolated(s), &mask };
+    struct definition_context context = { environ, &presets, jobs_are_isolated(s) };
     const char *key = NULL;
     int r = presets_load(root, &presets, e);
     if (r == 0 && c->file)
@@ -143,6 +169,7 @@ static int build_spec(const struct session *s, struct creation *c, struct err *e
         r = definition_to_spec(&c->definition, &context, &c->spec, &c->added, e);
     if (r < 0)
         return r;
+    add_umask(s, c);
     r = check_files(c, &key, e);
     return r < 0 && c->file ? service_file_locate_error(c->file, key, e) : r;
 }
