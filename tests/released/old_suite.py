@@ -34,7 +34,7 @@ HERE = pathlib.Path(__file__).resolve().parent
 SOURCE = HERE.parents[1]
 BUILD = pathlib.Path(os.environ.get("DIVVY_BUILD") or SOURCE / "build/check-gcc").resolve()
 CLASSES = ("wording", "added", "corrected", "internals")
-NEXT_RELEASE = {"64b4e49": "25951cfe", "5fc1ebdd": "HEAD"}
+NEXT_RELEASE = {"64b4e49": "25951cfe", "5fc1ebdd": "baa5cb93", "baa5cb93": "HEAD"}
 WORKERS = 4 * len(os.sched_getaffinity(0))  # the tests mostly wait
 
 

@@ -2,11 +2,11 @@
 
 Each release has a directory with the baseline that `record` made from its programs. A new key,
 word or option is fine; a missing one or a changed value fails, unless changes.yaml of that
-release lists it. The last test opens the release's database and adopts its running job.
+release lists it. The last tests open the release's database, adopt its running job and restore its
+backup.
 """
 import fcntl
 import json
-import os
 import pathlib
 import shutil
 import sqlite3
@@ -24,7 +24,7 @@ import abbreviations  # noqa: E402
 import behaviour  # noqa: E402  (needs yaml)
 import surface  # noqa: E402  (needs yaml)
 
-RELEASES = [HERE / "64b4e49", HERE / "25951cfe", HERE / "5fc1ebdd"]
+RELEASES = [HERE / "64b4e49", HERE / "25951cfe", HERE / "5fc1ebdd", HERE / "baa5cb93"]
 SURFACE = json.loads((RELEASES[0] / "surface.json").read_text())
 RELEASED_API = (RELEASES[0] / "openapi.yaml").read_text()
 API = (harness.SOURCE / "docs/openapi.yaml").read_text()
@@ -148,8 +148,7 @@ class Supervisor:
         started = json.loads((folder / "started").read_text())
         started["boot_id"] = boot_id()
         started["boot_us"] = time.clock_gettime_ns(time.CLOCK_BOOTTIME) // 1000
-        started["supervisor"] = process(os.getpid())
-        started["tasks"][0]["process"] = process(self.task.pid)
+        started["supervisor"] = started["tasks"][0]["process"] = process(self.task.pid)
         (folder / "started").write_text(json.dumps(started))
         self.exit = json.loads((folder / "exit").read_text())
         (folder / "exit").unlink()
@@ -228,6 +227,10 @@ def check_services_bookings_and_vgpus(divvy, lib):
 
     same("services", "name", "uid", "account", "state", "wanted", "version", "applied_wall_us", "spec")
     same("bookings", "id", "name", "uid", "account", "count", "profile", "length_us", "weekly")
+    check_vgpus(divvy, lib)
+
+
+def check_vgpus(divvy, lib):
     (vgpu,) = json.loads((lib / "vgpus.json").read_text())["gpus"][2]["vgpus"]
     divvy.run("vgpu", "restore")
     assert [one["uuid"] for one in divvy.machine.status()["cards"][2]["vgpu"]["vgpus"]] == [vgpu["uuid"]]
@@ -265,3 +268,25 @@ def test_the_store_opens_whole_and_its_job_goes_on(kept):
             assert strict == before[table][0], f"{table} was made anew"
             assert columns.items() >= before.pop(table)[1].items(), f"{table} lost a column"
     assert not before, "a table is gone"
+
+
+@pytest.mark.parametrize("release", RELEASES[3:], ids=lambda path: path.name)  # earlier ones have no copies
+def test_its_backup_is_restored_with_its_copies_of_running_work(kept):
+    """The services, the lease, the vGPU and the booking are newer than the backup. A booking has no copy."""
+    divvy, lib, _ = kept
+    copies = divvy.root / "run/divvy/records"
+    copies.mkdir(mode=0o700, parents=True)
+    for name, text in {**recorded(lib, "records"), "boot_id": boot_id()}.items():
+        (copies / name).write_text(text)
+    (backup,) = (lib / "backup").iterdir()
+    move_to_this_boot(backup)
+    assert [one["kind"] for one in divvy.json("backup", "list")["backups"]] == ["manual"]
+    divvy.run("backup", "restore", "--yes")
+    divvy.start()
+    assert divvy.show(1)["state"] == "running"
+    assert divvy.json("book", "list")["bookings"] == []
+    assert "gpu1/2g.20gb@4" in divvy.run("lease", "list").stdout
+    for service in recorded(lib, "services")["services"]:
+        none(behaviour.differences({key: service[key] for key in ("wanted", "version", "spec")},
+                                   divvy.json("service", "show", service["name"])))
+    check_vgpus(divvy, lib)

@@ -1,9 +1,15 @@
 # Why the end-to-end tests of 5fc1ebdd fail on the current build. ../old_suite.py describes the format.
 
-- class: wording
-  cause: A message, a warning or a generated layout says the same in the manual's terms.
+- class: added
+  cause: >-
+    advise writes the new keys gpus and gpu in place of cards and card, so 0.2.0 rejects its file. 0.3.0 has released
+    that, and the upgrade notes list it.
   sites:
     test_advise: "99"
+
+- class: wording
+  cause: A message or a warning says the same in the manual's terms.
+  sites:
     test_bench: "64.3"
     test_config: "117 119 120 145"
     test_first_guesses: "113.2"
@@ -92,6 +98,8 @@
   cause: doctor found nothing where Linux uses GPU memory as RAM, so that the page cache can fill a job's GPU.
   sites:
     test_doctor: "155 157"
+  replace:
+    - [test_doctor, '10 if found else 0', '0 if all(one["advice"] for one in found.values()) else 10']
 
 - class: corrected
   cause: slurm check found nothing on a node without CPUs=, which runs one job at a time.

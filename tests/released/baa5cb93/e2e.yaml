@@ -1,0 +1,6 @@
+# Why the end-to-end tests of baa5cb93 fail on the current build. ../old_suite.py describes the format.
+
+- class: corrected
+  cause: doctor exited with 10 for mere advice, on servers for which 0.2.0 exited with 0.
+  replace:
+    - [test_doctor, '10 if found else 0', '0 if all(one["advice"] for one in found.values()) else 10']
