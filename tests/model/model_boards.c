@@ -26,11 +26,9 @@
 #define TAKE_NTH (getenv("DIVVY_MODEL_SAMPLE") ? 9u : 1u)
 #define FAIL_NTH 4u /* inject failures into every Nth tested layout */
 
-static char *bin; /* directory of divvy-sim */
-
 static void sim(const char *words)
 {
-    auto_free char *line = text_fmt("%s/divvy-sim %s >/dev/null", bin, words);
+    auto_free char *line = text_fmt("\"$DIVVY_TEST_BIN\"/divvy-sim %s >/dev/null", words);
     int status = system(line);
     if (status != 0)
         fail_msg("divvy-sim %s: status %d", words, status);
@@ -168,9 +166,8 @@ int main(void)
         puts("1..0 # SKIP the simulated driver is not built (DIVVY_TEST_BIN)");
         return 0;
     }
-    bin = text_dup(directory);
     auto_free char *machine = text_fmt("%s/sim", dir);
-    auto_free char *lib = text_fmt("%s/sim/lib/libnvidia-ml.so.1", bin);
+    auto_free char *lib = text_fmt("%s/sim/lib/libnvidia-ml.so.1", directory);
     auto_free char *root = text_fmt("%s/root", machine);
     setenv("DIVVY_SIM", machine, 1);
     setenv("DIVVY_NVML", lib, 1);
@@ -180,6 +177,5 @@ int main(void)
     };
     int failed = cmocka_run_group_tests(tests, NULL, NULL);
     (void)file_remove_tree(AT_FDCWD, dir, NULL); /* under /tmp */
-    free(bin);
     return failed;
 }

@@ -24,13 +24,12 @@
 #include "host/driver/memory_limit.h"
 #include "host/driver/internal.h"
 
-static char *bin;     /* directory of divvy-sim */
 static char *machine; /* DIVVY_SIM */
 static char *reset_argv[] = { NULL, NULL, NULL, NULL };
 
 static void sim(const char *words)
 {
-    auto_free char *line = text_fmt("%s/divvy-sim %s >/dev/null", bin, words);
+    auto_free char *line = text_fmt("\"$DIVVY_TEST_BIN\"/divvy-sim %s >/dev/null", words);
     char *argv[] = { "sh", "-c", line, NULL };
     struct subprocess r = { .argv = argv, .keep_bytes = 1024 };
     AUTO(subprocess_result) struct subprocess_result end = SUBPROCESS_RESULT_INIT;
@@ -733,7 +732,6 @@ static int set_up(void)
     auto_free char *lib = text_fmt("%s/sim/lib/libnvidia-ml.so.1", dir ? dir : "");
     if (!dir || access(lib, R_OK) < 0)
         return -1;
-    bin = text_dup(dir);
     machine = text_dup("/tmp/divvy-test-XXXXXX");
     if (!mkdtemp(machine))
         return -1;
