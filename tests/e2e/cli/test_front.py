@@ -34,7 +34,7 @@ def test_a_user_in_a_files_name_is_asked_of_the_name_service(box):
 def test_without_its_other_half_it_says_what_is_missing(box):
     alone = box.folder / "divvy"
     shutil.copy(harness.PROGRAMS / "divvy", alone)
-    done = subprocess.run([alone, "no-such-verb"], capture_output=True, text=True, check=False)
     if os.path.exists("/usr/local/libexec/divvy/divvy-all"):
-        pytest.skip("another Divvy is installed here, and was called")
+        pytest.skip("another Divvy is installed here, and would be called")
+    done = subprocess.run([alone, "no-such-verb"], capture_output=True, text=True, check=False)
     assert done.returncode == 1 and "divvy-all" in done.stderr and not done.stdout
