@@ -1,4 +1,7 @@
 """Fixtures for end-to-end and peer tests; what they are made of is harness.py."""
+import contextlib
+import ctypes
+import os
 import sys
 import time
 
@@ -19,9 +22,20 @@ LIB = public_copy.CLONE / "tests/lib"
 sys.path.insert(0, str(LIB))
 pytest.register_assert_rewrite(*(module.stem for module in LIB.glob("*.py")))
 
+PR_SET_CHILD_SUBREAPER = 36
+
 
 def pytest_sessionstart():
     crashes.prepare()
+    if not host.has("initial PID namespace"):
+        harness.LIBC.prctl(PR_SET_CHILD_SUBREAPER, ctypes.c_ulong(1))
+
+
+def pytest_sessionfinish():
+    """A container's PID 1 may reap no orphans, and thousands of zombies slow every scan of /proc."""
+    with contextlib.suppress(ChildProcessError):
+        while os.waitpid(-1, os.WNOHANG)[0]:
+            pass
 
 
 # Marked here because the files of tests/released do not change. Its input has `pam: on`.
