@@ -3,7 +3,7 @@
 #include <fcntl.h>
 #include <string.h>
 
-#include "base/build_tree.h"
+#include "base/location/build_tree.h"
 #include "base/file.h"
 #include "base/parse/text_file.h"
 #include "base/strv.h"

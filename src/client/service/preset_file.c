@@ -5,7 +5,7 @@
 #include <stddef.h>
 #include <string.h>
 
-#include "base/build_tree.h"
+#include "base/location/build_tree.h"
 #include "base/file.h"
 #include "base/paths.h"
 #include "base/strv.h"

@@ -6,7 +6,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "base/build_tree.h"
+#include "base/location/build_tree.h"
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "base/macros.h"

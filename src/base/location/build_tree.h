@@ -7,8 +7,8 @@
  *     auto_free char *presets = build_tree_data("presets");
  *     load(presets ? presets : INSTALLED_PRESETS);
  */
-#ifndef DIVVY_BASE_BUILD_TREE_H
-#define DIVVY_BASE_BUILD_TREE_H
+#ifndef DIVVY_BASE_LOCATION_BUILD_TREE_H
+#define DIVVY_BASE_LOCATION_BUILD_TREE_H
 
 /* The path of that link, or NULL if the program is in no build directory. The caller frees it. */
 char *build_tree_data(const char *name);

@@ -1,4 +1,4 @@
-#include "base/build_tree.h"
+#include "base/location/build_tree.h"
 
 #include <stdlib.h>
 #include <string.h>
