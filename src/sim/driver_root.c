@@ -114,8 +114,8 @@ static unsigned free_major(const char *devices, unsigned from)
 }
 
 /*
- * Avoids the majors of real drivers. Each machine starts at a different number: Divvy detects GPU
- * users by device number, so with equal majors a process would block all simulated machines.
+ * Avoids the majors of real drivers. Each machine starts at a different number: device filters
+ * select by device number, so with equal majors one would apply to all simulated machines.
  * Two machines rarely get the same numbers, and never if their DIVVY_SIM_SLOT differs.
  */
 static void choose_majors(int root, const char *devices, struct majors *ret)

@@ -87,12 +87,20 @@ static void find_nodes(struct nodes *n, const char *driver_root, const struct gp
         add_node(n, driver_root, g.nodes[i].path);
 }
 
-static const struct node *same_node(const struct nodes *n, const struct stat *st)
+/* The link of an O_PATH descriptor has no permissions. Such a descriptor has reached no driver. */
+static bool opens_device(int fd_dir, const char *fd)
+{
+    struct stat link;
+    return fstatat(fd_dir, fd, &link, AT_SYMLINK_NOFOLLOW) == 0 && (link.st_mode & S_IRWXU);
+}
+
+/* The node itself, or with `by_number` another one for the same device, as a container has. */
+static const struct node *same_node(const struct nodes *n, const struct stat *st, bool by_number)
 {
     for (size_t i = 0; i < n->count; i++) {
         const struct node *o = &n->list[i];
-        if (o->device ? S_ISCHR(st->st_mode) && st->st_rdev == o->rdev
-                      : st->st_dev == o->dev && st->st_ino == o->ino)
+        if ((st->st_dev == o->dev && st->st_ino == o->ino) ||
+            (by_number && o->device && S_ISCHR(st->st_mode) && st->st_rdev == o->rdev))
             return o;
     }
     return NULL;
@@ -185,7 +193,7 @@ static const struct node *open_node(const struct nodes *n, int proc, pid_t pid, 
         /* Stat only likely matches: a file on a dead network server would block forever. */
         if (!strstr(target, "nvidia") || fstatat(dirfd, entry->d_name, &st, 0) < 0)
             continue;
-        const struct node *node = same_node(n, &st);
+        const struct node *node = same_node(n, &st, opens_device(dirfd, entry->d_name));
         if (node)
             return node;
     }

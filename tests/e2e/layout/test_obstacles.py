@@ -1,8 +1,12 @@
 """A process that has a card open keeps it from being changed: jobs go to the next card, or wait for it."""
+import os
+import stat
+
 import pytest
 
 import harness
-from layouts import end, opener, slices
+from host import require
+from layouts import apply, end, opener, slices
 from queries import card
 from short_jobs import at, submit
 
@@ -111,3 +115,28 @@ def test_other_faults_of_one_card_lead_to_the_next_too(box, divvy, fault, held):
     done = divvy.wait(submit(divvy, "--slice", "7g.80gb"))
     assert at(done) == 1 - held and done["attempt"] <= 2
     box.machine.sim("fault", f"gpu{held}", "none")
+
+
+MIG_ON = "gpus: [{gpu: gpu0, slices: [7g.80gb]}]"
+
+
+def test_a_holder_on_another_simulated_machine_blocks_nothing(box, machine):
+    with harness.Box() as other:
+        other.machine.env.update(box.slot_env)  # the same device numbers
+        other.machine.up("a100-80gb")
+        holder = opener(other, "monitor", "nvidia0")
+        try:
+            assert f"pid {holder.pid}" in apply(other, MIG_ON, status=13).stdout
+            apply(box, MIG_ON)
+        finally:
+            end(holder)
+
+
+def test_a_holder_is_found_through_a_containers_own_node(box, machine):
+    require("device nodes")
+    nodes = machine.folder / "root/dev/nvidia0", box.folder / "nvidia0"
+    nodes[0].unlink()
+    for node in nodes:
+        os.mknod(node, stat.S_IFCHR | 0o666, os.stat("/dev/full").st_rdev)  # a device that can be opened
+    with open(nodes[1]):
+        assert f"pid {os.getpid()}" in apply(box, MIG_ON, status=13).stdout
