@@ -129,7 +129,7 @@ def test_a_second_terminal_is_told_of_the_private_divvy(alone, directory):
 
 def test_divvyd_of_a_user_asks_for_a_folder(alone):
     user = ["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups"] if os.geteuid() == 0 else []
-    done = harness.run(*user, harness.PROGRAMS / "divvyd", env=alone.machine.env, check=False)
+    done = harness.run(*user, harness.PROGRAMS / "divvyd", env={**alone.machine.env, "DIVVY_ROOT": ""}, check=False)
     assert done.returncode == 1 and "divvyd --root DIR" in done.stderr, done
 
 

@@ -234,9 +234,10 @@ def test_without_isolation_it_is_not_proved_and_the_reason_is_told(box, machine)
     assert "divvy.yaml says isolation: none" in told["neighbour"]["seen"]
 
 
-def test_without_cuda_the_rest_is_proved(gated):
-    status, told = verify(gated, env={"LD_LIBRARY_PATH": ""})
-    assert status == 17 and told["sees"]["seen"].startswith("CUDA cannot be used here: libcuda.so.1")
+def test_without_cuda_the_rest_is_proved(gated, box):
+    (box.folder / "libcuda.so.1").touch()  # the search ends here, before the host's library
+    status, told = verify(gated, env={"LD_LIBRARY_PATH": str(box.folder)})
+    assert status == 17 and told["sees"]["seen"].startswith(f"CUDA cannot be used here: {box.folder}/libcuda.so.1")
     assert results(told) == {**dict.fromkeys(PROMISES, "proved"),
                              **dict.fromkeys(["sees", "memory", "no-more"], "not proved")}
 
