@@ -25,13 +25,19 @@ static char **copy_argv(char *const *args)
     return copy;
 }
 
+/* Splits at each space that does not follow a backslash. */
 static char **split_command(const char *line)
 {
-    auto_free char *copy = text_dup(line);
     char **args = NULL;
-    char *rest = NULL;
-    for (char *w = strtok_r(copy, " ", &rest); w; w = strtok_r(NULL, " ", &rest))
-        strv_add(&args, w);
+    for (line += strspn(line, " "); *line; line += strspn(line, " ")) {
+        AUTO(text) struct text word = TEXT_INIT;
+        for (; *line && *line != ' '; line++) {
+            if (text_starts(line, "\\ "))
+                line++;
+            text_addn(&word, line, 1);
+        }
+        strv_add(&args, word.buf);
+    }
     return args;
 }
 

@@ -273,8 +273,11 @@ int command_env(const struct call *c, struct err *e)
     print_export("DIVVY_NVML", nvml, "");
     print_export("DIVVY_DRIVER_ROOT", root, "");
     if (self) { /* replaces nvidia-smi --gpu-reset */
-        auto_free char *reset = text_fmt("%s reset {uuid}", self);
-        print_export("DIVVY_RESET_COMMAND", reset, "");
+        AUTO(text) struct text reset = TEXT_INIT;
+        for (const char *p = self; *p; p++)
+            text_addf(&reset, "%s%c", *p == ' ' ? "\\" : "", *p);
+        text_add(&reset, " reset {uuid}");
+        print_export("DIVVY_RESET_COMMAND", reset.buf, "");
     }
     return 0;
 }

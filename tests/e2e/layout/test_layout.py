@@ -3,6 +3,7 @@ import fcntl
 import itertools
 import json
 import os
+import shutil
 import signal
 import subprocess
 
@@ -237,6 +238,15 @@ def test_only_the_card_that_needs_it_is_reset(box, machine):
     apply(box, LAB, env=reset)
     uuids = [card["uuid"] for card in box.divvy.json("gpus")["cards"]]
     assert resets() == [uuids[1]]
+
+
+def test_the_simulator_resets_a_gpu_from_a_path_with_a_space(box, machine):
+    program = shutil.copy(harness.PROGRAMS / "divvy-sim", box.folder / "my simulator")
+    command = harness.run("sh", "-c", 'eval "$("$0" env)"; printenv DIVVY_RESET_COMMAND', program,
+                          env={**machine.env, "DIVVY_SIM_LIB": str(harness.PROGRAMS / "sim/lib")}).stdout.strip()
+    assert "simulator reset" in command
+    machine.sim("fault", "gpu1", "reset-required")
+    apply(box, LAB, env={"DIVVY_RESET_COMMAND": command})
 
 
 def test_a_reset_that_fails_leaves_all_as_it_was(box, machine):
