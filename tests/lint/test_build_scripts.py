@@ -1,0 +1,73 @@
+"""The tools, the build directory and the sources that scripts/demo and scripts/package use."""
+import io
+import pathlib
+import shutil
+import subprocess
+import tarfile
+
+import pytest
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+
+
+@pytest.fixture
+def conda(tmp_path):
+    prefix = tmp_path / "my env"
+    (prefix / "conda-meta").mkdir(parents=True)
+    (prefix / "bin").mkdir()
+    for name in "pkg-config", "only-here":
+        (prefix / "bin" / name).touch(0o755)
+    return prefix
+
+
+def with_system_tools(command, **variables):
+    return subprocess.check_output(["/bin/bash", "-uc", f". scripts/system-tools.sh; {command}"], cwd=ROOT,
+                                   env=variables, stdin=subprocess.DEVNULL, text=True).splitlines()
+
+
+def test_system_tools_come_first_and_others_are_still_found(conda):
+    found = with_system_tools("command -v pkg-config only-here", PATH=f"{conda}/bin:/usr/bin:/bin")
+    assert [path.startswith(str(conda)) for path in found] == [False, True]
+
+
+def test_only_the_build_settings_of_conda_are_removed(conda):
+    assert with_system_tools('echo "${CC-none} ${CFLAGS-none} ${PKG_CONFIG_PATH-none} $LDFLAGS"', CONDA_PREFIX=conda,
+                             CC="x86_64-conda-linux-gnu-cc", CFLAGS=f"-O2 -isystem {conda}/include",
+                             PKG_CONFIG_PATH=f"{conda}/lib/pkgconfig", LDFLAGS="-L/opt") == ["none none none -L/opt"]
+
+
+def test_the_libraries_of_an_inactive_environment_are_removed(conda):
+    assert with_system_tools("printenv LD_LIBRARY_PATH", LD_LIBRARY_PATH=f"/a:{conda}/lib:/b") == ["/a:/b"]
+
+
+@pytest.fixture
+def clone(tmp_path):
+    directory = tmp_path / "my clone"
+    (directory / "scripts").mkdir(parents=True)
+    for name in "demo-build", "source-archive":
+        shutil.copy(ROOT / "scripts" / name, directory / "scripts")
+    return directory
+
+
+def test_a_failed_configuration_shows_its_error_and_is_started_again(clone):
+    def build(statement):
+        (clone / "meson.build").write_text(f"project('sample')\n{statement}\n")
+        return subprocess.run([clone / "scripts/demo-build", "demo"], text=True, capture_output=True, check=False)
+
+    (clone / "meson_options.txt").write_text("option('tests', type: 'boolean')\n")
+    failed = build("error('the real cause')")
+    assert failed.returncode == 1 and "the real cause" in failed.stderr
+    (clone / "build/demo/build.ninja").write_text("cut off")
+    assert build("").returncode == 0
+
+
+def test_an_unpacked_archive_in_another_repository_is_archived_with_public_modes(clone):
+    subprocess.run(["git", "init", "-q", clone.parent], check=True)
+    (clone.parent / ".gitignore").write_text("*\n")
+    (clone / "build").mkdir()
+    for name in "README.md", "build/output":
+        (clone / name).touch(0o600)
+    (clone / "scripts/demo-build").chmod(0o700)
+    with tarfile.open(fileobj=io.BytesIO(subprocess.check_output([clone / "scripts/source-archive"]))) as archive:
+        assert {member.name: member.mode for member in archive} == {
+            "README.md": 0o644, "scripts/demo-build": 0o755, "scripts/source-archive": 0o755}
