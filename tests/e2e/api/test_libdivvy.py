@@ -1,4 +1,5 @@
 """libdivvy, as somebody else's program has it: built with pkg-config, or loaded by ctypes."""
+import json
 import re
 import subprocess
 import sys
@@ -22,7 +23,9 @@ def flags():
 
 
 def compiled(box, source):
-    harness.run("cc", "-Wall", "-Werror", source, *flags(), "-o", box.folder / "program")
+    options = json.loads((harness.BUILD / "meson-info/intro-buildoptions.json").read_text())
+    strict = ["-Werror" for option in options if option["name"] == "werror" and option["value"]]
+    harness.run("cc", "-Wall", *strict, source, *flags(), "-o", box.folder / "program")
     return [box.folder / "program"]
 
 

@@ -39,7 +39,7 @@ def output(box):
 
 LIMITS = """account required pam_permit.so
 session required pam_limits.so conf={limits}
-session required pam_umask.so umask=0027
+session required pam_umask.so nousergroups umask=0027
 """
 
 
@@ -54,7 +54,7 @@ def test_limits_of_the_session_hold_for_the_tasks(pam, box):
     assert output(box) == ["345", "0", "0027", "1"]
 
 
-@pytest.mark.parametrize("module, expected", [("pam_permit.so", "0077"), ("pam_umask.so umask=0022", "0022")])
+@pytest.mark.parametrize("module, expected", [("pam_permit.so", "0077"), ("pam_umask.so nousergroups umask=0022", "0022")])
 def test_only_a_module_replaces_the_umask_of_the_submitter(pam, module, expected):
     divvy = pam(f"account required pam_permit.so\nsession required {module}\n")
     before = os.umask(0o077)

@@ -60,7 +60,7 @@ def test_steps_and_the_batch_shell_as_scancel_names_them(divvy, box, slurm):
 
 
 def test_running_tasks_of_an_array(divvy, box):
-    text = "trap 'echo $SLURM_ARRAY_TASK_ID; exit' USR1; echo ready; while :; do sleep 0.05; done\n"
+    text = "trap 'echo $SLURM_ARRAY_TASK_ID; exit 0' USR1; echo ready; while :; do sleep 0.05; done\n"
     job = begin(divvy, box, "#SBATCH --array=1-3%2\n" + text, "--append")
     until(lambda: said(box).count("ready") == 2, "two run")
     divvy.run("signal", "USR1", f"{job}_2")

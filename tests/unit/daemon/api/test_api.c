@@ -627,7 +627,9 @@ static void test_web_pages_are_refused(void **state)
             ask_with(d, methods[i], "localhost:8080", "sec-fetch-MODE: cors\r\n", said), 403);
         assert_int_equal(ask_with(d, methods[i], "gpu1.example.org", "", said), 403);
     }
-    assert_int_equal(ask_with(d, "POST", "divvy", "Accept: a\r\nHost: a.example\r\n", said), 403);
+    /* Recent versions of libmicrohttpd reject a second Host header themselves. */
+    int status = ask_with(d, "POST", "divvy", "Accept: a\r\nHost: a.example\r\n", said);
+    assert_true(status == 403 || status == 400);
     assert_int_equal(d->acted, 0);
     assert_int_equal(ask_with(d, "POST", "127.0.0.1:8080", "Accept: text/html\r\n", said), 200);
     assert_int_equal(d->acted, 7);
