@@ -2,23 +2,21 @@
 import os
 import re
 
-import pytest
-
 import harness
-from host import require
+from host import require, without
 
 SCRIPTS = harness.SOURCE / "dist/debian"
 
 
 def script(box, name, action):
-    """As dpkg runs it, with the box's root in place of /."""
-    return harness.run("sh", SCRIPTS / f"divvy.{name}", action, check=False,
+    """As dpkg runs it in a container, with the box's root in place of /."""
+    return harness.run(*without("sys_ptrace"), "sh", SCRIPTS / f"divvy.{name}", action, check=False,
                        env={**os.environ, "DPKG_ROOT": str(box.divvy.root)})
 
 
-@pytest.mark.root  # only root can list the open files of a supervisor
 def test_a_removal_waits_for_jobs_and_a_purge_leaves_them_their_folder(box):
     box.machine.up("a100-80gb:1")
+    box.divvy.under = without("sys_ptrace")
     divvy = box.divvy.start()
     job = divvy.submit("--output", "/dev/null", "--", "sleep", "1000")
     divvy.wait_state(job, "running")
