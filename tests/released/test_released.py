@@ -17,6 +17,7 @@ import time
 import pytest
 
 import harness
+import host
 
 HERE = pathlib.Path(__file__).resolve().parent
 yaml = pytest.importorskip("yaml", reason="needs python3-yaml")
@@ -68,7 +69,10 @@ def todays_inputs():
 
 @pytest.mark.root
 def test_commands_take_and_print_what_they_did(release, todays_surface):
-    none(surface.lost(recorded(release, "surface"), todays_surface))
+    released = recorded(release, "surface")
+    if not host.has("pids controller"):  # then the list may be empty
+        del released["answers"]["queue.jobs[].enforced[]"]
+    none(surface.lost(released, todays_surface))
 
 
 def test_abbreviated_options_keep_their_meaning(release, tmp_path):

@@ -118,6 +118,7 @@ def fail_three_jobs(divvy, *request, command=PROBE):
 
 
 def test_an_idle_gpu_without_contexts_is_closed_until_one_can_be_created(box):
+    require("initial PID namespace")
     box.machine.up("t4")
     for function in "cuCtxCreate_v2", "cuDevicePrimaryCtxRetain":
         box.machine.sim("answer", "all", f"{function}=46")

@@ -10,6 +10,7 @@ import tarfile
 import pytest
 
 import harness
+import host
 from layouts import end, opener
 
 BOARDS = sorted(path.stem for path in (harness.SOURCE / "boards").glob("*.yaml"))
@@ -61,8 +62,8 @@ def test_a_card_that_hangs_is_named_and_the_others_are_seen(box, machine):
 def test_what_a_card_says_of_itself_is_a_finding(box, fault, expected):
     box.machine.up("h100-80gb-sxm:2", "--driver", "570.86.15")
     box.machine.sim("fault", "gpu1", fault)
-    if expected == "memory-leak" and (os.getuid() or os.readlink("/proc/self/ns/pid") != "pid:[4026531836]"):
-        pytest.skip("only root outside of containers sees that nobody is there")
+    if expected == "memory-leak":  # only root outside of containers sees that nobody is there
+        host.require("other users", "initial PID namespace")
     found = doctor(box)
     assert expected in found and "gpu1" in found[expected]["what"] and "gpu0" not in found[expected]["what"]
 
@@ -78,13 +79,17 @@ def test_half_of_an_upgrade_is_found(box, machine):
 def test_lines_fit_and_commands_stand_alone(box, machine):
     machine.sim("install", "560.35.03")
     shown = box.divvy.run("doctor", check=False).stdout.splitlines()
-    assert shown[0].startswith("broken: ") and "    reboot" in [line.replace("sudo ", "") for line in shown]
+    assert shown[0].startswith("broken: ")
+    if host.has("initial PID namespace"):
+        assert "    reboot" in [line.replace("sudo ", "") for line in shown]
+    else:
+        assert shown[-1].endswith("restart it on the host.")
     assert all(len(line) <= 80 for line in shown)
 
 
 def test_without_a_driver_it_says_what_is_missing(box):
     found = doctor(box, env={"DIVVY_NVML": str(box.folder / "none.so"), "DIVVY_DRIVER_ROOT": str(box.folder)})
-    assert "no-driver" in found
+    assert ("no-driver" if host.has("initial PID namespace") else "container-without-gpu") in found
 
 
 def test_a_pasted_command_is_held_against_the_cards_that_are_here(box, machine):
@@ -202,7 +207,7 @@ def test_files_of_others_are_held_against_the_cards(box, machine):
         json.dumps({"Data": {"RegisteredDevices": {"nvidia.com/gpu": ["GPU-of-before"]}}}))
     found = doctor(box)
     assert "535.183.01" in found["cdi-old-driver"]["what"]
-    if os.readlink("/proc/self/ns/pid") == "pid:[4026531836]":  # else cards may be hidden on purpose
+    if host.has("initial PID namespace"):  # else cards may be hidden on purpose
         assert "/dev/nvidia2" in found["slurm-device"]["what"]
         assert "GPU-of-before" in found["kubelet-gone"]["what"]
 

@@ -46,10 +46,15 @@ def list_model(replica, name, status=200):
     return head
 
 
+# An endpoint that leaves root by itself is not dumpable, so reading its /proc would need CAP_SYS_PTRACE.
+UNPRIVILEGED = ["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups"] if os.getuid() == 0 else []
+
+
 class Port:
     """The endpoints of one port. Each service has the name of its model."""
 
     def __init__(self, folder):
+        self.under = []
         self.folder, self.number, self.routes, self.endpoints = folder, free_port(), {}, []
 
     def write_keys(self, text, name="keys"):
@@ -72,7 +77,7 @@ class Port:
 
     def start(self, endpoint):
         keys = self.routes[endpoint.dir.name]["keys"]
-        return endpoint.start(str(self.number), options=["--model", endpoint.dir.name, *(["--keys", keys] if keys else [])])
+        return endpoint.start(str(self.number), self.under, options=["--model", endpoint.dir.name, *(["--keys", keys] if keys else [])])
 
     def add(self, name, keys=None):
         return self.start(self.define(name, keys))
@@ -255,8 +260,8 @@ def test_a_new_endpoint_waits_until_the_previous_one_has_freed_the_port(port, bo
     server = replica.accept()[0]
     chat.wait(open=1)
     try:
-        new = chat.launch(str(port.number), options=["--affinity"]).process
-        until(lambda: str(chat.dir) in harness.run("readlink", f"/proc/{new.pid}/cwd", check=False).stdout
+        new = chat.launch(str(port.number), UNPRIVILEGED, options=["--affinity"]).process
+        until(lambda: str(chat.dir) in harness.run(*UNPRIVILEGED, "readlink", f"/proc/{new.pid}/cwd", check=False).stdout
               or new.poll() is not None, "the new one has started")
         chat.catch_up()
     finally:
@@ -269,7 +274,9 @@ def test_a_new_endpoint_waits_until_the_previous_one_has_freed_the_port(port, bo
 
 def test_a_sibling_checks_the_key_again_and_forgets_a_socket_that_the_sender_still_has(port):
     """The test is the sender, in the format that every release must read."""
-    replica = port.serving("chat", port.write_keys("alice sk-alice-0123456\n"))
+    port.under, keys = UNPRIVILEGED, port.write_keys("alice sk-alice-0123456\n")
+    os.chown(keys, os.getuid() or 65534, -1)
+    replica = port.serving("chat", keys)
     chat = replica.endpoint
     listener = chat.own(socket.create_server(("127.0.0.1", 0)))
     sender = chat.own(socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM))
@@ -283,7 +290,7 @@ def test_a_sibling_checks_the_key_again_and_forgets_a_socket_that_the_sender_sti
             replica.serve()
         assert client.head().split()[1] == status
         chat.catch_up()
-        polled = harness.run("grep", "-rs", "^tfd:", f"/proc/{chat.process.pid}/fdinfo", check=False).stdout
+        polled = harness.run(*UNPRIVILEGED, "grep", "-rs", "^tfd:", f"/proc/{chat.process.pid}/fdinfo", check=False).stdout
         assert polled and f"ino:{os.fstat(copy).st_ino:x} " not in polled  # its next event would be for freed memory
 
 

@@ -23,6 +23,7 @@
 #include "base/file.h"
 #include "base/text.h"
 #include "lib/assert_range.h"
+#include "lib/host.h"
 #include "lib/random.h"
 
 #define CONTENT_SIZE 65536
@@ -267,8 +268,7 @@ static void a_killed_writer_leaves_the_old_or_the_new(void **state)
 static int on_a_small_disk(void)
 {
     struct err e = ERR_INIT;
-    if (geteuid() != 0 || unshare(CLONE_NEWNS) < 0 ||
-        mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) < 0 ||
+    if (unshare(CLONE_NEWNS) < 0 || mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) < 0 ||
         mount("tmpfs", directory, "tmpfs", 0, "size=64k") < 0)
         return CANNOT;
     auto_close int fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -295,10 +295,7 @@ static void a_full_disk_keeps_the_old_and_leaves_nothing(void **state)
     int status = 0;
     assert_int_equal(waitpid(pid, &status, 0), pid);
     assert_true(WIFEXITED(status));
-    if (WEXITSTATUS(status) == CANNOT) {
-        print_message("# mounting a small tmpfs needs root and mount namespaces\n");
-        skip();
-    }
+    host_require(WEXITSTATUS(status) != CANNOT, "mounts");
     assert_int_equal(WEXITSTATUS(status), 0);
 }
 

@@ -12,6 +12,7 @@
 
 #include "daemon/store/db.h"
 #include "daemon/store/disk_reserve.h"
+#include "lib/host.h"
 #include "lib/store_dir.h"
 
 static void committed_data_survives_reopening(void **state)
@@ -298,8 +299,7 @@ static void an_aborted_transaction_can_be_rolled_back(void **state)
 /* A file system of two MiB that only this process sees. */
 static bool mount_small(void)
 {
-    return geteuid() == 0 && unshare(CLONE_NEWNS) == 0 &&
-           mount("none", "/", NULL, MS_REC | MS_PRIVATE, NULL) == 0 &&
+    return unshare(CLONE_NEWNS) == 0 && mount("none", "/", NULL, MS_REC | MS_PRIVATE, NULL) == 0 &&
            mount("tmpfs", directory, "tmpfs", 0, "size=2m") == 0;
 }
 
@@ -316,10 +316,7 @@ static void fill_up(const char *path)
 static void reserved_space_lasts_through_checkpoints_on_a_full_disk(void **state)
 {
     (void)state;
-    if (!mount_small()) {
-        print_message("# needs root\n");
-        skip();
-    }
+    host_require(mount_small(), "mounts");
     struct store *s = open_store();
     store_reserve_space(s);
     for (int i = 0; i < 600; i++) { /* ten times the log's size, and the database grows */
@@ -337,10 +334,7 @@ static void reserved_space_lasts_through_checkpoints_on_a_full_disk(void **state
 static void a_full_file_system_aborts_only_the_transaction(void **state)
 {
     (void)state;
-    if (!mount_small()) {
-        print_message("# needs root\n");
-        skip();
-    }
+    host_require(mount_small(), "mounts");
     auto_free char *ballast = text_fmt("%s/ballast", directory);
     auto_free char *value = NULL;
     auto_free char *big = mem_new(100000);
