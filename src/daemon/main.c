@@ -241,10 +241,12 @@ static char *config_path(const struct arguments *a, const char *root)
     return a->config ? text_dup(a->config) : file_under(root, PATH_CONFIG_FILE);
 }
 
-/* Only root can create the system-wide directories. */
+/* Only root can create or write the system-wide directories. */
 static int make_state(const struct paths *p, struct err *e)
 {
     int r = file_mkdirs(p->state, 0755, e);
+    if (r == 0 && text_same(p->root, "/") && access(p->state, W_OK) < 0 && errno == EACCES)
+        r = -EACCES;
     if (r != -EACCES || !text_same(p->root, "/"))
         return r;
     return err_set(e, r,
