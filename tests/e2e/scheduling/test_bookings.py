@@ -92,7 +92,7 @@ def test_a_class_gets_its_slices_on_time_and_loses_those_that_it_does_not_use(bo
     shown = site.opens_its_gpu(student)
     assert shown["booking"] == 1 and 115 * MINUTE < shown["limit_us"] / 1e6 < 2 * HOUR
     assert divvy.show(long)["state"] == "pending"
-    assert "booked for course" in divvy.run("top").stdout
+    assert "booked for course" in divvy.run("top", env={"COLUMNS": "160"}).stdout
 
     divvy.kill()
     divvy.start()
