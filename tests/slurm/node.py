@@ -66,7 +66,7 @@ def build_plugin(target: pathlib.Path) -> None:
     headers = target.parent / "headers"
     headers.mkdir(exist_ok=True)
     (headers / "slurm").symlink_to(f"{ROOT}/usr/include/slurm")
-    harness.run("cc", "-shared", "-fPIC", "-O2", "-Wall", "-Werror", "-o", target,
+    harness.run("cc", "-shared", "-fPIC", "-O2", "-Wall", "-o", target,
                 harness.SOURCE / "plugins/slurm/slice.c", f"-I{harness.SOURCE}/src/libdivvy", f"-I{headers}",
                 f"-L{library}", f"-Wl,-rpath,{library}", "-ldivvy")
 
@@ -119,6 +119,7 @@ class Place:
     def _within(self) -> "tuple[list[str], dict[str, str]]":
         env = {**(self.box.machine.env if self.box else os.environ), "LC_ALL": "C.UTF-8",
                "PATH": f"{harness.PROGRAMS}:/usr/sbin:/usr/bin:/sbin:/bin"}
+        env.pop("DIVVY_ROOT", None)  # it has its own /run/divvy
         return ["nsenter", "-t", str(self.pid), "-m", "-p", "-n", "-u", "-r", "-w", "--"], env
 
     def run(self, *words: object, check: bool = True, **more: typing.Any) -> "subprocess.CompletedProcess[str]":

@@ -32,7 +32,7 @@ def site(box: harness.Box, request: pytest.FixtureRequest) -> "typing.Iterator[S
         made = Site(boxes)
         made.nodes[0].jobs_wait = getattr(request, "param", True)
         for node in made.nodes:
-            added = node.box.machine.env.items() - os.environ.items()
+            added = [(k, v) for k, v in node.box.machine.env.items() - os.environ.items() if k != "DIVVY_ROOT"]
             (node.dir / "log/simulator.env").write_text("".join(f"export {k}={shlex.quote(v)}\n" for k, v in added))
         stack.callback(made.down)
         yield made.up()
