@@ -359,7 +359,8 @@ bool job_transition(struct job *j, enum job_event ev, const struct reason *why)
         return false;
     }
     if (j->state == JOB_ENDING && j->verdict == JOB_LOST)
-        log_line(LOG_WARN, "job %" PRIu64 " was lost: %s", j->id,
+        log_line(LOG_WARN, "job %" PRIu64 " was lost%s: %s", j->id,
+                 to == JOB_PENDING ? " and is requeued" : "",
                  j->attempt && j->attempt->exit.text[0] ? j->attempt->exit.text
                                                         : "its end was not recorded");
     job_counts_remove(j);
