@@ -3,8 +3,6 @@
 Each function of GENERATORS takes a new Box, and returns the texts of one feature by file name.
 `record` stores them in RELEASE/generated, and test_generated.py gives them to the current
 programs. In the stored texts, /box is the Box and /programs the directory of the programs.
-
-The files of 5fc1ebdd were not recorded, but filled in from the templates in its source.
 """
 import pathlib
 import re
