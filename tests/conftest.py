@@ -66,6 +66,9 @@ def pytest_runtest_makereport(item, call):
         logs = item.box.said() if hasattr(item, "box") else []
         if harness.KEEP:
             report.sections += [("kept", box.keep()) for box in harness.OPEN_BOXES]
+        if not harness.BUILD.exists():
+            report.sections.append(("no build", f"{public_copy.original_build()} does not exist. "
+                                    "Make it with scripts/test-build, or name another build in DIVVY_BUILD."))
         report.sections += logs
         item.user_properties += [*logs, ("slowdown", f"{host.slowdown():.1f}")]
         report.user_properties = list(item.user_properties)
