@@ -83,7 +83,7 @@ struct client *command_connect(void)
 const char *command_host(void)
 {
     static char host[HOST_NAME_MAX + 1];
-    if (!host[0] && gethostname(host, sizeof host - 1) < 0)
+    if (!host[0] && gethostname(host, sizeof host) < 0)
         text_fit(host, sizeof host, "localhost");
     return host;
 }
