@@ -33,7 +33,18 @@ ALLOWED = re.compile(r"""
 """, re.VERBOSE)
 PATH = "/usr/sbin:/usr/bin:/sbin:/bin:/usr/local/sbin:/usr/local/bin"
 OPEN_FILES = 16384
-TEST_DIR = os.environ.get("DIVVY_TEST_DIR", "/tmp")
+
+
+def default_directory() -> str:
+    """Tests run programs there, and root's open device nodes. A /tmp that systemd mounts is nodev."""
+    for unwanted in os.ST_NOEXEC | (os.ST_NODEV if os.getuid() == 0 else 0), os.ST_NOEXEC:
+        for path in "/tmp", "/var/tmp":
+            if os.access(path, os.W_OK) and not os.statvfs(path).f_flag & unwanted:
+                return path
+    return "/tmp"
+
+
+TEST_DIR = os.environ.get("DIVVY_TEST_DIR") or default_directory()
 
 
 def temporary_directory(prefix: str) -> str:
@@ -63,7 +74,7 @@ def reset_variables(zone: str) -> None:
     with contextlib.suppress(KeyError):  # in a container, a UID may have no name
         os.environ["USER"] = os.environ["LOGNAME"] = pwd.getpwuid(os.getuid()).pw_name
     if TEST_DIR != "/tmp":
-        os.environ["TMPDIR"] = TEST_DIR
+        os.environ["TMPDIR"] = os.environ["DIVVY_TEST_DIR"] = TEST_DIR
     tempfile.tempdir = TEST_DIR
     time.tzset()
 

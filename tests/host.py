@@ -20,10 +20,11 @@ from collections.abc import Callable
 
 import pytest
 
+from hermetic import TEST_DIR
+
 SYS_BPF = {"x86_64": 321, "aarch64": 280, "riscv64": 280, "ppc64le": 361}
 SYS_LANDLOCK_CREATE_RULESET = 444
 BPF_PROG_LOAD, BPF_PROG_TYPE_CGROUP_DEVICE = 5, 15
-TEST_DIR = os.environ.get("DIVVY_TEST_DIR", "/tmp")
 
 
 def succeeds(*command: str) -> bool:

@@ -45,7 +45,7 @@ def podman():
     require("other users")
     if not shutil.which("podman"):
         pytest.skip("needs podman (apt-get install podman)")
-    home = pathlib.Path(tempfile.mkdtemp(prefix="dvc-", dir="/tmp"))
+    home = pathlib.Path(tempfile.mkdtemp(prefix="dvc-"))
     podman = Podman(home)
     image = make_image(home)
     run("chown", "-R", f"{podman.who.pw_uid}:{podman.who.pw_uid}", home)

@@ -116,7 +116,7 @@ class Attempt:
 
 @pytest.fixture
 def attempt():
-    folder = pathlib.Path(tempfile.mkdtemp(prefix="ds-", dir="/tmp"))
+    folder = pathlib.Path(tempfile.mkdtemp(prefix="ds-"))
     folder.chmod(0o755)
     one = Attempt(folder)
     try:

@@ -78,7 +78,7 @@ def docker():
     for program, package in [("dockerd", "docker.io"), ("docker", "docker.io")]:
         if not shutil.which(program):
             pytest.skip(f"needs {program} (apt-get install {package})")
-    folder = pathlib.Path(tempfile.mkdtemp(prefix="dvk-", dir="/tmp"))
+    folder = pathlib.Path(tempfile.mkdtemp(prefix="dvk-"))
     folder.chmod(0o711)
     docker = Docker(folder)
     image = make_image(folder)

@@ -63,7 +63,7 @@ class Disk:
 
 @pytest.fixture(params=KINDS)
 def disk(request):
-    folder = pathlib.Path(tempfile.mkdtemp(prefix="dv-cut-", dir=os.environ.get("DIVVY_TEST_DIR", "/tmp")))
+    folder = pathlib.Path(tempfile.mkdtemp(prefix="dv-cut-"))
     folder.chmod(0o755)
     made = None
     try:

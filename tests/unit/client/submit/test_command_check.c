@@ -17,10 +17,11 @@
 #include "base/file.h"
 #include "base/text.h"
 #include "client/submit/command_check.h"
+#include "lib/test_dir.h"
 
 #define WORDS(...) ((char *[]){ __VA_ARGS__, NULL })
 
-static char here[] = "/tmp/divvy-program-XXXXXX";
+static char here[TEST_DIR_SIZE];
 static char *path_of_bin;
 
 static void make(const char *name, const char *text, mode_t mode)
@@ -35,7 +36,7 @@ static void make(const char *name, const char *text, mode_t mode)
 static int make_dir(void **state)
 {
     (void)state;
-    assert_non_null(mkdtemp(here));
+    test_dir_make(here);
     auto_free char *bin = text_fmt("%s/bin", here);
     path_of_bin = text_fmt("PATH=bin:%s", "/no/such/folder");
     assert_int_equal(mkdir(bin, 0755), 0);

@@ -18,8 +18,9 @@
 #include "base/file.h"
 #include "base/cleanup.h"
 #include "daemon/notify/notify.h"
+#include "lib/test_dir.h"
 
-static char dir[] = "/tmp/divvy-hooks-XXXXXX";
+static char dir[TEST_DIR_SIZE];
 static char *self;
 static sd_event *loop;
 static struct notify *notify;
@@ -42,9 +43,7 @@ static void write_script(const char *name, const char *text)
 static int begin(void **state)
 {
     (void)state;
-    char template[] = "/tmp/divvy-hooks-XXXXXX";
-    assert_non_null(mkdtemp(template));
-    memcpy(dir, template, sizeof dir);
+    test_dir_make(dir);
     auto_free char *said = text_fmt("#!/bin/sh\necho \"$DIVVY_EVENT $DIVVY_JOB_ID $1 $2\" >> "
                                     "%s/said\n",
                                     dir);

@@ -24,6 +24,7 @@
 #include "host/cgroup/device_filter.h"
 #include "host/cgroup/env_tracking.h"
 #include "lib/host.h"
+#include "lib/test_dir.h"
 
 static char root[64];
 
@@ -150,9 +151,11 @@ static void an_empty_tree_raises_an_event(void **state)
     remove_root(&h);
 }
 
-/* ---- the device filter, on NVIDIA's major without a driver ---- */
+/* ---- the device filter ---- */
 
-static char node_dir[64];
+#define UNUSED_MAJOR 60 /* reserved for local use; NVIDIA's would open the host's GPUs */
+
+static char node_dir[TEST_DIR_SIZE];
 
 static int try_open(int minor)
 {
@@ -174,7 +177,7 @@ static int open_other(void)
 static int make_granted(void)
 {
     auto_free char *path = text_fmt("%s/made", node_dir);
-    return mknod(path, S_IFCHR | 0666, makedev(195, 0)) == 0 ? 0 : errno;
+    return mknod(path, S_IFCHR | 0666, makedev(UNUSED_MAJOR, 0)) == 0 ? 0 : errno;
 }
 
 static int open_null(void)
@@ -190,11 +193,10 @@ static int result_of(const struct cgroup *c, int (*body)(void))
 
 static void make_nodes(void)
 {
-    strcpy(node_dir, "/tmp/test-nodes-XXXXXX");
-    assert_non_null(mkdtemp(node_dir));
+    test_dir_make(node_dir);
     for (unsigned minor = 0; minor < 2; minor++) {
         auto_free char *path = text_fmt("%s/%u", node_dir, minor);
-        assert_int_equal(mknod(path, S_IFCHR | 0666, makedev(195, minor)), 0);
+        assert_int_equal(mknod(path, S_IFCHR | 0666, makedev(UNUSED_MAJOR, minor)), 0);
     }
 }
 
@@ -211,8 +213,8 @@ static void device_filter_holds(bool v1, enum isolation wanted)
     AUTO(cgroup) struct cgroup c = CGROUP_INIT;
     struct device_filter g = DEVICE_FILTER_INIT;
     struct err e = ERR_INIT;
-    assert_int_equal(device_filter_deny_major(&g, 195, NULL), 0);
-    assert_int_equal(device_filter_grant(&g, 195, 0, NULL), 0);
+    assert_int_equal(device_filter_deny_major(&g, UNUSED_MAJOR, NULL), 0);
+    assert_int_equal(device_filter_grant(&g, UNUSED_MAJOR, 0, NULL), 0);
     assert_int_equal(cgroup_create(&h, root, "1.1", 1, &c, NULL), 0);
     enum isolation got = device_filter_attach(&g, &c, 0, &e);
     if (got != wanted) {
@@ -253,7 +255,7 @@ static void deny_as_slurm(const struct cgroup_host *h, uint32_t minor)
     struct device_filter g = DEVICE_FILTER_INIT;
     size_t count;
     union bpf_attr attr;
-    assert_int_equal(device_filter_deny_node(&g, 195, minor, NULL), 0);
+    assert_int_equal(device_filter_deny_node(&g, UNUSED_MAJOR, minor, NULL), 0);
     auto_free struct bpf_insn *insns = device_filter_program(&g, &count);
     auto_free char *path = text_fmt("%s%s", h->mounts[CGROUP_UNIFIED], root);
     auto_close int target = open(path, O_RDONLY | O_DIRECTORY);
@@ -281,7 +283,7 @@ static void an_overridable_filter_of_an_ancestor_stays_in_force(void **state)
     auto_free char *groups = text_fmt("0::%s/step_batch/slurm\n", root);
     assert_int_equal(cgroup_create(&h, root, "step_batch", 1, &c, NULL), 0);
     deny_as_slurm(&h, 1);
-    assert_int_equal(device_filter_deny_node(&g, 195, 0, NULL), 0);
+    assert_int_equal(device_filter_deny_node(&g, UNUSED_MAJOR, 0, NULL), 0);
     enum isolation got = device_filter_attach_to(&g, &h, groups, "step_", NULL);
     make_nodes();
     int ours = result_of(&c, open_granted), slurms = result_of(&c, open_other);

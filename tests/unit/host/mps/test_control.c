@@ -11,16 +11,17 @@
 #include "base/file.h"
 #include "base/text.h"
 #include "host/mps/control.h"
+#include "lib/test_dir.h"
 
-static char root[32];
+static char root[TEST_DIR_SIZE];
 static char *program;
 static struct err e;
 
 static int make_dir(void **state)
 {
     (void)state;
-    strcpy(root, "/tmp/dv-mps-XXXXXX");
-    auto_free char *bin = text_fmt("%s/usr/bin", mkdtemp(root));
+    test_dir_make(root);
+    auto_free char *bin = text_fmt("%s/usr/bin", root);
     program = text_fmt("%s/" MPS_CONTROL_PROGRAM, bin);
     return file_mkdirs(bin, 0755, NULL);
 }
