@@ -408,14 +408,14 @@ def test_gate_opens_what_was_granted_and_nothing_else(attempt, granted):
     require("device filter", "device nodes")
     nodes = attempt.folder / "dev"
     nodes.mkdir()
-    numbers = {"ctl": (195, 255), "card0": (195, 0), "card1": (195, 1), "cap1": (400, 1),
-               "cap2": (400, 2)}
+    numbers = {"ctl": (60, 255), "card0": (60, 0), "card1": (60, 1), "cap1": (61, 1),
+               "cap2": (61, 2)}
     for name, (major, minor) in numbers.items():
         os.mknod(nodes / name, 0o666 | stat.S_IFCHR, os.makedev(major, minor))
         (nodes / name).chmod(0o666)
     (attempt.folder / "driver/proc").mkdir(parents=True)
     (attempt.folder / "driver/proc/devices").write_text(
-        "Character devices:\n195 nvidia\n400 nvidia-caps\n\nBlock devices:\n")
+        "Character devices:\n 60 nvidia\n 61 nvidia-caps\n\nBlock devices:\n")
     devices = [{"path": str(nodes / n), "major": numbers[n][0], "minor": numbers[n][1]}
                for n in granted]
     end = attempt.run("/usr/bin/python3", "-c", TRY, *(str(nodes / n) for n in numbers), "/dev/null",
