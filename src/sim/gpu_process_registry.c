@@ -52,7 +52,7 @@ static bool sim_process_start_time(pid_t pid, uint64_t *ret_ticks)
     struct proc_stat st;
     /* Use the main thread's file: qemu-user fakes the start time in a process's own stat. */
     (void)snprintf(path, sizeof path, "/proc/%d/task/%d/stat", (int)pid, (int)pid); /* fits */
-    if (!proc_stat_read(AT_FDCWD, path, &st))
+    if (!proc_stat_read(AT_FDCWD, path, &st) || st.exiting)
         return false;
     *ret_ticks = st.start_ticks;
     return true;

@@ -113,6 +113,20 @@ static char *namespace_suffix(void)
     return ns.st_ino == 0xEFFFFFFC ? text_dup("") : text_fmt("@%lu", ns.st_ino);
 }
 
+static void a_killed_process_is_gone_before_it_is_reaped(void **state)
+{
+    (void)state;
+    auto_free struct sim_proc *procs = NULL;
+    uint32_t count;
+    siginfo_t ended;
+    pid_t child = another(whole(0, 1024, 40));
+    assert_int_equal(kill(child, SIGKILL), 0);
+    assert_int_equal(waitid(P_PID, (id_t)child, &ended, WEXITED | WNOWAIT), 0);
+    assert_int_equal(sim_procs_read(machine, &procs, &count, NULL), 0);
+    assert_int_equal(count, 0);
+    end(child);
+}
+
 static void a_process_shows_with_what_it_uses(void **state)
 {
     (void)state;
@@ -288,6 +302,8 @@ static void records_of_dead_processes_are_removed(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(a_killed_process_is_gone_before_it_is_reaped, put_up,
+                                        take_down),
         cmocka_unit_test_setup_teardown(a_process_shows_with_what_it_uses, put_up, take_down),
         cmocka_unit_test_setup_teardown(a_killed_process_is_gone_at_once, put_up, take_down),
         cmocka_unit_test_setup_teardown(registering_replaces_uses_and_none_unregisters, put_up,
