@@ -10,6 +10,8 @@ from host import require
 
 pytestmark = pytest.mark.root
 
+WEIGHT_STEP = 0.04  # CPUs, in cgroup v2
+
 
 def start(box, config, cpus=16):
     require("cpu controller")
@@ -39,7 +41,7 @@ def test_initially_a_default_is_a_weight_and_a_request_is_also_a_quota(box):
     divvy = start(box, initial.replace("pool: off", "pool: queue"))
     job, *kernel = running(box, "default", "--gpus", "2")
     assert kernel == [None, 8]
-    assert running(box, "asked", "--gpus", "1", "--cpus", "1.5")[1:] == (1.5, 1.5)
+    assert running(box, "asked", "--gpus", "1", "--cpus", "1.5")[1:] == (1.5, pytest.approx(1.5, abs=WEIGHT_STEP))
     assert running(box, "no-gpu")[1:] == (None, 1)
     divvy.kill()
     seen = divvy.start().show(job)
@@ -55,7 +57,7 @@ def test_initially_a_default_is_a_weight_and_a_request_is_also_a_quota(box):
 def test_weights_below_one_cpu_are_in_proportion(box):
     start(box, "cards: {default: {pool: queue}}\ntask_limits: {cpu: weight}\n", cpus=1)
     weights = [running(box, gpus, "--gpus", gpus)[2] for gpus in "13"]
-    assert weights == pytest.approx([0.25, 0.75], abs=0.04)  # cgroup v2 has steps of 0.04
+    assert weights == pytest.approx([0.25, 0.75], abs=WEIGHT_STEP)
 
 
 @pytest.mark.slow
