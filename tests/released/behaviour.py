@@ -22,7 +22,7 @@ import harness
 CONFIG = """\
 mode_hold: 0s
 kill_wait: 1s
-node: {cpus: "off", memory: "off"}
+node: {cpus: 64, memory: "off"}
 cards: {default: {pool: queue, mode: auto}}
 """
 JOB_FIELDS = "argv", "request", "tasks", "limit_us", "mem_bytes", "cpu_milli"

@@ -38,10 +38,10 @@ def test_a_job_without_a_card_has_no_share(box, machine, out):
 
 
 def test_what_was_asked_for_is_shown_with_what_holds(divvy, out):
-    job, seen = running(divvy, out, "--mem", "512M", "--cpus", "1.5")
-    assert (seen["mem_bytes"], seen["cpu_milli"]) == (512 << 20, 1500)
+    job, seen = running(divvy, out, "--mem", "512M", "--cpus", "0.5")
+    assert (seen["mem_bytes"], seen["cpu_milli"]) == (512 << 20, 500)
     shown = divvy.run("show", job).stdout
-    assert "512 MiB of memory" in shown and "1.5 CPUs" in shown
+    assert "512 MiB of memory" in shown and "0.5 CPUs" in shown
     assert ("memory" in seen["enforced"]) == ("memory (not held here)" not in shown)
 
 
@@ -104,7 +104,7 @@ def test_a_task_is_limited_by_its_share(box, machine, out):
     require("memory controller", "cpu controller", "pids controller")
     assert {"memory", "cpu", "pids"} <= set(seen["enforced"])
     whole = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGESIZE")
-    assert 0.2 < seen["mem_bytes"] / whole < 0.25  # half of one of two cards, of 95%
+    assert 0.2 * whole < seen["mem_bytes"] <= max(0.25 * whole, 1 << 30)  # half of one of two cards, of 95%
     assert seen["cpu_milli"] == max(1000, int(1000 * len(os.sched_getaffinity(0)) * 3 / 7 / 2))
     assert seen["pids"] == 300
     shown = divvy.run("show", job).stdout

@@ -29,7 +29,7 @@ from kill_runner import tell
 FEW = ("WATCH_LOOK", "WATCH_TOLD")  # passed often, and one is like another: first and last
 STEPS = ("SERVICE_STEPPED", "SERVICE_LINKED")  # each pass is another step of an update: all of them
 SAMPLE = bool(os.environ.get("DIVVY_KILL_SAMPLE"))  # then other test files run at the same time
-WORKERS = 2 if SAMPLE else 3 * (os.cpu_count() or 1)  # most of a telling is waiting
+WORKERS = 2 if SAMPLE else min(3 * len(os.sched_getaffinity(0)), 12)  # most of a telling is waiting
 PASSES = int(os.environ.get("DIVVY_KILL_PASSES") or 1)
 
 

@@ -25,7 +25,15 @@ def script(box, text):
     return path
 
 
-def test_an_array_script_runs_as_it_is(divvy, box):
+@pytest.fixture
+def two_cpus(divvy):
+    """The host may have only one."""
+    divvy.stop()
+    divvy.configure("mode_hold: 0s\nnode: {cpus: 2}\n")
+    divvy.start()
+
+
+def test_an_array_script_runs_as_it_is(divvy, box, two_cpus):
     done = divvy.run("submit", "--json", script(box, SWEEP), cwd=box.folder)
     assert "--partition" in done.stderr
     job = int(done.stdout.split('"id":')[1].split(",")[0])
@@ -125,7 +133,7 @@ def asked(env):
             ("NTASKS" in name or "PER_" in name or "GPU" in name or name == "SLURM_NPROCS")}
 
 
-def test_a_job_finds_the_variables_that_slurm_sets_and_no_others(divvy, box):
+def test_a_job_finds_the_variables_that_slurm_sets_and_no_others(divvy, box, two_cpus):
     script_env, step = job_env(divvy, box, "--job-name=plain")
     assert step["SLURM_NTASKS"] == "1"
     assert set(asked(script_env)) == {"TASKS_PER_NODE", "JOB_CPUS_PER_NODE"}
