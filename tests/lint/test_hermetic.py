@@ -83,3 +83,23 @@ def test_the_mock_gpu_server_reports_what_touches_it():
     assert done.returncode == 1
     for line in "nvidia-smi loaded libnvidia-ml.so.1", "connected to divvyd", "changed /etc/divvy/new":
         assert f"touched the host: {line}" in done.stdout, done.stderr
+
+
+def with_mount_options(tmp, var_tmp, script, *arguments):
+    """The new mounts hide the source, except as the working directory."""
+    host.require("mounts")
+    return harness.run("unshare", "--mount", "sh", "-ec", f"""
+        mount -t tmpfs -o {tmp} none /tmp; mount -t tmpfs -o {var_tmp} none /var/tmp
+        cp hermetic.py preflight.py /tmp; cd /tmp; exec env -u DIVVY_TEST_DIR "$@"
+        """, "sh", sys.executable, script, *arguments, cwd=harness.SOURCE / "tests", check=False)
+
+
+@pytest.mark.parametrize("tmp, var_tmp, chosen", [("rw", "rw", "/tmp"), ("nodev", "rw", "/var/tmp"),
+                                                  ("noexec", "nodev", "/var/tmp"), ("nodev", "nodev", "/tmp")])
+def test_the_temporary_directory_allows_programs_and_device_nodes(tmp, var_tmp, chosen):
+    assert os.path.dirname(with_mount_options(tmp, var_tmp, "hermetic.py", "printenv", "HOME").stdout) == chosen
+
+
+def test_a_host_without_such_a_directory_is_told_what_to_set():
+    done = with_mount_options("noexec", "noexec", "preflight.py")
+    assert done.returncode == 1 and "noexec" in done.stderr and "DIVVY_TEST_DIR" in done.stderr
