@@ -88,7 +88,21 @@ def reset_signals() -> None:
             signal.signal(number, signal.SIG_DFL if restarts else lambda *_: None)
 
 
+def clean_up_when_terminated() -> None:
+    """SIGTERM and SIGHUP act as Ctrl-C does, but only once: `timeout` and a closed terminal send two."""
+    numbers = [number for number in (signal.SIGTERM, signal.SIGHUP) if signal.getsignal(number) == signal.SIG_DFL]
+
+    def interrupt(*_: object) -> None:
+        for number in numbers:
+            signal.signal(number, lambda *_: None)
+        raise KeyboardInterrupt
+
+    for number in numbers:
+        signal.signal(number, interrupt)
+
+
 def enter(zone: str) -> None:
+    clean_up_when_terminated()
     os.umask(0o022)
     _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (min(OPEN_FILES, most), most))
@@ -98,5 +112,8 @@ def enter(zone: str) -> None:
 
 if __name__ == "__main__":
     enter("UTC0")
-    status = os.spawnvp(os.P_WAIT, sys.argv[1], sys.argv[1:])
+    try:
+        status = os.spawnvp(os.P_WAIT, sys.argv[1], sys.argv[1:])
+    except KeyboardInterrupt:  # meson signals the whole process group
+        status = -signal.SIGINT
     sys.exit(status if status >= 0 else 128 - status)

@@ -59,6 +59,13 @@ def test_it(box, result):
     assert list(map(pathlib.Path, re.findall("files are in (.*)", output))) == left
 
 
+@pytest.mark.parametrize("name", ["SIGTERM", "SIGHUP"])
+def test_a_terminated_run_cleans_up(tmp_path, name):
+    output = run_pytest(tmp_path, f"import signal\ndef test_it(box): signal.raise_signal(signal.{name})",
+                        f"DIVVY_TEST_DIR={tmp_path}", "env", "--default-signal")
+    assert not list(tmp_path.glob("dv-*")) and "KeyboardInterrupt" in output
+
+
 @pytest.mark.root
 def test_another_user_runs_the_build_with_its_data():
     assert "a100-80gb" in harness.run(harness.PROGRAMS / "divvy-sim", "boards", user=65534, group=65534).stdout
