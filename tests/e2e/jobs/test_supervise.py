@@ -297,7 +297,8 @@ def test_it_is_the_user_in_every_way(attempt):
     assert "4242" in words
     assert int(words[words.index("CapEff:") + 1], 16) == 0
     assert int(words[words.index("CapBnd:") + 1], 16) & (1 << 21 | 1 << 27) == 0  # SYS_ADMIN, MKNOD
-    assert words[-1] == "0"
+    # 0, except in a container that may not lower its score
+    assert words[-1] == harness.run("sh", "-c", "cd /proc/self; echo 0 >oom_score_adj; cat oom_score_adj").stdout.strip()
 
 
 @pytest.mark.root
