@@ -122,7 +122,7 @@ def require(*features: str) -> None:
         pytest.skip(f"the host lacks: {', '.join(missing)}")
 
 
-def needs(feature: str) -> pytest.MarkDecorator:
+def needs(feature: str) -> "pytest.MarkDecorator":
     """require() as a mark, for a module or a parameter."""
     return pytest.mark.skipif(not has(feature), reason=f"the host lacks: {feature}")
 
