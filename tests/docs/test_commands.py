@@ -72,6 +72,11 @@ LINES = {
 # Inline commands with one of these prefixes are not run.
 INLINE = {
     "scripts/check": "runs this test",
+    "scripts/prepare check": "installs packages, as scripts/check has done",
+    "meson test": "scripts/check runs the unit tests",
+    "sudo tests/hosts/": "runs this test; .ci/run does it",
+    "divvy-sim down": "would remove the machine of the other commands; the blocks of trial.md run it",
+    "divvy-sim up a100-80gb:2": "that machine is already running",
     "scripts/package --rpm": "scripts/check --long rpm does it",
     "scripts/demo --web": "runs until it is interrupted",
     "divvy attach --resume": "needs a terminal; tests/e2e/jobs/test_resume.py has one",
@@ -146,7 +151,9 @@ def make_home(box: harness.Box) -> pathlib.Path:
     home = box.folder / "home"
     (home / "build").mkdir(parents=True)
     (home / "build/demo").symlink_to(harness.BUILD)
-    (home / "scripts").symlink_to(harness.SOURCE / "scripts")
+    shutil.copytree(harness.SOURCE / "scripts", home / "scripts")
+    for name in ("prepare", "demo-build"):  # the build exists; tests/lint tests these two
+        (home / "scripts" / name).write_text("#!/bin/sh\n")
     for name in ("train.py", "train.sh"):
         (home / name).write_text(TRAIN)
         (home / name).chmod(0o755)
