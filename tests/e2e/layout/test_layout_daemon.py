@@ -440,6 +440,7 @@ def test_killed_while_it_waits(box, divvy):
     waiting = subprocess.Popen([harness.PROGRAMS / "divvy", "layout", "apply", path, "--wait",
                                 "-y"], env=divvy.env, stdout=subprocess.DEVNULL)
     harness.until(lambda: change(divvy)["outcome"] == "open", "the change waits")
+    divvy.submit("--hold", "--", "true")  # a change is visible before its request is answered; this answer comes later
     divvy.kill()
     divvy.start()
     assert change(divvy)["outcome"] == "open" and waiting.poll() is None
