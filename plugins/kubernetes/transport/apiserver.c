@@ -84,6 +84,10 @@ static void timed_out(void *arg)
 {
     struct apiserver *a = arg;
     int running;
+    if (a->work.on) { /* back-pressure: libcurl also uses its timer to continue a long read */
+        loop_after(a->loop, &a->timeout, CLOCK_SECOND / 1000);
+        return;
+    }
     (void)curl_multi_socket_action(a->multi, CURL_SOCKET_TIMEOUT, 0, &running);
     work_soon(a);
 }
