@@ -27,7 +27,8 @@ test('model gpu_time', hermetic,
 foreach name, rooms : model_tests
   test('model ' + name, hermetic,
     args: executable('model_' + name, 'model_' + name + '.c', dependencies: [rooms, test_dep]),
-    suite: 'model', protocol: 'tap', env: ['CMOCKA_MESSAGE_OUTPUT=TAP'], timeout: 300)
+    suite: 'model', protocol: 'tap', env: ['CMOCKA_MESSAGE_OUTPUT=TAP'], timeout: 300,
+    priority: 1) # the longest tests start first
 endforeach
 
 # Intercepts the scheduler's calls to the priority queue.
