@@ -253,13 +253,13 @@ static void check_lists(struct dice d, void (*roll)(struct dice *, struct list *
 static void nobody_notices_who_is_behind_him(void **state)
 {
     (void)state;
-    check_lists(dice_new(20261224), roll_list, LISTS);
+    check_lists(dice_new(20261224), roll_list, dice_cases(LISTS));
 }
 
 static void later_shares_delay_no_earlier_share(void **state)
 {
     (void)state;
-    check_lists(dice_new(20261226), roll_share_list, LISTS / 2);
+    check_lists(dice_new(20261226), roll_share_list, dice_cases(LISTS / 2));
 }
 
 static void starts_that_are_told_change_none(void **state)
@@ -268,7 +268,7 @@ static void starts_that_are_told_change_none(void **state)
     struct dice d = dice_new(20261225);
     struct outcome silent, told;
     size_t more = 0;
-    for (int i = 0; i < LISTS; i++) {
+    for (int i = 0; i < dice_cases(LISTS); i++) {
         struct list l;
         roll_list(&d, &l);
         l.reservations = 1 + (uint32_t)i % 4;
@@ -279,7 +279,7 @@ static void starts_that_are_told_change_none(void **state)
         for (size_t k = 1; k <= l.count; k++)
             more += told.promised_us[k] != INT64_MAX && silent.promised_us[k] == INT64_MAX;
     }
-    assert_true(more > LISTS / 2); /* otherwise too few estimates were given */
+    assert_true(more > (size_t)dice_cases(LISTS / 2)); /* otherwise too few estimates were given */
 }
 
 int main(void)
