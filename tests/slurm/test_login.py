@@ -240,17 +240,19 @@ def test_without_the_key_the_advice_is_slurms(site, alice):
 
 
 def test_history_and_usage(site, alice):
+    start = time.strftime("%F", time.gmtime(time.time() - 86400))
+    usage = ("usage", "--from", start)  # the default is this month, which may end meanwhile
     job = submit(site.carol, "--slice", "3g.40gb", "--time", "2h", "--", "sleep", "2")
     divvy(site.carol, "wait", job)
     row = in_history(site.carol, job, "--mine", "--last", "1")
     assert (row["slice"], row["state"], row["limit"], row["account"]) == ("3g.40gb:1", "completed", "7200", "lab")
-    [line] = json.loads(divvy(alice, "usage", "--json", "--user", "carol", "--by", "profile").stdout)["lines"]
+    [line] = json.loads(divvy(alice, *usage, "--json", "--user", "carol", "--by", "profile").stdout)["lines"]
     assert (line["key"], line["parts"], line["asked_card_hours"], line["idle_card_hours"]) == ("3g.40gb", 1, 1, None)
     assert line["held_card_hours"] > 0 and refusal(alice, "history", "--user", "nobody-here")[0] == 4
     assert line["compute_card_hours"] is line["memory_card_hours"] is None
-    assert divvy(alice, "usage", "--user", "carol").stdout.split()[-4:] == ["n/a"] * 4
+    assert divvy(alice, *usage, "--user", "carol").stdout.split()[-4:] == ["n/a"] * 4
     in_history(site.carol, submit(site.carol, "--wait", "--gpus", "1", "--", "sleep", "2"))
-    rows = {row["profile"]: row for row in csv.DictReader(divvy(alice, "usage", "--csv", "-u", "carol", "-b", "profile").stdout.splitlines())}
+    rows = {row["profile"]: row for row in csv.DictReader(divvy(alice, *usage, "--csv", "-u", "carol", "-b", "profile").stdout.splitlines())}
     assert rows["3g.40gb"]["compute_card_hours"] == "" and rows["whole"]["compute_card_hours"] == rows["whole"]["held_card_hours"]
 
 
