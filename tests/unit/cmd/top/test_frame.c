@@ -1,12 +1,15 @@
 /* cmd/top: from API responses and keys to cells and commands, without a terminal. */
+#include <fcntl.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
+#include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
 #include <cmocka.h>
 
+#include "base/parse/text_file.h"
 #include "cmd/top/model/keys.h"
 #include "cmd/top/model/requests.h"
 #include "cmd/top/view/frame.h"
@@ -227,6 +230,53 @@ static void test_the_overview_at_80_columns(void **state)
     for (size_t i = 0; i < sizeof styles / sizeof *styles; i++)
         assert_int_equal(canvas_cell(&canvas, styles[i][0], styles[i][1])->style & ~STYLE_STRONG,
                          styles[i][2]);
+}
+
+/* Gives the common server loads, slice requests, addresses and reasons. */
+static void store_details(void)
+{
+    static const char *const profiles[] = { "4g.40gb", "4g.40gb", "2g.20gb", "3g.40gb" };
+    static const char *const addresses[] = { "gpu0/2g.20gb@4", "gpu0/3g.40gb@0", "gpu2" };
+    struct job_view jobs[] = { job(10, "carol", "infer", JOB_PENDING),
+                               job(11, "alice", "ablation", JOB_PENDING),
+                               job(2, "alice", "embed", JOB_RUNNING),
+                               job(1, "bob", "train-7b", JOB_RUNNING),
+                               job(3, "dave", "llama-ft", JOB_RUNNING) };
+    for (size_t i = 0; i < 4; i++) {
+        jobs[i].request.kind = REQUEST_SLICES;
+        text_fit(jobs[i].request.profile, sizeof jobs[i].request.profile, profiles[i]);
+    }
+    jobs[0].expected_start_wall_us = IN(123);
+    jobs[1].expected_start_wall_us = IN(183);
+    jobs[0].reason = jobs[1].reason = "gpu0 is in use until 15:45 (#1 bob)";
+    store_jobs(RESOURCE_WAITING, jobs, 2);
+    store_jobs(RESOURCE_RUNNING, jobs + 2, 3);
+    store(RESOURCE_STATUS, json_pack("{s{sisi}}", "jobs", "pending", 2, "running", 5));
+    json_t *running = server_state_member(&m.server, RESOURCE_RUNNING, "jobs");
+    for (size_t i = 0; i < 3; i++)
+        json_put(json_array_get(running, i), "addresses", json_pack("[s]", addresses[i]));
+
+    struct gpu_model *model = &m.server.inventory.gpus[0].gpu.gpu_model;
+    text_fit(model->name, sizeof model->name, "NVIDIA H100"); /* A100 slices report no load */
+    json_t *slices = json_object_get(gpu_json(0), "slices");
+    json_put_i64(hold_of(json_array_get(slices, 0)), "load_percent", 87);
+    json_put_i64(hold_of(json_array_get(slices, 1)), "load_percent", 71);
+}
+
+static void test_the_screen_in_the_manual(void **state)
+{
+    (void)state; /* unused */
+    store_details();
+    m.height = 16;
+    const char *source = getenv("DIVVY_SOURCE");
+    auto_free char *path = text_fmt("%s/docs/user/top.md", source ? source : ".");
+    auto_free char *page = NULL, *block = text_fmt("```\n%s```\n", draw());
+    size_t len = 0;
+    assert_int_equal(text_file_read(AT_FDCWD, path, 1 << 16, &page, &len, NULL), 0);
+    if (strstr(page, block))
+        return;
+    (void)fputs(block, stderr); /* cmocka cuts long messages */
+    fail_msg("%s does not have the screen above", path);
 }
 
 static void test_free_gpus_of_a_mixed_server_have_their_model(void **state)
@@ -468,6 +518,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_the_overview_at_80_columns),
+        TEST(test_the_screen_in_the_manual),
         TEST(test_free_gpus_of_a_mixed_server_have_their_model),
         TEST(test_small_terminals_lose_the_reasons_then_the_map),
         TEST(test_many_gpus_keep_the_interesting_ones),
