@@ -1,12 +1,13 @@
 """`divvy book`: backfill before a booking, its holder's jobs, its release, charge, limits and weeks."""
 import calendar
 import re
+import subprocess
 import time
 
 import pytest
 
 from clocks import WallClock
-from harness import on_terminal, until
+from harness import PATIENCE, on_terminal, until
 
 PROBE = ("--", "divvy-probe", "--quiet", "--mem", "1G", "--seconds", "600")
 CONFIG = """
@@ -211,6 +212,40 @@ def test_a_booking_that_was_used_moves_when_its_gpu_leaves_the_queue(box):
     site.divvy.run("pool", "gpu0", "off")
     until(lambda: site.bookings()[0]["allocations"][0]["gpu"] == 1, "it moves to gpu1")
     assert site.opens_its_gpu(site.divvy.submit("--gpus", "1", *PROBE))["booking"] == 1
+
+
+def displaced(message):
+    return [int(one) for one in re.findall(r"warning: booking (\d+) ", message)]
+
+
+def test_a_change_of_pool_or_mode_names_the_bookings_that_it_displaces(box):
+    site, start = Site(box, gpus="a100-80gb:1"), in_hours(26)
+    divvy = site.divvy
+    site.book(start, "--gpus", "1", "--time", "1h", "--account", "course")
+    site.book(start + HOUR, "--slice", "1g.10gb:2", "--time", "1h", "--weekly")
+    layout = box.folder / "layout.yaml"
+    layout.write_text("gpus: [{gpu: gpu0, mode: whole}]\n")
+    for command, ids in (("mode gpu0 whole", [2]), ("mode gpu0 shared", [2]), ("mode all slices", [1]), ("mode gpu0 auto", []),
+                         ("pool all slurm", [1, 2]), ("pool all queue", []), ("pool all off --when-free", [1, 2]),
+                         ("pool all queue --when-free", []), (f"layout apply --yes {layout}", [2])):
+        assert displaced(divvy.run(*command.split()).stderr) == ids, command
+        until(lambda: [one["id"] for one in site.bookings() if one["at_risk"]] == ids, f"divvyd agrees after {command}")
+    divvy.configure(CONFIG.replace("{default: {pool: queue", "{managed: yes, default: {pool: off"))
+    said = divvy.run("reload").stderr
+    assert displaced(said) == [1, 2] and "booking 1 for course (" in said and "cannot use gpu0 in pool off" in said
+
+
+def test_a_drain_names_the_bookings_before_it_waits(box):
+    site = Site(box, gpus="a100-80gb:1")
+    site.book(in_hours(26), "--gpus", "1", "--time", "1h")
+    job = site.divvy.submit("--gpus", "1", "--time", "1h", *PROBE)
+    site.divvy.wait_state(job, "running")
+    with subprocess.Popen([site.divvy.client, "pool", "all", "slurm", "--when-free"], env=site.divvy.env,
+                          stderr=subprocess.PIPE, text=True) as drain:
+        first = drain.stderr.readline()
+        site.divvy.run("cancel", job)
+        drain.communicate(timeout=PATIENCE)
+    assert displaced(first) == [1] and drain.returncode == 0
 
 
 def test_a_weekly_booking_keeps_its_local_time_across_daylight_saving_and_downtime(box):

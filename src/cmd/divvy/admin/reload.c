@@ -4,6 +4,7 @@
 #include <errno.h>
 
 #include "base/parse/config_warning.h"
+#include "cmd/divvy/gpus/displaced_bookings.h"
 
 static const char doc[] =
     "Applies a changed divvy.yaml, as 'systemctl reload divvyd' does. Running jobs continue. If "
@@ -53,6 +54,8 @@ int reload_daemon(const char *root, struct err *e)
     const char *warning = reload_warning(&v);
     r = warning ? err_set(e, -EINVAL, "%s", warning) : 1;
     daemon_view_done(&v);
+    if (r > 0)
+        displaced_bookings_warn(c, NULL);
     return r;
 }
 

@@ -6,6 +6,7 @@
 
 #include "client/command/interrupt.h"
 #include "client/rpc/outage.h"
+#include "cmd/divvy/gpus/displaced_bookings.h"
 #include "core/gpu/inventory.h"
 
 static int post_health_action(struct client *c, const char *action, const uint32_t *gpus,
@@ -100,6 +101,11 @@ int pool_drain_and_move(const struct session *s, struct client *c, const uint32_
         r = check(&inv, left[i] = gpus[i], &e);
     if (r < 0)
         return subcommand_fail(s, &e);
+    for (size_t i = 0; i < inv.gpu_count; i++)
+        for (size_t k = 0; k < count; k++)
+            if (inv.gpus[i].gpu.ordinal == gpus[k])
+                (void)gpu_pool_parse(pool, &inv.gpus[i].pool, NULL); /* already validated */
+    displaced_bookings_warn(c, &inv); /* now, because the drain may take hours */
     interrupt_catch();
     r = post_health_action(c, "out", gpus, count, &e);
     for (bool first = true; r == 0 && left_count && !interrupted; first = false) {

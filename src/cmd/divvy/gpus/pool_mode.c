@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "client/command/option_rows.h"
+#include "cmd/divvy/gpus/displaced_bookings.h"
 #include "cmd/divvy/gpus/drain_before_pool_move.h"
 #include "cmd/divvy/gpus/gpu_inventory.h"
 #include "client/render/gpus_view.h"
@@ -212,6 +213,8 @@ static int run_pool_or_mode(struct session *s, int argc, char **argv, bool is_po
         int one = change_list(s, c, call.words[i], is_pool, word);
         status = status == STATUS_OK ? one : status;
     }
+    if (c && !call.when_free)
+        displaced_bookings_warn(c, NULL);
     /* Show the result on a terminal; scripts use the exit status. */
     return status == STATUS_OK && s->screen.tty && !s->json ? show_now(s) : status;
 }

@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "client/rpc/outage.h"
+#include "cmd/divvy/gpus/displaced_bookings.h"
 #include "cmd/divvy/layout/layout.h"
 #include "core/proto/layout_request.h"
 #include "core/messages/timestamp.h"
@@ -148,6 +149,7 @@ int layout_apply_via_daemon(struct layout_work *w, struct session *s,
     AUTO_PTR(layout_view_free) struct layout_view *change = NULL;
     if (layout_request_post(c, body, &change, &e) < 0)
         return subcommand_fail(s, &e);
+    displaced_bookings_warn(c, NULL);
     status = fetch_and_plan(w, s, call, c, false);
     return status == STATUS_OK ? finish(w, s, change) : status;
 }

@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "cmd/divvy/gpus/displaced_bookings.h"
 #include "cmd/divvy/layout/mig_parted.h"
 
 /* Appends a list item such as "1g.5gb@0" for each requested slice. */
@@ -89,6 +90,7 @@ static int send_request(struct client *c, const struct text *t, struct err *e)
     int r = layout_request_post(c, body, &change, e);
     if (r < 0)
         return r;
+    displaced_bookings_warn(c, NULL);
     const char *outcome = change->outcome;
     const char *reason = change->reason;
     if (outcome && strcmp(outcome, "done") == 0)
