@@ -70,8 +70,10 @@ static int unskip(struct booking *b, const struct booking_change *c, struct now 
 {
     size_t at = find_skipped(b, c, now);
     if (at == b->skipped_count)
-        return err_set(e, -EINVAL, "booking %u skips no %s; divvy book list shows its weeks", b->id,
-                       c->day.from_wall_us ? "occurrence on that day" : "week");
+        return err_set(e, -EINVAL,
+                       "booking %u skips no %s whose usual time has not ended; divvy book list "
+                       "shows its weeks, and any other time needs a new booking",
+                       b->id, c->day.from_wall_us ? "occurrence on that day" : "week");
     int64_t from_us = b->skipped_wall_us[at];
     memmove(&b->skipped_wall_us[at], &b->skipped_wall_us[at + 1],
             (--b->skipped_count - at) * sizeof from_us);

@@ -241,8 +241,12 @@ static void note_losses(const struct edit *x, struct text *note)
                   "Its last date stays, so its number of weeks drops from %u to %u; --last sets a "
                   "later date.",
                   count_weeks(old), count_weeks(b));
-    if (x->change->skip && old->resumes_wall_us && !b->resumes_wall_us)
-        text_add(note, "That week's changed time is dropped; unskip books it at the usual time.");
+    if (!x->change->skip || !old->resumes_wall_us || b->resumes_wall_us)
+        return;
+    bool ahead = b->skipped_count && b->skipped_wall_us[0] < old->resumes_wall_us - CLOCK_DAY;
+    text_addf(note, "That week's changed time is dropped; %s.",
+              ahead ? "unskip books it at the usual time"
+                    : "its usual time has passed, so only a new booking brings it back");
 }
 
 static int commit(struct edit *x, struct text *note, struct err *e)
@@ -312,8 +316,10 @@ static int change_booking(struct daemon *d, struct route_call *c, struct err *e)
     AUTO(text) struct text note = TEXT_INIT;
     struct edit x = { .d = d, .who = c->who, .change = &request, .now = clock_now() };
     r = bookings_find_own(d, c->who, c->id, "change", &x.old, e);
+    partitioning_ignore(d, true);
     if (r == 0)
         r = change(&x, &note, e);
+    partitioning_ignore(d, false);
     placement_done(&x.moved);
     if (r < 0)
         return commit_defer_error(d, c->req, e);

@@ -45,6 +45,7 @@ struct bookings {
     int64_t ticked_wall_us, checked_boot_us;
     struct reconfig reconfig;                         /* partitions one GPU at a time */
     int64_t retry_wall_us;                            /* after it failed; 0: it did not */
+    bool placing;                                     /* see partitioning_ignore */
     struct booking_estimates estimates[BOOKINGS_MAX]; /* made on demand since the last cycle */
     size_t estimate_count;
 };
@@ -139,6 +140,8 @@ void booked_usage_charge(struct daemon *d, const struct booking *b, struct booki
 int partitioning_resume(struct daemon *d, struct err *e);
 /* Begins the next plan that a booking needs, unless one is running. */
 void partitioning_begin(struct daemon *d, struct now now);
+/* Suspends bookings_mark while a booking is made or changed: a plan delays only its first jobs. */
+void partitioning_ignore(struct daemon *d, bool ignore);
 
 /* ---- conflict.c ---- */
 

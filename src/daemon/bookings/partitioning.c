@@ -76,11 +76,18 @@ void partitioning_begin(struct daemon *d, struct now now)
     }
 }
 
+void partitioning_ignore(struct daemon *d, bool ignore)
+{
+    d->bookings->placing = ignore;
+    if (d->bookings->reconfig.open)
+        gpus_changed(d);
+}
+
 /* The inventory already shows the slices that the plan will create, and no window covers them. */
 void bookings_mark(struct daemon *d)
 {
     const struct bookings *all = d->bookings;
-    if (!all || !all->reconfig.open)
+    if (!all || !all->reconfig.open || all->placing)
         return;
     for (size_t i = 0; i < all->count; i++)
         if (all->list[i].preparing)

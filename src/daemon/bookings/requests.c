@@ -194,7 +194,10 @@ static int make_booking(struct daemon *d, struct route_call *c, struct err *e)
     int r = booking_request_from_json(c->body, &request, e);
     if (r < 0)
         return r;
-    if (make(d, c->who, &request, e) < 0)
+    partitioning_ignore(d, true);
+    r = make(d, c->who, &request, e);
+    partitioning_ignore(d, false);
+    if (r < 0)
         return commit_defer_error(d, c->req, e);
     return commit_defer_json(d, c->req, booking_view(d, bookings_find(d, d->bookings->last_id)));
 }

@@ -451,8 +451,34 @@ def test_a_change_says_what_it_drops(box):
     assert f"weekly until {last}." in said and "unused 15m after the start" in said
     assert "from 5 to 4" in site.divvy.run("book", "change", 1, "--from", local(start + 3 * DAY)).stdout
     assert not site.divvy.json("book", "change", 1, "--from", local(start + 4 * DAY), "--once").get("note")
-    assert "changed time is dropped" in site.divvy.run("book", "skip", 1).stdout
+    assert "changed time is dropped; unskip books it" in site.divvy.run("book", "skip", 1).stdout
     assert not site.divvy.json("book", "skip", 1).get("note")
+
+
+@pytest.mark.slow
+def test_a_gpu_can_be_booked_while_it_is_partitioned_for_a_skipped_class(box):
+    site, start = Site(box, gpus="a100-80gb:1"), in_hours(2)
+    site.book(start, "--slice", "1g.10gb:7", "--time", "1h", "--weekly")
+    site.machine.sim("answer", "all", "nvmlDeviceCreateGpuInstanceWithPlacement=delay:1000")
+    site.go_to(start - 110)
+    until(lambda: site.bookings() and site.slices(), "the partitioning has begun")
+    site.divvy.run("book", "skip", 1)
+    site.book(start + HOUR, "--gpus", "1", "--time", "1h")
+    assert site.divvy.json("book", "unskip", 1)["from_wall_us"] == start * 10**6
+    site.go_to(start)
+    job = site.divvy.submit("--slice", "1g.10gb", "--time", "30m", *PROBE)
+    site.machine.sim("answer", "all", "none")
+    assert site.opens_its_gpu(job)["booking"] == 1
+
+
+def test_a_moved_week_cannot_be_unskipped_after_its_usual_time(box):
+    site, start = Site(box, gpus="t4"), in_hours(2)
+    site.book(start, "--gpus", "1", "--time", "1h", "--weekly")
+    site.divvy.run("book", "change", 1, "--from", local(start + DAY), "--once")
+    site.go_to(start + DAY - HOUR)
+    assert "its usual time has passed" in site.divvy.json("book", "skip", 1)["note"]
+    assert "needs a new booking" in site.refusal("unskip", 1)
+    assert site.book(start + DAY, "--gpus", "1", "--time", "1h")["id"] == 2
 
 
 def test_bookings_return_when_a_wrong_clock_is_corrected(box):
