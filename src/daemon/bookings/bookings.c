@@ -163,6 +163,7 @@ void bookings_done(struct daemon *d)
     for (size_t i = 0; i < all->count; i++)
         booking_done(&all->list[i]);
     booking_estimates_clear(all);
+    inventory_done(&all->idle);
     json_decref(all->missed);
     free(all->list);
     free(all->watches);

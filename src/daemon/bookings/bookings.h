@@ -32,7 +32,7 @@ void bookings_tick(struct daemon *d);
 void bookings_reserve(struct daemon *d, struct now now);
 /* Call after a complete cycle: releases what is unused, and partitions GPUs. */
 void bookings_scheduled(struct daemon *d);
-/* Closes a GPU that is still being partitioned for a booking that has ended. */
+/* Call for each new inventory. Closes a GPU that is being partitioned for a booking that ended. */
 void bookings_mark(struct daemon *d);
 /* The wall time at which bookings_tick is due; INT64_MAX if never. */
 int64_t bookings_next_us(const struct daemon *d);

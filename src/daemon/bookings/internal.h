@@ -48,6 +48,7 @@ struct bookings {
     bool placing;                                     /* see partitioning_ignore */
     struct booking_estimates estimates[BOOKINGS_MAX]; /* made on demand since the last cycle */
     size_t estimate_count;
+    struct inventory idle; /* without holders; made on demand since the last bookings_mark */
 };
 
 static inline struct booking_list bookings_all(const struct daemon *d)

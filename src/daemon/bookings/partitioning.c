@@ -86,7 +86,9 @@ void partitioning_ignore(struct daemon *d, bool ignore)
 /* The inventory already shows the slices that the plan will create, and no window covers them. */
 void bookings_mark(struct daemon *d)
 {
-    const struct bookings *all = d->bookings;
+    struct bookings *all = d->bookings;
+    if (all)
+        inventory_done(&all->idle);
     if (!all || !all->reconfig.open || all->placing)
         return;
     for (size_t i = 0; i < all->count; i++)

@@ -49,10 +49,9 @@ static int64_t occurrence_after(const struct booking *b, int64_t wall_us)
     return from_us;
 }
 
-/* `idle` is made at the first call. */
-static bool suits(struct daemon *d, struct inventory *idle, const struct booking *b,
-                  const struct job_attrs *job)
+static bool suits(struct daemon *d, const struct booking *b, const struct job_attrs *job)
 {
+    struct inventory *idle = &d->bookings->idle;
     if (!idle->gpus)
         sched_idle_inventory(gpus_cached_inventory(d), idle);
     return sched_booking_suits(idle, b, &job->request);
@@ -63,12 +62,11 @@ static struct occurrence find_next(struct daemon *d, const struct job_attrs *job
                                    int64_t begin_wall_us)
 {
     struct occurrence first = { .booking = NULL };
-    AUTO(inventory) struct inventory idle = { .gpus = NULL };
     for (size_t i = 0; i < d->bookings->count; i++) {
         const struct booking *b = &d->bookings->list[i];
         bool admits = booking_admits(b, job) && !booking_is_suspended(d, b);
         int64_t from_us = admits ? occurrence_after(b, begin_wall_us) : 0;
-        if (from_us && (!first.booking || from_us < first.from_wall_us) && suits(d, &idle, b, job))
+        if (from_us && (!first.booking || from_us < first.from_wall_us) && suits(d, b, job))
             first = (struct occurrence){ b, from_us, booking_end_us(b, from_us) };
     }
     return first;
@@ -231,14 +229,13 @@ static bool has_room_soon(struct daemon *d, const struct booking *b, struct now 
 static bool find_other_booking(struct daemon *d, const struct job_attrs *job, struct now now,
                                struct reason_clause *ret)
 {
-    AUTO(inventory) struct inventory idle = { .gpus = NULL };
     struct job_attrs changed = *job;
     for (size_t i = 0; i < d->bookings->count; i++) {
         const struct booking *b = &d->bookings->list[i];
         const struct occurrence o = { b, b->from_wall_us, booking_until_us(b) };
         changed.account = b->account;
         if (booking_admits(b, job) || !booking_admits(b, &changed) || !has_room_soon(d, b, now) ||
-            !suits(d, &idle, b, job) || !may_change_account(d, job, b->account))
+            !suits(d, b, job) || !may_change_account(d, job, b->account))
             continue;
         int64_t left_us = left_of(&o, now.wall_us);
         int64_t fits_us = left_us - (left_us > 2 * REACTION_US ? REACTION_US : 0);
