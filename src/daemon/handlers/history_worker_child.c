@@ -106,7 +106,10 @@ void job_view_add_params(struct store *s, const struct job_filter *f, struct par
         return;
     if (cache->id != id) {
         json_decref(take_ptr(cache->spec));
-        (void)store_submitted_spec_json(s, id, &cache->spec, NULL); /* it may be pruned */
+        if (v->has_params)
+            (void)store_submitted_spec_json(s, id, &cache->spec, NULL); /* it may be pruned */
+        else
+            cache->spec = store_submitted_argv_json(s, id);
         cache->id = id;
     }
     v->params = json_get_text(cache->spec, "params");

@@ -141,6 +141,17 @@ int store_submitted_spec_json(struct store *s, uint64_t id, json_t **ret, struct
     return r;
 }
 
+json_t *store_submitted_argv_json(struct store *s, uint64_t id)
+{
+    AUTO(query) struct query q = { 0 };
+    query_open(&q, s, "SELECT spec FROM specs WHERE job_id = ?");
+    query_bind_u64(&q, id);
+    /* Specs are compact JSON, and the quotes in their strings are escaped. */
+    const char *key = query_next(&q, NULL) > 0 ? strstr(query_text(&q), "\"argv\":[") : NULL;
+    json_t *argv = key ? json_loads(strchr(key, '['), JSON_DISABLE_EOF_CHECK, NULL) : NULL;
+    return argv ? json_pack("{so}", "argv", argv) : NULL;
+}
+
 int store_check(struct store *s, struct err *e)
 {
     return migrate_check_content(s->db, s->path, e);

@@ -53,6 +53,8 @@ int store_each_ended_job(struct store *s, const struct ended_jobs_query *q, stor
  * environment. The caller decrefs. -ENOENT: no such job.
  */
 int store_submitted_spec_json(struct store *s, uint64_t id, json_t **ret, struct err *e);
+/* The same with only "argv", which is much faster to parse. NULL on any error. */
+json_t *store_submitted_argv_json(struct store *s, uint64_t id);
 
 /* Checks the integrity of the whole file. -EILSEQ: it is damaged. */
 int store_check(struct store *s, struct err *e);

@@ -176,6 +176,12 @@ def test_lists_tell_the_lines_of_a_batch_file_apart(divvy, box):
     assert "a b" not in divvy.run("history").stdout + divvy.run("queue", "--all").stdout
 
 
+def test_batch_arguments_may_look_like_the_stored_spec(divvy, box):
+    word = """'"argv":["x"]'"""
+    batch(divvy, box, [f"--hold --name n{word} -- echo ']' {word}"] * 2)
+    assert f"']' {word}" in divvy.run("top", env={"COLUMNS": "200"}).stdout
+
+
 def test_the_json_summary_has_job_ids_by_state(divvy, box):
     batch(divvy, box, ["true", "true"], "--hold")
     divvy.submit("--hold", "--array", "7,9", "true")
