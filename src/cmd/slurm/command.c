@@ -1,5 +1,6 @@
 #include "cmd/slurm/command.h"
 
+#include <errno.h>
 #include <grp.h>
 #include <limits.h>
 #include <pwd.h>
@@ -116,6 +117,12 @@ const char *command_group(gid_t gid)
     return known[at].name;
 }
 
+/* A reader such as `head` closes the pipe on purpose, and Slurm's commands then end silently. */
+static int fail_write(void)
+{
+    return errno == EPIPE ? EXIT_FAILURE : command_fail("cannot write: %m");
+}
+
 /* Prints JSON with every line after the first indented by `deep` spaces. */
 static void print_indented(const char *json, int deep)
 {
@@ -143,12 +150,12 @@ int command_print_list(json_t *take_answer, json_t *(*next)(void *arg), void *ar
         print_indented(json, 4);
     }
     (void)printf("%s%s\n", some ? "\n  " : "", end);
-    return fflush(stdout) == 0 && !ferror(stdout) ? EXIT_SUCCESS : command_fail("cannot write: %m");
+    return fflush(stdout) == 0 && !ferror(stdout) ? EXIT_SUCCESS : fail_write();
 }
 
 int command_print(const struct text *t)
 {
     if (fwrite(t->buf, 1, t->len, stdout) == t->len && fflush(stdout) == 0)
         return EXIT_SUCCESS;
-    return command_fail("cannot write: %m");
+    return fail_write();
 }

@@ -41,6 +41,12 @@ def test_a_script_is_submitted_as_slurm_does_it(slurm, divvy, box):
     assert (box.folder / f"slurm-{job}.out").read_text() == f"a b ours 2 GPU- {HOST}\n"
 
 
+@pytest.mark.parametrize("command", ["sacct", "squeue --json"])
+def test_a_closed_pipe_is_silent_and_a_full_disk_is_not(slurm, command):
+    assert slurm(f"exec 3> >(true); wait $!; {command} >&3", status=1).stderr == ""
+    assert "cannot write: No space left on device" in slurm(f"{command} >/dev/full", status=1).stderr
+
+
 def test_a_job_without_a_qos_is_selected_as_normal(slurm, divvy):
     job = submitted(slurm, "--hold --wrap true")
     assert slurm("squeue -h -q normal -o '%i %q'").stdout == f"{job} normal\n"
