@@ -264,8 +264,9 @@ static const char *const lease_kinds[] = { "hand", "slurm", "kubernetes", "vm", 
 
 static size_t lease_kind(const struct lease *l)
 {
+    const char *kind = text_same(l->kind, LEASE_KIND_VGPU) ? "vm" : l->kind;
     size_t i = 0;
-    while (i < LEASE_KINDS - 1 && strcmp(lease_kinds[i], l->kind) != 0)
+    while (i < LEASE_KINDS - 1 && strcmp(lease_kinds[i], kind) != 0)
         i++;
     return i;
 }

@@ -24,6 +24,7 @@
 #define LEASE_MPS_REPLICAS_MAX 48u /* the clients that an MPS server accepts */
 
 #define LEASE_KIND_MANUAL "hand" /* the kind of a lease that a user requested directly */
+#define LEASE_KIND_VGPU "vgpu"   /* that of a virtual machine on a vGPU */
 
 /*
  * A process or cgroup whose end releases the lease. With neither, it lasts until expiry or release.

@@ -70,7 +70,6 @@ const struct lease *leases_next(const struct daemon *d, size_t *i);
  * its name the VM's, and its reason the vGPU's type. leases_hold_for_vm creates it unless it
  * exists. leases_release_vm returns false if the database is not writable.
  */
-#define LEASE_KIND_VGPU "vgpu"
 bool lease_is_of_vm(const struct lease *l);
 void leases_hold_for_vm(struct daemon *d, const struct lease_request *o,
                         const struct allocation *a);

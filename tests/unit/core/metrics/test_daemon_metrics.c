@@ -236,12 +236,14 @@ static void leases_are_counted_by_kind(void **state)
     AUTO(inventory) struct inventory inv = { .gpus = NULL };
     AUTO(text) struct text page = TEXT_INIT;
     struct lease a = { .kind = "slurm" }, b = { .kind = "my-own-thing" }, c = { .kind = "slurm" };
-    const struct lease *all[] = { &a, &b, &c };
+    struct lease passthrough = { .kind = "vm" }, vgpu = { .kind = LEASE_KIND_VGPU };
+    const struct lease *all[] = { &a, &b, &c, &passthrough, &vgpu };
     struct metrics_input f = facts_of(&inv);
     f.leases = all;
-    f.lease_count = 3;
+    f.lease_count = 5;
     divvy_metrics(&f, &page);
     assert_row(&page, "divvy_leases{kind=\"slurm\"} 2");
+    assert_row(&page, "divvy_leases{kind=\"vm\"} 2");
     assert_row(&page, "divvy_leases{kind=\"other\"} 1");
 }
 
