@@ -143,6 +143,8 @@ static void gates(const struct kubelet_node *s, struct findings *ret)
 
 /*
  * Before 1.35 a resource that the node lists, even as 0, is never left to DRA (kubernetes#133784).
+ * The remedy also removes shares, which DRA does not serve: a kubelet without its checkpoint would
+ * offer them again, and start their pods without a GPU.
  */
 static void stale_resources(const struct kubelet_node *s, struct findings *ret)
 {
@@ -151,23 +153,26 @@ static void stale_resources(const struct kubelet_node *s, struct findings *ret)
         return;
     auto_json json_t *all = json_loads(s->allocatable, 0, NULL);
     auto_json json_t *stale = json_object();
-    const char *name;
+    const char *name, *blocked = NULL;
     json_t *count;
     json_object_foreach(all, name, count)
     {
         bool gpu = strcmp(name, "nvidia.com/gpu") == 0 || text_starts(name, "nvidia.com/mig-");
-        if (gpu && !strchr(name, '\'') && text_same(json_string_value(count), "0"))
-            json_put(stale, name, json_null());
+        bool share = strcmp(name, "nvidia.com/gpu.shared") == 0 || text_starts(name, "divvy/gpu-");
+        if ((!gpu && !share) || strchr(name, '\'') || !text_same(json_string_value(count), "0"))
+            continue;
+        json_put(stale, name, json_null());
+        if (gpu && !blocked)
+            blocked = name;
     }
-    if (!json_object_size(stale))
+    if (!blocked)
         return;
     auto_free char *patch = json_dumps(stale, JSON_COMPACT);
     struct finding *x = kubelet_add_finding(
         ret, SEVERITY_TROUBLE, "stale-resources",
-        "pods that request %s stay pending: a former device plugin left it at 0",
-        json_object_iter_key(json_object_iter(stale)));
+        "pods that request %s stay pending: a former device plugin left it at 0", blocked);
     finding_why(x, "Before Kubernetes 1.35, DRA does not serve a resource that the node lists. Use "
-                   "claims, or drain the node and remove the old resources:");
+                   "claims, or keep the node drained while you remove the old resources:");
     finding_next(x, "sudo rm /var/lib/kubelet/device-plugins/kubelet_internal_checkpoint");
     finding_next(x, "sudo systemctl restart kubelet");
     finding_next(x,

@@ -105,6 +105,7 @@ static void test_on_a_healthy_node_nothing_is_found(void **state)
         { { "node", "" }, { "plugin_nodes", "2" } },
         { { "root_dir", "/data/kubelet" }, { "allocatable", "{\"nvidia.com/gpu\":\"0\"}" } },
         { { "driver", "" }, { "allocatable", "{\"hugepages-1Gi\":\"0\"}" } },
+        { { "driver", "" }, { "allocatable", "{\"divvy/gpu-6gb\":\"0\"}" } },
     };
     (void)state;
     for (size_t i = 0; i < sizeof fine / sizeof *fine; i++) {
@@ -218,6 +219,24 @@ static void test_each_fault_is_found_and_has_its_remedy(void **state)
     }
 }
 
+static void test_stale_shares_are_removed_with_stale_gpus(void **state)
+{
+    (void)state;
+    AUTO(kubelet_node) struct kubelet_node s = { 0 };
+    AUTO(findings) struct findings found = FINDINGS_INIT;
+    make(&s);
+    change(&s, "driver", "");
+    change(&s, "allocatable",
+           "{\"divvy/gpu-6gb\":\"0\",\"hugepages-1Gi\":\"0\",\"nvidia.com/gpu\":\"0\","
+           "\"nvidia.com/gpu.shared\":\"0\"}");
+    kubelet_check(&s, &found);
+    assert_int_equal(found.count, 1);
+    assert_true(text_starts(found.list[0].what, "pods that request nvidia.com/gpu stay"));
+    assert_non_null(strstr(found.list[0].next[2],
+                           "\"capacity\":{\"divvy/gpu-6gb\":null,\"nvidia.com/gpu\":null,"
+                           "\"nvidia.com/gpu.shared\":null}"));
+}
+
 static void test_a_truncated_mps_reason_refers_to_the_log(void **state)
 {
     (void)state;
@@ -239,6 +258,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_on_a_healthy_node_nothing_is_found),
+        cmocka_unit_test(test_stale_shares_are_removed_with_stale_gpus),
         cmocka_unit_test(test_a_truncated_mps_reason_refers_to_the_log),
         cmocka_unit_test(test_each_fault_is_found_and_has_its_remedy),
     };
