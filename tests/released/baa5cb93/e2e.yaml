@@ -98,3 +98,8 @@
   cause: A database that had lost committed transactions ran finished jobs again at once. They are held now.
   replace:
     - [test_survival, 'w.job("goes-on", ', 'w.until(lambda: w.divvy.run("release", "--after-restore", check=False) and not w.divvy.json("queue")["jobs"], "released"); w.job("goes-on", ']
+
+- class: internals
+  cause: The mock API server lacks Kubernetes' selector for a missing label, which the plugin now uses.
+  replace:
+    - [apiserver, 'if key not in labels or (value', 'if (key.lstrip("!") in labels) == key.startswith("!") or (value']
