@@ -44,7 +44,7 @@ static void withdraw(struct plugin *p)
 {
     AUTO(text) struct text names = TEXT_INIT;
     devices_withdraw(&p->devices, &names);
-    log_line(LOG_NOTE, "%s accepts no new pods: %s", names.buf,
+    log_line(LOG_NOTE, "no new pods on %s: %s", names.buf,
              p->retired ? "divvy-device-plugin is stopping" : "divvyd is reclaiming it");
     device_sync_publish(p);
 }
