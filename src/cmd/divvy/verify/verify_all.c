@@ -237,21 +237,20 @@ static void record_leads(struct run *r)
     for (size_t i = 0; i < inv->gpu_count && !interrupt_sleep(0); i++) {
         const struct inventory_gpu *c = &inv->gpus[i];
         const struct inventory_gpu *own = inventory_gpu_by_uuid(&r->facts.inv, c->gpu.uuid);
+        unsigned gpu = c->gpu.ordinal;
         struct err e = ERR_INIT;
         if (!own || best_gpu(r, inv, c, NULL) != c || verify_other_jobs_pending(&r->v, NULL))
             continue;
         const char *why = verify_record_obstacle(&r->facts, &own->gpu);
-        int code = why ? 0 : verify_loan_register(r->v.client, c->gpu.ordinal, true, &e);
+        int code = why ? 0 : verify_loan_register(r->v.client, gpu, true, &e);
         if (!why && code == 0) {
             code = verify_record_gpu(r->v.session, &r->facts, &own->gpu, &all[VERIFY_KERNEL], &e);
-            (void)verify_loan_register(r->v.client, c->gpu.ordinal, false, NULL); /* or at exit */
+            (void)verify_loan_register(r->v.client, gpu, false, NULL); /* or at exit */
         }
         if (code == -ENOTRECOVERABLE)
             verify_finding_record(&all[VERIFY_RESTORED], VERIFY_BROKEN, e.text);
         else if (why || code < 0)
-            /* NOLINTNEXTLINE(clang-analyzer-core.NullDereference): c is an array element */
-            subcommand_note("the bundle has only a snapshot of gpu%u: %s", c->gpu.ordinal,
-                            why ? why : e.text);
+            subcommand_note("the bundle has only a snapshot of gpu%u: %s", gpu, why ? why : e.text);
     }
 }
 
