@@ -85,7 +85,7 @@ static void become_ready(struct controller_state *s, struct replica *r, int64_t 
         s->yield_failed_us = now_us;
     if (r->state == REPLICA_LOADING) {
         r->ready_us = now_us;
-        r->load_us = now_us - r->since_us;
+        r->load_us = now_us > r->since_us ? now_us - r->since_us : 1; /* 0: never loaded */
         r->replacement = false;
         if (s->sleep == SLEEP_AWAKE)
             s->sleep_since_us = now_us;

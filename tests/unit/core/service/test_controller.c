@@ -75,6 +75,18 @@ static void loading_may_take_up_to_its_limit(void **state)
     assert_int_equal(world_replica(&w, 1)->cause, CAUSE_LOAD_TIMEOUT);
 }
 
+static void a_replica_that_is_ready_at_once_has_a_loading_time(void **state)
+{
+    (void)state;
+    AUTO(world) struct world w = world_new(1, 1, 1);
+    run_until(&w, 1, REPLICA_LOADING);
+    w.now_us = world_replica(&w, 1)->since_us;
+    world_job(&w, 1)->seen.passing = true;
+    (void)world_decide(&w);
+    assert_int_equal(world_replica(&w, 1)->state, REPLICA_READY);
+    assert_int_equal(world_replica(&w, 1)->load_us, 1);
+}
+
 static void the_back_off_doubles_up_to_five_minutes(void **state)
 {
     (void)state;
@@ -638,6 +650,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_replica_without_room_waits_and_the_others_serve),
         cmocka_unit_test(loading_may_take_up_to_its_limit),
+        cmocka_unit_test(a_replica_that_is_ready_at_once_has_a_loading_time),
         cmocka_unit_test(the_back_off_doubles_up_to_five_minutes),
         cmocka_unit_test(failures_are_forgotten_after_ten_ready_minutes),
         cmocka_unit_test(only_so_many_blameless_ends_are_free),
