@@ -71,6 +71,14 @@ def build_plugin(target: pathlib.Path) -> None:
                 f"-L{library}", f"-Wl,-rpath,{library}", "-ldivvy")
 
 
+def rewrite(conf: pathlib.Path, text: str) -> None:
+    """Replaces a file of a running Slurm in one step: an epilog that reads an empty slurm.conf drains its node."""
+    new = conf.with_suffix(".new")
+    new.write_text(text)
+    shutil.copymode(conf, new)
+    new.replace(conf)
+
+
 def removed(group: pathlib.Path) -> bool:
     """Its last process may be about to go."""
     try:

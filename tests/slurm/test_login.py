@@ -11,6 +11,7 @@ import pytest
 import harness
 from cluster import Cluster
 from harness import until
+from node import rewrite
 
 TRAIN = """import os, subprocess, sys, time
 subprocess.run(["divvy-probe", "--mem", "1G"], check=True)
@@ -370,14 +371,14 @@ def test_a_requeued_job_is_followed_to_its_end(alice):
 def test_gpus_are_requested_where_users_may_not_see_the_nodes(site, alice):
     conf = site.etc / "slurm.conf"
     before = conf.read_text()
-    conf.write_text(f"PrivateData=nodes\n{before}")
+    rewrite(conf, f"PrivateData=nodes\n{before}")
     try:
         site.restart()
         assert alice.run("sinfo", check=False).returncode
         for request in ("--gpus=1", "--gpu-mem=8G"):
             assert "training" in divvy(alice, "run", request, "--", "python3", "train.py").stdout
     finally:
-        conf.write_text(before)
+        rewrite(conf, before)
         site.restart()
 
 
@@ -501,7 +502,7 @@ def test_jobs_that_slurmctld_has_forgotten(site, alice):
     assert refusal(alice, "wait", job)[0] == 2
     in_history(alice, job)
     conf = site.etc / "slurm.conf"
-    conf.write_text(conf.read_text().replace("MinJobAge=3000", "MinJobAge=2"))
+    rewrite(conf, conf.read_text().replace("MinJobAge=3000", "MinJobAge=2"))
     site.restart()
     until(lambda: job not in site.login.jobs(), "slurmctld has purged the array", patience=90 + harness.PATIENCE, every=0.5)
     assert refusal(alice, "wait", job)[0] == 2 and divvy(alice, "logs", f"{job}_2").stdout == "old\n"

@@ -13,6 +13,7 @@ import pytest
 import harness
 from cluster import Cluster
 from harness import PATIENCE, until
+from node import rewrite
 from probe import finished
 
 REQUESTS = [
@@ -60,7 +61,7 @@ def strip_divvy(cluster):
     """Leaves the Slurm of servers that have only the plain GPUs."""
     conf = cluster.etc / "slurm.conf"
     text = re.sub(r"^(JobSubmitPlugins|PrologFlags)=.*\n| Features=\S+", "", conf.read_text(), flags=re.M)
-    conf.write_text(re.sub(r",(gres/)?(mig|unit|vram|room)\b[^,\s]*", "", text, flags=re.I))
+    rewrite(conf, re.sub(r",(gres/)?(mig|unit|vram|room)\b[^,\s]*", "", text, flags=re.I))
     for name in ("plugstack.conf", "job_submit.lua"):
         (cluster.etc / name).unlink()
     for node in cluster.nodes:

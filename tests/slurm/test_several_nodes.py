@@ -2,6 +2,7 @@
 import re
 
 from harness import until
+from node import rewrite
 from probe import finished
 from test_site import site  # noqa: F401  (a fixture)
 
@@ -36,7 +37,7 @@ def test_a_weight_that_the_site_changes_is_kept(node):
     node.follow()
     until(lambda: "Extra=" in node.run("scontrol", "show", "node", "node1").stdout, "sync has read slurm.conf")
     conf = node.dir / "etc/slurm.conf"
-    conf.write_text("NodeName=DEFAULT Weight=50001\n" + conf.read_text())  # looks like 1 with a penalty
+    rewrite(conf, "NodeName=DEFAULT Weight=50001\n" + conf.read_text())  # looks like 1 with a penalty
     node.run("scontrol", "reconfigure")
     until(lambda: field(node, "node", "node1", "Weight") == "50001", "slurmctld has the new weight")
     held = [node.submit("sleep 900", "-t600", f"--slice={one}") for one in ("4g.40gb", "2g.20gb", "1g.10gb")]

@@ -2,7 +2,7 @@
 import pytest
 
 from harness import until
-from node import Node
+from node import Node, rewrite
 from probe import PROBE, seen
 
 LIVE_COUNTS = True  # plugstack.conf without busy=wait; see conftest.py
@@ -122,7 +122,7 @@ def test_check_finds_nothing_on_it(node: Node) -> None:
 @pytest.mark.parametrize("node", [("auto",)], indirect=True)
 def test_whole_gpus_need_the_opt_in_even_without_the_submit_script(node: Node) -> None:
     conf = node.dir / "etc/slurm.conf"
-    conf.write_text(conf.read_text().replace("JobSubmitPlugins=lua", ""))
+    rewrite(conf, conf.read_text().replace("JobSubmitPlugins=lua", ""))
     node.restart("slurmctld")
     node.restart("slurmd")
     assert seen(node.run("srun", "--slice=1g.10gb", *PROBE.split()).stdout)[0][0].startswith("MIG-")
