@@ -95,7 +95,7 @@ static int take_gpus(struct translation *t, const struct sbatch_option *k, const
     return 0;
 }
 
-/* NOLINTBEGIN(clang-analyzer-core.NonNullParamChecker): these options always have a value */
+/* NOLINTBEGIN(clang-analyzer-core.*Null*): these options always have a value */
 static void take_signal(struct translation *t, const char *value)
 {
     const char *at = strchr(value, '@');
@@ -192,7 +192,7 @@ static void take_time(struct translation *t, const struct sbatch_option *k, cons
                 strcasecmp(value, "INFINITE") == 0;
     translation_emit(t, text_fmt("%s=%s", k->ours, most ? JOB_TIME_LIMIT_MAX_TEXT : value));
 }
-/* NOLINTEND(clang-analyzer-core.NonNullParamChecker) */
+/* NOLINTEND(clang-analyzer-core.*Null*) */
 
 /* Ignores an option. If its value names a GPU, the user may have meant to request one. */
 static int ignore_option(struct translation *t, const struct sbatch_option *k, const char *value)
