@@ -191,8 +191,10 @@ def test_no_mig_mode_changes_unless_asked(box):
 def test_start_replaces_a_daemon_that_was_upgraded_or_moved(own):
     old, new = own.root.parent / "old", own.root.parent / "new"
     old.mkdir()
-    for name in "divvy", "divvy-all", "divvyd", "divvy-supervise", "divvy-check-cuda":
+    for name in "divvy", "divvyd", "divvy-supervise", "divvy-check-cuda":
         shutil.copy(harness.PROGRAMS / name, old)
+    if (harness.PROGRAMS / "divvy-all").exists():  # a build without static programs has only divvy
+        shutil.copy(harness.PROGRAMS / "divvy-all", old)
     own.client = old / "divvy"
     own.run("start")
     job = own.wait_state(own.submit("--gpus", "1", *UNTIL_GO), "running")["id"]
