@@ -1,6 +1,8 @@
 """Lists of what is over: whole, however much there is, and nobody waits for them."""
 import json
+import os
 import sqlite3
+import subprocess
 
 import pytest
 
@@ -44,6 +46,15 @@ def test_what_is_left_out_of_a_list_is_told(long_past):
     assert '"older": true' in done.stdout
     assert "only the newest 10000 jobs that ended are listed; for older ones: divvy history" in done.stderr
     assert long_past.run("queue", "--ended", "--user", "anna").stderr == ""
+
+
+@pytest.mark.slow
+def test_a_long_list_lowers_its_priority_by_ten_at_most(long_past):
+    with subprocess.Popen([long_past.client, "queue", "--ended"], env=long_past.env,
+                          stdout=subprocess.DEVNULL) as listing:
+        os.waitid(os.P_PID, listing.pid, os.WEXITED | os.WNOWAIT)  # a zombie keeps its priority
+        nice = os.getpriority(os.PRIO_PROCESS, listing.pid)
+    assert (listing.returncode, nice) == (0, min(os.nice(0) + 10, 19))
 
 
 @pytest.mark.slow

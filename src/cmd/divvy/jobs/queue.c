@@ -131,17 +131,19 @@ static int add_page(struct output *o, struct client *c, const struct job_list *p
     return status;
 }
 
-#define LONG_LIST_NICE 2 /* added for each page, up to nice 19 */
+/* A long list yields the CPU to short commands, a step per page. At nice 19 it would starve. */
+#define NICE_STEP 2
+#define NICE_STEPS_MAX 5
 
 static int read_pages(struct output *o, struct client *c, struct job_filter *f)
 {
     struct err e = ERR_INIT;
     int status = STATUS_OK;
-    for (int more = 1; more > 0 && status == STATUS_OK;) {
+    for (int more = 1, steps = 0; more > 0 && status == STATUS_OK;) {
         struct job_list page = { .jobs = NULL };
         more = client_jobs(c, f, &page, &e);
-        if (more > 0) /* a long list yields the CPU to short commands */
-            (void)!nice(LONG_LIST_NICE);
+        if (more > 0 && steps++ < NICE_STEPS_MAX)
+            (void)!nice(NICE_STEP);
         status = more < 0 ? subcommand_fail(o->session, &e) : add_page(o, c, &page);
         job_list_done(&page);
     }
