@@ -1,0 +1,31 @@
+#include "core/messages/stop.h"
+
+#define STOPPED "this job is being stopped: "
+#define KILLED "this job was killed: "
+
+/* The words around the cause. Without a row, the sentence is STOPPED and the cause. */
+static const struct {
+    const char *before, *after;
+} words[STOP_RULES] = {
+    [STOP_TIME_LIMIT] = { STOPPED, "; request more with --time" },
+    [STOP_RAM_LIMIT] = { KILLED, "; request more with --mem" },
+    [STOP_GPU_SHARE] = { KILLED "GPU memory limit exceeded (", "); request more with --gpu-mem" },
+    [STOP_IDLE] = { STOPPED, " (this server's rule for idle jobs)" },
+    [STOP_LEFTOVERS] = { "this job's command has exited, so its other processes are being "
+                         "stopped: ",
+                         "; to let them finish, end the script with 'wait'" },
+    [STOP_PREEMPTION] = { STOPPED, ", as its QOS allows" },
+    [STOP_DEFAULT_RAM] = { STOPPED, "; request more with --mem" },
+    [STOP_HOST_OOM] = { KILLED, "" },
+    [STOP_SUPERVISOR_LOST] = { KILLED, "" },
+};
+
+void format_stop(struct text *t, enum stop_rule rule, const char *cause, bool reruns)
+{
+    if (words[rule].before)
+        text_addf(t, "%s%s%s", words[rule].before, cause, words[rule].after);
+    else
+        text_addf(t, STOPPED "%s", cause);
+    if (reruns)
+        text_add(t, "; it will run again");
+}
