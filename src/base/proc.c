@@ -18,6 +18,7 @@
 
 #define FILE_MAX (1u << 20) /* `status` lists up to 65,536 groups */
 #define PF_EXITING 0x4u     /* of the kernel's include/linux/sched.h */
+#define PF_FORKNOEXEC 0x40u
 
 /* Returns field 52 (exit_code), or 0 if it is missing. `at` points to the space before field 3. */
 static int parse_exit_status(const char *at)
@@ -32,18 +33,21 @@ bool proc_stat_parse(const char *text, struct proc_stat *ret)
     struct proc_stat st;
     uint64_t user, system, reaped_user, reaped_system;
     unsigned flags;
+    char state;
     /* The name can contain spaces and parentheses, so it ends at the last parenthesis. */
     const char *name = strchr(text, '('), *end = strrchr(text, ')');
     if (!name || !end || end < name)
         return false;
-    /* Fields 4 (ppid), 9 (flags), 14 to 17 (utime, stime, cutime, cstime) and 22 (starttime). */
+    /* Fields 3 (state), 4 (ppid), 9 (flags), 14 to 17 (CPU times) and 22 (starttime). */
     if (sscanf(end + 1,
-               " %*c %d %*s %*s %*s %*s %u %*s %*s %*s %*s %" SCNu64 " %" SCNu64 " %" SCNu64
+               " %c %d %*s %*s %*s %*s %u %*s %*s %*s %*s %" SCNu64 " %" SCNu64 " %" SCNu64
                " %" SCNu64 " %*s %*s %*s %*s %" SCNu64,
-               &st.parent, &flags, &user, &system, &reaped_user, &reaped_system,
-               &st.start_ticks) != 7)
+               &state, &st.parent, &flags, &user, &system, &reaped_user, &reaped_system,
+               &st.start_ticks) != 8)
         return false;
     st.exiting = flags & PF_EXITING;
+    st.forked_only = flags & PF_FORKNOEXEC;
+    st.uninterruptible = state == 'D';
     st.exit_status = parse_exit_status(end + 1);
     st.cpu_ticks = user + system;
     st.reaped_cpu_ticks = reaped_user + reaped_system;

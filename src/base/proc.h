@@ -22,9 +22,11 @@
 struct proc_stat {
     char name[64]; /* the process chooses it, so it can hold any byte */
     pid_t parent;
-    bool exiting;       /* its main thread has begun to exit, or is a zombie */
-    int exit_status;    /* as from waitpid, once it is dying; 0 if the caller may not trace it */
-    uint64_t cpu_ticks; /* user and system time, in units of 1 / sysconf(_SC_CLK_TCK) seconds */
+    bool exiting;         /* its main thread has begun to exit, or is a zombie */
+    bool forked_only;     /* it has not called exec since it was forked */
+    bool uninterruptible; /* its main thread is in state D, which usually means disk I/O */
+    int exit_status;      /* as from waitpid, once it is dying; 0 if the caller may not trace it */
+    uint64_t cpu_ticks;   /* user and system time, in units of 1 / sysconf(_SC_CLK_TCK) seconds */
     uint64_t reaped_cpu_ticks; /* the same for the children that it has waited for */
     uint64_t start_ticks;      /* since boot; together with the PID it identifies a process */
 };
