@@ -6,6 +6,7 @@ programs. In the stored texts, /box is the Box and /programs the directory of th
 """
 import pathlib
 import re
+import shutil
 import sys
 
 import harness
@@ -13,6 +14,7 @@ import harness
 CONFIG = 'mode_hold: 0s\nnode: {{cpus: "off", memory: "off"}}\ncards: {{default: {{pool: {pool}, mode: {mode}}}}}\n'
 IDE_OPTIONS = "--name", "editor", "--slice", "2g.20gb", "--time", "2h", "--env", "GREETING=50% of it's"
 KERNEL = ".local/share/jupyter/kernels/editor/kernel.json"
+SSH_STATE = ".local/state/divvy/ssh"
 SITE = "PartitionName=gpu Nodes=node1,could-be Default=YES\n"
 
 
@@ -47,6 +49,11 @@ def setup(box):
     return {"divvy.yaml": box.divvy.run("setup", "--print-config").stdout}
 
 
+def setup_share(box):
+    done = box.divvy.run("setup", "--print-config", "--share", check=False)  # since 0.4.0
+    return {"divvy-share.yaml": done.stdout} if done.returncode == 0 else {}
+
+
 def layouts(box):
     divvy = start(box, mode="whole")
     divvy.run("advise", "--fixed", "--jobs", "14/day 90m 6G 5%")
@@ -78,13 +85,16 @@ def ide(box):
     env = ide_environment(box)
     divvy.run("ide", "jupyter", *IDE_OPTIONS, env=env)
     entry = divvy.json("ide", "ssh", *IDE_OPTIONS, env=env)
-    return {"kernel.json": (box.folder / KERNEL).read_text(), "ssh_config": entry["entry"].replace(entry["host"], "gpu01-editor")}
+    saved = {f"ssh/{file.name}": file.read_text() for file in (box.folder / SSH_STATE).glob("env-*")}  # since 0.4.0
+    return {"kernel.json": (box.folder / KERNEL).read_text(), **saved,
+            "ssh_config": entry["entry"].replace(entry["host"], "gpu01-editor")}
 
 
-GENERATORS = setup, layouts, slurm, service, ide
+GENERATORS = setup, setup_share, layouts, slurm, service, ide
 
 
 def record(target: pathlib.Path):
+    shutil.rmtree(target, ignore_errors=True)
     for generate in GENERATORS:
         with harness.Box() as box:
             for name, text in generate(box).items():

@@ -34,7 +34,7 @@ HERE = pathlib.Path(__file__).resolve().parent
 SOURCE = HERE.parents[1]
 BUILD = pathlib.Path(os.environ.get("DIVVY_BUILD") or SOURCE / "build/check-gcc").resolve()
 CLASSES = ("wording", "added", "corrected", "internals")
-NEXT_RELEASE = {"64b4e49": "25951cfe", "5fc1ebdd": "baa5cb93", "baa5cb93": "HEAD"}
+NEXT_RELEASE = {"64b4e49": "25951cfe", "5fc1ebdd": "baa5cb93", "baa5cb93": "a5f721b2", "a5f721b2": "HEAD"}
 WORKERS = 4 * len(os.sched_getaffinity(0))  # the tests mostly wait
 
 
@@ -149,7 +149,7 @@ class Suite:
         print(f"{self.commit}: {counts['start']} tests, {counts['skip']} skipped, {counts['different']} with differences, "
               f"{counts['stop']} ended early, {len(self.replacements)} texts replaced; failed checks: "
               + ", ".join(f"{counts[kind]} {kind}" for kind in (*CLASSES, "unlisted")))
-        return counts["unlisted"] == 0 and counts["start"] > 0
+        return counts["unlisted"] == 0 and (counts["start"] > 0 or not any(map(self.own_tests, names)))
 
 
 def main():

@@ -1,9 +1,14 @@
 """The files that a release generated give the same results and exit statuses today. See generated.py."""
+import contextlib
 import json
 import os
 import pathlib
 import re
+import runpy
+import sqlite3
 import subprocess
+import sys
+from unittest import mock
 
 import pytest
 
@@ -23,7 +28,8 @@ def releases_with(name):
 def files(box, release):
     """The directory of the release's files, with this test's paths in them."""
     (box.folder / "programs").symlink_to(harness.PROGRAMS)  # the real path might need quotes
-    (box.folder / "slurm").mkdir()
+    for name in "slurm", "ssh":
+        (box.folder / name).mkdir()
     stored = HERE / release / "generated"
     for path in filter(pathlib.Path.is_file, stored.rglob("*")):
         text = re.sub(r"\S+/slice\.so", "/box/slice.so", path.read_text()).replace("/programs", "/box/programs")
@@ -44,9 +50,9 @@ def check_slurm(box):
     return findings(box.divvy, "slurm", "check", "--dir", "slurm", "--node", "node1")
 
 
-def start_with_setup_file(box):
-    box.machine.up("a100-80gb:4")
-    box.divvy.configure((box.folder / "divvy.yaml").read_text())
+def start_with_setup_file(box, name="divvy.yaml", gpus="a100-80gb:4"):
+    box.machine.up(gpus)
+    box.divvy.configure((box.folder / name).read_text())
     box.divvy.start().run("pool", "gpu0", "queue")
     return box.divvy
 
@@ -60,6 +66,13 @@ def test_a_server_with_its_initial_configuration_is_healthy(box, files):
     job = divvy.wait(divvy.submit("--gpus", "1", "--", "divvy-probe"))
     assert (job["state"], job["limit_us"]) == ("completed", 86400 * 10**6)
     assert divvy.run("submit", "--time", "8d", "--", "true", check=False).returncode == 1
+
+
+@releases_with("divvy-share.yaml")
+def test_its_configuration_for_sharing_runs_two_jobs_on_a_gpu_without_mig(box, files):
+    divvy = start_with_setup_file(box, "divvy-share.yaml", "rtx4090")
+    for job in [divvy.submit("--gpu-mem", "4G", "--cpus", "0.1", "--mem", "100M", "--", "sleep", "600") for _ in range(2)]:
+        assert [place["kind"] for place in divvy.wait_state(job, "running")["place"]] == ["share"]
 
 
 @pytest.mark.parametrize("release", ["5fc1ebdd", "baa5cb93"])
@@ -94,7 +107,8 @@ def test_its_slurm_files_pass_the_check_and_can_be_updated(box, files):
 
 @pytest.mark.parametrize("release, name, old, new", [
     ("5fc1ebdd", "plugstack.conf", "busy=wait", "busy=wait requests=all"),
-    ("baa5cb93", "slurm.conf", "Default=YES", "Default=YES DefCpuPerGPU=2")])
+    ("baa5cb93", "slurm.conf", "Default=YES", "Default=YES DefCpuPerGPU=2"),
+    ("a5f721b2", "slurm.conf", "Default=YES", "Default=YES DefCpuPerGPU=2")])
 def test_an_older_script_is_a_fault_only_if_it_disagrees_with_slurm(box, files, name, old, new):
     generated.slurm_node(box)
     script, changed = files / "slurm/job_submit.lua", files / "slurm" / name
@@ -124,17 +138,26 @@ def assert_is_the_editor_job(job):
     assert (job["name"], job["request"]["profile"], job["limit_us"]) == ("editor", "2g.20gb", 7200 * 10**6)
 
 
+def exported_options(launcher, env):
+    """The options that the launcher makes of a kernel's variables, which it changes. It needs no Jupyter for that."""
+    with mock.patch.dict(sys.modules, dict.fromkeys(("zmq", "jupyter_client", "jupyter_client.session"), mock.MagicMock())):
+        return [runpy.run_path(launcher)["export_variables"](env)] if env else []
+
+
 @releases_with("kernel.json")
 def test_its_kernel_is_listed_gets_its_job_and_is_removed(box, files):
     divvy = generated.start(box)
     env = generated.ide_environment(box)
     spec = files / generated.KERNEL
     os.renames(files / "kernel.json", spec)
-    _, launcher, _, *words = json.loads(spec.read_text())["argv"]
+    kernel = json.loads(spec.read_text())
+    _, launcher, _, *words = kernel["argv"]
     command, options = words[:words.index("--")], words[words.index("--") + 1:]
     assert pathlib.Path(launcher).is_file()
-    assert [one["options"] for one in divvy.json("ide", "list", env=env)["kernels"]] == [options]
-    done = harness.run(*command, "run", *options, "--", "printenv", "GREETING", env=box.machine.env, cwd=files)
+    assert [one["options"] for one in divvy.json("ide", "list", env=env)["kernels"]] == [kernel["metadata"]["divvy"]["options"]]
+    variables = kernel.get("env", {})
+    options += exported_options(launcher, variables)
+    done = harness.run(*command, "run", *options, "--", "printenv", "GREETING", env={**box.machine.env, **variables}, cwd=files)
     assert done.stdout == "50% of it's\n"
     assert_is_the_editor_job(divvy.show(1))
     divvy.run("ide", "remove", "editor", env=env)
@@ -146,12 +169,15 @@ def test_its_ssh_entry_submits_its_job(box, files):
     """The GPU is busy, so that the job waits and needs no sshd."""
     divvy = generated.start(box)
     divvy.wait_state(divvy.submit("--gpus", "1", "--", "sleep", "600"), "running")
+    os.renames(files / "ssh", files / generated.SSH_STATE)
     remote = re.search(r"ProxyCommand ssh -T \S+ (.*)", (files / "ssh_config").read_text())[1]
     env = {**box.machine.env, **generated.ide_environment(box)}
     with subprocess.Popen(remote.split(), env=env, cwd=files, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as connection:
         try:
             harness.until(lambda: divvy.known_state(2) or connection.poll() is not None, "the job is submitted")
             assert_is_the_editor_job(divvy.show(2))
+            with contextlib.closing(sqlite3.connect(f"file:{divvy.root}/var/lib/divvy/divvy.db?mode=ro", uri=True)) as db:
+                assert any(b"GREETING=50% of it's\0" in row[-1] for row in db.execute("SELECT * FROM environments"))
         finally:
             connection.kill()
 
@@ -162,10 +188,11 @@ def keys(node, path=""):
     return {path}.union(*(keys(item, path) for item in node)) if isinstance(node, list) else {path}
 
 
-@pytest.mark.parametrize("generate", [generated.setup, generated.layouts, generated.service, generated.ide])
+@pytest.mark.parametrize("generate", [generated.setup, generated.setup_share, generated.layouts, generated.service, generated.ide])
 def test_new_files_keep_the_released_keys(box, generate):
     """Scripts and servers with an older release read them."""
-    texts = {name: text for name, text in generate(box).items() if name != "ssh_config"}
+    texts = {name: text for name, text in generate(box).items() if not name.startswith("ssh")}
+    assert texts
     for name, text in texts.items():
-        released = (HERE / "baa5cb93/generated" / name).read_text()
-        assert keys(yaml.safe_load(released)) - keys(yaml.safe_load(text)) == set(), name
+        for path in set(HERE.glob(f"*/generated/{name}")) - {HERE / "5fc1ebdd/generated" / name}:  # 0.3.0 renamed keys
+            assert keys(yaml.safe_load(path.read_text())) - keys(yaml.safe_load(text)) == set(), path
