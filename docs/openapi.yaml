@@ -916,6 +916,8 @@ paths:
     post:
       operationId: submitJob
       summary: Submit a job
+      parameters:
+        - {$ref: "#/components/parameters/Prefer"}
       requestBody:
         required: true
         content: {application/json: {schema: {$ref: "#/components/schemas/JobSpec"}}}
@@ -954,6 +956,7 @@ paths:
       operationId: submitJobsAgain
       summary: Resubmit several jobs as one batch (owner)
       parameters:
+        - {$ref: "#/components/parameters/Prefer"}
         - name: batch_id
           in: query
           description: Add the jobs to this batch of the caller instead of beginning a new one
@@ -1019,6 +1022,7 @@ paths:
         The begin time, deadline, dependency and hold are not copied.
       parameters:
         - {$ref: "#/components/parameters/Id"}
+        - {$ref: "#/components/parameters/Prefer"}
       requestBody:
         required: false
         content: {application/json: {schema: {$ref: "#/components/schemas/JobAgain"}}}
@@ -1189,6 +1193,13 @@ components:
       in: path
       required: true
       schema: {type: integer, minimum: 1}
+    Prefer:
+      name: Prefer
+      in: header
+      description: >-
+        With fail-fast, a job fails at once if its working directory or output is unavailable when
+        it starts. Otherwise it stays pending, and is tried again for a day
+      schema: {type: string, enum: [fail-fast]}
     ServiceName:
       name: name
       in: path
@@ -2387,7 +2398,7 @@ components:
           enum: [told, no_room, reserved, next, kept, machine_kept, maintenance, held,
                  held_by_owner, held_by_operator, begins, dependency, dependency_any, array,
                  deadline, limit, over_limit, memory, cpus, jobs, memory_never, cpus_never,
-                 headroom, counts_as,
+                 headroom, counts_as, start_failed,
                  memory_asked, cpus_asked, to_start, to_complete, to_fail, to_end, namesake,
                  dropped, no_card, no_card_open, unknown_card, unknown_profile, too_large,
                  few_cards, few_whole, few_alike, few_slices, mode, no_slices, share_memory, busy, busy_alike,
@@ -3082,7 +3093,7 @@ components:
       type: object
       required: [code, text]
       properties:
-        code: {type: string, description: "A stable identifier, such as time_without_unit, one_user_holds_all, class_never_preempted, rule_never_acts, card_differs, monitor_stopped, card_undecided, shim_unavailable, owner_departed or config_changed"}
+        code: {type: string, description: "A stable identifier, such as time_without_unit, one_user_holds_all, class_never_preempted, rule_never_acts, card_differs, monitor_stopped, card_undecided, shim_unavailable, owner_departed, start_failed or config_changed"}
         text: {type: string, description: A sentence that includes a recommendation}
     Hold:
       type: object

@@ -10,12 +10,18 @@
 int http_format_request(const char *method, const char *path, const char *json, bool keep_alive,
                         char **ret)
 {
+    return http_format_request_with(method, path, json, keep_alive ? "" : "Connection: close\r\n",
+                                    ret);
+}
+
+int http_format_request_with(const char *method, const char *path, const char *json,
+                             const char *headers, char **ret)
+{
     char *request;
     int size =
         asprintf(&request, "%s %s HTTP/1.1\r\nHost: divvy\r\n%s%sContent-Length: %zu\r\n\r\n%s",
-                 method, path, keep_alive ? "" : "Connection: close\r\n",
-                 json ? "Content-Type: application/json\r\n" : "", json ? strlen(json) : 0,
-                 json ? json : "");
+                 method, path, headers, json ? "Content-Type: application/json\r\n" : "",
+                 json ? strlen(json) : 0, json ? json : "");
     if (size < 0)
         return -ENOMEM;
     *ret = request;

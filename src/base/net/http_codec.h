@@ -28,6 +28,9 @@ struct http_head {
  */
 int http_format_request(const char *method, const char *path, const char *json, bool keep_alive,
                         char **ret);
+/* The same with further header lines, each of which ends with CRLF. */
+int http_format_request_with(const char *method, const char *path, const char *json,
+                             const char *headers, char **ret);
 
 /*
  * Parses the first `len` bytes of a response. Returns 1 if they hold the whole head, 0 if more are

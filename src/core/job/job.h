@@ -180,6 +180,8 @@ struct job_attrs {
     int64_t time_warned_us; /* the run time of this attempt's latest time warning; 0: none */
     int64_t extended_us;    /* the part of limit_us that this attempt was given automatically */
     int64_t spent_us;       /* the part that had passed when it was set; see job_is_longer */
+    /* Since when the host has kept it from starting (start_retry.h); 0: it has not. */
+    int64_t start_failed_wall_us;
     struct gpu_estimate gpu_estimate;
     enum job_state state;
     enum job_hold hold;
@@ -194,6 +196,7 @@ struct job_attrs {
     bool soft_mem;          /* in views: mem_bytes applies only while the host is short of RAM */
     bool may_have_run;      /* it was pending in a restored database, so it appends to its output */
     bool held_by_restore;   /* its hold is that of daemon/jobs/unknown_result.h */
+    bool fails_fast;        /* its submitter waits for it, so it does not wait for its directory */
     bool gpu_test;          /* it tests a GPU for `divvy verify`, and is left out of the history */
     bool tenant; /* runs inside the allocation of a benchmark, uncharged; only divvyd sets it */
     /* The service that it belongs to, or "". Only divvyd sets it; no submission can. */

@@ -99,6 +99,8 @@ static const struct job_field table[] = {
     { "batch_id", AT(batch_id), INT64_MAX, PUBLIC | STORED | SPARSE },
     { "may_have_run", AT(may_have_run), 0, STORED },
     { "held_by_restore", AT(held_by_restore), 0, PUBLIC | STORED | SPARSE },
+    { "start_failed_wall_us", AT(start_failed_wall_us), FIELD_WALL_MAX_US, STORED },
+    { "fails_fast", AT(fails_fast), 0, STORED },
     { "gpu_test", AT(gpu_test), 0, STORED },
     { "has_params", AT(has_params), 0, STORED },
     { "output_number", AT(output_number), UINT32_MAX, STORED },

@@ -154,6 +154,7 @@ static const struct {
     [REASON_PREEMPTED] = { "preempted", JOB | USER | TEXT },
     [REASON_RETRIED] = { "retried", COUNT | MAX },
     [REASON_RETRIED_LATER] = { "retried_later", 0 },
+    [REASON_START_FAILED] = { "start_failed", TEXT | FROM | UNTIL },
     [REASON_EXIT_CODE] = { "exit_code", COUNT },
     [REASON_SIGNAL] = { "signal", COUNT },
     [REASON_OUT_OF_MEMORY] = { "out_of_memory", 0 },

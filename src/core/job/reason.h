@@ -155,7 +155,7 @@ enum reason_code {
     REASON_REQUEUED,      /* user: as above */
     REASON_PREEMPTED,     /* job, user, text: the preempting job, its owner and its name */
     REASON_RETRIED,       /* at once; count, max: which retry of how many, with --retries */
-    REASON_RETRIED_LATER, /* every minute */
+    REASON_RETRIED_LATER, /* only in reasons that earlier releases stored */
     REASON_EXIT_CODE,     /* count */
     REASON_SIGNAL,        /* count */
     REASON_OUT_OF_MEMORY,
@@ -224,6 +224,7 @@ enum reason_code {
     /* name ("CPU" or "RAM"), max, length: the most for a long job now; job: that one goes first */
     REASON_HEADROOM,
     REASON_COUNTS_AS, /* name, asks: its request for that resource counts as these ppm of a GPU */
+    REASON_START_FAILED, /* text, from, until: the host's fault, since when, and the next try */
     REASON_CODES,
 };
 

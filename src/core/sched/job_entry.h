@@ -54,6 +54,7 @@ struct entry {
     uint8_t state;           /* enum entry_state */
     bool shortest_first : 1; /* its leaf is ordered by time limit */
     bool may_grow : 1;       /* see larger_allocation.h */
+    bool doubtful : 1;       /* see sched_set_doubtful */
 };
 
 /* Both return the new root. `e` is in no tree before an insertion or after a removal. */

@@ -283,6 +283,13 @@ void sched_hold(struct sched *s, uint64_t id, int64_t until_us)
     held_put(s, e, until_us);
 }
 
+void sched_set_doubtful(struct sched *s, uint64_t id, bool doubtful)
+{
+    struct entry *e = entries_get(&s->entries, id);
+    if (e)
+        e->doubtful = doubtful;
+}
+
 void sched_release(struct sched *s, uint64_t id)
 {
     struct entry *e = entries_get(&s->entries, id);

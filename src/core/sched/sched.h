@@ -300,6 +300,8 @@ void sched_remove(struct sched *s, uint64_t id);
  * failed MIG reconfiguration.
  */
 void sched_hold(struct sched *s, uint64_t id, int64_t until_us);
+/* A job that may well fail to start preempts nobody. Unknown IDs are ignored. */
+void sched_set_doubtful(struct sched *s, uint64_t id, bool doubtful);
 void sched_release(struct sched *s, uint64_t id);
 
 /*

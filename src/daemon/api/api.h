@@ -138,6 +138,8 @@ void api_set_operators(struct api *api, bool there, gid_t gid);
 
 /* Returns true if the client is gone. A response is still required. */
 bool api_client_disconnected(const struct api_request *req);
+/* True if the request has the header "Prefer: fail-fast": its client waits for the jobs. */
+bool api_client_fails_fast(const struct api_request *req);
 
 /* `note`: a message for the submitter ("you get a 1g.10gb slice …"), or NULL. */
 /* `take_gpus`: the GPU types that the job may run on; NULL if there is no choice. */

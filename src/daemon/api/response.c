@@ -65,6 +65,13 @@ bool api_client_disconnected(const struct api_request *req)
     return !req->mhd || req->hung_up;
 }
 
+bool api_client_fails_fast(const struct api_request *req)
+{
+    if (!req || !req->mhd)
+        return false;
+    return text_same(MHD_lookup_connection_value(req->mhd, MHD_HEADER_KIND, "Prefer"), "fail-fast");
+}
+
 void request_reply_text(struct api_request *req, unsigned status, char *take_text, size_t len)
 {
     auto_free char *text = take_text;

@@ -170,6 +170,7 @@ struct job {
     bool blocked;              /* not eligible for scheduling (eligibility.c) */
     bool hook_slot : 1;        /* a notification command that may run (sweeps.c) */
     bool slot : 1;             /* holds one of its array's running slots */
+    bool retry_delayed : 1;    /* waits for its next try to start (start_retries.h) */
     bool owner_named;          /* its request in the scheduler has an `owner` */
     bool todo;                 /* has deferred actions to run after the commit */
     uint8_t notify_flags;      /* bits of enum job_notify_flags */
@@ -315,7 +316,8 @@ const struct job_counts *job_counts_first(const struct daemon *d); /* NULL: no j
 
 struct job_owner {
     uid_t uid;
-    uint32_t jobs; /* that have not ended */
+    uint32_t jobs;          /* that have not ended */
+    uint32_t failed_starts; /* how many of them the host has kept from starting */
     /* See attempts/user_sessions.h. */
     bool session_requested, session_settled;
     int64_t session_retry_us; /* on the boot clock, after a failure */

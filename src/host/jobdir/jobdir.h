@@ -115,6 +115,7 @@ struct jobdir_spec {
     bool device_filter;    /* deny all NVIDIA devices except the task's own */
     bool claim_output;     /* job.output must be a new file (core/job/default_output.h) */
     bool claim_error;      /* so must job.error */
+    bool may_wait;         /* report `later` if its directory or output is unavailable */
     bool setuid;           /* outside containers: neither no_new_privs nor a smaller bounding set */
     bool new_privileges;   /* let setuid programs work inside the job; default no */
 };

@@ -208,6 +208,7 @@ static const struct json_row spec_rows[] = {
     { "remove_shm", SPEC(remove_shm) },
     { "claim_output", SPEC(claim_output), JSON_OMITTED },
     { "claim_error", SPEC(claim_error), JSON_OMITTED },
+    { "may_wait", SPEC(may_wait), JSON_OMITTED },
     { "gate", SPEC(device_filter) },
     { "setuid", SPEC(setuid), JSON_OMITTED },
     { "new_privileges", SPEC(new_privileges) },

@@ -106,6 +106,7 @@ static const char *waits_for(enum reason_code code)
     case REASON_HELD_OWNER:
         return "JobHeldUser";
     case REASON_BEGINS:
+    case REASON_START_FAILED:
         return "BeginTime";
     case REASON_DEPENDENCY:
     case REASON_DEPENDENCY_ANY:
