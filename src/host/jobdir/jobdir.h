@@ -166,10 +166,20 @@ void jobdir_started_done(struct jobdir_started *s);
 
 /* ---- exit --------------------------------------------------------------- */
 
+#define JOBDIR_STOPS_MAX 16
+
+/* A stop that the supervisor or the kernel made without divvyd. */
+struct jobdir_own_stop {
+    char rule[32];                  /* see stop_rule_name */
+    char text[2 * JOBDIR_TEXT_MAX]; /* the sentence in the job's output */
+};
+
 struct jobdir_exit {
     struct job_exit job;    /* status of the first failed task, or of task 0 if none failed */
     struct job_exit *tasks; /* one for each task */
     size_t task_count, task_alloc;
+    struct jobdir_own_stop *stops; /* in order; at most JOBDIR_STOPS_MAX */
+    size_t stop_count, stop_alloc;
     char prolog[JOBDIR_TEXT_MAX]; /* why the prolog failed (the job did not run), or "" */
     char epilog[JOBDIR_TEXT_MAX]; /* why the epilog failed, or "" */
     bool later;                   /* the job did not run because of a transient error; retry it */

@@ -18,6 +18,7 @@ void jobdir_started_done(struct jobdir_started *s)
 void jobdir_exit_done(struct jobdir_exit *x)
 {
     free(x->tasks);
+    free(x->stops);
     memset(x, 0, sizeof *x);
 }
 
@@ -88,10 +89,18 @@ int jobdir_started_from_json(json_t *j, struct jobdir_started *ret, struct err *
 
 /* ---- exit ---- */
 
+static const struct json_row stop_rows[] = {
+    { "rule", JSON_AT(struct jobdir_own_stop, rule) },
+    { "text", JSON_AT(struct jobdir_own_stop, text) },
+    { NULL },
+};
+
 static const struct json_row exit_rows[] = {
     { "job", JSON_STRUCT_AT(struct jobdir_exit, job), JSON_REQUIRED, .rows = job_exit_rows },
     { "tasks", JSON_GROWING_AT(struct jobdir_exit, tasks, task_count, task_alloc),
       .max = REQUEST_TASKS_MAX, .rows = job_exit_rows },
+    { "stops", JSON_GROWING_AT(struct jobdir_exit, stops, stop_count, stop_alloc), JSON_OMITTED,
+      .max = JOBDIR_STOPS_MAX, .rows = stop_rows },
     { "prolog", JSON_AT(struct jobdir_exit, prolog), JSON_OMITTED },
     { "epilog", JSON_AT(struct jobdir_exit, epilog), JSON_OMITTED },
     { "later", JSON_AT(struct jobdir_exit, later), JSON_OMITTED },
