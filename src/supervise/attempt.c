@@ -22,6 +22,7 @@
 #include "supervise/exit_status.h"
 #include "supervise/output_file.h"
 #include "supervise/signal_delivery.h"
+#include "supervise/start_check.h"
 
 #define CLIENT_QUIT_US (5 * CLOCK_SECOND)
 #define OOM_CHECK_US (CLOCK_SECOND / 100) /* from the OOM event to the kernel's kill */
@@ -460,6 +461,7 @@ static int spawn_tasks(struct attempt *a, struct err *e)
                                 .session = &a->session,
                                 .cgroup = &a->tree.cgroup,
                                 .together = own_tasks(a->spec) > 1,
+                                .confirmed = a->spec->may_wait,
                                 .dir = a->dir };
         struct attempt_task *t = &a->tasks[i];
         int r = task_spawn(&p, &t->process, e);
@@ -473,7 +475,7 @@ static int spawn_tasks(struct attempt *a, struct err *e)
     }
     for (size_t i = own_tasks(a->spec); i < a->spec->task_count; i++)
         a->started.tasks[i].process = a->started.tasks[0].process; /* only the script is running */
-    return 0;
+    return start_check_tasks(a, e);
 }
 
 /* ---- start and finish -------------------------------------------------- */
@@ -640,6 +642,8 @@ static int finish(struct attempt *a, bool ran, struct err *e)
     if (ran)
         attach_save_output(&a->attach, a->spec->job_id);
     run_epilog(a, &x);
+    if (a->later) /* the next try reuses the cgroup's name */
+        tree_close(&a->tree);
     int r = write_exit(a, &x, ran, e);
     KILLPOINT(SUPERVISE_EXIT);
     job_execs_done(&a->execs);

@@ -1,6 +1,7 @@
 #include "supervise/output_file.h"
 
 #include <poll.h>
+#include <signal.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -42,6 +43,8 @@ uint32_t output_claim(const struct jobdir_spec *s, const char **name, const stru
     if (pid == 0)
         child_claim_output(s, *name, session, fd);
     int status = await_child(pid, fd, CLAIM_WAIT_MS);
+    if (status < 0 && pid > 0 && waitpid(pid, NULL, WNOHANG) == 0)
+        (void)kill(pid, SIGKILL); /* or each try would leave one on a hung file system */
     bool failed = status < 0 || status == CHILD_CLAIM_FAILED;
     uint32_t number = (uint32_t)(failed ? clock_now().wall_us / CLOCK_SECOND : status);
     auto_free char *plain = (char *)*name;

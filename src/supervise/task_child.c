@@ -20,6 +20,7 @@
 #include "base/macros.h"
 #include "base/net/unix_socket.h"
 #include "core/job/default_output.h"
+#include "core/job/start_retry.h"
 #include "core/sharing/oom_message.h"
 #include "host/servicedir/replica_secrets.h"
 #include "supervise/container/podman_apptainer.h"
@@ -28,11 +29,16 @@
 #include "supervise/mps/private_shm.h"
 #include "supervise/shim_injection.h"
 
-static _Noreturn void fail_before_exec(const struct child *c, int value, const char *text)
+static void report_failure(const struct child *c, int value, const char *text)
 {
     struct child_report report = { .value = value };
-    (void)snprintf(report.text, sizeof report.text, "%s", text); /* may be truncated */
+    text_fit(report.text, sizeof report.text, text);
     (void)!write(c->error_pipe, &report, sizeof report); /* fails only if the supervisor is gone */
+}
+
+static _Noreturn void fail_before_exec(const struct child *c, int value, const char *text)
+{
+    report_failure(c, value, text);
     _exit(126);
 }
 
@@ -155,10 +161,16 @@ static int restrict_exec(const struct child *c, struct err *e)
     return 0;
 }
 
+/* Turns the error of a file system that is away, broken or full into -EAGAIN. */
+static int classify(int error)
+{
+    return start_retry_is_host_error(-error) ? -EAGAIN : error;
+}
+
 static int enter_dir(const struct jobdir_spec *s, struct err *e)
 {
     if (chdir(s->job.cwd) < 0)
-        return err_sys(e, "cannot enter the working directory %s", s->job.cwd);
+        return classify(err_sys(e, "cannot enter the working directory %.160s", s->job.cwd));
     return 0;
 }
 
@@ -179,6 +191,29 @@ static bool make_dir(const char *path)
     return true;
 }
 
+/*
+ * Opens the file, and creates its directory if needed. A directory that is missing, and that the
+ * user may not create, is what an absent mount looks like; submission has ruled out a typing error.
+ */
+static int create_output(const char *path, int flags, struct err *e)
+{
+    int fd = open(path, flags, 0666);
+    if (fd < 0 && errno == ENOENT) {
+        if (!make_dir(path)) {
+            bool forbidden = errno == EACCES;
+            int r = err_sys(e, "cannot create the missing directory of the output %.140s", path);
+            return forbidden ? -EAGAIN : classify(r);
+        }
+        fd = open(path, flags, 0666);
+    }
+    if (fd >= 0)
+        return fd;
+    if (errno == ELOOP)
+        return err_set(e, -ELOOP, "the output %s is a symbolic link; name the file itself", path);
+    int r = err_sys(e, "cannot open the output %.170s", path);
+    return r == -ENOENT ? r : classify(r); /* its directory exists, but takes no files */
+}
+
 /* Runs as the user. Does not follow a symlink or block on a device. */
 static int open_output(const struct child *c, const char *output, int *ret_fd, struct err *e)
 {
@@ -193,13 +228,9 @@ static int open_output(const struct child *c, const char *output, int *ret_fd, s
     bool claimed = output == s->job.output ? s->claim_output : s->claim_error;
     int truncate_flag = s->attempt == 1 && !s->job.append && !claimed ? O_TRUNC : 0;
     int flags = O_WRONLY | O_CREAT | O_APPEND | O_NOFOLLOW | O_NOCTTY | O_NONBLOCK | O_CLOEXEC;
-    int fd = open(path, flags | truncate_flag, 0666);
-    if (fd < 0 && errno == ENOENT && make_dir(path))
-        fd = open(path, flags | truncate_flag, 0666);
-    if (fd < 0 && errno == ELOOP)
-        return err_set(e, -ELOOP, "the output %s is a symbolic link; name the file itself", path);
+    int fd = create_output(path, flags | truncate_flag, e);
     if (fd < 0)
-        return err_sys(e, "cannot open the output %s", path);
+        return fd;
     /* clears O_NONBLOCK; a FIFO without a reader failed above */
     (void)fcntl(fd, F_SETFL, O_APPEND);
     *ret_fd = fd;
@@ -223,6 +254,13 @@ static int open_input(const struct child *c, int *ret_fd, struct err *e)
     return *ret_fd < 0 ? err_sys(e, "cannot open /dev/null") : 0;
 }
 
+/* Removes the mark of a claimed file, so that the next try takes that name instead of a new one. */
+static void give_up_claim(const struct jobdir_spec *s, const char *output)
+{
+    auto_free char *path = job_output_path(output, s->job_id, 0);
+    (void)utimensat(AT_FDCWD, path, NULL, AT_SYMLINK_NOFOLLOW); /* it may not exist */
+}
+
 static int redirect_to_files(const struct child *c, struct err *e)
 {
     const struct job_spec *job = &c->spec->job;
@@ -234,6 +272,10 @@ static int redirect_to_files(const struct child *c, struct err *e)
         r = open_output(c, job->output, &out, e);
     if (r == 0 && job->error)
         r = open_output(c, job->error, &error, e);
+    if (r == -EAGAIN && c->spec->claim_output)
+        give_up_claim(c->spec, job->output);
+    if (r == -EAGAIN && c->spec->claim_error)
+        give_up_claim(c->spec, job->error);
     return r < 0 ? r : dup_streams(in, out, job->error ? error : out, e);
 }
 
@@ -414,11 +456,14 @@ void child_run(struct child *c)
     char byte = CHILD_STARTED;
     (void)send(c->go, &byte, 1, MSG_NOSIGNAL); /* wait_for_go detects a dead supervisor */
     close_others(c);
-    if (prepare(c, &e) < 0)
-        fail_before_exec(c, 126, e.text);
-    byte = CHILD_READY;
+    int r = prepare(c, &e);
+    if (r < 0)
+        report_failure(c, 126, e.text);
+    byte = r == -EAGAIN ? CHILD_LATER : CHILD_READY;
     if (c->reports_ready)
         (void)send(c->go, &byte, 1, MSG_NOSIGNAL); /* likewise */
+    if (r < 0)
+        _exit(126);
     int got = wait_for_go(c->go, &byte, streams);
     if (got < 0)
         _exit(126); /* the supervisor died or was stopped; nothing ran */

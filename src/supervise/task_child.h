@@ -7,7 +7,8 @@
 #include "supervise/pam/session.h"
 
 #define CHILD_STARTED 'b' /* the child's first message on `go` */
-#define CHILD_READY 'r'   /* its second, with `reports_ready`: the output is open */
+#define CHILD_READY 'r'   /* its second, with `reports_ready`: its setup is over */
+#define CHILD_LATER 'l'   /* or else: the host keeps it from starting, and its report says how */
 #define CHILD_GO 'g'
 #define CHILD_GO_TERMINAL 't'
 #define CHILD_PROCS_MAX 16

@@ -181,6 +181,11 @@ struct plan {
 
 _Static_assert(CHILD_PROCS_MAX >= CGROUP_HIERARCHIES, "a child keeps one descriptor of each");
 
+static bool reports_ready(const struct task_setup *p)
+{
+    return p->together || p->confirmed;
+}
+
 static pid_t start_child(const struct plan *plan, bool into, struct err *e)
 {
     int procs[CGROUP_HIERARCHIES];
@@ -197,7 +202,7 @@ static pid_t start_child(const struct plan *plan, bool into, struct err *e)
                                .env = plan->env,
                                .script = plan->script,
                                .runtime_argv = plan->runtime_argv,
-                               .reports_ready = plan->p->together,
+                               .reports_ready = reports_ready(plan->p),
                                .client = plan->client,
                                .reach = plan->reach,
                                .cache_argv = plan->cache_argv,
@@ -215,15 +220,17 @@ static pid_t start_child(const struct plan *plan, bool into, struct err *e)
     return pid;
 }
 
-/* Waits for one byte from the child. Returns false if it exited first. */
-static bool receive_byte(int go)
+/* Waits for one byte from the child. Returns 0 if it exited first. */
+static char receive_byte(int go)
 {
     char byte;
     ssize_t n;
     do
         n = recv(go, &byte, 1, 0);
     while (n < 0 && errno == EINTR);
-    return n == 1;
+    if (n != 1)
+        return 0;
+    return byte;
 }
 
 static int try_spawn(struct plan *plan, bool into, struct task_process *ret, struct err *e)
@@ -237,7 +244,8 @@ static int try_spawn(struct plan *plan, bool into, struct task_process *ret, str
     if (pid > 0 && receive_byte(plan->go[0])) {
         *ret = (struct task_process){ .pid = pid,
                                       .go = plan->go[0],
-                                      .error_pipe = plan->error_pipe[0] };
+                                      .error_pipe = plan->error_pipe[0],
+                                      .in_setup = reports_ready(plan->p) };
         return 0;
     }
     (void)close(plan->go[0]); /* there is no child */
@@ -384,14 +392,37 @@ int task_spawn(const struct task_setup *p, struct task_process *ret, struct err 
     return r < 0 ? r : spawn_payload(&adapted, replica.secrets, ret, e);
 }
 
-/* Bounds the wait, since a hung file system would block the other tasks and stop requests. */
-#define AWAIT_MS 30000
+#define STOP_CHECK_MS 200
 
-void task_await(const struct task_process *c)
+/* Waits for the end of the child's setup. Returns true if it has reported CHILD_LATER. */
+static bool poll_setup(struct task_process *c, int wait_ms)
 {
     struct pollfd p = { .fd = c->go, .events = POLLIN };
-    if (poll(&p, 1, AWAIT_MS) > 0)
-        (void)receive_byte(c->go); /* a failure is in its error report */
+    if (!c->in_setup || poll(&p, 1, wait_ms) <= 0)
+        return false;
+    c->in_setup = false;
+    return receive_byte(c->go) == CHILD_LATER;
+}
+
+void task_await(struct task_process *c)
+{
+    (void)poll_setup(c, (int)(TASK_SETUP_US / 1000)); /* a failure is in its error report */
+}
+
+int task_confirm(struct task_process *c, int dir, int64_t until_us, struct err *e)
+{
+    struct job_exit x = { .kind = EXIT_NONE };
+    while (!poll_setup(c, STOP_CHECK_MS)) {
+        if (!c->in_setup)
+            return 0;
+        if (jobdir_read_stop(dir, NULL) != JOBDIR_STOP_NONE)
+            return err_set(e, -ECANCELED, "stopped before it started");
+        if (clock_now().boot_us >= until_us)
+            return err_set(e, -EAGAIN,
+                           "the file system of its working directory or output does not respond");
+    }
+    (void)task_report(c, &x); /* the child wrote it before CHILD_LATER */
+    return err_set(e, -EAGAIN, "%s", x.text);
 }
 
 int task_release(struct task_process *c, const int streams[3], bool terminal, struct err *e)

@@ -1,10 +1,11 @@
 /*
  * task_spawn.h - starts the process of one task, and holds it before exec.
  *
- * The child sets itself up while the supervisor syncs `started`, and runs no user code until it is
- * released. If the supervisor dies, the release socket closes and the child exits.
+ * The child sets itself up, and runs no user code until it is released. If the supervisor dies, the
+ * release socket closes and the child exits.
  *
  *     task_spawn(&p, &child, e);
+ *     task_confirm(&child, dir, until_us, e);
  *     … write `started` …
  *     task_release(&child, streams, terminal, e);
  *     … waitpid …; if (task_report(&child, &exit)) it failed before exec
@@ -29,6 +30,7 @@ struct task_setup {
     const struct session *session; /* NULL: none */
     const struct cgroup *cgroup;   /* kind CGROUP_NONE: no cgroup to join */
     bool together;                 /* other tasks share its output file; see task_await */
+    bool confirmed;                /* task_confirm will be called */
     int dir;                       /* the job directory, for a script that dockerd mounts */
     /* For container jobs: */
     bool inside; /* run the command in the existing container */
@@ -40,6 +42,7 @@ struct task_process {
     pid_t pid;      /* 0: none */
     int go;         /* release socket; -1 once released */
     int error_pipe; /* error pipe for failures before exec */
+    bool in_setup;  /* it is still to report the end of its setup */
 };
 
 #define TASK_PROCESS_INIT                                                                          \
@@ -53,7 +56,17 @@ int task_spawn(const struct task_setup *p, struct task_process *ret, struct err 
  * Waits until a child spawned with `together` is ready or has failed. Wait for all of them before
  * releasing any, because each truncates the output file when it opens it.
  */
-void task_await(const struct task_process *c);
+void task_await(struct task_process *c);
+
+/*
+ * Waits until a child spawned with `confirmed` has entered its directory and opened its output.
+ * -EAGAIN: the host prevents that, or it is still trying at the boot time `until_us`. -ECANCELED:
+ * the job directory `dir` has a stop request. Other failures are left for task_report.
+ */
+int task_confirm(struct task_process *c, int dir, int64_t until_us, struct err *e);
+
+/* Bounds these waits, since a hung file system would keep the GPUs and block the other tasks. */
+#define TASK_SETUP_US (30 * CLOCK_SECOND)
 
 /*
  * Lets the child exec. `streams` are its stdin, stdout and stderr (borrowed), or NULL to use the
