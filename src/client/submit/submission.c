@@ -19,6 +19,7 @@
 #include "client/command/foreign_option_hint.h"
 #include "client/submit/launcher_warnings.h"
 #include "client/submit/gpu_fraction.h"
+#include "client/submit/output_warnings.h"
 #include "client/render/job_name.h"
 #include "client/render/job_status_message.h"
 #include "base/parse/shell_quote.h"
@@ -428,6 +429,8 @@ static int make_spec(const struct session *session, const struct submission *s, 
         r = check_paths(s, ret, e);
     if (r == 0 && !s->quiet)
         launcher_warnings_print(ret);
+    if (r == 0 && !slurm)
+        output_warnings_print(ret);
     if (r < 0)
         job_spec_done(ret);
     return r;

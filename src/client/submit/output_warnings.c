@@ -1,0 +1,43 @@
+#include "client/submit/output_warnings.h"
+
+#include <errno.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/cleanup.h"
+#include "base/text.h"
+#include "client/command/subcommand.h"
+
+/* The first directory of the path that is missing, if the user may not create it. Caller frees. */
+static char *find_uncreatable(const char *cwd, const char *output)
+{
+    if (!output)
+        return NULL;
+    auto_free char *path = output[0] == '/' ? text_dup(output) : text_fmt("%s/%s", cwd, output);
+    path[strcspn(path, "%{")] = '\0'; /* the rest depends on the job */
+    bool writable = access("/", W_OK) == 0;
+    for (char *slash = path; path[0] && (slash = strchr(slash + 1, '/')); *slash = '/') {
+        *slash = '\0';
+        if (access(path, F_OK) < 0)
+            return errno == ENOENT && !writable ? take_ptr(path) : NULL;
+        writable = access(path, W_OK) == 0;
+    }
+    return NULL;
+}
+
+void output_warnings_print(const struct job_spec *s)
+{
+    static bool printed; /* a batch file may have thousands of such lines */
+    if (printed)
+        return;
+    auto_free char *missing = find_uncreatable(s->cwd, s->output);
+    if (!missing)
+        missing = find_uncreatable(s->cwd, s->error);
+    if (!missing)
+        return;
+    printed = true;
+    text_make_printable(missing);
+    subcommand_note("the output needs the directory %.200s, which does not exist and which you "
+                    "cannot create; the job cannot start without it",
+                    missing);
+}
