@@ -28,7 +28,13 @@ struct client {
     int fd;     /* -1: not connected */
     int64_t used_boot_us;
     struct client_backend backend;
+    bool fail_fast;
 };
+
+void client_set_fail_fast(struct client *c, bool fail_fast)
+{
+    c->fail_fast = fail_fast;
+}
 
 const char *client_given_root(const char *root)
 {
@@ -275,7 +281,8 @@ static int perform_request(struct client *c, const char *method, const char *pat
     auto_free char *request = NULL;
     if (client_has_backend(c))
         return err_set(e, -ENOTSUP, "only divvyd answers %s", path);
-    if (http_format_request(method, path, body, true, &request) < 0)
+    const char *headers = c->fail_fast ? "Prefer: fail-fast\r\n" : "";
+    if (http_format_request_with(method, path, body, headers, &request) < 0)
         return err_set(e, -ENOMEM, "there is no memory for the request");
     bool reading = text_same(method, "GET");
     bool reused = c->fd >= 0 && c->used_boot_us;

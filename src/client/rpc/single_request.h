@@ -20,6 +20,12 @@ struct client *client_open_backend(const struct client_backend *backend);
 bool client_has_backend(const struct client *c);
 
 /*
+ * Says that the caller waits for the jobs that it submits from now on, so they fail instead of waiting
+ * for their directory. It is a header, because an older divvyd rejects unknown keys and parameters.
+ */
+void client_set_fail_fast(struct client *c, bool fail_fast);
+
+/*
  * Sends `body` (borrowed; may be NULL) and waits at most timeout_ms for the response. For an HTTP
  * status below 300, returns 0 with the JSON in `ret` (may be NULL). Otherwise returns divvyd's
  * error. client.h lists the codes.

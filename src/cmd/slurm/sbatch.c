@@ -10,6 +10,7 @@
 #include "base/parse/text_file.h"
 #include "client/render/job_status_message.h"
 #include "slurm/options/sbatch_translate.h"
+#include "client/rpc/single_request.h"
 #include "client/submit/submission.h"
 #include "cmd/slurm/command.h"
 #include "core/job/job_array.h"
@@ -169,6 +170,7 @@ static int submit(const struct call *c, const struct job_spec *spec)
     AUTO_PTR(client_close) struct client *client = command_connect();
     if (!client)
         return EXIT_FAILURE;
+    client_set_fail_fast(client, c->wait);
     if (client_submit(client, spec, &job, &e) < 0) {
         (void)command_fail("Batch job submission failed: %s", e.text);
         report_variables(c);

@@ -442,6 +442,7 @@ int submit_respond(struct daemon *d, struct api_request *req, const struct api_c
     bool limited = gets_default_limit(d, spec);
     AUTO(text) struct text notes = TEXT_INIT;
     ignore_unconfigured(d, who, spec, &notes);
+    spec->fails_fast = api_client_fails_fast(req);
     if (submit_check(d, who, spec, &e) < 0 || submit_enter(d, who, spec, &reply.id, &e) < 0)
         return commit_defer_error(d, req, &e);
     auto_free char *more = notes_of(d, spec, reply.id, limited);
@@ -556,8 +557,10 @@ int submit_respond_batch(struct daemon *d, struct route_call *c, struct job_spec
     if (given.batch_id && (first.batch_id != given.batch_id || first.uid != c->who->uid))
         return err_set(e, -EINVAL, "job %" PRIu64 " does not begin a batch of yours", first.id);
     uint64_t id = given.batch_id ? given.batch_id : last + 1;
-    for (size_t i = 0; i < count; i++)
+    for (size_t i = 0; i < count; i++) {
         specs[i].batch_id = id;
+        specs[i].fails_fast = api_client_fails_fast(c->req);
+    }
     struct deferred_reply reply = { .request = c->req, .kind = DEFERRED_BATCH };
     reply.json = enter_many(d, c->who, specs, count);
     sweeps_set_open(d, id, given.more && json_is_null(json_object_get(reply.json, "refused")));

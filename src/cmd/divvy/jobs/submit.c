@@ -293,6 +293,7 @@ static int submit_again(const struct session *s, struct submit_call *call)
     AUTO_PTR(client_close) struct client *c = subcommand_connect(s, &status);
     if (!c)
         return status;
+    client_set_fail_fast(c, call->wait);
     AUTO(job_view) struct job_view v = { .id = 0 };
     if ((call->failed || call->again.sweep) && client_job(c, id->id, &v, &e) < 0)
         return subcommand_fail(s, &e);
@@ -360,8 +361,10 @@ int subcommand_submit(struct session *s, int argc, char **argv)
     if (status != STATUS_OK)
         return status;
     AUTO_PTR(client_close) struct client *c = subcommand_connect(s, &status);
-    if (c)
-        status = submission_send(s, c, &spec, &job);
+    if (!c)
+        return status;
+    client_set_fail_fast(c, call.wait);
+    status = submission_send(s, c, &spec, &job);
     if (status == STATUS_OK)
         status = print_submitted(s, c, &call, &spec, &job);
     bool slurm_reads_request = s->cluster && spec.script && strstr(spec.script, "\n#SBATCH");
