@@ -28,6 +28,7 @@ void facts_done(struct facts *f)
     free(f->policy_changes);
     free(f->shim_warning);
     strv_free(f->departed);
+    strv_free(f->failed_starts);
     free(f->disk_shortage);
     free(f->crashes);
     free(f->crash_log);

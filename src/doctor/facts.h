@@ -117,6 +117,7 @@ struct facts {
     enum fact confines;   /* confine_containers; unknown unless Docker's socket exists */
     char *shim_warning;   /* why the CUDA shim is enabled but not used, or NULL */
     char **departed;      /* divvyd's warnings about services and bookings of departed users */
+    char **failed_starts; /* divvyd's warnings about jobs that the host keeps from starting */
     char *filtered_gpus;  /* those that the host-wide device filter closes to the caller, or NULL */
     char *daemon_error;   /* why divvyd cannot reach the driver, or NULL */
     char *disk_shortage;  /* lack of space for its state directory (base/disk_space.h), or NULL */

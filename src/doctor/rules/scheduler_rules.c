@@ -7,6 +7,7 @@
 #include "base/cleanup.h"
 #include "base/clock.h"
 #include "base/parse/shell_quote.h"
+#include "base/strv.h"
 #include "doctor/rules/rules.h"
 #include "core/gpu/health_cause.h"
 #include "core/messages/health.h"
@@ -197,6 +198,22 @@ static void departed_owner(const struct facts *f, struct findings *ret)
                        "Restore these, or remove it:");
         finding_next(x, "%s", command ? command + strlen("; run: ") : "divvy status");
     }
+}
+
+#define FAILED_STARTS_SHOWN 5
+
+static void start_failed(const struct facts *f, struct findings *ret)
+{
+    size_t users = strv_count(f->failed_starts);
+    if (!users)
+        return;
+    struct finding *x = finding_add(ret, "jobs are waiting because they could not start");
+    for (size_t i = 0; i < users && i < FAILED_STARTS_SHOWN; i++)
+        finding_why(x, "%s%s.", i ? "And " : "divvyd says: ", f->failed_starts[i]);
+    if (users > FAILED_STARTS_SHOWN)
+        finding_why(x, "divvy status lists all %zu users.", users);
+    finding_why(x, "They are tried again for a day, and start by themselves once that is fixed.");
+    finding_next(x, "divvy queue");
 }
 
 static void disk_full(const struct facts *f, struct findings *ret)
@@ -404,6 +421,7 @@ const struct rule scheduler_rules[] = {
     { "earlier-policy", SEVERITY_ADVICE, earlier_policy },
     { "shim-unavailable", SEVERITY_TROUBLE, shim_unavailable },
     { "departed-owner", SEVERITY_TROUBLE, departed_owner },
+    { "start-failed", SEVERITY_TROUBLE, start_failed },
     { "cuda-does-not-start", SEVERITY_TROUBLE, cuda_does_not_start },
     { "quarantined", SEVERITY_TROUBLE, quarantined },
     { "unhealthy", SEVERITY_TROUBLE, unhealthy },

@@ -556,6 +556,13 @@ static void departed_owner(struct facts *f, bool wrong)
                  "booking 3 is suspended: user anna no longer exists; run: divvy book cancel 3");
 }
 
+static void start_failed(struct facts *f, bool wrong)
+{
+    if (wrong)
+        strv_add(&f->failed_starts, "job 3 of anna could not start: cannot enter the working "
+                                    "directory /home/anna: Stale file handle");
+}
+
 static void quarantined(struct facts *f, bool wrong)
 {
     manage(f)->quarantined = wrong;
@@ -726,6 +733,7 @@ static const struct example {
     { "earlier-policy", earlier_policy },
     { "shim-unavailable", shim_unavailable },
     { "departed-owner", departed_owner },
+    { "start-failed", start_failed },
     { "cuda-does-not-start", cuda_does_not_start },
     { "quarantined", quarantined },
     { "unhealthy", unhealthy },

@@ -61,14 +61,14 @@ static error_t parse_arguments(int key, char *arg, struct argp_state *state)
     return 0;
 }
 
-static char **departed_owners(const struct daemon_view *v)
+static char **warnings_with_code(const struct daemon_view *v, const char *code)
 {
     const json_t *warnings = json_object_get(v->json, "warnings");
     char **texts = NULL;
     for (size_t i = 0; i < json_array_size(warnings); i++) {
         const json_t *w = json_array_get(warnings, i);
         const char *text = json_string_value(json_object_get(w, "text"));
-        if (text && text_same(json_string_value(json_object_get(w, "code")), "owner_departed"))
+        if (text && text_same(json_string_value(json_object_get(w, "code")), code))
             strv_add(&texts, text);
     }
     return texts;
@@ -83,7 +83,8 @@ static void fetch_daemon_status(struct client *c, struct facts *f)
     f->daemon_error = phrase_driver_error(v.driver_problem, WORDING_STANDARD);
     f->config_warning = text_dup(reload_warning(&v));
     f->shim_warning = text_dup(daemon_warning(&v, CONFIG_WARNING_SHIM_UNAVAILABLE));
-    f->departed = departed_owners(&v);
+    f->departed = warnings_with_code(&v, "owner_departed");
+    f->failed_starts = warnings_with_code(&v, reason_code_name(REASON_START_FAILED));
     daemon_view_done(&v);
 }
 

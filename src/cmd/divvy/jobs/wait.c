@@ -4,7 +4,11 @@
 #include "client/command/job_ids.h"
 #include "client/command/option_rows.h"
 #include "client/command/own_jobs.h"
+#include "client/rpc/outage.h"
+#include "client/rpc/single_request.h"
 #include "client/submit/submission.h"
+
+#define POLL_MAX_US (15 * CLOCK_SECOND) /* how soon a job that cannot start is reported */
 
 struct wait_call {
     struct job_ids jobs;
@@ -16,11 +20,59 @@ static const char doc[] = "Waits for jobs to end, and exits with the first nonze
                           "argument order.\vThe exit status is 124 if --timeout expires, and 125 "
                           "if Divvy itself fails. Waiting continues across a restart of divvyd.";
 
-static int wait_one(const struct session *s, struct client *c, uint64_t id, int64_t left_us)
+/* Says why the host keeps the job from starting, unless that is the cause in `reported`. */
+static void report_failed_start(const struct job_view *v, struct text *reported)
+{
+    const json_t *first = json_array_get(json_object_get(v->json, "reason_facts"), 0);
+    const char *cause = json_get_text_or_empty(first, "text");
+    if (!text_same(json_get_text_or_empty(first, "code"), reason_code_name(REASON_START_FAILED)) ||
+        text_same(cause, reported->buf))
+        return;
+    text_clear(reported);
+    text_add(reported, cause);
+    auto_free char *printable = text_dup(cause);
+    text_make_printable(printable);
+    subcommand_note("#%s could not start, and will be tried again: %s", job_label(&v->facts).text,
+                    printable);
+}
+
+/* The timeout for client_wait that ends at this boot time; INT64_MAX gives none. */
+static int64_t time_left_us(int64_t end_us)
+{
+    int64_t now_us = clock_now().boot_us;
+    if (end_us == INT64_MAX)
+        return -1;
+    return end_us > now_us ? end_us - now_us : 0;
+}
+
+/* As client_wait until the job has ended, but looks at it meanwhile. `end_us` is a boot time. */
+static int watch(struct client *c, uint64_t id, int64_t end_us, struct text *reported,
+                 struct job_view *ret, struct err *e)
+{
+    struct outage outage = { 0 };
+    if (client_has_backend(c)) /* Slurm does not retry starts, and each poll runs a program */
+        return client_wait(c, id, CLIENT_UNTIL_ENDED, time_left_us(end_us), ret, e);
+    for (int64_t step_us = 0;; step_us += step_us < POLL_MAX_US ? CLOCK_SECOND : 0) {
+        int64_t left_us = time_left_us(end_us);
+        bool last = left_us >= 0 && left_us <= step_us;
+        int r = client_wait(c, id, CLIENT_UNTIL_ENDED, last ? left_us : step_us, ret, e);
+        if (outage_should_retry(&outage, r) && !last)
+            continue;
+        if (r < 0)
+            return r;
+        report_failed_start(ret, reported);
+        if (last || job_state_ended(ret->state))
+            return 0;
+        job_view_done(ret);
+    }
+}
+
+static int wait_one(const struct session *s, struct client *c, uint64_t id, int64_t end_us,
+                    struct text *reported)
 {
     struct err e = ERR_INIT;
     struct job_view v = { .id = 0 };
-    if (client_wait(c, id, CLIENT_UNTIL_ENDED, left_us, &v, &e) < 0)
+    if (watch(c, id, end_us, reported, &v, &e) < 0)
         return subcommand_fail(s, &e);
     int status = 124;
     if (job_state_ended(v.state)) {
@@ -58,7 +110,8 @@ int subcommand_wait(struct session *s, int argc, char **argv)
     if ((call.jobs.count || call.jobs.sweep) && call.mine)
         subcommand_reject_args("use either job IDs or --mine");
     AUTO_PTR(client_close) struct client *c = subcommand_connect(s, &status);
-    int64_t end_us = clock_now().boot_us + call.timeout_us;
+    AUTO(text) struct text reported = TEXT_INIT;
+    int64_t end_us = call.timeout_us < 0 ? INT64_MAX : clock_now().boot_us + call.timeout_us;
     if (c)
         status = job_ids_expand_sweeps(s, c, SWEEP_ALL, &call.jobs);
     if (c && status == STATUS_OK)
@@ -67,12 +120,7 @@ int subcommand_wait(struct session *s, int argc, char **argv)
     if (c && call.mine && status == STATUS_OK && s->screen.tty)
         subcommand_note("waiting for %zu job%s", call.jobs.count, call.jobs.count == 1 ? "" : "s");
     for (size_t i = 0; c && i < call.jobs.count; i++) {
-        int64_t left_us = end_us - clock_now().boot_us;
-        if (call.timeout_us < 0)
-            left_us = -1;
-        else if (left_us < 0)
-            left_us = 0;
-        int one = wait_one(s, c, call.jobs.items[i].id, left_us);
+        int one = wait_one(s, c, call.jobs.items[i].id, end_us, &reported);
         status = status == STATUS_OK ? one : status;
     }
     job_ids_done(&call.jobs);
