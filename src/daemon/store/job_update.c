@@ -56,3 +56,23 @@ int store_set_dependencies(struct store *s, uint64_t id, const struct job_spec *
     int r = query_write(&q, e);
     return r < 0 ? r : 0;
 }
+
+static int delete_attempt(struct store *s, uint64_t id, uint32_t attempt, struct err *e)
+{
+    AUTO(query) struct query q = { 0 };
+    query_open(&q, s, "DELETE FROM attempts WHERE job_id = ? AND attempt = ?");
+    query_bind_u64(&q, id);
+    query_bind_int(&q, attempt);
+    return query_write_one(&q, e, "such attempt");
+}
+
+int store_withdraw_attempt(struct store *s, uint64_t id, uint32_t attempt, struct err *e)
+{
+    int r = delete_attempt(s, id, attempt, e);
+    if (r < 0)
+        return r;
+    AUTO(query) struct query q = { 0 };
+    query_open(&q, s, "UPDATE jobs SET attempt = attempt - 1 WHERE id = ?");
+    query_bind_u64(&q, id);
+    return query_write_one(&q, e, "such job");
+}

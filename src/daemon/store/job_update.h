@@ -17,5 +17,7 @@ int store_set_spec(struct store *s, uint64_t id, const struct job_spec *spec, st
 /* Inserts or replaces the job's dependency and array specification. */
 int store_set_dependencies(struct store *s, uint64_t id, const struct job_spec *spec,
                            struct err *e);
+/* Deletes the job's latest attempt, which never started, so that its number is free. -ENOENT. */
+int store_withdraw_attempt(struct store *s, uint64_t id, uint32_t attempt, struct err *e);
 
 #endif
