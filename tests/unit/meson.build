@@ -14,7 +14,7 @@ unit_tests = [
   ['core/health', [health_dep, proto_dep], ['cuda_start', 'evaluate', 'xid']],
   ['core/job', proto_dep, ['api_views', 'charge', 'dependency', 'start_estimate_accuracy', 'job',
     'job_array', 'job_field_table', 'job_json', 'job_params',
-    'account_limits', 'qos', 'start_retry', 'warn_signal']],
+    'account_limits', 'qos', 'stop', 'start_retry', 'warn_signal']],
   ['core/messages', messages_dep, ['health', 'reason', 'template', 'texts']],
   ['core/booking', [booking_dep, proto_dep], ['booking_json']],
   ['core/history', history_dep, ['load_report']],

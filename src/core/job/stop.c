@@ -101,6 +101,8 @@ static bool reruns(const struct stop *s, const struct stop_subject *job)
 {
     if (job->replica) /* its service decides what follows */
         return false;
+    if (s->rule == STOP_PREEMPTION && job->never_ran)
+        return true;
     if (s->final || !has_attempts_left(s->rule, job))
         return false;
     switch (rules[s->rule].rerun) {

@@ -74,6 +74,7 @@ struct stop {
 /* The job that is stopped. */
 struct stop_subject {
     bool ended_first; /* it ended before any signal of this stop reached it */
+    bool never_ran;   /* the stop came before its program was started */
     bool interactive, replica;
     bool no_requeue, requeue_on_fault;
     uint32_t attempts;    /* so far, with this one, but without those of --retries */

@@ -15,7 +15,6 @@
 #include "base/killpoint.h"
 #include "base/log.h"
 #include "base/paths.h"
-#include "host/cgroup/env_tracking.h"
 #include "core/job/job_params.h"
 #include "daemon/attempts/attempts.h"
 #include "daemon/attempts/gpu_faults.h"
@@ -24,14 +23,13 @@
 #include "daemon/gpus/gpus.h"
 #include "daemon/jobs/auto_sizing.h"
 #include "daemon/jobs/jobs.h"
+#include "daemon/jobs/stop.h"
 
 /* How long the end of an attempt may wait for a snapshot that shows its slices free. */
 #define CLEAR_WAIT_US (30 * CLOCK_SECOND)
 #define ATTACH_WAIT_US (30 * CLOCK_SECOND)
 /* How long a supervisor may take to acquire its lock before another one is started. */
 #define LAUNCH_WAIT_US (5 * CLOCK_SECOND)
-/* Maximum attempts of a job whose prolog fails. Each runs on different GPUs. */
-#define PROLOG_TRIES 3
 /* Retry delay for a job whose user session cannot be opened yet. Other jobs get its GPUs. */
 #define RETRY_DELAY_US CLOCK_MINUTE
 
@@ -171,12 +169,6 @@ static int launch(struct job *j, struct err *e)
     return r;
 }
 
-/* A replica ends instead, because its service decides whether and where to start another. */
-static bool is_requeued(const struct job *j)
-{
-    return j->attempt->requeue && !job_is_replica(&j->facts);
-}
-
 /* Requeues the job. Its directory is removed after the commit, or by the sweep at startup. */
 static void requeue(struct job *j, const struct reason *fault, bool is_retry)
 {
@@ -192,8 +184,9 @@ static void requeue(struct job *j, const struct reason *fault, bool is_retry)
         reason_add(&why, &fault->clauses[0]);
     else
         reason_add_exit(&why, &j->attempt->exit, j->limit_us);
-    if (!job_transition(j, JOB_EV_REQUEUE,
-                        j->attempt->requeue_requested && !is_retry ? NULL : &why))
+    bool has_new_cause = is_retry || (fault && fault->count);
+    bool keeps_reason = j->attempt->requeue_requested && !has_new_cause;
+    if (!job_transition(j, JOB_EV_REQUEUE, keeps_reason ? NULL : &why))
         return; /* a failed write reloads the state */
     if (store_set_requeue(j->daemon->store, j->id, false, &e) < 0)
         log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
@@ -215,11 +208,11 @@ static void fail_start(struct job *j, const struct err *why)
     (void)snprintf(x->text, sizeof x->text, "%.*s", (int)sizeof x->text - 1, why->text);
     j->attempt->exit_seen_boot_us = now.boot_us;
     j->verdict = JOB_FAILED;
-    j->attempt->requeue = recover_find_missing(j->daemon, &j->attempt->place) &&
-                          j->attempt->number - j->retried < FAULTS_ATTEMPTS_MAX;
+    if (recover_find_missing(j->daemon, &j->attempt->place))
+        (void)job_rerun_after_rule(j, STOP_DEVICE_FAULT); /* read below */
     if (!job_transition(j, JOB_EV_EXITED, NULL))
         return; /* a failed write reloads the state */
-    if (is_requeued(j))
+    if (j->attempt->requeue)
         requeue(j, NULL, false);
     else /* nothing ran, so there is nothing to clean up */
         (void)job_transition(j, JOB_EV_CLEARED, NULL);
@@ -244,13 +237,13 @@ static void clear(struct job *j)
         faults_classify_exit(j, &fault);
     if (fault.count && fault.clauses[0].code == REASON_CROWDED_OUT) {
         j->attempt->reported_gpu_oom = true;  /* whatever its output says */
-        (void)auto_sizing_on_exit(j, &fault); /* is_requeued has the result */
+        (void)auto_sizing_on_exit(j, &fault); /* a->requeue has the result */
     }
     recall_end_delays(j);
-    bool is_retry = !is_requeued(j) && job_may_retry(j);
+    bool is_retry = !j->attempt->requeue && job_may_retry(j);
     if (is_retry && !fault.count)
         job_why(j, &fault);
-    if (is_retry || is_requeued(j))
+    if (is_retry || j->attempt->requeue)
         requeue(j, &fault, is_retry);
     else /* a failed write reloads the state */
         (void)job_transition(j, JOB_EV_CLEARED, fault.count ? &fault : NULL);
@@ -294,6 +287,7 @@ static void take_exit(struct job *j, const struct job_exit *x, enum job_event ev
         reason_add_exit(&loss, x, 0);
     const struct reason *why = x->kind == EXIT_CANCELLED ? NULL : &loss;
     struct now now = clock_now();
+    job_stop_settle(j, x);
     j->attempt->exit = *x;
     samples_fill_exit(j->attempt);
     j->attempt->exit_seen_boot_us = now.boot_us;
@@ -379,34 +373,6 @@ static void take_started(struct job *j, int dir)
     jobdir_started_done(&s);
 }
 
-/* Kills what a dead supervisor left behind. True when nothing is left. */
-static bool clear_orphans(struct job *j, int dir)
-{
-    struct err e = ERR_INIT;
-    struct daemon *d = j->daemon;
-    struct jobdir_started s = JOBDIR_STARTED_INIT;
-    struct cgroup c = CGROUP_INIT;
-    auto_free char *name = text_fmt("%" PRIu64 ".%u", j->id, j->attempt->number);
-    bool same_boot =
-        jobdir_read_started(dir, &s, NULL) == 0 && strcmp(s.boot_id, clock_boot_id()) == 0;
-    bool coming =
-        /* a late container would start outside our cgroups */
-        same_boot && !docker_cleanup_poll(j, dir);
-    int left = 0;
-    if (same_boot && s.cgroup && cgroup_open(&d->cgroup_host, s.cgroup, name, &c, &e) == 0) {
-        left = cgroup_populated(&c, &e);
-        if (left > 0)
-            (void)cgroup_kill(&c, &e); /* checked again on the next poll */
-        else if (!coming)
-            gpu_memory_limits_remove(d, &c);
-        cgroup_done(&c);
-    } else if (same_boot) {
-        left = env_tracking_signal(d->paths.root, name, SIGKILL, &e);
-    }
-    jobdir_started_done(&s);
-    return left <= 0 && !coming;
-}
-
 /* The attempt started in an earlier boot, or may have without the start reaching the disk. */
 static bool lost_in_reboot(const struct attempt *a)
 {
@@ -431,8 +397,10 @@ static void take_vanished(struct job *j, int dir, const char *why)
         j->verdict = JOB_LOST;
         if (!job_transition(j, JOB_EV_VANISHED, &lost))
             return;
+        if (!went_down)
+            job_stop_log(j, STOP_SUPERVISOR_LOST, &lost);
     }
-    if (dir >= 0 && !clear_orphans(j, dir)) {
+    if (dir >= 0 && !orphans_clear(j, dir)) {
         j->daemon->poll_soon = true;
         return;
     }
@@ -452,7 +420,6 @@ static void quarantine_place(struct job *j, const char *why)
 /* Quarantines the job's GPUs if it was lost or its prolog or epilog failed. */
 static void quarantine_after_exit(struct job *j, const struct jobdir_exit *x)
 {
-    struct attempt *a = j->attempt;
     if (x->job.kind == EXIT_LOST)
         quarantine_place(j, x->job.text);
     if (x->prolog[0])
@@ -460,9 +427,8 @@ static void quarantine_after_exit(struct job *j, const struct jobdir_exit *x)
     if (x->epilog[0])
         quarantine_place(j, x->epilog);
     /* A job without GPUs has no other placement to try. */
-    a->requeue =
-        a->requeue || (x->prolog[0] && a->place.count && a->number - j->retried < PROLOG_TRIES &&
-                       j->verdict != JOB_CANCELLED);
+    if (x->prolog[0] && j->attempt->place.count && j->verdict != JOB_CANCELLED)
+        (void)job_rerun_after_rule(j, STOP_PROLOG_FAULT); /* clear acts on it */
 }
 
 static void take_end(struct job *j, int dir)
@@ -479,8 +445,8 @@ static void take_end(struct job *j, int dir)
         systemd_units_suspect_shutdown(j->daemon);
     quarantine_after_exit(j, &x);
     j->attempt->reported_gpu_oom = x.gpu_oom;
-    j->attempt->later = x.later && j->verdict != JOB_CANCELLED;
-    j->attempt->requeue = j->attempt->requeue || j->attempt->later;
+    if (x.later && j->verdict != JOB_CANCELLED)
+        j->attempt->later = job_rerun_after_rule(j, STOP_NOT_READY);
     take_exit(j, &x.job, JOB_EV_EXITED);
     jobdir_exit_done(&x);
 }
@@ -547,7 +513,7 @@ static void reconcile_new(struct job *j, int dir)
         relaunch(j, dir);
     else if (j->state == JOB_ENDING && !j->attempt->started_wall_us)
         take_unstarted(j, dir);
-    else if (dir >= 0 || is_requeued(j) || !recover_unknown_end(j))
+    else if (dir >= 0 || j->attempt->requeue || !recover_unknown_end(j))
         take_vanished(j, dir, "its job directory is missing");
 }
 
@@ -600,13 +566,13 @@ static void write_stop(struct job *j)
 {
     struct err e = ERR_INIT;
     auto_close int dir = -1;
-    struct jobdir_notice notice = preempt_notice(j);
-    attempt_end_note(j, &notice);
+    struct jobdir_notice notice;
+    enum jobdir_stop how = job_stop_request(j, &notice);
     j->attempt->stop = false;
     KILLPOINT(STOP);
     int r = jobdir_open(j->daemon->paths.jobs, j->id, j->attempt->number, &dir, &e);
     if (r == 0)
-        r = jobdir_stop(dir, j->attempt->stop_reason, &notice, &e);
+        r = jobdir_stop(dir, how, &notice, &e);
     KILLPOINT(STOP_WRITTEN);
     j->attempt->stop = disk_is_full_error(r); /* attempt_reconcile tries again */
     if (r < 0 && r != -ENOENT)

@@ -215,8 +215,11 @@ void attempt_note(const struct job *j, const char *text);
 bool attempt_has_note(const struct job *j, const char *topic);
 /* Withdraws the last note, which no longer applies. */
 void attempt_drop_note(const struct job *j);
-/* Sets the note for the output of a job that is being stopped. Leaves it empty if there is none. */
-void attempt_end_note(const struct job *j, struct jobdir_notice *n);
+
+/* ---- orphans.c ---- */
+
+/* Terminates what a dead supervisor left behind. Call until it returns true: nothing is left. */
+bool orphans_clear(struct job *j, int dir);
 
 /* ---- gpu_cleanup.c ---- */
 

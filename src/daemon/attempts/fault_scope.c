@@ -55,10 +55,3 @@ bool faults_caused_exit(const struct attempt_fault *f, int64_t ended_boot_us)
 {
     return f->boot_us && ended_boot_us - f->boot_us <= FAULTS_WINDOW_US;
 }
-
-bool faults_may_requeue_displaced(const struct job *j)
-{
-    AUTO(job_spec) struct job_spec spec = { .name = NULL };
-    return !j->attached && j->attempt->number - j->retried < FAULTS_DISPLACED_ATTEMPTS_MAX &&
-           store_job_spec(j->daemon->store, j->id, &spec, NULL) == 0 && !spec.no_requeue;
-}

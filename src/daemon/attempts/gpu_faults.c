@@ -13,6 +13,7 @@
 #include "daemon/gpus/gpus.h"
 #include "daemon/daemon.h"
 #include "daemon/jobs/jobs.h"
+#include "daemon/jobs/stop.h"
 #include "core/health/xid.h"
 #include "core/messages/reason.h"
 
@@ -148,23 +149,18 @@ void faults_add_cuda_failure(const struct job *j, struct reason *why)
 static void classify_cuda_failure(struct job *j, struct reason *why)
 {
     struct attempt *a = j->attempt;
-    AUTO(job_spec) struct job_spec spec = { .name = NULL };
     bool quick = a->exit.ended_boot_us - a->started_boot_us < QUICK_FAILURE_US;
     faults_add_cuda_failure(j, why);
     const char *words = why->clauses[why->count - 1].text;
     text_fit(a->exit.text, sizeof a->exit.text, words);
     job_notify_reason(j, NOTIFICATION_FAULT, words, why);
     a->faulted = true;
-    if (!j->attached && a->number - j->retried < FAULTS_ATTEMPTS_MAX &&
-        store_job_spec(j->daemon->store, j->id, &spec, NULL) == 0)
-        a->requeue = spec.requeue_on_fault || (quick && !spec.no_requeue);
+    (void)job_rerun_after_rule(j, quick ? STOP_CUDA_FAULT : STOP_GPU_FAULT); /* sets `requeue` */
 }
 
 void faults_classify_exit(struct job *j, struct reason *why)
 {
-    struct err e = ERR_INIT;
     struct attempt *a = j->attempt;
-    AUTO(job_spec) struct job_spec spec = { .name = NULL };
     AUTO(text) struct text words = TEXT_INIT;
     /* A superseded attempt is cleared before the first snapshot, when every GPU seems absent. */
     bool failed = (j->verdict == JOB_FAILED || j->verdict == JOB_LOST) &&
@@ -191,12 +187,8 @@ void faults_classify_exit(struct job *j, struct reason *why)
         format_reason(&words, why, clock_now());
     }
     job_notify_reason(j, NOTIFICATION_FAULT, words.buf, why);
-    if (a->number - j->retried >= FAULTS_ATTEMPTS_MAX ||
-        store_job_spec(j->daemon->store, j->id, &spec, &e) < 0 || !spec.requeue_on_fault)
-        return;
-    if (words.len)
+    if (job_rerun_after_rule(j, m || gone ? STOP_GPU_FAULT : STOP_SHUTDOWN) && words.len)
         text_fit(a->exit.text, sizeof a->exit.text, words.buf);
-    a->requeue = true;
 }
 
 /* The state of an allocation whose GPU or slice has failed, or NULL. */

@@ -19,11 +19,6 @@
 struct daemon;
 struct job;
 
-/* Maximum attempts of a job whose GPUs keep failing. */
-#define FAULTS_ATTEMPTS_MAX 5
-/* The same for a job that others displace. It bounds a cycle of jobs that fail by themselves. */
-#define FAULTS_DISPLACED_ATTEMPTS_MAX 20
-
 /* An exit this long after a fault is still attributed to it: distributed jobs time out slowly. */
 #define FAULTS_WINDOW_US (15 * CLOCK_MINUTE)
 
@@ -61,8 +56,6 @@ bool faults_exit_is_unexplained(const struct job *j);
  * is to be retried. Adds the failed GPU or slice, or the application error, to `why`.
  */
 void faults_classify_exit(struct job *j, struct reason *why);
-/* For a job that failed because others took what it needed: a batch job without --no-requeue. */
-bool faults_may_requeue_displaced(const struct job *j);
 
 /*
  * For a running job on a failed GPU: "gpu1 is lost; see divvy health gpu1". Otherwise NULL. The

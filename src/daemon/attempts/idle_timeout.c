@@ -14,11 +14,11 @@
 #include "daemon/attempts/attempts.h"
 #include "daemon/gpus/gpus.h"
 #include "daemon/jobs/jobs.h"
+#include "daemon/jobs/stop.h"
 #include "core/sharing/usage_attribution.h"
 #include "core/messages/reason.h"
 
 /* A job that is idle in every attempt is not requeued forever. */
-#define REQUEUES_MAX 3
 #define DEFAULT_CPU_PERCENT 5
 
 /* ---- detection ---- */
@@ -187,12 +187,11 @@ static const char *idle_cause_text(const struct idle_timeout *h)
     return words[h->how];
 }
 
-static bool may_requeue(const struct job *j)
+static struct stop idle_stop(bool requeues)
 {
-    AUTO(job_spec) struct job_spec spec = { .name = NULL };
-    return j->attempt->number < REQUEUES_MAX &&
-           store_job_spec(j->daemon->store, j->id, &spec, NULL) == 0 && !spec.no_requeue &&
-           !spec.attached;
+    struct stop s = stop_by_rule(STOP_IDLE);
+    s.final = !requeues;
+    return s;
 }
 
 bool idle_warning(const struct job *j, struct now now, struct reason *ret)
@@ -244,7 +243,8 @@ static void warn(struct job *j, int64_t now_us)
 {
     struct idle_timeout *h = &j->attempt->idle;
     h->warned_boot_us = now_us;
-    h->requeues = j->daemon->config.idle.then == IDLE_REQUEUE && may_requeue(j);
+    struct stop s = idle_stop(j->daemon->config.idle.then == IDLE_REQUEUE);
+    h->requeues = job_would_rerun(j, &s);
     AUTO(text) struct text logged = TEXT_INIT, released = TEXT_INIT;
     struct now now = { .boot_us = now_us, .wall_us = clock_now().wall_us };
     struct reason why = { .count = 0 };
@@ -264,22 +264,15 @@ static void warn(struct job *j, int64_t now_us)
 
 static void end(struct job *j, int64_t now_us)
 {
-    struct err e = ERR_INIT;
     const struct idle_timeout *h = &j->attempt->idle;
-    AUTO(text) struct text words = TEXT_INIT;
+    struct stop s = idle_stop(h->requeues);
     struct reason why = { .count = 0 };
     struct reason_clause idle = { .code = REASON_IDLE, .length_us = now_us - h->since_boot_us };
     text_fit(idle.text, sizeof idle.text, idle_cause_text(h));
     reason_add(&why,
                &(struct reason_clause){ .code = h->requeues ? REASON_REQUEUED : REASON_CANCELLED });
     reason_add(&why, &idle);
-    format_reason(&words, &why, clock_now());
-    log_line(LOG_NOTE, "job %" PRIu64 " of %s: %s", j->id, j->user, words.buf);
-    if (h->requeues && job_requeue(j, &why, &e) < 0)
-        log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
-    else if (!h->requeues)
-        /* retried at the next check on failure */
-        (void)job_stop(j, JOB_CANCELLED, JOBDIR_STOP_CANCEL, &why);
+    (void)job_stop(j, &s, &why, NULL); /* retried at the next check on failure */
 }
 
 static bool is_exempt(const struct job *j)

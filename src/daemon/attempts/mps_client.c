@@ -11,6 +11,7 @@
 #include "daemon/attempts/gpu_faults.h"
 #include "daemon/daemon.h"
 #include "daemon/jobs/jobs.h"
+#include "daemon/jobs/stop.h"
 #include "host/mps/monitor_protocol.h"
 
 #define CHECK_WAIT_US (20 * CLOCK_SECOND)
@@ -78,7 +79,8 @@ static void classify_refusal(struct job *j, struct reason *why)
     format_reason_as(&words, why, WORDING_STANDARD, clock_now());
     text_fit(a->exit.text, sizeof a->exit.text, words.buf);
     log_line(LOG_NOTE, "job %" PRIu64 " of %s: %s", j->id, j->user, words.buf);
-    a->requeue = a->requeue || (!a->mps.full.alone && faults_may_requeue_displaced(j));
+    if (!a->mps.full.alone)
+        (void)job_rerun_after_rule(j, STOP_DISPLACED); /* sets `requeue` */
 }
 
 /* The kernel log names the process, and faults_record has found it in this job. */
@@ -101,13 +103,14 @@ static int find_mps_retry(const struct attempt_row *row, void *arg)
     return 0;
 }
 
-bool mps_client_may_requeue(const struct job *j)
+struct stop mps_client_stop(const struct job *j)
 {
-    AUTO(job_spec) struct job_spec spec = { .name = NULL };
-    struct store *store = j->daemon->store;
+    struct stop s = stop_by_rule(STOP_MPS_FAULT);
     bool retried = false;
-    return !j->attached && store_job_spec(store, j->id, &spec, NULL) == 0 && !spec.no_requeue &&
-           store_each_attempt(store, j->id, find_mps_retry, &retried, NULL) >= 0 && !retried;
+    if (store_each_attempt(j->daemon->store, j->id, find_mps_retry, &retried, NULL) < 0)
+        retried = true;
+    s.final = retried || mps_client_caused_fault(j);
+    return s;
 }
 
 void mps_client_add_cause(const struct job *j, struct reason *why)
@@ -123,7 +126,6 @@ void mps_client_add_cause(const struct job *j, struct reason *why)
 
 bool mps_client_classify_exit(struct job *j, struct reason *why)
 {
-    struct err e = ERR_INIT;
     struct attempt *a = j->attempt;
     AUTO(text) struct text words = TEXT_INIT;
     if (!a->mps.failed_boot_us && mps_client_was_refused(j)) {
@@ -136,10 +138,7 @@ bool mps_client_classify_exit(struct job *j, struct reason *why)
     format_reason_as(&words, why, WORDING_STANDARD, clock_now());
     text_fit(a->exit.text, sizeof a->exit.text, words.buf);
     a->faulted = !a->mps.client_fault;
-    a->requeue = !mps_client_caused_fault(j) && mps_client_may_requeue(j);
-    /* The XID that names it can arrive after it was stopped for a requeue. */
-    if (a->requeue_requested && !a->requeue && commit_begin_write(j->daemon) &&
-        store_set_requeue(j->daemon->store, j->id, false, &e) < 0)
-        log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
+    struct stop s = mps_client_stop(j);
+    (void)job_rerun_after(j, &s); /* sets `requeue` */
     return true;
 }

@@ -8,6 +8,7 @@
 #define DIVVY_DAEMON_ATTEMPTS_MPS_CLIENT_H
 
 #include "core/job/reason.h"
+#include "core/job/stop.h"
 #include "host/jobdir/jobdir.h"
 
 struct daemon;
@@ -31,8 +32,8 @@ bool mps_client_was_refused(const struct job *j);
 /* For an attempt whose server has failed: */
 /* Is it known to have caused the fault? MPS itself does not say which client did. */
 bool mps_client_caused_fault(const struct job *j);
-/* A batch job without --no-requeue, which no MPS failure has requeued before. */
-bool mps_client_may_requeue(const struct job *j);
+/* Its stop. That is final if it caused the fault, or an MPS failure has requeued it before. */
+struct stop mps_client_stop(const struct job *j);
 void mps_client_add_cause(const struct job *j, struct reason *why);
 
 /* As faults_classify_exit. Returns false if MPS has nothing to do with the exit. */

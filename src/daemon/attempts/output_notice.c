@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "base/log.h"
-#include "core/messages/reason.h"
 #include "daemon/attempts/attempts.h"
 #include "daemon/jobs/jobs.h"
 
@@ -41,34 +40,4 @@ void attempt_drop_note(const struct job *j)
     auto_close int dir = -1;
     if (open_dir(j, &dir, NULL) == 0)
         jobdir_drop_note(dir);
-}
-
-/* A job that did not return borrowed memory has had its grace period, and gets none by its QOS. */
-static void note_missed_recall(const struct job *j, struct jobdir_notice *n)
-{
-    AUTO(text) struct text t = TEXT_INIT;
-    struct reason why;
-    job_why(j, &why);
-    if (!why.count || why.clauses[0].code != REASON_RECALL_MISSED)
-        return;
-    text_add(&t, "this job was ");
-    format_reason_as(&t, &why, WORDING_STANDARD, clock_now());
-    *n = (struct jobdir_notice){ .signal = 0 };
-    text_fit(n->note, sizeof n->note, t.buf);
-}
-
-/* A program killed for exceeding its GPU share prints no error of its own. */
-void attempt_end_note(const struct job *j, struct jobdir_notice *n)
-{
-    note_missed_recall(j, n);
-    if (j->attempt->stop_reason != JOBDIR_STOP_MEMORY || !j->reason)
-        return;
-    AUTO(text) struct text cause = TEXT_INIT;
-    struct reason why;
-    if (reason_from_json(j->why, &why, NULL) == 0)
-        format_reason_as(&cause, &why, WORDING_STANDARD, clock_now());
-    auto_free char *text =
-        text_fmt("this job was killed: GPU memory limit exceeded (%s); request more with --gpu-mem",
-                 cause.len ? cause.buf : j->reason);
-    text_fit(n->note, sizeof n->note, text);
 }

@@ -9,6 +9,7 @@
 #include "daemon/daemon.h"
 #include "daemon/gpus/gpus.h"
 #include "daemon/jobs/jobs.h"
+#include "daemon/jobs/stop.h"
 #include "daemon/store/preemptions.h"
 
 #define LOAD_US (10 * CLOCK_MINUTE) /* for a restarted program to reach its former size */
@@ -83,7 +84,7 @@ static bool has_failed(const struct job *j)
 {
     const struct attempt *a = j->attempt;
     if (j->verdict == JOB_OOM)
-        return a->stop_reason == JOBDIR_STOP_MEMORY;
+        return a->stopped_by.rule == STOP_GPU_SHARE;
     return j->verdict == JOB_FAILED && (a->exit.kind == EXIT_CODE || a->exit.kind == EXIT_SIGNAL);
 }
 
@@ -108,7 +109,7 @@ bool recall_classify_exit(struct job *j, struct reason *why)
     log_line(LOG_NOTE, "job %" PRIu64 " of %s: %s", j->id, j->user, words.buf);
     preempt_record(j, claimant, other ? other->user : "");
     j->verdict = JOB_PREEMPTED;
-    a->requeue = faults_may_requeue_displaced(j);
+    (void)job_rerun_after_rule(j, STOP_DISPLACED); /* sets `requeue` */
     return true;
 }
 

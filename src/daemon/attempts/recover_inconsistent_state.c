@@ -7,9 +7,11 @@
 
 #include "base/log.h"
 #include "base/strv.h"
+#include "core/messages/stop.h"
 #include "daemon/attempts/attempts.h"
 #include "daemon/gpus/gpus.h"
 #include "daemon/jobs/jobs.h"
+#include "daemon/jobs/stop.h"
 #include "core/job/charge.h"
 #include "daemon/jobs/share_borrowing_state.h"
 #include "daemon/jobs/unknown_result.h"
@@ -50,9 +52,8 @@ static void end_without_slice(struct job *j, const struct placement_item *gone)
     allocation_add_text(&where, &gone->part);
     text_fit(c.text, sizeof c.text, where.buf);
     reason_add(&why, &c);
-    log_line(LOG_WARN, "stopping job %" PRIu64 " of %s: its slice %s is gone", j->id, j->user,
-             where.buf);
-    (void)job_stop(j, JOB_FAILED, JOBDIR_STOP_CANCEL, &why); /* a failed write reloads the state */
+    struct stop s = stop_by_rule(STOP_GPU_FAULT);
+    (void)job_stop(j, &s, &why, NULL); /* a failed write reloads the state */
 }
 
 /* Slices created after the backup look like another program's, which Divvy never removes. */
@@ -327,10 +328,12 @@ static bool try_adopt(struct daemon *d, uint64_t id, int dir, uint32_t number)
 
 static void stop_orphan(struct daemon *d, int dir, uint64_t job_id, uint32_t attempt)
 {
-    log_line(LOG_WARN,
-             "attempt %" PRIu64 ".%u is running but is not in the database; it is being stopped",
-             job_id, attempt);
-    (void)jobdir_stop(dir, JOBDIR_STOP_CANCEL, NULL, NULL); /* swept again at the next start */
+    AUTO(text) struct text sentence = TEXT_INIT;
+    struct jobdir_notice notice = { .signal = 0 };
+    format_stop(&sentence, STOP_UNKNOWN_ATTEMPT, "it is running but is not in the database", false);
+    text_fit(notice.note, sizeof notice.note, sentence.buf);
+    log_line(LOG_WARN, "attempt %" PRIu64 ".%u: %s", job_id, attempt, sentence.buf);
+    (void)jobdir_stop(dir, JOBDIR_STOP_CANCEL, &notice, NULL); /* swept again at the next start */
     ARRAY_ROOM(d->orphans, d->orphan_alloc, d->orphan_count + 1);
     d->orphans[d->orphan_count++] = (struct orphan_attempt){ job_id, attempt };
 }

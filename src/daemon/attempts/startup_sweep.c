@@ -5,6 +5,7 @@
 #include "daemon/attempts/attempts.h"
 #include "daemon/attempts/recall_failure.h"
 #include "daemon/jobs/jobs.h"
+#include "daemon/jobs/stop.h"
 #include "daemon/jobs/unknown_result.h"
 #include "daemon/store/backup.h"
 
@@ -41,12 +42,11 @@ void attempts_sweep(struct daemon *d)
     for (size_t i = jobs_active_count(d); i > 0; i--)
         if (i <= jobs_active_count(d)) {
             struct job *j = jobs_active(d, i - 1);
+            if (j->state == JOB_ENDING)
+                job_stop_restore(j);
             attempt_reconcile(j);
             if (j->attempt && j->state == JOB_ENDING && !j->attempt->exit_seen_boot_us) {
                 j->attempt->stop = true; /* the previous divvyd's request may be lost */
-                j->attempt->stop_reason = j->verdict == JOB_PREEMPTED ? JOBDIR_STOP_PREEMPT
-                                          : j->verdict == JOB_OOM     ? JOBDIR_STOP_MEMORY
-                                                                      : JOBDIR_STOP_CANCEL;
                 job_defer_action(j);
                 /* likewise for a changed time limit */
             } else if (j->attempt && j->state == JOB_RUNNING) {

@@ -11,6 +11,7 @@
 #include "daemon/layouts/layouts.h"
 #include "daemon/queue/queue.h"
 #include "daemon/api/route.h"
+#include "daemon/jobs/stop.h"
 
 #define LOAN_ID(ordinal) ((uint64_t)INT64_MAX - (ordinal))
 #define UNSEEN_LOAN_US (30 * CLOCK_MINUTE) /* for a client in another PID namespace */
@@ -41,7 +42,7 @@ static void end_job_if_due(const struct benchmark *b, struct job *j)
     if (j->state == JOB_PENDING && b->has_gpu)
         benchmark_fail_job(j);
     else if (!ending && client_is_gone(b))
-        (void)job_cancel(j, j->user, NULL); /* a failed write reloads the state */
+        (void)job_cancel(j, STOP_CLIENT_LOST, j->user, NULL); /* a failed write reloads the state */
 }
 
 static void tick(struct daemon *d, struct benchmark *b)

@@ -9,6 +9,7 @@
 #include "daemon/queue/queue.h"
 #include "daemon/reconfig/blockers.h"
 #include "daemon/api/route.h"
+#include "daemon/jobs/stop.h"
 
 static bool is_tenant_of(const struct job *j, const struct benchmark *b)
 {
@@ -25,7 +26,7 @@ bool tenants_cancel(struct daemon *d, const struct benchmark *b)
             continue;
         left = true;
         if (j->state != JOB_ENDING && !j->attempt->reconfig.cancelled)
-            (void)job_cancel(j, "divvyd", NULL); /* a failed write reloads the state */
+            (void)job_cancel(j, STOP_CANCEL, "divvyd", NULL); /* a failed write reloads the state */
     }
     return !left;
 }

@@ -17,6 +17,7 @@
 #include "daemon/children/children.h"
 #include "daemon/health/internal.h"
 #include "daemon/jobs/jobs.h"
+#include "daemon/jobs/stop.h"
 #include "host/driver/create_device_nodes.h"
 
 #define LIMIT_US (30 * CLOCK_SECOND)
@@ -493,7 +494,8 @@ static void resume_launch(struct job *j)
     a->cuda.delays_launch = false;
     reason_add(&why, &(struct reason_clause){ .code = REASON_RETRIED });
     faults_add_cuda_failure(j, &why);
-    if (!failed || job_requeue(j, &why, NULL) == 0) /* a failed write reloads the state */
+    struct stop s = stop_by_rule(STOP_NOT_READY);
+    if (!failed || job_stop(j, &s, &why, NULL) == 0) /* a failed write reloads the state */
         attempt_reconcile(j);
 }
 

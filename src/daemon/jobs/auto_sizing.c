@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "core/efficiency/auto_size.h"
 #include "daemon/jobs/internal.h"
+#include "daemon/jobs/stop.h"
 #include "daemon/store/job_update.h"
 
 /* ---- pending jobs ---- */
@@ -82,7 +83,6 @@ static bool ran_out_of_memory(const struct job *j)
 
 bool auto_sizing_on_exit(struct job *j, struct reason *why)
 {
-    AUTO(job_spec) struct job_spec spec = { .name = NULL };
     struct attempt *a = j->attempt;
     if (!j->request.auto_mem || !a->place.count || !commit_begin_write(j->daemon))
         return false;
@@ -92,13 +92,11 @@ bool auto_sizing_on_exit(struct job *j, struct reason *why)
     if (!auto_sizing_may_rerun(j) || !ran_out_of_memory(j))
         return false;
     set_estimate(j, auto_size_after_shortage(j->gpu_estimate, had, &a->exit));
-    if (store_job_spec(j->daemon->store, j->id, &spec, NULL) < 0 || spec.no_requeue)
+    if (!job_rerun_after_rule(j, STOP_AUTO_SIZE))
         return false;
     reason_add(why,
                &(struct reason_clause){ .code = REASON_AUTO_TOO_SMALL, .max = had->mem_bytes });
     j->auto_rerun = true; /* saved with that reason */
-    a->requeue = true;
-    a->requeue_requested = false;
     return true;
 }
 

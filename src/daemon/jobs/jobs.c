@@ -441,128 +441,10 @@ bool job_transition(struct job *j, enum job_event ev, const struct reason *why)
     return true;
 }
 
-bool job_stop(struct job *j, enum job_state verdict, enum jobdir_stop how, const struct reason *why)
-{
-    j->verdict = verdict;
-    if (!job_transition(j, JOB_EV_STOP, why))
-        return false;
-    sched_mark_leaving(j->daemon->sched, j->id);
-    j->attempt->stop = true;
-    j->attempt->stop_reason = how;
-    job_defer_action(j);
-    return true;
-}
-
-/* Records the cancellation at once, because the MIG step in progress may outlive this divvyd. */
-static bool cancel_preparing(struct job *j, const struct reason *why)
-{
-    struct daemon *d = j->daemon;
-    struct err e = ERR_INIT;
-    if (!commit_begin_write(d))
-        return false;
-    if (job_awaits_memory(j)) {
-        job_end_memory_wait(j);
-        j->verdict = JOB_CANCELLED;
-        return job_transition(j, JOB_EV_DROP, why);
-    }
-    if (job_write(j, JOB_PREPARING, JOB_CANCELLED, why, clock_now(), &e) < 0) {
-        log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
-        return false;
-    }
-    if (j->attempt->reconfig.open)
-        reconfig_cancel(d, &j->attempt->reconfig);
-    return true;
-}
-
-/* Cancels a job that is being stopped in order to be requeued. */
-static bool cancel_requeue(struct job *j, const struct reason *why)
-{
-    struct daemon *d = j->daemon;
-    struct err e = ERR_INIT;
-    if (!commit_begin_write(d))
-        return false;
-    j->verdict = JOB_CANCELLED;
-    if (store_set_requeue(d->store, j->id, false, &e) < 0 ||
-        job_write(j, JOB_ENDING, j->verdict, why, clock_now(), &e) < 0) {
-        log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
-        return false;
-    }
-    j->attempt->requeue = false;
-    j->attempt->stop = true; /* cut its grace period short */
-    j->attempt->stop_reason = JOBDIR_STOP_CANCEL;
-    job_defer_action(j);
-    return true;
-}
-
-int job_stop_and_requeue(struct job *j, enum job_state verdict, enum jobdir_stop how,
-                         const struct reason *why, struct err *e)
-{
-    struct daemon *d = j->daemon;
-    if (!commit_begin_write(d))
-        return commit_write_error(d, e);
-    bool requeues = !job_is_replica(&j->facts); /* its service decides what follows */
-    int r = store_set_requeue(d->store, j->id, requeues, e);
-    if (r < 0)
-        return r;
-    j->attempt->requeue = j->attempt->requeue_requested = requeues;
-    return job_stop(j, verdict, how, why) ? 0 : err_set(e, -EIO, "cannot write to the database");
-}
-
-int job_requeue(struct job *j, const struct reason *why, struct err *e)
-{
-    if (j->state != JOB_STARTING && j->state != JOB_RUNNING)
-        return err_set(e, -EBUSY, "job %s is %s; only running jobs can be requeued",
-                       job_label(&j->facts).text, job_state_name(j->state));
-    return job_stop_and_requeue(j, JOB_CANCELLED, JOBDIR_STOP_CANCEL, why, e);
-}
-
 bool job_may_retry(const struct job *j)
 {
     return j->retried < j->retries &&
            (j->verdict == JOB_FAILED || j->verdict == JOB_OOM || j->verdict == JOB_LOST);
-}
-
-/* Saved with the cancellation. The command may already have failed, unknown to divvyd. */
-static void forfeit_retries(struct job *j)
-{
-    j->retries = j->retried;
-    j->auto_rerun = j->request.auto_mem;
-}
-
-bool job_cancel(struct job *j, const char *who, struct err *e)
-{
-    struct reason why = { .count = 0 };
-    struct reason_clause by = { .code = REASON_CANCELLED };
-    bool done = true;
-    text_fit(by.user, sizeof by.user, who);
-    reason_add(&why, &by);
-    switch (j->state) {
-    case JOB_PENDING:
-        j->verdict = JOB_CANCELLED;
-        done = job_transition(j, JOB_EV_DROP, &why);
-        break;
-    case JOB_PREPARING:
-        done = cancel_preparing(j, &why);
-        break;
-    case JOB_STARTING:
-    case JOB_RUNNING:
-        forfeit_retries(j);
-        done = job_stop(j, JOB_CANCELLED, JOBDIR_STOP_CANCEL, &why);
-        break;
-    case JOB_ENDING:
-        if (j->attempt->requeue || job_may_retry(j) ||
-            (auto_sizing_may_rerun(j) && j->verdict != JOB_COMPLETED)) {
-            forfeit_retries(j);
-            done = cancel_requeue(j, &why);
-            break;
-        } /* fall through */
-    default:
-        err_set(e, -EALREADY, "job %s is already ending", job_label(&j->facts).text);
-        return false;
-    }
-    if (!done)
-        commit_write_error(j->daemon, e);
-    return done;
 }
 
 void job_ready(struct job *j)
@@ -581,11 +463,13 @@ bool job_unplace(struct job *j)
     return job_transition(j, JOB_EV_UNREADY, &nothing);
 }
 
+/* A job that was preempted while it was preparing only gives up its placement. */
 void job_launch(struct job *j)
 {
-    if (job_transition(j, JOB_EV_READY, NULL)) {
+    if (j->attempt->preempted_for) {
+        (void)job_unplace(j); /* a failed write reloads the state */
+    } else if (job_transition(j, JOB_EV_READY, NULL)) {
         j->attempt->launch = true;
         job_defer_action(j);
-        preempt_ready(j);
     }
 }

@@ -1,10 +1,10 @@
 /*
  * jobs.h - the in-memory table of pending and running jobs.
  *
- * A job stays in memory until it ends, and changes state only through job_transition. eligibility.c
- * decides whether it may be scheduled, accounts.c which account pays for it, and accounting.c
- * records its usage. The record of its current attempt is defined here; attempts/ manages the
- * attempt's processes.
+ * A job stays in memory until it ends, and changes state only through job_transition. stop.h stops
+ * it, eligibility.c decides whether it may be scheduled, accounts.c which account pays for it, and
+ * accounting.c records its usage. The record of its current attempt is defined here; attempts/
+ * manages the attempt's processes.
  */
 #ifndef DIVVY_DAEMON_JOBS_JOBS_H
 #define DIVVY_DAEMON_JOBS_JOBS_H
@@ -20,6 +20,7 @@
 #include "core/job/dependency.h"
 #include "core/proto/lease.h"
 #include "core/job/start_estimate_accuracy.h"
+#include "core/job/stop.h"
 #include "core/sched/sched.h"
 #include "daemon/store/jobs.h"
 #include "daemon/store/usage_ledger.h"
@@ -102,16 +103,17 @@ struct attempt {
     bool limit;   /* after the commit: send the time limit to the supervisor */
     bool remove;  /* after the commit: remove the job directory */
     bool faulted; /* one of its GPUs failed: the time is not charged */
-    struct attempt_fault fault; /* last fault on one of its allocations */
-    bool requeue;               /* requeue the job once its GPUs are released */
-    bool later;                 /* with `requeue`: delay the retry */
-    uint64_t preempted_for;     /* the job that preempts it; 0: none */
-    bool unlocked;              /* any GPU clocks that it locked have been reset */
-    bool requeue_requested;     /* the requeue was requested, not an automatic retry */
-    bool signals;               /* its supervisor supports forwarding signals */
-    bool reported_gpu_oom;      /* gpu_oom of its `exit` file */
-    bool unit_requested;        /* a systemd StartUnit request is pending */
-    enum jobdir_stop stop_reason;
+    struct attempt_fault fault;     /* last fault on one of its allocations */
+    bool requeue;                   /* requeue the job once its GPUs are released */
+    bool later;                     /* with `requeue`: delay the retry */
+    uint64_t preempted_for;         /* the job that preempts it; 0: none */
+    bool unlocked;                  /* any GPU clocks that it locked have been reset */
+    bool requeue_requested;         /* the requeue was requested, not an automatic retry */
+    bool signals;                   /* its supervisor supports forwarding signals */
+    bool reported_gpu_oom;          /* gpu_oom of its `exit` file */
+    bool unit_requested;            /* a systemd StartUnit request is pending */
+    struct stop stopped_by;         /* what divvyd stops it for; rule STOP_NONE: it does not */
+    int64_t orphans_kill_boot_us;   /* when a dead supervisor's processes get SIGKILL; 0: unset */
     struct attempt_samples samples; /* observed GPU usage */
     uint64_t samples_peak_saved;    /* peak memory as last saved in the database */
     int64_t samples_saved_us;       /* boot time of that save */
@@ -242,7 +244,6 @@ int job_write(struct job *j, enum job_state state, enum job_state verdict, const
 bool job_unplace(struct job *j);
 /* True if the attempt's verdict is a failure, and --retries allows another attempt. */
 bool job_may_retry(const struct job *j);
-bool job_cancel(struct job *j, const char *who, struct err *e);
 /*
  * Call once the job's GPUs and slices exist. It is launched after the commit, unless it was
  * preempted in the meantime or has to wait for borrowed memory (share_borrowing_state.h).
@@ -250,16 +251,6 @@ bool job_cancel(struct job *j, const char *who, struct err *e);
 void job_ready(struct job *j);
 /* The same, once that wait is over. */
 void job_launch(struct job *j);
-/* Stops a starting or running job, which then ends as `verdict`. False: the write failed. */
-bool job_stop(struct job *j, enum job_state verdict, enum jobdir_stop how,
-              const struct reason *why);
-/* Like job_stop, but any job except a replica returns to its old queue position. */
-int job_stop_and_requeue(struct job *j, enum job_state verdict, enum jobdir_stop how,
-                         const struct reason *why, struct err *e);
-/*
- * Stops a starting or running job and requeues it at its old position. `why` names the requester.
- */
-int job_requeue(struct job *j, const struct reason *why, struct err *e);
 /* Sends the job's notifications. `words` and `why` may be NULL. */
 void job_notify_reason(const struct job *j, enum notification_kind kind, const char *words,
                        const struct reason *why);
@@ -377,10 +368,6 @@ int eligibility_check(struct daemon *d, const struct job_spec *s, struct err *e)
 void preempt_for_others(struct daemon *d, struct now now);
 /* Adds a preemption for job `by` (0: unknown) of `user` to the history of the job's attempt. */
 void preempt_record(const struct job *j, uint64_t by, const char *user);
-/* Stops a job that has just become ready if it was preempted while preparing. */
-void preempt_ready(struct job *j);
-/* The warning signal and grace period that a preempted job gets before SIGTERM, by its QOS. */
-struct jobdir_notice preempt_notice(const struct job *j);
 
 /* ---- accounting.c ---- */
 

@@ -7,19 +7,8 @@
 
 #include "base/log.h"
 #include "daemon/jobs/jobs.h"
+#include "daemon/jobs/stop.h"
 #include "daemon/store/preemptions.h"
-
-/* NOLINTNEXTLINE(misc-redundant-expression): two modules define these independently */
-_Static_assert(QOS_GRACE_MAX_US <= JOBDIR_GRACE_MAX_US,
-               "supervisors must accept any QOS grace period");
-
-struct jobdir_notice preempt_notice(const struct job *j)
-{
-    const struct qos *q = divvyd_config_qos(&j->daemon->config, j->qos);
-    if (!q || q->preempt != PREEMPT_SIGNAL || j->attempt->stop_reason != JOBDIR_STOP_PREEMPT)
-        return (struct jobdir_notice){ .signal = 0 };
-    return (struct jobdir_notice){ .signal = q->signal, .grace_us = q->grace_us };
-}
 
 /* The preemption mode of the job's QOS. Without a QOS, it is never preempted. */
 static int preempt_mode(const struct job *j)
@@ -37,32 +26,22 @@ void preempt_record(const struct job *j, uint64_t by, const char *user)
         log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
 }
 
-/* A preparing job is stopped once it is ready, and its new slices are kept. */
-static void stop(struct job *j, uint64_t by)
+/* A preparing job returns to the queue once it is ready, and its new slices are kept. */
+static void stop(struct job *j, const struct job *waiting)
 {
-    const struct job *other = jobs_find(j->daemon, by);
+    struct stop s = stop_by_rule(STOP_PREEMPTION);
+    s.for_job = waiting->id;
+    s.final = preempt_mode(j) == PREEMPT_CANCEL;
     struct reason why = { .count = 0 };
-    struct reason_clause c = { .code = REASON_PREEMPTED, .job = by };
-    text_fit(c.user, sizeof c.user, other ? other->user : "");
-    text_fit(c.text, sizeof c.text, other ? other->name : "");
+    struct reason_clause c = { .code = REASON_PREEMPTED, .job = waiting->id };
+    text_fit(c.user, sizeof c.user, waiting->user);
+    text_fit(c.text, sizeof c.text, waiting->name);
     reason_add(&why, &c);
-    j->attempt->preempted_for = by;
+    j->attempt->preempted_for = waiting->id;
     if (job_awaits_memory(j)) /* it gives up its placement with the next inventory */
         gpus_changed(j->daemon);
-    if (j->state == JOB_PREPARING)
-        return;
-    preempt_record(j, by, other ? other->user : "");
-    /* a failed write reloads the state */
-    if (preempt_mode(j) == PREEMPT_CANCEL)
-        (void)job_stop(j, JOB_PREEMPTED, JOBDIR_STOP_PREEMPT, &why);
-    else
-        (void)job_stop_and_requeue(j, JOB_PREEMPTED, JOBDIR_STOP_PREEMPT, &why, NULL);
-}
-
-void preempt_ready(struct job *j)
-{
-    if (j->attempt && j->attempt->preempted_for)
-        stop(j, j->attempt->preempted_for);
+    else if (j->state == JOB_PREPARING || job_stop(j, &s, &why, NULL) == 0)
+        preempt_record(j, waiting->id, waiting->user);
 }
 
 void preempt_for_others(struct daemon *d, struct now now)
@@ -70,10 +49,11 @@ void preempt_for_others(struct daemon *d, struct now now)
     struct sched_preemption p;
     if (sched_preempt(d->sched, gpus_cached_inventory(d), now, &p) <= 0)
         return;
-    for (size_t i = 0; i < p.count; i++) {
+    const struct job *waiting = jobs_find(d, p.job_id);
+    for (size_t i = 0; waiting && i < p.count; i++) {
         struct job *j = jobs_find(d, p.victims[i]);
         if (j && j->attempt)
-            stop(j, p.job_id);
+            stop(j, waiting);
     }
     sched_preemption_done(&p);
 }

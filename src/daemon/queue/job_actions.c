@@ -7,6 +7,7 @@
 
 #include "base/log.h"
 #include "daemon/jobs/jobs.h"
+#include "daemon/jobs/stop.h"
 #include "daemon/jobs/unknown_result.h"
 #include "daemon/users/users.h"
 #include "daemon/queue/queue.h"
@@ -78,28 +79,6 @@ static int release(struct job *j, const struct api_caller *who, struct err *e)
     return set_hold(j, JOB_HOLD_NONE, e);
 }
 
-static int requeue(struct job *j, const struct api_caller *who, struct err *e)
-{
-    struct daemon *d = j->daemon;
-    AUTO(job_spec) struct job_spec spec = { .name = NULL };
-    struct reason why = { .count = 0 };
-    struct reason_clause by = { .code = REASON_REQUEUED };
-    int r = store_job_spec(d->store, j->id, &spec, e);
-    if (r < 0)
-        return r;
-    if (spec.no_requeue)
-        return err_set(e, -EINVAL, "job %s was submitted with --no-requeue",
-                       job_label(&j->facts).text);
-    if (spec.attached)
-        return err_set(e, -EINVAL,
-                       "job %s was started with divvy run and cannot be requeued, because its "
-                       "terminal would close",
-                       job_label(&j->facts).text);
-    text_fit(by.user, sizeof by.user, user_name(d, who->uid));
-    reason_add(&why, &by);
-    return job_requeue(j, &why, e);
-}
-
 /* Signals are delivered at once and are not stored in the database. */
 static int send_signal(const struct job *j, const struct job_signal *s, struct err *e)
 {
@@ -124,7 +103,7 @@ static int act_on(struct action *a, struct job *j, struct err *e)
         return e->code;
     switch (a->what) {
     case JOB_ACTION_CANCEL:
-        return job_cancel(j, user_name(a->daemon, a->who->uid), e) ? 0 : e->code;
+        return job_cancel(j, STOP_CANCEL, user_name(a->daemon, a->who->uid), e) ? 0 : e->code;
     case JOB_ACTION_HOLD:
         return hold(j, a->who, e);
     case JOB_ACTION_RELEASE:
@@ -132,13 +111,13 @@ static int act_on(struct action *a, struct job *j, struct err *e)
     case JOB_ACTION_SIGNAL:
         return send_signal(j, a->signal, e);
     case JOB_ACTION_REQUEUE_HOLD: {
-        int r = j->state == JOB_PENDING ? 0 : requeue(j, a->who, e);
+        int r = j->state == JOB_PENDING ? 0 : job_requeue(j, user_name(a->daemon, a->who->uid), e);
         return r < 0 ? r : hold(j, a->who, e);
     }
     case JOB_ACTION_REQUEUE:
         break;
     }
-    return requeue(j, a->who, e);
+    return job_requeue(j, user_name(a->daemon, a->who->uid), e);
 }
 
 /* Only the first failure is reported, so the others need no query for the job's label. */

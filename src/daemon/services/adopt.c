@@ -3,6 +3,7 @@
  * current (store/recovery/live_copies.h), and only jobs of the backup's time are left over.
  */
 #include "daemon/services/internal.h"
+#include "daemon/jobs/stop.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -123,7 +124,7 @@ static void cancel_stray(struct job *j)
 {
     uint64_t id = j->id;
     auto_free char *service = text_dup(j->service); /* a pending job is freed at once */
-    if (job_cancel(j, "divvyd", NULL))
+    if (job_cancel(j, STOP_UNKNOWN_ATTEMPT, "divvyd", NULL))
         log_line(LOG_WARN, "cancelled job %" PRIu64 ": service %s has no record of it", id,
                  service);
 }

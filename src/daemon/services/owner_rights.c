@@ -8,6 +8,7 @@
 
 #include "base/log.h"
 #include "daemon/users/users.h"
+#include "daemon/jobs/stop.h"
 
 #define CHECK_US CLOCK_SECOND /* the lookups behind it are cached for a minute */
 
@@ -37,7 +38,7 @@ static bool cancel_queued_jobs(struct service *s)
 {
     for (size_t i = 0; i < s->state.count; i++) {
         struct job *j = replica_live_job(s, &s->state.replicas[i]);
-        if (j && j->state == JOB_PENDING && !job_cancel(j, "its service", NULL))
+        if (j && j->state == JOB_PENDING && !job_cancel(j, STOP_SERVICE, "its service", NULL))
             return false;
     }
     return true;

@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "core/messages/reason.h"
 #include "daemon/attempts/attempts.h"
+#include "daemon/jobs/stop.h"
 
 static void set_note(struct replica *r, const char *note)
 {
@@ -94,7 +95,7 @@ static void cancel(struct service *s, const struct replica *r, const char *note)
     struct job *j = replica_live_job(s, r);
     if (j && note && j->state == JOB_RUNNING)
         attempt_note(j, note);
-    if (j && !job_cancel(j, "its service", &e) && e.code != -EALREADY)
+    if (j && !job_cancel(j, STOP_SERVICE, "its service", &e) && e.code != -EALREADY)
         log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
 }
 

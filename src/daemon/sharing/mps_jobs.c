@@ -9,6 +9,7 @@
 #include "daemon/attempts/mps_client.h"
 #include "daemon/daemon.h"
 #include "daemon/jobs/jobs.h"
+#include "daemon/jobs/stop.h"
 #include "daemon/sharing/mps_servers.h"
 
 /* How long a failure explains the exit of a job that was left running. */
@@ -54,21 +55,15 @@ static void add_note(const struct job *j, const struct reason *why, const char *
 
 static void end_or_warn(struct job *j)
 {
+    struct stop s = mps_client_stop(j);
     struct reason why = { .count = 0 };
+    if (job_would_rerun(j, &s))
+        reason_add(&why, &(struct reason_clause){ .code = REASON_RETRIED });
     mps_client_add_cause(j, &why);
-    if (j->attached || mps_client_caused_fault(j)) {
+    if (j->attached || mps_client_caused_fault(j))
         add_note(j, &why, "CUDA programs that were running must be started again");
-    } else if (mps_client_may_requeue(j)) {
-        struct reason retry = { .count = 0 };
-        reason_add(&retry, &(struct reason_clause){ .code = REASON_RETRIED });
-        mps_client_add_cause(j, &retry);
-        add_note(j, &why, "this job is requeued");
-        /* a failed write reloads the state, and the failure is still there */
-        (void)job_stop_and_requeue(j, JOB_FAILED, JOBDIR_STOP_CANCEL, &retry, NULL);
-    } else {
-        add_note(j, &why, "this job is stopped");
-        (void)job_stop(j, JOB_FAILED, JOBDIR_STOP_CANCEL, &why); /* likewise */
-    }
+    else /* a failed write reloads the state, and the failure is still there */
+        (void)job_stop(j, &s, &why, NULL);
 }
 
 /* True until the driver child has had the time to say which of several clients caused a fault. */

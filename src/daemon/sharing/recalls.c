@@ -13,18 +13,12 @@
 #include "daemon/attempts/attempts.h"
 #include "daemon/gpus/gpus.h"
 #include "daemon/jobs/jobs.h"
+#include "daemon/jobs/stop.h"
 #include "daemon/sharing/borrowing.h"
 #include "daemon/sharing/internal.h"
 
 #define UNSENT                                                                                     \
     "; --recall-signal was not sent, because none of its processes on that GPU handles it"
-
-static bool may_requeue(const struct job *j)
-{
-    AUTO(job_spec) struct job_spec spec = { .name = NULL };
-    return !j->attached && store_job_spec(j->daemon->store, j->id, &spec, NULL) == 0 &&
-           !spec.no_requeue;
-}
 
 /* The job's open recall on that GPU, or NULL. */
 static const struct borrow_recall *recall_on(const struct job *j, const char *gpu_uuid)
@@ -41,8 +35,9 @@ static struct reason_clause clause_of(const struct job *j, size_t index, uint64_
     const struct share_record *r = &j->attempt->shares->items[index];
     uint64_t keep = r->borrow.recall.keep_bytes;
     bool known = used_bytes != SHARE_USED_UNKNOWN && used_bytes > keep;
+    struct stop s = stop_by_rule(STOP_RECALL);
     return (struct reason_clause){
-        .code = may_requeue(j) ? REASON_RECALL_REQUEUES : REASON_RECALL_ENDS,
+        .code = job_would_rerun(j, &s) ? REASON_RECALL_REQUEUES : REASON_RECALL_ENDS,
         .gpu = j->attempt->place.items[index].ordinal,
         .job = r->recalled_for,
         .requested = known ? used_bytes - keep : 0,
@@ -119,21 +114,15 @@ void recall_withdraw(struct job *j, size_t index, bool returned)
 /* A failed write reloads the state, and the next decision repeats this. */
 void recall_evict(struct job *j, size_t index, uint64_t used_bytes)
 {
-    AUTO(text) struct text t = TEXT_INIT;
     struct reason why = { .count = 1, .clauses = { clause_of(j, index, used_bytes) } };
     struct reason_clause *c = &why.clauses[0];
     const struct job *other = jobs_find(j->daemon, c->job);
-    bool requeues = c->code == REASON_RECALL_REQUEUES;
-    if (j->state != JOB_RUNNING && j->state != JOB_STARTING)
-        return;
+    struct stop s = stop_by_rule(STOP_RECALL);
+    s.for_job = c->job;
     c->code = REASON_RECALL_MISSED;
-    format_reason_as(&t, &why, WORDING_STANDARD, clock_now());
-    log_line(LOG_NOTE, "stopping job %" PRIu64 " of %s: %s", j->id, j->user, t.buf);
+    if (job_stop(j, &s, &why, NULL) < 0)
+        return;
     preempt_record(j, c->job, other ? other->user : "");
-    if (requeues)
-        (void)job_stop_and_requeue(j, JOB_PREEMPTED, JOBDIR_STOP_PREEMPT, &why, NULL);
-    else
-        (void)job_stop(j, JOB_PREEMPTED, JOBDIR_STOP_PREEMPT, &why);
     gpus_changed(j->daemon);
 }
 

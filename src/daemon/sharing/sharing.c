@@ -10,6 +10,7 @@
 #include "daemon/attempts/attempts.h"
 #include "daemon/gpus/gpus.h"
 #include "daemon/jobs/jobs.h"
+#include "daemon/jobs/stop.h"
 #include "daemon/sharing/arbiters.h"
 #include "daemon/sharing/internal.h"
 #include "daemon/sharing/shim_internal.h"
@@ -157,15 +158,13 @@ static void withdraw_warning(struct job *j, struct sharing_job *s)
 
 static void end(struct job *j, const struct sharing_job *s)
 {
-    AUTO(text) struct text words = TEXT_INIT;
+    struct stop stop = stop_by_rule(STOP_GPU_SHARE);
     struct reason why = { .count = 0 };
     reason_add(&why, &(struct reason_clause){ .code = REASON_OVER_SHARE,
                                               .gpu = s->ordinal,
                                               .used = s->seat.held_bytes,
                                               .max = s->seat.share_limit_bytes });
-    format_reason(&words, &why, clock_now());
-    log_line(LOG_NOTE, "stopping job %" PRIu64 " of %s: %s", j->id, j->user, words.buf);
-    (void)job_stop(j, JOB_OOM, JOBDIR_STOP_MEMORY, &why); /* retried at the next check on failure */
+    (void)job_stop(j, &stop, &why, NULL); /* retried at the next check on failure */
 }
 
 static void apply_decision(struct daemon *d, struct sharing_job *s, int64_t now_us)

@@ -9,6 +9,7 @@
 #include "daemon/attempts/attempts.h"
 #include "daemon/gpus/gpus.h"
 #include "daemon/jobs/jobs.h"
+#include "daemon/jobs/stop.h"
 #include "daemon/sharing/shim_internal.h"
 
 /* Distinguishes this note from others. */
@@ -110,8 +111,8 @@ static void end(struct job *j, const struct shim_bypass *b)
     reason_add(&why, &(struct reason_clause){ .code = REASON_SHIM_BYPASSED,
                                               .gpu = b->ordinal,
                                               .count = (uint64_t)b->process.pid });
-    log_line(LOG_NOTE, "stopping job %" PRIu64 " of %s: it bypasses the CUDA shim", j->id, j->user);
-    (void)job_stop(j, JOB_CANCELLED, JOBDIR_STOP_CANCEL, &why); /* retried at the next check */
+    struct stop s = stop_by_rule(STOP_SHIM_BYPASS);
+    (void)job_stop(j, &s, &why, NULL); /* retried at the next check */
 }
 
 void shim_check_bypass(struct job *j, const char *gpu_uuid, bool may_note)

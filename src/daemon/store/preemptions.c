@@ -20,6 +20,16 @@ int store_add_preempted(struct store *s, uint64_t id, uint32_t attempt, uint64_t
     return r < 0 ? r : 0;
 }
 
+int store_remove_preempted(struct store *s, uint64_t id, uint32_t attempt, struct err *e)
+{
+    AUTO(query) struct query q = { 0 };
+    query_open(&q, s, "DELETE FROM preempted WHERE job_id = ? AND attempt = ?");
+    query_bind_u64(&q, id);
+    query_bind_int(&q, attempt);
+    int r = query_write(&q, e);
+    return r < 0 ? r : 0;
+}
+
 int store_read_preempted(struct store *s, uint64_t id, uint32_t attempt, struct preempted_row *ret,
                          struct err *e)
 {

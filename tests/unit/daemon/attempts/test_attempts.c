@@ -13,6 +13,7 @@
 #include "daemon/gpus/gpus.h"
 #include "daemon/daemon.h"
 #include "daemon/jobs/jobs.h"
+#include "daemon/jobs/stop.h"
 #include "lib/store_dir.h"
 #include "lib/three_users.h"
 
@@ -134,10 +135,13 @@ static void a_job_that_finishes_before_its_preemption_completes(void **state)
         struct job *j;
         auto_close int dir = run(false, &j);
         struct jobdir_exit x = exit_of(finished ? EXIT_CODE : EXIT_CANCELLED, 0);
-        assert_true(job_stop(j, JOB_PREEMPTED, JOBDIR_STOP_PREEMPT, NULL));
+        struct stop s = stop_by_rule(STOP_PREEMPTION);
+        assert_int_equal(job_stop(j, &s, NULL, &err), -ECANCELED); /* it serves nobody */
+        s.for_job = 99;
+        ok(job_stop(j, &s, NULL, &err));
         ok(jobdir_write_exit(dir, &x, true, &err));
         attempt_reconcile(j);
-        assert_int_equal(j->state, finished ? JOB_COMPLETED : JOB_PREEMPTED);
+        assert_int_equal(j->state, finished ? JOB_COMPLETED : JOB_PENDING);
     }
 }
 

@@ -8,6 +8,7 @@
 
 #include "lib/around_jobs.h"
 #include "lib/store_dir.h"
+#include "daemon/jobs/stop.h"
 
 static struct daemon d;
 
@@ -239,16 +240,14 @@ static void cancelling_overrides_a_requeue(void **state)
     uint64_t id = submit(NULL, NULL, false);
     begin();
     struct job *j = start(id);
-    struct reason carol = { .count = 0 };
-    reason_add(&carol, &(struct reason_clause){ .code = REASON_REQUEUED, .user = "carol" });
-    ok(job_requeue(j, &carol, &err));
+    ok(job_requeue(j, "carol", &err));
     assert_string_equal(j->reason, "requeued by carol");
     assert_int_equal(j->state, JOB_ENDING);
     assert_true(j->attempt->stop);
     restart();
     assert_true(job(id)->attempt->requeue);
-    assert_true(job_cancel(job(id), "alice", &err));
-    assert_false(job_cancel(job(id), "alice", &err));
+    assert_true(job_cancel(job(id), STOP_CANCEL, "alice", &err));
+    assert_false(job_cancel(job(id), STOP_CANCEL, "alice", &err));
     assert_int_equal(err.code, -EALREADY);
     restart();
     assert_false(job(id)->attempt->requeue);
@@ -269,7 +268,7 @@ static void a_failed_write_changes_nothing(void **state)
     begin();
     ok(store_commit(d.store, &err));
     commit_stall(&d, &full);
-    assert_false(job_cancel(job(id), "alice", &err));
+    assert_false(job_cancel(job(id), STOP_CANCEL, "alice", &err));
     assert_int_equal(err.code, -ENOSPC);
     assert_int_equal(job(id)->state, JOB_PENDING);
     assert_int_equal(told[NOTIFICATION_END], 0);

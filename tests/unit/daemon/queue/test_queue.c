@@ -24,6 +24,7 @@
 #include "daemon/sharing/borrowing.h"
 #include "daemon/sharing/mps_servers.h"
 #include "lib/store_dir.h"
+#include "daemon/jobs/stop.h"
 
 extern const struct api_route submit_routes[], job_action_routes[];
 
@@ -335,7 +336,7 @@ static void the_next_starts_when_there_is_room_for_it(void **state)
     jobs_schedule(&d);
     assert_int_equal(state_of(1), JOB_STARTING);
     assert_int_equal(state_of(2), JOB_PENDING);
-    assert_true(job_cancel(jobs_find(&d, 1), "alice", &err));
+    assert_true(job_cancel(jobs_find(&d, 1), STOP_CANCEL, "alice", &err));
     jobs_schedule(&d);
     assert_int_equal(state_of(2), JOB_PENDING); /* the first job may still hold the GPU */
     assert_true(job_transition(jobs_find(&d, 1), JOB_EV_CLEARED, NULL));
@@ -402,7 +403,7 @@ static void leaving_the_queue_triggers_scheduling(void **state)
     assert_true(d.schedule);
     assert_int_equal(act(ALICE, false, JOB_ACTION_RELEASE), 0);
     d.schedule = false;
-    assert_true(job_cancel(jobs_find(&d, 1), "alice", &err));
+    assert_true(job_cancel(jobs_find(&d, 1), STOP_CANCEL, "alice", &err));
     assert_true(d.schedule);
 }
 

@@ -1,0 +1,361 @@
+#include "daemon/jobs/stop.h"
+
+#include <errno.h>
+
+#include "core/messages/reason.h"
+#include "core/messages/stop.h"
+#include "daemon/jobs/auto_sizing.h"
+#include "daemon/jobs/internal.h"
+#include "daemon/jobs/job_log.h"
+#include "daemon/store/preemptions.h"
+
+/* NOLINTNEXTLINE(misc-redundant-expression): two modules define these independently */
+_Static_assert(QOS_GRACE_MAX_US <= JOBDIR_GRACE_MAX_US,
+               "supervisors must accept any QOS grace period");
+
+/* ---- the decision ---- */
+
+/* A job whose submission cannot be read is not started a second time. */
+static struct stop_subject subject_of(const struct job *j)
+{
+    AUTO(job_spec) struct job_spec spec = { .name = NULL };
+    struct preempted_row preempted = { .times = 0 };
+    struct store *store = j->daemon->store;
+    bool known = store_job_spec(store, j->id, &spec, NULL) == 0;
+    (void)store_read_preempted(store, j->id, 0, &preempted, NULL); /* then none is excused */
+    return (struct stop_subject){ .interactive = j->attached,
+                                  .replica = job_is_replica(&j->facts),
+                                  .no_requeue = !known || spec.no_requeue,
+                                  .requeue_on_fault = spec.requeue_on_fault,
+                                  .attempts = j->attempts - j->retried,
+                                  .preemptions = preempted.times };
+}
+
+static struct stop_decision decide(const struct job *j, const struct stop *s)
+{
+    struct stop_subject subject = subject_of(j);
+    return stop_decide(s, &subject);
+}
+
+bool job_would_rerun(const struct job *j, const struct stop *s)
+{
+    return decide(j, s).reruns;
+}
+
+/* For a stop that has been committed, whose rerun the database records. */
+static int save_rerun(struct job *j, bool reruns, struct err *e)
+{
+    struct daemon *d = j->daemon;
+    if (!commit_begin_write(d))
+        return commit_write_error(d, e);
+    int r = store_set_requeue(d->store, j->id, reruns, e);
+    if (r == 0)
+        j->attempt->requeue = j->attempt->requeue_requested = reruns;
+    return r;
+}
+
+static void revise_rerun(struct job *j, bool reruns)
+{
+    struct err e = ERR_INIT;
+    if (reruns != j->attempt->requeue_requested && save_rerun(j, reruns, &e) < 0)
+        job_log(j, LOG_ERROR, "%s", e.text);
+}
+
+bool job_rerun_after(struct job *j, const struct stop *s)
+{
+    bool reruns = job_would_rerun(j, s);
+    if (s->final) /* its cause can become known after the job was stopped for a rerun */
+        revise_rerun(j, false);
+    j->attempt->requeue = j->attempt->requeue || reruns;
+    return reruns;
+}
+
+bool job_rerun_after_rule(struct job *j, enum stop_rule rule)
+{
+    struct stop s = stop_by_rule(rule);
+    return job_rerun_after(j, &s);
+}
+
+/* ---- the sentence ---- */
+
+/* A reason may begin with what happens to the job, which the sentence says in its own words. */
+static bool begins_with_action(const struct reason *why)
+{
+    enum reason_code code = why->count > 1 ? why->clauses[0].code : REASON_NONE;
+    return code == REASON_CANCELLED || code == REASON_REQUEUED || code == REASON_RETRIED;
+}
+
+static void add_sentence(struct text *t, const struct job *j, enum stop_rule rule,
+                         const struct reason *why)
+{
+    AUTO(text) struct text words = TEXT_INIT;
+    struct reason cause = { .count = 0 };
+    for (size_t i = begins_with_action(why) ? 1 : 0; i < why->count; i++)
+        reason_add(&cause, &why->clauses[i]);
+    format_reason_as(&words, &cause, WORDING_STANDARD, clock_now());
+    format_stop(t, rule, words.len ? words.buf : job_state_name(j->verdict), j->attempt->requeue);
+}
+
+void job_stop_log(const struct job *j, enum stop_rule rule, const struct reason *why)
+{
+    AUTO(text) struct text sentence = TEXT_INIT;
+    add_sentence(&sentence, j, rule, why);
+    job_log(j, stop_by_rule(rule).author == STOP_BY_FAULT ? LOG_WARN : LOG_NOTE, "%s",
+            sentence.buf);
+}
+
+/* ---- stopping ---- */
+
+static bool can_be_stopped(const struct job *j)
+{
+    return j->state == JOB_STARTING || j->state == JOB_RUNNING;
+}
+
+/* The supervisor gets the request after the commit. A later one cuts a grace period short. */
+static void request_stop(struct job *j, const struct stop *s)
+{
+    j->attempt->stopped_by = *s;
+    j->attempt->stop = true;
+    job_defer_action(j);
+}
+
+static void log_stop(const struct job *j)
+{
+    struct reason why;
+    job_why(j, &why);
+    job_stop_log(j, j->attempt->stopped_by.rule, &why);
+}
+
+int job_stop(struct job *j, const struct stop *s, const struct reason *why, struct err *e)
+{
+    if (!can_be_stopped(j))
+        return err_set(e, -EBUSY, "job %s is not running", job_label(&j->facts).text);
+    struct stop_decision decision = decide(j, s);
+    if (!decision.allowed)
+        return err_set(e, -ECANCELED, "nobody needs job %s to stop", job_label(&j->facts).text);
+    int r = decision.reruns ? save_rerun(j, true, e) : 0;
+    if (r < 0)
+        return r;
+    j->verdict = stop_final_state(s->rule);
+    if (!job_transition(j, JOB_EV_STOP, why))
+        return commit_write_error(j->daemon, e);
+    sched_mark_leaving(j->daemon->sched, j->id);
+    request_stop(j, s);
+    log_stop(j);
+    return 0;
+}
+
+/* Only a preemption begins with the signal of the job's QOS. A recall has had its own notice. */
+static struct jobdir_notice qos_notice(const struct job *j)
+{
+    const struct qos *q = divvyd_config_qos(&j->daemon->config, j->qos);
+    if (j->attempt->stopped_by.rule != STOP_PREEMPTION || !q || q->preempt != PREEMPT_SIGNAL)
+        return (struct jobdir_notice){ .signal = 0 };
+    return (struct jobdir_notice){ .signal = q->signal, .grace_us = q->grace_us };
+}
+
+enum jobdir_stop job_stop_request(const struct job *j, struct jobdir_notice *ret_notice)
+{
+    AUTO(text) struct text sentence = TEXT_INIT;
+    struct reason why;
+    job_why(j, &why);
+    add_sentence(&sentence, j, j->attempt->stopped_by.rule, &why);
+    *ret_notice = qos_notice(j);
+    text_fit(ret_notice->note, sizeof ret_notice->note, sentence.buf);
+    if (j->verdict == JOB_PREEMPTED)
+        return JOBDIR_STOP_PREEMPT;
+    return j->verdict == JOB_OOM ? JOBDIR_STOP_MEMORY : JOBDIR_STOP_CANCEL;
+}
+
+/* ---- the outcome ---- */
+
+static void forget_preemption(const struct job *j)
+{
+    struct err e = ERR_INIT;
+    struct daemon *d = j->daemon;
+    if (j->verdict == JOB_PREEMPTED && commit_begin_write(d) &&
+        store_remove_preempted(d->store, j->id, j->attempt->number, &e) < 0)
+        job_log(j, LOG_ERROR, "%s", e.text);
+}
+
+void job_stop_settle(struct job *j, const struct job_exit *x)
+{
+    const struct stop *s = &j->attempt->stopped_by;
+    if (s->rule == STOP_NONE)
+        return;
+    struct stop_subject subject = subject_of(j);
+    subject.ended_first = stop_came_too_late(s->rule, x);
+    subject.never_ran = x->kind == EXIT_CANCELLED && !j->attempt->started_wall_us;
+    struct stop_decision decision = stop_decide(s, &subject);
+    if (subject.ended_first && !decision.allowed) {
+        job_log(j, LOG_NOTE, "it had ended before the stop reached it, and keeps its result");
+        forget_preemption(j);
+        revise_rerun(j, false);
+    } else if (subject.never_ran && decision.reruns) {
+        revise_rerun(j, true);
+    }
+}
+
+/* The rule is not stored. The reason shows it, also where an earlier release made the stop. */
+static enum stop_rule rule_of(const struct reason *why)
+{
+    const struct reason_clause *last = why->count ? &why->clauses[why->count - 1] : NULL;
+    switch (last ? last->code : REASON_NONE) {
+    case REASON_REQUEUED:
+        return STOP_REQUEUE;
+    case REASON_PREEMPTED:
+        return STOP_PREEMPTION;
+    case REASON_RECALL_MISSED:
+        return STOP_RECALL;
+    case REASON_OVER_SHARE:
+        return STOP_GPU_SHARE;
+    case REASON_IDLE:
+        return STOP_IDLE;
+    case REASON_SHIM_BYPASSED:
+        return STOP_SHIM_BYPASS;
+    case REASON_SLICE_GONE:
+        return STOP_GPU_FAULT;
+    case REASON_MPS_FAULT:
+    case REASON_MPS_FAILED:
+        return STOP_MPS_FAULT;
+    case REASON_CANCELLED:
+        return STOP_CANCEL;
+    default:
+        return STOP_NONE;
+    }
+}
+
+void job_stop_restore(struct job *j)
+{
+    struct reason why;
+    job_why(j, &why);
+    j->attempt->stopped_by = stop_by_rule(rule_of(&why));
+    j->attempt->stopped_by.for_job = why.count ? why.clauses[0].job : 0;
+}
+
+/* ---- commands ---- */
+
+static void name_requester(struct reason *why, enum reason_code code, const char *who)
+{
+    struct reason_clause by = { .code = code };
+    text_fit(by.user, sizeof by.user, who);
+    reason_add(why, &by);
+}
+
+static struct stop command_of(const struct job *j, enum stop_rule rule, const char *who)
+{
+    struct stop s = stop_by_rule(rule);
+    bool by_hand = rule == STOP_CANCEL || rule == STOP_REQUEUE;
+    if (by_hand && !text_same(who, j->user))
+        s.author = STOP_BY_ADMINISTRATOR;
+    return s;
+}
+
+static int refuse_rerun(const struct job *j, struct err *e)
+{
+    if (j->attached)
+        return err_set(e, -EINVAL,
+                       "job %s was started with divvy run and cannot be requeued, because its "
+                       "terminal would close",
+                       job_label(&j->facts).text);
+    return err_set(e, -EINVAL, "job %s was submitted with --no-requeue", job_label(&j->facts).text);
+}
+
+static bool returns_after_preemption(const struct job *j)
+{
+    return j->state == JOB_ENDING && j->verdict == JOB_PREEMPTED && j->attempt->requeue;
+}
+
+int job_requeue(struct job *j, const char *who, struct err *e)
+{
+    struct stop s = command_of(j, STOP_REQUEUE, who);
+    struct reason why = { .count = 0 };
+    if (!job_would_rerun(j, &s))
+        return refuse_rerun(j, e);
+    if (returns_after_preemption(j)) {
+        job_log(j, LOG_NOTE, "requeued by %s, which ends its grace period", who);
+        request_stop(j, &s);
+        return 0;
+    }
+    if (!can_be_stopped(j))
+        return err_set(e, -EBUSY, "job %s is %s; only running jobs can be requeued",
+                       job_label(&j->facts).text, job_state_name(j->state));
+    name_requester(&why, REASON_REQUEUED, who);
+    return job_stop(j, &s, &why, e);
+}
+
+/* Records the cancellation at once, because the MIG step in progress may outlive this divvyd. */
+static bool cancel_preparing(struct job *j, const struct reason *why)
+{
+    struct daemon *d = j->daemon;
+    struct err e = ERR_INIT;
+    if (!commit_begin_write(d))
+        return false;
+    if (job_awaits_memory(j)) {
+        job_end_memory_wait(j);
+        j->verdict = JOB_CANCELLED;
+        return job_transition(j, JOB_EV_DROP, why);
+    }
+    if (job_write(j, JOB_PREPARING, JOB_CANCELLED, why, clock_now(), &e) < 0) {
+        job_log(j, LOG_ERROR, "%s", e.text);
+        return false;
+    }
+    if (j->attempt->reconfig.open)
+        reconfig_cancel(d, &j->attempt->reconfig);
+    return true;
+}
+
+/* Cancels a job that is ending, and would run again. */
+static bool cancel_rerun(struct job *j, const struct stop *s, const struct reason *why)
+{
+    struct err e = ERR_INIT;
+    j->verdict = JOB_CANCELLED;
+    if (save_rerun(j, false, &e) < 0 ||
+        job_write(j, JOB_ENDING, j->verdict, why, clock_now(), &e) < 0) {
+        job_log(j, LOG_ERROR, "%s", e.text);
+        return false;
+    }
+    request_stop(j, s);
+    log_stop(j);
+    return true;
+}
+
+/* Saved with the cancellation. The command may already have failed, unknown to divvyd. */
+static void forfeit_retries(struct job *j)
+{
+    j->retries = j->retried;
+    j->auto_rerun = j->request.auto_mem;
+}
+
+static bool may_run_again(const struct job *j)
+{
+    if (j->attempt->requeue || job_may_retry(j))
+        return true;
+    return auto_sizing_may_rerun(j) && j->verdict != JOB_COMPLETED;
+}
+
+bool job_cancel(struct job *j, enum stop_rule rule, const char *who, struct err *e)
+{
+    struct stop s = command_of(j, rule, who);
+    struct reason why = { .count = 0 };
+    bool done = true;
+    name_requester(&why, REASON_CANCELLED, who);
+    if (j->state == JOB_PENDING) {
+        j->verdict = JOB_CANCELLED;
+        done = job_transition(j, JOB_EV_DROP, &why);
+    } else if (j->state == JOB_PREPARING) {
+        done = cancel_preparing(j, &why);
+    } else if (can_be_stopped(j)) {
+        forfeit_retries(j);
+        done = job_stop(j, &s, &why, NULL) == 0;
+    } else if (j->state == JOB_ENDING && may_run_again(j)) {
+        forfeit_retries(j);
+        done = cancel_rerun(j, &s, &why);
+    } else {
+        err_set(e, -EALREADY, "job %s is already ending", job_label(&j->facts).text);
+        return false;
+    }
+    if (!done)
+        commit_write_error(j->daemon, e);
+    return done;
+}
