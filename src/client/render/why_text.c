@@ -37,6 +37,49 @@ static const char *term_label(const char *what, const struct screen *s)
     return text_same(what, "class") ? screen_phrase(s, PHRASE_QOS) : what;
 }
 
+/* The clock may have been set back. */
+static void add_time_since_submission(struct text *t, const struct job_view *job, int64_t wall_us)
+{
+    text_add_duration(t, wall_us > job->submit_wall_us ? wall_us - job->submit_wall_us : 0);
+}
+
+static void add_wait(struct text *t, const struct job_view *job)
+{
+    int64_t deferred_us = job_eligible_wall_us(&job->facts) - job->submit_wall_us;
+    if (job->attempt > 1) { /* the view has the times of the last attempt only */
+        text_add(t, " waited ");
+        add_time_since_submission(t, job,
+                                  job->start_wall_us ? job->start_wall_us : job->end_wall_us);
+        text_addf(t, " for attempt %u, including the earlier attempts.", job->attempt);
+        return;
+    }
+    text_add(t, " waited ");
+    if (!job->start_wall_us) {
+        add_time_since_submission(t, job, job->end_wall_us);
+        text_add(t, " and never started.");
+        return;
+    }
+    add_time_since_submission(t, job, job->start_wall_us);
+    text_add(t, " before it started.");
+    /* A hold after a requeue makes it eligible anew, after that start. */
+    if (deferred_us < CLOCK_SECOND || job->eligible_wall_us > job->start_wall_us)
+        return;
+    text_add(t, " For the first ");
+    text_add_duration(t, deferred_us);
+    text_add(t, ", a hold, dependency, begin time or array limit deferred it.");
+}
+
+void why_draw_wait(const struct job_view *job, const struct screen *s, struct text *ret)
+{
+    AUTO(text) struct text t = TEXT_INIT;
+    if (!job_state_ended(job->state) || !job->submit_wall_us)
+        return;
+    text_add(&t, "#");
+    job_view_add_id(&t, job);
+    add_wait(&t, job);
+    draw_line(t.buf, s, ret);
+}
+
 void why_draw(const struct why_view *v, const struct job_view *job, const struct screen *s,
               struct text *ret)
 {

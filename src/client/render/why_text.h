@@ -10,5 +10,7 @@
 /* `job` is the job that `v` explains, or NULL if it could not be fetched. */
 void why_draw(const struct why_view *v, const struct job_view *job, const struct screen *s,
               struct text *ret);
+/* Appends a line that says how long an ended job waited; nothing for other jobs. */
+void why_draw_wait(const struct job_view *job, const struct screen *s, struct text *ret);
 
 #endif

@@ -7,18 +7,23 @@
 #include "cmd/divvy/jobs/array_summary.h"
 #include "cmd/divvy/jobs/failure_diagnosis.h"
 
-static const char doc[] =
-    "Explains why a job is waiting: the jobs ahead of it, the holders of the "
-    "GPUs, and what would start it sooner. For a failed job, quotes and explains the error in its "
-    "log.\vOn a terminal, the default is your latest job.";
+static const char doc[] = "Explains why a job is waiting: the jobs ahead of it, the holders of the "
+                          "GPUs, and what would start it sooner. For an ended job, says how long "
+                          "it waited; for a failed one, also quotes and explains the error in its "
+                          "log.\vOn a terminal, the default is your latest job.";
 
 /* Scripts read one line for an ended job, so in a pipe the rest goes to standard error. */
-static void draw_diagnosis(const struct diagnosis *d, const struct screen *s, struct text *ret)
+static void draw_past(const struct job_view *job, const struct diagnosis *d, const struct screen *s,
+                      struct text *ret)
 {
     AUTO(text) struct text t = TEXT_INIT;
-    text_addf(&t, "Its log says: %s\n", d->error);
-    if (d->findings.count)
+    why_draw_wait(job, s, &t);
+    if (d->error)
+        text_addf(&t, "Its log says: %s\n", d->error);
+    if (d->error && d->findings.count)
         doctor_draw(&d->findings, NULL, s, &t);
+    if (!t.len)
+        return;
     if (screen_wording(s) == WORDING_STANDARD)
         text_add(ret, t.buf);
     else
@@ -65,8 +70,8 @@ static int explain(const struct session *s, struct client *c, const struct job_i
         status = print_json(v.json, &diagnosis);
     else
         why_draw(&v, known ? &job : NULL, &s->screen, ret);
-    if (!s->json && diagnosis.error)
-        draw_diagnosis(&diagnosis, &s->screen, ret);
+    if (!s->json && known)
+        draw_past(&job, &diagnosis, &s->screen, ret);
     why_view_done(&v);
     return status;
 }
