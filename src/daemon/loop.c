@@ -27,6 +27,7 @@
 #include "daemon/filter/filter.h"
 #include "daemon/health/cuda_check.h"
 #include "daemon/health/health.h"
+#include "daemon/jobs/job_log.h"
 #include "daemon/jobs/jobs.h"
 #include "daemon/layouts/layouts.h"
 #include "daemon/leases/leases.h"
@@ -218,6 +219,7 @@ static void reload_after_failed_commit(struct daemon *d, const struct err *why)
     events_on_commit_failed(d);
     api_notify_events(d->api);
     mode_services_on_commit_failed(d);
+    job_log_on_commit_failed(d);
     jobs_drop_deferred(d);
     reconfig_reset_state(d);
     commit_stall(d, why);
@@ -424,6 +426,7 @@ static int on_iteration(sd_event_source *s, void *user)
     for (int i = 0; i < ROUNDS_MAX && run_round(d); i++)
         ;
     (void)gpus_current_inventory(d);
+    job_log_reservations(d);
     arbiters_update(d);
     gpus_emit_changes(d);
     bool changed = handlers_may_have_changes(d);

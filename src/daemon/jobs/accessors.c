@@ -13,8 +13,10 @@ void jobs_open(struct daemon *d)
 
 void jobs_close(struct daemon *d)
 {
-    if (d->jobs)
-        free(d->jobs->todo);
+    if (!d->jobs)
+        return;
+    free(d->jobs->todo);
+    job_log_done(&d->jobs->log);
     free(take_ptr(d->jobs));
 }
 

@@ -5,6 +5,7 @@
 #define DIVVY_DAEMON_JOBS_INTERNAL_H
 
 #include "daemon/daemon.h"
+#include "daemon/jobs/job_log_internal.h"
 #include "daemon/jobs/jobs.h"
 
 #define PORT_FIRST 25000 /* below the ephemeral range and torchrun's 29500 */
@@ -46,6 +47,7 @@ struct jobs {
     struct map sweeps;       /* ID of a sweep with on_sweep_end -> struct sweep */
     struct map hook_queues;  /* uid -> struct hook_queue */
     struct map param_owners; /* set of the users who have had parameters or a batch file */
+    struct job_log log;
 };
 
 /* ---- jobs.c ---- */

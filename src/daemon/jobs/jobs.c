@@ -34,6 +34,7 @@ static void job_free(struct job *j)
 void job_forget(struct job *j)
 {
     struct jobs *jobs = j->daemon->jobs;
+    job_log_forget(j);
     (void)map_remove(&jobs->all, j->id); /* known to exist */
     job_free(j);
     if (!jobs->all.count)
@@ -404,14 +405,10 @@ bool job_transition(struct job *j, enum job_event ev, const struct reason *why)
         log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
         return false;
     }
-    if (j->state == JOB_ENDING && j->verdict == JOB_LOST)
-        log_line(LOG_WARN, "job %" PRIu64 " was lost%s: %s", j->id,
-                 to == JOB_PENDING ? " and is requeued" : "",
-                 j->attempt && j->attempt->exit.text[0] ? j->attempt->exit.text
-                                                        : "its end was not recorded");
     job_counts_remove(j);
     j->state = to;
     job_counts_add(j);
+    job_log_transition(j, ev);
     notify_transition(j, ev);
     if (job_state_ended(to)) {
         d->jobs->ended[to]++;

@@ -1,6 +1,7 @@
 """A lost job says why, and leaves no process behind."""
 import json
 import os
+import re
 import signal
 
 import pytest
@@ -29,7 +30,7 @@ def test_the_cause_is_in_the_reason_and_the_log(divvy, how, kind):
     cause = ended["exit"]["text"]
     assert (ended["state"], ended["exit"]["kind"]) == ("lost", kind)
     assert cause and cause in ended["reason"]
-    assert divvy.said().count(f"job {job} was lost: {cause}") == 1
+    assert len(re.findall(rf"job {job} of \S+: lost after .*{re.escape(cause)}", divvy.said())) == 1
     assert divvy.run("queue", "--all").stdout.count(cause) == 1
 
 

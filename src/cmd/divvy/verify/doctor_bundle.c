@@ -276,10 +276,13 @@ static void add_logs(struct bundle *b)
 {
     AUTO(text) struct text kernel = TEXT_INIT;
     AUTO(text) struct text own = TEXT_INIT;
-    static const char *const words[] = { "journalctl", "-u",        "divvyd",
-                                         "-o",         "short-iso", "--no-hostname",
-                                         "--no-pager", "-n",        "2000",
-                                         NULL };
+    /* Lines about jobs name users, and would displace the others from the output that is kept. */
+    static const char *const words[] = {
+        "sh", "-c",
+        "journalctl -u divvyd -o short-iso --no-hostname --no-pager -n 20000 2>/dev/null | "
+        "grep -aEv ': job [0-9_]+ of '",
+        NULL
+    };
     struct subprocess r = { .argv = (char *const *)words,
                             .limit_us = 10 * CLOCK_SECOND,
                             .keep_bytes = SUBPROCESS_OUTPUT_MAX,
