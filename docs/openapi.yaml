@@ -2534,7 +2534,7 @@ components:
         soft_time: {type: boolean, description: "Its time limit is a default that `soft_defaults` extends. Absent for other jobs"}
         extended_us: {type: integer, description: "The part of `limit_us` that was added automatically in this attempt. Absent if none"}
         held_by_restore: {type: boolean, description: "It was held because a backup was restored, and has not been released. Absent for other jobs"}
-        soft_mem: {type: boolean, description: "It is running, and `mem_bytes` applies only while the host is short of RAM. Absent for other jobs"}
+        soft_mem: {type: boolean, description: "It is running, and `mem_bytes` applies only while the host is short of RAM and the job exceeds `needs_mem_bytes`. Absent for other jobs"}
         ends_with_booking: {type: boolean, description: "It was submitted without a time limit for a booking, and ends with a booking in which it starts. Absent for other jobs"}
         board:
           type: string
@@ -2588,7 +2588,7 @@ components:
         exit: {nullable: true, allOf: [{$ref: "#/components/schemas/Exit"}]}
         exit_status: {type: integer, nullable: true, description: The exit status of `divvy wait`}
         attached: {type: boolean}
-        needs_mem_bytes: {type: integer, nullable: true, description: "The host memory accounted to all tasks of the job. It is a lower bound before placement, and the final value for a finished job. Null if there is none"}
+        needs_mem_bytes: {type: integer, nullable: true, description: "The host memory accounted to all tasks of the job. It is a lower bound before placement, can grow while a job with `soft_mem` runs, and is the final value for a finished job. Null if there is none"}
         needs_cpu_milli: {type: integer, nullable: true, description: "Like `needs_mem_bytes`, for CPU time. 1000 is one CPU"}
         mem_bytes: {type: integer, nullable: true, description: "The memory limit of each task, as requested or derived from its GPUs"}
         cpu_milli: {type: integer, nullable: true, description: "Like `mem_bytes`, for CPU time. 1000 is one CPU. Null if the job has only a weight"}

@@ -14,6 +14,7 @@
 #include "daemon/handlers/handlers.h"
 #include "daemon/handlers/history_worker.h"
 #include "daemon/attempts/attempts.h"
+#include "daemon/attempts/ram_growth.h"
 #include "daemon/attempts/systemd_units.h"
 #include "daemon/attempts/user_sessions.h"
 #include "daemon/benchmarks/benchmarks.h"
@@ -123,6 +124,8 @@ int daemon_load_state(struct daemon *d, struct err *e)
         r = reconfig_load(d, e);
     if (r == 0)
         r = jobs_load(d, e);
+    if (r == 0)
+        ram_growth_load(d);
     if (r == 0)
         r = job_slices_resume(d, e);
     if (r == 0)
@@ -275,6 +278,7 @@ static void tick_before_scheduling(struct daemon *d)
     bookings_tick(d);
     eligibility_tick(d);
     resize_tick(d);
+    ram_growth_tick(d);
 }
 
 /* Returns true if there may be more work to do without waiting. */

@@ -11,6 +11,7 @@
 #include <time.h>
 
 #include "base/cleanup.h"
+#include "host/jobdir/ram_file.h"
 #include "supervise/output_file.h"
 
 enum {
@@ -108,6 +109,7 @@ static void check_job_dir(struct attempt *a)
     int64_t limit_us;
     if (jobdir_read_limit(a->dir, &limit_us))
         attempt_set_limit(a, limit_us);
+    tree_set_reserved_ram(&a->tree, jobdir_read_ram(a->dir).reserved_bytes);
     while (jobdir_take_signal(a->dir, &s))
         attempt_signal(a, &s);
     deliver_note(a);

@@ -42,6 +42,15 @@ static void set_weights(const struct jobdir_spec *s, const struct tree *t,
         ret->tasks[i].cpu_weight_milli = milli[i];
 }
 
+void tree_set_reserved_ram(struct tree *t, uint64_t bytes)
+{
+    uint64_t limits = 0;
+    for (unsigned i = 0; t->soft && i < t->cgroup.tasks; i++)
+        limits += t->soft[i].memory.limit_bytes;
+    for (unsigned i = 0; t->soft && i < t->cgroup.tasks; i++)
+        t->soft[i].memory.job_bytes = MAX_OF(limits, bytes);
+}
+
 static int set_limits(const struct jobdir_spec *s, struct tree *t, struct jobdir_started *ret,
                       struct err *e)
 {
@@ -58,8 +67,10 @@ static int set_limits(const struct jobdir_spec *s, struct tree *t, struct jobdir
             return enforced;
         record_limits(l, enforced, &ret->tasks[i]);
         if (ret->tasks[i].soft_mem)
-            t->soft[i].memory = (struct soft_memory){ l->mem_bytes, l->mem_max_bytes, false };
+            t->soft[i].memory =
+                (struct soft_memory){ .limit_bytes = l->mem_bytes, .max_bytes = l->mem_max_bytes };
     }
+    tree_set_reserved_ram(t, 0);
     set_weights(s, t, ret);
     return 0;
 }

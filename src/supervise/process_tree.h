@@ -35,6 +35,8 @@ struct tree {
  */
 int tree_open(const struct jobdir_spec *s, struct tree *t, struct jobdir_started *ret,
               struct err *e);
+/* Sets the RAM within which the tasks together are safe; their limits apply if those are more. */
+void tree_set_reserved_ram(struct tree *t, uint64_t bytes);
 
 void tree_signal(const struct tree *t, int sig);
 /* Signals the processes for which `chosen` returns true. */

@@ -27,7 +27,7 @@ unit_tests = [
   ['core/sched', [sched_dep, messages_dep], ['bookings', 'compute_shares', 'fairtree', 'fixed_mig', 'initial_policy',
     'long_jobs', 'node_resources', 'preempt', 'resize', 'sched', 'sched_cost', 'sched_sharing', 'services',
     'soft_limit', 'start_estimate', 'victim_search']],
-  ['core/sched/node', [sched_dep, messages_dep], ['dominant_share']],
+  ['core/sched/node', [sched_dep, messages_dep], ['dominant_share', 'ram_growth']],
   ['core/sched/order', [sched_dep, messages_dep], ['next_job']],
   ['core/sched/extension', [sched_dep, messages_dep], ['time_extension']],
   ['core/service', service_dep, ['controller', 'yield']],

@@ -15,6 +15,7 @@
 
 #include "core/job/job.h"
 #include "core/sched/node/dominant_share.h"
+#include "core/sched/node/ram_growth.h"
 #include "core/sched/node_resources.h"
 
 enum entry_state { ENTRY_PENDING = 0, ENTRY_HELD, ENTRY_RUNNING };
@@ -28,6 +29,7 @@ struct running_job {
     int64_t since_us;
     struct node_need need;       /* node resources */
     struct sched_amount granted; /* upper bounds of its defaults in `need`; 0: none */
+    struct ram_growth ram;       /* included in `need` */
     struct node_share surplus;   /* see headroom.h */
     bool leaving;                /* is being stopped */
 };

@@ -79,6 +79,7 @@ void node_recount(struct sched *s)
         if (r->granted.mem_bytes)
             r->need.mem_ppm =
                 largest_ppm(s, has->mem_bytes, r->granted.mem_bytes, 0, 0, r->need.mem_ppm);
+        ram_growth_add(s, r);
         node_add(&s->node.held, &r->need);
     }
     s->node.recount = false;

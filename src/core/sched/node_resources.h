@@ -4,10 +4,10 @@
  * A job needs what it requests for each task. Without a request, and if the policy enables
  * defaults, it needs a fraction of the node in proportion to its GPU allocation. The minimum that
  * divvyd gives such a task in any case is not counted, so defaults alone never exceed the node. The
- * running jobs together never need more than the node has.
+ * running jobs together need more than the node has only if one borrows RAM (node/ram_growth.h).
  *
  * A default that does not fit beside the running jobs shrinks to what is free, down to half. It
- * never shrinks in order to backfill, and does not change while the job runs.
+ * never shrinks in order to backfill, and stays that small while the job runs.
  *
  * With unified memory (core/gpu/unified_memory.h), --gpu-mem counts as node RAM, in addition to
  * --mem and in place of the default.

@@ -208,7 +208,8 @@ static void recount_node(struct sched *s, const struct entry *e)
     node_job_ended(s, e);
     r->need = need;
     r->granted = node_amount(s, &need);
-    node_add(&s->node.held, &need);
+    ram_growth_add(s, r);
+    node_add(&s->node.held, &r->need);
 }
 
 /* Attained service is the rate times the whole run, so the past needs a correction. */
@@ -224,7 +225,7 @@ static void change_rates(struct sched *s, struct entry *e, uint64_t share_ppm, i
         e->attained_gpu_us +=
             ((double)r->held_ppm - (double)held_ppm) / PPM * (double)(at_us - r->since_us);
     r->held_ppm = held_ppm;
-    dominant_share_set_rate(e, share_ppm);
+    dominant_share_set_rate(s, e, share_ppm);
     l->held_ppm += held_ppm;
     if (leaving)
         preempt_mark_leaving(e, true);

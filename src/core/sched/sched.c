@@ -318,7 +318,7 @@ void sched_start(struct sched *s, uint64_t id, const struct placement *place, ui
     count_replica(s, e, true);
     node_job_started(s, e);
     limit_counters_charge(s, e);
-    dominant_share_set_rate(e, share_ppm);
+    dominant_share_set_rate(s, e, share_ppm);
     l->held_ppm += r->held_ppm;
     preempt_started(s, e);
     l->running++;

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "daemon/jobs/ram_record.h"
 #include "daemon/reconfig/reconfig.h"
 
 struct attempt *attempt_new(struct job *j, uint32_t number, const struct placement *p)
@@ -48,6 +49,9 @@ void attempt_free(struct job *j)
         (void)close(a->clearing.output_fd); /* the helper can safely keep running */
     apply_done(&a->reconfig.apply);
     share_records_free(j);
+    if (a->ram)
+        cgroup_done(&a->ram->cgroup);
+    free(a->ram);
     placement_done(&a->place);
     free(a->idle.allocation_since_boot_us);
     free(a->task_pids);

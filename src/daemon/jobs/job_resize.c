@@ -1,8 +1,10 @@
-/* Changes the GPU shares of a job that has been placed, in the database and in memory. */
+/* Changes the GPU shares or the RAM of a job that has been placed, in the database and in memory. */
 #include "daemon/jobs/internal.h"
 
 #include "base/macros.h"
+#include "core/sched/node/ram_growth.h"
 #include "core/sched/resize.h"
+#include "daemon/jobs/ram_record.h"
 #include "daemon/store/job_update.h"
 
 /* `divvy change` of a requeued job starts from the spec. The tasks of an array share theirs. */
@@ -19,12 +21,18 @@ static int save_spec(const struct job *j, struct err *e)
 }
 
 /* After a restart, a running job is charged at its current size from the stored usage on. */
-static int save(const struct job *j, struct now now, struct err *e)
+static int save_usage(const struct job *j, struct now now, struct err *e)
 {
     struct daemon *d = j->daemon;
     uid_t payer = sched_account_is_leaf(d->sched, j->account) ? USAGE_OF_ALL : j->uid;
     double usage = sched_usage(d->sched, j->account, j->uid, now);
-    int r = store_set_usage(d->store, j->account, payer, usage, now, e);
+    return store_set_usage(d->store, j->account, payer, usage, now, e);
+}
+
+static int save(const struct job *j, struct now now, struct err *e)
+{
+    struct daemon *d = j->daemon;
+    int r = save_usage(j, now, e);
     if (r == 0)
         r = store_set_placement(d->store, j->id, j->attempt->number, &j->attempt->place, e);
     if (r == 0)
@@ -68,4 +76,16 @@ int job_resize(struct job *j, const struct request *r, const struct placement *p
     gpus_changed(d);
     api_job_changed(d->api, j->id);
     return save(j, now, e);
+}
+
+int job_resize_ram(struct job *j, uint64_t bytes, struct err *e)
+{
+    struct daemon *d = j->daemon;
+    struct now now = clock_now();
+    sched_ram_reserve(d->sched, j->id, bytes, now.boot_us);
+    node_count_job(d, j->id, &j->facts);
+    d->schedule = true;
+    api_job_changed(d->api, j->id);
+    int r = save_usage(j, now, e);
+    return r < 0 ? r : store_set_attrs(d->store, &j->facts, j->notify_flags, j->why, e);
 }

@@ -137,6 +137,7 @@ struct attempt {
     struct auto_extension extension;
     struct attempt_mps mps;
     struct attempt_cuda cuda;
+    struct ram_record *ram;       /* owned, or NULL */
     struct share_records *shares; /* owned, or NULL */
     struct share_overuse gpu_oom; /* the overuse for which one of its processes was last killed */
     struct jobdir_shim shim;      /* for its launch (sharing/shim_manager.h) */

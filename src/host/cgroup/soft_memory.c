@@ -5,27 +5,61 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
-#include "base/macros.h"
 #include "host/cgroup/cgroupfs.h"
 
-static uint64_t unreclaimable_bytes(const struct cgroup *c, unsigned task)
+/* The host is short of RAM when more than this part of it is in use. */
+#define SHORT_PART 0.95
+/* Up to this much more is tolerated, so that the job that is furthest over its RAM goes first. */
+#define TOLERANCE 0.025
+
+#define OOM_SCORE_FIRST "1000"
+#define OOM_SCORE_NORMAL "0"
+
+/* The number after `key` in a file of "KEY NUMBER" lines. False if there is no such line. */
+static bool find_value(const char *text, const char *key, uint64_t *ret)
 {
+    size_t len = strlen(key);
+    for (const char *at = text; at && (at = strstr(at, key)); at += len) {
+        bool starts_line = at == text || at[-1] == '\n';
+        if (starts_line && at[len] == ' ') {
+            *ret = strtoull(at + len, NULL, 10);
+            return true;
+        }
+    }
+    return false;
+}
+
+/* ---- the job ---- */
+
+static char *read_stat(const struct cgroup *c, unsigned task)
+{
+    enum cgroup_hierarchy h = c->kind == CGROUP_V2 ? CGROUP_UNIFIED : CGROUP_MEMORY;
+    if (!c->paths[h])
+        return NULL;
+    auto_free char *dir = cgroupfs_task_path(c, h, task);
+    return cgroupfs_read(dir, "memory.stat");
+}
+
+static uint64_t task_used_bytes(const struct cgroup *c, unsigned task)
+{
+    struct cgroup alike = *c; /* cgroup_open does not know which layout the tree has */
+    alike.alike = true;
+    auto_free char *stat = read_stat(c, task);
+    if (!stat)
+        stat = read_stat(&alike, task);
     bool v2 = c->kind == CGROUP_V2;
-    auto_free char *dir = cgroupfs_task_path(c, v2 ? CGROUP_UNIFIED : CGROUP_MEMORY, task);
     uint64_t anonymous = 0, shared = 0; /* they stay 0 if unknown */
-    (void)cgroupfs_read_key(dir, "memory.stat", v2 ? "anon" : "total_rss", &anonymous);
-    (void)cgroupfs_read_key(dir, "memory.stat", v2 ? "shmem" : "total_shmem", &shared);
+    (void)find_value(stat, v2 ? "anon" : "total_rss", &anonymous);
+    (void)find_value(stat, v2 ? "shmem" : "total_shmem", &shared);
     return anonymous + shared;
 }
 
-static bool read_meminfo(const char *root, const char *key, uint64_t *ret_bytes)
+uint64_t soft_memory_used_bytes(const struct cgroup *c)
 {
-    auto_free char *proc = file_under(root, "/proc");
-    auto_free char *text = cgroupfs_read(proc, "meminfo");
-    const char *line = text ? strstr(text, key) : NULL;
-    if (line)
-        *ret_bytes = strtoull(line + strlen(key), NULL, 10) << 10;
-    return line;
+    uint64_t sum = 0;
+    for (unsigned task = 0; task < c->tasks; task++)
+        sum += task_used_bytes(c, task);
+    return sum;
 }
 
 static void set_oom_score(void *score, pid_t pid)
@@ -34,23 +68,50 @@ static void set_oom_score(void *score, pid_t pid)
     (void)cgroupfs_write(dir, "oom_score_adj", score); /* it may have exited */
 }
 
+static void set_oom_scores(const struct cgroup *c, unsigned task, const char *score)
+{
+    (void)cgroup_each_pid(c, task, set_oom_score, (char *)score, NULL); /* it may have ended */
+}
+
+/* ---- the host ---- */
+
+static bool read_used_part(const char *root, double *ret)
+{
+    auto_free char *proc = file_under(root, "/proc");
+    auto_free char *text = cgroupfs_read(proc, "meminfo");
+    uint64_t total = 0, available = 0;
+    if (!find_value(text, "MemAvailable:", &available))
+        return false;
+    if (!find_value(text, "MemTotal:", &total) || !total)
+        return false;
+    *ret = 1 - (double)available / (double)total;
+    return true;
+}
+
+/* From 0 to 1; 0 if unknown. */
+static double host_used_part(const char *root)
+{
+    double part = 0;
+    if (!read_used_part(root, &part))
+        (void)read_used_part("/", &part); /* a driver container's root need not have /proc */
+    return part;
+}
+
+/* ---- the decision ---- */
+
 bool soft_memory_check(struct soft_memory *m, const struct cgroup *c, unsigned task,
                        const char *root)
 {
-    uint64_t used = unreclaimable_bytes(c, task), total = 0, available = 0;
-    bool beyond = used > m->limit_bytes;
-    if (beyond || m->beyond) /* repeated at the next check */
-        (void)cgroup_each_pid(c, task, set_oom_score, (char *)(beyond ? "1000" : "0"), NULL);
-    m->beyond = beyond;
-    if (!beyond)
+    bool borrowed = m->borrows;
+    bool over_limit = task_used_bytes(c, task) > m->limit_bytes;
+    uint64_t job_used = over_limit ? soft_memory_used_bytes(c) : 0;
+    m->borrows = job_used > m->job_bytes;
+    if (!m->borrows) {
+        if (borrowed)
+            set_oom_scores(c, task, OOM_SCORE_NORMAL);
         return false;
-    if (!read_meminfo(root, "MemAvailable:", &available))
-        root = "/"; /* a driver container's root need not have /proc */
-    if (!read_meminfo(root, "MemAvailable:", &available) ||
-        !read_meminfo(root, "MemTotal:", &total))
-        return false;
-    /* Up to 2.5% more is tolerated, so that the task that is furthest beyond its limit goes first. */
-    double budget = MIN_OF((double)m->max_bytes, 0.95 * (double)total);
-    return (double)total - (double)available >
-           budget * (1 + 0.025 * (double)m->limit_bytes / (double)used);
+    }
+    set_oom_scores(c, task, OOM_SCORE_FIRST); /* at every check, for new processes */
+    double own_part = (double)m->job_bytes / (double)job_used;
+    return host_used_part(root) > SHORT_PART * (1 + TOLERANCE * own_part);
 }

@@ -6,11 +6,14 @@
  * So the task's cgroup gets `max_bytes`, the RAM of all jobs together, and the caller polls:
  *
  *     if (soft_memory_check(&m, &cgroup, task, driver_root))
- *         …kill the task…
+ *         …stop the task…
  *
- * The host is short when more than `max_bytes` of its RAM is in use. That can happen between two
- * checks, so the processes of a task beyond its limit are also the OOM killer's first choice.
- * Only memory that cannot be reclaimed without swap counts, not the page cache.
+ * A task borrows RAM while it exceeds its own limit and its job exceeds `job_bytes`. The host is
+ * short when less than 5% of its RAM is available. That can happen between two checks, so the
+ * processes of a task that borrows are also the OOM killer's first choice.
+ *
+ * Use is the memory that cannot be reclaimed without swap: anonymous and shared memory, including
+ * files in tmpfs, but not the page cache.
  */
 #ifndef DIVVY_HOST_CGROUP_SOFT_MEMORY_H
 #define DIVVY_HOST_CGROUP_SOFT_MEMORY_H
@@ -19,10 +22,14 @@
 
 struct soft_memory {
     uint64_t limit_bytes, max_bytes;
-    bool beyond; /* at the last check */
+    uint64_t job_bytes; /* the limits of all tasks, or the job's reservation if that is more */
+    bool borrows;       /* at the last check */
 };
 
-/* True if the task must be killed; never for unknown usage. `root` is the prefix of /proc. */
+/* The use of all tasks together. A task whose use is unknown counts as 0. */
+uint64_t soft_memory_used_bytes(const struct cgroup *c);
+
+/* True if the task must be stopped; never for unknown usage. `root` is the prefix of /proc. */
 bool soft_memory_check(struct soft_memory *m, const struct cgroup *c, unsigned task,
                        const char *root);
 

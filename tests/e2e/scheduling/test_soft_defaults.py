@@ -2,6 +2,7 @@
 import contextlib
 import json
 import pathlib
+import re
 import subprocess
 import sys
 
@@ -211,12 +212,13 @@ def test_a_default_ram_limit_applies_only_while_the_host_is_short(box):
 
     set_used(2)
     neighbor = gpu.start("--gpu-mem", "1G")
+    assert "soft_mem" not in gpu.start("--gpu-mem", "1G", "--mem", "7G").show()  # so no reservation can grow
     job = gpu.divvy.submit("--gpu-mem", "1G", "--output", pid, "--", sys.executable, "-uc",
                            "import os, time; data = b'x' * (1100 << 20); print(os.getpid()); time.sleep(600)")
-    score = pathlib.Path("/proc", until(lambda: pid.exists() and pid.read_text().strip(), "it has the RAM"), "oom_score_adj")
+    score = pathlib.Path("/proc", until(lambda: pid.exists() and re.search(r"^\d+$", pid.read_text(), re.M), "it has the RAM")[0],
+                         "oom_score_adj")
     until(lambda: score.read_text() == "1000\n", "the OOM killer would take it first")
     assert "1.0 GiB of memory (more while the host has room)" in gpu.divvy.run("show", job).stdout
-    assert "soft_mem" not in gpu.start("--gpu-mem", "1G", "--mem", "1G").show()
     assert gpu.divvy.show(job)["state"] == "running"
     set_used(9)
     assert gpu.divvy.wait(job)["state"] == "oom"

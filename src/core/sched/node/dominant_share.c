@@ -20,33 +20,46 @@ struct node_share node_share_of(const struct sched *s, const struct node_need *n
                                   in_gpus(s, a.mem_bytes, s->policy.node.mem_bytes) } };
 }
 
+/* What the job has requested, or for a running one, the RAM reservation that it has grown to. */
+static struct node_share charged_share(const struct sched *s, const struct entry *e)
+{
+    struct node_share share = e->group->node;
+    if (e->state == ENTRY_RUNNING && e->run->ram.reserved_bytes)
+        share.ppm[NODE_RAM] = in_gpus(s, e->run->ram.reserved_bytes, s->policy.node.mem_bytes);
+    return share;
+}
+
 /* Only the part beyond its GPUs is added, so that these keep the cost of their model. */
-void dominant_share_set_rate(const struct entry *e, uint64_t cost_ppm)
+void dominant_share_set_rate(const struct sched *s, const struct entry *e, uint64_t cost_ppm)
 {
     struct running_job *r = e->run;
-    uint64_t beyond = MAX_OF(node_share_max(e->group->node), r->held_ppm) - r->held_ppm;
+    uint64_t beyond = MAX_OF(node_share_max(charged_share(s, e)), r->held_ppm) - r->held_ppm;
     e->group->leaf->running_ppm -= r->share_ppm;
     r->cost_ppm = cost_ppm;
     r->share_ppm = (uint64_t)((double)(cost_ppm + beyond) * e->group->qos->charge + 0.5);
     e->group->leaf->running_ppm += r->share_ppm;
 }
 
-void dominant_share_explain(const struct job_group *g, uint64_t gpu_ppm, struct reason *r)
+static void explain(struct node_share share, uint64_t gpu_ppm, struct reason *r)
 {
-    struct reason_clause c = { .code = REASON_COUNTS_AS, .requested = node_share_max(g->node) };
-    text_fit(c.name, sizeof c.name, c.requested == g->node.ppm[NODE_RAM] ? "RAM" : "CPU");
+    struct reason_clause c = { .code = REASON_COUNTS_AS, .requested = node_share_max(share) };
+    text_fit(c.name, sizeof c.name, c.requested == share.ppm[NODE_RAM] ? "RAM" : "CPU");
     if (c.requested >= gpu_ppm + PPM / 100) /* less would not show */
         reason_add(r, &c);
+}
+
+void dominant_share_explain(const struct job_group *g, uint64_t gpu_ppm, struct reason *r)
+{
+    explain(g->node, gpu_ppm, r);
 }
 
 void sched_explain_charge(struct sched *s, const struct inventory *inv, uint64_t id,
                           struct reason *r)
 {
     const struct entry *e = entries_get(&s->entries, id);
-    if (!e || !node_share_max(e->group->node))
+    if (!e || !node_share_max(charged_share(s, e)))
         return;
     fit_query_refresh(s, inv, e->group->query);
-    dominant_share_explain(
-        e->group, e->state == ENTRY_RUNNING ? e->run->held_ppm : e->group->query->need.dominant_ppm,
-        r);
+    explain(charged_share(s, e),
+            e->state == ENTRY_RUNNING ? e->run->held_ppm : e->group->query->need.dominant_ppm, r);
 }

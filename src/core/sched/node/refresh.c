@@ -14,7 +14,7 @@ static void recharge(struct sched *s, int64_t now_us)
     for (const struct entry *e = s->runs; e; e = e->right) {
         limit_counters_charge(s, e);
         fairshare_leaf_settle(s, e->group->leaf, now_us);
-        dominant_share_set_rate(e, e->run->cost_ppm);
+        dominant_share_set_rate(s, e, e->run->cost_ppm);
     }
     on_jobs_changed(s);
 }
@@ -55,6 +55,8 @@ bool sched_node_needs(struct sched *s, const struct inventory *inv, uint64_t id,
     fit_query_refresh(s, inv, e->group->query);
     struct node_need least = node_need_min(s, e->group->query);
     *ret = node_amount(s, e->state == ENTRY_RUNNING ? &e->run->need : &least);
+    if (e->state == ENTRY_RUNNING)
+        ret->mem_bytes = ram_growth_reserved_bytes(s, e->run);
     return true;
 }
 

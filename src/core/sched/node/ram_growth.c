@@ -1,0 +1,134 @@
+#include "core/sched/node/ram_growth.h"
+
+#include <assert.h>
+
+#include "base/macros.h"
+#include "core/sched/bookings/booking_windows.h"
+#include "core/sched/internal.h"
+
+#define GIB (UINT64_C(1) << 30)
+/* Use is counted in these steps, so that small changes do not disturb the queue. */
+#define USE_STEP_BYTES (UINT64_C(64) << 20)
+#define MARGIN_PERCENT 10
+
+static struct entry *running_entry(const struct sched *s, uint64_t id)
+{
+    struct entry *e = entries_get(&s->entries, id);
+    assert(e && e->state == ENTRY_RUNNING);
+    return e;
+}
+
+static uint64_t round_up(uint64_t bytes, uint64_t step_bytes)
+{
+    return (bytes + step_bytes - 1) / step_bytes * step_bytes;
+}
+
+/* ---- accounting ---- */
+
+static uint64_t held_bytes(const struct sched *s, const struct running_job *r)
+{
+    return node_amount(s, &r->need).mem_bytes;
+}
+
+static uint64_t default_bytes(const struct sched *s, const struct running_job *r)
+{
+    return held_bytes(s, r) - r->ram.added_bytes;
+}
+
+uint64_t ram_growth_reserved_bytes(const struct sched *s, const struct running_job *r)
+{
+    if (!s->policy.node.mem_bytes)
+        return 0;
+    return MAX_OF(default_bytes(s, r), r->ram.reserved_bytes);
+}
+
+static uint64_t bytes_to_add(const struct sched *s, const struct running_job *r)
+{
+    if (!s->policy.node.mem_bytes)
+        return 0;
+    uint64_t bytes = ram_growth_reserved_bytes(s, r);
+    if (r->ram.used_bytes > bytes)
+        bytes = round_up(r->ram.used_bytes, USE_STEP_BYTES);
+    return bytes - default_bytes(s, r);
+}
+
+void ram_growth_add(const struct sched *s, struct running_job *r)
+{
+    r->ram.added_bytes = 0;
+    r->ram.added_bytes = bytes_to_add(s, r);
+    r->need.mem_bytes += r->ram.added_bytes;
+}
+
+/* Returns true if the job's need has changed. */
+static bool recount(struct sched *s, const struct entry *e)
+{
+    struct running_job *r = e->run;
+    uint64_t added = bytes_to_add(s, r);
+    if (added == r->ram.added_bytes)
+        return false;
+    if (added < r->ram.added_bytes)
+        reservation_note_freed(s, &r->place, entry_ends_us(e));
+    limit_counters_release(e);
+    node_job_ended(s, e);
+    r->need.mem_bytes -= r->ram.added_bytes;
+    ram_growth_add(s, r);
+    node_add(&s->node.held, &r->need);
+    limit_counters_charge(s, e);
+    on_jobs_changed(s);
+    return true;
+}
+
+bool sched_ram_set_used(struct sched *s, uint64_t id, uint64_t used_bytes)
+{
+    const struct entry *e = running_entry(s, id);
+    e->run->ram.used_bytes = used_bytes;
+    return recount(s, e);
+}
+
+void sched_ram_reserve(struct sched *s, uint64_t id, uint64_t bytes, int64_t at_us)
+{
+    const struct entry *e = running_entry(s, id);
+    e->run->ram.reserved_bytes = bytes;
+    (void)recount(s, e); /* the caller schedules in any case */
+    fairshare_leaf_settle(s, e->group->leaf, at_us);
+    dominant_share_set_rate(s, e, e->run->cost_ppm);
+    on_jobs_changed(s);
+}
+
+/* ---- the size ---- */
+
+uint64_t sched_ram_with_margin(uint64_t used_bytes)
+{
+    return round_up(used_bytes + used_bytes / 100 * MARGIN_PERCENT, GIB);
+}
+
+static bool can_hold(struct sched *s, const struct entry *e, uint64_t bytes, struct now now)
+{
+    struct window_user booking;
+    struct node_view view = NODE_VIEW_ALL;
+    if (booking_user_of_job(s, e, &booking))
+        view.user = &booking;
+    /* Its use is held already, and a need of nothing would fit an overcommitted node. */
+    uint64_t held = held_bytes(s, e->run);
+    struct node_need more = { .mem_bytes = bytes > held ? bytes - held : 1 };
+    int64_t most_us = node_max_runtime_us(s, &more, view, now);
+    if (most_us == 0 || most_us == INT64_MAX)
+        return most_us != 0;
+    return most_us >= entry_ends_us(e) - now.boot_us;
+}
+
+uint64_t sched_ram_grown_bytes(struct sched *s, const struct inventory *inv, uint64_t id,
+                               struct now now)
+{
+    const struct entry *e = running_entry(s, id);
+    if (!s->policy.node.mem_bytes)
+        return 0;
+    node_refresh(s, inv);
+    uint64_t used = e->run->ram.used_bytes, reserved = ram_growth_reserved_bytes(s, e->run);
+    if (used <= reserved)
+        return reserved;
+    if (can_hold(s, e, sched_ram_with_margin(used), now))
+        return sched_ram_with_margin(used);
+    uint64_t least = round_up(used, USE_STEP_BYTES);
+    return can_hold(s, e, least, now) ? least : 0;
+}
