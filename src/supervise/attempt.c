@@ -12,6 +12,7 @@
 #include "base/cleanup.h"
 #include "base/killpoint.h"
 #include "base/log.h"
+#include "base/macros.h"
 #include "supervise/gpu_memory_limits.h"
 #include "supervise/container/directory.h"
 #include "supervise/container/podman_apptainer.h"
@@ -127,7 +128,7 @@ static void send_next_signal(struct attempt *a, int64_t now_us)
     if (sig == SIGKILL)
         tree_signal(&a->tree, sig);
     else
-        shell_guard_signal(&a->shell_guard, &a->tree, sig, now_us);
+        shell_guard_signal(&a->shell_guard, &a->tree, sig, now_us, a->ending.due_us);
 }
 
 static void give_up(struct attempt *a)
@@ -227,9 +228,14 @@ static int64_t sooner(int64_t a_us, int64_t b_us)
 
 int64_t attempt_deadline(const struct attempt *a)
 {
-    return sooner(sooner(sooner(stage_deadline(a), warning_at(a)), a->shell_guard.poll_us),
-                  sooner(sooner(a->oom_us, a->listen_at_us),
-                         sooner(reminder_at(a), attach_deadline(&a->attach))));
+    const int64_t times_us[] = { stage_deadline(a),  warning_at(a),
+                                 reminder_at(a),     a->shell_guard.poll_us,
+                                 a->workers.poll_us, a->oom_us,
+                                 a->listen_at_us,    attach_deadline(&a->attach) };
+    int64_t first_us = 0;
+    for (size_t i = 0; i < ARRAY_LEN(times_us); i++)
+        first_us = sooner(first_us, times_us[i]);
+    return first_us;
 }
 
 void attempt_oom(struct attempt *a)
@@ -281,7 +287,9 @@ static void deliver_signal(struct attempt *a, const struct job_signal *s, int64_
     struct signal_targets targets = { .tree = &a->tree,
                                       .execs = &a->execs,
                                       .shells = shells,
-                                      .contained = a->spec->job.container.image };
+                                      .contained = a->spec->job.container.image,
+                                      .workers = &a->workers,
+                                      .until_us = until_us };
     for (size_t i = 0; i < a->spec->task_count; i++)
         if (a->tasks[i].running)
             shells[targets.count++] = a->tasks[i].process.pid;
@@ -317,6 +325,8 @@ void attempt_tick(struct attempt *a, int64_t now_us)
         check_oom(a);
     if (a->shell_guard.poll_us && now_us >= a->shell_guard.poll_us)
         shell_guard_poll(&a->shell_guard, &a->tree, now_us);
+    if (a->workers.poll_us && now_us >= a->workers.poll_us)
+        worker_guard_poll(&a->workers, now_us);
     if (reminder_at(a) && now_us >= reminder_at(a))
         remind(a, now_us);
     if (warning_at(a) && now_us >= warning_at(a))
@@ -675,6 +685,7 @@ int attempt_run(int dir, struct jobdir_spec *spec, struct err *e)
                          .limit_us = spec->job.limit_us,
                          .ending = { .kill_grace_us = spec->kill_grace_us },
                          .first_failed = -1 };
+    a.shell_guard.workers = &a.workers;
     a.tasks = mem_new(spec->task_count * sizeof *a.tasks);
     for (size_t i = 0; i < spec->task_count; i++)
         a.tasks[i].process = (struct task_process)TASK_PROCESS_INIT;
@@ -693,5 +704,6 @@ int attempt_run(int dir, struct jobdir_spec *spec, struct err *e)
     jobdir_started_done(&a.started);
     free(a.tasks);
     shell_guard_done(&a.shell_guard);
+    worker_guard_done(&a.workers);
     return r;
 }

@@ -49,6 +49,7 @@ struct attempt {
     struct forwarded_signal passed;
     int64_t noted_us; /* cursor for jobdir_read_note */
     struct shell_guard shell_guard;
+    struct worker_guard workers;
     int64_t listen_at_us; /* when to create a batch job's attach socket; 0: not scheduled */
     struct job_execs execs;
     struct attempt_task *tasks;

@@ -19,18 +19,27 @@
 #define COMMAND_BYTES (1u << 20)
 #define DEPTH_MAX 32 /* limit for nested shells and for parent chains */
 
-bool signal_skips_shell(const char *program, const char *cmdline, const char *status, int sig)
+bool signal_is_caught(const char *status, int sig)
+{
+    uint64_t caught = 0;
+    const char *line = strstr(status, "\nSigCgt:");
+    return line && sscanf(line, "\nSigCgt: %" SCNx64, &caught) == 1 && caught >> (sig - 1) & 1;
+}
+
+static bool is_shell(const char *program, const char *cmdline)
 {
     static const char *const shells[] = { "sh",   "bash", "dash", "zsh", "ksh",
                                           "mksh", "ash",  "fish", "csh", "tcsh" };
     const char *name = file_base_name(program);
-    uint64_t caught = 0;
-    const char *line = strstr(status, "\nSigCgt:");
-    if (!line || sscanf(line, "\nSigCgt: %" SCNx64, &caught) != 1 || caught >> (sig - 1) & 1)
-        return false;
     if (!name[0] || strcmp(name, "busybox") == 0)
         name = file_base_name(cmdline + (cmdline[0] == '-')); /* a login shell has a dash */
     return STRING_TABLE_HAS(name, shells);
+}
+
+bool signal_skips_shell(const char *program, const char *cmdline, const char *status, int sig)
+{
+    return strstr(status, "\nSigCgt:") && !signal_is_caught(status, sig) &&
+           is_shell(program, cmdline);
 }
 
 static char *read_proc(pid_t pid, const char *name, size_t max, size_t *ret_len)
@@ -40,15 +49,39 @@ static char *read_proc(pid_t pid, const char *name, size_t max, size_t *ret_len)
     return file_read(AT_FDCWD, path, max, &text, ret_len, NULL) < 0 ? NULL : text;
 }
 
-bool signal_skips_process(pid_t pid, int sig)
+/* Returns "" if it cannot be read. The caller frees. */
+static char *read_program(pid_t pid)
 {
     auto_free char *link = text_fmt("/proc/%d/exe", (int)pid);
-    auto_free char *cmdline = read_proc(pid, "cmdline", COMMAND_BYTES, NULL);
-    auto_free char *status = read_proc(pid, "status", STATUS_BYTES, NULL);
     char program[4096];
     ssize_t n = readlink(link, program, sizeof program - 1);
     program[n > 0 ? n : 0] = '\0';
+    return text_dup(program);
+}
+
+bool signal_skips_process(pid_t pid, int sig)
+{
+    auto_free char *program = read_program(pid);
+    auto_free char *cmdline = read_proc(pid, "cmdline", COMMAND_BYTES, NULL);
+    auto_free char *status = read_proc(pid, "status", STATUS_BYTES, NULL);
     return cmdline && status && signal_skips_shell(program, cmdline, status, sig);
+}
+
+bool signal_target_is_shell(pid_t pid)
+{
+    auto_free char *program = read_program(pid);
+    auto_free char *cmdline = read_proc(pid, "cmdline", COMMAND_BYTES, NULL);
+    return cmdline && is_shell(program, cmdline);
+}
+
+bool signal_target_has_argument(pid_t pid, const char *prefix)
+{
+    size_t len = 0;
+    auto_free char *cmdline = read_proc(pid, "cmdline", COMMAND_BYTES, &len);
+    for (size_t at = 0; cmdline && at < len; at += strlen(cmdline + at) + 1)
+        if (text_starts(cmdline + at, prefix))
+            return true;
+    return false;
 }
 
 char *signal_target_read_status(pid_t pid)
@@ -154,6 +187,15 @@ static bool is_not_skipped_shell(void *user, pid_t pid)
     return !signal_skips_process(pid, s->signal);
 }
 
+static void signal_chosen(struct script *s, tree_choose_fn chosen)
+{
+    const struct signal_targets *p = s->targets;
+    struct worker_signal w = {
+        .signal = s->signal, .until_us = p->until_us, .chosen = chosen, .user = s
+    };
+    worker_guard_signal(p->workers, p->tree, &w, clock_now().boot_us);
+}
+
 void signal_deliver(const struct job_signal *s, const struct signal_targets *p)
 {
     struct script script = { .targets = p, .signal = s->signal };
@@ -162,11 +204,13 @@ void signal_deliver(const struct job_signal *s, const struct signal_targets *p)
         return;
     }
     if (s->to == SIGNAL_TARGET_ALL && s->spares_shells)
-        tree_signal_some(p->tree, s->signal, is_not_skipped_shell, &script);
-    else if (s->to == SIGNAL_TARGET_ALL)
+        signal_chosen(&script, is_not_skipped_shell);
+    else if (s->to == SIGNAL_TARGET_ALL && s->signal == SIGKILL)
         tree_signal(p->tree, s->signal);
+    else if (s->to == SIGNAL_TARGET_ALL)
+        signal_chosen(&script, NULL);
     for (size_t i = 0; i < p->count && s->to == SIGNAL_TARGET_SHELL; i++)
         (void)kill(p->shells[i], s->signal); /* it may have exited */
     if (s->to == SIGNAL_TARGET_PROGRAMS && !signal_steps(p->execs, s->signal))
-        tree_signal_some(p->tree, s->signal, is_program, &script);
+        signal_chosen(&script, is_program);
 }

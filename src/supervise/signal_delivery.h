@@ -4,7 +4,7 @@
  * A shell without a trap dies of the signal, and the rest of its script would never run. A signal
  * for a script's programs therefore skips such shells and goes to their children. If srun steps are
  * running, it goes to the first process of each, as in Slurm; that process must forward it to its
- * own children.
+ * own children. A program's workers are spared (worker_signals.h).
  *
  *     signal_deliver(&signal, &targets);
  */
@@ -13,6 +13,7 @@
 
 #include "supervise/process_tree.h"
 #include "supervise/exec_in_job.h"
+#include "supervise/worker_signals.h"
 
 /* The processes of the job. */
 struct signal_targets {
@@ -21,11 +22,18 @@ struct signal_targets {
     const pid_t *shells; /* the first process of each task, which runs the script or command */
     size_t count;
     bool contained; /* the job runs in a container */
+    struct worker_guard *workers;
+    int64_t until_us; /* boot time until which the programs may handle the signal */
 };
 void signal_deliver(const struct job_signal *s, const struct signal_targets *p);
 
 /* Applies signal_skips_shell to a running process. */
 bool signal_skips_process(pid_t pid, int sig);
+bool signal_target_is_shell(pid_t pid);
+/* Returns true if one of the process's arguments begins with `prefix`. */
+bool signal_target_has_argument(pid_t pid, const char *prefix);
+/* Returns true if the text of /proc/PID/status shows a handler for `sig`. Pure. */
+bool signal_is_caught(const char *status, int sig);
 /* Read /proc/PID/status (the caller frees) and the parent PID. NULL or 0 if it has exited. */
 char *signal_target_read_status(pid_t pid);
 pid_t signal_target_parent(pid_t pid);

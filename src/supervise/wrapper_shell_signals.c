@@ -105,9 +105,13 @@ static bool note_others(void *user, pid_t pid)
     return false;
 }
 
-void shell_guard_signal(struct shell_guard *k, const struct tree *t, int sig, int64_t now_us)
+void shell_guard_signal(struct shell_guard *k, const struct tree *t, int sig, int64_t now_us,
+                        int64_t until_us)
 {
     struct walk w = { .k = k, .sig = sig };
+    struct worker_signal s = {
+        .signal = sig, .until_us = until_us, .ends_job = true, .chosen = is_free, .user = &w
+    };
     if (k->contained)
         tree_signal_some(t, 0, detect_container, &w);
     if (w.inside)
@@ -118,7 +122,7 @@ void shell_guard_signal(struct shell_guard *k, const struct tree *t, int sig, in
     k->runtime_skipped = w.inside;
     if (k->count) /* a shell that has not stopped yet would still die of it */
         k->deferred |= UINT64_C(1) << (sig - 1);
-    tree_signal_some(t, sig, is_free, &w);
+    worker_guard_signal(k->workers, t, &s, now_us);
     tree_signal_some(t, SIGCONT, is_free, &w); /* stopped processes cannot handle the signal */
 }
 

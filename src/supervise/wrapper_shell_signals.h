@@ -9,19 +9,20 @@
  * In a container job, only the processes inside the container are signalled. The runtime and its
  * init forward signals, which would deliver them more than once.
  *
- *     struct shell_guard k = { .contained = true };
- *     shell_guard_signal(&k, &tree, SIGTERM, now_us);
+ *     struct shell_guard k = { .contained = true, .workers = &workers };
+ *     shell_guard_signal(&k, &tree, SIGTERM, now_us, until_us);
  *     if (k.look_us && now_us >= k.look_us) shell_guard_poll(&k, &tree, now_us);
  */
 #ifndef DIVVY_SUPERVISE_WRAPPER_SHELL_SIGNALS_H
 #define DIVVY_SUPERVISE_WRAPPER_SHELL_SIGNALS_H
 
-#include "supervise/process_tree.h"
+#include "supervise/worker_signals.h"
 
 struct shell_guard {
-    pid_t terminal; /* session leader of the job's terminal; 0: none */
-    bool contained; /* the job runs in containers */
-    pid_t *held;    /* the stopped shells */
+    struct worker_guard *workers; /* sends the signal to the other processes; borrowed */
+    pid_t terminal;               /* session leader of the job's terminal; 0: none */
+    bool contained;               /* the job runs in containers */
+    pid_t *held;                  /* the stopped shells */
     size_t count, alloc;
     uint64_t deferred;    /* their signals; bit 0 is signal 1 */
     bool runtime_skipped; /* the container runtime was not signalled */
@@ -30,8 +31,12 @@ struct shell_guard {
 
 void shell_guard_done(struct shell_guard *k);
 
-/* Sends `sig` (not SIGKILL) as described above, and resumes any other stopped process. */
-void shell_guard_signal(struct shell_guard *k, const struct tree *t, int sig, int64_t now_us);
+/*
+ * Sends `sig` (not SIGKILL) as described above, and resumes any other stopped process. The next
+ * signal follows at `until_us`.
+ */
+void shell_guard_signal(struct shell_guard *k, const struct tree *t, int sig, int64_t now_us,
+                        int64_t until_us);
 /* Once the tasks have exited and no container runs, terminates what their runtimes left. */
 void shell_guard_tasks_ended(const struct shell_guard *k, const struct tree *t);
 /* Signals and resumes the stopped shells if no other process is left. */
