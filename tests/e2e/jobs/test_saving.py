@@ -1,0 +1,142 @@
+"""A program that is stopped can use its workers until it has saved, and no other program ends later for it."""
+import shutil
+import signal
+import sys
+
+import pytest
+
+import harness
+from harness import until
+from supervisor import SECOND, Client, attached, attempt  # noqa: F401
+
+HOUR = 3600 * SECOND  # a job that needs SIGKILL fails its test
+TRAINER = harness.SOURCE / "tests/lib/stand_in_trainer.py"
+
+CONFIG = """
+kill_wait: 1h
+cards:
+  default: {pool: queue}
+qos:
+  urgent: {priority: 10, preempts: [spare, warned]}
+  spare: {preempt: cancel}
+  warned: {preempt: "signal:USR1", grace: 1h}
+"""
+
+
+@pytest.mark.root
+@pytest.mark.parametrize("way, state", [
+    ("cancel", "cancelled"), pytest.param("limit", "timeout", marks=pytest.mark.slow),
+    pytest.param("preempt", "preempted", marks=pytest.mark.slow), pytest.param("notice", "pending", marks=pytest.mark.slow)])
+def test_a_trainer_saves_when_it_is_stopped(box, way, state):
+    box.machine.up("a100-80gb:1")
+    divvy, log = box.divvy, box.folder / "log"
+    divvy.configure(CONFIG)
+    divvy.start()
+    until(lambda: divvy.json("status")["cards_queue"] == 1, "the GPU is known")
+    qos, name = ("warned", "SIGUSR1") if way == "notice" else ("spare", "SIGTERM")
+    script = box.folder / "job.sh"
+    script.write_text(f"#!/bin/bash\n'{sys.executable}' '{TRAINER}' loader {name}\necho done\n")
+    job = divvy.submit("--gpus", "1", "--qos", qos, "-o", log, script, cwd=box.folder)
+    until(lambda: log.exists() and "training" in log.read_text(), "it trains")
+    if way == "cancel":
+        divvy.run("cancel", job)
+    elif way == "limit":
+        divvy.limit(job)
+    else:
+        divvy.submit("--gpus", "1", "--qos", "urgent", "-o", "/dev/null", "--", "sleep", "1000")
+    divvy.wait_state(job, state)
+    assert (box.folder / "checkpoint").exists(), log.read_text()
+
+
+def train(attempt, *arguments, **more):  # noqa: F811
+    shutil.copy(TRAINER, attempt.work / "train.py")
+    attempt.write(sys.executable, "train.py", *arguments, kill_grace_us=HOUR, **more).start()
+    attempt.says("training")
+
+
+@pytest.mark.parametrize("method", ["fork", pytest.param("spawn", marks=pytest.mark.slow),
+                                    pytest.param("forkserver", marks=pytest.mark.slow)])
+def test_workers_of_every_start_method_stay_until_it_has_saved(attempt, method):  # noqa: F811
+    train(attempt, method, "SIGTERM")
+    attempt.stop()
+    assert attempt.finish()["kind"] == "cancelled"
+    assert attempt.output("checkpoint") == "saved", attempt.output()
+    assert not attempt.alive()
+
+
+@pytest.mark.parametrize("name, whom", [("USR1", "all"), pytest.param("TERM", "programs", marks=pytest.mark.slow)])
+def test_the_warning_before_the_limit_spares_the_workers(attempt, name, whom):  # noqa: F811
+    shutil.copy(TRAINER, attempt.work / "train.py")
+    start = "exec " if whom == "all" else ""
+    attempt.write("sh", "-c", f'{start}"$0" train.py loader SIG{name}; exit', sys.executable, kill_grace_us=HOUR,
+                  job={"limit_us": 2 * HOUR, "signal": name, "signal_before_us": HOUR, "signal_to": whom}).start()
+    attempt.says("training")
+    attempt.limit(HOUR)
+    assert attempt.finish()["kind"] == "exited"
+    assert attempt.output("checkpoint") == "saved", attempt.output()
+
+
+def test_a_trainer_below_a_terminals_shell_saves(attempt):  # noqa: F811
+    shutil.copy(TRAINER, attempt.work / "train.py")
+    path = attached(attempt, "sh", "-c", '"$0" train.py loader SIGTERM >out; exit', sys.executable, pty=True,
+                    kill_grace_us=HOUR)
+    client = Client(path, pty=True)
+    attempt.says("training")
+    attempt.stop()
+    assert client.until_exit()[1]["kind"] == "cancelled"
+    assert attempt.output("checkpoint") == "saved"
+
+
+# A parent that leaves the saving to its children. argv: its handler, and what it does meanwhile.
+PARENT = """
+import multiprocessing, multiprocessing.connection, os, signal, sys, time
+def save(*_):
+    open(f"saved-{os.getpid()}", "w").close()
+    os._exit(0)
+def work():
+    signal.signal(signal.SIGTERM, save)
+    os.write(1, b"up\\n")
+    while True:
+        time.sleep(0.02)
+if sys.argv[1] == "handles":
+    signal.signal(signal.SIGTERM, lambda *_: None)
+children = [multiprocessing.get_context("fork").Process(target=work) for _ in range(2)]
+for child in children:
+    child.start()
+while sys.argv[2] == "works" and any(child.is_alive() for child in children):
+    open("/proc/self/stat").read()
+    time.sleep(0.02)
+for child in children:
+    if sys.argv[2] == "polls":
+        multiprocessing.connection.wait([child.sentinel])
+    child.join()
+"""
+
+
+@pytest.mark.parametrize("handler, meanwhile, grace_s", [
+    ("none", "joins", 3600), pytest.param("handles", "joins", 3600, marks=pytest.mark.slow),
+    pytest.param("handles", "polls", 6, marks=pytest.mark.slow), pytest.param("handles", "works", 6, marks=pytest.mark.slow)])
+def test_children_that_save_for_themselves_still_can(attempt, handler, meanwhile, grace_s):  # noqa: F811
+    attempt.write(sys.executable, "-c", PARENT, handler, meanwhile, kill_grace_us=grace_s * SECOND).start()
+    attempt.says("up\nup\n")
+    attempt.stop()
+    attempt.finish()
+    assert len(list(attempt.work.glob("saved-*"))) == 2
+
+
+@pytest.mark.slow
+def test_a_parent_that_waits_for_plain_workers_needs_no_sigkill(attempt):  # noqa: F811
+    code = PARENT.replace("signal.SIGTERM, save", "signal.SIGTERM, signal.SIG_DFL") + "print(children[0].exitcode)"
+    attempt.write(sys.executable, "-c", code, "handles", "joins", kill_grace_us=HOUR).start()
+    attempt.says("up\nup\n")
+    attempt.stop()
+    attempt.finish()
+    assert attempt.output().split()[-1] == str(-signal.SIGTERM)
+
+
+def test_the_subshells_of_a_script_with_a_trap_are_not_workers(attempt):  # noqa: F811
+    attempt.write("bash", "-c", "trap : TERM; (echo up; while :; do sleep 0.02; done) & "
+                  "while kill -0 $! 2>/dev/null; do read -r </proc/self/stat; sleep 0.02; done", kill_grace_us=HOUR).start()
+    attempt.says("up")
+    attempt.stop()
+    assert attempt.finish()["kind"] == "cancelled"
