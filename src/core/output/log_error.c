@@ -57,6 +57,8 @@ static enum line_rank rank_of(const char *line, bool ends_traceback, log_known_f
     bool cause = ends_traceback || names_exception(line, "Error") || strstr(line, "Exception:") ||
                  names_exception(line, "Exception") || oom_message_is_certain(line) ||
                  strstr(line, "Value error, "); /* pydantic's message follows its exception */
+    if (text_starts(line, "divvy: this job"))
+        return LINE_BLANK; /* a notice about a stop, which the program did not write */
     if (strstr(line, "ChildFailedError") || strstr(line, "failed to load all models"))
         return LINE_LAUNCHER; /* it gives no reason */
     if (cause || (known && known(line)))

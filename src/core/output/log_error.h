@@ -3,7 +3,7 @@
  *
  * That is the last exception or known GPU error, unless it only passes on another one, as those of
  * torchrun and subprocess do, or comes from a thread or a destructor. Failing that, it is the last
- * line that mentions an error, and then the last line.
+ * line that mentions an error, and then the last line. Divvy's own notices never count.
  */
 #ifndef DIVVY_CORE_OUTPUT_LOG_ERROR_H
 #define DIVVY_CORE_OUTPUT_LOG_ERROR_H
