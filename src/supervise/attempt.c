@@ -24,6 +24,7 @@
 #include "supervise/output_file.h"
 #include "supervise/signal_delivery.h"
 #include "supervise/start_check.h"
+#include "supervise/stops.h"
 
 #define CLIENT_QUIT_US (5 * CLOCK_SECOND)
 #define OOM_CHECK_US (CLOCK_SECOND / 100) /* from the OOM event to the kernel's kill */
@@ -31,7 +32,7 @@
 #define WRITE_RETRY_S 1
 /* Delays creating a batch job's attach socket, since very short jobs rarely need it. */
 #define LISTEN_DELAY_US (CLOCK_SECOND / 2)
-#define SETTLE_US (CLOCK_SECOND / 2) /* time for a container runtime to clean up */
+#define LINGER_US CLOCK_SECOND /* for helpers that exit after their program, such as tee */
 
 static int64_t boot_us(void)
 {
@@ -48,14 +49,29 @@ static void set_failure(struct attempt *a, enum exit_kind kind, const char *text
 
 static void on_last_task_exit(struct attempt *a)
 {
-    if (a->stage == STAGE_TERMINATING && termination_spares_orphans(&a->ending)) {
+    job_execs_end(&a->execs); /* not part of the job, and its shell would ignore SIGTERM */
+    if (a->stage <= STAGE_LINGERING) {
+        a->stage = STAGE_LINGERING;
+        a->ending.due_us = boot_us() + LINGER_US;
+    } else if (a->stage == STAGE_TERMINATING && termination_spares_orphans(&a->ending)) {
         shell_guard_tasks_ended(&a->shell_guard, &a->tree);
-        job_execs_end(&a->execs); /* not part of the job, and its shell would ignore SIGTERM */
-        return;
+    } else {
+        a->stage = STAGE_CLEANUP;
+        a->ending.due_us = boot_us();
     }
-    bool settle = a->spec->job.container.image && !a->ending.killed_us && tree_populated(&a->tree);
-    a->ending.due_us = boot_us() + (settle ? SETTLE_US : 0); /* then kill what is left */
-    a->stage = STAGE_CLEANUP;
+}
+
+void attempt_await_exit(struct attempt *a)
+{
+    a->stage = STAGE_LINGERING;
+    a->ending.due_us = boot_us() + a->spec->kill_grace_us;
+}
+
+void attempt_send_signals(struct attempt *a, int first_signal)
+{
+    a->stage = STAGE_TERMINATING;
+    termination_begin(&a->ending, first_signal, boot_us());
+    attempt_tick(a, a->ending.due_us);
 }
 
 /* Aborts before any user code has run. The held children exit when their socket closes. */
@@ -77,26 +93,17 @@ void attempt_terminate(struct attempt *a, enum jobdir_stop why, int first_signal
         abort_held_tasks(a, EXIT_NONE, "");
         return;
     }
-    a->stage = STAGE_TERMINATING;
-    termination_begin(&a->ending, first_signal, boot_us());
-    attempt_tick(a, a->ending.due_us);
+    attempt_send_signals(a, first_signal);
 }
 
 static int64_t limit_at(const struct attempt *a);
 
-void attempt_stop(struct attempt *a, enum jobdir_stop why, const struct jobdir_notice *n)
+void attempt_end_grace(struct attempt *a, enum jobdir_stop why)
 {
-    if (a->stage == STAGE_RUNNING && n->signal) {
-        a->ending.notice = *n;
-        attempt_terminate(a, why, SIGTERM);
-    } else if (a->stage == STAGE_TERMINATING && a->ending.in_grace && !n->signal) {
-        if (a->stop == JOBDIR_STOP_NONE)
-            a->stop = why;
-        a->ending.due_us = boot_us();
-        attempt_tick(a, a->ending.due_us);
-    } else {
-        attempt_terminate(a, why, SIGTERM);
-    }
+    if (a->stop == JOBDIR_STOP_NONE)
+        a->stop = why;
+    a->ending.due_us = boot_us();
+    attempt_tick(a, a->ending.due_us);
 }
 
 /*
@@ -193,18 +200,6 @@ static int64_t reminder_at(const struct attempt *a)
     return wanted && limit_at(a) && lead_us >= CLOCK_SECOND ? limit_at(a) - lead_us : 0;
 }
 
-static void remind(struct attempt *a, int64_t now_us)
-{
-    AUTO(text) struct text t = TEXT_INIT;
-    int64_t left_us = limit_at(a) > now_us ? limit_at(a) - now_us : 0;
-    text_add(&t, "this job will be stopped at its time limit in ");
-    text_add_duration(&t, (left_us + CLOCK_SECOND - 1) / CLOCK_SECOND * CLOCK_SECOND);
-    text_addf(&t, "; save your work, or extend it: divvy change %" PRIu64 " --time +1h",
-              a->spec->job_id);
-    attach_note(&a->attach, t.buf);
-    a->reminded = true;
-}
-
 static int64_t stage_deadline(const struct attempt *a)
 {
     switch (a->stage) {
@@ -212,6 +207,7 @@ static int64_t stage_deadline(const struct attempt *a)
         return a->started.boot_us + a->spec->attach_wait_us;
     case STAGE_RUNNING:
         return limit_at(a);
+    case STAGE_LINGERING:
     case STAGE_TERMINATING:
     case STAGE_CLEANUP:
         return a->ending.due_us;
@@ -241,22 +237,6 @@ int64_t attempt_deadline(const struct attempt *a)
 void attempt_oom(struct attempt *a)
 {
     a->oom_us = boot_us() + OOM_CHECK_US;
-}
-
-/* Kills the rest of each task that lost a process to the OOM killer, or must yield its RAM. */
-static void check_oom(struct attempt *a)
-{
-    a->oom_us = tree_check_memory(&a->tree, a->spec->driver_root);
-    for (unsigned i = 0; i < a->spec->task_count; i++) {
-        struct job_exit ignored;
-        bool used = a->tasks[i].running || a->spec->job.srun_tasks;
-        uint64_t kills = used ? tree_usage(&a->tree, i, &ignored) : 0;
-        if (!kills)
-            continue;
-        /* saved, because dockerd removes the cgroup with the counter */
-        a->tasks[i].oom_kills = kills;
-        tree_kill_task(&a->tree, i);
-    }
 }
 
 static void open_attach_socket(struct attempt *a)
@@ -322,22 +302,24 @@ void attempt_tick(struct attempt *a, int64_t now_us)
         open_attach_socket(a);
     attach_tick(&a->attach, now_us);
     if (a->oom_us && now_us >= a->oom_us)
-        check_oom(a);
+        stops_check_memory(a, now_us);
     if (a->shell_guard.poll_us && now_us >= a->shell_guard.poll_us)
         shell_guard_poll(&a->shell_guard, &a->tree, now_us);
     if (a->workers.poll_us && now_us >= a->workers.poll_us)
         worker_guard_poll(&a->workers, now_us);
     if (reminder_at(a) && now_us >= reminder_at(a))
-        remind(a, now_us);
+        stops_remind_client(a, limit_at(a) - now_us);
     if (warning_at(a) && now_us >= warning_at(a))
         warn(a);
     int64_t at = stage_deadline(a);
     if (at == 0 || now_us < at)
         return;
     if (a->stage == STAGE_HELD)
-        abort_held_tasks(a, EXIT_NOT_STARTED, "no client attached; divvy run has exited");
+        stops_no_client(a);
     else if (a->stage == STAGE_RUNNING)
-        attempt_terminate(a, JOBDIR_STOP_TIMEOUT, SIGTERM);
+        stops_time_limit(a);
+    else if (a->stage == STAGE_LINGERING)
+        stops_leftovers(a);
     else if (a->ending.killed_us && now_us - a->ending.killed_us >= CANNOT_KILL_US)
         give_up(a);
     else if (a->stage == STAGE_CLEANUP || (a->running == 0 && a->ending.signal == SIGKILL))
@@ -396,11 +378,12 @@ static void task_ended(struct attempt *a, unsigned i, int status, const struct r
     t->exit.ended_boot_us = now.boot_us;
     t->exit.ended_wall_us = now.wall_us;
     t->exit.cpu_us = used_us(used);
-    uint64_t oom_kills = tree_usage(&a->tree, i, &t->exit);
-    if (oom_kills < t->oom_kills)
-        oom_kills = t->oom_kills;
-    if (!task_report(&t->process, &t->exit))
-        exit_status_of_task(status, oom_kills, a->stop, &t->exit);
+    (void)tree_usage(&a->tree, i, &t->exit); /* the next call handles OOM kills */
+    stops_check_oom_kills(a, i);
+    if (t->yield_until_us) /* its work is unfinished, even if it saved and exited with 0 */
+        exit_status_of_task(W_EXITCODE(0, SIGKILL), 1, a->stop, &t->exit);
+    else if (!task_report(&t->process, &t->exit))
+        exit_status_of_task(status, t->oom_killed, a->stop, &t->exit);
     if (exit_status_is_failure(&t->exit) && a->first_failed < 0)
         a->first_failed = (int)i;
     bool last = a->running == 0,
@@ -410,8 +393,7 @@ static void task_ended(struct attempt *a, unsigned i, int status, const struct r
         continue_termination(a);
     if (last)
         on_last_task_exit(a);
-    else if (ends_others)
-        attempt_terminate(a, JOBDIR_STOP_NONE, SIGTERM);
+    a->must_end = a->must_end || ends_others;
 }
 
 void attempt_reap(struct attempt *a)
@@ -421,12 +403,16 @@ void attempt_reap(struct attempt *a)
         struct rusage used;
         pid_t pid = wait4(-1, &status, WNOHANG, &used);
         if (pid <= 0)
-            return;
+            break;
         if (job_execs_reaped(&a->execs, pid, status))
             continue;
         for (unsigned i = 0; i < a->spec->task_count; i++)
             if (a->tasks[i].running && a->tasks[i].process.pid == pid)
                 task_ended(a, i, status, &used);
+    }
+    if (a->must_end) {
+        a->must_end = false;
+        stops_task_failed(a, (unsigned)a->first_failed);
     }
 }
 
@@ -616,6 +602,8 @@ static void fill_exit(struct attempt *a, struct jobdir_exit *x)
         x->job.value = 0;
         text_fit(x->job.text, sizeof x->job.text, a->failure);
     }
+    x->stops = take_ptr(a->stops);
+    x->stop_count = a->stop_count;
     x->later = a->later;
     x->gpu_oom = a->spec->job.request.auto_mem && output_shows_gpu_oom(a->spec, &x->job);
     x->job.ended_boot_us = now.boot_us;

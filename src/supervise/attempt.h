@@ -3,9 +3,9 @@
  *
  * In order: the tasks are forked and held before exec; `started` is written; an attached job waits
  * for its client; the tasks run; they are terminated (by a stop request, the time limit, a failed
- * task or a lost client), and processes that outlive them keep their grace period; remaining
- * processes are killed; `exit` is written. Any stage except the last two may be skipped, and none
- * is entered twice.
+ * task or a lost client; see stops.h), or exit by themselves; processes that outlive them get
+ * SIGTERM and a grace period too; remaining processes are killed; `exit` is written. Any stage
+ * except the last may be skipped, and none is entered twice.
  */
 #ifndef DIVVY_SUPERVISE_ATTEMPT_H
 #define DIVVY_SUPERVISE_ATTEMPT_H
@@ -22,6 +22,7 @@
 enum stage {
     STAGE_HELD, /* forked, but no user code runs yet; waiting for a client */
     STAGE_RUNNING,
+    STAGE_LINGERING,   /* the tasks have exited by themselves; other processes may follow them */
     STAGE_TERMINATING, /* sending SIGHUP or a warning signal, then SIGTERM, then SIGKILL */
     STAGE_CLEANUP,     /* all tasks have exited; killing remaining processes */
     STAGE_DONE,        /* no process is left, or one cannot be killed */
@@ -31,7 +32,9 @@ struct attempt_task {
     struct task_process process;
     bool running;
     struct job_exit exit;
-    uint64_t oom_kills; /* highest count seen */
+    bool oom_killed;        /* the OOM killer has taken one of its processes */
+    int64_t yield_until_us; /* it must give up its RAM, and is killed at this boot time; 0: no */
+    uint64_t yield_available_kib; /* the host's available RAM when it was told */
 };
 
 struct attempt {
@@ -54,7 +57,10 @@ struct attempt {
     struct job_execs execs;
     struct attempt_task *tasks;
     unsigned running;
-    int first_failed; /* -1: none */
+    int first_failed;              /* -1: none */
+    bool must_end;                 /* a task has failed, and the others have not been stopped yet */
+    struct jobdir_own_stop *stops; /* for `exit` */
+    size_t stop_count, stop_alloc;
     enum stage stage;
     enum jobdir_stop stop;        /* why it is terminated; NONE if a task failed */
     int64_t oom_us;               /* when to check for OOM kills; 0: not scheduled */
@@ -71,10 +77,16 @@ struct attempt {
  */
 int attempt_run(int dir, struct jobdir_spec *spec, struct err *e);
 
-/* The rest is for loop.c. */
+/* For stops.c, which explains each of these. */
 void attempt_terminate(struct attempt *a, enum jobdir_stop why, int first_signal);
-/* Handles the file `stop`. A request without a notice ends an earlier one's grace period. */
-void attempt_stop(struct attempt *a, enum jobdir_stop why, const struct jobdir_notice *n);
+/* Ends the grace period of a notice signal, so that SIGTERM follows now. */
+void attempt_end_grace(struct attempt *a, enum jobdir_stop why);
+/* Leaves the result to tasks that have begun to exit. They are killed if that hangs. */
+void attempt_await_exit(struct attempt *a);
+/* Begins the signals of termination.h, whatever the stage, and leaves the result unchanged. */
+void attempt_send_signals(struct attempt *a, int first_signal);
+
+/* The rest is for loop.c. */
 /* Changes the time limit. */
 void attempt_set_limit(struct attempt *a, int64_t limit_us);
 void attempt_release(struct attempt *a);

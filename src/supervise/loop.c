@@ -13,6 +13,7 @@
 #include "base/cleanup.h"
 #include "host/jobdir/ram_file.h"
 #include "supervise/output_file.h"
+#include "supervise/stops.h"
 
 enum {
     FD_SIGNALS,
@@ -95,13 +96,6 @@ static void deliver_note(struct attempt *a)
         output_note_add(a->spec, text);
 }
 
-/* Writes the stop's note to the output, only once. An attached client prints it itself. */
-static void deliver_stop_note(const struct attempt *a, const char *text)
-{
-    if (a->stage == STAGE_RUNNING && text[0] && !a->spec->job.attached)
-        output_note_add(a->spec, text);
-}
-
 static void check_job_dir(struct attempt *a)
 {
     struct jobdir_notice notice;
@@ -114,21 +108,19 @@ static void check_job_dir(struct attempt *a)
         attempt_signal(a, &s);
     deliver_note(a);
     enum jobdir_stop why = jobdir_read_stop(a->dir, &notice);
-    if (why == JOBDIR_STOP_NONE)
-        return;
-    deliver_stop_note(a, notice.note);
-    attempt_stop(a, why, &notice);
+    if (why != JOBDIR_STOP_NONE)
+        stops_obey(a, why, &notice);
 }
 
 static void handle_signals(struct attempt *a, int fd)
 {
-    static const struct jobdir_notice at_once = { .signal = 0 };
     struct signalfd_siginfo info;
     while (read(fd, &info, sizeof info) == (ssize_t)sizeof info)
         if (info.ssi_signo == SIGIO)
             check_job_dir(a);
         else if (info.ssi_signo != SIGCHLD)
-            attempt_stop(a, JOBDIR_STOP_EXTERNAL, &at_once);
+            stops_apply(a, STOP_SHUTDOWN,
+                        "the host is shutting down, or the job's unit was stopped");
     attempt_reap(a);
 }
 
@@ -149,7 +141,7 @@ static void handle_attach(struct attempt *a, const struct pollfd *fds)
     else if (ev == ATTACH_SIGNAL_REQUESTED)
         attempt_forward_signal(a, a->attach.signal);
     else if (ev == ATTACH_LOST && !a->spec->job.keep_on_hangup)
-        attempt_terminate(a, JOBDIR_STOP_CANCEL, SIGHUP);
+        stops_apply(a, STOP_CLIENT_LOST, "divvy run has exited or lost its terminal");
     if (ev == ATTACH_SIGNAL_REQUESTED)
         job_execs_signal_steps(&a->execs, a->attach.signal);
 }
@@ -169,33 +161,27 @@ static size_t fill_fds(const struct attempt *a, const struct loop *l, struct pol
 /* After the tasks have exited, checks whether the last process is gone. */
 static void check_empty(struct attempt *a)
 {
-    bool settling = a->spec->job.container.image != NULL; /* may finish without SIGKILL */
-    bool terminating = a->stage == STAGE_TERMINATING ||
-                       (a->stage == STAGE_CLEANUP && (a->ending.killed_us || settling));
-    if (terminating && a->running == 0 && !tree_populated(&a->tree))
+    if (a->stage > STAGE_RUNNING && a->running == 0 && !tree_populated(&a->tree))
         a->stage = STAGE_DONE;
 }
 
 static void run_iteration(struct attempt *a, const struct loop *l, const struct pollfd *fds)
 {
-    if (fds[FD_SIGNALS].revents) {
+    if (fds[FD_SIGNALS].revents)
         handle_signals(a, l->signals);
-        check_empty(a);
-    }
     if (!l->watched)
         check_job_dir(a);
     if (fds[FD_TIMER].revents)
         drain(l->timer);
-    if (fds[FD_TREE].revents) {
+    if (fds[FD_TREE].revents)
         tree_rearm(&a->tree);
-        check_empty(a);
-    }
     if (fds[FD_OOM].revents) {
         drain(a->tree.oom);
         attempt_oom(a);
     }
     job_execs_ready(&a->execs, &fds[FD_EXECS]);
     handle_attach(a, &fds[FD_ATTACH]);
+    check_empty(a);
     if (a->stage != STAGE_DONE)
         attempt_tick(a, clock_now().boot_us);
 }

@@ -193,6 +193,11 @@ void tree_kill_task(const struct tree *t, unsigned task)
     (void)cgroup_signal(&t->cgroup, task, SIGKILL, NULL); /* survivors are killed at the end */
 }
 
+void tree_terminate_task(const struct tree *t, unsigned task)
+{
+    (void)cgroup_signal(&t->cgroup, task, SIGTERM, NULL); /* SIGKILL follows */
+}
+
 bool tree_populated(const struct tree *t)
 {
     if (t->cgroup.kind != CGROUP_NONE)
@@ -219,6 +224,11 @@ int64_t tree_check_memory(struct tree *t, const char *driver_root)
     return next_us;
 }
 
+bool tree_must_yield_memory(const struct tree *t, unsigned task)
+{
+    return t->soft && t->soft[task].exceeded;
+}
+
 uint64_t tree_usage(const struct tree *t, unsigned task, struct job_exit *ret)
 {
     struct cgroup_usage u;
@@ -231,7 +241,7 @@ uint64_t tree_usage(const struct tree *t, unsigned task, struct job_exit *ret)
         ret->cpu_throttled_known = true;
         ret->cpu_throttled_us = u.cpu_throttled_us;
     }
-    return u.oom_kills + (t->soft && t->soft[task].exceeded);
+    return u.oom_kills;
 }
 
 static void remove_others(const struct cgroup *c)

@@ -42,17 +42,17 @@ void tree_signal(const struct tree *t, int sig);
 /* Signals the processes for which `chosen` returns true. */
 typedef bool (*tree_choose_fn)(void *user, pid_t pid);
 void tree_signal_some(const struct tree *t, int sig, tree_choose_fn chosen, void *user);
-/* Kills one task's processes. Requires cgroups. */
+/* Send SIGTERM or SIGKILL to one task's processes. They require cgroups. */
+void tree_terminate_task(const struct tree *t, unsigned task);
 void tree_kill_task(const struct tree *t, unsigned task);
 /* Returns true if any process is left. Without cgroups that includes zombies. */
 bool tree_populated(const struct tree *t);
 /* Acknowledges an event on `events`, so that the next one is reported. */
 void tree_rearm(const struct tree *t);
-/*
- * Checks the soft RAM limits; tree_usage counts one that is exceeded as an OOM kill. Returns the
- * boot time of the next check, or 0 if there are no such limits.
- */
+/* Checks the soft RAM limits. Returns the boot time of the next check, or 0 if there are none. */
 int64_t tree_check_memory(struct tree *t, const char *driver_root);
+/* Returns true if a check has found that the task must give up its RAM. */
+bool tree_must_yield_memory(const struct tree *t, unsigned task);
 /* Sets a task's peak memory and CPU time in `ret`, where known. Returns its OOM kill count. */
 uint64_t tree_usage(const struct tree *t, unsigned task, struct job_exit *ret);
 /* Removes the cgroups if they are empty and not `kept`. */

@@ -1,5 +1,6 @@
 #include "supervise/signal_delivery.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <signal.h>
@@ -11,6 +12,7 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "base/parse/string_table.h"
+#include "base/proc.h"
 #include "base/text.h"
 #include "supervise/container/podman_apptainer.h"
 #include "supervise/container/docker.h"
@@ -101,6 +103,21 @@ bool signal_target_has_exited(pid_t pid)
 {
     auto_free char *status = signal_target_read_status(pid);
     return !status || strstr(status, "\nState:\tZ") || strstr(status, "\nState:\tX");
+}
+
+bool signal_target_is_exiting(pid_t pid)
+{
+    auto_free char *path = text_fmt("/proc/%d/task", (int)pid);
+    auto_dir DIR *threads = opendir(path);
+    if (!threads)
+        return kill(pid, 0) < 0 && errno == ESRCH; /* it may only be hidden */
+    for (const char *thread; (thread = proc_next(threads, NULL));) {
+        auto_free char *name = text_fmt("%s/stat", thread);
+        struct proc_stat st;
+        if (proc_stat_read(dirfd(threads), name, &st) && !st.exiting)
+            return false;
+    }
+    return true;
 }
 
 /* ---- steps ---- */

@@ -39,6 +39,8 @@ char *signal_target_read_status(pid_t pid);
 pid_t signal_target_parent(pid_t pid);
 /* Returns true if the process is gone or a zombie. */
 bool signal_target_has_exited(pid_t pid);
+/* Returns true if the process is gone, or all its threads have begun to exit. */
+bool signal_target_is_exiting(pid_t pid);
 
 /*
  * Returns true if the process is a shell with no handler for `sig`. `program` is its executable

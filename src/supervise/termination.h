@@ -37,7 +37,7 @@ int termination_next_signal(struct termination *n, int64_t now_us, int64_t limit
 
 /*
  * Returns true if processes that outlive the tasks keep their grace period: termination has begun
- * and SIGKILL has not been sent. After a normal exit they are killed immediately.
+ * and SIGKILL has not been sent.
  */
 bool termination_spares_orphans(const struct termination *n);
 

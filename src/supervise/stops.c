@@ -1,0 +1,320 @@
+#include "supervise/stops.h"
+
+#include <fcntl.h>
+#include <inttypes.h>
+#include <signal.h>
+#include <stdlib.h>
+
+#include "base/cleanup.h"
+#include "base/file.h"
+#include "base/macros.h"
+#include "base/proc.h"
+#include "core/messages/stop.h"
+#include "supervise/leftovers.h"
+#include "supervise/output_file.h"
+#include "supervise/signal_delivery.h"
+
+#define YIELD_CHECK_US (CLOCK_SECOND / 10) /* while a task saves on a host that is short of RAM */
+#define AT_LIMIT_PART 0.95                 /* a peak above this part of a limit has reached it */
+#define MEMINFO_BYTES 65536u
+
+/* ---- the sentence ---- */
+
+/* For the other rules, `divvy run` prints the result when the job has ended, or it is gone. */
+static bool is_sent_to_client(enum stop_rule rule)
+{
+    return rule == STOP_LEFTOVERS || rule == STOP_TASK_FAILED || rule == STOP_HOST_OOM;
+}
+
+static void explain(struct attempt *a, enum stop_rule rule, const char *cause)
+{
+    AUTO(text) struct text t = TEXT_INIT;
+    format_stop(&t, rule, cause, false);
+    if (!a->spec->job.attached)
+        output_note_add(a->spec, t.buf);
+    else if (is_sent_to_client(rule))
+        attach_note(&a->attach, t.buf);
+    if (a->stop_count == JOBDIR_STOPS_MAX)
+        return;
+    ARRAY_ROOM(a->stops, a->stop_alloc, a->stop_count + 1);
+    struct jobdir_own_stop *s = &a->stops[a->stop_count++];
+    text_fit(s->rule, sizeof s->rule, stop_rule_name(rule));
+    text_fit(s->text, sizeof s->text, t.buf);
+}
+
+/* A request that only ends a grace period has no news. An attached client asks divvyd instead. */
+static void pass_on_note(const struct attempt *a, enum jobdir_stop why, const char *note)
+{
+    if (note[0] && why != a->stop && !a->spec->job.attached)
+        output_note_add(a->spec, note);
+}
+
+/* ---- terminating ---- */
+
+static void signal_tasks(const struct attempt *a, int sig)
+{
+    for (size_t i = 0; i < a->spec->task_count; i++)
+        if (a->tasks[i].running)
+            (void)kill(a->tasks[i].process.pid, sig); /* it may have exited */
+}
+
+/* A process can take seconds to release its memory and its GPU, and only then is it reaped. */
+static bool all_tasks_exit(const struct attempt *a)
+{
+    for (size_t i = 0; i < a->spec->task_count; i++)
+        if (a->tasks[i].running && !signal_target_is_exiting(a->tasks[i].process.pid))
+            return false;
+    return true;
+}
+
+enum verdict {
+    TOO_LATE, /* the job has ended, or is being stopped for another reason */
+    BEGINS,
+    ENDS_GRACE, /* the job has had a notice signal, and now gets SIGTERM */
+};
+
+/*
+ * Decides what a stop does. Until begin_stop, the tasks are paused, so that none ends by itself
+ * while its output is told that it is being stopped.
+ */
+static enum verdict prepare_stop(struct attempt *a, bool has_notice)
+{
+    attempt_reap(a);
+    if (a->stage == STAGE_TERMINATING && a->ending.in_grace)
+        return has_notice ? TOO_LATE : ENDS_GRACE;
+    if (a->stage == STAGE_HELD)
+        return BEGINS;
+    if (a->stage != STAGE_RUNNING)
+        return TOO_LATE;
+    signal_tasks(a, SIGSTOP);
+    if (!all_tasks_exit(a))
+        return BEGINS;
+    attempt_await_exit(a);
+    return TOO_LATE;
+}
+
+static void begin_stop(struct attempt *a, enum verdict v, enum jobdir_stop why, int first_signal)
+{
+    if (v == ENDS_GRACE) {
+        attempt_end_grace(a, why);
+        return;
+    }
+    signal_tasks(a, SIGCONT);
+    attempt_terminate(a, why, first_signal);
+}
+
+/* JOBDIR_STOP_NONE leaves the result to the tasks. */
+static enum jobdir_stop result_of(enum stop_rule rule)
+{
+    switch (rule) {
+    case STOP_TIME_LIMIT:
+        return JOBDIR_STOP_TIMEOUT;
+    case STOP_CLIENT_LOST:
+        return JOBDIR_STOP_CANCEL;
+    case STOP_SHUTDOWN:
+        return JOBDIR_STOP_EXTERNAL;
+    default:
+        return JOBDIR_STOP_NONE;
+    }
+}
+
+/* With srun or --keep-going, the other tasks do not depend on one that must give up RAM. */
+static bool tasks_are_independent(const struct jobdir_spec *s)
+{
+    return s->task_count > 1 && (s->job.keep_going || s->job.srun_tasks);
+}
+
+static void stop_job(struct attempt *a, enum stop_rule rule, const char *cause)
+{
+    enum verdict v = prepare_stop(a, false);
+    if (v == TOO_LATE)
+        return;
+    explain(a, rule, cause);
+    begin_stop(a, v, result_of(rule), rule == STOP_CLIENT_LOST ? SIGHUP : SIGTERM);
+}
+
+void stops_apply(struct attempt *a, enum stop_rule rule, const char *cause)
+{
+    switch (rule) {
+    case STOP_RAM_LIMIT:
+    case STOP_HOST_OOM: /* the kernel has acted */
+        explain(a, rule, cause);
+        break;
+    case STOP_DEFAULT_RAM: /* it applies during a grace period too */
+        explain(a, rule, cause);
+        if (a->ending.in_grace)
+            attempt_end_grace(a, JOBDIR_STOP_NONE);
+        else if (!tasks_are_independent(a->spec))
+            attempt_terminate(a, JOBDIR_STOP_NONE, SIGTERM);
+        break;
+    case STOP_LEFTOVERS:
+        explain(a, rule, cause);
+        attempt_send_signals(a, SIGTERM);
+        break;
+    case STOP_CLIENT_LOST:
+    case STOP_TASK_FAILED: /* neither shortens a grace period */
+        if (a->stage <= STAGE_RUNNING)
+            stop_job(a, rule, cause);
+        break;
+    default:
+        stop_job(a, rule, cause);
+    }
+}
+
+void stops_obey(struct attempt *a, enum jobdir_stop why, const struct jobdir_notice *n)
+{
+    enum verdict v = prepare_stop(a, n->signal);
+    if (v == TOO_LATE)
+        return;
+    pass_on_note(a, why, n->note);
+    if (a->stage == STAGE_RUNNING)
+        a->ending.notice = *n;
+    begin_stop(a, v, why, SIGTERM);
+}
+
+void stops_remind_client(struct attempt *a, int64_t left_us)
+{
+    AUTO(text) struct text t = TEXT_INIT;
+    text_add(&t, "this job will be stopped at its time limit in ");
+    text_add_duration(&t, (MAX_OF(left_us, 0) + CLOCK_SECOND - 1) / CLOCK_SECOND * CLOCK_SECOND);
+    text_addf(&t, "; save your work, or extend it: divvy change %" PRIu64 " --time +1h",
+              a->spec->job_id);
+    attach_note(&a->attach, t.buf);
+    a->reminded = true;
+}
+
+/* ---- causes ---- */
+
+void stops_no_client(struct attempt *a)
+{
+    static const char cause[] = "no client attached; divvy run has exited";
+    stops_apply(a, STOP_CLIENT_LOST, cause);
+    a->failure_kind = EXIT_NOT_STARTED;
+    text_fit(a->failure, sizeof a->failure, cause);
+}
+
+void stops_time_limit(struct attempt *a)
+{
+    AUTO(text) struct text t = TEXT_INIT;
+    text_add(&t, "it reached its time limit of ");
+    text_add_limit(&t, a->limit_us);
+    stops_apply(a, STOP_TIME_LIMIT, t.buf);
+}
+
+void stops_task_failed(struct attempt *a, unsigned task)
+{
+    const struct job_exit *x = &a->tasks[task].exit;
+    AUTO(text) struct text t = TEXT_INIT;
+    text_addf(&t, "its task %u ", task);
+    if (x->kind == EXIT_CODE)
+        text_addf(&t, "exited with status %d", x->value);
+    else if (x->kind == EXIT_SIGNAL)
+        text_addf(&t, "was killed by signal %d", x->value);
+    else
+        text_add(&t, x->kind == EXIT_OOM ? "ran out of RAM" : "could not be started");
+    stops_apply(a, STOP_TASK_FAILED, t.buf);
+}
+
+void stops_leftovers(struct attempt *a)
+{
+    auto_free char *list = leftovers_list(&a->tree);
+    if (list)
+        stops_apply(a, STOP_LEFTOVERS, list);
+    else
+        attempt_send_signals(a, SIGKILL);
+}
+
+/* ---- RAM ---- */
+
+static void add_subject(struct text *t, const struct attempt *a, unsigned task)
+{
+    if (a->spec->task_count > 1)
+        text_addf(t, "its task %u", task);
+    else
+        text_add(t, "it");
+}
+
+/* A cgroup counts the kills by the host's OOM killer together with those at its own limit. */
+static void explain_oom_kill(struct attempt *a, unsigned task, uint64_t peak_bytes)
+{
+    const struct jobdir_started_task *limits = &a->started.tasks[task];
+    AUTO(text) struct text t = TEXT_INIT;
+    bool below = peak_bytes && (double)peak_bytes < AT_LIMIT_PART * (double)limits->mem_bytes;
+    if (!limits->mem_bytes || limits->soft_mem || below) {
+        text_add(&t, "the host ran out of RAM for jobs, and the kernel chose ");
+        add_subject(&t, a, task);
+        stops_apply(a, STOP_HOST_OOM, t.buf);
+        return;
+    }
+    add_subject(&t, a, task);
+    text_add(&t, " exceeded its RAM limit of ");
+    text_add_size(&t, limits->mem_bytes);
+    stops_apply(a, STOP_RAM_LIMIT, t.buf);
+}
+
+void stops_check_oom_kills(struct attempt *a, unsigned task)
+{
+    struct attempt_task *t = &a->tasks[task];
+    struct job_exit usage = { .mem_peak_bytes = 0 };
+    if (!tree_usage(&a->tree, task, &usage))
+        return;
+    tree_kill_task(&a->tree, task);
+    if (t->oom_killed)
+        return;
+    t->oom_killed = true; /* saved, because dockerd removes the cgroup with the counter */
+    explain_oom_kill(a, task, usage.mem_peak_bytes);
+}
+
+/* Returns 0 if it is unknown. A driver container's root need not have /proc. */
+static uint64_t available_kib(const struct jobdir_spec *s)
+{
+    auto_free char *path = file_under(s->driver_root, "/proc/meminfo");
+    auto_free char *text = NULL;
+    if (file_read(AT_FDCWD, path, MEMINFO_BYTES, &text, NULL, NULL) < 0)
+        (void)file_read(AT_FDCWD, "/proc/meminfo", MEMINFO_BYTES, &text, NULL, NULL); /* or NULL */
+    const char *value = proc_status_value(text, "MemAvailable");
+    return value ? strtoull(value, NULL, 10) : 0;
+}
+
+static void begin_yield(struct attempt *a, unsigned task, int64_t now_us)
+{
+    struct attempt_task *t = &a->tasks[task];
+    AUTO(text) struct text cause = TEXT_INIT;
+    t->yield_until_us = now_us + a->spec->kill_grace_us;
+    t->yield_available_kib = available_kib(a->spec);
+    if (a->first_failed < 0 && !tasks_are_independent(a->spec))
+        a->first_failed = (int)task; /* another task may exit first */
+    text_add(&cause, "the host is short of RAM, and ");
+    add_subject(&cause, a, task);
+    text_add(&cause, " uses more than is reserved for it");
+    stops_apply(a, STOP_DEFAULT_RAM, cause.buf);
+    if (a->stage == STAGE_RUNNING) /* the other tasks go on */
+        tree_terminate_task(&a->tree, task);
+}
+
+/* The grace period ends early once half of the host's remaining RAM is used up too. */
+static void continue_yield(struct attempt *a, unsigned task, int64_t now_us)
+{
+    const struct attempt_task *t = &a->tasks[task];
+    bool worse = available_kib(a->spec) < t->yield_available_kib / 2;
+    if (worse || now_us >= t->yield_until_us)
+        tree_kill_task(&a->tree, task);
+    else
+        a->oom_us = now_us + YIELD_CHECK_US;
+}
+
+void stops_check_memory(struct attempt *a, int64_t now_us)
+{
+    attempt_reap(a);
+    a->oom_us = tree_check_memory(&a->tree, a->spec->driver_root);
+    for (unsigned i = 0; i < a->spec->task_count; i++) {
+        struct attempt_task *t = &a->tasks[i];
+        bool in_use = t->running || a->spec->job.srun_tasks;
+        if (in_use)
+            stops_check_oom_kills(a, i);
+        if (in_use && !t->yield_until_us && tree_must_yield_memory(&a->tree, i))
+            begin_yield(a, i, now_us);
+        if (t->yield_until_us)
+            continue_yield(a, i, now_us);
+    }
+}

@@ -1,0 +1,36 @@
+/*
+ * stops.h - carries out and explains every stop of an attempt (core/job/stop.h).
+ *
+ * The supervisor's own stops go through stops_apply, and those that divvyd orders through
+ * stops_obey. Each writes one sentence to the job's error output before the first signal. The
+ * supervisor's own are also recorded for `exit`, so that divvyd logs them. If the tasks have already
+ * ended, nothing is written, and the job keeps its result.
+ *
+ *     stops_apply(a, STOP_TIME_LIMIT, "it reached its time limit of 2h");
+ */
+#ifndef DIVVY_SUPERVISE_STOPS_H
+#define DIVVY_SUPERVISE_STOPS_H
+
+#include "core/job/stop.h"
+#include "supervise/attempt.h"
+
+/* `cause` is as for format_stop. A job that is already being stopped keeps its first reason. */
+void stops_apply(struct attempt *a, enum stop_rule rule, const char *cause);
+/* Handles the file `stop`. A request without a notice signal ends an earlier one's grace period. */
+void stops_obey(struct attempt *a, enum jobdir_stop why, const struct jobdir_notice *n);
+
+/* Warns an attached client of the time limit, which is `left_us` away. */
+void stops_remind_client(struct attempt *a, int64_t left_us);
+
+/* These word the cause, and call stops_apply. */
+void stops_time_limit(struct attempt *a);
+void stops_no_client(struct attempt *a);
+void stops_task_failed(struct attempt *a, unsigned task);
+/* Stops the processes that have outlived the tasks. */
+void stops_leftovers(struct attempt *a);
+/* If the OOM killer has taken a process of the task, explains that once and kills the others. */
+void stops_check_oom_kills(struct attempt *a, unsigned task);
+/* The same for all tasks. Also stops those that must give up RAM, and sets `oom_us`. */
+void stops_check_memory(struct attempt *a, int64_t now_us);
+
+#endif
