@@ -22,6 +22,7 @@
 #include "daemon/attempts/recall_failure.h"
 #include "daemon/gpus/gpus.h"
 #include "daemon/jobs/auto_sizing.h"
+#include "daemon/jobs/job_log.h"
 #include "daemon/jobs/jobs.h"
 #include "daemon/jobs/stop.h"
 
@@ -441,6 +442,8 @@ static void take_end(struct job *j, int dir)
         return;
     }
     KILLPOINT(EXIT_READ);
+    for (size_t i = 0; i < x.stop_count; i++)
+        job_log(j, LOG_NOTE, "%s", x.stops[i].text);
     if (x.job.kind == EXIT_INTERRUPTED)
         systemd_units_suspect_shutdown(j->daemon);
     quarantine_after_exit(j, &x);
