@@ -115,6 +115,13 @@ static void test_other_programs(void **state)
     assert_null(none);
 }
 
+static void test_a_notice_about_a_stop_is_not_the_cause(void **state)
+{
+    (void)state;
+    expect("bad input\ndivvy: this job is being stopped: its task 1 was killed by signal 11\n",
+           "bad input");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -126,6 +133,7 @@ int main(void)
         cmocka_unit_test(test_a_lack_of_gpu_memory_in_other_libraries),
         cmocka_unit_test(test_inference_servers),
         cmocka_unit_test(test_other_programs),
+        cmocka_unit_test(test_a_notice_about_a_stop_is_not_the_cause),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
