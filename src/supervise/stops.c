@@ -1,14 +1,10 @@
 #include "supervise/stops.h"
 
-#include <fcntl.h>
 #include <inttypes.h>
 #include <signal.h>
-#include <stdlib.h>
 
 #include "base/cleanup.h"
-#include "base/file.h"
 #include "base/macros.h"
-#include "base/proc.h"
 #include "core/messages/stop.h"
 #include "supervise/leftovers.h"
 #include "supervise/output_file.h"
@@ -16,7 +12,6 @@
 
 #define YIELD_CHECK_US (CLOCK_SECOND / 10) /* while a task saves on a host that is short of RAM */
 #define AT_LIMIT_PART 0.95                 /* a peak above this part of a limit has reached it */
-#define MEMINFO_BYTES 65536u
 
 /* ---- the sentence ---- */
 
@@ -265,15 +260,9 @@ void stops_check_oom_kills(struct attempt *a, unsigned task)
     explain_oom_kill(a, task, usage.mem_peak_bytes);
 }
 
-/* Returns 0 if it is unknown. A driver container's root need not have /proc. */
-static uint64_t available_kib(const struct jobdir_spec *s)
+static double available_part(const struct jobdir_spec *s)
 {
-    auto_free char *path = file_under(s->driver_root, "/proc/meminfo");
-    auto_free char *text = NULL;
-    if (file_read(AT_FDCWD, path, MEMINFO_BYTES, &text, NULL, NULL) < 0)
-        (void)file_read(AT_FDCWD, "/proc/meminfo", MEMINFO_BYTES, &text, NULL, NULL); /* or NULL */
-    const char *value = proc_status_value(text, "MemAvailable");
-    return value ? strtoull(value, NULL, 10) : 0;
+    return 1 - soft_memory_host_used_part(s->driver_root);
 }
 
 static void begin_yield(struct attempt *a, unsigned task, int64_t now_us)
@@ -281,7 +270,7 @@ static void begin_yield(struct attempt *a, unsigned task, int64_t now_us)
     struct attempt_task *t = &a->tasks[task];
     AUTO(text) struct text cause = TEXT_INIT;
     t->yield_until_us = now_us + a->spec->kill_grace_us;
-    t->yield_available_kib = available_kib(a->spec);
+    t->yield_available_part = available_part(a->spec);
     if (a->first_failed < 0 && !tasks_are_independent(a->spec))
         a->first_failed = (int)task; /* another task may exit first */
     text_add(&cause, "the host is short of RAM, and ");
@@ -296,7 +285,7 @@ static void begin_yield(struct attempt *a, unsigned task, int64_t now_us)
 static void continue_yield(struct attempt *a, unsigned task, int64_t now_us)
 {
     const struct attempt_task *t = &a->tasks[task];
-    bool worse = available_kib(a->spec) < t->yield_available_kib / 2;
+    bool worse = available_part(a->spec) < t->yield_available_part / 2;
     if (worse || now_us >= t->yield_until_us)
         tree_kill_task(&a->tree, task);
     else

@@ -88,8 +88,7 @@ static bool read_used_part(const char *root, double *ret)
     return true;
 }
 
-/* From 0 to 1; 0 if unknown. */
-static double host_used_part(const char *root)
+double soft_memory_host_used_part(const char *root)
 {
     double part = 0;
     if (!read_used_part(root, &part))
@@ -113,5 +112,5 @@ bool soft_memory_check(struct soft_memory *m, const struct cgroup *c, unsigned t
     }
     set_oom_scores(c, task, OOM_SCORE_FIRST); /* at every check, for new processes */
     double own_part = (double)m->job_bytes / (double)job_used;
-    return host_used_part(root) > SHORT_PART * (1 + TOLERANCE * own_part);
+    return soft_memory_host_used_part(root) > SHORT_PART * (1 + TOLERANCE * own_part);
 }

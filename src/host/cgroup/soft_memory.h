@@ -29,6 +29,9 @@ struct soft_memory {
 /* The use of all tasks together. A task whose use is unknown counts as 0. */
 uint64_t soft_memory_used_bytes(const struct cgroup *c);
 
+/* The part of the host's RAM that is not available, from 0 to 1; 0 if unknown. */
+double soft_memory_host_used_part(const char *root);
+
 /* True if the task must be stopped; never for unknown usage. `root` is the prefix of /proc. */
 bool soft_memory_check(struct soft_memory *m, const struct cgroup *c, unsigned task,
                        const char *root);
