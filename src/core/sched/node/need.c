@@ -1,12 +1,15 @@
 /* The CPUs and RAM that one job needs; see node_resources.h. */
 #include <errno.h>
 
+#include "base/macros.h"
 #include "core/job/charge.h"
 #include "core/sched/internal.h"
 
 /* Larger than any node, but small enough that sums do not overflow. */
 #define MOST_BYTES (UINT64_C(1) << 50)
 #define MOST_MILLI (UINT64_C(1) << 40)
+/* Borrowed RAM is counted in these steps, so that small changes do not disturb the queue. */
+#define USE_STEP_BYTES (UINT64_C(64) << 20)
 
 void node_add(struct node_need *sum, const struct node_need *n)
 {
@@ -135,4 +138,35 @@ int sched_node_check(const struct sched *s, const struct sched_job *job, struct 
         reason_add(ret_why, &c);
     }
     return -EINVAL;
+}
+
+/* ---- RAM beyond the default (ram_growth.h) ---- */
+
+static uint64_t default_bytes(const struct sched *s, const struct running_job *r)
+{
+    return node_amount(s, &r->need).mem_bytes - r->ram.added_bytes;
+}
+
+uint64_t ram_growth_reserved_bytes(const struct sched *s, const struct running_job *r)
+{
+    if (!s->policy.node.mem_bytes)
+        return 0;
+    return MAX_OF(default_bytes(s, r), r->ram.reserved_bytes);
+}
+
+uint64_t ram_growth_bytes_to_add(const struct sched *s, const struct running_job *r)
+{
+    if (!s->policy.node.mem_bytes)
+        return 0;
+    uint64_t bytes = ram_growth_reserved_bytes(s, r);
+    if (r->ram.used_bytes > bytes)
+        bytes = (r->ram.used_bytes + USE_STEP_BYTES - 1) / USE_STEP_BYTES * USE_STEP_BYTES;
+    return bytes - default_bytes(s, r);
+}
+
+void ram_growth_add(const struct sched *s, struct running_job *r)
+{
+    r->ram.added_bytes = 0;
+    r->ram.added_bytes = ram_growth_bytes_to_add(s, r);
+    r->need.mem_bytes += r->ram.added_bytes;
 }

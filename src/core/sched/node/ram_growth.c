@@ -2,13 +2,10 @@
 
 #include <assert.h>
 
-#include "base/macros.h"
 #include "core/sched/bookings/booking_windows.h"
 #include "core/sched/internal.h"
 
 #define GIB (UINT64_C(1) << 30)
-/* Use is counted in these steps, so that small changes do not disturb the queue. */
-#define USE_STEP_BYTES (UINT64_C(64) << 20)
 #define MARGIN_PERCENT 10
 
 static struct entry *running_entry(const struct sched *s, uint64_t id)
@@ -18,52 +15,13 @@ static struct entry *running_entry(const struct sched *s, uint64_t id)
     return e;
 }
 
-static uint64_t round_up(uint64_t bytes, uint64_t step_bytes)
-{
-    return (bytes + step_bytes - 1) / step_bytes * step_bytes;
-}
-
 /* ---- accounting ---- */
-
-static uint64_t held_bytes(const struct sched *s, const struct running_job *r)
-{
-    return node_amount(s, &r->need).mem_bytes;
-}
-
-static uint64_t default_bytes(const struct sched *s, const struct running_job *r)
-{
-    return held_bytes(s, r) - r->ram.added_bytes;
-}
-
-uint64_t ram_growth_reserved_bytes(const struct sched *s, const struct running_job *r)
-{
-    if (!s->policy.node.mem_bytes)
-        return 0;
-    return MAX_OF(default_bytes(s, r), r->ram.reserved_bytes);
-}
-
-static uint64_t bytes_to_add(const struct sched *s, const struct running_job *r)
-{
-    if (!s->policy.node.mem_bytes)
-        return 0;
-    uint64_t bytes = ram_growth_reserved_bytes(s, r);
-    if (r->ram.used_bytes > bytes)
-        bytes = round_up(r->ram.used_bytes, USE_STEP_BYTES);
-    return bytes - default_bytes(s, r);
-}
-
-void ram_growth_add(const struct sched *s, struct running_job *r)
-{
-    r->ram.added_bytes = 0;
-    r->ram.added_bytes = bytes_to_add(s, r);
-    r->need.mem_bytes += r->ram.added_bytes;
-}
 
 /* Returns true if the job's need has changed. */
 static bool recount(struct sched *s, const struct entry *e)
 {
     struct running_job *r = e->run;
-    uint64_t added = bytes_to_add(s, r);
+    uint64_t added = ram_growth_bytes_to_add(s, r);
     if (added == r->ram.added_bytes)
         return false;
     if (added < r->ram.added_bytes)
@@ -99,7 +57,8 @@ void sched_ram_reserve(struct sched *s, uint64_t id, uint64_t bytes, int64_t at_
 
 uint64_t sched_ram_with_margin(uint64_t used_bytes)
 {
-    return round_up(used_bytes + used_bytes / 100 * MARGIN_PERCENT, GIB);
+    uint64_t bytes = used_bytes + used_bytes / 100 * MARGIN_PERCENT;
+    return (bytes + GIB - 1) / GIB * GIB;
 }
 
 static bool can_hold(struct sched *s, const struct entry *e, uint64_t bytes, struct now now)
@@ -109,7 +68,7 @@ static bool can_hold(struct sched *s, const struct entry *e, uint64_t bytes, str
     if (booking_user_of_job(s, e, &booking))
         view.user = &booking;
     /* Its use is held already, and a need of nothing would fit an overcommitted node. */
-    uint64_t held = held_bytes(s, e->run);
+    uint64_t held = node_amount(s, &e->run->need).mem_bytes;
     struct node_need more = { .mem_bytes = bytes > held ? bytes - held : 1 };
     int64_t most_us = node_max_runtime_us(s, &more, view, now);
     if (most_us == 0 || most_us == INT64_MAX)
@@ -129,6 +88,6 @@ uint64_t sched_ram_grown_bytes(struct sched *s, const struct inventory *inv, uin
         return reserved;
     if (can_hold(s, e, sched_ram_with_margin(used), now))
         return sched_ram_with_margin(used);
-    uint64_t least = round_up(used, USE_STEP_BYTES);
+    uint64_t least = node_amount(s, &e->run->need).mem_bytes; /* its use, rounded up */
     return can_hold(s, e, least, now) ? least : 0;
 }

@@ -34,7 +34,7 @@ uint64_t sched_ram_with_margin(uint64_t used_bytes);
 /* Reserves at least `bytes` for the job, and charges for them from `at_us` on. Checks nothing. */
 void sched_ram_reserve(struct sched *s, uint64_t id, uint64_t bytes, int64_t at_us);
 
-/* ---- private to core/sched ---- */
+/* ---- private to core/sched (need.c) ---- */
 
 struct running_job;
 
@@ -43,6 +43,8 @@ struct ram_growth {
     uint64_t added_bytes;                /* the part of the job's need that these two cause */
 };
 
+/* What added_bytes should be now. */
+uint64_t ram_growth_bytes_to_add(const struct sched *s, const struct running_job *r);
 /* Adds the growth to r->need, which has just been computed without it. */
 void ram_growth_add(const struct sched *s, struct running_job *r);
 /* The job's RAM without the part that is only borrowed. */
