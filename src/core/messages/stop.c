@@ -17,7 +17,6 @@ static const struct {
     [STOP_PREEMPTION] = { STOPPED, ", as its QOS allows" },
     [STOP_DEFAULT_RAM] = { STOPPED, "; request more with --mem" },
     [STOP_HOST_OOM] = { KILLED, "" },
-    [STOP_SUPERVISOR_LOST] = { KILLED, "" },
 };
 
 void format_stop(struct text *t, enum stop_rule rule, const char *cause, bool reruns)

@@ -140,6 +140,7 @@ int job_stop(struct job *j, const struct stop *s, const struct reason *why, stru
     if (!job_transition(j, JOB_EV_STOP, why))
         return commit_write_error(j->daemon, e);
     sched_mark_leaving(j->daemon->sched, j->id);
+    gpus_changed(j->daemon); /* its allocations are about to be released */
     request_stop(j, s);
     log_stop(j);
     return 0;

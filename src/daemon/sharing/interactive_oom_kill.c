@@ -2,15 +2,14 @@
 #include "daemon/daemon.h"
 
 #include <errno.h>
-#include <inttypes.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "base/log.h"
 #include "daemon/attempts/attempts.h"
 #include "daemon/gpus/gpus.h"
+#include "daemon/jobs/job_log.h"
 #include "daemon/jobs/jobs.h"
 #include "daemon/sharing/internal.h"
 
@@ -84,7 +83,7 @@ bool interactive_kill(struct job *j, struct sharing_job *s, int64_t now_us)
     text_add(&t, " with a share of ");
     text_add_size(&t, s->seat.share_limit_bytes);
     text_add(&t, "); request more with --gpu-mem");
-    log_line(LOG_NOTE, "job %" PRIu64 " of %s: %s", j->id, j->user, t.buf);
+    job_log(j, LOG_NOTE, "%s", t.buf);
     attempt_note(j, t.buf);
     job_notify(j, NOTIFICATION_MEMORY, t.buf);
     j->attempt->gpu_oom = (struct share_overuse){ .boot_us = now_us,

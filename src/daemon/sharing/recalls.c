@@ -120,10 +120,8 @@ void recall_evict(struct job *j, size_t index, uint64_t used_bytes)
     struct stop s = stop_by_rule(STOP_RECALL);
     s.for_job = c->job;
     c->code = REASON_RECALL_MISSED;
-    if (job_stop(j, &s, &why, NULL) < 0)
-        return;
-    preempt_record(j, c->job, other ? other->user : "");
-    gpus_changed(j->daemon);
+    if (job_stop(j, &s, &why, NULL) == 0)
+        preempt_record(j, c->job, other ? other->user : "");
 }
 
 /* ---- views ---- */

@@ -1,0 +1,161 @@
+"""A stop says why, in the job's output and in the log, and runs a job again only if that is right."""
+import os
+import re
+import signal
+import subprocess
+
+import pytest
+
+import harness
+
+CONFIG = """
+mode_hold: 0s
+cards:
+  default: {pool: queue, mode: auto}
+qos:
+  normal: {priority: 1, preempts: [spot, scrap, patient]}
+  spot: {preempt: requeue}
+  scrap: {preempt: cancel}
+  patient: {preempt: "signal:USR1", grace: 1h}
+"""
+
+WORKS = "echo working; echo started >>starts; exec sleep 1000"
+
+
+def start(box, more=""):
+    box.divvy.configure(CONFIG + more)
+    box.divvy.start()
+    return box.divvy
+
+
+def hook(box, name, script):
+    path = box.folder / name
+    path.write_text(f"#!/bin/sh\ncd '{box.folder}'\n{script}\n")
+    path.chmod(0o755)
+    return f"{name}: {path}\n"
+
+
+def lines(box, name):
+    path = box.folder / name
+    return path.read_text().splitlines() if path.exists() else []
+
+
+def working(box, qos, *options, script=WORKS):
+    job = box.divvy.submit("--gpus", "2", "--qos", qos, "-o", "out", "-e", "err", *options, "--", "sh", "-c", script)
+    harness.until(lambda: lines(box, "starts"), "the job has started")
+    return job
+
+
+def urgent(divvy):
+    return divvy.submit("--gpus", "2", "--name", "urgent", "-o", "/dev/null", "--", "true")
+
+
+def the_sentence(box, job):
+    """The one line in the job's error output, which the log has too."""
+    (line,) = lines(box, "err")
+    assert line.startswith("divvy: this job is being stopped: ")
+    assert len(re.findall(rf"job {job} of \S+: {re.escape(line.removeprefix('divvy: '))}$", box.divvy.said(), re.M)) == 1
+    return line
+
+
+@pytest.mark.smoke
+def test_a_preemption_names_the_job_that_it_serves(box, machine):
+    divvy = start(box)
+    job = working(box, "spot")
+    other = urgent(divvy)
+    assert divvy.wait(other)["state"] == "completed"
+    harness.until(lambda: len(lines(box, "starts")) == 2, "the job runs again")
+    assert re.search(rf"preempted for #{other} of \S+ \(urgent\).*QOS.*run again$", the_sentence(box, job))
+    assert lines(box, "out") == ["working"] * 2
+
+
+@pytest.mark.parametrize("command, words", [("cancel", r"cancelled by \S+$"), ("requeue", r"requeued by \S+; it will run again$")])
+def test_a_command_names_who_gave_it(box, machine, command, words):
+    divvy = start(box)
+    job = working(box, "normal")
+    divvy.run(command, job)
+    harness.until(lambda: lines(box, "err"), "the output says why")
+    assert re.search(words, the_sentence(box, job))
+
+
+def test_a_preempted_job_with_no_requeue_starts_once(box, machine):
+    divvy = start(box)
+    job = working(box, "spot", "--no-requeue")
+    assert divvy.wait(urgent(divvy))["state"] == "completed"
+    assert divvy.wait(job)["state"] == "preempted"
+    assert lines(box, "starts") == ["started"]
+    assert "run again" not in the_sentence(box, job)
+
+
+def test_a_preempted_interactive_job_ends_with_its_client(box, machine):
+    divvy = start(box)
+    with subprocess.Popen([divvy.client, "run", "--gpus", "2", "--qos", "spot", "--", "sh", "-c", WORKS], env=divvy.env,
+                          cwd=box.folder, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
+                          text=True) as client:
+        harness.until(lambda: lines(box, "starts"), "the job has started")
+        other = urgent(divvy)
+        _, said = client.communicate(timeout=harness.PATIENCE)
+    assert f"preempted for #{other}" in said and "cancelled" not in said
+    assert divvy.wait(other)["state"] == "completed"
+    assert divvy.show(other - 1)["state"] == "preempted"
+
+
+@pytest.mark.parametrize("status, state, restart", [(0, "completed", False), (3, "failed", False), (0, "completed", True)])
+def test_a_job_that_has_finished_keeps_its_result(box, machine, status, state, restart):
+    divvy = start(box, hook(box, "epilog", "echo began >>epilogs; until [ -e go ]; do sleep 0.05; done"))
+    job = working(box, "spot", script=f"echo started >>starts; exit {status}")
+    harness.until(lambda: lines(box, "epilogs"), "the epilog runs")
+    other = urgent(divvy)
+    divvy.wait_state(job, "ending")
+    if restart:
+        divvy.kill()
+        divvy.start()
+    (box.folder / "go").touch()
+    ended = divvy.wait(job)
+    assert (ended["state"], ended["attempt"], ended["preempted"]) == (state, 1, None)
+    assert divvy.wait(other)["state"] == "completed"
+    assert lines(box, "starts") == ["started"] and not lines(box, "err")
+
+
+def test_a_job_that_requeues_itself_in_its_last_line_runs_again(box, machine):
+    divvy = start(box)
+    job = working(box, "normal", script=f"""trap '' TERM; echo started >>starts
+        [ "$(wc -l <starts)" = 2 ] || '{divvy.client}' requeue $DIVVY_JOB_ID""")
+    assert divvy.wait(job)["state"] == "completed"
+    assert lines(box, "starts") == ["started"] * 2
+
+
+@pytest.mark.parametrize("qos, options", [("spot", ["--no-requeue"]), ("scrap", [])])
+def test_a_job_that_is_preempted_before_it_starts_is_not_lost(box, machine, qos, options):
+    divvy = start(box, hook(box, "prolog", "[ -e prologs ] && exit; echo began >prologs; exec sleep 1000"))
+    job = divvy.submit("--gpus", "2", "--qos", qos, *options, "--", "sh", "-c", "echo started >>starts")
+    harness.until(lambda: lines(box, "prologs"), "the prolog runs")
+    assert divvy.wait(urgent(divvy))["state"] == "completed"
+    assert divvy.wait(job)["state"] == "completed"
+    assert lines(box, "starts") == ["started"]
+
+
+def test_requeueing_in_the_grace_period_ends_it(box, machine):
+    """Lightning and submitit save, call `scontrol requeue`, and expect it to succeed."""
+    divvy = start(box)
+    scontrol = box.folder / "scontrol"
+    scontrol.symlink_to(divvy.programs / "cmd/slurm/slurm-commands")
+    job = working(box, "patient", script="""
+        trap 'trap "exit 1" TERM; (trap "" TERM; ./scontrol requeue $DIVVY_JOB_ID; echo $? >status)' USR1
+        echo started >>starts
+        while :; do sleep 0.05; done 2>/dev/null""")
+    assert divvy.wait(urgent(divvy))["state"] == "completed"  # long before the hour is over
+    harness.until(lambda: len(lines(box, "starts")) == 2, "the job runs again")
+    assert lines(box, "status") == ["0"]
+    assert divvy.show(job)["preempted"]["times"] == 1
+    assert len([line for line in lines(box, "err") if line.startswith("divvy: ")]) == 1
+
+
+def test_a_job_can_save_when_its_supervisor_dies(box, machine):
+    divvy = start(box)
+    job = working(box, "normal", script="""trap 'echo saved >saved; exit' TERM; echo $PPID >starts
+        while :; do sleep 0.05; done""")
+    os.kill(int(lines(box, "starts")[0]), signal.SIGKILL)
+    assert divvy.wait(job)["state"] == "lost"
+    assert lines(box, "saved") == ["saved"]
+    assert re.search(rf"job {job} of \S+: this job is being stopped: .*its supervisor died", divvy.said())
