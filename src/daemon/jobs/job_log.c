@@ -224,7 +224,7 @@ void job_log_transition(const struct job *j, enum job_event ev)
     if (!is_worth_a_line(j, ev))
         return;
     struct now now = clock_now();
-    if (repeats_unsaved(j, ev, now) || job_log_summarizes(j, j->state, now))
+    if (repeats_unsaved(j, ev, now) || job_log_summarizes(j, (int)j->state, now))
         return;
     if (ev == JOB_EV_STARTED)
         describe_start(&t, j);
