@@ -91,6 +91,12 @@ int route_read_body(struct route_call *c, enum api_body kind, struct err *e)
     return 0;
 }
 
+bool api_client_fails_fast(const struct api_request *req)
+{
+    (void)req;
+    return false;
+}
+
 int route_find_job(const struct route_call *c, uint64_t id, struct job_view *ret, struct err *e)
 {
     (void)c, (void)id, (void)ret;

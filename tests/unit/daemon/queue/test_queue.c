@@ -169,6 +169,12 @@ int resize_request(struct job *j, struct api_request *req, json_t *change, struc
     return err_set(e, -ENOTSUP, "these tests have no shared GPU");
 }
 
+bool api_client_fails_fast(const struct api_request *req)
+{
+    (void)req;
+    return false;
+}
+
 int route_find_job(const struct route_call *c, uint64_t id, struct job_view *ret, struct err *e)
 {
     (void)c, (void)id, (void)ret;
