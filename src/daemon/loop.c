@@ -30,6 +30,7 @@
 #include "daemon/health/health.h"
 #include "daemon/jobs/job_log.h"
 #include "daemon/jobs/jobs.h"
+#include "daemon/jobs/start_retries.h"
 #include "daemon/layouts/layouts.h"
 #include "daemon/leases/leases.h"
 #include "daemon/store/recovery/damage.h"
@@ -274,6 +275,7 @@ static void tick_before_scheduling(struct daemon *d)
     vgpus_tick(d);
     cuda_checks_tick(d);
     eligibility_check_times(d);
+    start_retries_tick(d);
     maintenance_windows_expire(d);
     bookings_tick(d);
     eligibility_tick(d);

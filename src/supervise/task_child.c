@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <grp.h>
+#include <libgen.h>
 #include <limits.h>
 #include <linux/capability.h>
 #include <linux/keyctl.h>
@@ -191,9 +192,16 @@ static bool make_dir(const char *path)
     return true;
 }
 
+/* False also for a symbolic link into a mount that is away, which make_dir accepts. */
+static bool has_directory(const char *path)
+{
+    auto_free char *copy = text_dup(path);
+    return access(dirname(copy), F_OK) == 0;
+}
+
 /*
  * Opens the file, and creates its directory if needed. A directory that is missing, and that the
- * user may not create, is what an absent mount looks like; submission has ruled out a typing error.
+ * user may not create, is what an absent mount looks like; submission reports a typing error.
  */
 static int create_output(const char *path, int flags, struct err *e)
 {
@@ -211,7 +219,9 @@ static int create_output(const char *path, int flags, struct err *e)
     if (errno == ELOOP)
         return err_set(e, -ELOOP, "the output %s is a symbolic link; name the file itself", path);
     int r = err_sys(e, "cannot open the output %.170s", path);
-    return r == -ENOENT ? r : classify(r); /* its directory exists, but takes no files */
+    if (r == -ENOENT && has_directory(path)) /* one that takes no files, such as /proc */
+        return r;
+    return classify(r);
 }
 
 /* Runs as the user. Does not follow a symlink or block on a device. */

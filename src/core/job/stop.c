@@ -57,7 +57,6 @@ static const struct rule rules[STOP_RULES] = {
     [STOP_SUPERVISOR_LOST] = { "supervisor_lost", FAULT,         JOB_LOST,      RERUN_NEVER,      UNLIMITED },
     [STOP_UNKNOWN_ATTEMPT] = { "unknown_attempt", FAULT,         JOB_CANCELLED, RERUN_NEVER,      UNLIMITED },
     [STOP_PROLOG_FAULT]    = { "prolog_fault",    FAULT,         JOB_FAILED,    RERUN_FIRST_TIME, PROLOG_ATTEMPTS },
-    [STOP_DEVICE_FAULT]    = { "device_fault",    FAULT,         JOB_FAILED,    RERUN_FIRST_TIME, FAULT_ATTEMPTS },
     [STOP_NOT_READY]       = { "not_ready",       FAULT,         JOB_CANCELLED, RERUN_FIRST_TIME, UNLIMITED },
 };
 /* clang-format on */

@@ -50,8 +50,7 @@ enum stop_rule {
     STOP_UNKNOWN_ATTEMPT, /* the database does not know it, as after a restore */
     /* Faults that come before its program has run. */
     STOP_PROLOG_FAULT,
-    STOP_DEVICE_FAULT, /* its slice was gone */
-    STOP_NOT_READY,    /* the host could not start it for now */
+    STOP_NOT_READY, /* the host could not start it for now */
     STOP_RULES,
 };
 

@@ -16,6 +16,7 @@
 #include "base/log.h"
 #include "base/paths.h"
 #include "core/job/job_params.h"
+#include "core/job/start_retry.h"
 #include "daemon/attempts/attempts.h"
 #include "daemon/attempts/gpu_faults.h"
 #include "daemon/attempts/systemd_units.h"
@@ -24,6 +25,7 @@
 #include "daemon/jobs/auto_sizing.h"
 #include "daemon/jobs/job_log.h"
 #include "daemon/jobs/jobs.h"
+#include "daemon/jobs/start_retries.h"
 #include "daemon/jobs/stop.h"
 
 /* How long the end of an attempt may wait for a snapshot that shows its slices free. */
@@ -31,8 +33,6 @@
 #define ATTACH_WAIT_US (30 * CLOCK_SECOND)
 /* How long a supervisor may take to acquire its lock before another one is started. */
 #define LAUNCH_WAIT_US (5 * CLOCK_SECOND)
-/* Retry delay for a job whose user session cannot be opened yet. Other jobs get its GPUs. */
-#define RETRY_DELAY_US CLOCK_MINUTE
 
 /* ---- starting ---- */
 
@@ -85,6 +85,7 @@ static int fill_spec(struct job *j, struct jobdir_spec *s, struct err *e)
     placement_copy(&j->attempt->place, &s->place);
     s->kill_grace_us = j->attempt->kill_wait_us ? j->attempt->kill_wait_us : d->config.kill_wait_us;
     s->attach_wait_us = ATTACH_WAIT_US;
+    s->may_wait = start_retry_applies(&j->facts, clock_now().wall_us);
     s->root = text_dup(d->paths.root);
     s->driver_root = text_dup(d->paths.driver_root);
     s->cgroup_root = text_dup(systemd_units_cgroup_root(d));
@@ -174,11 +175,10 @@ static int launch(struct job *j, struct err *e)
 static void requeue(struct job *j, const struct reason *fault, bool is_retry)
 {
     uint32_t number = j->attempt->number;
-    bool later = j->attempt->later;
     struct err e = ERR_INIT;
     struct reason why = { .count = 0 };
     j->retried += is_retry; /* saved with the reason */
-    reason_add(&why, &(struct reason_clause){ .code = later ? REASON_RETRIED_LATER : REASON_RETRIED,
+    reason_add(&why, &(struct reason_clause){ .code = REASON_RETRIED,
                                               .count = is_retry ? j->retried : 0,
                                               .max = is_retry ? j->retries : 0 });
     if (fault && fault->count)
@@ -191,11 +191,17 @@ static void requeue(struct job *j, const struct reason *fault, bool is_retry)
         return; /* a failed write reloads the state */
     if (store_set_requeue(j->daemon->store, j->id, false, &e) < 0)
         log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
-    if (later && !j->blocked)
-        sched_hold(j->daemon->sched, j->id, clock_now().boot_us + RETRY_DELAY_US);
     recall_delay_restart(j);
     j->leftover = number;
     job_defer_action(j);
+}
+
+/* Another placement replaces one that is gone, so every job waits for that. */
+static bool lacks_devices(const struct job *j, const struct err *why)
+{
+    if (recover_find_missing(j->daemon, &j->attempt->place))
+        return true;
+    return why->code == -ENODEV && start_retry_applies(&j->facts, clock_now().wall_us);
 }
 
 static void fail_start(struct job *j, const struct err *why)
@@ -209,11 +215,15 @@ static void fail_start(struct job *j, const struct err *why)
     (void)snprintf(x->text, sizeof x->text, "%.*s", (int)sizeof x->text - 1, why->text);
     j->attempt->exit_seen_boot_us = now.boot_us;
     j->verdict = JOB_FAILED;
-    if (recover_find_missing(j->daemon, &j->attempt->place))
-        (void)job_rerun_after_rule(j, STOP_DEVICE_FAULT); /* read below */
+    if (lacks_devices(j, why))
+        start_retries_on_fault(j);
+    if (!j->attempt->later)
+        job_log(j, LOG_ERROR, "%s", why->text);
     if (!job_transition(j, JOB_EV_EXITED, NULL))
         return; /* a failed write reloads the state */
-    if (j->attempt->requeue)
+    if (j->attempt->later)
+        start_retries_delay(j);
+    else if (j->attempt->requeue)
         requeue(j, NULL, false);
     else /* nothing ran, so there is nothing to clean up */
         (void)job_transition(j, JOB_EV_CLEARED, NULL);
@@ -225,7 +235,6 @@ void attempt_start_failed(struct job *j, const struct err *why)
     int r = jobdir_open(j->daemon->paths.jobs, j->id, j->attempt->number, &dir, NULL);
     if (j->state != JOB_STARTING || (r != -ENOENT && jobdir_state(dir, NULL) != JOBDIR_NEW))
         return; /* the job directory is more reliable than the service manager */
-    log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, why->text);
     fail_start(j, why);
 }
 
@@ -234,6 +243,11 @@ void attempt_start_failed(struct job *j, const struct err *why)
 static void clear(struct job *j)
 {
     struct reason fault = { .count = 0 };
+    if (j->attempt->later && j->attempt->requeue) {
+        recall_end_delays(j);
+        start_retries_delay(j);
+        return;
+    }
     if (!auto_sizing_on_exit(j, &fault))
         faults_classify_exit(j, &fault);
     if (fault.count && fault.clauses[0].code == REASON_CROWDED_OUT) {
@@ -449,7 +463,7 @@ static void take_end(struct job *j, int dir)
     quarantine_after_exit(j, &x);
     j->attempt->reported_gpu_oom = x.gpu_oom;
     if (x.later && j->verdict != JOB_CANCELLED)
-        j->attempt->later = job_rerun_after_rule(j, STOP_NOT_READY);
+        start_retries_on_fault(j);
     take_exit(j, &x.job, JOB_EV_EXITED);
     jobdir_exit_done(&x);
 }
@@ -486,7 +500,6 @@ static void give_up_start(struct job *j, int dir, const struct placement_item *g
         return; /* a supervisor holds the lock and will report the exit */
     allocation_add_text(&where, &gone->part);
     (void)err_set(&e, -ENODEV, "%s was gone before it started", where.buf);
-    log_line(LOG_WARN, "job %" PRIu64 ": %s", j->id, e.text);
     fail_start(j, &e);
 }
 
@@ -652,7 +665,6 @@ void attempt_run_actions(struct job *j)
         a->launch = false;
         int r = launch(j, &e);
         if (r < 0 && !disk_is_full_error(r)) { /* then attempt_reconcile tries again */
-            log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
             fail_start(j, &e);
             return;
         }

@@ -305,6 +305,17 @@ void recover_shares(struct job *j)
         log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
 }
 
+/* A withdrawn attempt (start_retries.h) leaves its directory if divvyd dies after the commit. */
+static bool was_withdrawn(const struct job *j, int dir)
+{
+    struct jobdir_started s = JOBDIR_STARTED_INIT;
+    if (!j->start_failed_wall_us || jobdir_state(dir, NULL) != JOBDIR_ENDED)
+        return false;
+    bool started = jobdir_read_started(dir, &s, NULL) == 0;
+    jobdir_started_done(&s);
+    return !started;
+}
+
 /* Returns true if the attempt was adopted by its job. */
 static bool try_adopt(struct daemon *d, uint64_t id, int dir, uint32_t number)
 {
@@ -313,6 +324,8 @@ static bool try_adopt(struct daemon *d, uint64_t id, int dir, uint32_t number)
     if (jobdir_read_spec(dir, &spec, &e) < 0)
         return false;
     struct job *j = jobs_find(d, id);
+    if (j && was_withdrawn(j, dir))
+        return false;
     if (!j)
         j = add_missing_job(d, dir, id, &spec);
     if (!j || number <= j->attempts || spec.uid != j->uid || !make_pending(j) ||

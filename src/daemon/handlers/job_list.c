@@ -96,7 +96,9 @@ static bool is_folded(const struct list *l, const struct job *j)
 
 static bool alike(const struct job *a, const struct job *b)
 {
-    return b && a->waits == b->waits && a->hold == b->hold && a->blocked == b->blocked &&
+    if (!b || a->retry_delayed != b->retry_delayed)
+        return false;
+    return a->waits == b->waits && a->hold == b->hold && a->blocked == b->blocked &&
            a->next_wall_us == b->next_wall_us && a->held_by_restore == b->held_by_restore;
 }
 

@@ -94,7 +94,9 @@ bool eligibility_is_stale(const struct daemon *d)
 
 int64_t eligibility_next_us(const struct daemon *d)
 {
-    return d->jobs->next_wall_us;
+    const struct jobs *all = d->jobs;
+    return all->next_retry_wall_us < all->next_wall_us ? all->next_retry_wall_us
+                                                       : all->next_wall_us;
 }
 
 const struct eligibility *eligibility_of(const struct daemon *d, uint64_t id)

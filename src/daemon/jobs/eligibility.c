@@ -10,6 +10,7 @@
 #include "daemon/events/changes.h"
 #include "base/log.h"
 #include "daemon/jobs/unknown_result.h"
+#include "daemon/jobs/start_retries.h"
 #include "daemon/store/job_dependencies.h"
 
 #define TERMS_REPORTED_MAX 4
@@ -118,8 +119,8 @@ static bool lacks_slot(const struct job *j)
 /* All conditions except the array's throttle. */
 static bool is_deferred(const struct job *j, struct now now)
 {
-    return j->hold || j->begin_wall_us > now.wall_us || (j->waits && j->waits->depend.count) ||
-           j->tenant || hook_lacks_slot(j);
+    return job_is_set_aside(j) || j->begin_wall_us > now.wall_us ||
+           (j->waits && j->waits->depend.count) || j->tenant || hook_lacks_slot(j);
 }
 
 static void record_eligible(struct job *j, struct now now)
@@ -217,7 +218,7 @@ void eligibility_on_hold_change(struct job *j)
 {
     if (!j->hold)
         unknown_result_released(j);
-    if (j->hold && j->state == JOB_PENDING) /* an ending job still counts as running */
+    if (job_is_set_aside(j) && j->state == JOB_PENDING) /* an ending job still counts as running */
         drop_slot(j);
     hook_request_slot(j);
     if (lacks_slot(j) && position(j) < j->waits->next)
@@ -325,7 +326,7 @@ static struct job *find_reordered(const struct daemon *d, const struct eligibili
     bool differ = false;
     for (size_t i = 0; i < w->array.count; i++) {
         struct job *j = task_at(d, w, i);
-        if (!j || j->slot || j->hold)
+        if (!j || j->slot || job_is_set_aside(j))
             continue;
         differ = differ || (first && j->next_wall_us != first->next_wall_us);
         if (!first || was_put_ahead(j, first))
@@ -337,7 +338,7 @@ static struct job *find_reordered(const struct daemon *d, const struct eligibili
 void eligibility_take_slot(struct job *j)
 {
     struct eligibility *w = j->waits;
-    for (size_t i = lacks_slot(j) && !j->hold ? w->array.count : 0; i-- > 0;) {
+    for (size_t i = lacks_slot(j) && !job_is_set_aside(j) ? w->array.count : 0; i-- > 0;) {
         struct job *other = task_at(j->daemon, w, i);
         if (!other || !other->slot || other->state != JOB_PENDING || !was_put_ahead(j, other))
             continue;
@@ -359,7 +360,7 @@ static void fill_slots(struct daemon *d, struct eligibility *w)
     }
     for (; w->next < w->array.count && w->slots < w->array.running_max; w->next++) {
         struct job *j = task_at(d, w, w->next);
-        if (j && !j->slot && !j->hold)
+        if (j && !j->slot && !job_is_set_aside(j))
             give_slot(j);
     }
 }
@@ -602,7 +603,9 @@ bool eligibility_reason(const struct job *j, struct reason *ret)
     if (j->state != JOB_PENDING || (!j->blocked && !j->daemon->paused))
         return false;
     ret->count = 0;
-    if (!j->blocked || (!j->hold && hook_lacks_slot(j))) {
+    if (j->retry_delayed && !j->hold) {
+        c = start_retries_clause(j);
+    } else if (!j->blocked || (!j->hold && hook_lacks_slot(j))) {
         c.code = REASON_VERBATIM;
         text_fit(c.text, sizeof c.text,
                  j->blocked ? "waiting for earlier notification commands" : j->daemon->paused);

@@ -44,9 +44,11 @@ struct jobs {
     size_t active_count, active_alloc;
     struct job **todo; /* jobs with deferred actions */
     size_t todo_count, todo_alloc;
-    struct map sweeps;       /* ID of a sweep with on_sweep_end -> struct sweep */
-    struct map hook_queues;  /* uid -> struct hook_queue */
-    struct map param_owners; /* set of the users who have had parameters or a batch file */
+    struct map retries;         /* id -> struct start_retry */
+    int64_t next_retry_wall_us; /* no delay in `retries` ends before this */
+    struct map sweeps;          /* ID of a sweep with on_sweep_end -> struct sweep */
+    struct map hook_queues;     /* uid -> struct hook_queue */
+    struct map param_owners;    /* set of the users who have had parameters or a batch file */
     struct job_log log;
 };
 
@@ -79,6 +81,16 @@ bool hook_lacks_slot(const struct job *j);
 struct job *hook_pass_slot(const struct job *j);
 /* Gives a notification command a slot, or queues it for one. A held one gets none. */
 void hook_request_slot(struct job *j);
+
+/* ---- start_retries.c ---- */
+
+void start_retries_done(struct jobs *all);
+
+/* A job that is held, or waits for its next try to start, leaves its slot to others. */
+static inline bool job_is_set_aside(const struct job *j)
+{
+    return j->hold || j->retry_delayed;
+}
 
 /* ---- tcp_ports.c ---- */
 

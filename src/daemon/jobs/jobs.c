@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "daemon/gpus/gpus.h"
 #include "daemon/jobs/auto_sizing.h"
+#include "daemon/jobs/start_retries.h"
 #include "daemon/reconfig/reconfig.h"
 #include "daemon/users/users.h"
 #include "core/job/charge.h"
@@ -51,6 +52,7 @@ void jobs_done(struct daemon *d)
     job_storage_done(&d->jobs->storage);
     eligibility_done(d);
     sweeps_done(d->jobs);
+    start_retries_done(d->jobs);
     job_counts_done(d);
     free(d->jobs->active);
     d->jobs->active = NULL;
@@ -126,6 +128,7 @@ struct job *jobs_add(struct daemon *d, const struct job_row *row)
     job_counts_add(j);
     jobs_queue(j);
     sweeps_add_job(j);
+    start_retries_add_job(j);
     eligibility_add_job(j, row->array_id);
     return j;
 }
@@ -212,7 +215,7 @@ int jobs_load(struct daemon *d, struct err *e)
         r = accounts_usage_load(d, e);
     if (r == 0)
         r = start_estimates_load(d, e);
-    d->jobs->next_wall_us = INT64_MAX;
+    d->jobs->next_wall_us = d->jobs->next_retry_wall_us = INT64_MAX;
     if (r == 0)
         r = eligibility_load(d, e);
     if (r == 0)
@@ -383,6 +386,20 @@ static void use_up_operators_choice(struct job *j)
         log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
 }
 
+/* Tells those who wait for the job, or keep records of it, about its new state. */
+static void propagate_state(struct job *j)
+{
+    if (j->state == JOB_PENDING) {
+        j->daemon->jobs->auto_sized_for = 0;
+        eligibility_on_hold_change(j);
+    } else if (j->state == JOB_RUNNING || job_state_ended(j->state)) {
+        eligibility_on_state_change(j);
+        start_retries_on_state_change(j);
+    }
+    if (j->state == JOB_RUNNING)
+        start_estimates_on_start(j);
+}
+
 bool job_transition(struct job *j, enum job_event ev, const struct reason *why)
 {
     static const struct reason nothing; /* too large to clear on every call */
@@ -408,8 +425,11 @@ bool job_transition(struct job *j, enum job_event ev, const struct reason *why)
     job_counts_remove(j);
     j->state = to;
     job_counts_add(j);
-    job_log_transition(j, ev);
-    notify_transition(j, ev);
+    bool withdrawn = ev == JOB_EV_REQUEUE && j->retry_delayed; /* nothing ran */
+    if (!withdrawn) {
+        job_log_transition(j, ev);
+        notify_transition(j, ev);
+    }
     if (job_state_ended(to)) {
         d->jobs->ended[to]++;
         if (!j->attempt) {
@@ -424,16 +444,9 @@ bool job_transition(struct job *j, enum job_event ev, const struct reason *why)
         attempt_free(j);
     else if (job_state_ended(to) && j->attempt)
         attempt_retire(j);
-    if (ev == JOB_EV_REQUEUE)
+    if (ev == JOB_EV_REQUEUE && !withdrawn)
         use_up_operators_choice(j);
-    if (to == JOB_PENDING)
-        d->jobs->auto_sized_for = 0;
-    if (to == JOB_PENDING)
-        eligibility_on_hold_change(j);
-    else if (to == JOB_RUNNING || job_state_ended(to))
-        eligibility_on_state_change(j);
-    if (to == JOB_RUNNING)
-        start_estimates_on_start(j);
+    propagate_state(j);
     api_job_changed(d->api, j->id);
     return true;
 }

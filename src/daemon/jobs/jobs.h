@@ -105,7 +105,7 @@ struct attempt {
     bool faulted; /* one of its GPUs failed: the time is not charged */
     struct attempt_fault fault;     /* last fault on one of its allocations */
     bool requeue;                   /* requeue the job once its GPUs are released */
-    bool later;                     /* with `requeue`: delay the retry */
+    bool later;                     /* with `requeue`: it never ran (start_retries.h) */
     uint64_t preempted_for;         /* the job that preempts it; 0: none */
     bool unlocked;                  /* any GPU clocks that it locked have been reset */
     bool requeue_requested;         /* the requeue was requested, not an automatic retry */

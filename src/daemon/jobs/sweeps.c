@@ -46,7 +46,7 @@ void sweeps_add_job(struct job *j)
 
 void hook_request_slot(struct job *j)
 {
-    if (!hook_lacks_slot(j) || j->hold)
+    if (!hook_lacks_slot(j) || job_is_set_aside(j))
         return;
     struct hook_queue *q = entry_of(&j->daemon->jobs->hook_queues, j->uid, sizeof *q);
     j->hook_slot = j->state != JOB_PENDING || q->slots < HOOK_SLOTS;
@@ -78,7 +78,7 @@ struct job *hook_pass_slot(const struct job *j)
     struct hook_queue *q = map_get(&j->daemon->jobs->hook_queues, j->uid);
     for (q->slots--; q->slots < HOOK_SLOTS && q->next < q->count;) {
         struct job *next = jobs_find(j->daemon, q->ids[q->next++]);
-        if (!next || job_state_ended(next->state) || next->hold || next->hook_slot)
+        if (!next || job_state_ended(next->state) || job_is_set_aside(next) || next->hook_slot)
             continue;
         next->hook_slot = true;
         q->slots++;

@@ -9,6 +9,7 @@
 #include "daemon/jobs/jobs.h"
 #include "daemon/jobs/stop.h"
 #include "daemon/jobs/unknown_result.h"
+#include "daemon/jobs/start_retries.h"
 #include "daemon/users/users.h"
 #include "daemon/queue/queue.h"
 #include "daemon/store/job_dependencies.h"
@@ -71,12 +72,16 @@ static int hold(struct job *j, const struct api_caller *who, struct err *e)
 
 static int release(struct job *j, const struct api_caller *who, struct err *e)
 {
-    if (!j->hold)
+    bool failed_to_start = j->state == JOB_PENDING && j->start_failed_wall_us;
+    if (!j->hold && !failed_to_start)
         return err_set(e, -EALREADY, "job %s is not held", job_label(&j->facts).text);
     if (j->hold == JOB_HOLD_OPERATOR && !who->is_operator)
         return err_set(e, -EPERM, "job %s is held by an operator; only operators can release it",
                        job_label(&j->facts).text);
-    return set_hold(j, JOB_HOLD_NONE, e);
+    int r = set_hold(j, JOB_HOLD_NONE, e);
+    if (r == 0 && failed_to_start)
+        start_retries_release(j);
+    return r;
 }
 
 /* Signals are delivered at once and are not stored in the database. */

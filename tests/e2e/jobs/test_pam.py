@@ -143,19 +143,17 @@ AWAY = "account required pam_debug.so acct=authinfo_unavail\nsession required pa
 THERE = "account required pam_permit.so\nsession required pam_permit.so\n"
 
 
-def waits(divvy, job, tries=1):
+def waits(divvy, job):
     """It was tried, and is in the queue again; gives what is said of it."""
-    shown = harness.until(lambda: (seen := divvy.show(job))["state"] == "pending" and seen["attempt"] == tries and seen,
+    shown = harness.until(lambda: (seen := divvy.show(job))["reason_code"] == "start_failed" and seen,
                           "it is back in the queue", 90)
-    assert shown["reason"].startswith("waits, and is tried again every minute: no PAM session for nobody: ")
-    assert "tried again every minute" in divvy.run("queue").stdout.replace("\n", " ")
+    assert shown["reason"].startswith("no PAM session for nobody: ")
     return shown["reason"]
 
 
 def again(divvy, job):
-    """At once, and not in a minute."""
-    divvy.run("hold", job)
-    divvy.run("release", job)
+    """At once, unless its next try has begun already."""
+    divvy.run("release", job, check=False)
 
 
 @pytest.mark.parametrize("session", ("gives up", "hangs"))
@@ -169,11 +167,12 @@ def test_a_directory_that_is_away_costs_nobody_his_job(pam, box, session):
     divvy.kill()
     (divvy.root / "etc/pam.d/divvy").write_text(AWAY)
     divvy.start()
-    waits(divvy, job, tries=2)  # a restart has tried it again
+    assert "timed out" not in waits(divvy, job)  # a restart has tried it again
+    harness.until(lambda: not divvy.run("hold", job, check=False).returncode, "it is held between two tries")
     (divvy.root / "etc/pam.d/divvy").write_text(THERE)
     assert divvy.wait(int(divvy.run("submit", "--gpus", "2", "--output", "/dev/null", "--", "true", user=1).stdout))["state"] == "completed"
     assert divvy.show(job)["state"] == "pending"
-    again(divvy, job)
+    divvy.run("release", job)
     assert divvy.wait(job)["state"] == "completed" and output(box) == ["ran"]
 
 

@@ -152,12 +152,14 @@ static void a_transient_start_failure_is_retried(void **state)
     auto_close int dir = run(false, &j);
     struct jobdir_exit x = exit_of(EXIT_NOT_STARTED, 126);
     x.later = true;
+    j->attempt->started_wall_us = j->attempt->started_boot_us = 0; /* it has no `started` then */
     strcpy(x.job.text, "the user directory does not answer");
     ok(jobdir_write_exit(dir, &x, true, &err));
     attempt_reconcile(j);
     assert_int_equal(j->state, JOB_PENDING);
-    assert_string_equal(
-        j->reason, "waits, and is tried again every minute: the user directory does not answer");
+    assert_string_equal(j->reason, "the user directory does not answer");
+    assert_int_equal(j->attempts, 0);
+    assert_true(j->blocked);
 }
 
 /* A supervisor that is gone and wrote no exit, in this boot or in the last. */

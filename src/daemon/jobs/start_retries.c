@@ -1,0 +1,232 @@
+#include "daemon/jobs/start_retries.h"
+
+#include <stdlib.h>
+
+#include "base/parse/config_warning.h"
+#include "core/job/start_retry.h"
+#include "daemon/jobs/internal.h"
+#include "daemon/jobs/job_log.h"
+#include "daemon/jobs/stop.h"
+#include "daemon/store/job_update.h"
+
+#define LOGGED_JOBS_MAX 10 /* of one user at a time, so that a sweep does not fill the log */
+
+/* An entry of jobs->retries. It exists while the job has a start_failed_wall_us. */
+struct start_retry {
+    struct job *job;
+    int64_t at_wall_us; /* of its next or present try; 0: it need not wait for one */
+};
+
+static struct start_retry *retry_of(const struct job *j)
+{
+    return map_get(&j->daemon->jobs->retries, j->id);
+}
+
+void start_retries_add_job(struct job *j)
+{
+    if (!j->start_failed_wall_us)
+        return;
+    struct start_retry entry = { .job = j };
+    map_put(&j->daemon->jobs->retries, j->id, mem_dup(&entry, sizeof entry));
+    job_owner_of(j->daemon, j->uid)->failed_starts++;
+    sched_set_doubtful(j->daemon->sched, j->id, true);
+}
+
+void start_retries_done(struct jobs *all)
+{
+    struct start_retry *r;
+    for (size_t i = 0; (r = map_next(&all->retries, &i));)
+        free(r);
+    map_done(&all->retries);
+}
+
+/* ---- a failed try ---- */
+
+void start_retries_on_fault(struct job *j)
+{
+    if (!j->attempt->started_wall_us &&
+        !start_retry_expired(j->start_failed_wall_us, clock_now().wall_us))
+        j->attempt->later = job_rerun_after_rule(j, STOP_NOT_READY);
+}
+
+static void record_first_failure(struct job *j, int64_t now_wall_us)
+{
+    j->start_failed_wall_us = now_wall_us; /* saved with the reason */
+    start_retries_add_job(j);
+    uint32_t count = job_owner_of(j->daemon, j->uid)->failed_starts;
+    if (count <= LOGGED_JOBS_MAX)
+        job_log(j, LOG_WARN, "%s; it stays pending%s", j->attempt->exit.text,
+                count == LOGGED_JOBS_MAX ? ", as will further jobs, which are not logged" : "");
+}
+
+/* divvy run tells its attempts apart by their numbers, so those are not used twice. */
+static void withdraw_attempt(struct job *j)
+{
+    struct err e = ERR_INIT;
+    if (j->attached)
+        return;
+    if (store_withdraw_attempt(j->daemon->store, j->id, j->attempts, &e) < 0)
+        job_log(j, LOG_ERROR, "%s", e.text);
+    else
+        j->attempts--;
+}
+
+void start_retries_delay(struct job *j)
+{
+    struct jobs *all = j->daemon->jobs;
+    int64_t now_wall_us = clock_now().wall_us;
+    if (!j->start_failed_wall_us)
+        record_first_failure(j, now_wall_us);
+    struct start_retry *r = retry_of(j);
+    r->at_wall_us = start_retry_next_us(j->start_failed_wall_us, now_wall_us,
+                                        job_owner_of(j->daemon, j->uid)->failed_starts);
+    if (r->at_wall_us < all->next_retry_wall_us)
+        all->next_retry_wall_us = r->at_wall_us;
+    sched_set_doubtful(j->daemon->sched, j->id, true);
+
+    struct err e = ERR_INIT;
+    struct reason why = { .count = 0 };
+    struct reason_clause c = { .code = REASON_START_FAILED,
+                               .from_wall_us = j->start_failed_wall_us };
+    text_fit(c.text, sizeof c.text, j->attempt->exit.text);
+    reason_add(&why, &c);
+    j->attempt->faulted = true; /* so that it is not charged */
+    j->retry_delayed = true;
+    if (!job_transition(j, JOB_EV_REQUEUE, &why))
+        return;
+    if (store_set_requeue(j->daemon->store, j->id, false, &e) < 0)
+        job_log(j, LOG_ERROR, "%s", e.text);
+    j->leftover = j->attempts;
+    withdraw_attempt(j);
+    job_defer_action(j);
+}
+
+/* ---- the next try ---- */
+
+static void end_delay(struct job *j)
+{
+    if (!j->retry_delayed)
+        return;
+    j->retry_delayed = false;
+    eligibility_on_hold_change(j);
+    api_job_changed(j->daemon->api, j->id);
+}
+
+void start_retries_tick(struct daemon *d)
+{
+    struct jobs *all = d->jobs;
+    struct start_retry *r;
+    int64_t now_wall_us = clock_now().wall_us;
+    if (now_wall_us < all->next_retry_wall_us)
+        return;
+    all->next_retry_wall_us = INT64_MAX;
+    for (size_t i = 0; (r = map_next(&all->retries, &i));) {
+        if (r->at_wall_us <= now_wall_us)
+            end_delay(r->job);
+        else if (r->at_wall_us < all->next_retry_wall_us)
+            all->next_retry_wall_us = r->at_wall_us;
+    }
+}
+
+static void forget_failures(struct job *j)
+{
+    struct daemon *d = j->daemon;
+    struct err e = ERR_INIT;
+    free(map_remove(&d->jobs->retries, j->id));
+    job_owner_of(d, j->uid)->failed_starts--;
+    sched_set_doubtful(d->sched, j->id, false);
+    j->start_failed_wall_us = 0;
+    if (store_set_why(d->store, &j->facts, j->why, &e) < 0)
+        job_log(j, LOG_ERROR, "%s", e.text);
+}
+
+void start_retries_release(struct job *j)
+{
+    if (!j->start_failed_wall_us)
+        return;
+    forget_failures(j);
+    end_delay(j);
+    j->daemon->schedule = true; /* it may preempt again */
+}
+
+/*
+ * One user's jobs mostly share their fault. Those that then start do not repeat this, or jobs with
+ * another fault would be tried again for each of them.
+ */
+static void try_all_of(struct daemon *d, uid_t uid)
+{
+    struct start_retry *r;
+    for (size_t i = 0; (r = map_next(&d->jobs->retries, &i));) {
+        if (r->job->uid != uid)
+            continue;
+        r->at_wall_us = 0;
+        sched_set_doubtful(d->sched, r->job->id, false);
+        end_delay(r->job);
+    }
+}
+
+void start_retries_on_state_change(struct job *j)
+{
+    if (!j->start_failed_wall_us)
+        return;
+    /* The last try counts as a start whatever happens, so it proves nothing. */
+    bool recovered = j->state == JOB_RUNNING && retry_of(j)->at_wall_us &&
+                     !start_retry_expired(j->start_failed_wall_us, clock_now().wall_us);
+    j->retry_delayed = false;
+    forget_failures(j);
+    if (recovered)
+        try_all_of(j->daemon, j->uid);
+}
+
+/* ---- reporting ---- */
+
+struct reason_clause start_retries_clause(const struct job *j)
+{
+    struct reason why;
+    job_why(j, &why);
+    struct reason_clause c = { .code = REASON_START_FAILED };
+    if (why.count)
+        c = why.clauses[0];
+    c.until_wall_us = retry_of(j)->at_wall_us;
+    return c;
+}
+
+/* One user's pending jobs whose last try failed. */
+struct affected {
+    const struct job *first;
+    size_t count;
+};
+
+static void add_warning(const struct affected *a, struct config_warnings *ret)
+{
+    AUTO(text) struct text t = TEXT_INIT;
+    const struct job *j = a->first;
+    if (a->count == 1)
+        text_addf(&t, "job %s of %s could not start", job_label(&j->facts).text, j->user);
+    else
+        text_addf(&t, "%zu jobs of %s could not start, such as job %s", a->count, j->user,
+                  job_label(&j->facts).text);
+    text_addf(&t, ": %s", j->reason);
+    text_make_printable(t.buf);
+    config_warnings_add(ret, reason_code_name(REASON_START_FAILED), "%s", t.buf);
+}
+
+void start_retries_add_warnings(const struct daemon *d, struct config_warnings *ret)
+{
+    struct map users = MAP_INIT;
+    const struct start_retry *r;
+    struct affected *a;
+    for (size_t i = 0; (r = map_next(&d->jobs->retries, &i));) {
+        const struct job *j = r->job;
+        if (j->state != JOB_PENDING || j->hold || !j->why)
+            continue;
+        if (!map_get(&users, j->uid))
+            map_put(&users, j->uid, mem_new(sizeof *a));
+        a = map_get(&users, j->uid);
+        if (!a->count++ || j->id < a->first->id)
+            a->first = j;
+    }
+    for (size_t i = 0; (a = map_next(&users, &i)); free(a))
+        add_warning(a, ret);
+    map_done(&users);
+}
