@@ -1,4 +1,5 @@
-"""A seeded soak of one reference server with every feature on. See "Soak" in docs/dev/testing.md.
+"""The fault soak: a seeded soak of one reference server with every feature on.
+See "Soak" in docs/dev/testing.md.
 
     deployment.py   the server, set up from the manual, and the commands of its users
     ledger.py       what jobs and faults record about themselves, outside Divvy's files
@@ -15,4 +16,5 @@
     reasons.py      whether the reason of a pending job is true
     invariants.py   one function for each invariant
     runner.py       rounds, settle points and the report
+    outcomes/       the outcome soak, which judges what users get without these faults
 """

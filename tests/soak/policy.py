@@ -4,6 +4,7 @@ from random import Random
 
 from .deployment import DEFAULT_SECONDS, PER_GPU, Deployment
 from .jobs import LONG_LIMIT, Job
+from .outcomes.known_faults import is_known
 from .workload import action, any_user, long_only, needs_room, share, work
 
 SECONDS_BETWEEN = {"long_job_on_every_gpu": 40, "long_jobs_without_gpus": 20, "fourth_batch_share": 25,
@@ -61,9 +62,11 @@ def fourth_batch_share(site: Deployment, dice: Random) -> bool:
 @long_only
 @needs_room
 def extended_job(site: Deployment, dice: Random) -> bool:
-    """A busy job without --time. An extension may be refused, but it gets all the time that it is shown."""
+    """A busy job without --time. It gets all the time that it is shown."""
     before_start = time.monotonic()
-    job = Job(site, any_user(site, dice), *share(site, dice, "2G"), load=30, limit="", ends=("completed", "timeout"))
+    job = Job(site, any_user(site, dice), *share(site, dice, "2G"), load=30, limit="")
+    if is_known("default_time_ends_a_training_when_a_job_waits"):
+        job.ends.add("timeout")
 
     def is_placed() -> bool:
         nonlocal before_start
@@ -87,7 +90,7 @@ def extended_job(site: Deployment, dice: Random) -> bool:
 @long_only
 @needs_room
 def growing_share(site: Deployment, dice: Random) -> bool:
-    """It exceeds its share, and may be killed if there is no room. Once the share has grown, nobody else gets that memory."""
+    """It exceeds its share, and may be killed if others need the room. Once the share has grown, nobody else gets that memory."""
     job = Job(site, any_user(site, dice), *share(site, dice, "2G"), "--no-shim", memory="2600M", ends=("completed", "oom"))
     job.exceeds_share = True
 

@@ -15,6 +15,7 @@ import harness
 from .deployment import OPERATOR, PATIENCE, Deployment
 from .jobs import Job
 from .ledger import Run
+from .outcomes.known_faults import is_known
 from .service import Model, Service, running_service, unused_port
 
 Step = Callable[[Deployment, Random], bool]
@@ -428,12 +429,12 @@ def planned_maintenance(site: Deployment, dice: Random) -> bool:
 
 @action
 def maintenance(site: Deployment, dice: Random) -> bool:
-    """Drains one GPU. Divvy then releases the driver, so that no GPU starts a job."""
+    """Drains one GPU."""
     gpu = dice.randrange(len(site.gpus))
 
     def status() -> dict:
         return site.get("/v1/maintenance")
-    with site.fact("maintenance"):
+    with site.fact("maintenance", None if is_known("maintenance_of_one_gpu_closes_the_others") else gpu):
         site.insist(OPERATOR, "maintenance", "begin", "--no-wait", f"gpu{gpu}", unless=lambda: status()["phase"] != "none")
         site.wait(lambda: status()["phase"] in ("waiting", "away"), lambda: f"gpu{gpu} is drained: {status()}", every=0.2)
         site.linger(dice.uniform(0, 0.5))

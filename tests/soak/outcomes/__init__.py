@@ -1,0 +1,11 @@
+"""The outcome soak: ordinary work, judged by what its users get. See "Soak" in docs/dev/testing.md.
+
+    program.py       the program of every job and replica, which keeps its own journal
+    lab.py           a server with an initial configuration, and the commands of its users
+    record.py        everything that was asked for and observed on one server
+    oracle.py        the six assertions, as pure functions of a record
+    mix.py           seeded work with every feature at once
+    scenes.py        short stories that are sure to reach one situation each
+    known_faults.py  the findings that are expected until their cause is fixed
+    runner.py        runs them side by side, and reports
+"""

@@ -1,0 +1,139 @@
+"""Faults of Divvy that the soak expects until they are fixed. None may remain in a release.
+
+Each explains only the findings that have its symptom and its circumstances, in any scene or mix.
+Its own scene must show it: the soak fails when that no longer happens, so that the entry is removed.
+"""
+from collections.abc import Callable
+from math import inf
+from typing import Any, NamedTuple
+
+from . import oracle
+from .oracle import Finding
+from .record import PATIENCE_SAMPLES, Job, Record, Service
+
+BOOKING_MARGIN_SECONDS = 13  # it ends the job ten seconds early, and rounds down
+UNSERVED = ("stopped for a start that did not follow", "stopped again for nothing")
+
+
+class KnownFault(NamedTuple):
+    name: str
+    scene: str
+    kinds: tuple[str, ...]
+    subject: type
+    circumstances: Callable[[Record, Finding, Any], bool]
+
+    def explains(self, record: Record, finding: Finding) -> bool:
+        work = record.jobs.get(finding.subject) or record.services.get(finding.subject)
+        return finding.kind in self.kinds and isinstance(work, self.subject) and self.circumstances(record, finding, work)
+
+
+KNOWN_FAULTS: list[KnownFault] = []
+
+
+def known(scene: str, subject: type, *kinds: str) -> Callable:
+    def register(circumstances: Callable[[Record, Finding, Any], bool]) -> None:
+        KNOWN_FAULTS.append(KnownFault(circumstances.__name__, scene, kinds, subject, circumstances))
+    return register
+
+
+def is_known(name: str) -> bool:
+    """For the fault soak, which tolerates a few of them for as long as they are listed here."""
+    return any(fault.name == name for fault in KNOWN_FAULTS)
+
+
+def _other_model_runs(record: Record, service: Service, time: float) -> bool:
+    """Both may sleep, and so take turns."""
+    others = [other for other in record.services.values() if other is not service and other.sleep_after < inf]
+    return service.sleep_after < inf and any(run.alive(time) for other in others for run in other.runs)
+
+
+def _reached_default_time(record: Record, finding: Finding, job: Job) -> bool:
+    return job.limit is None and job.submitted + record.default_time <= finding.end
+
+
+def _job_waits(record: Record, time: float) -> bool:
+    return any(oracle.is_waiting(record, job, time) for job in record.jobs.values())
+
+
+# ---- time limits ----
+
+@known("job_outlasts_its_booking", Job, "stopped for nobody")
+def booking_ends_its_holders_job(record: Record, finding: Finding, job: Job) -> bool:
+    ends = [window.end for window in record.during("booking") if window.name == job.user and window.covers(job.submitted)]
+    return job.limit is None and any(end - BOOKING_MARGIN_SECONDS <= finding.end <= record.deadline(end) for end in ends)
+
+
+@known("default_time_on_an_empty_server", Job, "stopped for nobody")
+def default_time_ends_a_job_on_an_empty_server(record: Record, finding: Finding, job: Job) -> bool:
+    return _reached_default_time(record, finding, job) and (job.interactive or not job.gpu_mib)
+
+
+@known("default_time_with_a_job_waiting", Job, "stopped for nobody")
+def default_time_ends_a_training_when_a_job_waits(record: Record, finding: Finding, job: Job) -> bool:
+    return _reached_default_time(record, finding, job) and _job_waits(record, finding.end)
+
+
+# ---- GPU memory ----
+
+@known("share_exceeded_beside_free_memory", Job, "stopped for nobody")
+def share_is_ended_beside_free_memory(record: Record, finding: Finding, job: Job) -> bool:
+    return job.gpu_mem.endswith("G") and job.gpu_mib > int(job.gpu_mem[:-1]) << 10
+
+
+@known("automatic_size_is_too_small", Job, "waits beside an idle GPU")
+def automatic_rerun_waits_for_the_largest_gpu(record: Record, finding: Finding, job: Job) -> bool:
+    is_rerun = any(run.last_words == "failed" and run.end <= finding.begin for run in job.runs)
+    return job.gpu_mem == "auto" and is_rerun and record.gpu_mib[finding.gpu] < max(record.gpu_mib)
+
+
+# ---- maintenance ----
+
+@known("maintenance_of_one_gpu", object, "waits beside an idle GPU")
+def maintenance_of_one_gpu_closes_the_others(record: Record, finding: Finding, _: object) -> bool:
+    """The rest of the wait alone would not be a finding."""
+    times = [sample.time for sample in record.samples if finding.begin <= sample.time <= finding.end]
+    return sum(not any(window.covers(time) for window in record.during("maintenance")) for time in times) <= PATIENCE_SAMPLES
+
+
+@known("maintenance_of_one_gpu", Job, "refused")
+def restart_during_maintenance_refuses_gpu_jobs(record: Record, finding: Finding, job: Job) -> bool:
+    return "not known yet" in job.refusal and any(
+        window.covers(job.submitted) and window.covers(restart.begin)
+        for window in record.during("maintenance") for restart in record.during("restart"))
+
+
+# ---- services ----
+
+@known("replica_crashes_with_a_job_waiting", Service, "stays down after a crash")
+def second_crash_costs_a_service_its_gpu(record: Record, finding: Finding, service: Service) -> bool:
+    crashes = [run for run in service.runs if run.crashed and run.end <= finding.begin]
+    return len(crashes) >= 2 and any(run.start > crashes[-1].start and run.gpus & crashes[-1].gpus
+                                     for job in record.jobs.values() for run in job.runs)
+
+
+@known("two_models_with_a_preempting_qos", Job, *UNSERVED)
+def second_model_preempts_a_job_and_does_not_start(record: Record, finding: Finding, job: Job) -> bool:
+    return all(isinstance(claimant, Service) and _other_model_runs(record, claimant, finding.begin)
+               for claimant in oracle.claimants(record, job, finding.begin))
+
+
+@known("models_swap_with_a_job_waiting", Service, "waits beside its owner's idle model")
+def waiting_job_ends_the_swapping_of_models(record: Record, finding: Finding, _: Service) -> bool:
+    return _job_waits(record, record.deadline(finding.begin))
+
+
+@known("job_needs_the_gpus_of_two_models", Service, *UNSERVED)
+def model_leaves_a_borrowed_gpu_for_a_job_that_cannot_start(record: Record, finding: Finding, service: Service) -> bool:
+    wide = any(claimant.gpus == len(record.gpu_mib) for claimant in oracle.claimants(record, service, finding.begin))
+    return wide and service.sleep_after < inf and len(record.services) > 1
+
+
+@known("model_wakes_during_a_sweep", Service, "is passed by many jobs")
+def waking_replica_waits_behind_pending_jobs(record: Record, finding: Finding, service: Service) -> bool:
+    before = [run for run in service.runs if run.start < finding.begin]
+    return bool(before) and oracle.cause(record, service, before[-1]) == "sleep"
+
+
+@known("model_needs_both_gpus", Service, "refused")
+def personal_queue_limits_services_to_half_of_the_gpus(record: Record, finding: Finding, service: Service) -> bool:
+    return record.configuration == "personal" and "services.gpus" in service.refusal

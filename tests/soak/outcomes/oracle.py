@@ -1,0 +1,318 @@
+"""The six assertions. Each is a pure function that yields the findings in a record.
+
+They say what a user may expect, and know nothing of the scheduler. A stop or an idle GPU is excused
+only by what users and the administrator asked for, and by the faults that the soak has injected.
+"""
+import re
+from collections.abc import Iterator
+from math import inf
+from typing import NamedTuple
+
+from .record import PATIENCE_SAMPLES, Job, Record, Run, Service, Window, Work
+
+CPU_AT_REST, CPU_AT_WORK = 0.05, 0.3  # of one CPU
+LOG_LINES_AT_REST = 5
+SIGNAL_SECONDS = 1  # from the decision to stop a program until it notes that; a waiting job may start or leave meanwhile
+STOP_WORDS = "(?:stopped|killed|terminated|preempted)"
+USABLE = 0.9  # of a GPU's memory
+
+
+class Finding(NamedTuple):
+    kind: str
+    subject: str  # a job or a service; "" for the server
+    begin: float
+    end: float = inf
+    gpu: "int | None" = None
+    detail: str = ""
+
+
+# ---- who waits, and why work was stopped ----
+
+def eligible(record: Record, job: Job) -> float:
+    return max(job.submitted, record.jobs[job.after].finished) if job.after else job.submitted
+
+
+def maintenances(record: Record, run: Run) -> list[Window]:
+    """Those that a replica has to make way for."""
+    return [window for window in record.during("maintenance")
+            if window.gpu in run.gpus and window.begin < run.end and run.start < window.end]
+
+
+def waits(record: Record, work: Work) -> list[tuple[float, float]]:
+    """The periods in which it wants to start."""
+    if work.refusal:
+        return []
+    if isinstance(work, Service):
+        wishes = [(work.submitted, inf), *((request.sent, request.ended) for request in work.requests)]
+        wishes += [(run.end, inf) for run in work.runs if run.crashed or work.sleep_after == inf]
+        wishes = [wish for wish in wishes if not any(run.start <= wish[0] < min(run.end, run.stopped) for run in work.runs)]
+        wishes += [(window.begin, window.end) for run in work.runs for window in maintenances(record, run)]
+        starts = [run.start for run in work.runs] + [work.cancelled]
+        return [(begin, min(end, *(start for start in starts if start >= begin))) for begin, end in wishes
+                if begin < work.cancelled]
+    if work.child_of:
+        return []
+    begins = [eligible(record, work), *(run.end for run in work.runs)]
+    return list(zip(begins, [run.start for run in work.runs] + [inf] * (work.told == "pending")))
+
+
+def is_waiting(record: Record, work: Work, time: float) -> bool:
+    return any(begin <= time < end + SIGNAL_SECONDS for begin, end in waits(record, work))
+
+
+def may_displace(record: Record, claimant: Work, victim: Work) -> bool:
+    """A job gives way as its QOS says. A replica may give way to any job, and to its owner's other models."""
+    if isinstance(victim, Service):
+        return isinstance(claimant, Job) or claimant.user == victim.user
+    return victim.qos in record.preempts.get(claimant.qos, ())
+
+
+def claimants(record: Record, victim: Work, time: float) -> list[Work]:
+    return [work for work in record.work
+            if work is not victim and may_displace(record, work, victim) and is_waiting(record, work, time)]
+
+
+def reached_own_limit(record: Record, job: Job, run: Run) -> bool:
+    """The limit counts from the launch, which is between the submission and the program's first line."""
+    if job.limit is None or run.stopped < job.submitted + job.limit:
+        return False
+    return run.start + job.limit <= record.deadline(run.stopped)
+
+
+def fell_asleep(service: Service, run: Run) -> bool:
+    uses = [request.sent for request in service.requests if request.ended <= run.stopped and request.answered]
+    return run.stopped >= max([run.start, *uses]) + service.sleep_after
+
+
+def cause(record: Record, work: Work, run: Run) -> str:
+    """Why a stop was allowed, or ""."""
+    time = run.stopped
+    if work.cancelled <= time:
+        return "command"
+    if run.crashed:
+        return "fault"
+    if isinstance(work, Service):
+        if fell_asleep(work, run):
+            return "sleep"
+        if any(window.begin <= time <= record.deadline(window.end) for window in maintenances(record, run)):
+            return "maintenance"
+    elif work.child_of and any(main.end <= time or main.stopped < inf for main in record.jobs[work.child_of].runs):
+        return "leftover"
+    elif reached_own_limit(record, work, run):
+        return "time"
+    elif 0 < work.mem_mib < work.ram_mib:
+        return "mem"
+    return "somebody" if claimants(record, work, time) else ""
+
+
+def stops(record: Record) -> Iterator[tuple[Work, Run, str]]:
+    for work in record.work:
+        yield from ((work, run, cause(record, work, run)) for run in work.runs if run.stopped < inf)
+
+
+# ---- 1 ----
+
+def every_job_completes_once(record: Record) -> Iterator[Finding]:
+    """It is stopped only by a rule that somebody chose, by a fault, or for somebody who waits."""
+    for work, run, why in stops(record):
+        if not why:
+            yield Finding("stopped for nobody", work.name, run.start, run.stopped)
+    for job in record.jobs.values():
+        if job.runs and not job.child_of:
+            yield from _job_completes_once(record, job)
+
+
+def _job_completes_once(record: Record, job: Job) -> Iterator[Finding]:
+    last = job.runs[-1]
+    if job.runs_once and max(job.attempts, len(job.runs)) > 1:
+        yield Finding("requeued against its owner's wish", job.name, job.runs[0].end)
+    if job.runs[0].start < eligible(record, job):
+        yield Finding("started before its dependency", job.name, job.runs[0].start)
+    if job.finished < inf:
+        # A signal for a job that was already waiting may have arrived while the program exited.
+        if claimants(record, job, job.finished) or job.cancelled < inf:
+            return
+        if last.start > job.finished:
+            yield Finding("ran again after it had finished", job.name, job.finished)
+        elif job.told != "completed":
+            yield Finding("finished, but is not shown as completed", job.name, job.finished, detail=job.told)
+    elif job.told == "completed":
+        yield Finding("is shown as completed, but did not finish", job.name, last.end)
+    elif not _may_stay_unfinished(record, job, last):
+        yield Finding("never completed", job.name, last.end, detail=f"{last.last_words}, {job.told}")
+
+
+def _may_stay_unfinished(record: Record, job: Job, last: Run) -> bool:
+    """A stop for nobody is a finding of its own."""
+    if last.stopped == inf:
+        return job.cancelled < inf
+    return cause(record, job, last) != "somebody" or job.runs_once
+
+
+# ---- 2 ----
+
+def every_stop_serves_a_start(record: Record) -> Iterator[Finding]:
+    """Somebody who may displace the victim starts soon, and before the victim is stopped again."""
+    for victim, run, why in stops(record):
+        if why != "somebody":
+            continue
+        again = min((later.stopped for later in victim.runs if later.start > run.start), default=inf)
+        limit = min(again, record.deadline(run.end))
+        served = [work for work in record.work if work is not victim and may_displace(record, work, victim)]
+        if not any(run.stopped - SIGNAL_SECONDS <= start.start <= limit for work in served for start in work.runs):
+            names = " ".join(work.name for work in claimants(record, victim, run.stopped))
+            kind = "stopped again for nothing" if limit == again < inf else "stopped for a start that did not follow"
+            yield Finding(kind, victim.name, run.stopped, limit, detail=names)
+
+
+# ---- 3 ----
+
+def notices(record: Record, work: Work, job_id: int) -> list[str]:
+    """The lines from Divvy in its output that speak of a stop, and that divvyd's log has under its ID.
+
+    `divvy run` reports the end in its own words, so the log needs only some line about a stop.
+    """
+    output, label = work.output or "", getattr(work, "label", "") or job_id
+    logged = re.findall(rf"\bjob {label} of \S+: (.*{STOP_WORDS}.*)", record.log)
+    if isinstance(work, Job) and work.interactive:
+        return re.findall(rf"^divvy: #{job_id} .*(?:{STOP_WORDS}|reached).*", output, re.MULTILINE) if logged else []
+    return [sentence for sentence in re.findall(r"^divvy: (.*)", output, re.MULTILINE) if sentence in logged]
+
+
+def every_stop_is_explained(record: Record) -> Iterator[Finding]:
+    """SIGTERM comes first and leaves time to save, except where the kernel enforces --mem."""
+    explained: dict[tuple[str, int], int] = {}
+    for work, run, why in stops(record):
+        if why not in ("fault", "mem") and run.last_words != "saved":
+            kind = "killed without SIGTERM" if run.sigterm == inf else "killed while it saved"
+            yield Finding(kind, work.name, run.start, run.stopped)
+        if why in ("fault", "command"):
+            continue
+        key = work.name, run.job_id
+        explained[key] = explained.get(key, 0) + 1
+        if len(notices(record, work, run.job_id)) < explained[key]:
+            yield Finding("stop missing from the output or the log", work.name, run.start, run.stopped)
+
+
+# ---- 4 ----
+
+def no_job_is_lost(record: Record) -> Iterator[Finding]:
+    """Every request of the soak is valid, and fits the server."""
+    for work in record.work:
+        if work.refusal:
+            yield Finding("refused", work.name, work.submitted, detail=work.refusal)
+    for job in record.jobs.values():
+        if job.runs or job.refusal or job.child_of or job.cancelled < inf or eligible(record, job) == inf:
+            continue
+        if not _stopped_while_loading(record, job):
+            yield Finding("never started" if job.told == "pending" else "lost before it started", job.name,
+                          job.submitted, detail=job.told)
+
+
+def _stopped_while_loading(record: Record, job: Job) -> bool:
+    """A job that must not run twice was launched, and preempted before the first line of its program."""
+    rivals = [work for work in record.work if may_displace(record, work, job)]
+    wanted = any(run.start > job.submitted for work in rivals for run in work.runs)
+    return job.runs_once and wanted and bool(notices(record, job, job.id))
+
+
+# ---- 5 ----
+
+def _fits(record: Record, work: Work, gpu: int) -> bool:
+    return 0 < work.gpu_mib <= USABLE * record.gpu_mib[gpu] and work.only_gpu in (None, gpu)
+
+
+def _is_held_back(record: Record, work: Work, time: float) -> bool:
+    """Whether something other than a GPU is missing."""
+    if isinstance(work, Service):  # the documented default of services.gpus; one user needs no such rule
+        held = {gpu for other in record.services.values() for run in other.runs if run.alive(time) for gpu in run.gpus}
+        return record.configuration != "personal" and len(held) >= len(record.gpu_mib) // 2
+    if any(window.name == work.directory and work.submitted < window.end and window.begin <= time
+           for window in record.during("away")):
+        return True  # it is tried again at growing intervals
+    running = [job for job in record.jobs.values() if any(run.alive(time) for run in job.runs)]
+    return sum(max(job.mem_mib, job.ram_mib) for job in (work, *running)) > record.ram_mib
+
+
+def _unclaimed_gpus(record: Record, time: float, used_mib: tuple[int, ...]) -> set[int]:
+    held = {gpu for work in record.work for run in work.runs if run.alive(time) for gpu in run.gpus}
+    claimed = {window.gpu for window in record.windows if window.covers(time)}
+    return {gpu for gpu, mib in enumerate(used_mib) if not mib} - held - claimed
+
+
+def _could_start(record: Record, waiting: list[Work], idle: set[int], gpu: int) -> list[str]:
+    """Those that the GPU could run now. A job that is collecting several GPUs claims those that it has."""
+    twins = [other for other in idle if record.gpu_mib[other] == record.gpu_mib[gpu]]
+    fitting = [work for work in waiting if _fits(record, work, gpu)]
+    ready = [work.name for work in fitting if work.gpus <= len(twins)]
+    collecting = any(isinstance(work, Job) and len(twins) < work.gpus <= record.gpu_mib.count(record.gpu_mib[gpu])
+                     for work in fitting)
+    return [] if collecting else ready
+
+
+def no_gpu_idles(record: Record) -> Iterator[Finding]:
+    """Not beside a job or replica that fits, unless a booking, maintenance or a larger job claims that GPU."""
+    periods = [(work, waits(record, work)) for work in record.work]
+    streaks: dict[tuple[int, str], list[float]] = {}
+    ended = []
+    for sample in record.samples:
+        waiting = [work for work, own in periods if any(begin <= sample.time < end for begin, end in own)
+                   and not _is_held_back(record, work, sample.time)]
+        idle = _unclaimed_gpus(record, sample.time, sample.used_mib)
+        now = {(gpu, name) for gpu in idle for name in _could_start(record, waiting, idle, gpu)}
+        ended += [(key, streaks.pop(key)) for key in sorted(set(streaks) - now)]
+        for key in now:
+            streaks.setdefault(key, []).append(sample.time)
+    for (gpu, name), times in [*ended, *streaks.items()]:
+        if len(times) > PATIENCE_SAMPLES:
+            yield Finding("waits beside an idle GPU", name, times[0], times[-1], gpu)
+
+
+# ---- 6 ----
+
+def services_return_and_the_server_rests(record: Record) -> Iterator[Finding]:
+    for service in record.services.values():
+        yield from _service_answers(record, service)
+    yield from _server_rests(record)
+
+
+def _service_answers(record: Record, service: Service) -> Iterator[Finding]:
+    """A request may wait for running jobs only if the service had given up its place."""
+    for request in service.requests:
+        begin, end = request.sent, request.ended
+        before = [run for run in service.runs if run.start <= begin]
+        late = record.deadline(begin)
+        passed = [run for job in record.jobs.values() for run in job.runs if begin < run.start < end and run.gpus]
+        siblings = [other for other in record.services.values() if other is not service and other.user == service.user
+                    and other.sleep_after < inf and any(run.alive(begin) and run.alive(late) for run in other.runs)]
+        if before and before[-1].crashed and end > record.deadline(late):
+            yield Finding("stays down after a crash", service.name, begin, end)
+        elif end > late and siblings and service.sleep_after < inf:
+            yield Finding("waits beside its owner's idle model", service.name, begin, end)
+        elif len(passed) > 2 * len(record.gpu_mib) + 1:
+            yield Finding("is passed by many jobs", service.name, begin, end, detail=str(len(passed)))
+        elif not request.answered:
+            yield Finding("never answered", service.name, begin, end)
+
+
+def _server_rests(record: Record) -> Iterator[Finding]:
+    first, last = record.samples[0], record.samples[-1]
+    if last.cpu_seconds - first.cpu_seconds > CPU_AT_WORK * (last.time - first.time):
+        yield Finding("divvyd is busy", "", first.time, last.time, detail=f"{last.cpu_seconds:.1f} s of CPU time")
+    for rest in record.during("rest"):
+        first, *_, last = [sample for sample in record.samples if rest.covers(sample.time)]
+        if last.cpu_seconds - first.cpu_seconds > CPU_AT_REST * (last.time - first.time):
+            yield Finding("divvyd is busy at rest", "", first.time, last.time)
+        if last.log_lines - first.log_lines > LOG_LINES_AT_REST:
+            yield Finding("the log grows at rest", "", first.time, last.time)
+        for work in record.work:
+            if any(rest.covers(run.start) for run in work.runs):
+                yield Finding("starts at rest", work.name, rest.begin, rest.end)
+        serving = {gpu for service in record.services.values() for run in service.runs if run.end > rest.begin
+                   for gpu in run.gpus}
+        for gpu in {gpu for gpu, mib in enumerate(last.used_mib) if mib} - serving:
+            yield Finding("a GPU is in use at rest", "", rest.begin, rest.end, gpu)
+
+
+ASSERTIONS = (every_job_completes_once, every_stop_serves_a_start, every_stop_is_explained, no_job_is_lost, no_gpu_idles,
+              services_return_and_the_server_rests)

@@ -1,0 +1,165 @@
+"""Short stories, each sure to reach one situation that the mix reaches only by chance.
+
+A scene asserts nothing. It leaves work running when it returns, and Lab.conclude lets that finish.
+"""
+from collections.abc import Callable
+from typing import Any, NamedTuple
+
+from .lab import BEN, CAROL, LATE, SERVING, SPOT, Lab
+
+HOUR, DAY = 3600, 86400
+NAP = 900  # a --sleep-after that is never reached
+
+
+class Scene(NamedTuple):
+    name: str
+    play: Callable[[Lab], None]
+    configurations: list[str]  # the short soak uses only the first
+    gpus: str
+    settings: dict[str, Any]
+    needs: str = ""  # of the host
+
+
+SCENES: list[Scene] = []
+
+
+def scene(configurations: str, gpus: str, needs: str = "", **settings: Any) -> Callable:
+    def register(play: Callable[[Lab], None]) -> Callable[[Lab], None]:
+        SCENES.append(Scene(play.__name__, play, configurations.split(), gpus, settings, needs))
+        return play
+    return register
+
+
+# ---- jobs ----
+
+@scene("setup share personal", "rtx4090:3", qos=SPOT)
+def preemption_of_each_kind_of_job(lab: Lab) -> None:
+    lab.started(lab.submit("batch", gpus=1, qos="spot", limit=HOUR),
+                lab.submit("once", gpus=1, qos="spot", limit=HOUR, no_requeue=True),
+                lab.submit("session", gpus=1, qos="spot", limit=HOUR, interactive=True))
+    lab.ended(lab.submit("urgent", BEN, gpus=3, limit=HOUR, seconds=1))
+
+
+@scene("share setup personal", "rtx4090", qos=SPOT, epilog="sleep 5")
+def preemption_after_the_finish(lab: Lab) -> None:
+    job = lab.submit("done", gpus=1, qos="spot", limit=HOUR, seconds=1)
+    lab.wait(lambda: job.runs and not lab.running(job))
+    lab.pause(1)
+    lab.submit("urgent", BEN, gpus=1, limit=HOUR, seconds=1)
+
+
+@scene("setup share", "rtx4090:2", default_time=8)
+def default_time_on_an_empty_server(lab: Lab) -> None:
+    lab.submit("prepare", seconds=14)
+    lab.submit("session", gpus=1, interactive=True, seconds=14)
+
+
+@scene("share setup", "rtx4090", default_time=8)
+def default_time_with_a_job_waiting(lab: Lab) -> None:
+    lab.started(lab.submit("train", gpus=1, seconds=14))
+    lab.submit("next", BEN, gpus=1, limit=HOUR, seconds=1)
+
+
+@scene("share setup personal", "rtx4090:2")
+def job_outlasts_its_booking(lab: Lab) -> None:
+    lab.book(BEN, 0, seconds=18)
+    lab.submit("train", BEN, gpus=1, seconds=20)
+
+
+@scene("setup share", "rtx4090:4", needs="memory controller", ram_mib=4096)
+def job_above_its_default_ram(lab: Lab) -> None:
+    """Its default is a quarter. The newcomer fits beside that, but not beside what the job uses."""
+    lab.started(lab.submit("train", gpus=1, limit=HOUR, ram_mib=1300))
+    lab.pause(LATE)
+    lab.submit("newcomer", BEN, gpus=3, limit=HOUR, mem_mib=2750, ram_mib=2740, seconds=6)
+    lab.pause(16)
+
+
+@scene("personal", "rtx4090")
+def share_exceeded_beside_free_memory(lab: Lab) -> None:
+    small, large = lab.sweep("task", [4000, 14000], gpu_mem="11G")
+    lab.started(small, large)
+    lab.wait(lambda: not lab.running(large), LATE + 12)
+
+
+@scene("share", "a100-80gb rtx4090")
+def automatic_size_is_too_small(lab: Lab) -> None:
+    """Two tasks get the size of the first, and do not fit on the free GPU together."""
+    lab.started(lab.submit("train", BEN, gpus=1, only_gpu=0, limit=DAY))
+    small, *large = lab.sweep("task", [2000, 13000, 13001], gpu_mem="auto", limit=HOUR)
+    lab.started(small)
+    lab.pause(12)  # for divvyd to measure it
+    lab.finish(small)
+    lab.wait(lambda: any(run.last_words == "failed" for task in large for run in task.runs), LATE)
+    lab.finish(*large)
+    lab.ended(*large, samples=LATE + 4)
+
+
+@scene("setup share", "rtx4090:3")
+def maintenance_of_one_gpu(lab: Lab) -> None:
+    with lab.maintenance(0):
+        lab.pause(4)
+        lab.ended(lab.submit("first", gpus=1, limit=HOUR, seconds=1), samples=LATE)
+        lab.restart_daemon(wait=False)
+        lab.submit("second", gpus=1, limit=HOUR, seconds=1)
+
+
+# ---- services ----
+
+@scene("setup share", "l40s:2")
+def replica_crashes_with_a_job_waiting(lab: Lab) -> None:
+    chat = lab.serve("chat", gpus=1)
+    lab.answers(chat)
+    lab.started(lab.submit("train", BEN, gpus=1, limit=DAY))
+    lab.submit("next", CAROL, gpus=1, limit=DAY)
+    for _ in range(2):
+        lab.crash(chat)
+        lab.answers(chat, 2 * LATE)
+
+
+@scene("setup share", "l40s:2", qos=SERVING)
+def two_models_with_a_preempting_qos(lab: Lab) -> None:
+    train = lab.submit("train", BEN, gpus=1, limit=DAY)
+    lab.started(train)
+    lab.answers(lab.serve("chat", gpus=1, qos="serving", sleep_after=NAP))
+    coder = lab.serve("coder", gpus=1, qos="serving", sleep_after=NAP)
+    lab.wait(lambda: coder.runs or (lab.shown(train)["attempt"] or 0) > 3)
+    lab.remove(coder)
+
+
+@scene("share setup", "l40s:2")
+def models_swap_with_a_job_waiting(lab: Lab) -> None:
+    lab.started(lab.submit("train", BEN, gpus=1, limit=DAY))
+    coder = lab.serve("coder", gpus=1, sleep_after=NAP)
+    lab.answers(coder)
+    chat = lab.serve("chat", gpus=1, sleep_after=NAP)
+    lab.answers(chat)
+    lab.submit("next", CAROL, gpus=1, limit=DAY)
+    lab.answers(coder, LATE)
+
+
+@scene("personal", "rtx4090:2")
+def job_needs_the_gpus_of_two_models(lab: Lab) -> None:
+    """The second model is slower to stop than the first."""
+    models = []
+    for name, seconds in (("chat", 0.3), ("coder", 4)):
+        models.append(lab.serve(name, gpus=1, sleep_after=NAP, save_seconds=seconds))
+        lab.answers(models[-1])
+    lab.ended(lab.submit("wide", gpus=2, limit=HOUR, seconds=1), samples=LATE + 10)
+    for model in models:
+        lab.remove(model)
+    lab.wait(lambda: not any(map(lab.running, models)))
+
+
+@scene("personal", "rtx4090:2")
+def model_wakes_during_a_sweep(lab: Lab) -> None:
+    chat = lab.serve("chat", gpu_mem="16G", sleep_after=3)
+    lab.answers(chat)
+    lab.wait(lambda: not lab.running(chat))
+    lab.started(lab.sweep("task", list(range(2000, 2012)), gpu_mem="16G", seconds=2)[0])
+    lab.answers(chat)
+
+
+@scene("personal", "rtx4090:2")
+def model_needs_both_gpus(lab: Lab) -> None:
+    lab.answers(lab.serve("chat", gpus=2))

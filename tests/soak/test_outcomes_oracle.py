@@ -1,0 +1,174 @@
+"""Each assertion of the outcome soak must notice a record that breaks it, and no known fault may hide that."""
+from math import inf
+
+import pytest
+
+from .outcomes import oracle
+from .outcomes.known_faults import KNOWN_FAULTS
+from .outcomes.record import Job, Record, Request, Run, Sample, Service, Window
+from .outcomes.runner import judge
+from .outcomes.scenes import SCENES
+
+NOTICE = "this job is being stopped: preempted for #2"
+END = 100
+
+
+def run(start: float, end: float, last_words: str = "finished", gpu: int = 0, **facts) -> Run:
+    return Run(start, end, last_words, gpus=frozenset([gpu]), job_id=1, **facts)
+
+
+def job(name: str, *runs: Run, **facts) -> Job:
+    return Job(name, **{"user": "anna", "gpus": 1, "gpu_mib": 2000, "limit": 3600, "told": "completed", **facts}, runs=list(runs))
+
+
+@pytest.fixture
+def record() -> Record:
+    """A spot job is preempted once, and resumes. A service holds the second GPU, and the third is booked."""
+    spot = job("spot", run(1, 11, "saved", sigterm=10.5), run(20, 30), qos="spot", output=f"divvy: {NOTICE}\n")
+    urgent = job("urgent", run(12, 19), submitted=10)
+    chat = Service("chat", "anna", gpus=1, gpu_mib=2000, runs=[run(1, inf, "", gpu=1)], requests=[Request(5, 6, True)])
+    return Record("setup", (24000,) * 3, {"normal": ("spot",)}, jobs={"spot": spot, "urgent": urgent}, services={"chat": chat},
+                  windows=[Window("booking", 0, 80, 2, "carol"), Window("rest", 90, END)],
+                  samples=[Sample(tick / 2, (0, 2000, 0)) for tick in range(2 * END)], log=f"job 1 of anna: {NOTICE}\n")
+
+
+def add(record: Record, name: str, *runs: Run, **facts) -> Job:
+    record.jobs[name] = job(name, *runs, **facts)
+    return record.jobs[name]
+
+
+def change(thing: object, **facts) -> None:
+    for name, value in facts.items():
+        assert hasattr(thing, name)
+        setattr(thing, name, value)
+
+
+def crash(record: Record, returns: float) -> None:
+    change(record.services["chat"], runs=[run(1, 40, "", gpu=1, crashed=True), run(returns, inf, "", gpu=1)],
+           requests=[Request(40, returns + 1, True)])
+
+
+def second_model(record: Record) -> None:
+    record.services["chat"].sleep_after = 900
+    record.services["coder"] = Service("coder", "anna", gpus=1, gpu_mib=2000, submitted=40, sleep_after=900, cancelled=70,
+                                       requests=[Request(40, 70, True)])
+
+
+def pass_a_request(record: Record) -> None:
+    record.services["chat"].requests.append(Request(40, 49, True))
+    for start in range(41, 49):
+        add(record, f"task{start}", run(start, start + 0.5), submitted=40)
+
+
+def preempt_twice(record: Record) -> None:
+    record.jobs["spot"].runs.insert(1, run(11.2, 11.8, "saved", sigterm=11.5))
+
+
+def spend(record: Record, since: float, field: str, per_second: float) -> None:
+    for sample in record.samples:
+        setattr(sample, field, max(0, sample.time - since) * per_second)
+
+
+BREACHES = {
+    oracle.every_job_completes_once: {
+        "stopped for nobody": lambda r: change(r.jobs["spot"], qos="normal"),
+        "requeued against its owner's wish": lambda r: change(r.jobs["spot"], no_requeue=True),
+        "started before its dependency": lambda r: change(r.jobs["urgent"], after="spot"),
+        "ran again after it had finished": lambda r: r.jobs["urgent"].runs.append(run(40, 47)),
+        "finished, but is not shown as completed": lambda r: change(r.jobs["urgent"], told="failed"),
+        "is shown as completed, but did not finish": lambda r: r.jobs["spot"].runs.pop(),
+        "never completed": lambda r: change(r.jobs["spot"], runs=r.jobs["spot"].runs[:1], told="preempted"),
+    },
+    oracle.every_stop_serves_a_start: {
+        "stopped for a start that did not follow": lambda r: change(r.jobs["urgent"], runs=[run(31, 35)]),
+        "stopped again for nothing": preempt_twice,
+    },
+    oracle.every_stop_is_explained: {
+        "killed without SIGTERM": lambda r: change(r.jobs["spot"].runs[0], sigterm=inf, last_words=""),
+        "killed while it saved": lambda r: change(r.jobs["spot"].runs[0], last_words=""),
+        "stop missing from the output or the log": lambda r: change(r.jobs["spot"], output=""),
+    },
+    oracle.no_job_is_lost: {
+        "refused": lambda r: add(r, "valid", refusal="the GPUs are not known yet"),
+        "lost before it started": lambda r: add(r, "queued", told="failed", directory="home"),
+        "never started": lambda r: add(r, "queued", told="pending"),
+    },
+    oracle.no_gpu_idles: {
+        "waits beside an idle GPU": lambda r: add(r, "late", run(60, 61), submitted=40),
+    },
+    oracle.services_return_and_the_server_rests: {
+        "stays down after a crash": lambda r: crash(r, returns=70),
+        "waits beside its owner's idle model": second_model,
+        "is passed by many jobs": pass_a_request,
+        "never answered": lambda r: r.services["chat"].requests.append(Request(80, END)),
+        "divvyd is busy": lambda r: spend(r, 0, "cpu_seconds", 0.5),
+        "divvyd is busy at rest": lambda r: spend(r, 90, "cpu_seconds", 0.1),
+        "the log grows at rest": lambda r: spend(r, 90, "log_lines", 1),
+        "starts at rest": lambda r: add(r, "ghost", run(95, 96), submitted=94),
+        "a GPU is in use at rest": lambda r: change(r.samples[-1], used_mib=(2000, 2000, 0)),
+    },
+}
+
+
+def problems(record: Record) -> str:
+    return "\n".join(judge(record, "mix").problems)
+
+
+def test_a_good_record_has_no_finding(record):
+    assert judge(record, "mix") == ([], {})
+    assert tuple(BREACHES) == oracle.ASSERTIONS
+
+
+@pytest.mark.parametrize("assertion, kind", [(assertion, kind) for assertion, kinds in BREACHES.items() for kind in kinds])
+def test_a_breach_is_found_and_is_no_known_fault(record, assertion, kind):
+    BREACHES[assertion][kind](record)
+    assert kind in [finding.kind for finding in assertion(record)]
+    assert f": {kind}" in problems(record)
+
+
+@pytest.mark.parametrize("log", ["", f"job 12 of anna: {NOTICE}", "job 1 of anna: it was stopped for another reason"])
+def test_the_log_needs_the_same_sentence_under_the_same_job(record, log):
+    record.log = log
+    assert "spot: stop missing from the output or the log" in problems(record)
+
+
+def test_each_stop_needs_a_notice_of_its_own(record):
+    preempt_twice(record)
+    assert problems(record).count("stop missing") == 1
+
+
+@pytest.mark.parametrize("limit, allowed", [(9, True), (60, False), (None, False)])
+def test_only_a_limit_that_was_given_and_reached_excuses_a_stop(record, limit, allowed):
+    del record.jobs["urgent"]
+    change(record.jobs["spot"], runs=record.jobs["spot"].runs[:1], limit=limit, told="timeout")
+    assert ("stopped for nobody" not in problems(record)) == allowed
+
+
+@pytest.mark.parametrize("claim", [
+    lambda r: r.windows.append(Window("booking", 35, 60, 0)),
+    lambda r: r.windows.append(Window("maintenance", 35, 60, 0)),
+    lambda r: r.windows.append(Window("away", 35, 60, name="work")),
+    lambda r: add(r, "wide", run(81, 82), gpus=2, submitted=39),
+    lambda r: change(r.jobs["late"], gpu_mib=40000),
+])
+def test_a_claim_or_a_misfit_excuses_an_idle_gpu(record, claim):
+    add(record, "late", run(60, 61), submitted=40)
+    claim(record)
+    assert problems(record) == ""
+
+
+def test_a_short_maintenance_of_another_gpu_excuses_nothing(record):
+    add(record, "late", run(60, 61), submitted=40)
+    record.windows.append(Window("maintenance", 40, 45, 2))
+    assert "late: waits beside an idle GPU gpu0" in problems(record)
+
+
+def test_a_service_may_take_a_while_to_return(record):
+    crash(record, returns=47)
+    assert problems(record) == ""
+
+
+def test_a_known_fault_is_reported_when_its_scene_no_longer_shows_it(record):
+    for fault in KNOWN_FAULTS:
+        assert fault.scene in [scene.name for scene in SCENES]
+        assert f"'{fault.name}' no longer fails; remove it from known_faults.py" in judge(record, fault.scene).problems
