@@ -6,7 +6,9 @@ static const char hold_doc[] =
     "queue. When an operator holds another user's job, only operators can release it. Write array "
     "tasks as 41_7 or 41_[3-9]; 41 means the whole array.";
 
-static const char release_doc[] = "Releases held jobs, which keep their position in the queue.";
+static const char release_doc[] =
+    "Releases held jobs, which keep their position in the queue.\vA job that could not start, as "
+    "when its directory was unavailable, is tried again at once.";
 
 int subcommand_hold(struct session *s, int argc, char **argv)
 {
