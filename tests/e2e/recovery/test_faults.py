@@ -261,4 +261,4 @@ def test_a_slice_that_went_before_the_job_began(box, machine, divvy):
     divvy.start()
     job = divvy.json("queue", "--all")["jobs"][0]["id"]
     assert divvy.wait(job)["state"] == "completed"
-    assert ran.read_text() == f"{job}.2\n"
+    assert ran.read_text() == f"{job}.1\n"
