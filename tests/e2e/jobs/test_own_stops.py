@@ -111,6 +111,7 @@ def test_the_kernels_kill_at_the_ram_limit_is_explained(divvy, box):
 
 @pytest.mark.root
 @needs("memory controller")
+@needs("cgroup v2")
 def test_a_kill_beyond_default_ram_does_not_blame_a_limit_of_the_job(attempt):  # noqa: F811
     limits = {"mem_bytes": 32 << 20, "mem_max_bytes": 64 << 20}
     set_available(attempt, 8000)
@@ -142,7 +143,7 @@ while data or not os.path.exists("end"):
 
 
 def borrow(attempt, **more):  # noqa: F811
-    require("memory controller")
+    require("cgroup v2", "memory controller")
     set_available(attempt, 8000)
     attempt.write(sys.executable, "-c", BORROWER, cgroup=True, kill_grace_us=HOUR,
                   task={"limits": {"mem_bytes": 32 << 20, "mem_max_bytes": 8 << 30}}, **more).start()
