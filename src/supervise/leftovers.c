@@ -1,5 +1,7 @@
 #include "supervise/leftovers.h"
 
+#include <string.h>
+
 #include "base/macros.h"
 #include "base/proc.h"
 #include "base/text.h"
@@ -30,8 +32,11 @@ static bool add_process(void *user, pid_t pid)
     if (!proc_stat_of(pid, &st) || signal_target_is_exiting(pid) || is_runtime_helper(st.name))
         return false;
     text_make_printable(st.name);
+    /* A job script runs from a descriptor, whose number becomes the name of its shell. */
+    bool is_script = !st.name[strspn(st.name, "0123456789")];
     if (l->count < NAMED_MAX)
-        text_addf(&l->text, "%s%s (PID %d)", l->count ? ", " : "", st.name, (int)pid);
+        text_addf(&l->text, "%s%s (PID %d)", l->count ? ", " : "", is_script ? "subshell" : st.name,
+                  (int)pid);
     l->count++;
     return false;
 }
