@@ -186,7 +186,8 @@ def test_who_saves_on_term_is_told_once_and_let_finish(user, shell):
     until(lambda: (user.folder / "told").exists(), "it is told")
     (user.folder / "go").touch()
     assert user.divvy.wait(job)["state"] == "cancelled"
-    assert output.read_text().split()[:3] == ["up", "told", "saved"]
+    lines = output.read_text().splitlines()
+    assert [line for line in lines if not line.startswith("divvy: ")][:3] == ["up", "told", "saved"]
 
 
 @needs_root

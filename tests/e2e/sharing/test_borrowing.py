@@ -81,7 +81,7 @@ def test_a_borrower_is_requeued_after_its_whole_grace_period_across_restarts(box
     gpu.until(lambda: borrower.show()["attempt"] == 2 and borrower.show()["state"] == "running", "it runs again")
     assert borrower.show()["preempted"]["by"] == waiter.id
     assert borrower.read("out").count("must return") == 1
-    assert f"this job was preempted for #{waiter.id}: it did not return 3.1 GiB" in borrower.read("out")
+    assert f"stopped: preempted for #{waiter.id}: it did not return 3.1 GiB" in borrower.read("out")
     assert borrower.try_allocate("14G") is None and borrower.try_allocate("12G")
     assert waiter.show()["attempt"] == 1
 

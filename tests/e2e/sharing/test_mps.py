@@ -185,7 +185,7 @@ def test_a_fault_requeues_the_other_jobs_once(box: harness.Box) -> None:
     assert divvy.run("why", pinned).stdout.count(FAULT) == 1
     for job in busy, idle:
         site.client_of(job, attempt=2)
-    assert f"divvy: {FAULT}" in site.output(idle) and "this job is requeued" in site.output(idle)
+    assert f"stopped: {FAULT}" in site.output(idle) and "it will run again" in site.output(idle)
     assert server not in site.pids()
 
     site.machine.sim("fault", "gpu0", "xid:13")
@@ -253,7 +253,7 @@ def test_the_death_of_any_of_its_processes_requeues_the_job(box: harness.Box, vi
     os.kill(ancestor(server, victim), signal.SIGKILL)
     site.divvy.start()
     site.client_of(job, attempt=2)
-    assert f"divvy: gpu0's MPS server failed: {cause}" in site.output(job)
+    assert f"stopped: gpu0's MPS server failed: {cause}" in site.output(job)
     assert not harness.lives(str(server))
 
 
@@ -269,7 +269,7 @@ def test_a_hung_monitor_is_replaced(box: harness.Box) -> None:
     until(lambda: clock.move(1) or site.divvy.ask("GET", f"/v1/jobs/{job}")[1]["state"] != "running",
           "the job is stopped", every=0.002)
     site.client_of(job, attempt=2)
-    assert "divvy: gpu0's MPS server failed: its monitor does not report" in site.output(job)
+    assert "stopped: gpu0's MPS server failed: its monitor does not report" in site.output(job)
     assert not harness.lives(str(server)) and not harness.lives(str(monitor))
 
 

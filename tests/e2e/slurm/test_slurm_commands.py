@@ -466,7 +466,8 @@ def test_a_job_puts_itself_back_and_learns_that_it_worked(slurm, divvy, box):
         "{ scontrol requeue $SLURM_JOB_ID; echo asked $?; exit 1; }\necho again\n")
     job = submitted(slurm, "--open-mode=append -o log job.sh")
     assert divvy.wait(job)["state"] == "completed"
-    assert (box.folder / "log").read_text() == "asked 0\nagain\n"
+    lines = (box.folder / "log").read_text().splitlines()
+    assert [line for line in lines if not line.startswith("divvy: ")] == ["asked 0", "again"]
 
 
 def test_what_nextflow_asks(slurm, divvy, box):
