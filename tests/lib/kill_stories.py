@@ -287,6 +287,21 @@ def retry(w):
     assert w.rows("SELECT attempt FROM jobs WHERE id = ?", job.id)[0]["attempt"] == 2
 
 
+@story(passes=3)
+def directory_away(w):
+    """A job's directory is missing at its first try. It runs once when that is back."""
+    home = w.box.folder / "home"
+    home.mkdir()
+    job = w.job("away", "--hold", "--chdir", str(home), "--slice", "1g.10gb")
+    home.rmdir()
+    yield
+    w.act(job, "release")
+    w.until(lambda: w.state(job) in harness.ENDED or
+            w.rows("SELECT id FROM jobs WHERE id = ? AND facts LIKE '%start_failed%'", job.id), "it was tried")
+    home.mkdir()
+    w.act(job, "release")
+
+
 @story()
 def two_tasks(w):
     """Two slices, a task on each."""

@@ -296,3 +296,17 @@ def test_a_missing_output_directory_is_not_a_missing_permission(site):
     missing = site.divvy.run("submit", "--output", closed / "data/%j/log", "--", "true", user=65534)
     assert f"{closed}/data, which does not exist and which you cannot create" in " ".join(missing.stderr.split())
     assert "cannot create the missing directory" in site.delayed(int(missing.stdout))["text"]
+
+
+@pytest.mark.slow
+@host.needs("device filter")
+def test_a_job_waits_for_the_devices_of_its_slice(site, machine):
+    minors = machine.folder / "root/proc/driver/nvidia-caps/mig-minors"
+    for gpu in ("gpu0", "gpu1"):
+        site.divvy.run("mode", gpu, "auto")
+    minors.rename(site.folder / "minors")
+    job = site.divvy.submit("--slice", "2g.20gb", "--", "true")
+    assert "the driver lists no capability" in site.delayed(job)["text"]
+    (site.folder / "minors").rename(minors)
+    site.skip(600)
+    assert site.divvy.wait(job)["state"] == "completed"

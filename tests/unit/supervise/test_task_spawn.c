@@ -6,6 +6,7 @@
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -120,6 +121,26 @@ static void a_task_that_is_ready_has_its_output(void **state)
     assert_int_equal(file_remove_tree(AT_FDCWD, dir, NULL), 0);
 }
 
+/* A child that hangs in its setup says nothing on its socket. */
+static void a_hung_setup_is_given_up_or_stopped(void **state)
+{
+    (void)state;
+    struct err e = ERR_INIT;
+    char path[] = "/tmp/divvy-test-XXXXXX";
+    int go[2];
+    assert_non_null(mkdtemp(path));
+    auto_close int dir = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    assert_int_equal(socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, go), 0);
+    struct task_process child = { .go = go[0], .error_pipe = -1, .in_setup = true };
+    assert_int_equal(task_confirm(&child, dir, clock_now().boot_us, &e), -EAGAIN);
+    assert_non_null(strstr(e.text, "does not respond"));
+    assert_int_equal(jobdir_stop(dir, JOBDIR_STOP_CANCEL, NULL, &e), 0);
+    assert_int_equal(task_confirm(&child, dir, INT64_MAX, &e), -ECANCELED);
+    task_drop(&child);
+    assert_int_equal(close(go[1]), 0);
+    assert_int_equal(file_remove_tree(AT_FDCWD, path, NULL), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -128,6 +149,7 @@ int main(void)
         cmocka_unit_test(user_and_logname_have_defaults),
         cmocka_unit_test(stale_runtime_dirs_are_dropped),
         cmocka_unit_test(a_task_that_is_ready_has_its_output),
+        cmocka_unit_test(a_hung_setup_is_given_up_or_stopped),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
