@@ -77,8 +77,17 @@ int64_t replay_time_limit_us(const struct replay_policy *p, const struct trace_j
     return (needs_us + limit_us - 1) / limit_us * limit_us;
 }
 
+/* Suffices on the slowest slice, also beyond max_time: work that never ends would cost nothing. */
+static int64_t rerun_limit_us(const struct replay_policy *p, const struct trace_job *job)
+{
+    int64_t needs_us = llrint((double)job->run_us * slice_slowdown_worst(&job->slow));
+    return MAX_OF(needs_us, p->max_time_us);
+}
+
 static int64_t limit_of(const struct world *w, size_t job)
 {
+    if (w->result->jobs[job].rerun)
+        return rerun_limit_us(w->policy, &w->trace->jobs[job]);
     return replay_time_limit_us(w->policy, &w->trace->jobs[job]) + w->running[job].extended_us;
 }
 
@@ -197,6 +206,8 @@ static void plan_extension(struct world *w, size_t job, int64_t earliest_us)
     const struct trace_job *t = &w->trace->jobs[job];
     const struct running *run = &w->running[job];
     int64_t limit = limit_of(w, job);
+    if (w->result->jobs[job].rerun)
+        return;
     if (!p->soft_defaults || !p->enforce_time || t->limit_us || !limit || limit == p->max_time_us ||
         t->attached || t->request.kind == REQUEST_NOTHING || w->inv.counted_gpus)
         return;
@@ -212,7 +223,8 @@ static void plan_end(struct world *w, size_t job)
     int64_t limit = limit_of(w, job);
     int64_t at_us = run->counted_us + scaled_us(run->left_us, run->slowdown * run->contention);
     bool may_overrun = !w->policy->enforce_time && w->result->jobs[job].time_sliced;
-    bool cut = limit && run->since_us + limit < at_us && !may_overrun;
+    bool enforced = limit && !may_overrun && !w->result->jobs[job].rerun;
+    bool cut = enforced && run->since_us + limit < at_us;
     w->result->jobs[job].timed_out = cut;
     event_queue_push(&w->ends, (struct replay_event){ .at_us = cut ? run->since_us + limit : at_us,
                                                       .job = job,
@@ -273,6 +285,18 @@ static void start(struct world *w, const struct sched_decision *d)
     sched_start(w->queue, d->job_id, &d->place, r->share_ppm, w->now.boot_us);
 }
 
+static void submit_again(struct world *w, size_t job)
+{
+    struct replay_job *r = &w->result->jobs[job];
+    r->rerun = true;
+    r->timed_out = false;
+    r->end_us = -1;
+    w->running[job] = (struct running){ .left_us = w->trace->jobs[job].run_us,
+                                        .attempt = w->running[job].attempt };
+    struct sched_job j = as_scheduled(w, job, look_up_request(w, job));
+    sched_add(w->queue, &j);
+}
+
 static void end(struct world *w, const struct replay_event *m)
 {
     struct replay_job *r = &w->result->jobs[m->job];
@@ -282,6 +306,8 @@ static void end(struct world *w, const struct replay_event *m)
     r->end_us = w->now.wall_us;
     w->running[m->job].attempt++;
     w->last_change_us = w->now.boot_us;
+    if (r->timed_out && w->policy->rerun)
+        submit_again(w, m->job);
 }
 
 /* ---- the clock ------------------------------------------------------------- */

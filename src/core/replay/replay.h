@@ -38,6 +38,7 @@ struct replay_policy {
     int64_t default_time_us;          /* time limit for jobs without one; 0: none */
     bool enforce_time;                /* see replay_time_limit_us */
     bool soft_defaults;               /* with enforce_time: extend default limits, as divvyd does */
+    bool rerun;                       /* see `rerun` of struct replay_job */
     bool assume_busy;                 /* see struct time_slicing */
     int64_t max_time_us;              /* 0: none */
     const char *default_qos;          /* for jobs without one; NULL: QOS_DEFAULT */
@@ -66,6 +67,11 @@ struct replay_job {
     uint32_t preempted;              /* number of preemptions */
     bool time_sliced;                /* other jobs on its GPU slowed it down */
     bool timed_out;                  /* reached its time limit before it finished */
+    /*
+     * With the policy's `rerun`, in place of `timed_out`: its user submitted it again at once, and
+     * it ran from the start to its end. It then asked for max_time_us, or more if it needed more.
+     */
+    bool rerun;
 };
 
 struct replay_result {

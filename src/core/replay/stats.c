@@ -116,7 +116,7 @@ static void add_job(const struct trace_job *t, const struct replay_job *r, struc
     f->compute += held * (double)r->compute_ppm / PPM;
     f->mem += held * (double)r->mem_ppm / PPM;
     add_to_group(t, wait, completion, f);
-    f->timed_out += r->timed_out;
+    f->timed_out += r->timed_out || r->rerun;
 }
 
 static void find_worst(struct replay_stats *f, size_t least_jobs)

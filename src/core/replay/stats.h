@@ -43,7 +43,8 @@ struct replay_group {
 };
 
 struct replay_stats {
-    size_t jobs, never, over_limit, timed_out;
+    size_t jobs, never, over_limit;
+    size_t timed_out; /* also those that then ran again */
     struct replay_group groups[REPLAY_SIZES][REPLAY_LENGTHS];
     double wait_mean_s, wait_p50_s, wait_p95_s, wait_max_s;
     double completion_mean_s, completion_p50_s, completion_p95_s;

@@ -160,6 +160,28 @@ static void a_limit_ends_a_job(void **state)
     replayed_done(&r);
 }
 
+static void a_terminated_job_runs_again_from_the_start(void **state)
+{
+    (void)state;
+    struct counted_gpus counted_gpus = { .gpus = 1, .free = 1 };
+    struct inventory inv = { .counted_gpus = &counted_gpus };
+    struct replay_policy p = { .sched = SCHED_POLICY_DEFAULT,
+                               .default_time_us = CLOCK_MINUTE,
+                               .max_time_us = 2 * CLOCK_MINUTE,
+                               .enforce_time = true,
+                               .rerun = true };
+    struct replayed r = { 0 };
+    replay(&r, "submitted,run,limit\n0,100,\n1,10,10\n1000,500,120\n", &inv, &p);
+    assert_true(r.result.jobs[1].end_us == 70 * CLOCK_SECOND);
+    assert_false(r.result.jobs[1].rerun);
+    assert_true(r.result.jobs[0].end_us == 170 * CLOCK_SECOND);
+    assert_true(r.result.jobs[0].held_us == 160 * CLOCK_SECOND);
+    assert_true(r.result.jobs[0].rerun);
+    assert_true(r.result.jobs[2].end_us == 1620 * CLOCK_SECOND); /* longer than max_time */
+    assert_int_equal(r.result.never, 0);
+    replayed_done(&r);
+}
+
 static void what_no_gpu_can_serve_is_counted(void **state)
 {
     (void)state;
@@ -360,6 +382,7 @@ int main(void)
         cmocka_unit_test(gpus_of_a_job_are_of_one_kind),
         cmocka_unit_test(a_kind_that_is_named_counts_where_it_is_there),
         cmocka_unit_test(a_limit_ends_a_job),
+        cmocka_unit_test(a_terminated_job_runs_again_from_the_start),
         cmocka_unit_test(what_no_gpu_can_serve_is_counted),
         cmocka_unit_test(figures_are_what_they_say),
         cmocka_unit_test(backfill_keeps_one_reservation_or_all),
