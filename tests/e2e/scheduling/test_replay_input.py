@@ -57,6 +57,24 @@ def test_max_time_applies_and_its_cuts_are_counted(policy):
     assert "1 job asked for more than max_time" in notes and "2 jobs hit the time limit" in notes
 
 
+def test_terminating_a_job_does_not_look_faster(policy, tmp_path):
+    """A job of three hours is terminated after one, lets the other's hour pass, and ends after five."""
+    trace = tmp_path / "jobs.csv"
+    trace.write_text("user,submitted,run,limit\na,0,10800,\nb,1800,3600,1h\n")
+    words = [DIVVY, "replay", trace, "--gpus", 1, policy("default_time: 1h\nmax_time: 1d"), "-p", "/dev/null"]
+    strict, patient = json.loads(harness.run(*words, "--json").stdout)["policies"]
+    assert (strict["cut_short"], strict["completion_s"], strict["rerun"]["completion_s"]) == (1, 4500, 11700)
+    assert column(strict["rerun"]["accounts"], "completion_s") == [18000, 5400]
+    assert (patient["completion_s"], patient["rerun"]) == (11700, None)
+    rows = list(csv.DictReader(io.StringIO(harness.run(*words, "--csv").stdout)))
+    assert (column(rows, "completion_s")[0], column(rows, "rerun_completion_s")) == ("4500.000", ["11700.000"] * 2)
+    piped = harness.run(*words)
+    assert "1h15m" in piped.stdout and "the mean completion is 11700 s, not 4500 s" in piped.stderr
+    shown = harness.on_terminal([*words, "--per-job"], {}, columns=200)
+    assert shown.count("3h15m") == 2 and "counted as run again" in shown
+    assert "4h00m 5h00m rerun" in " ".join(shown.split())
+
+
 def test_the_default_qos_applies(policy):
     rows, _ = jobs("user,submitted,run\na,0,60\na,0,60\n", policy("default_qos: low\nqos: {low: {limits: {cards: 1}}}"))
     assert column(rows, "wait_s") == [0, 60]

@@ -34,7 +34,8 @@ static const char doc[] =
     "policy, each at most once; without --policy they modify the defaults.\n\n"
     "  WAIT        mean time until a job starts\n"
     "  P95         95th percentile of the wait time\n"
-    "  DONE        mean time until a job ends\n"
+    "  DONE        mean time until a job ends; on a terminal, a job that reaches\n"
+    "              its time limit runs again from the start\n"
     "  SLOW        mean slowdown: that time divided by the run time (at least 10m)\n"
     "  WORST       the highest mean slowdown of any account\n"
     "  JAIN        Jain's fairness index over accounts: 1 is equal for all\n"
@@ -273,6 +274,25 @@ static int gpus_for(const struct replay_call *c, const struct replay_variant *v,
     return r;
 }
 
+static void simulate(const struct trace *t, const struct inventory *inv,
+                     const struct replay_policy *p, struct replay_stats *ret)
+{
+    AUTO(replay_result) struct replay_result result = REPLAY_RESULT_INIT;
+    replay_run(t, inv, p, &result);
+    replay_stats_compute(t, &result, ret);
+}
+
+/* Leaves `ret` empty if reruns would not change `figures`, the results of the policy `p`. */
+static void simulate_reruns(const struct trace *t, const struct inventory *inv,
+                            struct replay_policy p, const struct replay_stats *figures,
+                            struct replay_stats *ret)
+{
+    if (p.rerun || !figures->timed_out)
+        return;
+    p.rerun = true;
+    simulate(t, inv, &p, ret);
+}
+
 static int run(const struct replay_call *c, const struct trace *t, struct replay_variant *v,
                struct err *e)
 {
@@ -285,12 +305,12 @@ static int run(const struct replay_call *c, const struct trace *t, struct replay
     replay_stats_compute(t, &v->result, &v->figures);
     if (!c->tells.jobs)
         free(take_ptr(v->result.jobs));
+    simulate_reruns(t, &inv, v->policy, &v->figures, &v->rerun);
     if (v->result.preemptions && !v->policy.work_lost) {
-        AUTO(replay_result) struct replay_result res = REPLAY_RESULT_INIT;
         struct replay_policy lost = v->policy;
         lost.work_lost = true;
-        replay_run(t, &inv, &lost, &res);
-        replay_stats_compute(t, &res, &v->lost);
+        simulate(t, &inv, &lost, &v->lost);
+        simulate_reruns(t, &inv, lost, &v->lost, &v->lost_rerun);
     }
     inventory_done(&inv);
     if (!v->figures.jobs && v->figures.over_limit)
@@ -309,9 +329,13 @@ static int replay(const struct session *s, struct replay_call *c)
         return subcommand_fail(s, &e);
     if (c->guess > 0)
         trace_guess_limits(&t, c->guess, 1);
-    for (size_t i = 0; i < c->count; i++)
+    /* In the released formats a terminated job has ended, and the reruns have figures beside. */
+    bool for_people = !s->json && !c->csv && screen_wording(&s->screen) == WORDING_STANDARD;
+    for (size_t i = 0; i < c->count; i++) {
+        c->variants[i].policy.rerun = for_people;
         if (run(c, &t, &c->variants[i], &e) < 0)
             return subcommand_fail(s, &e);
+    }
     replay_report_caveats(&t, c->variants, c->count);
     return print(s, c, &t);
 }

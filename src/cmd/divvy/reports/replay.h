@@ -21,7 +21,9 @@ struct replay_variant {
     struct replay_result result; /* `jobs` is kept only for --per-job */
     struct replay_stats figures;
     struct replay_stats lost; /* results if preempted jobs start over; 0 jobs: not simulated */
-    uint32_t changed;         /* bit set of the options applied; each is allowed once */
+    /* The two above if terminated jobs run again; 0 jobs: none was terminated, or policy.rerun. */
+    struct replay_stats rerun, lost_rerun;
+    uint32_t changed; /* bit set of the options applied; each is allowed once */
 };
 
 /* Loads the scheduling settings of a divvy.yaml, or the defaults if `path` is NULL. */

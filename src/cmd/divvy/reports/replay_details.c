@@ -105,6 +105,15 @@ static void job_row_done(struct job_row *row)
     text_done(&row->granted);
 }
 
+static const char *result_name(const struct replay_job *r)
+{
+    if (r->end_us < 0)
+        return "never";
+    if (r->rerun)
+        return "rerun";
+    return r->timed_out ? "cut_short" : "completed";
+}
+
 static struct job_row job_row_of(const struct trace *t, const struct replay_variant *v, size_t i)
 {
     const struct trace_job *job = &t->jobs[i];
@@ -124,7 +133,7 @@ static struct job_row job_row_of(const struct trace *t, const struct replay_vari
         text_add(&row.id, t->labels.words[job->label - 1]);
     else
         text_addf(&row.id, "%" PRIu64, job->id);
-    row.result = !row.ran ? "never" : r->timed_out ? "cut_short" : "completed";
+    row.result = result_name(r);
     format_request(&row.request, &job->request, WORDING_STANDARD);
     if (row.ran)
         text_add(&row.granted, r->profile[0] ? r->profile : "whole");

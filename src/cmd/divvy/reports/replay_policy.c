@@ -50,6 +50,8 @@ void replay_variant_done(struct replay_variant *v)
     replay_result_done(&v->result);
     replay_stats_done(&v->figures);
     replay_stats_done(&v->lost);
+    replay_stats_done(&v->rerun);
+    replay_stats_done(&v->lost_rerun);
 }
 
 /* ---- settings that are not simulated ---- */

@@ -98,15 +98,23 @@ void replay_draw(const struct trace *t, const struct replay_variant *v, size_t c
         replay_jobs_draw(t, &v[i], s, ret);
 }
 
+static double rerun_completion_s(const struct replay_variant *v)
+{
+    return v->rerun.jobs ? v->rerun.completion_mean_s : v->figures.completion_mean_s;
+}
+
 static void summary_csv(const struct replay_variant *v, size_t count,
                         struct replay_view_options tells, struct text *ret)
 {
-    bool accounts = tells.accounts;
+    bool accounts = tells.accounts, reruns = false;
+    for (size_t i = 0; i < count && !accounts; i++)
+        reruns = reruns || v[i].rerun.jobs;
     text_add(ret, accounts ? "policy,account,jobs,card_hours,wait_s,completion_s,slowdown"
                            : "policy,jobs,never,cut_short,wait_s,wait_p50_s,wait_p95_s,wait_max_s,"
                              "completion_s,completion_p50_s,completion_p95_s,slowdown,slowdown_p95,"
                              "worst_slowdown,jain,compute,memory,recuts,preemptions");
-    text_add(ret, tells.starts && !accounts ? ",told,late\n" : "\n");
+    text_add(ret, tells.starts && !accounts ? ",told,late" : "");
+    text_add(ret, reruns ? ",rerun_completion_s\n" : "\n");
     for (size_t i = 0; i < count; i++) {
         const struct replay_stats *f = &v[i].figures;
         for (size_t k = 0; accounts && k < f->account_count; k++) {
@@ -127,6 +135,8 @@ static void summary_csv(const struct replay_variant *v, size_t count,
         text_addf(ret, "%.6f,%" PRIu64 ",%" PRIu64, f->mem, f->recuts, f->preemptions);
         if (tells.starts)
             text_addf(ret, ",%" PRIu64 ",%" PRIu64, f->estimated, f->late);
+        if (reruns)
+            text_addf(ret, ",%.3f", rerun_completion_s(&v[i]));
         text_add(ret, "\n");
     }
 }
@@ -196,6 +206,16 @@ static json_t *figures_json(const struct replay_variant *v, const struct replay_
     return j;
 }
 
+static json_t *figures_and_rerun_json(const struct replay_variant *v, const struct replay_stats *f,
+                                      const struct replay_stats *rerun)
+{
+    if (!f->jobs)
+        return json_null();
+    json_t *j = figures_json(v, f);
+    json_put(j, "rerun", rerun->jobs ? figures_json(v, rerun) : json_null());
+    return j;
+}
+
 json_t *replay_json(const struct trace *t, const struct replay_variant *v, size_t count)
 {
     json_t *j = json_object();
@@ -205,8 +225,8 @@ json_t *replay_json(const struct trace *t, const struct replay_variant *v, size_
     json_put_u64(j, "steps", t->steps);
     json_put_u64(j, "repeated", t->repeated);
     for (size_t i = 0; i < count; i++) {
-        json_t *one = figures_json(&v[i], &v[i].figures);
-        json_put(one, "work_lost", v[i].lost.jobs ? figures_json(&v[i], &v[i].lost) : json_null());
+        json_t *one = figures_and_rerun_json(&v[i], &v[i].figures, &v[i].rerun);
+        json_put(one, "work_lost", figures_and_rerun_json(&v[i], &v[i].lost, &v[i].lost_rerun));
         if (v[i].result.jobs)
             json_put(one, "per_job", replay_jobs_json(t, &v[i]));
         json_add(list, one);
@@ -218,6 +238,19 @@ json_t *replay_json(const struct trace *t, const struct replay_variant *v, size_
 static const char *plural(size_t count)
 {
     return count == 1 ? "" : "s";
+}
+
+static void report_terminated(const struct replay_variant *v)
+{
+    const struct replay_stats *f = &v->figures;
+    if (v->policy.rerun)
+        subcommand_note("%s: %zu job%s hit the time limit; counted as run again from the start",
+                        v->name, f->timed_out, plural(f->timed_out));
+    else
+        subcommand_note("%s: %zu job%s hit the time limit; counted as ended then. If such jobs run "
+                        "again from the start, the mean completion is %.0f s, not %.0f s",
+                        v->name, f->timed_out, plural(f->timed_out), rerun_completion_s(v),
+                        f->completion_mean_s);
 }
 
 static void report_policy(const struct replay_variant *v)
@@ -249,8 +282,7 @@ static void report_policy(const struct replay_variant *v)
             "with max_time",
             v->name, v->result.capped, plural(v->result.capped));
     if (f->timed_out)
-        subcommand_note("%s: %zu job%s hit the time limit; counted as ended then", v->name,
-                        f->timed_out, plural(f->timed_out));
+        report_terminated(v);
     if (v->lost.jobs)
         subcommand_note(
             "%s: the mean completion of %.0f s assumes that preempted jobs resume at no cost. "
