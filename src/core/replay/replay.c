@@ -294,6 +294,7 @@ static void submit_again(struct world *w, size_t job)
     w->running[job] = (struct running){ .left_us = w->trace->jobs[job].run_us,
                                         .attempt = w->running[job].attempt };
     struct sched_job j = as_scheduled(w, job, look_up_request(w, job));
+    j.order = w->next + 1; /* behind all jobs so far; its lower ID wins the tie with the next */
     sched_add(w->queue, &j);
 }
 
