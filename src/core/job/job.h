@@ -160,6 +160,7 @@ struct job_attrs {
     const char *user, *account, *qos, *name;
     struct request request;
     int64_t limit_us;   /* wall time limit; 0: none */
+    int64_t nominal_us; /* see job_nominal_us; 0: the same as limit_us */
     uint64_t mem_bytes; /* requested host memory per task; 0: not requested */
     uint32_t cpu_milli; /* requested CPUs per task; 1000 is one CPU */
     uint32_t port;      /* TCP port reserved for it while it runs; 0: none */
@@ -178,7 +179,7 @@ struct job_attrs {
     int64_t eligible_wall_us;                /* 0: never deferred; see job_eligible_wall_us */
     int64_t next_wall_us;   /* when it was put first (core/sched/order/next_job.h); 0: it was not */
     int64_t time_warned_us; /* the run time of this attempt's latest time warning; 0: none */
-    int64_t extended_us;    /* the part of limit_us that this attempt was given automatically */
+    int64_t extended_us;    /* the part of limit_us that divvyd 0.4 added by itself */
     int64_t spent_us;       /* the part that had passed when it was set; see job_is_longer */
     /* Since when the host has kept it from starting (start_retry.h); 0: it has not. */
     int64_t start_failed_wall_us;
@@ -192,7 +193,7 @@ struct job_attrs {
     bool attached;          /* started by `divvy run` */
     bool auto_rerun;        /* --gpu-mem auto: it has used up its rerun on a whole GPU */
     bool ends_with_booking; /* it has no --time, so a booking in which it starts limits it */
-    bool soft_time;         /* limit_us is a default that is extended while there is room */
+    bool soft_time;         /* it has no --time, and may run beyond its nominal length */
     bool soft_mem;          /* in views: mem_bytes applies only while the host is short of RAM */
     bool may_have_run;      /* it was pending in a restored database, so it appends to its output */
     bool held_by_restore;   /* its hold is that of daemon/jobs/unknown_result.h */
@@ -210,10 +211,24 @@ static inline struct job_label job_label(const struct job_attrs *f)
     return job_label_of(f->id, f->array_id, f->array_index);
 }
 
-/* Could the job still run for more than `us` when its time limit was last set? */
+/*
+ * The length by which a job is admitted, classed as short or long, and fitted to deadlines and time
+ * windows; 0: unlimited. Its time limit, on which reservations and backfill rely, may be longer.
+ */
+static inline int64_t job_nominal_us(const struct job_attrs *f)
+{
+    return f->nominal_us ? f->nominal_us : f->limit_us;
+}
+
+/*
+ * Did more than `us` of its nominal length remain when its time limit was last set? A job without
+ * --time that had run for that length by then is judged by its whole time limit.
+ */
 static inline bool job_is_longer(const struct job_attrs *f, int64_t us)
 {
-    return f->limit_us <= 0 || f->limit_us - f->spent_us > us;
+    if (f->soft_time && f->nominal_us && f->spent_us >= f->nominal_us)
+        return f->limit_us <= 0 || f->limit_us > us;
+    return job_nominal_us(f) <= 0 || job_nominal_us(f) - f->spent_us > us;
 }
 
 /* A sweep is a batch file, an array or else one job, and has the ID of its first job. */

@@ -120,6 +120,7 @@ static const struct job_field table[] = {
     { "next_wall_us", AT(next_wall_us), FIELD_WALL_MAX_US, PUBLIC | STORED | SPARSE },
     { "next_of_all", AT(next_of_all), 0, PUBLIC | STORED | SPARSE },
     { "time_warned_us", AT(time_warned_us), TEXT_DURATION_MAX_US, STORED },
+    { "nominal_us", AT(nominal_us), TEXT_DURATION_MAX_US, PUBLIC | STORED | SPARSE },
     { "extended_us", AT(extended_us), TEXT_DURATION_MAX_US, PUBLIC | STORED | SPARSE },
     { "spent_us", AT(spent_us), TEXT_DURATION_MAX_US, STORED },
     { "counts_as_ppm", AT(counts_as_ppm), INT64_MAX, PUBLIC | STORED | SPARSE },

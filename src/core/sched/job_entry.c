@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/macros.h"
 #include "base/text.h"
 #include "core/sched/internal.h"
 
@@ -46,6 +47,18 @@ int64_t entry_ends_us(const struct entry *e)
 {
     int64_t since_us = e->run->since_us;
     return e->limit_us < INT64_MAX - since_us ? since_us + e->limit_us : INT64_MAX;
+}
+
+int64_t entry_nominal_ends_us(const struct entry *e)
+{
+    int64_t since_us = e->run->since_us;
+    return e->nominal_us < INT64_MAX - since_us ? since_us + e->nominal_us : INT64_MAX;
+}
+
+void entry_set_lengths(struct entry *e, const struct job_attrs *job)
+{
+    e->limit_us = job->limit_us > 0 ? job->limit_us : INT64_MAX;
+    e->nominal_us = job->nominal_us > 0 ? MIN_OF(job->nominal_us, e->limit_us) : e->limit_us;
 }
 
 void sched_decision_done(struct sched_decision *d)

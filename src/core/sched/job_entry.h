@@ -37,7 +37,8 @@ struct running_job {
 struct entry {
     uint64_t id;
     uint64_t order;
-    int64_t limit_us; /* INT64_MAX: unlimited */
+    int64_t limit_us;   /* the most that it can run; INT64_MAX: unlimited */
+    int64_t nominal_us; /* see job_nominal_us; at most limit_us */
     struct job_group *group;
     struct entry *next;         /* hash chain, or free list */
     struct entry *left, *right; /* pending: children in the tree; running: list links */
@@ -86,6 +87,10 @@ int entry_compare_shortest(const struct entry *a, const struct entry *b);
 bool entry_before(const struct entry *a, const struct entry *b);
 /* Returns when a running job reaches its time limit; INT64_MAX if it has none. */
 int64_t entry_ends_us(const struct entry *e);
+/* Returns when a running job has run for its nominal length; INT64_MAX if it has none. */
+int64_t entry_nominal_ends_us(const struct entry *e);
+/* Copies the job's time limit and nominal length. `e` must be in no tree. */
+void entry_set_lengths(struct entry *e, const struct job_attrs *job);
 
 /* A hash table of all entries by job ID. It owns their memory. */
 struct entries {

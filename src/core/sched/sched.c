@@ -201,7 +201,7 @@ void sched_add(struct sched *s, const struct sched_job *job)
     struct fairshare_leaf *l = fairshare_leaf_get(s, a, job->uid, job->user);
     struct entry *e = entries_add(&s->entries, job->id);
     e->order = job->order ? job->order : job->id;
-    e->limit_us = job->limit_us > 0 ? job->limit_us : INT64_MAX;
+    entry_set_lengths(e, &job->facts);
     e->submit_us = job->submit_us;
     e->attained_gpu_us = job->attained_gpu_us;
     e->group = job_group_get(s, l, job);
@@ -353,7 +353,7 @@ void sched_set_time_limit(struct sched *s, uint64_t id, int64_t limit_us)
     struct entry *e = entries_get(&s->entries, id);
     if (!e || e->state != ENTRY_RUNNING)
         return;
-    e->limit_us = limit_us > 0 ? limit_us : INT64_MAX;
+    entry_set_lengths(e, &(struct job_attrs){ .limit_us = limit_us });
     on_job_end_moved(s);
 }
 
@@ -401,8 +401,8 @@ int sched_admit(struct sched *s, const struct inventory *inv, const struct sched
     short_job_reserve_refresh(s, inv, true);
     struct limit_excess x = { .counter = NULL };
     if (!job_is_replica(&job->facts))
-        x = limit_counters_check_submit(&sh, job->limit_us, job->tasks ? job->tasks : 1,
-                                        now.boot_us, &frees_us);
+        x = limit_counters_check_submit(&sh, job_nominal_us(&job->facts),
+                                        job->tasks ? job->tasks : 1, now.boot_us, &frees_us);
     if (!x.counter)
         x = limit_counters_check_possible(&sh);
     return x.counter ? refuse(&sh, &x, frees_us, now, ret_why) : 0;

@@ -426,4 +426,5 @@ void sched_change_time_limit(struct sched *s, const struct sched_job *job)
     limit_counters_charge(s, e);
     on_timeline_changed(s);
     sched_set_time_limit(s, job->id, job->limit_us);
+    entry_set_lengths(e, &job->facts);
 }

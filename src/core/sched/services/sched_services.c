@@ -168,7 +168,7 @@ struct entry *replica_probe_add(struct sched *s, const struct sched_job *job,
         fairshare_leaf_get(s, account_get(s, job->account), job->uid, job->user);
     struct entry *e = entries_add(&s->entries, PROBE_ID);
     e->order = PROBE_ID;
-    e->limit_us = INT64_MAX;
+    e->limit_us = e->nominal_us = INT64_MAX;
     e->submit_us = now.boot_us;
     e->group = job_group_get(s, l, job);
     e->group->jobs++;
