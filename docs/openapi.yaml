@@ -2533,6 +2533,7 @@ components:
         counts_as_ppm: {type: integer, description: "With `dominant_charge`: the millionths of a GPU that its CPUs or RAM count as. Absent unless that exceeds its GPUs"}
         soft_time: {type: boolean, description: "Its time limit is a default that `soft_defaults` extends. Absent for other jobs"}
         nominal_us: {type: integer, description: "The length by which the job is admitted and classed as short or long. Absent if that is `limit_us`."}
+        bound_us: {type: integer, description: "With `soft_defaults`: how far `limit_us` can grow while other jobs slow down this job on a shared GPU. Absent for other jobs"}
         extended_us: {type: integer, description: "The part of `limit_us` that was added automatically in this attempt. Absent if none"}
         held_by_restore: {type: boolean, description: "It was held because a backup was restored, and has not been released. Absent for other jobs"}
         soft_mem: {type: boolean, description: "It is running, and `mem_bytes` applies only while the host is short of RAM and the job exceeds `needs_mem_bytes`. Absent for other jobs"}

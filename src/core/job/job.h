@@ -161,6 +161,7 @@ struct job_attrs {
     struct request request;
     int64_t limit_us;   /* wall time limit; 0: none */
     int64_t nominal_us; /* see job_nominal_us; 0: the same as limit_us */
+    int64_t bound_us;   /* how far limit_us may grow (share_time.h); 0: it does not */
     uint64_t mem_bytes; /* requested host memory per task; 0: not requested */
     uint32_t cpu_milli; /* requested CPUs per task; 1000 is one CPU */
     uint32_t port;      /* TCP port reserved for it while it runs; 0: none */
@@ -179,7 +180,7 @@ struct job_attrs {
     int64_t eligible_wall_us;                /* 0: never deferred; see job_eligible_wall_us */
     int64_t next_wall_us;   /* when it was put first (core/sched/order/next_job.h); 0: it was not */
     int64_t time_warned_us; /* the run time of this attempt's latest time warning; 0: none */
-    int64_t extended_us;    /* the part of limit_us that divvyd 0.4 added by itself */
+    int64_t extended_us;    /* the part of limit_us that divvyd has added in this attempt */
     int64_t spent_us;       /* the part that had passed when it was set; see job_is_longer */
     /* Since when the host has kept it from starting (start_retry.h); 0: it has not. */
     int64_t start_failed_wall_us;

@@ -121,6 +121,7 @@ static const struct job_field table[] = {
     { "next_of_all", AT(next_of_all), 0, PUBLIC | STORED | SPARSE },
     { "time_warned_us", AT(time_warned_us), TEXT_DURATION_MAX_US, STORED },
     { "nominal_us", AT(nominal_us), TEXT_DURATION_MAX_US, PUBLIC | STORED | SPARSE },
+    { "bound_us", AT(bound_us), TEXT_DURATION_MAX_US, PUBLIC | STORED | SPARSE },
     { "extended_us", AT(extended_us), TEXT_DURATION_MAX_US, PUBLIC | STORED | SPARSE },
     { "spent_us", AT(spent_us), TEXT_DURATION_MAX_US, STORED },
     { "counts_as_ppm", AT(counts_as_ppm), INT64_MAX, PUBLIC | STORED | SPARSE },

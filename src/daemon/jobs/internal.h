@@ -36,6 +36,7 @@ struct jobs {
     uint64_t host_memory_bytes; /* as of jobs_load, like the scheduler's policy */
     struct map auto_owners;     /* set of the share_owner_of users who have used --gpu-mem auto */
     uint64_t auto_sized_for; /* the auto_size_inventory_key of pending requests; 0: out of date */
+    uint64_t bounds_set_for; /* the shared GPUs for which pending jobs got their bound_us */
     struct ports ports;
     struct job_counts *tally;     /* all rows */
     struct map counts_by_account; /* interned account name -> its first row */

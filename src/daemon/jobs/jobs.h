@@ -19,6 +19,7 @@
 #include "core/job/job_array.h"
 #include "core/job/dependency.h"
 #include "core/proto/lease.h"
+#include "core/job/share_time.h"
 #include "core/job/start_estimate_accuracy.h"
 #include "core/job/stop.h"
 #include "core/sched/sched.h"
@@ -135,6 +136,8 @@ struct attempt {
     struct docker_cleanup clearing;
     struct idle_timeout idle;
     struct auto_extension extension;
+    struct share_time share_time; /* see sharing/lost_time.h; all zero until it is counted */
+    int64_t signal_before_us;     /* of its --signal, once that is counted; 0: none */
     struct attempt_mps mps;
     struct attempt_cuda cuda;
     struct ram_record *ram;       /* owned, or NULL */
