@@ -2398,7 +2398,7 @@ components:
           enum: [told, no_room, reserved, next, kept, machine_kept, maintenance, held,
                  held_by_owner, held_by_operator, begins, dependency, dependency_any, array,
                  deadline, limit, over_limit, memory, cpus, jobs, memory_never, cpus_never,
-                 headroom, counts_as, start_failed,
+                 headroom, counts_as, start_failed, overtime_warning, overtime,
                  memory_asked, cpus_asked, to_start, to_complete, to_fail, to_end, namesake,
                  dropped, no_card, no_card_open, unknown_card, unknown_profile, too_large,
                  few_cards, few_whole, few_alike, few_slices, mode, no_slices, share_memory, busy, busy_alike,

@@ -180,6 +180,8 @@ struct job_attrs {
     int64_t eligible_wall_us;                /* 0: never deferred; see job_eligible_wall_us */
     int64_t next_wall_us;   /* when it was put first (core/sched/order/next_job.h); 0: it was not */
     int64_t time_warned_us; /* the run time of this attempt's latest time warning; 0: none */
+    /* The run times from which a warning lets it be stopped (daemon/queue/overtime.h); 0: none. */
+    int64_t window_stop_us, waiting_stop_us;
     int64_t extended_us;    /* the part of limit_us that divvyd has added in this attempt */
     int64_t spent_us;       /* the part that had passed when it was set; see job_is_longer */
     /* Since when the host has kept it from starting (start_retry.h); 0: it has not. */
@@ -193,7 +195,7 @@ struct job_attrs {
     bool has_params;        /* its spec has `params` */
     bool attached;          /* started by `divvy run` */
     bool auto_rerun;        /* --gpu-mem auto: it has used up its rerun on a whole GPU */
-    bool ends_with_booking; /* it has no --time, so a booking in which it starts limits it */
+    bool ends_with_booking; /* no --time; its booking counts (daemon/bookings/bookings.h) */
     bool soft_time;         /* it has no --time, and may run beyond its nominal length */
     bool soft_mem;          /* in views: mem_bytes applies only while the host is short of RAM */
     bool may_have_run;      /* it was pending in a restored database, so it appends to its output */

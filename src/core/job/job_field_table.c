@@ -120,6 +120,8 @@ static const struct job_field table[] = {
     { "next_wall_us", AT(next_wall_us), FIELD_WALL_MAX_US, PUBLIC | STORED | SPARSE },
     { "next_of_all", AT(next_of_all), 0, PUBLIC | STORED | SPARSE },
     { "time_warned_us", AT(time_warned_us), TEXT_DURATION_MAX_US, STORED },
+    { "window_stop_us", AT(window_stop_us), TEXT_DURATION_MAX_US, STORED },
+    { "waiting_stop_us", AT(waiting_stop_us), TEXT_DURATION_MAX_US, STORED },
     { "nominal_us", AT(nominal_us), TEXT_DURATION_MAX_US, PUBLIC | STORED | SPARSE },
     { "bound_us", AT(bound_us), TEXT_DURATION_MAX_US, PUBLIC | STORED | SPARSE },
     { "extended_us", AT(extended_us), TEXT_DURATION_MAX_US, PUBLIC | STORED | SPARSE },

@@ -149,6 +149,8 @@ static const struct {
     [REASON_CLOSE_GPU] = { "close_gpu", 0 },
     [REASON_SHARE_WARNING] = { "share_warning", GPU | USED | MAX | UNTIL },
     [REASON_IDLE_WARNING] = { "idle_warning", LENGTH | TEXT | UNTIL | NAME },
+    [REASON_OVERTIME_WARNING] = { "overtime_warning", NAME | COUNT | TEXT | UNTIL },
+    [REASON_OVERTIME] = { "overtime", NAME | COUNT | TEXT | JOB | USER },
     [REASON_CANCELLED] = { "cancelled", USER },
     [REASON_REQUEUED] = { "requeued", USER },
     [REASON_PREEMPTED] = { "preempted", JOB | USER | TEXT },
@@ -312,7 +314,8 @@ const char *reason_code_name(enum reason_code code)
 const char *reason_first_code_name(const struct reason *r)
 {
     enum reason_code code = r->count ? r->clauses[0].code : REASON_NONE;
-    bool warning = code == REASON_SHARE_WARNING || code == REASON_IDLE_WARNING;
+    bool warning = code == REASON_SHARE_WARNING || code == REASON_IDLE_WARNING ||
+                   code == REASON_OVERTIME_WARNING;
     return r->count && !warning ? reason_code_name(code) : NULL;
 }
 

@@ -225,6 +225,12 @@ enum reason_code {
     REASON_HEADROOM,
     REASON_COUNTS_AS, /* name, asks: its request for that resource counts as these ppm of a GPU */
     REASON_START_FAILED, /* text, from, until: the host's fault, since when, and the next try */
+    /*
+     * A job without --time that is in the way. name: "booking" (count: its ID), "service" (text: its
+     * name), "maintenance", "idle", "node" (CPUs or RAM) or "reserved".
+     */
+    REASON_OVERTIME_WARNING, /* until: it may be stopped from then on */
+    REASON_OVERTIME,         /* job, user: it was stopped for that job; 0: for maintenance */
     REASON_CODES,
 };
 

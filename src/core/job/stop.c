@@ -6,6 +6,7 @@
 #define FAULT_ATTEMPTS 5
 #define DISPLACED_ATTEMPTS 20
 #define IDLE_ATTEMPTS 3
+#define OVERTIME_ATTEMPTS 5
 #define PROLOG_ATTEMPTS 3
 #define UNLIMITED 0
 
@@ -47,6 +48,7 @@ static const struct rule rules[STOP_RULES] = {
     [STOP_CLIENT_LOST]     = { "client_lost",     OWNER,         JOB_CANCELLED, RERUN_NEVER,      UNLIMITED },
     [STOP_PREEMPTION]      = { "preemption",      ADMINISTRATOR, JOB_PREEMPTED, RERUN_BATCH_JOB,  UNLIMITED },
     [STOP_RECALL]          = { "recall",          OWNER,         JOB_PREEMPTED, RERUN_BATCH_JOB,  UNLIMITED },
+    [STOP_OVERTIME]        = { "overtime",        NOBODY,        JOB_PREEMPTED, RERUN_BATCH_JOB,  OVERTIME_ATTEMPTS },
     [STOP_DEFAULT_RAM]     = { "default_ram",     NOBODY,        JOB_OOM,       RERUN_NEVER,      UNLIMITED },
     [STOP_DISPLACED]       = { "displaced",       FAULT,         OWN_RESULT,    RERUN_BATCH_JOB,  DISPLACED_ATTEMPTS },
     [STOP_GPU_FAULT]       = { "gpu_fault",       FAULT,         JOB_FAILED,    RERUN_IF_ASKED,   FAULT_ATTEMPTS },

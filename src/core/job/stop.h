@@ -38,6 +38,7 @@ enum stop_rule {
     /* For others. */
     STOP_PREEMPTION,
     STOP_RECALL,      /* it kept borrowed GPU memory */
+    STOP_OVERTIME,    /* it has no --time, and is in the way after its nominal length */
     STOP_DEFAULT_RAM, /* it is above its reserved RAM, and the host is short of RAM */
     STOP_DISPLACED,   /* it failed because others took what it needed */
     /* Faults. */

@@ -192,6 +192,17 @@ static const char *const reasons[REASON_CODES] = {
     [REASON_IDLE_WARNING] =
         "idle for {length:duration}: {text}{until?; it {name=requeue?goes back to the queue|will "
         "be killed} in {until:left} unless it begins to use it}",
+    [REASON_OVERTIME_WARNING] =
+        "{previous?; it|it has no --time, so it} will be stopped {until>now?from {until:date} on "
+        "}if {name=booking?a job of booking {count} needs its resources}{name=service?the service "
+        "{text} needs its resources}{name=maintenance?maintenance of its GPU begins}{name=idle?its "
+        "GPU stays idle and another job waits for it}{name=node?another job waits for its CPUs or "
+        "RAM}{name=reserved?the job that had reserved its GPU can then start}",
+    [REASON_OVERTIME] =
+        CAUSE "it has no --time, and {name=maintenance?maintenance of its GPU has begun|#{job} of "
+              "{user} }{name=booking?needs its resources for booking {count}}{name=service?needs "
+              "its resources for the service {text}}{name=idle?needs its idle GPU}{name=node?needs "
+              "its CPUs or RAM}{name=reserved?had reserved its GPU after the booking}",
 
     /* Why a job ended or was requeued. */
     [REASON_RETRIED] = "{max?retry {count} of {max}|retried}",

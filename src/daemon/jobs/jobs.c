@@ -418,6 +418,7 @@ bool job_transition(struct job *j, enum job_event ev, const struct reason *why)
         why = &nothing;
     if (ev == JOB_EV_PLACE)
         j->time_warned_us = 0; /* saved with the new attempt's other attributes */
+        j->window_stop_us = j->waiting_stop_us = 0;
     if (job_write(j, to, verdict, why, now, &e) < 0) {
         log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
         return false;

@@ -208,6 +208,8 @@ static enum stop_rule rule_of(const struct reason *why)
         return STOP_PREEMPTION;
     case REASON_RECALL_MISSED:
         return STOP_RECALL;
+    case REASON_OVERTIME:
+        return STOP_OVERTIME;
     case REASON_OVER_SHARE:
         return STOP_GPU_SHARE;
     case REASON_IDLE:

@@ -35,6 +35,7 @@ static const struct expected all_rules[] = {
     { STOP_CLIENT_LOST, STOP_BY_OWNER, NEVER },
     { STOP_PREEMPTION, STOP_BY_ADMINISTRATOR, BATCH_JOB },
     { STOP_RECALL, STOP_BY_OWNER, BATCH_JOB },
+    { STOP_OVERTIME, STOP_BY_NOBODY, BATCH_JOB },
     { STOP_DEFAULT_RAM, STOP_BY_NOBODY, NEVER },
     { STOP_DISPLACED, STOP_BY_FAULT, BATCH_JOB },
     { STOP_GPU_FAULT, STOP_BY_FAULT, IF_ASKED },
@@ -92,7 +93,7 @@ static void a_stop_needs_an_author_or_a_beneficiary(void **state)
     const struct stop_subject job = { .attempts = 1 };
     for (const struct expected *x = all_rules; x < all_rules + RULES; x++) {
         struct stop s = stop_by_rule(x->rule);
-        bool only_for_others = x->rule == STOP_PREEMPTION || x->rule == STOP_DEFAULT_RAM;
+        bool only_for_others = x->rule == STOP_PREEMPTION || x->author == STOP_BY_NOBODY;
         assert_int_equal(stop_decide(&s, &job).allowed, !only_for_others);
         s.author = STOP_BY_NOBODY;
         assert_false(stop_decide(&s, &job).allowed);
