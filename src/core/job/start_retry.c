@@ -47,15 +47,20 @@ bool start_retry_applies(const struct job_attrs *job, int64_t now_us)
     return !start_retry_expired(job->start_failed_wall_us, now_us);
 }
 
-int64_t start_retry_next_us(int64_t first_us, int64_t now_us, uint32_t waiting)
+static int64_t clamp(int64_t us, int64_t min_us, int64_t max_us)
 {
-    int64_t interval_us = now_us - first_us;
-    if (interval_us > START_RETRY_MAX_US)
-        interval_us = START_RETRY_MAX_US;
-    if (interval_us < START_RETRY_MIN_US)
-        interval_us = START_RETRY_MIN_US;
-    if (interval_us < waiting * START_RETRY_SPACING_US)
-        interval_us = waiting * START_RETRY_SPACING_US;
+    if (us < min_us)
+        return min_us;
+    return us < max_us ? us : max_us;
+}
+
+int64_t start_retry_next_us(int64_t first_us, int64_t now_us, int64_t took_us, uint32_t waiting)
+{
+    int64_t interval_us = clamp(now_us - first_us, START_RETRY_MIN_US, START_RETRY_MAX_US);
+    int64_t spacing_us =
+        clamp(START_RETRY_SLOW_SPACING * took_us, START_RETRY_SPACING_US, START_RETRY_MAX_US);
+    if (interval_us < waiting * spacing_us)
+        interval_us = waiting * spacing_us;
     int64_t last_us = first_us + START_RETRY_PATIENCE_US;
     return now_us + interval_us < last_us ? now_us + interval_us : last_us;
 }

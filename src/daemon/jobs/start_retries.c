@@ -78,7 +78,9 @@ void start_retries_delay(struct job *j)
     if (!j->start_failed_wall_us)
         record_first_failure(j, now_wall_us);
     struct start_retry *r = retry_of(j);
-    r->at_wall_us = start_retry_next_us(j->start_failed_wall_us, now_wall_us,
+    int64_t placed_us = j->attempt->placed_boot_us; /* 0: in an earlier boot */
+    int64_t took_us = placed_us ? j->attempt->exit.ended_boot_us - placed_us : 0;
+    r->at_wall_us = start_retry_next_us(j->start_failed_wall_us, now_wall_us, took_us,
                                         job_owner_of(j->daemon, j->uid)->failed_starts);
     if (r->at_wall_us < all->next_retry_wall_us)
         all->next_retry_wall_us = r->at_wall_us;

@@ -182,7 +182,7 @@ def test_one_start_ends_the_wait_of_its_owners_other_jobs(site):
     site.divvy.run("release", new)
     site.delayed(new)
     site.mount()
-    site.skip(60)
+    site.skip(240)
     assert [site.divvy.wait(job)["state"] for job in (new, old)] == ["completed"] * 2
 
 

@@ -40,7 +40,7 @@ static void intervals_double_up_to_ten_minutes(void **state)
     const int64_t seconds[] = { 5, 5, 10, 20, 40, 80, 160, 320, 600, 600 };
     int64_t now = FIRST;
     for (size_t i = 0; i < sizeof seconds / sizeof *seconds; i++) {
-        int64_t next = start_retry_next_us(FIRST, now, 1);
+        int64_t next = start_retry_next_us(FIRST, now, 0, 1);
         assert_int_equal(next - now, seconds[i] * CLOCK_SECOND);
         now = next;
     }
@@ -50,20 +50,27 @@ static void a_clock_that_was_set_back_gives_the_shortest_interval(void **state)
 {
     (void)state;
     int64_t now = FIRST - CLOCK_DAY;
-    assert_int_equal(start_retry_next_us(FIRST, now, 1), now + 5 * CLOCK_SECOND);
+    assert_int_equal(start_retry_next_us(FIRST, now, 0, 1), now + 5 * CLOCK_SECOND);
 }
 
 static void a_large_sweep_is_tried_once_a_second(void **state)
 {
     (void)state;
-    assert_int_equal(start_retry_next_us(FIRST, FIRST, 10000), FIRST + 10000 * CLOCK_SECOND);
+    assert_int_equal(start_retry_next_us(FIRST, FIRST, 0, 10000), FIRST + 10000 * CLOCK_SECOND);
+}
+
+static void tries_that_hang_leave_the_gpus_to_others(void **state)
+{
+    (void)state;
+    assert_int_equal(start_retry_next_us(FIRST, FIRST, CLOCK_MINUTE, 20),
+                     FIRST + 100 * CLOCK_MINUTE);
 }
 
 static void the_last_try_is_after_a_day(void **state)
 {
     (void)state;
     struct job_attrs job = { .start_failed_wall_us = FIRST };
-    int64_t last = start_retry_next_us(FIRST, FIRST + CLOCK_DAY - CLOCK_MINUTE, 1);
+    int64_t last = start_retry_next_us(FIRST, FIRST + CLOCK_DAY - CLOCK_MINUTE, 0, 1);
     assert_int_equal(last, FIRST + CLOCK_DAY);
     assert_true(start_retry_applies(&job, last - 1));
     assert_false(start_retry_applies(&job, last));
@@ -77,6 +84,7 @@ int main(void)
         cmocka_unit_test(intervals_double_up_to_ten_minutes),
         cmocka_unit_test(a_clock_that_was_set_back_gives_the_shortest_interval),
         cmocka_unit_test(a_large_sweep_is_tried_once_a_second),
+        cmocka_unit_test(tries_that_hang_leave_the_gpus_to_others),
         cmocka_unit_test(the_last_try_is_after_a_day),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
