@@ -22,7 +22,7 @@
 #include "supervise/mps/clients.h"
 #include "supervise/exit_status.h"
 #include "supervise/output_file.h"
-#include "supervise/signal_delivery.h"
+#include "supervise/signals/signal_delivery.h"
 #include "supervise/start_check.h"
 #include "supervise/stops.h"
 

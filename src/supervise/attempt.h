@@ -12,8 +12,8 @@
 
 #include "host/jobdir/jobdir.h"
 #include "supervise/attach_server.h"
-#include "supervise/termination.h"
-#include "supervise/wrapper_shell_signals.h"
+#include "supervise/signals/termination.h"
+#include "supervise/signals/wrapper_shell_signals.h"
 #include "supervise/task_spawn.h"
 #include "supervise/pam/session.h"
 #include "supervise/process_tree.h"

@@ -7,7 +7,7 @@
 
 #include "base/cleanup.h"
 #include "base/text.h"
-#include "supervise/signal_delivery.h"
+#include "supervise/signals/signal_delivery.h"
 
 static void forget_ended(struct steps *s)
 {

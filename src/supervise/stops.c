@@ -6,9 +6,9 @@
 #include "base/cleanup.h"
 #include "base/macros.h"
 #include "core/messages/stop.h"
-#include "supervise/leftovers.h"
+#include "supervise/signals/leftovers.h"
 #include "supervise/output_file.h"
-#include "supervise/signal_delivery.h"
+#include "supervise/signals/signal_delivery.h"
 
 #define YIELD_CHECK_US (CLOCK_SECOND / 10) /* while a task saves on a host that is short of RAM */
 #define AT_LIMIT_PART 0.95                 /* a peak above this part of a limit has reached it */

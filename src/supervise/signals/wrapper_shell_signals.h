@@ -13,10 +13,10 @@
  *     shell_guard_signal(&k, &tree, SIGTERM, now_us, until_us);
  *     if (k.look_us && now_us >= k.look_us) shell_guard_poll(&k, &tree, now_us);
  */
-#ifndef DIVVY_SUPERVISE_WRAPPER_SHELL_SIGNALS_H
-#define DIVVY_SUPERVISE_WRAPPER_SHELL_SIGNALS_H
+#ifndef DIVVY_SUPERVISE_SIGNALS_WRAPPER_SHELL_SIGNALS_H
+#define DIVVY_SUPERVISE_SIGNALS_WRAPPER_SHELL_SIGNALS_H
 
-#include "supervise/worker_signals.h"
+#include "supervise/signals/worker_signals.h"
 
 struct shell_guard {
     struct worker_guard *workers; /* sends the signal to the other processes; borrowed */

@@ -6,7 +6,7 @@
 
 #include <signal.h>
 
-#include "supervise/termination.h"
+#include "supervise/signals/termination.h"
 
 #define SECOND CLOCK_SECOND
 #define NO_LIMIT 0

@@ -1,4 +1,4 @@
-#include "supervise/worker_signals.h"
+#include "supervise/signals/worker_signals.h"
 
 #include <signal.h>
 #include <stdlib.h>
@@ -8,7 +8,7 @@
 #include "base/macros.h"
 #include "base/proc.h"
 #include "base/text.h"
-#include "supervise/signal_delivery.h"
+#include "supervise/signals/signal_delivery.h"
 
 #define POLL_US (CLOCK_SECOND / 10)
 #define IDLE_US (5 * CLOCK_SECOND)     /* after this, an idle program counts as waiting */

@@ -8,12 +8,12 @@
  *
  *     signal_deliver(&signal, &targets);
  */
-#ifndef DIVVY_SUPERVISE_SIGNAL_DELIVERY_H
-#define DIVVY_SUPERVISE_SIGNAL_DELIVERY_H
+#ifndef DIVVY_SUPERVISE_SIGNALS_SIGNAL_DELIVERY_H
+#define DIVVY_SUPERVISE_SIGNALS_SIGNAL_DELIVERY_H
 
 #include "supervise/process_tree.h"
 #include "supervise/exec_in_job.h"
-#include "supervise/worker_signals.h"
+#include "supervise/signals/worker_signals.h"
 
 /* The processes of the job. */
 struct signal_targets {

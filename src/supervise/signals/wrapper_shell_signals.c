@@ -1,4 +1,4 @@
-#include "supervise/wrapper_shell_signals.h"
+#include "supervise/signals/wrapper_shell_signals.h"
 
 #include <signal.h>
 #include <stdio.h>
@@ -7,7 +7,7 @@
 
 #include "base/cleanup.h"
 #include "base/parse/string_table.h"
-#include "supervise/signal_delivery.h"
+#include "supervise/signals/signal_delivery.h"
 
 #define POLL_US (CLOCK_SECOND / 10) /* there is no event for the other processes exiting */
 

@@ -8,7 +8,7 @@
 
 #include "base/cleanup.h"
 #include "base/text.h"
-#include "supervise/signal_delivery.h"
+#include "supervise/signals/signal_delivery.h"
 
 /* Takes the mask of caught signals in the format of /proc/PID/status. */
 static bool is_skipped(const char *program, const char *words, const char *caught, int sig)

@@ -10,8 +10,8 @@
  *     termination_begin(&n, SIGTERM, now_us);
  *     if (now_us >= n.due_us) send(termination_next_signal(&n, now_us, limit_us));
  */
-#ifndef DIVVY_SUPERVISE_TERMINATION_H
-#define DIVVY_SUPERVISE_TERMINATION_H
+#ifndef DIVVY_SUPERVISE_SIGNALS_TERMINATION_H
+#define DIVVY_SUPERVISE_SIGNALS_TERMINATION_H
 
 #include <stdbool.h>
 

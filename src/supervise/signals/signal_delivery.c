@@ -1,4 +1,4 @@
-#include "supervise/signal_delivery.h"
+#include "supervise/signals/signal_delivery.h"
 
 #include <errno.h>
 #include <fcntl.h>

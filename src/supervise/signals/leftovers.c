@@ -1,11 +1,11 @@
-#include "supervise/leftovers.h"
+#include "supervise/signals/leftovers.h"
 
 #include <string.h>
 
 #include "base/macros.h"
 #include "base/proc.h"
 #include "base/text.h"
-#include "supervise/signal_delivery.h"
+#include "supervise/signals/signal_delivery.h"
 
 #define NAMED_MAX 5
 

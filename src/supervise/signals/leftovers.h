@@ -1,8 +1,8 @@
 /*
  * leftovers.h - names the processes that remain after a job's tasks have exited.
  */
-#ifndef DIVVY_SUPERVISE_LEFTOVERS_H
-#define DIVVY_SUPERVISE_LEFTOVERS_H
+#ifndef DIVVY_SUPERVISE_SIGNALS_LEFTOVERS_H
+#define DIVVY_SUPERVISE_SIGNALS_LEFTOVERS_H
 
 #include "supervise/process_tree.h"
 

@@ -1,4 +1,4 @@
-#include "supervise/termination.h"
+#include "supervise/signals/termination.h"
 
 #include <signal.h>
 #include <sys/wait.h>

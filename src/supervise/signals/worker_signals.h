@@ -15,8 +15,8 @@
  *     worker_guard_signal(&g, &tree, &(struct worker_signal){ SIGTERM, … }, now_us);
  *     if (g.poll_us && now_us >= g.poll_us) worker_guard_poll(&g, now_us);
  */
-#ifndef DIVVY_SUPERVISE_WORKER_SIGNALS_H
-#define DIVVY_SUPERVISE_WORKER_SIGNALS_H
+#ifndef DIVVY_SUPERVISE_SIGNALS_WORKER_SIGNALS_H
+#define DIVVY_SUPERVISE_SIGNALS_WORKER_SIGNALS_H
 
 #include "supervise/process_tree.h"
 

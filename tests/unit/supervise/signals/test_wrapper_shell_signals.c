@@ -4,7 +4,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 
-#include "supervise/wrapper_shell_signals.h"
+#include "supervise/signals/wrapper_shell_signals.h"
 
 static void container_roles_are_read_from_the_status(void **state)
 {
