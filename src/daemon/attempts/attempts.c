@@ -446,6 +446,14 @@ static void quarantine_after_exit(struct job *j, const struct jobdir_exit *x)
         (void)job_rerun_after_rule(j, STOP_PROLOG_FAULT); /* clear acts on it */
 }
 
+static void log_own_stops(const struct job *j, const struct jobdir_exit *x)
+{
+    for (size_t i = 0; i < x->stop_count; i++) {
+        struct stop s = stop_by_rule(stop_rule_parse(x->stops[i].rule));
+        job_log(j, s.author == STOP_BY_FAULT ? LOG_WARN : LOG_NOTE, "%s", x->stops[i].text);
+    }
+}
+
 static void take_end(struct job *j, int dir)
 {
     struct err e = ERR_INIT;
@@ -456,8 +464,7 @@ static void take_end(struct job *j, int dir)
         return;
     }
     KILLPOINT(EXIT_READ);
-    for (size_t i = 0; i < x.stop_count; i++)
-        job_log(j, LOG_NOTE, "%s", x.stops[i].text);
+    log_own_stops(j, &x);
     if (x.job.kind == EXIT_INTERRUPTED)
         systemd_units_suspect_shutdown(j->daemon);
     quarantine_after_exit(j, &x);
