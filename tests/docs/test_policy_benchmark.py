@@ -1,0 +1,39 @@
+"""bench/policy gives the README's figures, so neither its input nor its accounting may favor Divvy."""
+import csv
+import random
+
+import pytest
+
+import harness
+
+DAY = 86400
+
+
+@pytest.fixture
+def inputs(tmp_path):
+    """A trace of two months, in which every tenth job runs for two days, and one program's slowdowns."""
+    dice = random.Random(1)
+    jobs, slowdowns = tmp_path / "jobs.tsv", tmp_path / "slowdowns.csv"
+    jobs.write_text("".join(f"{n * 7200} {600 if n % 10 else 2 * DAY} 1 {dice.randrange(3)}\n" for n in range(720)))
+    slowdowns.write_text("slow_1g,slow_2g,slow_3g,slow_4g,gpu_load\n3,2,1.5,1.2,70\n")
+    return jobs, slowdowns
+
+
+def test_an_omitted_limit_does_not_reveal_the_run_time(inputs, tmp_path):
+    harness.run(harness.SOURCE / "bench/policy-input", "--gpus", 2, "--samples", 1, *inputs, tmp_path)
+    rows = list(csv.DictReader((tmp_path / "1.csv").read_text().splitlines()))
+    omitted = [row for row in rows if not row["limit"]]
+    assert 0.5 < len(omitted) / len(rows) < 0.7
+    assert {(row["run"], row["limit_whole"], row["limit_week"]) for row in omitted} == {
+        ("600", "", "604800"), ("172800", "", "604800")}
+    assert all(row["limit_week"] == row["limit_whole"] != "" for row in rows if row["limit"])
+
+
+def test_a_terminated_job_is_counted_with_its_rerun(tmp_path):
+    trace, policy = tmp_path / "jobs.csv", tmp_path / "hour.yaml"
+    trace.write_text("user,submitted,run,limit,gpus\na,0,10800,,1\n")
+    policy.write_text("default_time: 1h\n")
+    done = harness.run(harness.SOURCE / "bench/policy", "--build", harness.BUILD, "--gpus", 1, "--policy", policy, trace)
+    rows = {line[:24].strip(): line[24:].split() for line in done.stdout.splitlines()[2:]}
+    assert rows["whole GPUs, fair-share"][:2] == ["3.0", "1.00"]
+    assert rows["hour.yaml"][:2] == ["4.0", "1.33"] and rows["hour.yaml"][-1] == "1"
