@@ -137,6 +137,21 @@ def test_each_stop_needs_a_notice_of_its_own(record):
     assert problems(record).count("stop missing") == 1
 
 
+@pytest.mark.parametrize("bystander", [{"gpus": 0, "gpu_mib": 0}, {"qos": "spot"}])
+def test_the_start_of_a_bystander_does_not_justify_a_stop(record, bystander):
+    change(record.jobs["urgent"], runs=[run(31, 35)])
+    add(record, "bystander", run(12, 13), submitted=9, **bystander)
+    assert "spot: stopped for a start that did not follow" in problems(record)
+
+
+def test_a_directory_that_is_away_excuses_one_stop(record):
+    change(record.jobs["urgent"], runs=[run(41, 45)], directory="home")
+    record.windows.append(Window("away", 9, 40, name="home"))
+    assert problems(record) == ""
+    preempt_twice(record)
+    assert "spot: stopped for a start that did not follow" in problems(record)
+
+
 @pytest.mark.parametrize("limit, allowed", [(9, True), (60, False), (None, False)])
 def test_only_a_limit_that_was_given_and_reached_excuses_a_stop(record, limit, allowed):
     del record.jobs["urgent"]

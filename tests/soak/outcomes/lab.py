@@ -33,6 +33,7 @@ PROGRAM = harness.SOURCE / "tests/soak/outcomes/program.py"
 ANNA, BEN, CAROL = USERS = ("nobody", "daemon", "bin")  # every host has them
 SAMPLE_SECONDS = 0.5
 REST_SAMPLES = 10
+SLEEPS_SOON = 10  # seconds of --sleep-after
 LATE = PATIENCE_SAMPLES + 4  # samples after which the oracle is sure to object
 GIVE_UP = 4 * PATIENCE_SAMPLES
 # The examples of scheduling.md and services.md, and both together.
@@ -422,6 +423,7 @@ class Lab:
         wanted = [service for service in record.services.values() if service.cancelled == inf]
         for service in wanted:
             self.answers(service)
+        self.wait(lambda: not any(self.running(service) for service in wanted if service.sleep_after < SLEEPS_SOON))
         self.pause(2)
         with self.window("rest"):
             self.pause(REST_SAMPLES)

@@ -22,7 +22,7 @@ class Mix:
         self.lab, self.dice, self.serial = lab, dice, itertools.count(1)
         self.disruption, self.disruption_ends = contextlib.ExitStack(), 0.0
         self.chat = lab.serve("chat", gpu_mem="8G", **({"qos": "serving"} if "serving" in lab.record.preempts else {}),
-                              **dice.choice(({}, {"sleep_after": NAP})))
+                              **dice.choice(({}, {"sleep_after": NAP}, {"sleep_after": 6})))
 
     def facts(self, **given: Any) -> dict[str, Any]:
         dice = self.dice
@@ -91,6 +91,12 @@ class Mix:
     def request(self) -> None:
         self.lab.ask(self.chat)
 
+    def replica_crashes(self) -> None:
+        """Only once: the back-off after many crashes would be a finding."""
+        if not any(run.crashed for run in self.chat.runs):
+            self.lab.crash(self.chat)
+            self.lab.ask(self.chat)
+
     def directory_goes_away(self) -> None:
         """Its jobs become eligible while it is away."""
         gate = self.submit("gate", gpus=0, seconds=float("inf"), limit=HOUR)
@@ -109,7 +115,7 @@ class Mix:
 
     KINDS = (plain_job, job_without_a_gpu, wide_job, spot_jobs, interactive_job, parameter_sweep, automatically_sized_sweep,
              chain, job_with_a_background_child, job_beyond_its_time, job_beyond_its_ram, cancelled_job, request,
-             directory_goes_away, maintenance, restart)
+             replica_crashes, directory_goes_away, maintenance, restart)
     MORE_OFTEN = (plain_job, request) * 3
 
     def play(self, seconds: float) -> None:

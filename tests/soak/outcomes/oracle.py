@@ -61,15 +61,17 @@ def is_waiting(record: Record, work: Work, time: float) -> bool:
 
 
 def may_displace(record: Record, claimant: Work, victim: Work) -> bool:
-    """A job gives way as its QOS says. A replica may give way to any job, and to its owner's other models."""
+    """A job gives way as its QOS says. A replica may give way to any GPU job, and to its owner's other models."""
+    if claimant is victim:
+        return False
     if isinstance(victim, Service):
-        return isinstance(claimant, Job) or claimant.user == victim.user
-    return victim.qos in record.preempts.get(claimant.qos, ())
+        return claimant.gpu_mib > 0 and (isinstance(claimant, Job) or claimant.user == victim.user)
+    needs_something = claimant.gpu_mib > 0 or claimant.mem_mib > 0
+    return needs_something and victim.qos in record.preempts.get(claimant.qos, ())
 
 
 def claimants(record: Record, victim: Work, time: float) -> list[Work]:
-    return [work for work in record.work
-            if work is not victim and may_displace(record, work, victim) and is_waiting(record, work, time)]
+    return [work for work in record.work if may_displace(record, work, victim) and is_waiting(record, work, time)]
 
 
 def reached_own_limit(record: Record, job: Job, run: Run) -> bool:
@@ -151,18 +153,30 @@ def _may_stay_unfinished(record: Record, job: Job, last: Run) -> bool:
 
 # ---- 2 ----
 
+def _first_try_failed(record: Record, victim: Work, run: Run, waiting: list[Work]) -> bool:
+    """Nobody can know that a job's directory is away before trying to start it. That excuses one stop for each job."""
+    for window in record.during("away"):
+        absent = [job for job in waiting if isinstance(job, Job) and job.directory == window.name]
+        earlier = [other for other in victim.runs if window.begin <= other.stopped < run.stopped]
+        if window.begin <= run.end and run.stopped < window.end and len(earlier) < len(absent):
+            return True
+    return False
+
+
 def every_stop_serves_a_start(record: Record) -> Iterator[Finding]:
-    """Somebody who may displace the victim starts soon, and before the victim is stopped again."""
+    """A claimant starts soon, and before the victim is stopped again. So may another one, on the victim's GPU."""
     for victim, run, why in stops(record):
-        if why != "somebody":
+        waiting = claimants(record, victim, run.stopped)
+        if why != "somebody" or _first_try_failed(record, victim, run, waiting):
             continue
         again = min((later.stopped for later in victim.runs if later.start > run.start), default=inf)
         limit = min(again, record.deadline(run.end))
-        served = [work for work in record.work if work is not victim and may_displace(record, work, victim)]
-        if not any(run.stopped - SIGNAL_SECONDS <= start.start <= limit for work in served for start in work.runs):
-            names = " ".join(work.name for work in claimants(record, victim, run.stopped))
+        starts = [own.start for work in waiting for own in work.runs]
+        starts += [own.start for work in record.work if may_displace(record, work, victim) for own in work.runs
+                   if own.gpus & run.gpus and own.start >= run.stopped]
+        if not any(run.stopped - SIGNAL_SECONDS <= start <= limit for start in starts):
             kind = "stopped again for nothing" if limit == again < inf else "stopped for a start that did not follow"
-            yield Finding(kind, victim.name, run.stopped, limit, detail=names)
+            yield Finding(kind, victim.name, run.stopped, limit, detail=" ".join(work.name for work in waiting))
 
 
 # ---- 3 ----

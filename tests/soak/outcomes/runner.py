@@ -19,6 +19,7 @@ from .scenes import SCENES, Scene
 CONFIGURATIONS = ("setup", "share", "personal")
 SERVERS_AT_ONCE = 6
 SECONDS_BETWEEN_STARTS = 0.7
+TOLD_APART = ("name", "runs", "requests", "submitted", "output", "cancelled")  # fields that have lines of their own
 
 
 class Verdict(NamedTuple):
@@ -50,8 +51,7 @@ def story(record: Record) -> str:
                    for time, edge in ((window.begin, "begins"), (window.end, "ends"))]
     for work in record.work:
         default = type(work)("")
-        facts = {key: value for key, value in vars(work).items()
-                 if value != getattr(default, key) and key not in ("name", "runs", "requests", "submitted", "output", "cancelled")}
+        facts = {key: value for key, value in vars(work).items() if value != getattr(default, key) and key not in TOLD_APART}
         events += [(work.submitted, f"{work.name} is submitted: {facts}"), (work.cancelled, f"{work.name} is cancelled")]
         for run in work.runs:
             events += [(run.start, f"{work.name} starts as {run.job_id}.{run.attempt} on {sorted(run.gpus)}"),

@@ -48,6 +48,16 @@ def preemption_after_the_finish(lab: Lab) -> None:
     lab.submit("urgent", BEN, gpus=1, limit=HOUR, seconds=1)
 
 
+@scene("personal setup share", "rtx4090", qos=SPOT)
+def preemption_for_a_job_whose_directory_is_away(lab: Lab) -> None:
+    lab.started(lab.submit("batch", gpus=1, qos="spot", limit=HOUR))
+    gate = lab.submit("gate", BEN, limit=HOUR)
+    lab.submit("urgent", BEN, gpus=1, limit=HOUR, seconds=1, after="gate", directory="home")
+    with lab.away("home"):
+        lab.finish(gate)
+        lab.pause(LATE)
+
+
 @scene("setup share", "rtx4090:2", default_time=8)
 def default_time_on_an_empty_server(lab: Lab) -> None:
     lab.submit("prepare", seconds=14)
