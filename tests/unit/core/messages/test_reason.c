@@ -88,7 +88,7 @@ static void each_code_has_a_word_and_a_sentence_and_comes_back(void **state)
         for (unsigned int k = 0; k < i; k++)
             assert_string_not_equal(reason_code_name((enum reason_code)i),
                                     reason_code_name((enum reason_code)k));
-        if (i == REASON_SHARE_WARNING || i == REASON_IDLE_WARNING) /* the job is running */
+        if (i == REASON_SHARE_WARNING || i == REASON_IDLE_WARNING || i == REASON_OVERTIME_WARNING)
             assert_null(reason_first_code_name(&r));
         else
             assert_string_equal(reason_first_code_name(&r), reason_code_name((enum reason_code)i));
