@@ -21,7 +21,7 @@
 #include "base/macros.h"
 #include "base/net/unix_socket.h"
 #include "core/job/default_output.h"
-#include "core/job/start_retry.h"
+#include "core/job/start/start_retry.h"
 #include "core/sharing/oom_message.h"
 #include "host/servicedir/replica_secrets.h"
 #include "supervise/container/podman_apptainer.h"

@@ -16,7 +16,7 @@
 #include "base/log.h"
 #include "base/paths.h"
 #include "core/job/job_params.h"
-#include "core/job/start_retry.h"
+#include "core/job/start/start_retry.h"
 #include "daemon/attempts/attempts.h"
 #include "daemon/attempts/gpu_faults.h"
 #include "daemon/attempts/systemd_units.h"

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "base/parse/config_warning.h"
-#include "core/job/start_retry.h"
+#include "core/job/start/start_retry.h"
 #include "daemon/jobs/internal.h"
 #include "daemon/jobs/job_log.h"
 #include "daemon/jobs/stop.h"

@@ -1,5 +1,5 @@
 /*
- * start_retries.h - jobs that the host has kept from starting (core/job/start_retry.h).
+ * start_retries.h - jobs that the host has kept from starting (core/job/start/start_retry.h).
  *
  * Such a job returns to the queue, and is set aside like a held job until its next try: it has no
  * reservation, and no slot of its array or of its owner's notification commands. A try is an

@@ -10,8 +10,8 @@
  *
  * Times are on the wall clock, because the first failure is remembered across reboots.
  */
-#ifndef DIVVY_CORE_JOB_START_RETRY_H
-#define DIVVY_CORE_JOB_START_RETRY_H
+#ifndef DIVVY_CORE_JOB_START_START_RETRY_H
+#define DIVVY_CORE_JOB_START_START_RETRY_H
 
 #include "core/job/job.h"
 

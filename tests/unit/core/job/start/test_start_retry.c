@@ -7,7 +7,7 @@
 
 #include <errno.h>
 
-#include "core/job/start_retry.h"
+#include "core/job/start/start_retry.h"
 
 #define FIRST (20000 * CLOCK_DAY)
 

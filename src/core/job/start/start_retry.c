@@ -1,4 +1,4 @@
-#include "core/job/start_retry.h"
+#include "core/job/start/start_retry.h"
 
 #include <errno.h>
 
