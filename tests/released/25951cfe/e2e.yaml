@@ -283,3 +283,11 @@
   cause: A database that had lost committed transactions ran finished jobs again at once. They are held now.
   replace:
     - [test_survival, 'w.job("goes-on", ', 'w.until(lambda: w.divvy.run("release", "--after-restore", check=False) and not w.divvy.json("queue")["jobs"], "released"); w.job("goes-on", ']
+
+- class: corrected
+  cause: A start that the host prevented is not a run, so it takes no attempt number. It is tried again at growing intervals.
+  replace:
+    - [test_pam, 'seen["attempt"] == tries', 'seen["reason_code"] == "start_failed"']
+    - [test_pam, 'waits, and is tried again every minute: no PAM', 'no PAM']
+    - [test_pam, '"tried again every minute" in', '"next try at" in']
+    - [test_faults, 'ran.read_text() == f"{job}.2', 'ran.read_text() == f"{job}.1']

@@ -4,3 +4,11 @@
   cause: The log line of a lost job now has the form of all lines about a job's end.
   replace:
     - [test_lost_jobs, 'divvy.said().count(f"job {job} was lost: {cause}")', 'sum(": lost after " in line and cause in line for line in divvy.said().splitlines())']
+
+- class: corrected
+  cause: A start that the host prevented is not a run, so it takes no attempt number. It is tried again at growing intervals.
+  replace:
+    - [test_pam, 'seen["attempt"] == tries', 'seen["reason_code"] == "start_failed"']
+    - [test_pam, 'waits, and is tried again every minute: no PAM', 'no PAM']
+    - [test_pam, '"tried again every minute" in', '"next try at" in']
+    - [test_faults, 'ran.read_text() == f"{job}.2', 'ran.read_text() == f"{job}.1']

@@ -103,3 +103,11 @@
   cause: The mock API server lacks Kubernetes' selector for a missing label, which the plugin now uses.
   replace:
     - [apiserver, 'if key not in labels or (value', 'if (key.lstrip("!") in labels) == key.startswith("!") or (value']
+
+- class: corrected
+  cause: A start that the host prevented is not a run, so it takes no attempt number. It is tried again at growing intervals.
+  replace:
+    - [test_pam, 'seen["attempt"] == tries', 'seen["reason_code"] == "start_failed"']
+    - [test_pam, 'waits, and is tried again every minute: no PAM', 'no PAM']
+    - [test_pam, '"tried again every minute" in', '"next try at" in']
+    - [test_faults, 'ran.read_text() == f"{job}.2', 'ran.read_text() == f"{job}.1']
