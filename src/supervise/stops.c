@@ -46,13 +46,6 @@ static void pass_on_note(const struct attempt *a, enum jobdir_stop why, const ch
 
 /* ---- terminating ---- */
 
-static void signal_tasks(const struct attempt *a, int sig)
-{
-    for (size_t i = 0; i < a->spec->task_count; i++)
-        if (a->tasks[i].running)
-            (void)kill(a->tasks[i].process.pid, sig); /* it may have exited */
-}
-
 /* A process can take seconds to release its memory and its GPU, and only then is it reaped. */
 static bool all_tasks_exit(const struct attempt *a)
 {
@@ -69,8 +62,9 @@ enum verdict {
 };
 
 /*
- * Decides what a stop does. Until begin_stop, the tasks are paused, so that none ends by itself
- * while its output is told that it is being stopped.
+ * Decides what a stop does. Ask again after writing to the output, since the tasks can end
+ * meanwhile. They must not be paused instead: any thread of a process that resumes can take the
+ * next signal, and Python runs its handler only once the main thread wakes up.
  */
 static enum verdict prepare_stop(struct attempt *a, bool has_notice)
 {
@@ -81,7 +75,6 @@ static enum verdict prepare_stop(struct attempt *a, bool has_notice)
         return BEGINS;
     if (a->stage != STAGE_RUNNING)
         return TOO_LATE;
-    signal_tasks(a, SIGSTOP);
     if (!all_tasks_exit(a))
         return BEGINS;
     attempt_await_exit(a);
@@ -90,12 +83,10 @@ static enum verdict prepare_stop(struct attempt *a, bool has_notice)
 
 static void begin_stop(struct attempt *a, enum verdict v, enum jobdir_stop why, int first_signal)
 {
-    if (v == ENDS_GRACE) {
+    if (v == ENDS_GRACE)
         attempt_end_grace(a, why);
-        return;
-    }
-    signal_tasks(a, SIGCONT);
-    attempt_terminate(a, why, first_signal);
+    else if (v == BEGINS)
+        attempt_terminate(a, why, first_signal);
 }
 
 /* JOBDIR_STOP_NONE leaves the result to the tasks. */
@@ -121,10 +112,10 @@ static bool tasks_are_independent(const struct jobdir_spec *s)
 
 static void stop_job(struct attempt *a, enum stop_rule rule, const char *cause)
 {
-    enum verdict v = prepare_stop(a, false);
-    if (v == TOO_LATE)
+    if (prepare_stop(a, false) == TOO_LATE)
         return;
     explain(a, rule, cause);
+    enum verdict v = prepare_stop(a, false);
     begin_stop(a, v, result_of(rule), rule == STOP_CLIENT_LOST ? SIGHUP : SIGTERM);
 }
 
@@ -158,10 +149,10 @@ void stops_apply(struct attempt *a, enum stop_rule rule, const char *cause)
 
 void stops_obey(struct attempt *a, enum jobdir_stop why, const struct jobdir_notice *n)
 {
-    enum verdict v = prepare_stop(a, n->signal);
-    if (v == TOO_LATE)
+    if (prepare_stop(a, n->signal) == TOO_LATE)
         return;
     pass_on_note(a, why, n->note);
+    enum verdict v = prepare_stop(a, n->signal);
     if (a->stage == STAGE_RUNNING)
         a->ending.notice = *n;
     begin_stop(a, v, why, SIGTERM);

@@ -1,4 +1,5 @@
 """A program that is stopped can use its workers until it has saved, and no other program ends later for it."""
+import pathlib
 import shutil
 import signal
 import sys
@@ -85,6 +86,28 @@ def test_a_trainer_below_a_terminals_shell_saves(attempt):  # noqa: F811
     attempt.stop()
     assert client.until_exit()[1]["kind"] == "cancelled"
     assert attempt.output("checkpoint") == "saved"
+
+
+# sigwaitinfo(2) fails with EINTR if the process is paused and resumed. Python's own wrapper would retry.
+WAITS_FOR_SIGTERM = """
+import ctypes, signal
+signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
+libc, wanted = ctypes.CDLL(None), ctypes.create_string_buffer(128)
+libc.sigaddset(wanted, signal.SIGTERM)
+print("up", flush=True)
+print(libc.sigwaitinfo(wanted, None))
+"""
+
+
+def test_nothing_disturbs_a_program_before_its_signal(attempt):  # noqa: F811
+    """After a pause, another thread could take the signal, and a Python program would sleep through it."""
+    attempt.write(sys.executable, "-c", WAITS_FOR_SIGTERM, kill_grace_us=HOUR).start()
+    attempt.says("up")
+    stat = pathlib.Path(f"/proc/{attempt.started()['tasks'][0]['process']['pid']}/stat")
+    until(lambda: ") S " in stat.read_text(), "it waits")
+    attempt.process.terminate()
+    attempt.finish()
+    assert attempt.output().split()[-1] == str(int(signal.SIGTERM))
 
 
 # A parent that leaves the saving to its children. argv: its handler, and what it does meanwhile.
