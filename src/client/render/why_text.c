@@ -66,7 +66,7 @@ static void add_wait(struct text *t, const struct job_view *job)
         return;
     text_add(t, " For the first ");
     text_add_duration(t, deferred_us);
-    text_add(t, ", a hold, dependency, begin time or array limit deferred it.");
+    text_add(t, ", a hold, dependency, begin time, array limit or failed start deferred it.");
 }
 
 void why_draw_wait(const struct job_view *job, const struct screen *s, struct text *ret)

@@ -206,6 +206,8 @@ static void why_before(struct daemon *d, const struct job *j, struct now now, st
     enum reason_code code = last.count ? last.clauses[0].code : REASON_NONE;
     if (!j->reason || !j->reason[0] || code == REASON_PREEMPTED || code == REASON_RECALL_MISSED)
         return;
+    if (j->retry_delayed && !j->hold) /* the summary says it */
+        return;
     if (last.count)
         why_add_reason(v, "last try", &last, now);
     else if (!text_starts(j->reason, "preempted for ")) /* an old record has only this text */

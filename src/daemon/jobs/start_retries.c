@@ -14,7 +14,7 @@
 /* An entry of jobs->retries. It exists while the job has a start_failed_wall_us. */
 struct start_retry {
     struct job *job;
-    int64_t at_wall_us; /* of its next or present try; 0: it need not wait for one */
+    int64_t at_wall_us; /* of its next or present try; 0: its fault seems to be gone */
 };
 
 static struct start_retry *retry_of(const struct job *j)
@@ -26,7 +26,7 @@ void start_retries_add_job(struct job *j)
 {
     if (!j->start_failed_wall_us)
         return;
-    struct start_retry entry = { .job = j };
+    struct start_retry entry = { .job = j, .at_wall_us = clock_now().wall_us };
     map_put(&j->daemon->jobs->retries, j->id, mem_dup(&entry, sizeof entry));
     job_owner_of(j->daemon, j->uid)->failed_starts++;
     sched_set_doubtful(j->daemon->sched, j->id, true);
@@ -130,23 +130,32 @@ void start_retries_tick(struct daemon *d)
     }
 }
 
-static void forget_failures(struct job *j)
+/* Its day of retries begins at this time; 0: it has none. */
+static void reset_failures(struct job *j, int64_t wall_us)
 {
     struct daemon *d = j->daemon;
     struct err e = ERR_INIT;
-    free(map_remove(&d->jobs->retries, j->id));
-    job_owner_of(d, j->uid)->failed_starts--;
     sched_set_doubtful(d->sched, j->id, false);
-    j->start_failed_wall_us = 0;
+    j->start_failed_wall_us = wall_us;
     if (store_set_why(d->store, &j->facts, j->why, &e) < 0)
         job_log(j, LOG_ERROR, "%s", e.text);
 }
 
+static void forget_failures(struct job *j)
+{
+    free(map_remove(&j->daemon->jobs->retries, j->id));
+    job_owner_of(j->daemon, j->uid)->failed_starts--;
+    reset_failures(j, 0);
+}
+
+/* It keeps its entry, so that its start ends the wait of its owner's other jobs. */
 void start_retries_release(struct job *j)
 {
     if (!j->start_failed_wall_us)
         return;
-    forget_failures(j);
+    int64_t now_wall_us = clock_now().wall_us;
+    retry_of(j)->at_wall_us = now_wall_us;
+    reset_failures(j, now_wall_us);
     end_delay(j);
     j->daemon->schedule = true; /* it may preempt again */
 }
@@ -193,11 +202,19 @@ struct reason_clause start_retries_clause(const struct job *j)
     return c;
 }
 
-/* One user's pending jobs whose last try failed. */
+/* One user's pending jobs whose last try failed, unless another has started since. */
 struct affected {
     const struct job *first;
     size_t count;
 };
+
+static bool is_affected(const struct start_retry *r)
+{
+    const struct job *j = r->job;
+    if (j->state != JOB_PENDING || j->hold)
+        return false;
+    return j->why && r->at_wall_us;
+}
 
 static void add_warning(const struct affected *a, struct config_warnings *ret)
 {
@@ -220,7 +237,7 @@ void start_retries_add_warnings(const struct daemon *d, struct config_warnings *
     struct affected *a;
     for (size_t i = 0; (r = map_next(&d->jobs->retries, &i));) {
         const struct job *j = r->job;
-        if (j->state != JOB_PENDING || j->hold || !j->why)
+        if (!is_affected(r))
             continue;
         if (!map_get(&users, j->uid))
             map_put(&users, j->uid, mem_new(sizeof *a));

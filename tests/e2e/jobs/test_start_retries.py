@@ -187,6 +187,33 @@ def test_one_start_ends_the_wait_of_its_owners_other_jobs(site):
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("remedy", ["release", "restart"])
+def test_one_start_after_the_repair_clears_the_others(site, remedy):
+    """The second job then waits for the GPUs of the first, and no longer for its directory."""
+    divvy = site.divvy
+    jobs = first, second = [site.held("--gpus", 2, "--", "sleep", 600) for _ in range(2)]
+    site.unmount()
+    divvy.run("release", *jobs)
+    failed = max(site.delayed(job)["from_wall_us"] for job in jobs)
+    site.skip(3600)
+    for job in jobs:
+        site.delayed(job, after=failed + 3900 * 10**6)  # minutes from now
+    assert " ".join(divvy.run("why", first).stdout.split()).count("cannot enter") == 1
+    site.mount()
+    if remedy == "release":
+        divvy.run("release", first)
+    else:
+        divvy.stop()
+        divvy.start()
+    harness.until(lambda: divvy.show(first)["state"] == "running", "the first job runs")
+    assert divvy.show(second)["reason_code"] != "start_failed"
+    assert site.findings() == []
+    divvy.run("cancel", *jobs)
+    divvy.wait(first)
+    assert "failed start deferred it" in " ".join(divvy.run("why", first).stderr.split())
+
+
+@pytest.mark.slow
 def test_a_task_that_cannot_start_leaves_its_slot_to_the_others(site):
     for name in "abc":
         (site.folder / name).mkdir()
