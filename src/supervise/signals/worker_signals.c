@@ -3,6 +3,7 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/cleanup.h"
 #include "base/macros.h"
@@ -14,7 +15,8 @@
 #define IDLE_US (5 * CLOCK_SECOND)     /* after this, an idle program counts as waiting */
 #define JOINING_US (CLOCK_SECOND / 2)  /* the same, if it is blocked in wait(2) */
 #define HANDLER_US (10 * CLOCK_SECOND) /* the longest delay for a worker that has a handler */
-#define GRACE_DIVISOR 3                /* no delay exceeds this part of the grace period */
+#define DRAIN_US CLOCK_SECOND          /* for a reader to empty its pipe and exit by itself */
+#define GRACE_DIVISOR 3                /* none of those exceeds this part of the grace period */
 #define IDLE_CPU_TICKS 10              /* a loop that polls its workers uses fewer */
 #define DEPTH_MAX 32
 
@@ -33,6 +35,8 @@ struct recipient {
     struct activity activity;  /* of a program */
     int64_t checked_us;        /* when `waits` was determined */
     bool waits;
+    uint64_t pipes[3]; /* the inode of each standard stream; 0: it is no pipe */
+    int64_t needed_us; /* when a deferred reader last had a writer; 0: it is none */
 };
 
 void worker_guard_done(struct worker_guard *g)
@@ -71,6 +75,17 @@ static bool is_loader(const char *name, const char *status)
            signal_is_caught(status, SIGFPE);
 }
 
+static void read_pipes(struct recipient *r)
+{
+    AUTO(proc_access) struct proc_access as_owner = proc_access_begin(r->process.pid);
+    for (size_t fd = 0; fd < ARRAY_LEN(r->pipes); fd++) {
+        auto_free char *link = text_fmt("/proc/%d/fd/%zu", (int)r->process.pid, fd);
+        char target[32] = "";
+        if (readlink(link, target, sizeof target - 1) > 0 && text_starts(target, "pipe:["))
+            r->pipes[fd] = strtoull(target + strlen("pipe:["), NULL, 10);
+    }
+}
+
 struct listing {
     struct worker_guard *g;
     const struct worker_signal *s;
@@ -90,6 +105,7 @@ static bool add_recipient(void *user, pid_t pid)
     r.forked = st.forked_only || is_multiprocessing_child(pid);
     r.loader = r.forked && is_loader(st.name, status);
     r.handles = !r.loader && signal_is_caught(status, g->signal);
+    read_pipes(&r);
     ARRAY_ROOM(g->all, g->alloc, g->count + 1);
     g->all[g->count++] = r;
     return false;
@@ -123,6 +139,30 @@ static struct recipient *program_of(const struct worker_guard *g, const struct r
     return NULL;
 }
 
+/* True if `reader` gets the output of a program with a handler, or of a reader of that. */
+static bool feeds(const struct recipient *writer, const struct recipient *reader)
+{
+    uint64_t input = reader->pipes[STDIN_FILENO];
+    if (!input || !(writer->handles || writer->needed_us))
+        return false;
+    return writer->pipes[STDOUT_FILENO] == input || writer->pipes[STDERR_FILENO] == input;
+}
+
+/* Returns true if it found any, since those can have readers of their own. */
+static bool find_readers(const struct worker_guard *g)
+{
+    bool found = false;
+    for (struct recipient *r = g->all; r < g->all + g->count; r++) {
+        if (r->handles || r->program || r->needed_us)
+            continue;
+        for (size_t i = 0; i < g->count && !r->needed_us; i++)
+            if (feeds(&g->all[i], r))
+                r->needed_us = g->sent_us;
+        found = found || r->needed_us;
+    }
+    return found;
+}
+
 void worker_guard_signal(struct worker_guard *g, const struct tree *t,
                          const struct worker_signal *s, int64_t now_us)
 {
@@ -131,7 +171,9 @@ void worker_guard_signal(struct worker_guard *g, const struct tree *t,
         return;
     }
     worker_guard_done(g);
-    *g = (struct worker_guard){ .signal = s->signal, .sent_us = now_us, .until_us = s->until_us };
+    *g = (struct worker_guard){
+        .signal = s->signal, .ends_job = s->ends_job, .sent_us = now_us, .until_us = s->until_us
+    };
     tree_signal_some(t, s->signal, add_recipient, &(struct listing){ g, s });
     if (!g->count)
         return;
@@ -139,8 +181,10 @@ void worker_guard_signal(struct worker_guard *g, const struct tree *t,
     for (struct recipient *r = g->all; r < g->all + g->count; r++)
         if (s->ends_job || !r->handles)
             r->program = program_of(g, r);
+    while (find_readers(g))
+        continue;
     for (const struct recipient *r = g->all; r < g->all + g->count; r++)
-        if (r->program)
+        if (r->program || r->needed_us)
             g->poll_us = now_us + POLL_US;
         else
             (void)kill(r->process.pid, s->signal); /* it may have exited */
@@ -217,15 +261,41 @@ static bool is_waiting(const struct worker_guard *g, struct recipient *program, 
     return program->waits;
 }
 
+/* A program may be waiting for its busy workers, and save only after that. SIGKILL is next. */
+static bool is_last_chance(const struct worker_guard *g, int64_t now_us)
+{
+    int64_t reserve_us = (g->until_us - g->sent_us) / GRACE_DIVISOR;
+    return g->ends_job && g->signal == SIGTERM && now_us >= g->until_us - reserve_us;
+}
+
 static bool is_due(const struct worker_guard *g, const struct recipient *worker, int64_t now_us)
 {
     if (has_exited(worker->program))
         return true;
     if (worker->loader)
         return false;
+    if (is_last_chance(g, now_us))
+        return true;
     if (worker->handles && now_us - g->sent_us >= shortened_us(g, HANDLER_US))
         return true;
     return is_waiting(g, worker->program, now_us);
+}
+
+/* The command `wait` in a trap also waits for the reader in `exec > >(tee log)`. */
+static bool may_write(const struct worker_guard *g, const struct recipient *writer)
+{
+    pid_t pid = writer->process.pid;
+    if (has_exited(writer))
+        return false;
+    return !signal_target_is_shell(pid) || !is_joining(g, pid);
+}
+
+static bool is_reader_due(const struct worker_guard *g, struct recipient *reader, int64_t now_us)
+{
+    for (size_t i = 0; i < g->count && reader->needed_us != now_us; i++)
+        if (feeds(&g->all[i], reader) && may_write(g, &g->all[i]))
+            reader->needed_us = now_us;
+    return now_us - reader->needed_us >= DRAIN_US;
 }
 
 void worker_guard_poll(struct worker_guard *g, int64_t now_us)
@@ -234,13 +304,15 @@ void worker_guard_poll(struct worker_guard *g, int64_t now_us)
     if (now_us >= g->until_us)
         return;
     for (struct recipient *r = g->all; r < g->all + g->count; r++) {
-        if (!r->program)
+        bool reader = r->needed_us && g->ends_job; /* otherwise the script may need it later */
+        if (!r->program && !reader)
             continue;
-        if (!is_due(g, r, now_us)) {
+        if (reader ? !is_reader_due(g, r, now_us) : !is_due(g, r, now_us)) {
             g->poll_us = now_us + POLL_US;
             continue;
         }
         r->program = NULL;
+        r->needed_us = 0;
         if (!has_exited(r)) /* its PID may have been reused */
             (void)kill(r->process.pid, g->signal);
     }

@@ -163,3 +163,75 @@ def test_the_subshells_of_a_script_with_a_trap_are_not_workers(attempt):  # noqa
     attempt.says("up")
     attempt.stop()
     assert attempt.finish()["kind"] == "cancelled"
+
+
+# Its queue never runs out, so it saves only after a worker has died.
+BUSY_EXECUTOR = """
+import concurrent.futures, multiprocessing, signal, sys, time
+try:
+    with concurrent.futures.ProcessPoolExecutor(1, multiprocessing.get_context("fork")) as pool:
+        results = [pool.submit(time.sleep, 0.2) for _ in range(1000)]
+        results[0].result()
+        signal.signal(signal.SIGTERM, lambda *_: sys.exit())
+        print("up", flush=True)
+        results[-1].result()
+finally:
+    print("saved", flush=True)
+"""
+
+
+@pytest.mark.slow
+def test_a_program_that_waits_for_busy_workers_can_save_afterwards(attempt):  # noqa: F811
+    attempt.write(sys.executable, "-c", BUSY_EXECUTOR, kill_grace_us=9 * SECOND).start()
+    attempt.says("up")
+    attempt.stop()
+    attempt.finish()
+    assert "saved\n" in attempt.output()
+
+
+# ---- readers of its output ----
+
+TALKS_AND_SAVES = """
+import signal, time
+signal.signal(signal.SIGTERM, lambda *_: None)
+signal.signal(signal.SIGUSR1, lambda *_: None)
+signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM, signal.SIGUSR1])
+print("up", flush=True)
+signal.sigwait([signal.SIGTERM, signal.SIGUSR1])
+time.sleep(0.3)
+print("saved", flush=True)
+"""
+
+
+@pytest.mark.parametrize("script", [
+    '"$0" -c "$1" | tee log',
+    *(pytest.param(script, marks=pytest.mark.slow) for script in [
+        '"$0" -c "$1" | while read -r line; do echo "$line"; done | tee log',
+        'exec > >(tee log); trap "sleep 0.3; echo saved; exit" TERM; echo up; while :; do sleep 0.02; done',
+        'exec > >(tee log); "$0" -c "$1" & trap "wait; exit" TERM; wait'])])
+def test_a_program_can_print_through_tee_while_it_saves(attempt, script):  # noqa: F811
+    attempt.write("bash", "-c", script, sys.executable, TALKS_AND_SAVES, kill_grace_us=HOUR).start()
+    attempt.says("up")
+    attempt.stop()
+    attempt.finish()
+    assert attempt.output("log") == "up\nsaved\n"
+
+
+@pytest.mark.slow
+def test_a_reader_that_outlasts_its_input_needs_no_sigkill(attempt):  # noqa: F811
+    attempt.write("bash", "-c", '"$0" -c "$1" | { read -r line; echo "$line"; exec sleep 1000; }', sys.executable,
+                  TALKS_AND_SAVES, kill_grace_us=HOUR).start()
+    attempt.says("up")
+    attempt.stop()
+    assert attempt.finish()["kind"] == "cancelled"
+
+
+@pytest.mark.slow
+def test_the_warning_before_the_limit_spares_tee(attempt):  # noqa: F811
+    attempt.write("bash", "-c", 'exec > >(tee log); "$0" -c "$1"; sleep 1.5; echo copied', sys.executable, TALKS_AND_SAVES,
+                  kill_grace_us=HOUR,
+                  job={"limit_us": 2 * HOUR, "signal": "USR1", "signal_before_us": HOUR, "signal_to": "programs"}).start()
+    attempt.says("up")
+    attempt.limit(HOUR)
+    assert attempt.finish()["kind"] == "exited"
+    assert attempt.output("log") == "up\nsaved\ncopied\n"
