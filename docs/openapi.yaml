@@ -2398,7 +2398,7 @@ components:
           enum: [told, no_room, reserved, next, kept, machine_kept, maintenance, held,
                  held_by_owner, held_by_operator, begins, dependency, dependency_any, array,
                  deadline, limit, over_limit, memory, cpus, jobs, memory_never, cpus_never,
-                 headroom, counts_as, start_failed, overtime_warning, overtime,
+                 headroom, counts_as, may_end_sooner, start_failed, overtime_warning, overtime,
                  memory_asked, cpus_asked, to_start, to_complete, to_fail, to_end, namesake,
                  dropped, no_card, no_card_open, unknown_card, unknown_profile, too_large,
                  few_cards, few_whole, few_alike, few_slices, mode, no_slices, share_memory, busy, busy_alike,
@@ -2531,10 +2531,10 @@ components:
         next_of_all: {type: boolean, description: "An operator put it first, so it also precedes the jobs of other users. Absent for other jobs"}
         booking: {type: integer, description: The booking in which its latest attempt started. Absent for other jobs}
         counts_as_ppm: {type: integer, description: "With `dominant_charge`: the millionths of a GPU that its CPUs or RAM count as. Absent unless that exceeds its GPUs"}
-        soft_time: {type: boolean, description: "Its time limit is a default that `soft_defaults` extends. Absent for other jobs"}
+        soft_time: {type: boolean, description: "It has no time limit of its own, and `soft_defaults` gave it the longest possible one. Absent for other jobs"}
         nominal_us: {type: integer, description: "The length by which the job is admitted and classed as short or long. Absent if that is `limit_us`."}
         bound_us: {type: integer, description: "With `soft_defaults`: how far `limit_us` can grow while other jobs slow down this job on a shared GPU. Absent for other jobs"}
-        extended_us: {type: integer, description: "The part of `limit_us` that was added automatically in this attempt. Absent if none"}
+        extended_us: {type: integer, description: "The time that release 0.4 added automatically to this attempt. Absent if none"}
         held_by_restore: {type: boolean, description: "It was held because a backup was restored, and has not been released. Absent for other jobs"}
         soft_mem: {type: boolean, description: "It is running, and `mem_bytes` applies only while the host is short of RAM and the job exceeds `needs_mem_bytes`. Absent for other jobs"}
         ends_with_booking: {type: boolean, description: "It was submitted without a time limit for a booking, and ends with a booking in which it starts. Absent for other jobs"}

@@ -299,7 +299,7 @@ static bool run_round(struct daemon *d)
         bookings_scheduled(d);
     }
     if (!stalled) {
-        time_extension_tick(d); /* after the reservations, which bound an extension */
+        time_extension_tick(d);
         time_warnings_tick(d);
         borrowing_tick(d);
         require_mps_servers(d);

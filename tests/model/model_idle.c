@@ -82,11 +82,11 @@ static uint32_t gpus_of(uint64_t id)
     return gpus;
 }
 
-/* A reservation may pass to a job with as many tasks and no longer a time limit. */
+/* A reservation may pass to a job with as many tasks. */
 static bool may_succeed(uint64_t id)
 {
     const struct model_job *j = &jobs[id], *holder = &jobs[reserved_job];
-    return (j->user != holder->user || id < reserved_job) && limits[id] <= limits[reserved_job] &&
+    return (j->user != holder->user || id < reserved_job) &&
            j->request.count == holder->request.count;
 }
 
@@ -206,7 +206,7 @@ static int64_t step(struct dice *d, const struct sched_policy *policy)
         j->ends_us = now.boot_us + limits[started[i]] / (1 + (int64_t)dice_below(d, 2));
     }
     check_reservation();
-    if (policy->long_jobs.spare_auto && inv.gpu_count <= 4)
+    if (policy->long_jobs.spare_auto)
         check_spare_demand();
     else if (policy->long_jobs.spare_gpus)
         check_spare_gpu();

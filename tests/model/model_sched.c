@@ -450,7 +450,6 @@ static bool may_inherit(const struct world *w, const struct sched_decision *d,
     return asks_same(w, holder, j) ||
            (d->place.count && holder->request.count == j->request.count &&
             !server_check_request(&holder->request, &d->place) &&
-            (!holder->limit_us || (j->limit_us && j->limit_us <= holder->limit_us)) &&
             (!w->policy.node.mem_bytes || j->mem_bytes >= holder->mem_bytes) &&
             (!w->policy.node.cpu_milli || j->cpu_milli >= holder->cpu_milli));
 }

@@ -1,14 +1,12 @@
 """Actions that meet the limits of the initial policy: long_jobs, dominant_charge and soft_defaults."""
-import time
 from random import Random
 
 from .deployment import DEFAULT_SECONDS, PER_GPU, Deployment
 from .jobs import LONG_LIMIT, Job
-from .outcomes.known_faults import is_known
 from .workload import action, any_user, long_only, needs_room, share, work
 
 SECONDS_BETWEEN = {"long_job_on_every_gpu": 40, "long_jobs_without_gpus": 20, "fourth_batch_share": 25,
-                   "extended_job": 20, "growing_share": 15}
+                   "job_without_time": 20, "growing_share": 15}
 LONG_USER = "user3"  # if a second user waited with a long job, this one's short jobs would not count for the spare GPU
 
 
@@ -26,11 +24,11 @@ def one_too_many(jobs: list[Job], dice: Random) -> bool:
 @long_only
 @needs_room
 def long_job_on_every_gpu(site: Deployment, dice: Random) -> bool:
-    """A small server keeps its spare GPU only while most jobs are short, and fit on any GPU."""
+    """A server keeps its spare GPU only while most jobs are short, and fit on any GPU."""
     jobs = list(site.jobs.values())
     long = sum(job.option("--time") == LONG_LIMIT and "--card" in job.options for job in jobs) + len(site.gpus)
     short = sum(len(site.ledger.runs(job.name)) for job in jobs if job.option("--gpu-mem") == "4G" and not job.option("--card"))
-    if len(site.gpus) < 5 and short < 3 * long:
+    if short < 3 * long:
         Job(site, any_user(site, dice), "--gpu-mem", "4G").finish()
         return False
     return one_too_many([Job(site, LONG_USER, "--gpu-mem", "2G", "--exact", "--card", f"gpu{gpu}", limit=LONG_LIMIT)
@@ -61,29 +59,15 @@ def fourth_batch_share(site: Deployment, dice: Random) -> bool:
 @action
 @long_only
 @needs_room
-def extended_job(site: Deployment, dice: Random) -> bool:
-    """A busy job without --time. It gets all the time that it is shown."""
-    before_start = time.monotonic()
+def job_without_time(site: Deployment, dice: Random) -> bool:
+    """A busy job outlives default_time, whoever waits."""
     job = Job(site, any_user(site, dice), *share(site, dice, "2G"), load=30, limit="")
-    if is_known("default_time_ends_a_training_when_a_job_waits"):
-        job.ends.add("timeout")
-
-    def is_placed() -> bool:
-        nonlocal before_start
-        now = time.monotonic()
-        if job.show()["state"] != "pending":
-            return True
-        before_start = now
-        return False
-    site.wait(is_placed, f"{job} starts", every=0.3)
     run = job.holding()
     outlived = run and not site.hope(lambda: not run.alive(), DEFAULT_SECONDS + 3)
     job.finish()
     shown = job.show()
-    assert shown["limit_us"] == DEFAULT_SECONDS * 10**6 + shown.get("extended_us", 0), f"{job} has a wrong limit: {shown}"
-    if shown["state"] == "timeout":
-        assert time.monotonic() - before_start >= shown["limit_us"] / 10**6, f"{job} was killed before its limit: {shown}"
-    return bool(outlived and shown.get("extended_us")) and shown["state"] == "completed"
+    assert shown["nominal_us"] == DEFAULT_SECONDS * 10**6 < shown["limit_us"], f"{job} has a wrong limit: {shown}"
+    return bool(outlived) and shown["state"] == "completed"
 
 
 @action

@@ -30,7 +30,7 @@ unit_tests = [
     'soft_limit', 'start_estimate', 'victim_search']],
   ['core/sched/node', [sched_dep, messages_dep], ['dominant_share', 'ram_growth']],
   ['core/sched/order', [sched_dep, messages_dep], ['next_job']],
-  ['core/sched/extension', [sched_dep, messages_dep], ['time_extension']],
+  ['core/sched/extension', [sched_dep, messages_dep], ['default_time', 'time_extension']],
   ['core/service', service_dep, ['controller', 'yield']],
   ['core/service', service_dep, ['service_view']],
   ['core/vgpu', [vgpu_plan_dep, proto_dep], ['vgpu_plan']],

@@ -274,7 +274,7 @@ static void rows_request(struct table *t, const struct job_view *v)
     if (v->limit_us)
         text_add_limit(&limit, v->limit_us);
     if (v->soft_time && v->wording == WORDING_STANDARD && !job_state_ended(v->state))
-        text_add(&limit, " (extended while no other user needs its GPU)");
+        text_add(&limit, " (it has no --time)");
     row(t, v->wording == WORDING_STANDARD ? "time limit" : "limit",
         v->limit_us ? limit.buf : "none");
 }

@@ -163,6 +163,7 @@ static const char *const reasons[REASON_CODES] = {
     [REASON_ROOM_BY] = "{until?; below the limit by {until:time}, when #{job} ends at the latest|; "
                        "the start time is unknown because #{job} has no time limit}",
     [REASON_NO_END] = ": the current holders have no time limit",
+    [REASON_MAY_END_SOONER] = "; #{job} has no --time and may end much sooner",
     [REASON_NO_LIMIT] = ", and this job has no time limit",
 
     /* The details of `divvy why`. */

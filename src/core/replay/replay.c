@@ -27,7 +27,7 @@ struct running {
     double slowdown;   /* on the slices of the current attempt */
     double contention; /* the further slowdown by the other jobs on a shared GPU */
     int64_t since_us;
-    int64_t extended_us; /* added to its default time limit in this attempt */
+    bool overtime; /* it has no --time, and this attempt has run for its nominal length */
     uint64_t attempt;
     int64_t estimate_us; /* first start estimate; 0: none */
 };
@@ -45,7 +45,7 @@ struct world {
     struct sched *queue;
     struct inventory inv;
     struct running *running; /* one per job of the trace */
-    struct event_queue ends, extensions;
+    struct event_queue ends, overtimes;
     struct time_slicing slicing;
     size_t next; /* index of the next job to submit */
     int64_t origin_us;
@@ -66,7 +66,8 @@ void replay_result_done(struct replay_result *r)
 
 int64_t replay_time_limit_us(const struct replay_policy *p, const struct trace_job *job)
 {
-    int64_t limit_us = job->limit_us ? job->limit_us : p->default_time_us;
+    int64_t default_us = p->soft_defaults ? p->max_time_us : p->default_time_us;
+    int64_t limit_us = job->limit_us ? job->limit_us : default_us;
     if (p->enforce_time && p->max_time_us && (!limit_us || limit_us > p->max_time_us))
         return p->max_time_us;
     if (p->enforce_time || !limit_us)
@@ -88,7 +89,14 @@ static int64_t limit_of(const struct world *w, size_t job)
 {
     if (w->result->jobs[job].rerun)
         return rerun_limit_us(w->policy, &w->trace->jobs[job]);
-    return replay_time_limit_us(w->policy, &w->trace->jobs[job]) + w->running[job].extended_us;
+    return replay_time_limit_us(w->policy, &w->trace->jobs[job]);
+}
+
+/* The nominal length of a job without --time under soft_defaults; 0 for any other job. */
+static int64_t soft_nominal_us(const struct world *w, size_t job)
+{
+    bool has_limit = w->trace->jobs[job].limit_us || w->result->jobs[job].rerun;
+    return w->policy->soft_defaults && !has_limit ? w->policy->default_time_us : 0;
 }
 
 static const char *account_of(const struct world *w, size_t job)
@@ -143,13 +151,12 @@ static struct sched_job as_scheduled(const struct world *w, size_t job,
                            .cpu_milli = t->cpu_milli,
                            .nice = t->nice,
                            .limit_us = limit_of(w, job),
-                           .extended_us = w->running[job].extended_us,
+                           .nominal_us = soft_nominal_us(w, job),
+                           .soft_time = soft_nominal_us(w, job) > 0,
                            .attached = t->attached,
                            .submit_us = w->now.boot_us };
     j.request.mps_uid = j.request.mps ? j.uid : 0;
-    j.limit_us -= j.extended_us; /* as at its submission */
     sched_fit_long_job(w->queue, &w->inv, &j);
-    j.limit_us += j.extended_us;
     return j;
 }
 
@@ -199,21 +206,24 @@ static bool exceeds_smallest_fit(const struct world *w, size_t job, const struct
            charge_dominant_ppm(place) > (uint64_t)(fits[0].dominant_ppm + 1) * place->count;
 }
 
-/* divvyd cannot know when a job will end, so it also extends one that would just have finished. */
-static void plan_extension(struct world *w, size_t job, int64_t earliest_us)
+static void plan_overtime(struct world *w, size_t job)
 {
-    const struct replay_policy *p = w->policy;
-    const struct trace_job *t = &w->trace->jobs[job];
     const struct running *run = &w->running[job];
-    int64_t limit = limit_of(w, job);
-    if (w->result->jobs[job].rerun)
+    int64_t nominal_us = soft_nominal_us(w, job);
+    if (nominal_us && !run->overtime)
+        event_queue_push(&w->overtimes,
+                         (struct replay_event){ run->since_us + nominal_us, job, run->attempt });
+}
+
+static void set_overtime(struct world *w, size_t job, bool overtime)
+{
+    if (w->running[job].overtime == overtime)
         return;
-    if (!p->soft_defaults || !p->enforce_time || t->limit_us || !limit || limit == p->max_time_us ||
-        t->attached || t->request.kind == REQUEST_NOTHING || w->inv.counted_gpus)
-        return;
-    int64_t at_us = run->since_us + limit - sched_extension_lead_us(p->default_time_us);
-    event_queue_push(&w->extensions,
-                     (struct replay_event){ MAX_OF(at_us, earliest_us), job, run->attempt });
+    struct sched_job j = as_scheduled(w, job, look_up_request(w, job));
+    w->running[job].overtime = overtime;
+    j.spent_us = overtime ? j.nominal_us : 0;
+    j.submit_us = w->trace->jobs[job].submit_us - w->origin_us + BOOT_US;
+    sched_change_time_limit(w->queue, &j);
 }
 
 /* Schedules the end of a running job at its present speed, in place of any earlier one. */
@@ -229,7 +239,7 @@ static void plan_end(struct world *w, size_t job)
     event_queue_push(&w->ends, (struct replay_event){ .at_us = cut ? run->since_us + limit : at_us,
                                                       .job = job,
                                                       .attempt = ++run->attempt });
-    plan_extension(w, job, w->now.boot_us);
+    plan_overtime(w, job);
 }
 
 static void count_progress(struct running *run, int64_t now_us)
@@ -332,7 +342,7 @@ static int64_t first_us(const struct world *w, struct event_queue *q)
 
 static int64_t next_event_us(struct world *w)
 {
-    int64_t at = MIN_OF(first_us(w, &w->ends), first_us(w, &w->extensions));
+    int64_t at = MIN_OF(first_us(w, &w->ends), first_us(w, &w->overtimes));
     if (w->next < w->trace->count) {
         int64_t submitted = boot_of(w, w->trace->jobs[w->next].submit_us);
         at = submitted < at ? submitted : at;
@@ -353,6 +363,8 @@ static void advance_to(struct world *w, int64_t at_us)
         struct replay_event m = event_queue_pop(&w->ends);
         end(w, &m);
     }
+    while (first_us(w, &w->overtimes) <= at_us)
+        set_overtime(w, event_queue_pop(&w->overtimes).job, true);
     layout_schedule_advance(&w->layouts, at_us, &w->inv, w->queue);
     for (; w->next < w->trace->count && boot_of(w, w->trace->jobs[w->next].submit_us) <= at_us;
          w->next++)
@@ -385,41 +397,13 @@ static void start_jobs(struct world *w)
         record_estimates(w);
 }
 
-/* Takes the next step of a default time limit, or tries again in a minute. True: it was taken. */
-static bool extend(struct world *w, size_t job)
-{
-    struct sched_job j = as_scheduled(w, job, look_up_request(w, job));
-    struct running *run = &w->running[job];
-    struct inventory_allocation *a;
-    j.spent_us = w->now.boot_us - run->since_us;
-    int64_t limit_us =
-        sched_extension_step(w->queue, &w->inv, &j, w->policy->max_time_us, w->now).max_limit_us;
-    if (limit_us == j.limit_us) {
-        plan_extension(w, job, w->now.boot_us + CLOCK_MINUTE);
-        return false;
-    }
-    run->extended_us += limit_us - j.limit_us;
-    j.limit_us = limit_us;
-    for (size_t g = 0; g < w->inv.gpu_count; g++)
-        for (size_t i = 0; (a = inventory_allocation(&w->inv.gpus[g], i)); i++)
-            if (a->holder.kind == HOLDER_JOB && a->holder.job_id == j.id)
-                a->holder.until_boot_us = run->since_us + limit_us;
-    sched_change_time_limit(w->queue, &j);
-    plan_end(w, job);
-    return true;
-}
-
 /* Preempts the job immediately. It keeps its position in the queue. */
 static void preempt(struct world *w, size_t job)
 {
     struct running *run = &w->running[job];
     int64_t ran = w->now.boot_us - run->since_us;
     simulate_job_end(&w->inv, job + 1, w->now.boot_us);
-    if (run->extended_us) {
-        run->extended_us = 0;
-        struct sched_job j = as_scheduled(w, job, look_up_request(w, job));
-        sched_change_time_limit(w->queue, &j);
-    }
+    set_overtime(w, job, false);
     sched_requeue(w->queue, job + 1, w->now.boot_us);
     run->attempt++;
     count_progress(run, w->now.boot_us);
@@ -494,7 +478,7 @@ static void world_done(struct world *w)
     sched_free(w->queue);
     inventory_done(&w->inv);
     event_queue_done(&w->ends);
-    event_queue_done(&w->extensions);
+    event_queue_done(&w->overtimes);
     free(w->running);
 }
 
@@ -510,9 +494,6 @@ void replay_run(const struct trace *t, const struct inventory *inv, const struct
     for (int64_t at; (at = next_event_us(&w)) < INT64_MAX;) {
         advance_to(&w, at);
         cycle(&w);
-        while (first_us(&w, &w.extensions) <= at)
-            if (extend(&w, event_queue_pop(&w.extensions).job))
-                cycle(&w);
     }
     for (size_t i = 0; i < t->count; i++) /* still queued, on an empty server */
         ret->over_limit += w.running[i].left_us && ret->jobs[i].end_us < 0;

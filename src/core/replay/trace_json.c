@@ -30,7 +30,8 @@ static int add_job(json_t *j, struct trace *t, struct err *e)
         return err_set(e, r, "not a job of 'divvy history --json'; convert other JSON to CSV");
     if (r < 0)
         return r;
-    struct trace_job job = { .id = v.id, .request = v.request, .limit_us = v.limit_us };
+    struct trace_job job = { .id = v.id, .request = v.request };
+    job.limit_us = v.soft_time ? 0 : v.limit_us;
     bool ran = v.start_wall_us && v.end_wall_us;
     job.mem_bytes = v.mem_bytes;
     job.cpu_milli = v.cpu_milli;

@@ -375,12 +375,13 @@ static struct entry *transfer_to_first(struct sched *s, const struct inventory *
                                        const struct placement *p, struct now now)
 {
     const struct reservation *b = &s->timed_reservations.list[at];
-    struct entry *first = reservation_successor(s, inv, b->entry, b->entry->limit_us, now);
+    struct entry *first = reservation_timed_successor(s, inv, at, now);
     struct fit_query *q = first->group->query;
     struct node_view v = { .without = at, .first = at };
-    bool usable = q == b->entry->group->query ||
-                  (b->from_us <= now.boot_us && reservation_same_place(&b->place, p) &&
-                   node_runtime_us(s, inv, q, p, v, now) >= first->limit_us);
+    bool interchangeable = q == b->entry->group->query && first->limit_us <= b->entry->limit_us;
+    bool usable =
+        interchangeable || (b->from_us <= now.boot_us && reservation_same_place(&b->place, p) &&
+                            node_runtime_us(s, inv, q, p, v, now) >= first->limit_us);
     if (usable && first != b->entry)
         reservation_transfer(s, at, first);
     return b->entry;

@@ -5,6 +5,7 @@
 #include "core/gpu/shared_gpu_capacity.h"
 #include "core/plan/fit_test.h"
 #include "core/plan/share_rejection.h"
+#include "core/sched/extension/default_time.h"
 #include "core/sched/internal.h"
 #include "core/sched/long_jobs.h"
 #include "core/sched/sizing/larger_allocation.h"
@@ -639,6 +640,7 @@ static void explain_queued(struct sched *s, const struct inventory *inv, const s
     if (!limited)
         (reserved ? explain_reserved : explain_pending)(s, inv, e, now, x);
     add_estimate(s, inv, e, now, x);
+    default_time_explain(s, x);
     x->free_gpu = whole_gpu_explain(s, inv, e, now);
     long_jobs_set_backfilling(s, false);
 }

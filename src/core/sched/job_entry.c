@@ -20,14 +20,14 @@ static uint64_t mix(uint64_t x)
 
 static int64_t deferred_submit_us(const struct entry *e)
 {
-    return e->submit_us + (int64_t)(log2((double)e->limit_us) * (double)CLOCK_DAY);
+    return e->submit_us + (int64_t)(log2((double)e->nominal_us) * (double)CLOCK_DAY);
 }
 
 int entry_compare_shortest(const struct entry *a, const struct entry *b)
 {
     if (!a->shortest_first || a->group->leaf != b->group->leaf)
         return 0;
-    bool same = a->limit_us == b->limit_us;
+    bool same = a->nominal_us == b->nominal_us;
     int64_t x = same ? a->submit_us : deferred_submit_us(a);
     int64_t y = same ? b->submit_us : deferred_submit_us(b);
     return x < y ? -1 : x > y;
@@ -59,6 +59,7 @@ void entry_set_lengths(struct entry *e, const struct job_attrs *job)
 {
     e->limit_us = job->limit_us > 0 ? job->limit_us : INT64_MAX;
     e->nominal_us = job->nominal_us > 0 ? MIN_OF(job->nominal_us, e->limit_us) : e->limit_us;
+    e->soft_time = job->soft_time;
 }
 
 void sched_decision_done(struct sched_decision *d)

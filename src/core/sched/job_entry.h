@@ -57,6 +57,7 @@ struct entry {
     uint8_t state;           /* enum entry_state */
     bool shortest_first : 1; /* its leaf is ordered by time limit */
     bool may_grow : 1;       /* see larger_allocation.h */
+    bool soft_time : 1;      /* it has no --time; see extension/default_time.h */
     bool doubtful : 1;       /* see sched_set_doubtful */
 };
 
@@ -80,7 +81,7 @@ static inline uint32_t job_tree_size(const struct entry *root)
 }
 
 /*
- * The order of shortest_first: by submission, with each doubling of the time limit counted as a day
+ * The order of shortest_first: by submission, with each doubling of the nominal length counted as a day
  * later. It does not change as time passes. Negative: `a` goes first; 0: a tie, or it does not apply.
  */
 int entry_compare_shortest(const struct entry *a, const struct entry *b);

@@ -355,14 +355,11 @@ bool long_jobs_choose_first(struct sched *s, const struct inventory *inv, struct
     if (!s->policy.long_jobs.spare_gpus)
         return false;
     uint64_t before_ppm = m->first_ppm, before_max = m->limits->compute_ppm;
-    const struct entry *first;
-    if (s->policy.long_jobs.spare_auto) {
-        spare_demand_update(s, inv, limit_counters_gpu_total(inv, false), now);
-        update_all_users(s, inv);
-        first = keep_larger_first(s, inv, first_by_priority(s, inv, now));
-    } else {
-        first = first_by_priority(s, inv, now);
-    }
+    spare_demand_update(s, inv, limit_counters_gpu_total(inv, false), now);
+    update_all_users(s, inv);
+    const struct entry *first = first_by_priority(s, inv, now);
+    if (s->policy.long_jobs.spare_auto)
+        first = keep_larger_first(s, inv, first);
     const struct fit_query *q = first ? first->group->query : NULL;
     m->first_job = first ? first->id : 0;
     m->first_ppm = q ? size_ppm(q) : 0;

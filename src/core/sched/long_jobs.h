@@ -1,7 +1,7 @@
 /*
  * long_jobs.h - the limits on long jobs (long_jobs in divvy.yaml). Private to core/sched.
  *
- * A job is long if its time limit exceeds policy.long_jobs.over_us and an ordinary job cannot
+ * A job is long if its nominal length exceeds policy.long_jobs.over_us and an ordinary job cannot
  * preempt it. One user's long jobs together hold at most a fraction of the GPUs (at least one GPU),
  * even on an idle server, so anything that a user holds beyond that is released soon.
  *

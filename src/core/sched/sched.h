@@ -59,6 +59,8 @@
  * the age of the oldest holder, and at most one hour. So the wait at most doubles, and the server
  * does not idle behind a service that runs for weeks.
  *
+ * A job without --time has a nominal length below its time limit (extension/default_time.h).
+ *
  * A request by size is scheduled by its smallest fit, but may get more when it starts; see
  * larger_allocation.h.
  *
@@ -267,7 +269,7 @@ bool sched_account(struct sched *s, const char *account, struct now now, struct 
 /*
  * A job as the scheduler needs it. Its attributes are copied once per job group. `user` NULL: use
  * the UID. `qos` NULL: "normal". `request` must have passed request_check. Of the job's times, only
- * the limit is used.
+ * the limit and the nominal length are used.
  */
 struct sched_job {
     JOB_ATTRS;
@@ -490,16 +492,17 @@ enum sched_free_gpu_rule {
     FREE_GPU_NODE,     /* the CPUs or RAM that go with whole GPUs are not free */
 };
 
-/* The spare GPU under spare_auto; see spare/spare_demand.h. */
+/* Whether the spare GPU is kept; see spare/spare_demand.h. */
+enum sched_spare_rule {
+    SPARE_FIXED = 0, /* spare_auto is off */
+    SPARE_WANTED,    /* kept; under the following rules it is not */
+    SPARE_UNWANTED,
+    SPARE_PASSED,   /* jobs without --time keep a long job waiting */
+    SPARE_PROMISED, /* a long job got its reservation under one of the last two rules */
+    SPARE_SINGLE_GPU,
+};
 struct sched_spare {
-    enum {
-        SPARE_FIXED = 0, /* spare_auto is off */
-        SPARE_ALWAYS,    /* kept, because the server is large */
-        SPARE_WANTED,    /* kept; under the following rules it is not */
-        SPARE_UNWANTED,
-        SPARE_PROMISED, /* wanted, but a long job had a reservation before */
-        SPARE_SINGLE_GPU,
-    } rule;
+    enum sched_spare_rule rule;
     uint32_t short_jobs, long_jobs;
 };
 /* Returns its state as of the last cycle. */

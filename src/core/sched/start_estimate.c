@@ -53,7 +53,7 @@ static void lend_to_successors(struct sched *s, const struct inventory *inv, str
 {
     for (size_t i = 0; i < s->timed_reservations.count; i++) {
         struct reservation *b = &s->timed_reservations.list[i];
-        struct entry *e = reservation_successor(s, inv, b->entry, b->entry->limit_us, now);
+        struct entry *e = reservation_timed_successor(s, inv, i, now);
         ret_holders[i] = b->entry;
         if (b->entry == s->claim || e == s->reservation.entry || reservation_find(s, e) != SIZE_MAX)
             continue;

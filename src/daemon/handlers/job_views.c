@@ -170,7 +170,6 @@ void handlers_view_live(struct daemon *d, const struct job *j, bool explain, str
                             .start_wall_us = start_wall(a),
                             .enforced = -1 };
     v->mem_bytes = v->cpu_milli = 0; /* add_spec fills in the requested amounts */
-    v->soft_time &= d->config.soft_defaults;
     node_count_job(d, j->id, &v->facts);
     if (j->waits)
         v->array_max = j->waits->array.running_max;

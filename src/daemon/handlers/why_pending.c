@@ -148,16 +148,16 @@ static void why_not_shared(struct daemon *d, const struct job *j, struct why_vie
 static void why_spare(const struct daemon *d, const struct job *j, struct why_view *v)
 {
     static const char *const rules[] = {
-        [SPARE_ALWAYS] = "kept for short jobs, as on every server with more than 4 GPUs",
         [SPARE_WANTED] = "kept, because short jobs are more than twice as many as long ones",
         [SPARE_UNWANTED] = "not kept, because short jobs are at most twice as many as long ones",
+        [SPARE_PASSED] = "not kept, because jobs without --time have passed a long job for a week",
         [SPARE_PROMISED] = "not kept until the long job with the reservation has started",
         [SPARE_SINGLE_GPU] = "not kept, because only one GPU accepts jobs",
     };
     struct sched_spare spare = sched_spare(d->sched);
     if (!spare.rule || j->request.kind == REQUEST_NOTHING)
         return;
-    if (spare.rule != SPARE_ALWAYS && spare.rule != SPARE_SINGLE_GPU)
+    if (d->config.long_jobs.spare_auto && spare.rule != SPARE_SINGLE_GPU)
         why_view_add(v, "spare GPU", "%s (last 7 days: %u short that could use it, %u long)",
                      rules[spare.rule], spare.short_jobs, spare.long_jobs);
     else if (job_is_longer(&j->facts, d->config.long_jobs.over_us))

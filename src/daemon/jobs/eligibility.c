@@ -85,7 +85,7 @@ int eligibility_load(struct daemon *d, struct err *e)
 /* Latest start that still meets the job's deadline; INT64_MAX if it has none. */
 static int64_t last_start(const struct job *j)
 {
-    return j->deadline_wall_us ? j->deadline_wall_us - j->limit_us : INT64_MAX;
+    return j->deadline_wall_us ? j->deadline_wall_us - job_nominal_us(&j->facts) : INT64_MAX;
 }
 
 bool eligibility_misses_deadline(const struct job *j, const struct sched_explanation *x,
@@ -98,7 +98,7 @@ bool eligibility_misses_deadline(const struct job *j, const struct sched_explana
     reason_add(ret, &(struct reason_clause){ .code = REASON_DEADLINE,
                                              .from_wall_us = start,
                                              .until_wall_us = j->deadline_wall_us,
-                                             .length_us = j->limit_us });
+                                             .length_us = job_nominal_us(&j->facts) });
     return true;
 }
 
@@ -636,13 +636,13 @@ static int check_deadline(const struct job_spec *s, struct now now, struct err *
     AUTO(text) struct text left = TEXT_INIT, limit = TEXT_INIT;
     int64_t begin = s->begin_wall_us > now.wall_us ? s->begin_wall_us : now.wall_us;
     int64_t left_us = s->deadline_wall_us - begin;
-    if (!s->deadline_wall_us || s->limit_us < left_us)
+    if (!s->deadline_wall_us || job_nominal_us(&s->facts) < left_us)
         return 0;
     if (left_us <= 0)
         return err_set(e, -EINVAL, "its deadline %s",
                        begin == now.wall_us ? "has passed" : "is before the time it may begin");
     text_add_duration(&left, left_us);
-    text_add_limit(&limit, s->limit_us);
+    text_add_limit(&limit, job_nominal_us(&s->facts));
     return err_set(e, -EINVAL,
                    "its deadline leaves %s, but its time limit is %s; set a shorter --time",
                    left.buf, limit.buf);

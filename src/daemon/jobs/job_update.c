@@ -5,7 +5,9 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "base/macros.h"
 #include "core/job/job_field_table.h"
+#include "core/sched/extension/default_time.h"
 #include "core/sched/extension/time_extension.h"
 #include "core/sched/order/next_job.h"
 #include "daemon/gpus/gpus.h"
@@ -37,6 +39,8 @@ static struct job_attrs changed(const struct job *j, const struct job_spec *s)
     f.qos = intern(j->daemon, s->qos);
     f.request = s->request;
     f.srun_tasks = s->srun_tasks; /* it follows the request */
+    f.nominal_us = s->nominal_us; /* these follow the time limit */
+    f.soft_time = s->soft_time;
     return f;
 }
 
@@ -86,7 +90,17 @@ int job_set_next(struct job *j, int64_t next_wall_us, bool of_all, struct err *e
 int64_t job_spent_us(const struct job *j)
 {
     int64_t started_us = j->state == JOB_RUNNING ? j->attempt->started_boot_us : 0;
-    return started_us && j->daemon->config.soft_defaults ? clock_now().boot_us - started_us : 0;
+    bool counts = j->daemon->config.soft_defaults || j->soft_time;
+    return started_us && counts ? clock_now().boot_us - started_us : 0;
+}
+
+void job_apply_default_time(struct daemon *d, struct job_attrs *f, int64_t default_us)
+{
+    sched_apply_default_time(d->sched, f, default_us, d->config.max_time_us);
+    int64_t left_us = f->deadline_wall_us - MAX_OF(f->begin_wall_us, clock_now().wall_us);
+    if (!f->soft_time || !f->deadline_wall_us || (f->limit_us && f->limit_us <= left_us))
+        return;
+    f->limit_us = MAX_OF(left_us - left_us % CLOCK_SECOND, f->nominal_us);
 }
 
 int job_set_limit(struct job *j, int64_t limit_us, struct err *e)
@@ -95,8 +109,8 @@ int job_set_limit(struct job *j, int64_t limit_us, struct err *e)
     struct job_attrs f = j->facts;
     f.limit_us = limit_us;
     f.spent_us = job_spent_us(j);
-    f.soft_time = f.soft_time && limit_us >= j->limit_us;
-    f.extended_us = f.soft_time ? f.extended_us : 0;
+    if (f.soft_time && limit_us && limit_us < f.nominal_us) /* from a restored database */
+        f.nominal_us = limit_us;
     int r = store_set_attrs(d->store, &f, j->notify_flags, j->why, e);
     if (r < 0)
         return r;

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/log.h"
+#include "base/macros.h"
 #include "daemon/gpus/gpus.h"
 #include "daemon/jobs/auto_sizing.h"
 #include "daemon/jobs/start_retries.h"
@@ -17,6 +18,7 @@
 #include "core/sched/node/dominant_share.h"
 #include "daemon/store/gpu_records.h"
 #include "core/messages/reason.h"
+#include "core/sched/extension/default_time.h"
 #include "core/sched/extension/time_extension.h"
 #include "daemon/store/job_update.h"
 #include "host/driver/host_memory.h"
@@ -167,10 +169,27 @@ static void load_attempt(struct job *j, const struct attempt_row *row)
         sched_mark_leaving(d->sched, j->id);
 }
 
+/*
+ * Release 0.4 extended the limit of a job without --time step by step. What the job had by then
+ * becomes its nominal length. The startup sweep sends the new limit to its supervisor.
+ */
+static void upgrade_default_time(struct daemon *d, struct job_attrs *f)
+{
+    int64_t had_us = f->limit_us;
+    if (!f->soft_time || f->nominal_us)
+        return;
+    if (d->config.soft_defaults)
+        sched_apply_default_time(d->sched, f, had_us, d->config.max_time_us);
+    f->limit_us = f->limit_us ? MAX_OF(f->limit_us, had_us) : 0;
+    f->nominal_us = had_us;
+}
+
 static int load_job(const struct job_row *row, void *arg)
 {
     struct daemon *d = arg;
-    struct job *j = jobs_add(d, row);
+    struct job_row upgraded = *row;
+    upgrade_default_time(d, &upgraded.facts);
+    struct job *j = jobs_add(d, &upgraded);
     if (j->state == JOB_PENDING)
         return 0;
     load_attempt(j, &row->last);
@@ -305,11 +324,11 @@ static void correct_start_time(struct job *j, struct now now)
         log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
 }
 
-/* The next attempt has its whole limit before it, without the automatic extensions of this one. */
+/* The next attempt has its whole length before it, without what 0.4 added to this one. */
 static void reset_time_limit(struct job *j)
 {
     struct err e = ERR_INIT;
-    j->limit_us -= j->extended_us;
+    j->nominal_us -= j->extended_us;
     j->extended_us = j->spent_us = 0;
     struct sched_job scheduled = job_as_scheduled(j);
     sched_change_time_limit(j->daemon->sched, &scheduled);

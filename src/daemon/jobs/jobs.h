@@ -81,14 +81,6 @@ struct attempt_cuda {
     uint32_t ordinal;      /* of that GPU */
 };
 
-/* The last review of a default time limit (daemon/queue/time_extension.h). */
-struct auto_extension {
-    int64_t next_boot_us;      /* when the next is due; 0: there was none */
-    int64_t signal_us;         /* how long before its end the job gets its --signal */
-    int64_t expected_limit_us; /* what it can reach as things stand; 0: no more than it has */
-    bool refused;              /* the owner has been told why it gets no more */
-};
-
 /* One run of a job, from its placement to its end. */
 struct attempt {
     uint32_t number;
@@ -135,7 +127,6 @@ struct attempt {
     bool unwatched;         /* inotify was unavailable; already logged */
     struct docker_cleanup clearing;
     struct idle_timeout idle;
-    struct auto_extension extension;
     struct share_time share_time; /* see sharing/lost_time.h; all zero until it is counted */
     int64_t signal_before_us;     /* of its --signal, once that is counted; 0: none */
     struct attempt_mps mps;
@@ -282,6 +273,8 @@ int job_set_next(struct job *j, int64_t next_wall_us, bool of_all, struct err *e
 int job_set_limit(struct job *j, int64_t limit_us, struct err *e);
 /* The run time that does not count when a new limit is judged as long: with soft_defaults, all. */
 int64_t job_spent_us(const struct job *j);
+/* sched_apply_default_time, with max_time. The job's deadline also caps its limit. */
+void job_apply_default_time(struct daemon *d, struct job_attrs *f, int64_t default_us);
 /* Replaces the dependencies and array limit of the job, or of its array, with those in `s`. */
 int eligibility_change(struct job *j, const struct job_spec *s, struct err *e);
 /* Returns -EINVAL if the dependencies in `s` would make job `id` wait for itself. */

@@ -27,16 +27,17 @@
 /* Call before submit_check, which applies the default. */
 static bool gets_default_limit(const struct daemon *d, const struct job_spec *s)
 {
-    return !s->limit_us && d->config.default_time_us;
+    return !s->limit_us && (d->config.default_time_us || d->config.soft_defaults);
 }
 
 static void add_limit(struct text *t, uint64_t id, const struct job_spec *s)
 {
+    if (!s->limit_us)
+        return;
     text_addf(t, "%stime limit of #%" PRIu64 ": ", t->len ? ". " : "", id);
     text_add_limit(t, s->limit_us);
-    text_add(t, " (default; set it with --time)");
-    if (s->soft_time)
-        text_add(t, ", extended while no other user needs its GPU");
+    text_add(t, s->soft_time ? " (the longest possible; a job with a short --time starts sooner)"
+                             : " (default; set it with --time)");
 }
 
 /* Notes for the submitter, or NULL. `limited`: the job got the default time limit. */
@@ -133,16 +134,27 @@ static int check_replica(const struct job_spec *s, struct err *e)
                    r->count);
 }
 
-static int check_limit(const struct daemon *d, struct job_spec *s, struct err *e)
+static int check_limit(struct daemon *d, const struct api_caller *who, struct job_spec *s,
+                       struct err *e)
 {
+    s->soft_time = false;
+    s->nominal_us = 0;
     if (job_is_replica(&s->facts)) {
         s->limit_us = 0;
         return 0;
     }
-    s->soft_time = d->config.soft_defaults && gets_default_limit(d, s) && !s->attached &&
-                   s->request.kind != REQUEST_NOTHING && !s->request.benchmark && !s->tenant;
-    if (!s->limit_us)
+    bool may_be_soft = d->config.soft_defaults && !s->request.benchmark && !s->tenant;
+    if (!s->limit_us && may_be_soft) {
+        struct job_attrs job = s->facts;
+        job.uid = who->uid;
+        job.user = user_name(d, who->uid);
+        job_apply_default_time(d, &job, d->config.default_time_us);
+        s->limit_us = job.limit_us;
+        s->nominal_us = job.nominal_us;
+        s->soft_time = job.soft_time;
+    } else if (!s->limit_us) {
         s->limit_us = d->config.default_time_us;
+    }
     if (s->limit_us == JOB_TIME_LIMIT_MAX && (d->config.max_time_us || !s->warning.signal))
         s->limit_us = d->config.max_time_us;
     if (d->config.max_time_us && (!s->limit_us || s->limit_us > d->config.max_time_us)) {
@@ -153,7 +165,7 @@ static int check_limit(const struct daemon *d, struct job_spec *s, struct err *e
     }
     if (s->srun_tasks && !s->limit_us)
         return 0; /* Slurm accepts --signal without a time limit, and never sends it */
-    return job_warn_signal_check(&s->warning, s->limit_us, e);
+    return job_warn_signal_check(&s->warning, s->limit_us ? s->limit_us : s->nominal_us, e);
 }
 
 /*
@@ -250,7 +262,7 @@ int submit_check(struct daemon *d, const struct api_caller *who, struct job_spec
     check_booking(d, who, s);
     r = check_replica(s, e);
     if (r == 0)
-        r = check_limit(d, s, e);
+        r = check_limit(d, who, s, e);
     if (r == 0)
         r = eligibility_check(d, s, e);
     if (r == 0)

@@ -7,9 +7,7 @@
 #include "base/macros.h"
 #include "core/messages/reason.h"
 #include "core/messages/timestamp.h"
-#include "core/sched/bookings/sched_bookings.h"
 #include "core/sched/extension/time_extension.h"
-#include "daemon/attempts/attempts.h"
 #include "daemon/daemon.h"
 #include "daemon/gpus/gpus.h"
 #include "daemon/jobs/jobs.h"
@@ -73,6 +71,8 @@ static void bound_by_scheduler(struct bound *b, const struct job *j, int64_t lim
     struct daemon *d = j->daemon;
     struct sched_job job = job_as_scheduled(j);
     job.limit_us = limit_us;
+    job.nominal_us = 0;
+    job.soft_time = false;
     job.spent_us = job_spent_us(j);
     struct sched_extension x =
         sched_extension_check(d->sched, gpus_current_inventory(d), &job, now);
@@ -102,6 +102,9 @@ static int refuse(const struct job *j, const struct bound *b, struct err *e)
     struct job_label label = job_label(&j->facts);
     const char *name = label.text;
     int64_t most_us = b->limit_us - b->limit_us % CLOCK_MINUTE;
+    if (j->soft_time && (!j->limit_us || b->limit_us < j->limit_us))
+        return err_set(e, -EPERM, "job %s cannot be promised that time: %s. It keeps running", name,
+                       b->why.buf);
     if (most_us <= j->limit_us)
         return err_set(e, -EPERM, "job %s cannot be extended: %s", name, b->why.buf);
     text_add_limit(&most, most_us);
@@ -140,7 +143,7 @@ char *time_extension_advise(const struct job *j, struct text *t)
 static bool has_timed_out(const struct job *j, struct now now)
 {
     int64_t started_us = j->attempt->started_boot_us;
-    return started_us && now.boot_us - started_us >= j->limit_us;
+    return started_us && j->limit_us && now.boot_us - started_us >= j->limit_us;
 }
 
 int time_extension_check(const struct job *j, const struct api_caller *who, int64_t limit_us,
@@ -148,7 +151,8 @@ int time_extension_check(const struct job *j, const struct api_caller *who, int6
 {
     struct now now = clock_now();
     AUTO(bound) struct bound b = { .limit_us = limit_us ? limit_us : INT64_MAX, .why = TEXT_INIT };
-    if (!j->limit_us || b.limit_us <= j->limit_us)
+    int64_t sure_us = j->soft_time ? job_nominal_us(&j->facts) : j->limit_us;
+    if (!sure_us || b.limit_us <= sure_us)
         return 0;
     if (has_timed_out(j, now))
         return err_set(e, -EBUSY, "job %s has reached its time limit and is being stopped",
@@ -166,108 +170,35 @@ int time_extension_check(const struct job *j, const struct api_caller *who, int6
     return 0;
 }
 
-/* ---- default limits ---- */
+/* ---- jobs without --time ---- */
 
-static bool is_soft(const struct job *j)
+/* When the job begins to count as long; INT64_MAX: never, or it does already. */
+static int64_t becomes_long_us(const struct job *j)
 {
-    return j->soft_time && j->daemon->config.soft_defaults && j->state == JOB_RUNNING &&
-           j->attempt->started_boot_us && !j->booking;
-}
-
-/* A pause is not idleness, and neither is low CPU use on a slice whose load is unknown. */
-static bool is_idle(const struct job *j, int64_t pause_us)
-{
-    const struct idle_timeout *h = &j->attempt->idle;
-    return h->since_boot_us && h->how != IDLE_NO_CPU &&
-           j->attempt->samples.sampled_boot_us - h->since_boot_us >= pause_us;
-}
-
-/* Sets `b` to the next step. Returns the limit at which the job can be expected to end. */
-static int64_t find_step(const struct job *j, int64_t lead_us, struct now now, struct bound *b)
-{
-    struct daemon *d = j->daemon;
-    struct sched_job job = job_as_scheduled(j);
-    job.spent_us = job_spent_us(j);
-    bound_by_settings(b, j, now);
-    if (is_idle(j, lead_us / 2) && lower(b, j->limit_us))
-        text_add(&b->why, "it is not using its GPU");
-    int64_t most_us = MIN_OF(b->limit_us, sched_longest_limit_us(d->sched, j->id));
-    if (b->limit_us <= j->limit_us)
-        return 0;
-    /* An early review asks what will be possible when the step is due. */
-    job.spent_us = MAX_OF(job.spent_us, j->limit_us - lead_us - j->attempt->extension.signal_us);
-    struct sched_extension x =
-        sched_extension_step(d->sched, gpus_current_inventory(d), &job, b->limit_us, now);
-    if (lower(b, x.max_limit_us) && x.verdict != EXTENSION_FITS)
-        add_obstacle(&b->why, d, &x, now);
-    return x.verdict == EXTENSION_FITS ? most_us : b->limit_us;
-}
-
-static void take_step(struct job *j, const struct bound *b)
-{
-    AUTO(text) struct text t = TEXT_INIT;
-    struct err e = ERR_INIT;
-    bool refused = b->limit_us <= j->limit_us;
-    if (refused ? j->attempt->extension.refused : !commit_begin_write(j->daemon))
-        return;
-    j->attempt->extension.refused = refused;
-    j->extended_us += refused ? 0 : b->limit_us - j->limit_us;
-    if (!refused && job_set_limit(j, b->limit_us, &e) < 0) {
-        log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
-        return;
-    }
-    text_addf(&t, "the default time limit %s ", refused ? "stays at" : "was extended to");
-    text_add_limit(&t, j->limit_us);
-    if (refused && b->why.len)
-        text_addf(&t, ": %s", b->why.buf);
-    log_line(LOG_NOTE, "job %" PRIu64 " of %s: %s", j->id, j->user, t.buf);
-    attempt_note(j, t.buf);
-}
-
-static void review(struct job *j, struct now now)
-{
-    AUTO(bound) struct bound b = { .limit_us = JOB_TIME_LIMIT_MAX, .why = TEXT_INIT };
-    AUTO(job_spec) struct job_spec spec = { .name = NULL };
-    struct auto_extension *x = &j->attempt->extension;
-    int64_t lead_us = sched_extension_lead_us(j->limit_us - j->extended_us);
-    if (!x->next_boot_us && store_job_spec(j->daemon->store, j->id, &spec, NULL) == 0)
-        x->signal_us = spec.warning.signal ? spec.warning.before_us : 0;
-    x->next_boot_us = now.boot_us + MIN_OF(MAX_OF(lead_us / 8, CLOCK_SECOND / 4), CLOCK_MINUTE);
-    bool due = job_spent_us(j) >= j->limit_us - lead_us - x->signal_us;
-    bool warns = j->notify_flags & (JOB_NOTIFY_TIME_50 | JOB_NOTIFY_TIME_80 | JOB_NOTIFY_TIME_90);
-    if ((!due && !warns) || has_timed_out(j, now) || !gpus_have_snapshot(j->daemon))
-        return;
-    x->expected_limit_us = find_step(j, lead_us, now, &b);
-    if (due)
-        take_step(j, &b);
-}
-
-/* Most jobs of a sweep have ended before their first review. */
-static int64_t review_at_us(const struct job *j)
-{
-    if (!j->daemon->serving || !is_soft(j))
+    if (!j->soft_time || j->state != JOB_RUNNING || !j->attempt->started_boot_us)
         return INT64_MAX;
-    return MAX_OF(j->attempt->extension.next_boot_us,
-                  j->attempt->started_boot_us + MIN_OF(j->limit_us / 16, CLOCK_MINUTE));
+    if (j->spent_us >= j->nominal_us || j->nominal_us == j->limit_us)
+        return INT64_MAX;
+    return j->attempt->started_boot_us + j->nominal_us;
 }
 
 void time_extension_tick(struct daemon *d)
 {
+    struct err e = ERR_INIT;
     struct now now = clock_now();
-    for (size_t i = 0; i < jobs_active_count(d); i++)
-        if (review_at_us(jobs_active(d, i)) <= now.boot_us)
-            review(jobs_active(d, i), now);
+    for (size_t i = 0; d->serving && i < jobs_active_count(d); i++) {
+        struct job *j = jobs_active(d, i);
+        if (becomes_long_us(j) > now.boot_us || !commit_begin_write(d))
+            continue;
+        if (job_set_limit(j, j->limit_us, &e) < 0) /* which records the time that it has run */
+            log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
+    }
 }
 
 int64_t time_extension_next_us(const struct daemon *d)
 {
     int64_t next_us = INT64_MAX;
-    for (size_t i = 0; i < jobs_active_count(d); i++)
-        next_us = MIN_OF(next_us, review_at_us(jobs_active(d, i)));
+    for (size_t i = 0; d->serving && i < jobs_active_count(d); i++)
+        next_us = MIN_OF(next_us, becomes_long_us(jobs_active(d, i)));
     return next_us;
-}
-
-int64_t time_extension_expected_limit_us(const struct job *j)
-{
-    return MAX_OF(j->limit_us, is_soft(j) ? j->attempt->extension.expected_limit_us : 0);
 }

@@ -5,9 +5,7 @@
  * (core/sched/extension/time_extension.h). An operator may exceed max_time and the limits and delay
  * other jobs, and gets a warning.
  *
- * With soft_defaults, divvyd extends the default limit of a batch job that uses its GPU. It takes
- * each step well before the limit and before the job's --signal, so that a restart in between is
- * harmless, and retries a refused one until the job ends. A requeue undoes the steps.
+ * A job without --time already has the longest limit (core/sched/extension/default_time.h).
  */
 #ifndef DIVVY_DAEMON_QUEUE_TIME_EXTENSION_H
 #define DIVVY_DAEMON_QUEUE_TIME_EXTENSION_H
@@ -31,11 +29,9 @@ int time_extension_check(const struct job *j, const struct api_caller *who, int6
  */
 char *time_extension_advise(const struct job *j, struct text *t);
 
-/* Extends the default limits that are due. Call it after scheduling and before the warnings. */
+/* Counts each job without --time as long once it has run for its nominal length. */
 void time_extension_tick(struct daemon *d);
 /* Returns the boot time at which that is next needed; INT64_MAX: never. */
 int64_t time_extension_next_us(const struct daemon *d);
-/* The limit at which a running job will end, unless the queue changes or it becomes idle. */
-int64_t time_extension_expected_limit_us(const struct job *j);
 
 #endif

@@ -20,8 +20,7 @@ static const struct threshold {
 /* A deadline may have shortened the limit of this attempt. */
 static int64_t limit_of(const struct job *j)
 {
-    return eligibility_time_limit(j, time_extension_expected_limit_us(j),
-                                  j->attempt->started_wall_us);
+    return eligibility_time_limit(j, j->limit_us, j->attempt->started_wall_us);
 }
 
 /* The run time at which this warning is due; 0: it is not requested, or was sent. */
@@ -54,9 +53,8 @@ static void warn(const struct job *j, int64_t ran_us, struct now now)
     text_add_limit(&t, limit_us);
     text_add(&t, ", and will be stopped at ");
     format_timestamp(&t, now.wall_us + limit_us - ran_us, now);
-    bool automatic = limit_us > j->limit_us;
-    text_add(&t, automatic ? ", or earlier if another user needs its GPU" : ". ");
-    auto_free char *command = automatic ? NULL : time_extension_advise(j, &t);
+    text_add(&t, ". ");
+    auto_free char *command = time_extension_advise(j, &t);
     notify_job(j->daemon->notify, &(struct job_notification){ .kind = NOTIFICATION_TIME_WARNING,
                                                               .job = &j->facts,
                                                               .notify_flags = j->notify_flags,

@@ -7,8 +7,6 @@
  * the last is sent. time_warned_us is saved in the same transaction as the hook's job, so a crash
  * neither loses nor repeats a warning.
  *
- * For a default limit that is being extended, the percentages are of the limit that it will reach.
- *
  * In an array that notifies once, the first task to reach a percentage warns for all.
  */
 #ifndef DIVVY_DAEMON_QUEUE_TIME_WARNINGS_H

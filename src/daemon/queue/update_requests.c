@@ -101,20 +101,26 @@ static int change_waiting(struct daemon *d, const struct api_caller *who, uint64
     int r = read_spec(d, id, &old, e);
     if (d->config.sharing.shim == CONFIG_SHIM_REQUIRE)
         old.request.no_shim = false; /* from before that setting; it must not prevent changes */
-    if (r == 0)
-        r = job_change_apply(&old, change, &changed, e);
     if (r < 0)
         return r;
-    if (!commit_begin_write(d))
-        return commit_write_error(d, e);
     find_waiting(d, id, &l);
+    /* NOLINTNEXTLINE(clang-analyzer-core.NullDereference): the caller found a pending job */
+    const struct job *pending = l.jobs[0];
+    if (pending->soft_time)
+        old.limit_us = 0; /* it follows the job's account, QOS and deadline */
+    r = job_change_apply(&old, change, &changed, e);
+    old.limit_us = pending->limit_us;
+    if (r == 0 && !commit_begin_write(d))
+        r = commit_write_error(d, e);
+    if (r < 0) {
+        free(l.jobs);
+        return r;
+    }
     for (size_t i = 0; i < l.count; i++) /* so that limits count it as a new job */
         job_dequeue(l.jobs[i]);
-    /* NOLINTNEXTLINE(clang-analyzer-core.NullDereference): the caller found a pending job */
-    r = check(d, l.jobs[0], who, &changed, e);
+    r = check(d, pending, who, &changed, e);
     for (size_t i = 0; r == 0 && json_object_get(change, "limit_us") && i < l.count; i++) {
         l.jobs[i]->ends_with_booking = false;
-        l.jobs[i]->soft_time = changed.soft_time;
     }
     if (r == 0)
         r = write_all(d, &l, &changed, e);
@@ -207,10 +213,8 @@ static int change_running(struct job *j, const struct api_caller *who, json_t *c
         r = commit_write_error(j->daemon, e);
     if (r < 0)
         return r;
-    if (j->soft_time && j->daemon->config.soft_defaults && !j->booking && limit_us)
-        add_note(ret_note,
-                 "the job now ends at this limit, and is no longer extended automatically");
     j->ends_with_booking = j->soft_time = false; /* it has its own time limit now */
+    j->nominal_us = j->extended_us = 0;
     return job_set_limit(j, limit_us, e);
 }
 

@@ -1,6 +1,6 @@
 """With soft_defaults, a default limit or a low guess ends no work while nobody else needs the resource."""
 import contextlib
-import json
+import csv
 import pathlib
 import re
 import subprocess
@@ -52,7 +52,7 @@ def test_a_job_on_the_spare_gpu_can_be_extended_to_a_day_from_now(box):
     job = server.start("--gpus", "1", "--", "sleep", "600")
     server.go_to(10)
     note = server.divvy.run("change", job, "--time", "33h").stderr
-    assert "no longer extended automatically" in note and "although" not in note
+    assert "although" not in note
     assert server.divvy.run("change", job, "--time", "34h").stderr == ""
     assert "soft_time" not in server.divvy.show(job)
     server.divvy.kill()
@@ -61,67 +61,106 @@ def test_a_job_on_the_spare_gpu_can_be_extended_to_a_day_from_now(box):
 
 
 @pytest.mark.unsanitized  # there the supervisor is not static, so its clock would move too
-def test_a_default_limit_is_extended_in_steps_and_warnings_count_from_the_real_end(box):
-    server = Server(box, "rtx4090:2", "max_time: 34h\n")
+def test_a_job_without_time_has_max_time_and_counts_as_long_after_a_day(box):
+    server = Server(box, "rtx4090:2", "max_time: 34h\nlong_jobs: {over: 1d, spare_gpus: 1}\n")
     divvy = server.divvy
     job = server.start("--gpus", "1", "--signal", "USR1@2h", "--on-time-warning", 'echo "$DIVVY_REASON" >>warnings', *BUSY)
-    chosen = server.start("--gpus", "1", "--time", "1d", *BUSY)
-    own = divvy.submit("--gpus", "2", "--", "true")
-    server.go_to(20.5)
-    assert server.hours(job) == 24
-    server.go_to(21)
-    server.await_text(f"{job}.out", "divvy: the default time limit was extended to 1d")
-    server.go_to(23.5)
-    assert (server.hours(job), server.hours(chosen)) == (30, 24)
+    assert server.hours(job) == 34
+    divvy.run("cancel", server.start("--gpus", "1", "--time", "25h", *BUSY))
+    server.go_to(24.5)
+    long = divvy.submit("--gpus", "1", "--time", "25h", "--", "true")
+    hint = f"#{job} has no --time and may end much sooner"
+    assert hint in divvy.show(long)["reason"]
     divvy.kill()
     divvy.start()
+    for command in ("why", long), ("queue",), ("submit", "--when", "--gpus", "2"):
+        until(lambda: hint in " ".join(divvy.run(*command).stdout.split()), f"{command} says that the start may be sooner")
     server.go_to(27.5)
     assert server.await_text("warnings", "80% of its time limit of 1d10h").count("has used") == 1
-    assert server.hours(job) == 34
-    server.go_to(33)
-    server.await_text(f"{job}.out", "stays at 1d10h: a job may run at most 1d10h here")
 
-    divvy.run("cancel", own)
     assert divvy.ask("POST", f"/v1/jobs/{job}/requeue", {"hold": True})[0] == 200
-    assert divvy.wait_state(job, "pending")["limit_us"] == 24 * HOUR_US
+    assert divvy.wait(long)["state"] == "completed"
     assert divvy.show(divvy.submit("--again", job))["soft_time"]
     divvy.run("change", job, "--name", "renamed")
-    assert divvy.show(job)["soft_time"]
+    assert (divvy.show(job)["soft_time"], server.hours(job)) == (True, 34)
     divvy.run("change", job, "--time", "1d")
-    assert "soft_time" not in divvy.show(job)
+    assert not {"soft_time", "nominal_us"} & set(divvy.show(job))
 
 
 @pytest.mark.slow
-def test_an_idle_job_is_not_extended_but_one_of_unknown_load_is(box):
-    server = Server(box, "a100-80gb", "idle: {after: 30m, then: warn}\n")
-    idle = server.start("--slice", "1g.10gb", "--", "sleep", "600")
-    unknown = server.start("--slice", "1g.10gb", "--", PROBE, "--mem", "1G", "--seconds", "600")
-    until(lambda: box.machine.status()["cards"][0]["processes"], "the probe has opened its slice")
-    for step in range(115):  # a gap of 30 seconds between readings would restart the idle time
-        server.go_to(22.4 + step / 180)
-    server.await_text(f"{idle}.out", "stays at 1d: it is not using its GPU")
-    assert (server.hours(idle), server.hours(unknown)) == (24, 30)
+def test_no_default_ends_a_job_on_an_empty_server(box):
+    box.machine.up("rtx4090")
+    box.divvy.configure(SOFT + "default_time: 1s\nmax_time: 1h\ngpus: {default: {pool: queue}}\n")
+    divvy = box.divvy.start()
+    without_gpu = divvy.submit("--", "sleep", "2")
+    divvy.run("run", "--gpus", "1", "--", "sleep", "2")
+    assert divvy.wait(without_gpu)["state"] == "completed"
 
 
-@pytest.mark.parametrize("config, later, hours", [
-    ("", "", 24), (SOFT, "", 100), (SOFT + "max_time: 3d\n", "", 72),
-    (SOFT, "alice,90000,60,1\n", 100), (SOFT, "bob,90000,60,1\n", 30)])
-def test_replay_extends_default_limits(tmp_path, config, later, hours):
-    (tmp_path / "policy.yaml").write_text(config + "default_time: 1d\n")
-    (tmp_path / "jobs.csv").write_text("user,submitted,run,gpus\nalice,0,360000,1\n" + later)
-    [result] = json.loads(run(PROGRAMS / "divvy", "replay", "jobs.csv", "--node", "rtx4090", "-p", "policy.yaml",
-                              "--json", cwd=tmp_path).stdout)["policies"]
-    assert result["cut_short"] == (hours < 100)
-    assert (result["wait_max_s"] + 90000 if later else result["completion_s"]) == hours * 3600
+def test_a_job_without_time_is_admitted_as_one_of_default_time(box):
+    server = Server(box, "rtx4090:4", "max_time: 7d\ndominant_charge: on\nlong_jobs: {over: 1d, spare_gpus: auto}\n"
+                                      "node: {cpus: 16, memory: 64G}\nqos: {brief: {limits: {max_time: 2d}}}\n")
+    divvy = server.divvy
+
+    def held(*options):
+        return divvy.submit("--hold", "--gpus", "1", *options, "--", "true")
+    large = divvy.show(held("--mem", "60G", "--cpus", "16"))
+    assert (large["mem_bytes"], large["cpu_milli"], large["limit_us"]) == (60 * GIB, 16000, 168 * HOUR_US)
+    assert 71.9 < server.hours(held("--deadline", "now+3days")) <= 72
+    job = held("--qos", "brief")
+    assert server.hours(job) == 48
+    divvy.run("change", job, "--qos", "normal")
+    assert server.hours(job) == 168
+    assert "a job with a short --time starts sooner" in divvy.run("submit", "--", "true").stderr
 
 
-def test_no_extension_is_promised_after_a_reload_turns_it_off(box):
-    server = Server(box, "rtx4090")
-    job = server.start("--gpus", "1", "--", "sleep", "600")
-    assert box.divvy.show(job)["soft_time"]
-    box.divvy.configure("driver_timeout: 30d\ngpus: {default: {pool: queue}}\n")
-    box.divvy.run("reload")
-    assert "soft_time" not in box.divvy.show(job)
+@pytest.mark.slow
+@pytest.mark.parametrize("config, hours", [("", 0), ("default_time: 1d\n", 0), ("max_time: 2d\n", 48)])
+def test_a_job_without_time_is_unlimited_only_without_max_time(box, config, hours):
+    box.machine.up("rtx4090")
+    box.divvy.configure(SOFT + config)
+    divvy = box.divvy.start()
+    job = divvy.wait(divvy.submit(*(["--signal", "USR1@1h"] if config else []), "--", "true"))
+    assert (job["state"], job["limit_us"] or 0) == ("completed", hours * HOUR_US)
+
+
+def replay(folder, node, jobs, config=None):
+    """The last job of each user. A job is (user, submitted, run, limit, gpus), in seconds."""
+    config = config or run(PROGRAMS / "divvy", "setup", "--print-config").stdout
+    (folder / "policy.yaml").write_text(config)
+    (folder / "jobs.csv").write_text("user,submitted,run,limit,gpus\n" + "".join(",".join(map(str, job)) + "\n" for job in jobs))
+    rows = run(PROGRAMS / "divvy", "replay", "jobs.csv", "--node", node, "-p", "policy.yaml", "--per-job", "--csv", cwd=folder).stdout
+    return {row["user"]: row for row in csv.DictReader(rows.splitlines())}
+
+
+@pytest.mark.parametrize("config, completes", [("", False), (SOFT, True), (SOFT + "max_time: 3d\n", False)])
+def test_replay_ends_a_job_without_time_only_at_max_time(tmp_path, config, completes):
+    last = replay(tmp_path, "rtx4090", [("a", 0, 360000, "", 1), ("b", 90000, 60, "", 1)], config + "default_time: 1d\n")
+    assert (float(last["b"]["wait_s"]) == 270000) == completes
+
+
+def test_a_training_survives_another_users_sweep(tmp_path):
+    sweep = [("b", 60 + i, 36000, 43200, 1) for i in range(60)]
+    training = replay(tmp_path, "rtx4090:8", [("a", 0, 259200, "", 1), *sweep])["a"]
+    assert (training["result"], training["preemptions"]) == ("completed", "0")
+
+
+@pytest.mark.parametrize("limit, days", [(14400, 7), (200000, 14)])
+def test_jobs_without_time_do_not_starve_a_job_on_all_gpus(tmp_path, limit, days):
+    jobs = [(f"u{i % 3}", i * 36000, 250000 + i % 5 * 9000, "", 1) for i in range(150)]
+    jobs += [("short", i * 6000, 60, 600, 1) for i in range(900)]
+    last = replay(tmp_path, "rtx4090:8", [("wide", 400000, 7200, limit, 8), *jobs])
+    assert float(last["wide"]["wait_s"]) <= days * 86400
+
+
+def test_a_large_server_keeps_no_spare_without_short_jobs(tmp_path):
+    last = replay(tmp_path, "h200-141gb:8", [("a", 0, 250000, 259200, 4), ("b", 600, 250000, 259200, 4)])
+    assert float(last["b"]["wait_s"]) == 0
+
+
+def test_a_newcomer_without_time_gets_the_next_free_gpu(tmp_path):
+    sweep = [("a", i, 64800, 72000, 1) for i in range(6)]
+    assert float(replay(tmp_path, "rtx4090", [*sweep, ("b", 61200, 300, "", 1)])["b"]["wait_s"]) == 3600
 
 
 def await_end(gpu, job):

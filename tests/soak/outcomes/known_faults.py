@@ -47,10 +47,6 @@ def _other_model_runs(record: Record, service: Service, time: float) -> bool:
     return service.sleep_after < inf and any(run.alive(time) for other in others for run in other.runs)
 
 
-def _reached_default_time(record: Record, finding: Finding, job: Job) -> bool:
-    return job.limit is None and job.submitted + record.default_time <= finding.end
-
-
 def _job_waits(record: Record, time: float) -> bool:
     return any(oracle.is_waiting(record, job, time) for job in record.jobs.values())
 
@@ -61,16 +57,6 @@ def _job_waits(record: Record, time: float) -> bool:
 def booking_ends_its_holders_job(record: Record, finding: Finding, job: Job) -> bool:
     ends = [window.end for window in record.during("booking") if window.name == job.user and window.covers(job.submitted)]
     return job.limit is None and any(end - BOOKING_MARGIN_SECONDS <= finding.end <= record.deadline(end) for end in ends)
-
-
-@known("default_time_on_an_empty_server", Job, "stopped for nobody")
-def default_time_ends_a_job_on_an_empty_server(record: Record, finding: Finding, job: Job) -> bool:
-    return _reached_default_time(record, finding, job) and (job.interactive or not job.gpu_mib)
-
-
-@known("default_time_with_a_job_waiting", Job, "stopped for nobody")
-def default_time_ends_a_training_when_a_job_waits(record: Record, finding: Finding, job: Job) -> bool:
-    return _reached_default_time(record, finding, job) and _job_waits(record, finding.end)
 
 
 # ---- GPU memory ----

@@ -193,7 +193,7 @@ static const struct {
       "# remove this line.\n",
       "long_jobs: {over: 1d, spare_gpus: 1}", spot_qos, TEMPLATE_SPARE_GPU },
     { "# Jobs with a time limit over a day, of all users together, leave one GPU to shorter\n"
-      "# jobs: with two to four GPUs only while most jobs are short, and with one GPU never.\n"
+      "# jobs, while most jobs are short and the server has several GPUs.\n"
       "# 'spare_gpus: 1' always leaves it. A larger job still runs, as the only long job.\n",
       "long_jobs: {over: 1d, spare_gpus: auto}", spot_qos, TEMPLATE_AUTO_SPARE },
     { "# --gpu-mem is a minimum: while the server has room, a batch job gets a larger slice or\n"
@@ -207,8 +207,8 @@ static const struct {
     { "# A job without --cpus can use idle CPUs; busy ones are divided in proportion to the\n"
       "# jobs' GPUs. 'cpu: share' limits each job to that part even on an idle server.\n",
       "task_limits: {cpu: weight}", "" },
-    { "# While nobody else needs the resource, a job without --time is extended up to max_time,\n"
-      "# one without --mem can use free RAM, and a GPU share grows instead of being killed.\n",
+    { "# A job without --time may run until max_time, and counts as short for default_time. One\n"
+      "# without --mem can use free RAM, and a GPU share grows instead of being killed.\n",
       "soft_defaults: on", "", TEMPLATE_AUTO_SPARE },
     { "# A job's own 'docker run' and 'podman run' get the job's GPUs and end with it.\n",
       "confine_containers: on", "", TEMPLATE_AUTO_SPARE },

@@ -234,15 +234,17 @@ static void note_jobs_beyond_default_time(const struct advise_site *site)
 {
     AUTO(text) struct text limit = TEXT_INIT;
     const struct trace *t = &site->traces[0];
-    int64_t default_us = site->policy.policy.default_time_us;
+    const struct replay_policy *p = &site->policy.policy;
+    int64_t default_us = p->soft_defaults ? p->max_time_us : p->default_time_us;
     size_t count = 0;
     for (size_t i = 0; default_us && i < t->count; i++)
         count += !t->jobs[i].limit_us && t->jobs[i].run_us > default_us;
     text_add_limit(&limit, default_us);
     if (count)
-        subcommand_note("%zu job%s without a time limit ran for longer than default_time (%s); the "
-                        "replay keeps their length, but in the queue they need a longer --time",
-                        count, plural(count), limit.buf);
+        subcommand_note("%zu job%s without a time limit ran for longer than %s (%s); the "
+                        "replay keeps their length, but in the queue they need a longer %s",
+                        count, plural(count), p->soft_defaults ? "max_time" : "default_time",
+                        limit.buf, p->soft_defaults ? "max_time" : "--time");
 }
 
 /* A job that is stopped at its limit takes a moment to end. */

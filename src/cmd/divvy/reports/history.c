@@ -117,7 +117,9 @@ static void row_csv(struct text *t, const struct job_view *v, json_t *j)
     time_csv(t, v->start_wall_us);
     text_add(t, ",");
     time_csv(t, v->end_wall_us);
-    text_addf(t, ",%.0f,%s,%s,", (double)v->limit_us / (double)CLOCK_SECOND, state_word(v),
+    /* A replay would take the limit of a job without --time for a request. */
+    int64_t limit_us = v->soft_time && v->nominal_us ? 0 : v->limit_us;
+    text_addf(t, ",%.0f,%s,%s,", (double)limit_us / (double)CLOCK_SECOND, state_word(v),
               v->attached ? "yes" : "no");
     machine_csv(t, v);
     text_add(t, ",");

@@ -9,15 +9,14 @@
 #include "core/sched/bookings/booking_windows.h"
 #include "core/sched/long_jobs.h"
 
-#define STEP_US (6 * CLOCK_HOUR)
-
 struct check {
     struct sched *s;
     const struct inventory *inv;
     const struct entry *e;
     const struct window_user *user;
-    int64_t ends_us;  /* under its present limit */
-    int64_t spent_us; /* the part of the new limit that does not make it a long job */
+    int64_t present_us; /* the length that it is sure of */
+    int64_t ends_us;    /* after that length */
+    int64_t spent_us;   /* the part of the new limit that does not make it a long job */
     struct sched_extension result;
 };
 
@@ -55,7 +54,7 @@ static void offer(struct check *c, const struct sched_extension *x)
 
 static int64_t limit_until(const struct check *c, int64_t at_us)
 {
-    return c->e->limit_us + (MAX_OF(at_us, c->ends_us) - c->ends_us);
+    return c->present_us + (MAX_OF(at_us, c->ends_us) - c->ends_us);
 }
 
 /* ---- reservations and time windows ---- */
@@ -178,7 +177,7 @@ static void check_untimed(struct check *c, struct now now)
 static void offer_limit(struct check *c, const struct limit_excess *excess, int64_t max_us)
 {
     struct sched_extension x = { .verdict = EXTENSION_LIMIT,
-                                 .max_limit_us = MAX_OF(max_us, c->e->limit_us),
+                                 .max_limit_us = MAX_OF(max_us, c->present_us),
                                  .limit = limit_excess_clause(excess, excess->kind == LIMIT_TIME
                                                                           ? REASON_OVER_LIMIT
                                                                           : REASON_LIMIT) };
@@ -272,115 +271,22 @@ static void check_awaited(struct check *c, const struct entry *waiting, struct n
     offer(c, &x);
 }
 
-/* ---- pending jobs ---- */
-
-static bool has_same_owner(const struct entry *a, const struct entry *b)
-{
-    return a->group->uid == b->group->uid && a->group->uid != (uid_t)-1;
-}
-
-static bool could_use_gpus(const struct inventory *inv, const struct request *r,
-                           const struct placement *p)
-{
-    struct request_fit fits[GPU_MODEL_PROFILES_MAX + 1];
-    for (size_t i = 0; r->kind != REQUEST_NOTHING && i < p->count; i++) {
-        const struct inventory_gpu *gpu = inventory_gpu(inv, p->items[i].ordinal);
-        if (gpu && (sharing_can_serve(gpu, r) || request_fits_gpu(r, &gpu->gpu, fits)))
-            return true;
-    }
-    return false;
-}
-
-/* True if the group is another user's, and no limit blocks its first pending job. */
-static bool is_rival(struct sched *s, const struct inventory *inv, const struct job_group *g,
-                     const struct entry *e)
-{
-    if (!g->first || has_same_owner(g->first, e))
-        return false;
-    fit_query_refresh(s, inv, g->query);
-    return !limit_counters_check(g).counter;
-}
-
-/* Such a job may have no reservation only because the owner's jobs have them all. */
-static bool another_user_waits(struct sched *s, const struct inventory *inv, const struct entry *e)
-{
-    for (size_t i = 0; i < s->leaf_count; i++)
-        for (const struct job_group *g = s->leaves[i]->groups; g; g = g->next) {
-            if (!is_rival(s, inv, g, e))
-                continue;
-            struct node_need least = node_need_min(s, g->query);
-            least.jobs = 0; /* a job with a GPU frees no slot */
-            if (could_use_gpus(inv, &g->query->request, &e->run->place) ||
-                !node_fits_now(s, &least))
-                return true;
-        }
-    return false;
-}
-
-/*
- * A distant start can occupy the only reservation for days. So the first job of each rival is
- * placed as if it had one, which ends no more running jobs than it needs.
- */
-static void check_unreserved(struct check *c, struct now now)
+static void check_pending_jobs(struct check *c, struct now now)
 {
     struct sched *s = c->s;
-    const struct reservations *all = &s->timed_reservations;
-    size_t real = all->count, tried = real;
-    for (size_t i = 0; i < s->leaf_count; i++)
-        for (const struct job_group *g = s->leaves[i]->groups; g; g = g->next) {
-            if (g->reserved_jobs || g->first == s->reservation.entry ||
-                !is_rival(s, c->inv, g, c->e) || tried++ >= SCHED_ESTIMATES_MAX ||
-                !reservation_push_tentative(s, c->inv, g->first, now))
-                continue;
-            struct sched_extension x = { .verdict = EXTENSION_RESERVED,
-                                         .reserved_for = g->first->id };
-            check_reserved(c, &all->list[all->count - 1], &x);
-        }
-    while (all->count > real) {
-        struct reservation b = reservation_pop_tentative(s);
-        placement_done(&b.place);
-    }
-}
-
-static struct sched_extension find_obstacle(struct sched *s, const struct inventory *inv,
-                                            const struct sched_job *job, bool automatic,
-                                            struct now now)
-{
-    const struct entry *e = running_entry(s, job->id);
-    struct check c = { .s = s,
-                       .inv = inv,
-                       .e = e,
-                       .user = query_window_user(e->group->query),
-                       .ends_us = expected_end_us(inv, e),
-                       .spent_us = job->spent_us,
-                       .result.max_limit_us = job->limit_us > 0 ? job->limit_us : INT64_MAX };
-    if (c.result.max_limit_us <= e->limit_us)
-        return c.result;
-    node_refresh(s, inv);
-    bool passes_own = automatic && !another_user_waits(s, inv, e);
-    struct window_user booked;
-    if (booking_user_of_job(s, e, &booked))
-        c.user = &booked;
-    check_limits(&c, job);
-    for (size_t i = 0; i < s->windows.count; i++)
-        check_window(&c, &s->windows.list[i]);
     for (size_t i = 0; i < s->timed_reservations.count; i++) {
         const struct reservation *b = &s->timed_reservations.list[i];
         struct sched_extension x = { .verdict = EXTENSION_RESERVED, .reserved_for = b->entry->id };
-        if (!passes_own || !has_same_owner(b->entry, e))
-            check_reserved(&c, b, &x);
+        check_reserved(c, b, &x);
     }
-    if (s->reservation.entry && !(passes_own && has_same_owner(s->reservation.entry, e)))
-        check_untimed(&c, now);
-    untimed_reservation_refresh(s, inv);
+    if (s->reservation.entry)
+        check_untimed(c, now);
+    untimed_reservation_refresh(s, c->inv);
     on_timeline_changed(s);
-    for (size_t i = 0; e->group->counter_count && i < s->leaf_count; i++)
+    for (size_t i = 0; c->e->group->counter_count && i < s->leaf_count; i++)
         for (const struct job_group *g = s->leaves[i]->groups; g; g = g->next)
-            if (g->first && !(passes_own && has_same_owner(g->first, e)))
-                check_awaited(&c, g->first, now);
-    if (automatic && !passes_own && c.result.max_limit_us > e->limit_us)
-        check_unreserved(&c, now);
-    return c.result;
+            if (g->first)
+                check_awaited(c, g->first, now);
 }
 
 /* ---- public interface ---- */
@@ -388,29 +294,29 @@ static struct sched_extension find_obstacle(struct sched *s, const struct invent
 struct sched_extension sched_extension_check(struct sched *s, const struct inventory *inv,
                                              const struct sched_job *job, struct now now)
 {
-    return find_obstacle(s, inv, job, false, now);
-}
-
-int64_t sched_extension_lead_us(int64_t default_us)
-{
-    return MIN_OF(default_us / 2, CLOCK_HOUR);
-}
-
-struct sched_extension sched_extension_step(struct sched *s, const struct inventory *inv,
-                                            const struct sched_job *job, int64_t max_us,
-                                            struct now now)
-{
-    struct sched_job longer = *job;
-    int64_t step_us = MIN_OF(job->limit_us - job->extended_us, STEP_US);
-    max_us = MAX_OF(max_us ? max_us : JOB_TIME_LIMIT_MAX, job->limit_us);
-    longer.limit_us = MIN_OF(job->limit_us + step_us, max_us);
-    struct sched_extension x = find_obstacle(s, inv, &longer, true, now);
-    if (x.verdict != EXTENSION_FITS) { /* some obstacles recede with the clock: no tiny steps */
-        int64_t unit_us = MAX_OF(step_us / 24, CLOCK_SECOND);
-        x.max_limit_us =
-            job->limit_us + MAX_OF(x.max_limit_us - job->limit_us, 0) / unit_us * unit_us;
-    }
-    return x;
+    const struct entry *e = running_entry(s, job->id);
+    struct check c = { .s = s,
+                       .inv = inv,
+                       .e = e,
+                       .user = query_window_user(e->group->query),
+                       .present_us = e->soft_time ? e->nominal_us : e->limit_us,
+                       .ends_us = e->soft_time ? entry_nominal_ends_us(e) : expected_end_us(inv, e),
+                       .spent_us = job->spent_us,
+                       .result.max_limit_us = job->limit_us > 0 ? job->limit_us : INT64_MAX };
+    if (c.result.max_limit_us <= c.present_us)
+        return c.result;
+    node_refresh(s, inv);
+    struct window_user booked;
+    if (booking_user_of_job(s, e, &booked))
+        c.user = &booked;
+    check_limits(&c, job);
+    for (size_t i = 0; i < s->windows.count; i++)
+        check_window(&c, &s->windows.list[i]);
+    c.present_us = e->limit_us; /* pending jobs rely on nothing shorter */
+    c.ends_us = expected_end_us(inv, e);
+    if (c.result.max_limit_us > e->limit_us)
+        check_pending_jobs(&c, now);
+    return c.result;
 }
 
 void sched_change_time_limit(struct sched *s, const struct sched_job *job)
@@ -427,4 +333,6 @@ void sched_change_time_limit(struct sched *s, const struct sched_job *job)
     on_timeline_changed(s);
     sched_set_time_limit(s, job->id, job->limit_us);
     entry_set_lengths(e, &job->facts);
+    spare_demand_record(s, job, e->group->query->long_job);
+    spare_demand_record_start(s, job->id);
 }

@@ -7,6 +7,9 @@
  * what remains of it makes the job a long one (job_is_longer), the limits on long jobs must have room for it. It must not move
  * the time by which a limit that several users share has room for a pending job.
  *
+ * A job without --time is sure only of its nominal length. A limit of its own beyond that is checked
+ * against the time windows and the limits, even if it is shorter than the present one.
+ *
  *     struct sched_extension x = sched_extension_check(s, inv, &job, now);
  *     if (x.verdict == EXTENSION_FITS)
  *         sched_change_time_limit(s, &job);
@@ -32,7 +35,7 @@ enum sched_extension_verdict {
 /* The obstacle that the job would reach first. */
 struct sched_extension {
     enum sched_extension_verdict verdict;
-    int64_t max_limit_us;  /* the longest possible limit; never below the present one */
+    int64_t max_limit_us;  /* the longest possible limit; never below what it is sure of */
     int64_t from_us;       /* when the resources are needed; 0: unknown, or EXTENSION_LIMIT */
     bool node;             /* they are CPUs or RAM */
     uint32_t ordinal;      /* otherwise, the GPU */
@@ -41,23 +44,9 @@ struct sched_extension {
     struct reason_clause limit;        /* EXTENSION_LIMIT */
 };
 
-/* Judges by the reservations of the last cycle. A shorter limit always fits. */
+/* Judges by the reservations of the last cycle. */
 struct sched_extension sched_extension_check(struct sched *s, const struct inventory *inv,
                                              const struct sched_job *job, struct now now);
-
-/* How long before a default limit ends, or sends its --signal, the next step is due. */
-int64_t sched_extension_lead_us(int64_t default_us);
-
-/*
- * The next automatic step for a job with a default limit: six hours, or its default if that is less.
- * `job` has its present limit_us and extended_us, and its run time in spent_us. `max_us` is the
- * longest limit that it may have; 0: any. The new limit is max_limit_us, which is the present one if
- * no step is possible. The rules are those above, but the owner's pending jobs are no obstacle
- * unless another user's job waits behind them, and other users' jobs need no reservation to be one.
- */
-struct sched_extension sched_extension_step(struct sched *s, const struct inventory *inv,
-                                            const struct sched_job *job, int64_t max_us,
-                                            struct now now);
 
 /*
  * Sets the limit, and counts the job against the limits that apply to one of that length. The

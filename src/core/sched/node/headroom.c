@@ -96,6 +96,7 @@ void headroom_shrink(const struct sched *s, const struct entry *e, const struct 
     uint64_t *defaults[] = { &need->cpu_ppm, &need->mem_ppm };
     const uint64_t floors[] = { least->cpu_ppm, least->mem_ppm };
     bool is_long = g->counter_count && g->counters[g->counter_count - 1]->headroom;
+    is_long = is_long || e->soft_time; /* it may become one */
     for (int of = 0; h->contended && h->gpus && of < NODE_RESOURCES; of++) {
         uint64_t used = is_long ? h->first.surplus.ppm[of] : 0;
         for (const struct entry *other = s->runs; other; other = other->right)

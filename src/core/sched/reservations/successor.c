@@ -87,3 +87,44 @@ struct entry *reservation_successor(struct sched *s, const struct inventory *inv
     }
     return best;
 }
+
+bool placements_share_gpu(const struct placement *a, const struct placement *b)
+{
+    for (size_t i = 0; i < a->count; i++)
+        for (size_t k = 0; k < b->count; k++)
+            if (a->items[i].ordinal == b->items[k].ordinal)
+                return true;
+    return false;
+}
+
+/* gets_same covers only the time windows and the earlier reservations. */
+static bool delays_later_reservation(struct sched *s, size_t at, const struct entry *e)
+{
+    const struct reservations *all = &s->timed_reservations;
+    const struct reservation *b = &all->list[at];
+    int64_t until_us = later(b->from_us, e->limit_us);
+    for (const struct reservation *next = b + 1; next < all->list + all->count; next++) {
+        bool overlaps = next->from_us < until_us && next->until_us > b->until_us;
+        if (next->entry != e && overlaps && placements_share_gpu(&next->place, &b->place))
+            return true;
+    }
+    for (size_t i = 0; s->reservation.entry && i < s->reservation.count; i++)
+        for (size_t k = 0; k < b->place.count; k++)
+            if (s->reservation.ordinals[i] == b->place.items[k].ordinal)
+                return true;
+    struct node_need need = node_need_for_placement(s, e->group->query, &b->place);
+    struct node_view others = { .without = at, .first = SIZE_MAX, .with_untimed = true };
+    return !node_fits_from(s, &need, others, b->from_us, e->limit_us);
+}
+
+struct entry *reservation_timed_successor(struct sched *s, const struct inventory *inv, size_t at,
+                                          struct now now)
+{
+    struct entry *holder = s->timed_reservations.list[at].entry;
+    struct entry *e = reservation_successor(s, inv, holder, INT64_MAX, now);
+    if (e->limit_us <= holder->limit_us)
+        return e;
+    bool takes_it = holder != s->claim && !delays_later_reservation(s, at, e) &&
+                    gets_same(s, inv, holder, e, now);
+    return takes_it ? e : reservation_successor(s, inv, holder, holder->limit_us, now);
+}

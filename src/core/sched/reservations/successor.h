@@ -2,7 +2,8 @@
  * successor.h - the job that takes over a reservation. Private to core/sched.
  *
  * A reservation protects an allocation, not a place in line. It goes to the highest-priority job
- * that would get the same allocation, however it requests it, for no longer a time. A job that is
+ * that would get the same allocation, however it requests it. That job may have a longer time limit
+ * if it then delays no other reservation or time window. A job that is
  * ahead only by shortest_first does not take it, nor another user's that was put first of all.
  */
 #ifndef DIVVY_CORE_SCHED_RESERVATIONS_SUCCESSOR_H
@@ -13,5 +14,10 @@
 /* `holder` has a timed or the untimed reservation. Returns it if it has no successor. */
 struct entry *reservation_successor(struct sched *s, const struct inventory *inv,
                                     struct entry *holder, int64_t limit_us, struct now now);
+/* The successor, of any time limit, for the timed reservation at that index. */
+struct entry *reservation_timed_successor(struct sched *s, const struct inventory *inv, size_t at,
+                                          struct now now);
+
+bool placements_share_gpu(const struct placement *a, const struct placement *b);
 
 #endif

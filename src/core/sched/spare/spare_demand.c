@@ -114,19 +114,50 @@ static bool is_promised(const struct sched *s)
     return false;
 }
 
+/* When the latest job in overtime started; INT64_MIN: none runs. */
+static int64_t last_overtime_start_us(const struct sched *s)
+{
+    int64_t since_us = INT64_MIN;
+    for (const struct entry *e = s->runs; e; e = e->right)
+        if (e->soft_time && e->group->query->long_job)
+            since_us = MAX_OF(since_us, e->run->since_us);
+    return since_us;
+}
+
+static bool first_was_passed(const struct sched *s, struct now now)
+{
+    const struct entry *first = entries_get(&s->entries, s->all_long_jobs.counter.first_job);
+    if (!first || first->state != ENTRY_PENDING || now.boot_us - first->submit_us < WINDOW_US)
+        return false;
+    return last_overtime_start_us(s) > first->submit_us;
+}
+
+static enum sched_spare_rule choose_rule(struct sched *s, const struct inventory *inv,
+                                         uint64_t gpus, struct now now)
+{
+    const struct sched_spare *sum = &s->spare.state;
+    bool by_demand = s->policy.long_jobs.spare_auto;
+    if (by_demand && gpus <= 1)
+        return SPARE_SINGLE_GPU;
+    if (by_demand) {
+        count_jobs(s, inv, now);
+        if (sum->short_jobs <= SHORT_PER_LONG * sum->long_jobs)
+            return SPARE_UNWANTED;
+    }
+    if (first_was_passed(s, now))
+        return SPARE_PASSED;
+    if (is_promised(s))
+        return SPARE_PROMISED;
+    return by_demand ? SPARE_WANTED : SPARE_FIXED;
+}
+
 void spare_demand_update(struct sched *s, const struct inventory *inv, uint64_t gpus,
                          struct now now)
 {
     struct spare_demand *d = &s->spare;
-    if (d->state.rule == SPARE_UNWANTED)
+    if (d->state.rule == SPARE_UNWANTED || d->state.rule == SPARE_PASSED)
         d->promised_serial = s->timed_reservations.last_serial;
-    d->state = (struct sched_spare){ .rule = gpus > 1 ? SPARE_ALWAYS : SPARE_SINGLE_GPU };
+    d->state = (struct sched_spare){ .short_jobs = 0 };
     d->expires_us = INT64_MAX;
-    if (gpus <= 1 || gpus > SPARE_AUTO_GPUS_MAX)
-        return;
-    count_jobs(s, inv, now);
-    if (d->state.short_jobs <= SHORT_PER_LONG * d->state.long_jobs)
-        d->state.rule = SPARE_UNWANTED;
-    else
-        d->state.rule = is_promised(s) ? SPARE_PROMISED : SPARE_WANTED;
+    d->state.rule = choose_rule(s, inv, gpus, now);
 }

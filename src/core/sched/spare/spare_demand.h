@@ -1,13 +1,16 @@
 /*
  * spare_demand.h - whether short jobs want the spare GPU (spare_gpus: auto). Private to core/sched.
  *
- * An idle GPU is a quarter or more of a server with up to SPARE_AUTO_GPUS_MAX. There it is kept
- * only while the short jobs of the last week are more than twice as many as the long jobs that wait,
- * or were submitted in that week and have started. A single GPU has no spare, and a larger server
- * always has one.
+ * The spare is kept only while the short jobs of the last week are more than twice as many as the
+ * long jobs that wait, or were submitted in that week and have started. A single GPU has no spare.
+ * A job without --time counts as short until it has run for its nominal length.
  *
  * A short job counts only if it fits on a GPU that has no long job. While a user without a running
  * long job waits with one, the short jobs of the users who run one do not count.
+ *
+ * Jobs without --time become long without waiting for the limit on long jobs, so they could keep it
+ * full for ever. Any spare, also a numbered one, is therefore given up for a long job that has waited
+ * for a week while one of them passed it.
  *
  * The spare does not return until the long jobs that have a reservation by then have started.
  *
@@ -19,12 +22,10 @@
 
 #include "core/sched/sched.h"
 
-#define SPARE_AUTO_GPUS_MAX 4
-
 struct spare_demand {
     struct recent_job *recent; /* owned; SCHED_RECENT_JOBS of them, or NULL */
     struct sched_spare state;
-    uint64_t promised_serial; /* the last reservation that was made while it was not wanted */
+    uint64_t promised_serial; /* the last reservation that was made while it was given up */
     int64_t expires_us;       /* when the oldest job that was counted leaves the week */
 };
 

@@ -295,6 +295,7 @@ static void a_large_long_job_keeps_its_place(void **state)
 {
     (void)state;
     begin_auto(0, 5);
+    ran_short_jobs(13, CAROL, ask_gpus(1));
     for (uint64_t id = 1; id <= 5; id++)
         submit(id, ALICE, 2 * CLOCK_DAY, ask_gpus(id < 5 ? 1 : 2));
     pass(CLOCK_DAY);

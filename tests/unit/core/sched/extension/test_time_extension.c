@@ -198,68 +198,6 @@ static void only_the_remaining_time_makes_a_job_long(void **state)
     (void)assert_at_most(2, 44 * HOUR, EXTENSION_LIMIT);
 }
 
-static int64_t step(uint64_t id, int64_t max_us)
-{
-    return sched_extension_step(queue, &inv, &jobs[id], max_us, now).max_limit_us;
-}
-
-static void a_step_passes_the_owners_jobs_unless_another_user_waits_behind_them(void **state)
-{
-    (void)state;
-    begin(1);
-    submit(1, ask_gpus(1), 24 * HOUR);
-    assert_int_equal(step(1, 26 * HOUR), 26 * HOUR);
-    assert_int_equal(step(1, HOUR), 24 * HOUR);
-    submit(2, ask_gpus(1), HOUR);
-    assert_int_equal(step(1, 0), 30 * HOUR);
-    owner++;
-    submit(3, ask_slices("1g.10gb", 1), HOUR);
-    assert_int_equal(why(2).why, WHY_RESERVED);
-    assert_int_equal(step(1, 0), 24 * HOUR);
-}
-
-static void a_step_ends_before_another_users_reservation(void **state)
-{
-    (void)state;
-    begin(2);
-    submit(1, ask_gpus(1), 24 * HOUR);
-    submit(2, ask_gpus(1), 26 * HOUR + CLOCK_MINUTE);
-    owner++;
-    submit(3, ask_gpus(2), HOUR);
-    assert_int_equal(step(1, 0), 26 * HOUR);
-}
-
-static void one_job_yields_to_a_user_who_waits_behind_a_distant_reservation(void **state)
-{
-    (void)state;
-    begin(3);
-    submit(1, ask_gpus(1), 168 * HOUR);
-    submit(2, ask_gpus(1), 24 * HOUR);
-    submit(3, ask_gpus(1), 25 * HOUR);
-    owner++;
-    submit(4, ask_gpus(3), HOUR);
-    assert_int_equal(step(2, 0), 30 * HOUR);
-    submit(5, ask_gpus(1), 4 * HOUR);
-    submit(6, ask_gpus(1), 4 * HOUR);
-    assert_int_equal(step(2, 0), 24 * HOUR);
-    assert_int_equal(step(3, 0), 31 * HOUR);
-}
-
-static void a_step_yields_to_a_user_who_waits_for_cpus_behind_the_owner(void **state)
-{
-    (void)state;
-    struct sched_policy policy = SCHED_POLICY_DEFAULT;
-    policy.node.cpu_milli = 8000;
-    begin_with(&policy, 1);
-    cpu_milli = 8000;
-    submit(1, ask_gpus(1), 24 * HOUR);
-    submit(2, ask_gpus(1), 24 * HOUR);
-    assert_int_equal(step(1, 0), 30 * HOUR);
-    owner++;
-    submit(3, (struct request){ .count = 1 }, HOUR);
-    assert_int_equal(step(1, 0), 24 * HOUR);
-}
-
 #define TEST(name) cmocka_unit_test_teardown(name, end_server)
 
 int main(void)
@@ -270,10 +208,6 @@ int main(void)
         TEST(only_one_of_two_shares_may_stay_beside_a_reservation),
         TEST(reserved_cpus_count),
         TEST(only_the_remaining_time_makes_a_job_long),
-        TEST(a_step_passes_the_owners_jobs_unless_another_user_waits_behind_them),
-        TEST(a_step_ends_before_another_users_reservation),
-        TEST(one_job_yields_to_a_user_who_waits_behind_a_distant_reservation),
-        TEST(a_step_yields_to_a_user_who_waits_for_cpus_behind_the_owner),
         TEST(maintenance_counts_only_on_its_gpu),
         TEST(an_untimed_reservation_allows_what_it_allows_backfill),
         TEST(an_extended_job_counts_as_a_long_one),

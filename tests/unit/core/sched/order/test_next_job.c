@@ -132,8 +132,7 @@ static void it_keeps_a_reservation_that_it_has(void **state)
     submit(2, ALICE, 2 * HOUR, 1);
     submit(3, BOB, 4 * HOUR, 1);
     put_first(2, BY_OWNER);
-    run_all();
-    assert_starts(1, 2, 3);
+    assert_int_equal(why(2).why, WHY_RESERVED);
 }
 
 static void an_operators_choice_follows_only_the_reserved_start(void **state)

@@ -1,0 +1,67 @@
+#include "core/sched/extension/default_time.h"
+
+#include "base/macros.h"
+#include "core/sched/internal.h"
+#include "core/sched/reservations/successor.h"
+
+/* A job's time limit counts from the start of its command, shortly after that of its entry. */
+#define START_DELAY_MAX_US CLOCK_MINUTE
+
+/* 0 is unlimited. */
+static int64_t shorter(int64_t a_us, int64_t b_us)
+{
+    return a_us > 0 && b_us > 0 ? MIN_OF(a_us, b_us) : MAX_OF(a_us, b_us);
+}
+
+void sched_apply_default_time(struct sched *s, struct job_attrs *job, int64_t default_us,
+                              int64_t max_us)
+{
+    struct account *a = map_get_name(&s->accounts_by_name, job->account);
+    struct sched_qos *c = sched_qos_find(s, job->qos && *job->qos ? job->qos : QOS_DEFAULT);
+    uint32_t count;
+    auto_free struct limit_counter **counters =
+        limit_counters_find(s, a, c, &(struct sched_job){ .facts = *job }, &count);
+    for (uint32_t i = 0; i < count; i++)
+        max_us = shorter(max_us, counters[i]->limits->time_us);
+    job->limit_us = max_us;
+    job->nominal_us = shorter(default_us, max_us);
+    job->soft_time = job->nominal_us > 0;
+}
+
+/* True if the explained job starts no sooner than `e` leaves `p` at `ends_us`. */
+static bool waits_for(const struct sched_explanation *x, const struct entry *e,
+                      const struct placement *p, int64_t ends_us)
+{
+    int64_t start_us = x->expected_boot_us ? x->expected_boot_us : x->limit_frees_us;
+    start_us = start_us ? start_us : x->earliest_boot_us;
+    if (!e->soft_time || ends_us == INT64_MAX || ends_us > start_us)
+        return false;
+    return start_us - ends_us <= START_DELAY_MAX_US ||
+           (x->expected_placement && placements_share_gpu(p, x->expected_placement));
+}
+
+static const struct entry *find_in(const struct sched_explanation *x,
+                                   const struct reservation *list, size_t count)
+{
+    for (const struct reservation *b = list; b < list + count; b++)
+        if (waits_for(x, b->entry, &b->place, b->until_us))
+            return b->entry;
+    return NULL;
+}
+
+static const struct entry *find_awaited(const struct sched *s, const struct sched_explanation *x)
+{
+    for (const struct entry *e = s->runs; e; e = e->right)
+        if (waits_for(x, e, &e->run->place, entry_ends_us(e)))
+            return e;
+    const struct entry *e = find_in(x, s->timed_reservations.list, s->timed_reservations.count);
+    return e ? e : find_in(x, s->estimates.list, s->estimates.count);
+}
+
+void default_time_explain(const struct sched *s, struct sched_explanation *x)
+{
+    const struct entry *e = x->reason.count ? find_awaited(s, x) : NULL;
+    if (e)
+        reason_add(&x->reason,
+                   &(struct reason_clause){ .code = REASON_MAY_END_SOONER, .job = e->id });
+}

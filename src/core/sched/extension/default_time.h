@@ -1,0 +1,28 @@
+/*
+ * default_time.h - the two lengths of a job without --time, under soft_defaults.
+ *
+ * Its time limit is the longest that it could have requested. Reservations, backfill and start
+ * estimates rely on that limit, so the job delays nobody by running long. Its nominal length
+ * (job_nominal_us) is default_time, so it is admitted and starts as a short job.
+ *
+ * Once it has run for its nominal length, the caller passes it to sched_change_time_limit with that
+ * run time in spent_us. It then counts against the limits on long jobs, even where they are full.
+ *
+ *     sched_apply_default_time(s, &job, CLOCK_DAY, 7 * CLOCK_DAY);
+ */
+#ifndef DIVVY_CORE_SCHED_EXTENSION_DEFAULT_TIME_H
+#define DIVVY_CORE_SCHED_EXTENSION_DEFAULT_TIME_H
+
+#include "core/sched/sched.h"
+
+/*
+ * Sets limit_us, nominal_us and soft_time. `max_us` is lowered to the time limits of the job's
+ * account and QOS. Either argument may be 0, for none.
+ */
+void sched_apply_default_time(struct sched *s, struct job_attrs *job, int64_t default_us,
+                              int64_t max_us);
+
+/* Adds a clause to an explanation whose start time assumes that such a job runs to its limit. */
+void default_time_explain(const struct sched *s, struct sched_explanation *x);
+
+#endif
