@@ -214,6 +214,8 @@ static void add_slurm_env(struct daemon *d, const struct job *j, const struct jo
     }
     if (j->attempt->number > 1) /* scripts test whether it is set */
         add_number(t, "SLURM_RESTART_COUNT", j->attempt->number - 1);
+    if (s->job.append) /* the default for srun's files */
+        add_env(t, "SLURM_OPEN_MODE", "a");
     add_slurm_gpu_env(&j->attempt->place, t);
     add_slurm_cpu_env(d, s, t);
     if (j->waits && j->waits->array.count)

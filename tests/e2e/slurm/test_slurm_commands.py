@@ -470,6 +470,17 @@ def test_a_job_puts_itself_back_and_learns_that_it_worked(slurm, divvy, box):
     assert [line for line in lines if not line.startswith("divvy: ")] == ["asked 0", "again"]
 
 
+@pytest.mark.slow
+def test_srun_keeps_the_output_of_a_requeued_job_that_appends(slurm, divvy, box):
+    """submitit gives --open-mode only to sbatch."""
+    (box.folder / "job.sh").write_text(
+        "#!/bin/bash\nsrun -o kept echo run\nsrun --open-mode=truncate -o last echo run\n"
+        "[ -n \"$SLURM_RESTART_COUNT\" ] || scontrol requeue $SLURM_JOB_ID\n")
+    assert divvy.wait(submitted(slurm, "--open-mode=append job.sh"))["state"] == "completed"
+    assert (box.folder / "kept").read_text() == "run\nrun\n"
+    assert (box.folder / "last").read_text() == "run\n"
+
+
 def test_what_nextflow_asks(slurm, divvy, box):
     (box.folder / ".command.run").write_text(
         "#!/bin/bash\n#SBATCH -J nf-align_(1)\n#SBATCH -o .command.log\n#SBATCH --no-requeue\n"

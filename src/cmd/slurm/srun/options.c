@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <getopt.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/cleanup.h"
@@ -263,6 +264,11 @@ static int take_gpus(const struct option *o, const char *value, struct srun_opti
     return 0;
 }
 
+static bool is_append_mode(const char *mode)
+{
+    return mode && (mode[0] == 'a' || mode[0] == 'A');
+}
+
 static int take(const struct option *o, const char *value, struct srun_options *w, struct err *e)
 {
     switch (o->val) {
@@ -283,7 +289,7 @@ static int take(const struct option *o, const char *value, struct srun_options *
         w->exported = value;
         return 0;
     case OPEN_MODE:
-        w->append = value[0] == 'a' || value[0] == 'A';
+        w->append = is_append_mode(value);
         return 0;
     case NODES:
         return strcmp(value, "1") == 0 || strcmp(value, "1-1") == 0
@@ -346,7 +352,8 @@ void srun_options_done(struct srun_options *w)
 int srun_options_parse(int argc, char **argv, struct srun_options *ret, struct err *e)
 {
     int r = 0;
-    *ret = (struct srun_options){ .left_out = TEXT_INIT };
+    *ret = (struct srun_options){ .left_out = TEXT_INIT,
+                                  .append = is_append_mode(getenv("SLURM_OPEN_MODE")) };
     optind = 0; /* reset getopt, for repeated calls in tests */
     opterr = 0;
     while (r == 0) {

@@ -20,7 +20,7 @@ struct srun_options {
     const char *output, *error; /* filename patterns; NULL: inherited from srun */
     const char *input, *cwd;    /* NULL: inherited from srun */
     const char *exported;       /* --export; NULL: all */
-    bool append;                /* --open-mode=append */
+    bool append;                /* --open-mode=append, or SLURM_OPEN_MODE */
     bool overlap;               /* may use a slice that already runs a step */
     bool kill_on_bad_exit;      /* a failing task terminates the others */
     bool label;                 /* prefix each line with the task number */
