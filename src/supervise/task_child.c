@@ -13,6 +13,7 @@
 #include <sys/ioctl.h>
 #include <sys/prctl.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <sys/syscall.h>
 
 #include "base/cleanup.h"
@@ -224,6 +225,27 @@ static int create_output(const char *path, int flags, struct err *e)
     return classify(r);
 }
 
+/* A file system without a size, as many FUSE ones are, is never full. */
+static bool is_disk_full(int fd)
+{
+    struct stat st;
+    struct statvfs fs;
+    if (fstat(fd, &st) < 0 || !S_ISREG(st.st_mode))
+        return false;
+    if (fstatvfs(fd, &fs) < 0 || !fs.f_blocks)
+        return false;
+    return (geteuid() == 0 ? fs.f_bfree : fs.f_bavail) == 0;
+}
+
+/*
+ * A full disk usually still takes an empty file, and the job would fail at its first line of output.
+ * A job without a GPU runs anyway, since it may be the one that frees space or sends a notification.
+ */
+static bool waits_for_space(const struct jobdir_spec *s, int fd)
+{
+    return s->may_wait && s->job.request.kind != REQUEST_NOTHING && is_disk_full(fd);
+}
+
 /* Runs as the user. Does not follow a symlink or block on a device. */
 static int open_output(const struct child *c, const char *output, int *ret_fd, struct err *e)
 {
@@ -244,6 +266,8 @@ static int open_output(const struct child *c, const char *output, int *ret_fd, s
     /* clears O_NONBLOCK; a FIFO without a reader failed above */
     (void)fcntl(fd, F_SETFL, O_APPEND);
     *ret_fd = fd;
+    if (waits_for_space(s, fd))
+        return err_set(e, -EAGAIN, "the disk of the output %.170s is full", path);
     return 0;
 }
 

@@ -326,6 +326,25 @@ def test_a_missing_output_directory_is_not_a_missing_permission(site):
 
 
 @pytest.mark.slow
+@pytest.mark.root
+@host.needs("mounts")
+def test_a_gpu_job_waits_for_space_for_its_output(site):
+    divvy, junk = site.divvy, site.home / "junk"
+    harness.run("mount", "-t", "tmpfs", "-o", "size=64k", "none", site.home)
+    try:
+        junk.write_bytes(bytes(64 << 10))
+        job = divvy.submit("--gpus", 1, "--", "echo", "trained", cwd=site.home)
+        assert site.delayed(job)["text"] == f"the disk of the output {site.home}/divvy-{job}.out is full"
+        divvy.run("submit", "--wait", "--gpus", 1, "--", "true", cwd=site.home)
+        assert divvy.wait(divvy.submit("--", "rm", junk, cwd=site.home))["state"] == "completed"
+        site.skip(600)
+        assert divvy.wait(job)["state"] == "completed"
+        assert [path.read_text() for path in site.home.glob(f"divvy-{job}*")] == ["trained\n"]
+    finally:
+        harness.run("umount", "--lazy", site.home)
+
+
+@pytest.mark.slow
 @host.needs("device filter")
 def test_a_job_waits_for_the_devices_of_its_slice(site, machine):
     minors = machine.folder / "root/proc/driver/nvidia-caps/mig-minors"
