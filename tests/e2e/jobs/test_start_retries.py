@@ -21,7 +21,7 @@ class Site:
 
     def __init__(self, box: harness.Box) -> None:
         self.clock = WallClock(box)
-        self.skipped = 0
+        self.advanced = 0
         self.folder = box.folder
         self.home = box.folder / "home"
         self.home.mkdir()
@@ -38,9 +38,9 @@ class Site:
     def mount(self) -> None:
         (self.folder / "away").rename(self.home)
 
-    def skip(self, seconds: int) -> None:
-        self.skipped += seconds
-        self.clock.put_forward(self.skipped)
+    def advance(self, seconds: int) -> None:
+        self.advanced += seconds
+        self.clock.put_forward(self.advanced)
         self.divvy.run("status")  # its timers do not notice
 
     def held(self, *words: object, **more: object) -> int:
@@ -89,7 +89,7 @@ def test_jobs_wait_for_their_directory_and_then_run(site):
     assert cause in divvy.said()
 
     site.mount()
-    site.skip(600)
+    site.advance(600)
     assert [divvy.wait(job)["state"] for job in jobs] == ["completed"] * 3
     assert [(site.home / f"divvy-{job}.out").read_text() for job in jobs] == ["ran\n"] * 3
     assert not site.findings()
@@ -103,7 +103,7 @@ def test_nobodys_queue_is_emptied(site):
     site.divvy.run("release", *jobs)
     harness.until(lambda: "".join(site.findings()).count("10 jobs of") == 2, "doctor names the jobs of both users")
     site.mount()
-    site.skip(600)
+    site.advance(600)
     site.divvy.run("wait", *jobs)
 
 
@@ -118,14 +118,14 @@ def test_a_failed_start_is_not_a_run(site):
     after = divvy.submit("--dependency", f"after:{job}", "--", "true")
     for _ in range(4):
         before = site.delayed(job)["until_wall_us"]
-        site.skip(600)
+        site.advance(600)
         site.delayed(job, after=before)
     assert divvy.show(after)["state"] == "pending"
     assert [one["id"] for one in divvy.json("queue")["jobs"]] == [job, after]  # no notification commands
     assert divvy.said().count("cannot enter") == 1
 
     site.mount()
-    site.skip(600)
+    site.advance(600)
     shown = divvy.wait(job)
     assert (shown["state"], shown["attempt"], shown.get("retried")) == ("completed", 1, None)
     assert output.read_text() == f"{job}.1 first\n"
@@ -138,12 +138,12 @@ def test_a_failed_start_is_not_a_run(site):
 def test_it_fails_after_a_day_despite_a_restart(site):
     job = site.stuck("--", "true")
     first = site.delayed(job)
-    site.skip(DAY - 3600)
+    site.advance(DAY - 3600)
     site.delayed(job, after=first["until_wall_us"] + (DAY - 7200) * 10**6)
     site.divvy.kill()
     site.divvy.start()
     assert site.delayed(job)["from_wall_us"] == first["from_wall_us"]
-    site.skip(3600)
+    site.advance(3600)
     assert site.divvy.wait(job)["state"] == "failed"
     done = site.divvy.run("wait", job, check=False)
     assert done.returncode == 126 and "cannot enter the working directory" in done.stderr
@@ -160,7 +160,7 @@ def test_the_owner_stays_in_control(site):
     harness.until(lambda: not divvy.run("hold", held, check=False).returncode, "it is held between two tries")
     divvy.run("cancel", cancelled)
     site.delayed(late)
-    site.skip(3 * 3600)
+    site.advance(3 * 3600)
     assert [divvy.wait(job)["state"] for job in (cancelled, late)] == ["cancelled"] * 2
     first = site.delayed(released)["from_wall_us"]
     site.delayed(released, after=first + (3 * 3600 + 300) * 10**6)  # minutes from now
@@ -177,12 +177,12 @@ def test_one_start_ends_the_wait_of_its_owners_other_jobs(site):
     site.unmount()
     site.divvy.run("release", old)
     first = site.delayed(old)["from_wall_us"]
-    site.skip(3600)
+    site.advance(3600)
     site.delayed(old, after=first + 3900 * 10**6)  # minutes from now
     site.divvy.run("release", new)
     site.delayed(new)
     site.mount()
-    site.skip(240)
+    site.advance(240)
     assert [site.divvy.wait(job)["state"] for job in (new, old)] == ["completed"] * 2
 
 
@@ -195,7 +195,7 @@ def test_one_start_after_the_repair_clears_the_others(site, remedy):
     site.unmount()
     divvy.run("release", *jobs)
     failed = max(site.delayed(job)["from_wall_us"] for job in jobs)
-    site.skip(3600)
+    site.advance(3600)
     for job in jobs:
         site.delayed(job, after=failed + 3900 * 10**6)  # minutes from now
     assert " ".join(divvy.run("why", first).stdout.split()).count("cannot enter") == 1
@@ -242,7 +242,7 @@ def test_the_end_command_of_a_sweep_waits_too(site):
     assert site.divvy.wait(job)["state"] == "completed"
     site.delayed(job + 1)
     site.mount()
-    site.skip(600)
+    site.advance(600)
     harness.until(done.exists, "the command ran")
 
 
@@ -252,7 +252,7 @@ def test_a_job_that_could_not_start_preempts_nobody(site):
     urgent = site.stuck("--gpus", "2", "--qos", "urgent", "--", "true")
     spare = divvy.submit("--gpus", "2", "--qos", "spare", "--", "sleep", "1000")
     divvy.wait_state(spare, "running")
-    site.skip(600)
+    site.advance(600)
     harness.until(lambda: divvy.show(urgent)["reason_code"] != "start_failed", "its next try is due")
     assert divvy.wait(divvy.submit("--", "true"))["state"] == "completed"  # the scheduler has run since
     assert (divvy.show(spare)["state"], divvy.show(spare)["attempt"]) == ("running", 1)
@@ -270,10 +270,10 @@ def test_tries_leave_one_default_output(site):
     errors.symlink_to("unmounted/errors")
     site.divvy.run("release", job)
     before = site.delayed(job)["until_wall_us"]
-    site.skip(600)
+    site.advance(600)
     site.delayed(job, after=before)
     (site.folder / "unmounted/errors").mkdir(parents=True)
-    site.skip(600)
+    site.advance(600)
     assert site.divvy.wait(job)["state"] == "completed"
     assert os.listdir(site.home) == [f"divvy-{job}.out"]
 
@@ -337,7 +337,7 @@ def test_a_gpu_job_waits_for_space_for_its_output(site):
         assert site.delayed(job)["text"] == f"the disk of the output {site.home}/divvy-{job}.out is full"
         divvy.run("submit", "--wait", "--gpus", 1, "--", "true", cwd=site.home)
         assert divvy.wait(divvy.submit("--", "rm", junk, cwd=site.home))["state"] == "completed"
-        site.skip(600)
+        site.advance(600)
         assert divvy.wait(job)["state"] == "completed"
         assert [path.read_text() for path in site.home.glob(f"divvy-{job}*")] == ["trained\n"]
     finally:
@@ -354,5 +354,5 @@ def test_a_job_waits_for_the_devices_of_its_slice(site, machine):
     job = site.divvy.submit("--slice", "2g.20gb", "--", "true")
     assert "the driver lists no capability" in site.delayed(job)["text"]
     (site.folder / "minors").rename(minors)
-    site.skip(600)
+    site.advance(600)
     assert site.divvy.wait(job)["state"] == "completed"
