@@ -528,6 +528,9 @@ static int add_line(const struct jobdir_spec *s, const char *text, struct err *e
     auto_free char *path = job_output_path(output, s->job_id, 0);
     if (!path)
         return 0;
+    int r = path[0] == '/' ? 0 : enter_dir(s, e); /* the directory may be gone by now */
+    if (r < 0)
+        return r;
     auto_close int fd =
         open(path, O_WRONLY | O_APPEND | O_NOFOLLOW | O_NOCTTY | O_NONBLOCK | O_CLOEXEC);
     if (fd < 0)
@@ -536,11 +539,16 @@ static int add_line(const struct jobdir_spec *s, const char *text, struct err *e
     return file_write_all(fd, line, strlen(line), e);
 }
 
-static int enter_as_user(const struct jobdir_spec *s, int last, struct err *e)
+static int continue_as_user(const struct jobdir_spec *s, int last, struct err *e)
 {
     (void)dup2(last, 3);
     fds_close(4, INT_MAX); /* especially the supervisor's lock */
-    int r = become_user(s, false, e);
+    return become_user(s, false, e);
+}
+
+static int enter_as_user(const struct jobdir_spec *s, int last, struct err *e)
+{
+    int r = continue_as_user(s, last, e);
     return r < 0 ? r : enter_dir(s, e);
 }
 
@@ -601,7 +609,7 @@ void child_find_gpu_oom(const struct jobdir_spec *s, int last)
 void child_write_note(const struct jobdir_spec *s, int last, const char *text)
 {
     struct err e = ERR_INIT;
-    int r = enter_as_user(s, last, &e);
+    int r = continue_as_user(s, last, &e);
     if (r == 0)
         r = add_line(s, text, &e);
     _exit(r < 0);

@@ -197,6 +197,18 @@ def test_a_shutdown_is_explained_once(attempt):  # noqa: F811
     assert len(notices(attempt.output())) == 1 and rules(attempt) == ["shutdown"]
 
 
+def test_a_stop_is_explained_after_the_working_directory_is_gone(attempt):  # noqa: F811
+    scratch = attempt.work / "scratch"
+    scratch.mkdir()
+    scratch.chmod(0o755)
+    attempt.write("sh", "-c", "echo up; exec sleep 1000", job={"cwd": str(scratch)}).start()
+    attempt.says("up")
+    scratch.rmdir()
+    order(attempt, reason="cancel", note="cancelled")
+    attempt.finish()
+    assert attempt.output() == "up\ndivvy: cancelled\n"
+
+
 @pytest.mark.parametrize("client", ["leaves", "never comes"])
 def test_a_missing_client_is_recorded_for_the_log(attempt, client):  # noqa: F811
     path = attached(attempt, "sh", "-c", "echo up >out; exec sleep 1000", pty=True,
