@@ -2537,7 +2537,7 @@ components:
         extended_us: {type: integer, description: "The time that release 0.4 added automatically to this attempt. Absent if none"}
         held_by_restore: {type: boolean, description: "It was held because a backup was restored, and has not been released. Absent for other jobs"}
         soft_mem: {type: boolean, description: "It is running, and `mem_bytes` applies only while the host is short of RAM and the job exceeds `needs_mem_bytes`. Absent for other jobs"}
-        ends_with_booking: {type: boolean, description: "It was submitted without a time limit for a booking, and ends with a booking in which it starts. Absent for other jobs"}
+        ends_with_booking: {type: boolean, description: "It was submitted without a time limit for a booking, and cannot run in overtime. It gets at least the rest of a booking in which it starts. Absent for other jobs"}
         board:
           type: string
           nullable: true

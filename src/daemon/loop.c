@@ -40,6 +40,7 @@
 #include "daemon/maintenance/windows.h"
 #include "daemon/offers/offers.h"
 #include "daemon/users/users.h"
+#include "daemon/queue/overtime.h"
 #include "daemon/queue/queue.h"
 #include "daemon/queue/time_extension.h"
 #include "daemon/queue/time_warnings.h"
@@ -301,6 +302,7 @@ static bool run_round(struct daemon *d)
     if (!stalled) {
         time_extension_tick(d);
         time_warnings_tick(d);
+        overtime_tick(d);
         borrowing_tick(d);
         require_mps_servers(d);
         mode_services_tick(d);

@@ -182,26 +182,27 @@ struct job_attrs {
     int64_t time_warned_us; /* the run time of this attempt's latest time warning; 0: none */
     /* The run times from which a warning lets it be stopped (daemon/queue/overtime.h); 0: none. */
     int64_t window_stop_us, waiting_stop_us;
-    int64_t extended_us;    /* the part of limit_us that divvyd has added in this attempt */
-    int64_t spent_us;       /* the part that had passed when it was set; see job_is_longer */
+    int64_t extended_us; /* the part of limit_us that divvyd has added in this attempt */
+    int64_t spent_us;    /* the part that had passed when it was set; see job_is_longer */
     /* Since when the host has kept it from starting (start_retry.h); 0: it has not. */
     int64_t start_failed_wall_us;
     struct gpu_estimate gpu_estimate;
     enum job_state state;
     enum job_hold hold;
-    bool next_of_all;       /* an operator put it first, so it precedes other users' jobs too */
-    bool notify_only;       /* it runs another job's notification command; only divvyd sets it */
-    bool warns_in_time;     /* that command is a time warning, which no limit may hold back */
-    bool has_params;        /* its spec has `params` */
-    bool attached;          /* started by `divvy run` */
-    bool auto_rerun;        /* --gpu-mem auto: it has used up its rerun on a whole GPU */
-    bool ends_with_booking; /* no --time; its booking counts (daemon/bookings/bookings.h) */
-    bool soft_time;         /* it has no --time, and may run beyond its nominal length */
-    bool soft_mem;          /* in views: mem_bytes applies only while the host is short of RAM */
-    bool may_have_run;      /* it was pending in a restored database, so it appends to its output */
-    bool held_by_restore;   /* its hold is that of daemon/jobs/unknown_result.h */
-    bool fails_fast;        /* its submitter waits for it, so it does not wait for its directory */
-    bool gpu_test;          /* it tests a GPU for `divvy verify`, and is left out of the history */
+    bool next_of_all;        /* an operator put it first, so it precedes other users' jobs too */
+    bool notify_only;        /* it runs another job's notification command; only divvyd sets it */
+    bool warns_in_time;      /* that command is a time warning, which no limit may hold back */
+    bool has_params;         /* its spec has `params` */
+    bool attached;           /* started by `divvy run` */
+    bool auto_rerun;         /* --gpu-mem auto: it has used up its rerun on a whole GPU */
+    bool ends_with_booking;  /* no --time; its booking counts (daemon/bookings/bookings.h) */
+    bool soft_time;          /* it has no --time, and may run beyond its nominal length */
+    bool soft_mem;           /* in views: mem_bytes applies only while the host is short of RAM */
+    bool passed_reservation; /* it yields to that in overtime (daemon/queue/overtime.h) */
+    bool may_have_run;    /* it was pending in a restored database, so it appends to its output */
+    bool held_by_restore; /* its hold is that of daemon/jobs/unknown_result.h */
+    bool fails_fast;      /* its submitter waits for it, so it does not wait for its directory */
+    bool gpu_test;        /* it tests a GPU for `divvy verify`, and is left out of the history */
     bool tenant; /* runs inside the allocation of a benchmark, uncharged; only divvyd sets it */
     /* The service that it belongs to, or "". Only divvyd sets it; no submission can. */
     char service[JOB_SERVICE_MAX + 1];

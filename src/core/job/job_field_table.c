@@ -122,6 +122,7 @@ static const struct job_field table[] = {
     { "time_warned_us", AT(time_warned_us), TEXT_DURATION_MAX_US, STORED },
     { "window_stop_us", AT(window_stop_us), TEXT_DURATION_MAX_US, STORED },
     { "waiting_stop_us", AT(waiting_stop_us), TEXT_DURATION_MAX_US, STORED },
+    { "passed_reservation", AT(passed_reservation), 0, STORED },
     { "nominal_us", AT(nominal_us), TEXT_DURATION_MAX_US, PUBLIC | STORED | SPARSE },
     { "bound_us", AT(bound_us), TEXT_DURATION_MAX_US, PUBLIC | STORED | SPARSE },
     { "extended_us", AT(extended_us), TEXT_DURATION_MAX_US, PUBLIC | STORED | SPARSE },

@@ -203,7 +203,7 @@ static const char *const reasons[REASON_CODES] = {
         CAUSE "it has no --time, and {name=maintenance?maintenance of its GPU has begun|#{job} of "
               "{user} }{name=booking?needs its resources for booking {count}}{name=service?needs "
               "its resources for the service {text}}{name=idle?needs its idle GPU}{name=node?needs "
-              "its CPUs or RAM}{name=reserved?had reserved its GPU after the booking}",
+              "its CPUs or RAM}{name=reserved?had reserved its GPU}",
 
     /* Why a job ended or was requeued. */
     [REASON_RETRIED] = "{max?retry {count} of {max}|retried}",

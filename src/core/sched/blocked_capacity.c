@@ -17,12 +17,22 @@ static size_t span_count(const struct sched *s)
     return s->timed_reservations.count + s->windows.count;
 }
 
+/* Otherwise a job that is too long for the time before a window would keep GPUs idle for days. */
+static bool is_passed(const struct reservation_window *sp, const struct reservation *b)
+{
+    if (!b->after_window || !sp->now || !sp->user)
+        return false;
+    return sp->user->yields && b->from_us >= later(sp->from_us, sp->user->nominal_us);
+}
+
 static const struct reservation *
 reservation_in_window(const struct sched *s, const struct reservation_window *sp, size_t i)
 {
-    if (i >= s->timed_reservations.count)
-        return time_window_kept(s, i - s->timed_reservations.count, sp->user);
-    return i == sp->without || i >= sp->first ? NULL : &s->timed_reservations.list[i];
+    size_t jobs = s->timed_reservations.count;
+    if (i >= jobs)
+        return time_window_kept(s, i - jobs, sp->user, sp->from_us);
+    const struct reservation *b = &s->timed_reservations.list[i];
+    return i == sp->without || i >= sp->first || is_passed(sp, b) ? NULL : b;
 }
 
 static bool is_booking(const struct sched *s, size_t i)
@@ -445,7 +455,7 @@ reserved_capacity_without_end(struct sched *s, const struct inventory *inv, cons
                                      .without = SIZE_MAX,
                                      .first = 0,
                                      .user = &user };
-    user.passes_us = e->limit_us;
+    user.passes_us = e->nominal_us;
     return s->windows.count ? compute_in_scratch(s, inv, &sp) : NULL;
 }
 

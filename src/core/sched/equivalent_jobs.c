@@ -42,21 +42,42 @@ static void query_unlink(struct sched *s, struct fit_query *q)
     s->query_count--;
 }
 
+static bool asks_for(const struct fit_query *q, const struct request *r,
+                     const struct node_need *requested)
+{
+    return request_same(&q->request, r) && node_needs_equal(&q->requested, requested);
+}
+
+static bool has_length(const struct fit_query *q, const struct window_user *user)
+{
+    return q->user.nominal_us == user->nominal_us && q->user.yields == user->yields;
+}
+
+/* No service lacks a name, so it holds no window. */
+static struct window_user window_user_of(const struct sched_job *job)
+{
+    int64_t nominal_us = job->nominal_us == job->limit_us ? 0 : job->nominal_us;
+    return (struct window_user){ .holder.kind = WINDOW_SERVICE,
+                                 .nominal_us = nominal_us,
+                                 .yields = job_has_overtime(&job->facts) };
+}
+
 static struct fit_query *query_get(struct sched *s, const struct request *r,
                                    const struct node_need *requested, bool long_job,
-                                   struct replica *take_replica)
+                                   const struct window_user *user, struct replica *take_replica)
 {
-    uint64_t hash = query_hash(r, requested);
+    uint64_t hash = query_hash(r, requested) ^ (uint64_t)user->nominal_us;
     struct fit_query *first = map_get(&s->queries_by_hash, hash);
     for (struct fit_query *q = first; q && !take_replica; q = q->same_hash)
-        if (!q->replica && q->long_job == long_job && request_same(&q->request, r) &&
-            node_needs_equal(&q->requested, requested))
+        if (!q->replica && q->long_job == long_job && has_length(q, user) &&
+            asks_for(q, r, requested))
             return q;
     struct fit_query *q = mem_new(sizeof *q);
     q->request = *r;
     q->requested = *requested;
     q->long_job = long_job;
     q->replica = take_replica;
+    q->user = *user;
     q->hash = hash;
     query_link(s, q, first);
     return q;
@@ -99,7 +120,8 @@ struct job_group *job_group_get(struct sched *s, struct fairshare_leaf *l,
     struct node_need requested = node_need_requested(s, job);
     bool long_job = long_jobs_counts(s, &s->all_long_jobs, c, job);
     struct request request = job_group_request(s, job);
-    struct fit_query *q = query_get(s, &request, &requested, long_job, replica_new(job));
+    const struct window_user user = window_user_of(job);
+    struct fit_query *q = query_get(s, &request, &requested, long_job, &user, replica_new(job));
     bool per_user = long_job && s->policy.long_jobs.spare_auto; /* see spare_demand.h */
     bool may_reorder = job->next_of_all || l->account->inside == ACCOUNT_POLICY_USERS;
     int64_t next_wall_us = may_reorder ? job->next_wall_us : 0;

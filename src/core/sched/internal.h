@@ -101,11 +101,14 @@ struct fit_query {
     bool long_job;           /* its jobs count against all_long_jobs, which restricts their GPUs */
     struct replica *replica; /* owned; NULL unless it is the query of a service's job */
     struct recurring_cache recurring;
+    struct window_user user; /* if its jobs have a nominal length below their time limit */
 };
 
 static inline const struct window_user *query_window_user(const struct fit_query *q)
 {
-    return q->replica ? &q->replica->user : NULL;
+    if (q->replica)
+        return &q->replica->user;
+    return q->user.nominal_us ? &q->user : NULL;
 }
 
 /* The fields that a cycle reads come first, so most groups cost one cache line. */

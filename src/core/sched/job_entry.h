@@ -17,6 +17,7 @@
 #include "core/sched/node/dominant_share.h"
 #include "core/sched/node/ram_growth.h"
 #include "core/sched/node_resources.h"
+#include "core/sched/overtime/overtime.h"
 
 enum entry_state { ENTRY_PENDING = 0, ENTRY_HELD, ENTRY_RUNNING };
 
@@ -31,7 +32,8 @@ struct running_job {
     struct sched_amount granted; /* upper bounds of its defaults in `need`; 0: none */
     struct ram_growth ram;       /* included in `need` */
     struct node_share surplus;   /* see headroom.h */
-    bool leaving;                /* is being stopped */
+    struct sched_overtime overtime;
+    bool leaving; /* is being stopped */
 };
 
 struct entry {

@@ -337,13 +337,15 @@ static struct slot slot_at(const struct sched *s, size_t i)
 }
 
 /* A booking also counts for its own jobs. */
-static bool is_in_view(const struct sched *s, const struct node_view *v, size_t i)
+static bool is_in_view(const struct sched *s, const struct node_view *v, size_t i, int64_t from_us)
 {
     size_t jobs = s->timed_reservations.count + s->planned_count;
     if (i < jobs)
         return i != v->without && i < v->first;
-    return s->windows.list[i - jobs].holder.kind == WINDOW_BOOKING ||
-           time_window_kept(s, i - jobs, v->user);
+    const struct time_window *w = &s->windows.list[i - jobs];
+    if (w->holder.kind == WINDOW_BOOKING)
+        return !time_window_is_later(w, v->user, from_us);
+    return time_window_kept(s, i - jobs, v->user, from_us);
 }
 
 /* The sweep over the reservations in that period. It begins at the period's start. */
@@ -354,7 +356,7 @@ static struct span_sweep sweep_slots(const struct sched *s, const struct node_vi
     span_sweep_add(&sweep, 0, from_us, from_us);
     for (size_t i = 0; i < slot_count(s); i++) {
         struct slot slot = slot_at(s, i);
-        if (overlap(from_us, until_us, slot.from_us, slot.until_us) && is_in_view(s, v, i))
+        if (overlap(from_us, until_us, slot.from_us, slot.until_us) && is_in_view(s, v, i, from_us))
             span_sweep_add(&sweep, i, slot.from_us > from_us ? slot.from_us : from_us,
                            slot.until_us);
     }

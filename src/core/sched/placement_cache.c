@@ -39,6 +39,11 @@ enum place_verdict fit_query_place(struct sched *s, const struct inventory *inv,
                                    struct sched_decision *ret)
 {
     struct place_rules rules = replica_rules(s, inv, q, with_bans, now);
+    if (starting && q->user.nominal_us && s->windows.count) { /* best where no window stops it */
+        rules.reserved = reserved_capacity_at_level(s, inv, level, now);
+        if (balance_place(s, inv, starting, &rules, &ret->place, &ret->plan) == PLACE_NOW)
+            return PLACE_NOW;
+    }
     rules.reserved = reserved_capacity_for_query(s, inv, q, level, now);
     bool banned = with_bans && s->reservation.entry;
     uint64_t key = hash_mix(signature_of(s, inv, q), banned ? ASKED_UNRESERVED : ASKED_ALL);
@@ -90,9 +95,9 @@ bool fit_query_reserve(struct sched *s, const struct inventory *inv, struct entr
                        struct now now)
 {
     int64_t gap_us = time_windows_shortest_gap_us(s);
-    if (reserve(s, inv, e, e->limit_us <= gap_us, now))
+    if (reserve(s, inv, e, e->nominal_us <= gap_us, now))
         return true;
-    if (e->limit_us > gap_us)
+    if (e->nominal_us > gap_us)
         reserve_for_shorter(s, inv, e->group->query, gap_us, now);
     return false;
 }

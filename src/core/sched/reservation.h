@@ -38,6 +38,7 @@ struct reservation {
     uint64_t serial;           /* lower for older reservations */
     uint64_t successor;        /* the job that is estimated to take it over; 0: none */
     bool outdated;             /* made for another job or shim setting; needs a new search */
+    bool after_window;         /* it begins where a time window ends, or another such reservation */
 };
 
 /* A job that keeps its position while its start is unknown or higher-priority jobs go first. */

@@ -5,7 +5,9 @@
 #include <stdlib.h>
 
 #include "base/log.h"
+#include "core/sched/overtime/overtime.h"
 #include "daemon/gpus/gpus.h"
+#include "daemon/jobs/job_log.h"
 #include "daemon/jobs/jobs.h"
 #include "daemon/reconfig/blockers.h"
 #include "daemon/store/job_update.h"
@@ -43,6 +45,8 @@ uint64_t *booked_jobs_list_pending(struct daemon *d, const struct booking *b, st
 
 int64_t booked_job_longest_us(const struct daemon *d, const struct job_attrs *job, struct now now)
 {
+    if (job_has_overtime(job))
+        return job->limit_us ? job->limit_us : INT64_MAX;
     if (!job->ends_with_booking)
         return 0;
     int64_t longest_us = sched_longest_limit_us(d->sched, job->id);
@@ -52,14 +56,19 @@ int64_t booked_job_longest_us(const struct daemon *d, const struct job_attrs *jo
     return left_us > 0 && left_us < longest_us ? left_us : longest_us;
 }
 
+static bool has_same_time(const struct job *a, const struct job *b)
+{
+    return a->limit_us == b->limit_us && a->nominal_us == b->nominal_us &&
+           a->ends_with_booking == b->ends_with_booking;
+}
+
 /* Names are interned. */
 static bool is_like_a_refused_job(const struct candidates *c, const struct job *j)
 {
     for (size_t i = 0; i < c->refused_count; i++) {
         const struct job *r = c->refused[i];
         if (r->uid == j->uid && r->account == j->account && r->qos == j->qos &&
-            r->limit_us == j->limit_us && r->ends_with_booking == j->ends_with_booking &&
-            r->mem_bytes == j->mem_bytes && r->cpu_milli == j->cpu_milli &&
+            has_same_time(r, j) && r->mem_bytes == j->mem_bytes && r->cpu_milli == j->cpu_milli &&
             request_same(&r->request, &j->request))
             return true;
     }
@@ -73,6 +82,12 @@ static bool set_limit(struct job *j, int64_t limit_us)
     struct err e = ERR_INIT;
     if (!commit_begin_write(d))
         return false;
+    if (limit_us && (!j->limit_us || limit_us < j->limit_us)) {
+        AUTO(text) struct text t = TEXT_INIT;
+        text_add_limit(&t, limit_us);
+        job_log(j, LOG_NOTE, "its time limit is cut to %s, so that it can start in its booking",
+                t.buf);
+    }
     job_dequeue(j);
     j->limit_us = limit_us;
     job_enqueue(j);
@@ -97,8 +112,9 @@ static bool try_job(struct booking *b, struct job *j, booked_start_fn *start, st
     if (!place(d, b, &j->facts, now, &s))
         return false;
     bool blocked = blockers_check_plan(d, &s.decision.plan);
-    bool started = !blocked && (s.limit_us == j->limit_us || set_limit(j, s.limit_us)) &&
-                   start(d, &s.decision, b->id);
+    bool keeps_limit = s.limit_us == j->limit_us || job_has_overtime(&j->facts);
+    bool started =
+        !blocked && (keeps_limit || set_limit(j, s.limit_us)) && start(d, &s.decision, b->id);
     if (blocked) /* the next cycle plans around it */
         gpus_changed(d);
     if (started && booking_mark_used(b, &s.decision.place))
@@ -137,13 +153,45 @@ size_t bookings_start_jobs(struct daemon *d, size_t most, booked_start_fn *start
     return started;
 }
 
+static bool find_victims(struct daemon *d, const struct booking *b, booked_claimant_fn *may_claim,
+                         struct now now, struct sched_preemption *ret)
+{
+    AUTO(candidates) struct candidates c = { .ids = NULL };
+    const struct inventory *inv = gpus_current_inventory(d);
+    c.ids = booked_jobs_list_pending(d, b, now, &c.count);
+    for (size_t i = 0; i < c.count && c.refused_count < REFUSALS_MAX; i++) {
+        const struct job *j = jobs_find(d, c.ids[i]);
+        if (is_like_a_refused_job(&c, j) || !may_claim(j, b->id))
+            continue;
+        if (sched_overtime_for_booking(d->sched, inv, b, j->id,
+                                       booked_job_longest_us(d, &j->facts, now), now, ret))
+            return ret->count; /* with none, the next job's turn comes when this one has started */
+        c.refused[c.refused_count++] = j;
+    }
+    return false;
+}
+
+uint32_t bookings_find_victims(struct daemon *d, booked_claimant_fn *may_claim, struct now now,
+                               struct sched_preemption *ret)
+{
+    for (size_t i = 0; i < d->bookings->count; i++) {
+        const struct booking *b = &d->bookings->list[i];
+        if (booking_is_active(b, now.wall_us) && !booking_is_suspended(d, b) &&
+            find_victims(d, b, may_claim, now, ret))
+            return b->id;
+    }
+    return 0;
+}
+
 bool bookings_place_job(struct daemon *d, const struct job_attrs *job, struct now now,
                         struct booked_start *ret)
 {
     for (size_t i = 0; i < d->bookings->count; i++)
         if (booking_admits(&d->bookings->list[i], job) &&
-            place(d, &d->bookings->list[i], job, now, ret))
+            place(d, &d->bookings->list[i], job, now, ret)) {
+            ret->limit_us = job_has_overtime(job) ? job->limit_us : ret->limit_us;
             return true;
+        }
     return false;
 }
 

@@ -15,6 +15,7 @@
 #define CHARGE_US CLOCK_MINUTE
 #define CHECK_US CLOCK_SECOND
 #define MOVE_RETRY_US (30 * CLOCK_SECOND)
+#define AVOID_OVERTIME_US CLOCK_DAY /* before its start; most jobs end long before their limit */
 
 /* ---- the list ---- */
 
@@ -298,12 +299,15 @@ static bool is_tied_by_job(struct daemon *d, const struct booking *b)
 }
 
 /* Returns true if it has another placement now. The time until its release then begins again. */
-static bool move(struct daemon *d, struct booking *b, struct now now)
+static bool move(struct daemon *d, struct booking *b, bool only_apart, struct now now)
 {
     AUTO(text) struct text where = TEXT_INIT;
     struct placement place;
-    if (b->preparing || is_tied_by_job(d, b) ||
-        !sched_place_booking(d->sched, gpus_cached_inventory(d), bookings_all(d), b, now, &place))
+    const struct inventory *inv = gpus_cached_inventory(d);
+    if (b->preparing || is_tied_by_job(d, b))
+        return false;
+    if (only_apart ? !sched_place_booking_apart(d->sched, inv, bookings_all(d), b, now, &place)
+                   : !sched_place_booking(d->sched, inv, bookings_all(d), b, now, &place))
         return false;
     struct booking_watch *w = booking_watch_of(d, b);
     booked_usage_charge(d, b, w, now);
@@ -320,6 +324,20 @@ static bool move(struct daemon *d, struct booking *b, struct now now)
     return true;
 }
 
+/* Moves a booking away from jobs that would be in overtime, as long as its holder has not used it. */
+static void avoid_overtime(struct daemon *d, struct booking *b, struct now now)
+{
+    struct booking_watch *w = booking_watch_of(d, b);
+    bool is_near = b->from_wall_us < now.wall_us + AVOID_OVERTIME_US;
+    if (!is_near || now.boot_us < w->move_boot_us ||
+        booking_count_in_state(b, BOOKED_UNUSED) < b->place.count)
+        return;
+    if (sched_booking_is_apart(d->sched, gpus_current_inventory(d), b, now))
+        return;
+    w->move_boot_us = now.boot_us + MOVE_RETRY_US;
+    (void)move(d, b, true, now); /* else it stays */
+}
+
 static void check_placement(struct daemon *d, struct booking *b, struct now now)
 {
     struct booking_watch *w = booking_watch_of(d, b);
@@ -328,7 +346,9 @@ static void check_placement(struct daemon *d, struct booking *b, struct now now)
                        : !sched_booking_is_possible(d->sched, gpus_current_inventory(d), b, now);
     if (at_risk && (!w->at_risk || now.boot_us >= w->move_boot_us)) {
         w->move_boot_us = now.boot_us + MOVE_RETRY_US;
-        at_risk = !move(d, b, now);
+        at_risk = !move(d, b, false, now);
+    } else if (!at_risk) {
+        avoid_overtime(d, b, now);
     }
     if (at_risk == w->at_risk)
         return;

@@ -9,6 +9,10 @@
  *    charged as usual, and the booking is charged for the part that is idle.
  * 4. After `release_after`, what no job has used is released.
  *
+ * The end of a booking ends no job. One with overtime keeps its time limit (queue/overtime.h). Any
+ * other job without --time has `ends_with_booking` if it was submitted for the booking. It gets the
+ * later of the booking's end and its default limit, as far as that delays nobody.
+ *
  * Bookings are saved with their placements, so a restart moves none. The time while divvyd is down
  * is not charged, and a crash forgives at most a minute.
  */
@@ -63,6 +67,13 @@ size_t bookings_start_jobs(struct daemon *d, size_t most, booked_start_fn *start
 /* Finds where a job would start in a booking now. The caller frees ret->decision. */
 bool bookings_place_job(struct daemon *d, const struct job_attrs *job, struct now now,
                         struct booked_start *ret);
+/*
+ * Finds jobs in overtime whose stop lets a job start in a booking. Returns the booking's ID, or 0 if
+ * there are none. The caller frees `ret`.
+ */
+typedef bool booked_claimant_fn(const struct job *j, uint32_t booking);
+uint32_t bookings_find_victims(struct daemon *d, booked_claimant_fn *may_claim, struct now now,
+                               struct sched_preemption *ret);
 
 /* ---- pending_jobs.c ---- */
 

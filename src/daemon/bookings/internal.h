@@ -99,7 +99,7 @@ json_t *booking_view(const struct daemon *d, const struct booking *b);
 
 /* ---- booked_jobs.c ---- */
 
-/* The longest time limit that a job which ends with a booking may get; 0 for other jobs. */
+/* The longest that a job may run if it needs only the rest of a booking; 0 for other jobs. */
 int64_t booked_job_longest_us(const struct daemon *d, const struct job_attrs *job, struct now now);
 /* The pending jobs that the booking admits, by priority. The caller frees the list. */
 uint64_t *booked_jobs_list_pending(struct daemon *d, const struct booking *b, struct now now,

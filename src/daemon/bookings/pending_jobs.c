@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "core/messages/reason.h"
+#include "core/sched/overtime/overtime.h"
 #include "core/sched/windows/recurring_windows.h"
 #include "daemon/gpus/gpus.h"
 #include "daemon/jobs/jobs.h"
@@ -34,8 +35,9 @@ static int64_t begin_of(const struct job_attrs *job, struct now now)
 
 bool booked_job_is_too_long(const struct job_attrs *job, int64_t left_us)
 {
-    return !job->ends_with_booking &&
-           (!job->limit_us || job->limit_us > left_us + BOOKING_SHORTEN_MAX_US);
+    if (job->ends_with_booking || job_has_overtime(job))
+        return false;
+    return !job->limit_us || job->limit_us > left_us + BOOKING_SHORTEN_MAX_US;
 }
 
 /* The start of the first occurrence that ends after that time; 0: none. */
@@ -96,11 +98,11 @@ void bookings_add_limit_note(struct daemon *d, uint64_t id, struct text *t)
         text_add_limit(t, longest_us);
         text_add(t, ", so it can end before your booking does");
     } else {
-        text_add(t, " ends with your booking if it starts in it (no --time)");
+        text_add(t, " may run at least until your booking ends if it starts in it (no --time)");
     }
     if (!j->limit_us)
         return;
-    text_add(t, "; outside the booking its time limit is ");
+    text_add(t, "; its default time limit is ");
     text_add_limit(t, j->limit_us);
 }
 

@@ -13,6 +13,7 @@
 #include "daemon/bookings/bookings.h"
 #include "daemon/store/recovery/damage.h"
 #include "daemon/queue/queue.h"
+#include "daemon/queue/overtime.h"
 #include "daemon/sharing/borrowing.h"
 #include "daemon/sharing/mps_jobs.h"
 #include "daemon/sharing/sharing.h"
@@ -146,7 +147,8 @@ static void show_warning(struct daemon *d, const struct job *j, bool has_fault, 
     struct reason *why = &d->handlers->why;
     struct now now = clock_now();
     bool over = !has_fault && sharing_warning(j, now, why);
-    if (!over && !recall_reason(j, why) && (has_fault || !idle_warning(j, now, why)))
+    bool urgent = over || recall_reason(j, why);
+    if (!urgent && (has_fault || !(overtime_warning(j, now, why) || idle_warning(j, now, why))))
         return;
     v->why = why;
     v->expected_start_wall_us = why->clauses[0].from_wall_us;

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "core/sched/overtime/overtime.h"
 #include "daemon/jobs/ram_record.h"
 #include "daemon/reconfig/reconfig.h"
 
@@ -77,6 +78,9 @@ static struct holder job_holder(const struct job *j, uint32_t task)
     int64_t expected_us = a->shares ? a->shares->expected_boot_us : 0;
     if (j->limit_us)
         h.until_boot_us = (expected_us ? expected_us : h.since_boot_us) + j->limit_us;
+    if (j->passed_reservation && j->soft_time) /* the reservation stays as it is */
+        h.until_boot_us = j->booking ? sched_booked_until_us(j->daemon->sched, j->id)
+                                     : h.since_boot_us + j->nominal_us;
     if (j->state == JOB_ENDING || a->preempted_for) /* about to be released */
         h.until_boot_us = clock_now().boot_us;
     return h;

@@ -1,8 +1,8 @@
 /*
  * windows.h - planned maintenance windows, like maintenance reservations in Slurm.
  *
- * A job starts on a window's GPU only if its time limit ends before the window begins, so a job
- * without a limit never does. During the window the GPU accepts no jobs, but jobs that are already
+ * A job starts on a window's GPU only if its nominal length ends before the window begins, so a job
+ * without one never does. During the window the GPU accepts no jobs, but jobs that are already
  * running are left alone. Afterwards the GPU returns to service and the window is deleted. A window
  * does not touch the driver or services; for that, run `divvy maintenance begin` during it.
  *

@@ -14,6 +14,7 @@
 #include "daemon/jobs/auto_sizing.h"
 #include "daemon/jobs/jobs.h"
 #include "daemon/maintenance/windows.h"
+#include "daemon/queue/overtime.h"
 
 /* Each start costs a directory and a process, so clients are served between batches. */
 #define STARTS_PER_ITERATION 16
@@ -29,6 +30,7 @@ static bool start_in(struct daemon *d, const struct sched_decision *s, uint32_t 
     a->placed_boot_us = now.boot_us;
     port_choose(j);
     j->booking = booking;
+    j->passed_reservation = overtime_passes_reservation(j, booking != 0, now);
     if (store_add_attempt(d->store, j->id, a->number, &a->place, now, &e) < 0) {
         log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
         attempt_free(j);
@@ -101,6 +103,7 @@ static void start_jobs(struct daemon *d)
         return;
     }
     start_estimates_record(d, now);
+    overtime_make_room(d, now);
     preempt_for_others(d, now);
 }
 

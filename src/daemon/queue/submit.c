@@ -22,6 +22,7 @@
 #include "core/messages/reason.h"
 #include "core/messages/share_usage.h"
 #include "core/sched/node/dominant_share.h"
+#include "core/sched/overtime/overtime.h"
 #include "daemon/api/route.h"
 
 /* Call before submit_check, which applies the default. */
@@ -263,6 +264,8 @@ int submit_check(struct daemon *d, const struct api_caller *who, struct job_spec
     r = check_replica(s, e);
     if (r == 0)
         r = check_limit(d, who, s, e);
+    if (job_has_overtime(&s->facts)) /* it outlasts any booking anyway */
+        s->ends_with_booking = false;
     if (r == 0)
         r = eligibility_check(d, s, e);
     if (r == 0)

@@ -8,6 +8,7 @@
 #include "core/messages/reason.h"
 #include "core/messages/timestamp.h"
 #include "core/sched/extension/time_extension.h"
+#include "core/sched/overtime/overtime.h"
 #include "daemon/daemon.h"
 #include "daemon/gpus/gpus.h"
 #include "daemon/jobs/jobs.h"
@@ -146,12 +147,20 @@ static bool has_timed_out(const struct job *j, struct now now)
     return started_us && j->limit_us && now.boot_us - started_us >= j->limit_us;
 }
 
+/* How long the job may run whoever needs its resources; 0: without end. */
+static int64_t sure_length_us(const struct job *j)
+{
+    if (!j->booking || !job_has_overtime(&j->facts))
+        return j->soft_time ? job_nominal_us(&j->facts) : j->limit_us;
+    return MAX_OF(sched_booked_until_us(j->daemon->sched, j->id) - j->attempt->placed_boot_us, 1);
+}
+
 int time_extension_check(const struct job *j, const struct api_caller *who, int64_t limit_us,
                          char **ret_note, struct err *e)
 {
     struct now now = clock_now();
     AUTO(bound) struct bound b = { .limit_us = limit_us ? limit_us : INT64_MAX, .why = TEXT_INIT };
-    int64_t sure_us = j->soft_time ? job_nominal_us(&j->facts) : j->limit_us;
+    int64_t sure_us = sure_length_us(j);
     if (!sure_us || b.limit_us <= sure_us)
         return 0;
     if (has_timed_out(j, now))
@@ -162,6 +171,8 @@ int time_extension_check(const struct job *j, const struct api_caller *who, int6
     if (!who->is_operator)
         bound_by_settings(&b, j, now);
     bound_by_scheduler(&b, j, limit_us, now);
+    if (j->soft_time && j->passed_reservation && lower(&b, sure_us))
+        text_add(&b.why, "another job had reserved its GPU");
     if (b.why.len && !who->is_operator)
         return refuse(j, &b, e);
     if (b.why.len)

@@ -91,7 +91,7 @@ def test_a_class_gets_its_slices_on_time_and_loses_those_that_it_does_not_use(bo
     site.go_to(start)
     student = divvy.submit("--slice", "1g.10gb", "--account", "course", *PROBE)
     shown = site.opens_its_gpu(student)
-    assert shown["booking"] == 1 and 115 * MINUTE < shown["limit_us"] / 1e6 < 2 * HOUR
+    assert shown["booking"] == 1 and 6 * DAY < shown["limit_us"] / 1e6 < 7 * DAY  # until next week
     assert divvy.show(long)["state"] == "pending"
     assert "booked for course" in divvy.run("top", env={"COLUMNS": "160"}).stdout
 
@@ -324,7 +324,7 @@ def test_a_job_without_a_time_limit_ends_with_its_booking_also_after_an_extensio
         return round(divvy.wait_state(job, "running")["limit_us"] / 1e6 / HOUR, 1)
     divvy.run("book", "--slice", "3g.40gb:2", "--time", "2d")
     done = divvy.run("submit", "--slice", "3g.40gb", *PROBE)
-    assert "ends with your booking" in done.stderr and "outside the booking its time limit is 1d" in done.stderr
+    assert "at least until your booking ends" in done.stderr and "its default time limit is 1d" in done.stderr
     job, timed = done.stdout.strip(), divvy.submit("--slice", "3g.40gb", *PROBE)
     divvy.run("change", timed, "--time", "5h")
     assert (hours(job), hours(timed)) == (48, 5)

@@ -11,7 +11,6 @@ from . import oracle
 from .oracle import Finding
 from .record import PATIENCE_SAMPLES, Job, Record, Service
 
-BOOKING_MARGIN_SECONDS = 13  # it ends the job ten seconds early, and rounds down
 UNSERVED = ("stopped for a start that did not follow", "stopped again for nothing")
 
 
@@ -49,14 +48,6 @@ def _other_model_runs(record: Record, service: Service, time: float) -> bool:
 
 def _job_waits(record: Record, time: float) -> bool:
     return any(oracle.is_waiting(record, job, time) for job in record.jobs.values())
-
-
-# ---- time limits ----
-
-@known("job_outlasts_its_booking", Job, "stopped for nobody")
-def booking_ends_its_holders_job(record: Record, finding: Finding, job: Job) -> bool:
-    ends = [window.end for window in record.during("booking") if window.name == job.user and window.covers(job.submitted)]
-    return job.limit is None and any(end - BOOKING_MARGIN_SECONDS <= finding.end <= record.deadline(end) for end in ends)
 
 
 # ---- GPU memory ----

@@ -27,9 +27,7 @@ class Mix:
     def facts(self, **given: Any) -> dict[str, Any]:
         dice = self.dice
         request = dice.choice(({"gpus": 1}, {"gpu_mem": "4G"}, {"gpu_mem": "16G"}))
-        # A booking may end a job that its holder submits without --time. The booked job covers that.
-        booked = any(window.covers(time.monotonic()) for window in self.lab.record.during("booking"))
-        limit = dice.choice((600, HOUR, 600 if booked else None))
+        limit = dice.choice((600, HOUR, None))
         return {"user": dice.choice(USERS), "seconds": round(dice.uniform(0.5, 3), 1), "limit": limit,
                 **({} if {"gpus", "gpu_mem"} & set(given) else request), **given}
 

@@ -5,6 +5,7 @@
 #include "core/plan/earliest_start.h"
 #include "core/sched/blocked_capacity.h"
 #include "core/sched/bookings/booking_windows.h"
+#include "core/sched/windows/nominal_view.h"
 
 #define TRIES_MAX 512 /* start times, for all jobs together */
 
@@ -79,7 +80,7 @@ static bool estimate(struct estimator *a, int64_t from_us, struct booked_estimat
 
 static bool is_like_the_last(const struct estimator *a, const struct entry *e, int64_t longest_us)
 {
-    return a->e && a->e->group->query == e->group->query && a->e->limit_us == e->limit_us &&
+    return a->e && a->e->group->query == e->group->query && a->e->nominal_us == e->nominal_us &&
            a->longest_us == longest_us;
 }
 
@@ -90,13 +91,13 @@ void sched_estimate_booked_starts(struct sched *s, const struct inventory *inv,
     AUTO(placement) struct placement booked = booking_remaining(b);
     AUTO(time_windows) struct time_windows added = { .list = NULL };
     auto_free int64_t *times = mem_new((count + 1) * sizeof *times);
-    struct estimator a = { s, inv, now, booking_window_user(b), booked, .times = times };
+    struct nominal_view view = nominal_view_begin_warned(s, inv, now);
+    struct estimator a = { s, &view.inv, now, booking_window_user(b), booked, .times = times };
     /* A job that has not started in the last cycle waits for another one to end. */
     int64_t first_us = now.boot_us + !b->preparing, last_us = 0;
     int64_t begins_us = times[a.time_count++] = sched_boot_us(s, b->from_wall_us, now);
     first_us = begins_us > first_us ? begins_us : first_us;
     a.until_us = sched_boot_us(s, booking_until_us(b), now);
-    struct sched_yield y = sched_yield_begin(s);
     for (struct booked_estimate *job = jobs; job < jobs + count && a.tries < TRIES_MAX; job++) {
         const struct entry *e = entries_get(&s->entries, job->job_id);
         if (!e || e->state != ENTRY_PENDING)
@@ -106,8 +107,8 @@ void sched_estimate_booked_starts(struct sched *s, const struct inventory *inv,
         a.longest_us = job->longest_us;
         last_us = from_us && estimate(&a, from_us, job) ? job->start_boot_us : 0;
         if (last_us)
-            sched_yield_job(&y, e->id);
+            sched_yield_job(&view.yield, e->id);
     }
-    sched_yield_end(&y);
+    nominal_view_end(&view);
     time_windows_take(s, &tentative, &added);
 }

@@ -8,6 +8,7 @@
 #include "core/plan/release_times.h"
 #include "core/sched/blocked_capacity.h"
 #include "core/sched/bookings/booking_windows.h"
+#include "core/sched/windows/nominal_view.h"
 
 #define STARTS_MAX 60      /* occurrences of a weekly booking that are checked */
 #define CANDIDATES_MAX 256 /* start times that are tried */
@@ -121,12 +122,26 @@ static bool find(const struct search *a, const struct booking *b, struct placeme
     return true;
 }
 
-bool sched_place_booking(struct sched *s, const struct inventory *inv, struct booking_list others,
-                         const struct booking *b, struct now now, struct placement *ret)
+bool sched_place_booking_apart(struct sched *s, const struct inventory *inv,
+                               struct booking_list others, const struct booking *b, struct now now,
+                               struct placement *ret)
 {
     struct search a = search_begin(s, inv, others, b, now);
     bool found = find(&a, b, ret);
     sched_set_bookings(s, others.list, others.count, now);
+    return found;
+}
+
+bool sched_place_booking(struct sched *s, const struct inventory *inv, struct booking_list others,
+                         const struct booking *b, struct now now, struct placement *ret)
+{
+    if (sched_place_booking_apart(s, inv, others, b, now, ret))
+        return true;
+    if (!nominal_view_differs(s))
+        return false;
+    struct nominal_view v = nominal_view_begin(s, inv, now);
+    bool found = sched_place_booking_apart(s, &v.inv, others, b, now, ret);
+    nominal_view_end(&v);
     return found;
 }
 
@@ -211,8 +226,9 @@ bool sched_booking_can_stay(struct sched *s, const struct inventory *inv,
 {
     struct booking_period added[2 * STARTS_MAX];
     AUTO(inventory) struct inventory vacated = { .gpus = NULL };
-    copy_without_jobs(s, inv, b->id, &vacated);
-    struct search a = search_begin(s, inv, others, b, now);
+    struct nominal_view v = nominal_view_begin(s, inv, now);
+    copy_without_jobs(s, &v.inv, b->id, &vacated);
+    struct search a = search_begin(s, &v.inv, others, b, now);
     size_t count =
         booking_list_added(b, old, now.wall_us, a.horizon_wall_us, ARRAY_LEN(added), added);
     bool stays = !delays_endless_job(&a, b, &b->place);
@@ -221,6 +237,7 @@ bool sched_booking_can_stay(struct sched *s, const struct inventory *inv,
             b->from_wall_us == old->from_wall_us && added[i].from_wall_us < booking_until_us(b);
         stays = period_is_free(&a, continues ? &vacated : NULL, b, added[i]);
     }
+    nominal_view_end(&v);
     sched_set_bookings(s, others.list, others.count, now);
     return stays;
 }
@@ -284,7 +301,8 @@ static struct search search_begin_wide(struct sched *s, const struct inventory *
 int64_t sched_next_free_start(struct sched *s, const struct inventory *inv,
                               struct booking_list others, const struct booking *b, struct now now)
 {
-    struct search a = search_begin_wide(s, inv, others, b, now);
+    struct nominal_view v = nominal_view_begin(s, inv, now);
+    struct search a = search_begin_wide(s, &v.inv, others, b, now);
     struct booking moved = *b;
     struct placement place = { .items = NULL };
     (void)sched_boot_us(s, now.wall_us, now); /* updates the offset */
@@ -298,6 +316,7 @@ int64_t sched_next_free_start(struct sched *s, const struct inventory *inv,
     }
     int64_t from_wall_us = place.count ? moved.from_wall_us : 0;
     placement_done(&place);
+    nominal_view_end(&v);
     sched_set_bookings(s, others.list, others.count, now);
     return from_wall_us;
 }
@@ -305,8 +324,8 @@ int64_t sched_next_free_start(struct sched *s, const struct inventory *inv,
 /* ---- a booking that exists ---- */
 
 /* Bookings never overlap, and a job that ends at its limit is gone a moment after it. */
-bool sched_booking_is_possible(struct sched *s, const struct inventory *inv,
-                               const struct booking *b, struct now now)
+bool sched_booking_is_apart(struct sched *s, const struct inventory *inv, const struct booking *b,
+                            struct now now)
 {
     const struct window_user user = { .holder.kind = WINDOW_BOOKING, .ignores_bookings = true };
     AUTO(placement) struct placement booked = booking_remaining(b);
@@ -322,4 +341,15 @@ bool sched_booking_is_possible(struct sched *s, const struct inventory *inv,
     reserved_capacity_confine(inv, &booked, kept);
     r.count = (uint32_t)booked.count;
     return place_fits_at(inv, &r, &(struct place_rules){ .reserved = kept }, sp.from_us);
+}
+
+bool sched_booking_is_possible(struct sched *s, const struct inventory *inv,
+                               const struct booking *b, struct now now)
+{
+    if (sched_booking_is_apart(s, inv, b, now))
+        return true;
+    struct nominal_view v = nominal_view_begin(s, inv, now);
+    bool possible = sched_booking_is_apart(s, &v.inv, b, now);
+    nominal_view_end(&v);
+    return possible;
 }

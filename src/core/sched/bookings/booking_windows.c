@@ -154,11 +154,11 @@ int64_t booking_limit_us(const struct entry *e, int64_t longest_us, int64_t left
 {
     int64_t rest_us = (left_us - BOOKING_END_MARGIN_US) / CLOCK_SECOND * CLOCK_SECOND;
     if (rest_us <= 0)
-        return e->limit_us;
+        return e->nominal_us;
     if (longest_us)
         return longest_us < rest_us ? longest_us : rest_us;
-    bool shortens = e->limit_us > rest_us && e->limit_us - left_us <= BOOKING_SHORTEN_MAX_US;
-    return shortens ? rest_us : e->limit_us;
+    bool shortens = e->nominal_us > rest_us && e->nominal_us - left_us <= BOOKING_SHORTEN_MAX_US;
+    return shortens ? rest_us : e->nominal_us;
 }
 
 /* No other job can start there during the window. The second allows for the clocks' jitter. */
@@ -169,18 +169,22 @@ static bool contains_job(const struct time_window *w, const struct entry *e)
            booking_placement_contains(&w->kept.place, &e->run->place);
 }
 
+const struct time_window *booking_window_of_job(const struct sched *s, const struct entry *e)
+{
+    for (size_t i = 0; i < s->windows.count; i++)
+        if (contains_job(&s->windows.list[i], e))
+            return &s->windows.list[i];
+    return NULL;
+}
+
 bool booking_user_of_job(const struct sched *s, const struct entry *e, struct window_user *ret)
 {
-    for (size_t i = 0; i < s->windows.count; i++) {
-        if (!contains_job(&s->windows.list[i], e))
-            continue;
-        if (ret)
-            *ret = (struct window_user){ .holder = s->windows.list[i].holder,
-                                         .takes =
-                                             booking_need_taken(s, &e->run->need, &e->run->place) };
-        return true;
-    }
-    return false;
+    const struct time_window *w = booking_window_of_job(s, e);
+    if (w && ret)
+        *ret =
+            (struct window_user){ .holder = w->holder,
+                                  .takes = booking_need_taken(s, &e->run->need, &e->run->place) };
+    return w;
 }
 
 /* `amount` and `ppm` are the job's need of one resource, of which the node has `whole`. */

@@ -19,6 +19,8 @@ int64_t booking_reservations_end_us(const struct sched *s, struct now now);
  */
 int64_t booking_limit_us(const struct entry *e, int64_t longest_us, int64_t left_us);
 
+/* The window of the booking that this running job is in, or NULL. */
+const struct time_window *booking_window_of_job(const struct sched *s, const struct entry *e);
 /* True if this running job is in a booking. `ret`, which may be NULL, is then the job as its user. */
 bool booking_user_of_job(const struct sched *s, const struct entry *e, struct window_user *ret);
 /*

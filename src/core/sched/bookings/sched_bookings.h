@@ -2,7 +2,8 @@
  * sched_bookings.h - what the scheduler does for bookings (core/booking/booking.h).
  *
  * Each occurrence of a booking is a time window (windows/time_window.h), so other jobs backfill up
- * to its start and no job gets a reservation in it. A new booking delays no reservation.
+ * to its start and no job gets a reservation in it. A new booking delays no reservation, except one
+ * that waits for a job in overtime (windows/nominal_view.h).
  *
  * The window also closes the booking to its holder's ordinary starts. The caller knows whose jobs
  * are whose, and offers each of them to the booking before the cycle:
@@ -59,10 +60,14 @@ struct booking_list {
 
 /*
  * Finds a placement that is free for every occurrence of `b`, if running jobs end at their time
- * limits. The caller frees `ret`. Changes nothing.
+ * limits, or else with their nominal length. The caller frees `ret`. Changes nothing.
  */
 bool sched_place_booking(struct sched *s, const struct inventory *inv, struct booking_list others,
                          const struct booking *b, struct now now, struct placement *ret);
+/* The same, but only apart from jobs that would be in overtime. */
+bool sched_place_booking_apart(struct sched *s, const struct inventory *inv,
+                               struct booking_list others, const struct booking *b, struct now now,
+                               struct placement *ret);
 /*
  * True if `b`, a changed form of the present booking `old`, can keep its placement: that is free
  * for the time that the change adds. Jobs that run in the booking are no obstacle to extending it.
@@ -82,6 +87,12 @@ int64_t sched_next_free_start(struct sched *s, const struct inventory *inv,
  */
 bool sched_booking_is_possible(struct sched *s, const struct inventory *inv,
                                const struct booking *b, struct now now);
+/* The same, and no job may be in overtime there. */
+bool sched_booking_is_apart(struct sched *s, const struct inventory *inv, const struct booking *b,
+                            struct now now);
+/* Copies the inventory as a new booking sees it. Free it with inventory_done. */
+void sched_nominal_inventory(struct sched *s, const struct inventory *inv, struct now now,
+                             struct inventory *ret);
 
 /* ---- booked_starts.c ---- */
 
@@ -92,14 +103,15 @@ bool sched_booking_is_possible(struct sched *s, const struct inventory *inv,
 
 struct booked_start {
     struct sched_decision decision;
-    int64_t limit_us; /* the job's time limit, perhaps shortened; 0: none */
+    int64_t limit_us; /* the time for which it was placed; 0: without end */
 };
 
 /*
  * Places a pending job in the occurrence that is under way, regardless of its queue position.
- * Limits apply, except those on long jobs if it ends with the booking. With `longest_us`, the job
- * gets the rest of the booking as its time limit, but at most that; with 0 it has its own. On
- * success, free ret->decision.
+ * Limits apply, except those on long jobs if it ends with the booking. `longest_us` is 0 for a job
+ * with its own time limit. Any other needs only the rest of the booking, but at most that long. If
+ * it has no overtime, it also gets as much of its default limit as is free. On success, free
+ * ret->decision.
  */
 bool sched_place_in_booking(struct sched *s, const struct inventory *inv, const struct booking *b,
                             uint64_t job_id, int64_t longest_us, struct now now,

@@ -127,6 +127,7 @@ void fit_query_refresh(struct sched *s, const struct inventory *inv, struct fit_
     if (q->gpu_models == s->gpu_models)
         return;
     q->signature = hash_mix(compute_signature(inv, &q->request), q->long_job);
+    q->signature = hash_mix(q->signature, (uint64_t)q->user.nominal_us << 1 | q->user.yields);
     if (q->replica) /* its service decides where it fits, so it is equivalent to no other query */
         q->signature = hash_mix(hash_mix(q->signature, UINT64_MAX), q->replica->job_id);
     q->need = find_need(inv, &q->request);

@@ -295,12 +295,13 @@ struct sched_extension sched_extension_check(struct sched *s, const struct inven
                                              const struct sched_job *job, struct now now)
 {
     const struct entry *e = running_entry(s, job->id);
+    int64_t overtime_us = sched_overtime_begins_us(s, e->id);
     struct check c = { .s = s,
                        .inv = inv,
                        .e = e,
-                       .user = query_window_user(e->group->query),
-                       .present_us = e->soft_time ? e->nominal_us : e->limit_us,
-                       .ends_us = e->soft_time ? entry_nominal_ends_us(e) : expected_end_us(inv, e),
+                       .user = e->group->query->replica ? query_window_user(e->group->query) : NULL,
+                       .present_us = e->soft_time ? overtime_us - e->run->since_us : e->limit_us,
+                       .ends_us = e->soft_time ? overtime_us : expected_end_us(inv, e),
                        .spent_us = job->spent_us,
                        .result.max_limit_us = job->limit_us > 0 ? job->limit_us : INT64_MAX };
     if (c.result.max_limit_us <= c.present_us)

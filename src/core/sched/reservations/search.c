@@ -87,6 +87,18 @@ static bool first_start(const struct sched *s, const struct inventory *inv,
     return place_earliest(inv, &q->request, rules, now, ahead, &ret->place, &ret->from_us);
 }
 
+static bool follows_window(const struct sched *s, int64_t from_us)
+{
+    const struct reservations *all = &s->timed_reservations;
+    for (size_t i = 0; i < s->windows.count; i++)
+        if (s->windows.list[i].kept.until_us == from_us)
+            return true;
+    for (size_t i = 0; i < all->count; i++)
+        if (all->list[i].after_window && all->list[i].until_us == from_us)
+            return true;
+    return false;
+}
+
 /* Respects the earlier reservations, or with `all` every other one. */
 static bool search(struct sched *s, const struct inventory *inv, struct entry *e,
                    struct reservation_position position, bool all, int64_t before_us,
@@ -114,6 +126,7 @@ static bool search(struct sched *s, const struct inventory *inv, struct entry *e
         return false;
     ret->need = node_need_for_placement(s, q, &ret->place);
     ret->until_us = later(ret->from_us, e->limit_us);
+    ret->after_window = follows_window(s, ret->from_us);
     return true;
 }
 

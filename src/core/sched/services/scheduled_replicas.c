@@ -6,6 +6,7 @@
 
 #include "core/sched/blocked_capacity.h"
 #include "core/sched/services/sched_services.h"
+#include "core/sched/windows/nominal_view.h"
 
 static const struct window_holder *holder_of(const struct scheduled_replicas *schedule)
 {
@@ -136,6 +137,24 @@ static bool try_same_gpus(struct search *a, const struct place_rules *rules,
 }
 
 /* In time on the GPUs of `old` (may be NULL), else in time on the best ones, else late. */
+static bool find_window(struct search *a, const struct time_window *old)
+{
+    struct fit_query *q = a->wanted.query;
+    int64_t from_us = a->wanted.from_us;
+    struct place_rules rules = replica_rules(a->s, a->inv, q, true, a->now);
+    a->wanted.before_us = from_us + 1;
+    if (old && try_same_gpus(a, &rules, old))
+        return true;
+    a->wanted.before_us = INT64_MAX;
+    if (!try_window(a, &rules)) /* first, since most searches fail if there are many services */
+        return false;
+    a->wanted.before_us = from_us + 1;
+    if (a->found.from_us == from_us)
+        (void)replica_try_in_order(a->s, a->inv, q, &rules, try_window, a); /* else it stays */
+    return true;
+}
+
+/* A job's overtime is used only if the window would otherwise be late. */
 static bool add_window(struct sched *s, const struct inventory *inv,
                        const struct scheduled_replicas *schedule, const struct time_window *old,
                        struct now now)
@@ -145,18 +164,16 @@ static bool add_window(struct sched *s, const struct inventory *inv,
     user.holder.name[0] = '\0';
     int64_t from_us = schedule->from_us > now.boot_us ? schedule->from_us : now.boot_us;
     struct search a = { s, inv, now, .wanted = { q, &user, from_us, from_us + 1, INT64_MAX } };
-    struct place_rules rules = replica_rules(s, inv, q, true, now);
-    if (!(old && try_same_gpus(&a, &rules, old))) {
-        a.wanted.before_us = INT64_MAX;
-        if (!try_window(&a,
-                        &rules)) /* first, since most searches fail if there are many services */
-            return false;
-        a.wanted.before_us = from_us + 1;
-        if (a.found.from_us == from_us)
-            (void)replica_try_in_order(s, inv, q, &rules, try_window, &a); /* else it stays */
+    bool found = find_window(&a, old);
+    if ((!found || a.found.from_us > from_us) && nominal_view_differs(s)) {
+        struct nominal_view v = nominal_view_begin(s, inv, now);
+        a.inv = &v.inv;
+        found |= find_window(&a, old);
+        nominal_view_end(&v);
     }
-    time_window_add(s, holder_of(schedule), &a.found);
-    return true;
+    if (found)
+        time_window_add(s, holder_of(schedule), &a.found);
+    return found;
 }
 
 static bool is_same_window(const struct reservation *a, const struct reservation *b, struct now now)

@@ -57,7 +57,7 @@ void explain_add_window(struct reason *r, const struct entry *e, const struct ti
                                .until_wall_us = reason_timestamp(w->kept.until_us, now) };
     text_fit(c.name, sizeof c.name, w->holder.name);
     reason_add(r, &c);
-    if (w->kept.from_us > now.boot_us && e->limit_us == INT64_MAX && !e->group->query->replica)
+    if (w->kept.from_us > now.boot_us && e->nominal_us == INT64_MAX && !e->group->query->replica)
         reason_add(r, &(struct reason_clause){ .code = REASON_NO_LIMIT });
 }
 

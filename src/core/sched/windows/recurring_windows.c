@@ -308,7 +308,7 @@ bool sched_find_recurring_obstacle(struct sched *s, const struct inventory *inv,
     if (!e || e->state == ENTRY_RUNNING || e->group->query->replica || inv->counted_gpus ||
         (!s->windows.count && !s->services.schedule_count))
         return false;
-    struct question a = { s, inv, e->group->query, e->limit_us, .now = now };
+    struct question a = { s, inv, e->group->query, e->nominal_us, .now = now };
     struct recurring_cache *c = &a.q->recurring;
     if (c->cycle != s->cycle)
         *c = (struct recurring_cache){ .cycle = s->cycle };

@@ -110,18 +110,28 @@ static bool is_exempt(const struct time_window *w, const struct window_user *use
     return user && window_holders_equal(&w->holder, &user->holder);
 }
 
+bool time_window_is_later(const struct time_window *w, const struct window_user *user,
+                          int64_t from_us)
+{
+    return user && user->nominal_us && w->kept.from_us >= later(from_us, user->nominal_us);
+}
+
 bool time_window_blocks(const struct time_window *w, const struct window_user *user,
                         int64_t from_us, int64_t until_us)
 {
+    if (time_window_is_later(w, user, from_us))
+        return false;
     if (w->holder.kind == WINDOW_MAINTENANCE && user && user->vacates)
         until_us = later(later(from_us, user->lead_us), 1);
     return !is_exempt(w, user) && overlap(from_us, until_us, w->kept.from_us, w->kept.until_us);
 }
 
 const struct reservation *time_window_kept(const struct sched *s, size_t i,
-                                           const struct window_user *user)
+                                           const struct window_user *user, int64_t from_us)
 {
     const struct time_window *w = &s->windows.list[i];
+    if (time_window_is_later(w, user, from_us))
+        return NULL;
     return w->holder.kind == WINDOW_MAINTENANCE || is_exempt(w, user) ? NULL : &w->kept;
 }
 
@@ -129,6 +139,8 @@ bool time_windows_exempt(const struct sched *s, const struct window_user *user)
 {
     for (size_t i = 0; user && i < s->windows.count; i++) {
         const struct time_window *w = &s->windows.list[i];
+        if (user->nominal_us)
+            return true;
         if (is_exempt(w, user) || (user->vacates && w->holder.kind == WINDOW_MAINTENANCE))
             return true;
     }
@@ -158,14 +170,21 @@ static bool keeps_allocation(const struct time_window *w, const struct placement
     return false;
 }
 
+bool time_window_keeps(const struct time_window *w, const struct placement *p)
+{
+    for (size_t i = 0; i < p->count; i++)
+        if (keeps_allocation(w, &p->items[i]))
+            return true;
+    return false;
+}
+
 bool time_windows_conflict(const struct sched *s, const struct placement *p,
                            const struct window_user *user, int64_t from_us, int64_t until_us)
 {
     for (size_t i = 0; i < s->windows.count; i++)
-        for (size_t k = 0; k < p->count; k++)
-            if (time_window_blocks(&s->windows.list[i], user, from_us, until_us) &&
-                keeps_allocation(&s->windows.list[i], &p->items[k]))
-                return true;
+        if (time_window_blocks(&s->windows.list[i], user, from_us, until_us) &&
+            time_window_keeps(&s->windows.list[i], p))
+            return true;
     return false;
 }
 
@@ -194,7 +213,8 @@ size_t time_windows_list_ends(const struct sched *s, size_t first, int64_t *ret)
 int64_t time_windows_improve_until_us(struct sched *s, const struct window_user *user,
                                       const struct fit_query *q, int64_t limit_us, int64_t at_us)
 {
-    if (limit_us != INT64_MAX || !s->windows.count)
+    bool has_length = limit_us != INT64_MAX || (user && user->nominal_us);
+    if (has_length || !s->windows.count)
         return at_us;
     struct node_need least = node_need_min(s, q);
     int64_t until_us = node_shrinks_until_us(s, &least, at_us);

@@ -2,9 +2,10 @@
  * time_window.h - resources that are kept for a holder from one time until another. Private to
  * core/sched.
  *
- * A window precedes all reservations: no job starts or gets a reservation where its time limit
+ * A window precedes all reservations: no job starts or gets a reservation where its nominal length
  * would overlap one, unless the job belongs to the window's holder. Jobs that already run are left
- * alone. A window has an exact placement, and the CPUs and RAM that go with it.
+ * alone, except in overtime (overtime/overtime.h). A window has an exact placement, and the CPUs and
+ * RAM that go with it.
  *
  *     holder         keeps                                 set by
  *     maintenance    one GPU, which nobody may use         sched_set_maintenance
@@ -36,7 +37,9 @@ struct window_user {
     int64_t lead_us;             /* and needs this long for that */
     struct node_need takes;      /* of its booking's CPUs and RAM (booking_need_taken) */
     bool ignores_bookings;
-    int64_t passes_us; /* it fits between occurrences that are this far apart; 0: unknown */
+    int64_t passes_us;  /* it fits between occurrences that are this far apart; 0: unknown */
+    int64_t nominal_us; /* windows that begin later after its start do not count; 0: all do */
+    bool yields;        /* it has no --time, so neither do reservations behind such windows */
 };
 
 struct time_window {
@@ -81,12 +84,17 @@ bool time_windows_drop_kind(struct sched *s, enum window_kind kind);
 /* Makes the next update check the reservations, and look for earlier starts. */
 void time_windows_changed(struct sched *s);
 
+/* True if the window keeps a part of the placement. */
+bool time_window_keeps(const struct time_window *w, const struct placement *p);
 /* True if the window keeps `user` from its resources at some time in that period. */
 bool time_window_blocks(const struct time_window *w, const struct window_user *user,
                         int64_t from_us, int64_t until_us);
-/* Returns what window `i` keeps from `user`; NULL for the user's own, and for maintenance. */
+/* True if the window begins only in the overtime of a job that starts at that time. */
+bool time_window_is_later(const struct time_window *w, const struct window_user *user,
+                          int64_t from_us);
+/* Returns what window `i` keeps from such a job; NULL then, for its own, and for maintenance. */
 const struct reservation *time_window_kept(const struct sched *s, size_t i,
-                                           const struct window_user *user);
+                                           const struct window_user *user, int64_t from_us);
 /* True if some window may apply to `user` in another way than to an ordinary job. */
 bool time_windows_exempt(const struct sched *s, const struct window_user *user);
 /* True if the GPU's maintenance blocks `user` in that period. */

@@ -20,6 +20,7 @@
 #include "daemon/layouts/layouts.h"
 #include "daemon/leases/leases.h"
 #include "daemon/maintenance/windows.h"
+#include "daemon/queue/overtime.h"
 #include "daemon/queue/queue.h"
 #include "daemon/sharing/borrowing.h"
 #include "daemon/sharing/mps_servers.h"
@@ -114,6 +115,17 @@ void replica_mark_moves(struct daemon *of)
 }
 
 void maintenance_windows_reserve(struct daemon *of, struct now now)
+{
+    (void)of, (void)now;
+}
+
+bool overtime_passes_reservation(const struct job *j, bool in_booking, struct now now)
+{
+    (void)j, (void)in_booking, (void)now;
+    return false;
+}
+
+void overtime_make_room(struct daemon *of, struct now now)
 {
     (void)of, (void)now;
 }

@@ -1,0 +1,100 @@
+/*
+ * overtime.h - which jobs without --time are in whose way, and which of them must leave.
+ *
+ * Such a job is in overtime once it has run for its nominal length. Towards time windows, one that
+ * started in a booking is in overtime from the end of that booking instead. Windows are placed as if
+ * it had left by then (windows/nominal_view.h), but it is stopped only for a job that then starts.
+ *
+ * The caller warns the job, says when the warning has run out, and asks after each cycle:
+ *
+ *     sched_set_overtime(s, id, &(struct sched_overtime){ .for_windows = true });
+ *     if (sched_overtime_for_booking(s, inv, b, waiting_id, 0, now, &p))
+ *         …stop p.victims, as after sched_preempt…
+ *
+ * No victim is redundant, and an idle job is stopped rather than a working one.
+ */
+#ifndef DIVVY_CORE_SCHED_OVERTIME_OVERTIME_H
+#define DIVVY_CORE_SCHED_OVERTIME_OVERTIME_H
+
+#include "core/sched/sched.h"
+
+struct booking;
+
+/* True for a job without --time that may run beyond its nominal length. */
+static inline bool job_has_overtime(const struct job_attrs *f)
+{
+    return f->soft_time && job_nominal_us(f) != f->limit_us;
+}
+
+enum overtime_cause {
+    OVERTIME_NONE = 0,
+    /* Time windows. */
+    OVERTIME_BOOKING,
+    OVERTIME_SERVICE,
+    OVERTIME_MAINTENANCE,
+    /* Waiting jobs. */
+    OVERTIME_IDLE,     /* its GPUs are known to be idle */
+    OVERTIME_NODE,     /* it holds more CPUs or RAM than long jobs may */
+    OVERTIME_RESERVED, /* it has passed a reservation: see sched_overtime_passes */
+};
+
+/* What the caller knows about a running job. All zero: it is never stopped. */
+struct sched_overtime {
+    bool booked;                     /* it has no --time, and started in a booking */
+    bool for_windows;                /* it may be stopped now for the holder of a window */
+    enum overtime_cause for_waiting; /* and why it may be stopped now for a waiting job */
+    int64_t window_stop_us;          /* when `for_windows` becomes true; 0: it was not warned */
+};
+
+/* Returns true if the job may now be stopped for somebody else than before. */
+bool sched_set_overtime(struct sched *s, uint64_t id, const struct sched_overtime *o);
+/* What was last set. */
+struct sched_overtime sched_overtime_of(const struct sched *s, uint64_t id);
+
+/*
+ * A job without --time starts although its time limit would delay a reservation if it starts in a
+ * booking, or if the reservation waits for the end of a window. It then yields to that job in its
+ * overtime. True if another user's job has reserved one of these GPUs before `until_us`; unless
+ * `any`, only a reservation behind a window counts.
+ */
+bool sched_overtime_passes(const struct sched *s, uid_t uid, const struct placement *p,
+                           int64_t until_us, bool any);
+
+/* When the booking ends in which the job runs. If there is none any more, when the job started. */
+int64_t sched_booked_until_us(const struct sched *s, uint64_t id);
+/* When a running job's overtime begins, towards windows. INT64_MAX for an unknown job. */
+int64_t sched_overtime_begins_us(const struct sched *s, uint64_t id);
+
+struct overtime_need {
+    enum overtime_cause cause; /* OVERTIME_NONE: nobody needs its resources */
+    int64_t from_us;
+    uint32_t booking;
+    char service[JOB_ACCOUNT_MAX + 1];
+};
+/* The first window that needs the job's GPUs, CPUs or RAM in its overtime, before `before_us`. */
+struct overtime_need sched_overtime_window(const struct sched *s, uint64_t id, int64_t before_us,
+                                           struct now now);
+/* True if the job is one of those that together hold more CPUs or RAM than long jobs may. */
+bool sched_overtime_holds_too_much(const struct sched *s, uint64_t id, int64_t at_us);
+
+/* ---- victims.c ---- */
+
+/*
+ * Finds the jobs to stop so that this pending job starts in the booking; `longest_us` is that of
+ * sched_place_in_booking. ret->count is 0 if the jobs that are leaving suffice. The caller frees
+ * `ret`. False: no stop would help.
+ */
+bool sched_overtime_for_booking(struct sched *s, const struct inventory *inv,
+                                const struct booking *b, uint64_t job_id, int64_t longest_us,
+                                struct now now, struct sched_preemption *ret);
+
+typedef bool overtime_claimant_fn(void *arg, uint64_t job_id);
+/*
+ * Like sched_preempt, for the first pending job that `may_claim` accepts and that then starts
+ * without delaying a reservation. A scheduled replica also has the rights of its window.
+ */
+bool sched_overtime_for_waiting(struct sched *s, const struct inventory *inv,
+                                overtime_claimant_fn *may_claim, void *arg, struct now now,
+                                struct sched_preemption *ret);
+
+#endif

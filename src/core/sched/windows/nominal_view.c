@@ -1,0 +1,140 @@
+#include "core/sched/windows/nominal_view.h"
+
+#include <stdlib.h>
+
+#include "base/macros.h"
+#include "core/plan/predict_inventory.h"
+#include "core/sched/blocked_capacity.h"
+
+static bool has_overtime(const struct entry *e)
+{
+    return e->nominal_us < e->limit_us;
+}
+
+bool nominal_view_differs(const struct sched *s)
+{
+    for (const struct entry *e = s->runs; e; e = e->right)
+        if (has_overtime(e))
+            return true;
+    for (size_t i = 0; i < s->timed_reservations.count; i++)
+        if (has_overtime(s->timed_reservations.list[i].entry))
+            return true;
+    return false;
+}
+
+/* ---- reservations ---- */
+
+static bool share_a_gpu(const struct placement *a, const struct placement *b)
+{
+    for (size_t i = 0; i < a->count; i++)
+        if (booking_placement_units(b, a->items[i].ordinal))
+            return true;
+    return false;
+}
+
+/* True if the reservation follows what ends there and then. The same time means CPUs or RAM. */
+static bool follows(const struct reservation *r, const struct placement *p, int64_t until_us)
+{
+    return until_us == r->from_us || (until_us < r->from_us && share_a_gpu(p, &r->place));
+}
+
+/* The earlier reservations have been changed already, and `y` has their real times. */
+static bool waits_for_overtime(const struct sched_yield *y, size_t at)
+{
+    const struct reservation *list = y->s->timed_reservations.list;
+    for (const struct entry *e = y->s->runs; e; e = e->right)
+        if (has_overtime(e) && follows(&list[at], &e->run->place, entry_ends_us(e)))
+            return true;
+    for (size_t i = 0; i < at; i++)
+        if (list[i].until_us < y->until_us[i] && follows(&list[at], &list[i].place, y->until_us[i]))
+            return true;
+    return false;
+}
+
+static bool untimed_waits_for_overtime(const struct sched *s)
+{
+    for (const struct entry *e = s->runs; e; e = e->right)
+        if (has_overtime(e) && e->limit_us == INT64_MAX)
+            return true;
+    return false;
+}
+
+static void shorten_reservations(struct sched_yield *y)
+{
+    struct sched *s = y->s;
+    for (size_t i = 0; i < s->timed_reservations.count; i++) {
+        struct reservation *r = &s->timed_reservations.list[i];
+        if (waits_for_overtime(y, i))
+            sched_yield_job(y, r->entry->id);
+        else
+            r->until_us = MIN_OF(r->until_us, later(r->from_us, r->entry->nominal_us));
+    }
+    if (s->reservation.entry && untimed_waits_for_overtime(s))
+        sched_yield_job(y, s->reservation.entry->id);
+}
+
+/* ---- running jobs ---- */
+
+static void end_holder(struct inventory *inv, uint64_t job_id, int64_t at_us)
+{
+    struct inventory_allocation *p;
+    for (size_t i = 0; i < inv->gpu_count; i++)
+        for (size_t k = 0; (p = inventory_allocation(&inv->gpus[i], k)); k++) {
+            struct holder *h = &p->holder;
+            if (h->kind == HOLDER_JOB && h->job_id == job_id && holder_may_remain_at(h, at_us))
+                h->until_boot_us = at_us;
+        }
+}
+
+static struct nominal_view begin(struct sched *s, const struct inventory *inv, bool warned,
+                                 struct now now)
+{
+    struct nominal_view v = { .yield = sched_yield_begin(s),
+                              .limits_us = mem_new((s->running + 1) * sizeof *v.limits_us) };
+    size_t count = 0;
+    simulate_copy_inventory(inv, &v.inv);
+    shorten_reservations(&v.yield);
+    for (struct entry *e = s->runs; e; e = e->right) {
+        v.limits_us[count++] = e->limit_us;
+        if (!has_overtime(e))
+            continue;
+        int64_t ends_us = MAX_OF(sched_overtime_begins_us(s, e->id), now.boot_us);
+        if (warned && !e->run->leaving)
+            ends_us = MAX_OF(ends_us, e->run->overtime.window_stop_us);
+        e->limit_us = MIN_OF(e->limit_us, ends_us - e->run->since_us);
+        end_holder(&v.inv, e->id, ends_us);
+    }
+    on_node_use_changed(s);
+    return v;
+}
+
+struct nominal_view nominal_view_begin(struct sched *s, const struct inventory *inv, struct now now)
+{
+    return begin(s, inv, false, now);
+}
+
+struct nominal_view nominal_view_begin_warned(struct sched *s, const struct inventory *inv,
+                                              struct now now)
+{
+    return begin(s, inv, true, now);
+}
+
+void nominal_view_end(struct nominal_view *v)
+{
+    struct sched *s = v->yield.s;
+    size_t count = 0;
+    for (struct entry *e = s->runs; e; e = e->right)
+        e->limit_us = v->limits_us[count++];
+    on_node_use_changed(s);
+    sched_yield_end(&v->yield);
+    inventory_done(&v->inv);
+    free(v->limits_us);
+}
+
+void sched_nominal_inventory(struct sched *s, const struct inventory *inv, struct now now,
+                             struct inventory *ret)
+{
+    struct nominal_view v = nominal_view_begin(s, inv, now);
+    simulate_copy_inventory(&v.inv, ret);
+    nominal_view_end(&v);
+}

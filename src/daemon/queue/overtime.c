@@ -1,0 +1,373 @@
+#include "daemon/queue/overtime.h"
+
+#include <stdlib.h>
+
+#include "base/macros.h"
+#include "core/messages/reason.h"
+#include "core/sched/overtime/overtime.h"
+#include "daemon/attempts/attempts.h"
+#include "daemon/bookings/bookings.h"
+#include "daemon/daemon.h"
+#include "daemon/jobs/job_log.h"
+#include "daemon/jobs/jobs.h"
+#include "daemon/jobs/stop.h"
+#include "daemon/maintenance/maintenance.h"
+#include "daemon/store/job_update.h"
+
+#define WINDOW_LEAD_US (4 * CLOCK_HOUR)      /* a job is warned this long before a window */
+#define WINDOW_NOTICE_US (10 * CLOCK_MINUTE) /* and at least this long, if it comes as a surprise */
+#define WAITING_NOTICE_US CLOCK_HOUR
+#define IDLE_US (30 * CLOCK_MINUTE) /* a shorter pause is no cause for a warning */
+#define PARTS 4                     /* for a short job, those three are at most this part of it */
+#define JITTER_US CLOCK_SECOND      /* of times that come from the wall clock */
+
+static const char *const cause_names[] = {
+    [OVERTIME_NONE] = "",
+    [OVERTIME_BOOKING] = "booking",
+    [OVERTIME_SERVICE] = "service",
+    [OVERTIME_MAINTENANCE] = "maintenance",
+    [OVERTIME_IDLE] = "idle",
+    [OVERTIME_NODE] = "node",
+    [OVERTIME_RESERVED] = "reserved",
+};
+
+/* ---- who needs a job's resources ---- */
+
+static bool is_subject(const struct job *j)
+{
+    return j->state == JOB_RUNNING && j->attempt->started_boot_us && job_has_overtime(&j->facts);
+}
+
+static int64_t scaled_us(int64_t us, int64_t length_us)
+{
+    return MIN_OF(us, length_us / PARTS);
+}
+
+static bool is_under_maintenance(const struct job *j)
+{
+    for (size_t i = 0; i < j->attempt->place.count; i++)
+        if (maintenance_covers(j->daemon, j->attempt->place.items[i].gpu_uuid))
+            return true;
+    return false;
+}
+
+static struct overtime_need window_need(const struct job *j, struct now now)
+{
+    const struct sched *s = j->daemon->sched;
+    int64_t begins_us = sched_overtime_begins_us(s, j->id);
+    if (is_under_maintenance(j) && begins_us < now.boot_us + WINDOW_LEAD_US)
+        return (struct overtime_need){ .cause = OVERTIME_MAINTENANCE, .from_us = begins_us };
+    return sched_overtime_window(s, j->id, now.boot_us + WINDOW_LEAD_US, now);
+}
+
+/* Low CPU use on a slice whose load is unknown is not idleness. */
+static bool is_idle(const struct job *j)
+{
+    const struct idle_timeout *h = &j->attempt->idle;
+    int64_t idle_us = j->attempt->samples.sampled_boot_us - h->since_boot_us;
+    return h->since_boot_us && h->how != IDLE_NO_CPU &&
+           idle_us >= scaled_us(IDLE_US, j->nominal_us);
+}
+
+static struct overtime_need waiting_need(const struct job *j, struct now now)
+{
+    const struct sched *s = j->daemon->sched;
+    int64_t booked_us = sched_booked_until_us(s, j->id);
+    int64_t ends_us = MAX_OF(j->attempt->started_boot_us + j->nominal_us, booked_us);
+    struct overtime_need need = { .from_us = ends_us };
+    if (j->passed_reservation)
+        return (struct overtime_need){ .cause = OVERTIME_RESERVED,
+                                       .from_us = j->booking ? booked_us : ends_us };
+    if (now.boot_us < ends_us - scaled_us(WAITING_NOTICE_US, j->nominal_us))
+        return need;
+    if (is_idle(j))
+        need.cause = OVERTIME_IDLE;
+    else if (sched_overtime_holds_too_much(s, j->id, MAX_OF(ends_us, now.boot_us)))
+        need.cause = OVERTIME_NODE;
+    return need;
+}
+
+static struct reason_clause clause_of(enum reason_code code, const struct overtime_need *need)
+{
+    struct reason_clause c = { .code = code, .count = need->booking };
+    text_fit(c.name, sizeof c.name, cause_names[need->cause]);
+    text_fit(c.text, sizeof c.text, need->service);
+    return c;
+}
+
+/* ---- warnings ---- */
+
+static void add_warning(struct reason *r, const struct job *j, const struct overtime_need *need,
+                        int64_t stop_us, struct now now)
+{
+    struct reason_clause c = clause_of(REASON_OVERTIME_WARNING, need);
+    c.until_wall_us = reason_timestamp(j->attempt->started_boot_us + stop_us, now);
+    if (need->cause && stop_us)
+        reason_add(r, &c);
+}
+
+bool overtime_warning(const struct job *j, struct now now, struct reason *ret)
+{
+    struct reason r = { .count = 0 };
+    if (!is_subject(j))
+        return false;
+    struct overtime_need window = window_need(j, now), waiting = waiting_need(j, now);
+    add_warning(&r, j, &window, j->window_stop_us, now);
+    add_warning(&r, j, &waiting, j->waiting_stop_us, now);
+    if (r.count)
+        *ret = r;
+    return r.count;
+}
+
+/* Returns the run time from which the job may be stopped, given the one that it was told. */
+static int64_t stop_time_us(const struct job *j, const struct overtime_need *need, int64_t told_us,
+                            int64_t notice_us, struct now now)
+{
+    if (!need->cause)
+        return 0;
+    int64_t ran_us = now.boot_us - j->attempt->started_boot_us;
+    int64_t needed_us = need->from_us - j->attempt->started_boot_us;
+    int64_t earliest_us = told_us ? MIN_OF(told_us, ran_us + notice_us) : ran_us + notice_us;
+    int64_t stop_us = MAX_OF(MAX_OF(needed_us, earliest_us), 1);
+    bool is_same = llabs(stop_us - told_us) <= JITTER_US || MAX_OF(stop_us, told_us) <= ran_us;
+    return told_us && is_same ? told_us : stop_us;
+}
+
+static void warn(const struct job *j, struct now now)
+{
+    AUTO(text) struct text t = TEXT_INIT;
+    struct reason why;
+    if (!overtime_warning(j, now, &why))
+        return;
+    text_add(&t, "warning for this job: ");
+    format_reason_as(&t, &why, WORDING_STANDARD, now);
+    job_log(j, LOG_NOTE, "%s", t.buf);
+    attempt_note(j, t.buf);
+}
+
+static void save(struct job *j)
+{
+    struct err e = ERR_INIT;
+    struct daemon *d = j->daemon;
+    if (store_set_attrs(d->store, &j->facts, j->notify_flags, j->why, &e) < 0)
+        job_log(j, LOG_ERROR, "%s", e.text);
+    api_job_changed(d->api, j->id);
+}
+
+static void update_warnings(struct job *j, struct now now)
+{
+    struct overtime_need window = window_need(j, now), waiting = waiting_need(j, now);
+    int64_t short_us = scaled_us(WINDOW_NOTICE_US, now.boot_us - j->attempt->started_boot_us);
+    int64_t long_us = scaled_us(WAITING_NOTICE_US, j->nominal_us);
+    int64_t window_us = stop_time_us(j, &window, j->window_stop_us, short_us, now);
+    int64_t waiting_us = stop_time_us(j, &waiting, j->waiting_stop_us,
+                                      j->passed_reservation ? short_us : long_us, now);
+    bool window_is_new = window_us != j->window_stop_us;
+    bool waiting_is_new = waiting_us != j->waiting_stop_us;
+    if ((!window_is_new && !waiting_is_new) || !commit_begin_write(j->daemon))
+        return;
+    j->window_stop_us = window_us;
+    j->waiting_stop_us = waiting_us;
+    save(j);
+    j->daemon->schedule = true; /* start estimates depend on it */
+    if ((window_is_new && window_us) || (waiting_is_new && waiting_us))
+        warn(j, now);
+}
+
+static bool passes(const struct job *j, int64_t since_us, bool any)
+{
+    return sched_overtime_passes(j->daemon->sched, j->uid, &j->attempt->place,
+                                 j->limit_us ? since_us + j->limit_us : INT64_MAX, any);
+}
+
+bool overtime_passes_reservation(const struct job *j, bool in_booking, struct now now)
+{
+    return job_has_overtime(&j->facts) && passes(j, now.boot_us, in_booking);
+}
+
+/* Once nobody has reserved its GPU, the job is like any other without --time. */
+static void review_reservation(struct job *j)
+{
+    struct daemon *d = j->daemon;
+    if (!j->passed_reservation || passes(j, j->attempt->started_boot_us, true) ||
+        !commit_begin_write(d))
+        return;
+    j->passed_reservation = false;
+    j->waiting_stop_us = 0;
+    save(j);
+    gpus_changed(d);
+}
+
+static bool has_run_out(const struct job *j, const struct overtime_need *need, int64_t stop_us,
+                        struct now now)
+{
+    int64_t ran_us = now.boot_us - j->attempt->started_boot_us;
+    return need->cause && stop_us && stop_us <= ran_us;
+}
+
+static struct sched_overtime state_of(const struct job *j, struct now now)
+{
+    struct overtime_need window = window_need(j, now), waiting = waiting_need(j, now);
+    struct sched_overtime o = { .booked = j->booking != 0 };
+    /* The cycle at the start of a booking may come a moment before the time that was saved. */
+    struct now rounded = { .boot_us = now.boot_us + JITTER_US / PARTS };
+    o.for_windows = has_run_out(j, &window, j->window_stop_us, rounded) &&
+                    sched_overtime_begins_us(j->daemon->sched, j->id) <= now.boot_us;
+    if (has_run_out(j, &waiting, j->waiting_stop_us, now) && waiting.from_us <= now.boot_us)
+        o.for_waiting = waiting.cause;
+    if (j->window_stop_us)
+        o.window_stop_us = j->attempt->started_boot_us + j->window_stop_us;
+    return o;
+}
+
+/* Returns true if the job may now be stopped for somebody else than before. */
+static bool tell_scheduler(const struct job *j, struct now now)
+{
+    struct sched_overtime o = { .booked = j->booking && job_has_overtime(&j->facts) };
+    if (is_subject(j))
+        o = state_of(j, now);
+    return sched_set_overtime(j->daemon->sched, j->id, &o);
+}
+
+/* After a restart, windows and reservations are known only once a cycle has seen the GPUs. */
+static bool scheduler_is_current(const struct daemon *d)
+{
+    bool is_pending = d->schedule || d->batch_pending || d->paused;
+    return d->serving && gpus_have_snapshot(d) && !is_pending;
+}
+
+void overtime_tick(struct daemon *d)
+{
+    struct now now = clock_now();
+    bool is_current = scheduler_is_current(d);
+    for (size_t i = 0; i < jobs_active_count(d); i++) {
+        struct job *j = jobs_active(d, i);
+        if (is_current && is_subject(j)) {
+            review_reservation(j);
+            update_warnings(j, now);
+        }
+        d->schedule |= tell_scheduler(j, now);
+    }
+}
+
+/* ---- stops ---- */
+
+static void stop(struct job *j, const struct overtime_need *need, const struct job *waiting)
+{
+    struct stop s = stop_by_rule(STOP_OVERTIME);
+    struct reason why = { .count = 0 };
+    struct reason_clause c = clause_of(REASON_OVERTIME, need);
+    s.for_job = c.job = waiting ? waiting->id : 0;
+    s.for_host = !waiting;
+    s.final = need->cause == OVERTIME_IDLE;
+    text_fit(c.user, sizeof c.user, waiting ? waiting->user : "");
+    reason_add(&why, &c);
+    (void)job_stop(j, &s, &why, NULL); /* a failed write reloads the state */
+}
+
+/* `window` is that of the waiting job, and may have no cause. */
+static void stop_victims(struct daemon *d, const struct sched_preemption *p,
+                         const struct overtime_need *window)
+{
+    for (size_t i = 0; i < p->count; i++) {
+        struct job *j = jobs_find(d, p->victims[i]);
+        struct overtime_need need = { .cause = sched_overtime_of(d->sched, j->id).for_waiting };
+        bool for_window = !need.cause || (window->cause && need.cause != OVERTIME_IDLE);
+        stop(j, for_window ? window : &need, jobs_find(d, p->job_id));
+    }
+}
+
+/* The clause that says why a pending job's last attempt was stopped in overtime, if it was. */
+static bool was_stopped(const struct job *j, struct reason_clause *ret)
+{
+    struct reason why;
+    job_why(j, &why);
+    for (size_t i = 0; i < why.count; i++)
+        if (why.clauses[i].code == REASON_OVERTIME) {
+            *ret = why.clauses[i];
+            return true;
+        }
+    return false;
+}
+
+static bool may_claim_from_queue(void *d, uint64_t job_id)
+{
+    struct reason_clause c;
+    return !was_stopped(jobs_find(d, job_id), &c);
+}
+
+/* The holder's own job, which has left for the booking, does not use it to stop the next one. */
+static bool may_claim_booking(const struct job *j, uint32_t booking)
+{
+    struct reason_clause c;
+    return !was_stopped(j, &c) || c.count != booking;
+}
+
+static void make_room_in_bookings(struct daemon *d, struct now now)
+{
+    AUTO(sched_preemption) struct sched_preemption p = { .victims = NULL };
+    struct overtime_need need = { .cause = OVERTIME_BOOKING };
+    need.booking = bookings_find_victims(d, may_claim_booking, now, &p);
+    stop_victims(d, &p, &need);
+}
+
+static void make_room_for_queue(struct daemon *d, struct now now)
+{
+    AUTO(sched_preemption) struct sched_preemption p = { .victims = NULL };
+    struct overtime_need need = { .cause = OVERTIME_NONE };
+    if (!sched_overtime_for_waiting(d->sched, gpus_current_inventory(d), may_claim_from_queue, d,
+                                    now, &p))
+        return;
+    const struct job *waiting = jobs_find(d, p.job_id);
+    if (job_is_replica(&waiting->facts)) {
+        need.cause = OVERTIME_SERVICE;
+        text_fit(need.service, sizeof need.service, waiting->service);
+    }
+    stop_victims(d, &p, &need);
+}
+
+static bool must_leave_for_maintenance(const struct job *j)
+{
+    return is_subject(j) && is_under_maintenance(j) &&
+           sched_overtime_of(j->daemon->sched, j->id).for_windows;
+}
+
+/* Replicas leave by themselves. */
+static bool delays_maintenance(struct daemon *d, const struct holder *h)
+{
+    const struct job *j = h->kind == HOLDER_JOB ? jobs_find(d, h->job_id) : NULL;
+    if (!j)
+        return h->kind == HOLDER_LEASE;
+    return j->state != JOB_ENDING && !job_is_replica(&j->facts) && !must_leave_for_maintenance(j);
+}
+
+/* Maintenance waits for all its GPUs, so a stop serves it only if nothing else remains on them. */
+static void make_room_for_maintenance(struct daemon *d)
+{
+    const struct overtime_need need = { .cause = OVERTIME_MAINTENANCE };
+    const struct inventory *inv = gpus_current_inventory(d);
+    const struct inventory_allocation *p;
+    for (const struct inventory_gpu *c = inv->gpus; c < inv->gpus + inv->gpu_count; c++)
+        for (size_t i = 0; (p = inventory_allocation(c, i)); i++)
+            if (maintenance_covers(d, c->gpu.uuid) && delays_maintenance(d, &p->holder))
+                return;
+    for (size_t i = 0; i < jobs_active_count(d); i++)
+        if (must_leave_for_maintenance(jobs_active(d, i)))
+            stop(jobs_active(d, i), &need, NULL);
+}
+
+void overtime_make_room(struct daemon *d, struct now now)
+{
+    bool any = false;
+    for (size_t i = 0; i < jobs_active_count(d); i++) {
+        const struct job *j = jobs_active(d, i);
+        (void)tell_scheduler(j, now); /* this is the cycle that it may ask for */
+        struct sched_overtime o = sched_overtime_of(d->sched, j->id);
+        any = any || o.for_windows || o.for_waiting;
+    }
+    if (!any || !gpus_have_snapshot(d))
+        return;
+    make_room_for_maintenance(d);
+    make_room_in_bookings(d, now);
+    make_room_for_queue(d, now);
+}

@@ -1,0 +1,438 @@
+"""A job without --time runs on, and leaves only for a booking, a service, maintenance or a job that then starts."""
+import subprocess
+import time
+
+import pytest
+
+from clocks import Clock
+from growing_jobs import PROBE
+from harness import PROGRAMS, until
+from host import needs
+from queries import look
+
+pytestmark = pytest.mark.unsanitized  # there the supervisor is not static, so its clock would move too
+
+MINUTE, HOUR, DAY = 60, 3600, 86400
+OTHER = 61002
+CONFIG = """
+max_time: 7d
+driver_timeout: 30d
+mode_hold: 0s
+dominant_charge: on
+long_jobs: {over: 1d, spare_gpus: auto}
+node: {cpus: 32, memory: 256G}
+gpus: {default: {pool: queue, mode: auto}}
+accounts: {lab: {users: ["*"]}, course: {users: ["*"]}}
+"""
+QOS = "qos:\n  urgent: {priority: 10, preempts: [spot]}\n  spot: {preempt: requeue}\n"
+WORK = f"{PROBE} --quiet --load 50 --kernel-us 50000 --seconds 600"
+BUSY = ("--", "sh", "-c", f"trap 'echo saved; exit' TERM; {WORK} & echo up; wait")
+SLEEP = ("--", "sleep", "600")
+GPU, COURSE = ("--gpus", "1"), ("--account", "course")
+WARNING, STOPPED = "divvy: warning for this job: it has no --time", "divvy: this job is being stopped: it has no --time"
+
+
+class Site:
+    """Both clocks of divvyd move together. Those of its jobs stand, so none reaches its time limit."""
+
+    def __init__(self, box, gpus="rtx4090", default="1d", config="soft_defaults: on\n"):
+        box.machine.up(gpus)
+        self.box, self.divvy = box, box.divvy
+        self.divvy.configure(f"{CONFIG}default_time: {default}\n{config}")
+        self.clock = Clock(box)
+        self.divvy.daemon_env["WALL_CLOCK"] = str(self.clock.file)
+        self.divvy.start()
+
+    def now(self):
+        return time.time() + self.clock.moved
+
+    def after(self, seconds):
+        return int(self.now() + seconds) // MINUTE * MINUTE
+
+    def go_to(self, moment):
+        self.clock.move(int(moment - self.now()) + 1)
+        self.settle()
+
+    def settle(self):
+        """Returns when divvyd has seen the GPUs and scheduled again."""
+        for _ in range(2):
+            look(self.divvy)
+
+    def restart(self):
+        self.divvy.kill()
+        self.divvy.start()
+        self.settle()
+
+    def submit(self, *options, **more):
+        return self.divvy.submit("--output", "%j.out", "--append", *options, **more)
+
+    def start(self, *options):
+        job = self.submit(*options)
+        self.divvy.wait_state(job, "running")
+        if options[-1] == BUSY[-1]:
+            self.await_text(job, "up\n")
+        return job
+
+    def book(self, start, *options):
+        return self.divvy.json("book", "--from", local(start), "--time", "2h", *GPU, *COURSE, *options)
+
+    def bookings(self):
+        return self.divvy.ask("GET", "/v1/bookings")[1]["bookings"]
+
+    def output(self, job):
+        file = self.box.folder / f"{job}.out"
+        return file.read_text() if file.exists() else ""
+
+    def await_text(self, job, text):
+        until(lambda: look(self.divvy) and text in self.output(job), f"the output of job {job} has '{text}'")
+        return self.output(job)
+
+    def await_start(self, job):
+        until(lambda: look(self.divvy) and self.divvy.known_state(job) == "running", f"job {job} starts")
+        return self.divvy.show(job)
+
+    def is_left_alone(self, *jobs):
+        self.settle()
+        shown = [self.divvy.show(job) for job in jobs]
+        return all((one["state"], one["attempt"]) == ("running", 1) for one in shown)
+
+    def expected(self, job):
+        return self.divvy.show(job)["expected_start_wall_us"] / 1e6
+
+    def pass_time(self, seconds):
+        """In steps, since a gap between two readings restarts the idle time."""
+        for _ in range(seconds // 10):
+            self.clock.move(10)
+            look(self.divvy)
+
+
+def local(seconds):
+    return time.strftime("%Y-%m-%dT%H:%M", time.localtime(seconds))
+
+
+# ---- bookings ----
+
+def test_a_booking_is_accepted_and_its_job_starts_on_time_after_a_warning(box):
+    site = Site(box)
+    job, start = site.start(*GPU, *BUSY), site.after(3 * DAY)
+    refusal = site.divvy.run("book", *GPU, "--from", local(site.after(5 * HOUR)), "--time", "1h", check=False)
+    assert refusal.returncode and time.strftime("%d %b", time.localtime(site.now() + DAY)) in " ".join(refusal.stderr.split())
+    site.book(start)
+    booked = site.submit(*GPU, *COURSE, "--time", "1h", *SLEEP)
+    assert abs(site.expected(booked) - start) < MINUTE
+    site.go_to(start - 3 * HOUR)
+    site.await_text(job, WARNING)
+    assert "booking 1" in site.divvy.show(job)["reason"] and site.divvy.show(job)["reason_code"] is None
+    site.go_to(start - MINUTE)
+    site.restart()
+    assert site.is_left_alone(job) and not site.bookings()[0]["at_risk"]
+    site.go_to(start)
+    assert site.await_start(booked)["booking"] == 1
+    said = site.output(job)
+    assert said.count(WARNING) == 1 and f"{STOPPED}, and #{booked} of " in said
+    assert said.endswith("needs its resources for booking 1; it will run again\nsaved\n")
+    site.divvy.run("book", "cancel", 1)
+    site.divvy.run("cancel", booked)
+    assert site.await_start(job)["attempt"] == 2
+
+
+@pytest.mark.slow
+def test_a_booking_stops_nothing_for_jobs_that_cannot_use_it(box):
+    site = Site(box, "rtx4090:2")
+    jobs, start = [site.start(*GPU, *BUSY) for _ in range(2)], site.after(2 * DAY)
+    site.book(start)
+    site.go_to(start - HOUR)
+    site.go_to(start + 20 * MINUTE)
+    assert site.is_left_alone(*jobs)
+    site.submit(*GPU, "--time", "10m", *SLEEP)
+    site.submit("--gpus", "2", *COURSE, "--time", "10m", *SLEEP)
+    assert site.is_left_alone(*jobs)
+    site.go_to(start + 3 * HOUR)
+    assert site.is_left_alone(*jobs) and not any(site.divvy.show(job)["reason"] for job in jobs)
+
+
+@pytest.mark.slow
+def test_a_booking_at_short_notice_leaves_time_to_save_and_says_when_its_job_starts(box):
+    site = Site(box)
+    job = site.start(*GPU, "--no-requeue", *BUSY)
+    site.submit(*GPU, "--time", "3d", *SLEEP)
+    site.go_to(site.after(2 * DAY))
+    site.divvy.run("book", *GPU, *COURSE, "--time", "2h")
+    booked = site.submit(*GPU, *COURSE, *SLEEP)
+    site.await_text(job, WARNING)
+    start = site.expected(booked)
+    assert abs(start - site.now() - 10 * MINUTE) < 2 * MINUTE
+    site.go_to(start - 2 * MINUTE)
+    assert site.is_left_alone(job)
+    site.go_to(start)
+    site.await_start(booked)
+    assert site.divvy.show(job)["state"] == "preempted"
+
+
+@pytest.mark.slow
+def test_bookings_and_jobs_without_a_time_avoid_each_other(box):
+    site = Site(box, "rtx4090:2")
+    first, start = site.start(*GPU, *BUSY), site.after(3 * DAY)
+    gpu_of = lambda job: site.divvy.show(job)["place"][0]["gpu"]  # noqa: E731
+    booked_gpu = lambda: site.bookings()[0]["allocations"][0]["gpu"]  # noqa: E731
+    site.book(start)
+    assert booked_gpu() != gpu_of(first)
+    second = site.start(*GPU, *BUSY)
+    site.divvy.run("cancel", first)
+    site.divvy.wait(first)
+    site.go_to(start - 12 * HOUR)
+    until(lambda: look(site.divvy) and booked_gpu() != gpu_of(second), "the booking moves")
+    site.go_to(start)
+    site.start(*GPU, *COURSE, "--time", "1h", *SLEEP)
+    assert site.is_left_alone(second) and "divvy:" not in site.output(second)
+
+
+@pytest.mark.slow
+@needs("cpu controller")  # otherwise a booking keeps no CPUs
+def test_a_booking_gets_the_cpus_of_a_job_without_a_gpu(box):
+    site = Site(box)
+    job, start = site.start("--cpus", "32", *SLEEP), site.after(2 * DAY)
+    site.book(start)
+    site.go_to(start - HOUR)
+    site.await_text(job, "booking 1")
+    site.go_to(start)
+    assert site.is_left_alone(job)
+    assert site.await_start(site.submit(*GPU, *COURSE, "--time", "1h", *SLEEP))["booking"] == 1
+
+
+# ---- the end of a booking ----
+
+def test_the_end_of_a_booking_ends_no_job(box):
+    site = Site(box)
+    site.divvy.run("book", *GPU, "--time", "1m")
+    job = site.start(*GPU, *BUSY)
+    site.submit(*GPU, "--time", "1h", *SLEEP)
+    shown = site.divvy.show(job)
+    assert (shown["booking"], shown["limit_us"]) == (1, 7 * DAY * 10 ** 6) and "ends_with_booking" not in shown
+    site.go_to(site.after(2 * DAY))
+    assert site.is_left_alone(job) and not site.bookings()
+
+
+@pytest.mark.slow
+def test_the_next_booking_is_served_although_a_job_outlasts_the_first(box):
+    site = Site(box)
+    start = site.after(2 * HOUR)
+    site.book(start)
+    site.divvy.run("book", *GPU, "--time", "1h")
+    job = site.start(*GPU, *BUSY)
+    site.await_text(job, WARNING)
+    booked = site.submit(*GPU, *COURSE, "--time", "1h", *SLEEP)
+    site.go_to(start - 10 * MINUTE)
+    assert site.is_left_alone(job)
+    site.go_to(start)
+    site.await_start(booked)
+
+
+@pytest.mark.slow
+def test_a_job_from_a_booking_gets_no_time_limit_that_reaches_into_the_next(box):
+    site = Site(box)
+    site.book(site.after(2 * HOUR))
+    site.divvy.run("book", *GPU, "--time", "1h")
+    done = site.divvy.run("change", site.start(*GPU, *SLEEP), "--time", "5h", check=False)
+    assert "gpu0 is booked from" in " ".join(done.stderr.split())
+
+
+@pytest.mark.slow
+@pytest.mark.root
+@pytest.mark.parametrize("waits", [True, False])
+def test_a_short_booking_does_not_take_a_reserved_gpu_for_a_week(box, waits):
+    site = Site(box, "rtx4090:2")
+    site.start(*GPU, "--time", "5h", *SLEEP)
+    wide = site.divvy.submit("--gpus", "2", "--time", "1h", "--chdir", "/", "--output", "/dev/null", *SLEEP, user=OTHER)
+    promised = site.expected(wide)
+    site.divvy.run("book", *GPU, "--time", "1h")
+    job = site.start(*GPU, *BUSY)
+    site.await_text(job, "had reserved its GPU")
+    site.go_to(site.after(3 * HOUR))
+    site.restart()
+    assert site.is_left_alone(job) and abs(site.expected(wide) - promised) < MINUTE
+    if not waits:
+        site.divvy.run("cancel", wide)
+        site.settle()
+        wide = site.divvy.submit("--gpus", "2", "--chdir", "/", "--output", "/dev/null", *SLEEP, user=OTHER)
+    site.divvy.run("cancel", 1)
+    site.divvy.wait(1)
+    assert site.await_start(wide) if waits else site.is_left_alone(job)
+
+
+@pytest.mark.parametrize("booking, next_booking, hours", [("1m", None, 24), ("2d", None, 48), ("1h", 5, 5)])
+def test_without_soft_defaults_a_job_gets_the_later_of_its_booking_and_its_default(box, booking, next_booking, hours):
+    site = Site(box, config="")
+    if next_booking:
+        site.book(site.after(next_booking * HOUR))
+    site.divvy.run("book", *GPU, "--time", booking)
+    assert round(site.divvy.show(site.start(*GPU, *SLEEP))["limit_us"] / 1e6 / HOUR, 1) == hours
+
+
+# ---- other windows ----
+
+def plan_weekly_booking(site, start):
+    site.book(start, "--weekly")
+
+
+def plan_maintenance(site, start):
+    site.divvy.run("maintenance", "plan", local(start), local(start + 2 * HOUR))
+
+
+def plan_replica(site, start):
+    rises, falls = (time.strftime("%a %H:%M", time.localtime(at)) for at in (start, start + 2 * HOUR))
+    site.divvy.run("service", "start", "chat", *GPU, "--replicas", "0", "--at", f"{rises}=1", "--at", f"{falls}=0",
+                   "--", "sh", "-c", "exec sleep 600", "{port}")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("plan", [plan_weekly_booking, plan_maintenance, plan_replica])
+def test_a_window_leaves_no_gpu_idle_for_days(box, plan):
+    site = Site(box)
+    start = site.after(2 * DAY)
+    plan(site, start)
+    site.settle()
+    site.submit(*GPU, "--time", "3d", *SLEEP)
+    done = site.divvy.run("submit", *GPU, *SLEEP)
+    first = int(done.stdout)
+    assert "never" not in done.stderr and site.await_start(first)
+    site.go_to(start - 12 * HOUR)
+    site.divvy.run("cancel", first, first - 1)
+    site.divvy.wait(first)
+    late = site.submit(*GPU, *SLEEP)
+    site.settle()
+    assert site.divvy.known_state(late) == "pending"
+    site.start(*GPU, "--time", "1h", *SLEEP)
+
+
+@pytest.mark.slow
+@pytest.mark.root
+def test_a_job_that_waits_for_the_end_of_a_window_starts_as_promised(box):
+    site = Site(box)
+    start = site.after(2 * DAY)
+    plan_weekly_booking(site, start)
+    long = site.divvy.submit(*GPU, "--time", "3d", "--chdir", "/", "--output", "/dev/null", *SLEEP, user=OTHER)
+    job = site.start(*GPU, *BUSY)
+    site.await_text(job, "had reserved its GPU")
+    site.go_to(start + HOUR)
+    site.restart()
+    assert site.is_left_alone(job) and abs(site.expected(long) - start - 2 * HOUR) < MINUTE
+    site.go_to(start + 2 * HOUR)
+    site.await_start(long)
+
+
+@pytest.mark.slow
+def test_a_scheduled_replica_starts_on_time(box):
+    site = Site(box)
+    job, start = site.start(*GPU, *BUSY), site.after(2 * DAY)
+    plan_replica(site, start)
+    site.go_to(start - 3 * HOUR)
+    site.await_text(job, "the service chat")
+    site.restart()
+    assert site.is_left_alone(job)
+    site.go_to(start)
+    assert site.await_text(job, "for the service chat; it will run again").count(WARNING) == 1
+    until(lambda: any(one.get("service") and one["place"] for one in site.divvy.json("queue")["jobs"]), "the replica starts")
+    assert site.divvy.known_state(job) == "pending"
+
+
+@pytest.mark.slow
+def test_maintenance_stops_a_job_only_when_it_can_really_begin(box):
+    site = Site(box, "rtx4090:2")
+    job, timed, start = site.start(*GPU, *BUSY), site.start(*GPU, "--time", "5d", *SLEEP), site.after(2 * DAY)
+    plan_maintenance(site, start)
+    site.go_to(start - HOUR)
+    site.await_text(job, "if maintenance of its GPU begins")
+    site.go_to(start + MINUTE)
+    assert site.is_left_alone(job)
+    assert site.divvy.ask("POST", "/v1/maintenance", {"action": "begin"})[0] == 200
+    assert site.is_left_alone(job, timed)
+    site.divvy.run("cancel", timed)
+    site.await_text(job, "maintenance of its GPU has begun; it will run again\nsaved")
+
+
+# ---- waiting jobs ----
+
+@pytest.mark.slow
+def test_a_forgotten_notebook_leaves_only_for_a_job_that_starts(box):
+    site = Site(box, "rtx4090:2", "2m")
+    working = site.start(*GPU, *BUSY)
+    with open(box.folder / "2.out", "w") as terminal:
+        client = subprocess.Popen([PROGRAMS / "divvy", "run", *GPU, "--", PROBE, "--quiet", "--mem", "1G", "--seconds", "600"],
+                                  env=site.divvy.env, cwd=box.folder, stdin=subprocess.DEVNULL, stderr=terminal)
+    try:
+        notebook = site.await_start(2)["id"]
+        site.pass_time(60)
+        first = site.submit(*GPU, *SLEEP)
+        assert site.is_left_alone(notebook), "before its nominal length"
+        site.divvy.run("cancel", first)
+        wide = site.submit("--gpus", "2", "--time", "1m", *SLEEP)
+        site.pass_time(150)
+        site.await_text(notebook, "if its GPU stays idle")
+        assert site.is_left_alone(notebook, working), "the waiting job would not start"
+        site.divvy.run("cancel", wide)
+        site.restart()
+        waiting = site.submit(*GPU, *BUSY)
+        site.pass_time(90)
+        site.await_start(waiting)
+        assert f"it has no --time, and #{waiting} of " in site.await_text(notebook, "needs its idle GPU")
+        assert site.is_left_alone(working) and "divvy:" not in site.output(working)
+    finally:
+        client.kill()
+        client.wait()
+
+
+@pytest.mark.slow
+def test_an_unknown_load_is_not_idle_and_an_idle_job_does_not_run_again(box):
+    site = Site(box, "a100-80gb", "2m", "soft_defaults: on\nidle: {after: 30m, then: warn}\n")
+    unknown = site.start("--slice", "3g.40gb", "--", PROBE, "--mem", "1G", "--seconds", "600")
+    until(lambda: box.machine.status()["cards"][0]["processes"], "the probe has opened its slice")
+    idle = site.start("--slice", "3g.40gb", *SLEEP)
+    first, second = (site.submit("--slice", "3g.40gb", "--time", "1h", *SLEEP) for _ in range(2))
+    site.pass_time(200)
+    site.await_start(first)
+    assert site.divvy.show(idle)["state"] == "preempted"
+    assert site.is_left_alone(unknown) and site.divvy.known_state(second) == "pending"
+
+
+@pytest.mark.slow
+def test_jobs_with_too_many_cpus_yield_once_and_not_to_each_other_in_turn(box):
+    site = Site(box, "rtx4090:2")
+    first = site.start("--cpus", "30", *SLEEP)
+    site.go_to(site.after(23.5 * HOUR))
+    site.await_text(first, "if another job waits for its CPUs or RAM")
+    site.go_to(site.after(DAY))
+    site.divvy.wait(site.submit("--cpus", "1", "--", "true"))
+    assert site.is_left_alone(first)
+    second = site.submit("--cpus", "30", *SLEEP)
+    site.await_start(second)
+    assert "needs its CPUs or RAM; it will run again" in site.output(first)
+    site.go_to(site.after(2 * DAY))
+    site.await_text(second, WARNING)
+    site.restart()
+    site.go_to(site.after(DAY))
+    assert site.is_left_alone(second)
+    site.await_start(site.submit(*GPU, "--cpus", "8", "--time", "1h", *SLEEP))
+
+
+@pytest.mark.slow
+def test_a_job_is_not_stopped_for_one_that_it_would_preempt_again(box):
+    site = Site(box, config="soft_defaults: on\n" + QOS)
+    job = site.start("--cpus", "30", "--qos", "urgent", *SLEEP)
+    site.go_to(site.after(23.5 * HOUR))
+    site.await_text(job, WARNING)
+    site.go_to(site.after(DAY))
+    spot = site.submit("--cpus", "8", "--qos", "spot", "--time", "1h", *SLEEP)
+    assert site.is_left_alone(job)
+    site.divvy.run("cancel", spot)
+    site.await_start(site.submit("--cpus", "8", "--time", "1h", *SLEEP))
+
+
+@pytest.mark.slow
+def test_a_job_within_the_cpus_of_a_long_job_is_left_alone(box):
+    site = Site(box)
+    job = site.start("--cpus", "16", *SLEEP)
+    site.submit("--cpus", "32", "--time", "1h", *SLEEP)
+    for _ in range(2):
+        site.go_to(site.after(DAY))
+    assert site.is_left_alone(job) and site.output(job) == ""
