@@ -302,7 +302,6 @@ static void take_exit(struct job *j, const struct job_exit *x, enum job_event ev
         reason_add_exit(&loss, x, 0);
     const struct reason *why = x->kind == EXIT_CANCELLED ? NULL : &loss;
     struct now now = clock_now();
-    job_stop_settle(j, x);
     j->attempt->exit = *x;
     samples_fill_exit(j->attempt);
     j->attempt->exit_seen_boot_us = now.boot_us;
@@ -467,6 +466,9 @@ static void take_end(struct job *j, int dir)
     log_own_stops(j, &x);
     if (x.job.kind == EXIT_INTERRUPTED)
         systemd_units_suspect_shutdown(j->daemon);
+    if (x.later && j->verdict == JOB_CANCELLED)
+        x.job.kind = EXIT_CANCELLED; /* a failed try is no result that it could keep */
+    job_stop_settle(j, &x.job);      /* first, or it would withdraw the reruns below */
     quarantine_after_exit(j, &x);
     j->attempt->reported_gpu_oom = x.gpu_oom;
     if (x.later && j->verdict != JOB_CANCELLED)
@@ -487,6 +489,7 @@ static void take_unstarted(struct job *j, int dir)
     if (dir >= 0 && (jobdir_stop(dir, JOBDIR_STOP_CANCEL, NULL, NULL) < 0 ||
                      jobdir_claim(dir, &lock, NULL) < 0))
         return; /* a supervisor holds the lock and will report the exit */
+    job_stop_settle(j, &x);
     take_exit(j, &x, JOB_EV_EXITED);
 }
 

@@ -463,6 +463,8 @@ bool job_transition(struct job *j, enum job_event ev, const struct reason *why)
         attempt_free(j);
     else if (job_state_ended(to) && j->attempt)
         attempt_retire(j);
+    if (to == JOB_PENDING) /* as stored; the next attempt has a verdict of its own */
+        j->verdict = JOB_PENDING;
     if (ev == JOB_EV_REQUEUE && !withdrawn)
         use_up_operators_choice(j);
     propagate_state(j);

@@ -20,6 +20,7 @@ qos:
 """
 
 WORKS = "echo working; echo started >>starts; exec sleep 1000"
+SLOW_EPILOG = "echo began >>epilogs; until [ -e go ]; do sleep 0.05; done"
 
 
 def start(box, more=""):
@@ -102,7 +103,7 @@ def test_a_preempted_interactive_job_ends_with_its_client(box, machine):
 
 @pytest.mark.parametrize("status, state, restart", [(0, "completed", False), (3, "failed", False), (0, "completed", True)])
 def test_a_job_that_has_finished_keeps_its_result(box, machine, status, state, restart):
-    divvy = start(box, hook(box, "epilog", "echo began >>epilogs; until [ -e go ]; do sleep 0.05; done"))
+    divvy = start(box, hook(box, "epilog", SLOW_EPILOG))
     job = working(box, "spot", script=f"echo started >>starts; exit {status}")
     harness.until(lambda: lines(box, "epilogs"), "the epilog runs")
     other = urgent(divvy)
@@ -133,6 +134,45 @@ def test_a_job_that_is_preempted_before_it_starts_is_not_lost(box, machine, qos,
     assert divvy.wait(urgent(divvy))["state"] == "completed"
     assert divvy.wait(job)["state"] == "completed"
     assert lines(box, "starts") == ["started"]
+
+
+def unable_to_start(box, divvy):
+    """A job whose directory is away, once its supervisor has given up and runs the epilog."""
+    (box.folder / "home").mkdir()
+    job = divvy.submit("--hold", "--gpus", "2", "--qos", "spot", "--", "true", cwd=box.folder / "home")
+    (box.folder / "home").rmdir()
+    divvy.run("release", job)
+    harness.until(lambda: lines(box, "epilogs"), "the epilog runs")
+    return job
+
+
+def test_a_job_that_is_preempted_while_its_start_fails_is_not_lost(box, machine):
+    divvy = start(box, hook(box, "epilog", SLOW_EPILOG))
+    job = unable_to_start(box, divvy)
+    other = urgent(divvy)
+    divvy.wait_state(job, "ending")
+    (box.folder / "home").mkdir()
+    (box.folder / "go").touch()
+    assert [divvy.wait(one)["state"] for one in (other, job)] == ["completed"] * 2
+
+
+def test_a_job_that_is_cancelled_while_its_start_fails_is_cancelled(box, machine):
+    divvy = start(box, hook(box, "epilog", SLOW_EPILOG))
+    job = unable_to_start(box, divvy)
+    divvy.run("cancel", job)
+    (box.folder / "go").touch()
+    assert divvy.wait(job)["state"] == "cancelled"
+
+
+def test_a_requeued_job_waits_for_its_directory_too(box, machine):
+    divvy, home = start(box), box.folder / "home"
+    home.mkdir()
+    job = working(box, "normal", "--chdir", home, script=f"cd '{box.folder}'; {WORKS}")
+    home.rename(box.folder / "away")
+    divvy.run("requeue", job)
+    harness.until(lambda: divvy.show(job)["reason_code"] == "start_failed" or divvy.known_state(job) in harness.ENDED,
+                  "it was tried again")
+    assert divvy.known_state(job) not in ("failed", "cancelled")
 
 
 def test_requeueing_in_the_grace_period_ends_it(box, machine):
