@@ -461,6 +461,7 @@ static int spawn_tasks(struct attempt *a, struct err *e)
                                 .dir = a->dir };
         struct attempt_task *t = &a->tasks[i];
         int r = task_spawn(&p, &t->process, e);
+        a->later = r == -EAGAIN && a->spec->may_wait;
         if (r < 0)
             return r;
         t->running = true;

@@ -17,6 +17,7 @@
 #include "base/subprocess.h"
 #include "base/strv.h"
 #include "base/parse/json_fields.h"
+#include "core/job/start/start_retry.h"
 #include "supervise/container/podman_apptainer.h"
 
 #define CLIENT_TIMEOUT_US (20 * CLOCK_SECOND)
@@ -237,10 +238,19 @@ static int add_volume(const char *volume, bool trusted, struct docker_host *d, s
     return 0;
 }
 
+/* It is resolved before the task tries to enter it, so its absence is noticed here. */
+static int check_working_dir(const char *cwd, struct err *e)
+{
+    if (access(cwd, F_OK) == 0 || !start_retry_is_host_error(errno))
+        return 0;
+    return err_set(e, -EAGAIN, "cannot enter the working directory %.160s: %s", cwd,
+                   strerror(errno));
+}
+
 static int find_mounts(const struct jobdir_spec *s, struct docker_host *d, struct err *e)
 {
     auto_free char *home = docker_home(s);
-    int r = 0;
+    int r = check_working_dir(s->job.cwd, e);
     for (char **a = s->job.container.args; r == 0 && a && *a; a++)
         if (text_starts(*a, VOLUME))
             r = add_volume(*a + strlen(VOLUME), docker_user_has_access(s), d, e);

@@ -49,7 +49,10 @@ struct docker_host {
     }
 void docker_host_done(struct docker_host *d);
 
-/* Queries dockerd (20 s timeout) and resolves the mounts. -ENOTSUP, -EIO: dockerd is unusable. */
+/*
+ * Queries dockerd (20 s timeout) and resolves the mounts. -ENOTSUP, -EIO: dockerd is unusable.
+ * -EAGAIN: the working directory is unavailable.
+ */
 int docker_probe(const struct jobdir_spec *s, const struct cgroup *c, unsigned task,
                  struct docker_host *ret, struct err *e);
 

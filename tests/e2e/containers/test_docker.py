@@ -427,6 +427,19 @@ def test_docker_is_asked_for_what_divvy_promises(box, stand_in, home):
 
 
 @pytest.mark.slow
+def test_a_job_waits_for_its_directory(box, stand_in, home):
+    divvy = begin(box, stand_in)
+    user = User(divvy, home)
+    job = divvy.submit(*words("--hold", "--", "/bin/echo", "ran"), **user.how)
+    user.folder.rename(home / "away")
+    divvy.run("release", job)
+    until(lambda: "cannot enter the working directory" in (divvy.show(job)["reason"] or ""), "the job was tried")
+    (home / "away").rename(user.folder)
+    assert divvy.wait(job)["state"] == "completed"
+    assert user.output(job) == "ran\n"
+
+
+@pytest.mark.slow
 def test_a_dead_supervisors_container_is_removed_before_the_job_is_over(box, stand_in, home):
     divvy, job, supervisor = sleep_in_container(box, stand_in, home)
     os.kill(supervisor, signal.SIGKILL)
