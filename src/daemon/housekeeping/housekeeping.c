@@ -1,10 +1,15 @@
 /* Periodic maintenance of the state directory and of the heap. */
 #include "daemon/housekeeping/internal.h"
 
+#include <fcntl.h>
 #include <malloc.h>
+#include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include "base/disk_space.h"
+#include "base/file.h"
 #include "base/log.h"
 #include "daemon/jobs/jobs.h"
 #include "host/jobdir/disk_full_reserve.h"
@@ -13,6 +18,7 @@
 
 #define BURST_JOBS 64 /* spreads the cost of releasing memory and faulting it in again */
 #define TRIM_INTERVAL_US (10 * CLOCK_SECOND)
+#define PERSONAL_LOG_MAX_BYTES (8 << 20)
 
 static void fill_spares(struct daemon *d)
 {
@@ -68,11 +74,36 @@ static void trim_heap(struct daemon *d)
     (void)malloc_trim(0);
 }
 
+static bool is_same_file(const char *path, const struct stat *open_file)
+{
+    struct stat st;
+    return stat(path, &st) == 0 && st.st_dev == open_file->st_dev && st.st_ino == open_file->st_ino;
+}
+
+/* No administrator rotates the log of a personal queue. Its file is our standard error. */
+static void rotate_personal_log(const struct daemon *d)
+{
+    struct stat st;
+    if (!d->private_root || fstat(STDERR_FILENO, &st) < 0 || st.st_size < PERSONAL_LOG_MAX_BYTES)
+        return;
+    auto_free char *path = file_under(d->paths.root, "/divvyd.log");
+    auto_free char *old = text_fmt("%s.old", path), *next = text_fmt("%s.new", path);
+    if (!is_same_file(path, &st))
+        return;
+    /* Created first, so that a full disk leaves the log in place for the next try. */
+    auto_close int fd = open(next, O_WRONLY | O_CREAT | O_APPEND | O_NOFOLLOW | O_CLOEXEC, 0600);
+    if (fd < 0 || rename(path, old) < 0 || rename(next, path) < 0)
+        return;
+    (void)dup2(fd, STDOUT_FILENO); /* cannot fail for open descriptors */
+    (void)dup2(fd, STDERR_FILENO);
+}
+
 void housekeeping_poll(struct daemon *d)
 {
     store_reserve_space(d->store);
     fill_spares(d);
     log_disk_change(d);
+    rotate_personal_log(d);
     retention_poll(d);
     backup_poll(d);
     service_trash_poll(d);

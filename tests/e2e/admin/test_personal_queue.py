@@ -79,6 +79,18 @@ def test_stop_lists_the_jobs_and_start_resumes_them(own):
     assert [(job["state"], job["attempt"]) for job in map(own.wait, (running, pending))] == [("completed", 1)] * 2
 
 
+@pytest.mark.slow
+def test_the_log_does_not_grow_without_end(own):
+    log, old = own.root / "divvyd.log", own.root / "divvyd.log.old"
+    own.run("start")
+    own.run("run", "--", "true")
+    os.truncate(log, 8 << 20)
+    until(old.exists, "the log is rotated")
+    own.run("run", "--", "true")
+    until(lambda: "job 2 of" in log.read_text(), "the new log has the next job")
+    assert "job 1 of" in old.read_text() and log.stat().st_size < 1 << 20
+
+
 def test_a_jobs_podman_is_wrapped_also_after_a_login_shell_has_replaced_path(box, own):
     (box.folder / "podman").write_text('#!/bin/sh\necho podman "$@"\n')
     (box.folder / "podman").chmod(0o755)
