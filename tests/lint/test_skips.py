@@ -20,7 +20,7 @@ def literal(node):
 def python_skips(text):
     for node in ast.walk(ast.parse(text)):
         name = getattr(node.func, "attr", "") if isinstance(node, ast.Call) else ""
-        if name in ("skip", "skipif", "importorskip", "xfail"):
+        if name in ("skip", "skipif", "importorskip", "xfail") and re.search(r"pytest\.|mark\.", ast.unparse(node.func)):
             reasons = [key.value for key in node.keywords if key.arg == "reason"]
             reasons += node.args if name == "skip" else []
             yield node.lineno, literal(reasons[0]) if reasons else ""

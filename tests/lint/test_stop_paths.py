@@ -1,4 +1,4 @@
-"""divvyd stops jobs and lets them run again only through src/daemon/jobs/stop.h.
+"""Jobs are stopped and run again only through src/daemon/jobs/stop.h and src/supervise/stops.h.
 
 A new rule belongs in src/core/job/stop.h, whose unit test lists the rules. This test finds code that goes around it.
 """
@@ -8,7 +8,7 @@ import pytest
 
 from source_tree import ROOT
 
-DAEMON = ROOT / "src/daemon"
+DAEMON, SUPERVISOR = ROOT / "src/daemon", ROOT / "src/supervise"
 
 # For each way to end work or to repeat it: the files that may use it, and why.
 USERS = {
@@ -44,3 +44,10 @@ def test_no_stop_bypasses_the_rules(pattern):
     found = {str(path.relative_to(DAEMON)) for path in DAEMON.rglob("*.c")
              if path.parent.name != "store" and re.search(pattern, path.read_text())}
     assert found == set(USERS[pattern])
+
+
+@pytest.mark.parametrize("function, definer", [("attempt_terminate", "attempt.c"), ("attempt_send_signals", "attempt.c"),
+                                               ("attempt_end_grace", "attempt.c"), ("tree_kill_task", "process_tree.c"),
+                                               ("tree_terminate_task", "process_tree.c")])
+def test_the_supervisor_stops_only_with_an_explanation(function, definer):
+    assert {path.name for path in SUPERVISOR.rglob("*.c") if f"{function}(" in path.read_text()} == {"stops.c", definer}
