@@ -63,7 +63,9 @@ class Suite:
             assert old in path.read_text() and "\n" not in old + new, (name, old)
             path.write_text(path.read_text().replace(old, new))
         for entry in BUILD.iterdir():
-            if entry.name != "tests":
+            if entry.name == "divvy-build-data":  # the release's public_copy.py changes the links in it
+                shutil.copytree(entry, self.tree / "build" / entry.name, symlinks=True)
+            elif entry.name != "tests":
                 (self.tree / "build" / entry.name).symlink_to(entry)
         for source in (self.tree / "tests/e2e").glob("*.c"):
             if '#include "' not in source.read_text():
