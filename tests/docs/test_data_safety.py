@@ -90,6 +90,7 @@ CLAIMS = {
         "Before divvyd migrates the database to a new format, it saves a copy":
             ["an_older_store_is_backed_up_and_migrated"],
         "A failed migration leaves the database unchanged": ["a_migration_that_fails_changes_nothing"],
+        "0.4.0 reads the current database": ["test_the_release_takes_over_todays_jobs"],
         "Both releases of 0.1.0 reject the current database":
             [DOWNGRADE, "test_a_store_from_the_future_is_left_alone"],
     },
