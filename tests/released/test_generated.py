@@ -64,7 +64,7 @@ def test_a_server_with_its_initial_configuration_is_healthy(box, files):
     for command in "doctor", "status", "health", "reload":
         divvy.run(command)
     job = divvy.wait(divvy.submit("--gpus", "1", "--", "divvy-probe"))
-    assert (job["state"], job["limit_us"]) == ("completed", 86400 * 10**6)
+    assert (job["state"], job.get("nominal_us", job["limit_us"])) == ("completed", 86400 * 10**6)
     assert divvy.run("submit", "--time", "8d", "--", "true", check=False).returncode == 1
 
 

@@ -133,19 +133,16 @@ def supervisors_hours(disk, job):
 
 
 @pytest.mark.slow
-@pytest.mark.unsanitized  # there the supervisor is not static, so its clock would move too
 @pytest.mark.parametrize("resource", ["blocks", "inodes"])
-def test_a_default_limit_is_extended_more_often_than_there_are_spare_files(box, machine, disk, resource):
-    clock = Clock(box)
-    box.divvy.configure("soft_defaults: on\ndefault_time: 1d\ndriver_timeout: 30d\ngpus: {default: {pool: queue}}\n")
+def test_a_limit_is_extended_more_often_than_there_are_spare_files(box, machine, disk, resource):
     divvy = box.divvy.start()
-    job = divvy.submit(*GPU, "sleep", "600")
+    job = divvy.submit("--time", "1d", *GPU, "sleep", "600")
     divvy.wait_state(job, "running")
     with exhausted(disk, resource), contextlib.ExitStack() as held:
         for spare in disk.glob("spare/message.*"):  # so replacing one frees nothing
             held.enter_context(open(spare))
         for hours in range(24, 72, 6):
-            clock.move(hours * 3600 - 1800 - clock.moved)
+            divvy.run("change", job, "--time", "+6h")
             until(lambda: look(divvy) and supervisors_hours(disk, job) == hours + 6, f"it may run beyond {hours} hours")
 
 

@@ -17,7 +17,8 @@ def initial_config():
 
 def test_two_sweeps_do_not_lock_out_a_third_user(tmp_path):
     (tmp_path / "divvy.yaml").write_text(initial_config())
-    sweeps = "".join(f"{user},{i},600000,604800,1\n" for i in range(8) for user in "ab")
+    sweeps = "d,0,1,600,1\n" * 40  # the spare is kept only where short jobs come
+    sweeps += "".join(f"{user},{10 + i},600000,604800,1\n" for i in range(8) for user in "ab")
     (tmp_path / "jobs.csv").write_text(f"user,submitted,run,limit,gpus\n{sweeps}c,3600,300,600,1\n")
     output = harness.run(DIVVY, "replay", tmp_path / "jobs.csv", "--node", "a100-80gb:8", "--policy",
                          tmp_path / "divvy.yaml", "--accounts", "--csv").stdout

@@ -1,8 +1,10 @@
 """With soft_defaults, a default limit or a low guess ends no work while nobody else needs the resource."""
 import contextlib
 import csv
+import json
 import pathlib
 import re
+import sqlite3
 import subprocess
 import sys
 
@@ -122,6 +124,23 @@ def test_a_job_without_time_is_unlimited_only_without_max_time(box, config, hour
     divvy = box.divvy.start()
     job = divvy.wait(divvy.submit(*(["--signal", "USR1@1h"] if config else []), "--", "true"))
     assert (job["state"], job["limit_us"] or 0) == ("completed", hours * HOUR_US)
+
+
+@pytest.mark.slow
+def test_jobs_that_the_previous_release_would_have_extended_get_max_time(box):
+    server = Server(box, "rtx4090", "max_time: 7d\n")
+    divvy = server.divvy
+    running = server.start("--gpus", "1", "--", "sleep", "600")
+    pending = divvy.submit("--gpus", "1", "--", "true")
+    divvy.kill()
+    state = divvy.root / "var/lib/divvy"
+    with contextlib.closing(sqlite3.connect(state / "divvy.db")) as db, db:
+        db.execute("UPDATE jobs SET limit_us = ?, facts = json_remove(facts, '$.nominal_us')", (30 * HOUR_US,))
+    divvy.start()
+    for job in running, pending:
+        assert (server.hours(job), divvy.show(job)["nominal_us"]) == (168, 30 * HOUR_US)
+    sent = state / f"jobs/{running}.1/limit"
+    until(lambda: sent.exists() and json.loads(sent.read_text())["limit_us"] == 168 * HOUR_US, "its supervisor is told")
 
 
 def replay(folder, node, jobs, config=None):

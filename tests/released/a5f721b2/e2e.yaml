@@ -22,3 +22,18 @@
   cause: A job without --time no longer ends with its booking. Without a default limit, it may run until the next one.
   replace:
     - [test_bookings, '115 * MINUTE < shown["limit_us"] / 1e6 < 2 * HOUR', '6 * DAY < shown["limit_us"] / 1e6 < 7 * DAY']
+
+- class: corrected
+  cause: A job without --time has max_time from the start, so no default ends it and nothing is extended automatically.
+  replace:
+    - [test_soft_defaults, '"no longer extended automatically" in note and ', '']
+    - [test_soft_defaults, 'def test_a_default_limit_is_extended_in_steps', 'def a_default_limit_is_extended_in_steps']
+    - [test_soft_defaults, 'def test_an_idle_job_is_not_extended', 'def an_idle_job_is_not_extended']
+    - [test_soft_defaults, 'def test_no_extension_is_promised', 'def no_extension_is_promised']
+    - [test_soft_defaults, '"bob,90000,60,1\n", 30)', '"bob,90000,60,1\n", 100)']
+    - [test_full_disk, 'def test_a_default_limit_is_extended', 'def a_default_limit_is_extended']
+
+- class: corrected
+  cause: A server with five or more GPUs no longer keeps a GPU idle unless short jobs come.
+  replace:
+    - [test_initial_policy, 'sweeps = "".join(f"{user},{i},600000', 'sweeps = "d,0,1,600,1\n" * 40 + "".join(f"{user},{10 + i},600000']
