@@ -6,6 +6,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/macros.h"
 #include "client/command/job_ids.h"
 #include "client/render/job_status_message.h"
 #include "client/submit/gpu_fraction.h"
@@ -24,6 +25,18 @@ static bool is_relative(const char *value)
 bool change_is_relative(const struct job_options *o)
 {
     return is_relative(o->values[OPT_TIME].value);
+}
+
+bool change_adds_needless_time(const struct job_options *o, const struct job_view *v)
+{
+    const char *value = o->values[OPT_TIME].value;
+    int64_t by_us;
+    if (!v->soft_time || !v->nominal_us || job_state_ended(v->state))
+        return false;
+    if (!value || value[0] != '+' || text_parse_duration(value + 1, "--time", &by_us, NULL) < 0)
+        return false;
+    int64_t ran_us = v->state == JOB_RUNNING ? clock_now().wall_us - v->start_wall_us : 0;
+    return !v->limit_us || MAX_OF(ran_us, v->nominal_us) + by_us <= v->limit_us;
 }
 
 /* "+1h", "-30m" */
@@ -231,6 +244,7 @@ static int change_one(const struct session *s, struct client *c, const struct ch
     if (change_is_relative(&call->options) || id->by_index || call->options.values[OPT_GPUS].value)
         r = client_job(c, id->id, &v, &e);
     int64_t limit_us = v.limit_us;
+    bool needless = change_adds_needless_time(&call->options, &v);
     struct request old = v.request;
     uint64_t pending_array = id->by_index && v.state == JOB_PENDING ? v.array_id : 0;
     job_view_done(&v);
@@ -243,6 +257,8 @@ static int change_one(const struct session *s, struct client *c, const struct ch
             " changes all that wait",
             pending_array);
     struct job_options options = call->options; /* borrows */
+    if (needless)
+        options.values[OPT_TIME].value = NULL;
     struct job_option_value *type = &options.values[OPT_GPU];
     if (!type->value || strcasecmp(type->value, "none") == 0)
         type->value = type->value ? NULL : old.gpu; /* a fraction is of the type after the change */
@@ -251,6 +267,10 @@ static int change_one(const struct session *s, struct client *c, const struct ch
     if (r < 0 || change_from_options(&options, limit_us, &change, &e) < 0 ||
         (s->cluster && check_for_slurm(&call->options, &e) < 0))
         return subcommand_usage_error(s, "%s", e.text);
+    if (needless)
+        subcommand_note("job %" PRIu64 " has no --time, so it already has that much time", id->id);
+    if (needless && !json_object_size(change))
+        return STATUS_OK;
     if (id->by_index) /* the ID of the first task is also that of the array */
         json_put_bool(change, "task_only", true);
     if (client_change(c, id->id, change, &note, &e) < 0)

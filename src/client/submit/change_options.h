@@ -24,6 +24,12 @@ bool change_is_relative(const struct job_options *o);
 int change_from_options(const struct job_options *o, int64_t limit_us, json_t **ret, struct err *e);
 
 /*
+ * True for "--time +1h" if the job has no --time, and its limit leaves that much beyond both its
+ * nominal length and its run time. The caller then leaves the option out.
+ */
+bool change_adds_needless_time(const struct job_options *o, const struct job_view *v);
+
+/*
  * Puts a pending job, array or task first (`divvy change --next`). `id` has been resolved. A later
  * call goes ahead of an earlier one.
  */

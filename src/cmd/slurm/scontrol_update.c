@@ -149,9 +149,12 @@ static int update_one(struct client *c, const struct update *u, uint64_t id)
     auto_json json_t *change = NULL;
     int r = change_is_relative(&u->options) ? client_job(c, id, &v, &e) : 0;
     int64_t limit_us = v.limit_us;
+    struct job_options options = u->options; /* borrows */
+    if (change_adds_needless_time(&options, &v))
+        options.values[OPT_TIME].value = NULL;
     job_view_done(&v);
     if (r == 0)
-        r = change_from_options(&u->options, limit_us, &change, &e);
+        r = change_from_options(&options, limit_us, &change, &e);
     if (r == 0 && json_object_size(change))
         r = client_change(c, id, change, &note, &e);
     if (r < 0)

@@ -112,6 +112,9 @@ def test_a_job_without_time_is_admitted_as_one_of_default_time(box):
     job = held("--qos", "brief")
     assert server.hours(job) == 48
     divvy.run("change", job, "--qos", "normal")
+    assert "already has that much time" in divvy.run("change", job, "--time", "+2h").stderr
+    run(PROGRAMS / "srun/scontrol", "update", f"JobId={job}", "TimeLimit=+60", env=divvy.env)
+    assert divvy.run("change", job, "--time", "+7d", check=False).returncode == 1
     assert server.hours(job) == 168
     assert "a job with a short --time starts sooner" in divvy.run("submit", "--", "true").stderr
 
