@@ -144,6 +144,12 @@ def test_the_start_of_a_bystander_does_not_justify_a_stop(record, bystander):
     assert "spot: stopped for a start that did not follow" in problems(record)
 
 
+@pytest.mark.parametrize("cancelled, excused", [(11, True), (40, False)])
+def test_a_job_that_is_cancelled_before_it_is_due_excuses_a_stop(record, cancelled, excused):
+    change(record.jobs["urgent"], runs=[], told="cancelled", cancelled=cancelled)
+    assert (problems(record) == "") == excused
+
+
 def test_a_directory_that_is_away_excuses_one_stop(record):
     change(record.jobs["urgent"], runs=[run(41, 45)], directory="home")
     record.windows.append(Window("away", 9, 40, name="home"))

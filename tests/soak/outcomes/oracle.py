@@ -53,7 +53,8 @@ def waits(record: Record, work: Work) -> list[tuple[float, float]]:
     if work.child_of:
         return []
     begins = [eligible(record, work), *(run.end for run in work.runs)]
-    return list(zip(begins, [run.start for run in work.runs] + [inf] * (work.told == "pending")))
+    last = [work.cancelled] if work.told == "pending" or work.cancelled < inf else []
+    return [(begin, end) for begin, end in zip(begins, [run.start for run in work.runs] + last) if begin <= end]
 
 
 def is_waiting(record: Record, work: Work, time: float) -> bool:
@@ -171,6 +172,8 @@ def every_stop_serves_a_start(record: Record) -> Iterator[Finding]:
             continue
         again = min((later.stopped for later in victim.runs if later.start > run.start), default=inf)
         limit = min(again, record.deadline(run.end))
+        if any(isinstance(work, Job) and not work.runs and work.cancelled < limit for work in waiting):
+            continue  # its owner withdrew it
         starts = [own.start for work in waiting for own in work.runs]
         starts += [own.start for work in record.work if may_displace(record, work, victim) for own in work.runs
                    if own.gpus & run.gpus and own.start >= run.stopped]

@@ -87,8 +87,10 @@ def leave(probe: int, status: int, *last_words: object) -> None:
 
 
 def main() -> None:
+    signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])  # the start must be the first entry
     signal.signal(signal.SIGTERM, on_sigterm)
     note("start", os.environ.get("DIVVY_ATTEMPT", "0.0"))
+    signal.pthread_sigmask(signal.SIG_UNBLOCK, [signal.SIGTERM])
     remaining = float(OPTIONS.get("seconds", "inf")) - saved_seconds()
     held.append(b"x" * (int(OPTIONS.get("ram_mib", 0)) << 20))
     probe = open_gpu(OPTIONS["gpu_mib"]) if "gpu_mib" in OPTIONS else 0
