@@ -1,5 +1,6 @@
 #include "supervise/task_child.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <grp.h>
@@ -200,6 +201,26 @@ static bool has_directory(const char *path)
     return access(dirname(copy), F_OK) == 0;
 }
 
+static bool is_empty_dir(const char *path)
+{
+    auto_dir DIR *dir = opendir(path);
+    if (!dir)
+        return false;
+    const struct dirent *entry = readdir(dir);
+    while (entry && (text_same(entry->d_name, ".") || text_same(entry->d_name, "..")))
+        entry = readdir(dir);
+    return !entry;
+}
+
+/* Nobody works in an empty directory that they cannot write to, unless a mount belongs there. */
+static bool is_in_bare_mount_point(void)
+{
+    struct stat here, parent;
+    if (stat(".", &here) < 0 || stat("..", &parent) < 0 || here.st_dev != parent.st_dev)
+        return false;
+    return faccessat(AT_FDCWD, ".", W_OK, AT_EACCESS) < 0 && is_empty_dir(".");
+}
+
 /*
  * Opens the file, and creates its directory if needed. A directory that is missing, and that the
  * user may not create, is what an absent mount looks like; submission reports a typing error.
@@ -222,6 +243,11 @@ static int create_output(const char *path, int flags, struct err *e)
     int r = err_sys(e, "cannot open the output %.170s", path);
     if (r == -ENOENT && has_directory(path)) /* one that takes no files, such as /proc */
         return r;
+    if (r == -EACCES && is_in_bare_mount_point())
+        return err_set(e, -EAGAIN,
+                       "cannot open the output %.120s: %s; the working directory is empty, as if a "
+                       "mount were missing",
+                       path, strerror(EACCES));
     return classify(r);
 }
 

@@ -313,6 +313,25 @@ def test_a_users_own_mistake_fails_at_once(site):
 
 @pytest.mark.slow
 @host.needs("other users")
+def test_a_job_waits_in_an_empty_mount_point(site):
+    job = site.held("--", "echo", "ran", user=65534)
+    site.unmount()
+    site.home.mkdir()
+    site.home.chmod(0o755)
+    site.divvy.run("release", job)
+    assert "as if a mount were missing" in site.delayed(job)["text"]
+    site.mount()
+    site.divvy.run("release", job, check=False)  # it may be trying already
+    assert site.divvy.wait(job)["state"] == "completed"
+    assert (site.home / f"divvy-{job}.out").read_text() == "ran\n"
+
+    site.home.chmod(0o755)
+    denied = site.divvy.submit("--", "true", cwd=site.home, user=65534)
+    assert "Permission denied" in site.divvy.run("wait", denied, check=False).stderr
+
+
+@pytest.mark.slow
+@host.needs("other users")
 def test_a_missing_output_directory_is_not_a_missing_permission(site):
     closed = site.folder / "closed"
     closed.mkdir()
