@@ -4,12 +4,12 @@
 #include <string.h>
 
 #include "base/environment.h"
-#include "base/log.h"
 #include "base/strv.h"
 #include "core/messages/reason.h"
 #include "daemon/attempts/gpu_env.h"
 #include "daemon/attempts/gpu_faults.h"
 #include "daemon/daemon.h"
+#include "daemon/jobs/job_log.h"
 #include "daemon/jobs/jobs.h"
 #include "daemon/jobs/stop.h"
 #include "host/mps/monitor_protocol.h"
@@ -78,7 +78,7 @@ static void classify_refusal(struct job *j, struct reason *why)
                                              .max = a->mps.full.limit });
     format_reason_as(&words, why, WORDING_STANDARD, clock_now());
     text_fit(a->exit.text, sizeof a->exit.text, words.buf);
-    log_line(LOG_NOTE, "job %" PRIu64 " of %s: %s", j->id, j->user, words.buf);
+    job_log(j, LOG_NOTE, "%s", words.buf);
     if (!a->mps.full.alone)
         (void)job_rerun_after_rule(j, STOP_DISPLACED); /* sets `requeue` */
 }

@@ -1,13 +1,11 @@
 #include "daemon/attempts/recall_failure.h"
 
-#include <inttypes.h>
-
-#include "base/log.h"
 #include "core/gpu/shared_gpu_capacity.h"
 #include "core/messages/reason.h"
 #include "daemon/attempts/gpu_faults.h"
 #include "daemon/daemon.h"
 #include "daemon/gpus/gpus.h"
+#include "daemon/jobs/job_log.h"
 #include "daemon/jobs/jobs.h"
 #include "daemon/jobs/stop.h"
 #include "daemon/store/preemptions.h"
@@ -106,7 +104,7 @@ bool recall_classify_exit(struct job *j, struct reason *why)
                                              .job = claimant });
     format_reason_as(&words, why, WORDING_STANDARD, clock_now());
     text_fit(a->exit.text, sizeof a->exit.text, words.buf);
-    log_line(LOG_NOTE, "job %" PRIu64 " of %s: %s", j->id, j->user, words.buf);
+    job_log(j, LOG_NOTE, "%s", words.buf);
     preempt_record(j, claimant, other ? other->user : "");
     j->verdict = JOB_PREEMPTED;
     (void)job_rerun_after_rule(j, STOP_DISPLACED); /* sets `requeue` */

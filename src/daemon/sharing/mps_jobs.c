@@ -1,13 +1,12 @@
 #include "daemon/sharing/mps_jobs.h"
 
-#include <inttypes.h>
 #include <string.h>
 
-#include "base/log.h"
 #include "core/messages/reason.h"
 #include "daemon/attempts/attempts.h"
 #include "daemon/attempts/mps_client.h"
 #include "daemon/daemon.h"
+#include "daemon/jobs/job_log.h"
 #include "daemon/jobs/jobs.h"
 #include "daemon/jobs/stop.h"
 #include "daemon/sharing/mps_servers.h"
@@ -138,7 +137,7 @@ static void report_bypass(struct job *j)
     api_job_changed(j->daemon->api, j->id);
     if (attempt_has_note(j, BYPASS_TOPIC)) /* from an earlier divvyd, or for an earlier process */
         return;
-    log_line(LOG_NOTE, "job %" PRIu64 " of %s: %s", j->id, j->user, text);
+    job_log(j, LOG_NOTE, "%s", text);
     attempt_note(j, text);
 }
 

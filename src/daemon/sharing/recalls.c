@@ -12,6 +12,7 @@
 #include "core/messages/reason.h"
 #include "daemon/attempts/attempts.h"
 #include "daemon/gpus/gpus.h"
+#include "daemon/jobs/job_log.h"
 #include "daemon/jobs/jobs.h"
 #include "daemon/jobs/stop.h"
 #include "daemon/sharing/borrowing.h"
@@ -92,7 +93,7 @@ void recall_warn(struct job *j, size_t index, uint64_t used_bytes)
     AUTO(text) struct text t = TEXT_INIT;
     struct reason why = { .count = 1, .clauses = { clause_of(j, index, used_bytes) } };
     format_reason_as(&t, &why, WORDING_STANDARD, clock_now());
-    log_line(LOG_NOTE, "job %" PRIu64 " of %s: %s", j->id, j->user, t.buf);
+    job_log(j, LOG_NOTE, "%s", t.buf);
     auto_free char *note = text_fmt("this job %s%s", t.buf, send_signal(j, index) ? "" : UNSENT);
     attempt_note(j, note);
     job_notify_reason(j, NOTIFICATION_MEMORY, t.buf, &why);
@@ -106,7 +107,7 @@ void recall_withdraw(struct job *j, size_t index, bool returned)
                           : "the memory that this job borrowed on gpu%" PRIu32
                             " is no longer needed; the warning is withdrawn",
                  j->attempt->place.items[index].ordinal);
-    log_line(LOG_NOTE, "job %" PRIu64 " of %s: %s", j->id, j->user, note);
+    job_log(j, LOG_NOTE, "%s", note);
     attempt_note(j, note);
     api_job_changed(j->daemon->api, j->id);
 }

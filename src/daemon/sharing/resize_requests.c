@@ -12,6 +12,7 @@
 #include "core/sched/resize.h"
 #include "daemon/attempts/attempts.h"
 #include "daemon/gpus/gpus.h"
+#include "daemon/jobs/job_log.h"
 #include "daemon/jobs/jobs.h"
 #include "daemon/sharing/borrowing.h"
 #include "daemon/sharing/internal.h"
@@ -172,8 +173,7 @@ bool resize_to_usage(struct job *j, uint64_t used_bytes)
         text_fmt("this job exceeded its share of %s, and now has and is charged "
                  "for %s. On a full GPU it would be killed; request --gpu-mem %s",
                  old, size, size);
-    log_line(LOG_NOTE, "job %" PRIu64 " of %s: share grown from %s to %s", j->id, j->user, old,
-             size);
+    job_log(j, LOG_NOTE, "share grown from %s to %s", old, size);
     attempt_note(j, note);
     job_notify(j, NOTIFICATION_MEMORY, note);
     return true;

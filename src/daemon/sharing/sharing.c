@@ -2,13 +2,12 @@
 #include "daemon/daemon.h"
 
 #include <errno.h>
-#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/log.h"
 #include "daemon/attempts/attempts.h"
 #include "daemon/gpus/gpus.h"
+#include "daemon/jobs/job_log.h"
 #include "daemon/jobs/jobs.h"
 #include "daemon/jobs/stop.h"
 #include "daemon/sharing/arbiters.h"
@@ -138,7 +137,7 @@ static void warn_job(struct job *j, struct sharing_job *s, int64_t now_us)
     struct reason why;
     describe_overuse(s, now, &why);
     format_reason_as(&logged, &why, WORDING_STANDARD, now);
-    log_line(LOG_NOTE, "job %" PRIu64 " of %s: %s", j->id, j->user, logged.buf);
+    job_log(j, LOG_NOTE, "%s", logged.buf);
     api_job_changed(j->daemon->api, j->id);
     if (s->noted)
         return;

@@ -4,10 +4,10 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "base/log.h"
 #include "base/proc.h"
 #include "daemon/attempts/attempts.h"
 #include "daemon/gpus/gpus.h"
+#include "daemon/jobs/job_log.h"
 #include "daemon/jobs/jobs.h"
 #include "daemon/jobs/stop.h"
 #include "daemon/sharing/shim_internal.h"
@@ -101,7 +101,7 @@ static void report(const struct job *j)
         text_fmt("%s, so the shim cannot limit it; check for another libcuda.so.1 in "
                  "LD_LIBRARY_PATH",
                  what);
-    log_line(LOG_NOTE, "job %" PRIu64 " of %s: %s", j->id, j->user, what);
+    job_log(j, LOG_NOTE, "%s", what);
     attempt_note(j, note);
 }
 
