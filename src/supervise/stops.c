@@ -12,6 +12,8 @@
 
 #define YIELD_CHECK_US (CLOCK_SECOND / 10) /* while a task saves on a host that is short of RAM */
 #define AT_LIMIT_PART 0.95                 /* a peak above this part of a limit has reached it */
+/* The workers of a server that has crashed have nothing to save, and delay its replacement. */
+#define REPLICA_LEFTOVERS_US CLOCK_SECOND
 
 /* ---- the sentence ---- */
 
@@ -135,6 +137,8 @@ void stops_apply(struct attempt *a, enum stop_rule rule, const char *cause)
         break;
     case STOP_LEFTOVERS:
         explain(a, rule, cause);
+        if (job_is_replica(&a->spec->job.facts))
+            a->ending.kill_grace_us = MIN_OF(a->ending.kill_grace_us, REPLICA_LEFTOVERS_US);
         attempt_send_signals(a, SIGTERM);
         break;
     case STOP_CLIENT_LOST:

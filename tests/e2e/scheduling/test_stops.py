@@ -7,6 +7,7 @@ import subprocess
 import pytest
 
 import harness
+from services import Services
 
 CONFIG = """
 mode_hold: 0s
@@ -199,3 +200,15 @@ def test_a_job_can_save_when_its_supervisor_dies(box, machine):
     assert divvy.wait(job)["state"] == "lost"
     assert lines(box, "saved") == ["saved"]
     assert re.search(rf"job {job} of \S+: this job is being stopped: .*its supervisor died", divvy.said())
+
+
+@pytest.mark.slow
+def test_a_crashed_replica_is_replaced_although_a_worker_ignores_sigterm(box, machine):
+    divvy = start(box, f"kill_wait: 10m\nservices: {{users: [{harness.run('id', '-un').stdout.strip()}]}}\n")
+    chat = Services(divvy).new()
+    env = [f"--env={name}={value}" for name, value in chat.driver_env().items()]
+    chat.run("start", "--ready", "/health", "--gpus", "1", *env, "--",
+             "sh", "-c", "(trap '' TERM; exec sleep 1000) & exec \"$@\"", "sh", *chat.command())
+    (before,) = chat.wait_ready(1)
+    chat.set("crash", job=before["job"])
+    chat.wait_replica(1, "ready", after_job=before["job"])
