@@ -8,6 +8,8 @@
 #include "lib/random.h"
 #include "lib/queued_server.h"
 #include "core/plan/fit_test.h"
+#include "core/sched/extension/default_time.h"
+#include "core/sched/extension/time_extension.h"
 
 #define SERVERS 40
 #define JOBS 60
@@ -17,9 +19,12 @@ static struct model_job {
     uint64_t user;
     enum { ABSENT, PENDING, RUNNING } state;
     int64_t submit_us, ends_us;
-    uint32_t gpus; /* bit mask of the ordinals that it runs on */
+    uint32_t gpus;        /* bit mask of the ordinals that it runs on */
+    struct sched_job job; /* as the scheduler last got it */
+    int64_t overtime_us;  /* without --time: when it has run for a day */
 } jobs[JOBS + 1];
 
+static bool has_soft_defaults;
 static uint64_t reserved_job; /* 0: none */
 static int64_t reserved_us;
 static unsigned int rules_seen[FREE_GPU_NODE + 1];
@@ -32,6 +37,7 @@ static void begin(struct dice *d, struct sched_policy *policy)
     policy->long_jobs =
         (struct sched_long_jobs){ .over_us = CLOCK_DAY, .spare_gpus = dice_below(d, 4) > 0 };
     policy->long_jobs.spare_auto = policy->long_jobs.spare_gpus && dice_bool(d);
+    has_soft_defaults = policy->long_jobs.spare_auto && dice_below(d, 4);
     if (!dice_below(d, 3))
         policy->node = (struct sched_node){ .cpu_milli = 16000, .cpu_shares = true };
     begin_server(policy);
@@ -64,11 +70,14 @@ static void submit(struct dice *d, uint64_t id)
     job.request.mps = kind == 0;
     if (kind > 5)
         job.request = ask_gpus(1 + (uint32_t)dice_below(d, 3) / 2);
+    if (job.limit_us == 7 * CLOCK_DAY && has_soft_defaults && dice_bool(d))
+        sched_apply_default_time(queue, &job.facts, CLOCK_DAY, job.limit_us);
     if (place_possible(&inv, &job.request, NULL, NULL) == PLACE_NEVER || hand_in(&job, NULL) < 0)
         return;
     limits[id] = job.limit_us;
     jobs[id] = (struct model_job){ .request = job.request, .user = user, .state = PENDING };
     jobs[id].submit_us = now.boot_us;
+    jobs[id].job = job;
     sched_add(queue, &job);
 }
 
@@ -118,7 +127,7 @@ static void check_spare_gpu(void)
 
 static bool is_long(uint64_t id)
 {
-    return limits[id] > CLOCK_DAY;
+    return limits[id] > CLOCK_DAY && (!jobs[id].job.soft_time || jobs[id].job.spent_us);
 }
 
 static bool fits_one_of(const struct request *r, uint32_t gpus)
@@ -170,7 +179,7 @@ static void check_wait(uint64_t id, const struct sched_policy *policy)
     assert_int_not_equal(x.why, WHY_NEXT);
     assert_int_not_equal(x.free_gpu, FREE_GPU_TAKEN);
     if (x.why == WHY_LIMIT) {
-        assert_true(policy->long_jobs.spare_gpus && limits[id] > CLOCK_DAY);
+        assert_true(policy->long_jobs.spare_gpus && is_long(id));
         assert_true(sched_spare(queue).rule <= SPARE_WANTED);
     } else if (place_test(&inv, &jobs[id].request, NULL) == PLACE_NOW) {
         assert_true(reserved_job || policy->node.cpu_milli);
@@ -197,12 +206,18 @@ static int64_t step(struct dice *d, const struct sched_policy *policy)
             end(id);
             jobs[id].state = ABSENT;
         }
+    for (struct model_job *j = jobs; j <= jobs + JOBS; j++)
+        if (j->state == RUNNING && j->job.soft_time && j->overtime_us <= now.boot_us) {
+            j->job.spent_us = CLOCK_DAY;
+            sched_change_time_limit(queue, &j->job);
+        }
     start_count = 0;
     cycle();
     for (size_t i = 0; i < start_count; i++) {
         struct model_job *j = &jobs[started[i]];
         j->state = RUNNING;
         j->gpus = gpus_of(started[i]);
+        j->overtime_us = now.boot_us + CLOCK_DAY;
         j->ends_us = now.boot_us + limits[started[i]] / (1 + (int64_t)dice_below(d, 2));
     }
     check_reservation();

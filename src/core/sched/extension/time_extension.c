@@ -336,4 +336,6 @@ void sched_change_time_limit(struct sched *s, const struct sched_job *job)
     entry_set_lengths(e, &job->facts);
     spare_demand_record(s, job, e->group->query->long_job);
     spare_demand_record_start(s, job->id);
+    if (job->soft_time)
+        spare_demand_keep_promises(s);
 }

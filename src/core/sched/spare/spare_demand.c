@@ -114,6 +114,16 @@ static bool is_promised(const struct sched *s)
     return false;
 }
 
+void spare_demand_keep_promises(struct sched *s)
+{
+    const struct reservations *all = &s->timed_reservations;
+    for (size_t i = 0; i < all->count; i++) {
+        const struct reservation *b = &all->list[i];
+        if (limit_counters_check_job(s, b->entry, &b->place).counter == &s->all_long_jobs.counter)
+            s->spare.promised_serial = MAX_OF(s->spare.promised_serial, b->serial);
+    }
+}
+
 /* When the latest job in overtime started; INT64_MIN: none runs. */
 static int64_t last_overtime_start_us(const struct sched *s)
 {

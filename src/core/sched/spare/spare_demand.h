@@ -10,7 +10,7 @@
  *
  * Jobs without --time become long without waiting for the limit on long jobs, so they could keep it
  * full for ever. Any spare, also a numbered one, is therefore given up for a long job that has waited
- * for a week while one of them passed it.
+ * for a week while one of them passed it, or that would lose its reservation to them.
  *
  * The spare does not return until the long jobs that have a reservation by then have started.
  *
@@ -32,6 +32,8 @@ struct spare_demand {
 /* `is_long`: it counts against all_long_jobs. */
 void spare_demand_record(struct sched *s, const struct sched_job *job, bool is_long);
 void spare_demand_record_start(struct sched *s, uint64_t id);
+/* Called when a job without --time has become long, so that it costs no job its reservation. */
+void spare_demand_keep_promises(struct sched *s);
 /* Sets s->spare.state. `gpus`: the number that accept jobs. */
 void spare_demand_update(struct sched *s, const struct inventory *inv, uint64_t gpus,
                          struct now now);

@@ -119,6 +119,23 @@ static void such_jobs_do_not_starve_a_long_job_on_all_gpus(void **state)
     assert_int_equal(why(2).why, WHY_RUNNING);
 }
 
+static void it_costs_a_long_job_no_reservation(void **state)
+{
+    (void)state;
+    begin(2, 1);
+    submit(1, ALICE, 1, NO_TIME);
+    pass(20 * HOUR);
+    submit(2, ALICE, 1, 10 * HOUR);
+    submit(3, BOB, 1, 2 * DAY);
+    int64_t promised_us = why(3).expected_boot_us;
+    pass(4 * HOUR);
+    enter_overtime(1);
+    pass(promised_us - now.boot_us);
+    end(2);
+    cycle();
+    assert_int_equal(why(3).why, WHY_RUNNING);
+}
+
 static void a_limit_of_its_own_needs_room_among_the_long_jobs(void **state)
 {
     (void)state;
@@ -193,6 +210,7 @@ int main(void)
         TEST(it_takes_the_spare_and_counts_as_long_after_a_day),
         TEST(it_does_not_backfill_a_gap_that_only_its_nominal_length_fits),
         TEST(such_jobs_do_not_starve_a_long_job_on_all_gpus),
+        TEST(it_costs_a_long_job_no_reservation),
         TEST(a_limit_of_its_own_needs_room_among_the_long_jobs),
         TEST(a_newcomer_takes_over_a_reservation_for_a_shorter_job),
         TEST(but_not_if_that_delays_the_next_reservation),
