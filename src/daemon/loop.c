@@ -46,6 +46,7 @@
 #include "daemon/queue/time_warnings.h"
 #include "daemon/services/services.h"
 #include "daemon/sharing/borrowing.h"
+#include "daemon/sharing/lost_time.h"
 #include "daemon/sharing/mps_client_counts.h"
 #include "daemon/sharing/mps_jobs.h"
 #include "daemon/sharing/mps_servers.h"
@@ -128,6 +129,8 @@ int daemon_load_state(struct daemon *d, struct err *e)
         r = jobs_load(d, e);
     if (r == 0)
         ram_growth_load(d);
+    if (r == 0)
+        lost_time_load(d);
     if (r == 0)
         r = job_slices_resume(d, e);
     if (r == 0)
@@ -301,6 +304,7 @@ static bool run_round(struct daemon *d)
     }
     if (!stalled) {
         time_extension_tick(d);
+        lost_time_tick(d);
         time_warnings_tick(d);
         overtime_tick(d);
         borrowing_tick(d);

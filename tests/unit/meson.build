@@ -14,7 +14,7 @@ unit_tests = [
   ['core/health', [health_dep, proto_dep], ['cuda_start', 'evaluate', 'xid']],
   ['core/job', proto_dep, ['api_views', 'charge', 'dependency', 'start_estimate_accuracy', 'job',
     'job_array', 'job_field_table', 'job_json', 'job_params',
-    'account_limits', 'qos', 'stop', 'warn_signal']],
+    'account_limits', 'qos', 'share_time', 'stop', 'warn_signal']],
   ['core/job/start', proto_dep, ['start_retry']],
   ['core/messages', messages_dep, ['health', 'reason', 'template', 'texts']],
   ['core/booking', [booking_dep, proto_dep], ['booking_json']],

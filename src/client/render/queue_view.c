@@ -253,6 +253,21 @@ static void row_time(struct table *t, const char *what, int64_t wall_us, int64_t
     row(t, what, words.buf);
 }
 
+static void add_share_time(struct text *t, const struct job_view *v)
+{
+    bool may_grow = v->bound_us > v->limit_us && !job_state_ended(v->state);
+    if (v->extended_us) {
+        text_add(t, ", including ");
+        text_add_limit(t, v->extended_us);
+        text_add(t, " lost to other jobs on its GPU");
+    }
+    if (!may_grow)
+        return;
+    text_add(t, " (up to ");
+    text_add_limit(t, v->bound_us);
+    text_add(t, v->extended_us ? ")" : " if other jobs on its GPU slow it down)");
+}
+
 static void rows_request(struct table *t, const struct job_view *v)
 {
     AUTO(text) struct text who = TEXT_INIT;
@@ -275,6 +290,8 @@ static void rows_request(struct table *t, const struct job_view *v)
         text_add_limit(&limit, v->limit_us);
     if (v->soft_time && v->wording == WORDING_STANDARD && !job_state_ended(v->state))
         text_add(&limit, " (it has no --time)");
+    if (v->bound_us && v->wording == WORDING_STANDARD)
+        add_share_time(&limit, v);
     row(t, v->wording == WORDING_STANDARD ? "time limit" : "limit",
         v->limit_us ? limit.buf : "none");
 }

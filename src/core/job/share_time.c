@@ -59,6 +59,12 @@ void share_time_count(struct share_time *t, int64_t ran_us, double loss)
     t->ran_us = ran_us;
 }
 
+int64_t share_time_used_us(const struct share_time *t, int64_t ran_us)
+{
+    double least_us = (double)ran_us / (double)t->most_us * (double)t->stated_us;
+    return MAX_OF(ran_us - t->lost_us, (int64_t)least_us);
+}
+
 int64_t share_time_end_us(const struct share_time *t, double loss)
 {
     int64_t earned_us = t->stated_us + t->lost_us;

@@ -58,6 +58,8 @@ struct share_time {
 
 /* Counts the time until `ran_us`, of which the job lost the fraction `loss`. */
 void share_time_count(struct share_time *t, int64_t ran_us, double loss);
+/* Returns how much of the stated limit is used at that run time; all of it at `most_us`. */
+int64_t share_time_used_us(const struct share_time *t, int64_t ran_us);
 /* Returns the limit at which the job ends if it loses that fraction from now on. */
 int64_t share_time_end_us(const struct share_time *t, double loss);
 

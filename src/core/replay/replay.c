@@ -9,7 +9,9 @@
 #include "base/text.h"
 #include "core/gpu/gpu_model_match.h"
 #include "core/job/charge.h"
+#include "core/job/share_time.h"
 #include "core/plan/predict_inventory.h"
+#include "core/sched/bookings/sched_bookings.h"
 #include "core/sched/node/dominant_share.h"
 #include "core/replay/event_queue.h"
 #include "core/replay/layout_schedule.h"
@@ -27,7 +29,10 @@ struct running {
     double slowdown;   /* on the slices of the current attempt */
     double contention; /* the further slowdown by the other jobs on a shared GPU */
     int64_t since_us;
-    bool overtime; /* it has no --time, and this attempt has run for its nominal length */
+    bool overtime;           /* it has no --time, and this attempt has run for its nominal length */
+    int64_t bound_us;        /* while it is pending; see job_attrs */
+    struct share_time share; /* stated_us is 0 unless its limit allows for its neighbors */
+    double loss;             /* for that, since share.ran_us */
     uint64_t attempt;
     int64_t estimate_us; /* first start estimate; 0: none */
 };
@@ -63,6 +68,11 @@ void replay_result_done(struct replay_result *r)
 }
 
 /* ---- jobs ------------------------------------------------------------------ */
+
+static int64_t boot_of(const struct world *w, int64_t wall_us)
+{
+    return wall_us - w->origin_us + BOOT_US;
+}
 
 int64_t replay_time_limit_us(const struct replay_policy *p, const struct trace_job *job)
 {
@@ -136,6 +146,17 @@ static const struct known_request *look_up_request(struct world *w, size_t job)
     return k;
 }
 
+/* The bound_us of a pending job. */
+static int64_t share_bound_us(const struct world *w, const struct job_attrs *j)
+{
+    const struct replay_policy *p = w->policy;
+    bool enforced = p->enforce_time && !w->result->jobs[j->id - 1].rerun;
+    bool applies = p->soft_defaults && enforced && share_time_applies(j);
+    if (!applies || !share_time_may_share(&w->inv, &j->request))
+        return 0;
+    return share_time_bound_us(j->limit_us, p->max_time_us);
+}
+
 static struct sched_job as_scheduled(const struct world *w, size_t job,
                                      const struct known_request *request)
 {
@@ -156,6 +177,8 @@ static struct sched_job as_scheduled(const struct world *w, size_t job,
                            .attached = t->attached,
                            .submit_us = w->now.boot_us };
     j.request.mps_uid = j.request.mps ? j.uid : 0;
+    j.bound_us = share_bound_us(w, &j.facts);
+    share_time_as_scheduled(&j.facts);
     sched_fit_long_job(w->queue, &w->inv, &j);
     return j;
 }
@@ -174,9 +197,10 @@ static void submit(struct world *w, size_t job)
         w->result->never++;
         return;
     }
-    w->result->capped += j.limit_us < t->limit_us;
+    w->result->capped += limit_of(w, job) < t->limit_us;
     w->result->any_type += t->request.gpu[0] && !text_same(t->request.gpu, j.request.gpu);
     w->running[job].left_us = t->run_us;
+    w->running[job].bound_us = j.bound_us;
     sched_add(w->queue, &j);
 }
 
@@ -230,7 +254,8 @@ static void set_overtime(struct world *w, size_t job, bool overtime)
 static void plan_end(struct world *w, size_t job)
 {
     struct running *run = &w->running[job];
-    int64_t limit = limit_of(w, job);
+    int64_t limit =
+        run->share.stated_us ? share_time_end_us(&run->share, run->loss) : limit_of(w, job);
     int64_t at_us = run->counted_us + scaled_us(run->left_us, run->slowdown * run->contention);
     bool may_overrun = !w->policy->enforce_time && w->result->jobs[job].time_sliced;
     bool enforced = limit && !may_overrun && !w->result->jobs[job].rerun;
@@ -252,14 +277,41 @@ static void update_speed(struct world *w, size_t job)
 {
     struct running *run = &w->running[job];
     double contention = time_slicing_slowdown(&w->slicing, &w->inv, job);
-    if (contention == run->contention)
+    double loss = run->share.stated_us ? time_slicing_loss(&w->slicing, &w->inv, job) : 0;
+    if (contention == run->contention && loss == run->loss)
         return;
     count_progress(run, w->now.boot_us);
+    share_time_count(&run->share, w->now.boot_us - run->since_us, run->loss);
     run->contention = contention;
-    if (!w->result->jobs[job].time_sliced)
+    run->loss = loss;
+    if (contention > 1 && !w->result->jobs[job].time_sliced) {
         w->result->load_assumed += !w->trace->jobs[job].used.load_known;
-    w->result->jobs[job].time_sliced = true;
+        w->result->jobs[job].time_sliced = true;
+    }
     plan_end(w, job);
+}
+
+/* Only a job that gets a share keeps its bound. Returns the most that the job can run; 0: no limit. */
+static int64_t begin_share_time(struct world *w, size_t job, const struct placement *place)
+{
+    struct running *run = &w->running[job];
+    bool has_share = place->count && place->items[0].kind == ALLOCATION_SHARE;
+    run->share = (struct share_time){ .stated_us = 0 };
+    run->loss = 0;
+    if (!run->bound_us || !has_share)
+        return limit_of(w, job);
+    run->share.stated_us = limit_of(w, job);
+    run->share.most_us = MIN_OF(run->bound_us, sched_longest_limit_us(w->queue, job + 1));
+    run->share.most_us = MAX_OF(run->share.most_us, run->share.stated_us);
+    return run->share.most_us;
+}
+
+static void set_bound(struct world *w, size_t job, int64_t bound_us)
+{
+    struct sched_job j = as_scheduled(w, job, look_up_request(w, job));
+    j.limit_us = bound_us;
+    j.submit_us = boot_of(w, w->trace->jobs[job].submit_us);
+    sched_change_time_limit(w->queue, &j);
 }
 
 static void start(struct world *w, const struct sched_decision *d)
@@ -267,7 +319,7 @@ static void start(struct world *w, const struct sched_decision *d)
     size_t job = (size_t)d->job_id - 1;
     struct running *run = &w->running[job];
     struct replay_job *r = &w->result->jobs[job];
-    int64_t limit = limit_of(w, job);
+    int64_t limit = begin_share_time(w, job, &d->place);
     struct holder hold = { .kind = HOLDER_JOB,
                            .job_id = d->job_id,
                            .since_boot_us = w->now.boot_us };
@@ -293,6 +345,8 @@ static void start(struct world *w, const struct sched_decision *d)
     plan_end(w, job);
     time_slicing_mark_busy(&w->slicing, &w->inv, w->now.boot_us);
     sched_start(w->queue, d->job_id, &d->place, r->share_ppm, w->now.boot_us);
+    if (limit < run->bound_us)
+        set_bound(w, job, limit);
 }
 
 static void submit_again(struct world *w, size_t job)
@@ -322,11 +376,6 @@ static void end(struct world *w, const struct replay_event *m)
 }
 
 /* ---- the clock ------------------------------------------------------------- */
-
-static int64_t boot_of(const struct world *w, int64_t wall_us)
-{
-    return wall_us - w->origin_us + BOOT_US;
-}
 
 static bool outdated(const struct world *w, const struct replay_event *m)
 {
@@ -404,6 +453,8 @@ static void preempt(struct world *w, size_t job)
     int64_t ran = w->now.boot_us - run->since_us;
     simulate_job_end(&w->inv, job + 1, w->now.boot_us);
     set_overtime(w, job, false);
+    if (run->bound_us)
+        set_bound(w, job, run->bound_us);
     sched_requeue(w->queue, job + 1, w->now.boot_us);
     run->attempt++;
     count_progress(run, w->now.boot_us);

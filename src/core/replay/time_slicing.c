@@ -2,6 +2,7 @@
 
 #include "base/macros.h"
 #include "core/gpu/shared_gpu_capacity.h"
+#include "core/job/share_time.h"
 
 static uint32_t job_load_percent(const struct time_slicing *m, size_t job)
 {
@@ -19,14 +20,28 @@ static uint32_t gpu_load_percent(const struct time_slicing *m, const struct inve
     return sum;
 }
 
-double time_slicing_slowdown(const struct time_slicing *m, const struct inventory *inv, size_t job)
+static uint32_t busiest_load_percent(const struct time_slicing *m, const struct inventory *inv,
+                                     size_t job)
 {
     uint32_t most = 0;
     for (size_t g = 0; g < inv->gpu_count; g++)
         for (size_t i = 0; i < inv->gpus[g].share_count; i++)
             if (inv->gpus[g].shares[i].holder.job_id == job + 1)
                 most = MAX_OF(most, gpu_load_percent(m, &inv->gpus[g]));
+    return most;
+}
+
+double time_slicing_slowdown(const struct time_slicing *m, const struct inventory *inv, size_t job)
+{
+    uint32_t most = busiest_load_percent(m, inv, job);
     return job_load_percent(m, job) ? time_slicing_factor(most / 100.0) : 1;
+}
+
+double time_slicing_loss(const struct time_slicing *m, const struct inventory *inv, size_t job)
+{
+    struct share_load l = { .split_known = true, .own = job_load_percent(m, job) };
+    l.others = MAX_OF(busiest_load_percent(m, inv, job), l.own) - l.own;
+    return share_time_loss(&l);
 }
 
 void time_slicing_mark_busy(const struct time_slicing *m, struct inventory *inv, int64_t now_us)

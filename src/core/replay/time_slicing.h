@@ -29,6 +29,9 @@ static inline double time_slicing_factor(double total_load)
 /* Returns the job's present factor on the busiest of its shared GPUs; 1 if it has no load. */
 double time_slicing_slowdown(const struct time_slicing *m, const struct inventory *inv, size_t job);
 
+/* Returns the fraction of the time that divvyd would count as lost (core/job/share_time.h). */
+double time_slicing_loss(const struct time_slicing *m, const struct inventory *inv, size_t job);
+
 /* Sets `busy` of each GPU, as divvyd would from its measurements. */
 void time_slicing_mark_busy(const struct time_slicing *m, struct inventory *inv, int64_t now_us);
 

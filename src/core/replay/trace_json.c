@@ -31,7 +31,7 @@ static int add_job(json_t *j, struct trace *t, struct err *e)
     if (r < 0)
         return r;
     struct trace_job job = { .id = v.id, .request = v.request };
-    job.limit_us = v.soft_time ? 0 : v.limit_us;
+    job.limit_us = v.soft_time ? 0 : v.limit_us - v.extended_us;
     bool ran = v.start_wall_us && v.end_wall_us;
     job.mem_bytes = v.mem_bytes;
     job.cpu_milli = v.cpu_milli;

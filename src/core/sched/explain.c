@@ -2,7 +2,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/macros.h"
 #include "core/gpu/shared_gpu_capacity.h"
+#include "core/job/share_time.h"
 #include "core/plan/fit_test.h"
 #include "core/plan/share_rejection.h"
 #include "core/sched/extension/default_time.h"
@@ -307,6 +309,12 @@ static int64_t longest_on_kept_us(struct sched *s, const struct inventory *inv,
     return 0;
 }
 
+int64_t explain_stated_us(const struct inventory *inv, const struct entry *e, int64_t bound_us)
+{
+    bool has_bound = e->may_stretch && share_time_may_share(inv, &e->group->query->request);
+    return has_bound ? bound_us / SHARE_TIME_FACTOR : bound_us;
+}
+
 void explain_add_shorter_limit(struct reason *r, int64_t limit_us)
 {
     if (limit_us >= CLOCK_MINUTE)
@@ -346,6 +354,7 @@ static void explain_draining(struct sched *s, const struct inventory *inv, const
     int64_t on_kept = longest_on_kept_us(s, inv, e, now);
     if (x->short_limit_us < on_kept)
         x->short_limit_us = on_kept;
+    x->short_limit_us = explain_stated_us(inv, e, x->short_limit_us);
     if (!holder) { /* not expected (the model tests check), but must not crash divvyd */
         reason_add(&x->reason, &(struct reason_clause){ .code = REASON_GPUS_RESERVED });
         return;
@@ -390,7 +399,8 @@ static void explain_shorter_limit(struct sched *s, const struct inventory *inv,
                                   const struct entry *e, struct now now,
                                   struct sched_explanation *x)
 {
-    x->short_limit_us = longest_us(s, inv, e, reservation_level(s, inv, e->limit_us, now), now);
+    size_t level = reservation_level(s, inv, e->limit_us, now);
+    x->short_limit_us = explain_stated_us(inv, e, longest_us(s, inv, e, level, now));
     explain_add_shorter_limit(&x->reason, x->short_limit_us);
 }
 
@@ -605,7 +615,7 @@ static bool explain_hard_limit(struct sched *s, const struct inventory *inv, con
     struct entry shorter = *e;
     shorter.limit_us = long_jobs_backfill_us(s, e->group->query, now);
     if (shorter.limit_us && !limit_blocking_job(s, inv, &shorter, now, &fits).counter && fits)
-        x->short_limit_us = shorter.limit_us;
+        x->short_limit_us = MAX_OF(x->short_limit_us, explain_stated_us(inv, e, shorter.limit_us));
     return true;
 }
 

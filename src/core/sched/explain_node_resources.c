@@ -183,6 +183,6 @@ bool explain_node(struct sched *s, const struct inventory *inv, const struct ent
     view.user = query_window_user(q);
     int64_t most = node_max_runtime_us(s, &need, view, now);
     if (most < e->limit_us)
-        explain_reserved(s, e, most, now, x);
+        explain_reserved(s, e, explain_stated_us(inv, e, most), now, x);
     return most < e->limit_us;
 }

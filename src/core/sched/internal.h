@@ -449,6 +449,8 @@ void counted_clear(struct sched *s); /* for a new cycle */
 
 /* ---- reasons (explain.c, explain_node_resources.c) ---- */
 
+/* Returns the longest --time with which the scheduler would reserve at most `bound_us` for `e`. */
+int64_t explain_stated_us(const struct inventory *inv, const struct entry *e, int64_t bound_us);
 /* Adds the time limit with which the job could start now, if it is at least a minute. */
 void explain_add_shorter_limit(struct reason *r, int64_t limit_us);
 /* Explains which node resource is short now. Returns false if none is. */

@@ -60,6 +60,7 @@ void entry_set_lengths(struct entry *e, const struct job_attrs *job)
     e->limit_us = job->limit_us > 0 ? job->limit_us : INT64_MAX;
     e->nominal_us = job->nominal_us > 0 ? MIN_OF(job->nominal_us, e->limit_us) : e->limit_us;
     e->soft_time = job->soft_time;
+    e->may_stretch = job->bound_us || (job->soft_time && !job->attached);
 }
 
 void sched_decision_done(struct sched_decision *d)

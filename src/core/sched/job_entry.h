@@ -59,6 +59,7 @@ struct entry {
     uint8_t state;           /* enum entry_state */
     bool shortest_first : 1; /* its leaf is ordered by time limit */
     bool may_grow : 1;       /* see larger_allocation.h */
+    bool may_stretch : 1;    /* as a share with --time it would have a bound (share_time.h) */
     bool soft_time : 1;      /* it has no --time; see extension/default_time.h */
     bool doubtful : 1;       /* see sched_set_doubtful */
 };

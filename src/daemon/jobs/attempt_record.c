@@ -1,5 +1,6 @@
 /* The in-memory record of an attempt. attempts/ manages its processes. */
 #include "daemon/jobs/internal.h"
+#include "base/macros.h"
 #include "daemon/gpus/gpus.h"
 
 #include <stdio.h>
@@ -76,8 +77,9 @@ static struct holder job_holder(const struct job *j, uint32_t task)
     h.pid = task < a->task_pid_count ? a->task_pids[task] : 0;
     h.since_boot_us = a->started_boot_us ? a->started_boot_us : a->placed_boot_us;
     int64_t expected_us = a->shares ? a->shares->expected_boot_us : 0;
-    if (j->limit_us)
-        h.until_boot_us = (expected_us ? expected_us : h.since_boot_us) + j->limit_us;
+    int64_t most_us = MAX_OF(j->limit_us, j->bound_us);
+    if (most_us)
+        h.until_boot_us = (expected_us ? expected_us : h.since_boot_us) + most_us;
     if (j->passed_reservation && j->soft_time) /* the reservation stays as it is */
         h.until_boot_us = j->booking ? sched_booked_until_us(j->daemon->sched, j->id)
                                      : h.since_boot_us + j->nominal_us;

@@ -103,18 +103,31 @@ void job_apply_default_time(struct daemon *d, struct job_attrs *f, int64_t defau
     f->limit_us = MAX_OF(left_us - left_us % CLOCK_SECOND, f->nominal_us);
 }
 
-int job_set_limit(struct job *j, int64_t limit_us, struct err *e)
+int64_t job_bound_us(const struct job *j, int64_t stated_us, int64_t start_wall_us)
+{
+    int64_t bound_us = share_time_bound_us(stated_us, j->daemon->config.max_time_us);
+    return MAX_OF(stated_us, eligibility_time_limit(j, bound_us, start_wall_us));
+}
+
+int64_t job_pending_bound_us(const struct job *j)
+{
+    const struct daemon *d = j->daemon;
+    if (!d->config.soft_defaults || !share_time_applies(&j->facts) || !gpus_have_snapshot(d))
+        return 0;
+    struct request r = job_effective_request(j);
+    if (!share_time_may_share(gpus_cached_inventory(d), &r))
+        return 0;
+    return job_bound_us(j, j->limit_us, clock_now().wall_us);
+}
+
+/* `f` has the job's attributes with another time limit. */
+static int apply_limit(struct job *j, const struct job_attrs *f, struct err *e)
 {
     struct daemon *d = j->daemon;
-    struct job_attrs f = j->facts;
-    f.limit_us = limit_us;
-    f.spent_us = job_spent_us(j);
-    if (f.soft_time && limit_us && limit_us < f.nominal_us) /* from a restored database */
-        f.nominal_us = limit_us;
-    int r = store_set_attrs(d->store, &f, j->notify_flags, j->why, e);
+    int r = store_set_attrs(d->store, f, j->notify_flags, j->why, e);
     if (r < 0)
         return r;
-    j->facts = f;
+    j->facts = *f;
     struct sched_job scheduled = job_as_scheduled(j);
     sched_change_time_limit(d->sched, &scheduled);
     gpus_changed(d);
@@ -123,6 +136,24 @@ int job_set_limit(struct job *j, int64_t limit_us, struct err *e)
     d->schedule = true;
     api_job_changed(d->api, j->id);
     return 0;
+}
+
+int job_set_limit(struct job *j, int64_t limit_us, struct err *e)
+{
+    struct job_attrs f = j->facts;
+    f.limit_us = limit_us;
+    f.spent_us = job_spent_us(j);
+    if (f.soft_time && limit_us && limit_us < f.nominal_us) /* from a restored database */
+        f.nominal_us = limit_us;
+    return apply_limit(j, &f, e);
+}
+
+int job_grow_limit(struct job *j, int64_t limit_us, struct err *e)
+{
+    struct job_attrs f = j->facts;
+    f.extended_us += limit_us - f.limit_us;
+    f.limit_us = limit_us;
+    return apply_limit(j, &f, e);
 }
 
 /* ---- dependencies and array limits ---- */

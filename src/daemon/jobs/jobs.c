@@ -92,12 +92,15 @@ struct sched_job job_as_scheduled(const struct job *j)
                                j->notify_flags & JOB_NOTIFY_ONLY || job_is_replica(&j->facts) };
     s.exempt = s.exempt || j->tenant;
     s.request = j->tenant ? (struct request){ .count = 0 } : job_effective_request(j);
+    share_time_as_scheduled(&s.facts);
     return s;
 }
 
 void jobs_queue(struct job *j)
 {
     auto_sizing_on_queued(j);
+    if (j->state == JOB_PENDING)
+        j->bound_us = job_pending_bound_us(j);
     struct sched_job s = job_as_scheduled(j);
     j->owner_named = auto_sizing_owner(j);
     sched_add(j->daemon->sched, &s);
@@ -324,12 +327,16 @@ static void correct_start_time(struct job *j, struct now now)
         log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
 }
 
-/* The next attempt has its whole length before it, without what 0.4 added to this one. */
+/* The next attempt has its whole length before it, without what was added to this one. */
 static void reset_time_limit(struct job *j)
 {
     struct err e = ERR_INIT;
-    j->nominal_us -= j->extended_us;
+    if (j->soft_time)
+        j->nominal_us -= j->extended_us;
+    else
+        j->limit_us -= j->extended_us;
     j->extended_us = j->spent_us = 0;
+    j->bound_us = job_pending_bound_us(j);
     struct sched_job scheduled = job_as_scheduled(j);
     sched_change_time_limit(j->daemon->sched, &scheduled);
     if (store_set_attrs(j->daemon->store, &j->facts, j->notify_flags, j->why, &e) < 0)
@@ -359,7 +366,8 @@ static void leave_attempt(struct job *j, struct now now)
         log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
     if (ledger_add_attempt(j, outcome, now, &e) < 0)
         log_line(LOG_ERROR, "cannot record the history of job %" PRIu64 ": %s", j->id, e.text);
-    if (j->state == JOB_PENDING && j->spent_us)
+    bool has_changed = j->spent_us || j->extended_us || share_time_applies(&j->facts);
+    if (j->state == JOB_PENDING && has_changed)
         reset_time_limit(j);
     if (j->state == JOB_PENDING)
         sched_requeue(d->sched, j->id, end);

@@ -271,6 +271,12 @@ int job_change(struct job *j, const struct job_spec *s, struct err *e);
 int job_set_next(struct job *j, int64_t next_wall_us, bool of_all, struct err *e);
 /* Sets a running job's time limit (0: none). Its supervisor is notified after the commit. */
 int job_set_limit(struct job *j, int64_t limit_us, struct err *e);
+/* Likewise, but the difference is added to extended_us, and the job stays short or long. */
+int job_grow_limit(struct job *j, int64_t limit_us, struct err *e);
+/* The bound of a share that starts at that time (share_bound.h), within max_time and its deadline. */
+int64_t job_bound_us(const struct job *j, int64_t stated_us, int64_t start_wall_us);
+/* The bound_us of a job that waits, or is about to wait again; 0: none. */
+int64_t job_pending_bound_us(const struct job *j);
 /* The run time that does not count when a new limit is judged as long: with soft_defaults, all. */
 int64_t job_spent_us(const struct job *j);
 /* sched_apply_default_time, with max_time. The job's deadline also caps its limit. */

@@ -13,6 +13,7 @@
 #include "daemon/health/cuda_check.h"
 #include "daemon/jobs/auto_sizing.h"
 #include "daemon/jobs/jobs.h"
+#include "daemon/jobs/share_bound.h"
 #include "daemon/maintenance/windows.h"
 #include "daemon/queue/overtime.h"
 
@@ -37,6 +38,7 @@ static bool start_in(struct daemon *d, const struct sched_decision *s, uint32_t 
         return false;
     }
     job_start_in_scheduler(j, now.boot_us);
+    share_bound_on_placed(j);
     node_count_job(d, j->id, &j->facts); /* saved with the next state */
     if (!job_transition(j, JOB_EV_PLACE, NULL))
         return false;
@@ -71,6 +73,7 @@ static void start_jobs(struct daemon *d)
     uint64_t inventories = gpus_inventory_generation(d);
     (void)gpus_current_inventory(d);
     auto_sizing_update_requests(d);
+    share_bounds_update(d);
     d->schedule = false;
     maintenance_windows_reserve(d, now);
     replica_mark_moves(d);

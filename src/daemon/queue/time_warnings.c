@@ -17,10 +17,35 @@ static const struct threshold {
                    { JOB_NOTIFY_TIME_90, 90 } };
 #define THRESHOLDS ARRAY_LEN(thresholds)
 
+/* NULL unless the job is a share that has lost time to its neighbors. */
+static const struct share_time *slowed(const struct job *j)
+{
+    const struct share_time *t = &j->attempt->share_time;
+    return t->stated_us && t->lost_us ? t : NULL;
+}
+
 /* A deadline may have shortened the limit of this attempt. */
 static int64_t limit_of(const struct job *j)
 {
-    return eligibility_time_limit(j, j->limit_us, j->attempt->started_wall_us);
+    int64_t limit_us = slowed(j) ? slowed(j)->stated_us : j->limit_us;
+    return eligibility_time_limit(j, limit_us, j->attempt->started_wall_us);
+}
+
+/* The part of that limit that it has used. */
+static int64_t used_us(const struct job *j, struct now now)
+{
+    int64_t ran_us = now.boot_us - j->attempt->started_boot_us;
+    return slowed(j) ? share_time_used_us(slowed(j), ran_us) : ran_us;
+}
+
+static void add_end(struct text *t, const struct job *j, struct now now)
+{
+    const struct share_time *s = slowed(j);
+    int64_t end_us = s ? MAX_OF(j->limit_us, share_time_end_us(s, s->recent_loss)) : limit_of(j);
+    text_add(t, ", and will be stopped at ");
+    format_timestamp(t, now.wall_us + end_us - (now.boot_us - j->attempt->started_boot_us), now);
+    if (s)
+        text_add(t, " if the load of the other jobs on its GPU stays the same");
 }
 
 /* The run time at which this warning is due; 0: it is not requested, or was sent. */
@@ -51,8 +76,7 @@ static void warn(const struct job *j, int64_t ran_us, struct now now)
     int64_t limit_us = limit_of(j);
     text_addf(&t, "has used %" PRId64 "%% of its time limit of ", ran_us / (limit_us / 100));
     text_add_limit(&t, limit_us);
-    text_add(&t, ", and will be stopped at ");
-    format_timestamp(&t, now.wall_us + limit_us - ran_us, now);
+    add_end(&t, j, now);
     text_add(&t, ". ");
     auto_free char *command = time_extension_advise(j, &t);
     notify_job(j->daemon->notify, &(struct job_notification){ .kind = NOTIFICATION_TIME_WARNING,
@@ -67,7 +91,7 @@ static void warn(const struct job *j, int64_t ran_us, struct now now)
 static void check(struct job *j, struct now now)
 {
     struct err e = ERR_INIT;
-    int64_t ran_us = now.boot_us - j->attempt->started_boot_us, last_us = 0;
+    int64_t ran_us = used_us(j, now), last_us = 0;
     int passed = 0;
     for (const struct threshold *t = thresholds; t < thresholds + THRESHOLDS; t++) {
         int64_t us = due_after_us(j, t);
@@ -99,13 +123,14 @@ void time_warnings_tick(struct daemon *d)
 
 int64_t time_warnings_next_us(const struct daemon *d)
 {
+    struct now now = clock_now();
     int64_t next_us = INT64_MAX;
     for (size_t i = 0; d->serving && i < jobs_active_count(d); i++) {
         const struct job *j = jobs_active(d, i);
         for (const struct threshold *t = thresholds; t < thresholds + THRESHOLDS; t++) {
             int64_t us = due_after_us(j, t);
-            if (us && j->attempt->started_boot_us + us < next_us)
-                next_us = j->attempt->started_boot_us + us;
+            if (us)
+                next_us = MIN_OF(next_us, now.boot_us + us - used_us(j, now));
         }
     }
     return next_us;

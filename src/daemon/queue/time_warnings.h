@@ -7,6 +7,8 @@
  * the last is sent. time_warned_us is saved in the same transaction as the hook's job, so a crash
  * neither loses nor repeats a warning.
  *
+ * For a share, the percentages are of its stated limit, and the time that it lost does not count.
+ *
  * In an array that notifies once, the first task to reach a percentage warns for all.
  */
 #ifndef DIVVY_DAEMON_QUEUE_TIME_WARNINGS_H

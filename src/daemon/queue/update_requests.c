@@ -7,6 +7,7 @@
 
 #include "daemon/bookings/bookings.h"
 #include "daemon/jobs/jobs.h"
+#include "daemon/jobs/share_bound.h"
 #include "daemon/queue/next_job.h"
 #include "daemon/queue/queue.h"
 #include "daemon/queue/time_extension.h"
@@ -214,7 +215,8 @@ static int change_running(struct job *j, const struct api_caller *who, json_t *c
     if (r < 0)
         return r;
     j->ends_with_booking = j->soft_time = false; /* it has its own time limit now */
-    j->nominal_us = j->extended_us = 0;
+    j->nominal_us = 0;
+    share_bound_on_new_limit(j, limit_us);
     return job_set_limit(j, limit_us, e);
 }
 

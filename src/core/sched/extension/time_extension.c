@@ -45,6 +45,12 @@ static int64_t expected_end_us(const struct inventory *inv, const struct entry *
     return end_us;
 }
 
+/* When a job with --time reaches its present limit, which for a share is before its bound. */
+static int64_t nominal_end_us(const struct inventory *inv, const struct entry *e)
+{
+    return expected_end_us(inv, e) - (e->limit_us - e->nominal_us);
+}
+
 /* Records the obstacle if it is the nearest so far. */
 static void offer(struct check *c, const struct sched_extension *x)
 {
@@ -151,6 +157,21 @@ static void check_window(struct check *c, const struct time_window *w)
         text_fit(x.service, sizeof x.service, w->holder.name);
     }
     check_reserved(c, &w->kept, &x);
+}
+
+/* A window may lie within the job's bound, where the job must not be counted twice. */
+static void check_windows(struct check *c)
+{
+    struct running_job *run = c->e->run;
+    bool was_leaving = run->leaving;
+    if (!c->s->windows.count)
+        return;
+    run->leaving = true;
+    on_job_end_moved(c->s);
+    for (size_t i = 0; i < c->s->windows.count; i++)
+        check_window(c, &c->s->windows.list[i]);
+    run->leaving = was_leaving;
+    on_job_end_moved(c->s);
 }
 
 static void check_untimed(struct check *c, struct now now)
@@ -300,8 +321,8 @@ struct sched_extension sched_extension_check(struct sched *s, const struct inven
                        .inv = inv,
                        .e = e,
                        .user = e->group->query->replica ? query_window_user(e->group->query) : NULL,
-                       .present_us = e->soft_time ? overtime_us - e->run->since_us : e->limit_us,
-                       .ends_us = e->soft_time ? overtime_us : expected_end_us(inv, e),
+                       .present_us = e->soft_time ? overtime_us - e->run->since_us : e->nominal_us,
+                       .ends_us = e->soft_time ? overtime_us : nominal_end_us(inv, e),
                        .spent_us = job->spent_us,
                        .result.max_limit_us = job->limit_us > 0 ? job->limit_us : INT64_MAX };
     if (c.result.max_limit_us <= c.present_us)
@@ -311,13 +332,29 @@ struct sched_extension sched_extension_check(struct sched *s, const struct inven
     if (booking_user_of_job(s, e, &booked))
         c.user = &booked;
     check_limits(&c, job);
-    for (size_t i = 0; i < s->windows.count; i++)
-        check_window(&c, &s->windows.list[i]);
+    check_windows(&c);
     c.present_us = e->limit_us; /* pending jobs rely on nothing shorter */
     c.ends_us = expected_end_us(inv, e);
     if (c.result.max_limit_us > e->limit_us)
         check_pending_jobs(&c, now);
     return c.result;
+}
+
+int64_t sched_limit_before_window_us(struct sched *s, const struct inventory *inv, uint64_t id)
+{
+    const struct entry *e = running_entry(s, id);
+    struct window_user booked;
+    struct check c = { .s = s,
+                       .inv = inv,
+                       .e = e,
+                       .present_us = e->nominal_us,
+                       .ends_us = nominal_end_us(inv, e),
+                       .result.max_limit_us = e->limit_us };
+    node_refresh(s, inv);
+    if (booking_user_of_job(s, e, &booked))
+        c.user = &booked;
+    check_windows(&c);
+    return c.result.max_limit_us;
 }
 
 void sched_change_time_limit(struct sched *s, const struct sched_job *job)

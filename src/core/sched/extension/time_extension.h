@@ -48,6 +48,9 @@ struct sched_extension {
 struct sched_extension sched_extension_check(struct sched *s, const struct inventory *inv,
                                              const struct sched_job *job, struct now now);
 
+/* How far a share's limit can grow before it meets a time window; at most to its bound. */
+int64_t sched_limit_before_window_us(struct sched *s, const struct inventory *inv, uint64_t id);
+
 /*
  * Sets the limit, and counts the job against the limits that apply to one of that length. The
  * caller updates until_boot_us of its holders in the inventory.
