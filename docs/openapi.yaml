@@ -2534,7 +2534,7 @@ components:
         soft_time: {type: boolean, description: "It has no time limit of its own, and `soft_defaults` gave it the longest possible one. Absent for other jobs"}
         nominal_us: {type: integer, description: "The length by which the job is admitted and classed as short or long. Absent if that is `limit_us`."}
         bound_us: {type: integer, description: "With `soft_defaults`: how far `limit_us` can grow while other jobs slow down this job on a shared GPU. Absent for other jobs"}
-        extended_us: {type: integer, description: "The time that release 0.4 added automatically to this attempt. Absent if none"}
+        extended_us: {type: integer, description: "The part of `limit_us` that was added in this attempt, for time lost to other jobs on a shared GPU or by release 0.4. Absent if none"}
         held_by_restore: {type: boolean, description: "It was held because a backup was restored, and has not been released. Absent for other jobs"}
         soft_mem: {type: boolean, description: "It is running, and `mem_bytes` applies only while the host is short of RAM and the job exceeds `needs_mem_bytes`. Absent for other jobs"}
         ends_with_booking: {type: boolean, description: "It was submitted without a time limit for a booking, and cannot run in overtime. It gets at least the rest of a booking in which it starts. Absent for other jobs"}

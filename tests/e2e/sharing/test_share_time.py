@@ -24,7 +24,7 @@ class Server:
 
     def __init__(self, box, config="", gpus="rtx4090", real_time=False, soft="on"):
         self.machine, self.folder = box.machine.up(gpus), box.folder
-        box.divvy.configure(f"soft_defaults: {soft}\ndriver_timeout: 30d\n{config}"
+        box.divvy.configure(f"soft_defaults: {soft}\ndriver_timeout: 30d\nkill_wait: 1s\n{config}"
                             "gpus: {default: {pool: queue, mode: shared}}\n")
         self.clock = None if real_time else Clock(box)
         self.divvy = box.divvy.start()
