@@ -290,10 +290,10 @@ static bool was_stopped(const struct job *j, struct reason_clause *ret)
     return false;
 }
 
-static bool may_claim_from_queue(void *d, uint64_t job_id)
+static bool returns_from_overtime(void *d, uint64_t job_id)
 {
     struct reason_clause c;
-    return !was_stopped(jobs_find(d, job_id), &c);
+    return was_stopped(jobs_find(d, job_id), &c);
 }
 
 /* The holder's own job, which has left for the booking, does not use it to stop the next one. */
@@ -315,7 +315,7 @@ static void make_room_for_queue(struct daemon *d, struct now now)
 {
     AUTO(sched_preemption) struct sched_preemption p = { .victims = NULL };
     struct overtime_need need = { .cause = OVERTIME_NONE };
-    if (!sched_overtime_for_waiting(d->sched, gpus_current_inventory(d), may_claim_from_queue, d,
+    if (!sched_overtime_for_waiting(d->sched, gpus_current_inventory(d), returns_from_overtime, d,
                                     now, &p))
         return;
     const struct job *waiting = jobs_find(d, p.job_id);

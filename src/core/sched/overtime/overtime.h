@@ -88,13 +88,14 @@ bool sched_overtime_for_booking(struct sched *s, const struct inventory *inv,
                                 const struct booking *b, uint64_t job_id, int64_t longest_us,
                                 struct now now, struct sched_preemption *ret);
 
-typedef bool overtime_claimant_fn(void *arg, uint64_t job_id);
+/* True if this pending job was itself stopped in overtime. It then gets no job's CPUs or RAM. */
+typedef bool overtime_returns_fn(void *arg, uint64_t job_id);
 /*
- * Like sched_preempt, for the first pending job that `may_claim` accepts and that then starts
- * without delaying a reservation. A scheduled replica also has the rights of its window.
+ * Like sched_preempt, for the first pending job that then starts without delaying a reservation. A
+ * scheduled replica also has the rights of its window.
  */
 bool sched_overtime_for_waiting(struct sched *s, const struct inventory *inv,
-                                overtime_claimant_fn *may_claim, void *arg, struct now now,
+                                overtime_returns_fn *returns, void *arg, struct now now,
                                 struct sched_preemption *ret);
 
 #endif
