@@ -71,8 +71,19 @@ def may_displace(record: Record, claimant: Work, victim: Work) -> bool:
     return needs_something and victim.qos in record.preempts.get(claimant.qos, ())
 
 
+def has_booked_its_gpu(record: Record, claimant: Work, victim: Work, time: float) -> bool:
+    """Only a job without --time gives way to a booking, and only after the default time."""
+    if not isinstance(victim, Job) or claimant is victim or victim.limit is not None:
+        return False
+    gpus = {gpu for run in victim.runs if run.start <= time <= run.end for gpu in run.gpus}
+    booked = any(window.name == claimant.user and window.gpu in gpus and window.covers(time) for window in record.during("booking"))
+    return booked and claimant.gpu_mib > 0 and victim.submitted + record.default_time <= time
+
+
 def claimants(record: Record, victim: Work, time: float) -> list[Work]:
-    return [work for work in record.work if may_displace(record, work, victim) and is_waiting(record, work, time)]
+    return [work for work in record.work
+            if (may_displace(record, work, victim) or has_booked_its_gpu(record, work, victim, time))
+            and is_waiting(record, work, time)]
 
 
 def reached_own_limit(record: Record, job: Job, run: Run) -> bool:

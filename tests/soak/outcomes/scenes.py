@@ -76,6 +76,14 @@ def job_outlasts_its_booking(lab: Lab) -> None:
     lab.submit("train", BEN, gpus=1, seconds=20)
 
 
+@scene("setup share", "rtx4090", default_time=8)
+def booking_beside_a_job_in_overtime(lab: Lab) -> None:
+    lab.started(lab.submit("train", gpus=1, seconds=22))
+    lab.pause(20)
+    lab.book(BEN, 0, seconds=18)
+    lab.submit("booked", BEN, gpus=1, limit=5, seconds=1)
+
+
 @scene("setup share", "rtx4090:4", needs="memory controller", ram_mib=4096)
 def job_above_its_default_ram(lab: Lab) -> None:
     """Its default is a quarter. The newcomer fits beside that, but not beside what the job uses."""
