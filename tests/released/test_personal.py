@@ -41,6 +41,9 @@ def test_its_pending_work_runs_as_it_was_submitted(box, stored):
     now = {job["id"]: job for job in divvy.json("queue", "--all")["jobs"]}
     for job in json.loads((stored / "jobs.json").read_text())["jobs"]:
         job.update(account=personal.own_name(), state={2: "completed", 3: "running"}.get(job["id"], job["state"]))
+        if "nominal_us" in now[job["id"]]:  # it had no --time, and this queue has no max_time
+            assert now[job["id"]]["nominal_us"] == job["limit_us"]
+            job["limit_us"] = None
         assert not list(behaviour.differences({key: job[key] for key in FACTS if key in job}, now[job["id"]]))
 
     (home / "go").touch()
@@ -61,7 +64,7 @@ def test_its_pending_work_runs_as_it_was_submitted(box, stored):
 
     again = divvy.json("submit", "--again", 1, "--failed")["id"]
     assert divvy.show(again)["params"] == {"lr": "0.01", "seed": "3"}
-    assert divvy.show(divvy.submit("--hold", "--", "true"))["limit_us"] == 7200 * 10**6  # the edited default_time
+    assert divvy.show(divvy.submit("--hold", "--", "true"))["nominal_us"] == 7200 * 10**6  # the edited default_time
 
 
 @pytest.mark.slow

@@ -63,7 +63,8 @@ def test_users_and_an_operator_on_a_server_as_set_up(box):
         server.shell("divvy pool all queue")
 
         def submit(user, limit):
-            return server.divvy("submit", "--gpus", "1", "--time", limit, *SLEEP, user=user)["id"]
+            cpus = ["--cpus", "1"] if user == "anna" else []  # so that Ben cannot take over her reservation
+            return server.divvy("submit", "--gpus", "1", *cpus, "--time", limit, *SLEEP, user=user)["id"]
 
         def starts_after(job):
             server.cancel(job)

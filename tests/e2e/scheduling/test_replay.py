@@ -95,19 +95,19 @@ def test_a_slowdown_must_be_a_factor():
 
 
 def test_starts_that_were_told_are_counted(tmp_path):
-    """On one card: alice's first runs; bob, who has used nothing, goes before her third."""
+    """On one card: alice's first runs; bob, who has used nothing, takes the reservation of her second."""
     trace, kept = tmp_path / "trace.csv", tmp_path / "kept.yaml"
     trace.write_text("user,account,submitted,started,ended,gpus,limit\n"
                      + "".join(f"alice,nlp,{at},{at},{at + 3600},1,1h\n" for at in (0, 60, 120))
                      + "bob,cv,180,180,3780,1,2h\n")
     kept.write_text("reservations: 8\n")
     one, eight = figures(trace, "--node", "a100-80gb", "--starts", "-p", "/dev/null", "-p", kept)
-    assert (one["told"], one["late"]) == (3, 1)
-    assert (eight["told"], eight["late"]) == (3, 0)
+    assert (one["told"], one["late"]) == (3, 2)
+    assert (eight["told"], eight["late"]) == (3, 1)
     table = replay(trace, "--node", "a100-80gb", "--starts").stdout.splitlines()
-    assert table[1].endswith("ON TIME") and table[2].endswith("67%")
+    assert table[1].endswith("ON TIME") and table[2].endswith("33%")
     header, row = replay(trace, "--node", "a100-80gb", "--starts", "--csv").stdout.splitlines()
-    assert header.endswith(",told,late") and row.endswith(",3,1")
+    assert header.endswith(",told,late") and row.endswith(",3,2")
     plain, = figures(trace, "--node", "a100-80gb")
     assert "told" not in plain
 

@@ -37,3 +37,12 @@
   cause: A server with five or more GPUs no longer keeps a GPU idle unless short jobs come.
   replace:
     - [test_initial_policy, 'sweeps = "".join(f"{user},{i},600000', 'sweeps = "d,0,1,600,1\n" * 40 + "".join(f"{user},{10 + i},600000']
+
+- class: corrected
+  cause: The first job by fair-share takes over a due reservation even if its time limit is longer.
+  replace:
+    - [test_replay, 'one["late"]) == (3, 1)', 'one["late"]) == (3, 2)']
+    - [test_replay, 'table[2].endswith("67%")', 'table[2].endswith("33%")']
+    - [test_replay, 'row.endswith(",3,1")', 'row.endswith(",3,2")']
+    - [test_replay, 'eight["late"]) == (3, 0)', 'eight["late"]) == (3, 1)']
+    - [test_next, '"--time", limit, *SLEEP, user=user', '*["--cpus", "1"] * (user == "anna"), "--time", limit, *SLEEP, user=user']
