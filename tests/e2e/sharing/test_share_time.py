@@ -188,14 +188,14 @@ def test_a_job_that_gets_a_slice_reserves_only_its_limit(box):
 @pytest.mark.parametrize("window", ["maintenance", "booking"])
 def test_growth_ends_before_a_window_that_the_stated_limit_allows(box, window):
     server = Server(box, real_time=True)
-    start = (int(time.time()) // 60 + 8) * 60
+    start = (int(time.time()) // 60 + 4) * 60
     when = time.strftime("%Y-%m-%dT%H:%M", time.localtime(start))
     if window == "maintenance":
         server.divvy.run("maintenance", "plan", when, "now+2h", "gpu0")
-    job = server.with_load(100, "--time", "5m")
+    job = server.with_load(100, "--time", f"{start - int(time.time()) - 30}s")
     if window == "booking":
         server.divvy.run("book", "--gpus", "1", "--from", when, "--time", "1h")
-    server.with_load(100, "--time", "5m")
+    server.with_load(100, "--time", "1m")
     server.await_text(f"{job}.out", "it cannot grow further, because its resources are reserved from then on")
     shown = server.divvy.show(job)
     assert (shown["start_wall_us"] + shown["limit_us"]) / 10 ** 6 == pytest.approx(start - 1, abs=1.1)
