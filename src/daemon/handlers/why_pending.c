@@ -94,6 +94,55 @@ static void why_sooner(const struct sched_explanation *x, struct why_view *v)
     strv_add(&v->sooner, t.buf);
 }
 
+/* The largest share in whole GiB that the GPU has for the job now, if that is less than it asks. */
+static uint64_t smaller_share_gib(const struct inventory_gpu *c, const struct job *j)
+{
+    uint64_t capacity = sharing_capacity_bytes(&c->gpu);
+    uint64_t committed = inventory_committed_bytes(c, INT64_MIN);
+    if (inventory_gpu_closed(c) != GPU_OPEN || c->holder.kind != HOLDER_NOBODY)
+        return 0;
+    if (committed >= capacity)
+        return 0;
+    struct request share = j->request;
+    share.kind = REQUEST_BY_SIZE;
+    share.mem_bytes = capacity - committed;
+    share.auto_mem = false;
+    share.owner = share_owner_of(j->uid);
+    share.mps_uid = j->uid;
+    share.batch = j->daemon->config.dominant_charge && !j->daemon->personal && !j->attached;
+    bool fits_already = j->request.kind == REQUEST_GPUS ? inventory_gpu_free(c)
+                                                        : j->request.mem_bytes <= share.mem_bytes;
+    if (fits_already || !sharing_can_serve(c, &share))
+        return 0;
+    struct share_terms terms = sharing_terms(c, &share);
+    struct compute_load load = inventory_compute_load(c, INT64_MIN);
+    return compute_load_conflict(&load, &terms) == COMPUTE_FITS ? share.mem_bytes >> 30 : 0;
+}
+
+static void why_smaller(struct daemon *d, const struct job *j, const struct sched_explanation *x,
+                        struct why_view *v)
+{
+    const struct inventory *inv = gpus_cached_inventory(d);
+    bool lacks_room = x->why == WHY_RESERVED || x->why == WHY_NO_ROOM;
+    bool is_next = !x->reserved_for || x->reserved_for == j->id;
+    bool may_share = j->request.count == 1 && j->request.kind != REQUEST_SLICES;
+    uint64_t most_gib = 0;
+    uint32_t ordinal = 0;
+    if (!lacks_room || !is_next || !may_share)
+        return;
+    for (size_t i = 0; i < inv->gpu_count; i++) {
+        uint64_t gib = smaller_share_gib(&inv->gpus[i], j);
+        ordinal = gib > most_gib ? inv->gpus[i].gpu.ordinal : ordinal;
+        most_gib = MAX_OF(most_gib, gib);
+    }
+    if (!most_gib)
+        return;
+    auto_free char *advice =
+        text_fmt("--gpu-mem %" PRIu64 "G%s (free on gpu%u now)", most_gib,
+                 j->request.kind == REQUEST_GPUS ? " instead of a whole GPU" : "", ordinal);
+    strv_add(&v->sooner, advice);
+}
+
 /* Otherwise the rows of the GPUs say "free", and nothing says why the job does not take one. */
 static void why_not_whole(const struct sched_explanation *x, struct why_view *v)
 {
@@ -252,6 +301,8 @@ void why_pending(struct daemon *d, const struct job *j, struct why_view *v)
     if (advice)
         why_view_add(v, "lease", "%s", advice);
     why_sooner(&x, v);
+    if (!blocked)
+        why_smaller(d, j, &x, v);
     for (size_t i = 0; i < v->term_count; i++)
         add_array_facts(d, &v->terms[i].facts);
 }
