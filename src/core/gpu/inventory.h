@@ -127,6 +127,9 @@ struct inventory_gpu {
     /* Created in mode `shared`. After a mode change they remain until their holders finish. */
     struct inventory_share *shares;
     size_t share_count, share_alloc;
+    /* In use outside all `shares`, as by a desktop. It does not keep a job from the whole GPU. */
+    uint64_t outside_bytes;
+    bool outside_busy;          /* a process outside the jobs and leases is computing */
     bool share_limits_enforced; /* the driver enforces memory limits */
     bool busy;                  /* under high load; another share would slow all of them down */
     int64_t recall_us;          /* the longest time that it takes to get borrowed memory back */
@@ -181,13 +184,13 @@ void inventory_add_placed_share(struct inventory_gpu *c, const struct allocation
                                 const struct holder *h);
 /* The sum of the limits of the shares that may still be held at that time; INT64_MIN: now. */
 uint64_t inventory_share_limits_bytes(const struct inventory_gpu *c, int64_t at_boot_us);
-/* The same plus their excess: the memory that a new share cannot have. */
+/* The same plus their excess and `outside_bytes`: the memory that a new share cannot have. */
 uint64_t inventory_committed_bytes(const struct inventory_gpu *c, int64_t at_boot_us);
 /* One share's part of that. */
 uint64_t inventory_share_committed_bytes(const struct inventory_share *s, int64_t at_boot_us);
 /* The part of its excess that its holder uses; the oldest share also has that of other processes. */
 uint64_t inventory_share_overuse_bytes(const struct inventory_share *s);
-/* The excess of all current shares. */
+/* The excess of all current shares, and `outside_bytes`. */
 uint64_t inventory_excess_bytes(const struct inventory_gpu *c);
 /* The memory that they have borrowed, which inventory_committed_bytes leaves out. */
 uint64_t inventory_borrowed_bytes(const struct inventory_gpu *c);

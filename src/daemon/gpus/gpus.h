@@ -13,6 +13,7 @@
 #include "config/divvyd_config.h"
 #include "daemon/gpus/driver_workers.h"
 #include "host/driver/driver.h"
+#include "core/sharing/outside_use.h"
 #include "core/gpu/health.h"
 #include "core/gpu/inventory.h"
 #include "daemon/store/gpu_records.h"
@@ -68,6 +69,7 @@ struct gpu_record {
     struct share_overuse overuse;      /* the last that left other jobs less than their shares */
     int64_t busy_boot_us;              /* when it was last seen under load while shared; 0: never */
     struct pod_mps pod_mps;            /* set by leases/ */
+    struct outside_use outside;        /* set by unmanaged/ */
 };
 
 /*
