@@ -48,6 +48,7 @@ struct daemon {
     struct paths paths;
     struct divvyd_config config;
     bool private_root; /* not root, or a personal queue: runs only its own user's jobs */
+    bool personal;     /* created by `divvy start`: rules between users do not apply */
     int64_t started_wall_us;
     sd_event *event;
     sd_event_source *iteration, *api_io, *api_timer, *wake_timer, *poll_timer, *wall_timer,

@@ -518,6 +518,7 @@ static int daemon_open(struct daemon *d, const struct arguments *a, struct err *
     gpus_open(d, &daemon_inventory_callbacks);
     jobs_open(d);
     d->private_root = serves_one_user(a);
+    d->personal = file_exists_under(root_of(a), PATH_PERSONAL_LOCK);
     d->started_wall_us = clock_now().wall_us;
     d->serve_boot_us = clock_now().boot_us + SERVE_US;
     int r = paths_open(&d->paths, a, e);

@@ -228,6 +228,7 @@ int jobs_load(struct daemon *d, struct err *e)
     struct sched_policy policy = policy_from_config(&d->config);
     d->jobs->host_memory_bytes = host_memory_bytes(d->paths.driver_root);
     node_policy(d, &policy);
+    policy.dominant_charge = policy.dominant_charge && !d->personal;
     d->sched = sched_new(&policy);
     policy_load(d->sched, &d->config);
     uint32_t gpus = 0; /* jobs that have ended meanwhile are charged before the first snapshot */

@@ -85,7 +85,9 @@ static bool expects_load(const struct job *j, const struct inventory_share *s, i
     if (!j || j->attached)
         return false;
     bool array = j->waits && j->waits->array.count > 1;
-    int64_t startup_us = s->batch ? SHARING_STARTUP_US : array ? BUSY_US : TOGETHER_US;
+    int64_t startup_us = array ? BUSY_US : TOGETHER_US;
+    if (s->batch || (j->daemon->personal && !job_is_replica(&j->facts)))
+        startup_us = SHARING_STARTUP_US;
     return taken_us - j->attempt->placed_boot_us < startup_us;
 }
 
