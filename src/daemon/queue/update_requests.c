@@ -5,6 +5,8 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "base/macros.h"
+#include "core/sched/overtime/overtime.h"
 #include "daemon/bookings/bookings.h"
 #include "daemon/jobs/jobs.h"
 #include "daemon/jobs/share_bound.h"
@@ -109,6 +111,8 @@ static int change_waiting(struct daemon *d, const struct api_caller *who, uint64
     const struct job *pending = l.jobs[0];
     if (pending->soft_time)
         old.limit_us = 0; /* it follows the job's account, QOS and deadline */
+    else if (!old.limit_us && !pending->ends_with_booking)
+        old.limit_us = pending->limit_us; /* it got one during an earlier attempt */
     r = job_change_apply(&old, change, &changed, e);
     old.limit_us = pending->limit_us;
     if (r == 0 && !commit_begin_write(d))
@@ -189,6 +193,17 @@ static bool has_share(const struct job *j)
     return p->count && p->items[0].part.kind == ALLOCATION_SHARE;
 }
 
+/* Once `soft_time` is gone, a resubmission would take the limit in the spec for a request. */
+static int drop_default_from_spec(const struct job *j, struct err *e)
+{
+    AUTO(job_spec) struct job_spec spec = { .name = NULL };
+    int r = store_job_spec(j->daemon->store, j->id, &spec, e);
+    if (r < 0 || spec.limit_us != j->limit_us)
+        return r;
+    spec.limit_us = 0;
+    return store_set_spec(j->daemon->store, j->array_id ? j->array_id : j->id, &spec, e);
+}
+
 static int change_running(struct job *j, const struct api_caller *who, json_t *change,
                           char **ret_note, struct err *e)
 {
@@ -212,6 +227,8 @@ static int change_running(struct job *j, const struct api_caller *who, json_t *c
         r = time_extension_check(j, who, limit_us, ret_note, e);
     if (r == 0 && !commit_begin_write(j->daemon))
         r = commit_write_error(j->daemon, e);
+    if (r == 0 && j->soft_time)
+        r = drop_default_from_spec(j, e);
     if (r < 0)
         return r;
     j->ends_with_booking = j->soft_time = false; /* it has its own time limit now */
@@ -262,6 +279,22 @@ static int change(struct daemon *d, const struct api_caller *who, uint64_t id, j
     return r < 0 ? r : 1;
 }
 
+/*
+ * For `--time +1h`, clients up to 0.4 send the job's limit plus an hour. True if the change is such
+ * a sum, and the job has that much time left because it has no --time.
+ */
+static bool adds_time_that_it_has(const struct job *j, const json_t *change)
+{
+    if (!j || job_state_ended(j->state) || j->state == JOB_ENDING)
+        return false;
+    int64_t limit_us = json_get_integer(change, "limit_us");
+    if (!job_has_overtime(&j->facts) || !job_change_has_only(change, "limit_us"))
+        return false;
+    if (limit_us <= j->limit_us || limit_us - j->limit_us >= j->nominal_us)
+        return false;
+    return MAX_OF(job_spent_us(j), j->nominal_us) + (limit_us - j->limit_us) <= j->limit_us;
+}
+
 static int change_job(struct daemon *d, struct route_call *c, struct err *e)
 {
     (void)e; /* a refusal waits for the commit */
@@ -269,9 +302,11 @@ static int change_job(struct daemon *d, struct route_call *c, struct err *e)
     int r = change(d, c->who, c->id, c->body, &o);
     if (r > 0)
         return 0;
-    if (r < 0)
-        o.kind = DEFERRED_ERROR;
     const struct job *j = jobs_find(d, c->id);
+    if ((r == -EPERM || r == -EINVAL) && adds_time_that_it_has(j, c->body))
+        add_note(&o.note, "the job has no --time, and keeps the longest possible limit");
+    else if (r < 0)
+        o.kind = DEFERRED_ERROR;
     if (o.kind == DEFERRED_OK && j && j->state == JOB_PENDING) {
         auto_free char *warning = submit_warn_request(d, &j->request);
         add_note(&o.note, warning);
