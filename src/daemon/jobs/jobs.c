@@ -175,13 +175,17 @@ static void load_attempt(struct job *j, const struct attempt_row *row)
 /*
  * Release 0.4 extended the limit of a job without --time step by step. What the job had by then
  * becomes its nominal length. The startup sweep sends the new limit to its supervisor.
+ *
+ * A job that runs in a booking with its whole default time keeps that limit: with a longer one, it
+ * would have to yield from the end of the booking.
  */
 static void upgrade_default_time(struct daemon *d, struct job_attrs *f)
 {
     int64_t had_us = f->limit_us;
     if (!f->soft_time || f->nominal_us)
         return;
-    if (d->config.soft_defaults)
+    bool outlasts_booking = f->state != JOB_PENDING && f->booking && !f->ends_with_booking;
+    if (d->config.soft_defaults && !outlasts_booking)
         sched_apply_default_time(d->sched, f, had_us, d->config.max_time_us);
     f->limit_us = f->limit_us ? MAX_OF(f->limit_us, had_us) : 0;
     f->nominal_us = had_us;
