@@ -33,6 +33,9 @@ static bool gets_default_limit(const struct daemon *d, const struct job_spec *s)
 
 static void add_limit(struct text *t, uint64_t id, const struct job_spec *s)
 {
+    if (!s->limit_us && s->soft_time)
+        text_addf(t, "%s#%" PRIu64 " has no time limit; a job with a short --time starts sooner",
+                  t->len ? ". " : "", id);
     if (!s->limit_us)
         return;
     text_addf(t, "%stime limit of #%" PRIu64 ": ", t->len ? ". " : "", id);

@@ -89,6 +89,28 @@ def test_a_job_without_time_has_max_time_and_counts_as_long_after_a_day(box):
     assert not {"soft_time", "nominal_us"} & set(divvy.show(job))
 
 
+def test_a_copy_of_a_job_has_no_time_although_the_job_got_one_while_it_ran(box):
+    server = Server(box, "rtx4090", "max_time: 7d\n")
+    divvy = server.divvy
+    job = server.start("--gpus", "1", "--", "sleep", "600")
+    divvy.run("change", job, "--time", "3h")
+    assert divvy.ask("POST", f"/v1/jobs/{job}/requeue", {"hold": True})[0] == 200
+    until(lambda: divvy.show(job)["state"] == "pending", "it is requeued")
+    divvy.run("change", job, "--name", "renamed")
+    assert server.hours(job) == 3
+    other = server.start("--gpus", "1", "--", "sleep", "600")
+    divvy.run("change", other, "--time", "3h")
+    assert divvy.show(divvy.submit("--again", other))["soft_time"]
+
+
+def test_an_older_client_can_add_time_to_a_job_without_time(box):
+    server = Server(box, "rtx4090", "max_time: 7d\n")
+    job = server.divvy.submit("--hold", "--", "true")
+    for hours, status in (169, 200), (192, 400):
+        assert server.divvy.ask("PATCH", f"/v1/jobs/{job}", {"limit_us": hours * HOUR_US})[0] == status
+        assert (server.hours(job), server.divvy.show(job)["soft_time"]) == (168, True)
+
+
 @pytest.mark.slow
 def test_no_default_ends_a_job_on_an_empty_server(box):
     box.machine.up("rtx4090")
@@ -127,6 +149,7 @@ def test_a_job_without_time_is_unlimited_only_without_max_time(box, config, hour
     divvy = box.divvy.start()
     job = divvy.wait(divvy.submit(*(["--signal", "USR1@1h"] if config else []), "--", "true"))
     assert (job["state"], job["limit_us"] or 0) == ("completed", hours * HOUR_US)
+    assert ("a short --time starts sooner" in divvy.run("submit", "--", "true").stderr) == bool(config)
 
 
 @pytest.mark.slow
@@ -144,6 +167,21 @@ def test_jobs_that_the_previous_release_would_have_extended_get_max_time(box):
         assert (server.hours(job), divvy.show(job)["nominal_us"]) == (168, 30 * HOUR_US)
     sent = state / f"jobs/{running}.1/limit"
     until(lambda: sent.exists() and json.loads(sent.read_text())["limit_us"] == 168 * HOUR_US, "its supervisor is told")
+
+
+@pytest.mark.slow
+def test_a_job_in_a_booking_keeps_the_day_that_the_previous_release_promised(box):
+    server = Server(box, "rtx4090", "max_time: 7d\n")
+    divvy = server.divvy
+    divvy.run("book", "--gpus", "1", "--time", "1h")
+    server.start("--gpus", "1", "--", "sleep", "600")
+    divvy.kill()
+    with contextlib.closing(sqlite3.connect(divvy.root / "var/lib/divvy/divvy.db")) as db, db:
+        db.execute("UPDATE jobs SET limit_us = ?, facts = json_remove(facts, '$.nominal_us')", (24 * HOUR_US,))
+    divvy.start()
+    look(divvy)
+    refusal = divvy.run("book", "--gpus", "1", "--from", "now+3hours", "--time", "1h", check=False)
+    assert refusal.returncode == 1 and "The next free time" in " ".join(refusal.stderr.split())
 
 
 def replay(folder, node, jobs, config=None):
