@@ -37,3 +37,13 @@ def test_a_terminated_job_is_counted_with_its_rerun(tmp_path):
     rows = {line[:24].strip(): line[24:].split() for line in done.stdout.splitlines()[2:]}
     assert rows["whole GPUs, fair-share"][:2] == ["3.0", "1.00"]
     assert rows["hour.yaml"][:2] == ["4.0", "1.33"] and rows["hour.yaml"][-1] == "1"
+
+
+@pytest.mark.slow
+def test_both_sides_get_the_same_limits(inputs):
+    """Where no job has --time, one GPU leaves Divvy nothing to reorder and no spare to keep."""
+    jobs, slowdowns = inputs
+    done = harness.run(harness.SOURCE / "bench/policy", "--build", harness.BUILD, "--samples", 2,
+                       "--only", "1 RTX 4090, no --time", "--matrix", slowdowns, jobs)
+    ratio, worse, _, _, stopped = done.stdout.splitlines()[1][24:].split()
+    assert (ratio, worse) == ("1.00", "0%") and stopped.startswith("0/")
