@@ -49,6 +49,8 @@ executable('divvy-bench', 'cmd/bench/main.c',
 # The user's own Python runs it, so the package needs none.
 configure_file(input: 'cmd/divvy/ide/divvy_kernel.py', output: 'divvy_kernel.py', copy: true,
   install_dir: get_option('libexecdir') / 'divvy')
+configure_file(input: 'host/jobdir/pytorch_hook.py', output: 'pytorch_hook.py', copy: true,
+  install_dir: get_option('libexecdir') / 'divvy')
 if pam_dep.found()
   executable('divvy-session', 'supervise/pam/pam_helper.c', dependencies: [supervise_dep, pam_dep],
     install: true, install_dir: get_option('libexecdir') / 'divvy')

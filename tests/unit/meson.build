@@ -9,7 +9,7 @@ unit_tests = [
   ['core/advisor', [advisor_dep, config_dep], ['advisor']],
   ['core/gpu', config_dep, ['allocation', 'counted_gpus', 'gpu_address', 'gpu_model',
     'gpu_model_match', 'gpu_request', 'gres_list', 'allocation_holder', 'inventory', 'mig_step', 'share_terms']],
-  ['core/efficiency', [efficiency_dep, config_dep], ['auto_size', 'efficiency']],
+  ['core/efficiency', [efficiency_dep, config_dep], ['auto_size', 'efficiency', 'pytorch_peaks']],
   ['core/bench', bench_dep, ['modes']],
   ['core/health', [health_dep, proto_dep], ['cuda_start', 'evaluate', 'xid']],
   ['core/job', proto_dep, ['api_views', 'charge', 'dependency', 'start_estimate_accuracy', 'job',

@@ -27,6 +27,7 @@
 #include "daemon/jobs/jobs.h"
 #include "daemon/jobs/start_retries.h"
 #include "daemon/jobs/stop.h"
+#include "host/jobdir/pytorch_hook.h"
 
 /* How long the end of an attempt may wait for a snapshot that shows its slices free. */
 #define CLEAR_WAIT_US (30 * CLOCK_SECOND)
@@ -627,6 +628,7 @@ int attempt_remove_files(struct daemon *d, uint64_t job_id, uint32_t attempt, st
     (void)unlink(attach); /* left only by a supervisor that was killed */
     auto_free char *containers = container_dir_path(d, job_id, attempt);
     (void)file_remove_tree(AT_FDCWD, containers, NULL); /* likewise */
+    pytorch_hook_remove(d->paths.attach, job_id, attempt);
     char *gone = NULL;
     int r = jobdir_move_to_trash(d->paths.jobs, job_id, attempt, &gone, e);
     if (r < 0)

@@ -8,12 +8,14 @@
 #include "base/parse/pci_address.h"
 #include "base/environment.h"
 #include "base/file.h"
+#include "base/log.h"
 #include "base/macros.h"
 #include "base/paths.h"
 #include "base/strv.h"
 #include "daemon/gpus/gpus.h"
 #include "daemon/daemon.h"
 #include "host/grant/grant.h"
+#include "host/jobdir/pytorch_hook.h"
 #include "host/shimdir/apptainer_binds.h"
 #include "core/gpu/shared_gpu_capacity.h"
 
@@ -111,6 +113,14 @@ static void allocate_on_demand(char ***env)
         environment_add(env, TF_GROWTH, "true");
 }
 
+static void add_pytorch_hook(const struct daemon *d, struct jobdir_spec *s)
+{
+    struct err e = ERR_INIT;
+    pytorch_hook_drop_inherited(&s->job.env);
+    if (d->config.soft_defaults && pytorch_hook_add(d->paths.attach, d->paths.jobs, s, &e) < 0)
+        log_line(LOG_WARN, "job %" PRIu64 " runs without the PyTorch hook: %s", s->job_id, e.text);
+}
+
 void gpu_env_prepare(const struct daemon *d, struct jobdir_spec *s)
 {
     char **env = s->job.env;
@@ -126,6 +136,7 @@ void gpu_env_prepare(const struct daemon *d, struct jobdir_spec *s)
     apptainer_binds_remove(&s->job.env);
     if (s->job.request.auto_mem)
         allocate_on_demand(&s->job.env);
+    add_pytorch_hook(d, s);
 }
 
 /* CUDA also numbers the GPUs that Divvy ignores, while they are bound to the driver. */

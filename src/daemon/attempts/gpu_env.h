@@ -19,7 +19,8 @@ struct daemon;
 
 /*
  * Once per attempt, after s->device_filter and s->place are set: resolves s->job.bind, and removes
- * from the job's environment what was meant for the job that submitted it.
+ * from the job's environment what was meant for the job that submitted it. Also sets up
+ * host/jobdir/pytorch_hook.h.
  */
 void gpu_env_prepare(const struct daemon *d, struct jobdir_spec *s);
 

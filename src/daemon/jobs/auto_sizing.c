@@ -4,9 +4,11 @@
 
 #include "base/log.h"
 #include "core/efficiency/auto_size.h"
+#include "core/efficiency/pytorch_peaks.h"
 #include "daemon/jobs/internal.h"
 #include "daemon/jobs/stop.h"
 #include "daemon/store/job_update.h"
+#include "host/jobdir/pytorch_hook.h"
 
 /* ---- pending jobs ---- */
 
@@ -54,6 +56,17 @@ void auto_sizing_update_requests(struct daemon *d)
 
 /* ---- ended attempts ---- */
 
+/* The attempt's exit, with the GPU memory that it needed in place of the sampled peak. */
+static struct job_exit exit_without_cache(const struct job *j)
+{
+    struct job_exit x = j->attempt->exit;
+    auto_free char *report = mem_new(PYTORCH_PEAKS_MAX_BYTES + 1);
+    size_t len = pytorch_hook_read_peaks(j->daemon->paths.attach, j->id, j->attempt->number, report,
+                                         PYTORCH_PEAKS_MAX_BYTES + 1);
+    x.gpu_mem_peak_bytes = pytorch_peaks_need(report, len, x.gpu_mem_peak_bytes);
+    return x;
+}
+
 static void set_estimate(const struct job *j, struct gpu_estimate estimate)
 {
     struct err e = ERR_INIT;
@@ -87,11 +100,12 @@ bool auto_sizing_on_exit(struct job *j, struct reason *why)
     if (!j->request.auto_mem || !a->place.count || !commit_begin_write(j->daemon))
         return false;
     const struct allocation *had = &a->place.items[0].part;
+    struct job_exit needed = exit_without_cache(j);
     if (j->verdict == JOB_COMPLETED)
-        set_estimate(j, auto_size_after_success(j->gpu_estimate, had, &a->exit));
+        set_estimate(j, auto_size_after_success(j->gpu_estimate, had, &needed));
     if (!auto_sizing_may_rerun(j) || !ran_out_of_memory(j))
         return false;
-    set_estimate(j, auto_size_after_shortage(j->gpu_estimate, had, &a->exit));
+    set_estimate(j, auto_size_after_shortage(j->gpu_estimate, had, &needed));
     if (!job_rerun_after_rule(j, STOP_AUTO_SIZE))
         return false;
     reason_add(why,

@@ -4,6 +4,7 @@ jobdir = static_library('jobdir',
   'disk_full_reserve.c',
   'ram_file.c',
   'spec_json.c',
+  'pytorch_hook.c',
   'status_json.c',
   dependencies: jansson_dep,
   kwargs: module)

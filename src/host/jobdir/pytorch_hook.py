@@ -1,0 +1,215 @@
+"""Returns PyTorch's unused cache to the GPU when it outgrows the job's share, and reports the peaks.
+
+Divvy copies this file into a directory of the job as sitecustomize.py, and puts that first in
+PYTHONPATH; pytorch_hook.h describes the files beside it. DIVVY_PYTORCH_HOOK=off turns it off.
+
+It runs inside users' programs. So it imports no part of PyTorch, changes no setting of the
+allocator, and lets none of its errors reach the program. Python 2 must be able to parse it.
+"""
+# mypy: allow-untyped-defs
+import os
+import sys
+
+HERE = os.path.dirname(os.path.abspath(__file__))
+CONTEXT_BYTES = 512 << 20  # CUDA's own use, which PyTorch does not count
+SLACK = 1.25  # a cache that is this close to the tensors' peak would only be allocated again
+PERIOD_SECONDS = 0.1
+EXIT_WAIT_SECONDS = 5
+CAPTURE_MODE_RELAXED = 2
+PEAKS_MAX_BYTES = 64 << 10
+NOTE = (b"divvy: PyTorch's cache outgrew this job's share of the GPU, so Divvy releases unused blocks. "
+        b"To turn that off, submit with DIVVY_PYTORCH_HOOK=off.\n")
+
+
+def quietly(function, *args):
+    """Returns None if the function fails."""
+    try:
+        return function(*args)
+    except Exception:
+        return None
+
+
+def loaded(module, name):
+    """Neither imports the module nor triggers a lazy attribute."""
+    return getattr(sys.modules.get(module), "__dict__", {}).get(name)
+
+
+def has_file(name):
+    return os.path.exists(os.path.join(HERE, name))
+
+
+def write(name, data, offset=None):
+    """Appends without an offset, and returns where the data begins. Programs close descriptors, so none is kept."""
+    fd = os.open(os.path.join(HERE, name), os.O_WRONLY | (os.O_APPEND if offset is None else 0))
+    try:
+        os.lseek(fd, offset or 0, os.SEEK_SET)
+        count = os.write(fd, data)
+        return os.lseek(fd, 0, os.SEEK_CUR) - count
+    finally:
+        os.close(fd)
+
+
+def error_output():
+    status = os.fstat(2)
+    return status.st_dev, status.st_ino
+
+
+class Watcher:
+    """The lock is held during each call into PyTorch, so whoever takes it knows that none is under way."""
+
+    def __init__(self):
+        from _thread import RLock, start_new_thread  # now, before gevent or a test replaces them
+        from time import sleep
+        self.lock, self.start_thread, self.sleep = RLock(), start_new_thread, sleep
+        self.stderr = quietly(error_output)
+        self.cuda = self.pid = self.offset = self.written = None
+        self.stopped = self.told = False
+        self.tensors, self.reserved = {}, {}
+
+    # ---- in the program's threads ----
+
+    def find_spec(self, name, path=None, target=None):
+        """As an entry of sys.meta_path, it finds no module. It only notices that torch.cuda has been loaded."""
+        quietly(self.attach)
+
+    def attach(self):
+        if self.cuda is not None or not loaded("torch.cuda", "memory_stats_as_nested_dict"):
+            return
+        self.cuda = sys.modules["torch.cuda"]
+        self.stop_at(self.cuda.CUDAGraph, "capture_begin")  # freeing a block would invalidate the capture
+        if loaded("torch.cuda", "CUDAPluggableAllocator"):  # one that calls Python would deadlock with the thread
+            self.stop_at(self.cuda.CUDAPluggableAllocator, "__init__")
+        self.cuda._lazy_call(lambda: quietly(self.start))
+
+    def stop_at(self, owner, name):
+        import functools
+        original = getattr(owner, name)
+
+        @functools.wraps(original)
+        def stop_first(*args, **keywords):
+            quietly(self.stop)
+            return original(*args, **keywords)
+        setattr(owner, name, stop_first)
+
+    def start(self):
+        """Runs when the program initializes CUDA."""
+        import atexit
+        if loaded("torch.accelerator", "Graph"):
+            self.stop_at(loaded("torch.accelerator", "Graph"), "capture_begin")
+        self.pid = os.getpid()
+        # A loader's worker must not inherit the allocator's mutex in its locked state.
+        os.register_at_fork(before=self.lock.acquire, after_in_parent=lambda: quietly(self.lock.release),
+                            after_in_child=lambda: quietly(self.lock.release))
+        self.start_thread(quietly, (self.watch,))
+        atexit.register(quietly, self.finish)
+
+    def stop(self):
+        with self.lock:
+            self.stopped = True
+            self.report()
+
+    def finish(self):
+        """Python kills a thread that returns from PyTorch during shutdown, which aborts the process."""
+        if os.getpid() != self.pid or not self.lock.acquire(timeout=EXIT_WAIT_SECONDS):
+            return
+        try:
+            self.measure()
+            self.report()
+        finally:
+            self.stopped = True
+            self.lock.release()
+
+    # ---- in its own thread ----
+
+    def watch(self):
+        try:
+            share = int(os.environ["DIVVY_GPU_MEM_BYTES"]) if has_file("trim") else 0
+            self.relax_capture_mode()
+            while not self.stopped:
+                self.sleep(PERIOD_SECONDS)
+                if quietly(self.check, share) and not self.told:
+                    quietly(self.tell)
+        except Exception:
+            self.stop()
+
+    def relax_capture_mode(self):
+        """Then this thread does not invalidate a graph that another library captures."""
+        import ctypes
+        mode = ctypes.c_int(CAPTURE_MODE_RELAXED)
+        ctypes.CDLL("libcuda.so.1").cuThreadExchangeStreamCaptureMode(ctypes.byref(mode))
+
+    def check(self, share):
+        """Returns whether it has trimmed the cache."""
+        with self.lock:
+            is_distributed = loaded("torch.distributed", "is_initialized")
+            if is_distributed and is_distributed():  # freeing waits for the GPU, which may wait for another rank
+                self.stop()
+            if self.stopped:
+                return False
+            cached = self.measure()
+            quietly(self.report)
+            over = [device for device, size in cached.items()
+                    if share and size > max(share - CONTEXT_BYTES, SLACK * self.tensors[device])]
+            for device in over:
+                self.cuda.set_device(device)  # or this thread would open a context on the first GPU
+                self.cuda.empty_cache()
+            return bool(over)
+
+    def measure(self):
+        """Returns each device's reserved memory. Programs reset PyTorch's own peaks, so it keeps the highest."""
+        cached = {}
+        for device in range(self.cuda.device_count()):
+            stats = self.cuda.memory_stats_as_nested_dict(device)
+            tensors, reserved = stats["allocated_bytes"]["all"], stats["reserved_bytes"]["all"]
+            self.tensors[device] = max(self.tensors.get(device, 0), tensors["peak"])
+            self.reserved[device] = max(self.reserved.get(device, 0), reserved["peak"])
+            cached[device] = reserved["current"]
+        return cached
+
+    def report(self):
+        """Each process rewrites one line of its own. A cache that cannot be trimmed counts as tensors."""
+        if not self.reserved or os.getpid() != self.pid:
+            return
+        needed = self.reserved if self.stopped else self.tensors
+        line = ("%15d %15d\n" % (max(needed.values()), max(self.reserved.values()))).encode()
+        if line == self.written or not has_file("peaks"):
+            return
+        if self.offset is not None or os.path.getsize(os.path.join(HERE, "peaks")) <= PEAKS_MAX_BYTES:
+            self.offset = write("peaks", line, self.offset)
+        self.written = line
+
+    def tell(self):
+        """Only the job's first process does, and not into a file that has taken the place of standard error."""
+        self.told = True
+        if error_output() == self.stderr and write("trim", b".") == 0:
+            os.write(2, NOTE)
+
+
+def restore_path():
+    sys.path[:] = [entry for entry in sys.path if os.path.abspath(entry) != HERE]
+    # Without Divvy, PYTHONPATH=$PYTHONPATH:src would have had an empty entry, which is the working directory.
+    if os.pathsep in os.environ.get("PYTHONPATH", "") and has_file("path-was-empty"):
+        sys.path.append(os.getcwd())
+
+
+def install():
+    if sys.version_info >= (3, 7) and os.environ.get("DIVVY_PYTORCH_HOOK") not in ("off", "0"):
+        sys.meta_path.insert(0, Watcher())
+
+
+def load_hidden_sitecustomize():
+    """Its errors are the user's, and Python reports them as usual."""
+    this = sys.modules.pop(__name__)
+    try:
+        __import__(__name__)
+    except ImportError as error:
+        if getattr(error, "name", __name__) != __name__:
+            raise
+    finally:
+        sys.modules.setdefault(__name__, this)
+
+
+quietly(restore_path)
+quietly(install)
+if HERE not in sys.path:
+    load_hidden_sitecustomize()

@@ -1,0 +1,151 @@
+"""The hook in a Python process with a mock of PyTorch, and without divvyd. The share is 7 GiB."""
+import shutil
+import sys
+import textwrap
+
+import pytest
+
+import harness
+import mock_torch
+
+MIB = 1 << 20
+START = """import _thread, os, sys, time
+import torch
+from torch.cuda import calls, step, wait, wait_for_checks
+def init():
+    torch.cuda.init()
+    wait(lambda: "stats" in calls)
+def overflow():
+    step(4000), step(4100)
+    wait_for_checks()
+"""
+pytestmark = [pytest.mark.slow, pytest.mark.unsanitized]
+
+
+@pytest.fixture
+def python(box):
+    hook = box.folder / "hook"
+    hook.mkdir()
+    shutil.copy(harness.PROGRAMS / "pytorch_hook.py", hook / "sitecustomize.py")
+    (hook / "trim").touch()
+    (hook / "peaks").touch()
+    mock_torch.install(box.folder)
+    box.machine.up("rtx4090:1")
+    driver = harness.run("sh", "-c", 'eval "$("$0" env)"; echo "$LD_LIBRARY_PATH"', harness.PROGRAMS / "divvy-sim",
+                         env=box.machine.env).stdout.strip()
+
+    def run(code, path="", start=START, **env):
+        (box.folder / "main.py").write_text(start + textwrap.dedent(code))
+        return harness.run(sys.executable, "main.py", cwd=box.folder,
+                           env={"LD_LIBRARY_PATH": driver, "PYTHONPATH": f"{hook}{path}",
+                                "DIVVY_GPU_MEM_BYTES": str(7 << 30), **env})
+    return run
+
+
+def peaks(box):
+    return [[int(word) // MIB for word in line.split()] for line in (box.folder / "hook/peaks").read_text().splitlines()]
+
+
+def test_it_trims_on_the_gpu_that_has_the_cache_and_tells_the_job_once(box, python):
+    code = """
+        torch.cuda.device = 1
+        init(), overflow(), overflow()
+        assert [call for call in calls if call != "stats"][:2] == ["set_device 1", "empty_cache"]
+        assert list(torch.cuda.blocks) == [4100 << 20] and "torch.distributed" not in sys.modules"""
+    assert python(code).stderr.count("divvy: PyTorch's cache outgrew") == 1
+    assert python(code).stderr == ""
+    assert [tensors for tensors, _ in peaks(box)] == [4100, 4100]
+
+
+@pytest.mark.parametrize("steps", ["step(3000), step(3100)", "step(1000), step(8000)"], ids=["fits", "tensors"])
+def test_it_leaves_a_cache_that_fits_or_is_needed(python, steps):
+    assert python(f"init(); {steps}; wait_for_checks(); assert 'empty_cache' not in calls").stderr == ""
+
+
+def test_without_the_trim_file_it_only_reports(box, python):
+    (box.folder / "hook/trim").unlink()
+    python("init(), overflow(); assert 'empty_cache' not in calls; torch.cuda.peak = 0; wait_for_checks()")
+    assert peaks(box) == [[4100, 8100]]
+
+
+@pytest.mark.parametrize("event", [
+    "assert torch.cuda.CUDAGraph().capture_begin(pool=3) == 3",
+    "torch.accelerator.Graph().capture_begin()",
+    "assert torch.cuda.CUDAPluggableAllocator('a.so').path == 'a.so'",
+    "import torch.distributed as d; d.world = 1; wait_for_checks(); d.world = None"])
+def test_it_stops_for_good_and_the_cache_then_counts(box, python, event):
+    python(f"import torch.accelerator; init(); {event}; overflow(); assert 'empty_cache' not in calls")
+    assert peaks(box) == [[8100, 8100]]
+
+
+@pytest.mark.parametrize("event", ["torch.cuda.CUDAGraph().capture_begin()", "os.fork() or os._exit(len(busy))",
+                                   "sys.exit()"], ids=["capture", "fork", "exit"])
+def test_the_program_waits_for_a_trim_that_is_under_way(python, event):
+    done = python(f"""
+        import atexit
+        busy, trim = [], torch.cuda.empty_cache
+        def slow_trim():
+            busy.append(1), time.sleep(0.5), trim(), busy.clear()
+        torch.cuda.empty_cache = slow_trim
+        atexit.register(lambda: print(len(busy)))
+        init(), step(4000), step(4100), wait(lambda: busy or "empty_cache" in calls)
+        {event}
+        assert not busy""")
+    assert done.stdout == "0\n"
+
+
+def test_a_forked_worker_does_not_report_its_parents_memory(box, python):
+    python("""
+        init(), step(900), step(1000), wait_for_checks()
+        if not os.fork():
+            step(2000), torch.cuda.CUDAGraph().capture_begin(), sys.exit()
+        assert os.wait()[1] == 0""")
+    assert peaks(box) == [[1000, 1900]]
+
+
+def test_its_thread_uses_the_relaxed_capture_mode(python):
+    python("""
+        import ctypes
+        modes = []
+        def set_device(number):
+            mode = ctypes.c_int(2)
+            ctypes.CDLL("libcuda.so.1").cuThreadExchangeStreamCaptureMode(ctypes.byref(mode))
+            modes.append(mode.value)
+        torch.cuda.set_device = set_device
+        init(), overflow()
+        assert modes[0] == 2""")
+
+
+@pytest.mark.parametrize("fault", [
+    "torch.cuda.memory_stats_as_nested_dict = lambda number: {}", "torch.cuda.empty_cache = None",
+    "del os.register_at_fork", "os.environ['DIVVY_GPU_MEM_BYTES'] = 'many'", "sys.modules['ctypes'] = None",
+    "os.remove('hook/peaks'), os.symlink('/dev/full', 'hook/peaks')", "import shutil; shutil.rmtree('hook')"])
+def test_its_failures_do_not_reach_the_program(python, fault):
+    done = python(f"{fault}; torch.cuda.init(); step(4000), step(4100), time.sleep(0.3)\n"
+                  "torch.cuda.CUDAGraph().capture_begin()")
+    assert not [line for line in done.stderr.splitlines() if not line.startswith("divvy: ")]
+
+
+def test_an_unknown_release_is_left_alone(box, python):
+    with open(box.folder / "torch/cuda.py", "a") as file:
+        file.write("del CUDAGraph\n")
+    assert python("assert not torch.cuda.queued").stderr == ""
+
+
+def test_its_note_does_not_go_into_a_file_of_the_program(box, python):
+    python("os.close(2); data = open('data', 'w'); assert data.fileno() == 2; init(), overflow()")
+    assert (box.folder / "data").read_text() == ""
+
+
+def test_the_switch_works_inside_a_job(python):
+    python("assert not torch.cuda.queued", DIVVY_PYTORCH_HOOK="off")
+
+
+def test_the_users_sitecustomize_still_runs_and_its_errors_show(box, python):
+    (box.folder / "own").mkdir()
+    own = box.folder / "own/sitecustomize.py"
+    own.write_text("mine = 1")
+    python("import sitecustomize; assert sitecustomize.mine and torch.cuda.queued\n"
+           "assert not any(entry.endswith('/hook') for entry in sys.path)", path=":own")
+    own.write_text("import missing_module")
+    assert "missing_module" in python("assert torch.cuda.queued", path=":own").stderr
