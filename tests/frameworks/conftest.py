@@ -18,6 +18,11 @@ def python_packages():
 
 
 @pytest.fixture(scope="session")
+def old_pytorch():
+    return installation("old-pytorch")
+
+
+@pytest.fixture(scope="session")
 def python(python_packages, tmp_path_factory):
     """The command of a job that can import torch and jax. Python compiles their modules at the first import."""
     runtime = frameworks.build_runtime(python_packages, tmp_path_factory.mktemp("python"))
