@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "base/macros.h"
 #include "base/text.h"
 #include "core/sched/bookings/booking_windows.h"
 #include "core/sched/blocked_capacity.h"
@@ -79,6 +80,10 @@ void node_recount(struct sched *s)
         if (r->granted.mem_bytes)
             r->need.mem_ppm =
                 largest_ppm(s, has->mem_bytes, r->granted.mem_bytes, 0, 0, r->need.mem_ppm);
+        if (!s->node.gpus) { /* a part of no GPUs is nothing, but the job has what it was given */
+            r->need.cpu_milli = MAX_OF(r->need.cpu_milli, r->granted.cpu_milli);
+            r->need.mem_bytes = MAX_OF(r->need.mem_bytes, r->granted.mem_bytes);
+        }
         ram_growth_add(s, r);
         node_add(&s->node.held, &r->need);
     }

@@ -1,6 +1,8 @@
 """Defaults that shrink, unified memory and the limit on long jobs, through the daemon."""
 import pytest
 
+from host import require
+
 GIB = 1 << 30
 HOLD = ("--", "sh", "-c", "divvy-probe && exec sleep 600")
 
@@ -24,6 +26,21 @@ def test_a_small_job_keeps_no_gpu_empty(box):
     divvy.stop()
     divvy.start()
     assert divvy.show(second["id"])["needs_mem_bytes"] == 3 * GIB
+
+
+@pytest.mark.usefixtures("device_filter")
+@pytest.mark.parametrize("wanted, controller", [(("--mem", "5G"), "memory"), (("--cpus", "5"), "cpu")])
+def test_a_restart_gives_away_no_default_of_a_running_job(box, wanted, controller):
+    require(f"{controller} controller")
+    divvy = serve(box, "l40s:2", "whole", "node: {memory: 8G, cpus: 8}\n")
+    running = start(divvy, "--gpus", "1", "--time", "1h", *HOLD)["id"]
+    waiting = divvy.submit(*wanted, "--", "sleep", "600")
+    divvy.stop()
+    divvy.start()
+    assert divvy.show(waiting)["state"] == "pending"
+    start(divvy, wanted[0], wanted[1].replace("5", "4"), "--time", "1m", "--", "sleep", "600")
+    divvy.run("cancel", running, waiting + 1)
+    divvy.wait_state(waiting, "running")
 
 
 def test_unified_memory_is_one_budget(box):
