@@ -472,6 +472,8 @@ void preempt_ended(struct sched *s, struct entry *e);
 void preempt_update_levels(struct sched *s, int64_t now_us);
 /* Marks a running job as being stopped ("leaving"), or clears the mark. */
 void preempt_mark_leaving(struct entry *v, bool leaving);
+/* True while a job in overtime leaves for this one. In a booking, it has no claim to show that. */
+bool preempt_awaits_victims(const struct sched *s, const struct entry *e);
 /* Copies the inventory without the leaving jobs. Free it with inventory_done. */
 void preempt_inventory_after(const struct sched *s, const struct inventory *inv, struct now now,
                              struct inventory *ret);

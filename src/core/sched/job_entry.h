@@ -33,7 +33,8 @@ struct running_job {
     struct ram_growth ram;       /* included in `need` */
     struct node_share surplus;   /* see headroom.h */
     struct sched_overtime overtime;
-    bool leaving; /* is being stopped */
+    bool leaving;        /* is being stopped */
+    uint64_t leaves_for; /* the job that it is stopped for in overtime; 0: none */
 };
 
 struct entry {

@@ -279,6 +279,14 @@ void preempt_mark_leaving(struct entry *v, bool leaving)
         l->leaving_ppm -= v->run->held_ppm;
 }
 
+bool preempt_awaits_victims(const struct sched *s, const struct entry *e)
+{
+    for (const struct entry *v = s->runs; v; v = v->right)
+        if (v->run->leaves_for == e->id)
+            return true;
+    return false;
+}
+
 void sched_mark_leaving(struct sched *s, uint64_t id)
 {
     struct entry *e = entries_get(&s->entries, id);
@@ -586,7 +594,7 @@ int sched_preempt(struct sched *s, const struct inventory *inv, struct now now,
     size_t n = list_waiting(s, inv, now, &waiting);
     for (size_t i = 0; i < n && !found; i++) {
         struct entry *e = waiting[i].entry;
-        if (!choose(s, inv, e, need_ppm(inv, e), now, &c))
+        if (preempt_awaits_victims(s, e) || !choose(s, inv, e, need_ppm(inv, e), now, &c))
             continue;
         *ret = (struct sched_preemption){ .job_id = e->id };
         ARRAY_ROOM(ret->victims, ret->alloc, c.count);

@@ -142,6 +142,7 @@ static bool choose(const struct search *a, struct sched_preemption *ret)
         if (!suffice || starts(a))
             continue;
         preempt_mark_leaving(list[i], true);
+        list[i]->run->leaves_for = a->e->id;
         ARRAY_ROOM(p.victims, p.alloc, p.count + 1);
         p.victims[p.count++] = list[i]->id;
     }
@@ -159,6 +160,8 @@ bool sched_overtime_for_booking(struct sched *s, const struct inventory *inv,
     const struct entry *e = entries_get(&s->entries, job_id);
     const struct search a = { s, inv, now, e, .has_window = true, b, longest_us };
     if (!e || e->state != ENTRY_PENDING || e->doubtful)
+        return false;
+    if (e == s->claim) /* others are leaving for it already */
         return false;
     node_refresh(s, inv);
     fit_query_refresh(s, inv, e->group->query);
@@ -182,6 +185,8 @@ static bool is_claimant(struct sched *s, const struct inventory *inv, struct job
 {
     const struct replica *r = g->query->replica;
     if (!g->first || g->first->doubtful || fit_query_result(s, g->query) == FIT_NEVER)
+        return false;
+    if (preempt_awaits_victims(s, g->first))
         return false;
     fit_query_refresh(s, inv, g->query);
     return !r || !r->hints.lowest_tier;
