@@ -20,6 +20,17 @@
 /* Each start costs a directory and a process, so clients are served between batches. */
 #define STARTS_PER_ITERATION 16
 
+/* The limit of a job without --time was fitted to its deadline before it waited. */
+static void fit_limit_to_deadline(struct job *j, struct now now)
+{
+    struct err e = ERR_INIT;
+    int64_t left_us = eligibility_time_limit(j, j->limit_us, now.wall_us);
+    if (!j->soft_time || left_us == j->limit_us)
+        return;
+    if (job_set_limit(j, left_us - left_us % CLOCK_SECOND, &e) < 0)
+        log_line(LOG_ERROR, "job %" PRIu64 ": %s", j->id, e.text);
+}
+
 static bool start_in(struct daemon *d, const struct sched_decision *s, uint32_t booking)
 {
     struct err e = ERR_INIT;
@@ -42,6 +53,7 @@ static bool start_in(struct daemon *d, const struct sched_decision *s, uint32_t 
     node_count_job(d, j->id, &j->facts); /* saved with the next state */
     if (!job_transition(j, JOB_EV_PLACE, NULL))
         return false;
+    fit_limit_to_deadline(j, now);
     if (s->plan.count)
         job_slices_create(j, &s->plan);
     else
