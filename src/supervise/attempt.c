@@ -97,6 +97,7 @@ void attempt_terminate(struct attempt *a, enum jobdir_stop why, int first_signal
 }
 
 static int64_t limit_at(const struct attempt *a);
+static void warn(struct attempt *a, int64_t until_us);
 
 void attempt_end_grace(struct attempt *a, enum jobdir_stop why)
 {
@@ -134,8 +135,10 @@ static void send_next_signal(struct attempt *a, int64_t now_us)
     a->shell_guard.terminal = a->spec->job.pty && a->tasks[0].running ? a->tasks[0].process.pid : 0;
     if (sig == SIGKILL)
         tree_signal(&a->tree, sig);
-    else
+    else if (!notice || !a->notice_is_warning)
         shell_guard_signal(&a->shell_guard, &a->tree, sig, now_us, a->ending.due_us);
+    else if (!a->warned)
+        warn(a, a->ending.due_us);
 }
 
 static void give_up(struct attempt *a)
@@ -281,13 +284,13 @@ static void deliver_signal(struct attempt *a, const struct job_signal *s, int64_
 }
 
 /* Sends the time limit warning signal (--signal). */
-static void warn(struct attempt *a)
+static void warn(struct attempt *a, int64_t until_us)
 {
     const struct job_warn_signal *w = &a->spec->job.warning;
     a->warned = true;
     deliver_signal(
         a, &(struct job_signal){ .signal = w->signal, .to = w->to, .step = JOB_SIGNAL_NO_STEP },
-        limit_at(a));
+        until_us);
 }
 
 void attempt_signal(struct attempt *a, const struct job_signal *s)
@@ -310,7 +313,7 @@ void attempt_tick(struct attempt *a, int64_t now_us)
     if (reminder_at(a) && now_us >= reminder_at(a))
         stops_remind_client(a, limit_at(a) - now_us);
     if (warning_at(a) && now_us >= warning_at(a))
-        warn(a);
+        warn(a, limit_at(a));
     int64_t at = stage_deadline(a);
     if (at == 0 || now_us < at)
         return;

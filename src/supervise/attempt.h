@@ -46,6 +46,7 @@ struct attempt {
     struct attach attach;      /* path is NULL while there is no socket */
     int64_t limit_us;          /* time limit, from the spec or the file `limit`; 0: none */
     bool warned;               /* the time limit warning signal was sent */
+    bool notice_is_warning;    /* a stop begins with that signal, which has its own target */
     bool reminded;             /* the attached client was warned of the current time limit */
     bool gpus_limited;         /* driver memory limits may be set, and must be cleared */
     struct termination ending; /* the signals of STAGE_TERMINATING and STAGE_CLEANUP */

@@ -151,14 +151,23 @@ void stops_apply(struct attempt *a, enum stop_rule rule, const char *cause)
     }
 }
 
-void stops_obey(struct attempt *a, enum jobdir_stop why, const struct jobdir_notice *n)
+void stops_obey(struct attempt *a, enum jobdir_stop why, const struct jobdir_notice *request)
 {
-    if (prepare_stop(a, n->signal) == TOO_LATE)
+    const struct job_warn_signal *w = &a->spec->job.warning;
+    struct jobdir_notice n = *request;
+    bool is_warning = !n.signal && n.grace_us;
+    if (is_warning) {
+        n.signal = w->signal;
+        n.grace_us = MIN_OF(n.grace_us, w->before_us);
+    }
+    if (prepare_stop(a, n.signal) == TOO_LATE)
         return;
-    pass_on_note(a, why, n->note);
-    enum verdict v = prepare_stop(a, n->signal);
-    if (a->stage == STAGE_RUNNING)
-        a->ending.notice = *n;
+    pass_on_note(a, why, n.note);
+    enum verdict v = prepare_stop(a, n.signal);
+    if (a->stage == STAGE_RUNNING) {
+        a->ending.notice = n;
+        a->notice_is_warning = is_warning;
+    }
     begin_stop(a, v, why, SIGTERM);
 }
 

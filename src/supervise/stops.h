@@ -17,7 +17,7 @@
 /* `cause` is as for format_stop. A job that is already being stopped keeps its first reason. */
 void stops_apply(struct attempt *a, enum stop_rule rule, const char *cause);
 /* Handles the file `stop`. A request without a notice signal ends an earlier one's grace period. */
-void stops_obey(struct attempt *a, enum jobdir_stop why, const struct jobdir_notice *n);
+void stops_obey(struct attempt *a, enum jobdir_stop why, const struct jobdir_notice *request);
 
 /* Warns an attached client of the time limit, which is `left_us` away. */
 void stops_remind_client(struct attempt *a, int64_t left_us);

@@ -13,6 +13,9 @@
 _Static_assert(QOS_GRACE_MAX_US <= JOBDIR_GRACE_MAX_US,
                "supervisors must accept any QOS grace period");
 
+/* The most that a job's --signal delays whoever needs its resources in overtime. */
+#define OVERTIME_GRACE_US (5 * CLOCK_MINUTE)
+
 /* ---- the decision ---- */
 
 /* A job whose submission cannot be read is not started a second time. */
@@ -146,9 +149,14 @@ int job_stop(struct job *j, const struct stop *s, const struct reason *why, stru
     return 0;
 }
 
-/* Only a preemption begins with the signal of the job's QOS. A recall has had its own notice. */
-static struct jobdir_notice qos_notice(const struct job *j)
+/*
+ * A preemption begins with the signal of the job's QOS. A stop in overtime takes the place of the time
+ * limit, so it begins with the job's --signal. A recall has had its own notice.
+ */
+static struct jobdir_notice notice_of(const struct job *j)
 {
+    if (j->attempt->stopped_by.rule == STOP_OVERTIME)
+        return (struct jobdir_notice){ .grace_us = OVERTIME_GRACE_US };
     const struct qos *q = divvyd_config_qos(&j->daemon->config, j->qos);
     if (j->attempt->stopped_by.rule != STOP_PREEMPTION || !q || q->preempt != PREEMPT_SIGNAL)
         return (struct jobdir_notice){ .signal = 0 };
@@ -161,7 +169,7 @@ enum jobdir_stop job_stop_request(const struct job *j, struct jobdir_notice *ret
     struct reason why;
     job_why(j, &why);
     add_sentence(&sentence, j, j->attempt->stopped_by.rule, &why);
-    *ret_notice = qos_notice(j);
+    *ret_notice = notice_of(j);
     text_fit(ret_notice->note, sizeof ret_notice->note, sentence.buf);
     if (j->verdict == JOB_PREEMPTED)
         return JOBDIR_STOP_PREEMPT;

@@ -277,7 +277,7 @@ static void read_notice(json_t *j, struct jobdir_notice *ret)
     json_int_t grace = json_integer_value(json_object_get(j, "grace_us"));
     const char *note = json_string_value(json_object_get(j, "note"));
     *ret = (struct jobdir_notice){ .signal = 0 };
-    if (signal > 0 && signal < NSIG && grace >= 0 && grace <= JOBDIR_GRACE_MAX_US)
+    if (signal >= 0 && signal < NSIG && grace >= 0 && grace <= JOBDIR_GRACE_MAX_US)
         *ret = (struct jobdir_notice){ .signal = (int)signal, .grace_us = grace };
     if (note)
         text_fit(ret->note, sizeof ret->note, note);
@@ -315,10 +315,10 @@ int jobdir_stop(int dir, enum jobdir_stop reason, const struct jobdir_notice *n,
     json_t *j = json_object();
     json_put_u64(j, "v", JOBDIR_VERSION);
     json_put_text(j, "reason", stop_names[reason]);
-    if (n && n->signal) {
+    if (n && n->signal)
         json_put_u64(j, "signal", (uint64_t)n->signal);
+    if (n && (n->signal || n->grace_us))
         json_put_i64(j, "grace_us", n->grace_us);
-    }
     if (n && n->note[0])
         json_put_text(j, "note", n->note);
     return publish(dir, "stop", j, NULL, e);

@@ -203,7 +203,7 @@ enum jobdir_stop {
 
 /* A warning signal before SIGTERM, so that the job can checkpoint, and a note for its output. */
 struct jobdir_notice {
-    int signal;                 /* 0: none, send SIGTERM immediately */
+    int signal;                 /* 0: none or, with a grace period, the job's --signal */
     int64_t grace_us;           /* delay until SIGTERM; 0 to JOBDIR_GRACE_MAX_US */
     char note[JOBDIR_TEXT_MAX]; /* "": none */
 };

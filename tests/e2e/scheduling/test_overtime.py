@@ -200,6 +200,36 @@ def test_a_booking_gets_the_cpus_of_a_job_without_a_gpu(box):
     assert site.await_start(site.submit(*GPU, *COURSE, "--time", "1h", *SLEEP))["booking"] == 1
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("lead, saving, said", [("1h", "kill $!; exit", "saved\n"), ("3s", ":", "saved\nterminated\n")])
+def test_a_stop_in_overtime_begins_with_the_signal_that_the_job_asked_for(box, lead, saving, said):
+    site = Site(box)
+    script = (f"trap 'sleep 0.2; kill -0 $! && echo saved; {saving}' USR1; trap 'echo terminated; exit' TERM; "
+              "sleep 600 & echo up; wait; wait")
+    job, start = site.start(*GPU, "--signal", f"shell:USR1@{lead}", "--", "sh", "-c", script), site.after(2 * DAY)
+    site.await_text(job, "up\n")
+    site.book(start)
+    site.go_to(start - HOUR)
+    site.await_text(job, WARNING)
+    site.go_to(start)
+    assert site.is_left_alone(job) and "saved" not in site.output(job)
+    booked = site.submit(*GPU, *COURSE, "--time", "1h", *SLEEP)
+    site.await_text(job, STOPPED)
+    site.restart()
+    site.await_start(booked)
+    assert site.output(job).endswith(f"it will run again\n{said}") and site.divvy.known_state(job) == "pending"
+
+
+def test_the_limit_of_a_job_that_has_waited_ends_at_its_deadline(box):
+    site = Site(box)
+    job = site.submit(*GPU, "--hold", "--deadline", local(site.after(4 * DAY)), *SLEEP)
+    site.go_to(site.after(2 * DAY))
+    site.divvy.run("release", job)
+    assert round(site.await_start(job)["limit_us"] / 1e6 / HOUR) == 48
+    site.restart()
+    assert round(site.divvy.show(job)["limit_us"] / 1e6 / HOUR) == 48
+
+
 # ---- the end of a booking ----
 
 def test_the_end_of_a_booking_ends_no_job(box):
