@@ -30,7 +30,7 @@ def test_hgx_alternates_between_slices_and_training_on_eight_gpus(box):
         assert "waits" in server.reason(training)
         server.cancel(small, large, half)
         assert server.gpus_of(training) == list(range(8))
-        assert server.divvy("show", training)["limit_us"] == 86400 * 10**6  # the default that setup wrote
+        assert server.divvy("show", training)["limit_us"] == 7 * 86400 * 10**6  # the max_time that setup wrote
 
         later = server.submit("user2", "--gpu-mem", "8G", "--exact", *HOUR)
         assert f"#{training}" in server.reason(later)
