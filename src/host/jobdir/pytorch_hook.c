@@ -109,7 +109,7 @@ static int create_directory(const char *path, const struct jobdir_spec *s, struc
     if (r < 0)
         return r;
     auto_close int dir = open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-    if (dir < 0)
+    if (dir < 0 || fchmod(dir, 0755) < 0) /* whatever the umask is */
         return err_sys(e, "cannot open %.150s", path);
     r = add_file(dir, "sitecustomize.py", source, geteuid(), e);
     if (r == 0 && needs_trimming(s))
