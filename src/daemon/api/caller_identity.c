@@ -2,6 +2,19 @@
 
 #include <errno.h>
 #include <sys/socket.h>
+#include <unistd.h>
+
+/* gVisor has no SO_PEERGROUPS. A client with the daemon's UID then gets the daemon's groups. */
+static int use_own_groups(struct api_caller *c, struct err *e)
+{
+    int count = getgroups(0, NULL);
+    auto_free gid_t *groups = mem_new((size_t)(count + 1) * sizeof(gid_t));
+    if (count < 0 || getgroups(count, groups) < 0)
+        return err_sys(e, "cannot get the daemon's groups");
+    c->group_count = (size_t)count;
+    c->groups = take_ptr(groups);
+    return 0;
+}
 
 static int read_groups(int fd, struct api_caller *c, struct err *e)
 {
@@ -13,6 +26,8 @@ static int read_groups(int fd, struct api_caller *c, struct err *e)
         groups = mem_new(bytes);
         r = getsockopt(fd, SOL_SOCKET, SO_PEERGROUPS, groups, &bytes);
     }
+    if (r < 0 && errno == ENOPROTOOPT && c->uid == geteuid())
+        return use_own_groups(c, e);
     if (r < 0)
         return err_sys(e, "cannot get the client's groups from the kernel");
     c->group_count = bytes / sizeof(gid_t);
