@@ -197,6 +197,10 @@ static int call_cuda(const struct cuda_request *r, const struct grant *g, struct
     int code = c.init_result || c.context_result > 0 ? check_access(r->driver_root, g, e) : 0;
     if (code == 0)
         report(library, &c);
+    /* Root's jobs keep the capability that overrides a file's mode, but not a device cgroup. */
+    bool denied = code == -EPERM || (code == -EACCES && geteuid() != 0);
+    if (denied && c.init_result)
+        (void)dprintf(STDOUT_FILENO, CUDA_DENIED_REPORT "%d\n", c.init_result);
     return code;
 }
 

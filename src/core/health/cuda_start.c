@@ -82,6 +82,10 @@ struct cuda_diagnosis cuda_start_diagnose(const struct cuda_observation *o)
     if (o->vgpu_host && !o->passed_before)
         return failed("the vGPU host driver has no CUDA",
                       "move the GPU to pool vgpu, or install NVIDIA's regular driver");
+    if (o->denied && !is_inconclusive(o))
+        return failed("the GPU's device files cannot be opened",
+                      "in a container, restart it; otherwise check the permissions of "
+                      "/dev/nvidia*");
     if (may_be_own_error(o) && o->jobs_fail)
         return suspect(o->code);
     if (may_be_own_error(o) || is_inconclusive(o))

@@ -21,6 +21,8 @@
 #define CUDA_START_REPORT "cuInit returned "
 #define CUDA_CONTEXT_REPORT "cuCtxCreate returned "
 #define CUDA_LIBRARY_REPORT "loaded "
+/* Replaces CUDA_START_REPORT if a device file is closed to all processes of the check's user. */
+#define CUDA_DENIED_REPORT "without access, cuInit gave "
 
 #define CUDA_NOT_CALLED (-1) /* there is no libcuda, or the check hung or could not be run */
 #define CUDA_STUB_LIBRARY 34
@@ -44,6 +46,7 @@ struct cuda_observation {
     bool sandboxed;     /* the check runs in divvyd's systemd unit, and jobs run in their own */
     bool of_context;    /* cuInit succeeded, and `code` is from creating a context on an idle GPU */
     bool jobs_fail;     /* several jobs in a row have failed without using the GPU */
+    bool denied;        /* a device file cannot be opened, and jobs run as the same user */
     const char *model;  /* the driver's name for the GPU, or NULL */
 };
 

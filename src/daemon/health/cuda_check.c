@@ -79,10 +79,10 @@ static char *reported(const char *output, const char *label)
     return at ? text_fmt("%.*s", (int)strcspn(at, "\n"), at) : NULL;
 }
 
-static void read_output(struct cuda_check *k, const char *output)
+static void read_output(struct cuda_check *k, const char *output, bool denied)
 {
     auto_free char *library = reported(output, CUDA_LIBRARY_REPORT);
-    auto_free char *init = reported(output, CUDA_START_REPORT);
+    auto_free char *init = reported(output, denied ? CUDA_DENIED_REPORT : CUDA_START_REPORT);
     auto_free char *context = reported(output, CUDA_CONTEXT_REPORT);
     int code = init ? (int)strtol(context ? context : init, NULL, 10) : CUDA_NOT_CALLED;
     text_fit(k->library, sizeof k->library, library ? library : "");
@@ -99,7 +99,9 @@ static void take_result(const struct gpu_record *m, struct cuda_check *k, const 
 {
     struct now now = clock_now();
     bool had_cause = k->found.cause;
-    read_output(k, output);
+    /* Elsewhere, a job's user may have access that the check lacks. */
+    bool denied = k->daemon->private_root && output && strstr(output, CUDA_DENIED_REPORT);
+    read_output(k, output, denied);
     struct cuda_observation o = { .code = k->code,
                                   .uvm_loaded = driver_uvm_is_loaded(k->daemon->paths.driver_root),
                                   .vgpu_host = m->last.vgpu,
@@ -107,6 +109,7 @@ static void take_result(const struct gpu_record *m, struct cuda_check *k, const 
                                   .sandboxed = k->daemon->units,
                                   .of_context = k->of_context,
                                   .jobs_fail = k->jobs_fail,
+                                  .denied = denied,
                                   .model = m->last.gpu_model.name };
     k->found = k->overruled ? (struct cuda_diagnosis){ .result = CUDA_START_UNKNOWN }
                             : cuda_start_diagnose(&o);
