@@ -87,6 +87,7 @@ struct facts {
     bool driver_queried; /* false: `driver_code` and `inv` are not valid */
     int driver_code;     /* 0, a code of driver_open, or -ETIMEDOUT if it does not respond */
     char driver_error_text[512]; /* its error message, or "" */
+    char driver_directory[256];  /* where the library is, if it was not found; or "" */
     int64_t patience_us;         /* the timeout that applied */
     char module[32];             /* version of the loaded kernel module, or "" */
     char library[32];            /* version of the installed library, or "" */

@@ -92,6 +92,14 @@ static int known_code(int code)
     return -EIO;
 }
 
+static void find_library(const struct gather_options *o, struct facts *f)
+{
+    const char *root = o->driver_root ? o->driver_root : getenv("DIVVY_DRIVER_ROOT");
+    auto_free char *directory = driver_library_directory(root && root[0] ? root : "/");
+    if (directory)
+        text_fit(f->driver_directory, sizeof f->driver_directory, directory);
+}
+
 void gather_driver(const struct gather_options *o, struct facts *f)
 {
     struct driver_query a = { .options = o };
@@ -109,6 +117,8 @@ void gather_driver(const struct gather_options *o, struct facts *f)
     f->patience_us = a.limit_us;
     f->driver_code = known_code(r);
     text_fit(f->driver_error_text, sizeof f->driver_error_text, e.text);
+    if (r == -ENOENT)
+        find_library(o, f);
     if (r == 0)
         inventory_from_snapshot(&s, &f->inv);
 }

@@ -10,10 +10,10 @@
 
 #define LOG "sudo dmesg | grep -iE 'nvrm|xid' | tail"
 
-/* True if the driver was queried and failed with `code`. */
+/* True if the driver was queried and failed with `code`, and the library path is not why. */
 static bool failed(const struct facts *f, int code)
 {
-    return f->driver_queried && f->driver_code == code;
+    return f->driver_queried && f->driver_code == code && !f->driver_directory[0];
 }
 
 /* True if the PCI bus has an NVIDIA GPU, or could not be read. */
@@ -22,9 +22,20 @@ static bool has_gpu(const struct facts *f)
     return !f->devices_known || facts_count_pci_gpus(f, NULL);
 }
 
+static void library_path(const struct facts *f, struct findings *ret)
+{
+    if (!f->driver_directory[0])
+        return;
+    struct finding *x = finding_add(ret, "the NVIDIA driver is not on the library path");
+    finding_why(x, "Its libraries are in %s, which this shell does not search.",
+                f->driver_directory);
+    finding_next(x, "export LD_LIBRARY_PATH=%s${LD_LIBRARY_PATH:+:$LD_LIBRARY_PATH}",
+                 f->driver_directory);
+}
+
 static void no_gpu(const struct facts *f, struct findings *ret)
 {
-    if (!f->driver_queried || !f->driver_code || has_gpu(f))
+    if (!f->driver_queried || !f->driver_code || has_gpu(f) || f->driver_directory[0])
         return;
     struct finding *x = finding_add(ret, "Linux sees no NVIDIA GPU on this machine");
     finding_why(x, "In a virtual machine, the host must pass a GPU through. On a physical machine, "
@@ -76,7 +87,7 @@ static void no_driver(const struct facts *f, struct findings *ret)
 
 static void nouveau(const struct facts *f, struct findings *ret)
 {
-    if (!f->driver_queried || !f->driver_code || failed(f, -ENOENT) ||
+    if (!f->driver_queried || !f->driver_code || f->driver_code == -ENOENT ||
         !facts_count_pci_gpus(f, "nouveau"))
         return;
     struct finding *x =
@@ -316,6 +327,7 @@ static void cuda_too_new(const struct facts *f, struct findings *ret)
 }
 
 const struct rule driver_rules[] = {
+    { "library-path", SEVERITY_BROKEN, library_path },
     { "no-card", SEVERITY_BROKEN, no_gpu },
     { "passed-through", SEVERITY_BROKEN, passed_through },
     { "container-without-gpu", SEVERITY_BROKEN, container_without_gpu },

@@ -180,4 +180,10 @@ int driver_wait_event(struct driver *d, const struct driver_skip *skip, size_t s
 /* Returns 1 if driver_wait_event covers this GPU, 0 if not, and -1 before any subscription. */
 int driver_is_subscribed(const struct driver *d, const char *bus_id);
 
+/*
+ * The directory under `driver_root` that has the driver's libraries, or NULL. The caller frees it.
+ * It is only for advice: jobs need it on their library path too, so Divvy loads nothing from it.
+ */
+char *driver_library_directory(const char *driver_root);
+
 #endif

@@ -11,6 +11,7 @@
 #include "base/file.h"
 #include "base/macros.h"
 #include "base/text.h"
+#include "host/driver/driver.h"
 #include "host/driver/recording/record.h"
 #include "core/messages/phrase.h"
 
@@ -157,6 +158,22 @@ static void *load_from_root(const char *driver_root)
     return so;
 }
 
+char *driver_library_directory(const char *driver_root)
+{
+    static const char *const directories[] = {
+        "/usr/lib64-nvidia",       /* Colab */
+        "/usr/local/nvidia/lib64", /* Google Kubernetes Engine */
+        "/usr/lib/wsl/lib",        /* WSL2 */
+        "/run/opengl-driver/lib",  /* NixOS */
+    };
+    for (size_t i = 0; i < ARRAY_LEN(directories); i++) {
+        auto_free char *directory = file_under(driver_root, directories[i]);
+        if (file_exists_under(directory, "/libnvidia-ml.so.1"))
+            return take_ptr(directory);
+    }
+    return NULL;
+}
+
 static int load(struct library *lib, const char *path, const char *driver_root, struct err *e)
 {
     const char *name = path ? path : LIBRARY_NAME;
@@ -169,6 +186,12 @@ static int load(struct library *lib, const char *path, const char *driver_root, 
     if (lib->so)
         return 0;
     bool missing = why && strstr(why, "No such file");
+    auto_free char *directory = missing ? driver_library_directory(driver_root) : NULL;
+    if (directory)
+        return err_set(e, -ENOENT,
+                       "%s was not found, but the NVIDIA driver is in %s; add that directory to "
+                       "LD_LIBRARY_PATH",
+                       name, directory);
     if (missing && !path)
         return err_set(e, -ENOENT, "%s", phrase_text(PHRASE_NO_DRIVER, WORDING_STANDARD));
     if (missing)

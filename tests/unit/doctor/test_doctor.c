@@ -130,6 +130,12 @@ static void container_without_gpu(struct facts *f, bool wrong)
     f->contained = wrong ? FACT_YES : FACT_NO;
 }
 
+static void library_path(struct facts *f, bool wrong)
+{
+    f->driver_code = -ENOENT;
+    text_fit(f->driver_directory, sizeof f->driver_directory, wrong ? "/usr/lib64-nvidia" : "");
+}
+
 static void no_device_files(struct facts *f, bool wrong)
 {
     f->driver_code = -ENODEV;
@@ -663,6 +669,7 @@ static const struct example {
     const char *id;
     void (*set)(struct facts *f, bool wrong);
 } examples[] = {
+    { "library-path", library_path },
     { "no-card", no_gpu },
     { "passed-through", passed_through },
     { "no-driver", no_driver },
