@@ -219,6 +219,13 @@ enum sim_vgpu_role machine_vgpu_role(const struct machine *m)
     return role;
 }
 
+struct sim_host machine_host(const struct machine *m)
+{
+    struct sim_host host;
+    read_slot(m, offsetof(struct sim_state, host), sizeof host, &host);
+    return host;
+}
+
 bool machine_is_wsl2(const struct machine *m)
 {
     bool wsl2;

@@ -101,6 +101,7 @@ struct sim_overrides *machine_overrides(const struct machine *m);
 /* Single values of the state, without copying all of it. */
 uint32_t machine_branch(const struct machine *m); /* sim_branch() */
 enum sim_vgpu_role machine_vgpu_role(const struct machine *m);
+struct sim_host machine_host(const struct machine *m);
 bool machine_is_wsl2(const struct machine *m);
 uint32_t machine_boot(const struct machine *m);
 /* A GPU's time slice setting; see sim_quantum_us. */

@@ -90,8 +90,10 @@ struct sim_host {
     bool drm;             /* the nvidia-drm module is loaded */
     bool wsl2;
     enum sim_vgpu_role vgpu;
-    bool no_iommu; /* the IOMMU is disabled */
-    bool no_sriov; /* SR-IOV is disabled in the firmware */
+    bool no_iommu;           /* the IOMMU is disabled */
+    bool no_sriov;           /* SR-IOV is disabled in the firmware */
+    bool idle_load;          /* a GPU without processes reports 100 % load */
+    uint8_t empty_slice_mib; /* the memory that a slice without processes reports as used */
 };
 
 /* A GPU's counters of uncorrectable errors. */

@@ -61,6 +61,7 @@ int sim_host_parse(const char *list, struct sim_host *host, struct err *e)
 {
     auto_free char *copy = text_dup(list);
     uint64_t minor = host->first_minor, context_mib = host->context_mib;
+    uint64_t slice_mib = host->empty_slice_mib;
     int rc = 0;
     for (char *rest = copy; rest && rc >= 0;) {
         const char *word = strsep(&rest, ",");
@@ -72,6 +73,11 @@ int sim_host_parse(const char *list, struct sim_host *host, struct err *e)
             host->no_iommu = true;
         else if (text_same(word, "no-sriov"))
             host->no_sriov = true;
+        else if (text_same(word, "idle-load"))
+            host->idle_load = true;
+        else if (text_starts(word, "empty-slice:"))
+            rc = text_parse_u64(word + strlen("empty-slice:"), 0, UINT8_MAX, "empty-slice",
+                                &slice_mib, e);
         else if (text_starts(word, "minor:"))
             rc = text_parse_u64(word + strlen("minor:"), 0, SIM_GPUS_MAX - 1, "minor", &minor, e);
         else if (text_starts(word, "context:"))
@@ -79,9 +85,10 @@ int sim_host_parse(const char *list, struct sim_host *host, struct err *e)
         else
             rc = err_set(e, -EINVAL,
                          "--with: unknown feature '%.64s'; use drm, wsl2, no-iommu, no-sriov, "
-                         "minor:N or context:MIB",
+                         "idle-load, empty-slice:MIB, minor:N or context:MIB",
                          word);
     }
+    host->empty_slice_mib = (uint8_t)slice_mib;
     host->first_minor = (uint32_t)minor;
     host->context_mib = (uint32_t)context_mib;
     return rc;

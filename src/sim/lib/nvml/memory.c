@@ -35,6 +35,8 @@ static nvmlReturn_t ask_memory(nvmlDevice_t device, struct amounts *ret)
     uint64_t cached = v.gpu_model->memory_kind == SIM_MEMORY_NUMA && !v.is_mig
                           ? page_cache_bytes(v.machine, v.ordinal)
                           : 0;
+    if (v.is_mig)
+        used += (uint64_t)machine_host(v.machine).empty_slice_mib << 20;
     used = used > cached ? used : cached;
     ret->reserved = v.is_mig ? 0 : (uint64_t)v.gpu_model->reserved_mib << 20;
     ret->total = usable + ret->reserved;
@@ -128,6 +130,8 @@ static nvmlReturn_t ask_load(nvmlDevice_t device, struct view *v, uint32_t *ret_
     auto_free struct sim_proc *procs = list;
     *ret_load = sim_gpu_load(v->gpu_model, &v->gpu, procs, count, v->ordinal);
     *ret_used = sim_memory_used(procs, count, v->ordinal, SIM_NO_INSTANCE);
+    if (!*ret_used && machine_host(v->machine).idle_load)
+        *ret_load = 100;
     return NVML_SUCCESS;
 }
 
