@@ -23,5 +23,7 @@
 #define PATH_PERSONAL_LOCK "/personal.lock" /* marks a personal queue; locked by start and stop */
 /* Exists while `divvy start` starts divvyd: the UUIDs for pool queue, or empty for no change. */
 #define PATH_GPU_SELECTION "/selected-gpus"
+/* The last selection, if it has slices. The line of a slice is "GPU-UUID MIG-UUID". */
+#define PATH_SLICE_SELECTION "/selected-slices"
 
 #endif

@@ -37,7 +37,7 @@ static char *host_key(void)
                     (unsigned)hash_add(HASH_INIT, id, len));
 }
 
-char *personal_queue_link(void)
+static char *host_link(void)
 {
     const char *state = getenv("XDG_STATE_HOME"), *home = getenv("HOME");
     auto_free char *host = host_key();
@@ -50,6 +50,21 @@ static bool is_own(const char *path)
 {
     struct stat st;
     return path && lstat(path, &st) == 0 && st.st_uid == geteuid();
+}
+
+char *personal_queue_allocation_link(void)
+{
+    const char *id = getenv("SLURM_JOB_ID");
+    auto_free char *host = host_link();
+    if (!host || !id || !id[0] || id[strspn(id, "0123456789")])
+        return NULL;
+    return text_fmt("%s-slurm-%.20s", host, id);
+}
+
+char *personal_queue_link(void)
+{
+    auto_free char *allocation = personal_queue_allocation_link();
+    return is_own(allocation) ? take_ptr(allocation) : host_link();
 }
 
 /* Under sudo, HOME can be that of another user. */

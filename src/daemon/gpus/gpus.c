@@ -13,6 +13,7 @@
 #include "daemon/events/gpu_log.h"
 #include "core/messages/phrase.h"
 #include "host/apply/apply.h"
+#include "daemon/gpus/slice_selection.h"
 
 static void log_write_error(int r, const struct err *e)
 {
@@ -373,6 +374,8 @@ static void take_gpu(struct daemon *d, struct gpu *c, struct now taken)
         recall_placements(d, c);
     else if (c->mig_now && !(c->known & KNOWN_SLICES))
         keep_last_slices(m, c);
+    if (d->private_root)
+        slice_selection_apply(d->paths.root, c);
     if (m->seen && !m->has_persistent_layout &&
         (c->mig_now != m->last.mig_now || m->last.health != GPU_OK))
         gpu_config_follow_mig(d, c, &m->row); /* somebody else may have changed it */

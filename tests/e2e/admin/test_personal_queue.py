@@ -118,6 +118,37 @@ def test_the_visible_gpus_apply_before_a_job_starts_and_outlast_a_crash(own):
     assert own.json("start")["changed"] and of_gpus(own, "pool") == ["off", "queue"]
 
 
+def in_allocation(number, devices, command):
+    return f"export SLURM_JOB_ID={number} CUDA_VISIBLE_DEVICES={devices}\n{command}"
+
+
+@pytest.mark.root
+@pytest.mark.slow
+def test_each_slurm_allocation_gets_a_queue_on_its_own_gpu(desk):
+    uuids = [gpu["uuid"] for gpu in desk.cards()]
+    for index in 0, 1:
+        assert "has started" in desk.shell(in_allocation(41 + index, index, "divvy start"), "anna").stdout
+    for index in 0, 1:
+        said = desk.shell(in_allocation(41 + index, index, "divvy start; divvy " + " ".join(VISIBLE)), "anna").stdout
+        assert "is already running" in said and said.split()[-1] == uuids[index]
+    desk.shell(in_allocation(42, 1, "divvy stop"), "anna")
+    assert desk.shell("divvy " + " ".join(VISIBLE), "anna").stdout.strip() == uuids[0]  # as after ssh to the node
+
+
+@pytest.mark.root
+@pytest.mark.slow
+def test_jobs_wait_while_a_container_has_lost_its_devices(box, desk):
+    require("device nodes")
+    node = pathlib.Path(box.machine.env["DIVVY_DRIVER_ROOT"], "dev/nvidia-uvm")
+    desk.shell("divvy start && divvy run --gpus 1 -- divvy-probe", "anna")
+    node.chmod(0)
+    desk.shell("divvy submit --gpus 1 --array 1-6 -- divvy-probe --mem 1G", "anna")
+    until(lambda: desk.shell("divvy health --json", "anna", check=False).stdout.count("in a container, restart it") >= 2,
+          "health gives the advice")
+    node.chmod(0o666)
+    desk.shell("divvy wait --sweep 2", "anna")
+
+
 def test_start_says_once_how_to_rerun_interrupted_tasks(own):
     own.run("start")
     own.wait_state(own.submit("--gpus", "2", "--array", "0-1", *UNTIL_GO), "running")

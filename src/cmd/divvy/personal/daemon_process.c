@@ -19,9 +19,11 @@
 #include "base/strv.h"
 #include "base/subprocess.h"
 #include "client/command/libexec.h"
+#include "client/rpc/personal_queue.h"
 
 #define WAIT_US (2 * CLOCK_MINUTE)
 #define POLL_MS 20
+#define ENVIRONMENT_MAX_BYTES (8u << 20)
 /* Without Delegate, systemd stops the whole scope when one job runs out of RAM. */
 #define IN_SCOPE "systemd-run --user --scope --quiet --property Delegate=yes"
 
@@ -32,6 +34,23 @@ pid_t personal_daemon_pid(const char *root)
     auto_free char *path = file_under(root, PATH_DAEMON_SOCKET);
     auto_close int fd = unix_socket_open(path, SOCK_STREAM | SOCK_NONBLOCK);
     return fd < 0 || getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &size) < 0 ? -1 : peer.pid;
+}
+
+bool personal_daemon_is_in_other_allocation(const char *root)
+{
+    auto_free char *link = personal_queue_allocation_link(), *env = NULL;
+    pid_t pid = link && access(link, F_OK) < 0 ? personal_daemon_pid(root) : -1;
+    if (pid <= 0)
+        return pid == 0;
+    auto_free char *path = text_fmt("/proc/%d/environ", (int)pid);
+    auto_free char *own = text_fmt("SLURM_JOB_ID=%s", getenv("SLURM_JOB_ID"));
+    size_t len = 0;
+    if (file_read(AT_FDCWD, path, ENVIRONMENT_MAX_BYTES, &env, &len, NULL) < 0)
+        return false;
+    for (size_t at = 0; at < len; at += strlen(env + at) + 1)
+        if (text_same(env + at, own))
+            return false;
+    return true;
 }
 
 /* Leaves out the variables that would tie divvyd to the caller's job, unit or GPUs. */
@@ -123,12 +142,25 @@ static bool has_gpus(const char *root)
            inv.gpu_count;
 }
 
+/* Pools are stored in the database, but the choice of slices only in this file. */
+static int keep_slices(const char *root, const char *selection, struct err *e)
+{
+    auto_free char *file = file_under(root, PATH_SLICE_SELECTION);
+    if (strstr(selection, " MIG-"))
+        return file_rewrite(file, selection, strlen(selection), 0600, e);
+    if (selection[0] && unlink(file) < 0 && errno != ENOENT)
+        return err_sys(e, "cannot remove %s", file);
+    return 0;
+}
+
 int personal_daemon_start(const char *root, const char *selection, struct err *e)
 {
     auto_free char *log = file_under(root, "/divvyd.log");
     auto_free char *file = file_under(root, PATH_GPU_SELECTION);
     pid_t pid = 0;
     int r = file_rewrite(file, selection, strlen(selection), 0600, e);
+    if (r == 0)
+        r = keep_slices(root, selection, e);
     if (r == 0)
         r = spawn(root, log, &pid, e);
     for (int64_t until_us = clock_now().boot_us + WAIT_US; r == 0 && !has_gpus(root);) {

@@ -39,12 +39,13 @@ static bool is_remote(const char *path)
 static char *directory_for(const char *parent, const char *link, const struct inventory *gpus)
 {
     uint64_t hash = HASH_INIT;
+    auto_free char *allocation = personal_queue_allocation_link();
     for (size_t i = 0; i < gpus->gpu_count; i++)
         hash = hash_add(hash, gpus->gpus[i].gpu.uuid, strlen(gpus->gpus[i].gpu.uuid));
     auto_free char *path = text_fmt("%s/%08x", parent, (unsigned)hash);
-    if (personal_daemon_pid(path) != 0)
+    if (personal_daemon_pid(path) != 0 && !text_same(link, allocation))
         return take_ptr(path);
-    /* Another container with the same home and GPUs would run the jobs of this one. */
+    /* Another container or allocation with the same home and GPUs would run this one's jobs. */
     return text_fmt("%s/%08x", parent, (unsigned)hash_add(hash, link, strlen(link)));
 }
 
@@ -98,9 +99,11 @@ static int create_link(const char *link, const struct inventory *gpus, struct er
     return r;
 }
 
-int personal_directory_create(const struct inventory *gpus, char **ret_root, struct err *e)
+int personal_directory_create(const struct inventory *gpus, bool for_allocation, char **ret_root,
+                              struct err *e)
 {
-    auto_free char *link = personal_queue_link();
+    auto_free char *link =
+        for_allocation ? personal_queue_allocation_link() : personal_queue_link();
     if (!link)
         return err_set(e, -EINVAL, "a personal queue needs HOME to be an absolute path");
     int r = create_link(link, gpus, e);

@@ -14,8 +14,12 @@
 int subcommand_start(struct session *s, int argc, char **argv);
 int subcommand_stop(struct session *s, int argc, char **argv);
 
-/* Finds or creates the directory and the link of the host with `gpus`. The caller frees the path. */
-int personal_directory_create(const struct inventory *gpus, char **ret_root, struct err *e);
+/*
+ * Finds or creates the directory and the link of the host with `gpus`, or of the caller's Slurm
+ * allocation. The caller frees the path.
+ */
+int personal_directory_create(const struct inventory *gpus, bool for_allocation, char **ret_root,
+                              struct err *e);
 /* In /var/tmp, sets the sticky bit of its files, so that systemd-tmpfiles does not age them. */
 void personal_directory_keep(const char *root);
 /* -EINVAL if `root` has an instance that `divvy start` did not create. */
@@ -25,6 +29,8 @@ int personal_directory_lock(const char *root, struct err *e);
 
 /* The PID of the divvyd of `root`; 0 if it is in another PID namespace; -1 if none listens. */
 pid_t personal_daemon_pid(const char *root);
+/* True if the caller is in a Slurm allocation, and the divvyd of `root` runs outside that one. */
+bool personal_daemon_is_in_other_allocation(const char *root);
 /* Starts divvyd and waits until it has read the GPUs. `selection` is for PATH_GPU_SELECTION. */
 int personal_daemon_start(const char *root, const char *selection, struct err *e);
 /* Terminates divvyd and waits for its exit. Jobs keep running. */

@@ -34,6 +34,8 @@ static int read_gpus(const struct session *s, struct inventory *ret, struct err 
     int r = gpu_inventory_from_driver(s, ret, e);
     if (r == 0 && ret->gpu_count)
         return 0;
+    if (r == -ENOENT && strstr(e->text, "LD_LIBRARY_PATH")) /* the host has a driver */
+        return r;
     if (r < 0 && !strstr(e->text, "divvy-sim")) /* one suggestion is enough */
         subcommand_note("%s", e->text);
     return err_set(e, -EIO,
@@ -48,6 +50,19 @@ static bool indexes_follow_pci(const struct inventory *inv)
         if (!text_same(inv->gpus[i].gpu.gpu_model.name, inv->gpus[0].gpu.gpu_model.name))
             return text_same(getenv("CUDA_DEVICE_ORDER"), "PCI_BUS_ID");
     return true;
+}
+
+/* Returns how many slices of `c` match. */
+static size_t select_slices(const struct gpu *c, const char *word, struct text *t)
+{
+    size_t matches = 0;
+    for (size_t i = 0; text_starts(word, "MIG-") && i < c->slice_count; i++) {
+        if (text_starts(c->slices[i].uuid, word)) {
+            text_addf(t, "%s %s\n", c->uuid, c->slices[i].uuid);
+            matches++;
+        }
+    }
+    return matches;
 }
 
 static int select_gpu(const struct inventory *inv, const char *word, struct text *t, struct err *e)
@@ -65,13 +80,14 @@ static int select_gpu(const struct inventory *inv, const char *word, struct text
             text_addf(t, "%s\n", uuid);
             matches++;
         }
+        matches += select_slices(&inv->gpus[i].gpu, word, t);
     }
     if (matches == 1)
         return 0;
     return err_set(e, -EINVAL,
                    "CUDA_VISIBLE_DEVICES has '%.48s', which is neither an index from 0 to %zu nor "
-                   "the UUID of one whole GPU; correct or unset it",
-                   word, inv->gpu_count - 1);
+                   "the UUID of one GPU or slice; correct%s it",
+                   word, inv->gpu_count - 1, getenv("SLURM_JOB_ID") ? "" : " or unset");
 }
 
 /* Lists the UUIDs of CUDA_VISIBLE_DEVICES; nothing if that is not set. */
@@ -118,6 +134,8 @@ static int prepare(const struct session *s, struct text *selection, char **ret_r
         return system_error(e);
     if (is_new && client_given_root(s->root))
         return err_set(e, -EINVAL, "a personal queue cannot be in /; omit --root and DIVVY_ROOT");
+    bool beside = !client_given_root(s->root) && personal_daemon_is_in_other_allocation(root);
+    is_new |= beside;
     int r = personal_directory_check(root, e);
     if (r == 0)
         r = read_gpus(s, &inv, e);
@@ -126,7 +144,8 @@ static int prepare(const struct session *s, struct text *selection, char **ret_r
     if (r == 0 && system_manages(selection->buf))
         r = system_error(e);
     if (r == 0)
-        r = is_new ? personal_directory_create(&inv, ret_root, e) : file_mkdirs(root, 0700, e);
+        r = is_new ? personal_directory_create(&inv, beside, ret_root, e)
+                   : file_mkdirs(root, 0700, e);
     if (r < 0 || is_new)
         return r;
     *ret_root = realpath(root, NULL);
