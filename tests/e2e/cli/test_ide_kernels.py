@@ -68,3 +68,17 @@ def test_refusals_change_nothing(box, ide):
     (box.folder / "My Project/.venv/pyvenv.cfg").write_text("include-system-site-packages = false\n")
     assert "has no ipykernel" in ide("jupyter", "--gpus", "1", check=False, PYTHONPATH="").stderr
     assert [path.name for path in other.parent.rglob("*")] == ["python3", "kernel.json"]
+
+
+def test_a_kernel_that_starts_in_a_job_uses_the_jobs_gpu(box, divvy, ide):
+    kernel = json.loads(ide("jupyter", "--json", "--gpus", "2", "--env", "TOKEN=t").stdout)
+    spec = json.loads(pathlib.Path(kernel["directory"], "kernel.json").read_text())
+    (box.folder / "jupyter_client").mkdir()
+    (box.folder / "jupyter_client/session.py").write_text("DELIM = Session = None")
+    (box.folder / "zmq.py").touch()
+    (box.folder / "ipykernel_launcher.py").write_text(
+        "import os, sys; print(*sys.argv[1:], *map(os.getenv, ('DIVVY_JOB_ID', 'DIVVY_SLICES', 'TOKEN', 'JPY_PARENT_PID')))")
+    done = divvy.run("run", "--gpus", "2", "--", *(word.replace("{connection_file}", "k.json").replace("{resource_dir}", kernel["directory"])
+                                                   for word in spec["argv"]),
+                     env={**spec["env"], "PYTHONPATH": str(box.folder), "JPY_PARENT_PID": "77"})
+    assert done.stdout == "-f k.json 1 gpu0,gpu1 t 77\n"

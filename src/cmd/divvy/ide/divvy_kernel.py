@@ -11,6 +11,8 @@ the cells back. Once the job runs, it relays messages unchanged.
 Jupyter starts a kernel for each notebook that is opened, and restarts one that exits. So that an unused
 notebook takes no GPU, only a cell submits a job, and the launcher outlives it.
 
+Inside a job that has a GPU, it submits nothing, and becomes ipykernel.
+
 It runs in the user's environment, and may use only what ipykernel depends on.
 Protocol: https://jupyter-client.readthedocs.io/en/stable/messaging.html
 """
@@ -481,12 +483,24 @@ class Launcher:
             zmq.Context.instance().destroy()
 
 
+def run_in_this_job(connection_file: str) -> None:
+    """Replaces this process with ipykernel. A new job could wait forever for the GPU that this one holds."""
+    env = kernel_environment()
+    env["JPY_PARENT_PID"] = os.environ.get("JPY_PARENT_PID", "1")
+    export_variables(env)
+    print(f"divvy: the kernel uses {env['DIVVY_SLICES']} of job #{env['DIVVY_JOB_ID']}, in which it was started",
+          file=sys.stderr, flush=True)
+    os.execve(sys.executable, [sys.executable, "-m", "ipykernel_launcher", "-f", connection_file], env)
+
+
 def main(arguments: list[str]) -> None:
     if "--" not in arguments[2:]:
         sys.exit(__doc__)
     if exposed := [word for word in arguments if word.startswith("--env=")]:  # a kernel that 0.3.0 installed
         os.environ[ENV_OPTION] = quote(",".join(word.partition("=")[2] for word in exposed))
         os.execv(sys.executable, [sys.executable, __file__, *(word for word in arguments if word not in exposed)])
+    if os.environ.get("DIVVY_JOB_ID") and os.environ.get("DIVVY_SLICES"):
+        run_in_this_job(arguments[0])
     split = arguments.index("--")
     Launcher(arguments[0], arguments[1:split], arguments[split + 1:]).run()
 
