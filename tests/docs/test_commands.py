@@ -200,7 +200,7 @@ def test_the_commands_of(page: str, box: harness.Box) -> None:
                 box.machine.up("--server", "desk")
         elif not divvy.daemon and "divvyd &" not in block:  # else it brings its own
             serve(box, page)
-        if "verify --all" in block or "divvy book --" in block:
+        if divvy.daemon and ("verify --all" in block or "divvy book --" in block):
             harness.until(lambda: not divvy.json("queue")["jobs"], "an idle GPU, as the page requires")
         bash(box, home, re.sub(r"(?<=[ :])8000\b", str(port), block))  # the host may use that port
     if divvy.daemon:

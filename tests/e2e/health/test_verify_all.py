@@ -296,3 +296,46 @@ def test_slices_are_tested_if_the_gpu_is_closed_a_moment_later(box):
         finally:
             os.close(node)
     assert run.result()[1]["slice"]["result"] == "proved"
+
+
+# As much of PyTorch as the check uses. Its memory comes from libcuda, so that the shim applies.
+TORCH = """import ctypes, os, types
+print("a library's greeting", flush=True)
+DEFECT, lib = os.environ["DEFECT"], ctypes.CDLL("libcuda.so.1")
+__version__, version, uint8 = "2.9.0", types.SimpleNamespace(cuda=None if DEFECT == "cpu" else "12.8"), None
+def init():
+    assert not (lib.cuInit(0) or lib.cuCtxCreate_v2(ctypes.byref(ctypes.c_void_p()), 0, 0))
+def mem_get_info():
+    free, total = ctypes.c_size_t(), ctypes.c_size_t()
+    assert not lib.cuMemGetInfo_v2(ctypes.byref(free), ctypes.byref(total))
+    return free.value, total.value
+cuda = types.SimpleNamespace(init=init, mem_get_info=mem_get_info)
+def empty(size, **_):
+    if DEFECT != "unlimited" and lib.cuMemAlloc_v2(ctypes.byref(ctypes.c_void_p()), ctypes.c_size_t(size)):
+        raise RuntimeError("CUDA out of memory")
+class ones:
+    def __init__(self, rows, columns, device): self.rows = rows
+    def __matmul__(self, other): return self
+    def sum(self): return self
+    def item(self): return 0 if DEFECT == "wrong" else self.rows ** 3
+"""
+
+
+@pytest.mark.slow
+@pytest.mark.unsanitized
+@pytest.mark.parametrize("defect, results", [
+    ("none", ["proved", "proved"]), ("cpu", ["not proved", "not proved"]),
+    ("wrong", ["broken", "not proved"]), ("unlimited", ["proved", "broken"])])
+def test_a_personal_queue_on_one_gpu_tests_the_users_pytorch(box, defect, results):
+    box.machine.up("rtx4090", "--with", "context:518")
+    (box.folder / "torch.py").write_text(TORCH)
+    box.divvy.run("start")
+    done = box.divvy.run("verify", "--all", check=False, env={"PYTHONPATH": str(box.folder), "DEFECT": defect},
+                         timeout=4 * harness.PATIENCE)
+    rows = {name.strip(): value.strip() for _, name, value, _ in
+            (line.split("|") for line in done.stderr.split("For a bug report:\n\n")[1].splitlines())}
+    assert rows["GPUs"] == "1 x NVIDIA GeForce RTX 4090" and "kernel" in rows["proved"].split()
+    for check, result in zip(("torch", "torch-shim"), results):
+        assert check in rows[result].split(), done.stdout
+    assert (done.returncode == 16) == ("broken" in results)
+    assert ("PyTorch 2.9.0, CUDA 12.8" in rows["PyTorch"]) == (results[0] == "proved")

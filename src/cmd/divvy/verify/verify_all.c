@@ -11,6 +11,8 @@
 #include "cmd/divvy/verify/verify_record.h"
 #include "cmd/divvy/verify/verify_report.h"
 #include "cmd/divvy/verify/verify_run.h"
+#include "cmd/divvy/verify/verify_summary.h"
+#include "cmd/divvy/verify/verify_torch.h"
 #include "core/health/cuda_start.h"
 
 #define BUNDLE_STEM "divvy-verify"
@@ -334,6 +336,7 @@ int verify_all(const struct session *s, struct client *c, const char *path, bool
         return STATUS_REFUSED;
     if (!r.facts.managed.gpu_count)
         verify_finding_record(&r.skipped, VERIFY_NOT_PROVED, "divvyd lists no GPU");
+    r.v.has_torch = r.report.has_torch = verify_torch_is_installed();
     interrupt_catch();
     interrupt_defer(true);
     int code = test_everything(&r, &e);
@@ -348,5 +351,7 @@ int verify_all(const struct session *s, struct client *c, const char *path, bool
     r.report.bundle = bundle;
     int status = verify_report_print(s, &r.report);
     int written = doctor_bundle(s, bundle, &r.facts, &found, verify_report_checks(s, &r.report));
+    if (!s->json)
+        verify_summary_print(&r.facts, &r.report);
     return written == STATUS_OK ? status : written;
 }

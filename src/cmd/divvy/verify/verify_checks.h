@@ -31,9 +31,11 @@ enum verify_check {
     VERIFY_CHECK_COUNT,         /* of the checks above, which every round of probe jobs makes */
     VERIFY_OUTSIDE = VERIFY_CHECK_COUNT, /* verify_filter.h */
     /* Only with --all: */
-    VERIFY_SLICE,    /* VERIFY_KERNEL for slices */
-    VERIFY_PAIR,     /* one job computes on two GPUs, under the device filter */
-    VERIFY_SHIM,     /* verify_shim.h */
+    VERIFY_SLICE, /* VERIFY_KERNEL for slices */
+    VERIFY_PAIR,  /* one job computes on two GPUs, under the device filter */
+    VERIFY_SHIM,  /* verify_shim.h */
+    VERIFY_TORCH, /* verify_torch.h */
+    VERIFY_TORCH_SHIM,
     VERIFY_MPS,      /* a job computes as a client of an MPS server */
     VERIFY_SESSION,  /* verify_session.h */
     VERIFY_VGPU,     /* the vGPU manager lists its types */

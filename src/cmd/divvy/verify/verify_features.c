@@ -7,6 +7,7 @@
 #include "cmd/divvy/verify/verify_run.h"
 #include "cmd/divvy/verify/verify_session.h"
 #include "cmd/divvy/verify/verify_shim.h"
+#include "cmd/divvy/verify/verify_torch.h"
 #include "core/gpu/unified_memory.h"
 
 static void note(struct verify_finding *f, enum verify_result r, uint32_t gpu, const char *why)
@@ -89,6 +90,40 @@ static void test_shim(struct verify_client *v, const struct gpu *c, struct verif
         verify_shim_check(c->ordinal, c->uuid, j.report, f);
 }
 
+/* Returns true if PyTorch has passed. */
+static bool test_torch(struct verify_client *v, const struct gpu *c, bool shim,
+                       struct verify_finding *f)
+{
+    AUTO(verify_job) struct verify_job j = VERIFY_JOB_INIT;
+    const struct request wish = { .kind = REQUEST_BY_SIZE,
+                                  .count = 1,
+                                  .mem_bytes = VERIFY_SHIM_SHARE_BYTES,
+                                  .try_shim = shim,
+                                  .no_shim = !shim };
+    v->runs_torch = true;
+    bool reported = run_job(v, c->ordinal, &wish, &j, f);
+    v->runs_torch = false;
+    return reported && verify_torch_check(c->ordinal, shim, j.report, f);
+}
+
+/* A failure under the shim says something about the shim only if PyTorch works without it. */
+static void test_framework(struct verify_client *v, const struct gpu *c, struct verify_finding *all)
+{
+    struct verify_finding *limited = &all[VERIFY_TORCH_SHIM];
+    if (c->mem_total_bytes && c->mem_total_bytes <= VERIFY_SHIM_SHARE_BYTES) {
+        note_inapplicable(&all[VERIFY_TORCH], c->ordinal, "it is too small for the test share");
+        note_inapplicable(limited, c->ordinal, "it is too small for the test share");
+        return;
+    }
+    subcommand_note("running PyTorch on gpu%u", c->ordinal);
+    if (!test_torch(v, c, false, &all[VERIFY_TORCH]))
+        note(limited, VERIFY_NOT_PROVED, c->ordinal, "PyTorch did not pass without the shim");
+    else if (gpu_model_is_unified(&c->gpu_model))
+        note_inapplicable(limited, c->ordinal, "it uses system memory, which is not safe to fill");
+    else if (!interrupt_sleep(0))
+        (void)test_torch(v, c, true, limited); /* the finding has the result */
+}
+
 static void test_mps(struct verify_client *v, const struct gpu *c, struct verify_finding *f)
 {
     AUTO(verify_job) struct verify_job j = VERIFY_JOB_INIT;
@@ -111,6 +146,8 @@ static void test_shared(struct verify_client *v, struct verify_loan *l, const st
         return;
     }
     test_shim(v, c, &all[VERIFY_SHIM]);
+    if (v->has_torch && !interrupt_sleep(0))
+        test_framework(v, c, all);
     if (!interrupt_sleep(0))
         test_mps(v, c, &all[VERIFY_MPS]);
 }

@@ -12,6 +12,7 @@
 #include "client/submit/submission.h"
 #include "cmd/divvy/verify/verify_checks.h"
 #include "cmd/divvy/verify/verify_shim.h"
+#include "cmd/divvy/verify/verify_torch.h"
 #include "client/rpc/interactive_client.h"
 
 #define TIME_LIMIT "60s"                /* time limit of each job; they need a few seconds */
@@ -99,9 +100,12 @@ static int make_spec(const struct verify_client *v, const struct inventory *inv,
     struct submission one = { .command = r->try_shim ? two_probes : argv,
                               .quoted = true,
                               .quiet = true };
+    char *torch[] = { VERIFY_TORCH_PYTHON, "-c", (char *)verify_torch_script, NULL };
+    if (v->runs_torch)
+        one.command = torch;
     one.options = (struct job_options)JOB_OPTIONS_INIT;
     one.options.values[OPT_NAME].value = "verify";
-    one.options.values[OPT_TIME].value = TIME_LIMIT;
+    one.options.values[OPT_TIME].value = v->runs_torch ? VERIFY_TORCH_TIME_LIMIT : TIME_LIMIT;
     one.options.values[OPT_CHDIR].value = "/";
     int code = submission_make(v->session, &one, ret, e);
     if (code < 0)

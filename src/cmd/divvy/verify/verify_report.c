@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "client/render/table.h"
+#include "cmd/divvy/verify/verify_torch.h"
 
 void verify_report_done(struct verify_report *r)
 {
@@ -16,6 +17,8 @@ static bool is_listed(const struct session *s, const struct verify_report *r, en
     const struct verify_finding *f = &r->findings[i];
     if (i == VERIFY_OUTSIDE)
         return r->has_filter;
+    if (verify_torch_is_check(i))
+        return r->has_torch;
     if (i == VERIFY_KERNEL && !r->bundle)
         return (s->screen.tty && !s->json) || f->result == VERIFY_BROKEN || f->unenforced;
     return i < VERIFY_CHECK_COUNT || r->bundle;
@@ -69,8 +72,8 @@ static void add_row(struct table *t, const struct verify_report *r, enum verify_
     const struct verify_finding *f = &r->findings[i];
     AUTO(text) struct text seen = TEXT_INIT;
     verify_finding_add_text(&seen, f);
-    auto_free char *sentence =
-        text_fmt("%s%s", r->bundle && i < VERIFY_SESSION ? "a job " : "", w->guarantee);
+    bool of_job = i < VERIFY_SESSION && !verify_torch_is_check(i);
+    auto_free char *sentence = text_fmt("%s%s", r->bundle && of_job ? "a job " : "", w->guarantee);
     table_cell(t, w->id);
     table_cell(t, sentence);
     if (!r->bundle) /* its longer rows leave no room */

@@ -13,6 +13,7 @@ enum { VERIFY_STATUS_BROKEN = 16, VERIFY_STATUS_NOT_PROVED = 17 };
 
 struct verify_report {
     struct verify_finding findings[VERIFY_ROW_COUNT];
+    bool has_torch;     /* the user's Python has PyTorch; otherwise its checks are not listed */
     bool has_filter;    /* there is a finding VERIFY_OUTSIDE */
     const char *bundle; /* its path with --all, which has all findings; otherwise NULL */
 };

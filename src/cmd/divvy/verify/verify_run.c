@@ -8,6 +8,7 @@
 #include "cmd/divvy/layout/layout.h"
 #include "cmd/divvy/verify/verify_shim.h"
 #include "cmd/divvy/verify/verify_targets.h"
+#include "cmd/divvy/verify/verify_torch.h"
 #include "core/health/cuda_start.h"
 #include "host/driver/create_device_nodes.h"
 
@@ -110,6 +111,7 @@ static bool is_settled(const struct verify_job *j, int64_t since_us)
 static int gather(struct round *r, struct err *e)
 {
     int64_t since_us = clock_now().boot_us;
+    int64_t report_us = r->v->runs_torch ? VERIFY_TORCH_REPORT_US : REPORT_US;
     for (;;) {
         bool all = true;
         for (size_t i = 0; i < r->count; i++) {
@@ -120,7 +122,7 @@ static int gather(struct round *r, struct err *e)
             all = all && is_settled(j, since_us);
         }
         int stop = must_stop(r, e);
-        if (stop || all || clock_now().boot_us > since_us + REPORT_US)
+        if (stop || all || clock_now().boot_us > since_us + report_us)
             return stop;
         sleep_step();
     }
