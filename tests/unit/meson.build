@@ -35,7 +35,7 @@ unit_tests = [
   ['core/service', service_dep, ['service_view']],
   ['core/vgpu', [vgpu_plan_dep, proto_dep], ['vgpu_plan']],
   ['core/sharing', sharing_dep, ['borrowing', 'mps_crash_limit', 'timeslice_length',
-    'usage_attribution', 'memory_enforcement']],
+    'outside_use', 'usage_attribution', 'memory_enforcement']],
   ['config', config_dep, ['config_lint', 'divvyd_config', 'gpu_model_file', 'layout_file',
     'mig_parted', 'mig_parted_export', 'mig_parted_hooks', 'sched_policy', 'script_directives',
     'yaml']],

@@ -76,6 +76,8 @@ static void holder_format(struct text *t, const struct inventory *inv,
         p = find_process(c, h->pid);
         if (detail == HOLDER_DETAIL_MINIMAL)
             text_add(t, "in use");
+        else if (!h->pid && h->kind == HOLDER_UNMANAGED)
+            text_add(t, "an unlisted process");
         else
             add_process(t, detail == HOLDER_DETAIL_FULL ? p : NULL, h->pid, options);
         if (detail == HOLDER_DETAIL_FULL && p && p->job_id)

@@ -85,6 +85,7 @@ static struct room room_on(const struct inventory_gpu *c, const struct request *
             taken += c->shares[i].mem_bytes + c->shares[i].excess_bytes;
     if (!taken)
         return (struct room){ capacity, false };
+    taken += c->outside_bytes;
     if (taken >= capacity || !offers_shares(c, r))
         return (struct room){ .bytes = 0 };
     return (struct room){ (capacity - taken) / GIB * GIB, true };
@@ -129,9 +130,8 @@ static void request_whole(const struct inventory *inv, uint64_t peak_bytes, bool
         const struct inventory_gpu *c = &inv->gpus[i];
         struct room room = room_on(c, r);
         uint64_t capacity = sharing_capacity_bytes(&c->gpu);
-        /* A large unmanaged process is worth waiting for, if the task cannot fit beside it. */
-        bool crowded =
-            !has_fixed_slices(c) && room.bytes <= peak_bytes && room.bytes < capacity / 4 * 3;
+        bool too_little = rerun || room.bytes < capacity / 4 * 3;
+        bool crowded = c->outside_busy || (too_little && !has_fixed_slices(c));
         if (room.partial && !crowded && room.bytes >= MAX_OF(wanted, largest / 4 * 3))
             partial = MIN_OF(partial, room.bytes);
         some_too_small |= capacity < wanted / GIB * GIB;
@@ -185,8 +185,8 @@ uint64_t auto_size_inventory_key(const struct inventory *inv)
     uint64_t key = 0;
     for (size_t i = 0; i < inv->gpu_count; i++) {
         const struct inventory_gpu *c = &inv->gpus[i];
-        key ^= room_on(c, &any).bytes << 4 | (uint64_t)c->mode << 2 |
-               (uint64_t)offers_shares(c, &any) << 1 | offers_slices(c);
+        key ^= room_on(c, &any).bytes << 5 | (uint64_t)c->outside_busy << 4 |
+               (uint64_t)c->mode << 2 | (uint64_t)offers_shares(c, &any) << 1 | offers_slices(c);
         key *= UINT64_C(0x9e3779b97f4a7c15);
     }
     return key ? key : 1;

@@ -214,7 +214,7 @@ uint64_t inventory_share_committed_bytes(const struct inventory_share *s, int64_
 
 uint64_t inventory_committed_bytes(const struct inventory_gpu *c, int64_t at_boot_us)
 {
-    uint64_t sum = 0;
+    uint64_t sum = c->outside_bytes;
     for (size_t i = 0; i < c->share_count; i++)
         if (holder_may_remain_at(&c->shares[i].holder, at_boot_us))
             sum += inventory_share_committed_bytes(&c->shares[i], at_boot_us);

@@ -98,6 +98,8 @@ uint32_t sharing_contention(const struct inventory_gpu *c)
     bool unmanaged = false;
     for (size_t i = 0; i < c->share_count; i++)
         unmanaged |= c->shares[i].holder.kind == HOLDER_UNMANAGED;
+    for (size_t i = 0; i < c->gpu.process_count; i++)
+        unmanaged |= c->gpu.processes[i].ownership == OWNERSHIP_UNMANAGED;
     return c->busy ? 1 + (uint32_t)c->share_count : unmanaged;
 }
 

@@ -259,6 +259,7 @@ static bool whole_choice(struct search_gpu *c, const struct request *r, struct c
                             .gpu_mib = least_gpu(r, c->gpu_model),
                             .way = c->mig ? WAY_TURN : WAY_REUSE,
                             .destroyed = (uint32_t)c->piece_count,
+                            .worth = (uint32_t)(c->from->outside_bytes >> 20),
                             .ordinal = c->from->gpu.ordinal };
     return true;
 }

@@ -94,7 +94,7 @@ static void add_shares(struct search_gpu *c, struct search_view view)
 {
     uint64_t room = c->from->mode == MODE_SHARED ? sharing_capacity_bytes(&c->from->gpu) : 0;
     uint64_t committed = view.nobody ? 0 : inventory_committed_bytes(c->from, view.at_boot_us);
-    c->free = c->free && !committed;
+    c->free = c->free && committed <= c->from->outside_bytes;
     c->left_bytes = room > committed ? room - committed : 0;
     if (view.nobody)
         return;

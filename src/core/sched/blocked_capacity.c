@@ -203,7 +203,7 @@ static uint64_t committed_at(const struct sched *s, const struct reservation_win
                              const struct inventory_gpu *c, const struct span_sweep *sweep)
 {
     bool all = sp->now && sweep->at_us == sp->from_us;
-    uint64_t sum = all ? inventory_committed_bytes(c, INT64_MIN) : 0;
+    uint64_t sum = all ? inventory_committed_bytes(c, INT64_MIN) : c->outside_bytes;
     for (size_t i = 0; !all && i < c->share_count; i++)
         if (holder_remains_after(s, &c->shares[i].holder, sweep->at_us))
             sum += inventory_share_committed_bytes(&c->shares[i], sweep->at_us);

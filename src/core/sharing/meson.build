@@ -6,6 +6,7 @@ sharing = static_library('sharing',
   'memory_enforcement.c',
   'mps_crash_limit.c',
   'oom_message.c',
+  'outside_use.c',
   dependencies: jansson_dep,
   kwargs: module)
 sharing_dep = declare_dependency(link_with: sharing,

@@ -82,7 +82,7 @@ struct attribution attribution_of(const struct gpu *c, const uint64_t *owners,
     bool listed = owners && c->known & KNOWN_PROCESSES;
     struct census n = listed ? take_census(c, owners, part, job_id) : (struct census){ .all = 0 };
     struct attribution a = { .mem_bytes = n.mem_bytes };
-    a.presumed_bytes = part->kind == ALLOCATION_SHARE ? 0 : n.presumed_bytes;
+    a.presumed_bytes = part->kind == ALLOCATION_SLICE ? n.presumed_bytes : 0;
     if (n.own)
         a.presence = PRESENCE_SOME;
     else if (listed && !n.unresolved && !n.mps_servers && (n.all || !shows_use(c, s)))

@@ -24,7 +24,7 @@ struct attribution {
     enum presence presence;
     bool mem_known;
     uint64_t mem_bytes; /* of the processes that are known to be the job's */
-    /* of unresolved processes that appeared on its own GPU or slice; never a ground for a kill */
+    /* of unresolved processes that appeared on its own slice; never a ground for a kill */
     uint64_t presumed_bytes;
     bool load_known;
     uint32_t load_percent; /* of the whole GPU or the slice; for a share, of its processes */

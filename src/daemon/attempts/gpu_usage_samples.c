@@ -30,15 +30,33 @@ static bool seen_before(const struct placement *p, size_t at)
     return false;
 }
 
-/* In a container, the driver may list the job's processes under the host's PIDs. */
+/* What the job has added to the GPU's used memory; 0 if another job or a lease is there. */
+static uint64_t lone_job_bytes(const struct job *j, const struct gpu_record *m)
+{
+    const struct inventory_gpu *c =
+        inventory_gpu_by_uuid(gpus_cached_inventory(j->daemon), m->row.uuid);
+    for (size_t i = 0; c && i < c->share_count; i++) {
+        const struct holder *h = &c->shares[i].holder;
+        if (h->kind == HOLDER_LEASE || (h->kind == HOLDER_JOB && h->job_id != j->id))
+            return 0;
+    }
+    uint64_t used = outside_gpu_used_bytes(&m->last);
+    return used > m->outside.bytes ? used - m->outside.bytes : 0;
+}
+
+/* In a container, the driver may list the job's processes under the host's PIDs, or not at all. */
 static uint64_t presumed_memory(const struct job *j)
 {
     const struct placement *p = &j->attempt->place;
     uint64_t sum = 0;
     for (size_t i = 0; i < p->count; i++) {
         const struct gpu_record *m = gpus_find(j->daemon, p->items[i].gpu_uuid);
-        if (m && m->present)
+        if (!m || !m->present)
+            continue;
+        if (p->items[i].kind == ALLOCATION_SLICE)
             sum += attribution_of(&m->last, m->owners, &p->items[i].part, j->id).presumed_bytes;
+        else if (!seen_before(p, i))
+            sum += lone_job_bytes(j, m);
     }
     return sum;
 }

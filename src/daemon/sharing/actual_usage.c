@@ -55,19 +55,6 @@ void pressure_snapshot(struct daemon *d)
             record_pressure(d, gpus_at(d, i), gpus_snapshot_time(d).boot_us);
 }
 
-uint64_t pressure_memory(const struct gpu *c)
-{
-    bool complete = c->known & KNOWN_PROCESSES;
-    uint64_t sum = 0;
-    for (size_t i = 0; i < c->process_count; i++) {
-        if (c->processes[i].mem_bytes == UINT64_MAX)
-            complete = false;
-        else
-            sum += c->processes[i].mem_bytes;
-    }
-    return complete || c->mem_unattributed || !(c->known & KNOWN_MEMORY) ? sum : c->mem_used_bytes;
-}
-
 /* The most of the last snapshot's memory use that this share explains. */
 static uint64_t explained_by(const struct inventory_share *s, const struct job *j, int64_t taken_us)
 {
@@ -125,6 +112,7 @@ void pressure_mark(const struct daemon *d, const struct gpu_record *m, struct in
 {
     int64_t taken_us = gpus_snapshot_time(d).boot_us;
     uint64_t explained = 0;
+    struct inventory_share *unknown = NULL;
     c->recall_us = d->config.sharing.borrow_grace_us + d->config.kill_wait_us;
     if (!c->share_count || c->pool != POOL_QUEUE)
         return;
@@ -147,13 +135,19 @@ void pressure_mark(const struct daemon *d, const struct gpu_record *m, struct in
         if (j && d->config.soft_defaults && s->excess_bytes &&
             s->used_bytes > enforce_threshold_bytes(share_bytes(j, m)))
             s->overuse_until_us = clock_now().boot_us + 2 * CLOCK_SECOND;
+        if (s->holder.kind == HOLDER_UNMANAGED)
+            continue;
+        bool may_hide = s->shim || s->used_bytes == SHARE_USED_UNKNOWN || !s->used_bytes;
+        if (!unknown && may_hide)
+            unknown = s;
         explained += explained_by(s, j, taken_us);
         c->busy = c->busy || expects_load(j, s, taken_us);
     }
     uint64_t mps_bytes = mps_servers_memory_bytes(d, m);
     explained += mps_bytes;
     c->shares[0].excess_bytes += mps_bytes;
-    /* Memory of no known share (a desktop, unresolved PIDs) is counted with the oldest share. */
-    c->shares[0].excess_bytes +=
-        beyond(pressure_memory(&m->last), enforce_threshold_bytes(explained));
+    /* A share whose memory is not all listed can have more than its size. */
+    uint64_t inside = beyond(outside_gpu_used_bytes(&m->last), m->outside.bytes);
+    if (unknown)
+        unknown->excess_bytes += beyond(inside, enforce_threshold_bytes(explained));
 }

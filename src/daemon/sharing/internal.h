@@ -87,8 +87,6 @@ bool resize_to_usage(struct job *j, uint64_t used_bytes);
 
 /* ---- actual_usage.c: the actual use of shared GPUs, for placement and for failure reasons ---- */
 
-/* Bytes in use, by the process list if possible: a GPU's own figure may include the page cache. */
-uint64_t pressure_memory(const struct gpu *c);
 /* With each snapshot: records which GPUs are under load, and which job overfills one. */
 void pressure_snapshot(struct daemon *d);
 /* Sets `busy`, and what each share uses beyond its size. Their `used_bytes` must be set. */

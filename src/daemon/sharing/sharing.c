@@ -198,9 +198,9 @@ static struct enforce_gpu capacity_of(const struct gpu *c)
     uint64_t reserved = 0;
     if (!(c->known & KNOWN_MEMORY))
         return (struct enforce_gpu){ .total_bytes = 0 };
-    /* Older drivers do not report it, and include it in the used memory. */
-    (void)telemetry_get(&c->meters, TELEMETRY_MEM_RESERVED_BYTES, &reserved);
-    uint64_t used = c->mem_unattributed ? pressure_memory(c) : c->mem_used_bytes;
+    if (!telemetry_get(&c->meters, TELEMETRY_MEM_RESERVED_BYTES, &reserved))
+        reserved = c->gpu_model.reserved_bytes;
+    uint64_t used = outside_gpu_used_bytes(c);
     uint64_t total = c->mem_total_bytes, taken = used + reserved;
     return (struct enforce_gpu){ .total_bytes = total,
                                  .free_bytes = total > taken ? total - taken : 0 };

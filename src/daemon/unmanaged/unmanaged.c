@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/log.h"
+#include "base/macros.h"
 #include "base/proc.h"
 #include "daemon/commit/skipped_record.h"
 #include "daemon/gpus/gpus.h"
@@ -35,8 +36,88 @@
 #define YOUNG_US (10 * CLOCK_SECOND)
 /* An expected process blocks its allocation if it uses more than this fraction of the memory. */
 #define BESIDE_JOBS_PPM 50000
-/* A window or an MPS server may use this much even on a small GPU, or one of unknown size. */
+/* An MPS server may use this much even on a small GPU, or one of unknown size. */
 #define SMALL_BYTES (UINT64_C(512) << 20)
+/* The capacity of a shared GPU has at least this much headroom. */
+#define NEGLIGIBLE_BYTES (UINT64_C(256) << 20)
+
+/* ---- measuring what is outside the jobs and leases ---- */
+
+static bool includes(const struct placement *p, const struct gpu_record *m)
+{
+    for (size_t i = 0; i < p->count; i++)
+        if (strcmp(p->items[i].gpu_uuid, m->row.uuid) == 0)
+            return true;
+    return false;
+}
+
+static bool has_job(const struct daemon *d, const struct gpu_record *m)
+{
+    for (size_t i = 0; i < jobs_active_count(d); i++)
+        if (includes(&jobs_active(d, i)->attempt->place, m))
+            return true;
+    return false;
+}
+
+static bool has_shim_job(const struct daemon *d, const struct gpu_record *m)
+{
+    for (size_t i = 0; i < jobs_active_count(d); i++) {
+        const struct placement *p = &jobs_active(d, i)->attempt->place;
+        if (includes(p, m) && p->items[0].shim)
+            return true;
+    }
+    return false;
+}
+
+static bool has_lease(const struct daemon *d, const struct gpu_record *m)
+{
+    size_t at = 0;
+    for (const struct lease *l; (l = leases_next(d, &at));)
+        if (l->state != LEASE_WAITING && includes(&l->place, m))
+            return true;
+    return false;
+}
+
+static bool is_on(const struct tracked_process *v, const char *uuid)
+{
+    return !v->left_us && strcmp(v->part.gpu_uuid, uuid) == 0;
+}
+
+static bool is_tolerated(const struct tracked_process *v)
+{
+    return process_standing(v->whose, v->much_memory) == OWNERSHIP_EXEMPT;
+}
+
+/* On a GPU with leases, any process may belong to one of them. */
+static enum outside_role role_of(const struct daemon *d, const struct gpu_record *m,
+                                 const struct gpu_process *p, bool leased)
+{
+    const struct process_tracker *all = &d->unmanaged->visitors;
+    for (size_t i = 0; i < all->count; i++) {
+        const struct tracked_process *v = all->list[i];
+        if (v->pid != p->pid || !is_on(v, m->row.uuid))
+            continue;
+        if (is_tolerated(v))
+            return ROLE_TOLERATED;
+        return leased || v->whose == PROCESS_CLASS_JOB ? ROLE_INSIDE : ROLE_COMPUTE;
+    }
+    return ROLE_INSIDE;
+}
+
+static void measure(struct daemon *d, struct gpu_record *m, int64_t now_us)
+{
+    if (m->last.mig_now || m->last.vgpu) {
+        m->outside = (struct outside_use){ .bytes = 0 };
+        return;
+    }
+    auto_free enum outside_role *roles = mem_new((m->last.process_count + 1) * sizeof *roles);
+    struct outside_sample s = { roles, has_job(d, m), has_lease(d, m), now_us };
+    for (size_t i = 0; i < m->last.process_count; i++)
+        roles[i] = role_of(d, m, &m->last.processes[i], s.has_leases);
+    /* Like a lease, such a job can own unlisted memory: the shim counts its managed memory. */
+    s.has_leases = s.has_leases || has_shim_job(d, m);
+    outside_use_update(&m->outside, &m->last, &s);
+}
 
 /* ---- classification ---- */
 
@@ -149,7 +230,8 @@ static void classify(struct daemon *d, const struct gpu_record *m, struct gpu_pr
         .service = opener_service_of(v->name) || is_divvyd(v) || serves_vm(&m->last, v),
         .graphics = p->graphics,
         .mps_server = process_is_mps_server(p),
-        .small = !v->much_memory || p->mem_bytes <= SMALL_BYTES,
+        .small = !v->much_memory || p->mem_bytes <= SMALL_BYTES ||
+                 (p->graphics && !outside_is_large(p->mem_bytes, all)),
         .expected = is_expected(d, v),
         .uid = v->uid,
     };
@@ -238,6 +320,11 @@ static void publish(struct daemon *d, const struct tracked_process *v, const cha
     events_emit(d, EVENT_UNMANAGED, j);
 }
 
+static bool is_readable(const struct gpu_record *m)
+{
+    return m->present && m->owners && m->last.health == GPU_OK;
+}
+
 void unmanaged_snapshot(struct daemon *d)
 {
     struct unmanaged_state *s = d->unmanaged;
@@ -245,7 +332,7 @@ void unmanaged_snapshot(struct daemon *d)
     process_tracker_begin(&s->visitors);
     for (size_t i = 0; i < gpus_count(d); i++) {
         struct gpu_record *m = gpus_at(d, i);
-        if (m->present && m->owners && m->last.health == GPU_OK)
+        if (is_readable(m))
             scan_gpu(d, m, now_us);
         else
             process_tracker_keep_gpu(&s->visitors, m->row.uuid);
@@ -257,6 +344,9 @@ void unmanaged_snapshot(struct daemon *d)
             if (s->visitors.list[i]->left_us == now_us && s->visitors.list[i]->reported_us)
                 publish(d, s->visitors.list[i], "gone");
     }
+    for (size_t i = 0; i < gpus_count(d); i++)
+        if (is_readable(gpus_at(d, i)))
+            measure(d, gpus_at(d, i), now_us);
     if (s->changed || (s->tab_count && now_us - s->charged_us >= SAVE_US))
         unmanaged_save_usage(d);
     s->needs_check = true;
@@ -279,49 +369,78 @@ static struct holder holder_of(const struct tracked_process *v)
 {
     struct holder h = { .kind = HOLDER_UNMANAGED, .pid = v->pid, .since_boot_us = v->began_us };
     memcpy(h.name, v->name, sizeof v->name);
-    (void)snprintf(h.user, sizeof h.user, "%d",
-                   (int)v->uid); /* resolved to a name only for display */
+    (void)snprintf(h.user, sizeof h.user, "%d", (int)v->uid); /* named only for display */
     return h;
 }
 
-/* On a shared GPU, its memory counts as a share while it runs; the whole GPU's, if unknown. */
-static void share(struct inventory_gpu *c, const struct tracked_process *v)
+/* On a shared GPU, that much of the outside memory becomes the holder's share. */
+static void hold(struct inventory_gpu *c, struct inventory_allocation *part, const struct holder *h,
+                 uint64_t bytes)
 {
-    struct holder h = holder_of(v);
-    uint64_t bytes = sharing_capacity_bytes(&c->gpu);
-    for (size_t i = 0; i < c->share_count; i++)
-        if (c->shares[i].holder.kind == HOLDER_LEASE)
-            return; /* assume that it belongs to one of the leases */
-    for (size_t i = 0; i < c->gpu.process_count; i++)
-        if (c->gpu.processes[i].pid == v->pid && c->gpu.processes[i].mem_bytes != UINT64_MAX)
-            bytes = c->gpu.processes[i].mem_bytes;
-    inventory_add_share(c, bytes, &h);
-}
-
-static void hold(struct inventory_gpu *c, struct inventory_allocation *part,
-                 const struct tracked_process *v)
-{
-    if (process_standing(v->whose, v->much_memory) == OWNERSHIP_EXEMPT) {
-        part->in_use = true; /* jobs run beside it, but what it has open cannot be destroyed */
-        return;
-    }
     if (part->holder.kind != HOLDER_NOBODY)
         return;
-    if (part == &c->part && c->mode == MODE_SHARED)
-        share(c, v);
-    else
-        part->holder = holder_of(v);
+    if (part != &c->part || c->mode != MODE_SHARED) {
+        part->holder = *h;
+        return;
+    }
+    inventory_add_share(c, bytes, h);
+    c->outside_bytes -= MIN_OF(c->outside_bytes, bytes);
+}
+
+static bool has_lease_share(const struct inventory_gpu *c)
+{
+    for (size_t i = 0; i < c->share_count; i++)
+        if (c->shares[i].holder.kind == HOLDER_LEASE)
+            return true;
+    return false;
+}
+
+/* A process without a size is taken to have all the unlisted memory. */
+static uint64_t take_memory(const struct inventory_gpu *c, const struct tracked_process *v,
+                            uint64_t *unlisted_bytes)
+{
+    uint64_t bytes = *unlisted_bytes;
+    if (v->mem_bytes != UINT64_MAX)
+        return v->mem_bytes;
+    *unlisted_bytes = 0;
+    bool measured = c->gpu.known & KNOWN_MEMORY && !gpu_name_is_coherent(c->gpu.gpu_model.name);
+    return measured && !c->gpu.mig_now ? bytes : sharing_capacity_bytes(&c->gpu);
+}
+
+static void mark_gpu(const struct daemon *d, const struct outside_use *use, struct inventory_gpu *c)
+{
+    const struct process_tracker *all = &d->unmanaged->visitors;
+    enum outside_verdict verdict = outside_verdict(use, d->personal);
+    bool queued = c->pool == POOL_QUEUE && !c->gpu.mig_now;
+    bool leaves_gpu = queued && d->personal && verdict == OUTSIDE_LEAVES_GPU;
+    uint64_t unlisted_bytes = use->unlisted_bytes;
+    c->outside_bytes = queued ? use->bytes : 0;
+    c->outside_busy = queued && verdict == OUTSIDE_WORKS;
+    for (size_t i = 0; i < all->count; i++) {
+        const struct tracked_process *v = all->list[i];
+        struct inventory_allocation *part = is_on(v, c->gpu.uuid) ? find_part(c, &v->part) : NULL;
+        struct holder h = holder_of(v);
+        if (!part)
+            continue;
+        if (leaves_gpu || is_tolerated(v))
+            part->in_use = true; /* jobs run beside it, but what it has open cannot be destroyed */
+        else if (!has_lease_share(c))
+            hold(c, part, &h, take_memory(c, v, &unlisted_bytes));
+    }
+    bool hidden = use->large && unlisted_bytes > NEGLIGIBLE_BYTES;
+    if (queued && hidden && !c->quarantined)
+        hold(c, &c->part, &(struct holder){ .kind = HOLDER_UNMANAGED }, unlisted_bytes);
+    if (c->outside_bytes <= NEGLIGIBLE_BYTES)
+        c->outside_bytes = 0;
 }
 
 void unmanaged_mark_allocations(struct daemon *d)
 {
-    for (size_t i = 0; d->unmanaged && i < d->unmanaged->visitors.count; i++) {
-        const struct tracked_process *v = d->unmanaged->visitors.list[i];
-        struct inventory_gpu *c =
-            v->left_us ? NULL : inventory_gpu_by_uuid(gpus_cached_inventory(d), v->part.gpu_uuid);
-        struct inventory_allocation *part = c ? find_part(c, &v->part) : NULL;
-        if (part)
-            hold(c, part, v);
+    static const struct outside_use none;
+    struct inventory *inv = gpus_cached_inventory(d);
+    for (size_t i = 0; d->unmanaged && i < inv->gpu_count; i++) {
+        const struct gpu_record *m = gpus_find(d, inv->gpus[i].gpu.uuid);
+        mark_gpu(d, m ? &m->outside : &none, &inv->gpus[i]);
     }
 }
 

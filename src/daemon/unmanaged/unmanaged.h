@@ -6,7 +6,7 @@
  * programs that divvy.yaml lists as expected are exempt. Any other process is unmanaged, and:
  *
  *     is reported          in the inventory, the log and the event hook
- *     holds its slice      or GPU, so no job starts there; other slices stay available
+ *     holds its slice      or GPU, as core/sharing/outside_use.h decides; other slices stay available
  *     is charged           to fair-share, and as `outside` in the ledger, in every pool
  *     is recorded          with its peak memory and load (core/job/unmanaged_session.h)
  *     may be terminated    if divvy.yaml says so, after a warning on its user's terminals

@@ -97,6 +97,15 @@ def test_a_single_job_with_host_pids_gives_the_request_for_next_time(box):
     assert "next time --gpu-mem 7G" in " ".join(divvy.run("show", 1).stdout.split())
 
 
+@pytest.mark.slow
+def test_a_lone_task_with_host_pids_is_measured_beside_a_notebook(box):
+    divvy = serve(box)
+    box.machine.sim("fault", "gpu0", "host-pids")
+    box.machine.program("python3", "--mem", "2G", "--load", "0")
+    look(divvy)
+    assert complete(box, sweep(box, ["5G"]))["suggested_request"] == "--gpu-mem 7G"
+
+
 def test_a_task_whose_memory_a_sibling_took_runs_again(box):
     divvy = serve(box)
     box.machine.sim("fault", "gpu0", "host-pids")  # no limit can be enforced

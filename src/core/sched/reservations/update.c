@@ -175,6 +175,7 @@ static uint64_t capacity_digest(const struct inventory *inv)
                                 (uint32_t)health_accepts_jobs(c->slices[k].health.state) << 2 |
                                 (uint32_t)c->slices[k].in_use << 1 | c->slices[k].leaving),
                 &c->slices[k].holder);
+        h = hash_mix(h, c->outside_bytes);
         for (size_t k = 0; k < c->mps_block_count; k++)
             h = hash_mix(h, c->mps_blocks[k].uid);
         for (size_t k = 0; k < c->share_count; k++)

@@ -115,9 +115,14 @@ static void a_whole_gpu_is_what_unmanaged_processes_leave(void **state)
     expect(0, 0, "--gpus 1");
     add_unmanaged(1, 2 * GIB);
     expect(0, 0, "--gpu-mem 21G");
-    assert_int_equal(rerun(21).mem_bytes, 21 * GIB);
+    assert_int_equal(rerun(7).kind, REQUEST_GPUS);
+    key = auto_size_inventory_key(&inv);
+    inv.gpus[1].outside_busy = true;
+    assert_int_not_equal(auto_size_inventory_key(&inv), key);
+    expect(0, 0, "--gpus 1");
+    inv.gpus[1].outside_busy = false;
     add_unmanaged(1, 13 * GIB);
-    expect(0, 0, "--gpu-mem 8G");
+    expect(0, 0, "--gpus 1");
     assert_int_equal(rerun(8).kind, REQUEST_GPUS);
 }
 

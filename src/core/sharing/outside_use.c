@@ -1,0 +1,123 @@
+#include "core/sharing/outside_use.h"
+
+#include "base/clock.h"
+#include "base/macros.h"
+
+#define LARGE_BYTES (UINT64_C(2) << 30)
+#define LARGE_PARTS 10
+#define BUSY_PERCENT 10
+#define BUSY_US (30 * CLOCK_SECOND)
+/* The GPU's load is an average, so it includes a job that has just ended. */
+#define LOAD_LAG_US (2 * CLOCK_SECOND)
+
+/* The process list, summed up. */
+struct listing {
+    uint64_t inside_bytes, tolerated_bytes, compute_bytes;
+    bool has_inside, inside_unsized, computes;
+    uint32_t compute_percent;
+};
+
+static uint64_t beyond(uint64_t bytes, uint64_t limit)
+{
+    return bytes > limit ? bytes - limit : 0;
+}
+
+static uint64_t listed_bytes(const struct gpu_process *p)
+{
+    return p->mem_bytes == UINT64_MAX ? 0 : p->mem_bytes;
+}
+
+bool outside_is_large(uint64_t bytes, uint64_t gpu_bytes)
+{
+    return bytes > LARGE_BYTES && bytes > gpu_bytes / LARGE_PARTS;
+}
+
+uint64_t outside_gpu_used_bytes(const struct gpu *c)
+{
+    uint64_t sum = 0, reserved = 0;
+    for (size_t i = 0; i < c->process_count; i++)
+        sum += listed_bytes(&c->processes[i]);
+    if (!(c->known & KNOWN_MEMORY) || gpu_name_is_coherent(c->gpu_model.name))
+        return sum;
+    if (telemetry_get(&c->meters, TELEMETRY_MEM_RESERVED_BYTES, &reserved))
+        return c->mem_used_bytes;
+    /* Older drivers count their reserve as used. */
+    return MAX_OF(sum, beyond(c->mem_used_bytes, c->gpu_model.reserved_bytes));
+}
+
+static struct listing read_list(const struct gpu *c, const enum outside_role *roles)
+{
+    struct listing l = { .computes = false };
+    for (size_t i = 0; i < c->process_count; i++) {
+        const struct gpu_process *p = &c->processes[i];
+        if (roles[i] == ROLE_INSIDE) {
+            l.inside_bytes += listed_bytes(p);
+            l.has_inside = true;
+            l.inside_unsized |= p->mem_bytes == UINT64_MAX;
+        } else if (roles[i] == ROLE_TOLERATED) {
+            l.tolerated_bytes += listed_bytes(p);
+        } else {
+            l.compute_bytes += listed_bytes(p);
+            l.compute_percent += p->load_known ? p->load_percent : 0;
+            l.computes = true;
+        }
+    }
+    return l;
+}
+
+static void update_unlisted(struct outside_use *u, const struct gpu *c,
+                            const struct outside_sample *s, const struct listing *l)
+{
+    uint64_t listed = l->inside_bytes + l->tolerated_bytes + l->compute_bytes;
+    uint64_t unexplained = beyond(outside_gpu_used_bytes(c), listed);
+    /* The list has no managed memory, and may lack the jobs' processes. */
+    bool jobs_explain = gpu_memory_attributable(c) || !l->has_inside;
+    if (s->has_leases || l->inside_unsized || (s->has_jobs && jobs_explain)) {
+        u->unlisted_bytes = MIN_OF(u->unlisted_bytes, unexplained);
+        u->unexplained_bytes = u->unlisted_bytes;
+        return;
+    }
+    /*
+     * A process that exits between the driver's two answers looks like unlisted memory, so a rise
+     * must last for two snapshots. That of a process without a size is expected.
+     */
+    bool at_once = !u->sampled_us || (l->computes && !l->compute_bytes);
+    u->unlisted_bytes = at_once ? unexplained : MIN_OF(unexplained, u->unexplained_bytes);
+    u->unexplained_bytes = unexplained;
+}
+
+static void update_busy(struct outside_use *u, const struct gpu *c, const struct outside_sample *s,
+                        const struct listing *l)
+{
+    if (s->has_jobs || s->has_leases)
+        u->held_us = s->now_us;
+    bool alone = !u->held_us || s->now_us - u->held_us > LOAD_LAG_US;
+    uint32_t percent = alone && c->known & KNOWN_LOAD ? c->load_percent : l->compute_percent;
+    if (!l->computes && !u->large) /* an idle GPU can report full load */
+        u->busy_us = 0;
+    else if (percent >= BUSY_PERCENT)
+        u->busy_us = s->now_us;
+    u->busy = u->busy_us && s->now_us - u->busy_us < BUSY_US;
+}
+
+void outside_use_update(struct outside_use *u, const struct gpu *c, const struct outside_sample *s)
+{
+    struct listing l = read_list(c, s->roles);
+    update_unlisted(u, c, s, &l);
+    u->bytes = l.tolerated_bytes + l.compute_bytes + u->unlisted_bytes;
+    u->computes = l.computes;
+    /* Where every process is listed, other memory has leaked, and a reset needs the GPU free. */
+    bool leaked = gpu_memory_attributable(c) && !l.computes;
+    u->large = !leaked && outside_is_large(u->bytes - l.tolerated_bytes, c->mem_total_bytes);
+    update_busy(u, c, s, &l);
+    u->sampled_us = s->now_us;
+}
+
+enum outside_verdict outside_verdict(const struct outside_use *u, bool personal)
+{
+    if (u->busy)
+        return OUTSIDE_WORKS;
+    if (u->large || (u->computes && !personal))
+        return OUTSIDE_LEAVES_MEMORY;
+    return OUTSIDE_LEAVES_GPU;
+}

@@ -1,0 +1,91 @@
+"""Which jobs start beside processes and memory that are not Divvy's."""
+import pytest
+
+from harness import until
+from queries import look
+
+pytestmark = pytest.mark.slow
+BUSY = ("--load", "90", "--kernel-us", "50000")
+
+
+def submit(divvy, options):
+    return divvy.submit(*options.split(), "-o", "/dev/null", "--", "sleep", "600")
+
+
+def addresses(divvy, job):
+    return divvy.wait_state(job, "running")["addresses"]
+
+
+def waits(divvy, job):
+    look(divvy)
+    return divvy.show(job)["state"] == "pending"
+
+
+def system(box, mode="shared"):
+    box.divvy.configure(f"gpus: {{default: {{pool: queue, mode: {mode}}}}}\n")
+    return box.divvy.start()
+
+
+def personal(box):
+    box.divvy.run("start")
+    return box.divvy
+
+
+def test_an_idle_notebook_leaves_its_gpu_to_a_personal_queue(box):
+    box.machine.up("rtx4090:2")
+    notebook = box.machine.program("python3", "--mem", "1500M", "--load", "0")
+    divvy = personal(box)
+    assert f"pid {notebook.pid} " in divvy.run("gpus").stdout
+    for options, expected in ("--gpus 2", ["gpu0", "gpu1"]), ("--gpus 1", ["gpu1"]):
+        job = submit(divvy, options)
+        assert addresses(divvy, job) == expected
+        divvy.run("cancel", job)
+        divvy.wait(job)
+    first, second = (submit(divvy, "--gpu-mem 11G --gpu-type gpu0") for _ in range(2))
+    addresses(divvy, first)
+    assert waits(divvy, second) and "--gpu-mem 10G" in divvy.json("why", second)["sooner"][0]
+    notebook.terminate()
+    addresses(divvy, second)
+
+
+def test_a_system_queue_waits_for_a_notebook_but_not_for_a_browser(box):
+    box.machine.up("rtx4090:2")
+    box.machine.program("python3", "--mem", "300M", "--load", "0")
+    box.machine.program("firefox", "--mem", "1500M", kind="graphics", gpu=1)
+    divvy = system(box)
+    assert addresses(divvy, submit(divvy, "--gpus 1")) == ["gpu1"]
+    job = submit(divvy, "--gpus 1")
+    assert waits(divvy, job) and "--gpu-mem 22G" in divvy.json("why", job)["sooner"][0]
+
+
+@pytest.mark.parametrize("other", [("--mem", "19G", "--load", "0"), ("--mem", "300M", *BUSY)])
+def test_an_unmeasured_job_waits_for_a_large_or_busy_process(box, other):
+    box.machine.up("rtx4090")
+    program = box.machine.program("python3", *other)
+    divvy = personal(box)
+    until(lambda: look(divvy)[0]["shared"]["shares"], "the process holds the GPU")
+    job = submit(divvy, "--gpu-mem auto")
+    assert waits(divvy, job)
+    program.terminate()
+    assert addresses(divvy, job) == ["gpu0"]
+
+
+@pytest.mark.parametrize("mode", ["shared", "whole"])
+def test_unlisted_memory_is_not_free(box, mode):
+    box.machine.up("--with", "wsl2", "rtx4090:2")
+    box.machine.sim("fault", "gpu0", "leak:21000")
+    divvy = system(box, mode)
+    assert "an unlisted process" in divvy.run("gpus").stdout
+    assert addresses(divvy, submit(divvy, "--gpu-mem 20G"))[0].startswith("gpu1")
+    job = submit(divvy, "--gpu-mem 8G")
+    assert waits(divvy, job)
+    box.machine.sim("fault", "gpu0", "none")
+    assert addresses(divvy, job)[0].startswith("gpu0")
+
+
+def test_a_process_without_a_size_does_not_take_the_whole_gpu(box):
+    box.machine.up("rtx4090")
+    box.machine.sim("fault", "gpu0", "no-process-memory")
+    box.machine.program("python3", "--mem", "100M")
+    divvy = system(box)
+    addresses(divvy, submit(divvy, "--gpu-mem 4G"))
