@@ -40,7 +40,8 @@ def test_a_program_hears_it_and_its_shell_goes_on(divvy, box):
 
 
 def test_the_shell_alone(divvy, box):
-    job = begin(divvy, box, f"trap 'echo shell' USR1\n{PROGRAM} &\nwait; echo woken; kill $!\n")
+    job = begin(divvy, box, f"trap 'echo shell; heard=1' USR1\n{PROGRAM} &\n"
+                "until [ $heard ]; do sleep 0.05; done; echo woken; kill $!\n")
     divvy.run("signal", "shell:usr1", job)
     assert divvy.wait(job)["state"] == "completed"
     assert said(box) == ["ready", "shell", "woken"]
