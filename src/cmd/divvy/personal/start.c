@@ -22,7 +22,6 @@ static const char initial_config[] =
     "# A personal queue. divvy.yaml(5) explains every key. After a change, run 'divvy reload'.\n"
     "gpus: {default: {pool: queue, mode: shared}}\n"
     "sharing: {gpus: without_mig}\n"
-    "dominant_charge: on\n"
     "soft_defaults: on\n"
     "task_limits: {cpu: weight}\n"
     "bind: index\n"
