@@ -299,18 +299,30 @@ def test_slices_are_tested_if_the_gpu_is_closed_a_moment_later(box):
 
 
 # As much of PyTorch as the check uses. Its memory comes from libcuda, so that the shim applies.
-TORCH = """import ctypes, os, types
+TORCH = """import ctypes, os, sys, types
 print("a library's greeting", flush=True)
 DEFECT, lib = os.environ["DEFECT"], ctypes.CDLL("libcuda.so.1")
 __version__, version, uint8 = "2.9.0", types.SimpleNamespace(cuda=None if DEFECT == "cpu" else "12.8"), None
 def init():
     assert not (lib.cuInit(0) or lib.cuCtxCreate_v2(ctypes.byref(ctypes.c_void_p()), 0, 0))
+    for call in queued:
+        call()
 def mem_get_info():
     free, total = ctypes.c_size_t(), ctypes.c_size_t()
     assert not lib.cuMemGetInfo_v2(ctypes.byref(free), ctypes.byref(total))
     return free.value, total.value
-cuda = types.SimpleNamespace(init=init, mem_get_info=mem_get_info)
+queued, cache = [], []
+def stats(device):
+    return {"allocated_bytes": {"all": {"peak": max(cache, default=0)}},
+            "reserved_bytes": {"all": {"peak": sum(cache), "current": sum(cache)}}}
+cuda = sys.modules["torch.cuda"] = types.SimpleNamespace(
+    init=init, mem_get_info=mem_get_info, memory_stats_as_nested_dict=stats, memory_reserved=lambda: sum(cache),
+    empty_cache=list if DEFECT == "untrimmed" else cache.clear, device_count=lambda: 1, set_device=int,
+    _lazy_call=queued.append, CUDAGraph=type("CUDAGraph", (), {"capture_begin": lambda self: None}))
+import colorsys  # the hook notices torch.cuda at the next import
 def empty(size, **_):
+    if size < 4 << 30:
+        return cache.append(size)
     if DEFECT != "unlimited" and lib.cuMemAlloc_v2(ctypes.byref(ctypes.c_void_p()), ctypes.c_size_t(size)):
         raise RuntimeError("CUDA out of memory")
 class ones:
@@ -325,7 +337,7 @@ class ones:
 @pytest.mark.unsanitized
 @pytest.mark.parametrize("defect, results", [
     ("none", ["proved", "proved"]), ("cpu", ["not proved", "not proved"]),
-    ("wrong", ["broken", "not proved"]), ("unlimited", ["proved", "broken"])])
+    ("wrong", ["broken", "not proved"]), ("unlimited", ["proved", "broken"]), ("untrimmed", ["broken", "not proved"])])
 def test_a_personal_queue_on_one_gpu_tests_the_users_pytorch(box, defect, results):
     box.machine.up("rtx4090", "--with", "context:518")
     (box.folder / "torch.py").write_text(TORCH)
@@ -338,4 +350,4 @@ def test_a_personal_queue_on_one_gpu_tests_the_users_pytorch(box, defect, result
     for check, result in zip(("torch", "torch-shim"), results):
         assert check in rows[result].split(), done.stdout
     assert (done.returncode == 16) == ("broken" in results)
-    assert ("PyTorch 2.9.0, CUDA 12.8" in rows["PyTorch"]) == (results[0] == "proved")
+    assert ("PyTorch 2.9.0, CUDA 12.8, cache trimmed" in rows["PyTorch"]) == (results[0] == "proved")

@@ -6,9 +6,12 @@
 
 #define FIND_US (20 * CLOCK_SECOND)
 
-/* What libraries print must not precede the report. Only a limited job tries to exceed its share. */
+/*
+ * What libraries print must not precede the report. Only a limited job tries to exceed its share.
+ * Under the hook of host/jobdir/pytorch_hook.h, growing tensors leave a cache that it must release.
+ */
 const char verify_torch_script[] =
-    "import json, os, sys\n"
+    "import json, os, sys, time\n"
     "out, seen = os.fdopen(os.dup(1), 'w'), {}\n"
     "os.dup2(2, 1)\n"
     "try:\n"
@@ -26,6 +29,13 @@ const char verify_torch_script[] =
     "            torch.empty(total + (1 << 30), dtype=torch.uint8, device='cuda')\n"
     "        except RuntimeError as error:\n"
     "            seen['refused'] = 'out of memory' in str(error)\n"
+    "    elif os.path.exists(os.environ.get('PYTHONPATH', '').split(':')[0] + '/trim'):\n"
+    "        for mib in 1024, 1280, 1536:\n"
+    "            torch.empty(mib << 20, dtype=torch.uint8, device='cuda')\n"
+    "        deadline = time.monotonic() + 10\n"
+    "        while torch.cuda.memory_reserved() > 3 << 30 and time.monotonic() < deadline:\n"
+    "            time.sleep(0.05)\n"
+    "        seen['trimmed'] = torch.cuda.memory_reserved() <= 3 << 30\n"
     "except Exception as error:\n"
     "    line = (str(error).splitlines() or [type(error).__name__])[0]\n"
     "    seen['error'] = ''.join(filter(str.isprintable, line))[:200]\n"
@@ -65,6 +75,8 @@ static const char *defect_of(const json_t *report, bool shim)
         return text_of(report, "error");
     if (!is_set(report, "right"))
         return "a matrix product is wrong";
+    if (json_is_false(json_object_get(report, "trimmed")))
+        return "Divvy's hook did not release PyTorch's cache";
     if (shim && (uint64_t)total != VERIFY_SHIM_SHARE_BYTES)
         return "PyTorch does not see the size of its share";
     if (shim && !is_set(report, "refused"))
@@ -82,7 +94,8 @@ bool verify_torch_check(uint32_t gpu, bool shim, const json_t *report, struct ve
                                defect);
         return false;
     }
-    verify_finding_recordf(f, VERIFY_PROVED, "gpu%u (PyTorch %.32s, CUDA %.16s)", gpu,
-                           version ? version : "?", cuda ? cuda : "?");
+    verify_finding_recordf(f, VERIFY_PROVED, "gpu%u (PyTorch %.32s, CUDA %.16s%s)", gpu,
+                           version ? version : "?", cuda ? cuda : "?",
+                           is_set(report, "trimmed") ? ", cache trimmed" : "");
     return true;
 }
