@@ -48,8 +48,6 @@ void holder_add_text(struct text *t, const struct holder *h, struct now now)
         text_addf(t, "%s%s%s%s%s%s", h->kind == HOLDER_JOB ? "#" : "lease ",
                   job_label_of(h->job_id, h->array_id, h->array_index).text, h->user[0] ? " " : "",
                   h->user, h->name[0] ? " " : "", h->name);
-    else if (!h->pid)
-        text_add(t, "an unlisted process");
     else
         text_addf(t, "pid %d%s%s, not a Divvy job", (int)h->pid, h->name[0] ? " " : "", h->name);
     if (h->since_boot_us > 0 && now.boot_us > h->since_boot_us) {

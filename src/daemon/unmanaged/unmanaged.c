@@ -429,7 +429,8 @@ static void mark_gpu(const struct daemon *d, const struct outside_use *use, stru
     }
     bool hidden = use->large && unlisted_bytes > NEGLIGIBLE_BYTES;
     if (queued && hidden && !c->quarantined)
-        hold(c, &c->part, &(struct holder){ .kind = HOLDER_UNMANAGED }, unlisted_bytes);
+        hold(c, &c->part, &(struct holder){ .kind = HOLDER_UNMANAGED, .name = "(unlisted)" },
+             unlisted_bytes);
     if (c->outside_bytes <= NEGLIGIBLE_BYTES)
         c->outside_bytes = 0;
 }
