@@ -381,6 +381,8 @@ static void task_ended(struct attempt *a, unsigned i, int status, const struct r
     t->exit.ended_boot_us = now.boot_us;
     t->exit.ended_wall_us = now.wall_us;
     t->exit.cpu_us = used_us(used);
+    if (a->spec->job.request.auto_mem) /* its largest process; a cgroup's figure replaces that */
+        t->exit.mem_peak_bytes = (uint64_t)used->ru_maxrss << 10;
     (void)tree_usage(&a->tree, i, &t->exit); /* the next call handles OOM kills */
     stops_check_oom_kills(a, i);
     if (t->yield_until_us) /* its work is unfinished, even if it saved and exited with 0 */
@@ -609,7 +611,8 @@ static void fill_exit(struct attempt *a, struct jobdir_exit *x)
     x->stops = take_ptr(a->stops);
     x->stop_count = a->stop_count;
     x->later = a->later;
-    x->gpu_oom = a->spec->job.request.auto_mem && output_shows_gpu_oom(a->spec, &x->job);
+    x->gpu_oom =
+        a->spec->job.request.kind != REQUEST_NOTHING && output_shows_gpu_oom(a->spec, &x->job);
     x->job.ended_boot_us = now.boot_us;
     x->job.ended_wall_us = now.wall_us;
 }

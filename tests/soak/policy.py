@@ -74,7 +74,7 @@ def job_without_time(site: Deployment, dice: Random) -> bool:
 @long_only
 @needs_room
 def growing_share(site: Deployment, dice: Random) -> bool:
-    """It exceeds its share, and may be killed if others need the room. Once the share has grown, nobody else gets that memory."""
+    """It exceeds its share, and may be killed if that memory is promised to or awaited by another job. Once the share has grown, nobody else gets that memory."""
     job = Job(site, any_user(site, dice), *share(site, dice, "2G"), "--no-shim", memory="2600M", ends=("completed", "oom"))
     job.exceeds_share = True
 

@@ -4,6 +4,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "base/macros.h"
 #include "core/gpu/shared_gpu_capacity.h"
 #include "core/gpu/unified_memory.h"
 #include "core/job/charge.h"
@@ -186,6 +187,79 @@ uint64_t sched_resize_max_bytes(struct sched *s, const struct inventory *inv, ui
         placement_done(&place);
     }
     return low * MIB > own ? low * MIB : own;
+}
+
+/* ---- shares that are exceeded ---- */
+
+static bool has_other_owner(const struct entry *e, const struct entry *other)
+{
+    return e->group->uid == (uid_t)-1 || e->group->uid != other->group->uid;
+}
+
+/* Would it get a share of this GPU now, if no job exceeded its own? */
+static bool is_blocked_by_overuse(const struct inventory_gpu *c, const struct entry *waiting)
+{
+    const struct request *r = &waiting->group->query->request;
+    struct compute_load load = inventory_compute_load(c, INT64_MIN);
+    uint64_t overuse = 0, capacity = sharing_capacity_bytes(&c->gpu);
+    if (inventory_gpu_closed(c) != GPU_OPEN || !sharing_can_serve(c, r))
+        return false;
+    for (size_t i = 0; i < c->share_count; i++)
+        overuse += inventory_share_overuse_bytes(&c->shares[i]);
+    struct allocation share = sharing_allocation(c, r);
+    struct share_terms terms = sharing_terms(c, r);
+    uint64_t needed = inventory_committed_bytes(c, INT64_MIN) + share.mem_bytes;
+    return needed > capacity && needed <= capacity + overuse &&
+           compute_load_conflict(&load, &terms) == COMPUTE_FITS;
+}
+
+/* Another user also waits for the excess if it holds up an earlier job of the same owner. */
+static bool delays_other_user(const struct sched *s, const struct entry *e,
+                              const struct inventory_gpu *c)
+{
+    const struct untimed_reservation *r = &s->reservation;
+    bool blocked = false, other_waits = false;
+    for (size_t i = 0; i < s->timed_reservations.count; i++) {
+        const struct reservation *b = &s->timed_reservations.list[i];
+        for (size_t k = 0; k < b->place.count; k++) {
+            if (b->place.items[k].ordinal != c->gpu.ordinal)
+                continue;
+            other_waits |= has_other_owner(e, b->entry);
+            blocked |= is_blocked_by_overuse(c, b->entry);
+        }
+    }
+    for (size_t i = 0; r->entry && i < r->count; i++) {
+        if (r->ordinals[i] != c->gpu.ordinal)
+            continue;
+        other_waits |= has_other_owner(e, r->entry);
+        blocked |= is_blocked_by_overuse(c, r->entry);
+    }
+    return blocked && other_waits;
+}
+
+bool sched_allows_overuse(struct sched *s, const struct inventory *inv, uint64_t id,
+                          uint32_t ordinal, uint64_t charged_bytes, struct now now)
+{
+    const struct entry *e = running_entry(s, id);
+    const struct inventory_gpu *c = inventory_gpu(inv, ordinal);
+    struct placement place;
+    if (!c || delays_other_user(s, e, c))
+        return false;
+    node_refresh(s, inv);
+    short_job_reserve_refresh(s, inv, false);
+    placement_copy(&e->run->place, &place);
+    for (size_t i = 0; i < place.count; i++) {
+        struct placement_item *item = &place.items[i];
+        struct share_terms terms = item->terms;
+        if (item->ordinal != ordinal || charged_bytes <= item->mem_bytes)
+            continue;
+        item->part =
+            allocation_of_share(&c->gpu, MIN_OF(charged_bytes, sharing_capacity_bytes(&c->gpu)));
+        allocation_set_terms(&item->part, &terms);
+    }
+    bool allowed = !check_limits(s, e, &place).counter && node_has_room(s, e, &place, now);
+    placement_done(&place);
+    return allowed;
 }
 
 /* ---- changes ---- */

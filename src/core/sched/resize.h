@@ -45,6 +45,14 @@ struct sched_resize_check sched_resize_check(struct sched *s, const struct inven
                                              uint64_t id, const struct placement *place,
                                              struct now now);
 
+/*
+ * May the job stay above its share of that GPU, which could not grow? Not if a share of
+ * `charged_bytes` would exceed a limit or the node's RAM, or if the excess keeps a job with a
+ * reservation on that GPU from starting now, and another user has one there.
+ */
+bool sched_allows_overuse(struct sched *s, const struct inventory *inv, uint64_t id,
+                          uint32_t ordinal, uint64_t charged_bytes, struct now now);
+
 /* The largest size that its shares may have: whole MiB below `refused_bytes`, or their own. */
 uint64_t sched_resize_max_bytes(struct sched *s, const struct inventory *inv, uint64_t id,
                                 uint64_t refused_bytes, struct now now);

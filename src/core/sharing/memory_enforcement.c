@@ -1,6 +1,7 @@
 #include "core/sharing/memory_enforcement.h"
 
 #include "base/clock.h"
+#include "base/macros.h"
 
 #define MIB ((uint64_t)1 << 20)
 /* Tolerance: CUDA context size varies by driver, and programs round their own accounting. */
@@ -27,21 +28,43 @@ int64_t enforce_deadline_us(const struct enforce_record *r)
     return r->warned_us + 10 * CLOCK_SECOND;
 }
 
-static bool is_over(const struct enforce_job *s)
+bool enforce_is_over(const struct enforce_job *s)
 {
     return s->known && s->held_bytes > enforce_threshold_bytes(s->share_limit_bytes);
+}
+
+struct enforce_unused enforce_unused_beside(const struct enforce_job *jobs, size_t count,
+                                            size_t index)
+{
+    struct enforce_unused unused = { .spoken_for_bytes = 0 };
+    for (size_t i = 0; i < count; i++) {
+        const struct enforce_job *s = &jobs[i];
+        uint64_t limit = s->share_limit_bytes, held = s->known ? s->held_bytes : 0;
+        if (i == index || s->ending || held >= limit)
+            continue;
+        bool yields = s->known && s->can_rerun && s->owner == jobs[index].owner;
+        uint64_t peak = MAX_OF(held, s->peak_bytes);
+        uint64_t kept = yields ? MIN_OF(peak, limit) : limit;
+        unused.spoken_for_bytes += kept - held;
+        unused.yielded_bytes += limit - kept;
+    }
+    return unused;
 }
 
 static enum enforce_action check_job(struct enforce_job *s, int64_t now_us)
 {
     struct enforce_record *r = &s->record;
-    if (!is_over(s) || now_us - r->seen_us > GAP_US)
+    if (!enforce_is_over(s) || now_us - r->seen_us > GAP_US)
         *r = (struct enforce_record){ .over_us = 0 };
     r->seen_us = now_us;
-    if (!is_over(s) || s->ending)
+    if (!enforce_is_over(s) || s->ending)
         return ENFORCE_WITHIN_LIMIT;
     if (!r->over_us)
         r->over_us = now_us;
+    if (s->tolerated) {
+        r->warned_us = 0;
+        return now_us - r->over_us >= WARN_US ? ENFORCE_TOLERATE : ENFORCE_OVER_LIMIT;
+    }
     if (!r->warned_us && now_us - r->over_us >= WARN_US) {
         r->warned_us = now_us;
         return ENFORCE_WARN;
@@ -61,9 +84,11 @@ static void terminate_worst(struct enforce_job *jobs, size_t count)
     struct enforce_job *worst = NULL;
     for (size_t i = 0; i < count; i++) {
         struct enforce_job *s = &jobs[i];
-        if (s->action == ENFORCE_TERMINATE || (s->ending && is_over(s)))
+        if (s->action == ENFORCE_TERMINATE || (s->ending && enforce_is_over(s)))
             return;
-        if (s->action != ENFORCE_WITHIN_LIMIT && (!worst || excess(s) > excess(worst)))
+        if (s->action == ENFORCE_WITHIN_LIMIT || s->tolerated)
+            continue;
+        if (!worst || excess(s) > excess(worst))
             worst = s;
     }
     if (worst)

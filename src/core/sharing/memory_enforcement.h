@@ -11,6 +11,9 @@
  * seconds later unless its usage drops. On a nearly full GPU other jobs would fail in that time, so
  * the job that is furthest over its limit is terminated at once, one per reading.
  *
+ * Neither happens to a job that the caller marks `tolerated`, because none of its excess is spoken
+ * for. enforce_unused_beside tells which part of its neighbors' shares is.
+ *
  * Invariants: a job within its limit is never warned or terminated. Unknown usage is not a
  * violation and restarts the timers. ENFORCE_TERMINATE is repeated until the job is `ending`.
  */
@@ -25,6 +28,7 @@
 enum enforce_action {
     ENFORCE_WITHIN_LIMIT = 0, /* or usage is unknown */
     ENFORCE_OVER_LIMIT,       /* over the limit, but no action is due */
+    ENFORCE_TOLERATE,         /* a warning would be due, but nothing else needs the memory */
     ENFORCE_WARN,             /* warn the job now */
     ENFORCE_TERMINATE,        /* terminate the job now */
 };
@@ -42,7 +46,12 @@ struct enforce_job {
     uint64_t share_limit_bytes;
     bool known; /* the driver reported the usage of all its processes */
     uint64_t held_bytes;
-    bool ending; /* already being terminated, for any reason */
+    bool ending;    /* already being terminated, for any reason */
+    bool tolerated; /* it may stay over its limit for now */
+    /* These three are read only by enforce_unused_beside. */
+    uid_t owner;
+    bool can_rerun;      /* it would be requeued if a neighbor took its memory */
+    uint64_t peak_bytes; /* the most that it has held */
     struct enforce_record record;
     enum enforce_action action; /* output: the action to take */
 };
@@ -54,6 +63,21 @@ struct enforce_gpu {
 
 /* The limit plus the tolerance. Usage above this is a violation. */
 uint64_t enforce_threshold_bytes(uint64_t share_limit_bytes);
+
+bool enforce_is_over(const struct enforce_job *s);
+
+/* The parts of their shares that a job's neighbors do not use at present. */
+struct enforce_unused {
+    uint64_t spoken_for_bytes; /* must stay free */
+    uint64_t yielded_bytes;    /* the job may take it */
+};
+
+/*
+ * A neighbor yields only what it has never used, only to a job of its owner, and only if it can run
+ * again. One whose usage is unknown keeps its whole share.
+ */
+struct enforce_unused enforce_unused_beside(const struct enforce_job *jobs, size_t count,
+                                            size_t index);
 
 void enforce_check(const struct enforce_gpu *c, struct enforce_job *jobs, size_t count,
                    int64_t now_us);

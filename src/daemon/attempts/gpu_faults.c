@@ -12,6 +12,7 @@
 #include "daemon/attempts/recall_failure.h"
 #include "daemon/gpus/gpus.h"
 #include "daemon/daemon.h"
+#include "daemon/jobs/job_log.h"
 #include "daemon/jobs/jobs.h"
 #include "daemon/jobs/stop.h"
 #include "core/health/xid.h"
@@ -106,6 +107,19 @@ static bool add_overuse(const struct attempt *a, const struct share_overuse *o,
     return true;
 }
 
+/* Only with CUDA's error in its output, or a job that failed by itself would run twice. */
+static void rerun_crowded_out(struct job *j, const struct reason *why)
+{
+    AUTO(text) struct text words = TEXT_INIT;
+    struct attempt *a = j->attempt;
+    if (!j->daemon->config.soft_defaults || !a->reported_gpu_oom ||
+        !job_rerun_after_rule(j, STOP_DISPLACED))
+        return;
+    format_reason_as(&words, why, WORDING_STANDARD, clock_now());
+    text_fit(a->exit.text, sizeof a->exit.text, words.buf);
+    job_log(j, LOG_NOTE, "%s", words.buf);
+}
+
 /* A failed job lost a process for exceeding its share, or a neighbour took its memory. */
 static void add_memory_cause(struct job *j, struct reason *why)
 {
@@ -117,8 +131,10 @@ static void add_memory_cause(struct job *j, struct reason *why)
     }
     for (size_t i = 0; !why->count && i < a->place.count; i++) {
         const struct gpu_record *m = gpus_find(j->daemon, a->place.items[i].gpu_uuid);
-        if (m && m->overuse.job_id != j->id && a->exit.kind != EXIT_NOT_STARTED)
-            (void)add_overuse(a, &m->overuse, REASON_CROWDED_OUT, why); /* ends the loop */
+        if (!m || m->overuse.job_id == j->id || a->exit.kind == EXIT_NOT_STARTED)
+            continue;
+        if (add_overuse(a, &m->overuse, REASON_CROWDED_OUT, why)) /* ends the loop */
+            rerun_crowded_out(j, why);
     }
 }
 

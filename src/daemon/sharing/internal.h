@@ -72,6 +72,15 @@ bool sharing_signal_process(pid_t pid, uint64_t start_ticks, int sig);
 /* Corrects a new reading while the driver still lists the killed process. */
 void interactive_discount(const struct job *j, struct sharing_job *s, int64_t now_us);
 
+/* ---- spoken_for.c ---- */
+
+/*
+ * With soft_defaults, sets `tolerated` for each job of one GPU whose excess is not promised to, or
+ * awaited by, anybody else. `seats` are copies of those in `list`.
+ */
+void spoken_for_mark(struct daemon *d, const struct enforce_gpu *gpu,
+                     const struct sharing_job *list, struct enforce_job *seats, size_t count);
+
 /* ---- recalls.c: `index` is that of the share in the job's placement ---- */
 
 void recall_warn(struct job *j, size_t index, uint64_t used_bytes);

@@ -21,6 +21,7 @@
 #define NEAR_US (CHECK_US / 20)
 /* Distinguishes the memory warning from other notes. */
 #define WARNING_TOPIC "unless it drops below"
+#define TOLERATED_TOPIC "while nothing else needs that memory"
 
 /* ---- observation ---- */
 
@@ -155,6 +156,23 @@ static void withdraw_warning(struct job *j, struct sharing_job *s)
     api_job_changed(j->daemon->api, j->id);
 }
 
+/* The note replaces any warning. */
+static void tolerate(struct job *j, struct sharing_job *s)
+{
+    AUTO(text) struct text t = TEXT_INIT;
+    if (s->noted)
+        withdraw_warning(j, s);
+    if (attempt_has_note(j, TOLERATED_TOPIC))
+        return;
+    text_add(&t, "this job is using ");
+    text_add_size(&t, s->seat.held_bytes);
+    text_addf(&t, " of gpu%u's memory with a share of ", s->ordinal);
+    text_add_size(&t, s->seat.share_limit_bytes);
+    text_add(&t, "; it continues " TOLERATED_TOPIC);
+    job_log(j, LOG_NOTE, "%s", t.buf);
+    attempt_note(j, t.buf);
+}
+
 static void end(struct job *j, const struct sharing_job *s)
 {
     struct stop stop = stop_by_rule(STOP_GPU_SHARE);
@@ -172,8 +190,9 @@ static void apply_decision(struct daemon *d, struct sharing_job *s, int64_t now_
     if (!j || j->state != JOB_RUNNING)
         return;
     /* One try, or it could outlast the neighbor whose memory is reserved for a pending job. */
-    bool tries = d->serving && !s->seat.record.refused &&
-                 (s->seat.record.warned_us || s->seat.action == ENFORCE_TERMINATE);
+    bool due = s->seat.record.warned_us || s->seat.action == ENFORCE_TERMINATE ||
+               s->seat.action == ENFORCE_TOLERATE;
+    bool tries = due && d->serving && !s->seat.record.refused;
     s->seat.record.refused |= tries;
     if (tries && resize_to_usage(j, s->seat.held_bytes)) {
         s->seat.record = (struct enforce_record){ .over_us = 0 };
@@ -187,6 +206,8 @@ static void apply_decision(struct daemon *d, struct sharing_job *s, int64_t now_
         warn_job(j, s, now_us);
     else if (s->seat.action == ENFORCE_TERMINATE && !interactive_kill(j, s, now_us))
         end(j, s);
+    else if (s->seat.action == ENFORCE_TOLERATE && (tries || s->noted))
+        tolerate(j, s);
     else if (within && s->noted)
         withdraw_warning(j, s);
     shim_check_bypass(j, s->gpu_uuid,
@@ -219,6 +240,7 @@ static size_t enforce_on_gpu(struct daemon *d, struct sharing_monitor *s, size_t
     auto_free struct enforce_job *seats = mem_new(count * sizeof *seats);
     for (size_t i = 0; i < count; i++)
         seats[i] = s->list[first + i].seat;
+    spoken_for_mark(d, &gpu, &s->list[first], seats, count);
     enforce_check(&gpu, seats, count, now_us);
     for (size_t i = 0; i < count; i++) {
         s->list[first + i].seat = seats[i];

@@ -238,6 +238,7 @@ def test_a_share_grows_into_free_memory_but_not_into_a_neighbors(box):
     assert later.show()["state"] == "pending"
     gpu.divvy.run("change", later.id, "--gpu-mem", "12G")
     later.reach("running")
+    later.free(later.allocate("12G"))
     job.allocate("3G")
     await_end(gpu, job)
     assert "with a limit of 10.0 GiB); request more with --gpu-mem" in job.read("out")
@@ -282,14 +283,12 @@ def test_a_share_grows_while_a_job_waits_only_for_its_turn(box):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("obstacle", ["reservation", "limit", "maximum", "unmanaged"])
+@pytest.mark.parametrize("obstacle", ["limit", "maximum", "unmanaged"])
 def test_a_share_does_not_grow_past(box, obstacle):
     gpu = SharedGpu(box, "polling", config=SOFT + ("user_limits: {memory: 0.3}\n" if obstacle == "limit" else ""))
     job = gpu.start("--gpu-mem", "4G", "--time", "9h", *(["--gpu-mem-max", "5G"] if obstacle == "maximum" else []))
-    if obstacle in ("reservation", "unmanaged"):
-        gpu.start("--gpu-mem", "8G", "--time", "1h")
-    if obstacle == "reservation":
-        gpu.submit("--gpu-mem", "16G", "--time", "1h")
+    if obstacle == "unmanaged":
+        gpu.start("--gpu-mem", "8G", "--time", "1h", "--no-requeue")
     with contextlib.ExitStack() as stack:
         if obstacle == "unmanaged":
             other = stack.enter_context(subprocess.Popen([PROBE, "-q", "--mem", "8G", "--seconds", "600"], env=box.divvy.env))

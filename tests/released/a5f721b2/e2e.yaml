@@ -46,3 +46,10 @@
     - [test_replay, 'row.endswith(",3,1")', 'row.endswith(",3,2")']
     - [test_replay, 'eight["late"]) == (3, 0)', 'eight["late"]) == (3, 1)']
     - [test_next, '"--time", limit, *SLEEP, user=user', '*["--cpus", "1"] * (user == "anna"), "--time", limit, *SLEEP, user=user']
+
+- class: corrected
+  cause: A job is no longer ended for memory that only its owner's unused shares or waiting jobs claim.
+  replace:
+    - [test_soft_defaults, '    later.reach("running")', '    later.reach("running"); later.free(later.allocate("12G"))']
+    - [test_soft_defaults, '["reservation", "limit", "maximum", "unmanaged"]', '["limit", "maximum", "unmanaged"]']
+    - [test_soft_defaults, 'gpu.start("--gpu-mem", "8G", "--time", "1h")', 'gpu.start("--gpu-mem", "8G", "--time", "1h", "--no-requeue")']

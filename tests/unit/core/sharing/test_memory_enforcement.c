@@ -173,6 +173,44 @@ static void the_process_that_grew_is_picked_rather_than_the_largest(void **state
     assert_int_equal(enforce_most_grown_process(&before, &now)->pid, 10);
 }
 
+static void a_tolerated_job_is_spared_until_its_memory_is_needed(void **state)
+{
+    (void)state;
+    struct enforce_job jobs[2] = { seat(4, 19), seat(11, 4) };
+    int second = 1;
+    for (jobs[0].tolerated = true; second < 30; second++) {
+        enforce_check(&full, jobs, 2, second * CLOCK_SECOND);
+        assert_int_equal(jobs[0].action, second < 3 ? ENFORCE_OVER_LIMIT : ENFORCE_TOLERATE);
+    }
+    jobs[0].tolerated = false;
+    enforce_check(&roomy, jobs, 2, second * CLOCK_SECOND);
+    assert_int_equal(jobs[0].action, ENFORCE_WARN);
+}
+
+static uint64_t spoken_for_gib(struct enforce_job neighbor)
+{
+    struct enforce_job jobs[2] = { seat(4, 13), neighbor };
+    return enforce_unused_beside(jobs, 2, 0).spoken_for_bytes / GIB;
+}
+
+static void only_the_owners_jobs_that_can_rerun_yield_what_they_never_used(void **state)
+{
+    (void)state;
+    struct enforce_job own = seat(11, 4);
+    assert_int_equal(spoken_for_gib(own), 7);
+    own.can_rerun = true;
+    assert_int_equal(spoken_for_gib(own), 0);
+    struct enforce_job other = own, unknown = own;
+    other.owner = 1;
+    assert_int_equal(spoken_for_gib(other), 7);
+    unknown.known = false;
+    assert_int_equal(spoken_for_gib(unknown), 11);
+    own.peak_bytes = 6 * GIB;
+    assert_int_equal(spoken_for_gib(own), 2);
+    own.peak_bytes = 20 * GIB;
+    assert_int_equal(spoken_for_gib(own), 7);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -181,6 +219,8 @@ int main(void)
         cmocka_unit_test(a_job_that_frees_memory_in_time_survives),
         cmocka_unit_test(on_a_full_gpu_the_worst_job_is_terminated_at_once),
         cmocka_unit_test(a_full_gpu_spares_jobs_within_their_limit),
+        cmocka_unit_test(a_tolerated_job_is_spared_until_its_memory_is_needed),
+        cmocka_unit_test(only_the_owners_jobs_that_can_rerun_yield_what_they_never_used),
         cmocka_unit_test(unknown_usage_is_not_a_violation),
         cmocka_unit_test(no_job_within_its_limit_is_terminated),
         cmocka_unit_test(the_process_that_grew_is_picked_rather_than_the_largest),
