@@ -484,6 +484,10 @@ static void rows_size_notes(struct table *t, const struct job_view *v)
 {
     AUTO(text) struct text words = TEXT_INIT;
     row(t, "next time", v->suggested_request);
+    if (v->request.auto_mem && v->state == JOB_COMPLETED && !v->exit.gpu_mem_peak_bytes)
+        row(t, "note",
+            "--gpu-mem auto measured nothing: the job used no GPU memory, ended too soon, or the "
+            "driver does not report its use. To share a GPU, give a size");
     if (job_format_slice_timeout(&words, v))
         row(t, "note", words.buf);
     if (!v->request.mem_bytes || !v->place.count || v->place.items[0].kind == ALLOCATION_SHARE)

@@ -91,6 +91,19 @@ static struct room room_on(const struct inventory_gpu *c, const struct request *
     return (struct room){ (capacity - taken) / GIB * GIB, true };
 }
 
+static uint64_t largest_room_bytes(const struct inventory *inv, const struct request *r)
+{
+    uint64_t largest = 0;
+    for (size_t i = 0; i < inv->gpu_count; i++)
+        largest = MAX_OF(largest, room_on(&inv->gpus[i], r).bytes);
+    return largest;
+}
+
+bool auto_size_has_larger(const struct inventory *inv, const struct request *r, uint64_t had_bytes)
+{
+    return largest_room_bytes(inv, r) >= had_bytes + GIB;
+}
+
 /* Returns the GPU for which the part was chosen, or NULL. */
 static const struct gpu *find_part(const struct inventory *inv, const struct request *r,
                                    struct gpu_estimate estimate, struct right_size *ret)
@@ -121,10 +134,8 @@ static const struct gpu *find_part(const struct inventory *inv, const struct req
 static void request_whole(const struct inventory *inv, uint64_t peak_bytes, bool rerun,
                           struct request *r)
 {
-    uint64_t largest = 0, partial = UINT64_MAX;
-    for (size_t i = 0; i < inv->gpu_count; i++)
-        largest = MAX_OF(largest, room_on(&inv->gpus[i], r).bytes);
-    uint64_t wanted = rerun || peak_bytes > largest ? largest : peak_bytes;
+    uint64_t largest = largest_room_bytes(inv, r), partial = UINT64_MAX;
+    uint64_t wanted = MIN_OF(rerun ? (peak_bytes / GIB + 1) * GIB : peak_bytes, largest);
     bool some_too_small = false, some_sliced = false;
     for (size_t i = 0; i < inv->gpu_count; i++) {
         const struct inventory_gpu *c = &inv->gpus[i];

@@ -28,11 +28,14 @@ struct gpu_estimate auto_size_after_shortage(struct gpu_estimate old, const stru
                                              const struct job_exit *x);
 
 /*
- * Keeps the GPU type, --dedicated and the shim options of `old`. A `rerun` is the task's last
- * chance, so it gets the GPU with the most memory.
+ * Keeps the GPU type, --dedicated and the shim options of `old`. A `rerun` gets any whole GPU
+ * that exceeds the peak, or else the one with the most memory.
  */
 struct request auto_size_request(const struct inventory *inv, const struct request *old,
                                  struct gpu_estimate estimate, bool rerun);
+
+/* Could a rerun get at least a GiB more than `had_bytes`? */
+bool auto_size_has_larger(const struct inventory *inv, const struct request *r, uint64_t had_bytes);
 
 /* Appends the same request as options: "--gpu-mem 7G" or "--gpus 1". */
 void auto_size_add_options(struct text *t, const struct inventory *inv, const struct request *old,

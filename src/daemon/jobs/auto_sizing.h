@@ -4,6 +4,9 @@
  * Every live task stores its array's estimate, in the transaction that ends the task which raised
  * it. The requests of pending tasks are brought up to date before each scheduling cycle, but only
  * if an estimate, a job or the GPUs have changed.
+ *
+ * Without cgroups, a job has no default RAM. There the measured RAM is stored in the same way, as
+ * needs_mem_bytes. It is counted, but it is no limit.
  */
 #ifndef DIVVY_DAEMON_JOBS_AUTO_SIZING_H
 #define DIVVY_DAEMON_JOBS_AUTO_SIZING_H
@@ -20,7 +23,15 @@ uint32_t auto_sizing_owner(const struct job *j);
 /* Call before a scheduling cycle. */
 void auto_sizing_update_requests(struct daemon *d);
 
-/* True if the attempt has less than a whole GPU, and the job has not had its rerun. */
+/* The RAM that the scheduler counts for each task: --mem, or else what its array was seen to use. */
+uint64_t auto_sizing_ram_bytes(const struct job *j);
+
+/*
+ * The memory that the attempt's allocation is known to offer at most. For a whole GPU it is above
+ * the nominal size, since a request for that would select the same model. 0: the GPU is gone.
+ */
+uint64_t auto_sizing_offered_bytes(const struct job *j);
+/* True if a rerun could get more memory: a whole GPU after a part, or else a larger GPU. */
 bool auto_sizing_may_rerun(const struct job *j);
 /*
  * Learns from an attempt that is about to be cleared. Returns true if it ran out of memory and is

@@ -1,7 +1,14 @@
 /* The part of auto_sizing.h that the job table calls. It changes no job. */
 #include "daemon/jobs/auto_sizing.h"
 
+#include "base/macros.h"
+#include "core/efficiency/auto_size.h"
+#include "core/gpu/unified_memory.h"
 #include "daemon/jobs/internal.h"
+
+#define NOMINAL_MARGIN_DIVISOR 10
+/* Ends the search for a larger GPU, also if the GPUs keep changing. */
+#define ATTEMPTS_MAX 5
 
 void auto_sizing_on_queued(const struct job *j)
 {
@@ -19,9 +26,36 @@ uint32_t auto_sizing_owner(const struct job *j)
     return j->request.mem_bytes && map_get(&j->daemon->jobs->auto_owners, owner) ? owner : 0;
 }
 
+uint64_t auto_sizing_ram_bytes(const struct job *j)
+{
+    if (j->mem_bytes || !j->request.auto_mem || j->daemon->cgroup_root[0])
+        return j->mem_bytes;
+    if (unified_budget_bytes(gpus_cached_inventory(j->daemon)))
+        return 0; /* there needs_mem_bytes includes the GPU memory */
+    return MIN_OF(j->needs_mem_bytes, node_memory(j->daemon));
+}
+
+uint64_t auto_sizing_offered_bytes(const struct job *j)
+{
+    const struct placement_item *item = &j->attempt->place.items[0];
+    if (item->mem_bytes)
+        return item->mem_bytes;
+    const struct inventory_gpu *c =
+        inventory_gpu_by_uuid(gpus_cached_inventory(j->daemon), item->gpu_uuid);
+    uint64_t bytes = c ? c->gpu.gpu_model.mem_bytes : 0;
+    return bytes + bytes / NOMINAL_MARGIN_DIVISOR;
+}
+
 bool auto_sizing_may_rerun(const struct job *j)
 {
     const struct placement *p = &j->attempt->place;
-    return j->request.auto_mem && !j->auto_rerun && !j->attached && p->count &&
-           (p->items[0].kind == ALLOCATION_SHARE || p->items[0].mem_ppm < PPM);
+    if (!j->request.auto_mem || j->attached || !p->count)
+        return false;
+    bool partial = p->items[0].kind == ALLOCATION_SHARE || p->items[0].mem_ppm < PPM;
+    if (partial && !j->auto_rerun)
+        return true;
+    if (j->attempt->stopped_by.rule == STOP_CANCEL || j->attempts - j->retried >= ATTEMPTS_MAX)
+        return false;
+    uint64_t bytes = auto_sizing_offered_bytes(j);
+    return bytes && auto_size_has_larger(gpus_cached_inventory(j->daemon), &j->request, bytes);
 }

@@ -92,6 +92,7 @@ struct sched_job job_as_scheduled(const struct job *j)
                                j->notify_flags & JOB_NOTIFY_ONLY || job_is_replica(&j->facts) };
     s.exempt = s.exempt || j->tenant;
     s.request = j->tenant ? (struct request){ .count = 0 } : job_effective_request(j);
+    s.mem_bytes = auto_sizing_ram_bytes(j);
     share_time_as_scheduled(&s.facts);
     return s;
 }

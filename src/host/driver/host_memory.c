@@ -70,13 +70,31 @@ static uint64_t within_limit(const char *root, const char *file, uint64_t bytes)
     return limit && limit < bytes ? limit : bytes;
 }
 
+static uint64_t number_in(const char *variable)
+{
+    const char *text = getenv(variable);
+    uint64_t number = text ? strtoull(text, NULL, 10) : 0;
+    return number <= UINT32_MAX ? number : 0;
+}
+
+/* Slurm sets one of these, in MiB, for what runs in an allocation. 0 is no limit. */
+static uint64_t within_slurm_limit(uint64_t bytes)
+{
+    uint64_t mib = number_in("SLURM_MEM_PER_NODE");
+    if (!mib)
+        mib = number_in("SLURM_MEM_PER_CPU") * number_in("SLURM_CPUS_ON_NODE");
+    if (!mib)
+        mib = number_in("SLURM_MEM_PER_GPU") * number_in("SLURM_GPUS_ON_NODE");
+    return mib && mib < bytes >> 20 ? mib << 20 : bytes;
+}
+
 uint64_t host_memory_bytes(const char *root)
 {
     long pages = sysconf(_SC_PHYS_PAGES), size = sysconf(_SC_PAGESIZE);
     uint64_t bytes = read_nodes(root).of_cpus;
     if (!bytes && pages > 0 && size > 0)
         bytes = (uint64_t)pages * (uint64_t)size;
-    bytes = within_limit(root, "/sys/fs/cgroup/memory.max", bytes);
+    bytes = within_limit(root, "/sys/fs/cgroup/memory.max", within_slurm_limit(bytes));
     return within_limit(root, "/sys/fs/cgroup/memory/memory.limit_in_bytes", bytes);
 }
 

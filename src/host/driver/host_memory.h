@@ -12,7 +12,7 @@
 /* The GPU memory that Linux counts as RAM. Nodes without CPUs on other hosts (CXL) are not that. */
 uint64_t host_memory_of_gpus(const char *root);
 
-/* The RAM without that, and at most the limit of this container; 0: unknown. */
+/* The RAM without that, and at most the limit of this container or Slurm job; 0: unknown. */
 uint64_t host_memory_bytes(const char *root);
 
 /*

@@ -50,19 +50,6 @@ def _job_waits(record: Record, time: float) -> bool:
     return any(oracle.is_waiting(record, job, time) for job in record.jobs.values())
 
 
-# ---- GPU memory ----
-
-@known("share_exceeded_beside_free_memory", Job, "stopped for nobody")
-def share_is_ended_beside_free_memory(record: Record, finding: Finding, job: Job) -> bool:
-    return job.gpu_mem.endswith("G") and job.gpu_mib > int(job.gpu_mem[:-1]) << 10
-
-
-@known("automatic_size_is_too_small", Job, "waits beside an idle GPU")
-def automatic_rerun_waits_for_the_largest_gpu(record: Record, finding: Finding, job: Job) -> bool:
-    is_rerun = any(run.last_words == "failed" and run.end <= finding.begin for run in job.runs)
-    return job.gpu_mem == "auto" and is_rerun and record.gpu_mib[finding.gpu] < max(record.gpu_mib)
-
-
 # ---- maintenance ----
 
 @known("maintenance_of_one_gpu", object, "waits beside an idle GPU")

@@ -96,7 +96,12 @@ static void mixed_models_are_all_used_if_the_task_fits(void **state)
     expect(5, 25, "--gpu-mem 7G");
     expect(30, 25, "--gpu-mem 39G");
     expect(30, 90, "--gpus 1 --gpu-mem 30G");
-    assert_int_equal(rerun(7).mem_min_bytes, 78 * GIB);
+    assert_int_equal(rerun(7).kind, REQUEST_GPUS);
+    assert_int_equal(rerun(7).mem_min_bytes, 0);
+    assert_int_equal(rerun(24).mem_min_bytes, 25 * GIB);
+    assert_int_equal(rerun(80).mem_min_bytes, 78 * GIB);
+    assert_true(auto_size_has_larger(&inv, &asked, 24 * GIB));
+    assert_false(auto_size_has_larger(&inv, &asked, 78 * GIB));
     strcpy(asked.gpu, "a100");
     expect(5, 25, "--gpu-mem 15G");
 }
@@ -110,7 +115,7 @@ static void a_whole_gpu_is_what_unmanaged_processes_leave(void **state)
     add_unmanaged(0, GIB);
     assert_int_not_equal(auto_size_inventory_key(&inv), key);
     expect(0, 0, "--gpu-mem 22G");
-    assert_int_equal(rerun(7).kind, REQUEST_GPUS);
+    assert_int_equal(rerun(22).kind, REQUEST_GPUS);
     add_unmanaged(0, 14 * GIB);
     expect(0, 0, "--gpus 1");
     add_unmanaged(1, 2 * GIB);
