@@ -62,7 +62,7 @@ def lease(w):
     assert w.rows("SELECT id FROM leases") == []
 
 
-@story(passes=4)
+@story(passes=4, config=kill_world.CONFIG + "default_time: 10m\n")
 def booking(w):
     """A booking is made once, its slices are created, a job runs in it, and cancelling it frees the GPU."""
     def bookings():
@@ -83,7 +83,7 @@ def booking(w):
             "its slices exist", every=0.05)
     inside = w.job("inside", "--slice", "3g.40gb", body=f"exec {PROBE} --seconds 0")
     w.settle()
-    assert 0 < w.rows("SELECT limit_us FROM jobs WHERE id = ?", inside.id)[0]["limit_us"] < 3600 * 10**6
+    assert 600 * 10**6 < w.rows("SELECT limit_us FROM jobs WHERE id = ?", inside.id)[0]["limit_us"] <= 3600 * 10**6
     assert sorted(one["state"] for one in bookings()[0]["allocations"]) == ["unused", "used"]
     w.until(lambda: ask("DELETE", f"/v1/bookings/{made['id']}") and not bookings(), "it is cancelled")
     w.job("after", "--slice", "7g.80gb")

@@ -38,13 +38,17 @@ def test_a_queue_works_under_gvisor(box):
 def test_a_driver_outside_the_library_path_is_named(box):
     directory = box.folder / "host/usr/lib64-nvidia"
     directory.mkdir(parents=True)
-    (directory / "libnvidia-ml.so.1").touch()
+    (directory / "libnvidia-ml.so.1").symlink_to(harness.PROGRAMS / "sim/lib/libnvidia-ml.so.1")
     env = {"DIVVY_DRIVER_ROOT": str(box.folder / "host")}
     said = box.divvy.run("start", env=env, check=False).stderr
     assert f"the NVIDIA driver is in {directory}" in said and "divvy-sim" not in said
     found = box.divvy.run("doctor", "--json", env=env, check=False).stdout
     assert f"export LD_LIBRARY_PATH={directory}" in found
     assert not re.search("no-driver\"|no-card|container-without-gpu", found)
+    advice = re.search(r'export LD_LIBRARY_PATH=[^"]*', found)[0]
+    after = harness.run("sh", "-c", f'{advice}; unset DIVVY_NVML; exec "$0" doctor --json', box.divvy.client,
+                        env={**box.divvy.env, **env}, check=False).stdout
+    assert '"library-path"' in found and '"findings"' in after and '"library-path"' not in after
 
 
 @pytest.mark.slow

@@ -22,6 +22,7 @@ ELSEWHERE = {
     "divvy slurm": "slurm/test_slurm.py",
     "divvy verify": "health/test_verify.py",
     "divvy web": "web/test_web_server.py",
+    "export LD_LIBRARY_PATH": "admin/test_real_hosts.py",
     "scancel --full": "../slurm/test_login.py",
     "sinfo -R": "../slurm/test_outages.py",
     "srun --jobid": "../slurm/test_login.py",
