@@ -62,7 +62,8 @@ def managed_sweep(site: Deployment, dice: Random) -> bool:
                 unless=lambda: not any(task["hold"] for task in sweep.listed() if task["state"] == "pending"))
     sweep.finish()
     tasks = sweep.listed()
-    assert sum(task["limit_us"] == 1200 * 10**6 for task in tasks) == len(GRID) - 1, f"not all changed: {tasks}"
+    stated = [task["limit_us"] - task.get("extended_us", 0) for task in tasks]  # a share gets more for its neighbors
+    assert stated.count(1200 * 10**6) == len(GRID) - 1, f"not all changed: {tasks}"
     reported = sweep.reports_its_end(tasks)
 
     def copies() -> list[dict]:
