@@ -90,7 +90,8 @@ class Suite:
         ours, theirs = (
             subprocess.run(["git", "-C", SOURCE, "show", f"{commit}:tests/{self.file(name)}"], capture_output=True).stdout
             if commit else "" for commit in (self.commit, NEXT_RELEASE.get(self.commit)))
-        return [f"{self.file(name)}::{test}" for test in changed_tests.changed(ours, theirs)]
+        text = (self.tree / "tests" / self.file(name)).read_text()  # `replace` renames the tests of a removed rule
+        return [f"{self.file(name)}::{test}" for test in changed_tests.changed(ours, theirs) if f"def {test}(" in text]
 
     def records(self, name):
         path = self.results / f"{name}.json"

@@ -53,3 +53,15 @@
     - [test_soft_defaults, '    later.reach("running")', '    later.reach("running"); later.free(later.allocate("12G"))']
     - [test_soft_defaults, '["reservation", "limit", "maximum", "unmanaged"]', '["limit", "maximum", "unmanaged"]']
     - [test_soft_defaults, 'gpu.start("--gpu-mem", "8G", "--time", "1h")', 'gpu.start("--gpu-mem", "8G", "--time", "1h", "--no-requeue")']
+
+- class: wording
+  cause: Every stop now writes one sentence of the same form to the job's error output.
+  sites:
+    test_borrowing: "84"
+    test_container: "189"
+    test_mps: "188.1 188.2 256 272"
+
+- class: corrected
+  cause: The limit of a job without --time is max_time.
+  sites:
+    test_reference_servers: "33"
