@@ -65,3 +65,8 @@
   cause: The limit of a job without --time is max_time.
   sites:
     test_reference_servers: "33"
+
+- class: corrected
+  cause: The reservation of a job that outgrows its default RAM grows, so a shortage on the host no longer kills it.
+  sites:
+    test_soft_defaults: "222"
