@@ -23,7 +23,7 @@ def test_lab_keeps_a_booked_gpu_for_its_holder(box):
         until(lambda: "gpu0 could run it, but is booked for user1 until " in server.reason(other), "why names the booking")
         own = server.submit("user1", "--gpus", "1", memory="60G")
         assert server.gpus_of(own) == [0]
-        assert server.divvy("show", own)["limit_us"] < 2 * 3600 * 10**6  # instead of the default of a day
+        assert server.divvy("show", own)["limit_us"] == 7 * 86400 * 10**6  # it does not end with the booking
 
         shared = server.divvy("book", "--gpus", "1", "--card", "4090", *HOUR, "--for", "user3")
         assert (shared["user"], shared["account"]) == ("user3", "nlp-lab")
