@@ -34,7 +34,7 @@ struct attempt_task {
     struct job_exit exit;
     bool oom_killed;        /* the OOM killer has taken one of its processes */
     int64_t yield_until_us; /* it must give up its RAM, and is killed at this boot time; 0: no */
-    double yield_available_part; /* of the host's RAM, when it was told */
+    double yield_available_part; /* of the host's RAM, at the SIGTERM */
 };
 
 struct attempt {

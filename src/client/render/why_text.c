@@ -61,7 +61,7 @@ static void add_wait(struct text *t, const struct job_view *job)
     }
     add_time_since_submission(t, job, job->start_wall_us);
     text_add(t, " before it started.");
-    /* A hold after a requeue makes it eligible anew, after that start. */
+    /* A hold after a requeue makes it eligible again, after that start. */
     if (deferred_us < CLOCK_SECOND || job->eligible_wall_us > job->start_wall_us)
         return;
     text_add(t, " For the first ");

@@ -119,7 +119,7 @@ bool overtime_warning(const struct job *j, struct now now, struct reason *ret)
     return r.count;
 }
 
-/* Returns the run time from which the job may be stopped, given the one that it was told. */
+/* Returns the run time from which the job may be stopped, given the announced one. */
 static int64_t stop_time_us(const struct job *j, const struct overtime_need *need, int64_t told_us,
                             int64_t notice_us, struct now now)
 {

@@ -8,7 +8,7 @@
  *   it has passed that job's reservation (sched_overtime_passes).
  *
  * Each warning names a time, which is saved with the job, so a restart neither repeats nor delays
- * it; only idleness is measured anew. A batch job runs again, unless it was idle: it would only hold
+ * it; only idleness is measured again. A batch job runs again, unless it was idle: it would only hold
  * the GPU for another day. No job is then stopped to give it CPUs or RAM, so there is no cycle.
  */
 #ifndef DIVVY_DAEMON_QUEUE_OVERTIME_H

@@ -43,7 +43,7 @@ def main(seconds: str, seed: str, log_directory: str, *names: str) -> int:
             scenes = [scene for scene in (mix(configuration, round_seed, mix_seconds), *SCENES)
                       if configuration in scene.configurations and (scene.name in chosen or not chosen)]
             if problems := soak(configuration, scenes, logs):
-                print(*problems, f"The stories are in {logs}.", sep="\n")
+                print(*problems, f"The logs are in {logs}.", sep="\n")
                 return 1
         if time.monotonic() > end:
             return 0

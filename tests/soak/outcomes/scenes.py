@@ -1,4 +1,4 @@
-"""Short stories, each sure to reach one situation that the mix reaches only by chance.
+"""Short scenarios, each sure to reach one situation that the mix reaches only by chance.
 
 A scene asserts nothing. It leaves work running when it returns, and Lab.conclude lets that finish.
 """

@@ -25,7 +25,7 @@ struct nominal_view {
 bool nominal_view_differs(const struct sched *s);
 struct nominal_view nominal_view_begin(struct sched *s, const struct inventory *inv,
                                        struct now now);
-/* The same, but a job that was warned at short notice stays until the time that it was told. */
+/* The same, but a job that was warned at short notice stays until the announced time. */
 struct nominal_view nominal_view_begin_warned(struct sched *s, const struct inventory *inv,
                                               struct now now);
 void nominal_view_end(struct nominal_view *v);
