@@ -12,6 +12,8 @@
 #include "base/cleanup.h"
 
 #define REPLY_BYTES 32768 /* the most that the kernel sends at once */
+/* A server that never closes such connections must not fill the sample with them. */
+#define ABANDONED_MAX (OPEN_SAMPLE_MAX / 2)
 
 struct count {
     const char *path;
@@ -20,6 +22,7 @@ struct count {
     int clients;
     struct open_sample before, now;
     size_t remaining; /* of `before` */
+    size_t abandoned; /* in `now`: without a client */
 };
 
 /* `peers` has inodes, with 0 for a client that has closed its end. */
@@ -33,13 +36,30 @@ static int count_peers(const struct count *c, const char *peers, size_t bytes)
     return clients;
 }
 
-/* A connection whose client gave up remains, unless the server is alive enough to close it. */
-static void sample_connection(struct count *c, uint32_t inode, bool has_client)
+static bool was_sampled(const struct count *c, uint32_t inode)
 {
     for (size_t i = 0; i < c->before.count; i++)
-        c->remaining += c->before.inodes[i] == inode;
-    if (inode && has_client && c->now.count < OPEN_SAMPLE_MAX)
-        c->now.inodes[c->now.count++] = inode;
+        if (c->before.inodes[i] == inode)
+            return true;
+    return false;
+}
+
+/*
+ * A connection whose client has left remains, unless the server is alive enough to close it. It
+ * stays in the sample, because the server may close it only after this count.
+ */
+static void sample_connection(struct count *c, uint32_t inode, bool has_client)
+{
+    bool known = was_sampled(c, inode);
+    c->remaining += known;
+    if (!inode || c->now.count == OPEN_SAMPLE_MAX)
+        return;
+    if (!has_client) {
+        if (!known || c->abandoned == ABANDONED_MAX)
+            return;
+        c->abandoned++;
+    }
+    c->now.inodes[c->now.count++] = inode;
 }
 
 /* An accepted socket has its listener's name. */

@@ -2,6 +2,7 @@
 import concurrent.futures
 import json
 import os
+import pathlib
 import signal
 import socket
 import subprocess
@@ -104,6 +105,36 @@ def test_a_completed_request_restarts_the_time_of_the_open_ones(replica, tcp):
     assert replica.wait(lambda s: s["open"] == 3, "three are open")["open_since_us"] == since
     second.close()
     replica.wait(lambda s: s["open_since_us"] > since and s["open"] == 2, "the time restarts")
+    first.connection.close()
+    third.connection.close()
+
+
+def has_stopped(thread):
+    try:
+        return (thread / "stat").read_text().rpartition(")")[2].split()[0] == "T"
+    except (FileNotFoundError, ProcessLookupError):
+        return True
+
+
+def test_a_request_completes_if_the_server_closes_it_long_after_the_client(replica):
+    replica.start().loaded()
+    server = request(replica.socket).json()["pid"]
+    first = HeldRequest(replica.socket)
+    replica.drain(1)
+    replica.wait(lambda s: s["open"] == 1, "one is open")
+    second = connect(replica.socket)
+    second.request("GET", "/", headers={"Connection": "keep-alive"})
+    assert second.getresponse().read()
+    replica.wait(lambda s: s["open"] == 2, "two are open")
+    third = HeldRequest(replica.socket)  # forces a count after `second` was accepted
+    replica.wait(lambda s: s["open"] == 3, "three are open")
+    os.kill(server, signal.SIGSTOP)
+    threads = pathlib.Path(f"/proc/{server}/task")
+    until(lambda: all(has_stopped(thread) for thread in threads.iterdir()), "the server has stopped")
+    second.close()
+    since = replica.wait(lambda s: s["open"] == 2, "a count finds the client gone")["open_since_us"]
+    os.kill(server, signal.SIGCONT)
+    replica.wait(lambda s: s["open_since_us"] > since, "the time restarts")
     first.connection.close()
     third.connection.close()
 
