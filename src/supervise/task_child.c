@@ -27,6 +27,7 @@
 #include "core/sharing/oom_message.h"
 #include "host/servicedir/replica_secrets.h"
 #include "supervise/container/podman_apptainer.h"
+#include "supervise/container/python_path.h"
 #include "supervise/container/docker.h"
 #include "supervise/batch_script_source.h"
 #include "supervise/mps/private_shm.h"
@@ -467,6 +468,7 @@ static _Noreturn void run_runtime(struct child c)
         docker_add_linker_cache(c.spec, c.task, c.cache_argv, &c.runtime_argv);
     if (text_same(file_base_name(c.runtime_argv[0]), "podman"))
         podman_stay_in_job(c.runtime_argv[0], &c.env);
+    container_add_python_path(c.spec, c.env, &c.runtime_argv);
     pass_script(&c);
     if (c.script == CONTAINER_SCRIPT_FD)
         (void)fcntl(c.script, F_SETFD, 0);

@@ -1,9 +1,8 @@
 /*
  * pytorch_peaks.h - the GPU memory that a PyTorch job needs, from the peaks that it reports.
  *
- * Samples include PyTorch's cache, and miss short peaks. So each process of the job writes one
- * line, "%15d %15d\n": the most bytes that its tensors took, and the most that PyTorch reserved.
- * The report is untrusted: the job can write anything.
+ * Samples include PyTorch's cache, and miss short peaks. So each process of the job reports the most
+ * that its tensors took, and the most that PyTorch reserved. The job can report anything.
  */
 #ifndef DIVVY_CORE_EFFICIENCY_PYTORCH_PEAKS_H
 #define DIVVY_CORE_EFFICIENCY_PYTORCH_PEAKS_H
@@ -11,12 +10,16 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define PYTORCH_PEAKS_MAX_BYTES (64u << 10)
+#define PYTORCH_PEAKS_MAX 64 /* a report with this many processes may lack others */
+
+struct pytorch_peak {
+    uint64_t tensors_mib, reserved_mib;
+};
 
 /*
  * Returns the tensors with an allowance for fragmentation, plus the sampled memory that was not
- * PyTorch's. Returns `sampled_bytes` if that is 0, or if the report is empty, too long or malformed.
+ * PyTorch's. Returns `sampled_bytes` if that is 0, or if the report is empty, full or implausible.
  */
-uint64_t pytorch_peaks_need(const char *report, size_t len, uint64_t sampled_bytes);
+uint64_t pytorch_peaks_need(const struct pytorch_peak *peaks, size_t count, uint64_t sampled_bytes);
 
 #endif

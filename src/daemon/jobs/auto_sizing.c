@@ -68,10 +68,10 @@ void auto_sizing_update_requests(struct daemon *d)
 static struct job_exit exit_without_cache(const struct job *j)
 {
     struct job_exit x = j->attempt->exit;
-    auto_free char *report = mem_new(PYTORCH_PEAKS_MAX_BYTES + 1);
-    size_t len = pytorch_hook_read_peaks(j->daemon->paths.attach, j->id, j->attempt->number, report,
-                                         PYTORCH_PEAKS_MAX_BYTES + 1);
-    x.gpu_mem_peak_bytes = pytorch_peaks_need(report, len, x.gpu_mem_peak_bytes);
+    struct pytorch_peak peaks[PYTORCH_PEAKS_MAX];
+    size_t count =
+        pytorch_hook_read_peaks(j->daemon->paths.attach, j->id, j->attempt->number, peaks);
+    x.gpu_mem_peak_bytes = pytorch_peaks_need(peaks, count, x.gpu_mem_peak_bytes);
     return x;
 }
 

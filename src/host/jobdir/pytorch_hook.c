@@ -15,6 +15,7 @@
 #define SWITCH "DIVVY_PYTORCH_HOOK"
 #define SEARCH_PATH "PYTHONPATH"
 #define SUFFIX ".python"
+#define PEAKS_NAME "peaks-%zu"
 #define SOURCE_MAX_BYTES (1u << 20)
 
 static char *directory_of(const char *parent, uint64_t job_id, uint32_t attempt)
@@ -76,8 +77,7 @@ static bool is_allowed(const struct jobdir_spec *s)
 {
     if (is_off(getenv(SWITCH)) || is_off(environment_find(s->job.env, SWITCH)))
         return false;
-    /* In a container, the variable would replace the image's own. */
-    return !s->job.replica && !s->job.container.image;
+    return !s->job.replica;
 }
 
 /* Under the shim, as on a slice, an allocation fails at the limit, and PyTorch frees its cache. */
@@ -87,12 +87,31 @@ static bool needs_trimming(const struct jobdir_spec *s)
     return part && part->kind == ALLOCATION_SHARE && !part->shim;
 }
 
-static int add_file(int dir, const char *name, const char *text, uid_t owner, struct err *e)
+static int add_file(int dir, const char *name, const char *text, struct err *e)
 {
     auto_close int fd = openat(dir, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    if (fd < 0 || fchmod(fd, 0644) < 0 || fchown(fd, owner, (gid_t)-1) < 0)
+    if (fd < 0 || fchmod(fd, 0644) < 0)
         return err_sys(e, "cannot create %s", name);
     return file_write_all(fd, text, strlen(text), e);
+}
+
+static int add_fifo(int dir, const char *name, uid_t owner, struct err *e)
+{
+    static const struct timespec unclaimed[2];
+    if (mkfifoat(dir, name, S_IRUSR) < 0 || utimensat(dir, name, unclaimed, 0) < 0 ||
+        fchownat(dir, name, owner, (gid_t)-1, 0) < 0)
+        return err_sys(e, "cannot create %s", name);
+    return 0;
+}
+
+static int add_peaks(int dir, uid_t owner, struct err *e)
+{
+    int r = 0;
+    for (size_t i = 0; r == 0 && i < PYTORCH_PEAKS_MAX; i++) {
+        auto_free char *name = text_fmt(PEAKS_NAME, i);
+        r = add_fifo(dir, name, owner, e);
+    }
+    return r;
 }
 
 static int create_directory(const char *path, const struct jobdir_spec *s, struct err *e)
@@ -111,13 +130,13 @@ static int create_directory(const char *path, const struct jobdir_spec *s, struc
     auto_close int dir = open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
     if (dir < 0 || fchmod(dir, 0755) < 0) /* whatever the umask is */
         return err_sys(e, "cannot open %.150s", path);
-    r = add_file(dir, "sitecustomize.py", source, geteuid(), e);
+    r = add_file(dir, "sitecustomize.py", source, e);
     if (r == 0 && needs_trimming(s))
-        r = add_file(dir, "trim", "", s->uid, e);
+        r = add_fifo(dir, "trim", s->uid, e);
     if (r == 0 && s->job.request.auto_mem)
-        r = add_file(dir, "peaks", "", s->uid, e);
-    if (r == 0 && !own_search_path(s)[0])
-        r = add_file(dir, "path-was-empty", "", geteuid(), e);
+        r = add_peaks(dir, s->uid, e);
+    if (r == 0 && !own_search_path(s)[0] && !s->job.container.image)
+        r = add_file(dir, "path-was-empty", "", e);
     return r;
 }
 
@@ -138,15 +157,27 @@ int pytorch_hook_add(const char *parent, const char *jobs, struct jobdir_spec *s
     return 0;
 }
 
+/* The path is derived, because the environment is the user's, and Docker mounts as root. */
+char *pytorch_hook_directory(const struct jobdir_spec *s)
+{
+    auto_free char *parent = file_under(s->root ? s->root : "/", PATH_ATTACH_DIR);
+    auto_free char *path = directory_of(parent, s->job_id, s->attempt);
+    bool is_used = text_starts(own_search_path(s), path) && access(path, F_OK) == 0;
+    return is_used ? take_ptr(path) : NULL;
+}
+
 /* ---- the report ---- */
 
-/* The job may hold a lease on the file, so nothing here may block. */
-size_t pytorch_hook_read_peaks(const char *parent, uint64_t job_id, uint32_t attempt, char *buffer,
-                               size_t size)
+size_t pytorch_hook_read_peaks(const char *parent, uint64_t job_id, uint32_t attempt,
+                               struct pytorch_peak ret[PYTORCH_PEAKS_MAX])
 {
     auto_free char *directory = directory_of(parent, job_id, attempt);
-    auto_free char *path = file_under(directory, "/peaks");
-    auto_close int fd = open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
-    ssize_t len = fd < 0 ? 0 : pread(fd, buffer, size, 0);
-    return len > 0 ? (size_t)len : 0;
+    size_t count = 0;
+    for (size_t i = 0; i < PYTORCH_PEAKS_MAX; i++) {
+        auto_free char *path = text_fmt("%s/" PEAKS_NAME, directory, i);
+        struct stat st;
+        if (lstat(path, &st) == 0 && st.st_mtime)
+            ret[count++] = (struct pytorch_peak){ (uint64_t)st.st_atime, (uint64_t)st.st_mtime };
+    }
+    return count;
 }

@@ -3,20 +3,25 @@
  *
  * PyTorch keeps freed memory until an allocation fails, so on a GPU that it sees whole, its cache
  * outgrows any share. Under soft_defaults, a share without the shim gets the hook to trim that
- * cache, and a job with --gpu-mem auto gets it to report its peaks. Services and --container jobs
- * do not, and DIVVY_PYTORCH_HOOK=off in the environment of the job or of divvyd turns it off.
+ * cache, and a job with --gpu-mem auto gets it to report its peaks. Services do not, and
+ * DIVVY_PYTORCH_HOOK=off in the environment of the job or of divvyd turns it off.
  *
- * The directory RUN/jobs/ID.ATTEMPT.python comes first in the job's PYTHONPATH. It belongs to
- * divvyd's user, so the job can only write to `trim` and `peaks`:
+ * The directory RUN/jobs/ID.ATTEMPT.python comes first in the job's PYTHONPATH; for a container, see
+ * supervise/container/python_path.h. It belongs to divvyd's user:
  *
  *     sitecustomize.py  a copy of the hook, so an upgrade does not affect a running job
- *     trim              if the cache is to be trimmed; the first process to append tells the user
- *     peaks             with auto; see core/efficiency/pytorch_peaks.h
+ *     trim              if the cache is to be trimmed; the process that claims it tells the user
+ *     peaks-N           with auto; each process claims one. See core/efficiency/pytorch_peaks.h
  *     path-was-empty    if the job had no PYTHONPATH of its own
+ *
+ * A regular file of the user could fill /run. So `trim` and `peaks-N` are FIFOs of the user, which
+ * carry nothing but their times. A modification time of 0 means unclaimed. In `peaks-N`, it is the
+ * reserved memory, and the access time is that of the tensors, both in MiB.
  */
 #ifndef DIVVY_HOST_JOBDIR_PYTORCH_HOOK_H
 #define DIVVY_HOST_JOBDIR_PYTORCH_HOOK_H
 
+#include "core/efficiency/pytorch_peaks.h"
 #include "host/jobdir/jobdir.h"
 
 /* Removes the hook of the job that submitted this one from PYTHONPATH. */
@@ -28,9 +33,12 @@ void pytorch_hook_drop_inherited(char ***env);
  */
 int pytorch_hook_add(const char *parent, const char *jobs, struct jobdir_spec *s, struct err *e);
 
-/* Reads up to `size` bytes of `peaks`, which may hold anything. Returns 0 if it cannot be read. */
-size_t pytorch_hook_read_peaks(const char *parent, uint64_t job_id, uint32_t attempt, char *buffer,
-                               size_t size);
+/* The directory, if pytorch_hook_add has given this attempt one; otherwise NULL. */
+char *pytorch_hook_directory(const struct jobdir_spec *s);
+
+/* Returns the number of processes that have reported. */
+size_t pytorch_hook_read_peaks(const char *parent, uint64_t job_id, uint32_t attempt,
+                               struct pytorch_peak ret[PYTORCH_PEAKS_MAX]);
 
 /* Removes the directory, if there is one. */
 void pytorch_hook_remove(const char *parent, uint64_t job_id, uint32_t attempt);

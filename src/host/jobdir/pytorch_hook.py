@@ -16,7 +16,7 @@ SLACK = 1.25  # a cache that is this close to the tensors' peak would only be al
 PERIOD_SECONDS = 0.1
 EXIT_WAIT_SECONDS = 5
 CAPTURE_MODE_RELAXED = 2
-PEAKS_MAX_BYTES = 64 << 10
+PEAKS_FILES = 64
 NOTE = (b"divvy: PyTorch's cache outgrew this job's share of the GPU, so Divvy releases unused blocks. "
         b"To turn that off, submit with DIVVY_PYTORCH_HOOK=off.\n")
 
@@ -38,15 +38,23 @@ def has_file(name):
     return os.path.exists(os.path.join(HERE, name))
 
 
-def write(name, data, offset=None):
-    """Appends without an offset, and returns where the data begins. Programs close descriptors, so none is kept."""
-    fd = os.open(os.path.join(HERE, name), os.O_WRONLY | (os.O_APPEND if offset is None else 0))
+def claim(name, times):
+    """Sets the times of a FIFO that no process has claimed, and returns its path. Otherwise it fails."""
+    fcntl = sys.modules["fcntl"]
+    path = os.path.join(HERE, name)
+    fd = os.open(path, os.O_RDONLY | os.O_NONBLOCK)
     try:
-        os.lseek(fd, offset or 0, os.SEEK_SET)
-        count = os.write(fd, data)
-        return os.lseek(fd, 0, os.SEEK_CUR) - count
+        fcntl.flock(fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        if os.fstat(fd).st_mtime:
+            raise OSError("already claimed")
+        os.utime(path, times)
+        return path
     finally:
         os.close(fd)
+
+
+def mebibytes(sizes):
+    return -(-max(sizes.values()) >> 20)
 
 
 def error_output():
@@ -62,7 +70,7 @@ class Watcher:
         from time import sleep
         self.lock, self.start_thread, self.sleep = RLock(), start_new_thread, sleep
         self.stderr = quietly(error_output)
-        self.cuda = self.pid = self.offset = self.written = None
+        self.cuda = self.pid = self.peaks = self.written = None
         self.stopped = self.told = False
         self.tensors, self.reserved = {}, {}
 
@@ -94,6 +102,7 @@ class Watcher:
     def start(self):
         """Runs when the program initializes CUDA."""
         import atexit
+        __import__("fcntl")  # for claim, which must not import while it holds the lock
         if loaded("torch.accelerator", "Graph"):
             self.stop_at(loaded("torch.accelerator", "Graph"), "capture_begin")
         self.pid = os.getpid()
@@ -167,21 +176,22 @@ class Watcher:
         return cached
 
     def report(self):
-        """Each process rewrites one line of its own. A cache that cannot be trimmed counts as tensors."""
-        if not self.reserved or os.getpid() != self.pid:
+        """A cache that cannot be trimmed counts as tensors."""
+        if not any(self.reserved.values()) or os.getpid() != self.pid:
             return
-        needed = self.reserved if self.stopped else self.tensors
-        line = ("%15d %15d\n" % (max(needed.values()), max(self.reserved.values()))).encode()
-        if line == self.written or not has_file("peaks"):
+        times = mebibytes(self.reserved if self.stopped else self.tensors), mebibytes(self.reserved)
+        if times == self.written or not has_file("peaks-0"):
             return
-        if self.offset is not None or os.path.getsize(os.path.join(HERE, "peaks")) <= PEAKS_MAX_BYTES:
-            self.offset = write("peaks", line, self.offset)
-        self.written = line
+        if self.peaks:
+            os.utime(self.peaks, times)
+        for number in range(PEAKS_FILES):
+            self.peaks = self.peaks or quietly(claim, "peaks-%d" % number, times)
+        self.written = times
 
     def tell(self):
         """Only the job's first process does, and not into a file that has taken the place of standard error."""
         self.told = True
-        if error_output() == self.stderr and write("trim", b".") == 0:
+        if error_output() == self.stderr and claim("trim", (1, 1)):
             os.write(2, NOTE)
 
 

@@ -18,6 +18,7 @@
 #include "base/strv.h"
 #include "base/subprocess.h"
 #include "core/job/job_umask.h"
+#include "host/jobdir/pytorch_hook.h"
 #include "host/mps/monitor_protocol.h"
 #include "supervise/container/directory.h"
 #include "supervise/container/docker.h"
@@ -126,6 +127,9 @@ const char *container_strip_driver_root(const char *driver_root, const char *pat
 
 void container_mounts(const struct jobdir_spec *s, unsigned task, struct shim_mounts *ret)
 {
+    auto_free char *hook = s->job.container.image ? pytorch_hook_directory(s) : NULL;
+    if (hook)
+        shim_mounts_add(ret, hook, hook, true);
     if (s->shim.directory)
         shim_mounts_add_directory(ret, s->shim.directory, &s->shim.libraries);
     for (char **b = s->tasks[task].device_count ? s->binds : NULL; b && *b; b++) {

@@ -426,3 +426,23 @@ def test_podman_takes_a_slice_by_its_name(box, machine, podman):
     finally:
         spec.unlink(missing_ok=True)
     assert "nvidia1" in said and "nvidiactl" in said and "nvidia0" not in said and "void" in said
+
+
+@needs_root
+@pytest.mark.slow
+def test_the_pytorch_hook_comes_before_the_images_search_path(box, podman):
+    require("device nodes")
+    box.machine.up("rtx4090:1")
+    box.divvy.configure("gpus: {default: {pool: queue, mode: shared}}\nsoft_defaults: on\n")
+    user = User(box.divvy.start(), podman)
+    podman.run("import", "--change=ENV PYTHONPATH=/opt/a b", podman.home / "image.tar", "localhost/with-path")
+    show = ["--", "sh", "-c", 'ls "${PYTHONPATH%%:*}/sitecustomize.py" >/dev/null && touch "${PYTHONPATH%%:*}/trim"; '
+            'echo "$? ${PYTHONPATH#*.python}"']
+
+    def seen(image, *options):
+        return user.divvy.run("run", "--gpu-mem", "7G", "--container", image, *options, *show, **user.how).stdout
+
+    assert seen(IMAGE) == "0 \n"
+    assert seen("localhost/with-path") == "0 :/opt/a b\n"
+    assert seen("localhost/with-path", "--env", "PYTHONPATH=/own") == "0 :/own\n"
+    assert seen("localhost/with-path", "--env", "DIVVY_PYTORCH_HOOK=off") == "1 /opt/a b\n"

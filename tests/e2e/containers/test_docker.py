@@ -156,6 +156,19 @@ def test_the_shim_limits_its_share(docker, box, home):
     check_container_limit(User(divvy, home), box.machine)
 
 
+@pytest.mark.slow
+def test_the_pytorch_hook_comes_before_the_images_search_path(docker, box, home):
+    require("device nodes", "cgroup v2")
+    box.machine.up("rtx4090:1")
+    box.divvy.configure("gpus: {default: {pool: queue, mode: shared}}\nsoft_defaults: on\n"
+                        f"docker: on\ndocker_socket: {docker.socket}\n")
+    user = User(box.divvy.start(), home)
+    docker.run("import", "--change=ENV PYTHONPATH=/opt/a", docker.folder / "image.tar", "with-path")
+    done = user.divvy.run("run", "--gpu-mem", "7G", "--container", "with-path", "--container-runtime", "docker", "--", "sh",
+                          "-c", 'touch "${PYTHONPATH%%:*}/trim" && echo "${PYTHONPATH#*.python}"', **user.how)
+    assert done.stdout == ":/opt/a\n"
+
+
 def test_it_runs_the_replica_of_a_service(docker, user):
     require("device nodes", "cgroup v2")
     allow_services(user.divvy, USER.pw_name)

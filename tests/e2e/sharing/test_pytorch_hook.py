@@ -80,10 +80,10 @@ def test_auto_sizes_by_the_tensors_also_after_a_restart(box, words, advice):
 
 @pytest.mark.slow
 @pytest.mark.unsanitized
-@pytest.mark.parametrize("damage", ["open(p, 'w').write('9' * 32)", "os.truncate(p, 1 << 24)"])
+@pytest.mark.parametrize("damage", ["os.utime(p, (1, 1 << 30))", "os.utime(p, (-1, -1))"])
 def test_auto_uses_its_samples_if_the_report_is_damaged(box, damage):
     divvy = serve(box)
-    code = f"torch.cuda.CUDAGraph().capture_begin(); p = os.environ['PYTHONPATH'] + '/peaks'; {damage}"
+    code = f"torch.cuda.CUDAGraph().capture_begin(); p = os.environ['PYTHONPATH'] + '/peaks-9'; {damage}"
     train(box, "auto", "4000", "4200", code, options=["--array", "1-2"])
     complete(box, 1)
     assert divvy.wait_state(2, "running")["addresses"] == ["gpu0/shared.11gb"]
@@ -121,12 +121,16 @@ def test_a_script_that_extends_an_empty_search_path_still_imports_from_its_direc
 
 @pytest.mark.slow
 @pytest.mark.unsanitized
-def test_another_user_can_write_only_the_reports(box):
+def test_another_user_reports_but_cannot_store_data_in_the_run_directory(box):
     require("other users")
     divvy = serve(box)
-    code = ("import json, os, torch; d = os.environ['PYTHONPATH']; assert torch.cuda.queued\n"
-            "print(json.dumps([name for name in ['.', *os.listdir(d)] if os.access(f'{d}/{name}', os.W_OK)]))")
+    code = ("import json, os, pathlib, torch; torch.cuda.init()\n"
+            "torch.cuda.step(4000), torch.cuda.step(4200), torch.cuda.wait_for_checks()\n"
+            "hook = pathlib.Path(os.environ['PYTHONPATH'])\n"
+            "own = [path for path in [hook, *hook.iterdir()] if path.stat().st_uid == os.getuid() or os.access(path, os.W_OK)]\n"
+            "assert all(path.is_fifo() for path in own)\n"
+            "print(json.dumps([path.name for path in own if path.stat().st_mtime]))")
     for path in box.folder / "torch", *box.folder.glob("torch/*"):
         path.chmod(0o755)
-    for size, writable in ("7G", ["trim"]), ("auto", ["peaks"]):
-        assert json.loads(divvy.run("run", "--gpu-mem", size, "--", PYTHON, "-c", code, user=ANNA).stdout) == writable
+    for size, claimed in ("7G", ["trim"]), ("auto", ["peaks-0"]):
+        assert json.loads(divvy.run("run", "--gpu-mem", size, "--", PYTHON, "-c", code, user=ANNA).stdout) == claimed

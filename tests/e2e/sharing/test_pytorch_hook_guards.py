@@ -1,4 +1,5 @@
 """The hook in a Python process with a mock of PyTorch, and without divvyd. The share is 7 GiB."""
+import os
 import shutil
 import sys
 import textwrap
@@ -8,7 +9,6 @@ import pytest
 import harness
 import mock_torch
 
-MIB = 1 << 20
 START = """import _thread, os, sys, time
 import torch
 from torch.cuda import calls, step, wait, wait_for_checks
@@ -27,8 +27,9 @@ def python(box):
     hook = box.folder / "hook"
     hook.mkdir()
     shutil.copy(harness.PROGRAMS / "pytorch_hook.py", hook / "sitecustomize.py")
-    (hook / "trim").touch()
-    (hook / "peaks").touch()
+    for name in "trim", "peaks-0", "peaks-1":
+        os.mkfifo(hook / name, 0o400)
+        os.utime(hook / name, (0, 0))
     mock_torch.install(box.folder)
     box.machine.up("rtx4090:1")
     driver = harness.run("sh", "-c", 'eval "$("$0" env)"; echo "$LD_LIBRARY_PATH"', harness.PROGRAMS / "divvy-sim",
@@ -43,7 +44,8 @@ def python(box):
 
 
 def peaks(box):
-    return [[int(word) // MIB for word in line.split()] for line in (box.folder / "hook/peaks").read_text().splitlines()]
+    reports = [path.stat() for path in sorted(box.folder.glob("hook/peaks-*"))]
+    return [[report.st_atime, report.st_mtime] for report in reports if report.st_mtime]
 
 
 def test_it_trims_on_the_gpu_that_has_the_cache_and_tells_the_job_once(box, python):
@@ -119,7 +121,7 @@ def test_its_thread_uses_the_relaxed_capture_mode(python):
 @pytest.mark.parametrize("fault", [
     "torch.cuda.memory_stats_as_nested_dict = lambda number: {}", "torch.cuda.empty_cache = None",
     "del os.register_at_fork", "os.environ['DIVVY_GPU_MEM_BYTES'] = 'many'", "sys.modules['ctypes'] = None",
-    "os.remove('hook/peaks'), os.symlink('/dev/full', 'hook/peaks')", "import shutil; shutil.rmtree('hook')"])
+    "os.utime = None", "import shutil; shutil.rmtree('hook')"])
 def test_its_failures_do_not_reach_the_program(python, fault):
     done = python(f"{fault}; torch.cuda.init(); step(4000), step(4100), time.sleep(0.3)\n"
                   "torch.cuda.CUDAGraph().capture_begin()")

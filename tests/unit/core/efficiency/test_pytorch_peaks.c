@@ -3,26 +3,18 @@
 #include <stddef.h>
 
 #include <cmocka.h>
-#include <inttypes.h>
 
-#include "base/cleanup.h"
-#include "base/text.h"
 #include "core/efficiency/pytorch_peaks.h"
 
 #define MIB (UINT64_C(1) << 20)
 
-static void add_process(struct text *t, uint64_t tensors_mib, uint64_t reserved_mib)
-{
-    text_addf(t, "%15" PRIu64 " %15" PRIu64 "\n", tensors_mib * MIB, reserved_mib * MIB);
-}
-
 static uint64_t need_mib(size_t processes, uint64_t tensors_mib, uint64_t reserved_mib,
                          uint64_t sampled_mib)
 {
-    AUTO(text) struct text t = TEXT_INIT;
-    for (size_t i = 0; i < processes; i++)
-        add_process(&t, tensors_mib, reserved_mib);
-    return pytorch_peaks_need(t.buf, t.len, sampled_mib * MIB) / MIB;
+    struct pytorch_peak peaks[PYTORCH_PEAKS_MAX];
+    for (size_t i = 0; i < PYTORCH_PEAKS_MAX; i++)
+        peaks[i] = (struct pytorch_peak){ tensors_mib, reserved_mib };
+    return pytorch_peaks_need(peaks, processes, sampled_mib * MIB) / MIB;
 }
 
 static void the_cache_does_not_count_but_other_memory_does(void **state)
@@ -52,16 +44,8 @@ static void a_bad_report_is_ignored(void **state)
     (void)state;
     assert_int_equal(need_mib(0, 0, 0, 9000), 9000);
     assert_int_equal(need_mib(1, 1, 900000000, 9000), 9000);
-    assert_int_equal(need_mib(PYTORCH_PEAKS_MAX_BYTES / 32 + 1, 20000, 20000, 9000), 9000);
-    AUTO(text) struct text t = TEXT_INIT;
-    add_process(&t, 1000, 8000);
-    for (size_t i = 0; i < t.len; i++) {
-        char original = t.buf[i];
-        assert_int_equal(pytorch_peaks_need(t.buf, i, 9000 * MIB), 9000 * MIB);
-        t.buf[i] = '-';
-        assert_int_equal(pytorch_peaks_need(t.buf, t.len, 9000 * MIB), 9000 * MIB);
-        t.buf[i] = original;
-    }
+    assert_int_equal(need_mib(1, UINT64_MAX, 1, 9000), 9000);
+    assert_int_equal(need_mib(PYTORCH_PEAKS_MAX, 20000, 20000, 9000), 9000);
 }
 
 int main(void)
