@@ -127,6 +127,11 @@ subcommands = static_library('subcommands',
   'service/proxy.c',
   'service/service.c',
   'service/service_call.c',
+  'sweep/follow.c',
+  'sweep/results_export.c',
+  'sweep/results_table.c',
+  'sweep/sweep.c',
+  'sweep/task_result.c',
   'verify/doctor_bundle.c',
   'verify/verify.c',
   'verify/verify_all.c',
@@ -155,5 +160,6 @@ subcommands_dep = declare_dependency(link_with: subcommands,
 
 # For the static program. It links neither the driver nor libyaml, so a use of either fails the build.
 subcommands_static_dep = declare_dependency(
-  link_with: [subcommands, submit, command, render, slurm_client, slurm_options, config, plan],
+  link_with: [subcommands, submit, command, render, slurm_client, slurm_options, config, plan,
+    program_output, sharing],
   dependencies: rpc_dep)

@@ -122,3 +122,18 @@ char *log_find_error(const char *log, size_t len, log_known_fn *known)
     }
     return best;
 }
+
+char *log_last_line(const char *log, size_t len)
+{
+    for (size_t end = len; end > 0;) {
+        AUTO(text) struct text line = TEXT_INIT;
+        size_t start = end;
+        while (start > 0 && !strchr("\r\n", log[start - 1])) /* or a NUL */
+            start--;
+        (void)read_line(log, start, end, &line); /* the next line is known */
+        if (line.len && !text_starts(line.buf, "divvy: ") && !text_starts(line.buf, "wandb:"))
+            return text_take(&line);
+        end = start ? start - 1 : 0;
+    }
+    return NULL;
+}

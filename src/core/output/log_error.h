@@ -17,4 +17,7 @@ typedef bool log_known_fn(const char *line);
 /* `log` may hold any bytes. Returns the line without colors, or NULL if all are blank. Caller frees. */
 char *log_find_error(const char *log, size_t len, log_known_fn *known);
 
+/* The same for the last line that the program wrote. Of a progress bar, that is its latest state. */
+char *log_last_line(const char *log, size_t len);
+
 #endif

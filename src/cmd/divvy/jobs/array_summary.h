@@ -1,5 +1,5 @@
 /*
- * array_summary.h - the states of all jobs of an array or a batch file, for `divvy show`.
+ * array_summary.h - the tasks of an array or a batch file by state, for `divvy show` in a pipe.
  *
  *     #32_[0-9] sweep  2 failed, 8 completed
  *     failed     3,5
@@ -9,22 +9,17 @@
 #ifndef DIVVY_CMD_DIVVY_JOBS_ARRAY_SUMMARY_H
 #define DIVVY_CMD_DIVVY_JOBS_ARRAY_SUMMARY_H
 
-#include "client/command/subcommand.h"
+#include "cmd/divvy/sweep/sweep.h"
 
 /*
- * Appends the summary of the array that starts with `first`.
- * *ret_task is the job ID of the first task that ended without completing, else of the first
- * unfinished task, else of `first`.
+ * Appends the summary, in which a batch file has job IDs for indices. With `names_failures`, it also
+ * has the values or arguments of the first unsuccessful tasks.
  */
-int array_summary(struct client *c, const struct job_view *first, const struct screen *screen,
-                  struct text *out, uint64_t *ret_task, struct err *e);
+void array_summary(struct client *c, const struct sweep *s, bool names_failures,
+                   const struct screen *screen, struct text *out);
 
-/* Appends the summary of the batch file that `member` belongs to, with job IDs for indices. */
-int batch_summary(struct client *c, const struct job_view *member, const struct screen *screen,
-                  struct text *out, struct err *e);
-
-/* Adds "sweep_id" and "jobs", the job IDs by state, for the sweep that `member` belongs to. */
-int sweep_summary_json(struct client *c, const struct job_view *member, json_t *out, struct err *e);
+/* The job ID of the first unsuccessful task, else of the first unfinished one, else of the first. */
+uint64_t array_relevant_task(const struct sweep *s);
 
 /*
  * Appends the indices of the tasks that ended without completing, as in "3,5"; nothing if there are

@@ -1,7 +1,7 @@
 /* `divvy logs`: prints or follows the output file of a job. */
 #include <errno.h>
 #include <inttypes.h>
-#include <string.h>
+#include <stdio.h>
 #include <sys/stat.h>
 
 #include "base/file.h"
@@ -13,6 +13,7 @@
 #include "client/rpc/interactive_client.h"
 #include "client/rpc/outage.h"
 #include "cmd/divvy/jobs/last_lines.h"
+#include "cmd/divvy/sweep/follow.h"
 
 #define POLL_US (200 * 1000)  /* maximum delay of new output with -f */
 #define QUIET_US CLOCK_SECOND /* shorter waits are not reported */
@@ -21,7 +22,7 @@
 
 struct logs_call {
     struct job_ids jobs;
-    bool number_alone; /* "41", not "41_7" */
+    bool latest; /* no ID was given */
     bool follow;
     uint64_t lines; /* UINT64_MAX: all */
     uint64_t task;
@@ -37,7 +38,8 @@ static const char doc[] =
 static void parse_options(struct session *s, int argc, char **argv, struct logs_call *c)
 {
     const struct option_row rows[] = {
-        { "follow", 'f', NULL, "keep printing until the job has ended", OPTION_FLAG(&c->follow) },
+        { "follow", 'f', NULL, "keep printing until the job or sweep has ended",
+          OPTION_FLAG(&c->follow) },
         { "lines", 'n', "N", "only the last N lines", OPTION_NUMBER(&c->lines, 0, UINT32_MAX) },
         { "task", 'T', "N", "the output of task N, if each task has its own file (%t)",
           OPTION_NUMBER(&c->task, 0, REQUEST_TASKS_MAX - 1) },
@@ -49,10 +51,9 @@ static void parse_options(struct session *s, int argc, char **argv, struct logs_
         subcommand_reject_args("which job? divvy logs 41");
     if (args.count > 1)
         subcommand_reject_args("logs takes only one job ID");
-    if (args.count) {
+    if (args.count)
         job_ids_parse_arg(&c->jobs, args.values[0]);
-        c->number_alone = !strchr(args.values[0], '_');
-    }
+    c->latest = !args.count;
 }
 
 /* Copies new data to stdout. Returns 1 if there was any. */
@@ -189,25 +190,20 @@ static int open_output(const struct session *s, const struct job_view *v, uint32
     return fd >= 0 ? fd : job_output_open(v, task, false, NULL, e);
 }
 
-static int show(const struct session *s, struct client *c, const struct logs_call *call,
-                struct err *e)
+static int print_job(const struct session *s, struct client *c, const struct logs_call *call,
+                     const struct job_view *v, uint64_t id, struct err *e)
 {
-    struct job_view v = { .id = 0 };
-    uint64_t id = call->jobs.items[0].id;
     uint32_t task = (uint32_t)call->task;
-    int r = client_job(c, id, &v, e);
-    if (r < 0)
-        return r;
-    if (v.id == v.array_id && call->number_alone)
-        report_array(&v);
-    auto_close int fd = open_output(s, &v, task, e);
-    bool may_appear = output_may_appear(fd, &v);
-    job_view_done(&v);
-    if (may_appear && call->follow)
+    int r = 0;
+    auto_close int fd = open_output(s, v, task, e);
+    if (output_may_appear(fd, v) && call->follow)
         fd = wait_for_file(c, id, task, e);
     if (fd < 0)
         return fd;
-    r = call->lines == UINT64_MAX ? 0 : seek_last_lines(fd, call->lines, e);
+    if (call->lines != UINT64_MAX)
+        r = seek_last_lines(fd, call->lines, e);
+    if (r == 0 && call->lines != UINT64_MAX)
+        r = print_visible_lines(fd, e);
     if (r == 0)
         r = call->follow ? follow(c, id, fd, e) : copy_new(fd, e);
     if (r >= 0)
@@ -215,20 +211,88 @@ static int show(const struct session *s, struct client *c, const struct logs_cal
     return r < 0 ? r : 0;
 }
 
+/* Removes the tasks that the argument, such as 41_[3-9], does not name. Both are in ID order. */
+static void keep_named(struct sweep *sweep, const struct job_ids *named)
+{
+    size_t kept = 0, at = 0;
+    for (size_t i = 0; i < sweep->count; i++) {
+        while (at < named->count && named->items[at].id < sweep->tasks[i].id)
+            at++;
+        if (at < named->count && named->items[at].id == sweep->tasks[i].id)
+            sweep->tasks[kept++] = sweep->tasks[i];
+    }
+    sweep->count = kept;
+}
+
+static int follow_sweep(struct client *c, const struct logs_call *call, const struct job_view *v,
+                        struct err *e)
+{
+    AUTO(sweep) struct sweep sweep = { .tasks = NULL };
+    AUTO(text) struct text headline = TEXT_INIT;
+    int r = sweep_read(c, v, call->latest ? SWEEP_OF_BATCH : SWEEP_OF_ARRAY, &sweep, e);
+    if (r < 0)
+        return r;
+    if (call->jobs.count > 1)
+        keep_named(&sweep, &call->jobs);
+    if (sweep_state(&sweep) == JOB_PENDING && v->state == JOB_PENDING)
+        report(job_format_pending, v);
+    r = sweep_follow(c, &sweep, call->lines, e);
+    sweep_add_headline(&headline, &sweep);
+    if (r == 0 && call->jobs.count == 1)
+        subcommand_note("%s", headline.buf);
+    return r;
+}
+
+/* A script that follows an array's ID gets the plain output of its first task. */
+static bool follows_sweep(const struct session *s, const struct logs_call *call,
+                          const struct job_view *v)
+{
+    if (!call->follow || call->task)
+        return false;
+    if (call->jobs.count > 1)
+        return true;
+    if (!s->screen.tty)
+        return false;
+    return sweep_names_array(&call->jobs.items[0], v) || (call->latest && v->batch_id);
+}
+
+static int show(const struct session *s, struct client *c, const struct logs_call *call)
+{
+    int status = STATUS_OK;
+    for (size_t i = 0; i < call->jobs.count; i++) {
+        AUTO(job_view) struct job_view v = { .id = 0 };
+        struct err e = ERR_INIT;
+        const struct job_id_arg *id = &call->jobs.items[i];
+        if (client_job(c, id->id, &v, &e) < 0)
+            return subcommand_fail(s, &e);
+        if (follows_sweep(s, call, &v))
+            return follow_sweep(c, call, &v, &e) < 0 && e.code != -EPIPE ? subcommand_fail(s, &e)
+                                                                         : STATUS_OK;
+        if (v.id == v.array_id && !id->by_index)
+            report_array(&v);
+        if (call->jobs.count > 1) /* a closed pipe is noticed below */
+            (void)dprintf(STDOUT_FILENO, "%s==> #%s <==\n", i ? "\n" : "",
+                          job_label(&v.facts).text);
+        if (print_job(s, c, call, &v, id->id, &e) == 0)
+            continue;
+        if (e.code == -EPIPE)
+            break;
+        status = subcommand_fail(s, &e);
+    }
+    return status;
+}
+
 int subcommand_logs(struct session *s, int argc, char **argv)
 {
-    struct logs_call call = { .jobs = { .optional = s->screen.tty },
-                              .number_alone = true,
-                              .lines = UINT64_MAX };
-    struct err e = ERR_INIT;
+    struct logs_call call = { .jobs = { .optional = s->screen.tty }, .lines = UINT64_MAX };
     int status = STATUS_OK;
     parse_options(s, argc, argv, &call);
     AUTO_PTR(client_close) struct client *c = subcommand_connect(s, &status);
     if (c)
         status = call.jobs.count ? job_ids_resolve(s, c, false, &call.jobs)
                                  : own_jobs_add_latest(s, c, false, &call.jobs);
-    if (c && status == STATUS_OK && show(s, c, &call, &e) < 0 && e.code != -EPIPE)
-        status = subcommand_fail(s, &e);
+    if (c && status == STATUS_OK)
+        status = show(s, c, &call);
     job_ids_done(&call.jobs);
     return status;
 }

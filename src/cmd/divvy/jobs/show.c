@@ -1,14 +1,25 @@
-/* `divvy show`: prints the details of jobs. */
+/* `divvy show`: prints the details of jobs, and the results of sweeps. */
 #include <inttypes.h>
 
-#include "cmd/divvy/jobs/array_summary.h"
-#include "client/command/job_ids.h"
+#include "client/command/option_rows.h"
+#include "client/command/own_jobs.h"
 #include "client/render/load_view.h"
 #include "client/render/queue_view.h"
+#include "cmd/divvy/jobs/array_summary.h"
+#include "cmd/divvy/sweep/results_export.h"
+#include "cmd/divvy/sweep/results_table.h"
+
+struct show_call {
+    struct job_ids jobs;
+    bool sweep, csv;
+    bool latest; /* no ID was given */
+    struct text out;
+    struct task_results rows; /* for --csv */
+};
 
 static const char doc[] =
-    "Shows the details of one or more jobs.\vOn a terminal, the default is your latest job. "
-    "The command, directory, output "
+    "Shows the details of jobs, or the results of a sweep.\vOn a terminal, the default is your "
+    "latest submission. The command, directory, output "
     "and script are shown only to the job's owner and to operators. A terminal also "
     "shows the job's GPU utilization and memory use over time.";
 
@@ -25,51 +36,128 @@ static void draw(const struct session *s, struct client *c, const struct job_vie
         load_view_draw(history, clock_now().wall_us, &s->screen, t);
 }
 
-/* The states of all tasks, then the details of the most relevant one. */
-static int show_array(const struct session *s, struct client *c, const struct job_view *member,
-                      struct text *t)
+/* The states of all tasks and, for an array, the details of the most relevant one. */
+static int summarize(const struct session *s, struct client *c, const struct sweep *sweep,
+                     bool has_params, struct text *t, struct err *e)
 {
-    struct err e = ERR_INIT;
-    struct job_view task = { .id = 0 };
-    uint64_t id = 0;
-    struct job_view first = *member; /* the tasks share what the summary needs */
-    first.id = member->array_id;
-    if (array_summary(c, &first, &s->screen, t, &id, &e) < 0 || client_job(c, id, &task, &e) < 0)
-        return subcommand_fail(s, &e);
+    AUTO(job_view) struct job_view task = { .id = 0 };
+    array_summary(c, sweep, sweep->of_batch || has_params, &s->screen, t);
+    if (sweep->of_batch)
+        return 0;
+    int r = client_job(c, array_relevant_task(sweep), &task, e);
+    if (r < 0)
+        return r;
     text_add(t, "\n");
     draw(s, c, &task, t);
-    job_view_done(&task);
+    return 0;
+}
+
+static int print_results_json(const struct session *s, struct client *c, const struct sweep *sweep)
+{
+    AUTO(task_results) struct task_results results = { .items = NULL };
+    struct err e = ERR_INIT;
+    if (task_results_read(c, sweep, NULL, &results, &e) < 0)
+        return subcommand_fail(s, &e);
+    auto_json json_t *j = results_to_json(sweep, &results);
+    return subcommand_print_json(j);
+}
+
+static int show_sweep(const struct session *s, struct client *c, struct show_call *call,
+                      const struct job_view *member, enum sweep_scope scope)
+{
+    AUTO(sweep) struct sweep sweep = { .tasks = NULL };
+    struct err e = ERR_INIT;
+    int r = sweep_read(c, member, scope, &sweep, &e);
+    if (r < 0)
+        return subcommand_fail(s, &e);
+    if (s->json)
+        return print_results_json(s, c, &sweep);
+    if (call->csv)
+        r = task_results_read(c, &sweep, NULL, &call->rows, &e);
+    else if (s->screen.tty)
+        r = results_table_draw(c, &sweep, &s->screen, &call->out, &e);
+    else
+        r = summarize(s, c, &sweep, json_object_get(member->json, "params"), &call->out, &e);
+    return r < 0 ? subcommand_fail(s, &e) : STATUS_OK;
+}
+
+static int print_job_json(struct client *c, const struct job_id_arg *id, const struct job_view *v)
+{
+    if (sweep_is_named(id, v))
+        sweep_annotate(c, v, SWEEP_OF_ARRAY, v->json);
+    return subcommand_print_json(v->json);
+}
+
+static int show(const struct session *s, struct client *c, struct show_call *call,
+                const struct job_id_arg *id)
+{
+    AUTO(job_view) struct job_view v = { .id = 0 };
+    struct err e = ERR_INIT;
+    if (client_job(c, id->id, &v, &e) < 0)
+        return subcommand_fail(s, &e);
+    if (call->out.len)
+        text_add(&call->out, "\n");
+    if (s->json && !call->sweep)
+        return print_job_json(c, id, &v);
+    bool whole = call->sweep || call->latest;
+    if (call->csv)
+        whole |= v.batch_id == v.id && !id->by_index;
+    bool in_sweep = v.array || v.batch_id;
+    if (s->json || (whole && in_sweep))
+        return show_sweep(s, c, call, &v, SWEEP_OF_BATCH);
+    if (sweep_names_array(id, &v))
+        return show_sweep(s, c, call, &v, SWEEP_OF_ARRAY);
+    if (call->csv)
+        task_results_add(&call->rows, &v);
+    else
+        draw(s, c, &v, &call->out);
     return STATUS_OK;
 }
 
-static int show(const struct session *s, struct client *c, const struct job_id_arg *id,
-                struct text *t)
+static void parse_options(struct session *s, int argc, char **argv, struct show_call *call)
 {
-    struct err e = ERR_INIT;
-    struct job_view v = { .id = 0 };
-    auto_json json_t *sweep = json_object();
-    if (id->sweep && s->cluster)
+    const struct option_row rows[] = {
+        { "sweep", 0, NULL, JOB_IDS_SWEEP_HELP, OPTION_FLAG(&call->sweep) },
+        { "csv", 0, NULL, "print each task's values and result as CSV", OPTION_FLAG(&call->csv) },
+        { 0 },
+    };
+    struct option_syntax syntax = { rows, .max_args = OPTION_ANY_ARGS, .args = "[ID...]",
+                                    .doc = doc };
+    for (char **id = option_rows_parse(s, &syntax, argc, argv).values; *id; id++)
+        job_ids_parse_arg(&call->jobs, *id);
+    call->latest = !call->jobs.count;
+    if (call->latest && !s->screen.tty)
+        subcommand_reject_args("which job? divvy show 41");
+    if (call->csv && s->json)
+        subcommand_reject_args("use either --csv or --json");
+}
+
+static int show_all(const struct session *s, struct client *c, struct show_call *call)
+{
+    if (call->sweep && s->cluster)
         return subcommand_usage_error(s, "--sweep has no equivalent on a Slurm cluster");
-    if (client_job(c, id->id, &v, &e) < 0)
-        return subcommand_fail(s, &e);
-    int status = STATUS_OK;
-    if (t->len)
-        text_add(t, "\n");
-    if (s->json && id->sweep && sweep_summary_json(c, &v, sweep, &e) < 0)
-        status = subcommand_fail(s, &e);
-    else if (s->json)
-        status = subcommand_print_json(id->sweep ? sweep : v.json);
-    else if (id->sweep && v.batch_id)
-        status = batch_summary(c, &v, &s->screen, t, &e) < 0 ? subcommand_fail(s, &e) : STATUS_OK;
-    else if (v.array && (id->sweep || (v.array_id == v.id && !id->by_index)))
-        status = show_array(s, c, &v, t);
-    else
-        draw(s, c, &v, t);
-    job_view_done(&v);
-    return status;
+    int status = call->latest ? own_jobs_add_latest(s, c, false, &call->jobs)
+                              : job_ids_resolve(s, c, false, &call->jobs);
+    for (size_t i = 0; i < call->jobs.count; i++) {
+        int one = show(s, c, call, &call->jobs.items[i]);
+        status = status == STATUS_OK ? one : status;
+    }
+    if (call->rows.count)
+        results_add_csv(&call->out, &call->rows);
+    int printed = call->out.len ? subcommand_print(&call->out) : STATUS_OK;
+    return status == STATUS_OK ? printed : status;
 }
 
 int subcommand_show(struct session *s, int argc, char **argv)
 {
-    return job_ids_for_each(s, argc, argv, "show", doc, false, show);
+    struct show_call call = { .out = TEXT_INIT };
+    int status = STATUS_OK;
+    parse_options(s, argc, argv, &call);
+    AUTO_PTR(client_close) struct client *c = subcommand_connect(s, &status);
+    if (c)
+        status = show_all(s, c, &call);
+    job_ids_done(&call.jobs);
+    text_done(&call.out);
+    task_results_done(&call.rows);
+    return status;
 }

@@ -6,6 +6,7 @@
 #include "cmd/divvy/jobs/array_summary.h"
 #include "cmd/divvy/jobs/submit_list.h"
 #include "cmd/divvy/jobs/submit_when.h"
+#include "cmd/divvy/jobs/wait.h"
 #include "client/command/short_help.h"
 #include "client/submit/change_options.h"
 #include "client/command/job_ids.h"
@@ -200,11 +201,9 @@ static int wait_for_end(const struct session *s, struct client *c, uint64_t id, 
     int status = job_ids_expand_sweeps(s, c, SWEEP_ALL, &jobs);
     if (status == STATUS_OK)
         status = job_ids_resolve(s, c, true, &jobs);
-    for (size_t i = 0; i < jobs.count; i++) {
-        int one = wait_for_one(s, c, jobs.items[i].id);
-        status = status == STATUS_OK ? one : status;
-    }
-    return status;
+    int waited =
+        jobs.count == 1 ? wait_for_one(s, c, jobs.items[0].id) : wait_for_jobs(s, c, &jobs);
+    return status == STATUS_OK ? waited : status;
 }
 
 static int submit_batch(const struct session *s, struct submit_call *call)

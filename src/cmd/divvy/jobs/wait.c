@@ -1,19 +1,27 @@
 /* `divvy wait`: waits for jobs and exits with their status. */
+#include "cmd/divvy/jobs/wait.h"
+
 #include <inttypes.h>
 
-#include "client/command/job_ids.h"
 #include "client/command/option_rows.h"
 #include "client/command/own_jobs.h"
 #include "client/rpc/outage.h"
 #include "client/rpc/single_request.h"
 #include "client/submit/submission.h"
+#include "cmd/divvy/sweep/task_result.h"
+#include "core/job/job_array.h"
 
 #define POLL_MAX_US (15 * CLOCK_SECOND) /* how soon a job that cannot start is reported */
+#define FAILURES_NAMED 10 /* after that many, only the first job with each new error is named */
+#define ERRORS_QUOTED 10
 
 struct wait_call {
-    struct job_ids jobs;
-    int64_t timeout_us;
-    bool mine;
+    const struct job_ids *jobs;
+    bool json, sweep;
+    int64_t end_us;       /* a boot time; INT64_MAX: none */
+    struct text reported; /* the last cause of a failed start */
+    json_t *errors;       /* the keys of the errors that were reported */
+    size_t unsuccessful, unfinished, unnamed;
 };
 
 static const char doc[] = "Waits for jobs to end, and exits with the first nonzero status in "
@@ -67,62 +75,125 @@ static int watch(struct client *c, uint64_t id, int64_t end_us, struct text *rep
     }
 }
 
-static int wait_one(const struct session *s, struct client *c, uint64_t id, int64_t end_us,
-                    struct text *reported)
+/* A typo fails every task of a sweep in the same way, so each error is quoted once. */
+static void report_failure(struct wait_call *call, const struct job_view *v)
 {
+    AUTO(task_result) struct task_result result = { .id = 0 };
+    task_result_make(v, &result);
+    auto_free char *key = task_result_error_key(&result);
+    bool is_new =
+        !json_object_get(call->errors, key) && json_object_size(call->errors) < ERRORS_QUOTED;
+    if (call->unsuccessful++ < FAILURES_NAMED || is_new)
+        submission_report_failure(v);
+    else
+        call->unnamed++;
+    if (is_new)
+        json_put_bool(call->errors, key, true);
+    if (is_new && result.error)
+        subcommand_note("its log says: %s", result.error);
+}
+
+static void report_unnamed(const struct wait_call *call)
+{
+    if (call->unnamed)
+        subcommand_note(
+            "%zu more ended without completing, %zu in all; divvy show groups the errors "
+            "of a sweep",
+            call->unnamed, call->unsuccessful);
+    if (call->unfinished > FAILURES_NAMED)
+        subcommand_note("%zu more have not ended", call->unfinished - FAILURES_NAMED);
+}
+
+/* True for the last task of an array that is waited for as a whole. */
+static bool ends_array(const struct job_id_arg *id, const struct job_view *v)
+{
+    AUTO(job_array) struct job_array all = { .indices = NULL };
+    if (id->by_index || !v->array || job_array_parse(v->array, &all, NULL) < 0)
+        return false;
+    return v->array_index == all.indices[all.count - 1];
+}
+
+static void print_json(struct client *c, const struct wait_call *call, const struct job_id_arg *id,
+                       const struct job_view *v)
+{
+    bool is_last = id == &call->jobs->items[call->jobs->count - 1];
+    if (call->sweep && v->batch_id && is_last)
+        sweep_annotate(c, v, SWEEP_OF_BATCH, v->json);
+    else if (ends_array(id, v))
+        sweep_annotate(c, v, SWEEP_OF_ARRAY, v->json);
+    (void)subcommand_print_json(v->json); /* the job's status takes precedence */
+}
+
+static int wait_one(const struct session *s, struct client *c, struct wait_call *call,
+                    const struct job_id_arg *id)
+{
+    AUTO(job_view) struct job_view v = { .id = 0 };
     struct err e = ERR_INIT;
-    struct job_view v = { .id = 0 };
-    if (watch(c, id, end_us, reported, &v, &e) < 0)
+    if (watch(c, id->id, call->end_us, &call->reported, &v, &e) < 0)
         return subcommand_fail(s, &e);
-    int status = 124;
-    if (job_state_ended(v.state)) {
-        submission_report_failure(&v);
-        status =
-            v.exit.kind == EXIT_NONE && v.state == JOB_CANCELLED ? 130 : job_exit_status(&v.exit);
-    } else {
+    if (sweep_is_unsuccessful(v.state))
+        report_failure(call, &v);
+    if (!job_state_ended(v.state) && call->unfinished++ < FAILURES_NAMED)
         subcommand_note("#%s is still %s", job_label(&v.facts).text, job_state_name(v.state));
+    if (call->json)
+        print_json(c, call, id, &v);
+    if (!job_state_ended(v.state))
+        return 124;
+    return v.exit.kind == EXIT_NONE && v.state == JOB_CANCELLED ? 130 : job_exit_status(&v.exit);
+}
+
+static int wait_all(const struct session *s, struct client *c, struct wait_call call)
+{
+    int status = STATUS_OK;
+    call.reported = (struct text)TEXT_INIT;
+    call.errors = json_object();
+    for (size_t i = 0; i < call.jobs->count; i++) {
+        int one = wait_one(s, c, &call, &call.jobs->items[i]);
+        status = status == STATUS_OK ? one : status;
     }
-    if (s->json)
-        (void)subcommand_print_json(v.json); /* the job's status takes precedence */
-    job_view_done(&v);
+    report_unnamed(&call);
+    json_decref(call.errors);
+    text_done(&call.reported);
     return status;
+}
+
+int wait_for_jobs(const struct session *s, struct client *c, const struct job_ids *jobs)
+{
+    return wait_all(s, c, (struct wait_call){ .jobs = jobs, .end_us = INT64_MAX });
 }
 
 int subcommand_wait(struct session *s, int argc, char **argv)
 {
-    struct wait_call call = { .timeout_us = -1 };
+    AUTO(job_ids) struct job_ids jobs = { .items = NULL };
+    int64_t timeout_us = -1;
+    bool mine = false;
     int status = STATUS_OK;
     s->own_failure = STATUS_DIVVY_FAILED;
     const struct option_row rows[] = {
-        { "mine", 'm', NULL, "wait for all your batch jobs that have not ended",
-          OPTION_FLAG(&call.mine), .aliases = { "me" } },
-        { "sweep", 0, NULL, JOB_IDS_SWEEP_HELP, OPTION_FLAG(&call.jobs.sweep) },
+        { "mine", 'm', NULL, "wait for all your batch jobs that have not ended", OPTION_FLAG(&mine),
+          .aliases = { "me" } },
+        { "sweep", 0, NULL, JOB_IDS_SWEEP_HELP, OPTION_FLAG(&jobs.sweep) },
         { "timeout", 'T', "TIME", "wait at most this long, as in 90s or 2h",
-          OPTION_DURATION(&call.timeout_us) },
+          OPTION_DURATION(&timeout_us) },
         { 0 },
     };
     struct option_syntax syntax = { rows, .max_args = OPTION_ANY_ARGS, .args = "ID...",
                                     .doc = doc };
     for (char **id = option_rows_parse(s, &syntax, argc, argv).values; *id; id++)
-        job_ids_parse_arg(&call.jobs, *id);
-    if (!call.jobs.count && !call.mine)
+        job_ids_parse_arg(&jobs, *id);
+    if (!jobs.count && !mine)
         subcommand_reject_args("which job? divvy wait 41, or --mine");
-    if ((call.jobs.count || call.jobs.sweep) && call.mine)
+    if ((jobs.count || jobs.sweep) && mine)
         subcommand_reject_args("use either job IDs or --mine");
     AUTO_PTR(client_close) struct client *c = subcommand_connect(s, &status);
-    AUTO(text) struct text reported = TEXT_INIT;
-    int64_t end_us = call.timeout_us < 0 ? INT64_MAX : clock_now().boot_us + call.timeout_us;
+    struct wait_call call = { .jobs = &jobs, .json = s->json, .sweep = jobs.sweep };
+    call.end_us = timeout_us < 0 ? INT64_MAX : clock_now().boot_us + timeout_us;
     if (c)
-        status = job_ids_expand_sweeps(s, c, SWEEP_ALL, &call.jobs);
+        status = job_ids_expand_sweeps(s, c, SWEEP_ALL, &jobs);
     if (c && status == STATUS_OK)
-        status = call.mine ? own_jobs_add_unfinished(s, c, &call.jobs)
-                           : job_ids_resolve(s, c, true, &call.jobs);
-    if (c && call.mine && status == STATUS_OK && s->screen.tty)
-        subcommand_note("waiting for %zu job%s", call.jobs.count, call.jobs.count == 1 ? "" : "s");
-    for (size_t i = 0; c && i < call.jobs.count; i++) {
-        int one = wait_one(s, c, call.jobs.items[i].id, end_us, &reported);
-        status = status == STATUS_OK ? one : status;
-    }
-    job_ids_done(&call.jobs);
-    return status;
+        status = mine ? own_jobs_add_unfinished(s, c, &jobs) : job_ids_resolve(s, c, true, &jobs);
+    if (c && mine && status == STATUS_OK && s->screen.tty)
+        subcommand_note("waiting for %zu job%s", jobs.count, jobs.count == 1 ? "" : "s");
+    int waited = c ? wait_all(s, c, call) : STATUS_OK;
+    return status == STATUS_OK ? waited : status;
 }

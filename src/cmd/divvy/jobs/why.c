@@ -1,4 +1,5 @@
 /* `divvy why`: explains why a job is pending, or why it failed. */
+#include <inttypes.h>
 #include <stdio.h>
 
 #include "client/command/job_ids.h"
@@ -39,17 +40,32 @@ static int print_json(json_t *why, const struct diagnosis *d)
     return subcommand_print_json(why);
 }
 
-/* That the first task of an array has completed says nothing about the others. */
-static uint64_t task_to_explain(const struct session *s, struct client *c,
-                                const struct job_id_arg *id, struct text *ret)
+/*
+ * The first task of an array says nothing about the others. Returns the task to explain, which in a
+ * pipe is always the first: scripts read its line, so the others' states go to standard error.
+ */
+static uint64_t report_array(const struct session *s, struct client *c, const struct job_id_arg *id,
+                             struct text *ret)
 {
     AUTO(job_view) struct job_view v = { .id = 0 };
-    uint64_t task = id->id;
-    if (s->screen.tty && !s->json && !id->by_index && client_job(c, task, &v, NULL) == 0 &&
-        v.array && v.array_id == task && v.state == JOB_COMPLETED &&
-        array_summary(c, &v, &s->screen, ret, &task, NULL) == 0)
+    AUTO(sweep) struct sweep sweep = { .tasks = NULL };
+    AUTO(text) struct text headline = TEXT_INIT;
+    if (client_job(c, id->id, &v, NULL) < 0 || !sweep_names_array(id, &v))
+        return id->id;
+    if (sweep_read(c, &v, SWEEP_OF_ARRAY, &sweep, NULL) < 0)
+        return id->id;
+    uint64_t relevant = array_relevant_task(&sweep);
+    if (s->screen.tty && v.state == JOB_COMPLETED) {
+        array_summary(c, &sweep, json_object_get(v.json, "params"), &s->screen, ret);
         text_add(ret, "\n");
-    return task;
+        return relevant;
+    }
+    sweep_add_headline(&headline, &sweep);
+    if (sweep_count(&sweep, v.state) < sweep.count)
+        subcommand_note("%s; this explains only its first task, and divvy show %" PRIu64
+                        " lists the others",
+                        headline.buf, sweep.id);
+    return id->id;
 }
 
 static int explain(const struct session *s, struct client *c, const struct job_id_arg *id,
@@ -57,7 +73,7 @@ static int explain(const struct session *s, struct client *c, const struct job_i
 {
     struct err e = ERR_INIT;
     struct why_view v = { .id = 0 };
-    uint64_t task = task_to_explain(s, c, id, ret);
+    uint64_t task = s->json ? id->id : report_array(s, c, id, ret);
     if (client_why(c, task, &v, &e) < 0)
         return subcommand_fail(s, &e);
     AUTO(job_view) struct job_view job = { .id = 0 };
@@ -65,6 +81,8 @@ static int explain(const struct session *s, struct client *c, const struct job_i
     bool known = client_job(c, task, &job, NULL) == 0;
     if (known)
         diagnosis_make(c, &job, &diagnosis);
+    if (s->json && known && sweep_is_named(id, &job))
+        sweep_annotate(c, &job, SWEEP_OF_ARRAY, v.json);
     int status = STATUS_OK;
     if (s->json)
         status = print_json(v.json, &diagnosis);

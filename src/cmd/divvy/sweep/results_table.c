@@ -1,0 +1,177 @@
+#include "cmd/divvy/sweep/results_table.h"
+
+#include <inttypes.h>
+
+#include "client/render/table.h"
+#include "cmd/divvy/sweep/task_result.h"
+#include "core/job/job_array.h"
+
+#define ROWS_MAX 50          /* a sweep of this size is shown whole */
+#define SAMPLE_ROWS 5        /* of each state, in a larger one */
+#define EXAMINED_MAX 1000    /* unsuccessful tasks whose errors are grouped */
+#define GROUPS_MAX 5         /* errors that are quoted */
+#define PARAM_COLUMNS_MAX 6u /* more parameters share one column */
+#define TASKS_COLUMNS 40     /* of a list of tasks */
+#define QUOTE_COLUMNS 240
+
+/* `seen` counts the tasks of each state so far. */
+static bool has_row(const struct sweep *s, enum job_state state, size_t *seen)
+{
+    return seen[state]++ < SAMPLE_ROWS || s->count <= ROWS_MAX;
+}
+
+/* Returns the number of unsuccessful tasks. */
+static size_t choose_tasks(const struct sweep *s, bool *wanted)
+{
+    size_t seen[JOB_STATES] = { 0 }, unsuccessful = 0;
+    for (size_t i = 0; i < s->count; i++) {
+        wanted[i] = has_row(s, s->tasks[i].state, seen);
+        if (sweep_is_unsuccessful(s->tasks[i].state) && unsuccessful++ < EXAMINED_MAX)
+            wanted[i] = true;
+    }
+    return unsuccessful;
+}
+
+/* ---- rows ---- */
+
+static enum colour colour_of(enum job_state state)
+{
+    if (state == JOB_COMPLETED)
+        return COLOUR_GOOD;
+    if (state == JOB_PENDING)
+        return COLOUR_WAIT;
+    return job_state_ended(state) ? COLOUR_BAD : COLOUR_NONE;
+}
+
+static void add_outcome(struct table *t, const struct task_result *r)
+{
+    AUTO(text) struct text time = TEXT_INIT, memory = TEXT_INIT;
+    const char *line = r->error ? r->error : r->last_line;
+    if (r->duration_us >= 0)
+        text_add_duration(&time, r->duration_us);
+    if (r->gpu_mem_peak_bytes)
+        text_add_size(&memory, r->gpu_mem_peak_bytes);
+    table_cell(t, sweep_state_word(r->state));
+    table_set_colour(t, colour_of(r->state));
+    table_cell(t, time.len ? time.buf : NULL);
+    table_cell(t, memory.len ? memory.buf : NULL);
+    if (!line && r->reason) {
+        table_cellf(t, "(%s)", r->reason);
+        table_set_colour(t, COLOUR_DIM);
+    } else {
+        table_cell(t, line);
+    }
+}
+
+/* Returns the number of rows. */
+static size_t draw_rows(const struct sweep *s, const struct task_results *l,
+                        const struct screen *screen, struct text *out)
+{
+    AUTO(table) struct table t = TABLE_INIT;
+    size_t seen[JOB_STATES] = { 0 }, rows = 0;
+    json_t *params = l->items[0].params, *value;
+    const char *name;
+    bool by_name = s->of_batch || json_object_size(params) > PARAM_COLUMNS_MAX;
+    json_t *columns = by_name ? NULL : params;
+    table_column(&t, s->array ? "TASK" : "JOB", 0);
+    if (by_name)
+        table_column(&t, "NAME", TABLE_TRUNCATE | TABLE_ELIDE_COMMON);
+    json_object_foreach(columns, name, value)
+    {
+        table_column(&t, name, TABLE_TRUNCATE | TABLE_ELIDE_COMMON);
+    }
+    table_column(&t, "STATE", 0);
+    table_column(&t, "TIME", TABLE_RIGHT);
+    table_column(&t, "GPU MEM", TABLE_RIGHT);
+    table_column(&t, "LAST OUTPUT", TABLE_CLIP);
+    for (const struct task_result *r = l->items; r < l->items + l->count; r++) {
+        if (!has_row(s, r->state, seen))
+            continue;
+        rows++;
+        table_cell(&t, job_label_of(r->id, r->array_id, r->array_index).text);
+        if (by_name)
+            table_cell(&t, r->name);
+        json_object_foreach(columns, name, value)
+        {
+            table_cell(&t, json_get_text(r->params, name));
+        }
+        add_outcome(&t, r);
+    }
+    table_draw(&t, screen, out);
+    return rows;
+}
+
+/* ---- errors ---- */
+
+static void add_tasks(struct text *out, const struct sweep *s, const struct error_group *g)
+{
+    AUTO(text) struct text list = TEXT_INIT;
+    auto_free uint32_t *indices = mem_new(g->count * sizeof *indices);
+    for (size_t i = 0; i < g->count; i++) {
+        const struct task_result *r = g->tasks[i];
+        indices[i] = r->array_index;
+        text_addf(&list, "%s#%s", i ? ", " : "",
+                  job_label_of(r->id, r->array_id, r->array_index).text);
+    }
+    if (s->array && g->count > 1) {
+        text_clear(&list);
+        text_addf(&list, "#%" PRIu64 "_[", s->id);
+        job_array_add_text(&list, indices, g->count);
+        text_add(&list, "]");
+    }
+    text_add_truncated(out, list.buf, TASKS_COLUMNS);
+}
+
+static void draw_group(const struct sweep *s, const struct error_group *g, struct text *out)
+{
+    const struct task_result *first = g->tasks[0];
+    add_tasks(out, s, g);
+    if (g->count > 1)
+        text_addf(out, " (%zu tasks): each", g->count);
+    text_addf(out, " %s\n", first->reason);
+    if (!first->error)
+        return;
+    text_add(out, "  ");
+    text_add_truncated(out, first->error, QUOTE_COLUMNS);
+    text_add(out, g->varies ? " (the numbers vary)\n" : "\n");
+}
+
+static void draw_errors(const struct sweep *s, const struct task_results *l, size_t unsuccessful,
+                        struct text *out)
+{
+    AUTO(error_groups) struct error_groups groups = { .items = NULL };
+    size_t quoted = 0;
+    error_groups_make(l, &groups);
+    if (!groups.count)
+        return;
+    text_add(out, "\n");
+    for (size_t i = 0; i < groups.count && i < GROUPS_MAX; i++) {
+        draw_group(s, &groups.items[i], out);
+        quoted += groups.items[i].count;
+    }
+    if (quoted < unsuccessful)
+        text_addf(out, "For the errors of the other %zu: divvy show --csv %" PRIu64 "\n",
+                  unsuccessful - quoted, s->id);
+    if (s->is_visible && s->count > 1)
+        text_addf(out, "To rerun what did not complete: divvy submit --again %" PRIu64 "%s\n",
+                  s->id, s->of_batch ? " --sweep --failed" : " --failed");
+}
+
+int results_table_draw(struct client *c, const struct sweep *s, const struct screen *screen,
+                       struct text *out, struct err *e)
+{
+    AUTO(task_results) struct task_results l = { .items = NULL };
+    auto_free bool *wanted = mem_new((s->count + 1) * sizeof *wanted);
+    size_t unsuccessful = choose_tasks(s, wanted);
+    int r = task_results_read(c, s, wanted, &l, e);
+    if (r < 0)
+        return r;
+    sweep_add_headline(out, s);
+    text_add(out, "\n");
+    size_t rows = l.count ? draw_rows(s, &l, screen, out) : 0;
+    if (rows < s->count)
+        text_addf(out, "For the other %zu tasks: divvy show --csv %" PRIu64 "\n", s->count - rows,
+                  s->id);
+    draw_errors(s, &l, unsuccessful, out);
+    return 0;
+}

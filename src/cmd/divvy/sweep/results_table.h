@@ -1,0 +1,24 @@
+/*
+ * results_table.h - the results of a sweep for a terminal, with a row for each task.
+ *
+ *     #1_[0-2] train.py  2 failed, 1 completed
+ *     TASK  lr    STATE      TIME  GPU MEM  LAST OUTPUT
+ *     1_0   0.01  completed   41m  5.1 GiB  accuracy 0.93
+ *     1_1   0.1   failed       2m  5.1 GiB  ValueError: loss is NaN
+ *     1_2   1     failed       9s  5.1 GiB  ValueError: loss is NaN
+ *
+ *     #1_[1-2] failed with exit status 1
+ *       ValueError: loss is NaN
+ *     To rerun them: divvy submit --again 1 --failed
+ *
+ * A large sweep shows a sample of each state, and only the most frequent errors.
+ */
+#ifndef DIVVY_CMD_DIVVY_SWEEP_RESULTS_TABLE_H
+#define DIVVY_CMD_DIVVY_SWEEP_RESULTS_TABLE_H
+
+#include "cmd/divvy/sweep/sweep.h"
+
+int results_table_draw(struct client *c, const struct sweep *s, const struct screen *screen,
+                       struct text *out, struct err *e);
+
+#endif

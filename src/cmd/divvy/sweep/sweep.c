@@ -1,0 +1,243 @@
+#include "cmd/divvy/sweep/sweep.h"
+
+#include <errno.h>
+#include <inttypes.h>
+
+#include "base/macros.h"
+#include "client/command/cluster.h"
+#include "client/render/table.h"
+#include "client/rpc/single_request.h"
+#include "core/job/job_array.h"
+
+#define ALL_STATES ((1u << JOB_STATES) - 1)
+#define UNLISTED JOB_STATES /* in place of a state */
+
+void sweep_done(struct sweep *s)
+{
+    free(s->name);
+    free(s->array);
+    free(s->tasks);
+}
+
+bool sweep_names_array(const struct job_id_arg *id, const struct job_view *v)
+{
+    return v->array && v->array_id == v->id && !id->by_index;
+}
+
+bool sweep_is_named(const struct job_id_arg *id, const struct job_view *v)
+{
+    return sweep_names_array(id, v) || (v->batch_id == v->id && !id->by_index);
+}
+
+static void add_task(struct sweep *s, uint64_t id, uint32_t index, enum job_state state)
+{
+    ARRAY_ROOM(s->tasks, s->alloc, s->count + 1);
+    s->tasks[s->count++] = (struct sweep_task){ id, index, state };
+}
+
+static int by_id(const void *key, const void *task)
+{
+    uint64_t x = *(const uint64_t *)key, y = ((const struct sweep_task *)task)->id;
+    return x < y ? -1 : x > y;
+}
+
+/* `v` is one task, or several pending ones. Tasks that cannot be identified stay unlisted. */
+static bool record_state(struct sweep *s, const struct job_view *v)
+{
+    AUTO(job_array) struct job_array folded = { .indices = NULL };
+    struct sweep_task *task = bsearch(&v->id, s->tasks, s->count, sizeof *task, by_id);
+    if (!task)
+        return true;
+    task->state = v->state;
+    if (v->indices && job_array_parse(v->indices, &folded, NULL) < 0)
+        return false;
+    for (size_t left = folded.count; left && task < s->tasks + s->count; task++) {
+        if (job_array_position(&folded, task->index) < 0)
+            continue;
+        task->state = v->state;
+        left--;
+    }
+    return true;
+}
+
+/*
+ * Records the tasks that are in one of the `wanted` states (as in job_filter). divvyd lists only
+ * the newest ended jobs: *listed_from is raised to the job ID from which no such task was omitted.
+ */
+static int list_tasks(struct client *c, struct sweep *s, uint32_t wanted, uint64_t *listed_from,
+                      struct err *e)
+{
+    struct job_filter f = {
+        .has_uid = true, .uid = s->uid, .states = wanted, .after = s->id - 1, .fold = !s->of_batch
+    };
+    int r = 1;
+    if (client_has_backend(c) || !s->count) { /* Slurm's tasks are read one by one */
+        *listed_from = UINT64_MAX;
+        return 0;
+    }
+    while (r > 0 && f.after < s->tasks[s->count - 1].id) {
+        AUTO(job_list) struct job_list page = { .jobs = NULL };
+        uint64_t next = f.after + 1;
+        r = client_jobs(c, &f, &page, e);
+        if (page.older && page.count && page.jobs[0].id > next)
+            *listed_from = MAX_OF(*listed_from, page.jobs[0].id);
+        for (size_t i = 0; i < page.count; i++)
+            if (!record_state(s, &page.jobs[i]))
+                *listed_from = UINT64_MAX;
+    }
+    return r < 0 ? r : 0;
+}
+
+/* Unlisted tasks have completed if their ID is at least `listed_from`. The others are asked for. */
+static int read_unlisted(struct client *c, struct sweep *s, uint64_t listed_from, struct err *e)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < s->count; i++) {
+        AUTO(job_view) struct job_view v = { .state = JOB_COMPLETED };
+        struct sweep_task task = s->tasks[i];
+        int r = task.state == UNLISTED && task.id < listed_from ? client_job(c, task.id, &v, e) : 0;
+        if (r == -ENOENT)
+            continue; /* past the retention time */
+        if (r < 0)
+            return r;
+        if (task.state == UNLISTED)
+            task.state = v.state;
+        s->tasks[kept++] = task;
+    }
+    s->count = kept;
+    return 0;
+}
+
+/* The order of the two lists covers tasks that end meanwhile. */
+static int read_array(struct client *c, struct sweep *s, struct err *e)
+{
+    AUTO(job_array) struct job_array all = { .indices = NULL };
+    uint64_t listed_from = 0;
+    int r = job_array_parse(s->array, &all, e);
+    for (size_t i = 0; r == 0 && i < all.count; i++)
+        add_task(s, cluster_job_key(c, s->id + i, s->id, all.indices[i]), all.indices[i], UNLISTED);
+    if (r == 0)
+        r = list_tasks(c, s, 0, &listed_from, e);
+    if (r == 0)
+        r = list_tasks(c, s, JOB_STATES_ENDED & ~(1u << JOB_COMPLETED), &listed_from, e);
+    return r < 0 ? r : read_unlisted(c, s, listed_from, e);
+}
+
+static void add_member(const struct job_view *v, void *sweep)
+{
+    add_task(sweep, v->id, (uint32_t)v->id, v->state);
+}
+
+int sweep_read(struct client *c, const struct job_view *member, enum sweep_scope scope,
+               struct sweep *ret, struct err *e)
+{
+    ret->uid = member->uid;
+    ret->name = text_sanitize_for_terminal(member->name);
+    ret->is_visible = member->argv != NULL;
+    ret->of_batch = member->batch_id && (scope == SWEEP_OF_BATCH || !member->array);
+    if (ret->of_batch) {
+        ret->id = member->batch_id;
+        return job_ids_each_of_batch(c, member, (struct job_filter){ .states = ALL_STATES },
+                                     add_member, ret, e);
+    }
+    if (member->array) {
+        ret->id = member->array_id;
+        ret->array = text_dup(member->array);
+        return read_array(c, ret, e);
+    }
+    ret->id = member->id;
+    add_member(member, ret);
+    return 0;
+}
+
+int sweep_update(struct client *c, struct sweep *s, struct err *e)
+{
+    AUTO(sweep) struct sweep next = *s; /* `s` stays as it is after a failure */
+    uint64_t listed_from = 0;
+    next.name = next.array = NULL;
+    next.tasks = mem_dup(s->tasks, s->count * sizeof *s->tasks);
+    for (size_t i = 0; i < next.count; i++)
+        if (!job_state_ended(next.tasks[i].state))
+            next.tasks[i].state = UNLISTED;
+    int r = list_tasks(c, &next, 0, &listed_from, e);
+    if (r == 0)
+        r = read_unlisted(c, &next, UINT64_MAX, e);
+    if (r < 0)
+        return r;
+    free(s->tasks);
+    s->tasks = take_ptr(next.tasks);
+    s->count = s->alloc = next.count;
+    return 0;
+}
+
+bool sweep_is_unsuccessful(enum job_state state)
+{
+    return job_state_ended(state) && state != JOB_COMPLETED;
+}
+
+size_t sweep_count(const struct sweep *s, enum job_state state)
+{
+    size_t n = 0;
+    for (size_t i = 0; i < s->count; i++)
+        n += s->tasks[i].state == state;
+    return n;
+}
+
+enum job_state sweep_state(const struct sweep *s)
+{
+    uint32_t states = 0;
+    for (size_t i = 0; i < s->count; i++)
+        states |= 1u << s->tasks[i].state;
+    if (states & ~JOB_STATES_ENDED & ~(1u << JOB_PENDING))
+        return JOB_RUNNING;
+    if (states & 1u << JOB_PENDING)
+        return JOB_PENDING;
+    if (states & ~(1u << JOB_COMPLETED | 1u << JOB_CANCELLED))
+        return JOB_FAILED;
+    return states & 1u << JOB_CANCELLED ? JOB_CANCELLED : JOB_COMPLETED;
+}
+
+const char *sweep_state_word(enum job_state state)
+{
+    return state == JOB_PENDING ? "waiting" : job_state_name(state);
+}
+
+void sweep_add_headline(struct text *t, const struct sweep *s)
+{
+    const char *separator = "  ";
+    if (s->array)
+        text_addf(t, "#%" PRIu64 "_[%s] %s", s->id, s->array, s->name);
+    else
+        text_addf(t, "sweep #%" PRIu64 " %s", s->id, s->name);
+    for (int state = JOB_STATES - 1; state >= 0; state--) { /* failures first */
+        size_t n = sweep_count(s, (enum job_state)state);
+        if (!n)
+            continue;
+        text_addf(t, "%s%zu %s", separator, n, sweep_state_word((enum job_state)state));
+        separator = ", ";
+    }
+}
+
+void sweep_put_state(json_t *out, const struct sweep *s)
+{
+    json_t *counts = json_object();
+    for (enum job_state state = 0; state < JOB_STATES; state++)
+        json_put_u64(counts, job_state_name(state), sweep_count(s, state));
+    json_put_text(out, "state", job_state_name(sweep_state(s)));
+    json_put(out, "counts", counts);
+}
+
+void sweep_annotate(struct client *c, const struct job_view *member, enum sweep_scope scope,
+                    json_t *out)
+{
+    AUTO(sweep) struct sweep s = { .tasks = NULL };
+    struct err e = ERR_INIT;
+    if (sweep_read(c, member, scope, &s, &e) < 0) {
+        subcommand_note("cannot read the state of sweep %" PRIu64 ": %s", s.id, e.text);
+        return;
+    }
+    json_t *j = json_object();
+    json_put_u64(j, "id", s.id);
+    sweep_put_state(j, &s);
+    json_put(out, "sweep", j);
+}

@@ -1,0 +1,203 @@
+#include "cmd/divvy/sweep/task_result.h"
+
+#include <ctype.h>
+#include <errno.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "base/macros.h"
+#include "client/command/job_output.h"
+#include "client/render/job_name.h"
+#include "client/render/job_status_message.h"
+#include "client/render/table.h"
+#include "core/output/log_error.h"
+
+#define LAST_LINE_BYTES 4096 /* of the end of a log */
+#define ERROR_BYTES 32768    /* the same for a failed task: a launcher's report follows the error */
+#define LINE_COLUMNS 1000
+
+void task_result_done(struct task_result *r)
+{
+    json_decref(r->params);
+    free(r->name);
+    free(r->output);
+    free(r->last_line);
+    free(r->error);
+    free(r->reason);
+}
+
+void task_results_done(struct task_results *l)
+{
+    for (size_t i = 0; i < l->count; i++)
+        task_result_done(&l->items[i]);
+    free(l->items);
+}
+
+static void add_tail(struct text *log, const struct job_view *v, bool errors, char **ret_path)
+{
+    struct stat st;
+    char tail[ERROR_BYTES];
+    off_t most = v->state == JOB_FAILED ? ERROR_BYTES : LAST_LINE_BYTES;
+    uint32_t task = v->exit.task > 0 ? (uint32_t)v->exit.task : 0;
+    auto_close int fd = job_output_open(v, task, errors, ret_path, NULL);
+    if (fd < 0 && task) /* its processes share one file */
+        fd = job_output_open(v, 0, errors, ret_path, NULL);
+    if (fd < 0 || fstat(fd, &st) < 0 || !S_ISREG(st.st_mode))
+        return;
+    ssize_t len = pread(fd, tail, (size_t)most, st.st_size > most ? st.st_size - most : 0);
+    text_addn(log, tail, len > 0 ? (size_t)len : 0);
+    text_add(log, "\n");
+}
+
+/* Takes `line`, which may be NULL. */
+static char *printable(char *line)
+{
+    struct text t = TEXT_INIT;
+    if (!line)
+        return NULL;
+    auto_free char *safe = text_sanitize_for_terminal(line);
+    free(line);
+    text_add_truncated(&t, safe, LINE_COLUMNS);
+    return text_take(&t);
+}
+
+static void read_log(const struct job_view *v, struct task_result *r)
+{
+    AUTO(text) struct text log = TEXT_INIT;
+    add_tail(&log, v, false, &r->output);
+    r->last_line = printable(log_last_line(log.buf, log.len));
+    if (v->state != JOB_FAILED || v->exit.kind == EXIT_NOT_STARTED)
+        return;
+    if (v->error)
+        add_tail(&log, v, true, NULL);
+    r->error = printable(log_find_error(log.buf, log.len, NULL));
+}
+
+static char *reason_of(const struct job_view *v)
+{
+    AUTO(text) struct text end = TEXT_INIT;
+    if (v->state == JOB_PENDING)
+        return printable(text_dup(v->reason));
+    job_format_end(&end, v);
+    const char *after_id = strchr(end.buf, ' ');
+    return after_id ? printable(text_dup(after_id + 1)) : NULL;
+}
+
+void task_result_make(const struct job_view *v, struct task_result *ret)
+{
+    bool started = v->start_wall_us && v->state != JOB_PENDING;
+    int64_t end_us = job_state_ended(v->state) ? v->end_wall_us : clock_now().wall_us;
+    *ret = (struct task_result){
+        .id = v->id,
+        .array_id = v->array_id,
+        .array_index = v->array_index,
+        .state = v->state,
+        .exit_status = v->exit.kind == EXIT_NONE ? -1 : job_exit_status(&v->exit),
+        .duration_us = started ? MAX_OF(end_us - v->start_wall_us, 0) : -1,
+        .gpu_mem_peak_bytes = v->exit.gpu_mem_peak_bytes,
+        .params = json_incref(json_object_get(v->json, "params")),
+        .name = job_name_in_full(v),
+        .reason = reason_of(v),
+    };
+    if (started)
+        read_log(v, ret);
+}
+
+void task_results_add(struct task_results *l, const struct job_view *v)
+{
+    ARRAY_ROOM(l->items, l->alloc, l->count + 1);
+    task_result_make(v, &l->items[l->count++]);
+}
+
+static void forget_lines(struct task_result *r)
+{
+    free(take_ptr(r->last_line));
+    free(take_ptr(r->error));
+}
+
+/* Nothing says which task wrote the last line of a common log. */
+static void forget_common_logs(struct task_results *l)
+{
+    auto_json json_t *writers = json_object();
+    for (size_t i = 0; i < l->count; i++) {
+        struct task_result *r = &l->items[i];
+        const json_t *first = r->output ? json_object_get(writers, r->output) : NULL;
+        if (first) {
+            forget_lines(&l->items[json_integer_value(first)]);
+            forget_lines(r);
+        } else if (r->output) {
+            (void)json_object_set_new_nocheck(writers, r->output, json_integer((json_int_t)i));
+        }
+    }
+}
+
+int task_results_read(struct client *c, const struct sweep *s, const bool *wanted,
+                      struct task_results *ret, struct err *e)
+{
+    for (size_t i = 0; i < s->count; i++) {
+        AUTO(job_view) struct job_view v = { .id = 0 };
+        if (wanted && !wanted[i])
+            continue;
+        int r = client_job(c, s->tasks[i].id, &v, e);
+        if (r == -ENOENT)
+            continue; /* past the retention time */
+        if (r < 0)
+            return r;
+        task_results_add(ret, &v);
+    }
+    forget_common_logs(ret);
+    return 0;
+}
+
+/* ---- equal errors ---- */
+
+char *task_result_error_key(const struct task_result *r)
+{
+    struct text key = TEXT_INIT;
+    bool in_number = false;
+    text_addf(&key, "%s\n", r->reason ? r->reason : job_state_name(r->state));
+    for (const char *at = r->error ? r->error : ""; *at; at++) {
+        bool was_in_number = in_number;
+        in_number = isdigit((unsigned char)*at) || (in_number && *at == '.');
+        if (!in_number || !was_in_number)
+            text_addn(&key, in_number ? "0" : at, 1);
+    }
+    return text_take(&key);
+}
+
+void error_groups_done(struct error_groups *g)
+{
+    for (size_t i = 0; i < g->count; i++)
+        free((void *)g->items[i].tasks);
+    free(g->items);
+}
+
+static int largest_first(const void *a, const void *b)
+{
+    const struct error_group *x = a, *y = b;
+    if (x->count != y->count)
+        return x->count > y->count ? -1 : 1;
+    return x->tasks[0] < y->tasks[0] ? -1 : 1;
+}
+
+void error_groups_make(const struct task_results *l, struct error_groups *ret)
+{
+    auto_json json_t *positions = json_object();
+    for (size_t i = 0; i < l->count; i++) {
+        const struct task_result *r = &l->items[i];
+        if (!sweep_is_unsuccessful(r->state))
+            continue;
+        auto_free char *key = task_result_error_key(r);
+        if (!json_object_get(positions, key)) {
+            json_put_u64(positions, key, ret->count);
+            ARRAY_ROOM(ret->items, ret->alloc, ret->count + 1);
+            ret->count++;
+        }
+        struct error_group *g = &ret->items[json_get_integer(positions, key)];
+        ARRAY_ROOM(g->tasks, g->alloc, g->count + 1); /* NOLINT(bugprone-sizeof-expression) */
+        g->tasks[g->count++] = r;
+        g->varies |= !text_same(r->error, g->tasks[0]->error);
+    }
+    if (ret->count)
+        qsort(ret->items, ret->count, sizeof *ret->items, largest_first);
+}

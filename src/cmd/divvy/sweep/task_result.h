@@ -1,0 +1,64 @@
+/*
+ * task_result.h - the results of a sweep's tasks, from their records and the ends of their logs.
+ *
+ * Logs are read with the caller's permissions, and only if they are regular files. A log that cannot
+ * be read, or that several of the tasks write to, gives no line.
+ *
+ * Errors are equal if the tasks ended in the same way and their lines differ only in numbers, as
+ * those about a lack of memory do.
+ */
+#ifndef DIVVY_CMD_DIVVY_SWEEP_TASK_RESULT_H
+#define DIVVY_CMD_DIVVY_SWEEP_TASK_RESULT_H
+
+#include "cmd/divvy/sweep/sweep.h"
+
+/* Each text is NULL if there is none. */
+struct task_result {
+    uint64_t id, array_id;
+    uint32_t array_index;
+    enum job_state state;
+    int exit_status;             /* -1: none */
+    int64_t duration_us;         /* of its latest attempt, so far; -1: it has not started */
+    uint64_t gpu_mem_peak_bytes; /* 0: not known */
+    json_t *params;              /* an object of strings; may be NULL */
+    char *name;                  /* with its values or arguments */
+    char *output;                /* the path of its log */
+    char *last_line;
+    char *error; /* the line of its log that says why it failed */
+    char *
+        reason; /* why it waits, or how it ended unless it completed: "failed with exit status 1" */
+};
+
+struct task_results {
+    struct task_result *items;
+    size_t count, alloc;
+};
+
+void task_result_done(struct task_result *r);
+void task_results_done(struct task_results *l);
+
+void task_result_make(const struct job_view *v, struct task_result *ret);
+void task_results_add(struct task_results *l, const struct job_view *v);
+/* Appends the results of the sweep's tasks; with `wanted`, only where wanted[i] is true. */
+int task_results_read(struct client *c, const struct sweep *s, const bool *wanted,
+                      struct task_results *ret, struct err *e);
+
+/* Returns a text that is the same for equal errors. The caller frees it. */
+char *task_result_error_key(const struct task_result *r);
+
+struct error_group {
+    const struct task_result **tasks; /* borrowed; at least one */
+    size_t count, alloc;
+    bool varies; /* their lines differ in numbers */
+};
+
+struct error_groups {
+    struct error_group *items; /* the largest first */
+    size_t count, alloc;
+};
+
+void error_groups_done(struct error_groups *g);
+/* Groups the unsuccessful tasks. `ret` must be zeroed. */
+void error_groups_make(const struct task_results *l, struct error_groups *ret);
+
+#endif
