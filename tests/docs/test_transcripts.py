@@ -36,7 +36,7 @@ SCENES = {
         train="echo 'torch.OutOfMemoryError: CUDA out of memory. Tried to allocate 2.00 GiB.'; exit 1"),
     "1 failed, 5 completed": Scene(
         "divvy submit --wait --gpu-mem 8G --param lr=0.1,0.01 --param seed=1..3 -- python3 train.py {lr} {seed} || true",
-        train='test "$2 $3" != "0.01 2"'),
+        train='test "$2 $3" != "0.01 2" && echo accuracy 0.9$3 || { echo ValueError: loss is NaN; exit 1; }'),
     "1 whole GPU (auto)": Scene(
         "divvy submit --gpu-mem auto --param lr=0.1,0.01 --param seed=1..3 -- python3 train.py {lr} {seed}",
         gpus="rtx4090:2", settings=SHARED),
