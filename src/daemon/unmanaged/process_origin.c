@@ -109,7 +109,8 @@ static bool has_own_pid_namespace(pid_t pid)
     return ours >= 0 && its >= 0 && !same(ours, its);
 }
 
-bool process_origin_read(pid_t pid, uint64_t start_ticks, struct process_origin *ret)
+bool process_origin_read(pid_t pid, uint64_t start_ticks, const char *root,
+                         struct process_origin *ret)
 {
     const struct jobdir_process p = { .pid = pid, .start_ticks = start_ticks };
     auto_free char *path = text_fmt("/proc/%d", (int)pid);
@@ -123,7 +124,7 @@ bool process_origin_read(pid_t pid, uint64_t start_ticks, struct process_origin 
     ret->cgroups = read_of(pid, "cgroup");
     if (!namespace_owner(pid, &ret->uid))
         ret->container = has_own_pid_namespace(pid);
-    opener_attempt_id(pid, ret->attempt, sizeof ret->attempt);
+    opener_attempt_id(pid, root, ret->attempt, sizeof ret->attempt);
     if (jobdir_process_is_alive(&p)) /* the PID was not reused while we read */
         return true;
     process_origin_done(ret);

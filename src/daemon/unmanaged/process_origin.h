@@ -27,8 +27,12 @@ struct process_origin {
         .uid = (uid_t)-1                                                                           \
     }
 
-/* Returns false if the process has exited. `start_ticks` is as in struct gpu_process. */
-bool process_origin_read(pid_t pid, uint64_t start_ticks, struct process_origin *ret);
+/*
+ * Returns false if the process has exited. `start_ticks` is as in struct gpu_process. Only an attempt
+ * of the instance in `root` counts, or with NULL that of any.
+ */
+bool process_origin_read(pid_t pid, uint64_t start_ticks, const char *root,
+                         struct process_origin *ret);
 void process_origin_done(struct process_origin *o);
 
 /*

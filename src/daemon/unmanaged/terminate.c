@@ -106,7 +106,7 @@ bool unmanaged_terminate(const struct tracked_process *v, int signal)
     AUTO(process_origin) struct process_origin o = PROCESS_ORIGIN_INIT;
     auto_close int fd = (int)syscall(SYS_pidfd_open, v->pid, 0);
     /* Check after opening the pidfd, so that the result is about the process that it refers to. */
-    if (fd < 0 || !process_origin_read(v->pid, v->start_ticks, &o))
+    if (fd < 0 || !process_origin_read(v->pid, v->start_ticks, NULL, &o))
         return false;
     bool may_signal = o.uid == v->uid && uid_is_regular_user(o.uid) && !o.container &&
                       !cgroup_is_container(o.cgroups) && !cgroup_is_service(o.cgroups);

@@ -146,7 +146,7 @@ static void look_up(struct daemon *d, struct tracked_process *v)
     AUTO(process_origin) struct process_origin o = PROCESS_ORIGIN_INIT;
     if (v->looked_up && v->seen_us - v->began_us > YOUNG_US)
         return;
-    if (!v->start_ticks || !process_origin_read(v->pid, v->start_ticks, &o))
+    if (!v->start_ticks || !process_origin_read(v->pid, v->start_ticks, d->paths.root, &o))
         return;
     v->looked_up = true;
     v->uid = o.uid;

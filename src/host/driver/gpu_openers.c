@@ -20,6 +20,7 @@
 #define ENVIRON_BYTES_MAX (4u << 20)
 #define SMALL_BYTES_MAX (1u << 20)
 #define ATTEMPT_VARIABLE "DIVVY_ATTEMPT="
+#define ROOT_VARIABLE "DIVVY_ROOT="
 
 static const struct opener_service services[] = {
     { "nv-hostengine", "DCGM", "systemctl stop nvidia-dcgm" },
@@ -118,7 +119,16 @@ static void read_comm(int proc, pid_t pid, char *name, size_t size)
     (void)snprintf(name, size, "%s", data);
 }
 
-static void read_attempt_id(int proc, pid_t pid, char *job, size_t size)
+static const char *find_variable(const char *bytes, size_t len, const char *prefix)
+{
+    for (size_t at = 0; at < len; at += strlen(bytes + at) + 1)
+        if (text_starts(bytes + at, prefix))
+            return bytes + at + strlen(prefix);
+    return NULL;
+}
+
+/* A NULL `root` accepts any instance. */
+static void read_attempt_id(int proc, pid_t pid, const char *root, char *job, size_t size)
 {
     AUTO(proc_access) struct proc_access as_owner = proc_access_begin(pid);
     auto_free char *path = text_fmt("%d/environ", (int)pid);
@@ -126,19 +136,19 @@ static void read_attempt_id(int proc, pid_t pid, char *job, size_t size)
     size_t len = 0;
     if (file_read(proc, path, ENVIRON_BYTES_MAX, &bytes, &len, NULL) < 0)
         return; /* it exited, or is not readable */
-    for (size_t at = 0; at < len; at += strlen(bytes + at) + 1)
-        if (text_starts(bytes + at, ATTEMPT_VARIABLE)) {
-            (void)snprintf(job, size, "%s", bytes + at + strlen(ATTEMPT_VARIABLE));
-            return;
-        }
+    const char *attempt = find_variable(bytes, len, ATTEMPT_VARIABLE);
+    const char *its_root = find_variable(bytes, len, ROOT_VARIABLE);
+    bool foreign = root && its_root && !text_same(root, its_root);
+    if (attempt && !foreign)
+        (void)snprintf(job, size, "%s", attempt);
 }
 
-void opener_attempt_id(pid_t pid, char *ret, size_t size)
+void opener_attempt_id(pid_t pid, const char *root, char *ret, size_t size)
 {
     auto_close int proc = open("/proc", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     ret[0] = '\0';
     if (proc >= 0)
-        read_attempt_id(proc, pid, ret, size);
+        read_attempt_id(proc, pid, root, ret, size);
 }
 
 const struct opener_service *opener_service_of(const char *name)
@@ -162,7 +172,7 @@ static struct opener *add_opener(struct openers *h, int proc, pid_t pid)
     if (proc >= 0 && fstatat(proc, path, &st, 0) == 0)
         new->uid = st.st_uid;
     read_comm(proc, pid, new->name, sizeof new->name);
-    read_attempt_id(proc, pid, new->job, sizeof new->job);
+    read_attempt_id(proc, pid, NULL, new->job, sizeof new->job);
     new->service = opener_service_of(new->name);
     return new;
 }

@@ -38,8 +38,11 @@ struct opener_service {
 /* Looks up a service by process name, or returns NULL. Any user can give a process that name. */
 const struct opener_service *opener_service_of(const char *name);
 
-/* Reads the process's DIVVY_ATTEMPT, such as "41.1". Yields "" if it is unset or unreadable. */
-void opener_attempt_id(pid_t pid, char *ret, size_t size);
+/*
+ * Reads the process's DIVVY_ATTEMPT, such as "41.1". Yields "" if it is unset or unreadable, or if
+ * its DIVVY_ROOT names another instance than `root`: each instance has its own job IDs.
+ */
+void opener_attempt_id(pid_t pid, const char *root, char *ret, size_t size);
 
 struct opener {
     pid_t pid;

@@ -27,12 +27,13 @@ class Strangers:
         self.all: list[subprocess.Popen] = []
 
     def begin(self, uuid: str, name: str = "train", uid: "int | None" = SOMEBODY, mem: str = "8G",
-              mark: str = "") -> subprocess.Popen:
-        """One with that name, on that card or slice; `mark`: of a job's attempt."""
+              mark: str = "", root: str = "") -> subprocess.Popen:
+        """One with that name, on that card or slice; `mark`: of a job's attempt, in the instance at `root`."""
         program = self.divvy.root / name
         if not program.exists():
             program.symlink_to(harness.PROGRAMS / "divvy-probe")
-        env = {**self.divvy.env, "CUDA_VISIBLE_DEVICES": uuid, "DIVVY_ATTEMPT": mark}
+        env = {**self.divvy.env, "CUDA_VISIBLE_DEVICES": uuid, "DIVVY_ATTEMPT": mark,
+               "DIVVY_ROOT": root or str(self.divvy.root)}
         self.all.append(subprocess.Popen([program, "--mem", mem, "--seconds", "600"], env=env, user=uid, group=uid,
                                          extra_groups=None if uid is None else [], stdin=subprocess.DEVNULL,
                                          stdout=subprocess.DEVNULL))
@@ -225,6 +226,15 @@ def test_a_job_on_the_card_of_others_is_a_stranger_there(divvy: harness.Divvy) -
           "and so is the job")
     assert f"was started by #{job}" in divvy.run("gpus").stdout
     assert card(divvy, 1)["hold"]["kind"] == "foreign" and card(divvy, 0)["hold"]["job"] == job
+
+
+@pytest.mark.slow
+def test_a_job_of_another_instance_is_not_taken_for_one_of_ours(divvy: harness.Divvy, strangers: Strangers) -> None:
+    job = divvy.submit("--hold", "--", "true")
+    other = strangers.begin(card(divvy, 1)["uuid"], uid=None, mark=f"{job}.1", root="/home/anna/.local/state/divvy/0")
+    until(lambda: named(divvy, other.pid), "it is named")
+    shown = divvy.run("gpus").stdout
+    assert f"pid {other.pid}" in shown and f"#{job}" not in shown
 
 
 @pytest.mark.root

@@ -103,13 +103,13 @@ static void the_owner_comes_from_the_kernel(void **state)
     siginfo_t ended;
     assert_int_equal(waitid(P_PID, (id_t)pid, &ended, WEXITED | WNOWAIT), 0);
     uint64_t start = jobdir_start_ticks(pid);
-    assert_true(process_origin_read(pid, start, &o)); /* a zombie may still hold a GPU */
+    assert_true(process_origin_read(pid, start, NULL, &o)); /* a zombie may still hold a GPU */
     assert_int_equal(o.uid, geteuid());
     process_origin_done(&o);
-    assert_false(process_origin_read(pid, start + 1, &o)); /* a reused PID */
+    assert_false(process_origin_read(pid, start + 1, NULL, &o)); /* a reused PID */
     assert_null(o.cgroups);
     (void)waitpid(pid, NULL, 0);
-    assert_false(process_origin_read(pid, start, &o));
+    assert_false(process_origin_read(pid, start, NULL, &o));
 }
 
 static void the_outermost_slurmstepd_names_the_job(void **state)
