@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "client/command/cluster.h"
 #include "client/command/own_jobs.h"
@@ -177,27 +178,43 @@ int job_ids_expand_sweeps(const struct session *s, struct client *c, enum sweep_
 }
 
 #define KEY_AFTER_RESTORE 0x1703
+#define KEY_MINE 'm'
 
 static const struct argp_option release_options[] = {
     { "after-restore", KEY_AFTER_RESTORE, NULL, 0,
       "release the jobs that restoring a backup has held: yours or, for an operator, everyone's" },
+    { "mine", KEY_MINE, NULL, 0, "all your waiting jobs" },
     { "sweep", JOB_IDS_KEY_SWEEP, NULL, 0, JOB_IDS_SWEEP_HELP },
     { 0 },
 };
-static const struct argp_option *const sweep_option = release_options + 1;
+static const struct argp_option *const hold_options = release_options + 1;
+static const struct argp_option *const sweep_option = release_options + 2;
 
 static error_t parse(int key, char *arg, struct argp_state *state)
 {
     struct job_ids *l = state->input;
-    l->sweep |= key == JOB_IDS_KEY_SWEEP;
-    l->after_restore |= key == KEY_AFTER_RESTORE;
-    if (key == ARGP_KEY_ARG)
+    switch (key) {
+    case JOB_IDS_KEY_SWEEP:
+        l->sweep = true;
+        return 0;
+    case KEY_AFTER_RESTORE:
+        l->after_restore = l->optional = true;
+        return 0;
+    case KEY_MINE:
+        l->mine = l->optional = true;
+        return 0;
+    case ARGP_KEY_ARG:
         job_ids_parse_arg(l, arg);
-    else if (key == ARGP_KEY_NO_ARGS && !l->optional && !l->after_restore)
-        subcommand_reject_args("which job? divvy %s 41", l->subcommand);
-    return key == ARGP_KEY_ARG || key == JOB_IDS_KEY_SWEEP || key == KEY_AFTER_RESTORE
-               ? 0
-               : ARGP_ERR_UNKNOWN;
+        return 0;
+    case ARGP_KEY_NO_ARGS:
+        if (!l->optional && l->takes_mine)
+            subcommand_reject_args("which job? divvy %s 41, or --mine", l->subcommand);
+        if (!l->optional)
+            subcommand_reject_args("which job? divvy %s 41", l->subcommand);
+        return ARGP_ERR_UNKNOWN;
+    default:
+        return ARGP_ERR_UNKNOWN;
+    }
 }
 
 int job_ids_for_each(struct session *s, int argc, char **argv, const char *subcommand,
@@ -237,31 +254,65 @@ static int job_ids_send_action(const struct session *s, struct client *c,
     return STATUS_OK;
 }
 
-static int release_restored(const struct session *s, struct client *c, json_t *done)
+static bool is_selected(const struct job_ids *call, enum job_action what, const struct job_view *v)
+{
+    if (call->after_restore)
+        return v->held_by_restore;
+    if (!own_jobs_is_submitted(v))
+        return false;
+    return what == JOB_ACTION_HOLD || v->hold;
+}
+
+/* `v` may stand for several tasks. */
+static int act_on_listed(struct client *c, const struct job_view *v, enum job_action what,
+                         json_t *done, struct err *e)
+{
+    auto_free char *note = NULL, *index = v->array_id ? text_fmt("%u", v->array_index) : NULL;
+    uint64_t id = v->array_id ? v->array_id : v->id;
+    int r = client_job_action(c, id, what, v->indices ? v->indices : index, &note, e);
+    if (r >= 0)
+        json_add(done, json_integer((json_int_t)id));
+    return r;
+}
+
+/* A job may have started or ended since it was listed, and a restore also holds those of others. */
+static bool is_harmless(const struct job_ids *call, int error)
+{
+    if (error == -EALREADY || error == -EBUSY)
+        return true;
+    return call->after_restore && (error == -EPERM || error == -EACCES);
+}
+
+/* Implements --mine and --after-restore. */
+static int act_on_pending(const struct session *s, struct client *c, const struct job_ids *call,
+                          enum job_action what, json_t *done)
 {
     struct err e = ERR_INIT;
     struct job_filter f = { .states = 1u << JOB_PENDING, .fold = true };
-    int more = 1;
+    int more = 1, status = STATUS_OK;
+    f.has_uid = call->mine;
+    f.uid = getuid();
     while (more > 0) {
         AUTO(job_list) struct job_list page = { .jobs = NULL };
         more = client_jobs(c, &f, &page, &e);
         for (const struct job_view *v = page.jobs; v && v < page.jobs + page.count; v++) {
-            if (!v->held_by_restore)
+            int r = is_selected(call, what, v) ? act_on_listed(c, v, what, done, &e) : 0;
+            if (r >= 0 || is_harmless(call, r))
                 continue;
-            auto_free char *note = NULL,
-                           *index = v->array_id ? text_fmt("%u", v->array_index) : NULL;
-            uint64_t id = v->array_id ? v->array_id : v->id;
-            int r = client_job_action(c, id, JOB_ACTION_RELEASE, v->indices ? v->indices : index,
-                                      &note, &e);
-            if (r >= 0)
-                json_add(done, json_integer((json_int_t)id));
-            else if (r != -EPERM && r != -EACCES && r != -EALREADY)
-                return subcommand_fail(s, &e);
+            status = subcommand_fail(s, &e);
+            if (r != -EPERM && r != -EACCES) /* an operator's hold concerns only that job */
+                return status;
         }
     }
-    if (more == 0 && !json_array_size(done))
+    if (more < 0)
+        return subcommand_fail(s, &e);
+    if (json_array_size(done) || status != STATUS_OK)
+        return status;
+    if (call->after_restore)
         subcommand_note("a restore holds no job that you may release");
-    return more < 0 ? subcommand_fail(s, &e) : STATUS_OK;
+    else
+        subcommand_note("you have no %s job", what == JOB_ACTION_HOLD ? "waiting" : "held");
+    return STATUS_OK;
 }
 
 int job_ids_run_action(struct session *s, int argc, char **argv, const char *subcommand,
@@ -270,16 +321,19 @@ int job_ids_run_action(struct session *s, int argc, char **argv, const char *sub
     AUTO(job_ids) struct job_ids jobs = { .subcommand = subcommand };
     int status = STATUS_OK;
     struct subcommand_syntax words = { .parser = parse, .args = "ID...", .doc = doc };
-    words.options = what == JOB_ACTION_REQUEUE ? NULL : sweep_option;
+    jobs.takes_mine = what != JOB_ACTION_REQUEUE;
+    words.options = jobs.takes_mine ? hold_options : NULL;
     if (what == JOB_ACTION_RELEASE)
         words.options = release_options;
     subcommand_parse(s, &words, argc, argv, &jobs);
-    if (jobs.after_restore && (jobs.count || jobs.sweep))
-        return subcommand_usage_error(s, "use either job IDs or --after-restore");
+    bool by_filter = jobs.after_restore || jobs.mine;
+    if (by_filter && (jobs.count || jobs.sweep))
+        return subcommand_usage_error(s, "use either job IDs or %s",
+                                      jobs.mine ? "--mine" : "--after-restore");
     AUTO_PTR(client_close) struct client *c = subcommand_connect(s, &status);
     auto_json json_t *done = json_array();
-    if (c && jobs.after_restore)
-        status = release_restored(s, c, done);
+    if (c && by_filter)
+        status = act_on_pending(s, c, &jobs, what, done);
     else if (c)
         status = job_ids_expand_sweeps(s, c, what == JOB_ACTION_HOLD ? SWEEP_PENDING : SWEEP_HELD,
                                        &jobs);

@@ -22,6 +22,7 @@ struct job_ids {
     const char *subcommand; /* its name, for usage errors */
     bool sweep;             /* --sweep was given */
     bool after_restore;     /* --after-restore was given */
+    bool takes_mine, mine;  /* the subcommand has --mine; it was given */
     bool optional;          /* the parser accepts a call without IDs */
 };
 
@@ -70,7 +71,8 @@ typedef int (*job_ids_fn)(const struct session *s, struct client *c, const struc
 int job_ids_for_each(struct session *s, int argc, char **argv, const char *subcommand,
                      const char *doc, bool pending_task, job_ids_fn fn);
 
-/* The same for an action that divvyd performs, which needs an ID. An array takes one request. */
+/* The same for an action that divvyd performs, which needs an ID or, to hold or
+ * release, --mine. An array takes one request. */
 int job_ids_run_action(struct session *s, int argc, char **argv, const char *subcommand,
                        const char *doc, enum job_action what);
 

@@ -11,6 +11,11 @@
 #define FAILURES_SPAN 1000 /* the same for earlier failures */
 #define FAILURES_NAMED 10u
 
+bool own_jobs_is_submitted(const struct job_view *v)
+{
+    return !job_is_replica(&v->facts) && !v->tenant && !v->notify_only;
+}
+
 /* `key` is the ID with which the client finds the job. */
 typedef void (*own_job_fn)(const struct job_view *v, uint64_t key, void *arg);
 
@@ -25,7 +30,7 @@ static int for_each(struct client *c, struct job_filter filter, own_job_fn fn, v
         struct job_list page = { .jobs = NULL };
         more = client_jobs(c, &filter, &page, e);
         for (const struct job_view *v = page.jobs; v && v < page.jobs + page.count; v++)
-            if (!job_is_replica(&v->facts) && !v->tenant && !v->notify_only)
+            if (own_jobs_is_submitted(v))
                 fn(v, cluster_job_key(c, v->id, v->array_id, v->array_index), arg);
         job_list_done(&page);
     }

@@ -2,12 +2,15 @@
  * own_jobs.h - finds the caller's jobs, for subcommands that are given no job ID.
  *
  * Only jobs that the caller submitted count: not the jobs of services and benchmarks, nor those
- * that run a notification command. Both functions print errors and return an exit status.
+ * that run a notification command. The searches print errors and return an exit status.
  */
 #ifndef DIVVY_CLIENT_COMMAND_OWN_JOBS_H
 #define DIVVY_CLIENT_COMMAND_OWN_JOBS_H
 
 #include "client/command/job_ids.h"
+
+/* False for a job that divvyd created on its user's behalf. */
+bool own_jobs_is_submitted(const struct job_view *v);
 
 /*
  * Appends the job that was submitted last, in any state, and names it on standard error. For an
