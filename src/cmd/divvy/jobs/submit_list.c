@@ -116,12 +116,19 @@ static int check_all(struct batch *b, size_t *ret_jobs, struct err *e)
     const char *begin = b->text;
     unsigned line = 0;
     int r = 1;
+    size_t unshared = 0;
     *ret_jobs = 0;
     while (r > 0) {
         AUTO(job_spec) struct job_spec spec = { .name = NULL };
         r = next_job(b, &spec, &line, e);
         *ret_jobs += r > 0;
+        if (r > 0 && spec.request.auto_mem && !spec.array)
+            unshared++;
     }
+    if (r == 0 && unshared > 1)
+        subcommand_note("%s: --gpu-mem auto measures each line separately, so %zu jobs get whole "
+                        "GPUs. To share GPUs, give a size, or submit one command with --param",
+                        b->name, unshared);
     if (b->warnings > WARNINGS_MAX)
         subcommand_note("%s: %u of %zu warnings shown", b->name, WARNINGS_MAX, b->warnings);
     b->checked = true;
