@@ -33,8 +33,9 @@ static void add_entry(struct text *t, const char *name, const char *summary)
 
 static bool is_everyday(const char *name)
 {
-    static const char *const names[] = { "gpus", "submit", "run", "queue", "logs",   "cancel",
-                                         "show", "why",    "top", "setup", "doctor", "start" };
+    static const char *const names[] = { "gpus",   "submit", "run",  "queue", "logs",
+                                         "cancel", "show",   "why",  "wait",  "top",
+                                         "setup",  "doctor", "start" };
     return STRING_TABLE_FIND(name, names) >= 0;
 }
 

@@ -71,7 +71,7 @@ def test_h_is_help_in_every_program(words):
 
 def test_the_list_of_verbs(box, machine):
     shown = box.divvy.run("help").stdout
-    for verb in ("submit", "run", "queue", "gpus", "cancel"):
+    for verb in ("submit", "run", "queue", "gpus", "cancel", "wait"):
         assert re.search(rf"^  {verb} ", shown, re.M)
     assert status(box.divvy) == 2
 
