@@ -7,9 +7,11 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/parse/shell_quote.h"
 #include "client/command/cluster.h"
 #include "client/command/foreign_option_hint.h"
 #include "client/command/short_help.h"
+#include "client/rpc/personal_queue.h"
 #include "slurm/options/sbatch_translate.h"
 #include "client/render/table.h"
 #include "base/parse/suggest.h"
@@ -89,10 +91,22 @@ bool subcommand_confirm(const char *action)
     return false;
 }
 
+void subcommand_note_superseded_queue(const struct session *s)
+{
+    auto_free char *root = client_given_root(s->root) ? NULL : personal_queue_find_superseded();
+    if (!root)
+        return;
+    auto_free char *quoted = shell_quoted(root);
+    subcommand_note("your personal queue still runs, but commands now go to the system-wide Divvy. "
+                    "To use it, add --root %s; to stop it: divvy stop",
+                    quoted);
+}
+
 struct client *subcommand_connect(const struct session *s, int *ret_status)
 {
     struct client *c = NULL;
     struct err e = ERR_INIT;
+    subcommand_note_superseded_queue(s);
     if ((s->cluster ? cluster_connect(s, &c, &e) : client_open(s->root, &c, &e)) < 0)
         *ret_status = subcommand_fail(s, &e);
     return c;

@@ -151,6 +151,9 @@ void subcommand_note(const char *fmt, ...) __attribute__((format(printf, 1, 2)))
  */
 bool subcommand_confirm(const char *action);
 
+/* Tells the owner of a running personal queue that a system-wide Divvy has taken precedence. */
+void subcommand_note_superseded_queue(const struct session *s);
+
 /* Connects to divvyd or Slurm. On failure, prints the error, sets *ret_status and returns NULL. */
 struct client *subcommand_connect(const struct session *s, int *ret_status);
 

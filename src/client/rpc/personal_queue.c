@@ -10,6 +10,7 @@
 #include "base/file.h"
 #include "base/hash.h"
 #include "base/macros.h"
+#include "base/net/unix_socket.h"
 #include "base/paths.h"
 #include "base/text.h"
 
@@ -78,6 +79,16 @@ char *personal_queue_find(void)
 {
     auto_free char *root = link_target();
     return is_own(root) ? take_ptr(root) : NULL;
+}
+
+char *personal_queue_find_superseded(void)
+{
+    auto_free char *root = system_is_configured("/") ? personal_queue_find() : NULL;
+    if (!root)
+        return NULL;
+    auto_free char *path = file_under(root, PATH_DAEMON_SOCKET);
+    auto_close int fd = unix_socket_open(path, SOCK_STREAM | SOCK_NONBLOCK);
+    return fd < 0 ? NULL : take_ptr(root);
 }
 
 int personal_queue_check_peer(int fd, const char *socket_path, struct err *e)

@@ -26,6 +26,12 @@ char *personal_queue_allocation_link(void);
 /* The root directory, or NULL if there is none that this user owns. The caller frees it. */
 char *personal_queue_find(void);
 
+/*
+ * The root directory of a personal queue that still runs, although a system-wide Divvy now takes
+ * precedence; otherwise NULL. The caller frees it.
+ */
+char *personal_queue_find_superseded(void);
+
 /* -EACCES if `socket_path` is that of the personal queue, and another user is the peer of `fd`. */
 int personal_queue_check_peer(int fd, const char *socket_path, struct err *e);
 

@@ -138,6 +138,22 @@ static int no_daemon_error(const struct client *c, struct err *e)
                    systemd ? "sudo systemctl start divvyd" : "sudo divvyd");
 }
 
+/* A sandbox's seccomp filter or security module refuses what the socket's mode allows. */
+static int denied_error(const struct client *c, struct err *e)
+{
+    if (access(c->path, W_OK) < 0 && errno == EACCES)
+        return err_set(e, -EACCES, "you may not open %s; its owner can use it", c->path);
+    return err_set(e, -EACCES,
+                   "a sandbox or security policy blocks the connection to %s; allow that Unix "
+                   "socket, or run this command outside the sandbox",
+                   c->path);
+}
+
+static bool is_denial(int number)
+{
+    return number == EACCES || number == EPERM;
+}
+
 /* Connects if there is no connection. -EHOSTDOWN, -EACCES. */
 static int client_dial(struct client *c, struct err *e)
 {
@@ -149,16 +165,15 @@ static int client_dial(struct client *c, struct err *e)
                        "a shorter root than %.200s",
                        strlen(c->path), UNIX_SOCKET_PATH_MAX, c->root);
     auto_close int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (fd < 0 && is_denial(errno))
+        return denied_error(c, e);
     if (fd < 0)
         return err_set(e, -EREMOTEIO, "cannot create a socket: %s", strerror(errno));
     /* If divvyd stops accepting, its listen backlog fills up and connect blocks. */
     const struct timeval timeout = { .tv_sec = CLIENT_TIMEOUT_S };
     (void)setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof timeout); /* best effort */
-    if (unix_socket_connect(fd, c->path) < 0) {
-        if (errno == EACCES || errno == EPERM)
-            return err_set(e, -EACCES, "you may not open %s; its owner can use it", c->path);
-        return no_daemon_error(c, e);
-    }
+    if (unix_socket_connect(fd, c->path) < 0)
+        return is_denial(errno) ? denied_error(c, e) : no_daemon_error(c, e);
     int r = personal_queue_check_peer(fd, c->path, e);
     if (r == 0)
         c->fd = take_fd(fd);

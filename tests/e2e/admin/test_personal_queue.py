@@ -20,6 +20,18 @@ from queries import look
 from reference_server import Server
 
 VISIBLE = ("run", "--gpus", "1", "--", "printenv", "NVIDIA_VISIBLE_DEVICES")
+# Runs its other arguments under a seccomp filter that denies one system call, as the sandboxes of coding assistants do.
+SANDBOX = """import ctypes, errno, os, platform, struct, sys
+number = {"x86_64": {"socket": 41, "connect": 42}, "aarch64": {"socket": 198, "connect": 203}}[platform.machine()][sys.argv[1]]
+LOAD, JUMP_IF, RETURN, FAIL, ALLOW = 0x20, 0x15, 0x06, 0x50000, 0x7fff0000
+steps = [(LOAD, 0, 0, 0), (JUMP_IF, 0, 1, number), (RETURN, 0, 0, FAIL | errno.EPERM), (RETURN, 0, 0, ALLOW)]
+code = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *step) for step in steps))
+prctl, word = ctypes.CDLL(None).prctl, ctypes.c_ulong
+NO_NEW_PRIVS, SECCOMP, FILTER = 38, 22, 2
+assert not prctl(NO_NEW_PRIVS, word(1), word(0), word(0), word(0))
+assert not prctl(SECCOMP, word(FILTER), struct.pack("HP", len(steps), ctypes.addressof(code)))
+os.execv(sys.argv[2], sys.argv[2:])
+"""
 UNTIL_GO = ("--", "sh", "-c", "until [ -e go ]; do sleep 0.1; done")
 
 
@@ -71,12 +83,22 @@ def test_stop_lists_the_jobs_and_start_resumes_them(own):
     assert not own.wait_state(running, "running")["limit_us"]
     said = own.run("stop").stdout
     assert f"keep running:\n  {running}  train\n" in said and "1 pending job waits" in said
+    assert f"output in {own.root.parent}/divvy-{running}.out\n" in said
     assert own.json("stop") == {"changed": False}
     assert "start it with 'divvy start'" in refusal(own.run("queue", check=False), 3)
     assert "divvy start" in own.run("doctor", check=False).stdout
     assert "Jobs: 1 running, 1 pending" in own.run("start").stdout
     (own.root.parent / "go").touch()
     assert [(job["state"], job["attempt"]) for job in map(own.wait, (running, pending))] == [("completed", 1)] * 2
+
+
+@pytest.mark.parametrize("call", ["socket", "connect"])
+def test_a_sandbox_is_named_and_the_queue_is_left_alone(own, call):
+    pid = own.json("start")["pid"]
+    for command in "queue", "submit true", "start", "stop":
+        done = harness.run(sys.executable, "-c", SANDBOX, call, own.client, *command.split(), env=own.env, check=False)
+        assert f"a sandbox or security policy blocks the connection to {own.root}/run/divvy/divvyd.sock" in refusal(done, 5)
+    assert own.json("status")["pid"] == pid and not (own.root / "divvyd.log.old").exists()
 
 
 @pytest.mark.slow
@@ -319,6 +341,25 @@ def test_each_user_finds_their_own_queue(desk):
         assert "system-wide Divvy" in refusal(desk.shell("divvy start", "anna", check=False))
         assert len(desk.divvy("queue", "--root", root, user="anna")["jobs"]) == 2
         desk.shell(f"rm {file}")
+
+
+def test_the_queue_stays_reachable_after_a_system_wide_setup(desk):
+    root = desk.divvy("start", user="anna")["root"]
+    desk.shell("divvy submit --hold --name mine --array 1-40 -- true; divvy submit --hold --name other -- true", "anna")
+    desk.shell("divvy setup --print-config >/etc/divvy/divvy.yaml")
+    for command in "queue", "cancel --mine", "wait 1", "start":
+        assert f"add --root {root}; to stop it: divvy stop" in desk.shell(f"divvy {command}", "anna", check=False).stderr
+    assert "personal queue" not in desk.shell("divvy queue", "ben", check=False).stderr
+    findings = json.loads(desk.shell("divvy doctor --json", "anna", check=False).stdout)["findings"]
+    assert f"divvy queue --root {root}" in str([one for one in findings if one["id"] == "personal-queue-superseded"])
+    listed = desk.shell(f"divvy queue --root {root} && divvy cancel --root {root} 41", "anna")
+    assert "mine" in listed.stdout and "still runs" not in listed.stderr
+
+    assert "not a personal queue" in refusal(desk.shell("divvy stop", "ben", check=False))
+    said = desk.shell("divvy stop", "anna").stdout
+    assert "40 pending jobs will not start" in said and "divvy start" not in said
+    refusal(desk.shell(f"divvy status --root {root}", "anna", check=False), 3)
+    assert "personal queue" not in desk.shell("divvy queue", "anna", check=False).stderr
 
 
 @pytest.mark.slow

@@ -17,6 +17,7 @@ ELSEWHERE = {
     "divvy filter install": "admin/test_host_filter.py",
     "divvy kubernetes": "kubernetes/test_kubernetes_check.py",
     "divvy maintenance end --verify": "health/test_verify.py",
+    "divvy queue --root": "admin/test_personal_queue.py",
     "divvy run --keep-on-hangup": "jobs/test_resume.py",
     "divvy slurm conf": "slurm/test_slurm_diff.py",
     "divvy slurm": "slurm/test_slurm.py",

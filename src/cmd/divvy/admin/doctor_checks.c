@@ -7,11 +7,13 @@
 
 #include "base/file.h"
 #include "base/macros.h"
+#include "base/parse/shell_quote.h"
 #include "base/paths.h"
 #include "base/strv.h"
 #include "base/subprocess.h"
 #include "client/command/cluster_view.h"
 #include "client/command/libexec.h"
+#include "client/rpc/personal_queue.h"
 #include "config/divvyd_config.h"
 #include "core/service/service_view.h"
 #include "doctor/kubernetes/gather.h"
@@ -221,6 +223,21 @@ static void check_login_node(struct facts *f, struct findings *found)
         check_drained_nodes(f, found);
 }
 
+static void check_superseded_queue(const struct session *s, struct findings *found)
+{
+    auto_free char *root = client_given_root(s->root) ? NULL : personal_queue_find_superseded();
+    if (!root)
+        return;
+    auto_free char *quoted = shell_quoted(root);
+    struct finding *x = finding_add(found, "your personal queue runs beside the system-wide Divvy");
+    x->id = "personal-queue-superseded";
+    x->severity = SEVERITY_ADVICE;
+    finding_why(x, "Its jobs take GPUs that the system's jobs wait for, and commands reach it only "
+                   "with --root. List its jobs, and stop it when you no longer need it:");
+    finding_next(x, "divvy queue --root %s", quoted);
+    finding_next(x, "divvy stop");
+}
+
 void doctor_checks_run(const struct session *s, struct facts *f, struct findings *found,
                        char ***warnings)
 {
@@ -236,5 +253,6 @@ void doctor_checks_run(const struct session *s, struct facts *f, struct findings
     check_kubernetes(root, driver_root, f, found);
     if (f->daemon == FACT_YES)
         check_services(s, found);
+    check_superseded_queue(s, found);
     findings_finalize(found, f->root);
 }

@@ -27,6 +27,13 @@
 /* Without Delegate, systemd stops the whole scope when one job runs out of RAM. */
 #define IN_SCOPE "systemd-run --user --scope --quiet --property Delegate=yes"
 
+int personal_daemon_check_access(const char *root, struct err *e)
+{
+    AUTO_PTR(client_close) struct client *c = NULL;
+    struct err why = ERR_INIT;
+    return client_open(root, &c, &why) == -EACCES ? err_set(e, -EACCES, "%s", why.text) : 0;
+}
+
 pid_t personal_daemon_pid(const char *root)
 {
     struct ucred peer;

@@ -27,6 +27,8 @@ int personal_directory_check(const char *root, struct err *e);
 /* Waits for any other start or stop. Returns a descriptor; closing it releases the lock. */
 int personal_directory_lock(const char *root, struct err *e);
 
+/* -EACCES if the caller may not connect, as in a sandbox, and so cannot tell whether divvyd runs. */
+int personal_daemon_check_access(const char *root, struct err *e);
 /* The PID of the divvyd of `root`; 0 if it is in another PID namespace; -1 if none listens. */
 pid_t personal_daemon_pid(const char *root);
 /* True if the caller is in a Slurm allocation, and the divvyd of `root` runs outside that one. */

@@ -137,6 +137,8 @@ static int prepare(const struct session *s, struct text *selection, char **ret_r
     is_new |= beside;
     int r = personal_directory_check(root, e);
     if (r == 0)
+        r = personal_daemon_check_access(root, e);
+    if (r == 0)
         r = read_gpus(s, &inv, e);
     if (r == 0)
         r = select_gpus(&inv, selection, e);
@@ -251,6 +253,7 @@ int subcommand_start(struct session *s, int argc, char **argv)
     if (option_rows_parse(s, &syntax, argc, argv).count)
         return subcommand_usage_error(
             s, "start starts a personal queue, not a job; did you mean 'divvy submit'?");
+    subcommand_note_superseded_queue(s);
     int r = prepare(s, &selection, &root, &e);
     if (r == 0)
         r = ensure_running(root, selection.buf, &e);
