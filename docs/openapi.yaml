@@ -2513,6 +2513,16 @@ components:
         batch_id: {type: integer, description: The ID of the first job of its batch. Absent if it was submitted alone}
         params: {type: object, additionalProperties: {type: string}, description: "The task's parameter values, or the whole lists for folded tasks. Only for the owner and operators"}
         arguments: {type: string, description: "The start of the command's arguments, for display. Only for the owner and operators, and for the first 256 jobs of batches in a list"}
+        copy_of: {type: integer, description: The job or array that it was resubmitted from. Absent if none}
+        rerun:
+          type: object
+          description: >-
+            The latest run of a job that did not complete and was resubmitted. It counts in the job's
+            place in a sweep's summary. Absent if there is none
+          required: [id, state]
+          properties:
+            id: {type: integer}
+            state: {type: string, description: As the state of a job}
         retried: {type: integer, description: How many of those retries it has used. Absent if none}
         no_shim: {type: boolean, description: The job runs without the CUDA shim}
         try_shim: {type: boolean, description: The job runs with the CUDA shim even if the site has it off}

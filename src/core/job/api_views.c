@@ -148,6 +148,12 @@ static const struct json_row preempted_rows[] = {
     { NULL },
 };
 
+static const struct json_row rerun_rows[] = {
+    { "id", VIEW(rerun.id), JSON_REQUIRED, .min = 1 },
+    { "state", VIEW(rerun.state), JSON_REQUIRED, JSON_NAMED_BY(job_state_name, JOB_STATES - 1) },
+    { NULL },
+};
+
 static json_t *put_array_tasks(const void *view)
 {
     const struct job_view *v = view;
@@ -197,6 +203,7 @@ static const struct json_row view_rows[] = {
       VIEW_IF(suggested_request) },
     { "arguments", VIEW(arguments), JSON_OMITTED, LONG_TEXT, VIEW_IF(arguments) },
     { "preempted", JSON_GROUP, .rows = preempted_rows, VIEW_IF(preempted.times) },
+    { "rerun", JSON_GROUP, JSON_OMITTED, .rows = rerun_rows, VIEW_IF(rerun.id) },
     { "hold", VIEW(hold), JSON_OR_NULL, JSON_NAMED_BY(job_hold_name, JOB_HOLD_OPERATOR) },
     { "dependency", VIEW(dependency), LONG_TEXT },
     { "array", JSON_GROUP, .rows = array_rows, VIEW_IF(array_id) },
@@ -240,7 +247,7 @@ static const char *const brief_keys[] = {
     "asks", "request", "card", "addresses", "attempt", "tasks", "limit_us", "submit_wall_us",
     "start_wall_us", "end_wall_us", "begin_wall_us", "expected_start_wall_us", "expected_place",
     "hold", "array", "exit", "exit_status", "attached", "service", "replica",
-    "gpu_mem_min_bytes", "dedicated", "params", "arguments",
+    "gpu_mem_min_bytes", "dedicated", "params", "arguments", "rerun",
 };
 /* clang-format on */
 

@@ -35,6 +35,12 @@ struct job_preempted {
     const char *user; /* its owner; NULL: unknown */
 };
 
+/* The latest run of a job that did not complete and was resubmitted. It counts in the job's place. */
+struct job_rerun {
+    uint64_t id; /* 0: none */
+    enum job_state state;
+};
+
 struct job_view {
     JOB_ATTRS;   /* mem_bytes and cpu_milli: as requested, or the defaults in effect; 0: unknown */
     JOB_COMMAND; /* NULL except for the owner and operators */
@@ -55,6 +61,7 @@ struct job_view {
     const char *expected_placement; /* "gpu0/3g.40gb@4"; NULL: unknown, or already started */
     const char *suggested_request;  /* after --gpu-mem auto: "--gpu-mem 7G"; NULL: none */
     struct job_preempted preempted;
+    struct job_rerun rerun;
     struct job_exit exit;      /* kind EXIT_NONE until it has ended; throttling may be known */
     uint32_t cpu_weight_milli; /* CPU weight per task while it runs; 0: none */
     uint32_t pids;             /* process limit per task; set by the server, not requested */
@@ -76,6 +83,12 @@ struct job_view {
     json_t *json;              /* owns the strings of a parsed view; otherwise NULL */
     char *local_text;          /* `reason` as reworded by the client; owned; may be NULL */
 };
+
+/* The state that a sweep's summary counts. */
+static inline enum job_state job_view_latest_state(const struct job_view *v)
+{
+    return v->rerun.id ? v->rerun.state : v->state;
+}
 
 /* Which fields the requester may see. */
 enum job_visibility {

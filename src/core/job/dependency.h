@@ -34,7 +34,8 @@ struct depend {
     uint32_t delay_minutes; /* DEPEND_AFTER only; 0: no delay */
     /* Set during evaluation, not stored: when the delay ends; 0: not known yet. */
     int64_t due_wall_us;
-    bool dropped; /* the delay counts from the end of a job that never started */
+    uint64_t rerun_id; /* likewise: the rerun that it waits for; 0: none */
+    bool dropped;      /* the delay counts from the end of a job that never started */
 };
 
 struct depend_list {
@@ -57,9 +58,12 @@ struct depend_counts {
     uint64_t unstarted; /* never started */
     uint64_t live;      /* not ended */
     uint64_t not_ok;    /* ended unsuccessfully */
+    uint64_t failed;    /* of those, the ones that were neither cancelled nor preempted */
     uint64_t dropped;   /* ended without starting */
     /* The latest time at which one first started, or ended without starting; 0: none has. */
     int64_t begun_wall_us;
+    uint64_t last_live; /* the highest ID among the live ones; 0: none */
+    uint64_t reruns;    /* how many of the live ones are reruns of the named jobs */
 };
 
 enum depend_status { DEPEND_WAITS, DEPEND_MET, DEPEND_NEVER };

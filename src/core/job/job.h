@@ -172,7 +172,10 @@ struct job_attrs {
     uint64_t counts_as_ppm; /* of a GPU, if its CPUs or RAM count for more than its GPUs */
     uint32_t srun_tasks;    /* the command runs once and srun starts this many tasks; 0: no srun */
     uint32_t retries, retried; /* how often it may be rerun after failing, and how often it was */
+    uint32_t max_failures;     /* it is held after so many failures in its sweep; 0: never */
     uint32_t array_index;
+    uint64_t copy_of;       /* the job or array that it was resubmitted from; 0: none */
+    uint64_t rerun_id;      /* it did not complete, and that copy is its next run; 0: none */
     uint64_t array_id;      /* job ID of the array's first task; 0: not an array */
     uint64_t batch_id;      /* job ID of the first job of its batch file; 0: none */
     int64_t submit_wall_us; /* this and the next two: 0 if unset */

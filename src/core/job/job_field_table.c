@@ -97,6 +97,8 @@ static const struct job_field table[] = {
     { "benchmark", AT(request.benchmark), 0, PUBLIC | STORED | SHOWN | SPARSE },
     { "tenant", AT(tenant), 0, PUBLIC | STORED | SHOWN | SPARSE },
     { "batch_id", AT(batch_id), INT64_MAX, PUBLIC | STORED | SPARSE },
+    { "copy_of", AT(copy_of), INT64_MAX, PUBLIC | STORED | SPARSE },
+    { "rerun_id", AT(rerun_id), INT64_MAX, STORED },
     { "may_have_run", AT(may_have_run), 0, STORED },
     { "held_by_restore", AT(held_by_restore), 0, PUBLIC | STORED | SPARSE },
     { "start_failed_wall_us", AT(start_failed_wall_us), FIELD_WALL_MAX_US, STORED },

@@ -16,6 +16,7 @@
 #include "daemon/store/history/unmanaged_sessions.h"
 #include "daemon/store/history/period_summary.h"
 #include "daemon/store/ended_jobs.h"
+#include "daemon/store/job_dependencies.h"
 #include "daemon/store/preemptions.h"
 #include "core/efficiency/job_summary.h"
 #include "core/messages/reason.h"
@@ -165,6 +166,7 @@ static int add_job(const struct job_row *row, void *arg)
         v.preempted = (struct job_preempted){
             .times = gone.times, .wall_us = gone.wall_us, .by = gone.by, .user = gone.user
         };
+    v.rerun = store_rerun_of(r->store, &row->facts);
     job_view_add_params(r->store, &r->shows, &r->params, &v);
     enum job_visibility whom = add_details(r, &v);
     auto_json json_t *job = job_view_to_json(&v, whom);

@@ -236,6 +236,7 @@ static int take_row(const struct job_row *row, void *arg)
     v->gpu_model = submit_placement_gpu_type(d, &d->handlers->place);
     f->found = true;
     handlers_show_preempted(d, row->id, v);
+    v->rerun = store_rerun_of(d->store, &row->facts);
     show_suggestion(d, v);
     return 1;
 }

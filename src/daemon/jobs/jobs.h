@@ -150,6 +150,7 @@ struct eligibility {
     bool seen;              /* visited by eligibility_check_cycle */
     uint64_t blocker;       /* the earlier job that a singleton waits for */
     struct job_array array; /* count 0: none */
+    uint64_t *peers;        /* per task, with `aftercorr` (corresponding_tasks.c); or NULL */
     uint32_t slots;         /* how many of the running_max slots are taken */
     uint32_t next;          /* no task before this position waits for a slot */
     bool reordered;         /* a task that was put first may be waiting for a slot */
@@ -168,6 +169,7 @@ struct job {
     bool hook_slot : 1;        /* a notification command that may run (sweeps.c) */
     bool slot : 1;             /* holds one of its array's running slots */
     bool retry_delayed : 1;    /* waits for its next try to start (start_retries.h) */
+    bool awaits_peer : 1;      /* its `aftercorr` is not met yet (corresponding_tasks.c) */
     bool owner_named;          /* its request in the scheduler has an `owner` */
     bool todo;                 /* has deferred actions to run after the commit */
     uint8_t notify_flags;      /* bits of enum job_notify_flags */

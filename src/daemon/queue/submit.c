@@ -316,6 +316,8 @@ int submit_enqueue(struct daemon *d, const struct job_submitter *by, const struc
 {
     struct now now = clock_now();
     int r = store_add_job(d->store, by, s, now, ret_id, e);
+    if (r == 0 && s->copy_of)
+        r = store_link_reruns(d->store, *ret_id, s, e);
     if (r < 0)
         return r;
     struct job_row row = { .facts = s->facts, .notify_flags = job_notify_flags(s) };

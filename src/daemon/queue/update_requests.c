@@ -341,11 +341,14 @@ static int resubmission_spec(struct daemon *d, const struct route_call *c, uint6
     struct job_view v = { .id = 0 };
     if (route_find_job(c, id, &v, NULL) == 0 && v.soft_time)
         old.limit_us = 0; /* it was the default, and is again */
-    if (json_object_size(change))
-        return job_change_apply(&old, change, ret, e);
-    *ret = old;
-    old = (struct job_spec){ .name = NULL };
-    return 0;
+    if (json_object_size(change)) {
+        r = job_change_apply(&old, change, ret, e);
+    } else {
+        *ret = old;
+        old = (struct job_spec){ .name = NULL };
+    }
+    ret->copy_of = v.array_id ? v.array_id : id;
+    return r;
 }
 
 /* The new job runs as the caller, so only the owner may resubmit, not even operators. */

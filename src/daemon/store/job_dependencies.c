@@ -2,10 +2,13 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
 
+#include "base/macros.h"
 #include "base/text.h"
-#include "daemon/store/db.h"
+#include "core/job/job_array.h"
+#include "daemon/store/job_rows.h"
 
 int store_add_dependencies(struct store *s, uint64_t id, const struct job_spec *spec, struct err *e)
 {
@@ -66,7 +69,8 @@ int store_array_indices(struct store *s, uint64_t id, char **ret, struct err *e)
 #define SELECT_COUNTS                                                                              \
     "SELECT count(*), sum(state IN ('pending', 'preparing', 'starting') AND begun IS NULL),"       \
     " sum(ended_wall_us IS NULL), sum(ended_wall_us IS NOT NULL AND state <> 'completed'),"        \
-    " sum(ended_wall_us IS NOT NULL AND begun IS NULL), max(coalesce(begun, ended_wall_us, 0))"    \
+    " sum(ended_wall_us IS NOT NULL AND begun IS NULL), max(coalesce(begun, ended_wall_us, 0)),"   \
+    " max(iif(ended_wall_us IS NULL, id, 0)), sum(state IN ('failed', 'oom', 'timeout', 'lost'))"  \
     " FROM (SELECT *, (SELECT min(nullif(started_wall_us, 0)) FROM attempts"                       \
     "                  WHERE job_id = id) AS begun FROM jobs)"
 
@@ -81,20 +85,27 @@ static int read_counts(struct query *q, struct depend_counts *ret, struct err *e
     ret->not_ok = query_u64(q);
     ret->dropped = query_u64(q);
     ret->begun_wall_us = query_int(q);
+    ret->last_live = query_u64(q);
+    ret->failed = query_u64(q);
     return 0;
+}
+
+#define WHERE_TASK " WHERE array_id = ? AND array_index = ?"
+#define WHERE_ALL " WHERE ((id = ?1 AND array_id IS NOT id) OR array_id = ?1)"
+
+static void bind_named(struct query *q, const struct depend *d)
+{
+    query_bind_u64(q, d->id);
+    if (d->index >= 0)
+        query_bind_int(q, d->index);
 }
 
 int store_depend_counts(struct store *s, const struct depend *d, struct depend_counts *ret,
                         struct err *e)
 {
     AUTO(query) struct query q = { 0 };
-    if (d->index >= 0)
-        query_open(&q, s, SELECT_COUNTS " WHERE array_id = ? AND array_index = ?");
-    else
-        query_open(&q, s, SELECT_COUNTS " WHERE (id = ?1 AND array_id IS NOT id) OR array_id = ?1");
-    query_bind_u64(&q, d->id);
-    if (d->index >= 0)
-        query_bind_int(&q, d->index);
+    query_open(&q, s, d->index >= 0 ? SELECT_COUNTS WHERE_TASK : SELECT_COUNTS WHERE_ALL);
+    bind_named(&q, d);
     return read_counts(&q, ret, e);
 }
 
@@ -120,4 +131,129 @@ int store_last_job_id(struct store *s, uint64_t *ret, struct err *e)
     int r = query_next(&q, e);
     *ret = r > 0 ? query_u64(&q) : 0;
     return r < 0 ? r : 0;
+}
+
+/* ---- reruns ---- */
+
+#define SELECT_RUN "SELECT id, array_id, array_index, hold <> '', state, facts FROM jobs"
+#define AND_FAILED " AND ended_wall_us IS NOT NULL AND state <> 'completed' ORDER BY id"
+
+void job_runs_done(struct job_runs *l)
+{
+    free(l->items);
+    *l = (struct job_runs){ .items = NULL };
+}
+
+static bool says_never(json_t *why)
+{
+    struct reason r = { .count = 0 };
+    if (!why || reason_from_json(why, &r, NULL) < 0)
+        return false;
+    return r.count > 1 && r.clauses[1].code == REASON_NEVER;
+}
+
+static int read_run(struct query *q, struct job_run *ret, struct err *e)
+{
+    struct job_attrs facts = { .id = 0 };
+    auto_json json_t *why = NULL;
+    struct job_run run = { .id = query_u64(q) };
+    run.array_id = query_u64(q);
+    run.array_index = (uint32_t)query_int(q);
+    run.held = query_int(q) != 0;
+    if (job_state_parse(query_text(q), &run.state) < 0 ||
+        job_rows_read_attrs(query_text(q), &facts, &why, NULL) < 0)
+        return err_set(e, -EILSEQ, "the store's row of job %" PRIu64 " is damaged", run.id);
+    run.batch_id = facts.batch_id;
+    run.copy_of = facts.copy_of;
+    run.rerun_id = facts.rerun_id;
+    run.lost_dependency = run.state == JOB_CANCELLED && says_never(why);
+    *ret = run;
+    return 0;
+}
+
+int store_read_run(struct store *s, uint64_t id, struct job_run *ret, struct err *e)
+{
+    AUTO(query) struct query q = { 0 };
+    query_open(&q, s, SELECT_RUN " WHERE id = ?");
+    query_bind_u64(&q, id);
+    int r = query_next(&q, e);
+    if (r == 0)
+        return err_set(e, -ENOENT, "there is no job %" PRIu64, id);
+    return r < 0 ? r : read_run(&q, ret, e);
+}
+
+/* IDs increase along a chain, so it ends even in a damaged database. */
+static int advance_to_latest(struct store *s, struct job_run *run, struct err *e)
+{
+    int r = 0;
+    while (r == 0 && run->rerun_id > run->id)
+        r = store_read_run(s, run->rerun_id, run, e);
+    return r == -ENOENT ? 0 : r;
+}
+
+int store_latest_of_failed(struct store *s, const struct depend *d, struct job_runs *l,
+                           struct err *e)
+{
+    AUTO(query) struct query q = { 0 };
+    query_open(&q, s,
+               d->index >= 0 ? SELECT_RUN WHERE_TASK AND_FAILED : SELECT_RUN WHERE_ALL AND_FAILED);
+    bind_named(&q, d);
+    int r;
+    while ((r = query_next(&q, e)) > 0) {
+        struct job_run run = { .id = 0 };
+        r = read_run(&q, &run, e);
+        if (r == 0)
+            r = advance_to_latest(s, &run, e);
+        if (r < 0)
+            break;
+        ARRAY_ROOM(l->items, l->alloc, l->count + 1);
+        l->items[l->count++] = run;
+    }
+    return r;
+}
+
+struct job_rerun store_rerun_of(struct store *s, const struct job_attrs *job)
+{
+    struct job_run run = { .id = job->id, .rerun_id = job->rerun_id };
+    if (advance_to_latest(s, &run, NULL) < 0 || run.id == job->id)
+        return (struct job_rerun){ .id = 0 };
+    return (struct job_rerun){ .id = run.id, .state = run.state };
+}
+
+static int read_facts(struct store *s, uint64_t id, struct job_attrs *ret, json_t **ret_why,
+                      struct err *e)
+{
+    AUTO(query) struct query q = { 0 };
+    query_open(&q, s, "SELECT facts FROM jobs WHERE id = ?");
+    query_bind_u64(&q, id);
+    int r = query_next(&q, e);
+    return r <= 0 ? r : job_rows_read_attrs(query_text(&q), ret, ret_why, e);
+}
+
+static int set_rerun(struct store *s, uint64_t id, uint64_t rerun_id, struct err *e)
+{
+    struct job_attrs facts = { .id = id };
+    auto_json json_t *why = NULL;
+    int r = read_facts(s, id, &facts, &why, e);
+    facts.rerun_id = rerun_id;
+    return r < 0 ? r : store_set_why(s, &facts, why, e);
+}
+
+int store_link_reruns(struct store *s, uint64_t id, const struct job_spec *spec, struct err *e)
+{
+    AUTO(job_array) struct job_array tasks = { .indices = NULL };
+    AUTO(job_runs) struct job_runs runs = { .items = NULL };
+    struct depend original = { .id = spec->copy_of, .index = -1 };
+    int r = spec->array ? job_array_parse(spec->array, &tasks, e) : 0;
+    if (r == 0)
+        r = store_latest_of_failed(s, &original, &runs, e);
+    for (size_t i = 0; r == 0 && i < runs.count; i++) {
+        const struct job_run *run = &runs.items[i];
+        if (!job_run_failed(run) || (run->array_id != 0) != (spec->array != NULL))
+            continue;
+        int64_t at = spec->array ? job_array_position(&tasks, run->array_index) : 0;
+        if (at >= 0)
+            r = set_rerun(s, run->id, id + (uint64_t)at, e);
+    }
+    return r;
 }

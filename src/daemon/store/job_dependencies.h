@@ -4,10 +4,14 @@
  * A submission with either has one row, keyed by the ID of the job or of the array's first task.
  * Dependencies are evaluated against the jobs table. An ID that was issued but is no longer there
  * belongs to a job that ended and was pruned.
+ *
+ * A job that did not complete and was resubmitted has the copy's ID as its `rerun_id`. The end of
+ * that chain is the job's latest run.
  */
 #ifndef DIVVY_DAEMON_STORE_JOB_DEPENDENCIES_H
 #define DIVVY_DAEMON_STORE_JOB_DEPENDENCIES_H
 
+#include "core/job/api_views.h"
 #include "core/job/dependency.h"
 #include "daemon/store/jobs.h"
 
@@ -38,5 +42,36 @@ int store_sweep_counts(struct store *s, const struct job_attrs *job, struct depe
                        struct err *e);
 /* Returns the highest job ID ever issued, or 0. */
 int store_last_job_id(struct store *s, uint64_t *ret, struct err *e);
+
+/* One run in a chain of reruns. */
+struct job_run {
+    uint64_t id, array_id, batch_id, copy_of, rerun_id;
+    uint32_t array_index;
+    enum job_state state;
+    bool held;
+    bool lost_dependency; /* it was cancelled because its dependency could never be met */
+};
+
+struct job_runs {
+    struct job_run *items;
+    size_t count, alloc;
+};
+
+void job_runs_done(struct job_runs *l);
+
+static inline bool job_run_failed(const struct job_run *r)
+{
+    return job_state_ended(r->state) && r->state != JOB_COMPLETED;
+}
+
+/* -ENOENT: no such job. */
+int store_read_run(struct store *s, uint64_t id, struct job_run *ret, struct err *e);
+/* Appends the latest run of each job that `d` names and that did not complete itself, by ID. */
+int store_latest_of_failed(struct store *s, const struct depend *d, struct job_runs *l,
+                           struct err *e);
+/* For the job's view. Its ID is 0 if there is no rerun, or none that can be read. */
+struct job_rerun store_rerun_of(struct store *s, const struct job_attrs *job);
+/* Makes the new job or array `id` the next run of those jobs of `copy_of` that need one. */
+int store_link_reruns(struct store *s, uint64_t id, const struct job_spec *spec, struct err *e);
 
 #endif
