@@ -23,6 +23,7 @@
 #include "supervise/exit_status.h"
 #include "supervise/output_file.h"
 #include "supervise/signals/signal_delivery.h"
+#include "supervise/snapshot_keeper.h"
 #include "supervise/start_check.h"
 #include "supervise/stops.h"
 
@@ -566,6 +567,8 @@ static int begin(struct attempt *a, struct jobdir_spec *s, struct err *e)
         a->gpus_limited = gpu_memory_limits_set(s, &a->tree.cgroup, &a->started);
     if (r == 0)
         r = open_session(a, e);
+    if (r == 0)
+        r = snapshot_keeper_start(s, &a->later, e);
     if (r == 0 && s->claim_output)
         a->started.output_number = output_claim(s, &s->job.output, &a->session);
     if (r == 0 && s->claim_error)
@@ -636,6 +639,7 @@ static int finish(struct attempt *a, bool ran, struct err *e)
 {
     struct jobdir_exit x = { .tasks = NULL };
     fill_exit(a, &x);
+    snapshot_keeper_finish(a->spec);
     KILLPOINT(SUPERVISE_OVER);
     if (ran && a->failure_kind != EXIT_LOST)
         container_remove(a->spec, &a->tree);

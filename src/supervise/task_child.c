@@ -30,6 +30,7 @@
 #include "supervise/container/python_path.h"
 #include "supervise/container/docker.h"
 #include "supervise/batch_script_source.h"
+#include "supervise/changed_files.h"
 #include "supervise/mps/private_shm.h"
 #include "supervise/shim_injection.h"
 
@@ -511,6 +512,13 @@ static _Noreturn void run_program(const struct child *c)
     fail_before_exec(c, code == ENOENT ? 127 : 126, e.text);
 }
 
+static void note_changed_files(const struct child *c)
+{
+    auto_free char *note = c->task == 0 && !c->client ? changed_files_note(c->spec) : NULL;
+    if (note)
+        (void)dprintf(STDERR_FILENO, "divvy: %s\n", note);
+}
+
 void child_run(struct child *c)
 {
     struct err e = ERR_INIT;
@@ -533,6 +541,7 @@ void child_run(struct child *c)
         fail_before_exec(c, 126, e.text);
     if (byte == CHILD_GO_TERMINAL)
         (void)ioctl(0, TIOCSCTTY, 0); /* on failure only Ctrl-C is lost */
+    note_changed_files(c);
     run_program(c);
 }
 
@@ -567,16 +576,16 @@ static int add_line(const struct jobdir_spec *s, const char *text, struct err *e
     return file_write_all(fd, line, strlen(line), e);
 }
 
-static int continue_as_user(const struct jobdir_spec *s, int last, struct err *e)
+int child_continue_as_user(const struct jobdir_spec *s, int last, struct err *e)
 {
-    (void)dup2(last, 3);
-    fds_close(4, INT_MAX); /* especially the supervisor's lock */
+    (void)dup2(last, CHILD_KEPT_FD);
+    fds_close(CHILD_KEPT_FD + 1, INT_MAX); /* especially the supervisor's lock */
     return become_user(s, false, e);
 }
 
 static int enter_as_user(const struct jobdir_spec *s, int last, struct err *e)
 {
-    int r = continue_as_user(s, last, e);
+    int r = child_continue_as_user(s, last, e);
     return r < 0 ? r : enter_dir(s, e);
 }
 
@@ -637,7 +646,7 @@ void child_find_gpu_oom(const struct jobdir_spec *s, int last)
 void child_write_note(const struct jobdir_spec *s, int last, const char *text)
 {
     struct err e = ERR_INIT;
-    int r = continue_as_user(s, last, &e);
+    int r = child_continue_as_user(s, last, &e);
     if (r == 0)
         r = add_line(s, text, &e);
     _exit(r < 0);

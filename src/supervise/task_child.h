@@ -38,6 +38,11 @@ struct child_report {
 
 _Noreturn void child_run(struct child *c);
 
+#define CHILD_KEPT_FD 3
+
+/* In a forked child: becomes the job's user. Of the descriptors, `last` stays as CHILD_KEPT_FD. */
+int child_continue_as_user(const struct jobdir_spec *s, int last, struct err *e);
+
 #define CHILD_CLAIM_FAILED 255
 
 /*

@@ -10,9 +10,10 @@ submit = static_library('submit',
   'command_check_policy.c',
   'output_warnings.c',
   'run_subcommand.c',
+  'snapshot_job.c',
   'submission.c',
   'visible_devices.c',
   dependencies: jansson_dep,
   kwargs: module)
 submit_dep = declare_dependency(link_with: submit,
-  dependencies: [command_dep])
+  dependencies: [command_dep, snapshot_dep])

@@ -5,6 +5,7 @@
 #define DIVVY_CLIENT_SUBMIT_SUBMISSION_H
 
 #include "client/submit/job_spec.h"
+#include "client/submit/snapshot_job.h"
 #include "client/command/subcommand.h"
 #include "config/script_directives.h"
 
@@ -14,6 +15,7 @@ struct submission {
     char **command; /* points into `words`, NULL-terminated; NULL: not given */
     bool quoted;    /* `command` followed "--", so it is not a script */
     bool quiet;     /* suppress warnings, such as those about dropped variables */
+    struct job_snapshot *snapshot; /* for the caller to apply; NULL: no --snapshot */
     /* For lines of a batch file: */
     char **line;       /* its words, into which `command` points */
     bool follows_jobs; /* not the first job */

@@ -78,6 +78,7 @@ static int fill_spec(struct job *j, struct jobdir_spec *s, struct err *e)
     s->job.cpu_milli = j->cpu_milli;
     recover_note_membership(j, &s->job);
     s->job.limit_us = eligibility_time_limit(j, j->limit_us, clock_now().wall_us);
+    s->job.submit_wall_us = j->submit_wall_us;
     s->job_id = j->id;
     s->attempt = j->attempt->number;
     s->uid = j->uid;

@@ -25,10 +25,12 @@
 #define KEY_AGAIN 0x1103
 #define KEY_WHEN 0x1104
 #define KEY_FAILED 0x1105
+#define KEY_SNAPSHOT 0x1110
 
 struct submit_call {
     struct submission submission;
     bool quiet, wait, when, failed;
+    struct job_snapshot snapshot;
     const char *batch;    /* a file of jobs; NULL: none */
     struct job_ids again; /* --again: the job to resubmit */
 };
@@ -43,6 +45,11 @@ static const struct argp_option own_options[] = {
     { "failed", KEY_FAILED, NULL, 0,
       "with --again: only the jobs of an array or a batch file that ended without completing", 4 },
     { "sweep", JOB_IDS_KEY_SWEEP, NULL, 0, "with --again: " JOB_IDS_SWEEP_HELP, 4 },
+    { "snapshot", KEY_SNAPSHOT, NULL, OPTION_EVERYDAY,
+      "run the git project's files as they are now; later edits do not affect the job, and data "
+      "and "
+      "results stay in the project",
+      4 },
     { "wait", KEY_WAIT, NULL, OPTION_EVERYDAY, "wait for the job, and exit with its status", 4 },
     { "w", 0, NULL, OPTION_ALIAS | OPTION_HIDDEN, NULL, 4 }, /* a released abbreviation */
     { "when", KEY_WHEN, NULL, 0,
@@ -54,7 +61,7 @@ static const struct argp_option own_options[] = {
 static const char doc[] =
     "Submits a command or a script as a batch job and prints its job ID.\vA script may set options "
     "in #DIVVY lines; the command line overrides them. Only that script is copied: other files, "
-    "such as train.py, are read when the job runs.\n\n"
+    "such as train.py, are read when the job runs, unless you add --snapshot.\n\n"
     "  divvy submit --gpus 1 --time 2h -- python3 train.py\n"
     "  divvy submit --gpu-mem 8G train.sh data/";
 
@@ -76,6 +83,9 @@ static error_t parse(int key, char *arg, struct argp_state *state)
         return 0;
     case JOB_IDS_KEY_SWEEP:
         c->again.sweep = true;
+        return 0;
+    case KEY_SNAPSHOT:
+        c->submission.snapshot = &c->snapshot;
         return 0;
     case KEY_WHEN:
         c->when = true;
@@ -319,11 +329,32 @@ static int submit_again(const struct session *s, struct submit_call *call)
     return status == STATUS_OK && call->wait ? wait_for_end(s, c, job.id, false) : status;
 }
 
+static int submit_command(const struct session *s, struct submit_call *call)
+{
+    AUTO(job_spec) struct job_spec spec = { .name = NULL };
+    AUTO(client_submitted) struct client_submitted job = { .id = 0 };
+    struct err e = ERR_INIT;
+    int status = submission_spec(s, &call->submission, true, &spec);
+    if (status != STATUS_OK)
+        return status;
+    AUTO_PTR(client_close) struct client *c = subcommand_connect(s, &status);
+    if (!c)
+        return status;
+    if (call->submission.snapshot && job_snapshot_apply(s, &call->snapshot, &spec, &e) < 0)
+        return subcommand_usage_error(s, "%s", e.text);
+    client_set_fail_fast(c, call->wait);
+    status = submission_send(s, c, &spec, &job);
+    if (status == STATUS_OK)
+        status = print_submitted(s, c, call, &spec, &job);
+    bool slurm_reads_request = s->cluster && spec.script && strstr(spec.script, "\n#SBATCH");
+    if (status == STATUS_OK && !call->quiet && !slurm_reads_request)
+        submission_warn_no_gpu(&spec, job.id);
+    return status == STATUS_OK && call->wait ? wait_for_end(s, c, job.id, false) : status;
+}
+
 int subcommand_submit(struct session *s, int argc, char **argv)
 {
     struct submit_call call = { .quiet = false };
-    AUTO(job_spec) struct job_spec spec = { .name = NULL };
-    AUTO(client_submitted) struct client_submitted job = { .id = 0 };
     int status = STATUS_OK;
     auto_free struct argp_option *options = job_options_argp(JOB_OPTIONS_SUBMIT, own_options);
     struct subcommand_syntax words = {
@@ -345,29 +376,22 @@ int subcommand_submit(struct session *s, int argc, char **argv)
             s, "--sweep needs --again; to submit a new sweep, use --param or --batch");
     if (call.again.count && s->cluster)
         return subcommand_usage_error(s, "--again has no equivalent on a Slurm cluster");
+    if (call.again.count && call.submission.snapshot)
+        return subcommand_usage_error(
+            s, "--again keeps the job's directory, and so its snapshot if it has one; for a new "
+               "snapshot, submit the command again");
     if (call.when)
         return submit_when(s, &call.submission);
     s->own_failure = call.wait ? STATUS_DIVVY_FAILED : 0;
-    if (call.batch)
-        return submit_batch(s, &call);
-    if (call.again.count) {
+    if (call.batch) {
+        status = submit_batch(s, &call);
+    } else if (call.again.count) {
         status = submit_again(s, &call);
         job_options_done(&call.submission.options);
         job_ids_done(&call.again);
-        return status;
+    } else {
+        status = submit_command(s, &call);
     }
-    status = submission_spec(s, &call.submission, true, &spec);
-    if (status != STATUS_OK)
-        return status;
-    AUTO_PTR(client_close) struct client *c = subcommand_connect(s, &status);
-    if (!c)
-        return status;
-    client_set_fail_fast(c, call.wait);
-    status = submission_send(s, c, &spec, &job);
-    if (status == STATUS_OK)
-        status = print_submitted(s, c, &call, &spec, &job);
-    bool slurm_reads_request = s->cluster && spec.script && strstr(spec.script, "\n#SBATCH");
-    if (status == STATUS_OK && !call.quiet && !slurm_reads_request)
-        submission_warn_no_gpu(&spec, job.id);
-    return status == STATUS_OK && call.wait ? wait_for_end(s, c, job.id, false) : status;
+    job_snapshot_done(&call.snapshot);
+    return status;
 }

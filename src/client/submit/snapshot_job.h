@@ -1,0 +1,28 @@
+/*
+ * snapshot_job.h - `divvy submit --snapshot`: moves jobs into a snapshot of their project.
+ *
+ * A job gets the snapshot's counterpart of its directory, of absolute paths on its command line, and
+ * of the directories from which Python would import the project. Its output files stay as they are.
+ *
+ *     AUTO(job_snapshot) struct job_snapshot snapshot = { .dir = NULL };
+ *     job_snapshot_apply(session, &snapshot, &spec, e);   // for each job; the first copies the files
+ */
+#ifndef DIVVY_CLIENT_SUBMIT_SNAPSHOT_JOB_H
+#define DIVVY_CLIENT_SUBMIT_SNAPSHOT_JOB_H
+
+#include "client/command/subcommand.h"
+#include "core/job/job.h"
+#include "host/snapshot/project_files.h"
+
+struct job_snapshot {
+    char *dir; /* NULL: not created yet */
+    struct project_files project;
+};
+
+/* Says on standard error where a new snapshot is. Errors begin with "--snapshot". */
+int job_snapshot_apply(const struct session *session, struct job_snapshot *s, struct job_spec *spec,
+                       struct err *e);
+/* The files stay. */
+void job_snapshot_done(struct job_snapshot *s);
+
+#endif

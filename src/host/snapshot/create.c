@@ -1,0 +1,189 @@
+#include "host/snapshot/create.h"
+
+#include <fcntl.h>
+#include <inttypes.h>
+#include <limits.h>
+#include <string.h>
+
+#include "base/cleanup.h"
+#include "base/file.h"
+#include "base/hash.h"
+#include "base/text.h"
+
+#define ID_BITS 40
+#define SAME_ID_MAX 100 /* snapshots of the same files, of which jobs have changed all but one */
+
+/* Whatever a job has written has a later change time than the manifest, which is written last. */
+static const char remove_script[] =
+    "#!/bin/sh\n"
+    "# Removes this snapshot, unless a job needs it or it still holds results.\n"
+    "cd -P \"$(dirname \"$0\")\" && [ -f manifest ] || exit 1\n"
+    "refuse() { printf '%s is kept: %s\\n' \"$PWD\" \"$1\" >&2; exit 1; }\n"
+    "exec 9>>in-use\n"
+    "flock -n 9 || refuse 'a job is running in it'\n"
+    "if divvy queue --mine --json | grep -oE '\"id\": ?[0-9]+' | grep -oE '[0-9]+' |\n"
+    "    xargs -r divvy show --json | grep -qF \"/${PWD##*/}/tree\"; then\n"
+    "    refuse 'a job in the queue needs it'\n"
+    "fi\n"
+    "[ ! -e since ] || refuse \"it may hold results; the next job in it moves them to the "
+    "project:\n"
+    "divvy run --chdir '$PWD/tree' -- true\"\n"
+    "results=$(find . -name __pycache__ -prune -o -type f -cnewer manifest \\\n"
+    "    ! -path ./in-use ! -path ./busy ! -path ./manifest -print) || refuse 'it cannot be read'\n"
+    "[ -z \"$results\" ] || refuse \"move these results out of it first:\n"
+    "$results\"\n"
+    "exec 9>&-\n"
+    "rm -rf \"$PWD\"\n";
+
+/* Returns the contents of a file or the target of a link, as they were listed. Caller frees. */
+static int read_original(const struct project_files *p, const struct manifest_entry *entry,
+                         struct stat *ret_st, char **ret_data, struct err *e)
+{
+    auto_free char *path = text_fmt("%s/%s", p->parent, entry->path);
+    auto_free char *data = NULL;
+    size_t len = 0;
+    int r = 0;
+    if (lstat(path, ret_st) == 0 && S_ISLNK(ret_st->st_mode)) {
+        data = mem_new(PATH_MAX + 1);
+        len = (size_t)readlink(path, data, PATH_MAX);
+    } else {
+        r = file_read(AT_FDCWD, path, (size_t)SNAPSHOT_FILE_MIB_MAX << 20, &data, &len, e);
+    }
+    if (r < 0)
+        return r;
+    bool same = lstat(path, ret_st) == 0 && manifest_matches(entry, ret_st);
+    if (!same || len != (size_t)entry->size)
+        return err_set(e, -EAGAIN, "%.200s keeps changing; if a job writes it, let git ignore it",
+                       path);
+    *ret_data = take_ptr(data);
+    return 0;
+}
+
+/* Includes the contents, because two quick edits can leave the same size and time. */
+static int hash_files(const struct project_files *p, uint64_t *ret, struct err *e)
+{
+    uint64_t hash = HASH_INIT;
+    for (size_t i = 0; i < p->files.count; i++) {
+        const struct manifest_entry *entry = p->files.entries[i];
+        auto_free char *data = NULL;
+        struct stat st;
+        hash = hash_add(hash, entry->path, strlen(entry->path) + 1);
+        if (entry->size == MANIFEST_DIRECTORY)
+            continue;
+        int r = read_original(p, entry, &st, &data, e);
+        if (r < 0)
+            return r;
+        hash = hash_add(hash, &entry->mtime_ns, sizeof entry->mtime_ns);
+        hash = hash_add(hash, &st.st_mode, sizeof st.st_mode);
+        hash = hash_add(hash, data, (size_t)entry->size);
+    }
+    *ret = hash;
+    return 0;
+}
+
+static int write_file(const char *path, const char *data, size_t len, mode_t mode, struct err *e)
+{
+    auto_close int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode & ACCESSPERMS);
+    if (fd < 0)
+        return err_sys(e, "cannot create %.200s", path);
+    int r = file_write_all(fd, data, len, e);
+    if (r == 0 && close(take_fd(fd)) < 0) /* NFS reports a full quota here */
+        return err_sys(e, "cannot write %.200s", path);
+    return r;
+}
+
+static int copy_entry(const struct project_files *p, const struct manifest_entry *entry,
+                      const char *dir, struct err *e)
+{
+    auto_free char *copy = text_fmt("%s/tree/%s", dir, entry->path);
+    auto_free char *data = NULL;
+    struct stat st;
+    if (entry->size == MANIFEST_DIRECTORY) {
+        auto_free char *original = text_fmt("%s/%s", p->parent, entry->path);
+        if (stat(original, &st) < 0 || mkdir(copy, (st.st_mode & ALLPERMS) | S_IRWXU) < 0)
+            return err_sys(e, "cannot copy %.200s", original);
+        return 0;
+    }
+    int r = read_original(p, entry, &st, &data, e);
+    if (r < 0)
+        return r;
+    if (!S_ISLNK(st.st_mode))
+        r = write_file(copy, data, (size_t)entry->size, st.st_mode, e);
+    else if (symlink(data, copy) < 0)
+        r = err_sys(e, "cannot create %.200s", copy);
+    const struct timespec times[] = { st.st_atim, st.st_mtim };
+    if (r == 0 && utimensat(AT_FDCWD, copy, times, AT_SYMLINK_NOFOLLOW) < 0)
+        return err_sys(e, "cannot set the time of %.200s", copy);
+    return r;
+}
+
+static int fill(const struct project_files *p, const char *dir, struct err *e)
+{
+    auto_free char *script = text_fmt("%s/remove", dir);
+    auto_close int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0 || mkdirat(fd, "tree", ACCESSPERMS) < 0)
+        return err_sys(e, "cannot write to %.200s", dir);
+    int r = write_file(script, remove_script, strlen(remove_script), ACCESSPERMS, e);
+    for (size_t i = 0; r == 0 && i < p->files.count; i++)
+        r = copy_entry(p, p->files.entries[i], dir, e);
+    return r < 0 ? r : manifest_write(fd, &p->files, e);
+}
+
+/* Returns 0 also if another submission has created `dir` meanwhile. */
+static int build(const struct project_files *p, const char *dir, struct err *e)
+{
+    auto_free char *partial = text_fmt("%s.partial-%d", dir, (int)getpid());
+    if (mkdir(partial, ACCESSPERMS) < 0)
+        return err_sys(e, "cannot create %.200s", partial);
+    int r = fill(p, partial, e);
+    if (r == 0 && rename(partial, dir) < 0 && access(dir, F_OK) < 0)
+        r = err_sys(e, "cannot create %.200s", dir);
+    (void)file_remove_tree(AT_FDCWD, partial, NULL); /* gone after a success */
+    return r;
+}
+
+static bool is_usable(const struct project_files *p, const char *dir)
+{
+    struct stat st;
+    if (lstat(dir, &st) < 0 || st.st_uid != geteuid() || !file_exists_under(dir, "/manifest"))
+        return false;
+    for (size_t i = 0; i < p->files.count; i++) {
+        auto_free char *copy = text_fmt("%s/tree/%s", dir, p->files.entries[i]->path);
+        if (lstat(copy, &st) < 0 || !manifest_matches(p->files.entries[i], &st))
+            return false;
+    }
+    return true;
+}
+
+static int make_snapshots_directory(const char *path, struct err *e)
+{
+    static const char ignore_all[] = "*\n";
+    auto_free char *ignore = text_fmt("%s/.gitignore", path);
+    if (mkdir(path, ACCESSPERMS) < 0 && errno != EEXIST)
+        return err_sys(e, "cannot create %.200s", path);
+    int r = write_file(ignore, ignore_all, strlen(ignore_all), DEFFILEMODE, e);
+    return r == -EEXIST ? 0 : r;
+}
+
+int snapshot_create(const struct project_files *p, char **ret_dir, struct err *e)
+{
+    auto_free char *all = text_fmt("%s/" SNAPSHOT_DIRECTORY, p->root);
+    uint64_t hash = 0;
+    int r = hash_files(p, &hash, e);
+    if (r == 0)
+        r = make_snapshots_directory(all, e);
+    if (r < 0)
+        return r;
+    for (int i = 0; i < SAME_ID_MAX; i++, hash = hash_add(hash, "next", strlen("next"))) {
+        auto_free char *dir =
+            text_fmt("%s/%010" PRIx64, all, hash & ((UINT64_C(1) << ID_BITS) - 1));
+        bool exists = access(dir, F_OK) == 0;
+        if (exists && !is_usable(p, dir))
+            continue;
+        r = exists ? 0 : build(p, dir, e);
+        if (r == 0)
+            *ret_dir = take_ptr(dir);
+        return r;
+    }
+    return err_set(e, -EEXIST, "%.200s has too many snapshots of these files; remove some", all);
+}

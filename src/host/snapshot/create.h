@@ -1,0 +1,18 @@
+/*
+ * create.h - copies a project's files into a snapshot (manifest.h).
+ *
+ * The ID is a hash of the files, so submissions of an unchanged project share one snapshot. It is
+ * built under another name and then renamed, so it is either complete or absent.
+ */
+#ifndef DIVVY_HOST_SNAPSHOT_CREATE_H
+#define DIVVY_HOST_SNAPSHOT_CREATE_H
+
+#include "host/snapshot/project_files.h"
+
+/*
+ * Stores the snapshot's path in *ret_dir; caller frees. -EAGAIN: a file changed since it was listed.
+ * A failure leaves no partial copy.
+ */
+int snapshot_create(const struct project_files *p, char **ret_dir, struct err *e);
+
+#endif

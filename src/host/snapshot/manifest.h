@@ -1,0 +1,57 @@
+/*
+ * manifest.h - the layout of a snapshot, and its list of copied files.
+ *
+ * A snapshot of the git project /home/a/net is the directory /home/a/net/.divvy-snapshots/ID:
+ *
+ *     tree/       stands for /home/a, so that ../data works
+ *     tree/net/   the copied files; results.h adds links to everything else
+ *     manifest    "SIZE MTIME PATH\0" for each copy, with paths below tree/
+ *     remove      a script that removes the snapshot, unless that would lose results
+ *     in-use, busy, since   see results.h
+ *
+ * It is on the project's file system, so that results can be moved by renaming. A job belongs to a
+ * snapshot if its working directory is below tree/; nothing else records that, so resubmitted jobs
+ * and notification commands belong to it too.
+ */
+#ifndef DIVVY_HOST_SNAPSHOT_MANIFEST_H
+#define DIVVY_HOST_SNAPSHOT_MANIFEST_H
+
+#include <stdbool.h>
+#include <sys/stat.h>
+
+#include "base/err.h"
+#include "base/map.h"
+
+#define SNAPSHOT_DIRECTORY ".divvy-snapshots"
+#define SNAPSHOT_FILES_MAX 50000u
+#define MANIFEST_DIRECTORY (-1) /* as a size */
+
+struct manifest_entry {
+    int64_t size;     /* bytes, or MANIFEST_DIRECTORY */
+    int64_t mtime_ns; /* of the original, and of its copy */
+    char path[];
+};
+
+struct manifest {
+    struct map by_path;
+    struct manifest_entry **entries; /* a directory precedes its contents */
+    size_t count, alloc;
+};
+
+/* Returns the snapshot that contains an absolute path, or NULL. No I/O. Caller frees. */
+char *snapshot_of_path(const char *path);
+
+/* Adds the path and its parents, unless they are present. `st` is NULL for a directory. */
+void manifest_add(struct manifest *m, const char *path, const struct stat *st);
+/* Returns NULL if the path was not copied. */
+const struct manifest_entry *manifest_find(const struct manifest *m, const char *path);
+/* True if a file has the recorded size and time, or if both are directories. */
+bool manifest_matches(const struct manifest_entry *entry, const struct stat *st);
+int64_t manifest_mtime_ns(const struct stat *st);
+
+/* `dir` is the snapshot. Release `ret` also after a failure. */
+int manifest_read(int dir, struct manifest *ret, struct err *e);
+int manifest_write(int dir, const struct manifest *m, struct err *e);
+void manifest_done(struct manifest *m);
+
+#endif

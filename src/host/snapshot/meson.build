@@ -1,0 +1,7 @@
+snapshot = static_library('snapshot',
+  'create.c',
+  'manifest.c',
+  'project_files.c',
+  'results.c',
+  kwargs: module)
+snapshot_dep = declare_dependency(link_with: snapshot, dependencies: base_dep)

@@ -1,0 +1,221 @@
+#include "host/snapshot/project_files.h"
+
+#include <fcntl.h>
+#include <fnmatch.h>
+#include <limits.h>
+#include <string.h>
+#include <sys/mman.h>
+
+#include "base/cleanup.h"
+#include "base/environment.h"
+#include "base/file.h"
+#include "base/macros.h"
+#include "base/strv.h"
+#include "base/subprocess.h"
+#include "base/text.h"
+
+#define MIB (UINT64_C(1) << 20)
+
+/* JSON is also a format of results and data sets, so it counts only with a name for settings. */
+static const char *const source_patterns[] = {
+    "*.py",  "*.pyx", "*.ipynb", "*.sh",  "*.bash",    "*.sbatch",    "*.slurm",    "*.R",
+    "*.jl",  "*.lua", "*.m",     "*.c",   "*.cc",      "*.cpp",       "*.h",        "*.hpp",
+    "*.cu",  "*.cuh", "*.rs",    "*.go",  "*Makefile", "*.yaml",      "*.yml",      "*.toml",
+    "*.ini", "*.cfg", "*.conf",  "*.gin", "*.jsonnet", "*conf*.json", "*cfg*.json",
+};
+
+/* Hydra and Weights & Biases save their settings with the results of each run. */
+static const char *const not_sources[] = { ":(exclude,glob)**/.hydra/**",
+                                           ":(exclude,glob)**/wandb/*run-*/**",
+                                           ":(exclude,glob)**/hparams.yaml" };
+
+bool project_file_is_source(const char *path)
+{
+    for (size_t i = 0; i < ARRAY_LEN(source_patterns); i++)
+        if (fnmatch(source_patterns[i], path, 0) == 0)
+            return true;
+    return false;
+}
+
+/* A git hook's variables would name its repository in each submodule too. */
+static char **git_environment(void)
+{
+    char **env = strv_copy(environ);
+    environment_remove_prefix(env, "GIT_DIR=");
+    environment_remove_prefix(env, "GIT_WORK_TREE=");
+    environment_remove_prefix(env, "GIT_INDEX_FILE=");
+    environment_remove_prefix(env, "GIT_LITERAL_PATHSPECS=");
+    return env;
+}
+
+static int run_git(const char *dir, char *const *argv, struct text *output, struct err *e)
+{
+    AUTO(subprocess_result) struct subprocess_result end = SUBPROCESS_RESULT_INIT;
+    auto_close int fd = memfd_create("git", MFD_CLOEXEC);
+    if (fd < 0)
+        return err_sys(e, "cannot run git");
+    char **env = git_environment();
+    struct subprocess git = {
+        .argv = argv, .env = env, .dir = dir, .keep_bytes = 1024, .tied = true, .stdout_fd = &fd
+    };
+    int r = subprocess_run(&git, &end, e);
+    strv_free(env);
+    if (r < 0)
+        return r;
+    if (end.status)
+        return err_set(e, -EINVAL, "git cannot read a project in %.200s: %.*s", dir,
+                       (int)strcspn(end.output, "\n"), end.output);
+    char piece[BUFSIZ];
+    off_t at = 0;
+    for (ssize_t n; (n = pread(fd, piece, sizeof piece, at)) > 0; at += n)
+        text_addn(output, piece, (size_t)n);
+    return 0;
+}
+
+/* Appends the paths, each with a NUL. */
+static int list_repository(const char *dir, struct text *paths, struct err *e)
+{
+    static const char *const tracked[] = { "git", "ls-files", "-z", ":(exclude,attr:filter=lfs)",
+                                           ".",   NULL };
+    static const char *const others[] = { "git",      "ls-files",           "-z",
+                                          "--others", "--exclude-standard", NULL };
+    char **untracked = strv_copy((char *const *)others);
+    for (size_t i = 0; i < ARRAY_LEN(source_patterns); i++)
+        strv_add(&untracked, source_patterns[i]);
+    for (size_t i = 0; i < ARRAY_LEN(not_sources); i++)
+        strv_add(&untracked, not_sources[i]);
+    int r = run_git(dir, (char *const *)tracked, paths, e);
+    if (r == 0)
+        r = run_git(dir, untracked, paths, e);
+    strv_free(untracked);
+    return r;
+}
+
+/* A copy of any other link would lead elsewhere, or to the files that are being edited. */
+static bool is_inner_link(const struct project_files *p, const char *path)
+{
+    char first = '/';
+    auto_free char *target = realpath(path, NULL);
+    auto_free char *inside = text_fmt("%s/", p->root);
+    if (readlink(path, &first, 1) < 0 || first == '/')
+        return false;
+    return target && text_starts(target, inside);
+}
+
+static void add_file(struct project_files *p, const char *path, const struct stat *st)
+{
+    const char *name = path + strlen(p->parent) + 1;
+    if (manifest_find(&p->files, name)) /* a merge conflict is listed several times */
+        return;
+    if ((uint64_t)st->st_size > SNAPSHOT_FILE_MIB_MAX * MIB) {
+        if (!p->large++)
+            p->first_large = text_dup(path + strlen(p->root) + 1);
+        return;
+    }
+    manifest_add(&p->files, name, st);
+    p->count++;
+    p->bytes += (uint64_t)st->st_size;
+}
+
+/* Adds one repository's files, and appends those of its submodules that are checked out. */
+static int add_repository(struct project_files *p, const char *dir, char ***repositories,
+                          struct err *e)
+{
+    AUTO(text) struct text paths = TEXT_INIT;
+    int r = list_repository(dir, &paths, e);
+    for (size_t at = 0; r == 0 && at < paths.len; at += strlen(paths.buf + at) + 1) {
+        struct stat st;
+        auto_free char *path = text_fmt("%s/%s", dir, paths.buf + at);
+        if (path[strlen(path) - 1] == '/')
+            path[strlen(path) - 1] = '\0';
+        if (lstat(path, &st) < 0) /* deleted, or outside a sparse checkout */
+            continue;
+        if (S_ISDIR(st.st_mode) && file_exists_under(path, "/.git"))
+            strv_add(repositories, path);
+        else if (S_ISREG(st.st_mode) || is_inner_link(p, path))
+            add_file(p, path, &st);
+    }
+    return r;
+}
+
+/* Returns the entry of the project's top directory that has the most bytes, or the most files. */
+static char *largest_part(const struct project_files *p, bool by_bytes)
+{
+    auto_free char *current = NULL;
+    char *largest = NULL;
+    uint64_t sum = 0, most = 0;
+    for (size_t i = 0; i < p->files.count; i++) {
+        const struct manifest_entry *entry = p->files.entries[i];
+        if (entry->size == MANIFEST_DIRECTORY)
+            continue;
+        const char *name = strchr(entry->path, '/') + 1;
+        auto_free char *part = text_fmt("%.*s", (int)strcspn(name, "/"), name);
+        if (!text_same(part, current)) { /* git sorts the paths */
+            free(current);
+            current = take_ptr(part);
+            sum = 0;
+        }
+        sum += by_bytes ? (uint64_t)entry->size : 1;
+        if (sum > most) {
+            most = sum;
+            free(largest);
+            largest = text_dup(current);
+        }
+    }
+    return largest;
+}
+
+static int check_size(const struct project_files *p, struct err *e)
+{
+    bool too_large = p->bytes > SNAPSHOT_MIB_MAX * MIB;
+    if (!too_large && p->count <= SNAPSHOT_FILES_MAX)
+        return 0;
+    auto_free char *part = largest_part(p, too_large);
+    return err_set(e, -EFBIG,
+                   "the project has %llu MiB in %zu files, and the limits are %d MiB and %u files; "
+                   "its largest part is '%.100s'; data that git neither tracks nor lists as new "
+                   "(.gitignore) is not copied",
+                   (unsigned long long)(p->bytes / MIB), p->count, SNAPSHOT_MIB_MAX,
+                   SNAPSHOT_FILES_MAX, part);
+}
+
+static int find_root(const char *cwd, struct project_files *p, struct err *e)
+{
+    static const char *const argv[] = { "git", "rev-parse", "--show-toplevel", NULL };
+    AUTO(text) struct text line = TEXT_INIT;
+    int r = run_git(cwd, (char *const *)argv, &line, e);
+    if (r < 0)
+        return r;
+    auto_free char *top = text_fmt("%.*s", line.len ? (int)line.len - 1 : 0, line.buf);
+    auto_free char *here = realpath(cwd, NULL);
+    p->root = realpath(top, NULL);
+    if (!here || !p->root)
+        return err_sys(e, "cannot find the project of %.200s", cwd);
+    if (text_same(p->root, "/") || !text_starts(here, p->root))
+        return err_set(e, -EINVAL, "cannot copy a project whose top directory is %.200s", p->root);
+    p->parent = text_fmt("%.*s", (int)(strrchr(p->root, '/') - p->root), p->root);
+    manifest_add(&p->files, here + strlen(p->parent) + 1, NULL);
+    return 0;
+}
+
+int project_files_list(const char *cwd, struct project_files *ret, struct err *e)
+{
+    char **repositories = NULL;
+    int r = find_root(cwd, ret, e);
+    if (r < 0)
+        return r;
+    strv_add(&repositories, ret->root);
+    for (size_t i = 0; r == 0 && repositories[i]; i++)
+        r = add_repository(ret, repositories[i], &repositories, e);
+    strv_free(repositories);
+    return r < 0 ? r : check_size(ret, e);
+}
+
+void project_files_done(struct project_files *p)
+{
+    free(p->root);
+    free(p->parent);
+    free(p->first_large);
+    manifest_done(&p->files);
+    *p = (struct project_files){ .root = NULL };
+}

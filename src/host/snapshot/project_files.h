@@ -1,0 +1,36 @@
+/*
+ * project_files.h - chooses the files of a git project that a snapshot copies.
+ *
+ * These are the tracked files as they are on disk, those of submodules, and untracked source and
+ * configuration files that git does not ignore. The rest counts as data: ignored files, other
+ * untracked files, files in Git LFS, and large files. The repository is only read.
+ */
+#ifndef DIVVY_HOST_SNAPSHOT_PROJECT_FILES_H
+#define DIVVY_HOST_SNAPSHOT_PROJECT_FILES_H
+
+#include "host/snapshot/manifest.h"
+
+#define SNAPSHOT_FILE_MIB_MAX 10 /* a larger file is not copied */
+#define SNAPSHOT_MIB_MAX 500
+
+struct project_files {
+    char *root;            /* the top of the work tree, without symbolic links */
+    char *parent;          /* its directory; "" for / */
+    struct manifest files; /* below `parent` */
+    size_t count;          /* without directories */
+    uint64_t bytes;
+    size_t large;      /* files that were left out for their size */
+    char *first_large; /* below `root`; NULL: none */
+};
+
+/*
+ * Lists the project that contains the directory `cwd`. Fails outside a git project, and with -EFBIG
+ * above SNAPSHOT_MIB_MAX or SNAPSHOT_FILES_MAX. Release `ret` also after a failure.
+ */
+int project_files_list(const char *cwd, struct project_files *ret, struct err *e);
+void project_files_done(struct project_files *p);
+
+/* True if the name is that of a source or configuration file, such as train.py or base.yaml. */
+bool project_file_is_source(const char *path);
+
+#endif

@@ -1,0 +1,324 @@
+#include "host/snapshot/results.h"
+
+#include <fcntl.h>
+#include <libgen.h>
+#include <limits.h>
+#include <string.h>
+#include <sys/file.h>
+
+#include "base/cleanup.h"
+#include "base/file.h"
+
+#define CONFLICT_MARK ".snapshot-"
+#define DEPTH_MAX 128
+
+/* One walk over the snapshot. */
+struct pass {
+    const struct snapshot_use *use;
+    bool moves;       /* no job is running */
+    int64_t since_ns; /* the jobs could see the project's files that are not newer */
+    int depth;
+    bool incomplete;     /* a result is still in the snapshot */
+    size_t misplaced;    /* results that are not where the job wrote them */
+    struct text message; /* about the first of them */
+};
+
+/* One name, in the snapshot and in the project. */
+struct pair {
+    char *name; /* below tree/, as in the manifest; "" for tree/ */
+    char *inner, *outer;
+};
+
+static struct pair pair_below(const struct pair *dir, const char *name)
+{
+    return (struct pair){ .name = text_fmt("%s%s%s", dir->name, dir->name[0] ? "/" : "", name),
+                          .inner = text_fmt("%s/%s", dir->inner, name),
+                          .outer = text_fmt("%s/%s", dir->outer, name) };
+}
+
+static void pair_done(struct pair *p)
+{
+    free(p->name);
+    free(p->inner);
+    free(p->outer);
+}
+
+/* Python's cache belongs to the sources beside it. */
+static int is_shared(const struct dirent *entry)
+{
+    static const char *const unshared[] = { ".", "..", "__pycache__", SNAPSHOT_DIRECTORY, NULL };
+    for (size_t i = 0; unshared[i]; i++)
+        if (text_same(entry->d_name, unshared[i]))
+            return 0;
+    return 1;
+}
+
+struct listing {
+    struct dirent **entries;
+    int count; /* negative: unreadable */
+    struct map by_name;
+};
+
+static struct listing list(const char *dir)
+{
+    struct listing l = { .entries = NULL };
+    auto_free char *path = text_fmt("%s/", dir);
+    l.count = scandir(path, &l.entries, is_shared, NULL);
+    for (int i = 0; i < l.count; i++)
+        map_put_name(&l.by_name, l.entries[i]->d_name, l.entries[i]);
+    return l;
+}
+
+static void listing_done(struct listing *l)
+{
+    for (int i = 0; i < l->count; i++)
+        free(l->entries[i]);
+    free(l->entries);
+    map_done(&l->by_name);
+}
+
+/* True if `path` is a link to `target`, or to the name that it got in a conflict. */
+static bool links_to(const char *path, const char *target)
+{
+    auto_free char *found = mem_new(PATH_MAX + 1);
+    if (readlink(path, found, PATH_MAX) < 0 || !text_starts(found, target))
+        return false;
+    const char *rest = found + strlen(target);
+    return !rest[0] || text_starts(rest, CONFLICT_MARK);
+}
+
+static bool is_missing(const char *path)
+{
+    struct stat st;
+    return lstat(path, &st) < 0 && errno == ENOENT;
+}
+
+static bool is_directory(const char *path)
+{
+    struct stat st;
+    return stat(path, &st) == 0 && S_ISDIR(st.st_mode);
+}
+
+/* Without `replace`, it has just been seen that the target is missing. NFS has no atomic form. */
+static int move(const char *from, const char *to, bool replace)
+{
+    if (replace)
+        return rename(from, to);
+    int r = renameat2(AT_FDCWD, from, AT_FDCWD, to, RENAME_NOREPLACE);
+    return r < 0 && errno != EEXIST ? rename(from, to) : r;
+}
+
+/* Moves a result, and leaves a link, since the job may have recorded its absolute path. */
+static bool deliver(struct pass *s, const struct pair *p, const char *target, bool replace)
+{
+    auto_free char *copy = text_dup(target);
+    (void)file_mkdirs(dirname(copy), 0777, NULL); /* a checkout may have removed it */
+    if (move(p->inner, target, replace) == 0) {
+        (void)!symlink(target, p->inner); /* or else the next job adds it */
+        return true;
+    }
+    int error = errno;
+    s->incomplete = true;
+    (void)!symlink(p->inner, p->outer); /* if the name is free */
+    if (!s->misplaced++)
+        text_addf(&s->message, "%s cannot be moved to the project (%s), and stays in the snapshot",
+                  p->inner, strerror(error));
+    return false;
+}
+
+static void deliver_beside(struct pass *s, const struct pair *p)
+{
+    const char *id = file_base_name(s->use->dir);
+    auto_free char *target = text_fmt("%s" CONFLICT_MARK "%s", p->outer, id);
+    struct stat st;
+    for (unsigned number = 2; lstat(target, &st) == 0; number++) {
+        free(target);
+        target = text_fmt("%s" CONFLICT_MARK "%s.%u", p->outer, id, number);
+    }
+    if (deliver(s, p, target, false) && !s->misplaced++)
+        text_addf(&s->message,
+                  "%s was also changed outside the snapshot, so the job's version is %s", p->outer,
+                  target);
+}
+
+/* True if the job has replaced the very version of the file that the project still has. */
+static bool may_replace(const struct pass *s, const struct pair *p, const struct stat *inner)
+{
+    const struct manifest_entry *copy = manifest_find(&s->use->copies, p->name);
+    struct stat outer;
+    if (lstat(p->outer, &outer) < 0 || S_ISDIR(outer.st_mode) || S_ISDIR(inner->st_mode))
+        return false;
+    return copy ? manifest_matches(copy, &outer) : manifest_mtime_ns(&outer) <= s->since_ns;
+}
+
+static void move_result(struct pass *s, const struct pair *p, const struct stat *inner)
+{
+    if (links_to(p->outer, p->inner))
+        (void)unlink(p->outer); /* a directory cannot replace a link */
+    if (is_missing(p->outer))
+        (void)deliver(s, p, p->outer, false);
+    else if (may_replace(s, p, inner))
+        (void)deliver(s, p, p->outer, true);
+    else
+        deliver_beside(s, p);
+}
+
+static void visit_directory(struct pass *s, const struct pair *dir, bool copied);
+
+/* NOLINTNEXTLINE(misc-no-recursion): limited by DEPTH_MAX */
+static void visit_entry(struct pass *s, const struct pair *p)
+{
+    const struct manifest_entry *copy = manifest_find(&s->use->copies, p->name);
+    struct stat st;
+    if (links_to(p->inner, p->outer)) {
+        if (is_missing(p->outer)) /* or a job could not create that directory again */
+            (void)unlink(p->inner);
+        return;
+    }
+    if (lstat(p->inner, &st) < 0)
+        return;
+    if (copy && manifest_matches(copy, &st)) {
+        if (S_ISDIR(st.st_mode))
+            visit_directory(s, p, true);
+        return;
+    }
+    if (S_ISDIR(st.st_mode) && is_directory(p->outer) && !links_to(p->outer, p->inner)) {
+        visit_directory(s, p, false);
+        if (s->moves && rmdir(p->inner) == 0)
+            (void)!symlink(p->outer, p->inner); /* or else the next job adds it */
+    } else if (s->moves) {
+        move_result(s, p, &st);
+    } else if (!copy) {
+        (void)!symlink(p->inner, p->outer); /* if the name is free */
+    }
+}
+
+/* For an entry that only the project has. */
+static void link_entry(const struct pass *s, const struct pair *p, bool copied)
+{
+    /* A submodule's .git is a file with a relative path, which git would fail to follow. */
+    bool git_file = text_same(file_base_name(p->outer), ".git") && !is_directory(p->outer);
+    if (links_to(p->outer, p->inner))
+        (void)unlink(p->outer); /* the job has removed that result */
+    else if (copied && !s->moves && !git_file)
+        (void)!symlink(p->outer, p->inner); /* a job may have taken the name just now */
+}
+
+/*
+ * While no job runs, scp -r of the project must not follow links to its neighbours. The links that
+ * were left in a merged directory would keep that from becoming a link itself.
+ */
+static void remove_links(const struct pair *dir)
+{
+    AUTO(listing) struct listing inner = list(dir->inner);
+    for (int i = 0; i < inner.count; i++) {
+        AUTO(pair) struct pair p = pair_below(dir, inner.entries[i]->d_name);
+        if (links_to(p.inner, p.outer))
+            (void)unlink(p.inner); /* the next job adds it again */
+    }
+}
+
+/* NOLINTNEXTLINE(misc-no-recursion): limited by DEPTH_MAX */
+static void visit_directory(struct pass *s, const struct pair *dir, bool copied)
+{
+    if (s->depth == DEPTH_MAX)
+        return;
+    AUTO(listing) struct listing inner = list(dir->inner);
+    AUTO(listing) struct listing outer = list(dir->outer);
+    s->depth++;
+    for (int i = 0; i < inner.count; i++) {
+        const struct dirent *entry = inner.entries[i];
+        /* The logs of a large sweep are thousands of links, which need no system call. */
+        if (!s->moves && entry->d_type == DT_LNK && map_get_name(&outer.by_name, entry->d_name))
+            continue;
+        AUTO(pair) struct pair p = pair_below(dir, entry->d_name);
+        visit_entry(s, &p);
+    }
+    for (int i = 0; inner.count >= 0 && i < outer.count; i++) {
+        if (map_get_name(&inner.by_name, outer.entries[i]->d_name))
+            continue;
+        AUTO(pair) struct pair p = pair_below(dir, outer.entries[i]->d_name);
+        link_entry(s, &p, copied);
+    }
+    s->depth--;
+    if (s->moves && (!copied || !dir->name[0]))
+        remove_links(dir);
+}
+
+static void walk(struct pass *s)
+{
+    AUTO(pair)
+    struct pair top = { .name = text_dup(""),
+                        .inner = text_fmt("%s/tree", s->use->dir),
+                        .outer = text_dup(s->use->parent) };
+    visit_directory(s, &top, true);
+}
+
+/* On a file system without locks, no job counts as the last one, so results are only linked. */
+static int open_locked(const struct snapshot_use *u, const char *name, int operation)
+{
+    int fd = openat(u->fd, name, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, DEFFILEMODE);
+    if (fd >= 0)
+        (void)flock(fd, operation);
+    return fd;
+}
+
+int snapshot_enter(const char *dir, struct snapshot_use *ret, struct err *e)
+{
+    ret->dir = text_dup(dir);
+    ret->parent = text_dup(dir);
+    *strstr(ret->parent, "/" SNAPSHOT_DIRECTORY "/") = '\0';
+    char *project = strrchr(ret->parent, '/');
+    if (!project)
+        return err_set(e, -EINVAL, "it has no project");
+    *project = '\0';
+    ret->fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (ret->fd < 0)
+        return err_sys(e, "cannot open it");
+    int r = manifest_read(ret->fd, &ret->copies, e);
+    if (r < 0)
+        return r;
+    auto_close int busy = open_locked(ret, "busy", LOCK_EX);
+    ret->in_use = open_locked(ret, "in-use", LOCK_SH);
+    if (ret->in_use < 0)
+        return err_sys(e, "cannot lock it");
+    auto_close int since = openat(ret->fd, "since", O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    walk(&(struct pass){ .use = ret });
+    return 0;
+}
+
+void snapshot_refresh(const struct snapshot_use *u)
+{
+    auto_close int busy = open_locked(u, "busy", LOCK_EX);
+    walk(&(struct pass){ .use = u });
+}
+
+void snapshot_leave(struct snapshot_use *u, struct text *message)
+{
+    auto_close int busy = open_locked(u, "busy", LOCK_EX);
+    auto_close int in_use = take_fd(u->in_use); /* closed before `busy` */
+    struct pass s = { .use = u,
+                      .moves = flock(in_use, LOCK_EX | LOCK_NB) == 0,
+                      .message = TEXT_INIT };
+    struct stat since;
+    if (fstatat(u->fd, "since", &since, 0) == 0)
+        s.since_ns = manifest_mtime_ns(&since);
+    walk(&s);
+    if (s.moves && !s.incomplete)
+        (void)unlinkat(u->fd, "since", 0); /* an older time only keeps more files */
+    text_add(message, s.message.buf);
+    if (s.misplaced > 1)
+        text_addf(message, "; %zu more results were renamed or stay in the snapshot",
+                  s.misplaced - 1);
+    text_done(&s.message);
+}
+
+void snapshot_use_done(struct snapshot_use *u)
+{
+    free(u->dir);
+    free(u->parent);
+    manifest_done(&u->copies);
+    cleanup_close(&u->fd);
+    cleanup_close(&u->in_use);
+    *u = (struct snapshot_use)SNAPSHOT_USE_INIT;
+}

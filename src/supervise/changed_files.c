@@ -1,0 +1,72 @@
+#include "supervise/changed_files.h"
+
+#include <fnmatch.h>
+#include <string.h>
+
+#include "base/cleanup.h"
+#include "base/strv.h"
+#include "host/snapshot/project_files.h"
+
+#define NAMES_MAX 5
+#define SEPARATORS " \t\n=;&|'\"" /* as in --config=a.yaml, and in the command of sh -c */
+
+static bool is_changed(const struct jobdir_spec *s, const char *path)
+{
+    struct stat st;
+    if (stat(path, &st) < 0 || !S_ISREG(st.st_mode))
+        return false;
+    int64_t changed_us = manifest_mtime_ns(&st) / 1000;
+    /* A time in the future shows only that the file server's clock differs. */
+    return changed_us > s->job.submit_wall_us && changed_us <= clock_now().wall_us;
+}
+
+static bool is_input(const char *word)
+{
+    return project_file_is_source(word) || fnmatch("*.json", word, 0) == 0;
+}
+
+static void add_changed(const struct jobdir_spec *s, const char *path, char ***names)
+{
+    for (size_t i = 0; *names && (*names)[i]; i++)
+        if (text_same((*names)[i], path))
+            return;
+    if (strv_count(*names) < NAMES_MAX && is_changed(s, path))
+        strv_add(names, path);
+}
+
+static char **find_changed(const struct jobdir_spec *s)
+{
+    char **names = NULL;
+    const char *program = s->job.argv[0];
+    if (!s->job.script && program[0] != '/' && strchr(program, '/'))
+        add_changed(s, program, &names);
+    for (char *const *arg = s->job.argv + (s->job.script != NULL); *arg; arg++) {
+        auto_free char *words = text_dup(*arg);
+        if (is_input(*arg))
+            add_changed(s, *arg, &names);
+        for (char *rest = words, *word; (word = strsep(&rest, SEPARATORS));)
+            if (is_input(word))
+                add_changed(s, word, &names);
+    }
+    return names;
+}
+
+char *changed_files_note(const struct jobdir_spec *s)
+{
+    struct text t = TEXT_INIT;
+    if (!s->job.submit_wall_us || s->job.attached || s->job.service[0])
+        return NULL;
+    char **names = find_changed(s);
+    if (!names)
+        return NULL;
+    for (size_t i = 0; names[i]; i++)
+        text_addf(&t, "%s%s", i ? ", " : "", names[i]);
+    text_addf(&t, " changed after this job was submitted, and the job uses the new version%s",
+              names[1] ? "s" : "");
+    auto_free char *snapshot = snapshot_of_path(s->job.cwd);
+    text_add(&t, snapshot ? "; a snapshot has no copy of data or of files that git ignores"
+                          : "; --snapshot runs the files as they were submitted");
+    strv_free(names);
+    text_make_printable(t.buf);
+    return text_take(&t);
+}

@@ -1,0 +1,23 @@
+/*
+ * snapshot_keeper.h - the process that tends a job's snapshot (host/snapshot/results.h).
+ *
+ * It runs as the job's user, from before the start until the results are in the project. It is no
+ * descendant of the supervisor, or it would count as a process of the job where cgroups are missing.
+ * It therefore also returns the results if the supervisor is killed. It executes no program, so
+ * base/subprocess.h is not used.
+ */
+#ifndef DIVVY_SUPERVISE_SNAPSHOT_KEEPER_H
+#define DIVVY_SUPERVISE_SNAPSHOT_KEEPER_H
+
+#include "host/jobdir/jobdir.h"
+
+/*
+ * Does nothing unless the job's directory is in a snapshot. Call it before any task exists. Fails if
+ * the snapshot cannot be read within a minute; *later then says whether the job waits for it.
+ */
+int snapshot_keeper_start(const struct jobdir_spec *s, bool *later, struct err *e);
+
+/* Waits for the results, for a minute at most, and adds any note about them to the job's output. */
+void snapshot_keeper_finish(const struct jobdir_spec *s);
+
+#endif

@@ -1,0 +1,221 @@
+"""divvy submit --snapshot, and the note about changed files in jobs without it."""
+import os
+import pathlib
+import shutil
+import signal
+import sys
+
+import pytest
+
+import harness
+from harness import until
+
+pytestmark = pytest.mark.skipif(not shutil.which("git"), reason="git is not here")
+WAIT = 'while [ ! -e "$1" ]; do sleep 0.05; done\n'
+
+
+def git(folder, *words):
+    return harness.run("git", "-c", "user.name=a", "-c", "user.email=a@example.org",
+                       "-c", "protocol.file.allow=always", *words, cwd=folder).stdout
+
+
+def write(folder, files):
+    for name, text in files.items():
+        (folder / name).parent.mkdir(parents=True, exist_ok=True)
+        (folder / name).write_text(text)
+
+
+def repository(folder, files):
+    write(folder, files)
+    git(folder, "init", "-q")
+    git(folder, "add", "-A")
+    git(folder, "commit", "-qm", "first")
+    return folder
+
+
+@pytest.fixture
+def project(box):
+    return repository(box.folder.resolve() / "work" / "my net", {".gitignore": "data/\n*.out\n", "base.yaml": "old\n"})
+
+
+def submit(divvy, folder, *words, **more):
+    return divvy.submit("--snapshot", *words, cwd=folder, **more)
+
+
+def finish(divvy, job):
+    divvy.run("release", job, check=False)
+    divvy.run("wait", job)
+    return divvy.run("logs", job).stdout
+
+
+def snapshots(project):
+    return [path for path in (project / ".divvy-snapshots").iterdir() if path.is_dir()]
+
+
+def remove(divvy, snapshot):
+    path = f"{pathlib.Path(divvy.client).parent}:{divvy.env['PATH']}"
+    return harness.run("sh", snapshot / "remove", env={**divvy.env, "PATH": path}, check=False)
+
+
+@pytest.mark.smoke
+def test_a_sweep_runs_the_submitted_files_and_its_results_reach_the_project(divvy, project):
+    write(project, {"base.yaml": "submitted\n", "data/train.csv": "sample\n", "../shared/words": "beside\n",
+                    "train.sh": 'mkdir -p runs/$1 ../plots; cat base.yaml data/train.csv ../shared/words >runs/$1/seen\n'
+                                'echo $1 >>scores.csv; touch data/cache$1 ../plots/$1\n'})
+    status = git(project, "status", "--porcelain")
+    done = divvy.run("submit", "--snapshot", "--hold", "--param", "seed=1..3", "--", "sh", "train.sh", "{seed}", cwd=project)
+    job = done.stdout.strip()
+    [snapshot] = snapshots(project)
+    assert f"sh '{snapshot}/remove'" in done.stderr
+    assert git(project, "status", "--porcelain") == status
+    assert "a job in the queue needs it" in remove(divvy, snapshot).stderr
+    write(project, {"base.yaml": "edited\n", "train.sh": "exit 1\n"})
+    assert "changed after" not in finish(divvy, job)
+
+    assert remove(divvy, snapshot).returncode == 0 and not snapshots(project)
+    for seed in "123":
+        assert (project / "runs" / seed / "seen").read_text() == "submitted\nsample\nbeside\n"
+        assert (project / f"data/cache{seed}").exists() and (project.parent / "plots" / seed).exists()
+    assert sorted((project / "scores.csv").read_text().split()) == ["1", "2", "3"]
+    assert (project / f"divvy-{job}_0.out").exists()
+    assert (project / "base.yaml").read_text() == "edited\n"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("end", ["failure", "cancel", "killed supervisor"])
+def test_results_are_visible_while_the_job_runs_and_survive_its_end(divvy, box, project, end):
+    write(project, {"train.sh": "mkdir runs; echo $PPID >runs/parent; echo saved >runs/model\n" + WAIT + "exit 3\n"})
+    job = submit(divvy, project, "--no-requeue", "--", "sh", "train.sh", box.folder / "go")
+    until((project / "runs/model").exists, "the project shows the new directory")
+    [snapshot] = snapshots(project)
+    assert "a job is running" in remove(divvy, snapshot).stderr
+    if end == "failure":
+        (box.folder / "go").touch()
+    elif end == "cancel":
+        divvy.run("cancel", job)
+    else:
+        os.kill(int((project / "runs/parent").read_text()), signal.SIGKILL)
+    until(lambda: remove(divvy, snapshot).returncode == 0, "the snapshot can be removed")
+    assert (project / "runs/model").read_text() == "saved\n"
+    (box.folder / "go").touch()
+
+
+@pytest.mark.slow
+def test_results_that_a_crash_left_behind_block_removal_until_the_next_job(divvy, project):
+    job = submit(divvy, project, "--", "true")
+    finish(divvy, job)
+    [snapshot] = snapshots(project)
+    left = snapshot / "tree" / project.name / "runs"
+    write(left, {"model": "saved\n"})
+    (project / "runs").symlink_to(left)
+    refused = remove(divvy, snapshot)
+    assert refused.returncode == 1 and "runs/model" in refused.stderr
+    (snapshot / "since").touch()
+    assert f"divvy run --chdir '{snapshot}/tree' -- true" in remove(divvy, snapshot).stderr
+    divvy.run("run", "--chdir", snapshot / "tree", "--", "true")
+    assert remove(divvy, snapshot).returncode == 0
+    assert (project / "runs/model").read_text() == "saved\n"
+
+
+@pytest.mark.slow
+def test_a_job_replaces_files_as_usual_but_never_an_edit(divvy, project):
+    repository(project, {"table.csv": "head\n", "notes.md": "first\n"})
+    write(project, {"best.pt": "earlier\n", "runs/old": "kept\n",
+                    "train.sh": "echo row >>table.csv; echo job >>notes.md; echo better >new; mv new best.pt\n"
+                                "rm runs; mkdir runs; echo new >runs/new\n"})
+    job = submit(divvy, project, "--hold", "--", "sh", "train.sh")
+    write(project, {"notes.md": "edited\n"})
+    log = finish(divvy, job)
+    [snapshot] = snapshots(project)
+    assert remove(divvy, snapshot).returncode == 0
+    beside = f"notes.md.snapshot-{snapshot.name}"
+    expected = {"table.csv": "head\nrow\n", "best.pt": "better\n", "notes.md": "edited\n", beside: "first\njob\n",
+                "runs/old": "kept\n", "runs/new": "new\n"}
+    assert {name: (project / name).read_text() for name in expected} == expected
+    assert beside in log
+
+
+@pytest.mark.slow
+def test_jobs_see_earlier_results_and_a_rerun_keeps_the_snapshot(divvy, project):
+    first = submit(divvy, project, "--hold", "--", "sh", "-c", "mkdir runs && cp base.yaml runs/model")
+    assert submit(divvy, project, "--", "true") and len(snapshots(project)) == 1
+    write(project, {"base.yaml": "new\n"})
+    second = submit(divvy, project, "-d", f"afterok:{first}", "--", "cat", "runs/model", project / "base.yaml")
+    write(project, {"base.yaml": "newest\n"})
+    finish(divvy, first)
+    assert finish(divvy, second) == "old\nnew\n"
+    shutil.rmtree(project / "runs")
+    finish(divvy, divvy.submit("--again", first))
+    assert (project / "runs/model").read_text() == "old\n"
+
+
+@pytest.mark.slow
+def test_a_batch_file_and_a_script_in_a_subdirectory(divvy, project):
+    write(project, {"tools/go.sh": '#!/bin/sh\ncat "$(dirname "$0")/../base.yaml"\n', "jobs": "cat base.yaml\n" * 2})
+    jobs = divvy.json("submit", "--snapshot", "--hold", "--batch", "jobs", cwd=project)["ids"]
+    jobs.append(submit(divvy, project / "tools", "--hold", "go.sh"))
+    write(project, {"base.yaml": "edited\n", "tools/go.sh": "#!/bin/sh\nexit 1\n"})
+    assert [finish(divvy, job) for job in jobs] == ["old\n"] * 3
+
+
+@pytest.mark.slow
+def test_submodules_and_worktrees_are_copied_and_large_files_are_not(divvy, box, project):
+    git(project, "submodule", "add", "-q", str(repository(box.folder / "library", {"lib.py": "library\n"})), "lib")
+    write(project, {"weights.bin": "", "tiny.lfs": "old\n", ".gitattributes": "*.lfs filter=lfs\n"})
+    repository(project, {})
+    tree = project.parent / "branch"
+    git(project, "worktree", "add", "-q", str(tree))
+    git(tree, "submodule", "update", "-q", "--init")
+    os.truncate(tree / "weights.bin", 11 << 20)
+    done = divvy.run("submit", "--snapshot", "--hold", "--", "sh", "-c",
+                     "cat lib/lib.py tiny.lfs; wc -c <weights.bin; git -C lib rev-parse --is-inside-work-tree", cwd=tree)
+    assert "are not copied, so jobs read them from the project: weights.bin" in done.stderr
+    write(tree, {"lib/lib.py": "edited\n", "tiny.lfs": "new\n"})
+    assert finish(divvy, done.stdout.strip()) == f"library\nnew\n{11 << 20}\ntrue\n"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("kind", ["path file", "finder", "PYTHONPATH"])
+def test_python_imports_an_editable_package_from_the_snapshot(divvy, box, project, kind):
+    write(project, {"src/net/__init__.py": "print('submitted')\n"})
+    harness.run(sys.executable, "-m", "venv", "--without-pip", box.folder / "venv")
+    [packages] = (box.folder / "venv").glob("lib/python3*/site-packages")
+    write(packages, {"path file": {"net.pth": f"{project}/src\n"}, "PYTHONPATH": {},
+                     "finder": {"__editable___net_1_finder.py": f"MAPPING: dict = {{'net': '{project}/src/net'}}\n"}}[kind])
+    job = submit(divvy, project, "--hold", "--", box.folder / "venv/bin/python", "-c", "import net",
+                 env={"PYTHONPATH": f"{project}/src"} if kind == "PYTHONPATH" else {})
+    write(project, {"src/net/__init__.py": "print('edited')\n"})
+    assert finish(divvy, job) == "submitted\n"
+    assert not (project / "src/net/__pycache__").exists()
+
+
+def test_refusals_queue_and_copy_nothing(divvy, box, project):
+    def refusal(folder, *words):
+        done = divvy.run("submit", "--snapshot", *words, cwd=folder, check=False)
+        assert done.returncode == 2
+        return done.stderr
+
+    assert "git cannot read a project" in refusal(box.folder, "--", "true")
+    assert "--container" in refusal(project, "--container", "ubuntu", "--", "true")
+    assert "submit the command again" in refusal(project, "--again", "1")
+    shards = {f"shards/{i}": "" for i in range(51)}
+    repository(project, shards)
+    for name in shards:
+        os.truncate(project / name, 10 << 20)
+    assert "510 MiB in 53 files" in refusal(project, "--", "true") and "'shards'" in refusal(project, "--", "true")
+    assert not (project / ".divvy-snapshots").exists() and not divvy.json("queue")["jobs"]
+
+
+def test_without_a_snapshot_a_job_names_the_files_that_changed(divvy, project):
+    write(project, {"train.sh": "echo ran\n", "scores.csv": ""})
+    command = ("--hold", "--", "sh", "train.sh", "--config=base.yaml", "scores.csv")
+    assert finish(divvy, divvy.submit(*command, cwd=project)) == "ran\n"
+    job = divvy.submit(*command, cwd=project)
+
+    def edit():  # the time of a file lags behind the clock
+        write(project, {"base.yaml": "edited\n", "scores.csv": "1\n"})
+        return (project / "base.yaml").stat().st_mtime_ns // 1000 > divvy.show(job)["submit_wall_us"]
+
+    until(edit, "the edit is later than the submission")
+    assert finish(divvy, job) == ("divvy: base.yaml changed after this job was submitted, and the job uses the new "
+                                  "version; --snapshot runs the files as they were submitted\nran\n")
