@@ -1,5 +1,5 @@
 # The server of llama.cpp. The format is in divvy-service(5).
-commands: [llama-server]
+commands: [llama-server, llama serve]
 args:
   # It takes an address that ends with .sock for a Unix socket.
   --host: "{socket}"

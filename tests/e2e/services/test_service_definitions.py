@@ -203,8 +203,9 @@ def test_bad_command_lines(client):
      ["PROMETHEUS_PORT={port+2}"], "/health"),
     ("triton", "tritonserver --grpc-address=::1",
      "--http-address 127.0.0.1 --http-port {port} --grpc-port {port+1} --metrics-port {port+2}", [], "/v2/health/ready"),
-    ("ollama", "./ollama serve", "", ["OLLAMA_HOST=127.0.0.1:{port}", "OLLAMA_KEEP_ALIVE=-1"], "/api/version"),
+    ("ollama", "./ollama serve", "", ["OLLAMA_HOST=127.0.0.1:{port}", "OLLAMA_KEEP_ALIVE=-1", "OLLAMA_VULKAN=0"], "/api/version"),
     ("llama-server", "llama-server -m m.gguf", "--host {socket}", [], "/health"),
+    ("llama-server", "llama serve -m m.gguf", "--host {socket}", [], "/health"),
 ])
 def test_a_preset_prints_what_it_adds(client, name, command, args, env, ready):
     done = client.run("start", "chat", "--dry-run", "--json", "--", *command.split())
