@@ -4,6 +4,7 @@
 
 #include "base/cleanup.h"
 #include "base/parse/key_file.h"
+#include "cmd/endpoint/conversation.h"
 #include "cmd/endpoint/merged_metrics.h"
 #include "cmd/endpoint/response_filter.h"
 #include "cmd/endpoint/router/routed_request.h"
@@ -103,6 +104,18 @@ static void check_routing(const struct text *input, const char *content_type)
            text_same(field.name, "a\"b"));
 }
 
+/* How the body is split into reads makes no difference. */
+static void check_conversation(const char *data, size_t size)
+{
+    struct conversation_reader whole = { 0 }, split = { 0 };
+    size_t piece = 1 + size % 5;
+    (void)conversation_read(&whole, data, size);
+    for (size_t at = 0; at < size; at += piece)
+        (void)conversation_read(&split, data + at, size - at < piece ? size - at : piece);
+    assert(whole.found.opening == split.found.opening);
+    assert(whole.found.continued == split.found.continued);
+}
+
 static void check_keys(const struct text *input)
 {
     AUTO(key_list) struct key_list list = { .keys = NULL };
@@ -120,6 +133,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     check_metrics(copy.buf);
     check_routing(&copy, NULL);
     check_routing(&copy, "multipart/form-data; boundary=b");
+    check_conversation(copy.buf, size);
     check_keys(&copy);
     check_request(copy.buf);
     return 0;

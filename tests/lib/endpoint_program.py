@@ -103,6 +103,21 @@ def accept_at_any(replicas):
         peer.close()
 
 
+def link(endpoint, *replicas):
+    """Also ends the endpoint's own requests for the models, so that no replica is busy."""
+    endpoint.link(*replicas)
+    endpoint.catch_up()
+    while waiting := select.select([replica.listener for replica in replicas], [], [], 0)[0]:
+        waiting[0].accept()[0].close()
+    endpoint.catch_up()
+
+
+def link_replicas(endpoint, count):
+    replicas = [Replica(endpoint, serial) for serial in range(1, count + 1)]
+    link(endpoint, *replicas)
+    return replicas
+
+
 class Endpoint:
     def __init__(self, folder, name="chat"):
         self.dir, self.clock, self.log = folder / name, folder / f"{name}.clock", folder / f"{name}.endpoint.log"

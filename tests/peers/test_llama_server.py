@@ -1,7 +1,11 @@
 """The real llama-server and Ollama, started by their presets, answer their real clients. Run tests/long/llama."""
+import collections
+import concurrent.futures
+import contextlib
 import json
 import os
 import pathlib
+import random
 import subprocess
 
 import pytest
@@ -9,7 +13,8 @@ import pytest
 import client_table
 import harness
 from harness import PATIENCE, until
-from services import Service, free_port, request
+from openai_client import LETTER_A
+from services import Service, connect, free_port, request
 
 SERVER, PYTHON = os.environ.get("LLAMA_SERVER"), os.environ.get("LLAMA_PYTHON")
 CLIENT = [PYTHON, pathlib.Path(__file__).with_name("openai_client.py")]
@@ -47,6 +52,48 @@ def test_across_a_restart_and_a_sleep(box, services):
     assert chat.view()["state"] == "sleeping"
     harness.run(*CLIENT, "ask", url, env=CLIENT_ENV)
     print(f"{len(answers.read_text().split())} rounds of requests across the restart, and one that woke it")
+
+
+def hold_chats(port, seed, anonymous):
+    """A front end's twelve chats of six turns, two requests at a time. Returns the prompt tokens that each replica computed."""
+    words, computed = random.Random(seed), collections.Counter()
+
+    def text(count):
+        return " ".join(f"w{words.randrange(9999)}" for _ in range(count))
+
+    def ask(messages):
+        headers = {"X-Session-Id": os.urandom(8).hex()} if anonymous else {}
+        body = {"messages": messages, "max_tokens": 20, "logit_bias": {str(LETTER_A): 100}}
+        with contextlib.closing(connect(port)) as client:
+            client.request("POST", "/v1/chat/completions", json.dumps(body), headers)
+            answer = json.load(client.getresponse())
+        assert "choices" in answer, answer
+        messages.append(answer["choices"][0]["message"])
+        return answer
+    chats = [[{"role": "system", "content": "Answer briefly. " * 4}] for _ in range(12)]
+    with concurrent.futures.ThreadPoolExecutor(2) as pool:
+        for _ in range(6):
+            for messages in chats:
+                messages.append({"role": "user", "content": text(20)})
+            for answer in pool.map(ask, words.sample(chats, len(chats))):
+                computed[answer["model"]] += answer["timings"]["prompt_n"]
+    return computed
+
+
+def test_chats_find_their_earlier_turns_in_the_cache(box, services):
+    """With affinity, requests that each claim a new session go to the least busy replica, whatever their conversation."""
+    port, model, totals = free_port(), box.folder / "tiny.gguf", {}
+    harness.run(*CLIENT, "model", model, env=CLIENT_ENV)
+    script = 'exec "$0" -m "$1" --host "$2" --alias "replica$DIVVY_REPLICA" -t 1 -c 8192'
+    chat = services.new()
+    for scattered in True, False:
+        chat.apply(command=["sh", "-c", script, SERVER, str(model), "{socket}"], replicas=3, slice="1g.10gb", listen=port,
+                   ready="/health", affinity=scattered).run("restart", "--wait", f"{2 * PATIENCE:.0f}s")  # empties the caches
+        computed = hold_chats(port, 1, scattered) + hold_chats(port, 2, scattered)
+        totals[scattered] = sum(computed.values())
+        print(f"{'least busy' if scattered else 'by default'}: {totals[scattered]} prompt tokens, {sorted(computed.values())} by replica")
+        assert len(computed) == 3 and min(computed.values()) >= totals[scattered] / 6
+    assert totals[False] <= 0.6 * totals[True]
 
 
 def test_three_models_share_a_port_and_a_gpu_that_holds_two(box):

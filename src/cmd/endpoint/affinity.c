@@ -20,13 +20,19 @@ static struct affinity_entry *find(const struct affinity *a, uint64_t client)
 
 static bool has_expired(const struct affinity_entry *entry, int64_t now_us)
 {
-    return now_us - entry->used_us >= AFFINITY_IDLE_US;
+    return !entry->open && now_us - entry->used_us >= AFFINITY_IDLE_US;
+}
+
+struct affinity_entry *affinity_find(const struct affinity *a, uint64_t client, int64_t now_us)
+{
+    struct affinity_entry *entry = find(a, client);
+    return entry && !has_expired(entry, now_us) ? entry : NULL;
 }
 
 uint64_t affinity_get(const struct affinity *a, uint64_t client, int64_t now_us)
 {
-    const struct affinity_entry *entry = find(a, client);
-    return entry && !has_expired(entry, now_us) ? entry->serial : 0;
+    const struct affinity_entry *entry = affinity_find(a, client, now_us);
+    return entry ? entry->serial : 0;
 }
 
 static struct affinity_entry *make_room(struct affinity *a, int64_t now_us)
@@ -41,10 +47,13 @@ static struct affinity_entry *make_room(struct affinity *a, int64_t now_us)
     return &a->entries[a->count++];
 }
 
-void affinity_set(struct affinity *a, uint64_t client, uint64_t serial, int64_t now_us)
+struct affinity_entry *affinity_set(struct affinity *a, uint64_t client, uint64_t serial,
+                                    int64_t now_us)
 {
     struct affinity_entry *entry = find(a, client);
+    unsigned open = entry ? entry->open : 0;
     if (!entry)
         entry = make_room(a, now_us);
-    *entry = (struct affinity_entry){ client, serial, now_us };
+    *entry = (struct affinity_entry){ client, serial, now_us, open };
+    return entry;
 }

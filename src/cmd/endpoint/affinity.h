@@ -1,5 +1,5 @@
 /*
- * affinity.h - remembers which replica each client last used.
+ * affinity.h - remembers which replica each client, or each conversation, last used.
  *
  * A table, not a hash of the client onto the replicas: a new client can then go to the least busy
  * replica, and a new replica takes no client away from its session. When the table is full, the
@@ -18,6 +18,7 @@
 struct affinity_entry {
     uint64_t client, serial;
     int64_t used_us;
+    unsigned open; /* requests of a conversation; the caller counts them */
 };
 
 /* Starts as all zeros. */
@@ -30,6 +31,10 @@ void affinity_done(struct affinity *a);
 
 /* The serial of the client's replica; 0 if it has none, or was silent for AFFINITY_IDLE_US. */
 uint64_t affinity_get(const struct affinity *a, uint64_t client, int64_t now_us);
-void affinity_set(struct affinity *a, uint64_t client, uint64_t serial, int64_t now_us);
+/* Keeps `open`. An entry is valid until the next call of this function. */
+struct affinity_entry *affinity_set(struct affinity *a, uint64_t client, uint64_t serial,
+                                    int64_t now_us);
+/* NULL if there is none, or if it has been silent for AFFINITY_IDLE_US without an open request. */
+struct affinity_entry *affinity_find(const struct affinity *a, uint64_t client, int64_t now_us);
 
 #endif

@@ -11,6 +11,9 @@
 #define AVOID_FIRST_US (10 * CLOCK_SECOND)
 #define AVOID_MAX_US (5 * CLOCK_MINUTE)
 #define FORGET_AFTER_US (10 * CLOCK_MINUTE)
+/* A conversation leaves a replica that has more open requests than FACTOR * the best one's + SLACK. */
+#define CROWDED_FACTOR 2
+#define CROWDED_SLACK 4
 
 void balancer_done(struct balancer *b)
 {
@@ -117,6 +120,42 @@ static struct balancer_replica *choose(const struct balancer *b,
     return best;
 }
 
+/*
+ * The serial of the replica that served the previous turn, or 0. The first follow-up takes over the
+ * entry of its opening, so that conversations which open alike do not gather on one replica.
+ */
+static uint64_t resume_conversation(struct balancer *b, const struct balancer_request *request)
+{
+    const struct conversation *c = &request->conversation;
+    if (!c->continued)
+        return 0;
+    struct affinity_entry *entry = affinity_find(&b->affinity, c->continued, request->now_us);
+    if (!entry)
+        entry = affinity_find(&b->affinity, c->opening, request->now_us);
+    if (!entry || entry->open)
+        return 0;
+    entry->client = c->continued;
+    return entry->serial;
+}
+
+static bool is_worth_its_cache(const struct balancer_replica *r,
+                               const struct balancer_replica *best,
+                               const struct balancer_request *request)
+{
+    return !is_avoided(r, request) && penalty(r, request) <= penalty(best, request) &&
+           r->open <= CROWDED_FACTOR * best->open + CROWDED_SLACK;
+}
+
+static struct balancer_replica *choose_with_cache(const struct balancer *b,
+                                                  const struct balancer_request *request,
+                                                  uint64_t turn, uint64_t cached)
+{
+    struct balancer_replica *best = choose(b, request, turn), *r = balancer_find(b, cached);
+    if (!r || !r->link || r->last_turn > turn)
+        return best;
+    return best && is_worth_its_cache(r, best, request) ? r : best;
+}
+
 /* A Unix socket connects at once or not at all. */
 static int connect_socket(const char *path)
 {
@@ -137,9 +176,10 @@ static void begin_trial(struct balancer_replica *r, int64_t now_us)
 int balancer_connect(struct balancer *b, const struct balancer_request *request,
                      uint64_t *ret_serial)
 {
-    uint64_t turn = b->turn;
+    uint64_t turn = b->turn, cached = resume_conversation(b, request);
+    uint64_t conversation = conversation_key(&request->conversation);
     int failure = -ENOENT;
-    for (struct balancer_replica *r; (r = choose(b, request, turn));) {
+    for (struct balancer_replica *r; (r = choose_with_cache(b, request, turn, cached));) {
         r->last_turn = ++b->turn;
         auto_free char *path = servicedir_link_path(".", r->link);
         int fd = connect_socket(path);
@@ -152,6 +192,8 @@ int balancer_connect(struct balancer *b, const struct balancer_request *request,
                 begin_trial(r, request->now_us);
             if (request->client)
                 affinity_set(&b->affinity, request->client, r->serial, request->now_us);
+            if (conversation)
+                affinity_set(&b->affinity, conversation, r->serial, request->now_us)->open++;
             r->open++;
             r->posted = r->posted || request->has_body;
             *ret_serial = r->serial;
@@ -192,6 +234,18 @@ void balancer_release(struct balancer *b, uint64_t serial, uint64_t client,
     }
     if (client && is_failing(r) && affinity_get(&b->affinity, client, now_us) == serial)
         affinity_set(&b->affinity, client, 0, now_us);
+}
+
+void balancer_release_conversation(struct balancer *b, const struct conversation *conversation,
+                                   enum balancer_outcome outcome, int64_t now_us)
+{
+    uint64_t key = conversation_key(conversation);
+    struct affinity_entry *entry = key ? affinity_find(&b->affinity, key, now_us) : NULL;
+    if (!entry || !entry->open) /* a full table has forgotten it */
+        return;
+    entry->open--;
+    if (outcome == BALANCER_FAILED)
+        entry->serial = 0;
 }
 
 void balancer_report(struct balancer *b, int64_t now_us, struct endpoint_status *status)

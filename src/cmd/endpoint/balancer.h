@@ -10,11 +10,16 @@
  * after twice as long, up to 5 minutes, until one succeeds. A client with affinity leaves it only
  * after a failure of its own, because the others may come from one client's bad requests.
  * A silent replica (silence.h) is avoided too, until it answers.
+ *
+ * A follow-up in a conversation returns to the replica that has the earlier messages in its cache,
+ * unless that one is avoided, or much busier than the best. A conversation asks one thing at a
+ * time. While it has a request open, others that begin alike are a batch, and are spread as usual.
  */
 #ifndef DIVVY_CMD_ENDPOINT_BALANCER_H
 #define DIVVY_CMD_ENDPOINT_BALANCER_H
 
 #include "cmd/endpoint/affinity.h"
+#include "cmd/endpoint/conversation.h"
 #include "cmd/endpoint/silence.h"
 #include "host/servicedir/servicedir.h"
 
@@ -43,7 +48,8 @@ enum balancer_outcome {
 struct balancer_request {
     int64_t now_us;
     uint64_t client; /* stays with its replica while that has a link and serves it; 0: none */
-    bool tests;      /* it will have an outcome, so it may go to a replica whose trial is due */
+    struct conversation conversation; /* all zeros if there is a `client` */
+    bool tests; /* it will have an outcome, so it may go to a replica whose trial is due */
     bool has_body;
     bool exact; /* `ret_serial` must be right even while divvyd is changing the links */
 };
@@ -77,6 +83,9 @@ int balancer_connect_to(struct balancer *b, uint64_t serial);
 /* To be called when that socket is closed. */
 void balancer_release(struct balancer *b, uint64_t serial, uint64_t client,
                       enum balancer_outcome outcome, int64_t now_us);
+/* Likewise, for the request's conversation. After a failure, a retry may go to any replica. */
+void balancer_release_conversation(struct balancer *b, const struct conversation *conversation,
+                                   enum balancer_outcome outcome, int64_t now_us);
 
 /*
  * Renews the lists in the status. It first forgets failures after which no request has come for 10 minutes.

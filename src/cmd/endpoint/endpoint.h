@@ -1,7 +1,7 @@
 /*
  * endpoint.h - the event loop of divvy-endpoint, the built-in HTTP endpoint of one service.
  *
- * It relays one request per connection to the least busy replica, and holds requests while there
+ * It relays one request per connection to a replica (balancer.h), and holds requests while there
  * is none. It knows divvyd only through the files of host/servicedir/endpoint_files.h, so it keeps
  * serving while divvyd is down, and through every update of the service. It has one thread, which
  * the sleep handshake relies on.

@@ -33,6 +33,7 @@ static void exchange_free(struct exchange *c)
     TAILQ_REMOVE(&c->x->all, c, in_all);
     c->x->count--;
     c->x->fetches -= c->fetch;
+    c->x->read_ahead_bytes -= c->read_ahead_bytes;
     router_release(c);
     text_done(&c->client.out);
     text_done(&c->replica.out);
@@ -45,6 +46,11 @@ static void exchange_free(struct exchange *c)
 }
 
 /* ---- stages ---- */
+
+bool exchange_is_unanswered(const struct exchange *c)
+{
+    return c->stage == ROUTING || c->stage == HELD || c->stage == RELAYING;
+}
 
 static bool is_rejected(const struct exchange *c)
 {
@@ -97,6 +103,8 @@ void exchange_enter(struct exchange *c, enum stage stage)
     if (c->stage == RELAYING) {
         peer_close(&c->replica);
         balancer_release(&c->x->balancer, c->serial, c->session, outcome_of(c), c->x->now_us);
+        balancer_release_conversation(&c->x->balancer, &c->conversation.found, outcome_of(c),
+                                      c->x->now_us);
     }
     if (stage >= FLUSHING)
         router_count(c);
@@ -145,9 +153,9 @@ void exchange_refuse(struct exchange *c, const char *what)
 
 static void step(struct exchange *c)
 {
-    if (c->stage == ROUTING)
+    if (c->stage == ROUTING && !c->reads_ahead)
         exchange_route(c);
-    if ((c->stage == HELD || c->stage == RELAYING) && exchange_client_is_gone(c))
+    if (exchange_is_unanswered(c) && exchange_client_is_gone(c))
         exchange_abandon(c);
     if (c->stage == RELAYING)
         router_prepare_request(c);

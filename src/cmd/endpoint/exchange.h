@@ -4,7 +4,8 @@
  *     reading the head -> held -> relaying -> flushing -> lingering -> closed
  *
  * Only connecting to a replica is retried: a request that a replica may have seen is never sent
- * again. Each direction buffers about 64 KiB and then stops reading.
+ * again. Each direction buffers about 64 KiB and then stops reading. Only a chat request is
+ * read further before it has a replica, until its conversation is known (conversation.h).
  *
  * Events and the request reader only record what happened. exchanges_advance acts on it, and is
  * the only function that frees an exchange. One iteration of the loop is:
@@ -66,6 +67,7 @@ struct exchanges {
     int64_t used_us;         /* when the last request ended that the server did not reject */
     int64_t rejected_us;     /* and the last that it did */
     unsigned suspects_held;
+    size_t read_ahead_bytes; /* of all exchanges, to find their conversations */
 };
 
 /* `limits`, `epoll` and `now_us` must be set, and the rest zero. */

@@ -12,7 +12,7 @@
 
 enum stage {
     READING_HEAD,
-    ROUTING, /* only until the next exchanges_advance */
+    ROUTING, /* until the next exchanges_advance, or while `reads_ahead` */
     HELD,
     RELAYING,
     FLUSHING,  /* the rest of the response is in the client's buffer */
@@ -41,6 +41,9 @@ struct exchange {
     struct peer client, replica;
     struct request_peer from;
     struct request request;
+    struct conversation_reader conversation;
+    bool reads_ahead;        /* the choice of a replica waits for more of the body */
+    size_t read_ahead_bytes; /* that `replica.out` has held for that */
     struct routing *routing; /* the router's; may be NULL */
     struct response_filter response;
     char *credentials;     /* of REQUEST_MODELS */
@@ -68,6 +71,8 @@ struct exchange {
 struct exchange *exchange_new(struct exchanges *x, int client);
 /* The next exchanges_advance looks at it. */
 void exchange_schedule(struct exchange *c);
+/* It has a head, and the end of its response is still to come. */
+bool exchange_is_unanswered(const struct exchange *c);
 /* Keeps the counts and the list of held requests, and closes what the stage does not need. */
 void exchange_enter(struct exchange *c, enum stage stage);
 /* From now on, it is in the status. */

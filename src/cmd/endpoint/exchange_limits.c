@@ -52,7 +52,7 @@ static void expire(struct exchange *c)
     else if ((c->stage == READING_HEAD && (slow || (hurries && waited_us >= HEAD_GRACE_US))) ||
              (c->stage == LINGERING && waited_us >= LINGER_US))
         exchange_close(c);
-    else if (slow && (c->stage == HELD || c->stage == RELAYING))
+    else if (slow && exchange_is_unanswered(c))
         expire_relaying(c);
     else if (slow && c->stage == FLUSHING)
         exchange_reset(c);

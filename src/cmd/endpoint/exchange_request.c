@@ -6,6 +6,8 @@
 
 #include "cmd/endpoint/own_responses.h"
 
+#define READ_AHEAD_TOTAL_MAX ((size_t)256 << 20) /* beyond it, requests are routed without */
+
 static struct exchange *exchange_of(struct request_reader *r)
 {
     return (struct exchange *)r;
@@ -31,8 +33,17 @@ static void on_head(struct request_reader *r, const struct request_head *head)
         c->probe_fields = request_head_credentials(head);
     if (c->request.kind == REQUEST_MODELS)
         c->credentials = request_head_credentials(head);
+    c->reads_ahead = c->request.chat && !c->x->args.affinity;
     c->progress_us = c->x->now_us;
     exchange_enter(c, ROUTING);
+}
+
+static void read_ahead(struct exchange *c, const char *data, size_t len)
+{
+    bool wants_more = conversation_read(&c->conversation, data, len);
+    c->x->read_ahead_bytes += c->replica.out.len - c->read_ahead_bytes;
+    c->read_ahead_bytes = c->replica.out.len;
+    c->reads_ahead = wants_more && c->x->read_ahead_bytes < READ_AHEAD_TOTAL_MAX;
 }
 
 static bool on_body(struct request_reader *r, const char *data, size_t len)
@@ -46,11 +57,15 @@ static bool on_body(struct request_reader *r, const char *data, size_t len)
         text_add(out, "\r\n");
     c->progress_us = c->x->now_us;
     exchange_schedule(c);
+    if (c->reads_ahead)
+        read_ahead(c, data, len);
+    if (c->reads_ahead)
+        return false;
     /*
      * A resumed reader reads before it looks at what it has. If these were the last bytes of a
      * half-closed client, it would find the end of the input and report an incomplete request.
      */
-    return out->len >= 2 * BUFFER_BYTES ||
+    return out->len >= c->read_ahead_bytes + 2 * BUFFER_BYTES ||
            (out->len >= BUFFER_BYTES && peer_has_unread_input(&c->client));
 }
 
@@ -58,6 +73,7 @@ static void on_request_end(struct request_reader *r, bool complete)
 {
     struct exchange *c = exchange_of(r);
     c->request_complete = complete;
+    c->reads_ahead = false;
     if (complete && c->request.chunked)
         text_add(&c->replica.out, "0\r\n\r\n");
     if (!complete && c->stage < FLUSHING)

@@ -21,6 +21,7 @@ int exchange_connect(struct exchange *c)
 {
     struct balancer_request request = { .now_us = c->x->now_us,
                                         .client = c->x->args.affinity ? c->session : 0,
+                                        .conversation = c->conversation.found,
                                         .has_body = c->request.has_body,
                                         .tests = c->request.kind == REQUEST_ORDINARY,
                                         .exact = c->x->args.model && c->request.has_body };

@@ -1,6 +1,7 @@
 endpoint = static_library('endpoint',
   'affinity.c',
   'balancer.c',
+  'conversation.c',
   'endpoint.c',
   'exchange.c',
   'exchange_limits.c',

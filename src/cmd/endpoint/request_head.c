@@ -123,6 +123,18 @@ enum request_kind request_kind_of(const char *target)
     return REQUEST_ORDINARY;
 }
 
+/* By the end of the path, because servers have these under several prefixes. */
+static bool is_chat_path(const char *target)
+{
+    static const char *const ends[] = { "/chat/completions", "/messages", "/responses",
+                                        "/api/chat" };
+    size_t len = strcspn(target, "?");
+    for (size_t i = 0; i < ARRAY_LEN(ends); i++)
+        if (len >= strlen(ends[i]) && text_starts(target + len - strlen(ends[i]), ends[i]))
+            return true;
+    return false;
+}
+
 static bool connection_names(const struct request_head *head, const char *word)
 {
     for (size_t i = 0; i < head->field_count; i++)
@@ -228,6 +240,7 @@ unsigned request_head_check(const struct request_head *head, struct request *ret
     request.has_body = request.chunked || (length && !consists_of(length, "0"));
     request.auxiliary = strstr(head->target, "tokenize") || strstr(head->target, "/count_tokens") ||
                         text_starts(head->target, "/api/show");
+    request.chat = request.has_body && is_chat_path(head->target);
     request.upgrade = !request.has_body && wants_upgrade(head);
     request.only_reads = !request.has_body && !request.upgrade &&
                          (request.head_only || text_same(head->method, "GET"));

@@ -49,6 +49,7 @@ struct request {
     bool chunked;   /* the forwarded head announces a chunked body */
     bool has_body;
     bool auxiliary;  /* servers answer this POST without their engine */
+    bool chat;       /* its body may have the messages of a conversation */
     bool only_reads; /* GET or HEAD, without a body or an upgrade */
     bool upgrade;    /* it asks for another protocol */
     bool routed;     /* it has passed the router; set by the caller */

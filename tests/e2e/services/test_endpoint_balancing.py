@@ -1,30 +1,14 @@
 """Which replica the endpoint chooses: failing replicas, a burst after a wake, and affinity."""
 import contextlib
-import select
 
 import pytest
 
-from endpoint_program import OK, Replica, accept_at_any, endpoint, get, unstarted  # noqa: F401  (fixtures)
+from endpoint_program import OK, Replica, accept_at_any, endpoint, get, link, link_replicas, unstarted  # noqa: F401  (fixtures)
 from harness import until
 from prometheus_text import scrape
 from services import connect, free_port, request
 
 ERROR = b"HTTP/1.1 500 Error\r\nContent-Length: 0\r\n\r\n"
-
-
-def link(endpoint, *replicas):
-    """Also ends the endpoint's own requests for the models, so that no replica is busy."""
-    endpoint.link(*replicas)
-    endpoint.catch_up()
-    while waiting := select.select([replica.listener for replica in replicas], [], [], 0)[0]:
-        waiting[0].accept()[0].close()
-    endpoint.catch_up()
-
-
-def link_replicas(endpoint, count):
-    replicas = [Replica(endpoint, serial) for serial in range(1, count + 1)]
-    link(endpoint, *replicas)
-    return replicas
 
 
 def ask(endpoint, replicas, answers=(), fields="", source="127.0.0.1"):

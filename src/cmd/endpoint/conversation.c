@@ -1,0 +1,145 @@
+#include "cmd/endpoint/conversation.h"
+
+#include <string.h>
+
+#include "base/hash.h"
+#include "base/macros.h"
+
+#define LATER_MESSAGES 2 /* the first reply, and the answer to it */
+
+enum { IN_BODY = 1, IN_LIST, IN_MESSAGE }; /* depths */
+
+static bool is(const struct conversation_word *word, const char *text)
+{
+    return strcmp(word->text, text) == 0;
+}
+
+static bool names_messages(const struct conversation_reader *r)
+{
+    return r->depth == IN_BODY && (is(&r->key, "messages") || is(&r->key, "input"));
+}
+
+/* `cache_control` has a type and a ttl. */
+static bool names_markup(const struct conversation_word *key)
+{
+    return is(key, "role") || is(key, "type") || is(key, "ttl");
+}
+
+static bool is_prompt(const struct conversation_word *role)
+{
+    return is(role, "user") || is(role, "system") || is(role, "developer");
+}
+
+/* ---- strings ---- */
+
+static void begin_string(struct conversation_reader *r)
+{
+    r->in_string = true;
+    r->string = (struct conversation_word){ "" };
+    r->string_hash = HASH_INIT;
+}
+
+/* Whether the byte at `at` is escaped. `escaped` says so of the one at `from`. */
+static bool is_escaped(const char *from, const char *at, bool escaped)
+{
+    const char *first = at;
+    while (first > from && first[-1] == '\\')
+        first--;
+    bool odd = (at - first) % 2;
+    return first == from ? odd != escaped : odd;
+}
+
+/* Reads through the next quote, which may close the string. Returns where to go on. */
+static const char *read_string(struct conversation_reader *r, const char *p, const char *end)
+{
+    const char *quote = memchr(p, '"', (size_t)(end - p));
+    const char *next = quote ? quote + 1 : end;
+    bool closes = quote && !is_escaped(p, quote, r->escaped);
+    size_t len = (size_t)((closes ? quote : next) - p), kept = strlen(r->string.text);
+    memcpy(r->string.text + kept, p, MIN_OF(len, sizeof r->string.text - 1 - kept));
+    if (r->in_messages || names_messages(r))
+        r->string_hash = hash_add(r->string_hash, p, len);
+    r->escaped = is_escaped(p, next, r->escaped);
+    r->in_string = !closes;
+    r->after_string = closes;
+    return next;
+}
+
+/* ---- structure ---- */
+
+static void take_value(struct conversation_reader *r)
+{
+    if (names_messages(r)) { /* the short form of one user message */
+        r->found.opening = hash_mix(0, r->string_hash);
+        r->done = true;
+    }
+    if (r->depth == IN_MESSAGE && is(&r->key, "role"))
+        r->role = r->string;
+    if (r->in_messages && !names_markup(&r->key))
+        r->hash = hash_mix(r->hash, r->string_hash);
+}
+
+static void end_message(struct conversation_reader *r)
+{
+    if (!r->later_messages && is_prompt(&r->role)) {
+        r->found.opening = r->hash;
+        return;
+    }
+    r->found.continued = hash_mix(r->hash, ++r->later_messages);
+    r->done = r->later_messages == LATER_MESSAGES;
+}
+
+static void descend(struct conversation_reader *r, char bracket)
+{
+    if (bracket == '[' && names_messages(r))
+        r->in_messages = true;
+    if (++r->depth == IN_MESSAGE)
+        r->role = (struct conversation_word){ "" };
+}
+
+static void ascend(struct conversation_reader *r)
+{
+    r->depth--;
+    if (r->in_messages && r->depth == IN_LIST)
+        end_message(r);
+    if (r->depth == (r->in_messages ? IN_BODY : 0))
+        r->done = true;
+}
+
+static void read_structure(struct conversation_reader *r, char c)
+{
+    if ((unsigned char)c <= ' ')
+        return;
+    if (r->after_string && c == ':')
+        r->key = r->string;
+    else if (r->after_string)
+        take_value(r);
+    r->after_string = false;
+
+    if (!r->depth && c != '{')
+        r->done = true;
+    else if (c == '"')
+        begin_string(r);
+    else if (c == '{' || c == '[')
+        descend(r, c);
+    else if (c == '}' || c == ']')
+        ascend(r);
+}
+
+bool conversation_read(struct conversation_reader *r, const char *data, size_t len)
+{
+    const char *p = data, *end = data + MIN_OF(len, CONVERSATION_READ_MAX - r->read_bytes);
+    while (p < end && !r->done) {
+        if (r->in_string)
+            p = read_string(r, p, end);
+        else
+            read_structure(r, *p++);
+    }
+    r->read_bytes += (size_t)(p - data);
+    return !r->done && r->read_bytes < CONVERSATION_READ_MAX;
+}
+
+uint64_t conversation_key(const struct conversation *c)
+{
+    return c->continued ? c->continued : c->opening;
+}
