@@ -6,7 +6,6 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
-#include "base/text.h"
 
 #define BUFFER_BYTES 65536
 
@@ -36,28 +35,32 @@ int seek_last_lines(int fd, uint64_t lines, struct err *e)
     return lseek(fd, lines ? 0 : end, SEEK_SET) < 0 ? err_sys(e, "cannot seek") : 0;
 }
 
-size_t overwritten_bytes(const char *line, size_t len)
+void drop_overwritten(struct text *line)
 {
-    while (len && (line[len - 1] == '\r' || line[len - 1] == '\n'))
+    size_t len = line->len;
+    while (len && (line->buf[len - 1] == '\r' || line->buf[len - 1] == '\n'))
         len--;
-    const char *last = memrchr(line, '\r', len);
-    return last ? (size_t)(last + 1 - line) : 0;
+    const char *last = memrchr(line->buf, '\r', len);
+    if (!last)
+        return;
+    line->len -= (size_t)(last + 1 - line->buf);
+    memmove(line->buf, last + 1, line->len + 1);
 }
 
-/* Appends the visible part of each whole line of `in` to `out`, and leaves that of the rest. */
-static void move_lines(struct text *in, struct text *out)
+/* Continues the incomplete `line` with `data`, and moves each line that is complete to `out`. */
+static void add_lines(struct text *line, const char *data, size_t len, struct text *out)
 {
-    struct text rest = TEXT_INIT;
-    for (const char *line = in->buf, *end = line + in->len; line < end;) {
-        const char *newline = memchr(line, '\n', (size_t)(end - line));
-        size_t len = (size_t)((newline ? newline + 1 : end) - line);
-        size_t hidden = overwritten_bytes(line, len);
-        bool is_whole = newline || len - hidden >= BUFFER_BYTES;
-        text_addn(is_whole ? out : &rest, line + hidden, len - hidden);
-        line += len;
+    for (const char *end = data + len; data < end;) {
+        const char *newline = memchr(data, '\n', (size_t)(end - data));
+        const char *next = newline ? newline + 1 : end;
+        text_addn(line, data, (size_t)(next - data));
+        data = next;
+        drop_overwritten(line);
+        if (newline || line->len >= BUFFER_BYTES) {
+            text_addn(out, line->buf, line->len);
+            text_clear(line);
+        }
     }
-    text_done(in);
-    *in = rest;
 }
 
 int print_visible_lines(int fd, struct err *e)
@@ -67,8 +70,7 @@ int print_visible_lines(int fd, struct err *e)
     ssize_t n;
     while ((n = read(fd, buf, sizeof buf)) > 0) {
         AUTO(text) struct text out = TEXT_INIT;
-        text_addn(&unprinted, buf, (size_t)n);
-        move_lines(&unprinted, &out);
+        add_lines(&unprinted, buf, (size_t)n, &out);
         if (file_write_all(STDOUT_FILENO, out.buf, out.len, e) < 0)
             return e->code;
     }

@@ -2,19 +2,19 @@
 #ifndef DIVVY_CMD_DIVVY_JOBS_LAST_LINES_H
 #define DIVVY_CMD_DIVVY_JOBS_LAST_LINES_H
 
-#include <stddef.h>
 #include <stdint.h>
 
 #include "base/err.h"
+#include "base/text.h"
 
 /* Seeks to the start of the last `lines` lines, scanning backwards. Leaves a pipe as it is. */
 int seek_last_lines(int fd, uint64_t lines, struct err *e);
 
 /*
- * Returns how many bytes at the start of an incomplete or whole `line` a terminal would overwrite:
- * those up to the last carriage return that more text follows, as in a progress bar.
+ * Removes the start of `line`, which may be incomplete, up to the last carriage return that more text
+ * follows. A terminal would overwrite that, as in a progress bar.
  */
-size_t overwritten_bytes(const char *line, size_t len);
+void drop_overwritten(struct text *line);
 
 /* Copies the rest of `fd` to standard output, without the overwritten part of each line. */
 int print_visible_lines(int fd, struct err *e);

@@ -74,6 +74,8 @@ static int print_new(const struct logs *l, struct log_file *f, bool last, struct
             const char *newline = memchr(p, '\n', (size_t)(end - p));
             text_addn(&f->partial, p, (size_t)((newline ? newline : end) - p));
             p = newline ? newline + 1 : end;
+            if (l->lines != UINT64_MAX)
+                drop_overwritten(&f->partial);
             if (newline || f->partial.len >= LINE_MAX_BYTES)
                 end_line(l, f, &out);
         }

@@ -8,7 +8,7 @@
 
 #define ROWS_MAX 50          /* a sweep of this size is shown whole */
 #define SAMPLE_ROWS 5        /* of each state, in a larger one */
-#define EXAMINED_MAX 1000    /* unsuccessful tasks whose errors are grouped */
+#define EXAMINED_MAX 1000    /* tasks whose errors are grouped */
 #define GROUPS_MAX 5         /* errors that are quoted */
 #define PARAM_COLUMNS_MAX 6u /* more parameters share one column */
 #define TASKS_COLUMNS 40     /* of a list of tasks */
@@ -20,16 +20,22 @@ static bool has_row(const struct sweep *s, enum job_state state, size_t *seen)
     return seen[state]++ < SAMPLE_ROWS || s->count <= ROWS_MAX;
 }
 
-/* Returns the number of unsuccessful tasks. */
+/* Cancelled tasks are left out of the errors: they would bury those of the few that have run. */
+static bool has_error(enum job_state state)
+{
+    return sweep_is_unsuccessful(state) && state != JOB_CANCELLED;
+}
+
+/* Returns the number of tasks with an error. */
 static size_t choose_tasks(const struct sweep *s, bool *wanted)
 {
-    size_t seen[JOB_STATES] = { 0 }, unsuccessful = 0;
+    size_t seen[JOB_STATES] = { 0 }, errors = 0;
     for (size_t i = 0; i < s->count; i++) {
         wanted[i] = has_row(s, s->tasks[i].state, seen);
-        if (sweep_is_unsuccessful(s->tasks[i].state) && unsuccessful++ < EXAMINED_MAX)
+        if (has_error(s->tasks[i].state) && errors++ < EXAMINED_MAX)
             wanted[i] = true;
     }
-    return unsuccessful;
+    return errors;
 }
 
 /* ---- rows ---- */
@@ -43,7 +49,7 @@ static enum colour colour_of(enum job_state state)
     return job_state_ended(state) ? COLOUR_BAD : COLOUR_NONE;
 }
 
-static void add_outcome(struct table *t, const struct task_result *r)
+static void add_outcome(struct table *t, const struct task_result *r, bool with_reason)
 {
     AUTO(text) struct text time = TEXT_INIT, memory = TEXT_INIT;
     const char *line = r->error ? r->error : r->last_line;
@@ -55,7 +61,7 @@ static void add_outcome(struct table *t, const struct task_result *r)
     table_set_colour(t, colour_of(r->state));
     table_cell(t, time.len ? time.buf : NULL);
     table_cell(t, memory.len ? memory.buf : NULL);
-    if (!line && r->reason) {
+    if (!line && r->reason && with_reason) {
         table_cellf(t, "(%s)", r->reason);
         table_set_colour(t, COLOUR_DIM);
     } else {
@@ -95,7 +101,7 @@ static size_t draw_rows(const struct sweep *s, const struct task_results *l,
         {
             table_cell(&t, json_get_text(r->params, name));
         }
-        add_outcome(&t, r);
+        add_outcome(&t, r, r->state != JOB_PENDING || seen[JOB_PENDING] == 1);
     }
     table_draw(&t, screen, out);
     return rows;
@@ -136,22 +142,25 @@ static void draw_group(const struct sweep *s, const struct error_group *g, struc
     text_add(out, g->varies ? " (the numbers vary)\n" : "\n");
 }
 
-static void draw_errors(const struct sweep *s, const struct task_results *l, size_t unsuccessful,
+static void draw_errors(const struct sweep *s, const struct task_results *l, size_t errors,
                         struct text *out)
 {
     AUTO(error_groups) struct error_groups groups = { .items = NULL };
-    size_t quoted = 0;
+    size_t quoted = 0, drawn = 0;
     error_groups_make(l, &groups);
     if (!groups.count)
         return;
     text_add(out, "\n");
-    for (size_t i = 0; i < groups.count && i < GROUPS_MAX; i++) {
+    for (size_t i = 0; i < groups.count && drawn < GROUPS_MAX; i++) {
+        if (!has_error(groups.items[i].tasks[0]->state))
+            continue;
+        drawn++;
         draw_group(s, &groups.items[i], out);
         quoted += groups.items[i].count;
     }
-    if (quoted < unsuccessful)
+    if (quoted < errors)
         text_addf(out, "For the errors of the other %zu: divvy show --csv %" PRIu64 "\n",
-                  unsuccessful - quoted, s->id);
+                  errors - quoted, s->id);
     if (s->is_visible && s->count > 1)
         text_addf(out, "To rerun what did not complete: divvy submit --again %" PRIu64 "%s\n",
                   s->id, s->of_batch ? " --sweep --failed" : " --failed");
@@ -162,7 +171,7 @@ int results_table_draw(struct client *c, const struct sweep *s, const struct scr
 {
     AUTO(task_results) struct task_results l = { .items = NULL };
     auto_free bool *wanted = mem_new((s->count + 1) * sizeof *wanted);
-    size_t unsuccessful = choose_tasks(s, wanted);
+    size_t errors = choose_tasks(s, wanted);
     int r = task_results_read(c, s, wanted, &l, e);
     if (r < 0)
         return r;
@@ -172,6 +181,6 @@ int results_table_draw(struct client *c, const struct sweep *s, const struct scr
     if (rows < s->count)
         text_addf(out, "For the other %zu tasks: divvy show --csv %" PRIu64 "\n", s->count - rows,
                   s->id);
-    draw_errors(s, &l, unsuccessful, out);
+    draw_errors(s, &l, errors, out);
     return 0;
 }
