@@ -28,7 +28,7 @@ CHAT_OPTIONS = ["--replicas", "3", "--at", "Mon-Fri 08:00=6", "--at=20:00=1", "-
                 "--listen", "8000", "--sleep-after", "15m", "--env", "HF_HOME=/data/hf", "--secret", "HF_TOKEN=token",
                 "--ready", "/ping", "--ready-every", "0.5s", "--ready-within", "45m", "--drain", "1m"]
 PROGRAMS = ("vllm", "python3", "sglang", "text-embeddings-router", "text-generation-launcher", "tritonserver", "ollama",
-            "llama-server", "uv", "server")
+            "llama-server", "llama", "uv", "server")
 
 
 class Client:
