@@ -3,7 +3,10 @@
 Runs on the Debian system that built PREFIX, and adds the libraries of that system to it. Programs
 find them through their RPATH, which jobs do not inherit and LD_LIBRARY_PATH does not override.
 The wheel has no Python code: pip copies its files to the prefix of the environment.
+backend.py packs an installation for the machine that built it, with trim() and write_wheel().
 """
+from __future__ import annotations
+
 import base64
 import hashlib
 import os
@@ -20,6 +23,7 @@ SOURCE = Path(__file__).resolve().parents[2]
 # glibc and PAM load the host's modules, so they must be the host's too.
 HOST_LIBRARIES = re.compile(r"(libc|libm|libdl|librt|libpthread|libutil|libpam|ld-linux.*)\.so\.\d+")
 STATICALLY_LINKED = ("libc6-dev", "libjansson-dev")
+DISTRIBUTION = "divvy_gpu"
 TERMINAL = Path("/lib/terminfo/x/xterm-256color")
 # For plugins and system packages.
 OMITTED = ("include", "lib", "libexec/libdivvy.*", "libexec/pkgconfig", "share/divvy/slurm", "share/man/man3")
@@ -97,8 +101,15 @@ def write_archive(prefix: Path, out: Path, version: str) -> None:
         archive.add(prefix, f"divvy-{version}")
 
 
-def write_wheel(prefix: Path, out: Path, version: str) -> None:
-    name, tag = f"divvy_gpu-{version}", f"py3-none-manylinux_2_{oldest_glibc(prefix)}_{platform.machine()}"
+def metadata(version: str) -> str:
+    return (f"Metadata-Version: 2.2\nName: divvy-gpu\nVersion: {version}\n"
+            "Summary: A job queue that shares the GPUs of a Linux server\n"
+            "License: Apache-2.0; bundled libraries have their own licenses\n")
+
+
+def write_wheel(prefix: Path, out: Path, version: str, system: str) -> str:
+    """Returns the file's name. `system` is the platform tag without the architecture."""
+    name, tag = f"{DISTRIBUTION}-{version}", f"py3-none-{system}_{platform.machine()}"
     record = []
     with zipfile.ZipFile(out / f"{name}-{tag}.whl", "w") as wheel:
         def add(member: str, data: bytes, mode: int = 0o100644) -> None:
@@ -111,11 +122,10 @@ def write_wheel(prefix: Path, out: Path, version: str) -> None:
         for path in files(prefix):
             place = f"scripts/{path.name}" if path.parent == prefix / "bin" else f"data/{path.relative_to(prefix)}"
             add(f"data/{place}", path.read_bytes(), path.stat().st_mode)
-        add("dist-info/METADATA", (f"Metadata-Version: 2.1\nName: divvy-gpu\nVersion: {version}\n"
-                                   "Summary: A job queue that shares the GPUs of a Linux server\n"
-                                   "License: Apache-2.0; see share/divvy/licenses for the bundled libraries\n").encode())
+        add("dist-info/METADATA", metadata(version).encode())
         add("dist-info/WHEEL", f"Wheel-Version: 1.0\nGenerator: divvy\nRoot-Is-Purelib: false\nTag: {tag}\n".encode())
         add("dist-info/RECORD", "".join([*record, f"{name}.dist-info/RECORD,,\n"]).encode())
+    return f"{name}-{tag}.whl"
 
 
 def main(prefix: Path, out: Path) -> None:
@@ -125,7 +135,7 @@ def main(prefix: Path, out: Path) -> None:
     version = run(prefix / "bin/divvyd", "--version").split()[1]
     out.mkdir()
     write_archive(prefix, out, version)
-    write_wheel(prefix, out, version)
+    write_wheel(prefix, out, version, f"manylinux_2_{oldest_glibc(prefix)}")
 
 
 if __name__ == "__main__":

@@ -1,0 +1,96 @@
+"""The build backend, on a project of one C file in place of Divvy's. tests/long/pip builds the real one."""
+import base64
+import hashlib
+import json
+import re
+import shutil
+import sys
+import tarfile
+import zipfile
+
+import pytest
+
+import harness
+
+MESON = """project('divvy', 'c',
+  version: '7.8.9')
+executable('divvyd', 'main.c', install: true, install_dir: get_option('sbindir'),
+  c_args: '-DPREFIX="@0@"'.format(get_option('prefix')))
+install_data('pytorch_hook.py', install_dir: get_option('libexecdir') / 'divvy')
+install_headers('divvy.h')
+"""
+# An exported function, because the script puts the system's directories first in PATH.
+NO_DOWNLOADS = {"BASH_FUNC_apt-get%%": "() { echo apt-get was called >&2; return 100; }"}
+
+
+@pytest.fixture
+def source(tmp_path):
+    tree = tmp_path / "my clone"
+    for name in ("pyproject.toml", "LICENSE", "meson_options.txt", "dist/debian/control", "dist/portable/assemble.py",
+                 "dist/portable/backend.py", "scripts/install-user", "scripts/source-archive", "scripts/system-tools.sh"):
+        (tree / name).parent.mkdir(parents=True, exist_ok=True)
+        shutil.copy(harness.SOURCE / name, tree / name)
+    (tree / "meson.build").write_text(MESON)
+    (tree / "main.c").write_text("#include <stdio.h>\nint main(void) { return puts(PREFIX) < 0; }\n")
+    for name in "pytorch_hook.py", "divvy.h":
+        (tree / name).touch()
+    return tree
+
+
+def call(source, hook, check=True, **env):
+    """Runs a hook as an installer does. The last line of output names what it has made in the parent of `source`."""
+    settings = (source / "pyproject.toml").read_text()
+    module, directory = (re.search(rf'^{key} = \[?"(.*?)"', settings, re.MULTILINE)[1] for key in ("build-backend", "backend-path"))
+    program = f"import sys; sys.path.insert(0, {directory!r}); import {module}; print({module}.{hook}(sys.argv[1]))"
+    return harness.run(sys.executable, "-B", "-c", program, source.parent, cwd=source, check=check,
+                       env={"PATH": "/usr/bin:/bin", "HOME": str(source.parent), **NO_DOWNLOADS, **env})
+
+
+def made(source, hook):
+    return source.parent / call(source, hook).stdout.splitlines()[-1]
+
+
+def test_a_wheel_is_built_from_the_source_distribution(source):
+    with tarfile.open(made(source, "build_sdist")) as sdist:
+        assert b"Version: 7.8.9\n" in sdist.extractfile("divvy_gpu-7.8.9/PKG-INFO").read()
+        harness.run("tar", "-xf", sdist.name, "-C", source.parent)
+    source = source.parent / "divvy_gpu-7.8.9"
+    before, done = sorted(source.rglob("*")), call(source, "build_wheel")
+    assert "apt-get" not in done.stderr and "export PATH" not in done.stdout and sorted(source.rglob("*")) == before
+    name = done.stdout.splitlines()[-1]
+    assert re.fullmatch(r"divvy_gpu-7\.8\.9-py3-none-linux_\w+\.whl", name)
+    with zipfile.ZipFile(source.parent / name) as wheel:
+        assert [name.split("/", 1)[1] for name in wheel.namelist()] == [
+            "scripts/divvyd", "data/libexec/divvy/pytorch_hook.py", "data/share/divvy/licenses/divvy", "METADATA", "WHEEL", "RECORD"]
+        assert wheel.infolist()[0].external_attr >> 16 == 0o100755 and b"/opt/divvy\0" in wheel.read(wheel.namelist()[0])
+        assert wheel.read(wheel.namelist()[-3]) == (made(source, "prepare_metadata_for_build_wheel") / "METADATA").read_bytes()
+        for line in wheel.read(wheel.namelist()[-1]).decode().splitlines()[:-1]:
+            member, digest, _ = line.split(",")
+            assert base64.urlsafe_b64decode(digest.removeprefix("sha256=") + "=") == hashlib.sha256(wheel.read(member)).digest()
+
+
+def test_the_real_project_has_the_same_version_line_and_hook(source):
+    shutil.copy(harness.SOURCE / "meson.build", source)
+    version = harness.run(harness.PROGRAMS / "divvyd", "--version").stdout.split()[1]
+    assert made(source, "prepare_metadata_for_build_wheel").name == f"divvy_gpu-{version}.dist-info"
+    installed = json.loads((harness.BUILD / "meson-info/intro-installed.json").read_text()).values()
+    assert [path for path in installed if path.endswith("/libexec/divvy/pytorch_hook.py")]
+
+
+def test_every_missing_library_is_named_before_the_build(source):
+    for name in "jansson", "sqlite3":
+        (source / f"{name}.pc").write_text(f"Name: {name}\nDescription:\nVersion: 1\n")
+    done = call(source, "build_wheel", check=False, PKG_CONFIG_LIBDIR=str(source))
+    assert (done.returncode, "Meson" in done.stdout, "Traceback" in done.stderr) == (77, False, False)
+    assert re.findall(r"the package (\S+) or", done.stderr) == ["libmicrohttpd-dev", "libsystemd-dev", "libyaml-dev"]
+
+
+def test_a_missing_compiler_is_named_before_any_download(source):
+    done = call(source, "build_wheel", check=False, CC="no-such-compiler")
+    assert done.returncode == 77 and "a C compiler" in done.stderr and "apt-get" not in done.stderr
+
+
+def test_the_script_checks_each_library_that_the_build_requires():
+    required = re.findall(r"dependency\('([^']+)'\)", (harness.SOURCE / "meson.build").read_text())
+    table = re.search(r"^libraries='(.*?)'", (harness.SOURCE / "scripts/install-user").read_text(), re.MULTILINE | re.DOTALL)[1]
+    assert {line.split()[0] for line in table.splitlines()} == set(required) - {"threads"}
