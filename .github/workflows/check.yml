@@ -1,4 +1,4 @@
-# The README's two commands and the package of the installation guide, as a user with sudo.
+# The README's scripts, its installation with pip, and the package of the installation guide.
 name: check
 
 on:
@@ -39,6 +39,24 @@ jobs:
         with:
           name: reports-${{ matrix.os }}
           path: reports.tar.gz
+
+  pip:
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [ubuntu-22.04, ubuntu-24.04]
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 20
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - run: python3 -m venv ~/venv && ~/venv/bin/pip install . && echo ~/venv/bin >>"$GITHUB_PATH"
+      - run: |
+          divvy-sim up rtx4090
+          eval "$(divvy-sim env)"
+          divvy start
+          divvy run --gpus 1 -- divvy-probe
 
   # On a machine of its own, so that the tests' packages cannot hide a missing build dependency.
   package:

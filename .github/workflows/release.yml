@@ -10,7 +10,13 @@ permissions:
 
 jobs:
   portable:
-    runs-on: ubuntu-24.04
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [ubuntu-24.04, ubuntu-24.04-arm]
+    runs-on: ${{ matrix.os }}
+    # The arm64 packages are untested: they have never been built. A failure only leaves them out.
+    continue-on-error: ${{ endsWith(matrix.os, '-arm') }}
     timeout-minutes: 45
     # Ubuntu's copy of the Debian keyring may lack the keys of Debian 13. The roots need mounts.
     container:
@@ -26,7 +32,7 @@ jobs:
       - run: tests/long/portable build/package
       - uses: actions/upload-artifact@v6
         with:
-          name: portable
+          name: portable-${{ matrix.os }}
           path: |
             build/package/*.whl
             build/package/*.tar.gz
