@@ -102,6 +102,21 @@ def test_a_sandbox_is_named_and_the_queue_is_left_alone(own, call):
 
 
 @pytest.mark.slow
+def test_the_ten_commands_for_scripts(box, own):
+    """The second task fails. Its rerun lasts until it is cancelled."""
+    (box.folder / "train.py").touch()
+    (box.folder / "python3").write_text('#!/bin/sh\necho "seed $3"\n[ "$3" = 2 ] || exit 0\nmkdir failed || sleep 600\nexit 7\n')
+    (box.folder / "python3").chmod(0o755)
+    own.run("start")
+    script = "".join(f"{{ {line}\n}} >{number}; echo $?\n" for number, line in enumerate(example("--timeout 10m").splitlines()))
+    done = harness.run("bash", "-c", script, cwd=box.folder, env={**own.env, "PATH": f"{box.folder}:{own.env['PATH']}"})
+    assert done.stdout.split() == list("0000700000"), done.stderr
+    *_, sweep = (json.loads((box.folder / number).read_text()) for number in "0235")
+    assert sweep["state"] == "failed" and [task["params"] for task in sweep["tasks"]] == [{"seed": seed} for seed in "123"]
+    assert sweep["tasks"][2]["last_line"] == "seed 3" and (box.folder / "6").read_text() == "seed 1\n"
+
+
+@pytest.mark.slow
 def test_the_log_does_not_grow_without_end(own):
     log, old = own.root / "divvyd.log", own.root / "divvyd.log.old"
     own.run("start")
