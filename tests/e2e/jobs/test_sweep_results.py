@@ -98,6 +98,38 @@ def test_a_sweep_has_not_ended_until_its_last_task_has(divvy):
     assert divvy.show(job)["sweep"]["state"] == "cancelled"
 
 
+def test_each_task_counts_with_its_latest_run(divvy, box):
+    job = train(divvy, box, "bad,0.1,bad2")
+    ended(divvy, "--again", job, "--failed")
+    assert [row[:4] for row in rows(on_terminal(divvy, "show", job))] == [
+        ["1_0", "4_0", "bad", "failed"], ["1_1", "-", "0.1", "completed"], ["1_2", "4_2", "bad2", "failed"]]
+    (box.folder / "fixed").touch()
+    last = divvy.submit("--again", job, "--failed", "--begin", "now+2h")
+    assert divvy.show(job)["sweep"]["state"] == "pending"
+    assert divvy.run("submit", "--again", job, "--failed", check=False).returncode != 0, "no duplicates"
+    divvy.run("change", last, "--begin", "now")
+    assert on_terminal(divvy, "logs", "-f", job).endswith("divvy: #1_[0-2] train.sh  3 completed\n")
+    assert divvy.show(job)["sweep"]["state"] == "completed"
+    results = divvy.json("show", "--sweep", job)
+    assert (results["jobs"]["completed"], results["errors"]) == ([1, 2, 3], [])
+    assert [(row["task"], row["rerun"], row["state"]) for row in read_csv(divvy, job)] == [
+        ("1_0", f"{last}_0", "completed"), ("1_1", "", "completed"), ("1_2", f"{last}_2", "completed")]
+    assert divvy.run("show", job).stdout.startswith("#1_[0-2] train.sh  3 completed\n")
+    assert f"its latest run is job {last}" in divvy.run("logs", "1_0").stderr
+    assert "2 of the unsuccessful jobs had been resubmitted" in divvy.run("wait", job, check=False).stderr
+
+
+def test_the_reruns_of_a_batch_file_count_too(divvy, box):
+    (box.folder / "jobs.txt").write_text("true\ntest -e fixed\n")
+    divvy.run("submit", "--batch", "jobs.txt")
+    divvy.run("wait", "--sweep", 1, check=False)
+    assert divvy.show(1)["sweep"]["state"] == "failed"
+    (box.folder / "fixed").touch()
+    divvy.run("submit", "--again", 1, "--sweep", "--failed", "--wait")
+    assert divvy.show(1)["sweep"]["state"] == "completed"
+    assert [row["rerun"] for row in read_csv(divvy, 1)] == ["", "3"]
+
+
 def test_values_stay_text_in_json_and_csv(divvy, box):
     job = train(divvy, box, r'0.10,-1e-3,=1+1,a\,"b",bad')
     results = divvy.json("show", "--sweep", job)

@@ -138,6 +138,9 @@ def test_logs(services, divvy):
     (chat.cwd / "chat.endpoint.log").write_text("e\n")
     assert chat.run("logs").stdout == "chat.1: a\nchat.1: b\nchat.2: c\nchat.2: unfinished\n"
     assert divvy.run("service", "logs", "chat.1", "-n", "1").stdout == "b\n"
+    second.write_text("loading 1%\rloading 100%\n")
+    assert divvy.run("service", "logs", "chat.2", "-n", "1").stdout == "loading 100%\n"
+    second.write_text("c\nunfinished")
     assert divvy.json("service", "logs", "chat.endpoint") == {"replica": None, "line": "e"}
     printed = chat.cwd / "printed"
     with printed.open("w") as stdout:

@@ -30,7 +30,7 @@ static void add_failures(struct client *c, const struct sweep *s, struct table *
         if (!sweep_is_unsuccessful(s->tasks[i].state))
             continue;
         named++;
-        if (client_job(c, s->tasks[i].id, &v, NULL) < 0)
+        if (client_job(c, s->tasks[i].run_id, &v, NULL) < 0)
             continue;
         auto_free char *name = job_name_in_full(&v);
         table_cellf(t, "#%s", job_label(&v.facts).text);
@@ -76,11 +76,11 @@ uint64_t array_relevant_task(const struct sweep *s)
 {
     for (size_t i = 0; i < s->count; i++)
         if (sweep_is_unsuccessful(s->tasks[i].state))
-            return s->tasks[i].id;
+            return s->tasks[i].run_id;
     for (size_t i = 0; i < s->count; i++)
         if (!job_state_ended(s->tasks[i].state))
-            return s->tasks[i].id;
-    return s->id;
+            return s->tasks[i].run_id;
+    return s->count ? s->tasks[0].run_id : s->id;
 }
 
 int array_unsuccessful_tasks(struct client *c, const struct job_view *first, struct text *out,

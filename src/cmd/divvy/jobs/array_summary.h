@@ -18,7 +18,7 @@
 void array_summary(struct client *c, const struct sweep *s, bool names_failures,
                    const struct screen *screen, struct text *out);
 
-/* The job ID of the first unsuccessful task, else of the first unfinished one, else of the first. */
+/* The latest run of the first unsuccessful task, else of the first unfinished one, else of the first. */
 uint64_t array_relevant_task(const struct sweep *s);
 
 /*

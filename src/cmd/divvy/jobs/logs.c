@@ -161,6 +161,8 @@ static void report_end(struct client *c, uint64_t id, int fd)
     if (client_job(c, id, &v, NULL) < 0)
         return; /* the output was already printed */
     report(job_format_end, &v);
+    if (v.rerun.id)
+        subcommand_note("its latest run is job %" PRIu64 ", which has its own output", v.rerun.id);
     if (is_empty(fd))
         report(add_empty_notice, &v);
     job_view_done(&v);

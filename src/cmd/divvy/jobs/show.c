@@ -99,18 +99,16 @@ static int show(const struct session *s, struct client *c, struct show_call *cal
         text_add(&call->out, "\n");
     if (s->json && !call->sweep)
         return print_job_json(c, id, &v);
-    bool whole = call->sweep || call->latest;
-    if (call->csv)
-        whole |= v.batch_id == v.id && !id->by_index;
+    bool names_batch = v.batch_id == v.id && !id->by_index;
+    bool whole = call->sweep || call->latest || (call->csv && names_batch);
     bool in_sweep = v.array || v.batch_id;
     if (s->json || (whole && in_sweep))
         return show_sweep(s, c, call, &v, SWEEP_OF_BATCH);
     if (sweep_names_array(id, &v))
         return show_sweep(s, c, call, &v, SWEEP_OF_ARRAY);
     if (call->csv)
-        task_results_add(&call->rows, &v);
-    else
-        draw(s, c, &v, &call->out);
+        return task_results_add(c, &call->rows, &v, &e) < 0 ? subcommand_fail(s, &e) : STATUS_OK;
+    draw(s, c, &v, &call->out);
     return STATUS_OK;
 }
 

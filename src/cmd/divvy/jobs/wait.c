@@ -21,7 +21,7 @@ struct wait_call {
     int64_t end_us;       /* a boot time; INT64_MAX: none */
     struct text reported; /* the last cause of a failed start */
     json_t *errors;       /* the keys of the errors that were reported */
-    size_t unsuccessful, unfinished, unnamed;
+    size_t unsuccessful, unfinished, unnamed, rerun;
 };
 
 static const char doc[] = "Waits for jobs to end, and exits with the first nonzero status in "
@@ -87,6 +87,7 @@ static void report_failure(struct wait_call *call, const struct job_view *v)
         submission_report_failure(v);
     else
         call->unnamed++;
+    call->rerun += v->rerun.id != 0;
     if (is_new)
         json_put_bool(call->errors, key, true);
     if (is_new && result.error)
@@ -100,6 +101,10 @@ static void report_unnamed(const struct wait_call *call)
             "%zu more ended without completing, %zu in all; divvy show groups the errors "
             "of a sweep",
             call->unnamed, call->unsuccessful);
+    if (call->rerun)
+        subcommand_note("%zu of the unsuccessful jobs had been resubmitted, which does not affect "
+                        "the exit status",
+                        call->rerun);
     if (call->unfinished > FAILURES_NAMED)
         subcommand_note("%zu more have not ended", call->unfinished - FAILURES_NAMED);
 }

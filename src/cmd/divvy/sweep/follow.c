@@ -11,13 +11,13 @@
 #include "client/render/job_status_message.h"
 #include "client/render/table.h"
 #include "client/rpc/outage.h"
-#include "client/rpc/single_request.h"
 #include "cmd/divvy/jobs/last_lines.h"
 
 #define POLL_US (300 * 1000)
-#define SLURM_POLL_US (5 * CLOCK_SECOND) /* each poll runs a program for each task */
-#define PROGRESS_US (5 * CLOCK_SECOND)   /* how often an incomplete line is printed */
-#define LINE_BYTES 65536                 /* a longer line is split */
+#define POLL_MAX_US (10 * CLOCK_SECOND)
+#define PAUSE_FACTOR 5 /* times the length of a poll, which may ask Slurm about every task */
+#define PROGRESS_US (5 * CLOCK_SECOND) /* how often an incomplete line is printed */
+#define LINE_BYTES 65536               /* a longer line is split */
 
 struct task_log {
     char *path;
@@ -154,12 +154,12 @@ static void report_end(const struct job_view *v)
 static int visit(struct follower *f, const struct sweep_task *task, struct err *e)
 {
     AUTO(job_view) struct job_view v = { .id = 0 };
-    auto_free char *key = text_fmt("%" PRIu64, task->id);
+    auto_free char *key = text_fmt("%" PRIu64, task->run_id);
     const json_t *known = json_object_get(f->by_job, key);
     bool ended = job_state_ended(task->state);
     if (json_is_true(known) || (known && !ended))
         return 0;
-    int r = client_job(f->client, task->id, &v, e);
+    int r = client_job(f->client, task->run_id, &v, e);
     if (r < 0)
         return r == -ENOENT ? 0 : r;
     int64_t at = known ? json_integer_value(known) : find_log(f, &v, e);
@@ -202,14 +202,18 @@ int sweep_follow(struct client *c, struct sweep *s, uint64_t lines, struct err *
         .client = c, .sweep = s, .lines = lines, .by_path = json_object(), .by_job = json_object()
     };
     struct outage outage = { 0 };
+    int64_t pause_us = POLL_US;
     for (;;) {
         int r = print_all(&f, e);
         if (r == 0 && job_state_ended(sweep_state(s)))
             return 0;
         f.lines = UINT64_MAX; /* tasks that start later are printed whole */
-        usleep(client_has_backend(c) ? SLURM_POLL_US : POLL_US);
+        usleep((useconds_t)pause_us);
+        int64_t began_us = clock_now().boot_us;
         if (r == 0)
             r = sweep_update(c, s, e);
+        pause_us = MAX_OF(POLL_US, (clock_now().boot_us - began_us) * PAUSE_FACTOR);
+        pause_us = MIN_OF(pause_us, POLL_MAX_US);
         if (!outage_should_retry(&outage, r) && r < 0)
             return r;
     }

@@ -16,6 +16,7 @@ static json_t *task_to_json(const struct task_result *r)
     json_t *j = json_object();
     json_put_u64(j, "id", r->id);
     json_put_text(j, "task", job_label_of(r->id, r->array_id, r->array_index).text);
+    json_put_nonempty(j, "rerun", r->rerun.text);
     json_put_text(j, "name", r->name);
     json_put(j, "params", r->params ? json_incref(r->params) : json_object());
     json_put_text(j, "state", job_state_name(r->state));
@@ -103,7 +104,7 @@ void results_add_csv(struct text *t, const struct task_results *l)
     json_t *value;
     for (size_t i = 0; i < l->count; i++)
         (void)json_object_update(columns, l->items[i].params); /* fails only without parameters */
-    text_add(t, "id,task,name");
+    text_add(t, "id,task,rerun,name");
     json_object_foreach(columns, name, value)
     {
         text_addf(t, ",param_%s", name);
@@ -114,6 +115,7 @@ void results_add_csv(struct text *t, const struct task_results *l)
         const struct task_result *r = &l->items[i];
         text_addf(t, "%" PRIu64 ",%s", r->id,
                   job_label_of(r->id, r->array_id, r->array_index).text);
+        add_text_cell(t, r->rerun.text);
         add_text_cell(t, r->name);
         json_object_foreach(columns, name, value)
         {

@@ -69,6 +69,14 @@ static void add_outcome(struct table *t, const struct task_result *r, bool with_
     }
 }
 
+static bool has_reruns(const struct task_results *l)
+{
+    for (size_t i = 0; i < l->count; i++)
+        if (l->items[i].rerun.text[0])
+            return true;
+    return false;
+}
+
 /* Returns the number of rows. */
 static size_t draw_rows(const struct sweep *s, const struct task_results *l,
                         const struct screen *screen, struct text *out)
@@ -80,6 +88,7 @@ static size_t draw_rows(const struct sweep *s, const struct task_results *l,
     bool by_name = s->of_batch || json_object_size(params) > PARAM_COLUMNS_MAX;
     json_t *columns = by_name ? NULL : params;
     table_column(&t, s->array ? "TASK" : "JOB", 0);
+    table_column(&t, "RERUN", has_reruns(l) ? 0 : TABLE_HIDDEN);
     if (by_name)
         table_column(&t, "NAME", TABLE_TRUNCATE | TABLE_ELIDE_COMMON);
     json_object_foreach(columns, name, value)
@@ -95,6 +104,7 @@ static size_t draw_rows(const struct sweep *s, const struct task_results *l,
             continue;
         rows++;
         table_cell(&t, job_label_of(r->id, r->array_id, r->array_index).text);
+        table_cell(&t, r->rerun.text[0] ? r->rerun.text : NULL);
         if (by_name)
             table_cell(&t, r->name);
         json_object_foreach(columns, name, value)

@@ -7,9 +7,9 @@
  *     1_1   0.1   failed       2m  5.1 GiB  ValueError: loss is NaN
  *     1_2   1     failed       9s  5.1 GiB  ValueError: loss is NaN
  *
- *     #1_[1-2] failed with exit status 1
+ *     #1_[1-2] (2 tasks): each failed with exit status 1
  *       ValueError: loss is NaN
- *     To rerun them: divvy submit --again 1 --failed
+ *     To rerun what did not complete: divvy submit --again 1 --failed
  *
  * A large sweep shows a sample of each state, and only the most frequent errors.
  */

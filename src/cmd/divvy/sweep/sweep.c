@@ -32,13 +32,20 @@ bool sweep_is_named(const struct job_id_arg *id, const struct job_view *v)
 static void add_task(struct sweep *s, uint64_t id, uint32_t index, enum job_state state)
 {
     ARRAY_ROOM(s->tasks, s->alloc, s->count + 1);
-    s->tasks[s->count++] = (struct sweep_task){ id, index, state };
+    s->tasks[s->count++] = (struct sweep_task){ id, index, id, state };
 }
 
 static int by_id(const void *key, const void *task)
 {
     uint64_t x = *(const uint64_t *)key, y = ((const struct sweep_task *)task)->id;
     return x < y ? -1 : x > y;
+}
+
+static void record_run(struct sweep_task *task, const struct job_view *v)
+{
+    task->state = job_view_latest_state(v);
+    if (v->rerun.id)
+        task->run_id = v->rerun.id;
 }
 
 /* `v` is one task, or several pending ones. Tasks that cannot be identified stay unlisted. */
@@ -48,7 +55,7 @@ static bool record_state(struct sweep *s, const struct job_view *v)
     struct sweep_task *task = bsearch(&v->id, s->tasks, s->count, sizeof *task, by_id);
     if (!task)
         return true;
-    task->state = v->state;
+    record_run(task, v);
     if (v->indices && job_array_parse(v->indices, &folded, NULL) < 0)
         return false;
     for (size_t left = folded.count; left && task < s->tasks + s->count; task++) {
@@ -101,7 +108,7 @@ static int read_unlisted(struct client *c, struct sweep *s, uint64_t listed_from
         if (r < 0)
             return r;
         if (task.state == UNLISTED)
-            task.state = v.state;
+            record_run(&task, &v);
         s->tasks[kept++] = task;
     }
     s->count = kept;
@@ -123,9 +130,11 @@ static int read_array(struct client *c, struct sweep *s, struct err *e)
     return r < 0 ? r : read_unlisted(c, s, listed_from, e);
 }
 
-static void add_member(const struct job_view *v, void *sweep)
+static void add_member(const struct job_view *v, void *arg)
 {
-    add_task(sweep, v->id, (uint32_t)v->id, v->state);
+    struct sweep *s = arg;
+    add_task(s, v->id, (uint32_t)v->id, v->state);
+    record_run(&s->tasks[s->count - 1], v);
 }
 
 int sweep_read(struct client *c, const struct job_view *member, enum sweep_scope scope,

@@ -14,9 +14,10 @@
 #include "client/command/job_ids.h"
 
 struct sweep_task {
-    uint64_t id;    /* with which the client finds the job */
-    uint32_t index; /* in its array; in a batch file, the job ID */
-    enum job_state state;
+    uint64_t id;          /* with which the client finds the job */
+    uint32_t index;       /* in its array; in a batch file, the job ID */
+    uint64_t run_id;      /* its latest run: `id`, unless it did not complete and was resubmitted */
+    enum job_state state; /* of that run */
 };
 
 struct sweep {

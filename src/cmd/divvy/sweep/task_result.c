@@ -103,10 +103,23 @@ void task_result_make(const struct job_view *v, struct task_result *ret)
         read_log(v, ret);
 }
 
-void task_results_add(struct task_results *l, const struct job_view *v)
+int task_results_add(struct client *c, struct task_results *l, const struct job_view *v,
+                     struct err *e)
 {
+    AUTO(job_view) struct job_view rerun = { .id = 0 };
+    int r = v->rerun.id ? client_job(c, v->rerun.id, &rerun, e) : 0;
+    if (r < 0)
+        return r;
     ARRAY_ROOM(l->items, l->alloc, l->count + 1);
-    task_result_make(v, &l->items[l->count++]);
+    struct task_result *result = &l->items[l->count++];
+    task_result_make(rerun.id ? &rerun : v, result);
+    if (rerun.id) {
+        result->rerun = job_label(&rerun.facts);
+        result->id = v->id;
+        result->array_id = v->array_id;
+        result->array_index = v->array_index;
+    }
+    return 0;
 }
 
 static void forget_lines(struct task_result *r)
@@ -139,11 +152,12 @@ int task_results_read(struct client *c, const struct sweep *s, const bool *wante
         if (wanted && !wanted[i])
             continue;
         int r = client_job(c, s->tasks[i].id, &v, e);
+        if (r == 0)
+            r = task_results_add(c, ret, &v, e);
         if (r == -ENOENT)
             continue; /* past the retention time */
         if (r < 0)
             return r;
-        task_results_add(ret, &v);
     }
     forget_common_logs(ret);
     return 0;

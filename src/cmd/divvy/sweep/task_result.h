@@ -16,6 +16,7 @@
 struct task_result {
     uint64_t id, array_id;
     uint32_t array_index;
+    struct job_label rerun; /* the job that the members below describe; "": the task itself */
     enum job_state state;
     int exit_status;             /* -1: none */
     int64_t duration_us;         /* of its latest attempt, so far; -1: it has not started */
@@ -37,8 +38,11 @@ struct task_results {
 void task_result_done(struct task_result *r);
 void task_results_done(struct task_results *l);
 
+/* The result of `v` itself, even if it was resubmitted. */
 void task_result_make(const struct job_view *v, struct task_result *ret);
-void task_results_add(struct task_results *l, const struct job_view *v);
+/* Appends the result of the latest run of `v`. */
+int task_results_add(struct client *c, struct task_results *l, const struct job_view *v,
+                     struct err *e);
 /* Appends the results of the sweep's tasks; with `wanted`, only where wanted[i] is true. */
 int task_results_read(struct client *c, const struct sweep *s, const bool *wanted,
                       struct task_results *ret, struct err *e);
