@@ -2,7 +2,10 @@
 
 #include <stdlib.h>
 
+#include "base/hash.h"
 #include "base/text.h"
+
+#define EVICTION_CANDIDATES 64
 
 void affinity_done(struct affinity *a)
 {
@@ -10,12 +13,32 @@ void affinity_done(struct affinity *a)
     *a = (struct affinity){ 0 };
 }
 
+static size_t bucket_of(uint64_t client)
+{
+    return hash_mix(0, client) % AFFINITY_BUCKETS;
+}
+
 static struct affinity_entry *find(const struct affinity *a, uint64_t client)
 {
-    for (size_t i = 0; i < a->count; i++)
-        if (a->entries[i].client == client)
-            return &a->entries[i];
+    for (size_t n = a->buckets[bucket_of(client)]; n; n = a->entries[n - 1].next)
+        if (a->entries[n - 1].client == client)
+            return &a->entries[n - 1];
     return NULL;
+}
+
+static void link_entry(struct affinity *a, struct affinity_entry *entry)
+{
+    uint16_t *first = &a->buckets[bucket_of(entry->client)];
+    entry->next = *first;
+    *first = (uint16_t)(entry - a->entries + 1);
+}
+
+static void unlink_entry(struct affinity *a, const struct affinity_entry *entry)
+{
+    uint16_t *link = &a->buckets[bucket_of(entry->client)];
+    while (&a->entries[*link - 1] != entry)
+        link = &a->entries[*link - 1].next;
+    *link = entry->next;
 }
 
 static bool has_expired(const struct affinity_entry *entry, int64_t now_us)
@@ -35,14 +58,23 @@ uint64_t affinity_get(const struct affinity *a, uint64_t client, int64_t now_us)
     return entry ? entry->serial : 0;
 }
 
-static struct affinity_entry *make_room(struct affinity *a, int64_t now_us)
+/* A batch of one-off chats evicts an entry for each request, so this looks at only a few. */
+static struct affinity_entry *evict(struct affinity *a)
 {
-    struct affinity_entry *oldest = NULL;
-    for (size_t i = 0; i < a->count; i++)
-        if (!oldest || a->entries[i].used_us < oldest->used_us)
-            oldest = &a->entries[i];
-    if (oldest && (a->count == AFFINITY_CLIENTS_MAX || has_expired(oldest, now_us)))
-        return oldest;
+    struct affinity_entry *oldest = &a->entries[a->next_candidate];
+    for (size_t i = 0; i < EVICTION_CANDIDATES; i++) {
+        if (a->entries[a->next_candidate].used_us < oldest->used_us)
+            oldest = &a->entries[a->next_candidate];
+        a->next_candidate = (a->next_candidate + 1) % AFFINITY_CLIENTS_MAX;
+    }
+    unlink_entry(a, oldest);
+    return oldest;
+}
+
+static struct affinity_entry *make_room(struct affinity *a)
+{
+    if (a->count == AFFINITY_CLIENTS_MAX)
+        return evict(a);
     ARRAY_ROOM(a->entries, a->alloc, a->count + 1);
     return &a->entries[a->count++];
 }
@@ -51,9 +83,19 @@ struct affinity_entry *affinity_set(struct affinity *a, uint64_t client, uint64_
                                     int64_t now_us)
 {
     struct affinity_entry *entry = find(a, client);
-    unsigned open = entry ? entry->open : 0;
-    if (!entry)
-        entry = make_room(a, now_us);
-    *entry = (struct affinity_entry){ client, serial, now_us, open };
+    if (!entry) {
+        entry = make_room(a);
+        *entry = (struct affinity_entry){ .client = client };
+        link_entry(a, entry);
+    }
+    entry->serial = serial;
+    entry->used_us = now_us;
     return entry;
+}
+
+void affinity_rename(struct affinity *a, struct affinity_entry *entry, uint64_t client)
+{
+    unlink_entry(a, entry);
+    entry->client = client;
+    link_entry(a, entry);
 }

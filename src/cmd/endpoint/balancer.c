@@ -134,7 +134,7 @@ static uint64_t resume_conversation(struct balancer *b, const struct balancer_re
         entry = affinity_find(&b->affinity, c->opening, request->now_us);
     if (!entry || entry->open)
         return 0;
-    entry->client = c->continued;
+    affinity_rename(&b->affinity, entry, c->continued);
     return entry->serial;
 }
 
