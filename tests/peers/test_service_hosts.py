@@ -91,7 +91,7 @@ def test_the_manuals_command_with_the_settings_of_divvy_setup(box, gpus, used):
         server.first_day({"alice": "nlp-lab"}, modes={}, unproved=("neighbour",))
         configure_services(server, {"users": ["alice"]})
         chat = SiteService(server, "alice", "chat")
-        server.install("vllm", f'exec {chat.program} --socket "$4"')
+        server.install("vllm", f'exec {chat.program} --socket "$6"')
         server.shell(command, "alice")
         try:
             assert sorted(replica["placement"][0]["gpu"] for replica in chat.wait_ready()) == used

@@ -194,5 +194,13 @@ def test_a_context_that_does_not_fit_is_named_as_the_cause(site):
     server.start("--slice=1g.10gb", engine=["--max-model-len=8192", "--kv-cache-memory-bytes=1000000"])
     reason = server.wait_failure()
     assert re.search(r"ValueError: .* available KV cache memory .*max_model_len", reason), reason
-    assert "Lower its --max-model-len" in server.diagnose(reason)
+    assert "Add --max-model-len auto" in server.diagnose(reason)
     print(reason)
+
+
+def test_the_advised_option_fits_the_context_to_the_memory(site):
+    server = site("a100-80gb:1")
+    server.start("--slice=1g.10gb", engine=["--max-model-len=auto", "--kv-cache-memory-bytes=1000000"])
+    server.wait_ready(1)
+    assert generates(server.port)
+    assert 0 < request(server.port, "/v1/models").json()["data"][0]["max_model_len"] < 8192

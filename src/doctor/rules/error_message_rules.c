@@ -159,7 +159,8 @@ MESSAGE_RULE(vllm_cache)
 {
     UNUSED(f, l);
     struct finding *x = finding_add(ret, "the model leaves too little GPU memory for vLLM's cache");
-    finding_why(x, "Lower its --max-model-len, or request a larger slice or more --gpu-mem.");
+    finding_why(x, "Add --max-model-len auto, which shortens its context to what fits, or request "
+                   "a larger slice or more --gpu-mem.");
 }
 
 MESSAGE_RULE(vllm_profiling)
