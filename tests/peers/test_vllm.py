@@ -14,7 +14,7 @@ import client_table
 from frameworks import DRIVER
 from harness import PATIENCE, SOURCE, until
 from reference_server import Server
-from services import MockServer, connect, free_port
+from services import MockServer, connect, free_port, request
 
 PROGRAMS = os.environ.get("VLLM_PROGRAMS")
 pytestmark = pytest.mark.skipif(not PROGRAMS, reason="vLLM is missing; tests/long/vllm installs it")
