@@ -1463,6 +1463,7 @@ components:
         ending: {type: boolean, description: The end of maintenance was requested}
         trouble: {type: string, nullable: true, description: The reason why maintenance is blocked}
         holders: {type: array, items: {type: string}, description: "In phase `draining`, the holders of the GPUs. In phase `waiting`, the processes that have them open. In phase `away`, a note on processes that could not be checked"}
+        drained_by_wall_us: {type: integer, nullable: true, description: "In phase `draining`, the time by which the jobs and leases end. Null if one has no limit"}
         out:
           type: array
           description: GPUs that did not return to service. Repeating `end` retries them
@@ -3306,7 +3307,7 @@ components:
         reserved: {type: string, nullable: true, description: The reason why the GPU temporarily accepts no new jobs}
         planned:
           type: array
-          description: The next 4 planned maintenance windows, ordered by start time
+          description: The next 4 planned maintenance windows, ordered by start time. One that ends when it begins is a maintenance that waits for running jobs, and begins by then
           items:
             type: object
             required: [from_wall_us, until_wall_us]

@@ -487,6 +487,7 @@ static int start_driver_workers(struct daemon *d, struct err *e)
     ignored_gpus_open(d);
     strv_add(&d->child_options, "--alive");
     strv_add(&d->child_options, alive);
+    gpus_release_at_start(d, maintenance_released_gpus(d));
     struct driver_workers_settings s = { .program = d->paths.self,
                                          .options = d->child_options,
                                          .call_limit_us = limit,

@@ -18,6 +18,16 @@ def test_lists_the_cards(nvidia_smi):
         assert re.fullmatch(rf"GPU {index}: NVIDIA A100-SXM4-80GB \(UUID: GPU-[0-9a-f-]{{36}}\)", line)
 
 
+def test_it_resets_a_gpu_under_maintenance_beside_a_job(divvy, nvidia_smi):
+    divvy.run("maintenance", "begin", "gpu0")
+    job = divvy.submit("--gpus", "1", "--", "divvy-probe", "--seconds", "600")
+    divvy.wait_state(job, "running")
+    assert "successfully reset" in nvidia_smi("-r", "-i", "0").stdout
+    divvy.run("maintenance", "end")
+    divvy.run("run", "--gpus", "1", "--", "true")
+    assert divvy.show(job)["state"] == "running"
+
+
 def test_it_accepts_the_commands_that_divvy_suggests(nvidia_smi):
     """A GPU may refuse a command in its present state; status 2 is for wrong arguments."""
     commands = [one.partition(" |")[0] for one in suggested_commands.suggested()

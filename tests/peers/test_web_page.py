@@ -266,6 +266,15 @@ def test_the_overview_lists_bookings_and_marks_their_gpus(divvy, web, page):
     page.audit("bookings")
 
 
+def test_the_overview_announces_maintenance(divvy, web, page):
+    divvy.run("maintenance", "plan", "now+30h", "now+32h", "gpu1")
+    page.wait_text("main", "gpu1, until")
+    running(divvy, "--gpus", "1", "--time", "5h", "--", "sleep", "600")
+    divvy.run("maintenance", "begin", "--no-wait")
+    page.wait_text("main", "after the running jobs")
+    page.audit("maintenance")
+
+
 def test_vgpus_appear_with_their_vm_and_license(box, page):
     box.machine.up("a2", "--vgpu", "vfio")
     box.divvy.start().run("pool", "gpu0", "vgpu")

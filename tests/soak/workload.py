@@ -15,7 +15,6 @@ import harness
 from .deployment import OPERATOR, PATIENCE, Deployment
 from .jobs import Job
 from .ledger import Run
-from .outcomes.known_faults import is_known
 from .service import Model, Service, running_service, unused_port
 
 Step = Callable[[Deployment, Random], bool]
@@ -434,7 +433,7 @@ def maintenance(site: Deployment, dice: Random) -> bool:
 
     def status() -> dict:
         return site.get("/v1/maintenance")
-    with site.fact("maintenance", None if is_known("maintenance_of_one_gpu_closes_the_others") else gpu):
+    with site.fact("maintenance", gpu):
         site.insist(OPERATOR, "maintenance", "begin", "--no-wait", f"gpu{gpu}", unless=lambda: status()["phase"] != "none")
         site.wait(lambda: status()["phase"] in ("waiting", "away"), lambda: f"gpu{gpu} is drained: {status()}", every=0.2)
         site.linger(dice.uniform(0, 0.5))

@@ -391,6 +391,11 @@ static void add_shares(const struct drawing *d)
 void gpus_add_window(struct text *t, const struct maintenance_window *w, int64_t now_wall_us)
 {
     text_add(t, "maintenance ");
+    if (w->until_wall_us == w->from_wall_us) {
+        text_add(t, "once its jobs have ended, by ");
+        screen_add_timestamp(t, w->from_wall_us, now_wall_us);
+        return;
+    }
     if (w->from_wall_us > now_wall_us) {
         text_add(t, "from ");
         screen_add_timestamp(t, w->from_wall_us, now_wall_us);

@@ -30,6 +30,7 @@ static const struct shape gpu_objects[] = {
     { "free", "kind profile start units mem_bytes until_wall_us" },
     { "slices", "address profile start units full ci_start ci_slices health_state load_percent",
       holder_only },
+    { "planned", "from_wall_us until_wall_us" },
     { "shared", "open room_bytes", shared_objects },
     { "vgpu", "missing", vgpu_objects },
     { NULL },

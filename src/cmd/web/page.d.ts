@@ -198,6 +198,8 @@ interface Gpu extends HealthFields {
   health: string;
   quarantine?: Maybe<string | boolean>;
   reserved?: Maybe<string | boolean>;
+  /** Maintenance, by start. One that ends when it begins waits for the running jobs. */
+  planned?: { from_wall_us: number; until_wall_us: number }[];
   pool: string;
   vgpu_pool?: boolean;
   vgpu?: Maybe<{ missing: number; vgpus: Vgpu[] }>;

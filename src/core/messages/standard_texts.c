@@ -30,8 +30,9 @@ static const char *const reasons[REASON_CODES] = {
                              "#{job}|the suitable GPUs are reserved for other jobs}",
     [REASON_NODE_RESERVED] =
         "the free CPUs and RAM are reserved for {job?#{job}|scheduled replicas or a booking}",
-    [REASON_MAINTENANCE] = "gpu{gpu} could run it, but maintenance {from>now?starts there at "
-                           "{from:time}|lasts there until {until:time}}",
+    [REASON_MAINTENANCE] = "gpu{gpu} {until?could run it, but maintenance {from>now?starts there "
+                           "at {from:time}|lasts there until {until:time}}|is being drained for "
+                           "maintenance{from>now?; only jobs that end by {from:time} start there}}",
     [REASON_HELD_OPERATOR] = "held by an operator; only an operator can release it",
     [REASON_BEGINS] = "deferred until {from:date}",
     [REASON_ARRAY] = "its array may run only {max} tasks at a time",

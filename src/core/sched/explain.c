@@ -412,6 +412,11 @@ static void explain_reserved(struct sched *s, const struct inventory *inv, const
     x->why = WHY_RESERVED;
     if (at == SIZE_MAX && gpus_suffice(s, inv, e, now) && explain_node_shortage(s, inv, e, now, x))
         return;
+    const struct time_window *closed = explain_find_window(s, inv, e, now);
+    if (at == SIZE_MAX && closed) {
+        explain_window(s, inv, e, reservation_level(s, inv, e->limit_us, now), closed, now, x);
+        return;
+    }
     if (at == SIZE_MAX) {
         explain_wait(s, inv, e, res->gpus, res->count, NULL, now, x);
         return;
@@ -422,7 +427,6 @@ static void explain_reserved(struct sched *s, const struct inventory *inv, const
     x->expected_boot_us = b->from_us;
     x->earliest_boot_us = b->from_us;
     x->expected_placement = &b->place;
-    const struct time_window *closed = explain_find_window(s, inv, e, now);
     bool fits = !closed && gpus_suffice(s, inv, e, now);
     if (closed)
         explain_window(s, inv, e, reservation_level(s, inv, e->limit_us, now), closed, now, x);
@@ -521,7 +525,7 @@ static void explain_pending(struct sched *s, const struct inventory *inv, const 
     enum place_verdict verdict = try_place(s, inv, e, LEVEL_UNRESERVED, false, now, &why);
     if (verdict == PLACE_NOW && (s->timed_reservations.count || s->reservation.entry) && !closed) {
         explain_draining(s, inv, e, level, now, x);
-    } else if (verdict == PLACE_NOW && closed) {
+    } else if (verdict != PLACE_NEVER && closed) {
         x->why = WHY_MAINTENANCE;
         explain_window(s, inv, e, level, closed, now, x);
     } else if (verdict == PLACE_NEVER) {

@@ -422,6 +422,16 @@ void driver_workers_resume(struct driver_workers *c)
     slots_restart(c);
 }
 
+void driver_workers_replace(struct driver_workers *c, char *const *options)
+{
+    c->settings.options = options;
+    slot_lost(&c->watch, "it was replaced");
+    slot_lost(&c->act, "the driver worker was replaced during this step");
+    slot_drop(&c->probe);
+    c->restart_boot_us = 0;
+    slots_restart(c);
+}
+
 void driver_workers_refresh(struct driver_workers *c)
 {
     struct err e = ERR_INIT;

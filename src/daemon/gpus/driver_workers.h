@@ -108,6 +108,8 @@ uint64_t driver_workers_kmsg_position(const struct driver_workers *c);
 /* Stops all workers, so that no GPU or driver library is open until driver_workers_resume. */
 void driver_workers_pause(struct driver_workers *c);
 void driver_workers_resume(struct driver_workers *c);
+/* Replaces all workers with ones that have these options. No step may be pending. */
+void driver_workers_replace(struct driver_workers *c, char *const *options);
 
 /*
  * Asks `watch` to release NVML until the next snapshot request, as needed before a reset or a MIG

@@ -387,6 +387,31 @@ static void take_gpu(struct daemon *d, struct gpu *c, struct now taken)
     free(take_ptr(m->owners)); /* recomputed by process_owners_resolve */
 }
 
+/* Fills in what the database knows of a GPU that no snapshot has shown yet. */
+static void recall_identity(struct gpu_record *m)
+{
+    struct gpu *c = &m->last;
+    if (m->seen)
+        return;
+    memcpy(c->uuid, m->row.uuid, sizeof c->uuid);
+    memcpy(c->bus_id, m->row.bus_id, sizeof c->bus_id);
+    memcpy(c->gpu_model.name, m->row.name, sizeof c->gpu_model.name);
+    c->minor = UINT32_MAX;
+    c->numa_node = -1;
+    c->ordinal = m->row.ordinal;
+    recall_gpu_model(m, c);
+}
+
+/* It keeps its health and its slices, but has no measurements. */
+static void mark_released(struct gpu_record *m)
+{
+    recall_identity(m);
+    m->seen = true;
+    m->present = m->last.health != GPU_LOST;
+    m->last.known &= KNOWN_SLICES | KNOWN_NUMA;
+    m->last.meters = (struct telemetry){ .known = 0 };
+}
+
 /*
  * A GPU that is no longer enumerated keeps its number. If the driver lists a GPU that it refuses to
  * identify (`refused`, else NULL), that may be this one, so it does not count as lost.
@@ -394,15 +419,7 @@ static void take_gpu(struct daemon *d, struct gpu *c, struct now taken)
 static void mark_missing(struct gpu_record *m, const struct gpu *refused)
 {
     struct gpu *c = &m->last;
-    if (!m->seen) {
-        memcpy(c->uuid, m->row.uuid, sizeof c->uuid);
-        memcpy(c->bus_id, m->row.bus_id, sizeof c->bus_id);
-        memcpy(c->gpu_model.name, m->row.name, sizeof c->gpu_model.name);
-        c->minor = UINT32_MAX;
-        c->numa_node = -1;
-        c->ordinal = m->row.ordinal;
-        recall_gpu_model(m, c);
-    }
+    recall_identity(m);
     c->health = m->silent ? GPU_UNRESPONSIVE : GPU_LOST;
     c->known = 0;
     (void)snprintf(c->health_detail, sizeof c->health_detail, "%s",
@@ -467,7 +484,11 @@ void gpus_apply_snapshot(struct daemon *d, struct snapshot *take)
             refused = &take->gpus[i];
     }
     for (size_t i = 0; i < d->gpus->count; i++) {
-        if (!d->gpus->list[i]->present && (d->gpus->list[i]->seen || !d->gpus->list[i]->ignored))
+        d->gpus->list[i]->released = release_covers(d, d->gpus->list[i]);
+        if (d->gpus->list[i]->released)
+            mark_released(d->gpus->list[i]);
+        else if (!d->gpus->list[i]->present &&
+                 (d->gpus->list[i]->seen || !d->gpus->list[i]->ignored))
             mark_missing(d->gpus->list[i], refused);
         if (gpu_lock_is_lost(&d->gpus->list[i]->lock)) { /* e.g. the driver root was replaced */
             gpu_lock_done(&d->gpus->list[i]->lock);
@@ -485,7 +506,7 @@ void gpus_apply_snapshot(struct daemon *d, struct snapshot *take)
 void gpus_reconcile(struct daemon *d)
 {
     for (size_t i = 0; i < d->gpus->count; i++)
-        if (!d->gpus->list[i]->changing)
+        if (!d->gpus->list[i]->changing && !d->gpus->list[i]->released)
             reconcile_slices(d, d->gpus->list[i]);
     d->gpus->compared = true;
 }

@@ -45,6 +45,7 @@ struct gpu_record {
     uint64_t *owners;        /* job ID of each process in `last`; 0: not a job's */
     bool present;            /* in the last snapshot */
     bool ignored;            /* by divvy.yaml; row.pool is off, whatever the database says */
+    bool released;           /* for maintenance: the workers leave it out, and `last` is old */
     bool seen;               /* `last` was filled at least once */
     bool silent;             /* unresponsive: a driver call timed out */
     bool quarantine_stays;   /* it answered while quarantined, so a later hang is not the cause */
@@ -81,6 +82,13 @@ struct inventory_callbacks {
     void (*hold)(struct daemon *d);
     void (*mark)(struct daemon *d);
 };
+
+/* ---- release.c ---- */
+
+/* Replaces the driver workers with ones that do not open the GPUs with these UUIDs. NULL: none. */
+void gpus_release(struct daemon *d, char *const *uuids);
+/* The same for workers that have not been started yet: only changes d->child_options. */
+void gpus_release_at_start(struct daemon *d, char *const *uuids);
 
 /* ---- accessors.c ---- */
 

@@ -28,12 +28,17 @@ struct gpus {
     json_t *gone;          /* manually removed slices (manual_changes.c); NULL: none */
     struct gpu_volatile_state *volatile_states;
     size_t volatile_count;
+    size_t released_count; /* d->child_options ends with an --ignore for each */
 };
 
 /* ---- transient_state.c: state that survives a reload from the database ---- */
 
 void volatile_state_save(struct gpus *c);
 void volatile_state_restore(const struct gpus *c, struct gpu_record *m);
+
+/* ---- release.c ---- */
+
+bool release_covers(const struct daemon *d, const struct gpu_record *m);
 
 /* ---- manual_changes.c ---- */
 

@@ -453,8 +453,8 @@ static void check_indicators(struct daemon *d, const struct gpu_record *m)
 {
     struct health_record *p = health_record_of(d, m->row.uuid);
     struct fault indicators[HEALTH_INDICATORS_MAX];
-    if (!gpus_is_listed(m) || m->changing)
-        return; /* in mid-reconfiguration, or not in the inventory */
+    if (!gpus_is_listed(m) || m->changing || m->released)
+        return; /* in mid-reconfiguration, not watched, or not in the inventory */
     clear_indicators(d, p, &m->last);
     size_t n = health_indicator_faults(&m->last, &p->baseline, clock_now().wall_us, indicators);
     for (size_t i = 0; i < n; i++) {

@@ -237,7 +237,9 @@ static int plan_one(struct daemon *d, const char *uuid, struct plan *ret)
     struct err e = ERR_INIT;
     struct gpu_record *m = gpus_find(d, uuid);
     const struct inventory_gpu *c = inventory_gpu_by_uuid(gpus_cached_inventory(d), uuid);
-    if (!m || !c || c->gpu.health != GPU_OK)
+    if (!m || !c || m->released)
+        return 0;
+    if (c->gpu.health != GPU_OK)
         return 0;
     switch (reboot_check(&l->reboots, &c->gpu)) {
     case REBOOT_PENDING:

@@ -355,7 +355,7 @@ void persistent_layouts_plan(struct daemon *d, struct plan *ret)
         k->seek = k->seek && !pending_reboots_has(d, m->row.uuid);
         if (!k->seek)
             continue;
-        if (m->benchmarked) /* the time allowed begins when the benchmark has ended */
+        if (m->benchmarked || m->released) /* the time allowed begins afterwards */
             k->seek_boot_us = now;
         else if (now - k->seek_boot_us > d->config.restore_time_us)
             give_up(d, m, k);

@@ -18,10 +18,12 @@ struct quarantined_gpu {
 struct maintenance {
     enum maintenance_phase phase;
     char *who;
+    int64_t began_wall_us;
     char **gpus;                 /* UUIDs; during the return, those not yet back */
     struct quarantined_gpu *out; /* left over from the last maintenance */
     size_t out_count, out_alloc;
     uint64_t stopped;         /* number of services stopped */
+    bool partial;             /* other GPUs keep working, so the driver stays open */
     bool ending;              /* the end was requested, and the return has not begun */
     bool verify;              /* GPUs return only after a test job */
     json_t *tried;            /* verified GPU models (verified_models.c) */
@@ -46,7 +48,10 @@ bool maintenance_has(const struct maintenance *m, const char *uuid);
 void maintenance_save(struct daemon *d);
 /* Enters a phase and saves it. */
 void maintenance_enter(struct daemon *d, enum maintenance_phase phase);
-/* Stops the driver workers, and reports maintenance as the reason that there is no driver. */
+/*
+ * Makes the driver workers leave the GPUs alone. If those are all GPUs, stops the workers, and
+ * reports maintenance as the reason that there is no driver.
+ */
 void maintenance_release_driver(struct daemon *d);
 /* Records why maintenance cannot proceed, and schedules a retry. */
 void maintenance_set_error(struct maintenance *m, const char *why);

@@ -36,8 +36,10 @@ void maintenance_save(struct daemon *d)
     auto_json json_t *j = json_object();
     json_put_text(j, "phase", maintenance_phase_name(m->phase));
     json_put_text(j, "who", m->who);
+    json_put_i64(j, "began_wall_us", m->began_wall_us);
     json_put(j, "cards", json_strv(m->gpus));
     json_put_u64(j, "stopped", m->stopped);
+    json_put_bool(j, "partial", m->partial);
     json_put_bool(j, "ending", m->ending);
     json_put_bool(j, "verify", m->verify);
     json_put(j, "out", maintenance_quarantined_json(d));
@@ -66,8 +68,10 @@ static int read_saved(json_t *j, struct maintenance *m, struct err *e)
     fields_open(&f, j, "maintenance state in the database", e);
     const char *phase = fields_text(&f, "phase", FIELD_REQUIRED, 16);
     m->who = text_dup(fields_text(&f, "who", FIELD_OPTIONAL, LOOKUP_NAME_SIZE));
+    m->began_wall_us = (int64_t)fields_u64(&f, "began_wall_us", FIELD_OPTIONAL, 0, INT64_MAX, 0);
     m->gpus = fields_strv(&f, "cards", FIELD_OPTIONAL, 1024, 1024 * GPU_UUID_SIZE);
     m->stopped = fields_u64(&f, "stopped", FIELD_OPTIONAL, 0, 1024, 0);
+    m->partial = fields_bool(&f, "partial", false);
     m->ending = fields_bool(&f, "ending", false);
     m->verify = fields_bool(&f, "verify", false);
     json_t *out = fields_array(&f, "out", FIELD_OPTIONAL, 1024);
@@ -81,7 +85,18 @@ static int read_saved(json_t *j, struct maintenance *m, struct err *e)
 
 bool maintenance_driver_released(const struct daemon *d)
 {
-    return d->maintenance->phase == MAINTENANCE_AWAY;
+    return d->maintenance->phase == MAINTENANCE_AWAY && !d->maintenance->partial;
+}
+
+char *const *maintenance_released_gpus(const struct daemon *d)
+{
+    const struct maintenance *m = d->maintenance;
+    return m->phase == MAINTENANCE_AWAY && m->partial ? m->gpus : NULL;
+}
+
+bool maintenance_in_progress(const struct daemon *d)
+{
+    return d->maintenance->phase != MAINTENANCE_NONE;
 }
 
 bool maintenance_versions_unchecked(const struct daemon *d)
@@ -105,6 +120,10 @@ static void set_released_error(struct daemon *d)
 
 void maintenance_release_driver(struct daemon *d)
 {
+    if (!maintenance_driver_released(d)) {
+        gpus_release(d, d->maintenance->gpus);
+        return;
+    }
     driver_workers_pause(gpus_driver_workers(d));
     set_released_error(d);
 }
@@ -271,8 +290,15 @@ static void release_when_unused(struct daemon *d)
     maintenance_release_driver(d);
 }
 
+/* Workers that still serve other GPUs are replaced, so their running plans finish first. */
 static void open_driver(struct daemon *d)
 {
+    if (!d->maintenance->closing)
+        gpus_changed(d);
+    d->maintenance->closing = true;
+    if (maintenance_released_gpus(d) && reconfig_affects_gpu(d, NULL))
+        return;
+    gpus_release(d, NULL);
     driver_workers_resume(gpus_driver_workers(d));
     d->maintenance->checked = d->maintenance->ending = false;
     maintenance_enter(d, MAINTENANCE_RETURNING);
@@ -380,6 +406,16 @@ void maintenance_snapshot(struct daemon *d)
 
 /* ---- begin, end ---- */
 
+static bool leaves_a_gpu_out(const struct daemon *d)
+{
+    for (size_t i = 0; i < gpus_count(d); i++) {
+        const struct gpu_record *c = gpus_at(d, i);
+        if (c->present && !c->ignored && !maintenance_has(d->maintenance, c->row.uuid))
+            return true;
+    }
+    return false;
+}
+
 static int begin(struct daemon *d, const char *who, const struct maintenance_request *o,
                  struct err *e)
 {
@@ -405,7 +441,9 @@ static int begin(struct daemon *d, const char *who, const struct maintenance_req
     }
     free(m->who);
     m->who = text_dup(who);
+    m->began_wall_us = clock_now().wall_us;
     m->gpus = gpus;
+    m->partial = leaves_a_gpu_out(d);
     m->stopped = 0;
     m->ending = false;
     for (char **uuid = gpus; *uuid; uuid++)

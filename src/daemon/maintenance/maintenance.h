@@ -1,11 +1,12 @@
 /*
  * maintenance.h - takes GPUs out of service for a driver upgrade, a reset or a hardware repair.
  *
- *     draining    the GPUs accept no new jobs; running jobs finish normally
+ *     draining    running jobs finish normally, while the server keeps working (drain.h)
  *     stopping    the services listed in divvy.yaml are stopped one by one
  *     waiting     other processes that have the GPUs open are listed and waited for;
  *                 none is terminated
- *     away        the driver workers have exited: Divvy has no GPU or driver library open
+ *     away        Divvy has none of the GPUs open. If they are all GPUs, the driver workers have
+ *                 exited, and it has no driver library open either
  *     returning   NVML is reopened; the driver, library and fabric manager versions must
  *                 match. Each GPU returns to service on its own, as soon as it is healthy
  *                 and its persistent layout is restored
@@ -17,8 +18,7 @@
  * its pool.
  *
  * The phase is saved before the next step begins, so a restarted divvyd resumes. It may repeat one
- * step, which is harmless. While the driver is released no GPU starts a job, even one that is not
- * under maintenance; jobs already running there continue.
+ * step, which is harmless. GPUs that are not under maintenance keep working.
  */
 #ifndef DIVVY_DAEMON_MAINTENANCE_MAINTENANCE_H
 #define DIVVY_DAEMON_MAINTENANCE_MAINTENANCE_H
@@ -36,6 +36,9 @@ int maintenance_load(struct daemon *d, struct err *e);
 void maintenance_done(struct daemon *d);
 /* Is the driver released? If so, no driver worker may be started. */
 bool maintenance_driver_released(const struct daemon *d);
+/* The UUIDs of the GPUs that are released while the driver stays open for others; or NULL. */
+char *const *maintenance_released_gpus(const struct daemon *d);
+bool maintenance_in_progress(const struct daemon *d);
 /* Is the driver open again, but its versions unchecked? If so, no GPU may be reconfigured. */
 bool maintenance_versions_unchecked(const struct daemon *d);
 /* Has maintenance of this GPU begun, and not ended? */

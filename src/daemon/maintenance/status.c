@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "daemon/maintenance/drain.h"
 #include "daemon/maintenance/windows.h"
 #include "daemon/gpus/gpus.h"
 #include "daemon/api/route.h"
@@ -19,8 +20,11 @@ void maintenance_mark(struct daemon *d)
     if (!m || m->phase == MAINTENANCE_NONE)
         return;
     bool all = maintenance_driver_released(d) || maintenance_versions_unchecked(d) || m->closing;
+    struct drain drain = drain_observe(d, clock_now());
     for (size_t i = 0; i < gpus_cached_inventory(d)->gpu_count; i++) {
         struct inventory_gpu *c = &gpus_cached_inventory(d)->gpus[i];
+        if (drain_admits_on(d, &drain, c))
+            continue;
         if (all || maintenance_has(m, c->gpu.uuid))
             (void)snprintf(c->reserved, sizeof c->reserved, "maintenance by %s",
                            m->who ? m->who : "somebody"); /* may truncate */
@@ -55,6 +59,7 @@ static json_t *holders(const struct daemon *d)
 json_t *maintenance_to_json(struct daemon *d)
 {
     const struct maintenance *m = d->maintenance;
+    (void)gpus_current_inventory(d);
     json_t *j = json_object();
     json_t *gpus = json_array();
     for (size_t i = 0; i < gpus_count(d); i++)
@@ -70,6 +75,8 @@ json_t *maintenance_to_json(struct daemon *d)
                     : m->there                       ? json_incref(m->there)
                                                      : json_array();
     json_put(j, "holders", there);
+    int64_t ends_wall_us = drain_observe(d, clock_now()).ends_wall_us;
+    json_put(j, "drained_by_wall_us", ends_wall_us ? json_integer(ends_wall_us) : json_null());
     json_put(j, "out", maintenance_quarantined_json(d));
     json_put(j, "planned", windows_to_json(d));
     json_put(j, "new", verified_models_pending(d));

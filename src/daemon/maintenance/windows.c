@@ -10,6 +10,7 @@
 #include "base/strv.h"
 #include "daemon/gpus/gpus.h"
 #include "daemon/daemon.h"
+#include "daemon/maintenance/drain.h"
 #include "daemon/store/recovery/restored_ids.h"
 #include "daemon/users/nss_lookup.h"
 #include "core/proto/maintenance_request.h"
@@ -228,6 +229,16 @@ void maintenance_windows_reserve(struct daemon *d, struct now now)
                                                         .until_us = until_us };
         }
     }
+    const struct inventory *inv = gpus_cached_inventory(d);
+    struct drain drain = drain_observe(d, now);
+    for (size_t i = 0; i < inv->gpu_count; i++) {
+        if (!drain_admits_on(d, &drain, &inv->gpus[i]))
+            continue;
+        ARRAY_ROOM(list, alloc, count + 1);
+        list[count++] = (struct sched_maintenance){ .ordinal = inv->gpus[i].gpu.ordinal,
+                                                    .from_us = drain.closes_boot_us,
+                                                    .until_us = INT64_MAX };
+    }
     sched_set_maintenance(d->sched, list, count);
     free(list);
 }
@@ -364,8 +375,21 @@ bool maintenance_windows_next_of(const struct daemon *d, const char *gpu_uuid, s
     return false;
 }
 
+/* A maintenance that waits for jobs is shown as a window that ends when it begins. */
+static void mark_drain(struct inventory_gpu *c, const struct drain *drain)
+{
+    if (!drain->ends_wall_us || c->planned_count == GPU_MAINTENANCE_WINDOWS_MAX)
+        return;
+    int64_t wall_us = drain->ends_wall_us;
+    size_t at = c->planned_count++;
+    for (; at > 0 && c->planned[at - 1].from_wall_us > wall_us; at--)
+        c->planned[at] = c->planned[at - 1];
+    c->planned[at] = (struct maintenance_window){ wall_us, wall_us };
+}
+
 void maintenance_windows_mark(struct daemon *d)
 {
+    struct drain drain = drain_observe(d, clock_now());
     for (size_t i = 0; i < gpus_cached_inventory(d)->gpu_count; i++) {
         struct inventory_gpu *c = &gpus_cached_inventory(d)->gpus[i];
         c->planned_count = 0;
@@ -376,6 +400,8 @@ void maintenance_windows_mark(struct daemon *d)
                 c->planned[c->planned_count++] =
                     (struct maintenance_window){ w->from_wall_us, w->until_wall_us };
         }
+        if (drain_admits_on(d, &drain, c))
+            mark_drain(c, &drain);
     }
 }
 

@@ -4,7 +4,8 @@
  * A job starts on a window's GPU only if its nominal length ends before the window begins, so a job
  * without one never does. During the window the GPU accepts no jobs, but jobs that are already
  * running are left alone. Afterwards the GPU returns to service and the window is deleted. A window
- * does not touch the driver or services; for that, run `divvy maintenance begin` during it.
+ * does not touch the driver or services; for that, run `divvy maintenance begin` during it. While
+ * that command waits for jobs, it is a window too (drain.h).
  *
  * A window is saved before its request is answered. Its times are wall-clock times.
  */

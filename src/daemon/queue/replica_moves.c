@@ -11,7 +11,7 @@
 #include "daemon/gpus/gpus.h"
 #include "daemon/jobs/jobs.h"
 #include "daemon/layouts/layouts.h"
-#include "daemon/maintenance/maintenance.h"
+#include "daemon/maintenance/drain.h"
 #include "daemon/maintenance/windows.h"
 #include "daemon/queue/queue.h"
 
@@ -58,7 +58,7 @@ static void check_allocation(struct replica_notice *n, const struct daemon *d,
         check_health(n, c, slice);
     if (c->gpu.health == GPU_LOST)
         note(n, REPLICA_MUST_LEAVE, "gpu%u is lost", gpu);
-    if (maintenance_covers(d, c->gpu.uuid))
+    if (drain_evicts_replicas(d, c->gpu.uuid))
         note(n, REPLICA_MUST_LEAVE, "gpu%u is under maintenance", gpu);
     if (c->quarantined)
         note(n, REPLICA_SHOULD_MOVE, "gpu%u is quarantined: %s", gpu, c->quarantine);

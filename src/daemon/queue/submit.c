@@ -9,6 +9,7 @@
 #include "daemon/attempts/gpu_env.h"
 #include "daemon/bookings/bookings.h"
 #include "daemon/gpus/gpus.h"
+#include "daemon/maintenance/maintenance.h"
 #include "daemon/jobs/jobs.h"
 #include "daemon/sharing/borrowing.h"
 #include "daemon/sharing/mps_servers.h"
@@ -101,8 +102,8 @@ static int check_possible(struct daemon *d, struct job_spec *s, struct err *e)
     struct request *r = &s->request;
     if (r->kind == REQUEST_NOTHING)
         return 0;
-    if (!gpus_have_snapshot(d))
-        return gpus_no_snapshot_error(d, e);
+    if (!gpus_have_snapshot(d)) /* during maintenance that may last for hours, so the job waits */
+        return maintenance_in_progress(d) ? 0 : gpus_no_snapshot_error(d, e);
     (void)gpus_current_inventory(d);
     bool typed = s->srun_tasks && (r->gpu[0] || r->kind == REQUEST_SLICES);
     if (!r->auto_mem)

@@ -111,7 +111,7 @@ static bool has_probe(const struct daemon *d, const char *uuid)
 static bool can_be_probed(const struct daemon *d, const struct gpu_record *m)
 {
     return gpus_mode(d, m) == MODE_SHARED && m->row.pool == POOL_QUEUE && m->present &&
-           !m->silent && m->last.health == GPU_OK;
+           !m->silent && !m->released && m->last.health == GPU_OK;
 }
 
 /* The GPU is no longer shared or available, the driver has changed, or there was no answer. */

@@ -246,7 +246,7 @@ def test_cards_come_back_one_by_one(box, told):
 @pytest.mark.slow
 def test_a_card_that_did_not_come_back_is_put_back_by_hand(box, told):
     apply(box, KEPT)
-    box.divvy.run("maintenance", "begin", "gpu1")
+    box.divvy.run("maintenance", "begin")
     box.machine.sim("reload")
     box.machine.sim("fault", "gpu1", "create-fails:1")
     assert box.divvy.run("maintenance", "end", check=False).returncode == PARTIAL

@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 
 from . import oracle
 from .oracle import Finding
-from .record import PATIENCE_SAMPLES, Job, Record, Service
+from .record import Job, Record, Service
 
 UNSERVED = ("stopped for a start that did not follow", "stopped again for nothing")
 
@@ -35,11 +35,6 @@ def known(scene: str, subject: type, *kinds: str) -> Callable:
     return register
 
 
-def is_known(name: str) -> bool:
-    """For the fault soak, which tolerates a few of them for as long as they are listed here."""
-    return any(fault.name == name for fault in KNOWN_FAULTS)
-
-
 def _other_model_runs(record: Record, service: Service, time: float) -> bool:
     """Both may sleep, and so take turns."""
     others = [other for other in record.services.values() if other is not service and other.sleep_after < inf]
@@ -48,22 +43,6 @@ def _other_model_runs(record: Record, service: Service, time: float) -> bool:
 
 def _job_waits(record: Record, time: float) -> bool:
     return any(oracle.is_waiting(record, job, time) for job in record.jobs.values())
-
-
-# ---- maintenance ----
-
-@known("maintenance_of_one_gpu", object, "waits beside an idle GPU")
-def maintenance_of_one_gpu_closes_the_others(record: Record, finding: Finding, _: object) -> bool:
-    """The rest of the wait alone would not be a finding."""
-    times = [sample.time for sample in record.samples if finding.begin <= sample.time <= finding.end]
-    return sum(not any(window.covers(time) for window in record.during("maintenance")) for time in times) <= PATIENCE_SAMPLES
-
-
-@known("maintenance_of_one_gpu", Job, "refused")
-def restart_during_maintenance_refuses_gpu_jobs(record: Record, finding: Finding, job: Job) -> bool:
-    return "not known yet" in job.refusal and any(
-        window.covers(job.submitted) and window.covers(restart.begin)
-        for window in record.during("maintenance") for restart in record.during("restart"))
 
 
 # ---- services ----

@@ -16,9 +16,11 @@
 
 static const char doc[] =
     "Take GPUs out of service for a driver update, a reset or hardware work.\v  begin [GPU...]   "
-    "start no new jobs; when the running ones have ended, stop\n                   the services "
-    "named in divvy.yaml, wait until no program\n                   has the GPUs open, and release "
-    "the driver (default: all\n                   GPUs)\n  end              reopen the driver, "
+    "wait for the running jobs, starting only short ones; then\n                   stop the "
+    "services "
+    "named in divvy.yaml, wait until no\n                   program has the GPUs open, and release "
+    "them (default:\n                   all GPUs, and the driver)\n  end              reopen the "
+    "driver, "
     "check its versions, return the GPUs to\n                   service one by one with their "
     "layouts, and start the\n                   services. Repeat it for GPUs that did not come "
     "back\n  plan FROM UNTIL [GPU...]\n                   schedule a maintenance window: no job "
@@ -52,6 +54,7 @@ struct maintenance_view {
     json_t *json, *holders;
     const char *phase, *who, *error;
     bool ending;
+    int64_t drained_by_wall_us; /* 0: unknown */
     struct gpu_list gpus;
     struct verify_out_gpu out[ITEMS_MAX];
     struct planned_window {
@@ -93,6 +96,7 @@ static const struct json_row view_rows[] = {
     { "who", VIEW(who) },
     { "trouble", VIEW(error) },
     { "ending", VIEW(ending) },
+    { "drained_by_wall_us", VIEW(drained_by_wall_us) },
     { "gpus", LIST(gpus.ordinals, gpus.count), JSON_REQUIRED },
     { "holders", VIEW(holders), JSON_REQUIRED, .max = INT32_MAX },
     { "out", LIST(out, out_count), JSON_REQUIRED, .rows = out_rows },
@@ -164,6 +168,15 @@ static const char *phase_text(const char *phase)
     return phase;
 }
 
+static void add_drain_end(struct text *t, const struct maintenance_view *v)
+{
+    if (!v->drained_by_wall_us)
+        return;
+    text_add(t, ", until ");
+    screen_add_timestamp(t, v->drained_by_wall_us, clock_now().wall_us);
+    text_add(t, " at the latest");
+}
+
 static void add_state(struct text *t, const struct maintenance_view *v)
 {
     if (!text_same(v->phase, "none")) {
@@ -174,7 +187,9 @@ static void add_state(struct text *t, const struct maintenance_view *v)
         } else {
             text_addf(t, "Maintenance by %s%s", v->who, v->gpus.count ? " of " : "");
             add_list(t, &v->gpus);
-            text_addf(t, ": %s\n", phase_text(v->phase));
+            text_addf(t, ": %s", phase_text(v->phase));
+            add_drain_end(t, v);
+            text_add(t, "\n");
         }
         for (size_t i = 0; i < json_array_size(v->holders); i++)
             text_addf(t, "  %s: %s\n",
@@ -205,7 +220,10 @@ static int show(const struct session *s, const struct maintenance_view *v)
         return subcommand_print_json(v->json);
     add_state(&t, v);
     if (is_released(v))
-        text_add(&t, "You can work on the driver now. Afterwards: divvy maintenance end\n");
+        text_add(&t, "You can start your work now. Afterwards: divvy maintenance end\n");
+    if (v->drained_by_wall_us)
+        text_add(&t, "Meanwhile, services keep serving. Until the jobs from before the maintenance "
+                     "end,\njobs with a --time of up to an hour start if they end in time.\n");
     for (size_t i = 0; i < v->planned_count; i++)
         add_window(&t, &v->planned[i], clock_now().wall_us);
     if (!t.len)
@@ -224,6 +242,15 @@ static void print_new_holders(const struct session *s, const struct maintenance_
     *shown_holders = json_incref(v->holders);
 }
 
+static void add_open_window(struct text *t, const struct planned_window *w)
+{
+    text_addf(t, "Plan %" PRIu64 " keeps jobs off ", w->id);
+    add_list(t, &w->gpus);
+    text_add(t, " until ");
+    screen_add_timestamp(t, w->until_wall_us, clock_now().wall_us);
+    text_addf(t, ". To end it now: divvy maintenance cancel %" PRIu64 "\n", w->id);
+}
+
 /* Prints the final state. `gpus` lists the GPUs that were under maintenance. */
 static int show_end(const struct session *s, const struct maintenance_view *v,
                     const struct gpu_list *gpus)
@@ -237,6 +264,9 @@ static int show_end(const struct session *s, const struct maintenance_view *v,
     text_add(&t, "Maintenance is over: ");
     add_list(&t, gpus);
     text_addf(&t, " %s back.\n", gpus->count == 1 ? "is" : "are");
+    for (size_t i = 0; i < v->planned_count; i++)
+        if (v->planned[i].begun)
+            add_open_window(&t, &v->planned[i]);
     return subcommand_print(&t);
 }
 

@@ -158,10 +158,13 @@ static void add_notes_of(struct table *t, const struct inventory_gpu *g, int64_t
     }
     for (uint32_t i = 0; i < g->planned_count; i++) {
         AUTO(text) struct text line = TEXT_INIT;
-        text_add(&line, "maintenance from ");
+        bool drains = g->planned[i].until_wall_us == g->planned[i].from_wall_us;
+        text_add(&line, drains ? "maintenance once its jobs have ended, by " : "maintenance from ");
         screen_add_timestamp(&line, g->planned[i].from_wall_us, now_wall_us);
-        text_add(&line, " until ");
-        screen_add_timestamp(&line, g->planned[i].until_wall_us, now_wall_us);
+        if (!drains) {
+            text_add(&line, " until ");
+            screen_add_timestamp(&line, g->planned[i].until_wall_us, now_wall_us);
+        }
         add_note(t, g, COLOUR_WAIT, line.buf);
     }
 }

@@ -4,7 +4,15 @@ import { byId, h, patch } from './dom.js';
 import { clock, now, setNow } from './format.js';
 import { gpuMap } from './gpu_map.js';
 import { poll } from './poll.js';
-import { fairShare, freeAnswer, nextStarts, queueAnswers, serviceList, troubleAnswers } from './summary.js';
+import {
+  fairShare,
+  freeAnswer,
+  maintenanceAnswer,
+  nextStarts,
+  queueAnswers,
+  serviceList,
+  troubleAnswers,
+} from './summary.js';
 import { answer } from './widgets.js';
 import { t } from './words.js';
 
@@ -33,6 +41,7 @@ async function refresh() {
       freeAnswer(inventory),
       queueAnswers(pending),
       troubleAnswers(inventory),
+      maintenanceAnswer(inventory),
       answer(host, clock(now())),
     ),
     h(

@@ -67,6 +67,24 @@ export function troubleAnswers(inventory) {
   ];
 }
 
+/**
+ * The next maintenance, or the one that is under way.
+ * @param {Inventory} inventory
+ */
+export function maintenanceAnswer({ cards }) {
+  const windows = cards.flatMap((gpu) => (gpu.planned ?? []).map((one) => ({ ...one, gpu: gpu.gpu })));
+  const next = windows.sort((a, b) => a.from_wall_us - b.from_wall_us)[0];
+  if (!next) return null;
+  const together = windows.filter((one) => one.from_wall_us === next.from_wall_us);
+  const gpus = gpusOf(together.map((one) => gpuName(one.gpu)).join());
+  const from = time(next.from_wall_us);
+  if (next.until_wall_us === next.from_wall_us) {
+    return answer(t('maintenance.title'), t('maintenance.by', { from }), t('maintenance.drains', { gpus }), 'warn');
+  }
+  const period = t('maintenance.until', { gpus, until: time(next.until_wall_us) });
+  return answer(t('maintenance.title'), from, period, 'warn');
+}
+
 /** @type {(jobs: Job[], me?: Me) => HTMLElement} */
 export function nextStarts(jobs, me) {
   if (!jobs.length) return h('p.empty', t('queue.empty'));

@@ -20,6 +20,40 @@ static bool fits_beside_windows(struct sched *s, const struct inventory *inv, co
     return place_count_tasks(inv, &q->request, &rules) >= q->request.count;
 }
 
+/* The maintenance without an end that keeps the job from this GPU, or NULL. */
+static const struct time_window *drain_of(const struct sched *s, uint32_t ordinal,
+                                          const struct entry *e, struct now now)
+{
+    const struct window_user *user = query_window_user(e->group->query);
+    for (size_t i = 0; i < s->windows.count; i++) {
+        const struct time_window *w = &s->windows.list[i];
+        if (w->holder.kind != WINDOW_MAINTENANCE || w->kept.until_us != INT64_MAX)
+            continue;
+        if (w->kept.place.items[0].ordinal == ordinal &&
+            time_window_blocks(w, user, now.boot_us, later(now.boot_us, e->limit_us)))
+            return w;
+    }
+    return NULL;
+}
+
+/* If that holds for every open GPU, it does not matter to the job who is using them. */
+static const struct time_window *drain_of_all(const struct sched *s, const struct inventory *inv,
+                                              const struct entry *e, struct now now)
+{
+    const struct time_window *first = NULL;
+    if (e->group->query->request.kind == REQUEST_NOTHING)
+        return NULL;
+    for (size_t i = 0; i < inv->gpu_count; i++) {
+        if (inventory_gpu_closed(&inv->gpus[i]) != GPU_OPEN)
+            continue;
+        const struct time_window *w = drain_of(s, inv->gpus[i].gpu.ordinal, e, now);
+        if (!w)
+            return NULL;
+        first = first ? first : w;
+    }
+    return first;
+}
+
 const struct time_window *explain_find_window(struct sched *s, const struct inventory *inv,
                                               const struct entry *e, struct now now)
 {
@@ -31,7 +65,7 @@ const struct time_window *explain_find_window(struct sched *s, const struct inve
     bool has_room = fits_beside_windows(s, inv, e, now);
     struct place_rules rules = replica_rules(s, inv, q, false, now);
     if (place_request(inv, &q->request, &rules, &d.place, &d.plan, NULL) != PLACE_NOW)
-        return NULL;
+        return drain_of_all(s, inv, e, now);
     for (size_t i = 0; i < s->windows.count; i++) {
         const struct time_window *w = &s->windows.list[i];
         if (shares_gpu(w, &d.place) && (w->holder.kind == WINDOW_MAINTENANCE || !has_room) &&

@@ -144,7 +144,10 @@ bool time_window_find(struct sched *s, const struct inventory *inv,
 
 /* ---- explain_window.c ---- */
 
-/* Returns the first window that blocks the job's best placement now, or NULL. */
+/*
+ * Returns the first window that blocks the job's best placement now, or a maintenance without an end
+ * if such ones keep it from every GPU. Otherwise NULL.
+ */
 const struct time_window *explain_find_window(struct sched *s, const struct inventory *inv,
                                               const struct entry *e, struct now now);
 /* Says that the job would run into that window. */

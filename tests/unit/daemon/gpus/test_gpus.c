@@ -19,6 +19,11 @@ static size_t refreshes; /* number of snapshot requests */
 
 /* ---- stubs for other modules ---- */
 
+void driver_workers_replace(struct driver_workers *c, char *const *options)
+{
+    (void)c, (void)options;
+}
+
 void driver_workers_refresh(struct driver_workers *c)
 {
     (void)c;

@@ -19,6 +19,7 @@
 #include "daemon/reconfig/blockers.h"
 #include "daemon/layouts/layouts.h"
 #include "daemon/leases/leases.h"
+#include "daemon/maintenance/maintenance.h"
 #include "daemon/maintenance/windows.h"
 #include "daemon/queue/overtime.h"
 #include "daemon/queue/queue.h"
@@ -112,6 +113,12 @@ void layouts_wait_for_reboot(struct daemon *of, const struct plan *aside)
 void replica_mark_moves(struct daemon *of)
 {
     (void)of;
+}
+
+bool maintenance_in_progress(const struct daemon *of)
+{
+    (void)of;
+    return false;
 }
 
 void maintenance_windows_reserve(struct daemon *of, struct now now)

@@ -8,6 +8,7 @@ import {
   bookingList,
   fairShare,
   freeAnswer,
+  maintenanceAnswer,
   nextStarts,
   queueAnswers,
   serviceList,
@@ -58,6 +59,7 @@ export async function overview(_, me) {
       ownAnswer(ownRunning, ownPending),
       queueAnswers(pending, me),
       troubleAnswers(inventory),
+      maintenanceAnswer(inventory),
     ),
     h(
       'div.columns',
