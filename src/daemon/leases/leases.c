@@ -90,6 +90,34 @@ static void remove_entry(struct daemon *d, struct lease_entry *l)
 
 /* ---- accounting ---- */
 
+const char *lease_pod(const struct lease *l)
+{
+    return text_same(l->kind, "kubernetes") && strchr(l->name, '/') ? l->name : NULL;
+}
+
+void lease_usage_user(const struct lease *l, char ret[LEASE_USER_SIZE])
+{
+    const char *pod = l->user[0] ? NULL : lease_pod(l);
+    auto_free char *own = pod ? text_fmt("k8s/%.*s", (int)strcspn(pod, "/"), pod) : NULL;
+    const char *other = l->user[0] ? l->user : l->kind;
+    text_fit(ret, LEASE_USER_SIZE, own ? own : other);
+}
+
+const char *lease_usage_account(const struct lease *l)
+{
+    return l->account[0] ? l->account : l->kind;
+}
+
+static int record_usage(struct daemon *d, const struct lease *l, int64_t span_us, struct now now,
+                        bool ended, struct err *e)
+{
+    struct lease named = *l; /* borrows the placement */
+    lease_usage_user(l, named.user);
+    text_fit(named.account, sizeof named.account, lease_usage_account(l));
+    return ledger_add_lease(d, &named, lease_is_of_vm(l) ? l->reason : NULL, span_us, now, ended,
+                            e);
+}
+
 void lease_entry_charge(struct daemon *d, struct lease_entry *l, struct now now, bool ended)
 {
     struct err e = ERR_INIT;
@@ -101,15 +129,14 @@ void lease_entry_charge(struct daemon *d, struct lease_entry *l, struct now now,
     span = span < 0 ? 0 : span > now.boot_us ? now.boot_us : span; /* the clock was set */
     x->charged_wall_us = now.wall_us;
     l->charged_boot_us = now.boot_us;
-    if (!x->account[0] || x->state != LEASE_HELD)
+    if (x->state != LEASE_HELD)
         return;
-    const char *vgpu_type = lease_is_of_vm(x) ? x->reason : NULL;
     double used = (double)placement_cost_ppm(d, &x->place) / PPM * (double)span;
-    /* a vGPU without an owner counts as usage, but against nobody's fair share */
-    int r =
-        x->uid == (uid_t)-1 ? 0 : account_charge(d, intern(d, x->account), x->uid, used, now, &e);
+    /* A pod, or a vGPU without an owner, counts as usage, but against nobody's fair share. */
+    bool owned = x->account[0] && x->uid != (uid_t)-1;
+    int r = owned ? account_charge(d, intern(d, x->account), x->uid, used, now, &e) : 0;
     if (lease_entry_stored(l, r, &e))
-        (void)lease_entry_stored(l, ledger_add_lease(d, x, vgpu_type, span, now, ended, &e), &e);
+        (void)lease_entry_stored(l, record_usage(d, x, span, now, ended, &e), &e);
 }
 
 /* ---- release ---- */

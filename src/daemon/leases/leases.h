@@ -26,9 +26,11 @@
 #include "core/proto/lease.h"
 
 #define LEASES_MAX 1024u
+#define LEASE_USER_SIZE sizeof((struct lease *)NULL)->user
 
 struct daemon;
 struct job;
+struct shimdir_usage;
 
 int leases_load(struct daemon *d, struct err *e);
 void leases_done(struct daemon *d);
@@ -61,6 +63,19 @@ int64_t leases_next_us(const struct daemon *d);
 
 /* For a job that waits while its owner holds a lease: how to use it. Or NULL. The caller frees. */
 char *leases_advice(const struct daemon *d, const struct job *j);
+
+/* "NAMESPACE/POD/CONTAINER", or "NAMESPACE/POD" for a DRA claim. NULL: it is not one pod's. */
+const char *lease_pod(const struct lease *l);
+/*
+ * Every lease counts in `divvy usage`, under these names. Without a user or account, they are
+ * "k8s/NAMESPACE" for a pod's user, and otherwise the lease's kind.
+ * A user's name is cut to the length that the usage filters accept.
+ */
+void lease_usage_user(const struct lease *l, char ret[LEASE_USER_SIZE]);
+const char *lease_usage_account(const struct lease *l);
+/* The processes of its container on that GPU. False: it has no shim, or no readable ledger. */
+bool leases_read_shim_ledger(const struct daemon *d, const struct lease *l, const char *gpu_uuid,
+                             struct shimdir_usage *ret);
 
 /* Iterates over all leases. Start with *i = 0; returns NULL at the end. */
 const struct lease *leases_next(const struct daemon *d, size_t *i);

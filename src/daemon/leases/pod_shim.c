@@ -250,14 +250,26 @@ void pod_shims_check_bypass(struct daemon *d)
 
 /* ---- the inventory ---- */
 
-static bool has_shim(const struct daemon *d, const struct holder *h)
+static const struct pod_shim *find_container(const struct daemon *d, const struct lease *l)
 {
     const struct pod_shims *all = d->leases->pod_shims;
+    for (size_t i = 0; all && i < all->count; i++)
+        if (contains(all->list[i].refs, l->ref))
+            return &all->list[i];
+    return NULL;
+}
+
+bool leases_read_shim_ledger(const struct daemon *d, const struct lease *l, const char *gpu_uuid,
+                             struct shimdir_usage *ret)
+{
+    const struct pod_shim *c = find_container(d, l);
+    return c && pod_shim_files_read_usage(d, c, gpu_uuid, ret);
+}
+
+static bool has_shim(const struct daemon *d, const struct holder *h)
+{
     const struct lease_entry *l = h->kind == HOLDER_LEASE ? lease_entry_find(d, h->lease_id) : NULL;
-    for (size_t i = 0; l && i < all->count; i++)
-        if (contains(all->list[i].refs, l->lease.ref))
-            return true;
-    return false;
+    return l && find_container(d, &l->lease);
 }
 
 /* A process cannot be attributed to a share, so one that bypasses the shim counts against all. */

@@ -151,3 +151,24 @@ def test_the_host_label_names_the_node_of_a_pod(box):
     divvy = box.divvy.start(env={"NODE_NAME": "gpu07.example"})
     (labels, _), = scrape(divvy, "/metrics?dcgm=1")["DCGM_FI_DEV_FB_TOTAL"]
     assert labels["Hostname"] == "gpu07.example"
+
+
+def lease_to(divvy, kind, name, part):
+    status, answer = divvy.ask("POST", "/v1/leases", {"holder": {"kind": kind, "id": name, "name": name}, "part": part})
+    assert status == 200, answer
+    return answer
+
+
+def test_pods_count_in_usage_and_report_but_not_in_fair_share(box):
+    divvy = start(box, "a100-80gb:3", "kubernetes")
+    leases = [lease_to(divvy, "kubernetes", name, f"gpu{gpu}") for gpu, name in enumerate(("lab/train/main", "lab/eval", "time-slicing"))]
+    divvy.stop()
+    divvy.start()
+    for lease in leases:
+        assert divvy.ask("DELETE", f"/v1/leases/{lease['id']}")[0] == 200
+    for by, expected in ("user", {"k8s/lab": 2, "kubernetes": 1}), ("account", {"kubernetes": 3}):
+        lines = divvy.json("usage", "--by", by)["lines"]
+        assert {line["key"]: line["parts"] for line in lines} == expected
+    assert "k8s/lab" in divvy.run("usage", "--user", "k8s/lab").stdout
+    assert divvy.json("report")["total"]["held_gpu_hours"] > 0
+    assert "k8s" not in divvy.run("shares").stdout
