@@ -95,7 +95,8 @@ struct daemon {
     struct housekeeping *housekeeping;
     struct load_history *load_history;
     int64_t idle_sampled_boot_us; /* the last sample of telemetry/idle_waiting.h; 0: none */
-    int32_t idle_recorded_day;    /* the last day for which it wrote a value */
+    const char *idle_cause;    /* its idle_cause_name; NULL: no job waited beside free capacity */
+    int32_t idle_recorded_day; /* the last day for which it wrote a value */
 
     struct cdi_driver *cdi_driver; /* the driver's files, for containers */
     char *cdi_written;             /* inputs of the current specification; NULL: none written */

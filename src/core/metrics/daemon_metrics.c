@@ -32,6 +32,9 @@ static void add_daemon(struct metrics *m, const struct metrics_input *f)
     metrics_family(m, "divvy_store_up", METRICS_GAUGE,
                    "1 if divvyd can write to its database; otherwise 0, and no job starts.");
     metrics_row(m, "", f->store_writes);
+    metrics_family(m, "divvy_maintenance", METRICS_GAUGE,
+                   "1 from when a maintenance has drained its GPUs until it ends, otherwise 0.");
+    metrics_row(m, "", f->maintenance);
     metrics_family(m, "divvy_cards_seen_timestamp_seconds", METRICS_GAUGE,
                    "Time of the last GPU snapshot from the driver, in seconds since the epoch.");
     if (f->seen_boot_us)
@@ -92,6 +95,17 @@ static void add_availability(struct metrics *m, const struct metrics_input *f)
             metrics_row(m, labels.buf,
                         next > f->now.boot_us ? seconds((double)(next - f->now.boot_us)) : 0);
     }
+}
+
+static void add_idle_cause(struct metrics *m, const char *cause)
+{
+    AUTO(text) struct text labels = TEXT_INIT;
+    if (!cause)
+        return;
+    metrics_label(&labels, "cause", cause);
+    metrics_family(m, "divvy_free_while_jobs_wait", METRICS_GAUGE,
+                   "1, with the cause, while an eligible job waits beside free GPU capacity.");
+    metrics_row(m, labels.buf, 1);
 }
 
 /* ---- accounts ---- */
@@ -290,6 +304,7 @@ void divvy_metrics(const struct metrics_input *f, struct text *page)
     size_t accounts = fold_accounts(f->accounts, f->account_count);
     add_daemon(&m, f);
     add_availability(&m, f);
+    add_idle_cause(&m, f->idle_cause);
     add_jobs(&m, f, accounts);
     add_estimate_accuracy(&m, f->estimate_accuracy);
     add_accounts(&m, f->accounts, accounts);

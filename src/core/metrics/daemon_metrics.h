@@ -64,6 +64,9 @@ typedef uint32_t (*metrics_slurm_job_fn)(void *arg, pid_t pid);
 typedef bool (*metrics_gpu_time_fn)(void *arg, const char *gpu_uuid, const struct holder *h,
                                     uint64_t *ret_us);
 
+/* Has an administrator taken this GPU out of service? */
+typedef bool (*metrics_maintenance_fn)(void *arg, const struct inventory_gpu *c);
+
 struct metrics_steps {
     uint64_t done[MIG_STEP_KINDS], failed[MIG_STEP_KINDS];
 };
@@ -81,13 +84,16 @@ struct metrics_input {
     const char *version;
     int64_t started_wall_us;
     bool driver_answers, store_writes;
-    int64_t seen_boot_us; /* time of the last driver snapshot; 0: none yet */
+    bool maintenance;       /* it has drained its GPUs, and has not ended */
+    const char *idle_cause; /* why jobs wait beside free capacity; NULL: none do */
+    int64_t seen_boot_us;   /* time of the last driver snapshot; 0: none yet */
     const struct inventory *inventory;
     metrics_holder_fn holder;
-    metrics_slurm_job_fn slurm_job; /* may be NULL */
-    metrics_gpu_time_fn gpu_time;   /* may be NULL */
-    void *holder_arg;               /* passed to all callbacks */
-    int64_t slurm_sync_wall_us;     /* the last successful round of `divvy slurm sync`; 0: none */
+    metrics_slurm_job_fn slurm_job;        /* may be NULL */
+    metrics_gpu_time_fn gpu_time;          /* may be NULL */
+    metrics_maintenance_fn in_maintenance; /* may be NULL */
+    void *holder_arg;                      /* passed to all callbacks */
+    int64_t slurm_sync_wall_us; /* the last successful round of `divvy slurm sync`; 0: none */
     const struct metrics_availability *availability;
     size_t availability_count;
     struct metrics_account *accounts; /* sorted and merged in place */

@@ -65,6 +65,19 @@ static void add_undecided(struct metrics *m, const struct inventory *inv)
     }
 }
 
+static void add_maintenance(struct metrics *m, const struct metrics_input *f)
+{
+    AUTO(text) struct text labels = TEXT_INIT;
+    metrics_family(
+        m, "divvy_card_maintenance", METRICS_GAUGE,
+        "1 for each GPU that a maintenance has drained, or whose planned window is open.");
+    for (size_t i = 0; f->in_maintenance && i < f->inventory->gpu_count; i++) {
+        gpu_metrics_labels(&f->inventory->gpus[i].gpu, &labels);
+        if (f->in_maintenance(f->holder_arg, &f->inventory->gpus[i]))
+            metrics_row(m, labels.buf, 1);
+    }
+}
+
 static void add_slurm_sync(struct metrics *m, const struct metrics_input *f)
 {
     bool needed = false;
@@ -444,6 +457,7 @@ void gpu_metrics(struct metrics *m, const struct metrics_input *f)
     add_gpus(m, f->inventory);
     add_closed(m, f->inventory);
     add_undecided(m, f->inventory);
+    add_maintenance(m, f);
     add_slurm_sync(m, f);
     add_shared(m, f->inventory);
     add_shared_used(m, f->inventory);

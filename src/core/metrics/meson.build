@@ -6,6 +6,7 @@ metrics = static_library('metrics',
   'gpu_metrics.c',
   'prometheus.c',
   'service_metrics.c',
+  'usage_metrics.c',
   'vgpu_metrics.c',
   dependencies: jansson_dep,
   kwargs: module)

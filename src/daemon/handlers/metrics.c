@@ -11,6 +11,9 @@
 #include "base/file.h"
 #include "base/paths.h"
 #include "daemon/handlers/dcgm_counters_file.h"
+#include "daemon/handlers/measured_use.h"
+#include "daemon/maintenance/maintenance.h"
+#include "daemon/maintenance/windows.h"
 #include "daemon/gpus/gpus.h"
 #include "daemon/reconfig/reconfig.h"
 #include "daemon/leases/leases.h"
@@ -150,6 +153,22 @@ static bool gpu_time(void *arg, const char *gpu_uuid, const struct holder *h, ui
     return arbiters_charged_us(arg, gpu_uuid, h, ret_us);
 }
 
+static bool is_maintenance_under_way(const struct daemon *d)
+{
+    return d->maintenance && maintenance_owner(d);
+}
+
+static bool in_maintenance(void *arg, const struct inventory_gpu *c)
+{
+    const struct daemon *d = arg;
+    struct now now = clock_now();
+    struct maintenance_window w;
+    if (is_maintenance_under_way(d) && maintenance_covers(d, c->gpu.uuid))
+        return true;
+    return d->windows && maintenance_windows_next_of(d, c->gpu.uuid, now, &w) &&
+           w.from_wall_us <= now.wall_us;
+}
+
 static int64_t slurm_sync_wall_us(const struct daemon *d)
 {
     auto_free char *path = file_under(d->paths.root, PATH_SLURM_SYNC);
@@ -213,6 +232,8 @@ void metrics_add_all(struct daemon *d, bool dcgm, struct text *page)
                                .driver_answers = gpus_have_snapshot(d) && !gpus_driver_error(d),
                                .store_writes =
                                    !commit_stalled_us(d) && !disk_is_full(d->paths.state),
+                               .maintenance = is_maintenance_under_way(d),
+                               .idle_cause = d->idle_cause,
                                .seen_boot_us =
                                    gpus_have_snapshot(d) ? gpus_snapshot_time(d).boot_us : 0,
                                .inventory = gpus_current_inventory(d),
@@ -220,6 +241,7 @@ void metrics_add_all(struct daemon *d, bool dcgm, struct text *page)
                                .holder_arg = d,
                                .slurm_job = slurm_job,
                                .gpu_time = gpu_time,
+                               .in_maintenance = in_maintenance,
                                .slurm_sync_wall_us = slurm_sync_wall_us(d),
                                .availability = l.rooms,
                                .availability_count = l.room_count,
@@ -237,6 +259,8 @@ void metrics_add_all(struct daemon *d, bool dcgm, struct text *page)
                                .leases = l.leases,
                                .lease_count = l.lease_count };
     divvy_metrics(&f, page);
+    if (f.driver_answers)
+        measured_use_add_metrics(d, page);
     add_services(d, page);
     if (dcgm || d->config.dcgm_names)
         add_dcgm(d, page);

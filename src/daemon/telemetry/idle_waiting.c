@@ -124,9 +124,8 @@ void idle_waiting_snapshot(struct daemon *d)
     struct err e = ERR_INIT;
     struct now now = clock_now();
     int64_t span_us = now.boot_us - d->idle_sampled_boot_us;
-    if (!d->idle_sampled_boot_us)
-        d->idle_sampled_boot_us = now.boot_us;
-    if (now.boot_us - d->idle_sampled_boot_us < SAMPLE_EVERY_US)
+    bool first = !d->idle_sampled_boot_us;
+    if (!first && span_us < SAMPLE_EVERY_US)
         return;
     d->idle_sampled_boot_us = now.boot_us;
     const struct inventory *inv = gpus_current_inventory(d);
@@ -136,6 +135,9 @@ void idle_waiting_snapshot(struct daemon *d)
     enum idle_cause cause = gpus > 0 ? find_cause(d, inv, now) : IDLE_CAUSES;
     int32_t day = day_of(now.wall_us);
     bool idle = cause != IDLE_CAUSES;
+    d->idle_cause = idle ? idle_cause_name(cause) : NULL;
+    if (first) /* it stands for no time */
+        return;
     if ((!idle && day == d->idle_recorded_day) || disk_is_full(d->paths.state) ||
         !commit_begin_lazy_write(d))
         return;

@@ -4,6 +4,7 @@
  * It takes a sample every 30 seconds, because explaining a job costs several placement searches.
  * Free capacity is that of the open GPUs of the queue; a slice or share counts as its dominant
  * fraction. The cause is found from a few eligible jobs with different owners or requests.
+ * The metrics show that of the last sample.
  */
 #ifndef DIVVY_DAEMON_TELEMETRY_IDLE_WAITING_H
 #define DIVVY_DAEMON_TELEMETRY_IDLE_WAITING_H

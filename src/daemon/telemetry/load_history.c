@@ -4,6 +4,7 @@
 
 #include "base/disk_space.h"
 #include "base/log.h"
+#include "core/metrics/usage_metrics.h"
 #include "daemon/attempts/attempts.h"
 #include "daemon/daemon.h"
 #include "daemon/gpus/gpus.h"
@@ -131,27 +132,6 @@ static bool responds(const struct gpu_record *m)
     return m && m->present && !m->silent && m->last.known;
 }
 
-/* In MIG mode only the slices report utilization. Compute outside all slices is idle. */
-static bool gpu_load(const struct gpu *c, uint32_t *ret_percent)
-{
-    uint32_t sum = 0, total = c->gpu_model.slices;
-    if (c->known & KNOWN_LOAD) {
-        *ret_percent = c->load_percent;
-        return true;
-    }
-    bool measured = false;
-    for (const struct slice *s = c->slices; s && s < c->slices + c->slice_count; s++) {
-        if (s->uuid[0] && !s->load_known)
-            return false;
-        measured = measured || s->load_known;
-        sum += s->load_percent * s->ci_slices;
-    }
-    if (!measured || !total)
-        return false;
-    *ret_percent = (sum + total / 2) / total;
-    return true;
-}
-
 static void sample_gpu(struct daemon *d, const struct gpu_record *m)
 {
     const struct gpu *c = &m->last;
@@ -160,7 +140,7 @@ static void sample_gpu(struct daemon *d, const struct gpu_record *m)
     struct load_point p = { .known = { false } };
     describe(&series, &whole, c->mem_total_bytes);
     uint32_t percent = 0;
-    bool known = gpu_load(c, &percent);
+    bool known = gpu_utilization(c, &percent);
     load_point_set(&p, LOAD_PERCENT, known, percent);
     load_point_set(&p, LOAD_MIB, c->known & KNOWN_MEMORY, mib_of(c->mem_used_bytes));
     load_point_set(&p, LOAD_DECIWATTS, c->known & KNOWN_POWER, c->power_mw / 100);

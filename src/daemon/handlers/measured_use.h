@@ -1,0 +1,19 @@
+/*
+ * measured_use.h - the metrics of what GPUs and their holders use, from the last snapshot.
+ *
+ * A job's figures are those of `divvy top`. A lease has the processes on its GPU or slice. Among
+ * the shares of several leases, a process is found by its Slurm job or in the CUDA shim's ledger;
+ * otherwise their use is unknown. Slurm jobs without a lease are listed by job, and unmanaged
+ * processes by user. A GPU that does not respond has no samples.
+ */
+#ifndef DIVVY_DAEMON_HANDLERS_MEASURED_USE_H
+#define DIVVY_DAEMON_HANDLERS_MEASURED_USE_H
+
+#include "base/text.h"
+
+struct daemon;
+
+/* Call only while the driver responds. Reads the ledger of each container that has the shim. */
+void measured_use_add_metrics(struct daemon *d, struct text *page);
+
+#endif
