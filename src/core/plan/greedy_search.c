@@ -251,6 +251,8 @@ static bool whole_choice(struct search_gpu *c, const struct request *r, struct c
     if (c->closed || c->left_out || c->held || c->used || c->no_whole || !c->free ||
         !(search_gpu_offers_whole(c) || r->benchmark) || search_gpu_withholds_whole(c, r))
         return false;
+    if (search_gpu_lacks_memory_now(c, r))
+        return false;
     bool may_disable_mig = r->benchmark ? c->may_clear : c->may_switch_mig;
     if ((c->mig && !may_disable_mig) || !request_memory_suffices(r, c->gpu_model))
         return false;

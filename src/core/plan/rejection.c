@@ -415,7 +415,8 @@ static void add_state(struct reason *r, const struct search_gpu *c, const struct
     } else if (c->held) {
         struct reason_clause held = held_by(REASON_GPU_TAKEN, c, &from->holder);
         reason_add(r, &held);
-    } else if (search_gpu_offers_share(c, asks) && !c->free)
+    } else if ((search_gpu_offers_share(c, asks) && !c->free) ||
+               search_gpu_lacks_memory_now(c, asks))
         add_share_totals(r, c, asks);
     else if (is_idle_and_unhealthy(from))
         add_gpu(r, REASON_GPU_FIXED, c, "a slice of it is sick");

@@ -99,6 +99,7 @@ static void add_shares(struct search_gpu *c, struct search_view view)
     if (view.nobody)
         return;
     c->mps_blocks_apply = true;
+    c->outside_busy = c->from->outside_busy;
     if (c->from->share_count)
         c->compute = inventory_compute_load(c->from, view.at_boot_us);
 }
@@ -185,8 +186,16 @@ bool search_gpu_offers_share(const struct search_gpu *c, const struct request *r
     return !c->no_share && sharing_can_serve(c->from, r);
 }
 
+/* A measured task of --gpu-mem auto gets at most half of a GPU. */
+static bool stands_for_whole_gpu(const struct search_gpu *c, const struct request *r)
+{
+    return r->auto_mem && r->mem_bytes > sharing_capacity_bytes(&c->from->gpu) / 2;
+}
+
 bool search_gpu_has_room_for_share(const struct search_gpu *c, const struct request *r)
 {
+    if (c->outside_busy && stands_for_whole_gpu(c, r))
+        return false;
     if (r->mem_bytes > c->left_bytes ||
         (r->mps && c->mps_blocks_apply && sharing_mps_blocked(c->from, r)))
         return false;
@@ -197,6 +206,14 @@ bool search_gpu_has_room_for_share(const struct search_gpu *c, const struct requ
 bool search_gpu_withholds_whole(const struct search_gpu *c, const struct request *r)
 {
     return c->from->mode == MODE_SHARED && r->kind == REQUEST_BY_SIZE && !r->mem_bytes;
+}
+
+bool search_gpu_lacks_memory_now(const struct search_gpu *c, const struct request *r)
+{
+    if (c->from->mode != MODE_SHARED || r->kind != REQUEST_BY_SIZE || !c->from->outside_bytes)
+        return false;
+    /* A larger request names the GPU rather than an amount. */
+    return r->mem_bytes > c->left_bytes && r->mem_bytes <= sharing_capacity_bytes(&c->from->gpu);
 }
 
 bool search_parts_are_enough(const struct search_space *s, const struct request *r)

@@ -57,6 +57,7 @@ struct search_gpu {
     enum search_mig_switch mig_switch; /* the mode change that this search plans */
     bool no_share;                     /* the rules forbid shares */
     uint32_t contention;               /* a share goes where this is lowest */
+    bool outside_busy;                 /* false in the view without holders */
     bool mps_blocks_apply;             /* false in the view without holders */
     uint64_t left_bytes;               /* shared GPU: memory still available for shares */
     struct compute_load compute;       /* shared GPU: the claims on its time */
@@ -111,6 +112,8 @@ bool search_gpu_offers_share(const struct search_gpu *c, const struct request *r
 bool search_gpu_has_room_for_share(const struct search_gpu *c, const struct request *r);
 /* True if the GPU is shared and the request is only for a fraction of its compute. */
 bool search_gpu_withholds_whole(const struct search_gpu *c, const struct request *r);
+/* Then the whole GPU would not give a job the memory that it requests, either. */
+bool search_gpu_lacks_memory_now(const struct search_gpu *c, const struct request *r);
 
 /*
  * If a slice or share could serve a request by size, it does not get a whole GPU merely because one

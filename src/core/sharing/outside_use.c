@@ -72,7 +72,7 @@ static void update_unlisted(struct outside_use *u, const struct gpu *c,
     uint64_t unexplained = beyond(outside_gpu_used_bytes(c), listed);
     /* The list has no managed memory, and may lack the jobs' processes. */
     bool jobs_explain = gpu_memory_attributable(c) || !l->has_inside;
-    if (s->has_leases || l->inside_unsized || (s->has_jobs && jobs_explain)) {
+    if (s->owns_unlisted || l->inside_unsized || (s->has_jobs && jobs_explain)) {
         u->unlisted_bytes = MIN_OF(u->unlisted_bytes, unexplained);
         u->unexplained_bytes = u->unlisted_bytes;
         return;
@@ -89,7 +89,7 @@ static void update_unlisted(struct outside_use *u, const struct gpu *c,
 static void update_busy(struct outside_use *u, const struct gpu *c, const struct outside_sample *s,
                         const struct listing *l)
 {
-    if (s->has_jobs || s->has_leases)
+    if (s->has_jobs || s->owns_unlisted)
         u->held_us = s->now_us;
     bool alone = !u->held_us || s->now_us - u->held_us > LOAD_LAG_US;
     uint32_t percent = alone && c->known & KNOWN_LOAD ? c->load_percent : l->compute_percent;

@@ -22,7 +22,8 @@ enum outside_role {
 /* What divvyd knows about a snapshot. */
 struct outside_sample {
     const enum outside_role *roles; /* of each process */
-    bool has_jobs, has_leases;
+    bool has_jobs;
+    bool owns_unlisted; /* a lease, or a job under the shim, which counts its managed memory */
     int64_t now_us;
 };
 

@@ -111,11 +111,10 @@ static void measure(struct daemon *d, struct gpu_record *m, int64_t now_us)
         return;
     }
     auto_free enum outside_role *roles = mem_new((m->last.process_count + 1) * sizeof *roles);
-    struct outside_sample s = { roles, has_job(d, m), has_lease(d, m), now_us };
+    bool leased = has_lease(d, m);
+    struct outside_sample s = { roles, has_job(d, m), leased || has_shim_job(d, m), now_us };
     for (size_t i = 0; i < m->last.process_count; i++)
-        roles[i] = role_of(d, m, &m->last.processes[i], s.has_leases);
-    /* Like a lease, such a job can own unlisted memory: the shim counts its managed memory. */
-    s.has_leases = s.has_leases || has_shim_job(d, m);
+        roles[i] = role_of(d, m, &m->last.processes[i], leased);
     outside_use_update(&m->outside, &m->last, &s);
 }
 

@@ -89,3 +89,25 @@ def test_a_process_without_a_size_does_not_take_the_whole_gpu(box):
     box.machine.program("python3", "--mem", "100M")
     divvy = system(box)
     addresses(divvy, submit(divvy, "--gpu-mem 4G"))
+
+
+def test_a_request_does_not_take_a_whole_gpu_that_has_too_little_left(box):
+    box.machine.up("rtx4090")
+    notebook = box.machine.program("python3", "--mem", "1500M", "--load", "0")
+    divvy = personal(box)
+    job = submit(divvy, "--gpu-mem 23G")
+    assert waits(divvy, job) and "--gpu-mem 21G" in divvy.json("why", job)["sooner"][0]
+    notebook.terminate()
+    addresses(divvy, job)
+
+
+def test_a_share_that_is_sized_for_an_idle_gpu_does_not_measure_on_a_busy_one(box):
+    box.machine.up("rtx4090:2")
+    box.machine.program("python3", "--mem", "3G", "--load", "0")
+    busy = box.machine.program("python3", "--mem", "300M", *BUSY, gpu=1)
+    divvy = personal(box)
+    until(lambda: all(gpu["shared"]["shares"] for gpu in look(divvy)), "the processes hold the GPUs")
+    first, second = (submit(divvy, "--gpu-mem auto") for _ in range(2))
+    assert addresses(divvy, first)[0].startswith("gpu0/") and waits(divvy, second)
+    busy.terminate()
+    assert addresses(divvy, second)[0].startswith("gpu1")

@@ -163,6 +163,7 @@ static uint64_t capacity_digest(const struct inventory *inv)
                                c->mig_refused,
                                c->has_layout,
                                c->shim_available,
+                               c->outside_busy,
                                c->mps_blocked[0],
                                sharing_is_exclusive(&c->gpu),
                                inventory_mig_mode_is_fixed(c) };
