@@ -2,15 +2,20 @@
 #include "daemon/daemon.h"
 #include "daemon/gpus/gpus.h"
 
+#include <fcntl.h>
 #include <sched.h>
+#include <stdlib.h>
 #include <unistd.h>
 
+#include "base/file.h"
+#include "base/macros.h"
 #include "daemon/jobs/internal.h"
 #include "core/gpu/unified_memory.h"
 #include "config/sched_policy.h"
 #include "core/sched/node/dominant_share.h"
 
 #define JOBS_PER_CPU 4 /* default limit for jobs without a GPU */
+#define QUOTA_FILE_MAX 64
 
 static uint64_t machine_memory(const struct daemon *d)
 {
@@ -27,13 +32,37 @@ uint64_t node_memory(const struct daemon *d)
     return unified ? unified : machine_memory(d);
 }
 
+static char *read_cgroup_file(const struct daemon *d, const char *name)
+{
+    auto_free char *below = file_under("/sys/fs/cgroup", name);
+    auto_free char *path = file_under(d->paths.driver_root, below);
+    char *text = NULL;
+    return file_read(AT_FDCWD, path, QUOTA_FILE_MAX, &text, NULL, NULL) < 0 ? text_dup("") : text;
+}
+
+/* In whole CPUs, rounded up. The root of a hierarchy has a quota only in a container. */
+static uint64_t within_cpu_quota(const struct daemon *d, uint64_t cpus)
+{
+    auto_free char *v2 = read_cgroup_file(d, "cpu.max");
+    auto_free char *v1_quota = read_cgroup_file(d, "cpu/cpu.cfs_quota_us");
+    auto_free char *v1_period = read_cgroup_file(d, "cpu/cpu.cfs_period_us");
+    char *rest;
+    long long quota = strtoll(v2[0] ? v2 : v1_quota, &rest, 10); /* without one: "max" or -1 */
+    long long period = strtoll(v2[0] ? rest : v1_period, NULL, 10);
+    if (quota <= 0 || period <= 0)
+        return cpus;
+    return MIN_OF(cpus, (uint64_t)((quota - 1) / period + 1));
+}
+
 uint64_t node_cpu_milli(const struct daemon *d)
 {
     const struct config_node *n = &d->config.node;
     cpu_set_t ours;
     if (n->cpus == COUNT_EXPLICIT)
         return n->cpu_milli;
-    return sched_getaffinity(0, sizeof ours, &ours) < 0 ? 0 : (uint64_t)CPU_COUNT(&ours) * 1000;
+    if (sched_getaffinity(0, sizeof ours, &ours) < 0)
+        return 0;
+    return within_cpu_quota(d, (uint64_t)CPU_COUNT(&ours)) * 1000;
 }
 
 void node_policy(const struct daemon *d, struct sched_policy *p)

@@ -1,5 +1,8 @@
 """Jobs are promised only memory that they can use."""
 import json
+import os
+
+import pytest
 
 GIB = 1 << 30
 
@@ -60,3 +63,15 @@ def test_other_nodes_without_cpus_are_ram_but_a_container_limits_it(box):
     put(root, "sys/fs/cgroup/memory.max", f"{GIB}\n")
     divvy.stop()
     assert 0.94 * GIB < ram(divvy.start()) <= 0.95 * GIB
+
+
+@pytest.mark.parametrize("files", [{"cpu.max": "{} 100000\n"},
+                                   {"cpu/cpu.cfs_quota_us": "{}\n", "cpu/cpu.cfs_period_us": "100000\n"}], ids=["v2", "v1"])
+def test_a_containers_cpu_quota_limits_the_cpus(box, files):
+    root = box.machine.up("t4").folder / "root"
+    for quota, cpus in ("max" if "cpu.max" in files else -1, len(os.sched_getaffinity(0))), (50000, 1):
+        for name, text in files.items():
+            put(root, f"sys/fs/cgroup/{name}", text.format(quota))
+        divvy = start(box)
+        assert divvy.json("status")["node"]["cpu_milli"] == cpus * 1000
+        divvy.stop()
