@@ -85,9 +85,10 @@ enum sim_severity { SIM_SEVERITY_UNSTATED, SIM_SEVERITY_NONFATAL, SIM_SEVERITY_F
 
 /* The host around the GPUs; fixed when the machine is created. */
 struct sim_host {
-    uint32_t first_minor; /* GPUs with lower minors belong to other containers */
-    uint32_t context_mib; /* the GPU memory of an empty CUDA context; 0: the default */
-    bool drm;             /* the nvidia-drm module is loaded */
+    uint32_t first_minor;  /* GPUs with lower minors belong to other containers */
+    uint32_t context_mib;  /* the GPU memory of an empty CUDA context; 0: the default */
+    uint32_t reserved_mib; /* replaces that of the GPU models; 0: it does not */
+    bool drm;              /* the nvidia-drm module is loaded */
     bool wsl2;
     enum sim_vgpu_role vgpu;
     bool no_iommu;           /* the IOMMU is disabled */

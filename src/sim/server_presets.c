@@ -57,11 +57,13 @@ int sim_server_apply(const struct sim_server *s, struct sim_state *st, struct er
     return rc;
 }
 
+#define RESERVED_MAX_MIB 2048
+
 int sim_host_parse(const char *list, struct sim_host *host, struct err *e)
 {
     auto_free char *copy = text_dup(list);
     uint64_t minor = host->first_minor, context_mib = host->context_mib;
-    uint64_t slice_mib = host->empty_slice_mib;
+    uint64_t slice_mib = host->empty_slice_mib, reserved_mib = host->reserved_mib;
     int rc = 0;
     for (char *rest = copy; rest && rc >= 0;) {
         const char *word = strsep(&rest, ",");
@@ -78,6 +80,9 @@ int sim_host_parse(const char *list, struct sim_host *host, struct err *e)
         else if (text_starts(word, "empty-slice:"))
             rc = text_parse_u64(word + strlen("empty-slice:"), 0, UINT8_MAX, "empty-slice",
                                 &slice_mib, e);
+        else if (text_starts(word, "reserved:"))
+            rc = text_parse_u64(word + strlen("reserved:"), 1, RESERVED_MAX_MIB, "reserved",
+                                &reserved_mib, e);
         else if (text_starts(word, "minor:"))
             rc = text_parse_u64(word + strlen("minor:"), 0, SIM_GPUS_MAX - 1, "minor", &minor, e);
         else if (text_starts(word, "context:"))
@@ -85,10 +90,11 @@ int sim_host_parse(const char *list, struct sim_host *host, struct err *e)
         else
             rc = err_set(e, -EINVAL,
                          "--with: unknown feature '%.64s'; use drm, wsl2, no-iommu, no-sriov, "
-                         "idle-load, empty-slice:MIB, minor:N or context:MIB",
+                         "idle-load, empty-slice:MIB, reserved:MIB, minor:N or context:MIB",
                          word);
     }
     host->empty_slice_mib = (uint8_t)slice_mib;
+    host->reserved_mib = (uint32_t)reserved_mib;
     host->first_minor = (uint32_t)minor;
     host->context_mib = (uint32_t)context_mib;
     return rc;

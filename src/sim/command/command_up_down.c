@@ -137,6 +137,11 @@ static int gpu_model_position(struct up_request *o, const struct call *c, const 
         rc = command_compile_gpu_model(b, &o->gpu_models[o->gpu_model_count], e);
     if (rc < 0)
         return rc;
+    struct sim_gpu_model *model = &o->gpu_models[o->gpu_model_count];
+    if (o->host.reserved_mib >= model->memory_mib && o->host.reserved_mib)
+        return err_set(e, -EINVAL, "--with reserved: %s has too little memory for that", key);
+    if (o->host.reserved_mib)
+        model->reserved_mib = o->host.reserved_mib;
     *ret = o->gpu_model_count++;
     return 0;
 }

@@ -75,10 +75,11 @@ def test_a_queue_keeps_to_the_slice_that_slurm_gave_it(box):
 
 @pytest.mark.slow
 def test_a_sweep_completes_with_the_answers_of_recorded_gpus(box):
-    box.machine.up("l40s", "--with", "idle-load,context:518")
+    box.machine.up("l40s", "--with", "idle-load,context:518,reserved:609")
     box.machine.sim("answer", "all", "nvmlDeviceGetApplicationsClock=DEPRECATED")
     divvy = box.divvy
     divvy.run("start")
-    assert divvy.json("gpus")["cards"][0]["load_percent"] == 100
+    [gpu] = divvy.json("gpus")["cards"]
+    assert gpu["load_percent"] == 100 and gpu["shared"]["room_bytes"] == ((46068 - 609) << 20) - (46068 << 20) // 50
     divvy.run("submit", "--wait", "--gpu-mem", "auto", "--array", "0-3", "--", PROBE, "--mem", "2G", "--seconds", "2")
     assert [(job["state"], job["attempt"]) for job in divvy.json("queue", "--ended")["jobs"]] == [("completed", 1)] * 4
