@@ -58,7 +58,8 @@ def test_a_new_host_is_tested_restored_and_recorded(box):
     (box.folder / "divvy-verify.tar").write_text("an earlier one")
     status, checks = verify_all(box)
     assert status == (0 if ISOLATES else 17) and having("does not apply", checks) == {"vgpu"}, checks
-    assert having("proved", checks) >= set(checks) - {"vgpu"} - NEED_ISOLATION
+    assert having("proved", checks) >= set(checks) - {"vgpu", "shim"} - NEED_ISOLATION
+    assert checks["shim"]["result"] == "not proved" and "NVIDIA's runtime" in checks["shim"]["seen"]
     assert checks["kernel"]["parts"] == ["gpu0", "gpu1"]
     assert sorted(checks["slice"]["parts"]) == [f"gpu0/1g.6gb@{start}" for start in range(4)]
     assert "verify" not in box.divvy.run("history", "--csv").stdout
@@ -79,7 +80,7 @@ def test_gpus_in_use_or_in_another_pool_are_left_alone_and_idle_slices_come_back
     divvy.run("run", "--slice", "2g.12gb", "--", "true")
     _, checks = verify_all(box)
     assert checks["kernel"]["seen"] == "gpu0; gpu1: it is in use; gpu2: it is not in pool queue"
-    assert having("proved", checks) >= {"slice", "shim", "mps", "session", "restored"}
+    assert having("proved", checks) >= {"slice", "mps", "session", "restored"} and checks["shim"]["parts"]
     assert checks["pair"]["seen"] == "it needs two idle GPUs without fixed slices"
     assert divvy.show(job)["state"] == "running"
 
@@ -277,7 +278,7 @@ def test_on_a_reference_server_right_after_setup(box, name, inapplicable, inconc
         checks = by_id(done.stdout)
         print(*(f"{name}: {one['result']}: {one['seen']}" for name, one in checks.items()), sep="\n")
         assert having("does not apply", checks) == inapplicable | {"vgpu"} and not having("broken", checks), checks
-        assert having("not proved", checks) - NEED_ISOLATION == inconclusive - NEED_ISOLATION, checks
+        assert having("not proved", checks) - NEED_ISOLATION == (inconclusive | {"shim"}) - NEED_ISOLATION, checks
         assert state(server.divvy, server.cards()) == before
         assert "user1" not in server.shell("tar -xOf divvy-verify.tar").stdout
         replayed = server.shell("divvy-sim conform divvy-verify.tar", check=False)
@@ -349,5 +350,6 @@ def test_a_personal_queue_on_one_gpu_tests_the_users_pytorch(box, defect, result
     assert rows["GPUs"] == "1 x NVIDIA GeForce RTX 4090" and "kernel" in rows["proved"].split()
     for check, result in zip(("torch", "torch-shim"), results):
         assert check in rows[result].split(), done.stdout
+    assert ("shim" in rows["proved"].split()) == (results[1] == "proved")
     assert (done.returncode == 16) == ("broken" in results)
     assert ("PyTorch 2.9.0, CUDA 12.8, cache trimmed" in rows["PyTorch"]) == (results[0] == "proved")

@@ -121,3 +121,10 @@
   cause: A job without --time no longer ends with its booking. Without a default limit, it may run until the next one.
   replace:
     - [test_bookings, '115 * MINUTE < shown["limit_us"] / 1e6 < 2 * HOUR', '6 * DAY < shown["limit_us"] / 1e6 < 7 * DAY']
+
+- class: corrected
+  cause: The check shim did not load NVIDIA's runtime, so it is proved only together with torch-shim. The exit status is unchanged.
+  replace:
+    - [test_verify_all, 'set(checks) - {"vgpu"} - NEED_ISOLATION', 'set(checks) - {"vgpu", "shim"} - NEED_ISOLATION']
+    - [test_verify_all, '{"slice", "shim", "mps", "session", "restored"}', '{"slice", "mps", "session", "restored"}']
+    - [test_verify_all, '== inconclusive - NEED_ISOLATION', '== (inconclusive | {"shim"}) - NEED_ISOLATION']

@@ -155,7 +155,8 @@ int subcommand_verify(struct session *s, int argc, char **argv)
     const struct option_row rows[] = {
         { "all", 0, NULL,
           "test everything that applies on the idle GPUs (slices, two GPUs, the CUDA shim, MPS), "
-          "restore them, and write a bundle to divvy-verify.tar or the file of --record (root)",
+          "restore them, and write a bundle to divvy-verify.tar or the file of --record (root, or "
+          "the owner of a personal queue)",
           OPTION_FLAG(&call.all) },
         { "wait", 'w', NULL, "retry until no job waits for a GPU and everything can be tested",
           OPTION_FLAG(&call.wait) },

@@ -6,6 +6,7 @@
 #include "cmd/divvy/verify/verify_return_to_service.h"
 #include "cmd/divvy/verify/verify_run.h"
 #include "cmd/divvy/verify/verify_session.h"
+#include "base/strv.h"
 #include "cmd/divvy/verify/verify_shim.h"
 #include "cmd/divvy/verify/verify_torch.h"
 #include "core/gpu/unified_memory.h"
@@ -145,9 +146,16 @@ static void test_shared(struct verify_client *v, struct verify_loan *l, const st
         note(&all[VERIFY_MPS], VERIFY_NOT_PROVED, l->gpu, e.text);
         return;
     }
+    size_t limited = strv_count(all[VERIFY_SHIM].parts);
+    size_t with_runtime = strv_count(all[VERIFY_TORCH_SHIM].parts);
     test_shim(v, c, &all[VERIFY_SHIM]);
     if (v->has_torch && !interrupt_sleep(0))
         test_framework(v, c, all);
+    if (strv_count(all[VERIFY_SHIM].parts) > limited &&
+        strv_count(all[VERIFY_TORCH_SHIM].parts) == with_runtime)
+        verify_finding_unenforced(
+            &all[VERIFY_SHIM], "it limits calls to the driver, but only a PyTorch in python3 that "
+                               "passes torch-shim proves it for NVIDIA's runtime");
     if (!interrupt_sleep(0))
         test_mps(v, c, &all[VERIFY_MPS]);
 }

@@ -112,7 +112,8 @@ int verify_report_print(const struct session *s, const struct verify_report *r)
         if (!is_listed(s, r, i) || !verify_finding_applies(f))
             continue;
         broken = broken || f->result == VERIFY_BROKEN;
-        inconclusive = inconclusive || f->result == VERIFY_NOT_PROVED;
+        bool lacks_only_runtime = i == VERIFY_SHIM && f->parts; /* a host need not have PyTorch */
+        inconclusive = inconclusive || (f->result == VERIFY_NOT_PROVED && !lacks_only_runtime);
     }
     if (status != STATUS_OK)
         return status;
