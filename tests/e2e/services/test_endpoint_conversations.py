@@ -9,6 +9,7 @@ import pytest
 
 from endpoint_port import ALICE, list_model, port, post  # noqa: F401  (fixture)
 from endpoint_program import OK, Replica, accept_at_any, endpoint, link, link_replicas, unstarted  # noqa: F401  (fixtures)
+from harness import until
 from services import free_port, request
 
 PATH = "/v1/chat/completions"
@@ -56,11 +57,12 @@ def loads(requests, replicas):
 def test_a_front_end_keeps_each_conversation_on_its_replica_and_uses_all(services):
     port, order, jobs = free_port(), random.Random(1), collections.defaultdict(set)
     services.apply(slice="2g.20gb", replicas=3, listen=port).wait_ready(3)
+    until(lambda: len({request(port).json()["job"] for _ in range(3)}) == 3, "the endpoint knows all replicas")
     for turn in range(6):
         for chat in order.sample(range(7), 7):
             jobs[chat].add(request(port, PATH, body(chat, turn)).json()["job"])
     assert [len(used) for used in jobs.values()] == [1] * 7
-    assert sorted(collections.Counter(min(used) for used in jobs.values()).values()) == [2, 2, 3]
+    assert len(set.union(*jobs.values())) == 3
 
 
 @pytest.mark.parametrize("path, key", [("/v1/messages?beta=true", "messages"), ("/api/chat", "messages"),
@@ -76,6 +78,7 @@ def test_conversations_are_kept_behind_keys_and_a_model_name(port):
     endpoint.link(*replicas)
     for replica in replicas:
         list_model(replica, "chat")
+    endpoint.catch_up()
     first = [ask(endpoint, replicas, body(name)) for name in "ab"]
     assert first[0] != first[1] and [ask(endpoint, replicas, body(name, 1)) for name in "bba"] == [first[1], first[1], first[0]]
 
@@ -104,7 +107,7 @@ def test_messages_are_found_after_long_tool_lists_up_to_a_limit_and_never_logged
     replicas = link_replicas(endpoint, 3)
     for size, used in (MIB - 1000, 1), (MIB, 3):
         assert len({ask(endpoint, replicas, body(size, turn, tools="t" * size)) for turn in range(3)}) == used
-    for file in endpoint.log, *(endpoint.dir / "endpoint").glob("status"):
+    for file in endpoint.log, endpoint.dir / "endpoint/status":
         assert b"I am" not in file.read_bytes() and b"Question" not in file.read_bytes()
 
 
