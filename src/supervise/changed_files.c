@@ -15,7 +15,7 @@ static bool is_changed(const struct jobdir_spec *s, const char *path)
     struct stat st;
     if (stat(path, &st) < 0 || !S_ISREG(st.st_mode))
         return false;
-    int64_t changed_us = manifest_mtime_ns(&st) / 1000;
+    int64_t changed_us = manifest_time_ns(st.st_mtim) / 1000;
     /* A time in the future shows only that the file server's clock differs. */
     return changed_us > s->job.submit_wall_us && changed_us <= clock_now().wall_us;
 }

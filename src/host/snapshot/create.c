@@ -62,7 +62,7 @@ static int read_original(const struct project_files *p, const struct manifest_en
 /* Includes the contents, because two quick edits can leave the same size and time. */
 static int hash_files(const struct project_files *p, uint64_t *ret, struct err *e)
 {
-    uint64_t hash = HASH_INIT;
+    uint64_t hash = hash_add(HASH_INIT, p->root, strlen(p->root)); /* links are absolute */
     for (size_t i = 0; i < p->files.count; i++) {
         const struct manifest_entry *entry = p->files.entries[i];
         auto_free char *data = NULL;

@@ -22,9 +22,9 @@ char *snapshot_of_path(const char *path)
     return text_fmt("%.*s", (int)(end - path), path);
 }
 
-int64_t manifest_mtime_ns(const struct stat *st)
+int64_t manifest_time_ns(struct timespec time)
 {
-    return (int64_t)((uint64_t)st->st_mtim.tv_sec * SECOND_NS + (uint64_t)st->st_mtim.tv_nsec);
+    return (int64_t)((uint64_t)time.tv_sec * SECOND_NS + (uint64_t)time.tv_nsec);
 }
 
 static void add_entry(struct manifest *m, const char *path, int64_t size, int64_t mtime_ns)
@@ -48,7 +48,8 @@ void manifest_add(struct manifest *m, const char *path, const struct stat *st)
         *slash = '\0';
         add_entry(m, parent, MANIFEST_DIRECTORY, 0);
     }
-    add_entry(m, path, st ? st->st_size : MANIFEST_DIRECTORY, st ? manifest_mtime_ns(st) : 0);
+    add_entry(m, path, st ? st->st_size : MANIFEST_DIRECTORY,
+              st ? manifest_time_ns(st->st_mtim) : 0);
 }
 
 const struct manifest_entry *manifest_find(const struct manifest *m, const char *path)
@@ -60,7 +61,7 @@ bool manifest_matches(const struct manifest_entry *entry, const struct stat *st)
 {
     if (S_ISDIR(st->st_mode))
         return entry->size == MANIFEST_DIRECTORY;
-    return entry->size == st->st_size && entry->mtime_ns == manifest_mtime_ns(st);
+    return entry->size == st->st_size && entry->mtime_ns == manifest_time_ns(st->st_mtim);
 }
 
 int manifest_read(int dir, struct manifest *ret, struct err *e)

@@ -47,7 +47,7 @@ void manifest_add(struct manifest *m, const char *path, const struct stat *st);
 const struct manifest_entry *manifest_find(const struct manifest *m, const char *path);
 /* True if a file has the recorded size and time, or if both are directories. */
 bool manifest_matches(const struct manifest_entry *entry, const struct stat *st);
-int64_t manifest_mtime_ns(const struct stat *st);
+int64_t manifest_time_ns(struct timespec time);
 
 /* `dir` is the snapshot. Release `ret` also after a failure. */
 int manifest_read(int dir, struct manifest *ret, struct err *e);

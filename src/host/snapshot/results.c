@@ -148,7 +148,10 @@ static bool may_replace(const struct pass *s, const struct pair *p, const struct
     struct stat outer;
     if (lstat(p->outer, &outer) < 0 || S_ISDIR(outer.st_mode) || S_ISDIR(inner->st_mode))
         return false;
-    return copy ? manifest_matches(copy, &outer) : manifest_mtime_ns(&outer) <= s->since_ns;
+    if (copy)
+        return manifest_matches(copy, &outer);
+    /* The change time also shows a file that another snapshot has moved here since. */
+    return manifest_time_ns(outer.st_ctim) <= s->since_ns;
 }
 
 static void move_result(struct pass *s, const struct pair *p, const struct stat *inner)
@@ -302,7 +305,7 @@ void snapshot_leave(struct snapshot_use *u, struct text *message)
                       .message = TEXT_INIT };
     struct stat since;
     if (fstatat(u->fd, "since", &since, 0) == 0)
-        s.since_ns = manifest_mtime_ns(&since);
+        s.since_ns = manifest_time_ns(since.st_mtim);
     walk(&s);
     if (s.moves && !s.incomplete)
         (void)unlinkat(u->fd, "since", 0); /* an older time only keeps more files */

@@ -136,6 +136,26 @@ def test_a_job_replaces_files_as_usual_but_never_an_edit(divvy, project):
 
 
 @pytest.mark.slow
+def test_jobs_in_two_snapshots_keep_both_results_of_the_same_name(divvy, box, project):
+    jobs = []
+    for version in "ab":
+        write(project, {"base.yaml": version})
+        jobs.append(submit(divvy, project, "--", "sh", "-c", f'touch "$1.started"; {WAIT}', "sh", box.folder / version))
+        until((box.folder / f"{version}.started").exists, "the job runs")
+    for snapshot in snapshots(project):
+        tree = snapshot / "tree" / project.name
+        version = (tree / "base.yaml").read_text()
+        write(box.folder, {"score": version})
+        os.utime(box.folder / "score", (1, 1))
+        os.replace(box.folder / "score", tree / "score")
+    for version, job in zip("ab", jobs):
+        (box.folder / version).touch()
+        finish(divvy, job)
+    assert [remove(divvy, snapshot).returncode for snapshot in snapshots(project)] == [0, 0]
+    assert sorted(path.read_text() for path in project.glob("score*")) == ["a", "b"]
+
+
+@pytest.mark.slow
 def test_jobs_see_earlier_results_and_a_rerun_keeps_the_snapshot(divvy, project):
     first = submit(divvy, project, "--hold", "--", "sh", "-c", "mkdir runs && cp base.yaml runs/model")
     assert submit(divvy, project, "--", "true") and len(snapshots(project)) == 1
