@@ -20,6 +20,9 @@
 #include "client/submit/launcher_warnings.h"
 #include "client/submit/gpu_fraction.h"
 #include "client/submit/output_warnings.h"
+#include "client/submit/param_warnings.h"
+#include "client/submit/shared_outputs.h"
+#include "client/submit/visible_devices.h"
 #include "client/render/job_name.h"
 #include "client/render/job_status_message.h"
 #include "base/parse/shell_quote.h"
@@ -457,31 +460,30 @@ static void warn_of_singleton(const struct submission *s, const struct job_spec 
     warn(s, text);
 }
 
-/* With a misspelled placeholder, all tasks would do the same work. */
-static void warn_of_unused_params(const struct submission *s, const struct job_spec *spec,
-                                  json_t *values)
+/* Warns of options that do not have the effect that they seem to have. */
+static void warn_of_options(const struct submission *s, const struct job_spec *spec)
 {
-    AUTO(text) struct text command = TEXT_INIT;
-    const char *name;
-    json_t *value;
-    auto_json json_t *lists = job_params_values(spec->params, JOB_PARAMS_LISTS);
-    shell_quote_args(&command, spec->argv, strv_count(spec->argv));
-    json_object_foreach(values, name, value)
-    {
-        auto_free char *variable = text_fmt(JOB_PARAMS_PREFIX "%s", name);
-        auto_json json_t *one = json_pack("{ss}", name, variable);
-        auto_free char *marked = job_params_expand(command.buf, one);
-        auto_free char *text = text_fmt(
-            "no argument contains {%s}, so the tasks get its value only in the variable %s", name,
-            variable);
-        if (!strstr(marked, variable) && !(spec->script && strstr(spec->script, variable)))
-            warn(s, text);
-        auto_free char *single =
-            text_fmt("--param %s has only one value; a list is 1,2,3 and a range is 1..3", name);
-        if (json_equal(value, json_object_get(lists, name)) &&
-            job_params_resembles_list(json_string_value(value)))
-            warn(s, single);
-    }
+    char **warnings = NULL;
+    auto_free char *inherited = s->follows_jobs ? NULL : visible_devices_inherited_warning(spec);
+    warn_of_singleton(s, spec);
+    param_warnings_find(spec, s->options.values[OPT_ENV].value, &warnings);
+    for (size_t i = 0; warnings && warnings[i]; i++)
+        warn(s, warnings[i]);
+    strv_free(warnings);
+    if (inherited)
+        warn(s, inherited);
+}
+
+/* Makes the tasks of an array append to a file that they share. */
+static void keep_shared_output(struct job_spec *spec)
+{
+    AUTO(shared_outputs) struct shared_outputs outputs = { .first = NULL };
+    shared_outputs_add(&outputs, spec, 0);
+    auto_free char *note = shared_outputs_note(&outputs, "%a");
+    if (!note)
+        return;
+    spec->append = true;
+    subcommand_note("%s", note);
 }
 
 /* -ENOENT or -EACCES: the job is certain to fail. */
@@ -493,9 +495,6 @@ static int check_program(const struct session *session, const struct submission 
                            .must_exist = must_exist,
                            .follows_jobs = s->follows_jobs };
     struct err problem = ERR_INIT;
-    auto_json json_t *values = job_params_values(spec->params, 0);
-    if (values)
-        warn_of_unused_params(s, spec, values);
     int r = preflight_check(session, &p, spec, &problem);
     if (r > 0)
         warn(s, problem.text);
@@ -526,7 +525,7 @@ int submission_make(const struct session *session, const struct submission *s, s
     int r = make_spec(session, s, NULL, false, ret, e);
     if (r < 0 || s->checked)
         return r;
-    warn_of_singleton(s, ret);
+    warn_of_options(s, ret);
     r = check_program(session, s, ret, false, e);
     if (r < 0)
         job_spec_done(ret);
@@ -614,7 +613,7 @@ int submission_spec(const struct session *session, struct submission *s, bool ma
     if (r == 0)
         r = make_spec(session, s, script.text, !may_be_script, ret, &e);
     if (r == 0)
-        warn_of_singleton(s, ret);
+        warn_of_options(s, ret);
     job_options_done(&s->options); /* the job has copies */
     if (r == -EHOSTDOWN)
         return subcommand_fail(session, &e);
@@ -624,6 +623,7 @@ int submission_spec(const struct session *session, struct submission *s, bool ma
     if (r < 0)
         return refuse_program(session, &e);
     warn_of_variable(session, s, ret);
+    keep_shared_output(ret);
     return STATUS_OK;
 }
 

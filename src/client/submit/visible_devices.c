@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 
 #include "base/cleanup.h"
+#include "base/environment.h"
 #include "base/file.h"
 #include "base/parse/shell_quote.h"
 #include "base/parse/string_table.h"
@@ -306,4 +307,29 @@ char **visible_devices_remove(char *const *argv)
         return rest ? rest : strv_copy(NULL);
     strv_free(rest);
     return NULL;
+}
+
+/* Inside a job, the variable is the scheduler's own. */
+static bool is_chosen_by_user(const struct job_spec *spec, const char *value)
+{
+    if (environment_find(spec->env, "DIVVY_ATTEMPT") || environment_find(spec->env, "SLURM_JOB_ID"))
+        return false;
+    return value && value[0] && value[0] != '-';
+}
+
+char *visible_devices_inherited_warning(const struct job_spec *spec)
+{
+    struct text t = TEXT_INIT;
+    const char *value = environment_find(spec->env, "CUDA_VISIBLE_DEVICES");
+    if (spec->request.kind == REQUEST_NOTHING || spec->request.gpu[0] ||
+        !is_chosen_by_user(spec, value))
+        return NULL;
+    text_addf(&t,
+              "CUDA_VISIBLE_DEVICES=%.64s does not choose the job's GPU, because Divvy sets that "
+              "variable; to choose, add --gpu-type gpu",
+              value);
+    for (const char *p = value[strspn(value, "0123456789,")] ? "N" : value; *p; p++)
+        text_addn(&t, *p == ',' ? ",gpu" : p, *p == ',' ? strlen(",gpu") : 1);
+    text_make_printable(t.buf);
+    return text_take(&t);
 }

@@ -21,6 +21,12 @@
 char *visible_devices_warning(const struct job_spec *spec, bool isolated);
 
 /*
+ * Returns a warning if the submitter's environment names GPUs, which has no effect on the job's
+ * placement; or NULL. Caller frees.
+ */
+char *visible_devices_inherited_warning(const struct job_spec *spec);
+
+/*
  * Returns a copy of the command without its literal settings of the variable, or NULL if it has
  * none. Release it with strv_free.
  */

@@ -53,7 +53,10 @@ static const struct argp_option own_options[] = {
     { "wait", KEY_WAIT, NULL, OPTION_EVERYDAY, "wait for the job, and exit with its status", 4 },
     { "w", 0, NULL, OPTION_ALIAS | OPTION_HIDDEN, NULL, 4 }, /* a released abbreviation */
     { "when", KEY_WHEN, NULL, 0,
-      "submit nothing, and print when and where the job would start; the command is optional", 4 },
+      "submit nothing, and print when and where the job would start, and the commands of a sweep; "
+      "the command is optional",
+      4 },
+    { "dry-run", 0, NULL, OPTION_ALIAS, NULL, 4 },
     { "quiet", KEY_QUIET, NULL, 0, "print only the job ID (the default without a terminal)", 4 },
     { 0 },
 };

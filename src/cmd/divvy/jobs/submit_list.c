@@ -10,6 +10,7 @@
 #include "base/parse/text_file.h"
 #include "cmd/divvy/jobs/submit_list_warnings.h"
 #include "client/command/job_ids.h"
+#include "client/submit/shared_outputs.h"
 #include "config/script_directives.h"
 #include "core/job/job_array.h"
 
@@ -27,6 +28,7 @@ struct batch {
     bool seen_job;                     /* environment warnings are printed only for the first job */
     bool checked;                      /* the first pass over the file is complete */
     size_t warnings;
+    struct shared_outputs outputs;
 };
 
 static void warn(struct batch *b, unsigned line, const char *text)
@@ -92,6 +94,10 @@ static int read_line(struct batch *b, unsigned line, const char *text, size_t le
         r = job_snapshot_apply(b->session, b->all->snapshot, ret, e);
     if (r < 0 && !strstr(e->text, b->name)) /* option errors already name the file and line */
         return err_wrap(e, r, "%s:%u", b->name, line);
+    if (r == 0 && !b->checked)
+        shared_outputs_add(&b->outputs, ret, line);
+    else if (r == 0 && shared_outputs_concern(&b->outputs, ret, line))
+        ret->append = true;
     b->seen_job = true;
     return r < 0 ? r : 1;
 }
@@ -133,6 +139,9 @@ static int check_all(struct batch *b, size_t *ret_jobs, struct err *e)
                         b->name, unshared);
     if (b->warnings > WARNINGS_MAX)
         subcommand_note("%s: %u of %zu warnings shown", b->name, WARNINGS_MAX, b->warnings);
+    auto_free char *shared = r == 0 ? shared_outputs_note(&b->outputs, "%j") : NULL;
+    if (shared)
+        subcommand_note("%s", shared);
     b->checked = true;
     b->text = begin;
     b->line = 1;
@@ -392,5 +401,7 @@ int batch_submit(const struct session *s, const char *file, const struct submiss
     b.end = text + len;
     if (!s->caller_name && needs_user_name(&b))
         return s->hand_over(s);
-    return send_file(s, &b);
+    int status = send_file(s, &b);
+    shared_outputs_done(&b.outputs);
+    return status;
 }

@@ -1,7 +1,13 @@
 #include "cmd/divvy/jobs/submit_when.h"
 
 #include "base/parse/json_fields.h"
+#include "base/parse/shell_quote.h"
+#include "base/strv.h"
+#include "core/job/job_array.h"
+#include "core/job/job_params.h"
 #include "core/messages/reason.h"
+
+#define TERMINAL_TASKS_MAX 20
 
 static void add_start(struct text *t, const json_t *estimate, enum wording w, int64_t now_us)
 {
@@ -65,6 +71,62 @@ static int print(const json_t *estimate, enum wording w)
     return subcommand_print(&t);
 }
 
+static json_t *task_to_json(const struct job_spec *spec, uint32_t index)
+{
+    json_t *values = job_params_values(spec->params, index);
+    AUTO(task_command) struct job_command task = job_params_command(&spec->command, values);
+    json_t *j = json_pack("{sIs[]}", "index", (json_int_t)index, "argv");
+    for (size_t i = 0; task.argv[i]; i++)
+        json_add(json_object_get(j, "argv"), json_string(task.argv[i]));
+    json_put(j, "params", values ? values : json_object());
+    return j;
+}
+
+static void add_task(struct text *t, const struct job_spec *spec, uint32_t index)
+{
+    AUTO(text) struct text line = TEXT_INIT;
+    auto_json json_t *values = job_params_values(spec->params, index);
+    AUTO(task_command) struct job_command task = job_params_command(&spec->command, values);
+    char **variables = NULL;
+    if (spec->script) /* its values are not among its arguments */
+        job_params_add_env(&variables, values);
+    text_addf(&line, "%5u ", index);
+    shell_quote_args(&line, variables, strv_count(variables));
+    shell_quote_args(&line, task.argv, strv_count(task.argv));
+    strv_free(variables);
+    text_make_printable(line.buf);
+    text_addf(t, "%s\n", line.buf);
+}
+
+static int print_tasks(const struct job_spec *spec, const struct job_array *tasks, bool terminal)
+{
+    AUTO(text) struct text t = TEXT_INIT;
+    size_t shown =
+        terminal && tasks->count > TERMINAL_TASKS_MAX ? TERMINAL_TASKS_MAX : tasks->count;
+    text_addf(&t, "It would run %zu task%s:\n", tasks->count, tasks->count == 1 ? "" : "s");
+    for (size_t i = 0; i + 1 < shown; i++)
+        add_task(&t, spec, tasks->indices[i]);
+    if (shown < tasks->count)
+        text_addf(&t, "       and %zu more; pipe the output to see all\n", tasks->count - shown);
+    add_task(&t, spec, tasks->indices[tasks->count - 1]);
+    return subcommand_print(&t);
+}
+
+static int print_answer(const struct session *s, const struct job_spec *spec, json_t *estimate)
+{
+    AUTO(job_array) struct job_array tasks = { .indices = NULL };
+    bool sweep = spec->array && job_array_parse(spec->array, &tasks, NULL) == 0;
+    if (!s->json) {
+        int status = print(estimate, screen_wording(&s->screen));
+        return status == STATUS_OK && sweep ? print_tasks(spec, &tasks, s->screen.tty) : status;
+    }
+    if (sweep)
+        json_put(estimate, "array_tasks", json_array());
+    for (size_t i = 0; i < tasks.count; i++)
+        json_add(json_object_get(estimate, "array_tasks"), task_to_json(spec, tasks.indices[i]));
+    return subcommand_print_json(estimate);
+}
+
 int submit_when(const struct session *s, struct submission *submission)
 {
     static char program[] = "/bin/sh";
@@ -85,5 +147,5 @@ int submit_when(const struct session *s, struct submission *submission)
     auto_json json_t *body = job_spec_to_json(&spec, true);
     if (client_post(c, "/v1/when", body, &estimate, &e) < 0)
         return subcommand_fail(s, &e);
-    return s->json ? subcommand_print_json(estimate) : print(estimate, screen_wording(&s->screen));
+    return print_answer(s, &spec, estimate);
 }
