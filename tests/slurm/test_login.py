@@ -24,7 +24,7 @@ echo 'conda() { export CONDA_DEFAULT_ENV=$2; }'
 # The examples of jobs.md that contain one of these strings are refused with it, as docs/admin/cluster.md says.
 REFUSED = ("--next", "--keep-on-hangup", "--container", "--on-sweep-end")
 EXAMPLES = [block for block in re.findall(r"```sh\n(.*?)```", (harness.SOURCE / "docs/user/jobs.md").read_text(), re.S)
-            if "debugpy" not in block and "git worktree" not in block]  # they need an editor and a repository
+            if "debugpy" not in block]  # it needs an editor
 
 
 @pytest.fixture(scope="module")

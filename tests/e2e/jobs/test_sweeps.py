@@ -205,14 +205,3 @@ def test_end_commands_run_eight_at_a_time_and_none_is_lost(divvy, box):
     divvy.run("cancel", waiting[0]["id"])
     (box.folder / "go").touch()
     assert lines_when_idle(divvy, box.folder / "ran") == sorted(str(job) for job in range(1, 13) if job != 9)
-
-
-@pytest.mark.slow
-def test_the_worktree_of_the_guide_ignores_edits(divvy, box):
-    block = re.search(r"```sh\n(git worktree.*?)```", (harness.SOURCE / "docs/user/jobs.md").read_text(), re.S)[1]
-    (box.folder / "train.py").write_text("print('committed')")
-    harness.run("bash", "-ec", "git init -q; git add train.py; git -c user.name=a -c user.email=a@b commit -qm first\n"
-                f"echo 'print(0)' > train.py\n{block}", cwd=box.folder,
-                env={name: value for name, value in divvy.env.items() if not name.startswith("GIT_")})
-    divvy.run("wait", 1)
-    assert divvy.run("logs", "1_2").stdout == "committed\n"
