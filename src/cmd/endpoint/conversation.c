@@ -35,8 +35,15 @@ static bool is_prompt(const struct conversation_word *role)
 static void begin_string(struct conversation_reader *r)
 {
     r->in_string = true;
-    r->string = (struct conversation_word){ "" };
+    r->string = (struct conversation_word){ .len = 0 };
     r->string_hash = HASH_INIT;
+}
+
+static void extend(struct conversation_word *word, const char *data, size_t len)
+{
+    size_t fits = MIN_OF(len, sizeof word->text - 1 - word->len);
+    memcpy(word->text + word->len, data, fits);
+    word->len += fits;
 }
 
 /* Whether the byte at `at` is escaped. `escaped` says so of the one at `from`. */
@@ -55,8 +62,8 @@ static const char *read_string(struct conversation_reader *r, const char *p, con
     const char *quote = memchr(p, '"', (size_t)(end - p));
     const char *next = quote ? quote + 1 : end;
     bool closes = quote && !is_escaped(p, quote, r->escaped);
-    size_t len = (size_t)((closes ? quote : next) - p), kept = strlen(r->string.text);
-    memcpy(r->string.text + kept, p, MIN_OF(len, sizeof r->string.text - 1 - kept));
+    size_t len = (size_t)((closes ? quote : next) - p);
+    extend(&r->string, p, len);
     if (r->in_messages || names_messages(r))
         r->string_hash = hash_add(r->string_hash, p, len);
     r->escaped = is_escaped(p, next, r->escaped);
@@ -94,7 +101,7 @@ static void descend(struct conversation_reader *r, char bracket)
     if (bracket == '[' && names_messages(r))
         r->in_messages = true;
     if (++r->depth == IN_MESSAGE)
-        r->role = (struct conversation_word){ "" };
+        r->role = (struct conversation_word){ .len = 0 };
 }
 
 static void ascend(struct conversation_reader *r)

@@ -31,6 +31,7 @@ struct conversation {
 /* The beginning of a JSON string: enough to tell the names that matter from all others. */
 struct conversation_word {
     char text[16];
+    size_t len;
 };
 
 /* Starts as all zeros. */

@@ -113,6 +113,16 @@ static void other_bodies_are_no_conversation(void **state)
     }
 }
 
+static void a_nul_at_the_end_of_a_piece_is_not_lost(void **state)
+{
+    (void)state;
+    static const char head[] = "{\"in\0", tail[] = "put\": \"Hi\"}";
+    struct conversation_reader r = { 0 };
+    assert_true(conversation_read(&r, head, sizeof head - 1));
+    assert_false(conversation_read(&r, tail, sizeof tail - 1));
+    assert_int_equal(r.found.opening, 0);
+}
+
 static void reading_ends_after_the_beginning_or_at_the_limit(void **state)
 {
     (void)state;
@@ -137,6 +147,7 @@ int main(void)
         cmocka_unit_test(markup_and_other_fields_do_not_count),
         cmocka_unit_test(a_tool_call_without_a_role_is_a_reply),
         cmocka_unit_test(other_bodies_are_no_conversation),
+        cmocka_unit_test(a_nul_at_the_end_of_a_piece_is_not_lost),
         cmocka_unit_test(reading_ends_after_the_beginning_or_at_the_limit),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
