@@ -1019,7 +1019,8 @@ paths:
       operationId: submitAgain
       summary: Resubmit a pending, running or finished job (owner)
       description: |
-        The begin time, deadline, dependency and hold are not copied.
+        The begin time, deadline and hold are not copied. The note names any part of the dependency
+        that is dropped because it can no longer be met.
       parameters:
         - {$ref: "#/components/parameters/Id"}
         - {$ref: "#/components/parameters/Prefer"}
@@ -2154,7 +2155,7 @@ components:
         changed: `account`, `append`, `begin_wall_us`, `card`, `cpu_milli`, `deadline_wall_us`,
         `dependency`, `keep_invalid`, `limit_us`, `mem_bytes`, `name`, `nice`, `no_requeue`,
         `on_end`, `on_start`, `on_time_warning`, `qos`, `request`, `requeue_on_fault`, `signal`, `signal_before_us`,
-        `signal_to`, `recall_signal`, `tell_once`, `retries`, `gpu_mem_auto`, `gpu_mem_min_bytes`, `dedicated`, `gpu_mem_max_bytes`,
+        `signal_to`, `recall_signal`, `tell_once`, `retries`, `max_failures`, `gpu_mem_auto`, `gpu_mem_min_bytes`, `dedicated`, `gpu_mem_max_bytes`,
         `mps`, `no_shim`. A new `request` keeps the
         last four, except that `mps` is dropped if it has no `mem_bytes`, and `gpu_mem_max_bytes`
         also if `mem_bytes` exceeds it. For `array`, only the limit on concurrent tasks can be
@@ -2167,6 +2168,21 @@ components:
     JobAgain:
       type: object
       description: As JobChange, but it can be empty, and `array` selects the tasks to resubmit
+      properties:
+        failed:
+          type: boolean
+          description: >-
+            Select the job or the tasks whose latest run ended without completing, and also resubmit
+            the caller's jobs that this cancelled. If only those remain, the response has the first
+        snapshot:
+          type: object
+          description: >-
+            Replace one snapshot's directory by another's, which has a path of the same length, in
+            the command, the directories and the environment
+          required: [from, to]
+          properties:
+            from: {type: string}
+            to: {type: string}
     JobSpec:
       type: object
       additionalProperties: false
@@ -2192,6 +2208,7 @@ components:
         gpu_mem_auto: {type: boolean, default: false, description: "With a request for one GPU: divvyd replaces the request by the measured size, as for `--gpu-mem auto`"}
         dedicated: {type: boolean, default: false, description: "Use a slice or a whole GPU, never a GPU share"}
         retries: {type: integer, minimum: 0, maximum: 100, default: 0, description: How often the job is requeued after it fails}
+        max_failures: {type: integer, minimum: 0, maximum: 2147483647, default: 0, description: The pending jobs of its sweep are held after so many failures. 0 sets no limit}
         no_shim: {type: boolean, default: false, description: Run without the CUDA shim}
         try_shim: {type: boolean, default: false, description: "Run a GPU share with the CUDA shim even if the site has it off, as `divvy verify --shim` does"}
         mps: {type: boolean, default: false, description: "Run on a shared GPU, as a client of the owner's MPS server"}
@@ -2278,7 +2295,7 @@ components:
           nullable: true
           maxLength: 4096
           description: >-
-            `after`, `afterok`, `afternotok` or `afterany` with job IDs, as in afterok:41:42_7, or
+            `after`, `afterok`, `afternotok`, `afterany` or `aftercorr` with job IDs, as in afterok:41:42_7, or
             `singleton`. Join conditions with `,` (all) or `?` (any)
         keep_invalid:
           type: boolean
@@ -2514,6 +2531,7 @@ components:
         batch_id: {type: integer, description: The ID of the first job of its batch. Absent if it was submitted alone}
         params: {type: object, additionalProperties: {type: string}, description: "The task's parameter values, or the whole lists for folded tasks. Only for the owner and operators"}
         arguments: {type: string, description: "The start of the command's arguments, for display. Only for the owner and operators, and for the first 256 jobs of batches in a list"}
+        max_failures: {type: integer, description: It is held after so many failures in its sweep. Absent without a limit}
         copy_of: {type: integer, description: The job or array that it was resubmitted from. Absent if none}
         rerun:
           type: object

@@ -94,6 +94,7 @@ INLINE = {
     "scripts/demo --web": "runs until it is interrupted",
     "divvy attach --resume": "needs a terminal; tests/e2e/jobs/test_resume.py has one",
     "divvy wait --mine": "would wait for the held jobs of other commands; tests/e2e/cli/test_own_jobs.py runs it",
+    "divvy submit --again JOBID --failed": "needs a failed job; tests/e2e/jobs/test_reruns.py has one",
     "divvy submit --again JOBID --sweep --failed": "needs failed jobs; tests/e2e/hints/jobs.session has one",
     "divvy wait --sweep JOBID": "needs jobs that end; the same session has them",
     "divvy verify --all": "takes seconds, and runs in the blocks of the installation guide",

@@ -97,7 +97,8 @@ static const struct row table[] = {
       EVERYDAY },
     { "dependency", 'd', "WHAT", OPT_PLAIN, "dependency",
       "wait for other jobs, as in afterok:ID; after:ID (has started; after:ID+10: ten minutes "
-      "later), afterok:ID (has completed), afternotok:ID, afterany:ID (has ended); join several "
+      "later), afterok:ID (has completed), afternotok:ID, afterany:ID (has ended), "
+      "aftercorr:ID (the task with the same index has completed); join several "
       "with , (all) or ? (any); singleton: one job with this name at a time",
       CLEARABLE | NOT_FOR_IDE | EVERYDAY },
     { "keep-invalid", 0, NULL, OPT_PLAIN, "keep_invalid",
@@ -160,6 +161,8 @@ static const struct row table[] = {
     { "retries", 0, "N", OPT_PLAIN, "retries",
       "run the job again if it fails, up to N times (at most 100); each task of an array counts "
       "separately" },
+    { "max-failures", 0, "N", OPT_PLAIN, "max_failures",
+      "hold the pending jobs of a sweep when N of its jobs have failed" },
     { "append", 0, NULL, OPT_PLAIN, "append", "append to the output file instead of replacing it",
       OUTPUT_FILE },
     { "on-start", 0, "COMMAND", OPT_PLAIN, "on_start",

@@ -211,6 +211,30 @@ int job_snapshot_apply(const struct session *session, struct job_snapshot *s, st
     return 0;
 }
 
+int job_snapshot_renew(struct job_snapshot *s, const char *cwd, json_t *change, struct err *e)
+{
+    auto_free char *old = snapshot_of_path(cwd);
+    if (!old)
+        return err_set(e, -EINVAL,
+                       "--again --snapshot renews a job's snapshot, and this job has none; submit "
+                       "the command again with --snapshot");
+    auto_free char *project = text_dup(old);
+    int r = create(s, dirname(dirname(project)), e);
+    if (r == 0)
+        json_put(change, "snapshot", json_pack("{ssss}", "from", old, "to", s->dir));
+    return r;
+}
+
+void job_snapshot_note_copy(const struct job_snapshot *s, const char *cwd)
+{
+    auto_free char *old = cwd ? snapshot_of_path(cwd) : NULL;
+    if (old && s->dir)
+        subcommand_note("the copy runs the project's files as they are now");
+    else if (old)
+        subcommand_note("the copy runs the files of the job's snapshot, without later edits; with "
+                        "--snapshot, a copy runs them as they are now");
+}
+
 void job_snapshot_done(struct job_snapshot *s)
 {
     free(take_ptr(s->dir));

@@ -22,6 +22,13 @@ struct job_snapshot {
 /* Says on standard error where a new snapshot is. Errors begin with "--snapshot". */
 int job_snapshot_apply(const struct session *session, struct job_snapshot *s, struct job_spec *spec,
                        struct err *e);
+/*
+ * For the copy of a job that runs in the directory `cwd` of a snapshot: creates a new snapshot of that
+ * project, and adds the key "snapshot" to `change`.
+ */
+int job_snapshot_renew(struct job_snapshot *s, const char *cwd, json_t *change, struct err *e);
+/* Says on standard error which files that copy runs, if the job has a snapshot. */
+void job_snapshot_note_copy(const struct job_snapshot *s, const char *cwd);
 /* The files stay. */
 void job_snapshot_done(struct job_snapshot *s);
 

@@ -9,8 +9,8 @@
 #include "base/macros.h"
 #include "base/parse/string_table.h"
 
-static const char *const kind_words[] = { "after", "afterok", "afternotok", "afterany",
-                                          "singleton" };
+static const char *const kind_words[] = { "after",    "afterok",   "afternotok",
+                                          "afterany", "singleton", "aftercorr" };
 #define KINDS ARRAY_LEN(kind_words)
 
 static const char *depend_kind_name(enum depend_kind k)
@@ -22,6 +22,14 @@ void depend_list_done(struct depend_list *l)
 {
     free(l->items);
     *l = (struct depend_list){ .items = NULL };
+}
+
+size_t depend_list_count(const struct depend_list *l, enum depend_kind kind)
+{
+    size_t n = 0;
+    for (size_t i = 0; i < l->count; i++)
+        n += l->items[i].kind == kind;
+    return n;
 }
 
 static int add_item(struct depend_list *l, const struct depend *d, struct err *e)
@@ -79,8 +87,8 @@ static int find_kind(const char *word, enum depend_kind *ret, struct err *e)
     if (i < 0)
         return err_set(
             e, -EINVAL,
-            "--dependency: '%.32s' is not a dependency; write after, afterok, afternotok or "
-            "afterany with jobs, as in afterok:41:42, or singleton",
+            "--dependency: '%.32s' is not a dependency; write after, afterok, afternotok, "
+            "afterany or aftercorr with jobs, as in afterok:41:42, or singleton",
             word);
     *ret = (enum depend_kind)i;
     return 0;
@@ -162,7 +170,8 @@ enum depend_status depend_evaluate(enum depend_kind kind, const struct depend_co
     case DEPEND_AFTER:
         return f->unstarted ? DEPEND_WAITS : DEPEND_MET;
     case DEPEND_AFTEROK:
-        if (f->not_ok)
+    case DEPEND_AFTERCORR:
+        if (f->not_ok || !f->count)
             return DEPEND_NEVER;
         return f->live ? DEPEND_WAITS : DEPEND_MET;
     case DEPEND_AFTERNOTOK:

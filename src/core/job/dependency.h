@@ -4,6 +4,7 @@
  *     afterok:41:42_7,afterany:43     all must be satisfied (,)
  *     afterok:41?afternotok:42        any may be satisfied (?)
  *     after:41+10                     ten minutes after job 41 starts
+ *     aftercorr:41                    each task after the task of array 41 with its index
  *     singleton                       after earlier jobs with the same user and name
  *
  * The ID of an array means all its tasks; 42_7 is one task. A dependency must name an existing job,
@@ -25,7 +26,13 @@ enum depend_kind {
     DEPEND_AFTERNOTOK, /* it ended unsuccessfully */
     DEPEND_AFTERANY,   /* it has ended */
     DEPEND_SINGLETON,
+    DEPEND_AFTERCORR, /* per task: afterok on the task with the same index */
 };
+
+static inline bool depend_needs_success(enum depend_kind kind)
+{
+    return kind == DEPEND_AFTEROK || kind == DEPEND_AFTERCORR;
+}
 
 struct depend {
     enum depend_kind kind;
@@ -45,6 +52,7 @@ struct depend_list {
 };
 
 void depend_list_done(struct depend_list *l);
+size_t depend_list_count(const struct depend_list *l, enum depend_kind kind);
 
 /* Returns -EINVAL, -ERANGE or -E2BIG for an invalid specification. */
 int depend_parse(const char *words, struct depend_list *ret, struct err *e);
@@ -68,7 +76,7 @@ struct depend_counts {
 
 enum depend_status { DEPEND_WAITS, DEPEND_MET, DEPEND_NEVER };
 
-/* `f` must count at least one job. Not for DEPEND_SINGLETON. */
+/* Not for DEPEND_SINGLETON. Jobs that are no longer known have ended with an unknown result. */
 enum depend_status depend_evaluate(enum depend_kind kind, const struct depend_counts *f);
 /* Like depend_evaluate, but applies the delay and sets d->due_wall_us and d->dropped. */
 enum depend_status depend_evaluate_with_delay(struct depend *d, const struct depend_counts *f,

@@ -2,15 +2,109 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <stdlib.h>
 
+#include "base/log.h"
+#include "base/macros.h"
 #include "daemon/jobs/internal.h"
+
+int dependency_count_latest(struct daemon *d, const struct depend *item, struct depend_counts *ret,
+                            struct err *e)
+{
+    AUTO(job_runs) struct job_runs runs = { .items = NULL };
+    int r = store_depend_counts(d->store, item, ret, e);
+    if (r < 0 || !ret->not_ok)
+        return r;
+    r = store_latest_of_failed(d->store, item, &runs, e);
+    for (size_t i = 0; i < runs.count; i++) {
+        const struct job_run *run = &runs.items[i];
+        ret->not_ok -= !job_run_failed(run);
+        if (job_state_ended(run->state))
+            continue;
+        ret->live++;
+        ret->reruns++;
+        ret->last_live = MAX_OF(ret->last_live, run->id);
+    }
+    return r;
+}
+
+int dependency_count(struct daemon *d, const struct depend *item, struct depend_counts *ret,
+                     struct err *e)
+{
+    if (depend_needs_success(item->kind))
+        return dependency_count_latest(d, item, ret, e);
+    return store_depend_counts(d->store, item, ret, e);
+}
+
+/* Returns false if the database has no job that `item` names. */
+static bool judge_item(struct daemon *d, const struct depend *item, struct dependency_verdict *ret)
+{
+    struct depend_counts counts = { .count = 0 };
+    struct err e = ERR_INIT;
+    *ret = (struct dependency_verdict){ .status = DEPEND_MET, .item = *item };
+    if (item->kind == DEPEND_SINGLETON)
+        return true;
+    if (dependency_count(d, item, &counts, &e) < 0) {
+        log_line(LOG_ERROR, "dependency on job %" PRIu64 ": %s", item->id, e.text);
+        ret->status = DEPEND_WAITS;
+        return true;
+    }
+    ret->status = depend_evaluate(item->kind, &counts);
+    ret->awaited = counts.last_live;
+    return counts.count > 0;
+}
+
+/* As in Slurm, a task without a counterpart depends on the whole array. */
+static struct dependency_verdict judge_for_task(struct dependency_judge *judge, size_t i,
+                                                int64_t index)
+{
+    const struct depend *item = &judge->list->items[i];
+    struct depend peer = { .kind = DEPEND_AFTERCORR, .id = item->id, .index = index };
+    struct dependency_verdict v;
+    bool by_index = item->kind == DEPEND_AFTERCORR && item->index < 0 && index >= 0;
+    if (by_index && judge_item(judge->daemon, &peer, &v))
+        return v;
+    if (!judge->known[i])
+        (void)judge_item(judge->daemon, item, &judge->common[i]); /* pruned jobs have a status */
+    judge->known[i] = true;
+    return judge->common[i];
+}
+
+struct dependency_verdict dependency_judge_task(struct dependency_judge *judge, int64_t index)
+{
+    const struct depend_list *l = judge->list;
+    enum depend_status decisive = l->any ? DEPEND_MET : DEPEND_NEVER;
+    struct dependency_verdict all = { .status = l->any ? DEPEND_NEVER : DEPEND_MET };
+    for (size_t i = 0; i < l->count; i++) {
+        if (judge->only_corresponding && l->items[i].kind != DEPEND_AFTERCORR)
+            continue;
+        struct dependency_verdict v = judge_for_task(judge, i, index);
+        if (v.status == decisive)
+            return v;
+        if (all.status != DEPEND_WAITS)
+            all = v;
+    }
+    return all;
+}
+
+void dependencies_on_rerun(struct daemon *d)
+{
+    struct eligibility *w;
+    for (size_t i = 0; (w = map_next(&d->jobs->waits, &i));) {
+        if (!w->keep_invalid)
+            continue;
+        free(take_ptr(w->never));
+        free(take_ptr(w->peers));
+        eligibility_invalidate(d, w);
+    }
+}
 
 char *dependency_never_text(const struct depend *item)
 {
     AUTO(text) struct text t = TEXT_INIT;
     depend_add_text(&t, item);
     return text_fmt("%s can never be met: that %s", t.buf,
-                    item->kind == DEPEND_AFTEROK ? "did not complete" : "did not fail");
+                    depend_needs_success(item->kind) ? "did not complete" : "did not fail");
 }
 
 /* ---- checks at submission ---- */
@@ -58,7 +152,7 @@ static int check_item(struct daemon *d, const struct depend *item, bool may_be_n
     if (item->kind == DEPEND_SINGLETON)
         return 0;
     depend_add_text(&words, item);
-    int r = store_depend_counts(d->store, item, &facts, e);
+    int r = dependency_count(d, item, &facts, e);
     if (r == 0)
         r = store_last_job_id(d->store, &last, e);
     if (r < 0)
@@ -77,7 +171,12 @@ int eligibility_check(struct daemon *d, const struct job_spec *s, struct err *e)
     int r = check_deadline(s, clock_now(), e);
     if (r == 0 && s->dependency)
         r = depend_parse(s->dependency, &l, e);
-    for (size_t i = 0; r == 0 && i < l.count; i++)
-        r = check_item(d, &l.items[i], l.any || s->keep_invalid, e);
+    if (r == 0 && l.any && depend_list_count(&l, DEPEND_AFTERCORR))
+        r = err_set(e, -EINVAL,
+                    "--dependency: aftercorr can be joined with , (all) but not with ?");
+    for (size_t i = 0; r == 0 && i < l.count; i++) {
+        bool by_task = s->array && l.items[i].kind == DEPEND_AFTERCORR;
+        r = check_item(d, &l.items[i], l.any || s->keep_invalid || by_task, e);
+    }
     return r;
 }

@@ -22,6 +22,7 @@ static void waits_free(struct eligibility *w)
     depend_list_done(&w->depend);
     job_array_done(&w->array);
     free(w->never);
+    free(w->peers);
     free(w);
 }
 
@@ -117,11 +118,18 @@ static bool lacks_slot(const struct job *j)
     return j->waits && j->waits->array.running_max && !j->slot;
 }
 
+/* Each task has its own answer for `aftercorr`. */
+static bool awaits_common_dependency(const struct job *j)
+{
+    const struct eligibility *w = j->waits;
+    return w && w->depend.count > depend_list_count(&w->depend, DEPEND_AFTERCORR);
+}
+
 /* All conditions except the array's throttle. */
 static bool is_deferred(const struct job *j, struct now now)
 {
-    return job_is_set_aside(j) || j->begin_wall_us > now.wall_us ||
-           (j->waits && j->waits->depend.count) || j->tenant || hook_lacks_slot(j);
+    return job_is_set_aside(j) || j->begin_wall_us > now.wall_us || awaits_common_dependency(j) ||
+           j->tenant || hook_lacks_slot(j);
 }
 
 static void record_eligible(struct job *j, struct now now)
@@ -166,6 +174,7 @@ void eligibility_add_job(struct job *j, uint64_t array_id)
     struct daemon *d = j->daemon;
     j->waits = map_get(&d->jobs->waits, array_id ? array_id : j->id);
     eligibility_schedule_times(j);
+    corresponding_add_job(j);
     if (j->waits) {
         j->waits->jobs++;
         j->waits->reordered |= j->next_wall_us != 0;
@@ -265,12 +274,16 @@ static bool affects(const struct job *j, struct array_progress array, const stru
         return false;
     if (item->kind == DEPEND_SINGLETON)
         return w->blocker == j->id;
+    if (item->rerun_id == j->id || (item->kind == DEPEND_AFTERCORR && j->copy_of))
+        return true;
     if (item->id != j->array_id)
         return item->id == j->id;
     if (item->index >= 0)
         return item->index == j->array_index;
     if (item->kind == DEPEND_AFTER)
         return !array.unplaced;
+    if (item->kind == DEPEND_AFTERCORR)
+        return true;
     return !array.live || (item->kind == DEPEND_AFTEROK && j->state != JOB_COMPLETED);
 }
 
@@ -286,7 +299,7 @@ static void invalidate_dependents(const struct job *j)
 }
 
 /* Called whenever a dependency is evaluated. One that is still to be evaluated is stale anyway. */
-static void mark_awaited(struct daemon *d, uint64_t id)
+void eligibility_mark_awaited(struct daemon *d, uint64_t id)
 {
     if (jobs_find(d, id) || eligibility_of(d, id))
         map_put(&d->jobs->awaited, id, d); /* only its presence matters */
@@ -388,17 +401,18 @@ static enum depend_status evaluate_item(struct daemon *d, struct eligibility *w,
     struct err e = ERR_INIT;
     if (item->kind == DEPEND_SINGLETON) {
         w->blocker = find_singleton_blocker(d, w);
-        mark_awaited(d, w->blocker);
+        eligibility_mark_awaited(d, w->blocker);
         return w->blocker ? DEPEND_WAITS : DEPEND_MET;
     }
-    mark_awaited(d, item->id);
-    if (store_depend_counts(d->store, item, &facts, &e) < 0) {
+    eligibility_mark_awaited(d, item->id);
+    if (item->kind == DEPEND_AFTERCORR)
+        return corresponding_status(w);
+    if (dependency_count(d, item, &facts, &e) < 0) {
         log_line(LOG_ERROR, "job %" PRIu64 ": %s", w->id, e.text);
         return DEPEND_WAITS;
     }
-    if (!facts.count) /* purged: the job has ended, but its result is unknown */
-        return item->kind == DEPEND_AFTEROK || item->kind == DEPEND_AFTERNOTOK ? DEPEND_NEVER
-                                                                               : DEPEND_MET;
+    item->rerun_id = facts.reruns ? facts.last_live : 0;
+    eligibility_mark_awaited(d, item->rerun_id);
     enum depend_status answer = depend_evaluate_with_delay(item, &facts, clock_now().wall_us);
     if (answer == DEPEND_WAITS && item->due_wall_us && item->due_wall_us < d->jobs->next_wall_us)
         d->jobs->next_wall_us = item->due_wall_us;
@@ -448,6 +462,13 @@ static void drop(struct job *j, const struct reason_clause *cause)
     (void)job_transition(j, JOB_EV_DROP, &why); /* a failed write reloads the state */
 }
 
+void eligibility_drop_unsatisfiable(struct job *j, const char *why)
+{
+    struct reason_clause never = { .code = REASON_NEVER };
+    text_fit(never.text, sizeof never.text, why);
+    drop(j, &never);
+}
+
 static void on_unsatisfiable(struct daemon *d, struct eligibility *w, char *take_why)
 {
     auto_free char *why = take_why;
@@ -456,12 +477,10 @@ static void on_unsatisfiable(struct daemon *d, struct eligibility *w, char *take
         w->never = take_ptr(why);
         return;
     }
-    struct reason_clause never = { .code = REASON_NEVER };
-    text_fit(never.text, sizeof never.text, why);
     for (size_t i = 0; i < task_count(w); i++) {
         struct job *j = task_at(d, w, i);
         if (j && j->state == JOB_PENDING)
-            drop(j, &never);
+            eligibility_drop_unsatisfiable(j, why);
     }
 }
 
@@ -469,6 +488,7 @@ static void check_dependencies(struct daemon *d, struct eligibility *w)
 {
     struct err e = ERR_INIT;
     char *never = NULL;
+    corresponding_check(d, w);
     struct depend_list left = evaluate_all(d, w, &never);
     if (never) {
         depend_list_done(&left);
@@ -484,7 +504,7 @@ static void check_dependencies(struct daemon *d, struct eligibility *w)
     depend_list_add_text(&words, &w->depend);
     if (store_set_unmet_dependency(d->store, w->id, words.buf, &e) < 0)
         log_line(LOG_ERROR, "job %" PRIu64 ": %s", w->id, e.text);
-    if (!w->depend.count)
+    if (w->depend.count == depend_list_count(&w->depend, DEPEND_AFTERCORR))
         apply_all(d, w);
 }
 
@@ -561,29 +581,48 @@ int64_t eligibility_time_limit(const struct job *j, int64_t limit_us, int64_t no
 
 /* ---- pending reasons ---- */
 
-static struct reason_clause term_of(const struct eligibility *w, const struct depend *item)
+/* The job that `item` waits for in place of the one that it names, or NULL. */
+static const struct job *substitute_of(const struct job *j, const struct depend *item)
 {
-    static const enum reason_code codes[] = { REASON_TO_START, REASON_TO_COMPLETE, REASON_TO_FAIL,
-                                              REASON_TO_END, REASON_SINGLETON };
+    bool sole = depend_list_count(&j->waits->depend, DEPEND_AFTERCORR) == 1;
+    bool by_task = item->kind == DEPEND_AFTERCORR && sole;
+    uint64_t id = by_task ? corresponding_awaited(j) : item->rerun_id;
+    return id ? jobs_find(j->daemon, id) : NULL;
+}
+
+static struct reason_clause term_of(const struct job *j, const struct depend *item)
+{
+    static const enum reason_code codes[] = { REASON_TO_START,  REASON_TO_COMPLETE,
+                                              REASON_TO_FAIL,   REASON_TO_END,
+                                              REASON_SINGLETON, REASON_TO_COMPLETE };
+    const struct job *substitute = substitute_of(j, item);
     struct reason_clause c = { .code = item->dropped ? REASON_DROPPED : codes[item->kind],
-                               .job = item->kind == DEPEND_SINGLETON ? w->blocker : item->id,
+                               .job = item->kind == DEPEND_SINGLETON ? j->waits->blocker : item->id,
                                .length_us = item->delay_minutes * CLOCK_MINUTE,
                                .from_wall_us = item->due_wall_us };
-    if (item->kind != DEPEND_SINGLETON && item->index >= 0)
+    if (substitute) {
+        c.job = substitute->id;
+        text_fit(c.text, sizeof c.text, job_label(&substitute->facts).text);
+    } else if (item->kind != DEPEND_SINGLETON && item->index >= 0) {
         (void)snprintf(c.text, sizeof c.text, "%" PRIu64 "_%" PRId64, c.job, item->index);
-    else
+    } else {
         (void)snprintf(c.text, sizeof c.text, "%" PRIu64, c.job); /* always fits */
+    }
     return c;
 }
 
-static void add_depend(struct reason *r, const struct eligibility *w)
+static void add_depend(struct reason *r, const struct job *j)
 {
+    const struct eligibility *w = j->waits;
+    const char *never = w->never;
     struct reason_clause all = { .code =
                                      w->depend.any ? REASON_DEPENDENCY_ANY : REASON_DEPENDENCY };
-    text_fit(all.text, sizeof all.text, w->never ? w->never : "");
+    if (!never && corresponding_is_never(j))
+        never = "aftercorr can never be met: the corresponding task did not complete";
+    text_fit(all.text, sizeof all.text, never ? never : "");
     reason_add(r, &all);
-    for (size_t i = 0; !w->never && i < w->depend.count && i < TERMS_REPORTED_MAX; i++) {
-        struct reason_clause c = term_of(w, &w->depend.items[i]);
+    for (size_t i = 0; !never && i < w->depend.count && i < TERMS_REPORTED_MAX; i++) {
+        struct reason_clause c = term_of(j, &w->depend.items[i]);
         if (i + 1 == TERMS_REPORTED_MAX)
             c.count = w->depend.count - TERMS_REPORTED_MAX;
         reason_add(r, &c);
@@ -607,8 +646,8 @@ bool eligibility_reason(const struct job *j, struct reason *ret)
             return true;
         c.code = REASON_HELD_OWNER;
         c.job = j->id;
-    } else if (!j->hold && j->waits && j->waits->depend.count) {
-        add_depend(ret, j->waits);
+    } else if (!j->hold && (j->awaits_peer || awaits_common_dependency(j))) {
+        add_depend(ret, j);
         return true;
     } else if (!j->hold && j->waits && lacks_slot(j) && j->begin_wall_us <= clock_now().wall_us) {
         c.code = REASON_ARRAY;

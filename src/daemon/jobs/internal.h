@@ -87,10 +87,10 @@ void hook_request_slot(struct job *j);
 
 void start_retries_done(struct jobs *all);
 
-/* A job that is held, or waits for its next try to start, leaves its slot to others. */
+/* A job that is held, or waits for its next try or for `aftercorr`, leaves its slot to others. */
 static inline bool job_is_set_aside(const struct job *j)
 {
-    return j->hold || j->retry_delayed;
+    return j->hold || j->retry_delayed || j->awaits_peer;
 }
 
 /* ---- tcp_ports.c ---- */
@@ -101,5 +101,26 @@ void port_release(struct job *j);
 
 /* Schedules `w` for re-evaluation in this loop iteration. */
 void eligibility_invalidate(struct daemon *d, struct eligibility *w);
+/* Dependents are looked for only when a job or array that was marked starts or ends. */
+void eligibility_mark_awaited(struct daemon *d, uint64_t id);
+/* Cancels a pending job whose dependency can never be met. */
+void eligibility_drop_unsatisfiable(struct job *j, const char *why);
+
+/* ---- corresponding_tasks.c ---- */
+
+void corresponding_add_job(struct job *j);
+/* Call when the dependencies were replaced. The caller applies the jobs' eligibility. */
+void corresponding_reset(struct daemon *d, struct eligibility *w);
+/* Releases or cancels the tasks whose counterparts have ended. */
+void corresponding_check(struct daemon *d, struct eligibility *w);
+/* After that: DEPEND_MET once it is met for every task. */
+enum depend_status corresponding_status(const struct eligibility *w);
+/* The job that a task waits for, or 0; and whether it waits in vain, with --keep-invalid. */
+uint64_t corresponding_awaited(const struct job *j);
+bool corresponding_is_never(const struct job *j);
+
+/* ---- failure_limit.c ---- */
+
+void failure_limit_on_state_change(const struct job *ended);
 
 #endif

@@ -203,6 +203,7 @@ int eligibility_change(struct job *j, const struct job_spec *s, struct err *e)
     free(w->never);
     w->never = NULL;
     w->keep_invalid = s->keep_invalid;
+    corresponding_reset(d, w);
     eligibility_invalidate(d, w);
     return 0;
 }

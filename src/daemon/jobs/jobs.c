@@ -428,6 +428,7 @@ static void propagate_state(struct job *j)
     } else if (j->state == JOB_RUNNING || job_state_ended(j->state)) {
         eligibility_on_state_change(j);
         start_retries_on_state_change(j);
+        failure_limit_on_state_change(j);
     }
     if (j->state == JOB_RUNNING)
         start_estimates_on_start(j);

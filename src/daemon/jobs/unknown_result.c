@@ -37,7 +37,7 @@ void unknown_result_hold_jobs(struct daemon *d)
 
 static bool needs_result(const struct depend *item, const struct job *lost)
 {
-    if (item->kind != DEPEND_AFTEROK && item->kind != DEPEND_AFTERNOTOK)
+    if (!depend_needs_success(item->kind) && item->kind != DEPEND_AFTERNOTOK)
         return false;
     if (item->id != lost->array_id)
         return item->id == lost->id;
@@ -74,6 +74,7 @@ static int hold_submission(struct eligibility *w, const struct job *lost, struct
         }
     if (!needed)
         return 0;
+    corresponding_reset(lost->daemon, w);
     depend_list_add_text(&words, &w->depend);
     int r = store_set_unmet_dependency(lost->daemon->store, w->id, words.buf, e);
     for (size_t i = 0; r >= 0 && (i == 0 || i < w->array.count); i++) {

@@ -44,10 +44,16 @@ void replica_mark_moves(struct daemon *d);
 /* Checks and queues a job, and responds after the commit. Returns 0. The caller releases `spec`. */
 int submit_respond(struct daemon *d, struct api_request *req, const struct api_caller *who,
                    struct job_spec *spec);
-/* Queues the jobs as one batch, for a route with submit_batch_query. The caller releases them. */
+/* The same without the response. Appends sentences for the submitter to `notes`. */
+int submit_accept(struct daemon *d, struct api_request *req, const struct api_caller *who,
+                  struct job_spec *spec, struct text *notes, uint64_t *ret_id, struct err *e);
+/*
+ * Queues the jobs as one batch, for a route with submit_batch_query, and returns the body of a
+ * DEFERRED_BATCH response. The caller releases the specs.
+ */
 struct route_call;
-int submit_respond_batch(struct daemon *d, struct route_call *c, struct job_spec *specs,
-                         size_t count, struct err *e);
+int submit_accept_batch(struct daemon *d, struct route_call *c, struct job_spec *specs,
+                        size_t count, json_t **ret, struct err *e);
 extern const struct query_row submit_batch_query[];
 /*
  * The GPU types that a job may run on: the type that it has been given, or else all that could

@@ -10,6 +10,7 @@
 #include "daemon/bookings/bookings.h"
 #include "daemon/gpus/gpus.h"
 #include "daemon/maintenance/maintenance.h"
+#include "daemon/jobs/dependencies.h"
 #include "daemon/jobs/jobs.h"
 #include "daemon/sharing/borrowing.h"
 #include "daemon/sharing/mps_servers.h"
@@ -328,6 +329,8 @@ int submit_enqueue(struct daemon *d, const struct job_submitter *by, const struc
     row.user = by->user;
     row.submit_wall_us = now.wall_us;
     d->schedule = true;
+    if (s->copy_of)
+        dependencies_on_rerun(d);
     return enter_rows(d, s, &row, e);
 }
 
@@ -455,20 +458,31 @@ static void ignore_unconfigured(struct daemon *d, const struct api_caller *who, 
         ignore_option(&s->qos, "--qos", "QOS", notes);
 }
 
+int submit_accept(struct daemon *d, struct api_request *req, const struct api_caller *who,
+                  struct job_spec *spec, struct text *notes, uint64_t *ret_id, struct err *e)
+{
+    bool limited = gets_default_limit(d, spec);
+    ignore_unconfigured(d, who, spec, notes);
+    spec->fails_fast = api_client_fails_fast(req);
+    int r = submit_check(d, who, spec, e);
+    if (r >= 0)
+        r = submit_enter(d, who, spec, ret_id, e);
+    if (r < 0)
+        return r;
+    auto_free char *more = notes_of(d, spec, *ret_id, limited);
+    if (more)
+        text_addf(notes, "%s%s", notes->len ? ". " : "", more);
+    return 0;
+}
+
 int submit_respond(struct daemon *d, struct api_request *req, const struct api_caller *who,
                    struct job_spec *spec)
 {
     struct err e = ERR_INIT;
     struct deferred_reply reply = { .request = req, .kind = DEFERRED_SUBMITTED };
-    bool limited = gets_default_limit(d, spec);
     AUTO(text) struct text notes = TEXT_INIT;
-    ignore_unconfigured(d, who, spec, &notes);
-    spec->fails_fast = api_client_fails_fast(req);
-    if (submit_check(d, who, spec, &e) < 0 || submit_enter(d, who, spec, &reply.id, &e) < 0)
+    if (submit_accept(d, req, who, spec, &notes, &reply.id, &e) < 0)
         return commit_defer_error(d, req, &e);
-    auto_free char *more = notes_of(d, spec, reply.id, limited);
-    if (more)
-        text_addf(&notes, "%s%s", notes.len ? ". " : "", more);
     reply.note = notes.len ? text_take(&notes) : NULL;
     commit_defer_reply(d, &reply);
     return 0;
@@ -563,8 +577,8 @@ const struct query_row submit_batch_query[] = {
     { NULL },
 };
 
-int submit_respond_batch(struct daemon *d, struct route_call *c, struct job_spec *specs,
-                         size_t count, struct err *e)
+int submit_accept_batch(struct daemon *d, struct route_call *c, struct job_spec *specs,
+                        size_t count, json_t **ret, struct err *e)
 {
     struct batch_query given = { .batch_id = 0 };
     struct job_view first = { .id = 0 };
@@ -582,10 +596,8 @@ int submit_respond_batch(struct daemon *d, struct route_call *c, struct job_spec
         specs[i].batch_id = id;
         specs[i].fails_fast = api_client_fails_fast(c->req);
     }
-    struct deferred_reply reply = { .request = c->req, .kind = DEFERRED_BATCH };
-    reply.json = enter_many(d, c->who, specs, count);
-    sweeps_set_open(d, id, given.more && json_is_null(json_object_get(reply.json, "refused")));
-    commit_defer_reply(d, &reply);
+    *ret = enter_many(d, c->who, specs, count);
+    sweeps_set_open(d, id, given.more && json_is_null(json_object_get(*ret, "refused")));
     return 0;
 }
 
@@ -597,7 +609,10 @@ static int submit_batch(struct daemon *d, struct route_call *c, struct err *e)
     int r = api_read_submit_many(c->body, &specs, &count, e);
     if (r < 0)
         return r;
-    r = submit_respond_batch(d, c, specs, count, e);
+    struct deferred_reply reply = { .request = c->req, .kind = DEFERRED_BATCH };
+    r = submit_accept_batch(d, c, specs, count, &reply.json, e);
+    if (r == 0)
+        commit_defer_reply(d, &reply);
     for (size_t i = 0; i < count; i++)
         job_spec_done(&specs[i]);
     return r;

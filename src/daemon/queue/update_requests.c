@@ -12,6 +12,7 @@
 #include "daemon/jobs/share_bound.h"
 #include "daemon/queue/next_job.h"
 #include "daemon/queue/queue.h"
+#include "daemon/queue/reruns.h"
 #include "daemon/queue/time_extension.h"
 #include "daemon/sharing/borrowing.h"
 #include "core/proto/job_change.h"
@@ -318,36 +319,44 @@ static int change_job(struct daemon *d, struct route_call *c, struct err *e)
 
 /* ---- resubmission ---- */
 
-/* Drops the dependencies, begin time, deadline and hold of the original submission. */
-static int resubmission_spec(struct daemon *d, const struct route_call *c, uint64_t id,
-                             json_t *change, struct job_spec *ret, struct err *e)
+/* Removes the key, which is not part of the change. */
+static bool take_failed(json_t *change)
 {
-    AUTO(job_spec) struct job_spec old = { .name = NULL };
+    bool failed = json_is_true(json_object_get(change, "failed"));
+    (void)json_object_del(change, "failed"); /* it may be absent */
+    return failed;
+}
+
+/* With `failed`, returns -EALREADY if nothing needs a rerun. The caller always releases `ret`. */
+static int resubmission_spec(struct daemon *d, uint64_t id, json_t *change, bool failed,
+                             struct job_spec *ret, struct text *notes, struct err *e)
+{
     const char *array = json_string_value(json_object_get(change, "array"));
-    int r = store_job_spec(d->store, id, &old, e);
+    bool names_tasks = array && array[0] != '%'; /* job_change_apply handles "%4" */
+    if (failed && names_tasks)
+        return err_set(e, -EINVAL, "failed selects the tasks; do not name any");
+    int r = rerun_read_spec(d, id, ret, e);
+    auto_json json_t *move = json_incref(json_object_get(change, "snapshot"));
+    (void)json_object_del(change, "snapshot"); /* it may be absent */
+    if (r == 0 && move)
+        r = rerun_move_snapshot(move, ret, e);
+    if (r == 0 && failed)
+        r = rerun_select_failed(d, ret, notes, e);
+    if (r == 0 && !json_object_get(change, "dependency"))
+        r = rerun_keep_dependency(d, ret, notes, e);
     if (r < 0)
         return r;
-    if (old.attached)
-        return err_set(e, -EINVAL, "job %" PRIu64 " was started with divvy run; start it that way",
-                       id);
-    if (!array || array[0] != '%') { /* "%4" only changes the limit: job_change_apply does that */
-        if (array)
-            replace(&old.array, text_dup(array));
+    ret->begin_wall_us = 0;
+    if (names_tasks)
+        replace(&ret->array, text_dup(array));
+    if (names_tasks || !array)
         (void)json_object_del(change, "array"); /* it may be absent */
-    }
-    replace(&old.dependency, NULL);
-    old.begin_wall_us = old.deadline_wall_us = 0;
-    old.hold = JOB_HOLD_NONE;
-    struct job_view v = { .id = 0 };
-    if (route_find_job(c, id, &v, NULL) == 0 && v.soft_time)
-        old.limit_us = 0; /* it was the default, and is again */
-    if (json_object_size(change)) {
-        r = job_change_apply(&old, change, ret, e);
-    } else {
-        *ret = old;
-        old = (struct job_spec){ .name = NULL };
-    }
-    ret->copy_of = v.array_id ? v.array_id : id;
+    if (!json_object_size(change))
+        return 0;
+    AUTO(job_spec) struct job_spec old = *ret;
+    *ret = (struct job_spec){ .name = NULL };
+    r = job_change_apply(&old, change, ret, e);
+    ret->copy_of = old.copy_of;
     return r;
 }
 
@@ -367,42 +376,111 @@ static int check_resubmitter(const struct route_call *c, uint64_t id, struct err
 
 static int resubmit_job(struct daemon *d, struct route_call *c, struct err *e)
 {
-    struct job_spec spec = { .name = NULL };
+    AUTO(job_spec) struct job_spec spec = { .name = NULL };
+    AUTO(text) struct text notes = TEXT_INIT;
+    struct deferred_reply reply = { .request = c->req, .kind = DEFERRED_SUBMITTED };
     int r = check_resubmitter(c, c->id, e);
     if (r == 0)
         r = route_read_body(c, API_BODY_OBJECT, e);
     if (r < 0)
         return r;
-    if (resubmission_spec(d, c, c->id, c->body, &spec, e) < 0)
+    bool failed = take_failed(c->body);
+    r = resubmission_spec(d, c->id, c->body, failed, &spec, &notes, e);
+    bool only_dependents = failed && r == -EALREADY;
+    if (r == 0)
+        r = submit_accept(d, c->req, c->who, &spec, &notes, &reply.id, e);
+    if (r < 0 && !only_dependents)
         return commit_defer_error(d, c->req, e);
-    r = submit_respond(d, c->req, c->who, &spec);
-    job_spec_done(&spec);
-    return r;
+    uint64_t restored = failed ? rerun_restore_dependents(d, c->who, &c->id, 1, &notes) : 0;
+    if (!failed)
+        rerun_offer_dependents(d, c->who->uid, reply.id, &notes);
+    if (only_dependents)
+        reply.id = restored;
+    if (!reply.id && notes.len) /* why nothing was restored */
+        (void)err_set(e, -EINVAL, "%s", notes.buf);
+    if (!reply.id)
+        return commit_defer_error(d, c->req, e);
+    reply.note = notes.len ? text_take(&notes) : NULL;
+    commit_defer_reply(d, &reply);
+    return 0;
+}
+
+/* The copies of one request for a batch. */
+struct copies {
+    struct job_spec *specs;
+    struct text *notes;
+    uint64_t *failed; /* the IDs of the items with "failed" */
+    size_t count, failed_count;
+};
+
+static void copies_done(struct copies *l)
+{
+    for (size_t i = 0; i < l->count; i++) {
+        job_spec_done(&l->specs[i]);
+        text_done(&l->notes[i]);
+    }
+    free(l->specs);
+    free(l->notes);
+    free(l->failed);
+}
+
+static int add_copy(struct daemon *d, struct route_call *c, json_t *item, struct copies *l,
+                    struct err *e)
+{
+    size_t i = l->count++;
+    json_int_t id = json_get_integer(item, "id");
+    l->notes[i] = (struct text)TEXT_INIT;
+    if (id <= 0 || json_object_del(item, "id") < 0)
+        return err_set(e, -EINVAL, "jobs[%zu] has no id", i);
+    int r = check_resubmitter(c, (uint64_t)id, e);
+    if (r < 0)
+        return r;
+    bool failed = take_failed(item);
+    if (failed)
+        l->failed[l->failed_count++] = (uint64_t)id;
+    return resubmission_spec(d, (uint64_t)id, item, failed, &l->specs[i], &l->notes[i], e);
+}
+
+/* Restores the dependents of the accepted copies, and completes their notes in `response`. */
+static void finish_copies(struct daemon *d, const struct api_caller *who, struct copies *l,
+                          json_t *response)
+{
+    json_t *notes = json_object_get(response, "notes");
+    size_t accepted = json_array_size(notes);
+    if (accepted && l->failed_count)
+        (void)rerun_restore_dependents(d, who, l->failed, l->failed_count, &l->notes[accepted - 1]);
+    for (size_t i = 0; i < accepted; i++) {
+        const char *own = json_string_value(json_array_get(notes, i));
+        if (!l->notes[i].len)
+            continue;
+        if (own)
+            text_add(rerun_note(&l->notes[i]), own);
+        (void)json_array_set_new(notes, i, json_string(l->notes[i].buf)); /* the index exists */
+    }
 }
 
 /* Each item of "jobs" is a change with the "id" of the job to copy. */
 static int resubmit_batch(struct daemon *d, struct route_call *c, struct err *e)
 {
+    struct deferred_reply reply = { .request = c->req, .kind = DEFERRED_BATCH };
     struct fields f;
     fields_open(&f, c->body, "the body", e);
     json_t *jobs = fields_array(&f, "jobs", FIELD_REQUIRED, JOB_BATCH_MAX);
     int r = fields_close(&f, FIELDS_STRICT);
     size_t count = json_array_size(jobs);
-    auto_free struct job_spec *specs = mem_new((count + 1) * sizeof *specs);
-    for (size_t i = 0; r == 0 && i < count; i++) {
-        json_t *item = json_array_get(jobs, i);
-        json_int_t id = json_get_integer(item, "id");
-        r = id > 0 && json_object_del(item, "id") == 0
-                ? check_resubmitter(c, (uint64_t)id, e)
-                : err_set(e, -EINVAL, "jobs[%zu] has no id", i);
-        if (r == 0)
-            r = resubmission_spec(d, c, (uint64_t)id, item, &specs[i], e);
-    }
+    AUTO(copies)
+    struct copies l = { .specs = mem_new((count + 1) * sizeof *l.specs),
+                        .notes = mem_new((count + 1) * sizeof *l.notes),
+                        .failed = mem_new((count + 1) * sizeof *l.failed) };
+    for (size_t i = 0; r == 0 && i < count; i++)
+        r = add_copy(d, c, json_array_get(jobs, i), &l, e);
     if (r == 0)
-        r = submit_respond_batch(d, c, specs, count, e);
-    for (size_t i = 0; i < count; i++)
-        job_spec_done(&specs[i]);
-    return r;
+        r = submit_accept_batch(d, c, l.specs, count, &reply.json, e);
+    if (r < 0)
+        return r;
+    finish_copies(d, c->who, &l, reply.json);
+    commit_defer_reply(d, &reply);
+    return 0;
 }
 
 const struct api_route job_update_routes[] = {

@@ -32,6 +32,21 @@ int store_set_unmet_dependency(struct store *s, uint64_t id, const char *depend,
     return query_write_one(&q, e, "such dependency");
 }
 
+static int walk_dependencies(struct query *q, store_dependency_fn fn, void *arg, struct err *e)
+{
+    int r;
+    while ((r = query_next(q, e)) > 0) {
+        struct dependency_row row = { .id = query_u64(q) };
+        row.array = query_text(q);
+        row.depend = query_text(q);
+        row.keep_invalid = query_int(q) != 0;
+        r = fn(&row, arg);
+        if (r != 0)
+            break;
+    }
+    return r;
+}
+
 int store_each_dependency(struct store *s, store_dependency_fn fn, void *arg, struct err *e)
 {
     AUTO(query) struct query q = { 0 };
@@ -39,17 +54,19 @@ int store_each_dependency(struct store *s, store_dependency_fn fn, void *arg, st
                "SELECT job_id, array, depend, keep_invalid FROM waits WHERE job_id IN"
                " (SELECT coalesce(array_id, id) FROM jobs WHERE ended_wall_us IS NULL)"
                " ORDER BY job_id");
-    int r;
-    while ((r = query_next(&q, e)) > 0) {
-        struct dependency_row row = { .id = query_u64(&q) };
-        row.array = query_text(&q);
-        row.depend = query_text(&q);
-        row.keep_invalid = query_int(&q) != 0;
-        r = fn(&row, arg);
-        if (r != 0)
-            break;
-    }
-    return r;
+    return walk_dependencies(&q, fn, arg, e);
+}
+
+int store_each_cancelled_dependent(struct store *s, uid_t uid, store_dependency_fn fn, void *arg,
+                                   struct err *e)
+{
+    AUTO(query) struct query q = { 0 };
+    query_open(&q, s,
+               "SELECT job_id, array, depend, keep_invalid FROM waits WHERE depend <> '' AND EXISTS"
+               " (SELECT 1 FROM jobs WHERE (id = job_id OR array_id = job_id) AND +uid = ?"
+               " AND state = 'cancelled') ORDER BY job_id");
+    query_bind_int(&q, uid);
+    return walk_dependencies(&q, fn, arg, e);
 }
 
 int store_array_indices(struct store *s, uint64_t id, char **ret, struct err *e)

@@ -31,6 +31,9 @@ int store_add_dependencies(struct store *s, uint64_t id, const struct job_spec *
 int store_set_unmet_dependency(struct store *s, uint64_t id, const char *depend, struct err *e);
 /* Iterates over the rows of submissions that have an unfinished job. */
 int store_each_dependency(struct store *s, store_dependency_fn fn, void *arg, struct err *e);
+/* Iterates over the user's submissions that have an unmet dependency and a cancelled job. */
+int store_each_cancelled_dependent(struct store *s, uid_t uid, store_dependency_fn fn, void *arg,
+                                   struct err *e);
 /* Returns the indices of the array that task `id` belongs to; the caller frees. -ENOENT: none. */
 int store_array_indices(struct store *s, uint64_t id, char **ret, struct err *e);
 

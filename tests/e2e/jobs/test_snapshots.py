@@ -166,8 +166,11 @@ def test_jobs_see_earlier_results_and_a_rerun_keeps_the_snapshot(divvy, project)
     finish(divvy, first)
     assert finish(divvy, second) == "old\nnew\n"
     shutil.rmtree(project / "runs")
-    finish(divvy, divvy.submit("--again", first))
+    assert "without later edits" in divvy.run("submit", "--again", first, "--wait").stderr
     assert (project / "runs/model").read_text() == "old\n"
+    assert finish(divvy, divvy.submit("--again", second, "--snapshot")) == "old\nnewest\n"
+    refused = divvy.run("submit", "--again", divvy.submit("--", "true"), "--snapshot", check=False)
+    assert refused.returncode == 2 and "this job has none" in refused.stderr
 
 
 @pytest.mark.slow
@@ -226,7 +229,6 @@ def test_refusals_queue_and_copy_nothing(divvy, box, project):
 
     assert "git cannot read a project" in refusal(box.folder, "--", "true")
     assert "--container" in refusal(project, "--container", "ubuntu", "--", "true")
-    assert "submit the command again" in refusal(project, "--again", "1")
     shards = {f"shards/{i}": "" for i in range(51)}
     repository(project, shards)
     for name in shards:

@@ -82,15 +82,3 @@ uint64_t array_relevant_task(const struct sweep *s)
             return s->tasks[i].run_id;
     return s->count ? s->tasks[0].run_id : s->id;
 }
-
-int array_unsuccessful_tasks(struct client *c, const struct job_view *first, struct text *out,
-                             bool *ret_unfinished, struct err *e)
-{
-    AUTO(sweep) struct sweep s = { .tasks = NULL };
-    int r = sweep_read(c, first, SWEEP_OF_ARRAY, &s, e);
-    if (r < 0)
-        return r;
-    add_indices(out, &s, UNSUCCESSFUL);
-    *ret_unfinished = !job_state_ended(sweep_state(&s));
-    return 0;
-}

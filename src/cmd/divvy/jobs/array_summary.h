@@ -21,11 +21,4 @@ void array_summary(struct client *c, const struct sweep *s, bool names_failures,
 /* The latest run of the first unsuccessful task, else of the first unfinished one, else of the first. */
 uint64_t array_relevant_task(const struct sweep *s);
 
-/*
- * Appends the indices of the tasks that ended without completing, as in "3,5"; nothing if there are
- * none. *ret_unfinished is set if other tasks are still pending or running.
- */
-int array_unsuccessful_tasks(struct client *c, const struct job_view *first, struct text *out,
-                             bool *ret_unfinished, struct err *e);
-
 #endif

@@ -3,7 +3,6 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "cmd/divvy/jobs/array_summary.h"
 #include "cmd/divvy/jobs/submit_list.h"
 #include "cmd/divvy/jobs/submit_when.h"
 #include "cmd/divvy/jobs/wait.h"
@@ -43,7 +42,9 @@ static const struct argp_option own_options[] = {
     { "again", KEY_AGAIN, "ID", 0, "resubmit this job; the options of divvy change modify the copy",
       4 },
     { "failed", KEY_FAILED, NULL, 0,
-      "with --again: only the jobs of an array or a batch file that ended without completing", 4 },
+      "with --again: only the jobs whose latest run ended without completing, and the dependent "
+      "jobs that this cancelled",
+      4 },
     { "sweep", JOB_IDS_KEY_SWEEP, NULL, 0, "with --again: " JOB_IDS_SWEEP_HELP, 4 },
     { "snapshot", KEY_SNAPSHOT, NULL, OPTION_EVERYDAY,
       "run the git project's files as they are now; later edits do not affect the job, and data "
@@ -233,52 +234,74 @@ static int submit_batch(const struct session *s, struct submit_call *call)
     return status;
 }
 
-static int list_failed_tasks(struct client *c, const struct job_view *v, struct text *t,
-                             struct err *e)
+static bool copies_batch(const struct submit_call *call, const struct job_view *v)
 {
-    bool unfinished = false;
-    if (!v->array || v->array_id != v->id)
-        return err_set(e, -EINVAL,
-                       "--failed needs the ID of an array or a batch file, and #%" PRIu64 " is %s",
-                       v->id, v->array_id ? "one of its tasks" : "a single job");
-    int r = array_unsuccessful_tasks(c, v, t, &unfinished, e);
-    if (r < 0)
-        return r;
-    if (!t->len)
-        return err_set(e, -EALREADY, "no task of #%" PRIu64 " has failed%s", v->id,
-                       unfinished ? " so far" : "");
-    if (unfinished)
-        subcommand_note("#%" PRIu64 " still has unfinished tasks; they are not resubmitted", v->id);
-    return 0;
+    if (call->again.sweep)
+        return v->batch_id;
+    return call->failed && v->batch_id && !v->array_id;
 }
 
-/* `throttle` is "%4", or NULL to keep that of the array. */
-static int select_failed_tasks(struct client *c, uint64_t id, const char *throttle, json_t *change,
-                               struct err *e)
-{
-    AUTO(text) struct text tasks = TEXT_INIT;
-    struct job_view v = { .id = 0 };
-    int r = client_job(c, id, &v, e);
-    if (r == 0)
-        r = list_failed_tasks(c, &v, &tasks, e);
-    if (r == 0 && !text_same(throttle, "%0"))
-        text_add(&tasks, throttle ? throttle : strchrnul(v.array, '%'));
-    job_view_done(&v);
-    if (r == 0 && tasks.len > JOB_ARRAY_TEXT_MAX)
-        return err_set(e, -E2BIG,
-                       "the failed tasks are too scattered for one array; divvy show %" PRIu64
-                       " lists them, and --array resubmits a part",
-                       id);
-    if (r == 0)
-        json_put_text(change, "array", tasks.buf);
-    return r;
-}
-
-/* Resubmits a job and prints the new job ID. */
-static int submit_again(const struct session *s, struct submit_call *call)
+/* Resubmits job `v` or its array, and prints the new job ID. */
+static int submit_copy(const struct session *s, struct client *c, const struct submit_call *call,
+                       const struct job_view *v, json_t *change)
 {
     AUTO(client_submitted) struct client_submitted job = { .id = 0 };
     AUTO(text) struct text t = TEXT_INIT;
+    struct err e = ERR_INIT;
+    int status = STATUS_OK;
+    int r = client_resubmit(c, v->id, change, &job, &e);
+    if (r == -EALREADY && copies_batch(call, v))
+        (void)err_set(&e, r, "no job of sweep %" PRIu64 " has failed in its latest run",
+                      v->batch_id);
+    if (r < 0)
+        return subcommand_fail(s, &e);
+    if (job.note)
+        subcommand_note("%s", job.note);
+    job_snapshot_note_copy(&call->snapshot, v->cwd);
+    if (s->json) {
+        auto_json json_t *j = submitted_to_json(&job);
+        status = subcommand_print_json(j);
+    } else {
+        text_addf(&t, "%" PRIu64 "\n", job.id);
+        status = subcommand_print(&t);
+    }
+    return status == STATUS_OK && call->wait ? wait_for_end(s, c, job.id, false) : status;
+}
+
+static int submit_copies(const struct session *s, struct client *c, struct submit_call *call,
+                         json_t *change)
+{
+    AUTO(job_view) struct job_view v = { .id = 0 };
+    struct err e = ERR_INIT;
+    uint64_t batch_id = 0;
+    if (client_job(c, call->again.items[0].id, &v, &e) < 0)
+        return subcommand_fail(s, &e);
+    bool batch = copies_batch(call, &v);
+    bool is_later_task = v.array_id && v.array_id != v.id;
+    if (batch && json_object_get(change, "array"))
+        return subcommand_usage_error(s, "a batch file has no array indices or throttle");
+    if (call->failed && is_later_task && !call->again.sweep) {
+        (void)err_set(&e, -EINVAL,
+                      "--failed needs the ID of the array, and #%" PRIu64 " is one of its tasks",
+                      v.id);
+        return subcommand_fail(s, &e);
+    }
+    bool renews = call->submission.snapshot && v.cwd; /* divvyd refuses another user's job */
+    if (renews && job_snapshot_renew(&call->snapshot, v.cwd, change, &e) < 0)
+        return subcommand_usage_error(s, "%s", e.text);
+    if (call->failed)
+        json_put_bool(change, "failed", true);
+    int status = batch ? batch_resubmit(s, c, &v, call->failed, change, &batch_id) : STATUS_OK;
+    if (status != STATUS_OK)
+        return status;
+    if (!batch_id) /* also if only the dependents of a batch remain to be restored */
+        return submit_copy(s, c, call, &v, change);
+    job_snapshot_note_copy(&call->snapshot, v.cwd);
+    return call->wait ? wait_for_end(s, c, batch_id, true) : STATUS_OK;
+}
+
+static int submit_again(const struct session *s, struct submit_call *call)
+{
     auto_json json_t *change = NULL;
     struct err e = ERR_INIT;
     const struct job_id_arg *id = &call->again.items[0];
@@ -306,30 +329,7 @@ static int submit_again(const struct session *s, struct submit_call *call)
     if (!c)
         return status;
     client_set_fail_fast(c, call->wait);
-    AUTO(job_view) struct job_view v = { .id = 0 };
-    if ((call->failed || call->again.sweep) && client_job(c, id->id, &v, &e) < 0)
-        return subcommand_fail(s, &e);
-    if (v.batch_id && (call->again.sweep || !v.array_id)) {
-        status = tasks[0]
-                     ? subcommand_usage_error(s, "a batch file has no array indices or throttle")
-                     : batch_resubmit(s, c, &v, call->failed, change, &job.id);
-        return status == STATUS_OK && call->wait ? wait_for_end(s, c, job.id, true) : status;
-    }
-    if (call->failed && select_failed_tasks(c, call->again.sweep ? job_sweep_id(&v.facts) : id->id,
-                                            array, change, &e) < 0)
-        return subcommand_fail(s, &e);
-    if (client_resubmit(c, id->id, change, &job, &e) < 0)
-        return subcommand_fail(s, &e);
-    if (job.note)
-        subcommand_note("%s", job.note);
-    if (s->json) {
-        auto_json json_t *j = submitted_to_json(&job);
-        status = subcommand_print_json(j);
-    } else {
-        text_addf(&t, "%" PRIu64 "\n", job.id);
-        status = subcommand_print(&t);
-    }
-    return status == STATUS_OK && call->wait ? wait_for_end(s, c, job.id, false) : status;
+    return submit_copies(s, c, call, change);
 }
 
 static int submit_command(const struct session *s, struct submit_call *call)
@@ -379,10 +379,6 @@ int subcommand_submit(struct session *s, int argc, char **argv)
             s, "--sweep needs --again; to submit a new sweep, use --param or --batch");
     if (call.again.count && s->cluster)
         return subcommand_usage_error(s, "--again has no equivalent on a Slurm cluster");
-    if (call.again.count && call.submission.snapshot)
-        return subcommand_usage_error(
-            s, "--again keeps the job's directory, and so its snapshot if it has one; for a new "
-               "snapshot, submit the command again");
     if (call.when)
         return submit_when(s, &call.submission);
     s->own_failure = call.wait ? STATUS_DIVVY_FAILED : 0;

@@ -307,37 +307,22 @@ static int send_file(const struct session *s, struct batch *b)
 /* The jobs to copy, as POST /v1/batch/again takes them. */
 struct copies {
     json_t *jobs, *change;
-    bool failed; /* only the listed tasks of an array are copied */
-    uint64_t id; /* the job or array that is being collected; 0: none */
-    struct job_array tasks;
-    char throttle[16];
+    bool failed; /* divvyd then selects the tasks of an array */
+    uint64_t id; /* the last job or array in `jobs` */
 };
-
-static void finish_copy(struct copies *l)
-{
-    AUTO(text) struct text tasks = TEXT_INIT;
-    json_t *job = json_copy(l->change);
-    json_put_u64(job, "id", l->id);
-    if (l->tasks.count) {
-        job_array_add_text(&tasks, l->tasks.indices, l->tasks.count);
-        text_add(&tasks, l->throttle);
-        json_put_text(job, "array", tasks.buf);
-    }
-    job_array_done(&l->tasks);
-    json_add(l->jobs, job);
-}
 
 static void add_copy(const struct job_view *v, void *arg)
 {
     struct copies *l = arg;
-    if (l->id && l->id != v->array_id)
-        finish_copy(l);
-    l->id = v->array_id ? v->array_id : v->id;
-    if (!l->failed || !v->array)
+    uint64_t id = v->array_id ? v->array_id : v->id;
+    enum job_state latest = job_view_latest_state(v);
+    bool needs_rerun = job_state_ended(latest) && latest != JOB_COMPLETED;
+    if (id == l->id || (l->failed && !needs_rerun))
         return;
-    ARRAY_ROOM(l->tasks.indices, l->tasks.alloc, l->tasks.count + 1);
-    l->tasks.indices[l->tasks.count++] = v->array_index;
-    text_fit(l->throttle, sizeof l->throttle, strchrnul(v->array, '%'));
+    json_t *job = json_copy(l->change);
+    json_put_u64(job, "id", id);
+    json_add(l->jobs, job);
+    l->id = id;
 }
 
 int batch_resubmit(const struct session *s, struct client *c, const struct job_view *member,
@@ -346,15 +331,11 @@ int batch_resubmit(const struct session *s, struct client *c, const struct job_v
     struct err e = ERR_INIT;
     auto_json json_t *jobs = json_array();
     struct copies l = { .jobs = jobs, .change = change, .failed = failed };
-    struct job_filter f = { .details = failed, .fold = true };
+    struct job_filter f = { .fold = true };
     AUTO(accepted)
     struct accepted accepted = { .ids = json_array(), .notes = json_array(), .gpus = json_array() };
     f.states = failed ? JOB_STATES_ENDED & ~(1u << JOB_COMPLETED) : (1u << JOB_STATES) - 1;
     int r = job_ids_each_of_batch(c, member, f, add_copy, &l, &e);
-    if (l.id)
-        finish_copy(&l);
-    else if (r == 0)
-        r = err_set(&e, -EALREADY, "no job of sweep %" PRIu64 " has failed", member->batch_id);
     for (size_t i = 0; r == 0 && i < json_array_size(jobs);) {
         AUTO(client_batch) struct client_batch now = { .ids = NULL };
         auto_json json_t *body = json_pack("{s[]}", "jobs");

@@ -22,8 +22,9 @@
 int batch_submit(const struct session *s, const char *file, const struct submission *all);
 
 /*
- * Submits copies of the jobs of `member`'s batch file, or with `failed` of those that ended without
- * completing, as a new batch, and prints their IDs. Returns an exit status.
+ * Submits copies of the jobs of `member`'s batch file, or with `failed` of those whose latest run
+ * ended without completing, as a new batch, and prints their IDs. Returns an exit status.
+ * *ret_batch_id is 0 if there were none.
  */
 int batch_resubmit(const struct session *s, struct client *c, const struct job_view *member,
                    bool failed, json_t *change, uint64_t *ret_batch_id);

@@ -1,0 +1,105 @@
+/*
+ * `aftercorr`: each task waits for the task with its index in another array. Nothing here is stored.
+ * A task's entry in `peers` is the job that it waits for, so that the end of one job costs one
+ * query however long the arrays are.
+ */
+#include "daemon/jobs/internal.h"
+
+#include <stdlib.h>
+
+#include "daemon/jobs/dependencies.h"
+
+#define PEER_MET UINT64_MAX
+#define PEER_NEVER (UINT64_MAX - 1)
+
+static size_t task_count(const struct eligibility *w)
+{
+    return w->array.count ? w->array.count : 1;
+}
+
+static bool has_corresponding(const struct eligibility *w)
+{
+    return depend_list_count(&w->depend, DEPEND_AFTERCORR) > 0;
+}
+
+void corresponding_add_job(struct job *j)
+{
+    j->awaits_peer = j->state == JOB_PENDING && j->waits && has_corresponding(j->waits);
+}
+
+void corresponding_reset(struct daemon *d, struct eligibility *w)
+{
+    free(take_ptr(w->peers));
+    w->next = 0;
+    for (size_t i = 0; i < task_count(w); i++) {
+        struct job *j = jobs_find(d, w->id + i);
+        if (j)
+            corresponding_add_job(j);
+    }
+}
+
+static bool is_current(const struct daemon *d, uint64_t peer)
+{
+    if (peer == PEER_MET || peer == PEER_NEVER)
+        return true;
+    const struct job *j = peer ? jobs_find(d, peer) : NULL;
+    return j && !job_state_ended(j->state);
+}
+
+/* Returns the task's new entry. */
+static uint64_t check_task(struct dependency_judge *judge, struct job *j)
+{
+    int64_t index = j->array_id ? (int64_t)j->array_index : -1;
+    struct dependency_verdict v = dependency_judge_task(judge, index);
+    if (v.status == DEPEND_WAITS) {
+        eligibility_mark_awaited(j->daemon, v.awaited);
+        return v.awaited;
+    }
+    if (v.status == DEPEND_MET) {
+        j->awaits_peer = false;
+        eligibility_on_hold_change(j);
+        return PEER_MET;
+    }
+    if (!j->waits->keep_invalid) {
+        auto_free char *why = dependency_never_text(&v.item);
+        eligibility_drop_unsatisfiable(j, why);
+    }
+    return PEER_NEVER;
+}
+
+void corresponding_check(struct daemon *d, struct eligibility *w)
+{
+    if (!has_corresponding(w))
+        return;
+    struct dependency_judge judge = { .daemon = d, .list = &w->depend, .only_corresponding = true };
+    if (!w->peers)
+        w->peers = mem_new(task_count(w) * sizeof *w->peers);
+    for (size_t i = 0; i < task_count(w); i++) {
+        struct job *j = jobs_find(d, w->id + i);
+        if (!j || job_state_ended(j->state)) /* perhaps cancelled; a rerun needs the dependency */
+            w->peers[i] = w->peers[i] == PEER_MET ? PEER_MET : PEER_NEVER;
+        else if (j->state != JOB_PENDING || !j->awaits_peer)
+            w->peers[i] = PEER_MET;
+        else if (!is_current(d, w->peers[i]))
+            w->peers[i] = check_task(&judge, j);
+    }
+}
+
+enum depend_status corresponding_status(const struct eligibility *w)
+{
+    for (size_t i = 0; i < task_count(w); i++)
+        if (w->peers[i] != PEER_MET)
+            return DEPEND_WAITS;
+    return DEPEND_MET;
+}
+
+uint64_t corresponding_awaited(const struct job *j)
+{
+    uint64_t peer = j->waits->peers ? j->waits->peers[j->id - j->waits->id] : 0;
+    return peer == PEER_MET || peer == PEER_NEVER ? 0 : peer;
+}
+
+bool corresponding_is_never(const struct job *j)
+{
+    return j->waits->peers && j->waits->peers[j->id - j->waits->id] == PEER_NEVER;
+}
