@@ -186,3 +186,8 @@
   cause: A job without --time no longer ends with its booking. Without a default limit, it may run until the next one.
   replace:
     - [test_bookings, '115 * MINUTE < shown["limit_us"] / 1e6 < 2 * HOUR', '6 * DAY < shown["limit_us"] / 1e6 < 7 * DAY']
+
+- class: corrected
+  cause: Ollama's preset turns Vulkan off, through which it could reach the GPUs of other jobs.
+  replace:
+    - [test_service_definitions, '"OLLAMA_KEEP_ALIVE=-1"]', '"OLLAMA_KEEP_ALIVE=-1", "OLLAMA_VULKAN=0"]']

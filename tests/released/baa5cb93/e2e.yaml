@@ -128,3 +128,8 @@
     - [test_verify_all, 'set(checks) - {"vgpu"} - NEED_ISOLATION', 'set(checks) - {"vgpu", "shim"} - NEED_ISOLATION']
     - [test_verify_all, '{"slice", "shim", "mps", "session", "restored"}', '{"slice", "mps", "session", "restored"}']
     - [test_verify_all, '== inconclusive - NEED_ISOLATION', '== (inconclusive | {"shim"}) - NEED_ISOLATION']
+
+- class: corrected
+  cause: Ollama's preset turns Vulkan off, through which it could reach the GPUs of other jobs.
+  replace:
+    - [test_service_definitions, '"OLLAMA_KEEP_ALIVE=-1"]', '"OLLAMA_KEEP_ALIVE=-1", "OLLAMA_VULKAN=0"]']
