@@ -320,6 +320,16 @@ struct choice {
     bool taken;
 };
 
+/* A container's shares stay on one GPU: the fullest that has them all, or else the emptiest. */
+static size_t share_cost(size_t taken_there, size_t free_there, size_t wanted, size_t count)
+{
+    if (taken_there)
+        return 0;
+    if (free_there >= wanted)
+        return free_there;
+    return 2 * count - free_there;
+}
+
 /*
  * Lower is better. The largest penalty is for another NUMA node than that of the chosen devices,
  * then for a NUMA node with too few devices. After that, a slice costs more for each free slice on
@@ -342,8 +352,8 @@ static size_t cost(const struct choice *all, size_t count, const struct choice *
         apart += all[i].taken && x->numa != c->device->numa;
     }
     size_t alone = c->device->slice ? beside : near;
-    if (c->device->share) /* keep a container's shares on one GPU */
-        alone = own ? 0 : beside + 1;
+    if (c->device->share)
+        return share_cost(own, beside, wanted, count);
     if (c->device->slice && spread)
         alone = (own + 1) * count - beside;
     return apart * 1000000 + (near < wanted ? 100000 : 0) + alone;

@@ -71,3 +71,19 @@ def test_shares_leave_when_the_scheduler_knows(divvy: harness.Divvy, kubelet: st
         assert kubelet.counts(CARD) == (0, 0), "a pod is on it"
         kubelet.delete("ml/train")
         until(lambda: kubelet.counts(CARD) == (1, 1) and kubelet.counts(SHARE) == (0, 0), "the whole card")
+
+
+@pytest.mark.slow
+def test_a_pods_shares_come_from_a_gpu_that_has_them_all(box, kubelet):
+    box.machine.up("rtx4090", "a100-80gb")
+    box.divvy.configure("cdi: on\ncards: {default: {pool: kubernetes, mode: shared}}\n")
+    large = box.divvy.start().json("gpus")["cards"][1]["uuid"]
+    plugin = Plugin(box, "--share-memory", "6G")
+    try:
+        plugin.start()
+        until(lambda: kubelet.counts(SHARE) == (15, 15), "three shares on one GPU, and twelve on the other")
+        kubelet.admit("ml/one", SHARE, 1)  # leaves two on the small GPU
+        answer = kubelet.admit("ml/three", SHARE, 3)
+        assert [stand_in.texts(name, 1) for name in answer[5]] == [[f"divvy/gpu={large}"]]
+    finally:
+        plugin.stop()
