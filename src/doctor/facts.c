@@ -29,6 +29,7 @@ void facts_done(struct facts *f)
     free(f->shim_warning);
     strv_free(f->departed);
     strv_free(f->failed_starts);
+    strv_free(f->daemon_faults);
     free(f->disk_shortage);
     free(f->crashes);
     free(f->crash_log);

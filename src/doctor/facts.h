@@ -119,6 +119,8 @@ struct facts {
     char *shim_warning;   /* why the CUDA shim is enabled but not used, or NULL */
     char **departed;      /* divvyd's warnings about services and bookings of departed users */
     char **failed_starts; /* divvyd's warnings about jobs that the host keeps from starting */
+    char **daemon_faults; /* divvyd's other warnings that something has failed */
+    bool in_maintenance;  /* divvyd has released the driver on purpose */
     char *filtered_gpus;  /* those that the host-wide device filter closes to the caller, or NULL */
     char *daemon_error;   /* why divvyd cannot reach the driver, or NULL */
     char *disk_shortage;  /* lack of space for its state directory (base/disk_space.h), or NULL */

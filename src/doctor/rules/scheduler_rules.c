@@ -226,8 +226,19 @@ static void disk_full(const struct facts *f, struct findings *ret)
     finding_next(x, "df -h --output=target,avail,iavail");
 }
 
+static void daemon_warns(const struct facts *f, struct findings *ret)
+{
+    for (char **text = f->daemon_faults; text && *text; text++) {
+        struct finding *x = finding_add(ret, "divvyd reports a failure");
+        finding_why(x, "It says: %s.", *text);
+        finding_next(x, "divvy status");
+    }
+}
+
 static void daemon_without_driver(const struct facts *f, struct findings *ret)
 {
+    if (f->in_maintenance)
+        return;
     if (!f->daemon_error || !f->driver_queried || f->driver_code)
         return; /* a driver rule reports the cause */
     struct finding *x = finding_add(ret, "the driver works, but divvyd cannot reach it");
@@ -329,14 +340,56 @@ static void quarantined(const struct facts *f, struct findings *ret)
     }
 }
 
+/* The same GPU as the driver shows it to the caller, or NULL. */
+static const struct gpu *seen_by_caller(const struct facts *f, const struct gpu *managed)
+{
+    for (size_t i = 0; i < f->inv.gpu_count; i++) {
+        const struct gpu *c = &f->inv.gpus[i].gpu;
+        if (c->ordinal == managed->ordinal && c->health != GPU_HIDDEN)
+            return c;
+    }
+    return NULL;
+}
+
+/* True if another rule reports this fault, from what the driver tells the caller. */
+static bool has_other_rule(const struct facts *f, const struct gpu *gpu, enum fault_kind cause)
+{
+    const struct gpu *seen = seen_by_caller(f, gpu);
+    switch (cause) {
+    case FAULT_XID:
+    case FAULT_SXID:
+    case FAULT_FABRIC:
+    case FAULT_RETIRE_PENDING:
+        return false;
+    case FAULT_NONE:   /* the CUDA check */
+    case FAULT_MANUAL: /* a quarantine */
+    case FAULT_UNREPORTED:
+        return true;
+    case FAULT_GONE:
+    case FAULT_UNRESPONSIVE:
+        if (f->driver_code || f->daemon_error)
+            return true;
+        return seen && seen->health != GPU_OK;
+    default:
+        return seen != NULL;
+    }
+}
+
+static void add_missing_advice(struct finding *x, const struct gpu *gpu)
+{
+    finding_why(x, "Check that the PCI bus has it. If not, check its power and slot, and "
+                   "power-cycle the machine. If it was removed on purpose, make Divvy forget it.");
+    finding_next(x, "lspci -D -d 10de:");
+    finding_next(x, "divvy pool gpu%u off", gpu->ordinal);
+}
+
 /* Reports a fault that divvyd has recorded, unless the GPU's own report of it has a rule. */
 static void add_fault(const struct facts *f, const struct gpu *gpu, const char *where,
                       const struct health *h, struct findings *ret)
 {
     AUTO(text) struct text t = TEXT_INIT;
     auto_free char *name = text_fmt("gpu%u", gpu->ordinal);
-    if (h->state < HEALTH_SUSPECT || (h->cause != FAULT_XID && h->cause != FAULT_SXID &&
-                                      h->cause != FAULT_FABRIC && h->cause != FAULT_RETIRE_PENDING))
+    if (h->state < HEALTH_SUSPECT || has_other_rule(f, gpu, h->cause))
         return;
     format_health(&t, h);
     struct finding *x =
@@ -344,7 +397,9 @@ static void add_fault(const struct facts *f, const struct gpu *gpu, const char *
                     health_accepts_jobs(h->state) ? "had a fault that should be investigated"
                                                   : "takes no jobs after a fault");
     finding_why(x, "What happened: %s.", t.buf);
-    if (health_cleared_by(h) == CLEARED_BY_RESET)
+    if (h->cause == FAULT_GONE)
+        add_missing_advice(x, gpu);
+    else if (health_cleared_by(h) == CLEARED_BY_RESET)
         finding_next_reset(f, x, name, gpu->uuid);
     else if (health_cleared_by(h) == CLEARED_BY_REBOOT)
         finding_next(x, "sudo reboot");
@@ -422,6 +477,7 @@ const struct rule scheduler_rules[] = {
     { "shim-unavailable", SEVERITY_TROUBLE, shim_unavailable },
     { "departed-owner", SEVERITY_TROUBLE, departed_owner },
     { "start-failed", SEVERITY_TROUBLE, start_failed },
+    { "divvyd-warns", SEVERITY_ADVICE, daemon_warns },
     { "cuda-does-not-start", SEVERITY_TROUBLE, cuda_does_not_start },
     { "quarantined", SEVERITY_TROUBLE, quarantined },
     { "unhealthy", SEVERITY_TROUBLE, unhealthy },

@@ -258,3 +258,21 @@ def test_a_bundle_written_with_sudo_is_unpacked_with_sudo(box, machine):
 @pytest.mark.root
 def test_users_are_told_the_same(box, machine):
     assert doctor(box, user=65534) == {}
+
+
+def test_a_gpu_that_is_missing_after_a_reboot_is_named_until_it_is_forgotten(box):
+    box.machine.up("rtx4090:4")
+    box.divvy.configure("cards: {default: {pool: queue}}\n")
+    box.divvy.start().stop()
+    box.machine.sim("down")
+    box.machine.up("rtx4090:3")
+    divvy = box.divvy.start()
+    missing = harness.until(lambda: doctor(box).get("unhealthy"), "doctor has the daemon's finding")
+    assert "gpu3" in json.dumps(missing) and "divvy pool gpu3 off" in json.dumps(missing)
+    divvy.run("pool", "gpu3", "off")
+    assert doctor(box) == {}
+
+
+def test_a_maintenance_is_no_trouble(box, divvy):
+    divvy.run("maintenance", "begin")
+    assert doctor(box) == {}

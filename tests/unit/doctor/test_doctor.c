@@ -555,6 +555,12 @@ static void shim_unavailable(struct facts *f, bool wrong)
     f->shim_warning = wrong ? text_dup("libcuda.so.1 is missing") : NULL;
 }
 
+static void divvyd_warns(struct facts *f, bool wrong)
+{
+    if (wrong)
+        strv_add(&f->daemon_faults, "the last backup failed: No space left on device");
+}
+
 static void departed_owner(struct facts *f, bool wrong)
 {
     if (wrong)
@@ -741,6 +747,7 @@ static const struct example {
     { "shim-unavailable", shim_unavailable },
     { "departed-owner", departed_owner },
     { "start-failed", start_failed },
+    { "divvyd-warns", divvyd_warns },
     { "cuda-does-not-start", cuda_does_not_start },
     { "quarantined", quarantined },
     { "unhealthy", unhealthy },

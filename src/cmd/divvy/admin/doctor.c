@@ -8,6 +8,7 @@
 #include "base/disk_space.h"
 #include "base/file.h"
 #include "base/paths.h"
+#include "base/macros.h"
 #include "base/strv.h"
 #include "base/parse/text_file.h"
 #include "client/command/option_rows.h"
@@ -74,6 +75,32 @@ static char **warnings_with_code(const struct daemon_view *v, const char *code)
     return texts;
 }
 
+/* The warnings that report a failure, and for which doctor has no rule of its own. */
+static char **fault_warnings(const struct daemon_view *v)
+{
+    static const char *const codes[] = {
+        "arbiter_failed",   "backup_failed",       "card_undecided",
+        "database_missing", "filter_not_enforced", "filter_removed",
+        "monitor_stopped",  "mps_server",          "timeslice_failed",
+    };
+    char **all = NULL;
+    for (size_t i = 0; i < ARRAY_LEN(codes); i++) {
+        char **texts = warnings_with_code(v, codes[i]);
+        for (char **text = texts; text && *text; text++)
+            strv_add(&all, *text);
+        strv_free(texts);
+    }
+    return all;
+}
+
+static bool driver_is_released(struct client *c)
+{
+    auto_json json_t *maintenance = NULL;
+    if (client_get(c, "/v1/maintenance", &maintenance, NULL) < 0)
+        return false;
+    return text_same(json_string_value(json_object_get(maintenance, "phase")), "away");
+}
+
 static void fetch_daemon_status(struct client *c, struct facts *f)
 {
     struct daemon_view v = { .version = NULL };
@@ -85,6 +112,8 @@ static void fetch_daemon_status(struct client *c, struct facts *f)
     f->shim_warning = text_dup(daemon_warning(&v, CONFIG_WARNING_SHIM_UNAVAILABLE));
     f->departed = warnings_with_code(&v, "owner_departed");
     f->failed_starts = warnings_with_code(&v, reason_code_name(REASON_START_FAILED));
+    f->daemon_faults = fault_warnings(&v);
+    f->in_maintenance = driver_is_released(c);
     daemon_view_done(&v);
 }
 
