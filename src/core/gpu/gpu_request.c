@@ -6,6 +6,7 @@
 
 #include "core/gpu/gpu_model_match.h"
 #include "core/gpu/compute_instance.h"
+#include "core/gpu/profile_name.h"
 
 #define GIB (UINT64_C(1) << 30)
 
@@ -173,7 +174,7 @@ static bool profile_serves(const struct request *r, const struct gpu_model *b,
     *ret_rounded = false;
     switch (r->kind) {
     case REQUEST_SLICES:
-        return profile_name_matches(p->name, compute_instance_parent_profile(r->profile));
+        return p == profile_name_find_requested(b, compute_instance_parent_profile(r->profile));
     case REQUEST_GPUS:
         return r->or_7g && p->units == b->units && p->slices == b->slices &&
                mem_enough(r, p->mem_bytes, ret_rounded);

@@ -8,70 +8,15 @@
 #include <string.h>
 #include <strings.h>
 
-/* "2c.3g.40gb+me": compute slices (0: all), slices, GB and the suffix. */
-struct profile_name {
-    uint32_t ci_slices, slices, gb;
-    const char *rest;
-};
-
-static bool scan(const char **p, char unit, uint32_t *ret)
-{
-    uint32_t n = 0;
-    const char *end = *p;
-    for (; *end >= '0' && *end <= '9' && n <= 9999; end++)
-        n = 10 * n + (uint32_t)(*end - '0');
-    if (end == *p || tolower((unsigned char)*end) != unit || n > 9999)
-        return false;
-    *ret = n;
-    *p = end + 1;
-    return true;
-}
-
-static bool parse_profile_name(const char *word, struct profile_name *ret)
-{
-    struct profile_name s = { .ci_slices = 0 };
-    const char *p = strncasecmp(word, "MIG ", 4) == 0 ? word + 4 : word;
-    if (scan(&p, 'c', &s.ci_slices) && *p++ != '.')
-        return false;
-    if (!scan(&p, 'g', &s.slices) || *p++ != '.' || !scan(&p, 'g', &s.gb) ||
-        tolower((unsigned char)*p++) != 'b')
-        return false;
-    s.rest = p;
-    *ret = s;
-    return true;
-}
-
-/*
- * Tolerates sizes that were rounded differently or published before a GPU's release: 7g.79gb is
- * 7g.80gb, and 3g.95gb and 7g.189gb are the GB200's 3g.93gb and 7g.186gb. 1g.5gb is not 1g.6gb.
- */
-static bool same_size(uint32_t a, uint32_t b)
-{
-    uint32_t most = a > b ? a : b;
-    uint32_t apart = a > b ? a - b : b - a;
-    return 40 * apart <= most || (apart <= 1 && 10 * apart <= most);
-}
+#include "core/gpu/profile_name.h"
 
 const struct profile *layout_find_profile(const struct gpu_model *b, const char *word,
                                           bool *ret_other)
 {
-    struct profile_name s, own;
-    *ret_other = false;
-    const struct profile *p = gpu_model_profile_by_name(b, word);
-    if (p || !parse_profile_name(word, &s))
-        return p;
-    for (uint32_t i = 0; i < b->profile_count; i++) {
-        if (!parse_profile_name(b->profiles[i].name, &own) || own.slices != s.slices ||
-            strcasecmp(own.rest, s.rest) != 0)
-            continue;
-        if (own.gb == s.gb) {
-            p = &b->profiles[i];
-            break;
-        }
-        if (!p && same_size(own.gb, s.gb))
-            p = &b->profiles[i];
-    }
-    *ret_other = p && parse_profile_name(p->name, &own) && own.gb != s.gb;
+    struct profile_name asked, own;
+    const struct profile *p = profile_name_find(b, word);
+    bool comparable = p && profile_name_parse(word, &asked) && profile_name_parse(p->name, &own);
+    *ret_other = comparable && own.gb != asked.gb;
     return p;
 }
 
@@ -126,9 +71,9 @@ static int no_profile(const struct entry *r, struct reason *why)
         text_fit(c.name, sizeof c.name, r->piece->profile);
     }
     for (uint32_t i = 0;
-         parse_profile_name(r->piece->profile, &s) && i < r->gpu_model->profile_count; i++) {
+         profile_name_parse(r->piece->profile, &s) && i < r->gpu_model->profile_count; i++) {
         const struct profile *p = &r->gpu_model->profiles[i];
-        if (parse_profile_name(p->name, &own) && own.slices == s.slices &&
+        if (profile_name_parse(p->name, &own) && own.slices == s.slices &&
             strcasecmp(own.rest, s.rest) == 0 && (!near || p->units < near->units))
             near = p;
     }
@@ -154,7 +99,7 @@ static int resolve_entry(struct entry *r, struct reason *why)
     if (other)
         warn(r);
     const struct profile *p = r->profile;
-    (void)parse_profile_name(r->piece->profile,
+    (void)profile_name_parse(r->piece->profile,
                              &s); /* a nonstandard name has no compute instance prefix */
     if (s.ci_slices >= p->slices)
         s.ci_slices = s.ci_slices == p->slices ? 0 : s.ci_slices;

@@ -6,6 +6,7 @@
 
 #include "base/cleanup.h"
 #include "core/plan/predict_inventory.h"
+#include "core/gpu/profile_name.h"
 
 #define SEARCH_STEPS 1000u
 #define STARTS 32u /* the bits of an occupancy mask */
@@ -72,7 +73,7 @@ static uint32_t allowed_starts(const struct packing *s, const struct request *re
     const struct gpu_model *b = &s->inv->gpus[gpu].gpu.gpu_model;
     struct pick p = { .request = request, .gpu = gpu };
     uint32_t starts = 0;
-    p.profile = gpu_model_profile_by_name(b, request->profile);
+    p.profile = profile_name_find_requested(b, request->profile);
     for (uint32_t i = 0; p.profile && i < p.profile->start_count; i++) {
         AUTO(placement) struct placement place = { .items = NULL };
         AUTO(plan) struct plan plan = PLAN_INIT;
@@ -96,7 +97,7 @@ static size_t count_positions(const struct packing *s, struct pick p)
     size_t count = 0;
     for (p.gpu = 0; p.gpu < s->inv->gpu_count; p.gpu++) {
         p.profile =
-            gpu_model_profile_by_name(&s->inv->gpus[p.gpu].gpu.gpu_model, p.request->profile);
+            profile_name_find_requested(&s->inv->gpus[p.gpu].gpu.gpu_model, p.request->profile);
         for (uint32_t i = 0; p.profile && i < p.profile->start_count; i++) {
             p.start = p.profile->starts[i];
             count += is_available(s, &p);
@@ -129,7 +130,7 @@ static bool set_position(const struct packing *s, size_t at, struct pick *p)
     if (!(p->allowed[p->gpu] & 1u << p->start))
         return false;
     p->profile =
-        gpu_model_profile_by_name(&s->inv->gpus[p->gpu].gpu.gpu_model, p->request->profile);
+        profile_name_find_requested(&s->inv->gpus[p->gpu].gpu.gpu_model, p->request->profile);
     return true;
 }
 

@@ -8,6 +8,7 @@
 #include "core/plan/fit_test.h"
 #include "core/sched/long_jobs.h"
 #include "core/sched/internal.h"
+#include "core/gpu/profile_name.h"
 
 /* ---- scopes ---- */
 
@@ -188,12 +189,12 @@ static uint64_t slices_of(const struct demand *t, const char *profile)
     uint64_t n = 0;
     if (t->request)
         return t->request->kind == REQUEST_SLICES &&
-                       profile_name_matches(profile, t->request->profile)
+                       profile_names_are_alike(profile, t->request->profile)
                    ? t->request->count
                    : 0;
     for (size_t i = 0; i < t->place->count; i++)
         n += t->place->items[i].kind != ALLOCATION_GPU &&
-             profile_name_matches(t->place->items[i].profile, profile);
+             profile_names_are_alike(t->place->items[i].profile, profile);
     return n;
 }
 

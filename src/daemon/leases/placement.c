@@ -12,6 +12,7 @@
 #include "core/plan/multi_request.h"
 #include "core/sched/sched.h"
 #include "core/messages/reason.h"
+#include "core/gpu/profile_name.h"
 
 /* Slurm and Kubernetes may lease only the GPUs in their own pool. */
 static bool may_use_pool(const struct lease_request *o, enum gpu_pool pool)
@@ -81,7 +82,7 @@ static int address_request(const struct inventory *inv, const struct lease_reque
     *ret = (struct request){ .kind = REQUEST_GPUS, .count = 1 };
     if (!a.has_slice)
         return 0;
-    const struct profile *p = gpu_model_profile_by_name(&c->gpu.gpu_model, a.profile);
+    const struct profile *p = profile_name_find_requested(&c->gpu.gpu_model, a.profile);
     if (!p || a.has_ci_start)
         return err_set(e, -EINVAL, "%s: %s has no slice %s; divvy profiles gpu%u lists them",
                        o->part, gpu_model_short_name(&c->gpu.gpu_model), a.profile, a.ordinal);
@@ -100,7 +101,7 @@ static int refuse_held(const struct inventory *inv, const char *part, struct err
     const struct inventory_gpu *c =
         address_parse(part, &a, NULL) == 0 ? inventory_gpu(inv, a.ordinal) : NULL;
     const struct profile *p =
-        c && a.has_slice ? gpu_model_profile_by_name(&c->gpu.gpu_model, a.profile) : NULL;
+        c && a.has_slice ? profile_name_find_requested(&c->gpu.gpu_model, a.profile) : NULL;
     const struct inventory_allocation *holds;
     for (size_t i = 0; c && (holds = inventory_allocation(c, i)); i++) {
         AUTO(text) struct text t = TEXT_INIT;

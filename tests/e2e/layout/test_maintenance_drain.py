@@ -150,3 +150,27 @@ def test_the_end_names_a_plan_that_still_closes_the_gpu(box):
     assert "Plan 1 keeps jobs off gpu0" in divvy.run("maintenance", "end").stdout
     divvy.run("maintenance", "cancel", "1")
     assert divvy.wait(quick(divvy, "--gpus", "2", "--time", "1m"))["state"] == "completed"
+
+
+@pytest.mark.slow
+def test_services_and_jobs_follow_a_profile_that_the_new_driver_renames(box):
+    divvy = start(box, "h100-94gb-nvl:2")
+    divvy.run("maintenance", "begin")
+    box.machine.sim("install", "570.148.08", "1g.12gb=1g.11gb")
+    box.machine.sim("reload")
+    divvy.run("maintenance", "end")
+    chat = Services(divvy).apply(slice="1g.11gb")
+    chat.wait_ready(1)
+    divvy.run("maintenance", "begin")
+    pending = quick(divvy, "--slice", "1g.11gb")
+    box.machine.sim("install", "580.65.06")
+    box.machine.sim("reload")
+    divvy.run("maintenance", "end")
+    chat.wait_ready(1)
+    assert divvy.wait(pending)["state"] == "completed"
+    assert divvy.wait(quick(divvy, "--slice", "1g.11gb"))["place"][0]["profile"] == "1g.12gb"
+
+
+def test_a_smaller_profile_of_another_model_is_no_rename(box):
+    refused = start(box, "a100-80gb").run("submit", "--slice", "1g.11gb", "--", "true", check=False)
+    assert refused.returncode != 0 and "1g.10gb" in refused.stderr
