@@ -1,5 +1,6 @@
 #include "cmd/divvy/sweep/follow.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -15,7 +16,7 @@
 
 #define POLL_US (300 * 1000)
 #define POLL_MAX_US (10 * CLOCK_SECOND)
-#define PAUSE_FACTOR 5 /* times the length of a poll, which may ask Slurm about every task */
+#define PAUSE_FACTOR 5                 /* times the length of a poll, which grows with the sweep */
 #define PROGRESS_US (5 * CLOCK_SECOND) /* how often an incomplete line is printed */
 #define LINE_BYTES 65536               /* a longer line is split */
 
@@ -126,6 +127,7 @@ static int64_t find_log(struct follower *f, const struct job_view *v, struct err
         return fd;
     if (json_object_get(f->by_path, path)) {
         int64_t at = json_get_integer(f->by_path, path);
+        assert(f->logs);
         f->logs[at].label = job_label_of(f->sweep->id, 0, 0);
         return at;
     }
@@ -165,6 +167,7 @@ static int visit(struct follower *f, const struct sweep_task *task, struct err *
     int64_t at = known ? json_integer_value(known) : find_log(f, &v, e);
     if (at == -EACCES)
         return -EACCES;
+    assert(at < 0 || f->logs);
     if (at >= 0 && !known) {
         f->logs[at].writers++;
         json_put_i64(f->by_job, key, at);
