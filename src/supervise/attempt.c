@@ -23,7 +23,7 @@
 #include "supervise/exit_status.h"
 #include "supervise/output_file.h"
 #include "supervise/signals/signal_delivery.h"
-#include "supervise/snapshot_keeper.h"
+#include "supervise/snapshot/snapshot_keeper.h"
 #include "supervise/start_check.h"
 #include "supervise/stops.h"
 

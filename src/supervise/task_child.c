@@ -30,7 +30,7 @@
 #include "supervise/container/python_path.h"
 #include "supervise/container/docker.h"
 #include "supervise/batch_script_source.h"
-#include "supervise/changed_files.h"
+#include "supervise/snapshot/changed_files.h"
 #include "supervise/mps/private_shm.h"
 #include "supervise/shim_injection.h"
 

@@ -6,8 +6,8 @@
  * It therefore also returns the results if the supervisor is killed. It executes no program, so
  * base/subprocess.h is not used.
  */
-#ifndef DIVVY_SUPERVISE_SNAPSHOT_KEEPER_H
-#define DIVVY_SUPERVISE_SNAPSHOT_KEEPER_H
+#ifndef DIVVY_SUPERVISE_SNAPSHOT_SNAPSHOT_KEEPER_H
+#define DIVVY_SUPERVISE_SNAPSHOT_SNAPSHOT_KEEPER_H
 
 #include "host/jobdir/jobdir.h"
 

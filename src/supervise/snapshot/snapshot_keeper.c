@@ -1,4 +1,4 @@
-#include "supervise/snapshot_keeper.h"
+#include "supervise/snapshot/snapshot_keeper.h"
 
 #include <limits.h>
 #include <poll.h>

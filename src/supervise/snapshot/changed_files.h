@@ -5,8 +5,8 @@
  * relative path names it. Data is left out, since earlier jobs often write it. A file counts as
  * changed by its time, so nothing is recorded at submission.
  */
-#ifndef DIVVY_SUPERVISE_CHANGED_FILES_H
-#define DIVVY_SUPERVISE_CHANGED_FILES_H
+#ifndef DIVVY_SUPERVISE_SNAPSHOT_CHANGED_FILES_H
+#define DIVVY_SUPERVISE_SNAPSHOT_CHANGED_FILES_H
 
 #include "host/jobdir/jobdir.h"
 

@@ -1,4 +1,4 @@
-#include "supervise/changed_files.h"
+#include "supervise/snapshot/changed_files.h"
 
 #include <fnmatch.h>
 #include <string.h>
