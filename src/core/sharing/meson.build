@@ -7,6 +7,7 @@ sharing = static_library('sharing',
   'mps_crash_limit.c',
   'oom_message.c',
   'outside_use.c',
+  'pytorch_peaks.c',
   dependencies: jansson_dep,
   kwargs: module)
 sharing_dep = declare_dependency(link_with: sharing,

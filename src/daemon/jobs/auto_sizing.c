@@ -5,7 +5,7 @@
 #include "base/log.h"
 #include "base/macros.h"
 #include "core/efficiency/auto_size.h"
-#include "core/efficiency/pytorch_peaks.h"
+#include "core/sharing/pytorch_peaks.h"
 #include "core/sched/node/ram_growth.h"
 #include "daemon/gpus/gpus.h"
 #include "daemon/jobs/internal.h"

@@ -11,7 +11,7 @@
  *
  *     sitecustomize.py  a copy of the hook, so an upgrade does not affect a running job
  *     trim              if the cache is to be trimmed; the process that claims it tells the user
- *     peaks-N           with auto; each process claims one. See core/efficiency/pytorch_peaks.h
+ *     peaks-N           with auto; each process claims one. See core/sharing/pytorch_peaks.h
  *     path-was-empty    if the job had no PYTHONPATH of its own
  *
  * A regular file of the user could fill /run. So `trim` and `peaks-N` are FIFOs of the user, which
@@ -21,7 +21,7 @@
 #ifndef DIVVY_HOST_JOBDIR_PYTORCH_HOOK_H
 #define DIVVY_HOST_JOBDIR_PYTORCH_HOOK_H
 
-#include "core/efficiency/pytorch_peaks.h"
+#include "core/sharing/pytorch_peaks.h"
 #include "host/jobdir/jobdir.h"
 
 /* Removes the hook of the job that submitted this one from PYTHONPATH. */

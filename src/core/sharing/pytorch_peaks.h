@@ -4,8 +4,8 @@
  * Samples include PyTorch's cache, and miss short peaks. So each process of the job reports the most
  * that its tensors took, and the most that PyTorch reserved. The job can report anything.
  */
-#ifndef DIVVY_CORE_EFFICIENCY_PYTORCH_PEAKS_H
-#define DIVVY_CORE_EFFICIENCY_PYTORCH_PEAKS_H
+#ifndef DIVVY_CORE_SHARING_PYTORCH_PEAKS_H
+#define DIVVY_CORE_SHARING_PYTORCH_PEAKS_H
 
 #include <stddef.h>
 #include <stdint.h>

@@ -1,4 +1,4 @@
-#include "core/efficiency/pytorch_peaks.h"
+#include "core/sharing/pytorch_peaks.h"
 
 #include "base/macros.h"
 

@@ -4,7 +4,7 @@
 
 #include <cmocka.h>
 
-#include "core/efficiency/pytorch_peaks.h"
+#include "core/sharing/pytorch_peaks.h"
 
 #define MIB (UINT64_C(1) << 20)
 
