@@ -4,11 +4,17 @@
 #
 # Each alert has an 'action' annotation that says what to do. The thresholds are starting points:
 # copy this file and adjust them.
+#
+# A state that an administrator chose raises no alert, and a fault raises one: each 'unless' names
+# such a state, or the alert that reports the cause.
 groups:
   - name: divvy
     rules:
+      # A maintenance may include a reboot of up to an hour.
       - alert: DivvyDown
-        expr: up{job="divvy"} == 0
+        expr: |
+          up{job="divvy"} == 0
+            unless on (instance) last_over_time(divvy_maintenance[1h]) == 1
         for: 2m
         labels: {severity: critical}
         annotations:
@@ -16,15 +22,28 @@ groups:
           action: "On the server: systemctl status divvyd divvy-exporter. Running jobs are not affected."
 
       - alert: DivvyDriverDown
-        expr: divvy_driver_up == 0
+        expr: |
+          divvy_driver_up == 0
+            unless on (instance) divvy_driver_released == 1
         for: 2m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }}: the NVIDIA driver is not responding"
           action: "On the server: divvy doctor shows the cause and how to fix it."
 
+      - alert: DivvyMaintenanceNotEnded
+        expr: divvy_maintenance == 1
+        for: 12h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }}: a maintenance has kept GPUs out of service for 12 hours"
+          action: "On the server: divvy maintenance shows its state, and divvy maintenance end returns the GPUs."
+
       - alert: DivvyCardsNotSeen
-        expr: time() - divvy_cards_seen_timestamp_seconds > 300
+        expr: |
+          time() - divvy_cards_seen_timestamp_seconds > 300
+            unless on (instance) divvy_driver_up == 0
+            unless on (instance) divvy_driver_released == 1
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }}: the GPU state has not been updated for {{ $value | humanizeDuration }}"
@@ -58,6 +77,7 @@ groups:
         expr: |
           divvy_card_closed{reason=~"health|quarantine"} == 1
             unless on (instance, UUID) divvy_health_problem{GPU_I_ID="", state=~"sick|lost"}
+            unless on (instance, UUID) divvy_card_maintenance
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -65,15 +85,25 @@ groups:
           action: "On the server: divvy gpus shows the reason; divvy doctor shows how to fix it."
 
       - alert: DivvyCardNeedsReset
-        expr: divvy_card_closed{reason="reset"} == 1
+        expr: |
+          divvy_card_closed{reason="reset"} == 1
+            unless on (instance, UUID) divvy_health_problem{GPU_I_ID="", state=~"sick|lost"}
+            unless on (instance, UUID) divvy_card_maintenance
         for: 1h
         labels: {severity: info}
         annotations:
           summary: "{{ $labels.instance }}: gpu{{ $labels.gpu }} needs a reset or reboot"
           action: "Schedule a reboot: divvy maintenance begin, reboot, divvy maintenance end."
 
+      # Slices inherit the faults of their GPU. The cause 'by_hand' is divvy health out.
       - alert: DivvyCardIll
-        expr: divvy_health_problem{state=~"sick|lost"} == 1
+        expr: |
+          (
+            divvy_health_problem{GPU_I_ID="", state=~"sick|lost", cause!="by_hand"} == 1
+              or on (instance, UUID) divvy_health_problem{state=~"sick|lost", cause!="by_hand"} == 1
+          )
+            unless on (instance, UUID) divvy_card_undecided
+            unless on (instance, UUID) divvy_card_maintenance
         for: 1m
         labels: {severity: warning}
         annotations:
@@ -81,7 +111,9 @@ groups:
           action: "On the server: divvy health gpu{{ $labels.gpu }} shows the fault and how to clear it."
 
       - alert: DivvyCardUndecided
-        expr: divvy_card_undecided == 1
+        expr: |
+          divvy_card_undecided == 1
+            unless on (instance, UUID) divvy_card_maintenance
         for: 1m
         labels: {severity: warning}
         annotations:
@@ -89,7 +121,14 @@ groups:
           action: "On the server: divvy health, then divvy health out or divvy health clear."
 
       - alert: DivvyCardSuspect
-        expr: divvy_health_problem{state=~"unwatched|suspect|degraded"} == 1
+        expr: |
+          (
+            divvy_health_problem{GPU_I_ID="", state=~"unwatched|suspect|degraded"} == 1
+              or on (instance, UUID) divvy_health_problem{state=~"unwatched|suspect|degraded"} == 1
+          )
+            unless on (instance, UUID) divvy_health_problem{state=~"sick|lost"}
+            unless on (instance, UUID) divvy_card_undecided
+            unless on (instance, UUID) divvy_card_maintenance
         for: 1h
         labels: {severity: info}
         annotations:
@@ -97,28 +136,36 @@ groups:
           action: "Jobs still run there. On the server: divvy health gpu{{ $labels.gpu }} shows the details."
 
       - alert: DivvyStranger
-        expr: divvy_stranger_seconds > 1800
+        expr: |
+          divvy_stranger_seconds > 1800
+            unless on (instance, UUID) divvy_card_info{pool="off"}
+            unless on (instance, UUID) divvy_card_maintenance
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }}: a process that is not a Divvy job has been using gpu{{ $labels.gpu }} for {{ $value | humanizeDuration }}"
           action: "On the server: divvy gpus shows the process and its user. Ask the user to submit it as a job."
 
       - alert: DivvyIdleHold
-        expr: divvy_idle_seconds > 4 * 3600
+        expr: |
+          divvy_idle_seconds > 4 * 3600
+            unless on (instance) divvy_driver_up == 0
         labels: {severity: info}
         annotations:
           summary: "{{ $labels.instance }}: a job has been idle on gpu{{ $labels.gpu }} for {{ $value | humanizeDuration }}"
           action: "Ask its owner (divvy gpus), or have Divvy end idle jobs by setting idle: in /etc/divvy/divvy.yaml."
 
+      # The other causes are limits and reservations, which somebody chose.
       - alert: DivvyJobsWaitBesideFreeCards
         expr: |
-          sum by (instance) (divvy_jobs{state="pending"}) > 0
+          max by (instance) (divvy_free_while_jobs_wait{cause=~"node|fit"}) == 1
             and sum by (instance) (divvy_free{profile="whole"}) > 0
+            unless on (instance) divvy_card_maintenance
+            unless on (instance) divvy_driver_up == 0
         for: 1h
         labels: {severity: info}
         annotations:
           summary: "{{ $labels.instance }}: jobs are pending although whole GPUs are free"
-          action: "Run divvy queue, then divvy why ID. The jobs may be held, waiting for other jobs, or at a limit."
+          action: "Run divvy queue, then divvy why ID. The jobs lack CPUs or RAM, or need a GPU of another model or mode."
 
       - alert: DivvyStartsLate
         expr: |
@@ -137,17 +184,24 @@ groups:
           action: "On the server: journalctl -u divvyd shows which process blocks the change; see also mode_services: in divvy.yaml."
 
       # A first attempt at loading may take longer than this. A service with ready replicas is down
-      # if its key file is unusable, or its requests fail.
+      # if its key file is unusable, or its requests fail. Replicas wait for GPUs in maintenance.
       - alert: DivvyServiceDown
         expr: |
-          divvy_service_replicas_ready == 0
-            and on (instance, service) divvy_service_state{state=~"down|updating"} == 1
-            and on (instance, service) (
-              divvy_service_consecutive_failures > 0
-              or on (instance, service) divvy_service_replicas{state="loading"} == 0
-            )
-          or divvy_service_replicas_ready > 0
-            and on (instance, service) divvy_service_state{state="down"} == 1
+          (
+            divvy_service_replicas_ready == 0
+              and on (instance, service) divvy_service_state{state=~"down|updating"} == 1
+              and on (instance, service) (
+                divvy_service_consecutive_failures > 0
+                or on (instance, service) divvy_service_replicas{state="loading"} == 0
+              )
+              unless on (instance, service) (
+                divvy_service_replicas{state="waiting"} > 0
+                  and on (instance) (divvy_card_maintenance or divvy_maintenance == 1)
+              )
+            or divvy_service_replicas_ready > 0
+              and on (instance, service) divvy_service_state{state="down"} == 1
+          )
+            unless on (instance, service) divvy_service_endpoint_up == 0
         for: 5m
         labels: {severity: critical}
         annotations:
@@ -155,7 +209,16 @@ groups:
           action: "On the server: divvy service show {{ $labels.service }}, and divvy service logs {{ $labels.service }}."
 
       - alert: DivvyServiceDegraded
-        expr: divvy_service_state{state="degraded"} == 1
+        expr: |
+          divvy_service_state{state="degraded"} == 1
+            unless on (instance, service) (
+              divvy_service_replicas{state="waiting"} > 0
+                and on (instance) (divvy_card_maintenance or divvy_maintenance == 1)
+            )
+            unless on (instance, service) divvy_service_consecutive_failures >= 3
+            unless on (instance, service) divvy_service_replicas_failing > 0
+            unless on (instance, service) divvy_service_update_stalled == 1
+            unless on (instance, service) divvy_service_endpoint_up == 0
         for: 30m
         labels: {severity: warning}
         annotations:
@@ -164,7 +227,9 @@ groups:
 
       # Longer than the 10 minutes after which the endpoint forgets one burst of failures.
       - alert: DivvyServiceRequestsFail
-        expr: divvy_service_replicas_failing > 0
+        expr: |
+          divvy_service_replicas_failing > 0
+            unless on (instance, service) divvy_service_state{state="down"} == 1
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -172,7 +237,10 @@ groups:
           action: "On the server: divvy service logs {{ $labels.service }}. divvy service restart {{ $labels.service }} replaces the replicas."
 
       - alert: DivvyServiceCrashLoop
-        expr: divvy_service_consecutive_failures >= 3
+        expr: |
+          divvy_service_consecutive_failures >= 3
+            unless on (instance, service) divvy_service_state{state="down"} == 1
+            unless on (instance, service) divvy_service_update_stalled == 1
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }}: a replica of service {{ $labels.service }} has failed {{ $value }} times in a row"
@@ -203,7 +271,9 @@ groups:
           action: "On the server: divvy vgpu names the VM. In the VM: check nvidia-gridd and its token."
 
       - alert: DivvyVgpusMissing
-        expr: divvy_vgpus_missing > 0
+        expr: |
+          divvy_vgpus_missing > 0
+            unless on (instance, UUID) divvy_card_maintenance
         for: 10m
         labels: {severity: critical}
         annotations:

@@ -32,6 +32,8 @@ tests:
       - {series: 'divvy_driver_up{instance="a"}', values: '1x4 0x30'}
       - {series: 'divvy_store_up{instance="a"}', values: '0x30'}
       - {series: 'divvy_cards_seen_timestamp_seconds{instance="a"}', values: '0x30'}
+      - {series: 'divvy_cards_seen_timestamp_seconds{instance="b"}', values: '0x30'}
+      - {series: 'divvy_driver_up{instance="b"}', values: '1x30'}
     alert_rule_test:
       - {eval_time: 6m, alertname: DivvyDriverDown}
       - eval_time: 8m
@@ -58,10 +60,25 @@ tests:
       - eval_time: 10m
         alertname: DivvyCardsNotSeen
         exp_alerts:
-          - exp_labels: {severity: warning, instance: a}
+          - exp_labels: {severity: warning, instance: b}
             exp_annotations:
-              summary: "a: the GPU state has not been updated for 10m 0s"
+              summary: "b: the GPU state has not been updated for 10m 0s"
               action: "On the server: divvy doctor, and dmesg | grep NVRM."
+
+  - interval: 1m
+    name: a server that does not return from the reboot in its maintenance
+    input_series:
+      - {series: 'up{job="divvy", instance="a"}', values: '1x9 0x90'}
+      - {series: 'divvy_maintenance{job="divvy", instance="a"}', values: '0x4 1x4 stale'}
+    alert_rule_test:
+      - {eval_time: 65m, alertname: DivvyDown}
+      - eval_time: 75m
+        alertname: DivvyDown
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: a, job: divvy}
+            exp_annotations:
+              summary: "a: Divvy is not responding; new jobs cannot start"
+              action: "On the server: systemctl status divvyd divvy-exporter. Running jobs are not affected."
 
   - interval: 1m
     name: unavailable GPUs
@@ -76,7 +93,7 @@ tests:
       - {series: 'divvy_health_problem{instance="a", gpu="5", UUID="GPU-5", GPU_I_ID="3", state="sick", cause="xid", xid="94"}', values: '1x400'}
       - {series: 'divvy_health_problem{instance="a", gpu="6", UUID="GPU-6", state="degraded", cause="remap_pending"}', values: '1x400'}
       - {series: 'divvy_idle_seconds{instance="a", gpu="0", UUID="GPU-0"}', values: '0+60x400'}
-      - {series: 'divvy_jobs{instance="a", account="nlp", class="normal", state="pending"}', values: '3x400'}
+      - {series: 'divvy_free_while_jobs_wait{instance="a", cause="node"}', values: '1x400'}
       - {series: 'divvy_free{instance="a", model="A100", profile="whole"}', values: '1x400'}
     alert_rule_test:
       - eval_time: 10m
@@ -139,7 +156,7 @@ tests:
           - exp_labels: {severity: info, instance: a}
             exp_annotations:
               summary: "a: jobs are pending although whole GPUs are free"
-              action: "Run divvy queue, then divvy why ID. The jobs may be held, waiting for other jobs, or at a limit."
+              action: "Run divvy queue, then divvy why ID. The jobs lack CPUs or RAM, or need a GPU of another model or mode."
 
   - interval: 10m
     name: daily counters
@@ -220,6 +237,9 @@ tests:
       - {series: 'divvy_service_state{instance="a", service="keyless", state="down"}', values: '1x60'}
       - {series: 'divvy_service_state{instance="a", service="asleep", state="down"}', values: '0x60'}
       - {series: 'divvy_service_state{instance="a", service="chat", state="degraded"}', values: '1x60'}
+      - {series: 'divvy_service_state{instance="a", service="short", state="degraded"}', values: '1x60'}
+      - {series: 'divvy_service_state{instance="a", service="flaky", state="degraded"}', values: '1x60'}
+      - {series: 'divvy_service_consecutive_failures{instance="a", service="flaky"}', values: '3x60'}
       - {series: 'divvy_service_replicas_failing{instance="a", service="chat"}', values: '1x60'}
       - {series: 'divvy_service_update_stalled{instance="a", service="chat"}', values: '1x60'}
       - {series: 'divvy_service_endpoint_up{instance="a", service="chat"}', values: '0x60'}
@@ -245,10 +265,10 @@ tests:
       - eval_time: 40m
         alertname: DivvyServiceDegraded
         exp_alerts:
-          - exp_labels: {severity: warning, instance: a, service: chat, state: degraded}
+          - exp_labels: {severity: warning, instance: a, service: short, state: degraded}
             exp_annotations:
-              summary: "a: service chat has fewer ready replicas than it should"
-              action: "On the server: divvy service show chat says what the others are waiting for."
+              summary: "a: service short has fewer ready replicas than it should"
+              action: "On the server: divvy service show short says what the others are waiting for."
       - eval_time: 40m
         alertname: DivvyServiceRequestsFail
         exp_alerts:
@@ -259,10 +279,10 @@ tests:
       - eval_time: 40m
         alertname: DivvyServiceCrashLoop
         exp_alerts:
-          - exp_labels: {severity: warning, instance: a, service: crashing}
+          - exp_labels: {severity: warning, instance: a, service: flaky}
             exp_annotations:
-              summary: "a: a replica of service crashing has failed 3 times in a row"
-              action: "On the server: divvy service logs crashing. After the fix, divvy service restart crashing retries at once."
+              summary: "a: a replica of service flaky has failed 3 times in a row"
+              action: "On the server: divvy service logs flaky. After the fix, divvy service restart flaky retries at once."
       - eval_time: 40m
         alertname: DivvyServiceUpdateStalled
         exp_alerts:

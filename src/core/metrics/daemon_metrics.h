@@ -84,6 +84,7 @@ struct metrics_input {
     const char *version;
     int64_t started_wall_us;
     bool driver_answers, store_writes;
+    bool driver_released;   /* by a maintenance */
     bool maintenance;       /* it has drained its GPUs, and has not ended */
     const char *idle_cause; /* why jobs wait beside free capacity; NULL: none do */
     int64_t seen_boot_us;   /* time of the last driver snapshot; 0: none yet */

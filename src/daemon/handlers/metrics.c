@@ -158,6 +158,12 @@ static bool is_maintenance_under_way(const struct daemon *d)
     return d->maintenance && maintenance_owner(d);
 }
 
+static bool is_driver_released(const struct daemon *d)
+{
+    return is_maintenance_under_way(d) &&
+           (maintenance_driver_released(d) || maintenance_versions_unchecked(d));
+}
+
 static bool in_maintenance(void *arg, const struct inventory_gpu *c)
 {
     const struct daemon *d = arg;
@@ -232,6 +238,7 @@ void metrics_add_all(struct daemon *d, bool dcgm, struct text *page)
                                .driver_answers = gpus_have_snapshot(d) && !gpus_driver_error(d),
                                .store_writes =
                                    !commit_stalled_us(d) && !disk_is_full(d->paths.state),
+                               .driver_released = is_driver_released(d),
                                .maintenance = is_maintenance_under_way(d),
                                .idle_cause = d->idle_cause,
                                .seen_boot_us =
