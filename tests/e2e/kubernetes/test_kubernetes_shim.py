@@ -9,6 +9,7 @@ import pytest
 import harness
 from harness import until
 from host import require
+from prometheus_text import scrape
 from shim_jobs import GIB, install_driver, shim_directories, total_seen
 
 pytest.importorskip("grpc", reason="grpc is not here (Debian: python3-grpcio)")
@@ -177,3 +178,16 @@ def test_a_container_waits_while_its_shim_cannot_be_set_up(node, kubelet):
     assert not waiting.done() and not node.files()
     (proxies / "away").rename(proxies / "libcuda.so.1")
     assert node.total("ml/a") == 6
+
+
+@pytest.mark.slow
+def test_the_metrics_have_each_pods_own_memory(node, kubelet):
+    node.up()
+    for pod, shares, size in ("ml/one", 1, "1G"), ("web/two", 2, "8G"):
+        kubelet.admit(pod, SHARE, shares)
+        node.runtime.start(pod, f"exec divvy-probe --mem {size} --seconds 600")
+
+    def used():
+        rows = scrape(node.divvy).get("divvy_holder_memory_used_bytes", ())
+        return sorted((labels["namespace"], labels["pod"], value // GIB) for labels, value in rows)
+    until(lambda: used() == [("ml", "one", 1), ("web", "two", 8)], "each has its own")
